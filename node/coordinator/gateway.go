@@ -58,6 +58,17 @@ func lookUp(k *await.Task, b event.BucketID, l *replica.Lookup) {
 	k.Ask(replica.ID(b), replica.LookupRequest, l)
 }
 
+// pollReadIndex lets the node's checker give a lookup its read index, so that the lookup wakes no replica. The regular
+// reads of the catalog by all coordinators would otherwise never let its bucket sleep.
+func (c *Coordinator) pollReadIndex(k *await.Task, b event.BucketID, l *replica.Lookup) {
+	if c.opts.Table == nil || len(k.Peers) <= 1 {
+		return
+	}
+	l.Owner = k
+	k.Tell(actor.ID{Role: actor.Checker}, actor.Event{Kind: replica.LookupRequest, Token: uint64(b), Body: l})
+	k.Next()
+}
+
 // ownPartition returns the number that the own partition has in each bucket.
 func (c *Coordinator) ownPartition() event.PartitionID { return event.PartitionID(c.opts.Partitions) }
 
@@ -112,6 +123,9 @@ func (c *Coordinator) scan(
 ) *replica.Lookup {
 	for {
 		l := &replica.Lookup{Selection: s}
+		if s.Stream.ID == group.CatalogStream {
+			c.pollReadIndex(k, b, l)
+		}
 		lookUp(k, b, l)
 		if l.Err != nil || len(l.Positions) == 0 {
 			l.Err = cmp.Or(l.Err, l.EndLost)

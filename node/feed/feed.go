@@ -15,6 +15,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/logpoint"
 )
 
 // Log is what a Feed asks the log of its bucket. It never changes the log.
@@ -81,6 +82,9 @@ type Log interface {
 // got, or in watches if it has none. Only between Applied and Wake may a watched source have events; its list is marked
 // then. While a fetch with a filter waits, a source may also be in filterWait.passed.
 type Feed struct {
+	// LastApplied returns the last applied entry, or the zero Point if the replica can't vouch for it. It may be nil.
+	LastApplied func() logpoint.Point
+
 	log     Log
 	corrupt func(env *actor.Env, found error) // is told of lost events that a subscriber comes upon
 

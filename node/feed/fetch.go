@@ -24,6 +24,8 @@ type Fetch struct {
 	Bytes  int32 // that the Events hold in memory, if another node has sent them
 	Seen   int64 // a tick of this node's clock by which the Events were committed
 	AsOf   AsOf
+	// Applied takes the place of AsOf for the session of another node; nil: nothing is proven.
+	Applied *Applied
 	// Events are those that come next, of each source in order. The memory is reused
 	// when the Fetch is.
 	Events []FetchedEvent
@@ -147,6 +149,7 @@ func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
 	q.Broken = false
 	q.Seen = f.applied
 	q.Ends, q.AsOf = nil, f.asOf(sub)
+	q.Applied = f.appliedFor(sub)
 	lastOnlyEnds := false
 	for len(sub.ready) > 0 && len(q.Events) < q.Limit {
 		q.Broken = len(q.Events) == limit || f.lookups <= 0 && len(q.Events) > 0

@@ -31,7 +31,7 @@ type Subscriber struct {
 	ready       aheadHeap     // sources that have events
 	fetch       *Fetch        // the one that waits for events, nil if there is none
 	located     int32         // events of its last answer, which count in Feed.locatable
-	resets      uint32        // with ofPage: those of the Feed when it was made, plus 1; else 0
+	resets      uint32        // of a page: those of the Feed when it was made, plus 1; else 0
 	ofPage      bool          // it serves a page of a session on this node, or several in a row
 	takesEnds   bool          // see End
 	isPostponed bool          // fetch waits for the replica, and not for events
@@ -84,7 +84,7 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 	}
 	// No session of this node accounts for what a read server keeps for the page of another node.
 	sub.ofPage = want.Fetch != nil && session.Role != actor.ReadServer
-	if sub.ofPage {
+	if want.Fetch != nil {
 		sub.resets = f.current.resets.Load() + 1
 	}
 	for i, src := range want.Sources {

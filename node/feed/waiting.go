@@ -3,6 +3,9 @@ package feed
 import (
 	"math"
 	"sync/atomic"
+
+	"sierradb/core/actor"
+	"sierradb/internal/base/logpoint"
 )
 
 // A session that merges buckets has to know that an idle bucket had no event for it at some moment. It learns that
@@ -76,6 +79,21 @@ func (f *Feed) asOf(sub *Subscriber) AsOf {
 	return AsOf{current: &f.current, changes: f.changes, resets: sub.resets}
 }
 
+// Applied names the state of the log in which a Feed has answered the Fetch of another node.
+type Applied struct {
+	logpoint.Point // the last applied entry
+	// MayOutlastPage says that the subscriber is that of a page, and that nothing was deleted since it was made.
+	MayOutlastPage bool
+}
+
+// appliedFor is asOf for the subscriber of a read server.
+func (f *Feed) appliedFor(sub *Subscriber) *Applied {
+	if sub.session.Role != actor.ReadServer || f.LastApplied == nil || f.asOf(sub).current == nil {
+		return nil
+	}
+	return &Applied{Point: f.LastApplied(), MayOutlastPage: sub.resets == f.current.resets.Load()+1}
+}
+
 // UnchangedUntil returns a tick before which no transaction was committed that the answer did not know of, or 0.
 func (a AsOf) UnchangedUntil() int64 {
 	if a.current == nil {
@@ -88,6 +106,9 @@ func (a AsOf) UnchangedUntil() int64 {
 	}
 	return tick
 }
+
+// IsLatest says whether the Feed has applied no transaction since the answer, and still serves.
+func (a AsOf) IsLatest() bool { return a.current != nil && a.current.changes.Load() == a.changes }
 
 // MayOutlastPage says whether [AsOf.Since] can tell if the subscriber is of use to a later page.
 func (a AsOf) MayOutlastPage() bool { return a.resets != 0 }

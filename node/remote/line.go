@@ -65,6 +65,11 @@ func (l *line) transmit(env *actor.Env, p wire.Packet) {
 	env.Send(actor.Send{Node: l.node, To: l.to, Body: b, Bulk: true, Since: wire.Placing})
 }
 
+// peerReads reports whether the other side knows a version of the protocol.
+func (l *line) peerReads(env *actor.Env, version uint8) bool {
+	return int(l.node) < len(env.Peers) && env.Peers[l.node] >= version
+}
+
 // lacks reports whether a packet of the other side is missing.
 func (l *line) lacks() bool { return l.shown > l.got }
 

@@ -8,6 +8,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/logpoint"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -97,7 +98,7 @@ func (rs *ReadServer) Step(env *actor.Env, ev *actor.Event) {
 		rs.lookedUp(env, ev.Body.(*replica.Lookup))
 	case feed.FetchReply:
 		f := ev.Body.(*feed.Fetch)
-		f.Owner.(*request).takeFetch(f).done()
+		f.Owner.(*request).takeFetch(env, f).done()
 	case actor.Loaded:
 		ev.Body.(*request).loaded()
 	case replica.SurveyReply:
@@ -196,6 +197,7 @@ func (rs *ReadServer) ask(env *actor.Env, in *inbound, a *wire.Ask) {
 				CountsMissed: true, // an ask does not say whether its subscriber counts them
 			},
 		}
+		l.SetReadIndex(logpoint.ReadIndex{Point: a.ReadIndex}) // the tick of its poll is none of this node's clock
 		if a.Selection.Kind == event.Subscribe {
 			req.subscriber = new(subscriber)
 			in.subscribers[a.ID] = req.subscriber
@@ -264,12 +266,12 @@ func (rs *ReadServer) lookedUp(env *actor.Env, l *replica.Lookup) {
 		req.events = append(req.events, feed.FetchedEvent{Position: p})
 	}
 	if l.Fetch != nil {
-		req.takeFetch(l.Fetch)
+		req.takeFetch(env, l.Fetch)
 	}
 	req.done()
 }
 
-func (req *request) takeFetch(f *feed.Fetch) *request {
+func (req *request) takeFetch(env *actor.Env, f *feed.Fetch) *request {
 	for i := range f.Events {
 		f.Events[i].Recent = nil // it would be kept in memory while the line is full
 	}
@@ -277,6 +279,9 @@ func (req *request) takeFetch(f *feed.Fetch) *request {
 	req.reply.FetchErr = f.Err
 	req.reply.FetchBehind = f.Behind
 	req.reply.Broken = f.Broken
+	if f.Applied != nil && req.inbound.peerReads(env, wire.LogPoints) {
+		req.reply.Fetched, req.reply.MayOutlastPage = f.Applied.Point, f.Applied.MayOutlastPage
+	}
 	return req
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/logpoint"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -22,6 +23,7 @@ type Reader struct {
 	line       *line     // nil between two conversations
 	readServer uint64    // what the other side calls it, 0 until it has spoken
 	asks       []byte    // for the next packet
+	isAwaited  bool      // somebody waits for the effect of those; else they leave with the next tick
 	room       [128]byte // in which an ask is encoded
 	contact    uint32    // of the relay, when the conversation began
 	failed     []uint32  // hosts that could not serve since the last one did
@@ -166,7 +168,7 @@ func (r *Reader) askOf(id uint64, q *question) *wire.Ask {
 	a := &wire.Ask{
 		ID: id, Kind: wire.AskLookup, Selection: l.Selection, AllPartitions: l.AllPartitions, Sources: l.Sources,
 		Next: l.Next, Behind: l.Behind, Known: l.Known, AtEnd: l.AtEnd, Since: l.Since, Filter: l.Filter,
-		Resume: l.Resume, BeforeRestore: l.BeforeRestore,
+		Resume: l.Resume, BeforeRestore: l.BeforeRestore, ReadIndex: l.ReadIndex().Point,
 	}
 	a.Fetches = l.Fetch != nil
 	if a.Fetches {
@@ -179,6 +181,10 @@ func (r *Reader) askOf(id uint64, q *question) *wire.Ask {
 
 // say adds an ask to the next packet.
 func (r *Reader) say(env *actor.Env, a *wire.Ask) {
+	if !r.line.peerReads(env, wire.LogPoints) {
+		a.ReadIndex = logpoint.Point{}
+	}
+	r.isAwaited = r.isAwaited || a.ID != 0 // only the end of a subscriber has no id
 	r.asks = wire.AppendItem(r.asks, wire.AppendAsk(r.room[:0], a))
 	if len(r.asks) >= packetBytes {
 		r.send(env)
@@ -188,6 +194,7 @@ func (r *Reader) say(env *actor.Env, a *wire.Ask) {
 func (r *Reader) send(env *actor.Env) {
 	r.line.send(env, r.asks)
 	r.asks, r.unsaid = nil, 0
+	r.isAwaited = false
 }
 
 // Unsubscribe drops a subscriber, if it is one of this conversation.

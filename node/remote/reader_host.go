@@ -24,7 +24,7 @@ func (r *Reader) Flush(env *actor.Env) {
 	if r.line == nil && len(r.questions) > 0 && !r.resting {
 		r.begin(env)
 	}
-	if r.line != nil && len(r.asks) > 0 {
+	if r.line != nil && r.isAwaited {
 		r.send(env)
 	}
 }
@@ -72,6 +72,7 @@ func (r *Reader) end(env *actor.Env) {
 	}
 	clear(r.subscribers)
 	r.line, r.asks = nil, nil
+	r.isAwaited = false
 }
 
 // Close ends the conversation, since the node's own replica serves again, and hands the lookups and surveys that have
@@ -136,7 +137,7 @@ func (r *Reader) Tick(env *actor.Env) {
 	case r.unsaid >= idleTicks && len(r.sessions) == 0:
 		r.end(env)
 		r.failed = r.failed[:0]
-	case r.unsaid >= every && len(r.sessions) > 0:
+	case r.unsaid >= every && len(r.sessions) > 0, len(r.asks) > 0:
 		r.send(env)
 	}
 }

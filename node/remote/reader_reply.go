@@ -135,7 +135,7 @@ func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
 	}
 	if q.fetch != nil {
 		r.subscribers[q.fetch.Subscriber].fetch = 0
-		r.fill(q.fetch, m, size)
+		r.fill(env, q.fetch, m, size)
 		env.Tell(q.from, actor.Event{Kind: feed.FetchReply, Body: q.fetch})
 		return
 	}
@@ -152,7 +152,7 @@ func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
 	l.Format = m.Format
 	l.Purged, l.Erased = m.Purged, m.Erased
 	l.Lost = m.Lost
-	if l.Resume && errors.Is(l.Err, event.ErrWrongPosition) && !r.hostResumes(env) {
+	if l.Resume && errors.Is(l.Err, event.ErrWrongPosition) && !r.line.peerReads(env, wire.Resuming) {
 		l.Err = fmt.Errorf("%w: bucket %d is read on node %d, whose release lacks RESUME: upgrade that node, "+
 			"or begin with FROM 0", event.ErrWrongPosition, r.o.Bucket, r.line.node)
 	}
@@ -174,18 +174,15 @@ func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
 		}
 		if l.Fetch != nil {
 			l.Fetch.Subscriber = l.Subscriber
-			r.fill(l.Fetch, m, size)
+			r.fill(env, l.Fetch, m, size)
 		}
 	}
 	env.Tell(q.from, actor.Event{Kind: replica.LookupReply, Body: l})
 }
 
-// hostResumes says whether the node of the conversation knows RESUME.
-func (r *Reader) hostResumes(env *actor.Env) bool {
-	return int(r.line.node) < len(env.Peers) && env.Peers[r.line.node] >= wire.Resuming
-}
-
-func (r *Reader) fill(f *feed.Fetch, m *wire.Reply, size int) {
+func (r *Reader) fill(env *actor.Env, f *feed.Fetch, m *wire.Reply, size int) {
+	f.Seen = env.NextTick() // before any session of this turn can ask for a poll, so that all of them share one
+	f.Applied = &feed.Applied{Point: m.Fetched, MayOutlastPage: m.MayOutlastPage}
 	f.Events = f.Events[:0]
 	f.Err = m.FetchErr
 	f.Behind = m.FetchBehind

@@ -10,6 +10,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
+	"sierradb/internal/base/logpoint"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -463,5 +464,39 @@ func TestRemote_FindsBugs(t *testing.T) {
 				t.Error("nothing shows it")
 			}
 		})
+	}
+}
+
+func TestReader_EndsASubscriberWithTheNextPacketOrTick(t *testing.T) {
+	for name, next := range map[string]func(*rig){
+		"lookup": func(r *rig) { r.lookUp() },
+		"tick":   func(r *rig) { r.reader.Tick(&r.here) },
+	} {
+		r := newRig()
+		l := r.subscribe()
+		r.roundTrip(nil)
+		r.reader.Unsubscribe(&r.here, l.Subscriber)
+		r.toReadServer()
+		if len(r.there.Out.Tells) > 0 {
+			t.Fatal("the end of a subscriber takes a packet of its own")
+		}
+		next(r)
+		r.toReadServer()
+		if got := r.there.Out.Tells; len(got) == 0 || got[0].Ev.Kind != feed.Unsubscribe {
+			t.Errorf("after a %s the replica is told %v, want the end of the subscriber", name, got)
+		}
+	}
+}
+
+func TestReader_SendsAReadIndexOnlyToANodeThatReadsIt(t *testing.T) {
+	point := logpoint.Point{Term: 2, Leader: 11, Index: 7}
+	for version, want := range map[uint8]logpoint.ReadIndex{wire.LogPoints - 1: {}, wire.LogPoints: {Point: point}} {
+		r := newRig()
+		r.here.Peers = actor.Versions{wire.Version, version, version}
+		r.lookUp().SetReadIndex(logpoint.ReadIndex{Point: point, Tick: 100})
+		r.toReadServer()
+		if got := r.there.Out.Tells[0].Ev.Body.(*replica.Lookup).ReadIndex(); got != want {
+			t.Errorf("the replica of version %d gets %v, want %v", version, got, want)
+		}
 	}
 }

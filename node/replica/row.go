@@ -4,6 +4,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"sierradb/core/placement"
+	"sierradb/internal/base/logpoint"
 	"sierradb/node/internal/idle"
 )
 
@@ -32,6 +33,20 @@ func (r *Replica) row() idle.Row {
 		Term: r.term, Replica: r.group.self, Leader: r.leader, Commit: r.disk.commit, Applied: r.log.Applied(),
 		Voters: r.rowVoters.Voters, Feed: r.feed,
 	}
+}
+
+// lastApplied returns the last applied entry, or the zero Point if the replica has no row.
+func (r *Replica) lastApplied() logpoint.Point {
+	if !r.mayVouch() {
+		return logpoint.Point{}
+	}
+	return logpoint.Point{Term: r.term, Leader: r.leader, Index: r.log.Applied()}
+}
+
+// takesReadIndex says whether a lookup brings a read index that is one of this replica's log. A visit names no leader,
+// since only the leader takes it.
+func (r *Replica) takesReadIndex(l *Lookup) bool {
+	return l.Index > 0 && (l.Kind == AtLeader || r.lastApplied().HasLeaderOf(l.ReadIndex().Point))
 }
 
 // mayVouch says whether the replica's term may count towards a majority for a read index, and a leader's commit index

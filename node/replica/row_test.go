@@ -8,6 +8,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/internal/base/logpoint"
 	"sierradb/node/internal/idle"
 )
 
@@ -75,14 +76,17 @@ var rowScripts = []messageScript{
 		}
 		return c.rowOf(0)
 	}},
-	{"a lookup brings a read index that is applied", "", "1 answer, 0 messages", lookUpWithIndex(1)},
-	{"a lookup brings a later read index", "brought-index-not-awaited", "0 answer, 0 messages", lookUpWithIndex(2)},
+	{"a lookup brings a read index that is applied", "", "1 answer, 0 messages", lookUpWithIndex(11, 1)},
+	{"a lookup brings a later read index", "brought-index-not-awaited", "0 answer, 0 messages", lookUpWithIndex(11, 2)},
+	{"a lookup brings the read index of another history", "index-of-any-leader", "0 answer, 1 messages",
+		lookUpWithIndex(13, 1)},
 }
 
-func lookUpWithIndex(index uint64) func(*cluster) string {
+func lookUpWithIndex(leader, index uint64) func(*cluster) string {
 	return func(c *cluster) string {
 		n := c.nodes[1]
-		l := &Lookup{Selection: event.Selection{Kind: ReadIndex}, Index: index}
+		l := &Lookup{Selection: event.Selection{Kind: ReadIndex}}
+		l.SetReadIndex(logpoint.ReadIndex{Point: logpoint.Point{Term: 1, Leader: leader, Index: index}})
 		n.replica.Step(n.env, &actor.Event{Kind: LookupRequest, Body: l})
 		n.replica.Flush(n.env)
 		return fmt.Sprintf("%d answer, %d messages", len(n.env.Out.Tells), len(n.env.Out.Sends))

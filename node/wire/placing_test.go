@@ -15,6 +15,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
+	"sierradb/internal/base/logpoint"
 	"sierradb/vfs"
 )
 
@@ -140,6 +141,11 @@ var placing = []struct {
 	{"resume with a filter", askCodec, Ask{ID: 9, Kind: AskLookup, Filter: &event.Filter{Prefix: "p"}, Resume: true},
 		"09 01 00 00 00  00 00 00 00 00 " + id16("00") + id16("00") + " 00 00  00 00  00 00 00  01 0170 01 00 00  01",
 		[]int{46, 47, 48, 49, 55}},
+	{"read index", askCodec, Ask{ID: 9, Kind: AskLookup, ReadIndex: logpoint.Point{Term: 2, Leader: 11, Index: 300}},
+		"09 01 00 00 00  00 00 00 00 00 " + id16("00") + id16("00") + " 00 00  00 00  00 00 00  00  03 02 0b ac02",
+		[]int{46, 47, 48, 49, 50}},
+	{"fetched", replyCodec, Reply{ID: 9, Fetched: logpoint.Point{Term: 2, Leader: 11, Index: 300}, MayOutlastPage: true},
+		"09 00 00  00 00 00  00000000 00000000  00 00 00  0000  09 02 0b ac02 01", []int{17, 19}},
 	{"erased", replyCodec, Reply{ID: 9, Erased: 300},
 		"09 00 00  00 00 00  00000000 00000000  00 00 00  0000  07 ac02", []int{17, 19}},
 	{"purged", replyCodec, Reply{ID: 9, Purged: 300},

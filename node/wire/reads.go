@@ -8,9 +8,13 @@ import (
 	"sierradb/core/segment"
 	"sierradb/core/varint"
 	"sierradb/internal/base/codec"
+	"sierradb/internal/base/logpoint"
 )
 
 // How a node reads a bucket through the read server of another one: see package remote.
+
+// LogPoints is the version that brought Ask.ReadIndex and Reply.Fetched.
+const LogPoints = 10
 
 // Packet is a message of a conversation.
 type Packet struct {
@@ -87,6 +91,8 @@ type Ask struct {
 	Filter *event.Filter
 	// Resume and BeforeRestore are those of a replica.Lookup. An older read server ignores them, and refuses the place.
 	Resume, BeforeRestore bool
+	// ReadIndex, if it is known, spares the replica a read index of its own.
+	ReadIndex logpoint.Point
 }
 
 func (m *Ask) layout(c *codec.Coder) {
@@ -121,7 +127,7 @@ func (m *Ask) layout(c *codec.Coder) {
 	if hasBehind {
 		place(c, codec.Alloc(c, &m.Behind))
 	}
-	goesOn := m.Filter != nil || m.Resume
+	goesOn := m.Filter != nil || m.Resume || m.ReadIndex.IsKnown()
 	if c.More(goesOn || m.Since != 0 || m.FetchBytes != 0) {
 		codec.UpTo(c, event.TimestampMax, &m.Since)
 	}
@@ -133,6 +139,14 @@ func (m *Ask) layout(c *codec.Coder) {
 	resume := beforeRestore || c.Tag(1, m.Resume)
 	codec.Set(c, &m.BeforeRestore, beforeRestore)
 	codec.Set(c, &m.Resume, resume)
+	if c.Tag(3, m.ReadIndex.IsKnown()) { // since version 10
+		logPoint(c, &m.ReadIndex)
+	}
+}
+
+func logPoint(c *codec.Coder, p *logpoint.Point) {
+	codec.Numbers(c, &p.Term, &p.Leader, &p.Index)
+	c.Require(p.IsKnown())
 }
 
 // fetchSizes came with version 6. Zeros are left out unless the message goes on.
@@ -178,6 +192,10 @@ type Reply struct {
 	Preview                *segment.Preview // of the next event, in place of Events
 	PreviewSource          int32
 	Skips                  []Skip // one for each event, or for the preview; empty if all are zero
+
+	// Fetched and MayOutlastPage are those of a feed.Applied, in the answer to a fetch.
+	Fetched        logpoint.Point
+	MayOutlastPage bool
 }
 
 // Skip says how an event was found for a subscriber with a filter.
@@ -283,6 +301,10 @@ func (m *Reply) afterEvents(c *codec.Coder) {
 	}
 	if c.Tag(7, m.Erased > 0) {
 		codec.Numbers(c, &m.Erased)
+	}
+	if c.Tag(9, m.Fetched.IsKnown()) { // since version 10
+		logPoint(c, &m.Fetched)
+		c.Bits(&m.MayOutlastPage)
 	}
 }
 

@@ -21,6 +21,7 @@ type Poll struct {
 	number  uint64 // of the next question; 0 before the first
 	buckets []polledBucket
 	peers   []polledNode // by index
+	open    int          // buckets that wait for answers
 	isTimed bool
 
 	ask     wire.AskRows // scratch, like the next two
@@ -37,6 +38,8 @@ type polledBucket struct {
 	awaited  uint64 // the voters that were asked, and have not answered
 	agreed   uint64 // those that were in own.Term after began
 	commit   uint64 // of the leader, after began; 0 until it has agreed
+
+	remote *remotePoll // in place of own and its sets, if the node has no row
 }
 
 type polledNode struct {
@@ -59,6 +62,8 @@ type Outcome struct {
 type Result struct {
 	Bucket event.BucketID
 	Index  uint64 // the read index; 0: the tables give none
+	// Term and Leader name the leader whose commit index that is.
+	Term, Leader uint64
 	// IsApplied says that the replica has applied the entries up to Index, and that its feed shows that.
 	IsApplied bool
 }
@@ -107,8 +112,12 @@ func (p *Poll) Add(env *actor.Env, id event.BucketID, began int64) bool {
 		}
 	}
 	p.buckets[id] = b
+	p.open++
 	return true
 }
+
+// IsWaiting reports whether the poll of some bucket is under way. A poll takes AnswerMax at most.
+func (p *Poll) IsWaiting() bool { return p.open > 0 }
 
 // begin prepares the next questions. Their numbers start at random, because an answer may be for an earlier life.
 func (p *Poll) begin(env *actor.Env) {
@@ -213,6 +222,10 @@ func (p *Poll) takeAnswer(env *actor.Env, node uint32) {
 		if b.question == 0 || b.question != p.rows.Number {
 			continue
 		}
+		if b.remote != nil {
+			p.takeRemoteRow(env, node, row)
+			continue
+		}
 		b.note(node, row)
 		if b.commit > 0 && b.isMajority(b.agreed) {
 			p.succeed(env, row.Bucket)
@@ -256,12 +269,26 @@ func (p *Poll) succeed(env *actor.Env, id event.BucketID) {
 		env.Hooks.Sometimes("poll: read index without a step")
 		now.Feed.Confirm(b.began)
 	}
-	p.end(Result{Bucket: id, Index: b.commit, IsApplied: isApplied})
+	p.end(Result{Bucket: id, Index: b.commit, Term: b.own.Term, Leader: b.own.Leader, IsApplied: isApplied})
 }
 
 func (p *Poll) end(r Result) {
 	p.buckets[r.Bucket] = polledBucket{}
+	p.open--
 	p.outcome.Results = append(p.outcome.Results, r)
+}
+
+// silentNodes returns the nodes that were asked, and have not answered.
+func (b *polledBucket) silentNodes() (nodes []uint32) {
+	if b.remote != nil {
+		return b.remote.awaited
+	}
+	for i, m := range b.own.Voters.members {
+		if b.awaited&(1<<i) != 0 {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return nodes
 }
 
 // expire ends the polls whose time is up.
@@ -273,10 +300,8 @@ func (p *Poll) expire(env *actor.Env) {
 		case b.question == 0:
 		case b.deadline <= env.Now:
 			env.Hooks.Sometimes("poll: a node is late")
-			for i, m := range b.own.Voters.members {
-				if b.awaited&(1<<i) != 0 {
-					p.peers[m.Node].isLate = true
-				}
+			for _, node := range b.silentNodes() {
+				p.peers[node].isLate = true
 			}
 			p.end(Result{Bucket: event.BucketID(id)})
 		case next == 0 || b.deadline < next:

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/logpoint"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
 )
@@ -26,7 +27,6 @@ func (m *merge) othersAreClear(of *bucketCursor) bool {
 	}
 	all := true
 	now, least := m.env.NextTick(), int64(math.MaxInt64)
-	var shared *sharedCheck
 	for i := range m.sub.cursors {
 		c := &m.sub.cursors[i]
 		switch {
@@ -35,8 +35,11 @@ func (m *merge) othersAreClear(of *bucketCursor) bool {
 		case !c.caughtUp: // its answer comes by itself
 			all = false
 			continue
-		case c.cleared >= needed:
+		case c.cleared >= needed, c.remote != nil && m.clearRemote(c, needed):
 			least = min(least, c.cleared)
+			continue
+		case c.remote != nil:
+			all = false
 			continue
 		}
 		progress, current := m.progressOf(c, needed)
@@ -49,18 +52,16 @@ func (m *merge) othersAreClear(of *bucketCursor) bool {
 		switch {
 		case c.asking || progress == feed.Answered:
 		case progress == feed.Parked:
-			if shared == nil {
-				shared = &sharedCheck{sub: m.sub, seen: of.seen}
-			}
 			c.asking, c.covered = true, true
-			shared.cursors = append(shared.cursors, c)
-			shared.buckets = append(shared.buckets, c.bucket)
+			m.nextCheck().addReplica(c)
 		default:
-			m.r.checkDirectly(m.env, c)
+			m.r.checkDirectly(m.env, c, logpoint.ReadIndex{})
 		}
 	}
-	if shared != nil {
-		m.env.Tell(CheckerID, actor.Event{Kind: checkRequest, Body: shared})
+	if m.check != nil {
+		m.check.seen = of.seen
+		m.env.Tell(CheckerID, actor.Event{Kind: checkRequest, Body: m.check})
+		m.check = nil
 	}
 	if all {
 		m.sub.cleared = least
@@ -68,11 +69,21 @@ func (m *merge) othersAreClear(of *bucketCursor) bool {
 	return all
 }
 
+func (m *merge) nextCheck() *sharedCheck {
+	if m.check == nil {
+		m.check = &sharedCheck{sub: m.sub}
+	}
+	return m.check
+}
+
 // progressOf is [feed.Fetch.Progress] for a cursor that has caught up. A bucket that has applied nothing from its last
 // answer up to the tick needed counts as one at which a fetch is parked. In any other bucket a fetch has to wait.
 func (m *merge) progressOf(c *bucketCursor, needed int64) (feed.Progress, int64) {
 	if current := c.asOf.UnchangedUntil(); current >= needed {
 		return feed.Parked, current
+	}
+	if !c.requested && c.asOf.IsLatest() { // a shared check will probably show that, and wakes no replica
+		return feed.Parked, 0
 	}
 	c.awaitEvent(m.r, m.env)
 	return c.spare.Progress()
@@ -82,13 +93,18 @@ func (m *merge) progressOf(c *bucketCursor, needed int64) (feed.Progress, int64)
 // of the fetch, if the bucket had events.
 type directCheck struct {
 	*bucketCursor
+	sender *subscription // the cursor may belong to the next page by now
 	lookup replica.Lookup
-	asked  int64 // the tick at which it was sent
 }
 
-func (r *Router) checkDirectly(env *actor.Env, c *bucketCursor) {
+// checkDirectly sends a direct check. The replica gets a read index itself unless the given one is known.
+func (r *Router) checkDirectly(env *actor.Env, c *bucketCursor, index logpoint.ReadIndex) {
 	env.Hooks.Sometimes("subscription: direct check")
-	k := &directCheck{bucketCursor: c, asked: env.NextTick()}
+	if !index.IsKnown() {
+		index.Tick = env.NextTick()
+	}
+	k := &directCheck{bucketCursor: c, sender: c.sub}
+	k.lookup.SetReadIndex(index)
 	k.lookup.Owner, k.lookup.Kind = k, replica.ReadIndex
 	c.asking, c.covered = true, true
 	r.sendLookup(env, &k.lookup, c.bucket)
@@ -97,11 +113,14 @@ func (r *Router) checkDirectly(env *actor.Env, c *bucketCursor) {
 // lookedUp takes the answer to the check.
 func (k *directCheck) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
 	c := k.bucketCursor
-	if c.sub.ended {
+	if k.sender.ended {
 		return nil
 	}
 	if c.covered && l.Err == nil {
-		c.cleared = k.asked
+		c.cleared = l.ReadIndex().Tick
+		if c.remote != nil {
+			c.remote.through = l.ReadIndex().Point
+		}
 	}
 	r.endCheck(env, c, l.Err != nil)
 	r.pump(env, c.sub)
@@ -116,6 +135,12 @@ func (r *Router) checked(env *actor.Env, s *sharedCheck) *event.Query {
 	env.Hooks.Sometimes("subscription: shared check")
 	for _, c := range s.cursors {
 		r.endCheck(env, c, slices.Contains(s.failed, c.bucket))
+	}
+	for _, p := range s.polls {
+		p.cursor.asking = false
+		if p.cursor.remote != nil {
+			p.cursor.remote.polled = p.index
+		}
 	}
 	r.pump(env, s.sub)
 	return r.turnPage(env, s.sub)

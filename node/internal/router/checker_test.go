@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 	"sierradb/node/internal/idle"
 	"sierradb/node/replica"
 )
@@ -17,7 +18,8 @@ func (standingClock) Pass(int64)                 {}
 func (standingClock) HasHeard() bool             { return true }
 
 func TestChecker_JoinsOnlyALaterReadIndex(t *testing.T) {
-	k, env := NewChecker(1, idle.NewPoll(idle.NewTable(1), 0)), &actor.Env{Clock: standingClock(10)}
+	k := NewChecker(1, idle.NewPoll(idle.NewTable(1), 0), new(placement.Current))
+	env := &actor.Env{Clock: standingClock(10)}
 	turn := func(ev actor.Event) (lookups int, answered []int64) {
 		env.Out.Tells = nil
 		k.Step(env, &ev)
@@ -40,5 +42,19 @@ func TestChecker_JoinsOnlyALaterReadIndex(t *testing.T) {
 	}
 	if lookups, answered := turn(reply); lookups != 0 || len(answered) != 1 || answered[0] != 10 {
 		t.Errorf("the second read index answers the checks of the ticks %v, and %d more are asked for", answered, lookups)
+	}
+}
+
+// A page would otherwise wait for the timeout of another reader's check, and then for that of its own lookup.
+func TestChecker_PollWaitsForNoReplica(t *testing.T) {
+	k := NewChecker(1, idle.NewPoll(idle.NewTable(1), 0), new(placement.Current))
+	env := &actor.Env{Clock: standingClock(10)}
+	k.Step(env, &actor.Event{Kind: checkRequest, Body: &sharedCheck{seen: 5, buckets: []event.BucketID{0}}})
+	k.Flush(env)
+	env.Out.Tells = nil
+	check := &sharedCheck{seen: 10, polls: make([]cursorPoll, 1)}
+	k.Step(env, &actor.Event{Kind: checkRequest, Body: check})
+	if len(env.Out.Tells) != 1 || env.Out.Tells[0].Ev.Body != check || check.polls[0].index.IsKnown() {
+		t.Errorf("the checker tells %v, want the check back without a read index", env.Out.Tells)
 	}
 }

@@ -4,13 +4,15 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/internal/base/logpoint"
 	"sierradb/node/feed"
 )
 
 // A connection that reads several buckets page by page keeps its cursors from one page to the next, so that a page
 // sends nothing to a bucket whose next events are located already (decision 0261). A kept cursor has the locations of
-// events and the rank of the next one, and no content. Before a page delivers anything, each cursor is either as good
-// as a new one, or is replaced by a new one. The memory of kept cursors counts in the session's allowance.
+// events and the rank of the next one; only that of another node's bucket has content (remote_cursor.go). Before a page
+// delivers anything, each cursor is either as good as a new one, or is replaced by a new one. The memory of kept
+// cursors counts in the session's allowance.
 
 const (
 	// keptFor is how long cursors wait for the next page.
@@ -56,15 +58,17 @@ func (r *Router) keepCursors(env *actor.Env, sub *subscription) bool {
 		return false
 	}
 	sub.fetchSize = max(sub.fetchSize, int32(p.fetchSize))
+	bytes := int(r.sizeOf(env, sub)) + len(sub.cursors)*int(sub.fetchSize)*locatedBytes
 	for i := range sub.cursors {
 		c := &sub.cursors[i]
-		if c.asOf.MayOutlastPage() {
+		c.asking = false // the answer will find that this page has ended
+		c.countHeld(r)
+		if c.mayOutlastPage() && (c.held == 0 || r.fetched+bytes <= r.sharedRoom()) {
 			c.dropRecent()
 		} else {
-			c.reset(r, env) // the frames of another node would not show later deletions
+			c.reset(r, env)
 		}
 	}
-	bytes := int(r.sizeOf(env, sub)) + len(sub.cursors)*int(sub.fetchSize)*locatedBytes
 	if r.fetched+bytes > r.sharedRoom() {
 		return false
 	}
@@ -80,18 +84,20 @@ func (r *Router) keepCursors(env *actor.Env, sub *subscription) bool {
 	return true
 }
 
-// hasCursorsToKeep reports whether some cursors may outlast their page, and no lookup or check is on its way, whose
-// answer the next page would take for its own.
+// hasCursorsToKeep reports whether some cursors may outlast their page, and no lookup is on its way, whose answer
+// the next page would take for its own.
 func (sub *subscription) hasCursorsToKeep() (some bool) {
 	for i := range sub.cursors {
 		c := &sub.cursors[i]
-		if c.asking || c.reopening {
+		if c.reopening {
 			return false
 		}
-		some = some || c.asOf.MayOutlastPage()
+		some = some || c.mayOutlastPage()
 	}
 	return some
 }
+
+func (c *bucketCursor) mayOutlastPage() bool { return c.asOf.MayOutlastPage() || c.mayKeepRemote() }
 
 // takeKept returns the subscription that has the kept cursors, or nil. They no longer count in the allowance.
 func (r *Router) takeKept() *subscription {
@@ -115,8 +121,7 @@ func (r *Router) dropKept(env *actor.Env) {
 	}
 }
 
-// continuePage opens the subscription of a page with the kept cursors. The replicas that don't show by themselves that
-// they are current have to prove it first.
+// continuePage opens the subscription of a page with the kept cursors.
 func (r *Router) continuePage(env *actor.Env, sub *subscription) {
 	env.Hooks.Sometimes("page: kept cursors used")
 	last := r.takeKept()
@@ -125,30 +130,46 @@ func (r *Router) continuePage(env *actor.Env, sub *subscription) {
 	sub.fetchSize = last.fetchSize
 	sub.cleared = 0
 	last.cursors, last.mergeOrder = nil, mergeOrder{}
-	check := &sharedCheck{sub: sub, seen: env.NextTick()}
+	sub.held, last.held = last.held, 0
+	r.noteHolding(last)
+	r.noteHolding(sub)
+	for i := range sub.cursors {
+		sub.cursors[i].sub = sub
+	}
+	sub.unopened++
+	sub.page.asked = env.NextTick()
+	if !r.deferCheck(env, sub) {
+		r.checkKept(env, sub, sub.page.asked)
+	}
+}
+
+// checkKept finds out what has happened to the buckets of kept cursors up to the tick seen. The replicas that don't
+// show by themselves that they are current have to prove it first.
+func (r *Router) checkKept(env *actor.Env, sub *subscription, seen int64) {
+	check := &sharedCheck{sub: sub, seen: seen}
 	for i := range sub.cursors {
 		c := &sub.cursors[i]
-		c.sub = sub
-		if change := c.asOf.Since(check.seen); change == feed.NotCurrent {
-			check.cursors = append(check.cursors, c)
-			check.buckets = append(check.buckets, c.bucket)
-		} else {
-			r.renew(env, c, change, check.seen)
+		switch change := c.asOf.Since(seen); {
+		case change == feed.NotCurrent:
+			check.addReplica(c)
+		case change == feed.Unusable && r.pollsFirst(env, sub): // as are all cursors of other nodes' buckets, so far
+			check.addPoll(c, true)
+		default:
+			r.renew(env, c, change, seen)
 		}
 	}
 	sub.withheld = int32(min(sub.page.Room(), len(sub.ranked)*int(sub.fetchSize)))
-	sub.unopened++
 	// Even without a question the page goes on in an event, because only Deliver may call its sink.
 	to := env.Self
-	if len(check.buckets) > 0 {
+	if check.parts() > 0 {
 		env.Hooks.Sometimes("page: kept cursors wait for read indexes")
 		to = CheckerID
 	}
 	env.Tell(to, actor.Event{Kind: checkRequest, Body: check})
 }
 
-// keptChecked takes the answer to the check of continuePage.
-func (r *Router) keptChecked(env *actor.Env, check *sharedCheck) {
+// pageChecked takes the answer to the check with which a page begins.
+func (r *Router) pageChecked(env *actor.Env, check *sharedCheck) {
 	sub := check.sub
 	if check.err != nil { // a new subscription would wait as long again for the same error
 		sub.openErr = check.err
@@ -156,6 +177,15 @@ func (r *Router) keptChecked(env *actor.Env, check *sharedCheck) {
 	}
 	for _, c := range check.cursors {
 		r.renew(env, c, c.asOf.Since(check.seen), check.seen)
+	}
+	for _, p := range check.polls {
+		if p.cursor.isUnchangedAt(p.index) {
+			env.Hooks.Sometimes("page: remote cursor kept")
+			r.renew(env, p.cursor, feed.Unchanged, p.index.Tick)
+		} else {
+			p.cursor.reset(r, env)
+			r.openCursor(env, p.cursor, p.hasNumbers, p.index)
+		}
 	}
 }
 
@@ -165,7 +195,7 @@ func (r *Router) renew(env *actor.Env, c *bucketCursor, change feed.Change, aske
 	if !isUsable || c.hasError() {
 		env.Hooks.Sometimes("page: kept cursor replaced")
 		c.reset(r, env)
-		r.openCursor(env, c, true)
+		r.openCursor(env, c, true, logpoint.ReadIndex{})
 		return
 	}
 	c.cleared, c.drained = asked, false

@@ -42,7 +42,8 @@ type merge struct {
 	r       *Router
 	env     *actor.Env
 	sub     *subscription
-	readers *readerSet // nil until an event is read
+	readers *readerSet   // nil until an event is read
+	check   *sharedCheck // that othersAreClear is putting together, if any
 
 	readLargeFrame bool // through the cursor of the session
 }

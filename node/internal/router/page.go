@@ -22,6 +22,8 @@ const waitOver actor.Kind = 75
 type page struct {
 	*event.Query
 	began       actor.Instant
+	asked       int64         // with kept cursors: the tick at which the client asked for the page
+	checkAt     actor.Instant // until when the check of those is deferred; 0: it is not
 	taken       int           // events that are on the page
 	passed      int           // bytes of events that were passed over, see PassedMax
 	passesUntil actor.Instant // see passingMax
@@ -260,6 +262,9 @@ func (c *bucketCursor) awaitEvent(r *Router, env *actor.Env) {
 func (r *Router) endWaitingPages(env *actor.Env, which func(*page) bool) {
 	for _, sub := range r.pages {
 		sub.page.canceled = sub.page.canceled || which(sub.page)
+		if sub.page.canceled || sub.page.checkAt <= env.Now {
+			r.endDeferral(env, sub, 0)
+		}
 	}
 	r.endNextPage(env)
 }
@@ -292,6 +297,7 @@ func (r *Router) endPage(env *actor.Env, sub *subscription) *event.Query {
 	r.pages = slices.DeleteFunc(r.pages, func(o *subscription) bool { return o == sub })
 	p := sub.page
 	q := p.Query
+	r.waitedInVain = p.waitsLong() && p.taken == 0
 	moved := p.hasMoved() || sub.openErr == nil && p.owesLoss()
 	q.Next = sub.Next[0]
 	inRange := q.Pull != nil || q.Next <= q.To

@@ -98,6 +98,7 @@ func (c *bucketCursor) release(r *Router, env *actor.Env) {
 		env.Tell(replica.ID(c.bucket), actor.Event{Kind: feed.Unsubscribe, Body: c.subscriber})
 	}
 	c.subscriber, c.asOf = nil, feed.AsOf{}
+	c.remote = nil
 	c.fetch = nil
 	c.ahead = nil
 	c.spare = nil

@@ -78,6 +78,7 @@ type Router struct {
 	timerAt       actor.Instant   // when the router's only timer fires; 0: the timer is not set
 	endingPage    bool            // a waitOver event is on its way
 	waitsCanceled bool            // no query waits for events any more
+	waitedInVain  bool            // the last page had a long BLOCK, and no event
 	inputClosed   bool            // see InputClosed
 	isAbandoned   bool            // see AbandonReads
 
@@ -239,7 +240,7 @@ func (r *Router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 	case checkRequest:
 		check := ev.Body.(*sharedCheck)
 		if check.sub.unopened > 0 {
-			r.keptChecked(env, check)
+			r.pageChecked(env, check)
 			return r.opened(env, check.sub)
 		}
 		return r.checked(env, check)

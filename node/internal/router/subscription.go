@@ -7,6 +7,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/logpoint"
 	"sierradb/node/feed"
 	"sierradb/node/internal/await"
 	"sierradb/node/replica"
@@ -46,7 +47,8 @@ type bucketCursor struct {
 	sub        *subscription
 	sources    []int32 // those of the subscription that are in the bucket; nil: all of them
 	subscriber *feed.Subscriber
-	asOf       feed.AsOf // of the last answer
+	asOf       feed.AsOf     // of the last answer
+	remote     *remoteCursor // nil unless another node has sent that answer
 
 	// At most one fetch is with the replica or has come back from it. While events of another
 	// one are being delivered, that is how the next ones are located in time.
@@ -96,14 +98,37 @@ func (r *Router) open(env *actor.Env, sub *subscription) {
 	sub.cursors = r.cursorsOf(sub)
 	p := sub.page
 	goesOn := p != nil && p.Pull != nil && r.reached.isBefore(p.Pull)
+	var check *sharedCheck
+	if r.pollsFirst(env, sub) {
+		check = &sharedCheck{sub: sub, seen: env.NextTick(), polls: make([]cursorPoll, 0, len(sub.cursors))}
+	}
 	for i := range sub.cursors {
 		c := &sub.cursors[i]
-		r.openCursor(env, c, goesOn && r.reached.places[c.bucket] == p.Pull.At.Place(c.bucket))
+		hasNumbers := goesOn && r.reached.places[c.bucket] == p.Pull.At.Place(c.bucket)
+		if check != nil {
+			check.addPoll(c, hasNumbers)
+		} else {
+			r.openCursor(env, c, hasNumbers, logpoint.ReadIndex{})
+		}
+	}
+	if check != nil {
+		sub.unopened++
+		env.Tell(CheckerID, actor.Event{Kind: checkRequest, Body: check})
 	}
 }
 
+// pollsFirst reports whether a page gets its read indexes from the checker. For a single bucket that saves no message,
+// and only lets the bucket of an idle reader sleep.
+func (r *Router) pollsFirst(env *actor.Env, sub *subscription) bool {
+	if sub.page == nil || len(env.Peers) <= 1 {
+		return false
+	}
+	return len(sub.cursors) > 1 || len(sub.cursors) == 1 && r.waitedInVain && sub.page.waitsLong()
+}
+
 // openCursor subscribes in one bucket. known says that the subscription has the right numbers for its place there.
-func (r *Router) openCursor(env *actor.Env, c *bucketCursor, known bool) {
+// The replica gets a read index itself unless the given one is known.
+func (r *Router) openCursor(env *actor.Env, c *bucketCursor, known bool, index logpoint.ReadIndex) {
 	sub := c.sub
 	sub.unopened++
 	c.fetch = c.newFetch()
@@ -126,6 +151,10 @@ func (r *Router) openCursor(env *actor.Env, c *bucketCursor, known bool) {
 	l.Filter = sub.filterForBucket(env)
 	l.TakesEnds = true
 	c.cleared = env.NextTick() // the lookup waits for a read index
+	if index.IsKnown() {
+		l.SetReadIndex(index)
+		c.cleared = index.Tick
+	}
 	r.sendLookup(env, l, c.bucket)
 }
 
@@ -271,13 +300,23 @@ func (c *bucketCursor) fetched(r *Router, env *actor.Env, f *feed.Fetch) *event.
 	if c.remaining() == 0 {
 		c.unrank() // what it had dropped may have been trimmed since
 	}
+	if c.sub.kept && c.remote != nil {
+		c.holdForNextPage(r, env)
+		return nil
+	}
 	c.takePreview(r, env, f)
 	if p := c.sub.page; p != nil && p.waiting {
 		c.drained = false
 	}
 	c.markDue()
-	if c.sub.kept || c.sub.unopened > 0 { // an earlier page has sent the fetch
+	if c.sub.kept {
 		c.dropRecent()
+		return nil
+	}
+	if c.sub.unopened > 0 { // the page has not checked its kept cursors yet
+		c.dropRecent()
+		c.limitHeld(r, env)
+		r.endDeferral(env, c.sub, f.Seen)
 		return nil
 	}
 	r.pump(env, c.sub)
@@ -291,7 +330,7 @@ func (c *bucketCursor) arrived(env *actor.Env, f *feed.Fetch) {
 	f.Came, c.asOf = env.Now, f.AsOf
 	c.caughtUp, c.outdated = f.HasAll() && !c.outdated, false
 	if f.Bytes > 0 {
-		f.Seen = env.NextTick() // another node has sent it
+		c.noteRemoteAnswer(f)
 	}
 }
 

@@ -29,6 +29,7 @@ func (r *Router) setTimer(env *actor.Env) {
 	for _, sub := range r.pages {
 		if !sub.page.canceled {
 			earlier(sub.page.deadline)
+			earlier(sub.page.checkAt)
 		}
 	}
 	for _, c := range r.groups.running() {

@@ -26,7 +26,8 @@ func requestsInFlightMax(k *plan.Knobs) int { return min(k.Inflight, k.Depth) }
 // A request has at most one event in the mailbox of each replica, and one answer in
 // that of its session. A read that waits has up to four: it registers, is told,
 // unregisters, and reads. A subscription has its request for events or the answer, and
-// one message when it ends. With several buckets, each of the two may also have a check or its answer.
+// one message when it ends. With several buckets, each of the two may also have a check or its answer; so may a
+// read of one bucket that waits.
 // A session answers itself for buckets that are not served.
 func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 	most := 0
@@ -62,7 +63,7 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 		most, who = 2*requestsInFlightMax(w.Knobs)+asked[to]+checks(to), "of a replica in a session"
 		most++ // credits follow the answers of their turn, which the session may have taken already
 	case to.Role == actor.Checker && from.Role == actor.Session:
-		most, who = w.Knobs.Buckets*checks(from), "of a session in the checker"
+		most, who = max(w.Knobs.Buckets*checks(from), requestsInFlightMax(w.Knobs)), "of a session in the checker"
 	case to.Role == actor.Session && from == to:
 		most, who = requestsInFlightMax(w.Knobs)*w.Knobs.Buckets, "of a session in itself"
 	case to.Role == actor.Replica && from == to:

@@ -54,7 +54,10 @@ func (m *Machine) checkPolled(f *replica.PollOutcome) *model.Violation {
 			return model.Violated("D13 read index", "node %d gets the read index %d for bucket %d, of which entry %d was "+
 				"visible when it asked", m.Index, r.Index, r.Bucket, least)
 		}
-		if applied := m.Log(int(r.Bucket)).Shown(); r.IsApplied && applied < r.Index {
+		if !r.IsApplied {
+			continue
+		}
+		if applied := m.Log(int(r.Bucket)).Shown(); applied < r.Index {
 			return model.Violated("D13 read index", "node %d takes entry %d of bucket %d for applied, and has applied %d",
 				m.Index, r.Index, r.Bucket, applied)
 		}
