@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/route"
+	"sierradb/internal/base/logpoint"
 	"sierradb/internal/base/split"
 	"sierradb/node/internal/await"
 	"sierradb/node/replica"
@@ -33,7 +34,7 @@ func (r *Router) openTranslated(k *await.Task, sub *subscription) {
 	}
 	sub.cursors = r.cursorsOf(sub)
 	for i := range sub.cursors {
-		r.openCursor(k.Env, &sub.cursors[i], false)
+		r.openCursor(k.Env, &sub.cursors[i], false, logpoint.ReadIndex{})
 	}
 }
 
