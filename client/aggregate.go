@@ -125,6 +125,9 @@ func (a *Aggregate[S]) fold(ctx context.Context, c *Client, s StreamID, from sna
 			if !e.IsErased() {
 				f.state, err = a.Evolve(f.state, e)
 			}
+			if err != nil && e.Name == ForgottenName {
+				c.warn("Evolve has failed for the notice Forgotten, which has no data; let it return a state for that name")
+			}
 			return err
 		},
 		onDeleted: func(what string) error {

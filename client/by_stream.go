@@ -3,14 +3,11 @@ package client
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"io"
 	"maps"
-	"strings"
 
 	"github.com/google/uuid"
 
-	"sierradb/core/event"
 	"sierradb/core/route"
 )
 
@@ -25,19 +22,6 @@ type asker func(context.Context, *command) (Value, error)
 func (s *Selection) needsSubscription(err error) bool {
 	code := codeOf(err)
 	return len(s.streams) > 1 && (code == "NOPERM" || code == "INVALIDARG")
-}
-
-func bucketCount(ctx context.Context, ask asker) (int, error) {
-	v, err := ask(ctx, newCommand("INFO", "keyspace"))
-	if err != nil {
-		return 0, err
-	}
-	var buckets uint16
-	_, rest, _ := strings.Cut(v.Text(), "\nbuckets:")
-	if _, err := fmt.Sscan(rest, &buckets); err != nil {
-		return 0, unexpected("the number of buckets", v)
-	}
-	return int(buckets), nil
 }
 
 // subscribeUntilEnd calls yield for the events of some streams, until each has reached the version that it has now.
@@ -57,12 +41,12 @@ func (c *Client) subscribeUntilEnd(
 	if err != nil {
 		return err
 	}
-	last, err := c.lastVersions(ctx, ask, what, f.link.conn.node.Partitions, at)
+	last, err := c.lastVersions(ctx, ask, what, at)
 	if err != nil {
 		return err
 	}
 	f.what.onPassed = func(position string) error { // the event that a stream ends with may be trimmed meanwhile
-		left, err := c.lastVersions(ctx, ask, what, f.link.conn.node.Partitions, position)
+		left, err := c.lastVersions(ctx, ask, what, position)
 		if err = cmp.Or(err, what.passed(position)); err != nil {
 			return err
 		}
@@ -92,21 +76,14 @@ func (c *Client) subscribeUntilEnd(
 }
 
 // lastVersions returns the last version of each stream that has events behind a position.
-func (c *Client) lastVersions(
-	ctx context.Context, ask asker, what *Selection, partitions int, at string,
-) (map[source]uint64, error) {
-	buckets, err := bucketCount(ctx, ask)
+func (c *Client) lastVersions(ctx context.Context, ask asker, what *Selection, at string) (map[source]uint64, error) {
+	position, err := Refilter(at) // what holds for all of the streams holds for each
 	if err != nil {
 		return nil, err
 	}
-	position, err := event.ParsePosition([]byte(at), buckets, partitions)
-	if err != nil {
-		return nil, &Error{Code: "INVALIDARG", Text: err.Error()}
-	}
-	position.Streams = 0 // what holds for all of the streams holds for each
 	last := make(map[source]uint64)
 	for _, s := range what.streams {
-		v, err := ask(ctx, s.read(position.String()).word("COUNT").number(1))
+		v, err := ask(ctx, s.read(position).word("COUNT").number(1))
 		var p Page
 		if err == nil {
 			p, err = pageFrom(v)

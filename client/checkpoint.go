@@ -1,12 +1,12 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"regexp"
 	"strings"
-	"sync/atomic"
 	"time"
 )
 
@@ -15,38 +15,59 @@ import (
 var (
 	readModelName  = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,64}$`)
 	storedPosition = regexp.MustCompile(`^(A[A-Za-z0-9_-]+)?$`)
+
+	missingTable = regexp.MustCompile(`no such table|sierradb_checkpoints\W+does(n't| not) exist`)
 )
 
 const (
+	checkpointsTable  = "sierradb_checkpoints"
 	createCheckpoints = "CREATE TABLE IF NOT EXISTS sierradb_checkpoints " +
 		"(name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)"
-	// applyingMark stands before the old position while the handler runs, so that a handler's commit shows.
-	applyingMark = "applying "
-	// At SERIALIZABLE, a sequential scan of the small table would put all read models in conflict with each other.
-	planByIndex = "; SET LOCAL enable_seqscan = off"
-	planAsUsual = "; SET LOCAL enable_seqscan TO DEFAULT"
+	selectSchema = "SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass('sierradb_checkpoints')"
+	// otherCase stands for the position in a row that only a collation takes for the model's, as that of MySQL does.
+	otherCase = "the row of a name that differs only in case"
 )
 
 // A checkpointRow is the row of a read model in the table sierradb_checkpoints.
 type checkpointRow struct {
-	db            sqlDatabase
-	name          string
-	idleTimeout   time.Duration
-	isNotPostgres atomic.Bool
+	db          sqlDatabase
+	name        string
+	idleTimeout time.Duration
+	creates     bool   // a missing table
+	table       string // with its schema, once a run has resolved that
+	isPostgres  bool   // known from then on, too
 }
 
-// load returns the stored position, or [Start] for a new read model.
-func (c *checkpointRow) load(ctx context.Context) (string, error) {
-	query := "SELECT COALESCE(MAX(position), '') FROM sierradb_checkpoints WHERE name = '" + c.name + "'"
-	position, err := c.db.text(ctx, query)
+// A storedCheckpoint is the result of one read of a checkpointRow.
+type storedCheckpoint struct {
+	position string // Start if there is no row
+	hasTable bool
+	tableID  string // tells a table from a later one of the same name, if the database can
+}
+
+func (c *checkpointRow) read(ctx context.Context) (storedCheckpoint, error) {
+	text, err := c.db.text(ctx, c.query())
 	if err != nil {
-		_, refusal := c.db.exec(ctx, createCheckpoints) // another instance may be faster
-		position, err = c.db.text(ctx, query)
-		if err != nil {
-			return "", fmt.Errorf("load the checkpoint of the read model %s: %w", c.name, errors.Join(err, refusal))
+		var coded interface{ SQLState() string }
+		if missingTable.MatchString(err.Error()) || errors.As(err, &coded) && coded.SQLState() == "42P01" {
+			return storedCheckpoint{}, nil
 		}
+		return storedCheckpoint{}, fmt.Errorf("load the checkpoint of the read model %s: %w", c.name, err)
 	}
-	return position, c.check(position)
+	stored := storedCheckpoint{position: text, hasTable: true}
+	if c.isPostgres {
+		stored.tableID, stored.position, _ = strings.Cut(text, " ")
+	}
+	return stored, c.check(stored.position)
+}
+
+func (c *checkpointRow) query() string {
+	const form = "COALESCE(MAX(CASE REPLACE(name, '%s', '') WHEN '' THEN position ELSE '%s' END), '')"
+	value := fmt.Sprintf(form, c.name, otherCase)
+	if c.isPostgres {
+		value = fmt.Sprintf("to_regclass('%s')::oid || ' ' || %s", strings.ReplaceAll(c.table, "'", "''"), value)
+	}
+	return fmt.Sprintf("SELECT %s FROM %s WHERE name = '%s'", value, c.table, c.name)
 }
 
 func (c *checkpointRow) check(position string) error {
@@ -60,76 +81,62 @@ func (c *checkpointRow) check(position string) error {
 	return nil
 }
 
-// swap does the work and moves the checkpoint in one transaction, unless another instance has moved the checkpoint.
-func (c *checkpointRow) swap(ctx context.Context, from, to string, work func(tx any) error) (won bool, err error) {
-	if err := c.check(to); err != nil {
-		return false, err
-	}
-	tx, err := c.db.begin(ctx)
+// open begins a run. Nothing else creates the table, or resolves its schema.
+func (c checkpointRow) open(ctx context.Context) (*runCheckpoint, error) {
+	c.table = checkpointsTable
+	version, err := c.db.text(ctx, "SELECT version()")
 	if err != nil {
-		return false, err
-	}
-	defer tx.rollback()
-
-	mark := applyingMark + from
-	claim := c.update(from, mark)
-	if from == Start {
-		claim = fmt.Sprintf("INSERT INTO sierradb_checkpoints (name, position) VALUES ('%s', '%s')", c.name, mark)
-	}
-	isPostgres := c.configure(ctx, tx)
-	if rows, err := tx.exec(ctx, claim); err != nil || rows != 1 {
-		return false, err
-	}
-	c.isNotPostgres.Store(!isPostgres) // PostgreSQL would have refused the claim after any error
-
-	before, after := "SAVEPOINT sierradb", "RELEASE SAVEPOINT sierradb"
-	if isPostgres {
-		before += planAsUsual
-		after += planByIndex
-	}
-	if _, err := tx.exec(ctx, before); err != nil {
-		return false, err
-	}
-	if err := work(tx.handle); err != nil {
-		return false, err
-	}
-	if _, err := tx.exec(ctx, after); err != nil {
-		// Without the savepoint, a handler has ended the transaction, or the connection is lost.
-		if _, err := tx.exec(ctx, "ROLLBACK TO SAVEPOINT sierradb"); err != nil {
-			for _, statement := range []string{"ROLLBACK", claim, "COMMIT"} {
-				tx.exec(ctx, statement)
-			}
+		if _, notSQLite := c.db.text(ctx, "SELECT sqlite_version()"); notSQLite != nil {
+			return nil, fmt.Errorf("load the checkpoint of the read model %s: %w", c.name, err)
 		}
-		return false, err
 	}
-	rows, err := tx.exec(ctx, c.update(mark, to))
+	c.isPostgres = strings.HasPrefix(version, "PostgreSQL")
+
+	stored, err := c.read(ctx)
+	var refusal error
+	if err == nil && !stored.hasTable && c.creates {
+		_, refusal = c.db.exec(ctx, createCheckpoints) // another instance may be faster
+		stored, err = c.read(ctx)
+	}
+	if err != nil || !stored.hasTable {
+		return nil, cmp.Or(err, refusal, c.errNoTable())
+	}
+	if c.isPostgres {
+		schema, err := c.db.text(ctx, selectSchema)
+		if err != nil {
+			return nil, fmt.Errorf("find the schema of %s: %w", checkpointsTable, err)
+		}
+		c.table = schema + "." + checkpointsTable
+	}
+	return &runCheckpoint{checkpointRow: c, last: stored}, nil
+}
+
+func (c *checkpointRow) errNoTable() error {
+	return fmt.Errorf("%w the read model %s finds no table %s: restore it if it was dropped, or else let a migration "+
+		"run %s", ErrNoCheckpoint, c.name, c.table, createCheckpoints)
+}
+
+// A runCheckpoint is the checkpoint as one run knows it.
+type runCheckpoint struct {
+	checkpointRow
+	last storedCheckpoint // keeps its position when the table vanishes
+}
+
+// load returns the stored position, or [Start] for a read model that is new or was reset.
+func (c *runCheckpoint) load(ctx context.Context) (string, error) {
+	stored, err := c.read(ctx)
 	if err != nil {
-		return false, err
+		return "", err
 	}
-	if rows != 1 {
-		return false, errors.New("the handler has changed the checkpoint")
+	isSameTable := stored.hasTable && c.last.hasTable && stored.tableID == c.last.tableID
+	if !isSameTable && stored.position == Start && c.last.position != Start {
+		c.last.hasTable = false
+		return "", fmt.Errorf("%w the table %s was dropped, so the read model %s applies nothing until its row is "+
+			"back: the last position that this instance has seen is %s", ErrNoCheckpoint, c.table, c.name, c.last.position)
 	}
-	return true, tx.commit()
-}
-
-// awaitLock waits for the transaction of another instance. Only load tells what has come of it.
-func (c *checkpointRow) awaitLock(ctx context.Context, at string) {
-	if at != Start {
-		c.swap(ctx, at, at, func(any) error { return nil })
+	if !stored.hasTable {
+		return "", c.errNoTable()
 	}
-}
-
-// configure gives a transaction the settings for PostgreSQL, and reports whether the database has accepted them.
-func (c *checkpointRow) configure(ctx context.Context, tx sqlTransaction) bool {
-	if c.isNotPostgres.Load() {
-		return false
-	}
-	limit := fmt.Sprintf("SET LOCAL idle_in_transaction_session_timeout = %d", c.idleTimeout.Milliseconds())
-	_, err := tx.exec(ctx, limit+planByIndex)
-	return err == nil
-}
-
-func (c *checkpointRow) update(from, to string) string {
-	const form = "UPDATE sierradb_checkpoints SET position = '%s' WHERE name = '%s' AND position = '%s'"
-	return fmt.Sprintf(form, to, c.name, from)
+	c.last = stored
+	return stored.position, nil
 }

@@ -77,6 +77,7 @@ type shared struct {
 	requests recentRequests
 
 	snapshotKinds snapshotKinds
+	modelHandlers sync.Map // the handler that has last run under the name of each read model
 
 	life   context.Context // canceled by Close
 	end    context.CancelFunc

@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 
 	"sierradb/core/event"
 	"sierradb/core/route"
@@ -145,4 +147,17 @@ func (c *Client) readOf(ctx context.Context, ask asker, what *Selection, at stri
 		at = position.String()
 	}
 	return what.filter(newCommand("EPREAD", what.selector(node.Partitions), "FROM", at)), nil
+}
+
+func bucketCount(ctx context.Context, ask asker) (int, error) {
+	v, err := ask(ctx, newCommand("INFO", "keyspace"))
+	if err != nil {
+		return 0, err
+	}
+	var buckets uint16
+	_, rest, _ := strings.Cut(v.Text(), "\nbuckets:")
+	if _, err := fmt.Sscan(rest, &buckets); err != nil {
+		return 0, unexpected("the number of buckets", v)
+	}
+	return int(buckets), nil
 }

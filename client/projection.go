@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -23,6 +24,16 @@ type Projection[Tx any] struct {
 	Erased bool
 	// IdleTimeout is how long PostgreSQL lets the transaction be idle, as that of a frozen instance is, 10 s.
 	IdleTimeout time.Duration
+	// NoCreateTable leaves the table sierradb_checkpoints to the application's migrations. A run then can't take a
+	// dropped table for a new read model, and apply all events again.
+	NoCreateTable bool
+}
+
+func (p *Projection[Tx]) handler() uintptr {
+	if p.Apply != nil {
+		return reflect.ValueOf(p.Apply).Pointer()
+	}
+	return reflect.ValueOf(p.ApplyBatch).Pointer()
 }
 
 // filter returns the query for the node. A checkpoint is valid with one filter only, so the filter has the notice even
@@ -53,7 +64,7 @@ func (p *Projection[Tx]) selects(e *Event) bool {
 
 // apply passes events to their handlers. It returns the event that a handler got last, or the first of those that it
 // got together.
-func (p *Projection[Tx]) apply(ctx context.Context, handle any, events []Event) (last *Event, err error) {
+func (p *Projection[Tx]) apply(ctx context.Context, c *Client, handle any, events []Event) (last *Event, err error) {
 	defer func() {
 		if v := recover(); v != nil { // one event must not end all instances of a service
 			err = fmt.Errorf("panic: %v\n%s", v, debug.Stack())
@@ -70,18 +81,28 @@ func (p *Projection[Tx]) apply(ctx context.Context, handle any, events []Event) 
 		last = e
 		switch {
 		case isNotice(e):
-			err = p.OnForgotten(ctx, tx, *e)
+			if len(e.Payload) > 0 {
+				c.warn("an event named Forgotten has data, but counts as the notice of Forget; give your own events another name")
+			}
+			err = p.OnForgotten(ctx, tx, forHandler(*e))
 		case p.Apply != nil:
-			err = p.Apply(ctx, tx, *e)
+			err = p.Apply(ctx, tx, forHandler(*e))
 		default:
-			batch := append(make([]Event, 0, len(events)-i+1), *e) // a copy, since the handler may sort it
+			batch := append(make([]Event, 0, len(events)-i+1), forHandler(*e))
 			for ; i < len(events) && !isNotice(&events[i]); i++ {
 				if p.selects(&events[i]) {
-					batch = append(batch, events[i])
+					batch = append(batch, forHandler(events[i]))
 				}
 			}
 			err = p.ApplyBatch(ctx, tx, batch)
 		}
 	}
 	return last, err
+}
+
+// forHandler returns a copy that a handler may change, since a retry needs the event as it is stored.
+func forHandler(e Event) Event {
+	e.copyData(e.Metadata, e.Payload)
+	e.Tags = slices.Clone(e.Tags)
+	return e
 }

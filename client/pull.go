@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -17,7 +16,6 @@ type puller struct {
 	isFollow   bool // the last page needs no position
 	partitions int  // of the store
 
-	count uint64        // of the events in a page; 0: pageDefault
 	block time.Duration // how long a request waits for an event
 }
 
@@ -96,7 +94,7 @@ func (p *puller) readAhead(ctx context.Context, at string, to chan<- pulled) {
 
 // request asks for the page behind a position. It leaves the events of a packed page to the loop, so that the next
 // request does not wait for them.
-func (p *puller) request(ctx context.Context, at string) (r pulled) {
+func (p *puller) request(ctx context.Context, at string) pulled {
 	var cmd *command
 	if len(p.what.streams) == 1 {
 		cmd = p.what.streams[0].read(at)
@@ -104,7 +102,12 @@ func (p *puller) request(ctx context.Context, at string) (r pulled) {
 		cmd = p.what.filter(newCommand("EPREAD", p.what.selector(p.partitions), "FROM", at))
 	}
 	// With BLOCK, a node answers in time however many trimmed events it has to pass over.
-	cmd.word("COUNT").number(cmp.Or(p.count, pageDefault)).word("BLOCK").number(uint64(max(p.block.Milliseconds(), 1)))
+	cmd.word("COUNT").number(pageDefault).word("BLOCK").number(uint64(max(p.block.Milliseconds(), 1)))
+	return p.send(ctx, cmd)
+}
+
+// send sends a read in the packed form, if the node has that.
+func (p *puller) send(ctx context.Context, cmd *command) (r pulled) {
 	plain := new(Page)
 	cmd.read = plain.read
 	cmd.packed = cmd.clone().word("PACKED")

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"sierradb/core/event"
 )
 
 const (
@@ -32,12 +30,17 @@ var (
 // A modelRunner is one instance of a read model. docs/decisions/0277 explains the algorithm.
 type modelRunner struct {
 	*ReadModel
-	ends     []event.Place // nil: the runner does not end when it has caught up
-	at       string        // the checkpoint, as this instance has last seen it
-	failures int           // since the last progress
+	checkpoint *runCheckpoint // nil until the first load
+	goal       *modelBacklog  // nil: the runner does not end when it has caught up
+	at         string         // the checkpoint, as this instance has last seen it
+	failures   int            // since the last progress
 }
 
 func (r *modelRunner) run(ctx context.Context) error {
+	if other, isKnown := r.c.modelHandlers.Swap(r.name, r.handler); isKnown && other != r.handler {
+		r.c.warn("two handlers run as the read model " + r.name + "; in one database, each gets only a part of the " +
+			"events, so give each its own name")
+	}
 	for {
 		err := r.takeTurn(ctx)
 		if errors.Is(err, errCaughtUp) {
@@ -51,7 +54,7 @@ func (r *modelRunner) run(ctx context.Context) error {
 
 // takeTurn applies events for as long as it can, and then waits until another try makes sense.
 func (r *modelRunner) takeTurn(ctx context.Context) error {
-	ask, disconnect := r.c.named(r.checkpoint.name).consumer()
+	ask, disconnect := r.c.named(r.name).consumer()
 	defer disconnect()
 	err := r.follow(ctx, ask)
 	if errors.Is(err, errOvertaken) {
@@ -65,11 +68,17 @@ func (r *modelRunner) takeTurn(ctx context.Context) error {
 }
 
 func (r *modelRunner) follow(ctx context.Context, ask asker) (err error) {
+	if r.checkpoint == nil {
+		if r.checkpoint, err = r.row.Load().open(ctx); err != nil {
+			return err
+		}
+		r.row.Store(&r.checkpoint.checkpointRow)
+	}
 	if r.at, err = r.checkpoint.load(ctx); err != nil {
 		return err
 	}
 	from := puller{c: r.c, ask: ask, what: &r.what, positions: true}
-	if r.ends == nil {
+	if r.goal == nil {
 		from.block = min(runnerBlock, r.c.o.quiet()/2)
 	}
 	var events []Event // between pages, those of a transaction that may go on
@@ -91,13 +100,13 @@ func (r *modelRunner) follow(ctx context.Context, ask asker) (err error) {
 				return err
 			}
 			events = slices.Delete(events, 0, cut)
-			if page.More && r.hasPassedAnEnd() {
-				if err := r.checkEnds(ctx); err != nil {
+			if page.More && r.goal != nil && r.goal.mayEndBefore(r.at) {
+				if err := r.checkGoal(ctx, r.at); err != nil {
 					return err
 				}
 			}
 		}
-		if r.ends != nil {
+		if r.goal != nil {
 			return errCaughtUp
 		}
 	}
@@ -112,6 +121,9 @@ func (r *modelRunner) commit(ctx context.Context, events []Event, to string) err
 		r.failure.Store(nil)
 		return err
 	}
+	if errors.Is(err, ErrInconsistent) {
+		return err
+	}
 	if err := r.confirm(ctx); err != nil { // after a conflict, or a commit whose reply was lost
 		return err
 	}
@@ -121,7 +133,7 @@ func (r *modelRunner) commit(ctx context.Context, events []Event, to string) err
 	cut := cmp.Or(startOfTransaction(events, len(events)/2), startOfTransaction(events, len(events)-1))
 	if cut == 0 {
 		return fmt.Errorf("%w the read model %s can't apply the transaction of %s: %w",
-			ErrStuck, r.checkpoint.name, describeEvent(last), err)
+			ErrStuck, r.name, describeEvent(last), err)
 	}
 	if err := r.commit(ctx, events[:cut], events[cut-1].Position); err != nil {
 		return err
@@ -135,13 +147,29 @@ func (r *modelRunner) try(ctx context.Context, events []Event, to string) (last 
 		return nil, r.confirm(ctx) // the database may have lost commits, in a failover or a restore
 	}
 	won, err := r.checkpoint.swap(ctx, r.at, to, func(tx any) (err error) {
-		last, err = r.apply(ctx, tx, events)
+		last, err = r.apply(ctx, r.c, tx, events)
 		return err
 	})
 	if err == nil && !won {
 		err = errOvertaken
 	}
+	if err == nil {
+		r.logBeginning(to)
+	}
 	return last, err
+}
+
+// logBeginning reports a first batch that is wrong for tables with older rows.
+func (r *modelRunner) logBeginning(to string) {
+	hasFilter := func(position string) bool {
+		plain, _ := Refilter(position)
+		return plain != position
+	}
+	if r.at == Start {
+		r.c.log().Warn("a read model has no checkpoint, and starts from the first event", "name", r.name)
+	} else if !hasFilter(r.at) && hasFilter(to) {
+		r.c.log().Warn("a read model continues with a new filter, and keeps the rows of earlier events", "name", r.name)
+	}
 }
 
 // confirm returns an error unless the checkpoint is where this instance has last seen it.
@@ -156,10 +184,10 @@ func (r *modelRunner) confirm(ctx context.Context) error {
 // standBy waits while another instance moves the checkpoint.
 func (r *modelRunner) standBy(ctx context.Context) error {
 	for looks := 0; ; looks++ {
-		if err := r.checkEnds(ctx); err != nil {
-			return err
-		}
 		at, err := r.checkpoint.load(ctx)
+		if err == nil && r.goal != nil {
+			err = r.checkGoal(ctx, at)
+		}
 		if at != r.at {
 			r.at = at
 			looks = 0
@@ -175,22 +203,12 @@ func (r *modelRunner) standBy(ctx context.Context) error {
 	}
 }
 
-// hasPassedAnEnd reports whether the runner is applying events that came after the call of CatchUp.
-func (r *modelRunner) hasPassedAnEnd() bool {
-	places, _ := event.PlacesOf(r.at) // checkEnds reports a wrong position
-	return !slices.EqualFunc(places, r.ends, func(at, end event.Place) bool { return at.Compare(end) <= 0 })
-}
-
-// checkEnds returns errCaughtUp if the runner has ends, and the model has all events before them.
-func (r *modelRunner) checkEnds(ctx context.Context) error {
-	if r.ends == nil {
-		return nil
+// checkGoal returns errCaughtUp if no event of the goal lies behind a checkpoint.
+func (r *modelRunner) checkGoal(ctx context.Context, at string) error {
+	if err := r.goal.search(ctx, at, r.selects); err != nil || r.goal.first != nil {
+		return err
 	}
-	missing, err := r.firstMissing(ctx, r.ends, r.selects)
-	if missing != nil {
-		return nil
-	}
-	return cmp.Or(err, errCaughtUp)
+	return errCaughtUp
 }
 
 // backOff logs a failure and pauses, or returns the error that ends the runner.
@@ -205,11 +223,11 @@ func (r *modelRunner) backOff(ctx context.Context, err error) error {
 	before := r.failure.Swap(&text)
 	isNews := before == nil || *before != text || r.failures%30 == 0
 	r.failures++
-	if slices.Contains(finalCodes, codeOf(err)) || r.ends != nil && r.failures == triesUntilEnd {
+	if slices.Contains(finalCodes, codeOf(err)) || r.goal != nil && r.failures == triesUntilEnd {
 		return err
 	}
 	if isNews {
-		r.c.log().Warn("a read model will try again", "name", r.checkpoint.name, "error", err)
+		r.c.log().Warn("a read model will try again", "name", r.name, "error", err)
 	}
 	return r.c.wait(ctx, min(50*time.Millisecond<<min(r.failures, 6), 2*time.Second))
 }

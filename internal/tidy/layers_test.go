@@ -15,7 +15,7 @@ const module = "sierradb"
 // that ends in "/..." stands for all packages below.
 var layers = [][]string{
 	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "core/varint", "commands/resp3", "node/loop",
-		"internal/heavy", "internal/porttest", "internal/proxytest", "internal/base/task",
+		"internal/heavy", "internal/memsql", "internal/porttest", "internal/proxytest", "internal/base/task",
 		"internal/base/shares", "internal/base/logpoint", "internal/tidy", "cmd/chaos/internal/strace"},
 	1: {"core/event", "internal/base/ticks", "internal/base/allowance", "internal/base/deferred",
 		"internal/base/reserve", "internal/base/mail", "internal/base/codec", "internal/base/job", "node/internal/await",

@@ -1,0 +1,112 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	longestPoll = 200 * time.Millisecond
+	// A probe holds up other calls for so long at most, since its connection may be dead.
+	longestShare = time.Second
+)
+
+// Wait returns once the tables have each selected event that was acknowledged before this call, whichever process
+// applies it. Concurrent calls share their reads of the buckets. Give ctx a deadline.
+func (m *ReadModel) Wait(ctx context.Context) error {
+	b, err := m.measureShared(ctx)
+	if err == nil {
+		err = b.await(ctx)
+	}
+	return m.behind(ctx, b.first, err)
+}
+
+// WaitStream is [ReadModel.Wait] for the events of one stream's partition, and asks only the bucket of that. If the
+// stream does not exist, as with a wrong partition key, it waits for all events.
+func (m *ReadModel) WaitStream(ctx context.Context, stream StreamID) error {
+	_, exists, err := m.c.KeyedStreamVersion(ctx, stream.ID, stream.PartitionKey)
+	if err != nil && codeOf(err) != "WRONGKEY" {
+		return m.behind(ctx, nil, err)
+	}
+	if !exists {
+		return m.Wait(ctx)
+	}
+	b, err := m.measure(ctx, PartitionKey(stream.source().key))
+	if err == nil {
+		err = b.await(ctx)
+	}
+	return m.behind(ctx, b.first, err)
+}
+
+// behind returns the error of a wait.
+func (m *ReadModel) behind(ctx context.Context, missing *Event, err error) error {
+	if err == nil || ctx.Err() == nil {
+		return err
+	}
+	state := "may lack events: SierraDB or its database has not answered in time"
+	if missing != nil {
+		advice := "check that an instance runs, and read its log"
+		state = "still lacks " + describeEvent(missing) + ": " + *cmp.Or(m.failure.Load(), &advice)
+	}
+	return fmt.Errorf("%w the read model %s %s (%w)", ErrBehind, m.name, state, context.Cause(ctx))
+}
+
+// await polls the checkpoint. With exact ends, it asks a node only once the wait is long: the events may be deleted.
+func (b *modelBacklog) await(ctx context.Context) error {
+	for pause := 2 * time.Millisecond; b.first != nil; pause = min(2*pause, longestPoll) {
+		if err := b.m.c.wait(ctx, pause); err != nil {
+			return err
+		}
+		at, err := b.m.position(ctx)
+		if err != nil || b.isReachedBy(at) {
+			return err
+		}
+		if !b.isExact || pause > longestPoll/2 {
+			if err := b.search(ctx, at, b.m.selects); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// A sharedProbe measures the backlog for all calls that began before it.
+type sharedProbe struct {
+	over   <-chan struct{} // closed at its end, or after longestShare
+	result atomic.Pointer[modelBacklog]
+}
+
+func (m *ReadModel) measureShared(ctx context.Context) (modelBacklog, error) {
+	earlier := m.latestProbe.Load() // may have missed an event that was acknowledged before this call
+	if earlier != nil {
+		earlier.await(ctx)
+	}
+	if ctx.Err() != nil {
+		return modelBacklog{}, ctx.Err()
+	}
+	sharing, end := context.WithTimeout(ctx, longestShare)
+	defer end()
+	own := &sharedProbe{over: sharing.Done()}
+	if !m.latestProbe.CompareAndSwap(earlier, own) {
+		if b := m.latestProbe.Load().await(ctx); b != nil {
+			return *b, nil
+		}
+	}
+	b, err := m.measure(ctx, nil)
+	if err == nil {
+		own.result.Store(&b)
+	}
+	return b, err
+}
+
+// await returns nil if the probe has failed or is late.
+func (p *sharedProbe) await(ctx context.Context) *modelBacklog {
+	select {
+	case <-p.over:
+	case <-ctx.Done():
+	}
+	return p.result.Load()
+}
