@@ -617,6 +617,7 @@ def test_address(case: dict[str, Any]) -> None:
         assert case["error"] in str(wrong.value)
         assert "secret" not in str(wrong.value)
         return
+    assert bool(sierradb.SierraDB(case["input"])._commands.hosts) == case.get("spread", False)
     kept = [node.connection_pool.connection_kwargs for node in sierradb.SierraDB(case["input"])._shared.nodes]
     logins = {(k.get("username"), k.get("password"), k.get("ssl_check_hostname")) for k in kept}
     assert logins == {(case.get("user"), case.get("password"), case.get("tls"))}

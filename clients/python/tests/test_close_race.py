@@ -14,8 +14,8 @@ def test_close_has_found_the_connection_idle(server: Server, monkeypatch: pytest
     """The closing thread pauses before it disconnects, and goes on once the handler has sent its command."""
     db = sierradb.SierraDB(server.url)
     db.execute("PING")
-    pool = db._shared.nodes[0].connection_pool
-    get_connection, send_command = pool.get_connection, redis.Connection.send_command
+    pool = db._shared._idle
+    get_connection, send_command = pool.take, redis.Connection.send_command
     doomed: list[redis.Connection] = []
 
     def begin_close() -> None:
@@ -35,7 +35,7 @@ def test_close_has_found_the_connection_idle(server: Server, monkeypatch: pytest
 
     monkeypatch.setattr(redis.Connection, "send_command", send_and_end_close)
     if overtakes:
-        monkeypatch.setattr(pool, "get_connection", get_and_close)
+        monkeypatch.setattr(pool, "take", get_and_close)
     else:
         begin_close()
     with db._commands.in_handler():

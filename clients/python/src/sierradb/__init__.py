@@ -28,6 +28,7 @@ from . import (
     _retention,
     _runner,
     _snapshot,
+    _spread,
     _worker,
 )
 from ._aggregate import Aggregate, Loaded
@@ -175,9 +176,10 @@ class SierraDB:
         self._correlating = Correlating(correlation_tag, tracing)
         self._urls = _addresses.nodes(url, user, password, tls, tls_ca, name)
         self._commands = Commands(patience, len(self._urls), strict, Spans(tracing, self._urls[0]))
-        self._commands.check_options(_addresses.ignored_options(url))
+        self._commands.take_options(url)
         self._usual, hasty, self._waiting = self._commands.options()
         self._shared, self._hasty = self._open(self._usual), self._open(hasty)
+        self._commands.shared = self._shared, self._hasty
         self._following: set[Connections] = set()
         self._closed = threading.Event()
 
@@ -738,10 +740,12 @@ class SierraDB:
         cluster: Cluster = next(self._drive(_cluster.state(self._commands)))
         return cluster
 
-    def execute(self, *words: str | bytes | float) -> Any:
+    def execute(self, *words: str | bytes | float, repeatable: bool = False) -> Any:
         """Sends any command, and returns the reply as redis-py gives it. Once the command may have been carried out, it
-        is not sent again. The connection is shared, so the command must neither block nor change its state."""
-        return next(self._drive(self._commands.execute(words)))
+        is not sent again, and its error is also an `Unknown`. A `repeatable` command is retried as an append is: it
+        only reads, or carries the ids of its events. The connection is shared, so the command must neither block nor
+        change its state."""
+        return next(self._drive(self._commands.execute(words, repeatable)))
 
     def close(self) -> None:
         """Ends `follow` and `work`. What else waits in other threads, or is called later, raises `Closed`. A worker
@@ -791,7 +795,7 @@ class SierraDB:
         def open_nodes(greet: Greet) -> list[redis.Redis]:
             # Its own retries are off: they know nothing of ids, and their number depends on its version.
             more = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": lambda new: finish(greet(new))}
-            return [redis.Redis.from_url(url, **options, **more) for url in urls]
+            return [_spread.node(url, options | more) for url in urls]
 
         return Connections(self._commands, open_nodes)
 

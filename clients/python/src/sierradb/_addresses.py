@@ -6,8 +6,11 @@ import re
 import ssl
 from urllib.parse import parse_qsl, quote, unquote, urlencode
 
+from ._spread import shuffled
+
 # The options of redis-py that may stand behind an address. For the others the client relies on its own choice.
 OPTIONS = re.compile(r"ssl_\w+|client_name|socket_connect_timeout|username|password")
+SPREAD = re.compile(r"[?&]spread=(?:(true|1)|false|0)(?![^&\s,])", re.IGNORECASE)
 # It quotes nothing, since any part before an @ may be a password.
 UNREADABLE = (
     "an address with credentials can't be read: expected redis://user:password@host:port, "
@@ -45,6 +48,8 @@ def nodes(
         options.update({k: v for k, v in parse_qsl(query) if OPTIONS.fullmatch(k)})
     if not urls:
         raise ValueError("no address of a node: expected host:port, or several with commas between")
+    if spreads(typed):
+        urls = shuffled(urls)
     if name:
         options["client_name"] = name
     if tls_ca:
@@ -59,9 +64,13 @@ def renamed(url: str, name: str) -> str:
     return f"{address}?{urlencode({**dict(parse_qsl(query)), 'client_name': name})}"
 
 
+def spreads(typed: str) -> bool:
+    return any(SPREAD.findall(typed))
+
+
 def ignored_options(typed: str) -> list[str]:
     """The names of the options behind the addresses that `nodes` leaves out."""
-    return [name for name in re.findall(r"[?&](\w+)=", typed) if not OPTIONS.fullmatch(name)]
+    return [name for name in re.findall(r"[?&](\w+)=", SPREAD.sub("", typed)) if not OPTIONS.fullmatch(name)]
 
 
 def _login(typed: str, user: str | None, password: str | None) -> str:

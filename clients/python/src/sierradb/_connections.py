@@ -3,6 +3,8 @@
 Both clients share these coroutines. With the blocking classes of redis-py they never suspend, and `finish` runs them.
 """
 
+import os
+import time
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from dataclasses import dataclass
@@ -12,11 +14,14 @@ from weakref import WeakKeyDictionary
 
 import redis
 
-from ._core import FROM_POOL, LOST, Commands, Result, Send, unmet
+from ._core import LOST, Commands, Full, Result, Send, is_full, unmet, unsent
 from ._events import Closed
+from ._idle import Idle
 from ._pages import offers_packed
+from ._spread import resolve
 
 PING_EVERY = 3.0  # seconds; less than the idle timeout of a load balancer
+FULL_FOR = 5.0  # seconds for which a pool makes do with its connections after a node has refused another one
 _UNSENT = "Closed before connecting to the server"  # `unsent` knows these words
 
 Greet: TypeAlias = Callable[[Any], Coroutine[Any, Any, None]]
@@ -55,20 +60,32 @@ class _Attempt:
 
 
 class Connections:
-    """A pool of redis-py for each address."""
+    """A pool of connections to the current node. The pools of redis-py only lend their settings, because they can
+    neither wait for an open connection nor give back an idle one."""
 
     def __init__(self, commands: Commands, open_nodes: Callable[[Greet], list[Any]]) -> None:
         self._commands = commands
+        self._closed = False
+        self._tls: Any = None
+        self.nodes = open_nodes(self._greet)
+        self._blocks = isinstance(self.nodes[0], redis.Redis)
+        self._begin()
+
+    def _begin(self) -> None:
+        """Makes all that a forked process must not share with its parent."""
         self._states: WeakKeyDictionary[Any, _State] = WeakKeyDictionary()
         self._spared: dict[Any, bool] = {}  # for each connection, whether the call of a handler is using it
-        self._closed = False
+        self._idle = Idle(self._blocks, self._drop)
         self._last: Any = None  # the connection of the last command
-        self._open_nodes = open_nodes
-        self.nodes = open_nodes(self._greet)
+        self._full_until = 0.0
+        self._owes_room = False  # the next connection that comes back is closed
+        self._pid = os.getpid()
 
     async def send(self, step: Send) -> Any:
         """Makes one try at the current node, and returns the reply."""
         self._check_open()
+        if self._pid != os.getpid():
+            self._begin()
         attempt = _Attempt(is_after_close=self._closed)
         try:
             return await self._send(step, attempt)
@@ -77,13 +94,16 @@ class Connections:
                 raise redis.ConnectionError(_UNSENT) from e
             if self._closed and not isinstance(e, redis.RedisError):
                 raise redis.ConnectionError(e) from e  # redis-py trips over a connection that is closed while it reads
+            if is_full(e):
+                raise Full(e, stays=await self._make_room()) from e
             raise
 
     async def close(self) -> None:
         """Ends all tries but those of running handlers. Only they still get a connection, for one command at a time."""
         self._closed = True
+        self._idle.close()
         for connection in self._spared.copy():
-            if not self._spared[connection]:
+            if not self._spared.get(connection):
                 await self._drop(connection)
 
     async def ping(self) -> None:
@@ -125,34 +145,112 @@ class Connections:
 
     async def _drop(self, connection: Any) -> None:
         self._states.pop(connection, None)
+        self._spared.pop(connection, None)
         with suppress(AttributeError):  # redis-py trips if `close` and a call disconnect at once
             await _done(connection.disconnect())
 
-    async def _send(self, step: Send, attempt: _Attempt) -> Any:
+    async def _make_room(self) -> bool:
+        """Takes a refusal for too many connections, and says whether the caller can hope for one of this client's."""
+        shared: tuple[Connections, ...] = self._commands.shared
+        for pool in self, *shared:
+            pool._full_until = time.monotonic() + FULL_FOR
+        if self._spared:
+            return True
+        if sum(len(pool._states) for pool in shared) <= (0 if self in shared else 1):
+            return False
+        largest = max(shared, key=lambda pool: len(pool._states))
+        if connection := largest._idle.take():
+            await largest._drop(connection)
+        else:
+            largest._owes_room = True
+        return True
+
+    async def _take(self) -> Any:
+        """An open connection to the current node, or None."""
+        while True:
+            connection = self._idle.take()
+            if not connection and self._states and time.monotonic() < self._full_until:
+                connection = await self._idle.wait()
+            if not connection:
+                return None
+            is_usable = False
+            try:
+                state = self._states.get(connection)
+                # Behind a load balancer, only a new connection leads to another node.
+                if state and not state.owed and state.node >= self._commands.node:
+                    is_usable = await _is_quiet(connection)
+            finally:
+                if not is_usable:
+                    await self._drop(connection)
+            if is_usable:
+                return connection
+
+    async def _dial(self) -> Any:
+        """A new connection to the current node."""
         current = self._commands.node
-        nodes = self._open_nodes(self._greet) if attempt.is_after_close else self.nodes
-        node = nodes[current % len(nodes)]
-        connection = await _done(node.connection_pool.get_connection(*FROM_POOL))
-        state = self._states.get(connection)
+        if not self._commands.hosts:
+            return await self._connect(current, "")
+        host = self._commands.hosts[current % len(self.nodes)]
+        settings = self.nodes[current % len(self.nodes)].connection_pool.connection_kwargs
+        ips = await resolve(settings["host"], settings["port"], self._blocks)
+        left = len(ips)
+        while True:
+            left -= 1
+            ip = host.choose(ips, current)
+            try:
+                return await self._connect(current, ip)
+            except redis.RedisError as e:
+                has_others = any(pool._spared for pool in (self, *self._commands.shared))
+                if self._closed or (has_others if is_full(e) else not unsent(e)):
+                    raise
+                host.leave(ip)
+                if not left:
+                    raise
+
+    async def _connect(self, node: int, ip: str) -> Any:
+        pool = self.nodes[node % len(self.nodes)].connection_pool
+        connection = pool.connection_class(**pool.connection_kwargs)
+        connection.ip = ip
+        if hasattr(connection, "ssl_context"):  # of asyncio; to load the authorities for each try would block its loop
+            self._tls = connection.ssl_context = self._tls or connection.ssl_context
         try:
-            # Behind a load balancer, only a new connection leads to another node.
-            if state is None or state.owed or state.node < current:
-                await self._drop(connection)
-                await _done(connection.connect())
-                state = self._states[connection]
+            await _done(connection.connect())
+            self._states[connection].node = node  # the client may have left it before the greeting
+        except BaseException:
+            await self._drop(connection)
+            raise
+        return connection
+
+    async def _send(self, step: Send, attempt: _Attempt) -> Any:
+        connection = (None if attempt.is_after_close else await self._take()) or await self._dial()
+        try:
             self._spared[connection] = self._commands.is_in_handler() and not step.waits
             if self._closed and not attempt.is_after_close:
                 raise redis.ConnectionError(_UNSENT)
             attempt.has_connection = True
             self._last = connection
-            return await _converse(node, connection, state, step)
+            return await _converse(self.nodes[0], connection, self._states[connection], step)
+        except redis.ResponseError as e:
+            if is_full(e):  # an admin is refused only after the login
+                self._states.pop(connection, None)
+            raise
         finally:
-            try:
-                self._spared[connection] = False
-                if self._closed or state is None or state.owed:
-                    await self._drop(connection)
-            finally:
-                await _done(node.connection_pool.release(connection))
+            self._spared[connection] = False
+            state = self._states.get(connection)
+            if self._closed or self._owes_room or state is None or state.owed:
+                self._owes_room = False
+                await self._drop(connection)
+            else:
+                self._idle.put(connection)
+
+
+async def _is_quiet(connection: Any) -> bool:
+    """Whether the node has neither closed an idle connection nor sent anything on it."""
+    can_read = getattr(connection, "can_read", None) or connection.can_read_destructive  # in asyncio before redis-py 8
+    try:
+        return not await _done(can_read())
+    except (*LOST, OSError):
+        return False
 
 
 async def _converse(node: Any, connection: Any, state: _State, step: Send) -> Any:
@@ -182,17 +280,23 @@ async def _converse(node: Any, connection: Any, state: _State, step: Send) -> An
 
 class WorkerConnections:
     """Leases end with the connection that has read their events. So that connection gets no other command, which might
-    fail or be interrupted, and it stays open and in use until the next read."""
+    fail or be interrupted, unless the node has no room for another. It stays open and in use until the next read."""
 
     def __init__(self, reading: Connections, others: Connections, lock: Any) -> None:
         self._reading = reading
         self._others = others
         self._lock = lock  # of threading or asyncio, for `_reading`
+        self._full_until = 0.0
         self._closed = False
 
     async def send(self, step: Send) -> Any:
         try:
-            return await (self._read(step) if step.words[0] == "EGREAD" else self._others.send(step))
+            if step.words[0] != "EGREAD" and time.monotonic() >= self._full_until:
+                try:
+                    return await self._others.send(step)
+                except Full:
+                    self._full_until = time.monotonic() + FULL_FOR
+            return await self._read(step)
         except LOST:
             if self._closed:  # a renewal that the end of its worker has cut short says nothing about the node
                 raise Closed from None

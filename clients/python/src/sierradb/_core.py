@@ -19,6 +19,7 @@ from typing import Any, NamedTuple, TypeAlias, TypeVar
 
 import redis
 
+from ._addresses import ignored_options, spreads
 from ._events import (
     Appended,
     Closed,
@@ -43,7 +44,9 @@ from ._events import (
 from ._pages import PACKED, events_of
 from ._query import check_prefix
 from ._spans import Spans
+from ._spread import Host
 from ._strict import ConditionCheck, Strictness, log
+from ._unknown import unknown_outcome
 
 LATEST = "latest"  # a position: behind all that is there
 
@@ -97,19 +100,26 @@ LONGEST, HASTY, SHORTEST = 15.0, 4.0, 1.0
 # A node that is cut off acknowledges nothing: the connection ends after 5 s of that. Other systems than Linux lack some
 # of these.
 _KEEPALIVE = {"TCP_KEEPIDLE": 3, "TCP_KEEPINTVL": 1, "TCP_KEEPCNT": 3, "TCP_USER_TIMEOUT": 5000}
-# For redis-py. Its own limit of connections would make whoever is beyond it fail.
+# For redis-py.
 OPTIONS: dict[str, Any] = {
-    "protocol": 3, "max_connections": 1 << 20, "socket_keepalive": True,
+    "protocol": 3, "socket_keepalive": True,
     "socket_keepalive_options": {getattr(socket, name): n for name, n in _KEEPALIVE.items() if hasattr(socket, name)},
 }  # fmt: skip
-# Before redis-py 5.3, a pool wants the name of a command for a connection. Later versions warn of one.
-FROM_POOL = ("EPREAD",) if redis.VERSION < (5, 3) else ()
 _NOT_UP = "to wait longer for a server that is not up yet, call wait_for_cluster first"
 _handler: ContextVar[object] = ContextVar("sierradb handler", default=None)  # stands for one call of a handler
 
 
 class Overdue(redis.TimeoutError):
     """A command has waited for its turn while no server answered those before it."""
+
+
+class Full(redis.RedisError):
+    """A node has refused a connection because of a limit. With `stays`, the caller should wait at that node."""
+
+    def __init__(self, refusal: Exception, stays: bool) -> None:
+        super().__init__(refusal)
+        self.refusal = refusal
+        self.stays = stays
 
 
 class _OlderNodes:
@@ -139,6 +149,8 @@ class Commands:
         self.patience = patience
         self.nodes = nodes
         self.node = 0  # counts on when one does not serve, which retires the connections made before
+        self.hosts: list[Host] = []  # one for each node, if the client spreads
+        self.shared: tuple[Any, ...] = ()  # the pools that calls share, which make room for other connections
         self.met = False  # a server has answered
         self.silent_since = math.inf  # when the first try began that none has answered since
         self.closed = False
@@ -167,9 +179,10 @@ class Commands:
         """Whether `close` applies to the caller. An endless loop ends in a handler, too."""
         return self.closed and (endless or not self.is_in_handler())
 
-    def check_options(self, ignored: list[str]) -> None:
-        """Takes the options of the URL that have no effect."""
-        if ignored:
+    def take_options(self, url: str) -> None:
+        if spreads(url):
+            self.hosts = [Host() for _ in range(self.nodes)]
+        if ignored := ignored_options(url):
             self.strictness.suspect(
                 f"the client ignores an option of the URL; leave out {ignored[0]}, and use the arguments of SierraDB"
             )
@@ -198,6 +211,7 @@ class Commands:
         timeout: float | None = None,
         effect: str = "",
         has_fallback: bool = False,
+        is_raw: bool = False,
     ) -> Asked:
         """Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events
         have ids. With `once`, a command that may have been carried out is not sent again. With
@@ -208,9 +222,13 @@ class Commands:
         refusing: set[int] = set()
         older = _OlderNodes(self.nodes if seeks_newer or events else 1)
         since = time.monotonic() if timeout is None and not endless else math.inf
+
+        def outcome(error: Exception) -> Exception:
+            return unknown_outcome(error) if is_raw and landed else _outcome(error, events, landed, effect)
+
         while True:
             if self.has_ended(endless):
-                raise _outcome(Closed(), events, landed, effect)
+                raise outcome(Closed())
             node, asked = self.node, time.monotonic()
             hasty = self.nodes > 1 and not (landed or follows or once)
             try:
@@ -218,7 +236,12 @@ class Commands:
                 self.met, self.silent_since = True, math.inf
                 return reply
             except Overdue as e:
-                raise _outcome(e, events, landed, effect) from None
+                raise outcome(e) from None
+            except Full as e:
+                code, error = "BUSY", _explained(e.refusal)[1]
+                self.met, self.silent_since = True, math.inf
+                if not e.stays and self.nodes > 1:
+                    self._leave(node, error)
             except redis.DataError as e:
                 raise _wrong_type(words) or e from None
             except (redis.ResponseError, *LOST) as e:
@@ -229,7 +252,7 @@ class Commands:
             if code in ELSEWHERE | REFUSED and not needs_upgrade(error) and not self.has_ended(endless):
                 self._leave(node, error)
             if (once and landed) or (has_fallback and needs_upgrade(error)):
-                raise error
+                raise outcome(error) if is_raw else error
             if older.passes_over(code, error):
                 code, error = "UNAVAILABLE", older.waiting or error
                 self._leave(node, error)
@@ -239,11 +262,11 @@ class Commands:
             if code in REFUSED:
                 refusing.add(node % self.nodes)
                 if len(refusing) == self.nodes:
-                    raise _outcome(error, events, landed, effect)
+                    raise outcome(error)
             elif conditional and landed and code == "TOOLARGE":  # the work depends on the state of the leader's index
                 raise Unknown([str(e.id) for e in events], error)
-            elif code and not _may_pass(code, error) and not (code == "DBOPFAILED" and events):
-                raise _outcome(error, events, landed, effect)
+            elif code and not _may_pass(code, error) and not (code == "DBOPFAILED" and (events or is_raw)):
+                raise outcome(error)
             tries, began = tries + 1, began or time.monotonic()  # a program that was busy has not waited yet
             took, limit = time.monotonic() - asked, self.hasty if hasty else self.limit
             if 0.9 * limit < took < 2 * limit:  # else the node has refused, or the program was busy
@@ -257,7 +280,7 @@ class Commands:
                 if not (endless and self.met):
                     if timeout is None and (code == "LOADING" or not self.met):
                         error.args = (f"{str(error).rstrip('.')}; {_NOT_UP}",)
-                    raise _outcome(error, events, landed, effect)
+                    raise outcome(error)
                 log.warning("still waiting for a server that answers: %s", error)
                 began, silence = time.monotonic(), 0.0
             yield random.uniform(pause / 2, pause)  # so that calls which fail together don't come back together
@@ -360,8 +383,8 @@ class Commands:
     def end(self) -> Steps:
         yield Give((yield from self.ask(["EPREAD", "*", "FROM", LATEST, "COUNT", 0]))[b"position"].decode())
 
-    def execute(self, words: Sequence[Any]) -> Steps:
-        yield Give((yield from self.ask(list(words), once=True)))
+    def execute(self, words: Sequence[Any], repeatable: bool = False) -> Steps:
+        yield Give((yield from self.ask(list(words), once=not repeatable, seeks_newer=repeatable, is_raw=True)))
 
     def streams(self, prefix: str) -> Steps:
         check_prefix(prefix)
@@ -390,6 +413,11 @@ def giving(asking: Asked) -> Steps:
 def needs_upgrade(e: Exception) -> bool:
     """Whether a command needs a store format or a release that some node lacks."""
     return bool(re.match(r"UNAVAILABLE .*\bneeds? (format|version) \d", str(e)))
+
+
+def is_full(e: Exception) -> bool:
+    """Whether a node has refused a connection because of its own limit, or that of the user."""
+    return bool(re.match(r"(ERR |UNAVAILABLE |Error connecting to the server\. )?max number of clients", str(e)))
 
 
 def unsent(e: Exception) -> bool:

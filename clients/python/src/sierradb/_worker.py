@@ -15,7 +15,7 @@ from typing import Any
 
 import redis
 
-from ._core import Asked, Commands, Give, Send, Steps, needs_upgrade
+from ._core import Asked, Commands, Give, Send, Steps, is_full, needs_upgrade
 from ._events import Closed, Duration, SierraError, Unknown, cut, seconds
 from ._groups import Job, Lease, job, state_of
 from ._lineage import Tracing
@@ -243,7 +243,7 @@ class Worker:
             with b.lock:
                 b.lost.update(set(receipts) - set(reply[b"receipts"]))
         except SierraError as e:
-            if e.code != "ERR":
+            if e.code != "ERR" or is_full(e):
                 raise
             self._timeout, self._older = self._timeout or 3 * RENEW_EVERY, True  # an older release can't tell
         with b.lock:

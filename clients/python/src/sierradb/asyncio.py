@@ -86,7 +86,7 @@ class SierraDB:
         self._correlating = Correlating(correlation_tag, tracing)
         self._urls = _addresses.nodes(url, user, password, tls, tls_ca, name)
         self._commands = Commands(patience, len(self._urls), strict, Spans(tracing, self._urls[0]))
-        self._commands.check_options(_addresses.ignored_options(url))
+        self._commands.take_options(url)
         self._usual, self._hasty_options, self._waiting = self._commands.options()
         self._loop: asyncio.AbstractEventLoop | None = None
         self._begin()
@@ -94,6 +94,7 @@ class SierraDB:
     def _begin(self) -> None:
         """Makes all that belongs to one event loop."""
         self._shared, self._hasty = self._open(self._usual), self._open(self._hasty_options)
+        self._commands.shared = self._shared, self._hasty
         self._following: set[Connections] = set()
         self._free = Places(CONNECTIONS)
         self._closed = asyncio.Event()
@@ -557,8 +558,8 @@ class SierraDB:
         cluster: Cluster = await anext(self._drive(_cluster.state(self._commands)))
         return cluster
 
-    async def execute(self, *words: str | bytes | float) -> Any:
-        return await anext(self._drive(self._commands.execute(words)))
+    async def execute(self, *words: str | bytes | float, repeatable: bool = False) -> Any:
+        return await anext(self._drive(self._commands.execute(words, repeatable)))
 
     async def close(self) -> None:
         self._enter_loop()
@@ -712,10 +713,16 @@ def _node(url: str, options: dict[str, Any]) -> redis.asyncio.Redis:
 class _Connection(redis.asyncio.Connection):
     """Tries the addresses of a host name side by side. By default, one that is silent uses up the time for all."""
 
+    ip = ""  # the one to connect to, if the client has chosen
+
     def _connection_arguments(self) -> Mapping[str, Any]:
         arguments = dict(super()._connection_arguments())
         if isinstance(asyncio.get_running_loop(), asyncio.BaseEventLoop):  # uvloop does not take the argument
             arguments["happy_eyeballs_delay"] = 0.25
+        if self.ip:
+            arguments["host"] = self.ip
+            if isinstance(self, redis.asyncio.SSLConnection):
+                arguments["server_hostname"] = self.host
         return arguments
 
 
