@@ -30,6 +30,7 @@ import * as retention from './retention.js';
 import { checkFilter, checkHashTags, checkPrefix, checkSelection, checkStream, checkUndefined, narrowing, select, type Filter } from './selection.js';
 import { eraseSnapshots } from './snapshot.js';
 import { firstStream, spansOf } from './spans.js';
+import { optionsIn } from './spread.js';
 import { watchesStates } from './state.js';
 import { transaction, type Appended, type Writer } from './transaction.js';
 import { work, type Client, type Working } from './worker.js';
@@ -72,7 +73,9 @@ export class SierraDB<E extends Events = Events> {
     }
     if (Number.isNaN(Number(patience ?? 0))) throw new TypeError('patience must be a number of milliseconds, such as 60_000');
     this.#nodes = new Nodes(url, { user, password, tls, name });
-    if (url.includes('?')) this.#mistakes.report('the options after the ? of an address have no effect; pass them after the URL, as in { tls: true }');
+    if (optionsIn(url).hasIgnored) {
+      this.#mistakes.report('the options after the ? of an address have no effect, except spread=true; pass them after the URL, as in { tls: true }');
+    }
     this.#patience = patience === undefined ? 30_000 : Number(patience);
     this.#probes = new Connection(this.#nodes, this.#mistakes, this.#patience, 0, probeName);
     this.#shared = new Connection(this.#nodes, this.#mistakes, this.#patience);
@@ -458,7 +461,7 @@ export class SierraDB<E extends Events = Events> {
     this.#following.add(connection).add(aside);
     const client: Client = {
       ask: (...words) => connection.askAsWorker(words, how.signal),
-      aside: (...words) => aside.ask(words),
+      aside: (...words) => aside.askOr(words, connection),
       mistakes: this.#mistakes,
       tracing: this.#correlating.tracing,
     };
@@ -570,10 +573,16 @@ export class SierraDB<E extends Events = Events> {
 
   /**
    * Sends any command, and returns the reply as node-redis gives it, with a Buffer for each bulk string. Once the command may
-   * have been carried out, it is not sent again. The connection is shared, so the command must neither block nor change its state.
+   * have been carried out, it is not sent again, and its error is also an instance of `Unknown`. The connection is shared, so
+   * the command must neither block nor change its state.
    */
   execute<Reply = unknown>(...words: Word[]): Promise<Reply> {
-    return this.#shared.ask(words, [], true);
+    return this.#shared.askRaw(words, false);
+  }
+
+  /** `execute` for a command that only reads, or carries the ids of its events. It is retried as an append is. */
+  executeRepeatable<Reply = unknown>(...words: Word[]): Promise<Reply> {
+    return this.#shared.askRaw(words, true);
   }
 
   /** Ends all loops and requests. Later ones fail. */

@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { ErrorReply } from 'redis';
-import { CertificateRefused, Matched, SierraError, Unknown, WrongVersion } from './errors.js';
+import { CertificateRefused, Matched, SierraError, Unknown, WrongVersion, alsoUnknown, isFull } from './errors.js';
 import type { Sent } from './event.js';
 import { Limit } from './limit.js';
 import { Lost, type Link, type Word } from './link.js';
@@ -28,7 +28,9 @@ const stopSeconds = 5; // for which a worker that was told to stop waits for a r
 type Request = {
   words: Word[];
   events: Sent[];
-  once?: boolean;
+  once?: boolean; // a command that may have been carried out is not sent again
+  isRaw?: boolean;
+  spare?: Connection; // takes the command if the node has no room for a link of this connection
   packed?: Word[];
   inOrder?: boolean; // the request does not wait to learn whether the node has packed pages
   check?: StrictCheck | undefined;
@@ -80,12 +82,19 @@ export class Connection {
     this.#appends.forEach((link) => link.close());
   }
 
-  /**
-   * Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events have ids.
-   * With `once`, a command that may have been carried out is not sent again.
-   */
-  ask<Reply>(words: Word[], events: Sent[] = [], once = false): Promise<Reply> {
-    return this.#ask({ words, events, once, seeksNewer: events.length > 0 });
+  /** Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events have ids. */
+  ask<Reply>(words: Word[], events: Sent[] = []): Promise<Reply> {
+    return this.#ask({ words, events, seeksNewer: events.length > 0 });
+  }
+
+  /** `ask` for a command of the program, which may be sent twice only if it is `repeatable`. */
+  askRaw<Reply>(words: Word[], repeatable: boolean): Promise<Reply> {
+    return this.#ask({ words, events: [], once: !repeatable, seeksNewer: repeatable, isRaw: true });
+  }
+
+  /** `ask`, but on `spare` if the node has no room for another connection. */
+  askOr<Reply>(words: Word[], spare: Connection): Promise<Reply> {
+    return this.#ask({ words, events: [], spare });
   }
 
   /**
@@ -166,6 +175,7 @@ export class Connection {
         if (!(e instanceof Lost && limit.over && code)) [error, code] = explained(e);
         landed ||= e instanceof Lost ? e.sent : unsure.includes(codeOf(e));
       }
+      if (request.spare && isFull(error)) return request.spare.ask(words);
       if (request.hasFallback && request.refusal) throw error;
       if (refused.includes(code)) refusing.add(node);
       else refusing.delete(node);
@@ -175,7 +185,7 @@ export class Connection {
       const final = refusing.has(node) ? refusing.size === this.#nodes.count : code && !isTransient(error, code);
       const patience = this.#nodes.met || awaitsNode ? this.#patience : firstContact;
       // Time alone says nothing: the program may have been busy with other things.
-      const late = performance.now() - began > patience && tries > (this.#nodes.met ? 1 : this.#nodes.count);
+      const late = performance.now() - began > patience && tries > (this.#nodes.met ? 1 : this.#nodes.choices);
       if (!(this.closed || limit.over || (once && landed)) && (passesOver || !(late || final))) {
         if (!stop?.aborted) await this.pause(Math.ceil(pause * this.#jitter));
         if (stop?.aborted) this.close(stop.reason);
@@ -183,6 +193,7 @@ export class Connection {
       }
       if (this.closed) error = this.#end.signal.reason;
       else if (!awaitsNode) this.#adviseWaiting(error, code);
+      if (request.isRaw && landed) throw unknownOutcome(error, once || !code || unsure.includes(code));
       const mayBeOlder = isUnknownToNode(error); // than the node that may have stored the events
       const certain = isSure(code, words) && !mayBeOlder && !check?.wasEscaped(error);
       if (events.length > 0 && landed && !certain && !passed(error, events)) throw new Unknown(events.map((e) => e.id), error);
@@ -247,6 +258,12 @@ export class Connection {
     } catch (e) {
       if (this.closed) throw e; // the program has ended the request, which says nothing about the node
       if (e instanceof ErrorReply) this.#nodes.answered();
+      if (isFull(e)) {
+        link.close();
+        if (!request.spare) link.noteFailure();
+        if (!request.spare && this.#nodes.choices > 1) this.#nodes.leave(turn, false);
+        throw e;
+      }
       if (e instanceof ErrorReply && needsUpgrade.test(e.message)) {
         request.refusal = e;
         throw e;
@@ -281,7 +298,14 @@ function withEffect(error: unknown, effect: string): unknown {
   return Object.setPrototypeOf(copy, Object.getPrototypeOf(error) as object);
 }
 
-const isTransient = (error: unknown, code: string): boolean => passing.includes(code) && !needsOperator.test((error as Error).message);
+/** A refusal of a later try must not keep its class, since that would say that nothing was done. */
+function unknownOutcome(error: unknown, keepsClass: boolean): Error {
+  const copy = withEffect(error, 'the outcome is unknown: the command may have been carried out');
+  return keepsClass && copy instanceof Error ? alsoUnknown(copy) : new Unknown([], error);
+}
+
+const isTransient = (error: unknown, code: string): boolean =>
+  isFull(error) || (passing.includes(code) && !needsOperator.test((error as Error).message));
 
 const codeOf = (e: unknown): string => (e instanceof ErrorReply ? e.message.split(' ', 1)[0]! : '');
 

@@ -44,10 +44,28 @@ export class CertificateRefused extends Error {
   }
 }
 
-/** The append may have landed. The same events with these `ids` land once, and tell. */
+const unknownOutcomes = new WeakSet<object>();
+
+/**
+ * The append may have landed. The same events with these `ids` land once, and tell. The error of a raw command that may have
+ * been carried out is an instance too, without ids.
+ */
 export class Unknown extends Error {
   constructor(readonly ids: string[], cause: unknown) {
-    super(`outcome of the append of ${ids.join(', ')} unknown: ${String(cause)}`, { cause });
+    super(`outcome of the ${ids.length > 0 ? `append of ${ids.join(', ')}` : 'command'} unknown: ${String(cause)}`, { cause });
     this.name = 'Unknown';
   }
+
+  static [Symbol.hasInstance](error: unknown): boolean {
+    return Function.prototype[Symbol.hasInstance].call(this, error) || (this === Unknown && unknownOutcomes.has(error as object));
+  }
 }
+
+/** Makes an error an instance of `Unknown` as well. It keeps its class and its code. */
+export function alsoUnknown(error: Error): Error {
+  unknownOutcomes.add(error);
+  return Object.assign(error, { ids: [] });
+}
+
+/** Whether a node has refused a connection because of its own limit, or that of the user. */
+export const isFull = (error: unknown): boolean => error instanceof Error && /^(ERR|UNAVAILABLE) max number of clients/.test(error.message);

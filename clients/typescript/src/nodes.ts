@@ -1,7 +1,8 @@
 import dns from 'node:dns';
 import type { LookupFunction } from 'node:net';
-import { parseAddresses } from './addresses.js';
+import { parseAddresses, type Address } from './addresses.js';
 import { Link, type Login } from './link.js';
+import { Host, optionsIn, shuffled } from './spread.js';
 
 /** The milliseconds that a node has for a reply, however short the patience. */
 export const shortest = 1000;
@@ -11,9 +12,10 @@ export const shortest = 1000;
  * address may be that of a load balancer, so the next node is then wherever a new connection leads.
  */
 export class Nodes {
-  readonly #addresses;
+  readonly #addresses: Address[];
   readonly #login: Login;
   readonly #rotations: number[]; // for each node, how many IP addresses of its name are moved to the end
+  readonly #hosts: Host[] = []; // for each node, if the client spreads
   #turn = 0;
   #silent = 0; // how often a node was silent since the last reply
   met = false; // one has answered
@@ -21,11 +23,20 @@ export class Nodes {
   constructor(list: string, login: Login) {
     this.#login = login;
     this.#addresses = parseAddresses(list);
+    if (optionsIn(list).spreads) {
+      this.#addresses = shuffled(this.#addresses, ({ host, port }) => `${host}:${port}`);
+      this.#hosts = this.#addresses.map(() => new Host());
+    }
     this.#rotations = this.#addresses.map(() => 0);
   }
 
   get count(): number {
     return this.#addresses.length;
+  }
+
+  /** How many links it takes to try all nodes. */
+  get choices(): number {
+    return this.#hosts.reduce((sum, host) => sum + host.count - 1, this.count);
   }
 
   get turn(): number {
@@ -43,6 +54,8 @@ export class Nodes {
 
   connect(silence: number, name = this.#login.name): Link {
     const node = this.#turn % this.count;
+    const host = this.#hosts[node];
+    if (host) return new Link(this.#addresses[node]!, { ...this.#login, name }, silence, ...host.route());
     const rotation = this.#rotations[node]!;
     // An IP address that accepts connections may still not serve them, so the next link begins with another one.
     const onFailure = () => {

@@ -2,7 +2,7 @@ import { hostname } from 'node:os';
 import { inspect } from 'node:util';
 import { asCause } from './cause.js';
 import { needsUpgrade } from './connection.js';
-import { SierraError } from './errors.js';
+import { SierraError, isFull } from './errors.js';
 import type { Events } from './event.js';
 import { jobOf, stateOf, type Ask, type Dealt, type Job, type Leased } from './groups.js';
 import type { Tracing } from './lineage.js';
@@ -288,7 +288,7 @@ class Batch {
       lost = this.#running !== undefined && !held.has(this.#running.receipt);
       [this.#worker.timeout, this.#worker.older] = [reply.timeout_ms, false];
     } catch (error) {
-      if (!(error instanceof SierraError && error.code === 'ERR')) throw error;
+      if (!(error instanceof SierraError && error.code === 'ERR') || isFull(error)) throw error;
       this.#worker.timeout ||= 3 * renewEvery; // an older release can't tell
       this.#worker.older = true;
     }

@@ -3,15 +3,17 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { parseAddresses } from '../src/addresses.js';
+import { optionsIn } from '../src/spread.js';
 
-type Case = { input: string; addresses?: string[]; error?: string; user?: string; password?: string; tls?: boolean };
+type Case = { input: string; addresses?: string[]; error?: string; user?: string; password?: string; tls?: boolean; spread?: boolean };
 
 const written = ({ host, port }: { host: string; port: number }) => (host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`);
 
 test('addresses', () => {
   const cases = JSON.parse(readFileSync('../cases/addresses.json', 'utf8')) as Case[];
   assert.ok(cases.length >= 50);
-  for (const { input, addresses, error, user, password, tls = false } of cases) {
+  for (const { input, addresses, error, user, password, tls = false, spread = false } of cases) {
+    assert.equal(optionsIn(input).spreads, spread, input);
     if (addresses) assert.deepEqual(parseAddresses(input).map(written), addresses, input);
     else assert.throws(() => parseAddresses(input), (e) => e instanceof TypeError && e.message.includes(error!) && !e.message.includes('secret'), input);
     if (addresses) for (const a of parseAddresses(input)) assert.deepEqual([a.username, a.password, a.tls], [user, password, tls], input);
