@@ -41,6 +41,8 @@ final class Call {
         LEASED_UNTIL_END,
         /** A raw command, only while no try can have had an effect. */
         AT_MOST_ONCE,
+        /** A raw command that is retried as an append is. */
+        RAW_REPEATABLE,
         /** A command that its caller repeats. */
         SINGLE_TRY
     }
@@ -52,7 +54,7 @@ final class Call {
 
     private static final Set<String> TRANSIENT = Set.of(CONNECTION, BUSY, UNAVAILABLE, LOADING, NOTLEADER, TIMEOUT);
     private static final Set<String> FAIL_OVER = Set.of(CONNECTION, UNAVAILABLE, LOADING, TIMEOUT);
-    private static final Set<String> UNCERTAIN = Set.of(CONNECTION, INTERRUPTED, TIMEOUT, DBOPFAILED);
+    static final Set<String> UNCERTAIN = Set.of(CONNECTION, INTERRUPTED, TIMEOUT, DBOPFAILED);
     // These are final once every node has said so.
     private static final Set<String> REFUSALS = Set.of(CERTIFICATE, DENIED);
     // After these commands, a connection is of no use to other calls.
@@ -66,7 +68,7 @@ final class Call {
 
     // A leader that is cut off holds an append for 10 s, so the longest timeout is above that. The first try has a
     // shorter one if another node could answer.
-    private static final int TIMEOUT_MAX_MILLIS = 15_000;
+    static final int TIMEOUT_MAX_MILLIS = 15_000;
     private static final int FIRST_TIMEOUT_MILLIS = 4000;
     private static final int TIMEOUT_MIN_MILLIS = 1000;
     private static final int PAUSE_MAX_MILLIS = 1000;
@@ -112,7 +114,12 @@ final class Call {
 
     /** Runs an append, which first goes to the leader for its partition key if the pool has a link to that node. */
     Reply runAppend(String key) {
-        return inTurn(() -> pool.leaderOf(key).flatMap(this::attemptAtLeader).orElseGet(this::retry));
+        return inTurn(() -> pool.leaderOf(key).flatMap(link -> attemptAtLeader(link, exchange)).orElseGet(this::retry));
+    }
+
+    /** Runs a read, which first goes over a link if there is one. */
+    Reply runRead(Optional<Leaders.Link> link) {
+        return inTurn(() -> link.flatMap(to -> attemptAtLeader(to, Connection::readWithTick)).orElseGet(this::retry));
     }
 
     private Reply inTurn(Supplier<Reply> tries) {
@@ -135,14 +142,14 @@ final class Call {
     }
 
     /**
-     * Returns nothing if the append has to take the usual way, which its event ids make safe. That includes a refusal
+     * Returns nothing if the command has to take the usual way, which event ids make safe. That includes a refusal
      * such as WRONGVER, which tells of an event but has no tick.
      */
-    private Optional<Reply> attemptAtLeader(Leaders.Link link) {
+    private Optional<Reply> attemptAtLeader(Leaders.Link link, Exchange how) {
         Connection connection = null;
         try {
             connection = link.take();
-            return Optional.of(exchange.exchange(connection, command, Leaders.PATIENCE_MILLIS));
+            return Optional.of(how.exchange(connection, command, Leaders.PATIENCE_MILLIS));
         } catch (SierraException e) {
             uncertainAtLeader = connection != null && UNCERTAIN.contains(e.code());
             if (e.is(INTERRUPTED)) {
@@ -195,8 +202,10 @@ final class Call {
         Connection connection = pool.take(generation, timeout);
         tried = connection;
         boolean sent = false;
+        boolean isRaw = kind == Kind.AT_MOST_ONCE || kind == Kind.RAW_REPEATABLE;
+        boolean isSpent = isRaw && STATEFUL.contains(command.name());
         try {
-            if (kind == Kind.AT_MOST_ONCE) {
+            if (kind == Kind.AT_MOST_ONCE || (isRaw && connection.usesTicks())) {
                 // An idle connection may have broken unnoticed. And the command may be an append, which names no tick.
                 connection.exchange(connection.usesTicks() ? Ticks.request() : new Command("PING"), timeout);
             }
@@ -204,9 +213,10 @@ final class Call {
             return exchange.exchange(connection, command, timeout);
         } catch (SierraException e) {
             uncertain |= sent && UNCERTAIN.contains(e.code());
+            isSpent |= e.isFull(); // an admin is refused only after the login
             throw e;
         } finally {
-            if (kind == Kind.AT_MOST_ONCE && STATEFUL.contains(command.name())) {
+            if (isSpent) {
                 pool.discard(connection);
             } else {
                 pool.giveBack(pool.node(generation), connection);
@@ -238,6 +248,10 @@ final class Call {
         }
         if (needsUpgrade(e)) {
             needsUpgrade = e;
+        } else if (e.isFull()) {
+            if (!pool.makeRoom(generation) && pool.nodes() > 1 && kind != Kind.SINGLE_TRY) {
+                pool.leave(generation);
+            }
         } else if (refusing.contains(node) || FAIL_OVER.contains(e.code()) || isFromOlderNode(e)) {
             leave(generation);
         }
@@ -299,7 +313,8 @@ final class Call {
         if (REFUSALS.contains(e.code())) {
             return refusing.size() == pool.nodes();
         }
-        return !TRANSIENT.contains(e.code()) && !(kind == Kind.APPEND && e.is(DBOPFAILED));
+        boolean hasIds = kind == Kind.APPEND || kind == Kind.RAW_REPEATABLE;
+        return !TRANSIENT.contains(e.code()) && !e.isFull() && !(hasIds && e.is(DBOPFAILED));
     }
 
     private boolean keepsWaiting(SierraException e) {

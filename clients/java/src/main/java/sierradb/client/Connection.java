@@ -21,7 +21,7 @@ import redis.clients.jedis.exceptions.JedisConnectionException;
 import redis.clients.jedis.exceptions.JedisDataException;
 
 /**
- * A connection to one node, for one thread at a time. Any thread may ping or close it.
+ * A connection to one node, for one command at a time. Any thread may ping or close it.
  *
  * <p>This is the only class that uses Jedis, and it uses only the part that is the same in Jedis 5 to 8.
  */
@@ -80,7 +80,7 @@ final class Connection {
         packs = node.get("packed_pages").numberOr(0) >= 1;
         argumentMax = node.get("max_argument_bytes").numberOr(Long.MAX_VALUE);
         commandMax = node.get("max_command_bytes").numberOr(Long.MAX_VALUE);
-        usesTicks = options.appendsToLeaders() && knowsTicks(timeoutMillis);
+        usesTicks = (options.appendsToLeaders() || options.routesReads()) && knowsTicks(timeoutMillis);
     }
 
     private boolean knowsTicks(int timeoutMillis) {
@@ -95,7 +95,7 @@ final class Connection {
         }
     }
 
-    /** Returns whether the client appends at the leaders, and the node knows AFTER_TICK. */
+    /** Returns whether the client sends commands to the leaders, and the node knows AFTER_TICK. */
     boolean usesTicks() {
         return usesTicks;
     }
@@ -169,10 +169,10 @@ final class Connection {
         boolean gotTick = false;
         try {
             if (!usesTicks || !command.takesTick()) {
-                return transmit(command, timeoutMillis);
+                return transmit(command, false, timeoutMillis);
             }
             long named = ticks.highest();
-            Reply reply = transmit(command.afterTick(named), timeoutMillis);
+            Reply reply = transmit(command.afterTick(named), false, timeoutMillis);
             ticks.note(named, reply.get("tick").numberOr(named));
             gotTick = true;
             return reply;
@@ -183,7 +183,15 @@ final class Connection {
         }
     }
 
-    private Reply transmit(Command command, int timeoutMillis) {
+    /**
+     * Sends a read and ETICK together. A node takes that tick when it sends the reply, so the tick covers the events
+     * that were read, and costs no round trip.
+     */
+    Reply readWithTick(Command command, int timeoutMillis) {
+        return transmit(command, true, timeoutMillis);
+    }
+
+    private Reply transmit(Command command, boolean asksForTick, int timeoutMillis) {
         List<byte[]> words = command.words(packs);
         long size = checkSize(words);
         boolean answered = false;
@@ -191,8 +199,18 @@ final class Connection {
         try {
             socket.setSoTimeout(timeoutMillis + command.blockMillis());
             readPings();
-            write(words, size > UNBLOCKED_BYTES, timeoutMillis);
+            if (asksForTick) {
+                wire.buffer(words);
+                wire.send(new Command("ETICK").words(false));
+                unreadPings++; // if the read is refused, the tick is skipped like the reply to a PING
+            } else {
+                write(words, size > UNBLOCKED_BYTES, timeoutMillis);
+            }
             Reply reply = new Reply(wire.getOne());
+            if (asksForTick) {
+                unreadPings--;
+                ticks.note(0, new Reply(wire.getOne()).get("tick").number());
+            }
             answered = true;
             hasServed = true;
             return reply;
@@ -301,8 +319,12 @@ final class Connection {
             super(() -> connected);
         }
 
-        void send(List<byte[]> words) {
+        void buffer(List<byte[]> words) {
             sendCommand(() -> words.get(0), words.subList(1, words.size()).toArray(byte[][]::new));
+        }
+
+        void send(List<byte[]> words) {
+            buffer(words);
             flush();
         }
     }

@@ -82,6 +82,6 @@ final class History {
     }
 
     private Reply read() {
-        return pool.call(stream.command("EREAD", "FROM", next, "COUNT", Paged.PAGE).packed(false));
+        return pool.read(stream, stream.command("EREAD", "FROM", next, "COUNT", Paged.PAGE).packed(false));
     }
 }

@@ -15,9 +15,16 @@ final class Host {
 
     private final Address address;
     private final Resolver resolver;
-    private volatile InetAddress lastFailed;
+    private final boolean spreads;
+    private InetAddress lastFailed; // guarded by this, as is chosen
+    private InetAddress chosen; // by a client that spreads; it stays first when the name gets further addresses
 
     Host(Address address, Resolver resolver) {
+        this(address, resolver, false);
+    }
+
+    Host(Address address, Resolver resolver, boolean spreads) {
+        this.spreads = spreads;
         this.address = address;
         this.resolver = resolver;
     }
@@ -29,11 +36,20 @@ final class Host {
     /** Returns the IP addresses. The one that has failed last comes last, since it may accept connections and hang. */
     List<InetAddress> resolve() throws UnknownHostException {
         List<InetAddress> all = new ArrayList<>(List.of(resolver.resolve(address.host())));
-        Collections.rotate(all, -(all.indexOf(lastFailed) + 1));
+        if (spreads) {
+            all.sort(Spread.order(InetAddress::getHostAddress));
+        }
+        synchronized (this) {
+            Collections.rotate(all, -(all.contains(chosen) ? all.indexOf(chosen) : all.indexOf(lastFailed) + 1));
+            chosen = spreads ? all.get(0) : null;
+        }
         return all;
     }
 
-    void noteFailure(InetAddress ip) {
-        lastFailed = ip;
+    synchronized void noteFailure(InetAddress ip) {
+        if (chosen == null || chosen.equals(ip)) {
+            lastFailed = ip;
+            chosen = null;
+        }
     }
 }

@@ -3,9 +3,7 @@ package sierradb.client;
 import java.lang.System.Logger.Level;
 import java.net.InetAddress;
 import java.time.Duration;
-import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.Deque;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -17,34 +15,37 @@ import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * Knows which node leads each bucket, and has connections to those nodes, except for the current node of the pool. A
- * thread refreshes both while the program appends, so no append waits for the table or for a node that is out of reach.
+ * thread refreshes both while the program is busy, so no call waits for the table or for a node that is out of reach.
  */
 final class Leaders {
-    /** How long an append waits for a leader. A cluster replaces a silent leader in about that time. */
+    /** How long a call waits for a leader. A cluster replaces a silent leader in about that time. */
     static final int PATIENCE_MILLIS = 500;
 
     private static final Duration MAX_AGE = Duration.ofSeconds(2);
     private static final int PROBE_MILLIS = 2000;
 
     /**
-     * The table costs the node and the client about as much as one append for each bucket, so a client that appends
-     * little must not ask for it. A refresh waits for so many appends for each partition, since HELLO gives only the
+     * The table costs the node and the client about as much as one append for each bucket, so a client that does
+     * little must not ask for it. A refresh waits for so many calls for each partition, since HELLO gives only the
      * number of partitions.
      */
-    private static final int APPENDS_PER_PARTITION = 4;
-    private static final int APPENDS_PER_REFRESH_MAX = 4096;
+    private static final int CALLS_PER_PARTITION = 4;
+    private static final int CALLS_PER_REFRESH_MAX = 4096;
 
-    /** The ids of the leaders' nodes, by bucket. An id is empty if it is unknown, or that of the pool's node. */
-    private record Table(int partitions, List<String> ids) {
-        static final Table EMPTY = new Table(0, List.of());
+    /**
+     * The ids of the leaders' nodes by bucket, and whether the pool's node has a replica that is well. An id is empty
+     * if it is unknown, or that of the pool's node.
+     */
+    private record Table(int partitions, List<String> ids, List<Boolean> local) {
+        static final Table EMPTY = new Table(0, List.of(), List.of());
     }
 
     private final Pool pool;
     private final Ticks ticks = new Ticks();
     private final Map<String, Link> links = new ConcurrentHashMap<>();
     private final AtomicBoolean refreshing = new AtomicBoolean();
-    private final AtomicLong appends = new AtomicLong(); // since the last refresh began
-    private volatile long appendsDue = Long.MAX_VALUE;
+    private final AtomicLong calls = new AtomicLong(); // since the last refresh began
+    private volatile long callsDue = Long.MAX_VALUE;
     private volatile Table table = Table.EMPTY;
     private volatile Deadline refreshAt = Deadline.after(Duration.ZERO);
 
@@ -54,9 +55,18 @@ final class Leaders {
 
     /** Returns the link to the leader for the partition key of a command, if there is one. */
     Optional<Link> linkFor(String key) {
-        boolean isWorthIt = appends.incrementAndGet() >= appendsDue;
+        return Route.parseKey(key).flatMap(id -> linkFor(id, true));
+    }
+
+    /** Returns the link to the leader for a stream, unless the pool's node has that stream itself. */
+    Optional<Link> linkForRead(StreamId stream) {
+        return linkFor(stream.withKey().partitionKey(), false);
+    }
+
+    private Optional<Link> linkFor(UUID key, boolean needsLeader) {
+        boolean isWorthIt = calls.incrementAndGet() >= callsDue;
         if (isWorthIt && refreshAt.passed() && refreshing.compareAndSet(false, true)) {
-            appends.set(0);
+            calls.set(0);
             Thread thread = new Thread(this::refresh, "sierradb-leaders");
             thread.setDaemon(true);
             thread.start();
@@ -65,13 +75,14 @@ final class Leaders {
         if (known.ids().isEmpty() || known.partitions() == 0) {
             return Optional.empty();
         }
-        return Route.parseKey(key)
-                .map(id -> links.get(known.ids().get(Route.bucketOf(id, known.partitions(), known.ids().size()))));
+        int bucket = Route.bucketOf(key, known.partitions(), known.ids().size());
+        return needsLeader || !known.local().get(bucket)
+                ? Optional.ofNullable(links.get(known.ids().get(bucket))) : Optional.empty();
     }
 
     /** Takes the number of partitions that a node has reported. */
     void notePartitions(int partitions) {
-        appendsDue = Math.min((long) APPENDS_PER_PARTITION * partitions, APPENDS_PER_REFRESH_MAX);
+        callsDue = Math.min((long) CALLS_PER_PARTITION * partitions, CALLS_PER_REFRESH_MAX);
     }
 
     Ticks ticks() {
@@ -87,7 +98,7 @@ final class Leaders {
         try {
             new Survey().run();
         } catch (SierraException e) {
-            SierraDB.LOG.log(Level.DEBUG, () -> "the leaders are unknown, so appends are forwarded: " + e.getMessage());
+            SierraDB.LOG.log(Level.DEBUG, () -> "the leaders are unknown, so calls are forwarded: " + e.getMessage());
             table = Table.EMPTY;
             dropAll();
         } finally {
@@ -118,7 +129,9 @@ final class Leaders {
                     reported.put(id, leader.get().address());
                 }
             }
-            table = new Table(home.partitions(), ids);
+            List<Boolean> local = state.buckets().stream().map(bucket -> bucket.replicas().stream()
+                    .anyMatch(replica -> replica.node() == state.node() && replica.state().equals("ok"))).toList();
+            table = new Table(home.partitions(), ids, local);
             links.values().stream().filter(link -> !reported.containsKey(link.id)).forEach(Link::drop);
             for (Host host : candidates(reported)) {
                 boolean known = links.values().stream().anyMatch(link -> link.host.address().equals(host.address()));
@@ -173,8 +186,8 @@ final class Leaders {
     final class Link {
         private final String id;
         private final Host host;
-        private final Deque<Connection> idle = new ArrayDeque<>(); // guarded by this, as is dropped
-        private boolean dropped;
+        private final Idle idle = new Idle(Idle.LIFETIME, 0, pool::discard);
+        private boolean dropped; // guarded by this
 
         private Link(String id, Host host) {
             this.id = id;
@@ -182,10 +195,9 @@ final class Leaders {
         }
 
         Connection take() {
-            synchronized (this) {
-                if (!idle.isEmpty()) {
-                    return idle.removeFirst();
-                }
+            Connection unused = idle.take();
+            if (unused != null) {
+                return unused;
             }
             Connection connection = pool.connect(host, PATIENCE_MILLIS);
             if (!connection.nodeId().equals(id) || !connection.usesTicks()) {
@@ -200,7 +212,7 @@ final class Leaders {
             if (dropped || connection.isClosed()) {
                 pool.discard(connection);
             } else {
-                idle.addFirst(connection);
+                idle.put(connection);
             }
         }
 
@@ -208,8 +220,7 @@ final class Leaders {
         synchronized void drop() {
             links.remove(id, this);
             dropped = true;
-            idle.forEach(pool::discard);
-            idle.clear();
+            idle.takeAll().forEach(pool::discard);
         }
     }
 }

@@ -94,7 +94,7 @@ final class Leases {
     }
 
     private void run() {
-        Function<Command, Reply> node = command -> new Call(pool, command, Call.Kind.SINGLE_TRY).run();
+        Function<Command, Reply> node = this::ask;
         while (pool.pause(Math.max(1, TimeUnit.NANOSECONDS.toMillis(intervalNanos() / 2)))) {
             Batch batch = current;
             if (!batch.isKept() || batch.nanosSinceRenewal() < intervalNanos()) {
@@ -118,6 +118,16 @@ final class Leases {
         }
     }
 
+    /** Uses the worker's own connection if the node has no room for a second one. */
+    Reply ask(Command command) {
+        try {
+            return new Call(pool, command, Call.Kind.SINGLE_TRY).run();
+        } catch (SierraException e) {
+            Connection own = reading.leasing().filter(connection -> e.isFull()).orElseThrow(() -> e);
+            return own.exchange(command, Call.TIMEOUT_MAX_MILLIS);
+        }
+    }
+
     private long intervalNanos() {
         return Math.min(renewalNanos, timeoutNanos / 3);
     }
@@ -130,7 +140,7 @@ final class Leases {
             guessed = false;
             batch.renewed(sent, reply.get("receipts").list(Reply::text), new Deadline(sent + timeoutNanos));
         } catch (SierraException e) {
-            if (!e.is(SierraException.ERR)) {
+            if (!e.is(SierraException.ERR) || e.isFull()) {
                 throw e;
             }
             timeoutNanos = timeoutNanos == 0 ? 3 * renewalNanos : timeoutNanos;

@@ -30,6 +30,7 @@ public final class Options {
     private int maxConnections = 64;
     private boolean strict;
     private boolean appendToLeaders;
+    private boolean routeReads;
     private boolean correlationTag;
     private Tracing tracing;
 
@@ -142,6 +143,16 @@ public final class Options {
     }
 
     /**
+     * Sets whether the reads of a stream go to the leader of its bucket if the client's own node has no replica of it;
+     * false by default. That covers reads, versions, aggregates and decisions of one stream.
+     */
+    public Options routeReads(boolean enabled) {
+        Options o = copy();
+        o.routeReads = enabled;
+        return o;
+    }
+
+    /**
      * Sets whether the events of {@link Once} get the tag {@code $correlation:ID}, by which the console finds all
      * effects of a request; false by default.
      */
@@ -164,6 +175,10 @@ public final class Options {
 
     boolean addsCorrelationTag() {
         return correlationTag;
+    }
+
+    boolean routesReads() {
+        return routeReads;
     }
 
     boolean appendsToLeaders() {
@@ -210,6 +225,7 @@ public final class Options {
         o.maxConnections = maxConnections;
         o.strict = strict;
         o.appendToLeaders = appendToLeaders;
+        o.routeReads = routeReads;
         o.correlationTag = correlationTag;
         o.tracing = tracing;
         return o;

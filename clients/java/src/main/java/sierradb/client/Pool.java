@@ -2,12 +2,10 @@ package sierradb.client;
 
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Deque;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
@@ -19,16 +17,25 @@ import java.util.concurrent.atomic.AtomicLong;
  * generation, and retires the connections of earlier ones: behind a load balancer, only a new one reaches another node.
  */
 final class Pool {
+    // After a node has refused a connection, calls wait for the open ones, each for a while before it asks again.
+    private static final Duration FULL_FOR = Duration.ofSeconds(5);
+    private static final int WAIT_MILLIS = 2000;
+    // The generation of the connections to the leaders, which no other call can use.
+    private static final long ROUTED = -1;
+
+    private final Pool shared; // the pool of the client's calls, which may be this one
     private final List<Host> hosts;
     private final Options options;
     private final Mistakes mistakes;
     private final AtomicBoolean answered;
     private final AtomicLong generation; // shared by all pools of a client
     private final Semaphore turns;
-    private final List<Deque<Connection>> idle = new ArrayList<>();
+    private final List<Idle> idle = new ArrayList<>();
     private final Set<Connection> open = ConcurrentHashMap.newKeySet();
     private final CountDownLatch stopped = new CountDownLatch(1);
     private final Leaders leaders;
+    private final AtomicBoolean owesRoom = new AtomicBoolean(); // the next connection that comes back is closed
+    private volatile Deadline fullUntil = Deadline.after(Duration.ZERO);
     private volatile boolean closed;
     private volatile Connection lastUsed;
     private volatile Connection leasing;
@@ -38,15 +45,16 @@ final class Pool {
     }
 
     private Pool(List<Host> hosts, Options options, Mistakes mistakes, AtomicBoolean answered, AtomicLong generation,
-            Leaders shared) {
+            Pool shared) {
+        this.shared = shared == null ? this : shared;
         this.hosts = hosts;
         this.options = options;
         this.mistakes = mistakes;
         this.answered = answered;
-        leaders = shared == null ? new Leaders(this) : shared;
+        leaders = shared == null ? new Leaders(this) : shared.leaders;
         this.generation = generation;
         turns = new Semaphore(options.maxConnections(), true);
-        hosts.forEach(host -> idle.add(new ConcurrentLinkedDeque<>()));
+        hosts.forEach(host -> idle.add(new Idle(Idle.LIFETIME, 1, this::retire)));
     }
 
     /** Returns a pool for one loop. The server ties lag and leases to a connection, and a blocking read occupies it. */
@@ -57,12 +65,30 @@ final class Pool {
     /** Returns such a pool whose connections have another name. */
     Pool dedicated(String name) {
         checkOpen();
-        return new Pool(hosts, options.name(name), mistakes, answered, generation, leaders);
+        return new Pool(hosts, options.name(name), mistakes, answered, generation, shared);
     }
 
     /** Sends a command that is safe to repeat until it is answered, or the patience is used up. */
     Reply call(Command command) {
         return new Call(this, command, Call.Kind.REPEATABLE).run();
+    }
+
+    /** Sends a command that reads one stream, to a node that has the stream if the client routes its reads. */
+    Reply read(StreamId stream, Command command) {
+        if (!options.routesReads() || closed) {
+            return call(command);
+        }
+        return new Call(this, command, Call.Kind.REPEATABLE).runRead(leaders.linkForRead(stream));
+    }
+
+    /** Sends a command of the program, and tells it if the outcome is unknown. */
+    Reply execute(Command command, Call.Kind kind) {
+        Call call = new Call(this, command, kind);
+        try {
+            return call.run();
+        } catch (SierraException e) {
+            throw call.isUncertain() ? new UnknownOutcomeException(e) : e;
+        }
     }
 
     /**
@@ -143,6 +169,11 @@ final class Pool {
         leasing = lastUsed;
     }
 
+    /** Returns the connection that has a worker's leases, unless the worker reads. */
+    Optional<Connection> leasing() {
+        return Optional.ofNullable(leasing);
+    }
+
     void endLeases() {
         leasing = null;
         open.stream().filter(connection -> connection.generation() < generation()).forEach(this::discard);
@@ -175,26 +206,56 @@ final class Pool {
 
     Connection take(long in, int timeoutMillis) {
         checkOpen();
-        Deque<Connection> unused = idle.get(node(in));
-        for (Connection c = unused.pollFirst(); c != null; c = unused.pollFirst()) {
+        for (Connection c = unused(in, timeoutMillis); c != null; c = unused(in, timeoutMillis)) {
             if (c.generation() >= in) {
                 return c;
             }
-            if (c != leasing) {
-                discard(c);
-            }
+            retire(c);
         }
         try {
-            return connect(hosts.get(node(in)), timeoutMillis);
+            return connect(hosts.get(node(in)), in, timeoutMillis);
         } catch (SierraException e) {
             leaders.dropAll(); // they may be why the node has no room for another connection
             throw e;
         }
     }
 
-    /** Opens a connection, which is closed with the pool at the latest. */
+    private Connection unused(long in, int timeoutMillis) {
+        Idle unused = idle.get(node(in));
+        return fullUntil.passed() || count(in) == 0 ? unused.take()
+                : unused.await(Math.min(timeoutMillis, WAIT_MILLIS));
+    }
+
+    private long count(long in) {
+        return open.stream().filter(connection -> connection.generation() == in).count();
+    }
+
+    /** Takes a refusal for too many connections, and returns whether the caller can hope for one of this client's. */
+    boolean makeRoom(long in) {
+        fullUntil = Deadline.after(FULL_FOR);
+        shared.fullUntil = fullUntil;
+        if (count(in) > 0) {
+            return true;
+        }
+        if (shared.count(in) < 2) {
+            return false;
+        }
+        Connection spare = shared.idle.get(node(in)).take();
+        if (spare == null) {
+            shared.owesRoom.set(true);
+        } else {
+            shared.discard(spare);
+        }
+        return true;
+    }
+
+    /** Opens a connection to a leader, which is closed with the pool at the latest. */
     Connection connect(Host host, int timeoutMillis) {
-        Connection connection = new Connection(host, leaders.ticks(), generation());
+        return connect(host, ROUTED, timeoutMillis);
+    }
+
+    private Connection connect(Host host, long in, int timeoutMillis) {
+        Connection connection = new Connection(host, leaders.ticks(), in);
         open.add(connection);
         try {
             checkOpen(); // close may have missed the new connection
@@ -203,19 +264,24 @@ final class Pool {
             noteAnswer();
             return connection;
         } catch (RuntimeException e) {
-            if (!isCancelled()) {
+            discard(connection);
+            boolean stays = e instanceof SierraException refusal && refusal.isFull() && shared.count(in) > 0;
+            if (!isCancelled() && !stays) {
                 connection.noteFailure();
             }
-            discard(connection);
             throw e;
         }
     }
 
     /** Takes a connection back. If it has broken by itself, the idle ones to its node probably have, too. */
     void giveBack(int node, Connection connection) {
+        if (!connection.isClosed() && owesRoom.compareAndSet(true, false)) {
+            discard(connection);
+            return;
+        }
         if (!connection.isClosed()) {
             lastUsed = connection;
-            idle.get(node).addFirst(connection);
+            idle.get(node).put(connection);
             return;
         }
         if (isCancelled()) {
@@ -223,14 +289,19 @@ final class Pool {
             return;
         }
         connection.noteFailure();
-        for (Connection c = connection; c != null; c = idle.get(node).pollFirst()) {
-            discard(c);
-        }
+        discard(connection);
+        idle.get(node).takeAll().forEach(this::discard);
     }
 
     /** Returns whether the program has ended the current thread's call, so that the node is not to blame. */
     private boolean isCancelled() {
         return closed || Thread.currentThread().isInterrupted();
+    }
+
+    private void retire(Connection connection) {
+        if (connection != leasing) {
+            discard(connection);
+        }
     }
 
     void discard(Connection connection) {

@@ -6,7 +6,7 @@ import java.util.function.ToLongFunction;
 
 /** Reads a range of a stream or a partition. */
 final class Scan extends Paged<Event> {
-    private final Pool pool;
+    private final Function<Command, Reply> node;
     private final Range range;
     private final ToLongFunction<Event> numberOf;
     private final Function<Object, Command> commandFrom;
@@ -14,14 +14,15 @@ final class Scan extends Paged<Event> {
     private long wanted;
     private long pageSize;
 
-    private Scan(Pool pool, Range range, ToLongFunction<Event> numberOf, Function<Object, Command> commandFrom) {
+    private Scan(Pool pool, Function<Command, Reply> node, Range range, ToLongFunction<Event> numberOf,
+            Function<Object, Command> commandFrom) {
         if (range.isInverted()) {
             pool.mistakes().report(range.isBackwards()
                     ? "the range is empty, because a backward read goes down from its start; "
                             + "give the higher number to Range.from, and the lower one to until"
                     : "the range is empty, because it ends before its start; to read downwards, add backwards()");
         }
-        this.pool = pool;
+        this.node = node;
         this.range = range;
         this.numberOf = numberOf;
         this.commandFrom = commandFrom;
@@ -31,7 +32,7 @@ final class Scan extends Paged<Event> {
     }
 
     static Scan ofStream(Pool pool, StreamId stream, Range range) {
-        return new Scan(pool, range, Event::version, from -> range.isBackwards()
+        return new Scan(pool, command -> pool.read(stream, command), range, Event::version, from -> range.isBackwards()
                 ? stream.command("ESCAN", from, "-") : stream.command("EREAD", "FROM", from).packed(false));
     }
 
@@ -40,7 +41,7 @@ final class Scan extends Paged<Event> {
         if (range.isBackwards() && !filter.isEmpty()) {
             throw SierraException.invalid("a partition can't be read backwards with a query");
         }
-        return new Scan(pool, range, Event::sequence, from -> range.isBackwards()
+        return new Scan(pool, pool::call, range, Event::sequence, from -> range.isBackwards()
                 ? new Command("EPSCAN", partition, from, "-")
                 : new Command("EPREAD", partition, "FROM", from, filter).packed(false).seekNewer());
     }
@@ -57,7 +58,7 @@ final class Scan extends Paged<Event> {
             end();
             return List.of();
         }
-        Reply page = pool.call(commandFrom.apply(next == Long.MAX_VALUE ? "+" : next).add("COUNT", count));
+        Reply page = node.apply(commandFrom.apply(next == Long.MAX_VALUE ? "+" : next).add("COUNT", count));
         List<Event> events = Events.ofPage(page, false);
         if (!events.isEmpty()) {
             next = numberOf.applyAsLong(events.get(events.size() - 1)) + (range.isBackwards() ? -1 : 1);

@@ -1,7 +1,6 @@
 package sierradb.client;
 
 import com.google.errorprone.annotations.CheckReturnValue;
-import java.net.InetAddress;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -54,14 +53,15 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      * Returns a client, which connects on first use.
      *
      * @param addresses one or more nodes, as in {@code db1,db2:9191} or {@code
-     *     rediss://app:PASSWORD@db1:9090,db2:9090}; the default port is 9090, but 6379 in a URL
+     *     rediss://app:PASSWORD@db1:9090,db2:9090}; the default port is 9090, but 6379 in a URL. With {@code
+     *     ?spread=true} at the end, all clients of the process begin at the same random node
      * @throws IllegalArgumentException if an address is malformed
      */
     public static SierraDB connect(String addresses, Options options) {
-        Pool pool = new Pool(Address.parseAll(addresses).stream()
-                .map(address -> new Host(options.applyTo(address), InetAddress::getAllByName)).toList(), options);
-        if (addresses.contains("?")) {
-            pool.mistakes().report("the options after the ? of an address have no effect; use Options instead");
+        Pool pool = new Pool(Spread.hostsOf(addresses, options), options);
+        if (Spread.hasOtherOptions(addresses)) {
+            pool.mistakes().report("the options after the ? of an address have no effect, except spread=true; "
+                    + "use Options instead");
         }
         return new SierraDB(pool);
     }
@@ -229,12 +229,12 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
 
     /** Returns the last version of a stream that may have a partition key. */
     public OptionalLong version(StreamId stream) {
-        return pool.call(stream.command("ESVER")).optionalNumber();
+        return pool.read(stream, stream.command("ESVER")).optionalNumber();
     }
 
     /** Returns the oldest version of a stream that was not trimmed: that of its next event if all were. */
     public long firstVersion(StreamId stream) {
-        return pool.call(stream.command("ESCAN", "-", "+", "COUNT", 1)).get("first_version").numberOr(0);
+        return pool.read(stream, stream.command("ESCAN", "-", "+", "COUNT", 1)).get("first_version").numberOr(0);
     }
 
     /** Returns the sequence of a partition's last event, or nothing if it never had one. */
@@ -437,9 +437,15 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      * changes about its connection, such as the user, does not last.
      *
      * @param arguments byte arrays, which are sent as they are; collections of arguments; or anything with a text
+     * @throws UnknownOutcomeException if the command may have been carried out
      */
     public Reply execute(String command, Object... arguments) {
-        return new Call(pool, new Command(command).add(arguments), Call.Kind.AT_MOST_ONCE).run();
+        return pool.execute(new Command(command).add(arguments), Call.Kind.AT_MOST_ONCE);
+    }
+
+    /** Sends a command that only reads, or carries the ids of its events, and retries it as an append. */
+    public Reply executeRepeatable(String command, Object... arguments) {
+        return pool.execute(new Command(command).add(arguments).seekNewer(), Call.Kind.RAW_REPEATABLE);
     }
 
     /**

@@ -99,6 +99,11 @@ public class SierraException extends RuntimeException {
         return code.equals(wanted);
     }
 
+    /** Returns whether a node has refused a connection because of its own limit, or that of the user. */
+    boolean isFull() {
+        return text().startsWith("max number of clients reached");
+    }
+
     static SierraException fromReply(String line) {
         String[] parts = line.split(" ", 2);
         String text = parts.length == 2 ? parts[1] : "";

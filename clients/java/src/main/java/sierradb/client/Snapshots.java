@@ -92,7 +92,7 @@ final class Snapshots<S> {
     private Optional<Event> readOne(String start) {
         Reply page;
         try {
-            page = pool.call(stream.command("ESCAN", start, "-", "COUNT", 1));
+            page = pool.read(stream, stream.command("ESCAN", start, "-", "COUNT", 1));
         } catch (SierraException e) {
             if (!UNREADABLE.contains(e.code())) {
                 throw e;

@@ -64,7 +64,7 @@ final class StreamDecisions {
             try {
                 return Optional.of(new Append(events, strictness, asEffects).run(pool));
             } catch (WrongVersionException e) {
-                OptionalLong current = pool.call(stream.command("ESVER")).optionalNumber();
+                OptionalLong current = pool.read(stream, stream.command("ESVER")).optionalNumber();
                 boolean aboutAnotherStream = current.equals(loaded.version());
                 deadline = deadline == null ? Deadline.after(pool.patience()) : deadline;
                 if (aboutAnotherStream || deadline.passed()) {

@@ -44,6 +44,7 @@ class CasesTest {
                 assertTrue(error.contains(c.text("error")) && !error.contains("secret"), error);
                 return;
             }
+            assertEquals(c.flag("spread"), Spread.isIn(c.text("input")));
             List<Address> parsed = Address.parseAll(c.text("input"));
             assertEquals(c.texts("addresses"), parsed.stream().map(Address::toString).toList());
             for (Address a : parsed) {

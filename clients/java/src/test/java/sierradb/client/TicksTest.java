@@ -26,11 +26,13 @@ class TicksTest {
             "append at the leader", db -> db.append(eventIn(1, "Cause")),
             "append after a timeout", db -> db.append(causeWith("unknown")),
             "refusal", db -> assertThrows(SierraException.class, () -> db.append(causeWith("refused"))),
-            "read", db -> db.version("s"));
+            "read", db -> db.version(streamIn(0)),
+            "read at the leader", db -> db.version(streamIn(1)));
     private static final Map<String, Consumer<SierraDB>> EFFECTS = Map.of(
             "append at the current node", db -> db.append(eventIn(0, "Effect")),
             "append at the leader", db -> db.append(eventIn(1, "Effect")),
             "condition", db -> db.appendUnless(streamIn(1), Query.all(), 0, List.of(eventIn(1, "Effect"))),
+            "repeatable command", db -> db.executeRepeatable("EAPPEND", "s", "Effect"),
             "raw command", db -> db.execute("EAPPEND", "s", "Effect"));
 
     @TestFactory
@@ -44,6 +46,20 @@ class TicksTest {
                         pair.assertOrder();
                     }
                 })));
+    }
+
+    @Test
+    void aReadGoesToANodeThatHasTheStream() throws IOException, InterruptedException {
+        for (boolean isMirrored : List.of(false, true)) {
+            try (Pair pair = new Pair(-1)) {
+                pair.isMirrored = isMirrored;
+                pair.awaitRouting();
+                assertEquals(0, pair.db.version(streamIn(1) + "unknown").orElseThrow()); // which the leader fails
+                assertEquals(0, pair.db.version(streamIn(1)).orElseThrow());
+                assertEquals(isMirrored ? List.of(2, 0) : List.of(1, 2),
+                        List.of(pair.count(0, "ESVER"), pair.count(1, "ESVER")));
+            }
+        }
     }
 
     @Test
@@ -101,7 +117,7 @@ class TicksTest {
         try (Pair pair = new Pair(-1)) {
             pair.awaitRouting();
             pair.isFull = true;
-            Listener.beside(() -> pair.db.version("s")); // unlike an append, it does not have the leaders refreshed
+            Listener.beside(() -> pair.db.execute("PING")); // which does not have the leaders refreshed
             Servers.waitFor(() -> pair.openAtLeader.get() == 0);
         }
     }
@@ -134,6 +150,7 @@ class TicksTest {
         private long cause;
         private long effect;
         private volatile boolean isFull; // node 0 closes each connection
+        private volatile boolean isMirrored; // node 0 has a replica of both buckets
 
         Pair(int old) throws IOException {
             this.old = old;
@@ -148,7 +165,7 @@ class TicksTest {
                     }
                 }));
             }
-            Options options = Options.defaults().patience(Servers.LONG).appendToLeaders(true);
+            Options options = Options.defaults().patience(Servers.LONG).appendToLeaders(true).routeReads(true);
             db = SierraDB.connect(nodes.get(0).address(), options);
         }
 
@@ -188,7 +205,7 @@ class TicksTest {
             } else if (words.contains("Effect")) {
                 effect = clocks[node];
             }
-            if (words.contains("refused") || (node == 1 && words.contains("unknown"))) {
+            if (words.contains("refused") || (node == 1 && words.toString().contains("unknown"))) {
                 return FakeNode.error(words.contains("refused") ? "IDCONFLICT taken" : "DBOPFAILED unknown outcome");
             }
             return FakeNode.encode(switch (name) {
@@ -204,7 +221,7 @@ class TicksTest {
                     "nodes", Stream.of(0, 1).map(i -> Map.of("node", i, "state", "up", "node_id", id(i),
                             "address", nodes.get(i).address(), "leads", 1)).toList(),
                     "buckets", Stream.of(0, 1).map(i -> Map.of("bucket", i, "state", "ok", "leader", i, "term", 1,
-                            "replicas", List.of())).toList());
+                            "replicas", List.of(Map.of("node", isMirrored ? 0 : i, "state", "ok")))).toList());
         }
 
         @Override
