@@ -18,13 +18,19 @@ const waitsLong = 5 * actor.Second
 func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 	say := func(format string, args ...any) { lines = append(lines, "advice: "+fmt.Sprintf(format, args...)) }
 	var down []int
+	var refused []int
 	for i := range c.Nodes {
-		if !c.Nodes[i].Gone && c.Nodes[i].Condition != event.Up && c.Map.State(i) != placement.Joining {
+		if c.Nodes[i].Refused {
+			refused = append(refused, i)
+		} else if !c.Nodes[i].Gone && c.Nodes[i].Condition != event.Up && c.Map.State(i) != placement.Joining {
 			down = append(down, i)
 		}
 	}
 	stuck := slices.ContainsFunc(c.Leaders, func(l event.Leadership) bool { return l.Leader < 0 && l.For >= waitsLong })
 	lines = waitLines(c)
+	for _, node := range refused {
+		say("node %d is running, but can't connect with node %d: %s", node, c.Node, printable(c.Nodes[node].Reason))
+	}
 	switch orphans := orphanedBuckets(c); {
 	case len(lines) > 0:
 	case len(orphans) > 0:

@@ -94,6 +94,8 @@ func zoneRemedy(c *event.Cluster, buckets []int) string {
 		}
 	}
 	switch unnamed := nodesWithoutZone(c); {
+	case slices.ContainsFunc(down, func(node int) bool { return c.Nodes[node].Refused }):
+		return fmt.Sprintf("bring %s back into the cluster", numbered("node", down))
 	case len(down) > 0:
 		return fmt.Sprintf("start %s again", numbered("node", down))
 	case len(unnamed) > 0:

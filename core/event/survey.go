@@ -138,6 +138,7 @@ type NodeState struct {
 	Heard     actor.Instant // how long ago it was heard; the states of its buckets are as old
 	Buckets   []BucketState // nil if it has not been heard
 	Reason    string        // why it can't be reached, though it may be heard; "" if it can, or nobody knows
+	Refused   bool          // it runs, but it and this node refuse each other for that reason
 	Zone      string        // that it has said, "" if it has none
 	Speaks    int           // version of the protocol between nodes when it was last connected
 	Users     string        // digest of its file of users, "" if it has none

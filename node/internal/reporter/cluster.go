@@ -1,6 +1,7 @@
 package reporter
 
 import (
+	"errors"
 	"slices"
 
 	"sierradb/core/actor"
@@ -78,6 +79,10 @@ func (r *Reporter) cluster(env *actor.Env) *event.Cluster {
 		}
 		n.Silent = now - h.seen
 		n.Condition = h.condition(now)
+		n.Refused = n.Condition != event.Up && errors.As(h.why, new(interface{ Refused() }))
+		if n.Refused && n.Condition == event.Stopped {
+			n.Condition = event.Lost // it has been started again
+		}
 		if n.Condition != event.Stopped {
 			n.Reason = h.reason(now)
 		}
