@@ -89,7 +89,7 @@ func huntOrder(first, last uint64) (next func() (uint64, bool)) {
 }
 
 // unsimulated are the groups of planted bugs in code that the simulator does not run.
-var unsimulated = []string{"formation", "loops", "power"}
+var unsimulated = []string{"formation", "loops", "power", "copies"}
 
 // huntAll looks for each other planted bug from several first seeds.
 func huntAll(f *flags, stdout, stderr io.Writer) int {

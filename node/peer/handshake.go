@@ -48,9 +48,13 @@ var errSecret = refusal("the shared secrets of the two nodes differ: give all no
 type handshake struct {
 	self   Node
 	secret []byte // may be empty: then the proofs prove nothing, but that both saw the same hellos
-	// check returns why the node that sent a hello is refused, or "". It is called before the
+	// oldSecret, unless it is empty, is also accepted from a dialer, and then used for the answer.
+	oldSecret []byte
+	// check returns why the node that sent a hello is refused, or "". A dialer calls it before the
 	// other side has proved anything.
 	check func(theirs hello) refusal
+
+	other Node // is set to whom the other side claims to be, even if the handshake fails
 }
 
 // agreed is what a successful handshake has found out.
@@ -70,7 +74,8 @@ func (h *handshake) dial(c io.ReadWriter, b binding, want uint32, p purpose) (ag
 	if err != nil {
 		return agreed{}, err
 	}
-	t := transcript{h.secret, b, mine, theirs}
+	h.other = them.Node
+	t := transcript{secret: h.secret, binding: b, dialer: mine, acceptor: theirs}
 	refused := h.check(them)
 	if refused == "" && them.purpose != p {
 		refused = "the nodes disagree about the purpose of their connection"
@@ -97,7 +102,8 @@ func (h *handshake) accept(c io.ReadWriter, b binding) (agreed, error) {
 	if _, err := c.Write(mine); err != nil {
 		return agreed{}, err
 	}
-	t := transcript{h.secret, b, theirs, mine}
+	h.other = them.Node
+	t := transcript{secret: h.secret, oldSecret: h.oldSecret, binding: b, dialer: theirs, acceptor: mine}
 	if err := t.readVerdict(c, "dialer  "); err != nil {
 		if errors.Is(err, errSecret) {
 			// Without a valid proof the other side knows what is wrong, and a stranger gets
@@ -127,9 +133,9 @@ func readHello(c io.Reader) (encoded []byte, h hello, err error) {
 
 // transcript is what both sides have seen of a handshake.
 type transcript struct {
-	secret           []byte
-	binding          binding
-	dialer, acceptor []byte // hellos
+	secret, oldSecret []byte
+	binding           binding
+	dialer, acceptor  []byte // hellos
 }
 
 func (t *transcript) proof(side, text string) []byte {
@@ -175,6 +181,9 @@ func (t *transcript) readVerdict(c io.Reader, side string) error {
 		return unexpectedEOF(err)
 	}
 	text := string(b[:size])
+	if len(t.oldSecret) > 0 && !hmac.Equal(b[size:], t.proof(side, text)) {
+		t.secret = t.oldSecret
+	}
 	if !hmac.Equal(b[size:], t.proof(side, text)) {
 		return errSecret
 	}

@@ -39,9 +39,9 @@ func TestMoved(t *testing.T) {
 	a.running.Go(r.senders[control].run) // one sender alone, so that the tries have an order
 
 	first := <-tries
-	first.conn.Read(make([]byte, 1)) // the handshake has begun, so this try will count as failed
+	first.conn.Read(make([]byte, 1)) // the handshake has begun, and gets no answer
 	r.setAddresses([]string{after})
-	first.conn.Close()
+	defer first.conn.Close()
 	second := <-tries
 	defer second.conn.Close()
 	if first.address != before || second.address != after {

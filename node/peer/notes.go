@@ -52,11 +52,16 @@ func (t *Transport) readNotes() error {
 		t.notes = notes{}
 		t.o.Logger.Warn("who the other nodes were is not known", "file", notesName, "error", err)
 	}
-	if t.notes.Outdated != "" {
-		return fmt.Errorf("the other nodes refuse this directory: %s; if it is the right one all the same, delete %s in it",
-			t.notes.Outdated, notesName)
+	t.inherited = t.Addresses()
+	return t.notes.err()
+}
+
+// err returns an [ErrCopy] if other nodes have refused the directory.
+func (n *notes) err() error {
+	if n.Outdated == "" {
+		return nil
 	}
-	return nil
+	return copyError(n.Outdated)
 }
 
 // met notes that this node has met another member of its cluster. address is where this node has dialed it, "" if it

@@ -93,9 +93,16 @@ type Options struct {
 	// Admit answers a node that knocks; nil: none is answered. ctx ends when the node waits no more.
 	Admit func(ctx context.Context, question []byte) (answer []byte)
 
+	// Seeds are addresses where other nodes may be. They are asked at the start, like those that were noted in Files.
+	Seeds []string
+	// OnCopy is called once, with an [ErrCopy], if another node proves that this one runs on a copy. The transport has
+	// ended then, and the process should exit. It must not block, and may be nil.
+	OnCopy func(error)
+
 	// Without certificates and secret, only connections from and to this machine are allowed.
 	Certificates *Certificates
 	Secret       []byte // at least 16 bytes; it is never sent
+	OldSecret    []byte // is used with nodes that don't have Secret yet; may be empty
 
 	MessageMax int           // bytes of the largest message, the same on all nodes: 80 MiB
 	Control    QueueLimit    // of each peer: 4 MiB, 8,192 messages
@@ -174,6 +181,11 @@ type Transport struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup // all goroutines
 
+	inherited []string        // the addresses that the directory had noted at the start
+	undialed  context.Context // ends when another node has first connected to this one, or with ctx
+	setDialed context.CancelFunc
+	refused   sync.Once // as a copy
+
 	noting   sync.Mutex    // held while notes are written
 	notesDue chan struct{} // wakes keepNotes
 
@@ -185,7 +197,7 @@ type Transport struct {
 }
 
 // New starts a transport. It listens at once, and dials nodes as soon as SetAddress names their
-// addresses.
+// addresses. It fails with [ErrCopy] if other nodes refuse the directory, or have done so before.
 func New(o Options) (*Transport, error) {
 	o.setDefaults()
 	if err := o.validate(); err != nil {
@@ -212,6 +224,9 @@ func New(o Options) (*Transport, error) {
 	}
 	t.running.Go(t.accept)
 	t.running.Go(t.keepNotes)
+	if err := t.askPeers(); err != nil {
+		return nil, errors.Join(err, t.Close())
+	}
 	return t, nil
 }
 
@@ -221,12 +236,16 @@ func newTransport(ctx context.Context, o Options) (*Transport, error) {
 	if err != nil {
 		return nil, fmt.Errorf("peer: %w", err)
 	}
+	if n := len(o.OldSecret); n > 0 && (n < secretMin || len(o.Secret) == 0) {
+		return nil, fmt.Errorf("peer: cluster.old_secret_file and cluster.secret_file both need at least %d bytes", secretMin)
+	}
 	o.Self.process, o.Self.speaks = rand.Uint64(), cmp.Or(o.Self.speaks, wire.Version)
 	t := &Transport{o: o, guard: g, self: o.Self, actors: make(map[actor.ID]bool), streams: make(chan net.Conn)}
 	t.started = time.Now()
 	t.log.logger = o.Logger
 	t.notesDue = make(chan struct{}, 1)
 	t.ctx, t.cancel = context.WithCancel(ctx)
+	t.undialed, t.setDialed = context.WithCancel(t.ctx)
 	t.remotes.Store(new([]*remote))
 	return t, nil
 }
@@ -300,13 +319,18 @@ func (t *Transport) SetCluster(cluster uuid.UUID) {
 
 // Close ends all connections. Afterwards no event is posted, and Send does nothing.
 func (t *Transport) Close() error {
-	t.mu.Lock()
-	t.cancel() // no further node is added
-	t.mu.Unlock()
+	t.end()
 	err := t.o.Listener.Close()
 	t.running.Wait()
 	t.saveNotes()
 	return err
+}
+
+// end ends all connections, and does not wait.
+func (t *Transport) end() {
+	t.mu.Lock() // no further node is added
+	defer t.mu.Unlock()
+	t.cancel()
 }
 
 // remote returns another node, or nil if none can have this index.

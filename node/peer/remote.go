@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"time"
 
 	"sierradb/core/actor"
 	"sierradb/core/placement"
@@ -25,6 +26,11 @@ type remote struct {
 	reached   bool        // a control connection was made since the last actor.PeerLost
 	addresses []string    // where it may be
 	proven    string      // where it was last
+
+	ranAt         time.Time // when the latest handshake with the process of node began
+	probedAt      time.Time // when it was last asked for one
+	copies        []uint64  // processes that were proven to run on copies, the latest last
+	otherSecretAt time.Time // when it last showed another secret
 
 	search    context.Context // ends when the addresses change
 	endSearch context.CancelFunc
@@ -221,21 +227,19 @@ func (r *remote) refuse(n Node) refusal {
 	if n.ID == r.node.ID {
 		last, met = life{r.node.Life, r.node.process}, true
 	}
-	isRunning := n.ID == r.node.ID && len(r.connected()) > 0
 	switch {
 	case r.t.o.Maps.Get().State(int(r.index)) == placement.Removed:
 		return "" // whichever copy of its directory it runs from, it has to hear that, and stop
+	case r.isRival(n):
+		return stillConnected(r.index)
 	case met && n.Life < last.Number:
 		return refusal(fmt.Sprintf("%ssince with a newer state: this is an old copy of its directory, "+
 			"or a process that should have ended (life %d after %d)", hasRun(r.index), n.Life, last.Number))
-	case met && n.Life == last.Number && n.process != last.Process && !isRunning:
+	case met && n.Life == last.Number && n.process != last.Process:
 		return refusal(hasRun(r.index) +
 			"from another copy of this directory: start it with the newer one, or replace the node")
 	case len(r.connected()) == 0:
 		return ""
-	case n.ID == r.node.ID && n.Life == r.node.Life && n.process != r.node.process:
-		return refusal(fmt.Sprintf("two processes run as node %d with the id %s: a directory must not be copied to "+
-			"make a node; end one of them", r.index, n.ID))
 	case n.ID == r.node.ID:
 		return ""
 	case r.node.Cluster == uuid.Nil && n.Cluster != uuid.Nil:
@@ -262,6 +266,7 @@ func (t *Transport) register(c *conn) error {
 		replaced = r.connected() // of an earlier life, or another node
 		r.conns = [2][2]*conn{}
 		r.node = c.node
+		r.ranAt = time.Time{}
 	} else if old := *r.slot(c); old != nil {
 		replaced = []*conn{old}
 	}

@@ -205,16 +205,11 @@ func TestSecurity_TakenIndex(t *testing.T) {
 	b.send(0, "still first", false)
 	a.inbox.await(t, "a message of the first node", isMessage("still first"))
 
-	twin := startNode(t, 1, func(o *Options) { o.Self = b.o.Self })
-	twin.SetAddress(0, a.address)
-	twin.awaitLog(t, "two processes run as node 1")
-	twin.Close()
-
+	b.Close()
 	early := startNode(t, 1, func(o *Options) { o.Self.Life = 4 })
 	early.SetAddress(0, a.address)
 	early.awaitLog(t, "node 1 has run since with a newer state")
 	early.Close()
-	b.Close()
 	copied := startNode(t, 1, func(o *Options) { o.Self = b.o.Self })
 	copied.SetAddress(0, a.address)
 	copied.awaitLog(t, "node 1 has run from another copy of this directory")

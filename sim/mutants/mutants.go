@@ -38,7 +38,7 @@ var groups = []string{
 	"readers",
 	"position", "order", "retry", "conditions", "memory", "deletion", "clock", "tools", "users", "groups", "journal",
 	"limits", "flow",
-	"loops", "power", "restore", "archive", "histories", "erasure", "idle", "rebuild", "other",
+	"loops", "power", "restore", "archive", "histories", "erasure", "idle", "rebuild", "copies", "other",
 }
 
 // Bug is a planted bug.

@@ -51,14 +51,14 @@ func (noNetwork) Files(uint32) node.RemoteFiles { return nil }
 func (noNetwork) Close() error                  { return nil }
 
 // connectWith returns how a node reaches the others of its cluster. One that is alone needs none of them to serve, so
-// it goes on if it can't listen for them.
-func connectWith(c *config, log *slog.Logger) node.Connect {
+// it goes on if it can't listen for them. isCopy gets at most one error: see [peer.Options.OnCopy].
+func connectWith(c *config, log *slog.Logger, isCopy chan<- error) node.Connect {
 	alone := !c.hasPeers() && (!datadir.HasStore(c.Dir) || isLoner(c.Dir))
 	return func(self node.Self, inbox interface {
 		Post(to actor.ID, ev actor.Event)
 	}) (node.Network, error) {
-		n, err := connect(c, &self, inbox, alone, log)
-		if err != nil && alone {
+		n, err := connect(c, &self, inbox, alone, log, isCopy)
+		if err != nil && alone && !errors.Is(err, peer.ErrCopy) {
 			log.Warn("no other node can join this one", "reason", err)
 			return noNetwork{}, nil
 		}
@@ -66,11 +66,14 @@ func connectWith(c *config, log *slog.Logger) node.Connect {
 	}
 }
 
-func connect(c *config, self *node.Self, inbox peer.Inbox, alone bool, log *slog.Logger) (node.Network, error) {
+func connect(
+	c *config, self *node.Self, inbox peer.Inbox, alone bool, log *slog.Logger, isCopy chan<- error,
+) (node.Network, error) {
 	o := peer.Options{
 		Self:  peer.Node{Cluster: self.Cluster, ID: self.ID, Index: uint32(self.Node), Life: self.Life},
 		Nodes: self.Nodes, Inbox: inbox, Actors: self.Actors, Files: self.Files, Maps: self.Maps,
 		Name: c.Cluster.Name, Admit: self.Admit, WriteFile: self.WriteFile, Logger: log,
+		Seeds: joinAddresses(c.Cluster.Join), OnCopy: func(err error) { isCopy <- err },
 	}
 	if err := secure(c, &o); err != nil {
 		return nil, err
@@ -93,7 +96,7 @@ func connect(c *config, self *node.Self, inbox peer.Inbox, alone bool, log *slog
 		Name: c.Cluster.Name, Nodes: self.Nodes, Network: t,
 		Self: discovery.Node{Cluster: self.Cluster, ID: self.ID, Index: uint32(self.Node), Life: self.Life,
 			Peer: ln.Addr().String(), Client: c.Network.ClientAddress},
-		Seeds: joinAddresses(c.Cluster.Join), Known: t.Addresses(), Logger: log,
+		Seeds: o.Seeds, Known: t.Addresses(), Logger: log,
 	}
 	if !alone { // else the nodes of a new cluster next to it would take it for their node 0
 		search.MDNS, search.Folder = c.Network.MDNS, discovery.RuntimeFolder()
@@ -177,22 +180,37 @@ func clientAddress(listening net.Addr) string {
 	return net.JoinHostPort(host, strconv.Itoa(tcp.Port))
 }
 
-// secure reads the secret and the certificates.
-func secure(c *config, o *peer.Options) error {
-	if name := c.Cluster.SecretFile; name != "" {
-		secret, err := os.ReadFile(name)
-		if err != nil {
-			return fmt.Errorf("cluster.secret_file: %w", err)
-		}
-		o.Secret = bytes.TrimSpace(secret)
-		if doubt := secretDoubt(o.Secret); doubt != "" {
-			o.Logger.Warn(doubt, "file", name)
-		}
+// secure reads the secrets and the certificates.
+func secure(c *config, o *peer.Options) (err error) {
+	if o.Secret, err = readSharedSecret(c.Cluster.SecretFile, o.Logger); err != nil {
+		return fmt.Errorf("cluster.secret_file: %w", err)
+	}
+	if o.OldSecret, err = readSharedSecret(c.Cluster.OldSecretFile, o.Logger); err != nil {
+		return fmt.Errorf("cluster.old_secret_file: %w", err)
+	}
+	if len(o.OldSecret) > 0 {
+		o.Logger.Warn("the old secret is still accepted: remove cluster.old_secret_file once all nodes have the new one")
 	}
 	if c.Cluster.TLSCert != "" {
 		o.Certificates = &peer.Certificates{Authority: c.Cluster.TLSCA, Own: c.Cluster.TLSCert, Key: c.Cluster.TLSKey}
 	}
 	return nil
+}
+
+// readSharedSecret returns nil if no file is named.
+func readSharedSecret(name string, log *slog.Logger) ([]byte, error) {
+	if name == "" {
+		return nil, nil
+	}
+	secret, err := os.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	secret = bytes.TrimSpace(secret)
+	if doubt := secretDoubt(secret); doubt != "" {
+		log.Warn(doubt, "file", name)
+	}
+	return secret, nil
 }
 
 // onThisMachine returns an address that only this machine can reach, in place of one of all

@@ -40,7 +40,7 @@ type config struct {
 		JoinBeyondCount       bool
 		Zone                  string
 	}
-	Cluster struct{ Name, Join, SecretFile, TLSCert, TLSKey, TLSCA string }
+	Cluster struct{ Name, Join, SecretFile, OldSecretFile, TLSCert, TLSKey, TLSCA string }
 
 	Bucket struct {
 		Count      int
@@ -224,6 +224,9 @@ func (c *config) validate() []problem {
 	}
 	if t := &c.Cluster; c.hasPeers() && t.TLSCert != "" && (t.TLSKey == "" || t.TLSCA == "") {
 		refuse("cluster.tls_cert", "cluster.tls_cert needs cluster.tls_key and cluster.tls_ca, too")
+	}
+	if c.Cluster.OldSecretFile != "" && c.Cluster.SecretFile == "" {
+		refuse("cluster.old_secret_file", "cluster.old_secret_file needs the new secret in cluster.secret_file")
 	}
 	if to, err := objectstore.Parse(c.Backup.To); err == nil && to.IsWithin(c.Dir) {
 		refuse("backup.to", "backup.to is refused: %v", objectstore.ErrInDataDir)

@@ -96,6 +96,7 @@ type serverRun struct {
 	srv    server
 
 	archive node.ArchiveStore // nil without backup.to
+	isCopy  chan error        // says that another node has refused this one as a copy
 
 	signals    <-chan os.Signal
 	stopSignal os.Signal // the first signal; nil until it arrives
@@ -105,7 +106,7 @@ type serverRun struct {
 // serve runs the server until a signal or its removal from the cluster, and returns the exit code.
 func serve(c *config, log *slog.Logger, m dependencies) int {
 	c.keepCounts()
-	s := &serverRun{c: c, log: log, deps: m}
+	s := &serverRun{c: c, log: log, deps: m, isCopy: make(chan error, 1)}
 	s.memory = c.divideMemory(m.memory)
 	begin := time.Now()
 	log.Info("sierradb starts", "version", node.Version, "pid", os.Getpid(), "config", cmp.Or(c.File, "none"))
@@ -170,6 +171,9 @@ func serve(c *config, log *slog.Logger, m dependencies) int {
 		select {
 		case sig := <-s.signals:
 			s.handleSignal(sig)
+		case err := <-s.isCopy:
+			log.Error(err.Error())
+			return cmdline.ExitError // a graceful stop would answer clients, and write to the original's archive
 		case <-s.db.Removed():
 			log.Info("this node was removed from its cluster, and stops: its directory is not used any more. " +
 				"If the node was named in ECLUSTER RECOVER, keep the directory: it may have events that the cluster lacks")
@@ -244,13 +248,16 @@ func (s *serverRun) open(users *access.Users, meter node.Meter) (code int, ok bo
 		o.Meter = meter
 		o.Archive = s.archive
 		o.Loops, o.StartLoops = s.c.replicaLoops(), s.files.loops
-		o.Connect = connectWith(s.c, s.log)
+		o.Connect = connectWith(s.c, s.log, s.isCopy)
 		o.ClientAddress = clientAddress(s.ln.Addr())
 		s.db, err = s.deps.open(ctx, s.c.Dir, o)
 		failed <- err
 	}()
 	for {
 		select {
+		case err := <-s.isCopy:
+			s.log.Error(err.Error())
+			return cmdline.ExitError, false
 		case err := <-failed:
 			if s.stopSignal != nil && errors.Is(err, context.Canceled) {
 				s.log.Info("stopped before the other nodes were there")

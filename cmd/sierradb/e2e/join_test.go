@@ -241,7 +241,7 @@ func TestJoin_Refused(t *testing.T) {
 	second = second.restart(t)
 	g.use(second)
 	copied := g.launch(twin)
-	copied.awaitLog(t, "a directory must not be copied to make a node")
+	copied.awaitLog(t, "this machine can --join as a new node")
 	copied.Kill()
 
 	stranger := &growing{T: t, settings: g.settings, door: freeAddr(t)}

@@ -78,6 +78,7 @@ func (c *cluster) start() *cluster {
 	}
 	introduce(c.machines)
 	c.Cleanup(func() { atOnce(c.machines, (*machine).stop) })
+	c.Cleanup(c.checkOriginals)
 	c.boot(c.machines...)
 	return c
 }

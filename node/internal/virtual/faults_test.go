@@ -1,6 +1,7 @@
 package virtual
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -31,6 +32,8 @@ var faults = []fault{
 	}},
 	{"reset connections", breakConnections((*conn).reset)},
 	{"silent connections", breakConnections((*conn).silence)},
+	{"copy", func(c *cluster, m *machine, age time.Duration) { c.startCopies(age, m) }},
+	{"copy of all", func(c *cluster, _ *machine, age time.Duration) { c.startCopies(age, c.machines...) }},
 }
 
 func restartAfter(end func(*machine)) func(*cluster, *machine, time.Duration) {
@@ -76,21 +79,24 @@ func TestApplication(t *testing.T) {
 func TestLastingFault(t *testing.T) {
 	eachSeed(t, func(r *run) {
 		c := newCluster(r, pick(r, 1, 3, 3, 4)).start()
-		clients := []*client.Client{c.client("a"), c.client("b"), c.client("c")}
-		atOnce(clients, c.checkAppend)
-		time.Sleep(3 * time.Second)
-		if m := pick(r, c.machines...); len(c.machines) > 1 && pick(r, false, true, true) {
-			r.record("FAULT: %s is cut off", m.name)
-			m.host.cut(runMax)
-		} else {
-			r.record("FAULT: the connections of all clients are silent")
-			c.net.eachConn(func(end *conn) {
-				if !end.host.isNode {
-					end.silence()
-				}
-			})
+		var clients []*client.Client
+		for i := range 12 { // so that each node has some
+			clients = append(clients, c.client(fmt.Sprint("client", i)))
 		}
 		atOnce(clients, c.checkAppend)
+		time.Sleep(3 * time.Second)
+		r.record("FAULT: the connections of all clients are silent")
+		c.net.eachConn(func(end *conn) {
+			if !end.host.isNode {
+				end.silence()
+			}
+		})
+		atOnce(clients, c.checkAppend)
+		if m := pick(r, c.machines...); len(c.machines) > 1 {
+			r.record("FAULT: %s is cut off", m.name)
+			m.host.cut(runMax)
+			atOnce(clients, c.checkAppend)
+		}
 	})
 }
 

@@ -27,15 +27,18 @@ const (
 
 // machine has a disk and an address, and runs one node.
 type machine struct {
-	cluster *cluster
-	name    string
-	options node.Options
-	secret  []byte
-	seeds   []string
-	ip      net.IP
-	disk    *vfs.Mem
-	host    *host    // of the latest process
-	process *process // nil while the node is down
+	cluster   *cluster
+	name      string
+	options   node.Options
+	secret    []byte
+	oldSecret []byte
+	seeds     []string
+	ip        net.IP
+	site      *site
+	disk      *vfs.Mem
+	host      *host      // of the latest process
+	process   *process   // nil while the node is down
+	isCopy    chan error // says that the latest process was refused as a copy
 }
 
 // process is one life of a node.
@@ -47,6 +50,7 @@ type process struct {
 func (c *cluster) newMachine(name string, index int, disk *vfs.Mem) *machine {
 	m := &machine{cluster: c, name: name, options: c.options, secret: c.secret, ip: c.newIP(), disk: disk}
 	m.options.Node = index
+	m.site = &site{unreachable: map[*site]time.Time{}}
 	return m
 }
 
@@ -56,7 +60,8 @@ func (m *machine) address(port int) string { return fmt.Sprintf("%s:%d", m.ip, p
 func (m *machine) start() error {
 	c := m.cluster
 	c.record("%s starts at %s", m.name, m.ip)
-	m.host = &host{net: c.net, ip: m.ip, isNode: true}
+	m.host = &host{net: c.net, ip: m.ip, isNode: true, site: m.site}
+	m.isCopy = make(chan error, 1)
 	o := m.options
 	o.ClientAddress = m.address(clientPort)
 	o.Logger = c.logger(m.name)
@@ -82,10 +87,12 @@ func (m *machine) start() error {
 
 func (m *machine) connect(s node.Self, inbox interface{ Post(actor.ID, actor.Event) }) (node.Network, error) {
 	log := m.cluster.logger(m.name)
+	isCopy := m.isCopy
 	t, err := peer.New(peer.Options{
 		Self:  peer.Node{Cluster: s.Cluster, ID: s.ID, Index: uint32(s.Node), Life: s.Life},
 		Nodes: s.Nodes, Inbox: inbox, Actors: s.Actors, Files: s.Files, Maps: s.Maps, Admit: s.Admit, Logger: log,
 		WriteFile: s.WriteFile, Secret: m.secret, Listener: m.host.listen(peerPort), Dial: m.host.dial,
+		OldSecret: m.oldSecret, Seeds: m.seeds, OnCopy: func(err error) { isCopy <- err },
 	})
 	if err != nil {
 		return nil, err

@@ -32,6 +32,25 @@ type host struct {
 	isNode   bool
 	isDead   bool      // nothing leaves it, and nobody answers at its ports
 	cutUntil time.Time // until then, no bytes pass between it and other nodes
+	site     *site
+}
+
+// site is the part of the network in which a machine stands.
+type site struct {
+	unreachable map[*site]time.Time // until when no bytes pass between the two
+	hasFirewall bool                // other nodes can't dial it
+}
+
+// separate cuts the links between two groups of machines for a while, also for processes that start later.
+func (n *network) separate(some, others []*machine, d time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, a := range some {
+		for _, b := range others {
+			a.site.unreachable[b.site] = time.Now().Add(d)
+			b.site.unreachable[a.site] = time.Now().Add(d)
+		}
+	}
 }
 
 func (h *host) address(port int) *net.TCPAddr { return &net.TCPAddr{IP: h.ip, Port: port} }
@@ -40,7 +59,7 @@ func (h *host) address(port int) *net.TCPAddr { return &net.TCPAddr{IP: h.ip, Po
 func (h *host) arrival(to *host) time.Time {
 	wait := h.net.delay
 	if h.isNode && to.isNode {
-		wait = max(wait, time.Until(h.cutUntil), time.Until(to.cutUntil))
+		wait = max(wait, time.Until(h.cutUntil), time.Until(to.cutUntil), time.Until(h.site.unreachable[to.site]))
 	}
 	return time.Now().Add(wait)
 }
@@ -145,7 +164,7 @@ func (h *host) connect(address string) (net.Conn, error) {
 	if l == nil || h.isDead {
 		return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
 	}
-	if l.host.isDead || time.Until(h.arrival(l.host)) > n.delay {
+	if l.host.isDead || time.Until(h.arrival(l.host)) > n.delay || h.isNode && l.host.site.hasFirewall {
 		return nil, nil
 	}
 	c := &conn{host: h, port: 32768 + rand.N(32768), changed: sync.NewCond(&n.mu)}
