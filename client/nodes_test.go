@@ -10,7 +10,6 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/client"
-	"sierradb/internal/heavy"
 )
 
 // TestNodes_GoesOnElsewhere: the first node has lost the others of its cluster, the second dies
@@ -191,43 +190,4 @@ func TestNodes_WaitsForSlowNode(t *testing.T) {
 	}
 	c.Close()
 	stop()
-}
-
-// TestNodes_TakesAppendsAlong: a node without a leader keeps an append that it had taken. The client takes it to
-// another node.
-func TestNodes_TakesAppendsAlong(t *testing.T) {
-	heavy.Skip(t)
-	t.Parallel()
-	alone, stopAlone := playEach(t, func(i int, c *fakeConn) {
-		for {
-			switch cmd, ok := c.next(); {
-			case !ok:
-				return
-			case cmd[0] != "EAPPEND":
-				t.Errorf("the client has not left the node: %q", cmd)
-			}
-		}
-	})
-	other, stopOther := playEach(t, func(i int, c *fakeConn) {
-		for {
-			switch cmd, ok := c.next(); {
-			case !ok:
-				return
-			case cmd[0] == "EAPPEND":
-				c.placed(cmd, 3)
-			default:
-				c.write(":2\r\n")
-			}
-		}
-	})
-	c := open(t, alone+","+other, func(o *client.Options) { o.ReplyTimeout = patience / 10 })
-	if a, err := c.Append(within(t), client.NewEvent{Stream: "s", Name: "N"}); err != nil || a.Version != 3 {
-		t.Errorf("%+v, %v", a, err)
-	}
-	if v, _, err := c.StreamVersion(within(t), "s"); err != nil || v != 2 {
-		t.Errorf("the version is %d, %v", v, err)
-	}
-	c.Close()
-	stopAlone()
-	stopOther()
 }

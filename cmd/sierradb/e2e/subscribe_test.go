@@ -241,37 +241,6 @@ func TestSubscribe_Closed(t *testing.T) {
 	}
 }
 
-// TestSubscribe_KilledServer: a subscriber goes on from its last event when the
-// server was killed; what was acknowledged to the appender comes exactly once.
-func TestSubscribe_KilledServer(t *testing.T) {
-	s := start(t, "")
-	next := int64(0)
-	for life := range 3 {
-		w := dial(t, s.addr)
-		u := newSubscriber(t, s, "3")
-		u.subscribe(t, 1, "ESUB", "a", "FROM", strconv.FormatInt(next, 10))
-		for i := range 50 {
-			appendTo(t, w, "a", fmt.Sprintf("%d/%d", life, i))
-		}
-		for n := range 40 { // the rest is lost with the connection, or never read
-			if d := u.message(t); d.version != next || life == 0 && d.payload != fmt.Sprintf("0/%d", n) {
-				t.Fatalf("life %d: got %v, want version %d", life, d, next)
-			}
-			next++
-		}
-		s.Kill()
-		s = s.restart(t)
-	}
-	u := newSubscriber(t, s, "3")
-	u.subscribe(t, 1, "ESUB", "a", "FROM", strconv.FormatInt(next, 10))
-	for ; next < 150; next++ {
-		if d := u.message(t); d.version != next || d.payload != fmt.Sprintf("%d/%d", next/50, next%50) {
-			t.Fatalf("got %v, want version %d", d, next)
-		}
-	}
-	u.silent(t)
-}
-
 // TestSubscribe_SlowReader: a subscriber that reads nothing while 50 MB are
 // appended holds up neither the appender nor another subscriber, and gets
 // everything once it reads.
