@@ -28,8 +28,11 @@ const format5Release = "64b30dc"
 // format6Release is version 0.5.0, whose new stores have format 6.
 const format6Release = "216da98e"
 
-// lastRelease is the latest commit whose program is in use: version 0.6.0, whose new stores have format 7.
-const lastRelease = "9069af78"
+// format7Release is version 0.6.0, whose new stores have format 7.
+const format7Release = "9069af78"
+
+// lastRelease is the latest commit whose program is in use: version 0.7.0.
+const lastRelease = "3a5444dd"
 
 // TestUpgrade upgrades a cluster of an old release node by node, takes nodes back before and after all are new, but
 // not once the cluster was changed, and appends and reads all the time.
@@ -321,10 +324,14 @@ func TestUpgrade_Format6Release(t *testing.T) {
 	}
 }
 
-// TestUpgrade_LastRelease upgrades a cluster of the last release, which has the newest format already. Timeouts and
-// erasures work across the releases, a node can go back at any time, and both releases restore the archive.
-func TestUpgrade_LastRelease(t *testing.T) {
-	last := buildRelease(t, lastRelease)
+func TestUpgrade_Format7Release(t *testing.T) { upgradeInNewestFormat(t, format7Release) }
+
+func TestUpgrade_LastRelease(t *testing.T) { upgradeInNewestFormat(t, lastRelease) }
+
+// upgradeInNewestFormat upgrades a cluster of a release that has the newest format already. Timeouts and erasures work
+// across the releases, a node can go back at any time, and both releases restore the archive.
+func upgradeInNewestFormat(t *testing.T, release string) {
+	last := buildRelease(t, release)
 	c, archive := newCluster(t), t.TempDir()
 	c.args = []string{"--set", "backup.to=" + archive, "--set", "backup.interval_ms=200"}
 	for i := range c.nodes {
