@@ -1,5 +1,5 @@
 // Package web answers HTTP on the port of a node: health checks for the system that starts and stops the node, metrics
-// for Prometheus, and the console for people. It decides who may ask for each of the three.
+// for Prometheus, and profiles and the console for people. It decides who may ask for each of them.
 package web
 
 import (
@@ -61,6 +61,8 @@ func Serve(ln *tcp.Local, metrics *Metrics, pages http.Handler, log *slog.Logger
 	}
 	mux.HandleFunc("OPTIONS /{$}", s.ready)
 	mux.Handle("GET /metrics", s.guard(metrics.handler(func() Node { return *s.node.Load() })))
+	profiles := &profiler{users: func() *access.Users { return (*s.node.Load()).Policy().Users }}
+	mux.Handle("GET /debug/pprof/{kind...}", showErrors(s.guard(s.checkHost(profiles))))
 	mux.Handle("GET /", s.guard(s.checkHost(pages)))
 	s.http = http.Server{
 		Handler: restrict(mux), ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
