@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"sierradb/core/access"
+	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/base/optional"
 )
@@ -27,6 +28,8 @@ type Metrics struct {
 	leaders  prometheus.Counter
 	repairs  prometheus.Counter
 	lost     prometheus.Counter
+	messages prometheus.Counter
+	bytes    prometheus.Counter
 	series   sync.Map // from an outcome to its *series, since finding them by their labels takes longer
 }
 
@@ -73,13 +76,19 @@ func NewMetrics(version string) *Metrics {
 		lost: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: prefix + "backup_lost_objects_total", Help: "Objects of the archive that this node had to write again.",
 		}),
+		messages: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: prefix + "peer_sent_messages_total", Help: "Messages for other nodes.",
+		}),
+		bytes: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: prefix + "peer_sent_bytes_total", Help: "Bytes of messages for other nodes, without their framing.",
+		}),
 	}
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: prefix + "build_info", Help: "Always 1.", ConstLabels: prometheus.Labels{"version": version},
 	})
 	build.Set(1)
 	m.registry.MustRegister(m.duration, m.errors, m.sync, m.expiries, m.trimmed, m.leaders, m.repairs, m.lost, build,
-		collectors.NewGoCollector(),
+		m.messages, m.bytes, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
@@ -124,6 +133,16 @@ func (m *Metrics) Repaired() { m.repairs.Inc() }
 
 // ArchiveLost counts an object of the archive that had to be written again.
 func (m *Metrics) ArchiveLost() { m.lost.Inc() }
+
+// Sent counts messages for other nodes.
+func (m *Metrics) Sent(messages []actor.Send) {
+	bytes := 0
+	for i := range messages {
+		bytes += len(messages[i].Body)
+	}
+	m.messages.Add(float64(len(messages)))
+	m.bytes.Add(float64(bytes))
+}
 
 // scrapesMax is how many scrapes are answered at a time.
 const scrapesMax = 8

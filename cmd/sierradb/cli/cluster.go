@@ -19,12 +19,20 @@ import (
 	"sierradb/node"
 	"sierradb/node/discovery"
 	"sierradb/node/peer"
+	"sierradb/node/web"
 )
 
 // network is how a node reaches the others of its cluster: connections, and who may be where.
 type network struct {
 	*peer.Transport
 	directory *discovery.Directory
+	metrics   *web.Metrics
+}
+
+// Send implements [node.Network].
+func (n network) Send(from actor.ID, messages []actor.Send) {
+	n.metrics.Sent(messages)
+	n.Transport.Send(from, messages)
 }
 
 // SetCluster implements [node.Network].
@@ -52,12 +60,12 @@ func (noNetwork) Close() error                  { return nil }
 
 // connectWith returns how a node reaches the others of its cluster. One that is alone needs none of them to serve, so
 // it goes on if it can't listen for them. isCopy gets at most one error: see [peer.Options.OnCopy].
-func connectWith(c *config, log *slog.Logger, isCopy chan<- error) node.Connect {
+func connectWith(c *config, metrics *web.Metrics, log *slog.Logger, isCopy chan<- error) node.Connect {
 	alone := !c.hasPeers() && (!datadir.HasStore(c.Dir) || isLoner(c.Dir))
 	return func(self node.Self, inbox interface {
 		Post(to actor.ID, ev actor.Event)
 	}) (node.Network, error) {
-		n, err := connect(c, &self, inbox, alone, log, isCopy)
+		n, err := connect(c, &self, inbox, alone, metrics, log, isCopy)
 		if err != nil && alone && !errors.Is(err, peer.ErrCopy) {
 			log.Warn("no other node can join this one", "reason", err)
 			return noNetwork{}, nil
@@ -67,7 +75,8 @@ func connectWith(c *config, log *slog.Logger, isCopy chan<- error) node.Connect 
 }
 
 func connect(
-	c *config, self *node.Self, inbox peer.Inbox, alone bool, log *slog.Logger, isCopy chan<- error,
+	c *config, self *node.Self, inbox peer.Inbox, alone bool, metrics *web.Metrics, log *slog.Logger,
+	isCopy chan<- error,
 ) (node.Network, error) {
 	o := peer.Options{
 		Self:  peer.Node{Cluster: self.Cluster, ID: self.ID, Index: uint32(self.Node), Life: self.Life},
@@ -105,7 +114,7 @@ func connect(
 	if err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
-	return network{t, directory}, nil
+	return network{t, directory, metrics}, nil
 }
 
 func isSecured(o *peer.Options) bool { return len(o.Secret) > 0 || o.Certificates != nil }

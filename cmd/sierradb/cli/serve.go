@@ -234,7 +234,7 @@ func (s *serverRun) handleSignal(sig os.Signal) (atOnce bool) {
 // open opens the database. It returns false and the exit code if that failed or if the process
 // should stop now. A first signal takes effect only when the database is open, because recovery
 // can't be interrupted, but ends a wait for other nodes; a second signal stops at once.
-func (s *serverRun) open(users *access.Users, meter node.Meter) (code int, ok bool) {
+func (s *serverRun) open(users *access.Users, metrics *web.Metrics) (code int, ok bool) {
 	failed := make(chan error, 1)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -245,10 +245,10 @@ func (s *serverRun) open(users *access.Users, meter node.Meter) (code int, ok bo
 		o.OpenFiles, o.ReservedFiles = s.files.segments(s.conns), s.files.reserved()
 		o.Logger = s.log
 		o.Users = users
-		o.Meter = meter
+		o.Meter = metrics
 		o.Archive = s.archive
 		o.Loops, o.StartLoops = s.c.replicaLoops(), s.files.loops
-		o.Connect = connectWith(s.c, s.log, s.isCopy)
+		o.Connect = connectWith(s.c, metrics, s.log, s.isCopy)
 		o.ClientAddress = clientAddress(s.ln.Addr())
 		s.db, err = s.deps.open(ctx, s.c.Dir, o)
 		failed <- err
