@@ -112,6 +112,8 @@ func TestRun_ErrFlags(t *testing.T) {
 	one("--out replaces whole tables", "--out", "x.md", "--setups", "tls")
 	one("--costs all: expected pages, ", "--costs", "all")
 	one("--overloads all: expected pipelines, ", "--overloads", "all")
+	one("--cluster-sizes [0]: expected 1 to 32", "--cluster-sizes", "0")
+	one("--operations scan: expected idle, ", "--operations", "scan")
 	one("--nodes [2]: expected 1 or 3", "--nodes", "2")
 	one("--overload-scale 0: expected", "--overload-scale", "0")
 	one("--out replaces whole tables", "--out", "x.md", "--overloads", "cold")

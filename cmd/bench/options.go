@@ -32,6 +32,8 @@ type options struct {
 
 	binPath, beforePath, redisPath, postgresPath, weedPath string
 
+	operations      []string
+	clusterSizes    []int // nil: those of the table
 	overloads       []string
 	nodeCounts      []int // nil: one node and three
 	overloadScale   float64
@@ -56,13 +58,16 @@ func (o *options) flags() *pflag.FlagSet {
 		"bucket counts in place of those of buckets and replication, and of the setups of append")
 	f.StringSliceVar(&o.setups, "setups", setupNames(), "which rows of append")
 	f.StringSliceVar(&o.costs, "costs", bucketCosts, "which rows of buckets")
+	f.StringSliceVar(&o.operations, "operations", operationNames(), "which rows of scale")
+	f.IntSliceVar(&o.clusterSizes, "cluster-sizes", nil, "numbers of nodes in place of those of scale")
 	f.StringSliceVar(&o.overloads, "overloads", overloadNames(), "which rows of overload")
 	f.IntSliceVar(&o.nodeCounts, "nodes", nil, "1 or 3: only the rows of overload with so many nodes")
 	f.Float64Var(&o.overloadScale, "overload-scale", 1, "factor for the times and sizes of overload")
 	f.Float64Var(&o.seconds, "seconds", 0.4, "length of each measurement")
 	f.Float64Var(&o.warmup, "warmup", 0.1, "seconds of load before each measurement")
 	f.IntVar(&o.rounds, "rounds", 11, "measurements of each cell; the slowest rows have at most 3 or 5")
-	f.IntVar(&o.events, "events", 100_000, "events of the stores of buckets, read, cold, postgres and cycle")
+	f.IntVar(&o.events, "events", 100_000,
+		"events of the stores of buckets, read, cold, postgres and cycle; those of scale have a tenth")
 	f.StringArrayVar(&o.settings, "set", nil, "setting key=value for all SierraDB servers, repeatable")
 	f.StringVar(&o.out, "out", "", "document whose tables are replaced")
 	f.StringVar(&o.parent, "dir", "", "existing directory on the disk to measure (default: that for temporary files)")
@@ -142,11 +147,20 @@ func (o *options) checkSelection() error {
 	if slices.ContainsFunc(o.nodeCounts, func(n int) bool { return n != 1 && n != 3 }) {
 		return fmt.Errorf("--nodes %d: expected 1 or 3", o.nodeCounts)
 	}
+	for _, name := range o.operations {
+		if !slices.Contains(operationNames(), name) {
+			return fmt.Errorf("--operations %s: expected %s", name, strings.Join(operationNames(), ", "))
+		}
+	}
+	if slices.ContainsFunc(o.clusterSizes, func(n int) bool { return n < 1 || n > scaleBuckets }) {
+		return fmt.Errorf("--cluster-sizes %d: expected 1 to %d", o.clusterSizes, scaleBuckets)
+	}
 	isPart := o.loads != nil || o.buckets != nil || !slices.Equal(o.costs, bucketCosts) ||
+		o.clusterSizes != nil || !slices.Equal(o.operations, operationNames()) ||
 		o.nodeCounts != nil || !slices.Equal(o.overloads, overloadNames()) || !slices.Equal(o.setups, setupNames())
 	if isPart && o.out != "" {
 		return errors.New("--out replaces whole tables: leave it out, or leave out " +
-			"--loads, --setups, --buckets, --costs, --overloads and --nodes")
+			"--loads, --setups, --buckets, --costs, --operations, --cluster-sizes, --overloads and --nodes")
 	}
 	if o.binPath != "auto" && !isIsolated() && slices.Contains(o.rows, ageRows) {
 		return errors.New("--rows age needs a server that is built here, with small index tables; expected --sierradb auto")
