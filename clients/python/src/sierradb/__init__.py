@@ -25,8 +25,8 @@ from . import (
     _forget,
     _forget_stream,
     _groups,
+    _model,
     _retention,
-    _runner,
     _snapshot,
     _spread,
     _worker,
@@ -443,19 +443,24 @@ class SierraDB:
         query: Query | None = None,
         erased: bool = False,
         idle_timeout: Duration = 10,
+        create_table: bool = True,
         strict: bool | None = None,
     ) -> ReadModel:
         """Defines a read model in an SQL database, which also gets its checkpoint. A new name begins at the first
         event. `connect()` returns a new connection, or a context manager that lends one, as `pool.connection` does.
+        It may also be a `sessionmaker` of SQLAlchemy.
 
         `apply(connection, event)` or `apply_batch(connection, events)` runs in a transaction, which it must neither
         commit nor roll back. `on_forgotten(connection, event)` gets the notice of `forget` for each stream with the
         model's prefixes. Erased events are left out without `erased`, and snapshots unless a prefix begins with
-        "snapshot-". PostgreSQL ends a transaction that is idle for `idle_timeout`, as that of a frozen instance is."""
+        "snapshot-". PostgreSQL ends a transaction that is idle for `idle_timeout`, as that of a frozen instance is.
+
+        `create_table=False` leaves the table sierradb_checkpoints to the application's migrations. A run then can't
+        take a dropped table for a new read model, and apply all events again."""
         query = query_of(self._commands.strictness, prefix, events, query, strict)
         projection = Projection(query, apply, apply_batch, on_forgotten, erased, awaits=False)
-        checkpoint = Checkpoint(name, connect, idle_timeout, awaits=False)
-        return ReadModel(_runner.Model(self._for_models, checkpoint, projection))
+        checkpoint = Checkpoint(name, connect, idle_timeout, create_table, awaits=False)
+        return ReadModel(_model.Model(self._for_models, checkpoint, projection))
 
     def wait_for_cluster(self, patience: Duration) -> None:
         """Waits until a node answers and has opened its database. After `patience`, it raises the last error.
@@ -490,10 +495,16 @@ class SierraDB:
         """Deletes the content of an event. Readers get one with the name `ERASED` in its place."""
         return self._result(_forget.erase(self._commands, id))
 
-    def forget(self, stream: str, *, partition_key: Key = None) -> Deletion:
+    def forget(self, stream: str, *, partition_key: Key = None, timeout: Duration | None = None) -> Deletion:
         """Appends the notice `FORGOTTEN` for read models, erases the stream's earlier events and its snapshots, and
-        waits until they have left all nodes and the archive. Repeat a call that has not returned."""
-        return self._result(_forget_stream.forget(self._commands, stream, partition_key))
+        waits until they have left all nodes and the archive. After `timeout`, that wait ends with TIMEOUT. Repeat a
+        call that has not succeeded."""
+        return self._result(_forget_stream.forget(self._commands, [stream], partition_key, timeout))
+
+    def forget_all(self, streams: Iterable[str | Stream], *, timeout: Duration | None = None) -> Deletion:
+        """`forget` for several streams, with one proof for all. A proof takes seconds, and rewrites files. If one of
+        the streams does not exist, none is forgotten. Give a stream with a partition key as `streams` returns it."""
+        return self._result(_forget_stream.forget(self._commands, streams, None, timeout))
 
     def erase_snapshots(self, stream: str, *, partition_key: Key = None) -> Trimmed:
         """Erases the snapshots of a stream, if it has any. Call it after erasing events of that stream. It first
@@ -780,8 +791,8 @@ class SierraDB:
         return result
 
     @cached_property
-    def _for_models(self) -> _runner.Client:
-        return _runner.Client(self._commands, self._ask, self._sleep, self._open, lambda: self._following)
+    def _for_models(self) -> _model.Client:
+        return _model.Client(self._commands, self._ask, self._sleep, self._open, lambda: self._following)
 
     async def _ask(self, asking: _core.Asked, own: Connections) -> Any:
         return next(self._drive(_core.giving(asking), own))

@@ -7,7 +7,7 @@ from typing import Generic, NamedTuple
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._core import Asking, Commands
 from ._events import Event, IncompleteHistory, Key
-from ._forget import ERASED
+from ._forget import ERASED, FORGOTTEN
 from ._history import Anchor, visit
 from ._snapshot import Snapshot, Snapshots, payload_of
 from ._state import SHARED, State, maker_of, watch
@@ -77,7 +77,12 @@ class _Fold(Generic[State]):
         self.last = None if e.name == ERASED else e
         if self.last is None:
             return
-        self.state = self._aggregate._evolve(self.state, e)
+        try:
+            self.state = self._aggregate._evolve(self.state, e)
+        except Exception as error:
+            if e.name == FORGOTTEN:
+                error.add_note("evolve has got the notice Forgotten, which has no data: return a state for that name")
+            raise
         refuse_unfinished("evolve", self.state)
         if self.state is None and not self._aggregate._may_be_none:
             raise TypeError(f"evolve has returned None for {e.name}: return the state, even if it is the same object")

@@ -4,204 +4,276 @@ Both clients share these coroutines, as they share those of `_connections`. The 
 form differs between drivers: the characters of names and positions are checked instead.
 """
 
-import inspect
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import AsyncExitStack, asynccontextmanager, suppress
-from typing import Any
+from contextlib import asynccontextmanager, suppress
+from typing import Any, NamedTuple
 
 from ._events import Duration, SierraError, seconds
+from ._forks import ForkGuard
+from ._sessions import Session, borrow, check_connect, result_of
+from ._strict import check_flag
 
-_CREATE = "CREATE TABLE IF NOT EXISTS sierradb_checkpoints (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)"
+_TABLE = "sierradb_checkpoints"
+_CREATE = f"CREATE TABLE IF NOT EXISTS {_TABLE} (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)"
+_SCHEMA = f"SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass('{_TABLE}')"
 _APPLYING = "applying "  # before the old position while the handler runs, so that a handler's commit shows
+_OTHER_CASE = "the row of a name that differs only in case"  # which a collation like that of MySQL takes for equal
 # At SERIALIZABLE, a sequential scan of the small table would put all read models in conflict with each other.
-_BY_INDEX, _AS_USUAL = "SET LOCAL enable_seqscan = off", "SET LOCAL enable_seqscan TO DEFAULT"
+_TRANSACTION = "SELECT txid_current()::text FROM set_config('enable_seqscan', 'off', true) AS by_index"
+_IDLE_LIMIT = ", set_config('idle_in_transaction_session_timeout', '{}', true) AS idle"
+_AS_USUAL = "SET LOCAL enable_seqscan TO DEFAULT"
+_MISSING = re.compile(rf"no such table|UndefinedTable|42P01|{_TABLE}\W+does(n't| not) exist")
+# With these errors, SQLite or MySQL may roll a transaction back by itself.
+_OWN_ROLLBACK = re.compile("disk is full|disk I/O|MemoryError|interrupted|is locked|Deadlock found")
+
+
+class _Table(NamedTuple):
+    name: str = _TABLE
+    is_postgres: bool = False
+
+
+class _Stored(NamedTuple):
+    position: str  # empty if there is no row
+    table_id: str | None  # None without a table; PostgreSQL gives a later table of the same name another one
 
 
 class Checkpoint:
-    def __init__(self, name: str, connect: Callable[[], Any], idle_timeout: Duration, awaits: bool) -> None:
+    def __init__(
+        self, name: str, connect: Callable[[], Any], idle_timeout: Duration, create_table: bool, awaits: bool
+    ) -> None:
         idle_timeout = seconds(idle_timeout)
         if not re.fullmatch(r"[A-Za-z0-9_.-]{1,64}", name):
             raise SierraError(f"INVALIDARG a read model's name has 1 to 64 letters, digits, _, . and -, got {name!r}")
-        if not callable(connect) or hasattr(connect, "cursor"):
-            raise TypeError("connect must be a function that opens or borrows a connection, such as pool.connection")
+        check_connect(connect)
         if not 0.001 <= idle_timeout <= 86400:
             raise ValueError(f"idle_timeout must be between a millisecond and a day, got {idle_timeout} seconds")
         self.name = name
-        self._connect = connect
-        self._awaits = awaits
-        self._settings = f"SET LOCAL idle_in_transaction_session_timeout = {round(idle_timeout * 1000)}; {_BY_INDEX}"
-        self._may_be_postgres = True
+        self.borrow = lambda: borrow(connect, awaits)
+        self.idle_millis = round(idle_timeout * 1000)
+        self.creates = check_flag("create_table", create_table)
+        self.table = _Table()  # as the last run has resolved it
 
-    async def load(self) -> str:
-        """The stored position, or "" for a new read model."""
-        select = f"SELECT COALESCE(MAX(position), '') FROM sierradb_checkpoints WHERE name = '{self.name}'"
-        async with self._session() as session:
-            try:
-                position = await session.text(select)
-            except Exception:
-                await session.rollback()
-                position = await _after_creating(session, select)
-        return self._checked(position)
+    async def position(self) -> str:
+        """The stored position, or "" if its row or its table is missing."""
+        async with self.borrow() as session:
+            return (await self.read(session, self.table)).position
 
-    def _checked(self, position: str) -> str:
+    async def read(self, session: Session, table: _Table) -> _Stored:
+        try:
+            text = await session.peek(self.query(table))
+        except Exception as e:
+            if _MISSING.search(f"{type(e).__name__} {e}"):
+                return _Stored("", None)
+            raise
+        table_id, position = text.split(" ", 1) if table.is_postgres else ("", text)
+        return _Stored(self.checked(position), table_id)
+
+    def query(self, table: _Table) -> str:
+        value = (
+            f"COALESCE(MAX(CASE REPLACE(name, '{self.name}', '') WHEN '' THEN position ELSE '{_OTHER_CASE}' END), '')"
+        )
+        if table.is_postgres:
+            literal = table.name.replace("'", "''")
+            value = f"to_regclass('{literal}')::oid || ' ' || {value}"
+        return f"SELECT {value} FROM {table.name} WHERE name = '{self.name}'"
+
+    def checked(self, position: str) -> str:
         if position.startswith(_APPLYING):
-            raise SierraError(
-                f"INCONSISTENT a handler of the read model {self.name} has ended its transaction, so the tables may "
-                "have part of a batch: remove its commit or rollback, and rebuild the model under a new name"
-            )
+            raise self.inconsistent()
         if not re.fullmatch(r"(A[A-Za-z0-9_-]+)?", position):
             raise SierraError(f"INVALIDARG the checkpoint of the read model {self.name} is no position: {position!r}")
         return position
 
+    def inconsistent(self) -> SierraError:
+        return SierraError(
+            f"INCONSISTENT a handler of the read model {self.name} has ended its transaction, so the tables may have "
+            "part of a batch: remove its commit or rollback, and rebuild the model under a new name"
+        )
+
+
+class RunCheckpoint:
+    """The checkpoint as one run knows it. Only its first load creates the table, and resolves its schema."""
+
+    def __init__(self, row: Checkpoint, forks: ForkGuard) -> None:
+        self._row = row
+        self._forks = forks
+        self._is_open = False
+        self._is_lent_in_transaction = False
+        self._table = _Table()
+        self._last = _Stored("", None)  # keeps its position when the table vanishes
+
+    async def load(self) -> str:
+        """The stored position, or "" for a read model that is new or was reset."""
+        if not self._is_open:
+            await self._open()
+        stored = await self._read()
+        is_same_table = stored.table_id is not None and stored.table_id == self._last.table_id
+        if not is_same_table and not stored.position and self._last.position:
+            self._last = self._last._replace(table_id=None)
+            raise SierraError(
+                f"NOCHECKPOINT the table {self._table.name} was dropped, so the read model {self._row.name} applies "
+                f"nothing until its row is back: the last position that this instance has seen is {self._last.position}"
+            )
+        if stored.table_id is None:
+            raise self._no_table()
+        self._last = stored
+        return stored.position
+
+    async def _open(self) -> None:
+        await self._refuse_callers_transaction()
+        async with self._session() as session:
+            self._table = _Table(_TABLE, await _is_postgres(session))
+        if (await self._read()).table_id is None:
+            await self._create()
+        if self._table.is_postgres:
+            async with self._session() as session:
+                await session.begin()
+                if await session.text(_TRANSACTION) != await session.text(_TRANSACTION):
+                    kind = type(session.connection).__name__
+                    raise SierraError(f"INVALIDARG a {kind} commits each statement: lend the driver's own connection")
+                self._table = _Table(f"{await session.text(_SCHEMA)}.{_TABLE}", is_postgres=True)
+        self._row.table = self._table
+        self._is_open = True
+
+    async def _refuse_callers_transaction(self) -> None:
+        """A transaction that `connect` has begun for the runner ends with the loan."""
+        with self._forks.borrowing:
+            async with self._row.borrow() as session:
+                self._is_lent_in_transaction = session.is_guest
+                has_work = await session.has_callers_work()
+                if has_work and session.is_always_in_transaction():
+                    await session.commit()  # nothing tells whether the work is committed, and a rollback could lose it
+                    return
+        if has_work and _is_still_open(session):
+            raise SierraError(
+                f"INVALIDARG the read model {self._row.name} has got a connection inside a transaction of the "
+                "application, which a batch would end: commit first, or give the model a connection of its own"
+            )
+
+    async def _create(self) -> None:
+        if not self._row.creates:
+            raise self._no_table()
+        try:
+            async with self._session() as session:
+                await session.begin()
+                await session.execute(_CREATE)
+                await session.commit()
+        except Exception:
+            if (await self._read()).table_id is None:  # else another instance was faster
+                raise
+
+    def _no_table(self) -> SierraError:
+        return SierraError(
+            f"NOCHECKPOINT the read model {self._row.name} finds no table {self._table.name}: restore it if it was "
+            f"dropped, or else let a migration run {_CREATE}"
+        )
+
+    async def _read(self) -> _Stored:
+        async with self._session() as session:
+            return await self._row.read(session, self._table)
+
     async def swap(self, old: str, new: str, work: Callable[[Any], Awaitable[None]]) -> bool:
         """Does the work and moves the checkpoint in one transaction, unless another instance has moved it."""
         mark = _APPLYING + old
-        insert = f"INSERT INTO sierradb_checkpoints (name, position) VALUES ('{self.name}', '{mark}')"
-        claim = self._update(old, mark) if old else insert
-        async with self._session() as session:
-            await session.begin()
-            is_postgres = self._may_be_postgres and await session.succeeds(self._settings)
-            if await session.execute(claim) != 1:
-                return False
-            self._may_be_postgres = is_postgres  # PostgreSQL would have refused the claim after any error
-            await session.execute("SAVEPOINT sierradb" + (f"; {_AS_USUAL}" if is_postgres else ""))
-            await work(session.connection)
-            try:
-                await session.execute("RELEASE SAVEPOINT sierradb" + (f"; {_BY_INDEX}" if is_postgres else ""))
-            except Exception:
-                # Without the savepoint, a handler has ended the transaction, or the connection is lost.
-                if not await session.succeeds("ROLLBACK TO SAVEPOINT sierradb"):
-                    for statement in "ROLLBACK", claim, "COMMIT":
-                        await session.succeeds(statement)
-                raise
-            if await session.execute(self._update(mark, self._checked(new))) != 1:
-                raise RuntimeError("the handler has changed the checkpoint")
-            await session.commit()
+        try:
+            async with self._session() as session:
+                await session.begin()
+                identity = mark
+                if self._table.is_postgres:
+                    identity = await session.text(_TRANSACTION + _IDLE_LIMIT.format(self._row.idle_millis))
+                if await session.execute(self._replace(old, mark)) != 1:
+                    if old:
+                        return False
+                    await session.execute(self._insert(mark))
+                await self._work(session, work, identity)
+                if await session.execute(self._replace(mark, self._row.checked(new))) != 1:
+                    raise RuntimeError("the handler has changed the checkpoint")
+                await session.commit()
+        except _TransactionEnded:
+            await self._store_mark(mark)
+            raise self._row.inconsistent() from None
+        self._last = self._last._replace(position=new)
         return True
+
+    async def _work(self, session: Session, work: Callable[[Any], Awaitable[None]], identity: str) -> None:
+        """Only a successful query proves that a handler has ended the transaction: it no longer gives `identity`."""
+        is_postgres = self._table.is_postgres
+        identify = _TRANSACTION if is_postgres else self._row.query(self._table)
+        await session.execute(_AS_USUAL if is_postgres else "SAVEPOINT sierradb")
+        try:
+            await work(session.connection)
+            await session.flush()
+        except Exception as e:
+            now = identity
+            with suppress(Exception):
+                # Without autocommit, the runner's rollback undoes what was written after that of a handler.
+                if session.autocommits() and (is_postgres or not _OWN_ROLLBACK.search(repr(e))):
+                    now = await session.text(identify)
+            if now != identity:
+                raise _TransactionEnded from e
+            raise
+        try:
+            now = await session.text(identify)
+        except Exception as e:
+            cause = "the transaction has failed, perhaps by an SQL error that a handler has hidden"
+            raise RuntimeError(f"{cause}: {e}") from e
+        if now != identity:
+            raise _TransactionEnded
+        if not is_postgres:  # this fails after a handler's commit, and the next load then finds the mark
+            await session.execute("RELEASE SAVEPOINT sierradb")
+
+    async def _store_mark(self, mark: str) -> None:
+        """Stops all instances, wherever they have moved the checkpoint meanwhile. A try may conflict with them."""
+        for _ in range(10):
+            with suppress(Exception):
+                async with self._session() as session:
+                    await session.begin()
+                    if await session.execute(self._update(mark)) == 0:
+                        await session.execute(self._insert(mark))
+                    await session.commit()
+                return
 
     async def await_lock(self, at: str) -> None:
         """Waits for the transaction of another instance. Only `load` tells what has come of it."""
         if at:
             with suppress(Exception):
-                await self.swap(at, at, lambda _: _result(None))
+                await self.swap(at, at, lambda _: result_of(None))
 
-    def _update(self, old: str, new: str) -> str:
-        return f"UPDATE sierradb_checkpoints SET position = '{new}' WHERE name = '{self.name}' AND position = '{old}'"
+    def _insert(self, position: str) -> str:
+        return f"INSERT INTO {self._table.name} (name, position) VALUES ('{self._row.name}', '{position}')"
+
+    def _update(self, position: str) -> str:
+        return f"UPDATE {self._table.name} SET position = '{position}' WHERE name = '{self._row.name}'"
+
+    def _replace(self, old: str, new: str) -> str:
+        return f"{self._update(new)} AND position = '{old}'"
 
     @asynccontextmanager
-    async def _session(self) -> AsyncIterator["_Session"]:
-        """Rolls back what the block has not committed, before a pool can commit it."""
-        async with AsyncExitStack() as stack:
-            connection = await self._open(stack)
-            session = _Asyncpg(connection) if hasattr(connection, "fetchval") else _Session(connection)
-            stack.push_async_callback(session.rollback)
-            yield session
-
-    async def _open(self, stack: AsyncExitStack) -> Any:
-        opened = self._connect()
-        if self._awaits != (hasattr(opened, "__aenter__") or inspect.isawaitable(opened)):
-            raise SierraError(
-                "INVALIDARG the driver does not fit the client: use a blocking driver with sierradb.SierraDB, and one "
-                "for asyncio with sierradb.asyncio.SierraDB"
-            )
-        if hasattr(opened, "__aenter__"):
-            return await stack.enter_async_context(opened)
-        connection = await _result(opened)
-        if not hasattr(connection, "cursor"):
-            return stack.enter_context(connection)
-        stack.push_async_callback(lambda: _result(connection.close()))
-        return connection
+    async def _session(self) -> AsyncIterator[Session]:
+        with self._forks.borrowing:
+            async with self._row.borrow() as session:
+                if not self._is_lent_in_transaction and await session.has_callers_work():
+                    raise RuntimeError("the application has an open transaction on the runner's connection")
+                session.take_over()
+                yield session
 
 
-async def _after_creating(session: "_Session", select: str) -> str:
+class _TransactionEnded(Exception):
+    pass
+
+
+def _is_still_open(session: Session) -> bool:
+    with suppress(Exception):  # a closed connection has no transaction
+        return session.in_transaction()
+    return False
+
+
+async def _is_postgres(session: Session) -> bool:
     try:
-        await session.begin()
-        await session.execute(_CREATE)
-        await session.commit()
+        return (await session.text("SELECT version()")).startswith("PostgreSQL")
     except Exception:
-        await session.rollback()
-        with suppress(Exception):  # another instance may have created the table meanwhile
-            return await session.text(select)
-        raise
-    return await session.text(select)
-
-
-async def _result(returned: Any) -> Any:
-    return await returned if inspect.isawaitable(returned) else returned
-
-
-class _Session:
-    """A connection of DB-API, or one with the same methods for asyncio."""
-
-    def __init__(self, connection: Any) -> None:
-        self.connection = connection
-        self._has_begun = False  # by a statement, of which the driver's `commit` and `rollback` may know nothing
-
-    async def begin(self) -> None:
-        is_idle_sqlite = getattr(self.connection, "in_transaction", None) is False
-        self._has_begun = is_idle_sqlite or bool(getattr(self.connection, "autocommit", False))
-        if self._has_begun:
-            await self.execute("BEGIN")
-
-    async def commit(self) -> None:
-        await _result(self.execute("COMMIT") if self._has_begun else self.connection.commit())
-        self._has_begun = False
-
-    async def rollback(self) -> None:
-        with suppress(Exception):  # a connection that is lost has no transaction
-            if self._has_begun:
-                await self.execute("ROLLBACK")
-            elif hasattr(self.connection, "rollback"):
-                await _result(self.connection.rollback())
-        self._has_begun = False
-
-    async def succeeds(self, statement: str) -> bool:
-        try:
-            await self.execute(statement)
-        except Exception:
+        with suppress(Exception):  # the first error alone may be a passing one
+            await session.text("SELECT sqlite_version()")
             return False
-        return True
-
-    async def execute(self, statement: str) -> int:
-        """Returns the number of changed rows."""
-        cursor = await _result(self.connection.cursor())
-        await _result(cursor.execute(statement))
-        count: int = cursor.rowcount
-        await _result(cursor.close())
-        return count
-
-    async def text(self, query: str) -> str:
-        cursor = await _result(self.connection.cursor())
-        await _result(cursor.execute(query))
-        (row,) = await _result(cursor.fetchall())
-        await _result(cursor.close())
-        (value,) = row.values() if isinstance(row, dict) else row
-        return str(value)
-
-
-class _Asyncpg(_Session):
-    """asyncpg nests a handler's `transaction()` only in a transaction that the same method has begun."""
-
-    _transaction: Any = None
-
-    async def begin(self) -> None:
-        self._transaction = self.connection.transaction()
-        await self._transaction.start()
-
-    async def commit(self) -> None:
-        transaction, self._transaction = self._transaction, None
-        await transaction.commit()
-
-    async def rollback(self) -> None:
-        transaction, self._transaction = self._transaction, None
-        if transaction:
-            with suppress(Exception):
-                await transaction.rollback()
-
-    async def execute(self, statement: str) -> int:
-        count = (await self.connection.execute(statement)).rpartition(" ")[2]
-        return int(count) if count.isdecimal() else 0
-
-    async def text(self, query: str) -> str:
-        return str(await self.connection.fetchval(query))
+        raise

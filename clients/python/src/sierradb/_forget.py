@@ -1,11 +1,12 @@
 """The commands that delete. They are generators like those of `_core`, and may be sent twice like them: that ends as if
 only the second had been carried out."""
 
+import math
 import time
 from dataclasses import dataclass, field
 
 from ._core import Asking, Commands
-from ._events import Key, keyed
+from ._events import Key, SierraError, keyed
 
 ERASED = "$erased"  # the name of an event that has lost its content
 FORGOTTEN = "Forgotten"  # the name of the notice that `forget` appends
@@ -92,17 +93,20 @@ def deleted(commands: Commands, position: str, *, now: bool, backup: bool, erase
 
 
 def await_deleted(
-    commands: Commands, position: str, *, backup: bool, erased: bool, now: bool = True
+    commands: Commands, position: str, *, backup: bool, erased: bool, now: bool = True, deadline: float = math.inf
 ) -> Asking[Deletion]:
     began = time.monotonic()
     pause = 0.01
     while not (deletion := (yield from deleted(commands, position, now=now, backup=backup, erased=erased))):
+        left = deadline - time.monotonic()
+        if left <= 0:
+            raise SierraError(f"TIMEOUT the erased data has not left all files yet, so repeat the call: {deletion}")
         if time.monotonic() - began > QUIET_MAX:
             reasons = [f"node {node}: {reason}" for node, reason in deletion.waiting.items()]
             if reason := deletion.erased_reason or (backup and deletion.backup_reason):
                 reasons.append(f"the archive: {reason}")
             commands.strictness.warn_once(f"it goes on; {', '.join(reasons)}", "await_deleted has waited for a minute")
-        yield pause
+        yield min(pause, left)
         pause = min(2 * pause, 1.0)
     return deletion
 

@@ -1,20 +1,35 @@
-"""Forgets a stream. Each step may be repeated, and so may the whole."""
+"""Forgets streams. Each step may be repeated, and so may the whole."""
 
-from ._core import Asking, Commands
-from ._events import Key
+import math
+import time
+from collections.abc import Iterable
+
+from ._core import LATEST, Asking, Commands
+from ._events import Duration, Key, Stream, seconds
 from ._forget import FORGOTTEN, Deletion, await_deleted, deleted, trim
 from ._notice import append_notice
 from ._snapshot import erase_snapshots
 
 
-def forget(commands: Commands, stream: str, key: Key) -> Asking[Deletion]:
-    # This deletes no event, but fails for a wrong stream or key, or a missing right, before read models are told.
-    yield from trim(commands, stream, before=0, partition_key=key, erase=True)
-    version = yield from append_notice(commands, stream, FORGOTTEN, key)
-    yield from trim(commands, stream, before=version, partition_key=key, erase=True)
-    # The snapshots are in the bucket of their stream, so this position covers both erasures.
-    position = (yield from erase_snapshots(commands, stream, partition_key=key)).position
+def forget(commands: Commands, streams: Iterable[str | Stream], key: Key, timeout: Duration | None) -> Asking[Deletion]:
+    if isinstance(streams, str | bytes):
+        raise TypeError("forget_all takes a list of streams, got a single one: call forget")
+    deadline = math.inf if timeout is None else time.monotonic() + seconds(timeout)
+    named = [(s.id, s.key) if isinstance(s, Stream) else (s, key) for s in streams]
+    if not named:
+        return Deletion(True, {})
+    for stream, own_key in named:
+        # This deletes no event, but fails for a wrong stream or key, or a missing right, before read models are told.
+        yield from trim(commands, stream, before=0, partition_key=own_key, erase=True)
+    for stream, own_key in named:
+        version = yield from append_notice(commands, stream, FORGOTTEN, own_key)
+        yield from trim(commands, stream, before=version, partition_key=own_key, erase=True)
+        # The snapshots are in the bucket of their stream, so this position covers both erasures.
+        position = (yield from erase_snapshots(commands, stream, partition_key=own_key)).position
+    if len(named) > 1:  # the position of an erasure covers only its bucket
+        position = (yield from commands.ask(["EPREAD", "*", "FROM", LATEST, "COUNT", 0]))[b"position"].decode()
     state = yield from deleted(commands, position, now=False, backup=False, erased=False)
     has_archive = state.backup_done is not None
     # NOW could compact the trims of others before the archive has their events.
-    return (yield from await_deleted(commands, position, backup=False, erased=has_archive, now=not has_archive))
+    proof = await_deleted(commands, position, backup=False, erased=has_archive, now=not has_archive, deadline=deadline)
+    return (yield from proof)

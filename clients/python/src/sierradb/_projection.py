@@ -6,7 +6,7 @@ from itertools import groupby
 from typing import Any, TypeAlias
 
 from ._callbacks import refuse_deferred, refuse_unfinished
-from ._events import Event, New, texts
+from ._events import Event, New, event_with, texts, value_of
 from ._forget import ERASED, FORGOTTEN
 from ._query import Query, QueryItem, filter_of, matches, narrowing
 from ._strict import Strictness
@@ -42,6 +42,7 @@ class Projection:
             refuse_deferred(name, handler, awaits=awaits)
         self._query = query
         self._apply, self._apply_batch, self._on_forgotten = apply, apply_batch, on_forgotten
+        self.handler = apply or apply_batch
         self._erased = erased
         self.awaits = awaits
         self._snapshots = any(prefix.startswith(_SNAPSHOTS) for prefix in query.prefixes)
@@ -57,22 +58,34 @@ class Projection:
             return self._on_forgotten is not None or matches(self._query, New(e.stream, e.name, tags=e.tags))
         return (self._snapshots or not e.stream.startswith(_SNAPSHOTS)) and (self._erased or e.name != ERASED)
 
-    def calls(self, events: list[Event]) -> Iterable[tuple[Any, Iterable[Any]]]:
+    def calls(self, events: list[Event], strictness: Strictness) -> Iterable[tuple[Any, Iterable[Any]]]:
         """The handlers for some events in their order, each with the arguments of its calls."""
         runs: Iterable[tuple[bool, Iterable[Event]]] = [(False, events)] if events else []
         if not _SPECIAL.isdisjoint([e.name for e in events]):
             has_callback = self._on_forgotten is not None
             runs = groupby(filter(self.selects, events), lambda e: has_callback and e.name == FORGOTTEN)
         for is_notice, run in runs:
+            given = [_for_handler(e) for e in run]
+            if is_notice and any(e.payload for e in given):
+                remedy = "give your own events another name"
+                strictness.doubt(f"an event named Forgotten has data, but counts as the notice of forget; {remedy}")
             each = self._on_forgotten if is_notice else self._apply
-            yield (self._apply_batch, [list(run)]) if each is None else (each, run)
+            yield (self._apply_batch, [given]) if each is None else (each, given)
+
+
+def _for_handler(e: Event) -> Event:
+    """A copy whose `data` and `metadata` a handler may change, since a retry needs the event as it is stored."""
+    fields = vars(e).copy()
+    if e.raw_metadata:
+        fields["metadata"] = value_of(e.raw_metadata)
+    return event_with(fields)
 
 
 class Work:
     """One try at a batch. `event` is the one that a handler got last, or the first of those that it got together."""
 
-    def __init__(self, projection: Projection, events: list[Event]) -> None:
-        self._calls = projection.calls(events)
+    def __init__(self, projection: Projection, events: list[Event], strictness: Strictness) -> None:
+        self._calls = projection.calls(events, strictness)
         self._awaits = projection.awaits
         self.event: Event | None = None
 

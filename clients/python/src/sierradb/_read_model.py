@@ -1,12 +1,16 @@
 """A read model, as programs get it from the two clients."""
 
 import asyncio
+import os
 import threading
-from typing import Self
+from collections.abc import Coroutine
+from concurrent.futures import Future
+from typing import Any, Self
 
 from ._connections import finish
-from ._events import Duration, seconds
-from ._runner import Model, Runner
+from ._events import Duration, Key, seconds
+from ._model import Model, Wait
+from ._runner import Runner
 from ._strict import log
 
 
@@ -14,18 +18,36 @@ class _Instance:
     def __init__(self, model: Model) -> None:
         self._model = model
         self._runner: Runner | None = None
+        self._process = 0  # that has the runner: a forked child has none
+        self._done: Future[None] | None = None
 
     def _begin(self) -> Runner:
-        if self._runner and not self._runner.stopping:
+        if self._runner and not self._runner.stopping and self._process == os.getpid():
             raise RuntimeError(f"the read model {self._model.name} is already running: call start or run once")
         self._runner = Runner(self._model)
+        self._process = os.getpid()
         return self._runner
 
-    async def _run_logged(self, runner: Runner) -> None:
+    def _begin_in_background(self) -> Coroutine[Any, Any, None]:
+        runner = self._begin()
+        self._done = Future()
+        self._done.set_running_or_notify_cancel()  # so that no waiter can cancel it
+        return self._run_logged(runner, self._done)
+
+    async def _run_logged(self, runner: Runner, done: Future[None]) -> None:
         try:
             await runner.run()
-        except Exception:
+        except Exception as e:
             log.exception("the read model %s has stopped", self._model.name)
+            done.set_exception(e)
+        finally:
+            if not done.done():
+                done.set_result(None)
+
+    def _started(self) -> Future[None]:
+        if self._done is None:
+            raise RuntimeError(f"the read model {self._model.name} was not started")
+        return self._done
 
     def _request_stop(self) -> None:
         if self._runner:
@@ -47,10 +69,14 @@ class ReadModel(_Instance):
 
     def start(self) -> Self:
         """Calls `run` in a thread, which logs the error that ends it."""
-        running = self._run_logged(self._begin())
+        running = self._begin_in_background()
         self._thread = threading.Thread(target=finish, args=[running], name=self._model.name, daemon=True)
         self._thread.start()
         return self
+
+    def done(self) -> Future[None]:
+        """A future that completes when the thread of `start` has stopped, with the error that has ended it."""
+        return self._started()
 
     def stop(self) -> None:
         """Ends `run` after its batch, and waits for the thread of `start`."""
@@ -63,10 +89,11 @@ class ReadModel(_Instance):
         fails."""
         finish(Runner(self._model, until_end=True).run())
 
-    def wait(self, timeout: Duration = 10) -> None:
+    def wait(self, timeout: Duration = 10, *, stream: str | None = None, partition_key: Key = None) -> None:
         """Returns once the tables have each selected event that was acknowledged before this call, whichever process
-        applies it. After `timeout`, it raises BEHIND with the first missing event."""
-        finish(self._model.wait(seconds(timeout)))
+        applies it. After `timeout`, it raises BEHIND with the first missing event. With a `stream` that exists, it
+        waits only for the events of that stream's partition, and asks only one bucket."""
+        finish(Wait(self._model, seconds(timeout)).run(stream, partition_key))
 
     def lag(self) -> float:
         """The seconds since the `time` of the first missing event, or 0. It works while no instance runs."""
@@ -80,8 +107,11 @@ class AsyncReadModel(_Instance):
         await self._begin().run()
 
     def start(self) -> Self:
-        self._task = asyncio.get_running_loop().create_task(self._run_logged(self._begin()), name=self._model.name)
+        self._task = asyncio.get_running_loop().create_task(self._begin_in_background(), name=self._model.name)
         return self
+
+    def done(self) -> asyncio.Future[None]:
+        return asyncio.wrap_future(self._started())
 
     async def stop(self) -> None:
         self._request_stop()
@@ -91,8 +121,14 @@ class AsyncReadModel(_Instance):
     async def catch_up(self) -> None:
         await Runner(self._model, until_end=True).run()
 
-    async def wait(self, timeout: Duration = 10) -> None:  # noqa: ASYNC109 - its error names the missing event
-        await self._model.wait(seconds(timeout))
+    async def wait(
+        self,
+        timeout: Duration = 10,  # noqa: ASYNC109 - its error names the missing event
+        *,
+        stream: str | None = None,
+        partition_key: Key = None,
+    ) -> None:
+        await Wait(self._model, seconds(timeout)).run(stream, partition_key)
 
     async def lag(self) -> float:
         return await self._model.lag()

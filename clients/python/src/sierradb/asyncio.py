@@ -26,8 +26,8 @@ from . import (
     _forget,
     _forget_stream,
     _groups,
+    _model,
     _retention,
-    _runner,
     _snapshot,
     _worker,
 )
@@ -312,12 +312,13 @@ class SierraDB:
         query: Query | None = None,
         erased: bool = False,
         idle_timeout: Duration = 10,
+        create_table: bool = True,
         strict: bool | None = None,
     ) -> ReadModel:
         query = query_of(self._commands.strictness, prefix, events, query, strict)
         projection = Projection(query, apply, apply_batch, on_forgotten, erased, awaits=True)
-        checkpoint = Checkpoint(name, connect, idle_timeout, awaits=True)
-        return ReadModel(_runner.Model(self._for_models, checkpoint, projection))
+        checkpoint = Checkpoint(name, connect, idle_timeout, create_table, awaits=True)
+        return ReadModel(_model.Model(self._for_models, checkpoint, projection))
 
     async def wait_for_cluster(self, patience: Duration) -> None:
         await anext(self._drive(self._commands.wait_for_cluster(patience)))
@@ -345,8 +346,11 @@ class SierraDB:
     async def erase(self, id: str) -> Erased:
         return await self._result(_forget.erase(self._commands, id))
 
-    async def forget(self, stream: str, *, partition_key: Key = None) -> Deletion:
-        return await self._result(_forget_stream.forget(self._commands, stream, partition_key))
+    async def forget(self, stream: str, *, partition_key: Key = None, timeout: Duration | None = None) -> Deletion:  # noqa: ASYNC109
+        return await self._result(_forget_stream.forget(self._commands, [stream], partition_key, timeout))
+
+    async def forget_all(self, streams: Iterable[str | Stream], *, timeout: Duration | None = None) -> Deletion:  # noqa: ASYNC109
+        return await self._result(_forget_stream.forget(self._commands, streams, None, timeout))
 
     async def erase_snapshots(self, stream: str, *, partition_key: Key = None) -> Trimmed:
         return await self._result(_snapshot.erase_snapshots(self._commands, stream, partition_key=partition_key))
@@ -602,8 +606,8 @@ class SierraDB:
         return result
 
     @cached_property
-    def _for_models(self) -> _runner.Client:
-        return _runner.Client(self._commands, self._ask, asyncio.sleep, self._open, self._own_connections)
+    def _for_models(self) -> _model.Client:
+        return _model.Client(self._commands, self._ask, asyncio.sleep, self._open, self._own_connections)
 
     async def _ask(self, asking: _core.Asked, own: Connections) -> Any:
         return await anext(self._drive(_core.giving(asking), own))
