@@ -1,7 +1,7 @@
 import type { Connection } from './connection.js';
 import { IncompleteHistory } from './errors.js';
 import type { Event, Events } from './event.js';
-import { ERASED } from './forget.js';
+import { ERASED, FORGOTTEN } from './forget.js';
 import { visitHistory, type Anchor, type Source } from './history.js';
 import { checkCallback, checkFlag, checkOptions, kindOf } from './options.js';
 import { payloadOf, readSnapshots, revisionOf, writeSnapshot, type Snapshot } from './snapshot.js';
@@ -104,7 +104,12 @@ async function fold<State, E extends Events>(
   const onEvent = (e: Event<E>) => {
     count++;
     last = e.name === ERASED ? undefined : { version: e.version, id: e.id };
-    if (last) state = evolved(aggregate.evolve, state, e);
+    try {
+      if (last) state = evolved(aggregate.evolve, state, e);
+    } catch (error) {
+      if (e.name === FORGOTTEN) connection.mistakes.warn('evolve has failed for the notice Forgotten, which has no data; return a state for that name');
+      throw error;
+    }
   };
   const onDeleted = (what: string) => {
     if (!aggregate.allowDeleted) throw new IncompleteHistory(what, 'give the aggregate allowDeleted: true');

@@ -2,40 +2,93 @@
  * The checkpoint of a read model, in the SQL database of that model. The statements have no parameters, whose form differs
  * between drivers: the characters of names and positions are checked instead.
  */
-import type { Database, Session, Steps } from './database.js';
+import { mustBlock, type Database, type Session, type Steps } from './database.js';
 import { SierraError } from './errors.js';
+import { checkFlag } from './options.js';
 
-const create = 'CREATE TABLE IF NOT EXISTS sierradb_checkpoints (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)';
+const plainTable = 'sierradb_checkpoints';
+const create = `CREATE TABLE IF NOT EXISTS ${plainTable} (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)`;
+const selectSchema = `SELECT relnamespace::regnamespace::text AS schema FROM pg_class WHERE oid = to_regclass('${plainTable}')`;
 const applying = 'applying '; // before the old position while the handler runs, so that a handler's commit shows
 // At SERIALIZABLE, a sequential scan of the small table would put all read models in conflict with each other.
-const byIndex = 'SET LOCAL enable_seqscan = off';
+const selectTransaction = "SELECT txid_current()::text AS id FROM set_config('enable_seqscan', 'off', true) AS by_index";
 const asUsual = 'SET LOCAL enable_seqscan TO DEFAULT';
+// With these errors, SQLite may roll a transaction back by itself.
+const ownRollback = /disk is full|disk I\/O|out of memory|interrupted|is locked/;
 
 type Work = (sql: unknown) => Steps<void>;
 
-export class Checkpoint {
-  readonly #database: Database<unknown>;
-  readonly #idleTimeout: number;
+/** `position` is empty without a row, and `tableId` undefined without a table. PostgreSQL gives each new table another id. */
+type Stored = { position: string; tableId: string | undefined };
 
-  constructor(readonly name: string, database: Database<unknown>, idleTimeout: number) {
+export class Checkpoint {
+  readonly isPostgres: boolean;
+  table = plainTable; // as the last run has resolved it
+
+  constructor(readonly name: string, readonly database: Database<unknown>, readonly idleTimeout: number, readonly creates = true) {
     if (typeof name !== 'string' || !/^[\w.-]{1,64}$/.test(name)) {
       throw new SierraError(`INVALIDARG a read model's name has 1 to 64 letters, digits, _, . and -, got ${JSON.stringify(name)}`);
     }
     if (typeof database?.use !== 'function') throw new TypeError('a read model takes its database as postgres(pool) or sqlite(db)');
     if (idleTimeout < 1 || idleTimeout > 86_400_000) throw new TypeError('idleTimeout must be between a millisecond and a day');
-    this.#database = database;
-    this.#idleTimeout = idleTimeout;
+    checkFlag('createTable', creates);
+    this.isPostgres = database.dialect === 'postgres';
   }
 
-  /** The stored position, or '' for a new read model. */
+  async read(table = this.table): Promise<Stored> {
+    const id = this.isPostgres ? `, to_regclass('${table.replaceAll("'", "''")}')::oid::text AS id` : '';
+    const query = `SELECT MAX(position) AS position${id} FROM ${table} WHERE name = '${this.name}'`;
+    try {
+      const row = await this.database.use((session) => rowOf(session, query));
+      return { position: this.checked(row.position ?? ''), tableId: row.id ?? '' };
+    } catch (e) {
+      if (isMissingTable(e)) return { position: '', tableId: undefined };
+      throw e;
+    }
+  }
+
+  checked(position: string): string {
+    if (position.startsWith(applying)) throw this.inconsistent();
+    if (!/^(A[\w-]+)?$/.test(position)) throw new SierraError(`INVALIDARG the checkpoint of the read model ${this.name} is no position: "${position}"`);
+    return position;
+  }
+
+  inconsistent(): SierraError {
+    return new SierraError(`INCONSISTENT a handler of the read model ${this.name} has ended its transaction, so the tables may have part of a batch: `
+      + 'remove its commit or rollback, and rebuild the model under a new name');
+  }
+}
+
+/** The checkpoint as one run knows it. Only its first load creates the table, and resolves its schema. */
+export class RunCheckpoint {
+  readonly #row: Checkpoint;
+  #table: string | undefined;
+  #last: Stored = { position: '', tableId: undefined }; // keeps its position when the table vanishes
+
+  constructor(row: Checkpoint) {
+    this.#row = row;
+  }
+
+  /** The stored position, or '' for a read model that is new or was reset. */
   async load(): Promise<string> {
-    const rows = await this.#database.use((session) => this.#select(session));
-    return this.#checked((rows as { position: string }[])[0]?.position ?? '');
+    this.#table ??= await this.#open();
+    const stored = await this.#row.read(this.#table);
+    const isSameTable = stored.tableId !== undefined && stored.tableId === this.#last.tableId;
+    if (!isSameTable && !stored.position && this.#last.position) {
+      this.#last.tableId = undefined;
+      throw new SierraError(`NOCHECKPOINT the table ${this.#table} was dropped, so the read model ${this.#row.name} applies nothing until its row is back: `
+        + `the last position that this instance has seen is ${this.#last.position}`);
+    }
+    if (stored.tableId === undefined) throw this.#noTable();
+    this.#last = stored;
+    return stored.position;
   }
 
   /** Does the work and moves the checkpoint in one transaction, unless another instance has moved it. */
   async swap(from: string, to: string, work: Work): Promise<boolean> {
-    return this.#database.use((session) => this.#swap(session, from, this.#checked(to), work));
+    const won = await this.#row.database.use((session) => this.#swap(session, from, this.#row.checked(to), work));
+    if (won) this.#last.position = to;
+    return won;
   }
 
   /** Waits for the transaction of another instance. Only `load` tells what has come of it. */
@@ -43,41 +96,42 @@ export class Checkpoint {
     if (at) await this.swap(at, at, function* () {}).catch(() => {});
   }
 
-  *#select(session: Session<unknown>): Steps<unknown> {
-    const query = `SELECT position FROM sierradb_checkpoints WHERE name = '${this.name}'`;
-    try {
-      return yield session.rows(query);
-    } catch {
-      const refusal = yield* errorOf(session, create); // another instance may be faster
-      try {
-        return yield session.rows(query);
-      } catch (e) {
-        throw refusal ?? e;
-      }
+  async #open(): Promise<string> {
+    const { database, creates, isPostgres } = this.#row;
+    const isMissing = async () => (await this.#row.read(plainTable)).tableId === undefined;
+    if (await isMissing()) {
+      const refusal = creates ? await database.use((session) => errorOf(session, create)) : undefined; // another instance may be faster
+      if (await isMissing()) throw refusal instanceof Error ? refusal : this.#noTable();
     }
+    const schema = isPostgres && (await database.use((session) => rowOf(session, selectSchema))).schema;
+    this.#row.table = schema ? `${schema}.${plainTable}` : plainTable;
+    return this.#row.table;
+  }
+
+  #noTable(): SierraError {
+    return new SierraError(`NOCHECKPOINT the read model ${this.#row.name} finds no table ${this.#table ?? plainTable}: `
+      + `restore it if it was dropped, or else let a migration run ${create}`);
   }
 
   *#swap(session: Session<unknown>, from: string, to: string, work: Work): Steps<boolean> {
+    const { isPostgres, idleTimeout } = this.#row;
     const mark = applying + from;
-    const claim = from ? this.#update(from, mark) : `INSERT INTO sierradb_checkpoints (name, position) VALUES ('${this.name}', '${mark}')`;
-    const inPostgres = (settings: string) => (this.#database.dialect === 'postgres' ? `; ${settings}` : '');
     let committed = false;
-    yield session.execute('BEGIN' + inPostgres(`SET LOCAL idle_in_transaction_session_timeout = ${this.#idleTimeout}; ${byIndex}`));
+    yield session.execute(isPostgres ? `BEGIN; SET LOCAL idle_in_transaction_session_timeout = ${idleTimeout}` : 'BEGIN');
     try {
-      if ((yield session.execute(claim)) !== 1) return false;
-      yield session.execute('SAVEPOINT sierradb' + inPostgres(asUsual));
-      yield* work(session.sql);
-      session.endWork?.();
-      try {
-        yield session.execute('RELEASE SAVEPOINT sierradb' + inPostgres(byIndex));
-      } catch (e) {
-        // Without the savepoint, a handler has ended the transaction, or the connection is lost.
-        if (yield* errorOf(session, 'ROLLBACK TO SAVEPOINT sierradb')) {
-          for (const statement of ['ROLLBACK', claim]) yield* errorOf(session, statement);
-        }
-        throw e;
+      const identity = isPostgres ? yield* this.#identify(session) : mark;
+      if ((yield session.execute(this.#replace(from, mark))) !== 1) {
+        if (from) return false;
+        yield session.execute(this.#insert(mark));
       }
-      if ((yield session.execute(this.#update(mark, to))) !== 1) throw new Error('the handler has changed the checkpoint');
+      yield session.execute(isPostgres ? asUsual : 'SAVEPOINT sierradb');
+      if (!(yield* this.#work(session, work, identity))) {
+        yield* this.#storeMark(session, mark);
+        throw this.#row.inconsistent();
+      }
+      // This fails after a handler's commit, and the next load then finds the mark.
+      if (!isPostgres) yield session.execute('RELEASE SAVEPOINT sierradb');
+      if ((yield session.execute(this.#replace(mark, to))) !== 1) throw new Error('the handler has changed the checkpoint');
       yield session.execute('COMMIT');
       committed = true;
       return true;
@@ -86,18 +140,58 @@ export class Checkpoint {
     }
   }
 
-  #update(from: string, to: string): string {
-    return `UPDATE sierradb_checkpoints SET position = '${to}' WHERE name = '${this.name}' AND position = '${from}'`;
+  /** Gives false if a handler has ended the transaction. Only a successful query proves that. */
+  *#work(session: Session<unknown>, work: Work, identity: unknown): Steps<boolean> {
+    const failures: unknown[] = [];
+    try {
+      yield* work(session.sql);
+    } catch (e) {
+      if (!this.#row.isPostgres && (ownRollback.test(String(e)) || String(e).endsWith(mustBlock))) throw e;
+      failures.push(e);
+    }
+    try {
+      session.endWork?.();
+    } catch (e) {
+      failures.push(e);
+    }
+    try {
+      if ((yield* this.#identify(session)) !== identity) return false;
+    } catch (cause) {
+      failures.push(new Error(`the transaction has failed, perhaps by an SQL error that a handler has hidden: ${String(cause)}`, { cause }));
+    }
+    if (failures.length > 0) throw failures[0];
+    return true;
   }
 
-  #checked(position: string): string {
-    if (position.startsWith(applying)) {
-      throw new SierraError(`INCONSISTENT a handler of the read model ${this.name} has ended its transaction, so the tables may have part of a batch: `
-        + 'remove its commit or rollback, and rebuild the model under a new name');
-    }
-    if (!/^(A[\w-]+)?$/.test(position)) throw new SierraError(`INVALIDARG the checkpoint of the read model ${this.name} is no position: "${position}"`);
-    return position;
+  /** Gives the same value for as long as the transaction lasts. */
+  *#identify(session: Session<unknown>): Steps<unknown> {
+    const query = this.#row.isPostgres ? selectTransaction : `SELECT position AS id FROM ${plainTable} WHERE name = '${this.#row.name}'`;
+    return (yield* rowOf(session, query)).id;
   }
+
+  /** Stops all instances, wherever they have moved the checkpoint meanwhile. A try may conflict with them. */
+  *#storeMark(session: Session<unknown>, mark: string): Steps<void> {
+    yield* errorOf(session, 'ROLLBACK');
+    for (let tries = 0; tries < 10; tries++) {
+      if (!(yield* errorOf(session, `${this.#insert(mark)} ON CONFLICT (name) DO UPDATE SET position = excluded.position`))) return;
+    }
+  }
+
+  #insert(position: string): string {
+    return `INSERT INTO ${this.#table} (name, position) VALUES ('${this.#row.name}', '${position}')`;
+  }
+
+  #replace(from: string, to: string): string {
+    return `UPDATE ${this.#table} SET position = '${to}' WHERE name = '${this.#row.name}' AND position = '${from}'`;
+  }
+}
+
+const isMissingTable = (e: unknown): boolean => (e as { code?: unknown } | undefined)?.code === '42P01' || String(e).includes('no such table');
+
+type Row = Record<string, string | null>;
+
+function* rowOf(session: Session<unknown>, query: string): Steps<Row> {
+  return ((yield session.rows(query)) as Row[])[0] ?? {};
 }
 
 /** Executes a statement that may fail. */

@@ -13,7 +13,7 @@ import { behind, LATEST, type Batch, type Following, type Form, type Paging } fr
 import * as forget from './forget.js';
 import { checkDelay, checkLease, consumersOf, create, groupsOf, parkedOf, pendingOf, positionOf, stateOf, unpark, update } from './groups.js';
 import { streamPage } from './history.js';
-import { forgetStream, type ForgetOptions } from './forget-stream.js';
+import { forgetStreams, type ForgetOptions } from './forget-stream.js';
 import type { Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, PendingEvent } from './groups.js';
 import type { Login, Word } from './link.js';
 import { Mistakes, strictOf, type Strictness } from './mistakes.js';
@@ -285,7 +285,7 @@ export class SierraDB<E extends Events = Events> {
 
   /** Defines a read model in an SQL database, which also gets its checkpoint. A new name begins at the first event. */
   readModel<Sql>(name: string, database: Database<Sql>, projection: Projection<Sql, E>): ReadModel {
-    const checkpoint = new Checkpoint(name, database, millisecondsOf('idleTimeout', projection?.idleTimeout ?? { seconds: 10 }));
+    const checkpoint = new Checkpoint(name, database, millisecondsOf('idleTimeout', projection?.idleTimeout ?? { seconds: 10 }), projection?.createTable);
     const projector = new Projector(this.#mistakes, projection, database.dialect === 'sqlite');
     return new ReadModel(new ModelState(checkpoint, projector, this.#probes, (use) => this.#aside(this.#patience, 1000, use, name)));
   }
@@ -373,7 +373,15 @@ export class SierraDB<E extends Events = Events> {
    * have left all nodes and the archive. Repeat a call that has not succeeded.
    */
   forget(stream: string, options: ForgetOptions = {}): Promise<forget.Deletion> {
-    return forgetStream(this.#shared, stream, options);
+    return forgetStreams(this.#shared, [stream], options);
+  }
+
+  /**
+   * `forget` for several streams, with one proof for all. A proof takes seconds, and rewrites files. If one of the streams does
+   * not exist, none is forgotten.
+   */
+  forgetAll(streams: Iterable<string | { id: string; key?: string | undefined }>, options: ForgetOptions = {}): Promise<forget.Deletion> {
+    return forgetStreams(this.#shared, streams, options);
   }
 
   /**

@@ -85,7 +85,10 @@ class PgSession {
   }
 
   async rows(query: string): Promise<unknown[]> {
-    return (await this.#client.query(query)).rows;
+    this.hasFailed = true;
+    const { rows } = await this.#client.query(query);
+    this.hasFailed = false;
+    return rows;
   }
 
   endWork(): void {

@@ -1,6 +1,7 @@
-/** Forgets a stream. Each step may be repeated, and so may the whole. */
+/** Forgets streams. Each step may be repeated, and so may the whole. */
 import type { Connection } from './connection.js';
 import { keyed, type Keyed } from './event.js';
+import { LATEST } from './follow.js';
 import { awaitDeleted, deleted, FORGOTTEN, trim, type Deletion } from './forget.js';
 import { appendNotice } from './notice.js';
 import { checkOptions } from './options.js';
@@ -9,15 +10,25 @@ import { eraseSnapshots } from './snapshot.js';
 /** `signal` ends the wait for the proof. */
 export type ForgetOptions = Keyed & { signal?: AbortSignal | undefined };
 
-export async function forgetStream(node: Connection, stream: string, options: ForgetOptions): Promise<Deletion> {
+export async function forgetStreams(
+  node: Connection, streams: Iterable<string | { id: string; key?: string | undefined }>, options: ForgetOptions,
+): Promise<Deletion> {
   checkOptions(true, 'forget', options, ['partitionKey', 'signal']);
-  const { partitionKey, signal } = options;
+  if (typeof streams === 'string') throw new TypeError('forgetAll takes a list of streams, got a single one: call forget');
+  const { partitionKey: usualKey, signal } = options;
+  const named = [...streams].map((s) => (typeof s === 'object' ? { stream: s.id, partitionKey: s.key ?? usualKey } : { stream: s, partitionKey: usualKey }));
+  if (named.length === 0) return { done: true, waiting: [] };
   // This deletes no event, but fails for a wrong stream or key, or a missing right, before read models are told.
-  await trim(node, stream, { before: 0, partitionKey, erase: true });
-  const version = await appendNotice(node, stream, FORGOTTEN, keyed(options));
-  await trim(node, stream, { before: version, partitionKey, erase: true });
-  // The snapshots are in the bucket of their stream, so this position covers both erasures.
-  const { position } = await eraseSnapshots(node, { stream, partitionKey });
+  for (const { stream, partitionKey } of named) await trim(node, stream, { before: 0, partitionKey, erase: true });
+  let position = '';
+  for (const { stream, partitionKey } of named) {
+    const version = await appendNotice(node, stream, FORGOTTEN, keyed({ partitionKey }));
+    await trim(node, stream, { before: version, partitionKey, erase: true });
+    // The snapshots are in the bucket of their stream, so this position covers both erasures.
+    position = (await eraseSnapshots(node, { stream, partitionKey })).position;
+  }
+  // The position of an erasure covers only its bucket.
+  if (named.length > 1) position = (await node.ask<{ position: Buffer }>(['EPREAD', '*', 'FROM', LATEST, 'COUNT', 0])).position.toString();
   const hasArchive = (await deleted(node, position, {})).backupDone !== undefined;
   // NOW could compact the trims of others before the archive has their events.
   return awaitDeleted(node, position, { erased: hasArchive, signal }, !hasArchive);

@@ -1,4 +1,6 @@
 /** Events in SierraDB: append, read, follow. */
+import { endLoading } from './bundle.js'; // before all other modules
+
 export { Aggregate, type AggregateOptions, type Loaded, type Snapshotting } from './aggregate.js';
 export { Cache } from './cache.js';
 export { SierraDB, type Reading, type Stream } from './client.js';
@@ -21,10 +23,12 @@ export type { Correlating, Handled, Once } from './once.js';
 export { Later, Park } from './outcome.js';
 export type { Page } from './page.js';
 export type { Projection } from './projection.js';
-export type { ReadModel } from './read-model.js';
+export type { ReadModel, Waiting } from './read-model.js';
 export type { Query, QueryItem } from './query.js';
 export type { DryRun, Limits, Policy, Retention, Rule, Target } from './retention.js';
 export type { Filter, Selected } from './selection.js';
 export type { TracedCall } from './spans.js';
 export type { Appended } from './transaction.js';
 export { reached, refilter, since } from './position.js';
+
+endLoading();

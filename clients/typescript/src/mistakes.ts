@@ -14,6 +14,8 @@ export class Mistakes {
   readonly requests = new Map<string, string>();
   /** The kinds of snapshots that were compared with the retention policies. */
   readonly snapshotKinds = new Set<string>();
+  /** The handler that has last run under the name of each read model. */
+  readonly modelHandlers = new Map<string, unknown>();
   readonly #logged = new Set<string>();
 
   constructor(readonly strict: boolean) {}

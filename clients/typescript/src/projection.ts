@@ -25,6 +25,11 @@ export type Projection<Sql, E extends Events = Events> = Filter & {
   erased?: boolean | undefined;
   /** How long PostgreSQL lets the transaction be idle, as that of a frozen instance is: 10 seconds by default. */
   idleTimeout?: Duration | undefined;
+  /**
+   * `false` leaves the table sierradb_checkpoints to the application's migrations. A run then can't take a dropped table for a
+   * new read model, and apply all events again.
+   */
+  createTable?: boolean | undefined;
 };
 
 const handlers = ['apply', 'applyBatch', 'onForgotten'] as const;
@@ -32,12 +37,13 @@ const isOfSnapshots = (id: string): boolean => id.startsWith('snapshot-');
 
 export class Projector {
   readonly filter: Word[];
+  readonly #mistakes: Mistakes;
   readonly #given: Projection<unknown>;
   readonly #query: Query;
   readonly #snapshots: boolean;
 
   constructor(mistakes: Mistakes, given: Projection<unknown>, blocks: boolean) {
-    checkOptions(true, 'readModel', given, [...handlers, 'prefix', 'events', 'query', 'erased', 'idleTimeout', 'strict']);
+    checkOptions(true, 'readModel', given, [...handlers, 'prefix', 'events', 'query', 'erased', 'idleTimeout', 'createTable', 'strict']);
     if (!given.apply === !given.applyBatch) throw new TypeError('a read model takes either apply or applyBatch');
     for (const name of handlers) {
       checkCallback(name, given[name]);
@@ -48,6 +54,7 @@ export class Projector {
     checkFilter(mistakes, given, given);
     checkUndefined(mistakes, given);
     const { prefix, events, query = { prefixes: prefix ? [prefix] : [], items: events ? [{ names: events }] : [] } } = given;
+    this.#mistakes = mistakes;
     this.#given = given;
     this.#query = query;
     this.#snapshots = [query.prefixes ?? []].flat().some(isOfSnapshots);
@@ -55,6 +62,15 @@ export class Projector {
     const notices = { names: given.erased ? [FORGOTTEN, ERASED] : [FORGOTTEN] };
     const items = itemsOf(query);
     this.filter = filterOf(items.length > 0 ? { ...query, items: [...items, notices] } : query);
+  }
+
+  /** Warns if the client has run another handler under a name. */
+  checkName(name: string): void {
+    const handler = this.#given.apply ?? this.#given.applyBatch;
+    if ((this.#mistakes.modelHandlers.get(name) ?? handler) !== handler) {
+      this.#mistakes.doubt(`two handlers run as the read model ${name}; in one database, each gets only a part of the events, so give each its own name`, this.#given);
+    }
+    this.#mistakes.modelHandlers.set(name, handler);
   }
 
   /** Whether a handler gets an event that has passed the filter. */
@@ -74,8 +90,17 @@ export class Projector {
       const each = handlerOf(first);
       while (!each && next < events.length && !handlerOf(events[next]!)) next++;
       progress.last = first;
-      const result = each ? each(sql, lazy(first, first.position)) : applyBatch!(sql, events.slice(i, next).map((e) => lazy(e, e.position)));
+      if (onForgotten && first.name === FORGOTTEN && first.payload.length > 0) {
+        this.#mistakes.warn('an event named Forgotten has data, but counts as the notice of forget; give your own events another name');
+      }
+      const result = each ? each(sql, forHandler(first)) : applyBatch!(sql, events.slice(i, next).map(forHandler));
       if (isThenable(result)) yield result;
     }
   }
+}
+
+/** A copy that a handler may change, since a retry needs the event as it is stored. */
+function forHandler(e: Undecoded): Event {
+  const rawMetadata = e.rawMetadata.length > 0 ? Buffer.from(e.rawMetadata) : e.rawMetadata;
+  return lazy({ ...e, time: new Date(e.time.getTime()), payload: Buffer.from(e.payload), rawMetadata, tags: e.tags?.slice() }, e.position);
 }

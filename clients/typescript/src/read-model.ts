@@ -1,10 +1,19 @@
+import { Backlog } from './backlog.js';
 import { millisecondsOf, type Duration } from './duration.js';
 import { SierraError } from './errors.js';
-import type { Undecoded } from './event.js';
+import { keyed, type Keyed, type Undecoded } from './event.js';
 import { ERASED } from './forget.js';
 import { described, type ModelState } from './model-state.js';
+import { checkOptions } from './options.js';
 import { Runner } from './runner.js';
+import { canonical, keyOf } from './selection.js';
 import { clearTimeout, setTimeout } from './timers.js';
+
+const longestPoll = 200;
+const longestShare = 1000; // milliseconds for which a probe holds up other calls at most, since its connection may be dead
+
+/** With a `stream` that exists, `wait` is only for the events of that stream's partition, and asks only one bucket. */
+export type Waiting = Keyed & { stream?: string | undefined };
 
 /**
  * Tables that a handler derives from events. Any number of processes may run it, and each event takes effect once. Get it from
@@ -13,6 +22,8 @@ import { clearTimeout, setTimeout } from './timers.js';
 export class ReadModel {
   readonly #model: ModelState;
   #running: { runner: Runner; done: Promise<void> } | undefined;
+  #lastRun: Promise<void> | undefined;
+  #latestProbe: Promise<Backlog | undefined> | undefined; // gives undefined if it has failed or is late
 
   constructor(model: ModelState) {
     this.#model = model;
@@ -29,6 +40,7 @@ export class ReadModel {
       this.#running = undefined;
     });
     this.#running = { runner, done };
+    this.#lastRun = done;
     return done;
   }
 
@@ -36,6 +48,11 @@ export class ReadModel {
   start(): this {
     this.run().catch((e) => process.emitWarning(`the read model ${this.#model.checkpoint.name} has stopped: ${String(e)}`, 'SierraDBWarning'));
     return this;
+  }
+
+  /** Settles when the run of `start` has stopped, with the error that has ended it. */
+  done(): Promise<void> {
+    return this.#lastRun ?? Promise.reject(new Error(`the read model ${this.#model.checkpoint.name} was not started`));
   }
 
   /** Ends `run` after its batch, and waits for that. So a handler must not await it. */
@@ -46,29 +63,33 @@ export class ReadModel {
 
   /** Applies the events that are there, and returns. It gives up after three tries, with STUCK if the handler fails. */
   async catchUp(): Promise<void> {
-    await new Runner(this.#model, await this.#model.ends()).run();
+    await new Runner(this.#model, await new Backlog(this.#model).readEnds()).run();
   }
 
   /**
    * Returns once the tables have each selected event that was acknowledged before this call, whichever process applies it.
    * After `timeout`, it throws BEHIND with the first missing event.
    */
-  async wait(timeout: Duration = { seconds: 10 }): Promise<void> {
+  async wait(timeout: Duration = { seconds: 10 }, options: Waiting = {}): Promise<void> {
+    checkOptions(true, 'wait', options, ['stream', 'partitionKey']);
+    if (options.partitionKey && options.stream === undefined) throw new TypeError('partitionKey goes with a stream');
     const limit = Math.min(millisecondsOf('timeout', timeout), 2 ** 31 - 1);
-    let missing: Undecoded | undefined;
+    let backlog: Backlog | undefined;
     let isLate = false;
     const poll = async () => {
-      const ends = await this.#model.ends();
-      for (let pause = 2; !isLate; pause = Math.min(2 * pause, 200)) {
-        missing = await this.#model.firstMissing(ends);
-        if (!missing) return;
+      backlog = await this.#measure(options);
+      for (let pause = 2; backlog.first && !isLate; pause = Math.min(2 * pause, longestPoll)) {
         await this.#model.probes.pause(pause);
+        const { position } = await this.#model.checkpoint.read();
+        if (backlog.isReachedBy(position)) return;
+        // With exact ends, only a long wait asks a node again: the events may be deleted.
+        if (!backlog.isExact || pause > longestPoll / 2) await backlog.search(position);
       }
     };
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         isLate = true;
-        reject(this.#behind(missing));
+        reject(this.#behind(backlog?.first));
       }, limit);
       poll().finally(() => clearTimeout(timer)).then(resolve, reject);
     });
@@ -77,8 +98,37 @@ export class ReadModel {
   /** The milliseconds since the `time` of the first missing event, or 0. It works while no instance runs. */
   async lag(): Promise<number> {
     const model = this.#model;
-    const missing = await model.firstMissing(await model.ends(), (e) => e.name !== ERASED && model.projector.selects(e));
+    const backlog = await new Backlog(model).readEnds();
+    const missing = await backlog.search((await model.checkpoint.read()).position, (e) => e.name !== ERASED && model.projector.selects(e));
     return missing ? Math.max(Date.now() - missing.time.getTime(), 1) : 0;
+  }
+
+  async #measure({ stream, partitionKey }: Waiting): Promise<Backlog> {
+    if (stream === undefined || !(await this.#exists(stream, { partitionKey }))) return (await this.#measureShared()).copy();
+    const key = partitionKey ? canonical(partitionKey) : keyOf(stream);
+    return new Backlog(this.#model, `${key},${key}`).measure(); // of a list, the server returns positions
+  }
+
+  async #exists(stream: string, key: Keyed): Promise<boolean> {
+    try {
+      return (await this.#model.probes.ask<number | null>(['ESVER', stream, ...keyed(key)])) !== null;
+    } catch (e) {
+      if (e instanceof SierraError && e.code === 'WRONGKEY') return false;
+      throw e;
+    }
+  }
+
+  /** One probe serves all calls that began before it. */
+  async #measureShared(): Promise<Backlog> {
+    const earlier = this.#latestProbe; // may have missed an event that was acknowledged before this call
+    await earlier;
+    if (this.#latestProbe !== earlier) return (await this.#latestProbe) ?? new Backlog(this.#model).measure();
+    const own = new Backlog(this.#model).measure();
+    this.#latestProbe = new Promise((resolve) => {
+      const timer = setTimeout(() => resolve(undefined), longestShare);
+      own.finally(() => clearTimeout(timer)).then(resolve, () => resolve(undefined));
+    });
+    return own;
   }
 
   #behind(missing: Undecoded | undefined): SierraError {

@@ -1,10 +1,12 @@
 /** One instance of a read model. docs/decisions/0277 explains the algorithm. */
+import type { Backlog } from './backlog.js';
+import { RunCheckpoint } from './checkpoint.js';
 import type { Connection } from './connection.js';
 import { mustBlock } from './database.js';
 import { SierraError } from './errors.js';
 import type { Undecoded } from './event.js';
 import { described, type ModelState } from './model-state.js';
-import { placesOf } from './position.js';
+import { unfiltered } from './position.js';
 
 const block = 1000; // less than a standby waits, since a read that skips events moves the checkpoint only then
 const [lookEvery, looksMax] = [500, 3]; // a standby takes over once the checkpoint has stood still for so many looks
@@ -13,23 +15,26 @@ const finalCodes = ['WRONGPOS', 'INCONSISTENT', 'INVALIDARG', 'SYNTAX', 'NOPERM'
 
 export class Runner {
   readonly #model: ModelState;
-  readonly #ends: bigint[] | undefined;
+  readonly #checkpoint: RunCheckpoint;
+  readonly #goal: Backlog | undefined;
   #own: Connection | undefined;
   #at = ''; // the checkpoint, as this instance has last seen it
   #failures = 0; // since the last progress
   #stopping = false;
 
-  /** With `ends`, the runner ends when the model has caught up. */
-  constructor(model: ModelState, ends?: bigint[]) {
+  /** With a `goal`, the runner ends when the model has caught up. */
+  constructor(model: ModelState, goal?: Backlog) {
     this.#model = model;
-    this.#ends = ends;
+    this.#checkpoint = new RunCheckpoint(model.checkpoint);
+    this.#goal = goal;
+    model.projector.checkName(model.checkpoint.name);
   }
 
   async run(): Promise<void> {
     let caughtUp: boolean;
     do {
       caughtUp = await this.#model.connect((own) => this.#takeTurn(own)); // throws once the client is closed
-    } while (!caughtUp && (this.#ends || !this.#hasEnded()));
+    } while (!caughtUp && (this.#goal || !this.#hasEnded()));
   }
 
   stop(): void {
@@ -41,7 +46,7 @@ export class Runner {
     return this.#stopping || this.#model.probes.closed;
   }
 
-  /** Applies events for as long as it can, and then waits until another try makes sense. It says whether the ends are reached. */
+  /** Applies events for as long as it can, and then waits until another try makes sense. It says whether the goal is reached. */
   async #takeTurn(own: Connection): Promise<boolean> {
     this.#own = own;
     try {
@@ -55,19 +60,18 @@ export class Runner {
   }
 
   async #follow(own: Connection): Promise<boolean> {
-    this.#at = await this.#model.checkpoint.load();
+    this.#at = await this.#checkpoint.load();
     let position = this.#at;
     let held: Undecoded[] = []; // the events of a transaction that may go on in the next page
     for (;;) {
-      const page = await this.#model.read(own, '*', position, 'COUNT', 1000, 'BLOCK', this.#ends ? 1 : block);
+      const page = await this.#model.read(own, '*', position, 'COUNT', 1000, 'BLOCK', this.#goal ? 1 : block);
       const events = held.concat(page.events);
       position = page.position;
       held = page.more ? events.splice(startOfTransaction(events, events.length - 1)) : [];
       const to = held.length > 0 ? events.at(-1)?.position : position;
       if (to && !(await this.#commit(events, to))) return false;
-      if (this.#ends && !page.more) return true;
-      const places = placesOf(position);
-      if (this.#ends?.some((end, bucket) => places[bucket]! > end) && !(await this.#model.firstMissing(this.#ends))) return true;
+      if (this.#goal && !page.more) return true;
+      if (this.#goal?.mayEndBefore(position) && !(await this.#goal.search(this.#at))) return true;
     }
   }
 
@@ -77,15 +81,17 @@ export class Runner {
     const progress: { last?: Undecoded } = {};
     try {
       const won = to === this.#at
-        ? (await checkpoint.load()) === to // the database may have lost commits, in a failover or a restore
-        : await checkpoint.swap(this.#at, to, (sql) => projector.apply(sql, events, progress));
+        ? (await this.#checkpoint.load()) === to // the database may have lost commits, in a failover or a restore
+        : await this.#checkpoint.swap(this.#at, to, (sql) => projector.apply(sql, events, progress));
+      if (won) this.#logBeginning(to);
       this.#at = to;
       this.#failures = 0;
       this.#model.failure = undefined;
       return won;
     } catch (e) {
       if (e instanceof SierraError && e.message.endsWith(mustBlock)) throw e; // each try would write outside its transaction
-      if ((await checkpoint.load()) !== this.#at) return false; // a conflict, or a commit whose reply was lost
+      if (e instanceof SierraError && e.code === 'INCONSISTENT') throw e;
+      if ((await this.#checkpoint.load()) !== this.#at) return false; // a conflict, or a commit whose reply was lost
       if (!progress.last) throw e;
       const cut = startOfTransaction(events, events.length >> 1) || startOfTransaction(events, events.length - 1);
       if (cut > 0) return (await this.#commit(events.slice(0, cut), events[cut - 1]!.position)) && this.#commit(events.slice(cut), to);
@@ -93,15 +99,22 @@ export class Runner {
     }
   }
 
-  /** Waits while another instance moves the checkpoint, and says whether that one has reached the ends. */
+  /** Reports a first batch that is wrong for tables with older rows. */
+  #logBeginning(to: string): void {
+    const log = (text: string) => process.emitWarning(`the read model ${this.#model.checkpoint.name} ${text}`, 'SierraDBWarning');
+    if (!this.#at) log('has no checkpoint, and starts from the first event');
+    else if (unfiltered(this.#at) === this.#at && unfiltered(to) !== to) log('continues with a new filter, and keeps the rows of earlier events');
+  }
+
+  /** Waits while another instance moves the checkpoint, and says whether that one has reached the goal. */
   async #standBy(): Promise<boolean> {
     for (let looks = 0; !this.#hasEnded(); looks++) {
-      if (this.#ends && !(await this.#model.firstMissing(this.#ends))) return true;
-      const at = await this.#model.checkpoint.load();
+      const at = await this.#checkpoint.load();
+      if (this.#goal && !(await this.#goal.search(at))) return true;
       if (at !== this.#at) looks = 0;
       if (looks > looksMax) break;
       this.#at = at;
-      if (looks === looksMax) await this.#model.checkpoint.awaitLock(at); // the other instance may only be slow
+      if (looks === looksMax) await this.#checkpoint.awaitLock(at); // the other instance may only be slow
       else await this.#model.probes.pause(lookEvery);
     }
     return false;
@@ -113,7 +126,7 @@ export class Runner {
     const isNews = text !== this.#model.failure || this.#failures % 30 === 0;
     this.#model.failure = text;
     this.#failures++;
-    if ((error instanceof SierraError && finalCodes.includes(error.code)) || (this.#ends && this.#failures === triesUntilEnd)) throw error;
+    if ((error instanceof SierraError && finalCodes.includes(error.code)) || (this.#goal && this.#failures === triesUntilEnd)) throw error;
     const detail = error instanceof Error && error.cause instanceof Error ? error.cause.stack : undefined;
     if (isNews) process.emitWarning(`the read model ${this.#model.checkpoint.name} will try again: ${text}`, { type: 'SierraDBWarning', detail });
     return Math.min(50 * 2 ** this.#failures, 2000);

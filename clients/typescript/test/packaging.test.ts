@@ -5,6 +5,7 @@ import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
+import { build } from 'esbuild';
 import * as ts from 'typescript';
 import { folder, Server } from './server.js';
 
@@ -62,6 +63,18 @@ test('require and import', async () => {
   writeFileSync(join(dir, 'a.cjs'), `import('sierradb').then((esm) => console.log(Object.keys(require('sierradb')).every((name) => require('sierradb')[name] === esm[name])));`);
   writeFileSync(join(dir, 'b.mjs'), `import { LATEST, SierraDB, SierraError, Unknown, WrongVersion } from 'sierradb'; console.log(new WrongVersion('a') instanceof SierraError);`);
   for (const file of ['a.cjs', 'b.mjs']) assert.equal((await node(join(dir, file))).stdout, 'true\n');
+});
+
+test('a minified ESM bundle', async (t) => {
+  const { url } = await Server.start(t);
+  const dir = project({});
+  const contents = `import { SierraDB } from 'sierradb';
+    const db = new SierraDB(process.argv[2]);
+    console.log(await db.append('a', 'One'), await db.append('a', 'Two', 1, { expected: 7 }).catch((e) => e.name), 'require' in globalThis);
+    db.close();`;
+  const outfile = join(dir, 'bundle.mjs');
+  await build({ stdin: { contents, resolveDir: dir }, outfile, bundle: true, minify: true, platform: 'node', format: 'esm' });
+  assert.equal((await node(outfile, url)).stdout, '0 WrongVersion false\n');
 });
 
 test('an earlier program', async (t) => {

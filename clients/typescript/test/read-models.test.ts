@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import { test, type TestContext } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { postgres, SierraDB, sqlite } from 'sierradb';
+import { postgres, SierraDB, sqlite, type ReadModel } from 'sierradb';
 import { Server } from './server.js';
 
 async function withOneEvent(t: TestContext): Promise<SierraDB> {
@@ -26,6 +26,22 @@ test('a statement that a handler does not await is not committed', async (t) => 
   await assert.rejects(model.catchUp(), /STUCK .*await each statement/);
   assert.deepEqual(['first', 'refused', 'second', 'COMMIT'].filter((text) => sent.includes(text)), ['first', 'refused']);
   assert.throws(() => postgres({ query } as typeof pool), /takes a Pool/);
+});
+
+test('waits share a probe, but none that began before them', async (t) => {
+  const db = await withOneEvent(t);
+  const later: Promise<void>[] = [];
+  let probes = 0;
+  const all = () => {
+    probes++;
+    if (probes === 1) queueMicrotask(() => later.push(...Array.from({ length: 16 }, () => model.wait())));
+    return [];
+  };
+  const model: ReadModel = db.readModel('m', sqlite({ exec() {}, prepare: () => ({ all }) }), { prefix: 'other-', apply() {} });
+  await model.wait();
+  await setImmediate();
+  assert.equal(probes, 2);
+  await Promise.all(later);
 });
 
 test('a handler for SQLite must not be async', async (t) => {
