@@ -124,8 +124,14 @@ public final class Aggregate<S> {
         void add(Event e) {
             count++;
             last = e;
-            if (!e.isErased()) {
-                state = evolve.apply(state, e);
+            try {
+                state = e.isErased() ? state : evolve.apply(state, e);
+            } catch (RuntimeException error) {
+                if (e.name().equals(Event.FORGOTTEN)) {
+                    error.addSuppressed(new IllegalStateException(
+                            "evolve has got the notice Forgotten, which has no data: return a state for that name"));
+                }
+                throw error;
             }
         }
     }

@@ -1,6 +1,8 @@
 package sierradb.client;
 
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Predicate;
@@ -12,55 +14,137 @@ final class Backlog {
     // A node does not take a connection with such a name for a reader that falls behind.
     static final String PROBE_NAME = "read-models:probe";
 
+    private static final int PAGE = 100;
+    private static final String ALL = "*";
+
     private final Pool probes;
     private final Query filter;
+    private final Predicate<Event> counts;
     private final Duration patience;
-    private final List<Places.Place> ends;
+    private String partitions = ALL;
+    private List<Places.Place> ends; // by bucket
+    private boolean exact;
+    private volatile Event first;
 
-    Backlog(Pool probes, Query filter, Duration patience) {
+    Backlog(Pool probes, Query filter, Predicate<Event> counts, Duration patience) {
         this.probes = probes;
         this.filter = filter;
+        this.counts = counts;
         this.patience = patience;
-        ends = placesOf(ask(new Command("EPREAD", "*", "FROM", "LATEST", "COUNT", 0)).get("position").position());
+    }
+
+    Backlog copy() {
+        Backlog copy = new Backlog(probes, filter, counts, patience);
+        copy.take(this);
+        return copy;
+    }
+
+    /** Takes the result of another one's {@link #measure}. */
+    void take(Backlog other) {
+        ends = other.ends;
+        exact = other.exact;
+        first = other.first;
+    }
+
+    /** Leaves out all partitions but that of a stream, and returns true, if that stream exists. */
+    boolean narrowTo(StreamId stream) {
+        try {
+            if (ask(stream.command("ESVER")).isNull()) {
+                return false;
+            }
+        } catch (SierraException e) {
+            if (e.is(SierraException.WRONGKEY)) {
+                return false;
+            }
+            throw e;
+        }
+        String key = stream.withKey().partitionKey().toString();
+        partitions = key + "," + key; // of a list, the server returns positions
+        return true;
+    }
+
+    /** Finds what the model lacks now. Unless that is more than a page, it asks each bucket once. */
+    void measure(Position checkpoint) {
+        Reply page = read(partitions, checkpoint, PAGE);
+        if (page.get("has_more").isTrue()) {
+            readEnds().search(checkpoint);
+            return;
+        }
+        int buckets = placesOf(page.get("position").position()).size();
+        ends = new ArrayList<>(Collections.nCopies(buckets, new Places.Place(0, 0, 0)));
+        exact = true;
+        List<Event> missing = Events.ofPage(page, true).stream().filter(counts).toList();
+        for (Event e : missing) {
+            ends.set(e.partition() % buckets, placeOf(e.partition(), placesOf(e.position().orElseThrow())));
+        }
+        first = missing.isEmpty() ? null : missing.get(0);
+    }
+
+    /** Takes the present end of each bucket. */
+    Backlog readEnds() {
+        Reply end = ask(new Command("EPREAD", partitions, "FROM", "LATEST", "COUNT", 0));
+        ends = placesOf(end.get("position").position());
+        exact = false;
+        return this;
     }
 
     /**
      * Returns the first of the events after a checkpoint. It leaves out each bucket that it has read to its end, so
      * that later appends can't prolong the search.
      */
-    Optional<Event> firstAfter(Position checkpoint, Predicate<Event> counts) {
-        Reply page = read("*", checkpoint, 1);
-        List<Integer> unread = null; // partitions
+    Optional<Event> search(Position checkpoint) {
+        Reply page = read(partitions, checkpoint, 1);
         while (true) {
-            Optional<Event> missing = Events.ofPage(page, true).stream().filter(counts.and(this::isDue)).findFirst();
-            if (missing.isPresent() || !page.get("has_more").isTrue()) {
-                return missing;
-            }
-            if (unread == null) {
-                unread = IntStream.range(0, ask(new Command("HELLO")).get("num_partitions").integer()).boxed().toList();
-            }
             Position at = page.get("position").position();
             List<Places.Place> places = placesOf(at);
-            unread = unread.stream().filter(p -> !placeOf(p, places).reached(placeOf(p, ends))).toList();
-            if (unread.isEmpty()) {
-                return Optional.empty();
+            if (places.size() != ends.size()) { // the buckets were split, and the new ends cover all that the old did
+                return readEnds().search(checkpoint);
             }
-            page = read(unread.stream().map(Object::toString).collect(Collectors.joining(",")), at, 100);
+            Optional<Event> missing = Events.ofPage(page, true).stream().filter(counts.and(this::isDue)).findFirst();
+            if (missing.isPresent() || !page.get("has_more").isTrue() || isReachedBy(at)) {
+                first = missing.orElse(null);
+                return missing;
+            }
+            page = read(partitions.equals(ALL) ? unreadPartitions(places) : partitions, at, PAGE);
         }
     }
 
-    /** Returns whether a position has passed the end of some bucket. */
-    boolean endsBefore(Position position) {
-        List<Places.Place> places = placesOf(position);
-        return IntStream.range(0, ends.size()).anyMatch(bucket -> !ends.get(bucket).reached(placeOf(bucket, places)));
+    /** Returns the first event that was missing at the last search. */
+    Optional<Event> first() {
+        return Optional.ofNullable(first);
+    }
+
+    /** Returns whether each end is that of an event, which the checkpoint reaches unless the event is deleted. */
+    boolean isExact() {
+        return exact;
+    }
+
+    boolean isReachedBy(Position position) {
+        return position.isExact() && covers(placesOf(position), ends);
+    }
+
+    /** Returns whether a position has passed some end, or has another number of buckets. */
+    boolean mayEndBefore(Position position) {
+        return !covers(ends, placesOf(position));
+    }
+
+    private static boolean covers(List<Places.Place> places, List<Places.Place> wanted) {
+        return places.size() == wanted.size()
+                && IntStream.range(0, wanted.size()).allMatch(bucket -> places.get(bucket).reached(wanted.get(bucket)));
+    }
+
+    private String unreadPartitions(List<Places.Place> places) {
+        return IntStream.range(0, ask(new Command("HELLO")).get("num_partitions").integer())
+                .filter(p -> !placeOf(p, places).reached(placeOf(p, ends)))
+                .mapToObj(Integer::toString).collect(Collectors.joining(","));
     }
 
     private boolean isDue(Event e) {
         return placeOf(e.partition(), ends).reached(placeOf(e.partition(), placesOf(e.position().orElseThrow())));
     }
 
-    private Reply read(String partitions, Position from, int count) {
-        return ask(new Command("EPREAD", partitions, "FROM", from, filter.words(), "COUNT", count).packed(true));
+    private Reply read(String selector, Position from, int count) {
+        return ask(new Command("EPREAD", selector, "FROM", from, filter.words(), "COUNT", count).packed(true));
     }
 
     private Reply ask(Command command) {

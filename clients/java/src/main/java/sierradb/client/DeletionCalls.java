@@ -1,6 +1,7 @@
 package sierradb.client;
 
 import java.time.Duration;
+import java.util.Collection;
 import java.util.List;
 import java.util.Objects;
 import java.util.UUID;
@@ -66,14 +67,30 @@ abstract class DeletionCalls {
      * @throws SierraException {@code TIMEOUT} if that proof takes longer than the given time
      */
     public void forget(StreamId stream, Duration timeout) throws InterruptedException {
+        forgetAll(List.of(stream), timeout);
+    }
+
+    /**
+     * Works like {@link #forget} for several streams, with one proof for all. A proof takes seconds, and rewrites
+     * files. If one of the streams does not exist, none is forgotten.
+     */
+    public void forgetAll(Collection<StreamId> streams, Duration timeout) throws InterruptedException {
         Deadline deadline = Deadline.after(timeout);
         // This deletes no event, but fails for a wrong stream or key, or a missing right, before read models are told.
-        trimBeforeAndErase(stream, 0);
-        NewEvent notice = NewEvent.of(stream.id(), Event.FORGOTTEN).partitionKey(stream.withKey().partitionKey());
-        long version = Notices.append(pool, notice);
-        trimBeforeAndErase(stream, version);
-        // The snapshots are in the bucket of their stream, so this position covers both erasures.
-        Position last = eraseSnapshots(stream).position();
+        streams.forEach(stream -> trimBeforeAndErase(stream, 0));
+        Position last = null;
+        for (StreamId stream : streams) {
+            NewEvent notice = NewEvent.of(stream.id(), Event.FORGOTTEN).partitionKey(stream.withKey().partitionKey());
+            trimBeforeAndErase(stream, Notices.append(pool, notice));
+            // The snapshots are in the bucket of their stream, so this position covers both erasures.
+            last = eraseSnapshots(stream).position();
+        }
+        if (last != null) {
+            awaitProof(streams.size() == 1 ? last : end(), deadline); // an erasure's position covers only its bucket
+        }
+    }
+
+    private void awaitProof(Position last, Deadline deadline) throws InterruptedException {
         boolean hasArchive = !pool.call(new Command("EDELETED", last)).get("backup_done").isNull();
         // NOW could compact the trims of others before the archive has their events.
         ErasedDeletion proof = deadline.poll(

@@ -63,7 +63,7 @@ public final class Follower implements AutoCloseable {
         lock.lock();
         try {
             long call = calls.incrementAndGet();
-            while (!(wanted.isExact() && position.reached(wanted)) && callsServed < call) {
+            while (!hasReached(wanted) && callsServed < call) {
                 if (stopped) {
                     throw new SierraException(SierraException.CLOSED, "the follower has stopped", failure);
                 }
@@ -95,6 +95,16 @@ public final class Follower implements AutoCloseable {
         stopping.countDown();
         pages.close();
         loop.awaitEnd();
+    }
+
+    /** Across a split of the buckets, only a read that catches up can tell. */
+    private boolean hasReached(Position wanted) {
+        if (!wanted.isExact() || !position.isExact()) {
+            return false;
+        }
+        Places have = Places.of(position.toString());
+        Places want = Places.of(wanted.toString());
+        return !have.isAcrossSplitFrom(want) && have.reached(want);
     }
 
     Loop loop() {

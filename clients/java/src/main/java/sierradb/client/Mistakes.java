@@ -25,6 +25,7 @@ final class Mistakes {
     private final Set<String> logged = new HashSet<>();
     private final Set<String> snapshotKinds = new HashSet<>();
     private final Map<UUID, String> requests = new HashMap<>(); // the stream or key, by the id of the first event
+    private final Map<String, Object> modelHandlers = new HashMap<>(); // the last that has run, by the model's name
 
     Mistakes(boolean strict) {
         this.strict = strict;
@@ -59,6 +60,15 @@ final class Mistakes {
                 report(text, Strictness.STRICT);
             }
             warn(text);
+        }
+    }
+
+    /** Warns if the client has run another handler under the name of a read model. */
+    synchronized void checkModelName(String name, Object handler) {
+        Object other = modelHandlers.put(name, handler);
+        if (other != null && other != handler) {
+            warn("two handlers run as the read model " + name + "; in one database, each gets only a part of the "
+                    + "events, so give each its own name");
         }
     }
 

@@ -19,7 +19,7 @@ final class ModelRunner {
             SierraException.WRONGPASS);
 
     private final Pool pool;
-    private final Checkpoint checkpoint;
+    private final RunCheckpoint checkpoint;
     private final Projection projection;
     private final AtomicReference<String> failure;
     private final Backlog goal; // null if the runner does not end when it has caught up
@@ -32,7 +32,7 @@ final class ModelRunner {
     ModelRunner(Pool pool, Checkpoint checkpoint, Projection projection, AtomicReference<String> failure,
             Backlog goal) {
         this.pool = pool;
-        this.checkpoint = checkpoint;
+        this.checkpoint = new RunCheckpoint(checkpoint, projection);
         this.projection = projection;
         this.failure = failure;
         this.goal = goal;
@@ -89,7 +89,7 @@ final class ModelRunner {
                 return false;
             }
             batch.clear();
-            if (goal != null && goal.endsBefore(at) && goal.firstAfter(at, projection::selects).isEmpty()) {
+            if (goal != null && goal.mayEndBefore(at) && goal.search(at).isEmpty()) {
                 return true;
             }
         }
@@ -102,12 +102,18 @@ final class ModelRunner {
         try {
             // An idle instance looks, too: the database may have lost commits, in a failover or a restore.
             boolean won = to.equals(at) ? checkpoint.load().equals(at)
-                    : checkpoint.swap(at, to, sql -> projection.apply(sql, events, e -> last = e));
+                    : checkpoint.swap(at, to, sql -> projection.apply(sql, events, pool.mistakes(), e -> last = e));
+            if (won) {
+                logBeginning(to);
+            }
             at = to;
             failures = 0;
             failure.set(null);
             return won;
-        } catch (Exception e) {
+        } catch (Exception | AssertionError | LinkageError | StackOverflowError e) {
+            if (e instanceof SierraException refusal && refusal.is(ReadModel.INCONSISTENT)) {
+                throw e;
+            }
             if (!checkpoint.load().equals(at)) { // a conflict, or a commit whose reply was lost
                 return false;
             }
@@ -125,6 +131,17 @@ final class ModelRunner {
         }
     }
 
+    /** Reports a first batch that is wrong for tables with older rows. */
+    private void logBeginning(Position to) {
+        String model = "the read model " + checkpoint.name();
+        if (!at.isExact()) {
+            SierraDB.LOG.log(Level.WARNING, model + " has no checkpoint, and starts from the first event");
+        } else if (at.refilter().equals(at) && !to.refilter().equals(to)) {
+            SierraDB.LOG.log(Level.WARNING,
+                    model + " continues with a new filter, and keeps the rows of earlier events");
+        }
+    }
+
     /** Waits while another instance moves the checkpoint, and returns whether that one has reached the goal. */
     private boolean standBy() throws Exception {
         own.close(); // the node would report an idle connection as a stuck reader
@@ -132,7 +149,7 @@ final class ModelRunner {
         int looks = 0;
         while (!isStopping()) {
             Position now = checkpoint.load();
-            if (goal != null && goal.firstAfter(now, projection::selects).isEmpty()) {
+            if (goal != null && goal.search(now).isEmpty()) {
                 return true;
             }
             looks = now.equals(seen) ? looks + 1 : 0;

@@ -64,6 +64,11 @@ record Places(int store, OptionalLong partition, List<Place> places) {
         return places.get(Math.floorMod(wanted.partition.getAsLong(), places.size())).reached(wanted.places.get(0));
     }
 
+    /** A split of the buckets changes only the last two bytes of the store. */
+    boolean isAcrossSplitFrom(Places other) {
+        return store != other.store && store >>> Short.SIZE == other.store >>> Short.SIZE;
+    }
+
     /** Returns a position without the digest of its filter. The reader must then leave out the same events itself. */
     static String unfiltered(String text) {
         if (of(text).partition.isPresent()) {

@@ -22,6 +22,7 @@ public final class Projection {
     private Apply<Event> onForgotten;
     private boolean erased;
     private boolean lenient;
+    private boolean createsTable = true;
     private Duration idleTimeout = Duration.ofSeconds(10);
 
     /**
@@ -74,18 +75,35 @@ public final class Projection {
         return with(p -> p.idleTimeout = time);
     }
 
+    /**
+     * With false, leaves the table sierradb_checkpoints to the application's migrations. A run then can't take a
+     * dropped table for a new read model, and apply all events again.
+     */
+    public Projection createTable(boolean creates) {
+        return with(p -> p.createsTable = creates);
+    }
+
     private Projection with(Consumer<Projection> change) {
         Projection p = new Projection(query, each, batch);
         p.onForgotten = onForgotten;
         p.erased = erased;
         p.lenient = lenient;
         p.idleTimeout = idleTimeout;
+        p.createsTable = createsTable;
         change.accept(p);
         return p;
     }
 
     Duration idleTimeout() {
         return idleTimeout;
+    }
+
+    boolean createsTable() {
+        return createsTable;
+    }
+
+    Object handler() {
+        return each == null ? batch : each;
     }
 
     void check(Mistakes mistakes) {
@@ -119,13 +137,17 @@ public final class Projection {
     }
 
     /** Calls the handlers. Before each call, {@code progress} gets its event, or the first of its events. */
-    void apply(Connection sql, List<Event> read, Consumer<Event> progress) throws Exception {
-        List<Event> events = read.stream().filter(this::selects).toList();
+    void apply(Connection sql, List<Event> read, Mistakes mistakes, Consumer<Event> progress) throws Exception {
+        List<Event> events = read.stream().filter(this::selects).map(Projection::forHandler).toList();
         int next = 0;
         while (next < events.size()) {
             int first = next++;
             Event e = events.get(first);
             progress.accept(e);
+            if (onForgotten != null && e.name().equals(Event.FORGOTTEN) && e.payload().length > 0) {
+                mistakes.warn("an event named Forgotten has data, but counts as the notice of forget; give your own "
+                        + "events another name");
+            }
             if (handlerOf(e) != null) {
                 handlerOf(e).apply(sql, e);
                 continue;
@@ -135,6 +157,12 @@ public final class Projection {
             }
             batch.apply(sql, new ArrayList<>(events.subList(first, next)));
         }
+    }
+
+    /** Returns a copy whose arrays a handler may change, since a retry needs the event as it is stored. */
+    private static Event forHandler(Event e) {
+        return new Event(e.id(), e.stream(), e.name(), e.version(), e.time(), e.payload().clone(), e.metadata().clone(),
+                List.copyOf(e.tags()), e.partitionKey(), e.partition(), e.sequence(), e.transaction(), e.position());
     }
 
     private Apply<Event> handlerOf(Event e) {

@@ -4,12 +4,16 @@ import java.sql.SQLException;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Objects;
-import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 
 /**
  * Tables that a {@link Projection} derives from events: a {@link Follower} whose checkpoint is in an SQL database. Any
@@ -22,14 +26,26 @@ public final class ReadModel implements AutoCloseable {
     public static final String BEHIND = "BEHIND";
     /** The code of each call once a handler has ended its transaction. The read model needs a rebuild. */
     public static final String INCONSISTENT = "INCONSISTENT";
+    /** The code with which {@link #catchUp} fails if the table of checkpoints is missing, or was dropped meanwhile. */
+    public static final String NOCHECKPOINT = "NOCHECKPOINT";
 
-    private static final long POLL_MAX_MILLIS = 200;
+    // A wait may take so long beyond its timeout, and with a timeout of zero.
+    private static final Duration LAST_LOOK = Duration.ofMillis(250);
+    private static final Duration ONLY_LOOK = Duration.ofSeconds(1);
+    // In another thread, a query neither joins the caller's transaction nor holds the caller beyond its timeout.
+    private static final ExecutorService PROBING = Executors.newCachedThreadPool(task -> {
+        Thread thread = new Thread(task, "sierradb-read-model-probe");
+        thread.setDaemon(true);
+        return thread;
+    });
 
     private final Pool probes;
     private final Consumer<Loop> starter;
     private final Checkpoint checkpoint;
     private final Projection projection;
     private final AtomicReference<String> failure = new AtomicReference<>(); // of the last try in this process
+    private final AtomicReference<CompletableFuture<Backlog>> latestProbe =
+            new AtomicReference<>(CompletableFuture.completedFuture(null));
     private volatile Loop loop;
 
     ReadModel(Pool probes, Consumer<Loop> starter, Checkpoint checkpoint, Projection projection) {
@@ -62,17 +78,11 @@ public final class ReadModel implements AutoCloseable {
 
     /** Applies the events that are there, and returns. It gives up after three tries. */
     public void catchUp() throws SQLException, InterruptedException {
-        Loop once = launch(backlog(probes.patience()));
+        Loop once = launch(backlog(projection::selects, probes.patience()).readEnds());
         try {
             once.done().get();
         } catch (ExecutionException e) {
-            if (e.getCause() instanceof SQLException cause) {
-                throw cause;
-            }
-            if (e.getCause() instanceof Error cause) {
-                throw cause;
-            }
-            throw e.getCause() instanceof RuntimeException cause ? cause : new IllegalStateException(e.getCause());
+            throw rethrow(e.getCause());
         } finally {
             once.requestStop();
         }
@@ -85,25 +95,45 @@ public final class ReadModel implements AutoCloseable {
      * @throws SierraException {@link #BEHIND} with the first missing event, if the time runs out
      */
     public void await(Duration timeout) throws SQLException, InterruptedException {
-        Deadline deadline = Deadline.after(timeout);
-        Backlog backlog = backlog(timeout);
-        for (long pause = 2;; pause = Math.min(2 * pause, POLL_MAX_MILLIS)) {
-            Optional<Event> missing = backlog.firstAfter(checkpoint.load(), projection::selects);
-            if (missing.isEmpty()) {
-                return;
+        awaitEvents(null, timeout);
+    }
+
+    /**
+     * Works like {@link #await(Duration)} for the events of one stream's partition, and asks only the bucket of that.
+     * If the stream does not exist, as with a wrong partition key, it waits for all events.
+     */
+    public void await(StreamId stream, Duration timeout) throws SQLException, InterruptedException {
+        awaitEvents(Objects.requireNonNull(stream, "stream"), timeout);
+    }
+
+    private void awaitEvents(StreamId stream, Duration timeout) throws SQLException, InterruptedException {
+        long left = Deadline.after(timeout).nanosLeft();
+        Duration limit = left > 0 ? LAST_LOOK.plusNanos(left) : ONLY_LOOK;
+        Backlog backlog = backlog(projection::selects, limit.plus(ONLY_LOOK)); // so that BEHIND comes first
+        ModelWait wait = new ModelWait(checkpoint, latestProbe, backlog, stream, timeout);
+        try {
+            if (!PROBING.submit(wait).get(limit.toNanos(), TimeUnit.NANOSECONDS)) {
+                throw behind(wait);
             }
-            if (deadline.passed()) {
-                throw new SierraException(BEHIND, "the read model %s still lacks %s: %s".formatted(checkpoint.name(),
-                        ModelRunner.describe(missing.get()),
-                        Objects.requireNonNullElse(failure.get(), "check that an instance runs, and read its log")));
-            }
-            TimeUnit.MILLISECONDS.sleep(pause);
+        } catch (TimeoutException e) {
+            throw behind(wait);
+        } catch (ExecutionException e) {
+            throw rethrow(e.getCause());
+        } finally {
+            wait.abandon();
         }
+    }
+
+    private SierraException behind(ModelWait wait) {
+        String cause = Objects.requireNonNullElse(failure.get(), "check that an instance runs, and read its log");
+        String state = wait.missing().map(e -> "still lacks " + ModelRunner.describe(e) + ": " + cause)
+                .orElse("may lack events: SierraDB or its database has not answered in time");
+        return new SierraException(BEHIND, "the read model " + checkpoint.name() + " " + state);
     }
 
     /** Returns how long ago the time of the first missing event is, or zero. It works while no instance runs. */
     public Duration lag() throws SQLException {
-        return backlog(probes.patience()).firstAfter(checkpoint.load(), e -> !e.isErased() && projection.selects(e))
+        return backlog(e -> !e.isErased() && projection.selects(e), probes.patience()).readEnds().search(position())
                 .map(e -> Duration.ofMillis(Math.max(Duration.between(e.time(), Instant.now()).toMillis(), 1)))
                 .orElse(Duration.ZERO);
     }
@@ -118,11 +148,35 @@ public final class ReadModel implements AutoCloseable {
         }
     }
 
-    private Backlog backlog(Duration patience) {
-        return new Backlog(probes, projection.filter(), patience);
+    private Position position() throws SQLException {
+        Future<Position> position = PROBING.submit(checkpoint::position);
+        try {
+            return position.get();
+        } catch (ExecutionException e) {
+            throw rethrow(e.getCause());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new SQLException("interrupted while loading the checkpoint", e);
+        }
+    }
+
+    /** Throws the error of another thread, or returns it to be thrown. */
+    private static RuntimeException rethrow(Throwable error) throws SQLException {
+        if (error instanceof SQLException e) {
+            throw e;
+        }
+        if (error instanceof Error e) {
+            throw e;
+        }
+        return error instanceof RuntimeException e ? e : new IllegalStateException(error);
+    }
+
+    private Backlog backlog(Predicate<Event> counts, Duration patience) {
+        return new Backlog(probes, projection.filter(), counts, patience);
     }
 
     private Loop launch(Backlog goal) {
+        probes.mistakes().checkModelName(checkpoint.name(), projection.handler());
         ModelRunner runner = new ModelRunner(probes, checkpoint, projection, failure, goal);
         Loop thread = new Loop("sierradb-read-model-" + checkpoint.name(), runner::run, runner::stop);
         starter.accept(thread);

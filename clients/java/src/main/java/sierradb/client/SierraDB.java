@@ -298,7 +298,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
     @CheckReturnValue
     public ReadModel readModel(String name, DataSource database, Projection projection) {
         Objects.requireNonNull(database, "database");
-        return new ReadModel(probes, this::start, new Checkpoint(name, database, projection.idleTimeout()), projection);
+        return new ReadModel(probes, this::start, new Checkpoint(name, database), projection);
     }
 
     /** Returns all events that match a query in the partition of a key: see {@link #find(String, Query, long, int)}. */

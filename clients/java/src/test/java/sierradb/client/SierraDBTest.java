@@ -11,6 +11,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Base64;
 import java.util.Collections;
 import java.util.Iterator;
 import java.util.List;
@@ -118,6 +119,12 @@ class SierraDBTest {
         db.append(NewEvent.of("never", "C"));
         assertTrue(follower.await(Position.LATEST, Servers.LONG));
         assertEquals(1501, model.size());
+
+        byte[] bytes = Base64.getUrlDecoder().decode(db.append(NewEvent.of("never", "D")).position().toString());
+        bytes[4]++; // as a split of the buckets changes the store
+        Position acrossSplit = Position.parse(Base64.getUrlEncoder().withoutPadding().encodeToString(bytes));
+        assertTrue(follower.await(acrossSplit, Servers.LONG));
+        assertEquals(1502, model.size());
     }
 
     @Test

@@ -1,0 +1,83 @@
+package sierradb.client;
+
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+
+/** One call of {@link ReadModel#await}. It gives whether the read model has caught up in time. */
+final class ModelWait implements Callable<Boolean> {
+    private static final long POLL_MAX_MILLIS = 200;
+    // A probe holds up other calls for so long at most, since its connection may be dead.
+    private static final long SHARE_MAX_MILLIS = 1000;
+
+    private final Checkpoint checkpoint;
+    private final AtomicReference<CompletableFuture<Backlog>> latestProbe; // gives null if it has failed or is late
+    private final Backlog backlog;
+    private final StreamId stream; // null: all
+    private volatile Deadline deadline;
+
+    ModelWait(Checkpoint checkpoint, AtomicReference<CompletableFuture<Backlog>> latestProbe, Backlog backlog,
+            StreamId stream, Duration timeout) {
+        this.checkpoint = checkpoint;
+        this.latestProbe = latestProbe;
+        this.backlog = backlog;
+        this.stream = stream;
+        deadline = Deadline.after(timeout);
+    }
+
+    @Override
+    public Boolean call() throws SQLException, InterruptedException {
+        if (stream != null && backlog.narrowTo(stream)) {
+            backlog.measure(checkpoint.position());
+        } else {
+            measureShared();
+        }
+        for (long pause = 2; missing().isPresent(); pause = Math.min(2 * pause, POLL_MAX_MILLIS)) {
+            if (deadline.passed()) {
+                return false;
+            }
+            TimeUnit.NANOSECONDS.sleep(Math.min(TimeUnit.MILLISECONDS.toNanos(pause), deadline.nanosLeft()));
+            Position at = checkpoint.position();
+            if (backlog.isReachedBy(at)) {
+                break;
+            }
+            // With exact ends, only a long wait asks a node again: the events may be deleted.
+            if (!backlog.isExact() || pause > POLL_MAX_MILLIS / 2) {
+                backlog.search(at);
+            }
+        }
+        return true;
+    }
+
+    Optional<Event> missing() {
+        return backlog.first();
+    }
+
+    /** Ends the polls. An interrupt could close the files of an embedded database. */
+    void abandon() {
+        deadline = Deadline.after(Duration.ZERO);
+    }
+
+    /** One probe serves all calls that began before it. */
+    private void measureShared() throws SQLException {
+        CompletableFuture<Backlog> earlier = latestProbe.get(); // may have missed an event from before this call
+        earlier.join();
+        CompletableFuture<Backlog> own = new CompletableFuture<>();
+        Backlog shared = latestProbe.compareAndSet(earlier, own) ? null : latestProbe.get().join();
+        if (shared != null) {
+            backlog.take(shared);
+            return;
+        }
+        own.completeOnTimeout(null, SHARE_MAX_MILLIS, TimeUnit.MILLISECONDS);
+        try {
+            backlog.measure(checkpoint.position());
+            own.complete(backlog.copy());
+        } finally {
+            own.complete(null);
+        }
+    }
+}

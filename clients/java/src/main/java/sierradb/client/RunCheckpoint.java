@@ -1,0 +1,171 @@
+package sierradb.client;
+
+import java.lang.System.Logger.Level;
+import java.sql.Connection;
+import java.sql.SQLException;
+
+/** The checkpoint as one run knows it. Only its first load creates the table, and resolves its schema. */
+final class RunCheckpoint {
+    private static final String CREATE =
+            "CREATE TABLE IF NOT EXISTS sierradb_checkpoints (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)";
+    private static final String SCHEMA =
+            "SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = 'sierradb_checkpoints'::text::regclass";
+    // At SERIALIZABLE, a sequential scan of the small table would put all read models in conflict with each other.
+    private static final String TRANSACTION = "SELECT txid_current(), set_config('enable_seqscan', 'off', true)";
+    private static final String IDLE_LIMIT = ", set_config('idle_in_transaction_session_timeout', '%s', true)";
+    private static final String AS_USUAL = "SET LOCAL enable_seqscan TO DEFAULT";
+    private static final int MARK_TRIES = 10;
+
+    private final Checkpoint row;
+    private final Projection projection;
+    private String table; // null until the first load
+    private String tableId; // null while the table is lost
+    private Position last = Position.START;
+
+    RunCheckpoint(Checkpoint row, Projection projection) {
+        this.row = row;
+        this.projection = projection;
+    }
+
+    String name() {
+        return row.name();
+    }
+
+    /** Returns the stored position, or {@link Position#START} for a read model that is new or was reset. */
+    Position load() throws SQLException {
+        if (table == null) {
+            table = open();
+            row.resolve(table);
+        }
+        Checkpoint.Stored stored = row.read(table);
+        boolean sameTable = tableId != null && tableId.equals(stored.tableId());
+        if (!sameTable && !stored.position().isExact() && last.isExact()) {
+            tableId = null;
+            throw new SierraException(ReadModel.NOCHECKPOINT, "the table " + table + " was dropped, so the read model "
+                    + name() + " applies nothing until its row is back: the last position that this instance has seen "
+                    + "is " + last);
+        }
+        if (stored.tableId() == null) {
+            throw noTable();
+        }
+        tableId = stored.tableId();
+        last = stored.position();
+        return last;
+    }
+
+    private String open() throws SQLException {
+        try (SqlSession session = row.borrow()) {
+            if (row.read(session, Checkpoint.TABLE).tableId() == null) {
+                create(session);
+            }
+            return session.isPostgres() ? session.text(SCHEMA) + "." + Checkpoint.TABLE : Checkpoint.TABLE;
+        }
+    }
+
+    private void create(SqlSession session) throws SQLException {
+        if (!projection.createsTable()) {
+            throw noTable();
+        }
+        try {
+            session.execute(CREATE);
+        } catch (SQLException e) {
+            if (row.read(session, Checkpoint.TABLE).tableId() == null) { // else another instance was faster
+                throw e;
+            }
+        }
+    }
+
+    private SierraException noTable() {
+        return new SierraException(ReadModel.NOCHECKPOINT, "the read model " + name() + " finds no table "
+                + Checkpoint.TABLE + ": restore it if it was dropped, or else let a migration run " + CREATE);
+    }
+
+    /** Does the work and moves the checkpoint in one transaction, unless another instance has moved it. */
+    boolean swap(Position from, Position to, Handler<Connection> work) throws Exception {
+        String old = from.isExact() ? from.toString() : "";
+        String mark = Checkpoint.APPLYING + old;
+        boolean ended = false;
+        try (SqlSession session = row.borrow()) {
+            session.begin();
+            String identity = !session.isPostgres() ? mark
+                    : session.text(TRANSACTION + IDLE_LIMIT.formatted(projection.idleTimeout().toMillis()));
+            if (session.execute(replace(old, mark)) != 1) {
+                if (from.isExact()) {
+                    return false;
+                }
+                session.execute(insert(mark));
+            }
+            session.execute(session.isPostgres() ? AS_USUAL : "SAVEPOINT sierradb");
+            // If this throws, the session's rollback also undoes what was written after a rollback of the handler.
+            work.handle(session.connection());
+            ended = !identify(session).equals(identity);
+            if (ended) {
+                throw row.inconsistent();
+            }
+            finish(session, mark, to);
+            return true;
+        } finally {
+            if (ended) {
+                storeMark(mark);
+            }
+        }
+    }
+
+    /** Returns the same text for as long as the transaction lasts. An error does not prove that it has ended. */
+    private String identify(SqlSession session) throws SQLException {
+        try {
+            return session.text(session.isPostgres() ? TRANSACTION : row.query(table));
+        } catch (SQLException e) {
+            throw new SQLException("the transaction has failed, perhaps by an SQL error that a handler has hidden: "
+                    + e.getMessage(), e.getSQLState(), e);
+        }
+    }
+
+    private void finish(SqlSession session, String mark, Position to) throws SQLException {
+        if (!session.isPostgres()) { // this fails after a handler's commit, and the next load then finds the mark
+            session.execute("RELEASE SAVEPOINT sierradb");
+        }
+        if (session.execute(replace(mark, row.checked(to.toString()).toString())) != 1) {
+            throw new IllegalStateException("the handler has changed the checkpoint");
+        }
+        session.commit();
+        last = to;
+    }
+
+    /** Stops all instances, wherever they have moved the checkpoint meanwhile. A try may conflict with them. */
+    private void storeMark(String mark) {
+        for (int tries = 0; tries < MARK_TRIES; tries++) {
+            try (SqlSession session = row.borrow()) {
+                if (session.execute(update(mark)) == 0) {
+                    session.execute(insert(mark));
+                }
+                return;
+            } catch (SQLException e) {
+                SierraDB.LOG.log(Level.DEBUG, "a read model could not be marked as inconsistent", e);
+            }
+        }
+    }
+
+    /** Waits for the transaction of another instance. Only {@link #load} tells what has come of it. */
+    void awaitLock(Position at) throws Exception {
+        try {
+            if (at.isExact()) {
+                swap(at, at, sql -> { });
+            }
+        } catch (SQLException e) {
+            SierraDB.LOG.log(Level.DEBUG, "a standby has not got the checkpoint's lock", e);
+        }
+    }
+
+    private String insert(String position) {
+        return "INSERT INTO %s (name, position) VALUES ('%s', '%s')".formatted(table, name(), position);
+    }
+
+    private String update(String position) {
+        return "UPDATE %s SET position = '%s' WHERE name = '%s'".formatted(table, position, name());
+    }
+
+    private String replace(String from, String to) {
+        return update(to) + " AND position = '" + from + "'";
+    }
+}
