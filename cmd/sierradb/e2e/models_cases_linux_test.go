@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"sierradb/client"
+	"sierradb/cmd/process"
 )
 
 // A modelCase is one of clients/cases/read-models.json.
@@ -31,6 +32,7 @@ type modelStep struct {
 	modelRequest
 	Send        []string
 	Name        string
+	Text        string
 	Count       int
 	Gives       string
 	Fails       string
@@ -63,6 +65,11 @@ func runDriverCases(t *testing.T, programs modelPrograms, driver string, pg *pos
 	if isSQLite {
 		r.database = filepath.Join(t.TempDir(), "models.db")
 		r.concat = "group_concat"
+	} else { // a schema of its own, since a case drops the table of checkpoints
+		create := fmt.Sprintf("CREATE USER %s SUPERUSER", driver)
+		r.program.must(t, modelRequest{Do: "execute", Database: r.database, SQL: create})
+		r.program.must(t, modelRequest{Do: "execute", Database: r.database, SQL: "CREATE SCHEMA " + driver})
+		r.database = pg.url(driver)
 	}
 	if runsAll {
 		r.waiter = programs.start(t, driver)
@@ -147,12 +154,21 @@ func (r *modelCaseRun) take(t *testing.T, s modelStep) modelReply {
 			list, _ := r.db.Do(t.Context(), "CLIENT", "LIST")
 			return strings.Contains(list.Text(), " name="+s.Model+" ")
 		})
+	case "logged":
+		wanted := regexp.MustCompile(strings.ReplaceAll(s.Text, "MODEL", s.Model))
+		awaitModels(t, "the log has "+s.Text, func() bool { return wanted.MatchString(r.program.log.String()) })
+	case "freeze":
+		r.server.Signal(process.Suspend)
+	case "thaw":
+		r.server.Signal(process.Resume)
 	case "restore":
 		r.server.stop(t)
 		to := filepath.Join(t.TempDir(), "restored")
 		wantTool(t, 0, "", "restore", "--before", markedEvent, r.server.dir, to)
 		r.program.must(t, modelRequest{Do: "close"})
 		r.connect(t, start(t, to, r.server.args...))
+	case "split":
+		r.server = splitInPlace(t, r.server)
 	case "begin_wait":
 		r.beginWait(t)
 	case "end_wait":

@@ -27,6 +27,7 @@ func TestReadModels(t *testing.T) {
 	parts.Go(func() { t.Run("cases", func(t *testing.T) { runModelCases(t, programs, startPostgres(t)) }) })
 	parts.Go(func() { t.Run("faults", func(t *testing.T) { runModelFaults(t, programs, startPostgres(t)) }) })
 	parts.Wait()
+	t.Run("frameworks", func(t *testing.T) { runModelFrameworks(t, programs, startPostgres(t)) })
 }
 
 // clientDrivers has one driver for each client.
@@ -66,6 +67,8 @@ type modelRequest struct {
 	Erased   bool     `json:"erased,omitempty"`
 	Notices  bool     `json:"notices,omitempty"`
 	Stream   string   `json:"stream,omitempty"`
+	Streams  []string `json:"streams,omitempty"`
+	Migrated bool     `json:"migrated,omitempty"`
 	Key      string   `json:"key,omitempty"`
 	SQL      string   `json:"sql,omitempty"`
 	Millis   int64    `json:"millis"`
@@ -80,6 +83,7 @@ type modelReply struct {
 type modelProgram struct {
 	*process.Process
 	driver   string
+	log      *logBuffer
 	requests *json.Encoder
 	replies  *json.Decoder
 }
@@ -100,7 +104,7 @@ func (programs modelPrograms) start(t *testing.T, driver string) *modelProgram {
 			t.Logf("the end of the log of %s:\n%s", driver, said[max(0, len(said)-1500):])
 		}
 	})
-	return &modelProgram{started, driver, json.NewEncoder(in), json.NewDecoder(out)}
+	return &modelProgram{started, driver, &log, json.NewEncoder(in), json.NewDecoder(out)}
 }
 
 func (p *modelProgram) send(r modelRequest) {

@@ -21,5 +21,15 @@
       <artifactId>HikariCP</artifactId>
       <version>6.3.0</version>
     </dependency>
+    <dependency>
+      <groupId>org.springframework</groupId>
+      <artifactId>spring-jdbc</artifactId>
+      <version>6.2.11</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.tomcat</groupId>
+      <artifactId>tomcat-jdbc</artifactId>
+      <version>10.1.46</version>
+    </dependency>
   </dependencies>
 </project>

@@ -13,8 +13,10 @@ import sierradb.client.*;
 public final class Models {
     record Request(@com.google.gson.annotations.SerializedName("do") String action, String address, String database,
             String model, String prefix, String handler, String stream, String sql, UUID key, List<String> names,
-            List<String> tags, boolean erased, boolean notices, long millis) {
+            List<String> tags, List<String> streams, boolean migrated, boolean erased, boolean notices, long millis) {
     }
+
+    private static final Set<String> FAILED = new HashSet<>();
 
     private final Map<String, DataSource> databases = new HashMap<>();
     private final Map<String, ReadModel> models = new HashMap<>();
@@ -45,7 +47,15 @@ public final class Models {
             case "stop" -> model.close();
             case "run" -> model.start().done().get();
             case "catch_up" -> model.catchUp();
-            case "wait" -> model.await(Duration.ofMillis(r.millis));
+            case "wait" -> {
+                if (r.stream == null) {
+                    model.await(Duration.ofMillis(r.millis));
+                } else {
+                    model.await(new StreamId(r.stream, r.key), Duration.ofMillis(r.millis));
+                }
+            }
+            case "forget_all" ->
+                    db.forgetAll(r.streams.stream().map(StreamId::of).toList(), Duration.ofMillis(r.millis));
             case "forget" -> db.forget(new StreamId(r.stream, r.key), Duration.ofMillis(r.millis));
             case "loop" -> loop(r);
             case "lag" -> {
@@ -86,7 +96,7 @@ public final class Models {
             String delete = "DELETE FROM %s WHERE stream = '%s'";
             p = p.onForgotten((sql, e) -> execute(sql, delete.formatted(r.model, e.stream())));
         }
-        return (r.erased ? p.withErased() : p).idleTimeout(Duration.ofMillis(r.millis));
+        return (r.erased ? p.withErased() : p).createTable(!r.migrated).idleTimeout(Duration.ofMillis(r.millis));
     }
 
     private static void apply(Request r, Connection sql, List<Event> events) throws SQLException {
@@ -96,6 +106,12 @@ public final class Models {
         }
         StringJoiner rows = new StringJoiner(",");
         for (Event e : events) {
+            if (e.name().equals("Change")) {
+                e.payload()[1]++;
+                if (FAILED.add(r.model) || !e.text().equals("[2]")) {
+                    throw new AssertionError("the first try, or changed data");
+                }
+            }
             if (!e.name().equals("Execute")) {
                 rows.add("('" + e.stream() + "', " + e.version() + ", '" + e.name() + "')");
                 continue;

@@ -22,9 +22,11 @@ import (
 type request struct {
 	Do, Address, Database, Model, Prefix, Handler, Stream, SQL string
 	Key                                                        uuid.UUID
-	Names, Tags                                                []string
-	Erased, Notices                                            bool
+	Names, Tags, Streams                                       []string
+	Erased, Notices, Migrated                                  bool
 	Millis                                                     time.Duration
+
+	hasFailed bool
 }
 
 type pools struct {
@@ -92,12 +94,21 @@ func (r *request) serve() (result any, err error) {
 	case "wait":
 		limited, cancel := context.WithTimeout(ctx, r.Millis*time.Millisecond)
 		defer cancel()
+		if r.Stream != "" {
+			return nil, model.WaitStream(limited, client.StreamID{ID: r.Stream, PartitionKey: r.Key})
+		}
 		err = model.Wait(limited)
 	case "lag":
 		lag, err := model.Lag(ctx)
 		return lag.Seconds(), err
 	case "forget":
 		_, err = db.Forget(ctx, client.StreamID{ID: r.Stream, PartitionKey: r.Key})
+	case "forget_all":
+		var streams []client.StreamID
+		for _, id := range r.Streams {
+			streams = append(streams, client.StreamID{ID: id})
+		}
+		_, err = db.ForgetAll(ctx, streams...)
 	case "execute":
 		_, err = r.pools().sql.Exec(r.SQL)
 	case "query":
@@ -118,7 +129,7 @@ func (r *request) pools() pools {
 }
 
 func define[Tx any](r *request, in client.Database[Tx]) (err error) {
-	p := client.Projection[Tx]{Erased: r.Erased, IdleTimeout: r.Millis * time.Millisecond}
+	p := client.Projection[Tx]{Erased: r.Erased, NoCreateTable: r.Migrated, IdleTimeout: r.Millis * time.Millisecond}
 	if r.Prefix != "" {
 		p.Query.Prefixes = []string{r.Prefix}
 	}
@@ -150,6 +161,13 @@ func (r *request) apply(tx any, events []client.Event) error {
 	}
 	var rows []string
 	for _, e := range events {
+		if e.Name == "Change" {
+			e.Payload[1]++
+			if !r.hasFailed || e.Payload[1] != '2' {
+				r.hasFailed = true
+				panic("the first try, or changed data")
+			}
+		}
 		if e.Name == "Execute" {
 			execute(tx, string(e.Payload))
 		} else {

@@ -18,6 +18,11 @@ const execute = (sql, statement) => (blocks ? sql.exec(statement) : sql.query(st
 const ordersIn = (events) => events.filter((e) => e.name === 'Execute').map((e) => e.payload.toString());
 
 function insert(r, sql, events) {
+  for (const { payload } of events.filter((e) => e.name === 'Change')) {
+    payload[1]++;
+    r.tries = (r.tries ?? 0) + 1;
+    if (r.tries === 1 || payload.toString() !== '[2]') throw new Error('the first try, or changed data');
+  }
   const rows = r.handler === 'count' ? [`('', ${events.length}, '')`]
     : events.filter((e) => e.name !== 'Execute').map((e) => `('${e.stream}', ${e.version}, '${e.name}')`);
   return rows.length > 0 && execute(sql, `INSERT INTO ${r.model} VALUES ${rows.join()}`);
@@ -44,6 +49,7 @@ function define(r, database) {
     ...(r.notices && { onForgotten: (sql, e) => execute(sql, `DELETE FROM ${r.model} WHERE stream = '${e.stream}'`) }),
     ...(r.tags ? { query: { prefixes: [r.prefix], items: [{ tags: r.tags }] } } : r.prefix && { prefix: r.prefix, events: r.names }),
     erased: r.erased,
+    createTable: !r.migrated,
     idleTimeout: { milliseconds: r.millis },
   }));
 }
@@ -67,11 +73,12 @@ const requests = {
   define,
   start: (r) => models.get(r.model).start(),
   stop: (r) => models.get(r.model).stop(),
-  run: (r) => models.get(r.model).run(),
+  run: (r) => models.get(r.model).start().done(),
   catch_up: (r) => models.get(r.model).catchUp(),
-  wait: (r) => models.get(r.model).wait({ milliseconds: r.millis }),
+  wait: (r) => models.get(r.model).wait({ milliseconds: r.millis }, { stream: r.stream, partitionKey: r.key }),
   lag: async (r) => (await models.get(r.model).lag()) / 1000,
   forget: (r) => db.forget(r.stream, { partitionKey: r.key }),
+  forget_all: (r) => db.forgetAll(r.streams),
   execute: async (r, database) => void (await execute(database, r.sql)),
   query: async (r, database) => Object.values((blocks ? database.all(r.sql) : (await database.query(r.sql)).rows)[0])[0],
   loop,

@@ -42,6 +42,10 @@ def statements(r: Request, events: list[sierradb.Event]) -> Iterator[tuple[str, 
     if r.get("handler") == "count":
         yield f"INSERT INTO {r['model']} VALUES ('', {len(events)}, '')", nullcontext()
         return
+    for data in (e.data for e in events if e.name == "Change"):
+        data[0] += 1
+        r["tries"] = r.get("tries", 0) + 1
+        assert r["tries"] > 1 and data == [2]
     yield from ((e.payload.decode(), suppress(Exception)) for e in events if e.name == "Execute")
     if rows := [f"('{e.stream}', {e.version}, '{e.name}')" for e in events if e.name != "Execute"]:
         yield f"INSERT INTO {r['model']} VALUES {','.join(rows)}", nullcontext()
@@ -68,6 +72,7 @@ def define(db: Any, r: Request, connect: Any) -> Any:
         options["query"] = sierradb.Query([sierradb.QueryItem(tags=r["tags"])], [r["prefix"]])
     else:
         options |= {"prefix": r.get("prefix", ""), "events": r.get("names")}
+    options["create_table"] = "migrated" not in r
     return db.read_model(r["model"], connect, erased="erased" in r, idle_timeout=r["millis"] / 1000, **options)
 
 
@@ -113,7 +118,13 @@ class Program:
             case "start":
                 self.models[r["model"]].start()
             case "wait":
-                await done(self.models[r["model"]].wait(r["millis"] / 1000))
+                narrowing = {"stream": r.get("stream"), "partition_key": r.get("key")}
+                await done(self.models[r["model"]].wait(r["millis"] / 1000, **narrowing))
+            case "run":
+                ended = self.models[r["model"]].start().done()
+                await (ended if AWAITS else asyncio.wrap_future(ended))
+            case "forget_all":
+                await done(self.db.forget_all(r["streams"]))
             case "forget":
                 await done(self.db.forget(r["stream"], partition_key=r.get("key")))
             case "execute" | "query":
