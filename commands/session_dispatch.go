@@ -242,7 +242,7 @@ func (s *Session) requestDone(a *event.Append, q *event.Query) {
 		s.heavy--
 	}
 	s.mayStartWaiting = true
-	s.credits.Refund(c.req.refund)
+	s.refund(&c.req)
 	err := *c.req.err()
 	c.wrote = c.req.writes() && (err == nil || Coded(err).Code.outcome() == Unknown)
 	slow := s.slowEntry(c) // before Done, which may clear the request

@@ -15,12 +15,24 @@ func (s *Session) sendAppend(c *Call) {
 		s.store.Append(s.env, a)
 		return
 	}
-	work := s.flowStore.Scale().WorkOf(&a.Transaction)
-	wantsCredit := s.credits.Spend(s.env.Now, work)
-	if !wantsCredit {
+	note := flow.Note{SenderBytes: s.bytes}
+	if a.Transaction.Unless != nil {
+		note.Search = s.credits.OpenCondition()
+	}
+	work := s.flowStore.Scale().WorkOf(&a.Transaction) + note.Search
+	note.WantsCredit = s.credits.Spend(s.env.Now, work)
+	if !note.WantsCredit {
 		c.req.refund = work
 	}
-	s.flowStore.AppendWith(s.env, a, flow.Note{WantsCredit: wantsCredit, SenderBytes: s.bytes})
+	s.flowStore.AppendWith(s.env, a, note)
+}
+
+// refund settles the credits of a request that is answered.
+func (s *Session) refund(r *request) {
+	s.credits.Refund(r.refund)
+	if s.flowStore != nil && r.append != nil && r.append.Transaction.Unless != nil {
+		s.credits.CloseCondition(r.append)
+	}
 }
 
 // parsedSize is about what an event of a transaction takes beside the client's input: parsed, with its result, and in

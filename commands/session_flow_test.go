@@ -22,6 +22,14 @@ func (s creditStore) AppendWith(env *actor.Env, a *event.Append, n flow.Note) {
 	s.Append(env, a)
 }
 
+func (s creditStore) returnCredits(h *harness) {
+	var gateway actor.Env
+	s.queue.Flush(&gateway)
+	for _, tell := range gateway.Out.Tells {
+		h.step(tell.Ev)
+	}
+}
+
 func TestSession_AppendsWaitForCredits(t *testing.T) {
 	set := Builtin()
 	set.Add(scripted("MINE", Write, func(c *Call) {
@@ -38,11 +46,7 @@ func TestSession_AppendsWaitForCredits(t *testing.T) {
 			h.answer(0)
 		}
 		before := len(h.store.pending)
-		var gateway actor.Env
-		store.queue.Flush(&gateway)
-		for _, tell := range gateway.Out.Tells {
-			h.step(tell.Ev)
-		}
+		store.returnCredits(h)
 		if after := len(h.store.pending); before != 2 || after != 10 {
 			t.Errorf("%s behind %s: %d are sent, and %d after the credits; want 2 and 10", command, first, before, after)
 		}
@@ -62,5 +66,20 @@ func TestSession_CountsParsedEvents(t *testing.T) {
 	h.settle()
 	if h.s.eventBytes != 0 {
 		t.Errorf("after the reply, the events count as %d bytes", h.s.eventBytes)
+	}
+}
+
+func TestSession_HasFewConditionsOpen(t *testing.T) {
+	h := newHarness(t, Builtin(), newFakeStore(), Options{})
+	store := creditStore{h.store, flow.NewQueue(1, creditStore{}.Scale())}
+	h.s.flowStore = store
+	h.input(strings.Repeat(lines("ETAPPEND UNLESS TAG seat {k} seats-{k} Taken"), 100))
+	for range 100 {
+		store.returnCredits(h)
+	}
+	before := len(h.store.pending)
+	h.answer(0)
+	if after := len(h.store.pending); before != 64 || after != 64 {
+		t.Errorf("%d are open, and %d after an answer; want 64", before, after)
 	}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // When nothing is wrong with the nodes, work begins to cost time, and a neighbour asks for far more of it than they can
-// do. No leader may change. A light client on each node appends one event at a time, and must get no error. The bound
+// do. No leader may change. A light client on each node sends one append at a time, and must get no error. The bound
 // of its wait is the same for any number and depth of the neighbour's pipelines.
 
 const (
@@ -31,13 +31,14 @@ type neighbour struct {
 	connections, depth int
 	command            func(o *overload, connection int) []string
 
-	queueBytes int64                              // of the nodes, unless it is 0
-	eventWork  int                                // replaces the knob, unless it is 0
-	prepare    func(o *overload)                  // runs before work costs time; may be nil
-	check      func(o *overload) *model.Violation // runs at the end of the load; may be nil
-	refusal    string                             // the code with which its commands may be refused
-	lasts      actor.Instant                      // replaces overloadLasts, unless it is 0
-	waitMax    actor.Instant                      // replaces lightWaitMax, unless it is 0
+	lightEvents int                                // of each transaction of the light clients, unless it is 0
+	queueBytes  int64                              // of the nodes, unless it is 0
+	eventWork   int                                // replaces the knob, unless it is 0
+	prepare     func(o *overload)                  // runs before work costs time; may be nil
+	check       func(o *overload) *model.Violation // runs at the end of the load; may be nil
+	refusal     string                             // the code with which its commands may be refused
+	lasts       actor.Instant                      // replaces overloadLasts, unless it is 0
+	waitMax     actor.Instant                      // replaces lightWaitMax, unless it is 0
 }
 
 var neighbours = []neighbour{
@@ -62,6 +63,10 @@ var neighbours = []neighbour{
 	{
 		name: "waiting filters", connections: 200, depth: 1, command: awaitOtherTenant, prepare: storeStreams,
 		check: func(o *overload) *model.Violation { return cmp.Or(checkFewWoken(o), checkAbandoned(o)) },
+	},
+	{
+		name: "pipelines that pass large appends", connections: 150, depth: 4, command: transactionOf(8),
+		lightEvents: 200, lasts: 3 * actor.Second, waitMax: 3 * actor.Second, // an equal share would take 12 s
 	},
 }
 
@@ -197,6 +202,10 @@ func (o *overload) appendLightly(l *world.Line) {
 		return
 	}
 	sent := o.Sched.Now()
+	words := []string{"EAPPEND", "light-" + o.key, "Paid"}
+	if o.lightEvents > 0 {
+		words = transactionOf(o.lightEvents)(o, o.connections)
+	}
 	l.Send(func(reply resp3.Value) {
 		waited, most := o.Sched.Now()-sent, cmp.Or(o.waitMax, lightWaitMax)
 		o.Checked("D8 overload")
@@ -206,7 +215,7 @@ func (o *overload) appendLightly(l *world.Line) {
 				l.Machine.Index, cmp.Or(world.ErrorCode(reply), "with success"), model.Seconds(waited), model.Seconds(most)))
 		}
 		o.Sched.After(lightPause, func() { o.appendLightly(l) })
-	}, "EAPPEND", "light-"+o.key, "Paid").OfScenario = true
+	}, words...).OfScenario = true
 }
 
 // checkLeaders checks that no leadership has begun since the overload did.

@@ -98,7 +98,7 @@ func (g *Gateway) mayAdmit(env *actor.Env) bool {
 func (g *Gateway) admit(env *actor.Env) {
 	for g.mayAdmit(env) {
 		r := g.queue.Next(env.Now)
-		if env.Now >= r.Deadline { // the side would notice that only at its next tick
+		if g.isLate(env.Now, &r) {
 			g.refuseLate(env, &r)
 			continue
 		}
@@ -133,8 +133,23 @@ func (g *Gateway) tickQueue(env *actor.Env) {
 	}
 }
 
+// isLate says whether an append has waited too long to be admitted. Under overload, many get their turn just before
+// their deadline, and would then time out with an unknown outcome.
+func (g *Gateway) isLate(now actor.Instant, r *flow.Request) bool {
+	return now >= r.Deadline || now >= r.Deadline-g.o.Timeout/16 && g.isOverloaded(now)
+}
+
+// isOverloaded says whether the appends that are late have waited for other appends, rather than for a leader.
+func (g *Gateway) isOverloaded(now actor.Instant) bool {
+	return g.queue.HasWorkedFor(now, g.o.Timeout/2)
+}
+
 func (g *Gateway) refuseLate(env *actor.Env, r *flow.Request) {
-	refuse(env, r, fmt.Errorf("bucket %d: %w: no leader took the append in time", g.o.Bucket, event.ErrUnavailable))
+	reason := "no leader took the append in time"
+	if g.isOverloaded(env.Now) {
+		reason = "it is overloaded, and the append has waited too long behind others: send fewer appends at once"
+	}
+	refuse(env, r, fmt.Errorf("bucket %d: %w: %s", g.o.Bucket, event.ErrUnavailable, reason))
 }
 
 // append gives an append to the current side, or refuses it if neither side can serve.

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"sierradb/core/actor"
@@ -55,6 +56,30 @@ func TestAppend_IsNotAdmittedAfterItsDeadline(t *testing.T) {
 	if !errors.Is(a.Err, event.ErrUnavailable) || r.relay.QueuedBytes() > 0 {
 		t.Errorf("the append has the error %v, and the relay has %d bytes", a.Err, r.relay.QueuedBytes())
 	}
+}
+
+func TestAppend_ErrorTellsOverloadFromAnOutage(t *testing.T) {
+	f := func(from, to actor.Instant, want string) {
+		t.Helper()
+		r := newRig(t, 0, false)
+		r.o.Timeout = 10 * actor.Second
+		for second := from; second <= to; second++ {
+			other := flow.Request{Append: new(event.Append)}
+			r.queue.Offer(second*actor.Second, &other)
+			other.Ticket.Answer(second*actor.Second, other.Append)
+		}
+		late := flow.Request{Append: new(event.Append), Deadline: r.o.Timeout + actor.Millisecond}
+		if isLate := r.isLate(r.o.Timeout, &late); isLate != (want == "overloaded") {
+			t.Errorf("%s: just before its deadline, the append is refused: %t", want, isLate)
+		}
+		r.refuseLate(&actor.Env{Now: late.Deadline}, &late)
+		if err := late.Append.Err; !errors.Is(err, event.ErrUnavailable) || !strings.Contains(err.Error(), want) {
+			t.Errorf("with answers from second %d to %d: %v, want %q", from, to, err, want)
+		}
+	}
+	f(1, 10, "overloaded")
+	f(1, 2, "no leader")
+	f(10, 10, "no leader")
 }
 
 func TestAppend_DoesNotWaitAtANodeThatIsCutOff(t *testing.T) {

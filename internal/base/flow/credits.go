@@ -10,8 +10,8 @@ const (
 	creditsShared = 2048
 	// shareLasts is how long a session may use its share without hearing of it again.
 	shareLasts = 100 * actor.Millisecond
-	// shareBits is how many of the low bits of a Credit's token hold the share. The others hold the credits that return.
-	shareBits = 16
+	// The token of a Credit has the share in its low bits, then the limit of conditions, and then the returning credits.
+	conditionsShift, returnedShift = 16, 32
 )
 
 // Credits is the account of a session. The zero value has spent none.
@@ -19,10 +19,12 @@ type Credits struct {
 	spent    int
 	share    int
 	sharedAt actor.Instant
+
+	conditions conditions
 }
 
 // AreLeft says whether the session may send another append, however large that is.
-func (c *Credits) AreLeft() bool { return c.spent < max(creditsMin, c.share) }
+func (c *Credits) AreLeft() bool { return c.spent < max(creditsMin, c.share) && c.conditions.hasRoom() }
 
 // Spend pays for an append, and says whether the gateway has to return those credits. Otherwise the session calls
 // Refund when the append is answered, so that a client with few appends in flight causes no further events.
@@ -42,8 +44,9 @@ func (c *Credits) Refund(work int) { c.spent -= work }
 
 // Return takes the token of a [Credit].
 func (c *Credits) Return(now actor.Instant, token uint64) {
-	c.spent -= int(token >> shareBits)
-	c.share = int(token % (1 << shareBits))
+	c.spent -= int(token >> returnedShift)
+	c.conditions.most = int(uint16(token >> conditionsShift))
+	c.share = int(uint16(token))
 	c.sharedAt = now
 }
 
@@ -85,8 +88,8 @@ func (d *debts) add(r *Request) {
 // sessions returns how many sessions have pipelined lately.
 func (d *debts) sessions() int { return max(len(d.paid), d.paidBefore) }
 
-// pay sends the credits, while so many senders wait for the bucket.
-func (d *debts) pay(env *actor.Env, waiting int) {
+// pay sends the credits, while so many senders wait for the bucket and each may have so many conditions open.
+func (d *debts) pay(env *actor.Env, waiting, conditions int) {
 	if len(d.list) > 0 && env.Now-d.paidSince >= actor.Second {
 		d.paidBefore, d.paidSince = len(d.paid), env.Now
 		clear(d.paid)
@@ -94,7 +97,8 @@ func (d *debts) pay(env *actor.Env, waiting int) {
 	for _, owed := range d.list {
 		d.paid[owed.to] = true
 		share := creditsShared / max(waiting, len(d.list), d.sessions())
-		env.Tell(owed.to, actor.Event{Kind: Credit, Token: uint64(owed.work)<<shareBits | uint64(share)})
+		token := uint64(owed.work)<<returnedShift | uint64(conditions)<<conditionsShift | uint64(share)
+		env.Tell(owed.to, actor.Event{Kind: Credit, Token: token})
 		delete(d.at, owed.to)
 	}
 	d.list = d.list[:0]

@@ -29,8 +29,8 @@ const (
 	TurnWork = 4096
 	// workBytes of payloads and metadata count as one event.
 	workBytes = 1 << 10
-	// conditionWork is what a condition adds. Most cost far less, and then the limit grows to match. But only the leader
-	// knows the cost, so the least limit must be safe for conditions that search for milliseconds.
+	// conditionWork is what a condition adds in the limit of a gateway. Most cost far less, and then the limit grows to
+	// match. But a session can only estimate the cost, so the least limit must be safe for searches of milliseconds.
 	conditionWork = 64
 )
 
@@ -63,21 +63,30 @@ func SizeOf(a *event.Append) int64 {
 type Note struct {
 	WantsCredit bool // the gateway has to return the credits of the append, exactly once
 	SenderBytes int  // of all commands that the session has not answered
+	Search      int  // the work that the session expects of the condition, and has paid credits for
 }
 
-const wantsCreditBit = 1 << 63
+const (
+	wantsCreditBit = 1 << 63
+	searchShift    = 48
+)
 
 // Token encodes the note.
 func (n Note) Token() uint64 {
+	token := uint64(n.Search)<<searchShift | uint64(n.SenderBytes)
 	if n.WantsCredit {
-		return uint64(n.SenderBytes) | wantsCreditBit
+		token |= wantsCreditBit
 	}
-	return uint64(n.SenderBytes)
+	return token
 }
 
 // NoteOf decodes a note.
 func NoteOf(token uint64) Note {
-	return Note{WantsCredit: token&wantsCreditBit != 0, SenderBytes: int(token &^ wantsCreditBit)}
+	return Note{
+		WantsCredit: token&wantsCreditBit != 0,
+		SenderBytes: int(token % (1 << searchShift)),
+		Search:      int(token &^ wantsCreditBit >> searchShift),
+	}
 }
 
 // Store is a store whose appends reach a gateway. A session has flow control only with such a store.
@@ -96,13 +105,13 @@ type Request struct {
 	Deadline actor.Instant
 	Ticket   Ticket // set when a Queue admits the append
 
-	work int // without that of the condition; set by a Queue
+	work int // with Search: what it costs in credits and in turns; set by a Queue
 }
 
-// weight is the work of the append with that of its condition.
+// weight is what the append counts in the limit.
 func (r *Request) weight() int {
 	if r.Append.Transaction.Unless != nil {
-		return r.work + conditionWork
+		return r.work + max(conditionWork-r.Search, 0)
 	}
 	return r.work
 }

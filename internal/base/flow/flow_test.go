@@ -49,6 +49,86 @@ func TestQueue_SmallAppendPassesPipelines(t *testing.T) {
 	}
 }
 
+func TestQueue_LargeAppendWaitsOnlyForTheCreditsOfOthers(t *testing.T) {
+	const pipelines, events = 300, 100
+	q := fullQueue()
+	for n := range uint32(50 * pipelines) {
+		q.Offer(0, request(1+n%pipelines, events))
+	}
+	q.Offer(0, request(999, len(manyEvents)))
+	passed := 0
+	for q.Next(0).From != sessionID(999) {
+		passed += events
+	}
+	if passed > pipelines*(creditsMin+events) {
+		t.Errorf("it waits for %d events of each pipeline", passed/pipelines)
+	}
+}
+
+func conditional(session uint32, c *Credits) *Request {
+	r := request(session, 1)
+	r.Append.Transaction.Unless = new(event.AppendCondition)
+	r.Search = c.OpenCondition()
+	r.Note = NoteOf(r.Token())
+	return r
+}
+
+func TestQueue_ConditionsTakeTurnsByTheirCost(t *testing.T) {
+	f := func(last event.Append, least, most int) {
+		t.Helper()
+		var c Credits
+		c.OpenCondition()
+		c.CloseCondition(&last)
+		q := fullQueue()
+		for range 1000 {
+			q.Offer(0, request(1, 1))
+		}
+		q.Offer(0, conditional(2, &c))
+		passed := 0
+		for q.Next(0).From != sessionID(2) {
+			passed++
+		}
+		if passed < least || passed > most {
+			t.Errorf("after %d lookups and the error %v, a condition lets %d events pass", last.Lookups, last.Err, passed)
+		}
+	}
+	f(event.Append{Lookups: 1}, 1, 10)
+	f(event.Append{}, 10, 40)
+	f(event.Append{Lookups: 1000}, 250, 600)
+	f(event.Append{Err: event.ErrTooLarge}, 250, 600)
+}
+
+func TestQueue_AdmitsFewConditionsOfUnknownCost(t *testing.T) {
+	q := NewQueue(1, 0)
+	for n := uint32(0); q.Offer(0, conditional(n, new(Credits))); n++ {
+		if n > startFloors*floorMax/conditionWork {
+			t.Fatalf("it admits those of %d sessions at once", n)
+		}
+	}
+}
+
+func TestCredits_SlowBucketAllowsMoreConditions(t *testing.T) {
+	for sync, want := range map[actor.Instant]int{ms: conditionsMin, 50 * ms: 200, 900 * ms: conditionsMax} {
+		q := NewQueue(1, 0)
+		q.NoteBucket(1, sync)
+		var c Credits
+		open := 0
+		for ; c.AreLeft() && open <= conditionsMax; open++ {
+			r := conditional(1, &c)
+			r.WantsCredit = c.Spend(0, 1+r.Search)
+			q.ReturnCredits(r)
+			var env actor.Env
+			q.Flush(&env)
+			for _, tell := range env.Out.Tells {
+				c.Return(0, tell.Ev.Token)
+			}
+		}
+		if open != want {
+			t.Errorf("with syncs of %d ms, %d conditions are open, want %d", sync/ms, open, want)
+		}
+	}
+}
+
 func TestQueue_SendersShareTheWorkAndKeepTheirOrder(t *testing.T) {
 	q := fullQueue()
 	for n := range uint64(2000) {
@@ -107,7 +187,7 @@ func TestCredits_ShareEnds(t *testing.T) {
 	if c.Spend(0, 1) || !c.Spend(0, creditsMin) || c.AreLeft() {
 		t.Fatalf("after the first appends: %+v", c)
 	}
-	c.Return(0, creditsMin<<shareBits|creditsShared)
+	c.Return(0, creditsMin<<returnedShift|creditsShared)
 	c.Spend(shareLasts, creditsMin)
 	if !c.AreLeft() {
 		t.Error("the session can't use its share")

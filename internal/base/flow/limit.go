@@ -42,6 +42,7 @@ type limit struct {
 	sync             actor.Instant // see Syncs; 0 for a relay
 	term             uint64        // in which the latency was measured
 	decidedAt        actor.Instant // when a leader's decision on an append was last seen
+	decidingSince    actor.Instant // since when there has been no pause between those
 }
 
 type admission struct {
@@ -88,6 +89,11 @@ func (l *limit) isStalled(now actor.Instant) bool {
 	return l.work > 0 && now-max(l.at(l.head).at, l.decidedAt) > stalledAfter
 }
 
+// hasPaused says whether the last decision is longer ago than a busy bucket explains.
+func (l *limit) hasPaused(now actor.Instant) bool {
+	return l.decidedAt == 0 || now-l.decidedAt > 3*stalledAfter
+}
+
 func (l *limit) admit(now actor.Instant, work int) Ticket {
 	if int(l.tail-l.head) == len(l.open) {
 		l.grow()
@@ -127,6 +133,9 @@ func (t Ticket) Answer(now actor.Instant, a *event.Append) {
 	}
 	if a.Err != nil && isUndecided(a.Err) {
 		return
+	}
+	if l.hasPaused(now) {
+		l.decidingSince = now
 	}
 	l.decidedAt = now
 	took := max(now-admitted.at, 1)

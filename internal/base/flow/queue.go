@@ -24,7 +24,11 @@ type Queue struct {
 	delayed     uint64 // appends that have had to wait
 }
 
-const servedUnit = 1 << 16
+const (
+	servedUnit = 1 << 16
+	// awaitedMax is how much work of all other senders a large append lets pass, if their credits are not more.
+	awaitedMax = 8 * TurnWork
+)
 
 // senderKey names a sender. The calls of an embedding program have no order, so each is a sender of its own.
 type senderKey struct {
@@ -57,7 +61,7 @@ func NewQueue(buckets int, scale Scale) *Queue {
 
 // Offer takes an append. It returns true if the append is admitted at once. Otherwise Next returns it later.
 func (q *Queue) Offer(now actor.Instant, r *Request) (isAdmitted bool) {
-	r.work = q.scale.WorkOf(&r.Append.Transaction)
+	r.work = q.scale.WorkOf(&r.Append.Transaction) + r.Search
 	if q.IsEmpty() && q.HasRoom(now) {
 		q.debts.add(r)
 		r.Ticket = q.limit.admit(now, r.weight())
@@ -81,7 +85,13 @@ func (q *Queue) Offer(now actor.Instant, r *Request) (isAdmitted bool) {
 	return false
 }
 
-func (q *Queue) dueOf(r *Request) uint64 { return q.served + uint64(r.weight())*servedUnit }
+// dueOf bounds the wait of a large append, which would not get its share of hundreds of senders before its deadline.
+func (q *Queue) dueOf(r *Request) uint64 {
+	return q.served + uint64(min(r.work, max(awaitedMax/q.sharing(), creditsMin)))*servedUnit
+}
+
+// sharing returns how many senders share the bucket. A session that waits for its credits is about to return.
+func (q *Queue) sharing() int { return max(len(q.senders), q.debts.sessions(), 1) }
 
 // NoteBucket takes the term of the bucket's leader, and the time of a sync on this node. Another leader may be further
 // away, so the latency is measured anew.
@@ -100,11 +110,16 @@ func (q *Queue) IsEmpty() bool { return len(q.senders) == 0 }
 // HasRoom says whether the bucket can take more work.
 func (q *Queue) HasRoom(now actor.Instant) bool { return q.limit.hasRoom(now) }
 
+// HasWorkedFor says whether a leader has kept deciding on this gateway's appends for so long, up to now.
+func (q *Queue) HasWorkedFor(now, d actor.Instant) bool {
+	l := q.limit
+	return !l.hasPaused(now) && now-l.decidingSince >= d
+}
+
 // Next admits the append whose turn it is, with or without room. The queue must not be empty.
 func (q *Queue) Next(now actor.Instant) Request {
 	s := q.senders[0]
-	sharing := max(len(q.senders), q.debts.sessions()) // a session that waits for its credits is about to return
-	q.served += uint64(s.waiting[0].weight())*servedUnit/uint64(sharing) + 1
+	q.served += uint64(s.waiting[0].work)*servedUnit/uint64(q.sharing()) + 1
 	r := q.take(s)
 	r.Ticket = q.limit.admit(now, r.weight())
 	return r
@@ -172,12 +187,12 @@ func (q *Queue) Reset() (waiting []Request) {
 
 // ReturnCredits returns the credits of an append that is not offered now.
 func (q *Queue) ReturnCredits(r *Request) {
-	r.work = q.scale.WorkOf(&r.Append.Transaction)
+	r.work = q.scale.WorkOf(&r.Append.Transaction) + r.Search
 	q.debts.add(r)
 }
 
 // Flush sends the credits that return in this turn.
-func (q *Queue) Flush(env *actor.Env) { q.debts.pay(env, len(q.senders)) }
+func (q *Queue) Flush(env *actor.Env) { q.debts.pay(env, len(q.senders), q.limit.conditions()) }
 
 // CallerBytes returns the size of the waiting appends of the embedding program. Those of sessions are
 // part of what the sessions hold.
