@@ -11,6 +11,8 @@ type queryKind struct {
 	refusal func(*access.User, *event.Query) *Error
 	// buckets says which buckets the query concerns. The session orders it with the appends to those buckets.
 	buckets bucketScope
+	// scope says how the session orders the query with other reads.
+	scope readScope
 
 	writes    queryCondition // the query makes a lasting change
 	goesAlone queryCondition // it waits for all earlier requests of its connection, and all later ones wait for it
@@ -23,14 +25,18 @@ type queryKind struct {
 
 // queryKinds has a row for each kind of query.
 var queryKinds = [...]queryKind{
-	event.GetEvent:      {refusal: eventRefusal, buckets: everyBucket, needsSink: always},
-	event.ScanStream:    {refusal: streamRefusal, buckets: partitionBucket, needsSink: hasLimit, hasStream: true},
-	event.ScanPartition: {refusal: partitionScanRefusal, buckets: partitionBucket, needsSink: hasLimit},
-	event.LastVersion:   {refusal: streamRefusal, buckets: partitionBucket, hasStream: true},
-	event.LastSequence:  {refusal: allStreamsRefusal, buckets: partitionBucket},
+	event.GetEvent: {refusal: eventRefusal, buckets: everyBucket, needsSink: always, scope: oneEvent},
+	event.ScanStream: {
+		refusal: streamRefusal, buckets: partitionBucket, needsSink: hasLimit, hasStream: true, scope: onePartition,
+	},
+	event.ScanPartition: {
+		refusal: partitionScanRefusal, buckets: partitionBucket, needsSink: hasLimit, scope: onePartition,
+	},
+	event.LastVersion:   {refusal: streamRefusal, buckets: partitionBucket, hasStream: true, scope: onePartition},
+	event.LastSequence:  {refusal: allStreamsRefusal, buckets: partitionBucket, scope: onePartition},
 	event.Subscribe:     {refusal: subscriptionRefusal, buckets: subscriptionBuckets},
-	event.PullEvents:    {refusal: pullRefusal, buckets: everyBucket, needsSink: hasLimit},
-	event.ListStreams:   {refusal: prefixRefusal, buckets: everyBucket, needsSink: hasLimit},
+	event.PullEvents:    {refusal: pullRefusal, buckets: everyBucket, needsSink: hasLimit, scope: manyPartitions},
+	event.ListStreams:   {refusal: prefixRefusal, buckets: everyBucket, needsSink: hasLimit, scope: manyPartitions},
 	event.SurveyBuckets: {refusal: noRefusal, buckets: everyBucket, aboutNode: true},
 	event.SurveyCluster: {refusal: noRefusal, buckets: everyBucket, aboutNode: true},
 	event.ListClients:   {refusal: clientsRefusal, buckets: everyBucket, aboutNode: true},

@@ -43,8 +43,9 @@ type Session struct {
 	pipeline    // commands in flight
 	memory      // what is borrowed from the memory budget, and the limits that follow
 
-	flowStore flow.Store // the store, if it has flow control
-	credits   flow.Credits
+	flowStore   flow.Store // the store, if it has flow control
+	credits     flow.Credits
+	ordersReads bool // the store calls acceptsAnswer
 
 	// Subscriptions.
 	subs           subscriptions
@@ -84,6 +85,10 @@ func NewSession(set *Set, store Store, o Options) *Session {
 	}
 	s.meter = meterOf(store, o.Address)
 	s.flowStore, _ = store.(flow.Store)
+	if store, ok := store.(optional.Store); ok {
+		store.CheckAnswers(s.acceptsAnswer)
+		s.ordersReads = true
+	}
 	s.conn.reset(&s.o)
 	s.limited = s.o.Budget
 	if s.limited {

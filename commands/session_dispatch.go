@@ -63,16 +63,12 @@ func (s *Session) dispatch(c *Call) {
 	}
 	s.chargeRate(c)
 	blocked := s.requests.blocks(&c.req)
-	s.requests.count(&c.req, 1)
-	if blocked || s.awaitsPolicy(&c.req) || !s.fitsOutput(c, s.waitingHeavy > 0) {
+	s.openRequest(c)
+	if blocked || c.req.order.awaitsEarlier() || s.awaitsPolicy(&c.req) || !s.fitsOutput(c, s.waitingHeavy > 0) {
 		if blocked {
 			s.env.Hooks.Sometimes("commands/request-waits-for-earlier")
 		}
-		c.state = callWaiting
-		s.waiting++
-		if c.req.heavy() {
-			s.waitingHeavy++
-		}
+		s.beginWait(c)
 		return
 	}
 	s.sendRequest(c)
@@ -114,9 +110,17 @@ func (s *Session) refuseWaiting() {
 
 func (s *Session) refuseHeldBack(c *Call, why error) {
 	s.endWait(c)
-	s.requests.count(&c.req, -1)
+	s.closeRequest(c)
 	c.missing = 0
 	s.refuse(c, why)
+}
+
+func (s *Session) beginWait(c *Call) {
+	c.state = callWaiting
+	s.waiting++
+	if c.req.heavy() {
+		s.waitingHeavy++
+	}
 }
 
 func (s *Session) endWait(c *Call) {
@@ -140,7 +144,8 @@ func (s *Session) startWaiting() {
 			continue
 		}
 		if c.state == callWaiting {
-			if s.requestsBefore.blocks(&c.req) || s.awaitsPolicy(&c.req) || !s.fitsOutput(c, late) {
+			blocked := s.requestsBefore.blocks(&c.req) || c.req.order.awaitsEarlier()
+			if blocked || s.awaitsPolicy(&c.req) || !s.fitsOutput(c, late) {
 				late = late || c.req.heavy()
 			} else {
 				s.endWait(c)
@@ -199,6 +204,7 @@ func (s *Session) sendRequest(c *Call) {
 	if c.req.heavy() {
 		s.heavy++
 	}
+	c.req.order.noteSent()
 	s.store.Query(s.env, c.req.query)
 }
 
@@ -223,6 +229,15 @@ func (s *Session) requestDone(a *event.Append, q *event.Query) {
 	if c.state != callSent || c.req.append != a || c.req.query != q {
 		panic("commands: the store answered a request that it was not asked")
 	}
+	if c.req.heavy() {
+		s.heavy--
+	}
+	if c.req.order.isRefused {
+		q.Err = nil
+		s.beginWait(c)
+		s.mayStartWaiting = true
+		return
+	}
 	switch {
 	case q == nil:
 		s.countAppend(a)
@@ -237,11 +252,7 @@ func (s *Session) requestDone(a *event.Append, q *event.Query) {
 		s.holdBack(c)
 		return
 	}
-	s.requests.count(&c.req, -1)
-	if c.req.heavy() {
-		s.heavy--
-	}
-	s.mayStartWaiting = true
+	s.closeRequest(c)
 	s.refund(&c.req)
 	err := *c.req.err()
 	c.wrote = c.req.writes() && (err == nil || Coded(err).Code.outcome() == Unknown)

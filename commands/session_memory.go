@@ -260,6 +260,7 @@ func (s *Session) idle() {
 // shrink frees the memory of the pipeline, which must be empty.
 func (s *Session) shrink() {
 	s.ring = nil
+	s.lastReads = nil
 	clear(s.spare)
 	s.calls = 0
 	s.setRoom()

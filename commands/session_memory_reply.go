@@ -103,10 +103,7 @@ func (s *Session) holdBack(c *Call) {
 	q.Found = false
 	q.Last = 0
 	q.More = false
-	c.state = callWaiting
-	s.heavy--
-	s.waiting++
-	s.waitingHeavy++
+	s.beginWait(c)
 	s.mayStartWaiting = true
 }
 

@@ -11,6 +11,8 @@ type request struct {
 	query  *event.Query
 	bucket int // or allBuckets
 	refund int // credits that return with the answer
+	scope  readScope
+	order  readOrder
 
 	sequential bool // its command may make further requests
 	isDelayed  bool // it waits for the rate of its user
@@ -83,6 +85,7 @@ func (s *Session) prepare(c *Call) {
 	q.Last = 0
 	q.More = false
 	q.MayReach = reachOf(c.user, q)
+	r.scope = s.scopeOf(r)
 	kind := kindOf(q)
 	if kind.hasStream {
 		q.Partition = route.PartitionOf(q.Stream.Key, s.partitions)

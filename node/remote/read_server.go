@@ -259,6 +259,9 @@ func (rs *ReadServer) lookedUp(env *actor.Env, l *replica.Lookup) {
 	m.Format = l.Format
 	m.Purged, m.Erased = l.Purged, l.Erased
 	m.Lost = l.Lost
+	if node := int(req.inbound.node); node < len(env.Peers) && env.Peers[node] >= wire.OrderingReads {
+		m.Applied = l.Applied
+	}
 	if l.Behind != nil {
 		m.Behind = *l.Behind
 	}

@@ -148,6 +148,7 @@ func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
 	l.Last = m.Last
 	l.Streams = m.Streams
 	l.By = nil
+	l.Applied = m.Applied
 	l.First, l.Rules = m.First, m.Rules
 	l.Format = m.Format
 	l.Purged, l.Erased = m.Purged, m.Erased

@@ -92,7 +92,7 @@ func (w *postponedReads) end(p *postponedRead) {
 }
 
 // mustFollow says whether a request must be answered after an earlier one of its sender. A read index vouches for the
-// fetches before it. The lookups of a pipeline must not go back in time, but those of ids may wait side by side.
+// fetches before it. A session would have to repeat the lookups that overtake each other, except those of ids.
 func (p *postponedRead) mustFollow(earlier *postponedRead) bool {
 	switch {
 	case p.lookup.Kind == ReadIndex:

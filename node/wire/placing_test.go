@@ -146,6 +146,8 @@ var placing = []struct {
 		[]int{46, 47, 48, 49, 50}},
 	{"fetched", replyCodec, Reply{ID: 9, Fetched: logpoint.Point{Term: 2, Leader: 11, Index: 300}, MayOutlastPage: true},
 		"09 00 00  00 00 00  00000000 00000000  00 00 00  0000  09 02 0b ac02 01", []int{17, 19}},
+	{"applied", replyCodec, Reply{ID: 9, Applied: 300},
+		"09 00 00  00 00 00  00000000 00000000  00 00 00  0000  08 ac02", []int{17, 19}},
 	{"erased", replyCodec, Reply{ID: 9, Erased: 300},
 		"09 00 00  00 00 00  00000000 00000000  00 00 00  0000  07 ac02", []int{17, 19}},
 	{"purged", replyCodec, Reply{ID: 9, Purged: 300},

@@ -176,12 +176,16 @@ func DecodeAsk(b []byte) (m Ask, err error) {
 	return m, end(c)
 }
 
+// OrderingReads is the version that brought Reply.Applied.
+const OrderingReads = 10
+
 // Reply answers an ask.
 type Reply struct {
 	ID                     uint64
 	Found, Broken          bool
 	First, Last            uint64
 	Purged, Erased         uint64
+	Applied                uint64 // for a lookup: up to where the log was applied
 	Rules                  []event.Rule
 	Format                 segment.StoreFormat // of the store of the node, from 6 on; set only beside Rules
 	Err, EndLost, FetchErr error
@@ -302,7 +306,10 @@ func (m *Reply) afterEvents(c *codec.Coder) {
 	if c.Tag(7, m.Erased > 0) {
 		codec.Numbers(c, &m.Erased)
 	}
-	if c.Tag(9, m.Fetched.IsKnown()) { // since version 10
+	if c.Tag(8, m.Applied > 0) { // since version 10
+		codec.Numbers(c, &m.Applied)
+	}
+	if c.Tag(9, m.Fetched.IsKnown()) {
 		logPoint(c, &m.Fetched)
 		c.Bits(&m.MayOutlastPage)
 	}

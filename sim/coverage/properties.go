@@ -113,6 +113,7 @@ var properties = []Property{
 		"Some order of all requests on a partition, none before its call or after its return, explains all answers."},
 	{"D4 once",
 		"An event id lands at most once in a partition, and what conflicts with it is refused for that reason only."},
+	{"D4 read order", "A read sees all that the earlier reads of its pipeline have shown of a partition."},
 	{"D4 refused", "What was answered as not done never lands."},
 	{"D5 RESP2", "Where an event could be taken for the reply to a request, the request is refused."},
 	{"D5 closed", "The node ends a subscription only for a reason, and says why and where to go on; " +

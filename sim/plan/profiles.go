@@ -156,6 +156,16 @@ var profiles = []Profile{
 		Within:  3 * actor.Second,
 	},
 	{
+		Name: "read-order", Meaning: "pipelines read a few busy streams from slow disks, also through other nodes",
+		Shares: Shares{Spread: 1},
+		Knobs: "ColdOneIn=2 LoadMax=2ms|20ms AppendTimeout=10s Buckets=1 Partitions=1|2 Streams=2 Clients=8 " +
+			"PayloadMax=40 Depth=16 ThinkMax=1ms Workers=0 SegmentSize=4096|5000 " +
+			"Sites=bucket/early-seal,index/small-shapes",
+		Weights: "EAPPEND=150 ESCAN=200 ESVER=200 EPSCAN=200 EPSEQ=200 EPREAD=100 EGET=30",
+		Faults:  []string{"leader-cut", "remote-reads"},
+		Within:  3 * actor.Second,
+	},
+	{
 		Name: "workers", Meaning: "many workers hold leases while nodes stop in order, leaders change and filters change",
 		Shares: Shares{Single: 3, Cluster: 4},
 		Knobs: "Workers=4|6 Buckets=1|1|2|2|4|4|16|32 Streams=30 SweepAfter=0s|0s|3s Ordered=true Drill=groups " +

@@ -5,6 +5,7 @@ package optional
 
 import (
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/internal/base/load"
 )
 
@@ -20,6 +21,9 @@ type Store interface {
 	InputClosed()
 	// AbandonReads says that the client has probably given up on its open reads.
 	AbandonReads(env *actor.Env)
+	// CheckAnswers has the store call accepts before a query uses an answer of a bucket, with the index up to which the
+	// log was applied, or 0 if that is unknown. If accepts refuses the first answer, the query ends without any event.
+	CheckAnswers(accepts func(q *event.Query, applied uint64) bool)
 }
 
 // InfoField is a line of the reply to INFO.

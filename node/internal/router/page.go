@@ -113,6 +113,9 @@ func (r *Router) beginPage(env *actor.Env, sub *subscription) *event.Query {
 	p := sub.page
 	p.err, p.began = sub.openErr, env.Now
 	if p.err == nil {
+		p.err = r.answers.check(p.Query)
+	}
+	if p.err == nil {
 		if p.Pull != nil && (p.Pull.Latest || p.Pull.Since != 0) {
 			// If the reply lacks memory, the query comes again, and must not leave out what has come meanwhile.
 			p.Pull.Latest, p.Pull.Since = false, 0
@@ -122,7 +125,11 @@ func (r *Router) beginPage(env *actor.Env, sub *subscription) *event.Query {
 		p.reportLost()
 		r.pump(env, sub)
 	}
-	return r.turnPage(env, sub)
+	done := r.turnPage(env, sub)
+	if done == nil {
+		r.answers.noteFurther(p.Query)
+	}
+	return done
 }
 
 // wantsResume says whether the client has given RESUME. p may be nil.

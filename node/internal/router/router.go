@@ -60,6 +60,7 @@ type Router struct {
 	cursor        segment.Cursor // reads events from segments
 	borrowsBuffer bool           // the cursor has given a large buffer to Options.Readers
 	spareQueries  []*activeQuery
+	answers       answerCheck
 	tasks
 
 	fetched int             // bytes of kept cursors, and of the undelivered frames that other nodes have sent
@@ -211,12 +212,14 @@ func (r *Router) Deliver(env *actor.Env, ev *actor.Event) (*event.Append, *event
 
 // deliver hands an event to the part of the router that waits for it, and returns the query that is done, or nil.
 func (r *Router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
+	r.answers.applied = 0
 	switch ev.Kind {
 	case replica.LookupReply, actor.Loaded:
 		l := ev.Body.(*replica.Lookup)
 		if k, ok := l.Owner.(*await.Task); ok {
 			return r.resumeTask(env, k, l)
 		}
+		r.answers.applied = l.Applied
 		return l.Owner.(lookupOwner).lookedUp(r, env, l)
 	case replica.SurveyReply:
 		answer := ev.Body.(*replica.Survey)

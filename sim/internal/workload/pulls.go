@@ -268,7 +268,7 @@ func checkPull(w *world.World, req *world.Request) *model.Violation {
 				continue
 			}
 			left = true
-			had := p.Filter.Wants(r) && at.Places[b].Hi.IsBefore(r) && r.Step <= max(req.Call, req.Conn.AckedStep[b])
+			had := p.Filter.Wants(r) && at.Places[b].Hi.IsBefore(r) && req.MustSee(w.Model, r)
 			if had && !more && req.Selection.Limit > 0 &&
 				!(req.Conn.Machine.CorruptRangeIn(r.Partition) && w.Excuse("events in a corrupt range")) {
 				return model.Violated("D3 positions", "%s ends before entry %d of bucket %d, which was visible when it was "+

@@ -180,6 +180,9 @@ func (req *Request) StepRange(m *model.Model) StepRange {
 		iv.entry = req.Conn.AckedIndex[m.BucketOf(req.Append.Partition)]
 		return iv
 	}
+	if req.Selection.Kind != event.ListStreams {
+		iv.entry = req.entryShownBefore(req.Selection.Partition)
+	}
 	for b, step := range req.Conn.AckedStep {
 		if req.concerns(m, b) {
 			iv.From = max(iv.From, step)
@@ -220,11 +223,17 @@ func LengthsIn(records []*model.Record, iv StepRange) []int {
 	return out
 }
 
+// MustSee says whether a record was visible when a read was sent, or to an earlier request of its connection.
+func (req *Request) MustSee(m *model.Model, r *model.Record) bool {
+	shown := req.entryShownBefore(r.Partition)
+	return r.Step <= max(req.Call, req.Conn.AckedStep[m.BucketOf(r.Partition)]) || shown > 0 && r.Index <= shown
+}
+
 // CheckAbsent checks the answer that no event has an id. records are those that have it.
 func (w *World) CheckAbsent(req *Request, records []*model.Record) *model.Violation {
 	w.Checked("D1 reads")
 	for _, r := range records {
-		if !r.Trimmed.Happened() && (r.Step <= req.Call || r.Step <= req.Conn.AckedStep[w.Model.BucketOf(r.Partition)]) {
+		if !r.Trimmed.Happened() && req.MustSee(w.Model, r) {
 			return model.Violated("D1 reads", "%s finds nothing, but the event is in partition %d at sequence %d: %s",
 				req, r.Partition, r.Sequence, r.Append)
 		}

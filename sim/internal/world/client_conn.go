@@ -75,6 +75,8 @@ type Conn struct {
 	Greeted bool   // HELLO was said
 	Waits   bool   // its client has said that it is that of the original SierraDB, whose subscriptions wait
 
+	shownEntries map[shownKey]shownEntry // see check_read_order.go
+
 	AckedStep  []uint64 // by bucket: step of the latest append that was acknowledged here
 	AckedIndex []uint64 // by bucket: index of the last append that was acknowledged here
 }

@@ -120,7 +120,7 @@ func (w *World) checkReply(req *Request) *model.Violation {
 		return model.Violated("D7 malformed", "%s is answered %s, expected an error", req, Shorten(req.Reply.String()))
 	}
 	w.Counters.Add("ok "+req.Workload.Name, 1)
-	return req.Workload.Check(w, req)
+	return w.checkInOrder(req)
 }
 
 // OutcomeOf is what the table of codes says about an error.
