@@ -24,6 +24,12 @@ type Scenario struct {
 	Next func(r *actor.Rand) []string
 	// Check judges the run, after the faults have ended and all nodes have been restarted.
 	Check func(h *History) error
+
+	// Retries lets the clients send a command again, on any node, if its outcome is unknown or it has failed with an error
+	// that clients retry. They also repeat some commands that are done, as if the reply had been lost. Each try is a Call.
+	Retries bool
+	// FailOnWarnings fails the run if a node would log that a request probably has a mistake.
+	FailOnWarnings bool
 }
 
 // History is what the commands of a [Scenario] were answered, and what they have stored.
@@ -81,6 +87,7 @@ func newScenarioRun(w *world.World, s *Scenario) *scenarioRun {
 		return nil
 	}
 	w.HasScenario = true
+	w.HeedsWarnings = s.FailOnWarnings
 	w.Commands = s.Commands
 	w.Model.TakesAny = true
 	w.Model.Largest.LargestAppend = w.Knobs.SegmentSize // the model sees these appends only once they are visible
@@ -117,7 +124,7 @@ func (s *scenarioRun) check() bool {
 		}
 	}
 	if err := s.Check(h); err != nil {
-		s.w.Violate(model.Violated(scenarioCheck, "%v", err))
+		s.w.Violate(model.Violated(world.ScenarioCheck, "%v", err))
 	}
 	return !s.w.Over()
 }
@@ -127,7 +134,8 @@ type scenarioClient struct {
 	*scenarioRun
 	line *world.Line
 	conn int
-	left int // pipelines
+	left int   // pipelines
+	sent []int // the calls of the last one
 }
 
 func (c *scenarioClient) wait() {
@@ -147,7 +155,8 @@ func (c *scenarioClient) act() {
 		c.conns++
 	case !busy:
 		c.left--
-		for range c.rand.Range(1, scenarioDepth) {
+		repeated := c.retry()
+		for range c.rand.Range(1, scenarioDepth) - repeated {
 			c.send(c.Next(c.rand))
 		}
 		if c.rand.Chance(1, 8) {
@@ -157,8 +166,29 @@ func (c *scenarioClient) act() {
 	c.wait()
 }
 
+// retry begins a pipeline with commands of the last one, and returns how many those are.
+func (c *scenarioClient) retry() int {
+	last := c.sent
+	c.sent = nil
+	for _, n := range last {
+		if c.Retries && c.repeats(&c.calls[n]) {
+			c.send(c.calls[n].Words)
+		}
+	}
+	return len(c.sent)
+}
+
+func (c *scenarioClient) repeats(call *Call) bool {
+	switch commands.Code(world.ErrorCode(call.Reply)) {
+	case commands.Busy, commands.Unavailable, commands.NotLeader:
+		return true
+	}
+	return call.Outcome == Unknown || call.Outcome == Done && c.rand.Chance(1, 8)
+}
+
 func (c *scenarioClient) send(words []string) {
 	n := len(c.calls)
+	c.sent = append(c.sent, n)
 	c.calls = append(c.calls, Call{Conn: c.conn, Words: slices.Clone(words), Outcome: Unknown})
 	c.line.Send(func(reply resp3.Value) {
 		call := &c.calls[n]
@@ -171,6 +201,3 @@ func (c *scenarioClient) send(words []string) {
 		call.Reply = reply
 	}, words...).OfScenario = true
 }
-
-// scenarioCheck names the violation of a scenario's own check, which is no property of the server.
-const scenarioCheck = "scenario"

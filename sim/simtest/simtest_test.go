@@ -52,6 +52,9 @@ func (c *ticket) Done(call *commands.Call) {
 		if c.flaw == "races" {
 			ev.Expected = event.Expected{}
 		}
+		if c.flaw == "warned" {
+			ev.Timestamp = 1
+		}
 		call.Append(&c.write)
 	case c.steps%2 == 1:
 	case errors.Is(c.write.Err, event.ErrWrongVersion) && c.steps < 8:
@@ -69,7 +72,9 @@ func tickets(flaw string, outcomes map[sim.Outcome]int) *sim.Scenario {
 		New:  func() commands.Command { return &ticket{flaw: flaw} },
 	})
 	return &sim.Scenario{
-		Commands: set,
+		Commands:       set,
+		Retries:        flaw == "retried",
+		FailOnWarnings: flaw == "warned",
 		Next: func(r *actor.Rand) []string {
 			name := []string{"TICKET", "TICKET", "EAPPEND"}[r.Intn(3)]
 			return []string{name, fmt.Sprint("queue-", r.Intn(2)), fmt.Sprint("t", r.Uint64())}
@@ -133,6 +138,8 @@ func wantViolation(t *testing.T, flaw, want string) *sim.Result {
 
 func TestRun_FindsFlawsOfModules(t *testing.T) {
 	wantViolation(t, "races", "is at version")
+	wantViolation(t, "retried", "stored twice: true")
+	wantViolation(t, "warned", "TICKET probably has a mistake: an event has a Timestamp without GivenTime")
 	wantViolation(t, "undeclared", "a code that it does not declare")
 	r := wantViolation(t, "panics", "the module TICKET panicked: out of tickets")
 	if !strings.Contains(string(r.Stack), "(*ticket).Done") {

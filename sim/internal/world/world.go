@@ -11,6 +11,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/journal"
 	"sierradb/core/segment"
+	"sierradb/internal/base/guard"
 	"sierradb/internal/base/mail"
 	"sierradb/netsim"
 	"sierradb/node"
@@ -80,6 +81,7 @@ type World struct {
 	StoredGroup   string                       // the name of a group that the log has; "": none yet
 	GroupsDropped bool                         // the groups are being dropped, so a worker may find its group gone
 	HasScenario   bool                         // the commands of another module append what the model does not expect
+	HeedsWarnings bool                         // a warning about a request fails the run
 	lines         []*Line
 	hasFormat5    bool // some log has an entry of that format, or a later one
 	dialled       map[session]bool
@@ -478,6 +480,10 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		if m.Counted != nil {
 			m.Counted[[2]string{f.Command, f.Code}]++
 		}
+	case *guard.Warning:
+		if w.HeedsWarnings {
+			w.Violate(model.Violated(ScenarioCheck, "a request of %s probably has a mistake: %s", f.Caller, f.Cause))
+		}
 	case *commands.ModuleFault:
 		if w.options.Stack != nil && !w.Over() {
 			w.Stack = w.options.Stack()
@@ -553,3 +559,6 @@ func (w *World) tellObservers(m *Machine, fact any) {
 		observe(m, fact)
 	}
 }
+
+// ScenarioCheck names the violation of a scenario's own check, which is no property of the server.
+const ScenarioCheck = "scenario"
