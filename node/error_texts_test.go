@@ -29,6 +29,7 @@ const (
 	textUnknown      = `^ERR unknown command`
 	textProtocol     = `^ERR Protocol error`
 	textNoLogin      = `^NOAUTH Authentication required`
+	textFull         = `^(?:ERR|UNAVAILABLE) max number of clients reached`
 )
 
 func TestErrorTexts_Manual(t *testing.T) {
@@ -38,7 +39,7 @@ func TestErrorTexts_Manual(t *testing.T) {
 	}
 	patterns := []string{
 		textWrongVersion, textMatched, textTakenID, textMistake, textNewerFeature, textUpgrade, textOperator,
-		textUnknown, textProtocol, textNoLogin,
+		textUnknown, textProtocol, textNoLogin, textFull,
 	}
 	for _, pattern := range patterns {
 		if !strings.Contains(string(page), "| `"+strings.ReplaceAll(pattern, "|", `\|`)+"` |") {
@@ -80,6 +81,14 @@ func TestErrorTexts_Replies(t *testing.T) {
 
 	send = serveLines(t, node.Options{Users: new(access.Users)})
 	f("ESVER a", textNoLogin, "")
+
+	limited, err := access.Parse("default read=* connections=1\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	send = serveLines(t, node.Options{Users: limited})
+	send("ESVER a")
+	f("ESVER a", textFull, "")
 }
 
 // internal/tidy checks the wording of the refusals that only a cluster with an older node gives.
@@ -129,7 +138,7 @@ func serveLines(t *testing.T, o node.Options) func(command string) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer conn.Close()
+		t.Cleanup(func() { conn.Close() })
 		if _, err := io.WriteString(conn, command+"\r\n"); err != nil {
 			t.Fatal(err)
 		}
