@@ -39,6 +39,7 @@ type Call struct {
 	wrote    bool         // one of them has changed something, or may have
 	guarded  bool         // the module is not a built-in one: see session_guard.go
 	fault    *ModuleFault // of such a module
+	keyless  error        // why the append of a Func has got no partition key
 
 	// Of a request with a large answer, in bytes.
 	page     *Page // that the reply is, if it is one

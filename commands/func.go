@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"sierradb/core/event"
+	"sierradb/internal/base/guard"
 	"sierradb/internal/base/task"
 )
 
@@ -23,10 +24,18 @@ type Steps struct {
 	*Call
 	failure     error // of the last request that has failed
 	hasAppended bool
+	read        *keysRead   // a pointer, so that Steps is comparable
+	unwinding   guard.Watch // of the deferred calls, if the command has ended during a request
 }
 
-// Append appends a transaction, and returns what its events were assigned.
+// Append appends a transaction, and returns what its events were assigned. Without a Key, the transaction gets the
+// default partition key of its streams. The command then fails with [InvalidArg] if they don't share one, or if it has
+// read one of them under another key.
 func (s *Steps) Append(t event.Transaction) ([]event.Assigned, error) {
+	s.keyless = s.deriveKey(&t)
+	if s.read.strands(&t) {
+		s.Env().Hooks.Observe(&guard.Warning{Caller: s.spec().Name, Cause: guard.StrandsStream})
+	}
 	a := &event.Append{Transaction: t}
 	s.Call.Append(a)
 	s.wait(&a.Err)
@@ -35,13 +44,25 @@ func (s *Steps) Append(t event.Transaction) ([]event.Assigned, error) {
 }
 
 // Query runs a query, and returns its Err. each, if not nil, becomes its Sink: it gets the events until it returns
-// false. An event and its strings are valid only during that call.
+// false. It gets copies, which it may keep.
 func (s *Steps) Query(q *event.Query, each func(*event.Event) bool) error {
 	if each != nil {
 		q.Sink = sinkFunc(each)
 	}
+	if own := q.Sink; own != nil {
+		_, onlyEncodes := own.(*Page)
+		q.Sink = sinkFunc(func(ev *event.Event) bool {
+			s.noteEvent(ev)
+			if !onlyEncodes {
+				ev = new(ev.Clone())
+			}
+			return own.Event(ev)
+		})
+		defer func() { q.Sink = own }()
+	}
 	s.Call.Query(q)
 	s.wait(&q.Err)
+	s.read.noteQuery(q)
 	return q.Err
 }
 
@@ -84,8 +105,14 @@ func (s *Steps) wait(err *error) {
 		return
 	}
 	last := s.Env()
-	defer func() { s.s.env = cmp.Or(s.s.env, last) }() // the removal of the session runs deferred calls outside of a step
-	s.task.Pause()
+	k := s.task
+	defer func() {
+		s.s.env = cmp.Or(s.s.env, last) // the removal of the session runs deferred calls outside of a step
+		if k.IsStopped() && s.unwinding == nil {
+			s.unwinding = s.enterModule(false)
+		}
+	}()
+	k.Pause()
 	if *err != nil {
 		s.failure = *err
 	}
@@ -128,8 +155,12 @@ func (f *funcCommand) Run(c *Call) {
 	c.stopTask() // a module that wraps this one may have run another function before
 	c.s.tasks++
 	task.Go(c.Env(), func(k *task.Task) {
+		steps := &Steps{Call: c, read: new(keysRead)}
 		hasReturned := false
 		defer func() {
+			if steps.unwinding != nil {
+				steps.unwinding.LeaveModule()
+			}
 			if !hasReturned && !k.IsStopped() {
 				k.Stop() // or the task would pass a runtime.Goexit on to the session's goroutine
 				c.misuse("ended its goroutine")
@@ -137,7 +168,6 @@ func (f *funcCommand) Run(c *Call) {
 		}()
 		defer c.contain() // here, the log gets the stack of the function
 		c.task = k
-		steps := &Steps{Call: c}
 		steps.end(run(steps))
 		hasReturned = true
 	})

@@ -332,6 +332,7 @@ func (s *Session) run(words [][]byte, n int) {
 
 func (s *Session) parseAndRun(c *Call, args [][]byte) {
 	if c.guarded {
+		defer c.enterModule(false).LeaveModule()
 		defer c.contain()
 	}
 	cmd := s.newCommand(c.module)

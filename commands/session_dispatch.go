@@ -270,6 +270,7 @@ func (c *Call) done() {
 	c.state = callRunning
 	c.restrictAnswer()
 	if c.guarded {
+		defer c.enterModule(false).LeaveModule()
 		defer c.contain()
 		c.copyAnswer()
 	}

@@ -5,6 +5,7 @@ import (
 
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
+	"sierradb/internal/base/guard"
 )
 
 // The session guards the node against the modules that a program has added to the built-in ones. The store never gets
@@ -40,6 +41,22 @@ func (c *Call) contain() {
 		c.noteFault(&ModuleFault{Command: c.spec().Name, Cause: fmt.Sprintf("panicked: %v", p), Panicked: true})
 	}
 }
+
+// enterModule tells the runner that the module's code runs, until the caller calls LeaveModule of the result.
+func (c *Call) enterModule(isReading bool) guard.Watch {
+	watch, ok := c.s.env.Turn.(guard.Watch)
+	if !ok {
+		return noWatch{}
+	}
+	watch.EnterModule(c.spec().Name, isReading)
+	return watch
+}
+
+// noWatch is the [guard.Watch] of a session in the simulator.
+type noWatch struct{}
+
+func (noWatch) EnterModule(string, bool) {}
+func (noWatch) LeaveModule()             {}
 
 func (c *Call) noteFault(f *ModuleFault) {
 	c.fault = f
@@ -87,6 +104,7 @@ func (c *Call) subscribes() bool {
 
 // askOwnRefusal calls the Refusal that a module has set in its group request.
 func (c *Call) askOwnRefusal(prefix string) (err error) {
+	defer c.enterModule(false).LeaveModule()
 	defer c.contain()
 	err = errModuleFailed // stays if the module panics
 	if why := c.req.ownRefusal(prefix); why != nil {

@@ -149,6 +149,7 @@ func (g *guardedSink) Event(ev *event.Event) (taken bool) {
 			return false
 		}
 	}
+	defer g.c.enterModule(true).LeaveModule()
 	defer g.c.contain()
 	return g.c.fault == nil && g.sink.Event(ev)
 }

@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"cmp"
+
 	"github.com/google/uuid"
 
 	"sierradb/core/event"
@@ -14,7 +16,8 @@ import (
 // Sequential commands are checked, which could never append under that key.
 func missingKey(c *Call) error {
 	if a := c.req.append; a != nil && c.req.sequential && a.Transaction.Key == uuid.Nil {
-		return guard.Invalidf("the transaction has no partition key: set Transaction.Key, for example with route.HomeOf")
+		return cmp.Or(c.keyless,
+			guard.Invalidf("the transaction has no partition key: set Transaction.Key, for example with route.HomeOf"))
 	}
 	return nil
 }

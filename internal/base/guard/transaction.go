@@ -63,6 +63,27 @@ type Warning struct {
 	Cause  string // one of a few constant texts, with the remedy
 }
 
+// StrandsStream is the Cause for events that begin a second stream with the id of another one.
+const StrandsStream = "Transaction.Key is not the key of all its streams, so other commands don't find the events of " +
+	"the rest: give all streams one hash tag, as in {bank}a and {bank}b"
+
+// Stranger returns a stream of a transaction whose default partition key is not that of the first one.
+func Stranger(t *event.Transaction) (stream string, found bool) {
+	for i := range t.Events {
+		if stream := t.Events[i].Stream; route.TagOf(stream) != route.TagOf(t.Events[0].Stream) {
+			return stream, true
+		}
+	}
+	return "", false
+}
+
+// hasKeyOfSome reports whether the key of a transaction is the default of some of its streams, but not of all.
+func hasKeyOfSome(t *event.Transaction) bool {
+	_, differ := Stranger(t)
+	isHome := func(ev event.NewEvent) bool { return route.HomeOf(ev.Stream) == t.Key }
+	return differ && slices.ContainsFunc(t.Events, isHome)
+}
+
 // LikelyMistakes returns the Cause of each [Warning] about a transaction.
 func LikelyMistakes(t *event.Transaction) (causes []string) {
 	// A transaction with an ID has been appended before, and still has the ids and timestamps that the node filled in.
@@ -74,6 +95,7 @@ func LikelyMistakes(t *event.Transaction) (causes []string) {
 	}
 	note(t.Key == uuid.Nil, "Transaction.Key is not set, so other commands don't find the events: set it, "+
 		"for example with route.HomeOf")
+	note(hasKeyOfSome(t), StrandsStream)
 	for i := range t.Events {
 		ev := &t.Events[i]
 		note(ev.Expected.Kind == event.Any && ev.Expected.Version != 0,

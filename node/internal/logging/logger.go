@@ -109,6 +109,10 @@ func (j *EventLogger) Observe(fact any) {
 	case *mail.Dropped:
 		j.log.Error("an internal request was lost, so some work may never end: restart the node, and report this bug",
 			"from", f.From.String(), "to", f.To.String(), "kind", f.Kind)
+	case *guard.Hang:
+		if j.isFaultDue(f.Command+" hangs", time.Now()) {
+			j.log.Error("a command module hangs: its connection and a graceful shutdown wait for it", "command", f.Command)
+		}
 	case *guard.Warning:
 		j.likelyMistake(*f)
 	case *archiver.Leaving:
@@ -280,13 +284,20 @@ const faultEvery = 10 * time.Second
 
 // moduleFault is called from the session's Step, so the stack shows where the module has panicked.
 func (j *EventLogger) moduleFault(f *commands.ModuleFault, now time.Time) {
+	if j.isFaultDue(f.Command, now) {
+		j.log.Error("a command module has failed", "command", f.Command, "cause", f.Cause, "stack", string(debug.Stack()))
+	}
+}
+
+// isFaultDue reports whether a fault should be logged now, and if so counts it as logged.
+func (j *EventLogger) isFaultDue(fault string, now time.Time) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if latest, ok := j.faults[f.Command]; ok && now.Sub(latest) < faultEvery {
-		return
+	if latest, ok := j.faults[fault]; ok && now.Sub(latest) < faultEvery {
+		return false
 	}
-	j.faults[f.Command] = now
-	j.log.Error("a command module has failed", "command", f.Command, "cause", f.Cause, "stack", string(debug.Stack()))
+	j.faults[fault] = now
+	return true
 }
 
 // likelyMistake logs each warning once, since a correct program may cause it with every append.

@@ -44,14 +44,19 @@ func TestPage(t *testing.T) {
 		t.Errorf("the cluster has replied %q", r.replies)
 	}
 
-	// The race that the page lets its reader make.
+	// The mistakes that the page lets its reader make.
 	file := filepath.Join(r.dir, "withdraw.go")
 	code, err := os.ReadFile(file)
 	must(t, err)
-	must(t, os.WriteFile(file, []byte(strings.Replace(string(code), "e.Expected", "_", 1)), 0o644))
-	out, _ := r.command("go", "test", "-failfast", "-run", "TestSimulation").CombinedOutput()
-	if !strings.Contains(string(out), "is overdrawn") {
-		t.Errorf("the simulator does not find the race:\n%s", out)
+	for _, m := range []struct{ right, wrong, want string }{
+		{"e.Expected", "_", "is overdrawn"},
+		{"earlier >= 0", "false", "its retry is refused"},
+	} {
+		must(t, os.WriteFile(file, []byte(strings.Replace(string(code), m.right, m.wrong, 1)), 0o644))
+		out, _ := r.command("go", "test", "-failfast", "-run", "TestSimulation").CombinedOutput()
+		if !strings.Contains(string(out), m.want) {
+			t.Errorf("without %s, the simulator does not say %q:\n%s", m.right, m.want, out)
+		}
 	}
 }
 

@@ -58,7 +58,7 @@ func withdraw(a *commands.Args) func(*commands.Steps) error {
 			case amount > balance:
 				return commands.Errorf(Overdrawn, "the balance is %d", balance)
 			}
-			assigned, err := s.Append(event.Transaction{Key: account.Stream.Key, Events: []event.NewEvent{e}})
+			assigned, err := s.Append(event.Transaction{Events: []event.NewEvent{e}})
 			if err == nil {
 				s.Uint(uint64(assigned[0].Version))
 			}

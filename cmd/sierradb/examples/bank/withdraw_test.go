@@ -17,12 +17,12 @@ func TestWithdraw(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 { // the retry withdraws nothing more
-		reply, err := c.Do(t.Context(), "BANK.WITHDRAW", "account-7", 70, "550e8400-e29b-41d4-a716-446655440001")
+		reply, err := c.DoRepeatable(t.Context(), "BANK.WITHDRAW", "account-7", 70, "550e8400-e29b-41d4-a716-446655440001")
 		if err != nil || reply.Int != 1 {
 			t.Fatalf("got %v, %v, want version 1", reply, err)
 		}
 	}
-	_, err := c.Do(t.Context(), "BANK.WITHDRAW", "account-7", 70, "550e8400-e29b-41d4-a716-446655440002")
+	_, err := c.DoRepeatable(t.Context(), "BANK.WITHDRAW", "account-7", 70, "550e8400-e29b-41d4-a716-446655440002")
 	if !errors.Is(err, &client.Error{Code: "OVERDRAWN"}) {
 		t.Fatalf("got %v, want OVERDRAWN", err)
 	}
@@ -30,7 +30,7 @@ func TestWithdraw(t *testing.T) {
 	if _, err := c.Do(t.Context(), "EERASE", "550e8400-e29b-41d4-a716-446655440001"); err != nil {
 		t.Fatal(err)
 	}
-	_, err = c.Do(t.Context(), "BANK.WITHDRAW", "account-7", 70, "550e8400-e29b-41d4-a716-446655440003")
+	_, err = c.DoRepeatable(t.Context(), "BANK.WITHDRAW", "account-7", 70, "550e8400-e29b-41d4-a716-446655440003")
 	if !errors.Is(err, &client.Error{Code: "NOTFOUND"}) {
 		t.Fatalf("got %v, want NOTFOUND", err)
 	}
