@@ -107,7 +107,7 @@ func (p *pool) run(ctx context.Context, k retryMode, cmd *command) (Value, attem
 // append.timeout_ms, and each time the client waits twice as long, so that a slow cluster is not flooded.
 var errLate = fmt.Errorf("%w: %w about an append", ErrConnection, errSilent)
 
-// get returns the connection for a command. If the node has no room for another one, that is one of those that are open.
+// get returns the connection for a command. If the node has no room for another one, that is an open one.
 func (p *pool) get(ctx context.Context) (*conn, error) {
 	if p.c.wasFullLately() {
 		if n := p.leastBusy(); n != nil {
