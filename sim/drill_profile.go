@@ -47,6 +47,7 @@ var singleDrills = map[string]func(w *runner, c *world.Client){
 		}
 	},
 	"first-group":    (*runner).createFirstGroup,
+	readModelsDrill:  (*runner).drillReadModels,
 	"overload":       (*runner).overloadNodes,
 	"term-won-twice": (*runner).winTermTwice,
 	"divergence":     (*runner).divergeReplica,

@@ -29,6 +29,7 @@ func (w *runner) runPhases() {
 	w.scenario.begin()
 	w.WatchClocks()
 	w.writeChain()
+	w.runReadModels()
 	w.StartClients()
 	w.Work(w.scenario.done)
 	w.team.End()

@@ -154,6 +154,7 @@ var properties = []Property{
 	{"D7 memory", "Clients hold no more than the memory budget lends, a session no more than its share, " +
 		"and what it borrowed comes back."},
 	{"D7 no panic", "No step of an actor and no recovery panics or stops the node."},
+	{"D7 readers", "A reader's messages follow the nodes and the changed buckets, and idle readers let buckets sleep."},
 	{"D8 bad links",
 		"While links are slow, thin or broken for long, each node that reaches a majority takes appends and answers reads."},
 	{"D8 disks", "While the disks of two of three nodes are full, whoever goes where the answers send them ends " +

@@ -154,6 +154,11 @@ func (k *Knobs) SiteLists() (on, off []string) {
 	if k.Drill == "overload" { // it counts the work of readers, which these sites change
 		off = []string{"subscription/skip-nothing", "page/pass-few", "commands/cut-page"}
 	}
+	if k.Drill == "read-models" { // it counts messages, and demands that buckets sleep
+		off = []string{
+			"subscription/keep-nothing", "commands/cut-page", "guest/small-replies", "indexer/scrub-soon", "dealer/close-idle",
+		}
+	}
 	if k.DeletionTables && k.DeletionMemory == 0 {
 		return append(on, tables), off
 	}

@@ -227,7 +227,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "moves", Meaning: "replicas move back and forth between zones, slowly, and nodes stop or are demoted",
-		Shares: Shares{Spread: 21},
+		Shares: Shares{Spread: 18},
 		Knobs: "Buckets=4|4|4|4|4|4|4|16 Zones=|abc|aab Ordered=true NoTransfers=false|false|false|true " +
 			"SweepAfter=0s Workers=0|0|2 Sites=indexer/slow-transfer",
 		Faults: []string{
@@ -244,8 +244,18 @@ var profiles = []Profile{
 		Within: 3 * actor.Second,
 	},
 	{
+		Name: "read-models", Meaning: "read models lack buckets beside moves and partitions; then their messages are counted",
+		Shares: Shares{Spread: 6},
+		Knobs: "Buckets=4|8 Ordered=true Clients=2 Requests=16 Depth=4 ThinkMax=100ms NeverReads=false Chain=0 ChainLag=0s " +
+			"SweepAfter=0s|0s|3600s Workers=0 ScrubEvery=3600s MemoryBudget=0 FreeBytes=0 ChunkMax=0 ReadMax=0 " +
+			"TellMax=20us|200us LateOneIn=0 SyncMin=50us SyncMax=2ms LinkDelayMax=2ms|5ms LinkLateOneIn=0 LinkInOrder=true " +
+			"LinkCopyOneIn=0 Drill=read-models",
+		Faults: []string{"link-cut", "link-clog", "leader-cut", "drain-taken-back"},
+		Within: 6 * actor.Second,
+	},
+	{
 		Name: "remote-buckets", Meaning: "nodes misread for nodes without a replica; then a bucket loses its majority",
-		Shares:  Shares{Spread: 20},
+		Shares:  Shares{Spread: 17},
 		Knobs:   "Buckets=4 SweepAfter=0s Workers=0 Depth=4 ThinkMax=100ms Drill=lost-majority",
 		Faults:  []string{"remote-reads", "map-corruption"},
 		Excuses: []string{"loss accepted", "fork that the store does not know", "numbers reused after a loss"},

@@ -66,6 +66,9 @@ func (w *World) Send(p *sched.Process, id actor.ID, m *actor.Send) (*sched.Proce
 	w.Violate(w.machineOf(p).checkAsks(m))
 	w.Violate(w.machineOf(p).checkDurableBefore(id, m))
 	w.Violate(w.machineOf(p).notePoll(m))
+	if w.OnSend != nil {
+		w.OnSend(w.machineOf(p), m)
+	}
 	bulk := 0
 	if m.Bulk {
 		bulk = len(m.Body)

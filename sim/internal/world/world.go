@@ -76,6 +76,7 @@ type World struct {
 	Positions     HandedOut
 	Proofs        []Proof
 	Observers     []func(m *Machine, fact any) // get each fact that a node reports, after the world has checked it
+	OnSend        func(*Machine, *actor.Send)  // gets each message to another node; may be nil
 	AfterStep     func(*Machine, actor.ID)     // is called after each step of an actor; may be nil
 	HasGroups     bool                         // workers consume groups
 	StoredGroup   string                       // the name of a group that the log has; "": none yet
