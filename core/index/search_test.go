@@ -181,6 +181,20 @@ func TestCandidates_Corrupt(t *testing.T) {
 	}
 }
 
+// No caller has to report the error: a file knows its own corruption, in whichever of its parts that is.
+func TestCandidates_CorruptTermsFileIsRebuilt(t *testing.T) {
+	x := newTagged(t, 1)
+	x.isFormat7 = true
+	x.add(0, "s", "A")
+	names := healthy(x.fs.List("b"))
+	x.must(x.fs.FlipBit("b/"+names[slices.IndexFunc(names, IsTerms)], 10, 1))
+	lookups := 10
+	_, _, err := x.Candidates(nil, 0, &event.Filter{Names: []string{"A"}}, 0, 1, &lookups)
+	if _, isDue := x.Corrupt(); !errors.Is(err, event.ErrCorrupt) || !isDue {
+		t.Errorf("after the error %v, a rebuild is due: %t", err, isDue)
+	}
+}
+
 // TestCandidates_Format1: a file of an older release has no tags and may have any name. It is not merged with others,
 // and gets its terms by a rebuild.
 func TestCandidates_Format1(t *testing.T) {

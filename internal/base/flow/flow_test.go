@@ -129,6 +129,19 @@ func TestCredits_SlowBucketAllowsMoreConditions(t *testing.T) {
 	}
 }
 
+func TestQueue_NewAppendWaitsBehindEarlierOnes(t *testing.T) {
+	q, large, earlier := NewQueue(1, 0), request(0, len(manyEvents)), request(1, 1)
+	q.Offer(0, large)
+	q.Offer(0, earlier)
+	large.Ticket.Answer(0, large.Append)
+	if !q.HasRoom(0) {
+		t.Fatal("the answer has made no room")
+	}
+	if q.Offer(0, request(1, 1)) || q.Next(0).Append != earlier.Append {
+		t.Error("an append has passed an earlier one of its session")
+	}
+}
+
 func TestQueue_SendersShareTheWorkAndKeepTheirOrder(t *testing.T) {
 	q := fullQueue()
 	for n := range uint64(2000) {

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"testing"
@@ -20,25 +21,28 @@ func (m *markList) Sometimes(name string) { m.names = append(m.names, name) }
 // TestDeleting_Refused: the error of a deletion that a bucket has refused, and the marked states by which the simulator
 // knows its cause.
 func TestDeleting_Refused(t *testing.T) {
-	f := func(appended int, refusal, want error, marks ...string) {
+	f := func(buckets, refusing int, refusal, want error, marks ...string) {
 		t.Helper()
 		hooks := &markList{}
 		env := &actor.Env{Hooks: hooks, Rand: actor.NewRand(1)}
-		r := New(&Options{Buckets: appended + 1})
+		r := New(&Options{Buckets: buckets})
 		r.Query(env, upgradeQuery())
-		env.Out.Tells[appended].Ev.Body.(*event.Append).Err = refusal
+		env.Out.Tells[refusing].Ev.Body.(*event.Append).Err = refusal
 		var q *event.Query
 		for _, tell := range env.Out.Tells {
-			_, q = r.Deliver(env, &actor.Event{Kind: event.AppendReply, Body: tell.Ev.Body})
+			_, done := r.Deliver(env, &actor.Event{Kind: event.AppendReply, Body: tell.Ev.Body})
+			q = cmp.Or(q, done)
 		}
 		if !errors.Is(q.Err, want) || !slices.Equal(hooks.names, marks) {
-			t.Errorf("%v after %d records: %v with the marks %q, want %v with %q", refusal, appended, q.Err, hooks.names,
+			t.Errorf("%v from bucket %d: %v with the marks %q, want %v with %q", refusal, refusing, q.Err, hooks.names,
 				want, marks)
 		}
 	}
-	f(0, event.ErrBusy, event.ErrBusy)
-	f(1, event.ErrBusy, event.ErrTimeout, "router: record in only some buckets")
-	f(0, event.ErrInvalid, event.ErrUnavailable, "router: older node refuses a deletion")
+	f(1, 0, event.ErrBusy, event.ErrBusy)
+	for refusing := range 3 {
+		f(3, refusing, event.ErrBusy, event.ErrTimeout, "router: record in only some buckets")
+	}
+	f(1, 0, event.ErrInvalid, event.ErrUnavailable, "router: older node refuses a deletion")
 }
 
 func upgradeQuery() *event.Query {
