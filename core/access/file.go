@@ -61,6 +61,7 @@ func Parse(text string) (*Users, error) {
 			return nil, l.mistake(begin, "an earlier line has this user; a second hash belongs on that line")
 		}
 		users.byName[u.Name] = u
+		users.warnings = append(users.warnings, l.warnings...)
 	}
 	if len(users.byName) == 0 {
 		return nil, &SyntaxError{1, 1, "expected at least one user"}
@@ -80,6 +81,8 @@ type line struct {
 	number int
 	text   string
 	at     int
+
+	warnings []error
 }
 
 func (l *line) rest() string { return l.text[l.at:] }
@@ -219,6 +222,10 @@ func (l *line) patterns() (Streams, error) {
 	return s, err
 }
 
+// strayKeyword is a right or a limit within a list of names. That is no error, since a server must start with each file
+// that an earlier release has accepted.
+var strayKeyword = regexp.MustCompile(`(?i)(^|;)(read|write|delete|inspect|groups|connections|rate|admin)=`)
+
 func (l *line) streams() (s Streams, err error) {
 	for more := true; more; more = l.accept(",") {
 		var p Pattern
@@ -238,6 +245,9 @@ func (l *line) streams() (s Streams, err error) {
 			return nil, l.mistake(begin, "this name has an invisible character: type it again, or put it in quotes")
 		case strings.ContainsRune(p.Text, utf8.RuneError):
 			return nil, l.mistake(begin, "expected UTF-8: save the file in that encoding")
+		case l.text[begin] != '"' && strayKeyword.MatchString(p.Text):
+			l.warnings = append(l.warnings, l.mistake(begin, "this counts as a name, and sets no right or limit: write a "+
+				`blank before it instead of a comma, or put a name in "quotes"`))
 		}
 		s = append(s, p)
 	}

@@ -143,3 +143,17 @@ func TestUsers_RenewGroups(t *testing.T) {
 	f("groups=a", "", true)
 	f("", "groups=*", true)
 }
+
+func TestParse_WarnsOfAKeywordAmongNames(t *testing.T) {
+	f := func(rights string, want int) {
+		t.Helper()
+		if got := mustParse(t, "default "+rights+"\n").Warnings(); len(got) != want {
+			t.Errorf("%s has the warnings %v, want %d", rights, got, want)
+		}
+	}
+	f("write=prices,rate=100", 1)
+	f("write=prices;rate=100", 1)
+	f("read=*,WRITE=*,admin=yes", 2)
+	f("read=write=*", 1)
+	f(`write=prices,"rate=100",rate,unread=1 rate=100`, 0)
+}

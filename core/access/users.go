@@ -125,8 +125,9 @@ func (u *User) groups() Streams {
 
 // Users are all who may use a node.
 type Users struct {
-	byName map[string]*User
-	digest string
+	byName   map[string]*User
+	digest   string
+	warnings []error
 }
 
 // Everybody are the users of a node without a file: the default user needs no password and may do everything.
@@ -136,6 +137,9 @@ var Everybody = &Users{byName: map[string]*User{
 
 // Digest tells files of users apart. That of [Everybody] is empty.
 func (u *Users) Digest() string { return u.digest }
+
+// Warnings returns a [*SyntaxError] for each place of the file that is valid, but probably a mistake.
+func (u *Users) Warnings() []error { return slices.Clone(u.warnings) }
 
 // Has reports whether there is a user of that name.
 func (u *Users) Has(name string) bool { return u.byName[name] != nil }

@@ -49,6 +49,7 @@ func loadCredentials(c *config, log *slog.Logger) (*credentials, error) {
 		if k.users, err = textfile.ReadUsers(c.Auth.Users); err != nil {
 			return nil, fmt.Errorf("auth.users: %w", err)
 		}
+		k.warnOfMistakes()
 	}
 	if err := k.reloadCertificate(time.Now()); err != nil && k.certificate.Load() == nil {
 		return nil, err
@@ -110,8 +111,17 @@ func (k *credentials) reloadUsers(setUsers func(*access.Users)) error {
 			k.log.Warn(noPasswordWarning)
 		}
 		k.users = users
+		k.warnOfMistakes()
 	}
 	return nil
+}
+
+// warnOfMistakes logs the first likely mistake in the file of users. A generated file may have it in each line.
+func (k *credentials) warnOfMistakes() {
+	if all := k.users.Warnings(); len(all) > 0 {
+		k.log.Warn("the users file probably has a mistake", "first", fmt.Sprintf("%s:%v", k.c.Auth.Users, all[0]),
+			"places", len(all))
+	}
 }
 
 // reloadCertificate takes a certificate that fits its key. One that is not valid now replaces no other, but a server

@@ -102,4 +102,6 @@ func TestCredentials_Users(t *testing.T) {
 	f(line("a")+line("c"), true, false, "changed=b,c")
 	f(line("a")+line("c"), false, false, "")
 	f(line("a")+"c pw\n", false, true, "users:2:3:")
+	f("default write=prices,rate=100\n", false, false, "")
+	f("default write=prices,rate=100\n", true, false, "users:1:22: this counts as a name")
 }
