@@ -101,11 +101,19 @@ func (u *User) MayInspectGroup(name string) bool {
 	return u.MayUseGroup(name) || u.Inspect.Cover(Pattern{Text: name})
 }
 
-// SeesGroup says whether the metrics may show a group to the user: if it may inspect the group. A user who has no right
-// to any stream exists for monitoring, and need not be allowed to read the group's streams.
+// isMonitor says whether the user has no right to any stream, and so exists for monitoring.
+func (u *User) isMonitor() bool { return len(u.Read)+len(u.Write)+len(u.Delete) == 0 }
+
+// SeesUser says whether the metrics may show the name, the work and the consumers of a user. An admin, a user for
+// monitoring and a user who may read all streams see everybody. Any other user sees only itself, and nil sees nobody.
+func (u *User) SeesUser(name string) bool {
+	return u != nil && (name == u.Name || u.Admin || u.isMonitor() || u.Read.Cover(AllStreams))
+}
+
+// SeesGroup says whether the metrics may show a group to the user: if it may inspect the group. A user for monitoring
+// need not be allowed to read the group's streams.
 func (u *User) SeesGroup(name, prefix string) bool {
-	monitors := len(u.Read)+len(u.Write)+len(u.Delete) == 0
-	return u.MayInspectGroup(name) && (monitors || u.Read.Cover(Pattern{Text: prefix, Prefix: true}))
+	return u.MayInspectGroup(name) && (u.isMonitor() || u.Read.Cover(Pattern{Text: prefix, Prefix: true}))
 }
 
 // Deletable returns the streams in which the user may delete, by delete= or as an Admin.

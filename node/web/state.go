@@ -49,8 +49,9 @@ func (sc *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s.archive(cluster.Archive)
 	s.counter("events_total", "Committed events of all buckets, as far as this node knows.",
 		float64(sc.events.total(cluster)))
-	s.consumers(behind.connected, behind.reconnecting)
-	s.readers(slices.Concat(behind.connected, behind.reconnecting), sc.user)
+	connected, reconnecting := seenBy(sc.user, behind.connected), seenBy(sc.user, behind.reconnecting)
+	s.consumers(connected, reconnecting)
+	s.readers(slices.Concat(connected, reconnecting))
 	s.groups(behind.groups, sc.user)
 	if n, ok := sc.node().(meteredNode); ok {
 		s.users(n.Usage(), sc.user)

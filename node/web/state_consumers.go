@@ -13,6 +13,11 @@ import (
 // readersMax is how many names of consumers a scrape has.
 const readersMax = 100
 
+// seenBy returns the clients that a user may see.
+func seenBy(viewer *access.User, clients []event.Client) []event.Client {
+	return slices.DeleteFunc(slices.Clone(clients), func(c event.Client) bool { return !viewer.SeesUser(c.User) })
+}
+
 // consumers reports them by user.
 func (s scrape) consumers(connected, reconnecting []event.Client) {
 	count, behind := make(map[string]int), make(map[string]uint64)
@@ -37,16 +42,11 @@ type reader struct {
 	stalled actor.Instant
 }
 
-// readers reports the consumers that have a name, the worst first. A tenant sees only its own.
-func (s scrape) readers(consumers []event.Client, asker *access.User) {
-	if asker == nil {
-		return
-	}
-	monitors := len(asker.Read)+len(asker.Write)+len(asker.Delete) == 0
-	seesAll := monitors || asker.Admin || asker.Read.Cover(access.AllStreams)
+// readers reports the consumers that have a name, the worst first.
+func (s scrape) readers(consumers []event.Client) {
 	byName := make(map[[2]string]reader)
 	for i := range consumers {
-		if c := &consumers[i]; c.HasOwnName() && (seesAll || c.User == asker.Name) {
+		if c := &consumers[i]; c.HasOwnName() {
 			labels := [2]string{c.User, c.Name}
 			r := byName[labels]
 			byName[labels] = reader{labels, max(r.behind, c.Behind), max(r.stalled, c.Stalled)}

@@ -10,15 +10,10 @@ import (
 // meteredNode is a Node that counts the work of its users.
 type meteredNode interface{ Usage() []load.Usage }
 
-// users reports the usage of all users to an admin, and to a user without a right to any stream, who exists for
-// monitoring. Any other user sees only its own.
+// users reports the usage of the users that the viewer may see.
 func (s scrape) users(all []load.Usage, viewer *access.User) {
-	if viewer == nil {
-		return
-	}
-	seesAll := viewer.Admin || len(viewer.Read)+len(viewer.Write)+len(viewer.Delete) == 0
 	for _, u := range all {
-		if !seesAll && u.User != viewer.Name {
+		if !viewer.SeesUser(u.User) {
 			continue
 		}
 		counter := func(name, help string, v float64) {

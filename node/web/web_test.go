@@ -248,7 +248,7 @@ func TestReady_FirstProbeComesUnderLoad(t *testing.T) {
 }
 
 func TestMetrics_OfUsers(t *testing.T) {
-	s := newSite(t, "app # write=*\nother # read=*\nroot # read=* admin=yes\nmonitor #\n")
+	s := newSite(t, "app # write=*\nother # read=a*\nroot # read=* admin=yes\nmonitor #\n")
 	if _, err := io.ReadAll(s.send("AUTH app pw\r\nEAPPEND a 1\r\nEAPPEND a 2\r\nQUIT\r\n")); err != nil {
 		t.Fatal(err)
 	}

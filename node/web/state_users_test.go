@@ -1,0 +1,33 @@
+package web
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"sierradb/core/event"
+	"sierradb/internal/base/load"
+)
+
+// busyTenant is a node at which the user zenith has every series that names a user.
+type busyTenant struct{ Node }
+
+func (busyTenant) Consumers(context.Context) (connected, reconnecting []event.Client, err error) {
+	return []event.Client{{User: "zenith", Name: "billing"}}, []event.Client{{User: "zenith", Name: "mail"}}, nil
+}
+
+func (busyTenant) Usage() []load.Usage { return []load.Usage{{User: "zenith"}} }
+
+func TestMetrics_WhoSeesOtherUsers(t *testing.T) {
+	s := newSite(t, "zenith # read=z*\nacme # read=a* write=a*\nwriter # write=*\neraser # delete=*\n"+
+		"monitor #\nanalyst # read=*\nroot # write=a admin=yes\n")
+	s.Open(busyTenant{s.db})
+	const all = 2 + 2*2 + 9 // of its consumers, its two readers, and its usage
+	for viewer, want := range map[string]int{
+		"zenith": all, "monitor": all, "analyst": all, "root": all, "acme": 0, "writer": 0, "eraser": 0,
+	} {
+		if got := strings.Count(s.get(200, "/metrics", as(viewer+":pw")), "zenith"); got != want {
+			t.Errorf("%s sees %d series of zenith, want %d", viewer, got, want)
+		}
+	}
+}
