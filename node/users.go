@@ -29,6 +29,7 @@ func (n *Node) hasOthers() bool {
 
 // SetUsers replaces the users of the node. Sessions end whose password or rights are gone.
 func (n *Node) SetUsers(users *access.Users) {
+	n.ledger.DropRemoved(users)
 	n.host.Post(event.Reporter, actor.Event{Kind: reporter.UsersChanged, Body: users})
 }
 
@@ -38,5 +39,9 @@ func (n *Node) Policy() *access.Policy { return n.policy.Get() }
 // UserUsage is what a user has caused on a node since its start.
 type UserUsage = load.Usage
 
-// Usage returns that of each user who has logged in, by name. It may be called from any goroutine.
-func (n *Node) Usage() []UserUsage { return n.ledger.Users() }
+// Usage returns that of each user who has logged in and was not removed since, by name. It may be called from any
+// goroutine.
+func (n *Node) Usage() []UserUsage {
+	n.ledger.DropRemoved(n.Policy().Users) // their connections were still open during SetUsers
+	return n.ledger.Users()
+}

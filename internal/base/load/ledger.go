@@ -2,10 +2,12 @@ package load
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
 
+	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 )
@@ -83,6 +85,13 @@ func (l *Ledger) Users() (users []Usage) {
 	l.mu.Unlock()
 	slices.SortFunc(users, func(a, b Usage) int { return strings.Compare(a.User, b.User) })
 	return users
+}
+
+// DropRemoved drops the usage of those who are not among the users any more, once their connections are closed.
+func (l *Ledger) DropRemoved(users *access.Users) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.accounts, func(name string, a *account) bool { return a.Connections == 0 && !users.Has(name) })
 }
 
 const (
