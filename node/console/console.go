@@ -93,7 +93,7 @@ func (e *endpoint) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	_, password, _ := r.BasicAuth()
 	v := &visit{users: e.users, options: client.Options{
-		Addr: "local:0", Dial: e.dial, Name: "sierradb-pages", User: userOf(r), Password: password,
+		Addr: "local:0", Dial: e.dial, Name: clientName, User: userOf(r), Password: password,
 		Connections: 1, Retry: client.Retry{For: time.Second},
 	}}
 	defer v.disconnect()

@@ -82,6 +82,7 @@ func (o *ordering[R]) ask(ctx context.Context, v *visit) error {
 	if login := &v.options; login.User+login.Password != "" {
 		hello = append(hello, "AUTH", cmp.Or(login.User, access.DefaultName), login.Password)
 	}
+	hello = append(hello, "SETNAME", clientName)
 	if _, err := c.do(hello...); err != nil {
 		return err
 	}

@@ -3,7 +3,9 @@ package console
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -99,4 +101,29 @@ func TestInOrder_OddRows(t *testing.T) {
 	if got, err = inOrder(t.Context(), v, []row{rows[5], rows[2], rows[1]}); err != nil || len(got) != 3 {
 		t.Errorf("with two keywords: %v, %v", got, err)
 	}
+}
+
+// lingeringConn stays open when it is closed.
+type lingeringConn struct{ net.Conn }
+
+func (lingeringConn) Close() error { return nil }
+
+func TestInOrder_NamesItsConnection(t *testing.T) {
+	s := newSite(t, "")
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := s.dial(ctx, network, address)
+		check(t, err)
+		t.Cleanup(func() { conn.Close() })
+		return lingeringConn{conn}, nil
+	}
+	v := &visit{db: s.db, options: client.Options{Dial: dial, User: "admin", Password: "secret"}}
+	check(t, new(ordering[row]).ask(t.Context(), v))
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); { // a session describes itself after its reply
+		list, err := s.db.Do(t.Context(), "CLIENT", "LIST")
+		check(t, err)
+		if strings.Contains(list.Text(), "name="+clientName) {
+			return
+		}
+	}
+	t.Error("no connection has the name of the console")
 }

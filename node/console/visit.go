@@ -18,6 +18,9 @@ import (
 	"sierradb/core/route"
 )
 
+// clientName is the name of all connections of the console, by which an operator knows them in lists of clients.
+const clientName = "sierradb-pages"
+
 // A visit is the connection of one request, with what its user may read and how much it has read in this turn.
 type visit struct {
 	options  client.Options
