@@ -21,7 +21,7 @@ func (c *Copy) copyIndex(r *logCopy, last uint64) error {
 	dir := core.BucketDir(b)
 	has := func(fs vfs.FS) ([]string, error) {
 		names, err := fs.List(dir)
-		return slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, index.Ext) }), err
+		return slices.DeleteFunc(names, func(name string) bool { return !index.IsName(name) }), err
 	}
 	want, err := has(c.from)
 	if err != nil {

@@ -62,6 +62,13 @@ func ParseName(name string) (first, last uint64, ok bool) {
 	return first, last, n == 2 && err == nil && first > 0 && first <= last && name == fileName(first, last)
 }
 
+// IsName says whether a name is that of an index file. The extension does not tell: macOS, for example, adds a file
+// "._NAME" beside each file that it puts into an archive or on a foreign disk.
+func IsName(name string) bool {
+	_, _, ok := ParseName(name)
+	return ok
+}
+
 // path returns that of the index file with a name in o.Dir. No two names of a store get the same seed.
 func (o *Options) path(name string) sorted.Path {
 	name = strings.TrimPrefix(name, o.Dir+"/")

@@ -197,6 +197,7 @@ func (f *finder) remnants(fs vfs.FS) (list []Remnant, err error) {
 		file := Remnant{File: path.Join(core.BucketDir(r.Bucket), name)}
 		file.Events = f.found[file.File]
 		switch {
+		case strings.HasPrefix(name, "._"): // macOS keeps the attributes of another file there, and none of its content
 		case strings.Contains(name, index.Ext):
 			if file.Reason, err = f.deleted.judge(name); err != nil {
 				return nil, err

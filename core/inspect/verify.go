@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strings"
 
 	"sierradb/core"
 	"sierradb/core/bucket"
@@ -79,7 +78,7 @@ func VerifyIndex(fs vfs.FS, id core.Identity, b event.BucketID) (corruption []ev
 		return nil, unlessMissing(err)
 	}
 	for _, name := range names {
-		if !strings.HasSuffix(name, index.Ext) {
+		if !index.IsName(name) {
 			continue
 		}
 		var d *event.CorruptionError
