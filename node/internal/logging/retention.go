@@ -17,6 +17,9 @@ func (j *EventLogger) retention(fact any) {
 	switch f := fact.(type) {
 	case *event.CompactionFailed:
 		j.log.Error("compaction failed: deleted events are still on disk; retrying", "bucket", f.Bucket, "error", f.Err)
+	case *upkeep.RebuildFailed:
+		j.log.Error("an index file, the saved deletions or the list of segments could not be written; retrying",
+			"bucket", f.Bucket, "error", f.Err)
 	case *reserve.Unallocated:
 		j.log.Warn("the file system allocates no space for the reserve: appends leave that space free, but another " +
 			"program can take it")

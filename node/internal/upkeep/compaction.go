@@ -29,6 +29,13 @@ type PackingFailed struct {
 	Err    error
 }
 
+// RebuildFailed reports that a file which the log can rebuild was not written, and that no deletion waits for it.
+// It is tried again.
+type RebuildFailed struct {
+	Bucket event.BucketID
+	Err    error
+}
+
 // TickCompaction looks for work now and then. A repair comes first, and packing last.
 func (p *Planner) TickCompaction(env *actor.Env) {
 	p.StartUnpacking(env)
@@ -49,7 +56,7 @@ func (p *Planner) lookForWork(env *actor.Env) {
 	case j != nil && j.Purpose == job.Leftovers: // its success must not end the pauses of a failing compaction
 		p.sendWork(env, j, func(*actor.Env, error) { p.compaction.setDue(p.replica.Ticks()) })
 	case j != nil:
-		p.sendWork(env, j, p.compactionEnded)
+		p.sendWork(env, j, func(env *actor.Env, err error) { p.compactionEnded(env, j.Purpose, err) })
 	case p.permit == permitNone && p.packing.isDue(p.replica.Ticks()) && !p.replica.IsRepairing():
 		p.sendWork(env, p.compactor.NextPacking(), p.packingEnded)
 	}
@@ -97,7 +104,7 @@ func (p *Planner) packingEnded(env *actor.Env, err error) {
 }
 
 // compactionEnded decides when to look for work again, after a job for deletions or the inventory.
-func (p *Planner) compactionEnded(env *actor.Env, err error) {
+func (p *Planner) compactionEnded(env *actor.Env, purpose job.Purpose, err error) {
 	if p.compaction.pause == 0 {
 		p.dueSince = env.Now
 	}
@@ -107,10 +114,14 @@ func (p *Planner) compactionEnded(env *actor.Env, err error) {
 		return
 	}
 	env.Hooks.Sometimes("compaction: failed")
-	if errors.Is(err, event.ErrCorrupt) {
+	switch {
+	case errors.Is(err, event.ErrCorrupt):
 		p.replica.Unreadable(env, err)
-	} else if !p.replica.IsHalted() {
+	case p.replica.IsHalted():
+	case purpose == job.Compaction || p.compactor.IsAwaited(env.Wall, p.o.Patience):
 		env.Hooks.Observe(&event.CompactionFailed{Bucket: p.o.Bucket, Err: err})
+	default:
+		env.Hooks.Observe(&RebuildFailed{Bucket: p.o.Bucket, Err: err})
 	}
 }
 

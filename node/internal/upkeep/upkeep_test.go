@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/internal/base/job"
 	"sierradb/vfs"
 )
@@ -143,5 +144,31 @@ func TestScrub_RoundsKeepTheirDistance(t *testing.T) {
 	}
 	if age := b.planner.ScrubAge(b.env.Now); b.scrubRounds != 3 || age != 5*actor.Second {
 		t.Errorf("after 35 seconds and %d rounds, the last one is %d ns old", b.scrubRounds, age)
+	}
+}
+
+// lastFact is hooks that keep the last fact.
+type lastFact struct {
+	actor.NoHooks
+	fact any
+}
+
+func (h *lastFact) Observe(fact any) { h.fact = fact }
+
+func TestPlanner_FailedRebuildNamesDeletionsOnlyIfTheyWait(t *testing.T) {
+	for _, isAwaited := range []bool{false, true} {
+		b, hooks := newBucket(Options{}), new(lastFact)
+		b.env.Hooks = hooks
+		b.compaction = &job.Job{Purpose: job.Reindexing}
+		b.awaitWork(1)
+		if !isAwaited {
+			b.compaction = nil
+		}
+		b.endWork(vfs.ErrNoSpace)
+		_, isOfRebuild := hooks.fact.(*RebuildFailed)
+		_, isOfCompaction := hooks.fact.(*event.CompactionFailed)
+		if isOfCompaction != isAwaited || isOfRebuild == isAwaited {
+			t.Errorf("deletions wait: %t, and the failure is reported as %T", isAwaited, hooks.fact)
+		}
 	}
 }
