@@ -31,7 +31,7 @@ var InfoText = Module{
 				"describe this node, as in Redis. redis_version, redis_mode, role and cluster_enabled are there " +
 				"only for Redis clients.",
 			"In Store, copies is the number of replicas on this node, and events counts only theirs. Each bucket is ok, full " +
-				"(reads work), read_only, damaged or unavailable, and one that is not ok has a line with the reason. holes " +
+				"(no appends), read_only, damaged or unavailable, and one that is not ok has a line with the reason. holes " +
 				"counts the corrupt ranges found since the start, partitions_damaged the partitions that refuse appends because " +
 				"they may have lost events, and buckets_mending the buckets under repair, whose state stays ok. A bucket that " +
 				"does not answer within half a second is shown as it last was, and state_age_ms is then the age of that state.",

@@ -54,11 +54,7 @@ func (r *Replica) refusalFor(shortage error) error {
 	if r.awaitsSuccessor() {
 		return r.elsewhereError()
 	}
-	done := "the append was not done, reads go on"
-	if !r.group.alone() {
-		done = "the append was not done" // and reads may need what only the others have
-	}
-	return r.shortageError(shortage, done)
+	return r.shortageError(shortage, "the append was not done")
 }
 
 // shortageError says what there is too little of, and what that means.
@@ -76,9 +72,11 @@ func (r *Replica) shortageError(shortage error, means string) error {
 
 // shortageState says in a survey what a shortage means for the bucket on this node.
 func (r *Replica) shortageState() error {
-	means := "appends are refused, reads go on"
+	means := "appends are refused"
 	if !r.group.alone() {
 		means = "this node may lack new events, go on at another one"
+	} else if r.log.AwaitsRebuild() {
+		means += ", and so are reads that need a file which has yet to be rebuilt"
 	}
 	return r.shortageError(r.disk.shortage, means)
 }
