@@ -12,8 +12,8 @@ import (
 var Client = Module{
 	Spec: Spec{
 		Name: "CLIENT",
-		Usage: "ID | INFO | LIST | CONSUMERS | KILL <address> | KILL [ID <id>] [ADDR <address>] [USER <username>] " +
-			"[SKIPME YES] | GETNAME | " +
+		Usage: "ID | INFO | LIST [TYPE <type>] [ID <id> [<id> ...]] | CONSUMERS | KILL <address> | " +
+			"KILL [ID <id>] [ADDR <address>] [USER <username>] [SKIPME YES] | GETNAME | " +
 			"SETNAME <name> | SETINFO LIB-NAME <name> | SETINFO LIB-VER <version> " +
 			"| KEEP-SUBSCRIPTIONS ON|OFF | NO-EVICT ON|OFF | NO-TOUCH ON|OFF | REPLY ON",
 		Summary:   "Name the connection, or list and close connections.",
@@ -29,7 +29,8 @@ var Client = Module{
 			"LIST returns a line for each connection to this node, with id, addr, name, age and idle (both in seconds), sub " +
 				"(its subscriptions) and user. A consumer also has lag: the events that its subscriptions have not delivered, " +
 				"those that it has not acknowledged if it uses WINDOW or EACK, and those from its last page of EREAD or EPREAD " +
-				"on. The page before that counts, too, if it had has_more.",
+				"on. The page before that counts, too, if it had has_more. TYPE PUBSUB selects the connections with " +
+				"subscriptions, NORMAL the others, and MASTER or REPLICA none.",
 			"CONSUMERS returns a line for each consumer of this node, with id, addr, name, user, idle, lag, stalled (the " +
 				"seconds for which it has confirmed none of the events that it was sent) and state. That is connected, or " +
 				"reconnecting for the closed connection of a [stuck reader](../operating/monitoring.md#stuck-readers).",
@@ -54,6 +55,7 @@ var Client = Module{
 		History: []Change{
 			{"0.2.0", "Added the subcommands KILL and KEEP-SUBSCRIPTIONS."},
 			{"0.7.0", "Added the subcommand CONSUMERS, and work and the totals in the reply of LIST."},
+			{"0.8.0", "Added TYPE and ID to LIST."},
 		},
 	},
 	New: func() Command { return new(client) },
@@ -65,6 +67,7 @@ type client struct {
 	value string
 
 	req       event.Query // of LIST, CONSUMERS and KILL
+	listed    listFilter
 	kill      event.ClientFilter
 	byAddress bool // KILL has nothing but an address
 }
@@ -82,6 +85,8 @@ var (
 func (c *client) Parse(a *Args) error {
 	*c = client{sub: a.subcommand(clientSubs)}
 	switch c.sub {
+	case "LIST":
+		c.listed.parse(a)
 	case "KILL":
 		c.parseKill(a)
 	case "SETNAME":

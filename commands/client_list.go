@@ -3,12 +3,43 @@ package commands
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
 )
 
 // The subcommands of CLIENT that concern other connections: LIST, CONSUMERS and KILL.
+
+// listFilter selects the connections of LIST. The zero value selects all.
+type listFilter struct {
+	kind string   // one of clientKinds, or ""
+	ids  []uint64 // sorted
+}
+
+// clientKinds are the types of Redis. Other nodes are no clients here, so no connection has one of the last three.
+var clientKinds = Keywords{"NORMAL", "PUBSUB", "MASTER", "REPLICA", "SLAVE"}
+
+func (f *listFilter) parse(a *Args) {
+	if a.Word(Keywords{"TYPE"}) != "" {
+		f.kind = a.Choice("type", clientKinds)
+	}
+	if a.Word(Keywords{"ID"}) != "" {
+		for more := true; more; more = a.More() {
+			f.ids = append(f.ids, a.Uint("id"))
+		}
+		slices.Sort(f.ids)
+	}
+}
+
+func (f *listFilter) selects(c *event.Client) bool {
+	kind := "NORMAL"
+	if len(c.Subscriptions) > 0 {
+		kind = "PUBSUB"
+	}
+	_, isNamed := slices.BinarySearch(f.ids, uint64(c.ID))
+	return (f.kind == "" || f.kind == kind) && (f.ids == nil || isNamed)
+}
 
 var killOptions = Keywords{"ID", "ADDR", "USER", "SKIPME"}
 
@@ -52,6 +83,9 @@ func (c *client) Done(call *Call) {
 	case c.sub == "LIST":
 		var text []byte
 		for i := range clients {
+			if !c.listed.selects(&clients[i]) {
+				continue
+			}
 			text = appendClient(text, &clients[i], call.Env().Now)
 			text = call.s.appendWork(text, clients[i].ID)
 			if clients[i].IsConsumer() {

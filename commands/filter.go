@@ -52,10 +52,10 @@ var notesFilter = []string{
 		"index as 2 KB. With BLOCK, it also ends after 5 seconds of skipping. So has_more may be true although no further " +
 		"event matches.",
 	"With a filter, the cursor of EPSUB is always a counter, and FROM 0 and FROM LATEST count as positions. When " +
-		"the position advances without a matching event, the node sends a passed push within a tenth of a second, with " +
-		"the id, the cursor of the next event, and the position. That push needs no EACK. While the WINDOW is full, " +
-		"the node skips nothing. If more than 8 readers with filters wait at a bucket, 160 of them get their position " +
-		"each second; matching events are never delayed.",
+		"the position advances without a matching event, the node sends a passed push, with the id, the cursor of the " +
+		"next event, and the position. That push needs no EACK. While the WINDOW is full, the node skips nothing. The " +
+		"push takes a tenth of a second if up to 8 readers with filters wait at a bucket. Beyond that, 160 of them get " +
+		"their position each second, so the last of 1,000 waits about 6 seconds. Matching events are never delayed.",
 	"The user needs the right to read each prefix, or all streams if there is none.",
 }
 
