@@ -20,7 +20,7 @@ import (
 
 // The kinds of events that a planner takes and sends.
 const (
-	Review        actor.Kind = iota + 96 // from the reporter; Body is an *event.Cluster
+	Review        actor.Kind = iota + 96 // from the reporter; Body is an *event.Cluster, or nil on a single server
 	Reviewed                             // the answer; Body is a DiskState
 	ChangeRequest                        // Body is an *event.Query of kind event.ChangeCluster
 	ChangeReply                          // the same query, answered
@@ -69,7 +69,10 @@ func New(o Options) *Planner { return &Planner{o: o, disk: mapFile{saved: o.Curr
 func (p *Planner) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case Review:
-		p.review(env, ev.Body.(*event.Cluster))
+		p.tellDisk(env)
+		if c, ok := ev.Body.(*event.Cluster); ok {
+			p.review(env, c)
+		}
 	case replica.MapLogged:
 		p.offer(env, ev.Body.(*placement.Map), p.leads())
 	case actor.BarrierDone:
@@ -149,10 +152,8 @@ func (p *Planner) leader() int {
 
 func (p *Planner) leads() bool { return p.leader() == p.o.Node }
 
-// review takes what the reporter knows of the cluster.
-func (p *Planner) review(env *actor.Env, c *event.Cluster) {
-	first := p.cluster == nil
-	p.cluster = c
+// tellDisk tells the reporter how the disk is. The reporter does not look itself, since the disk may hang.
+func (p *Planner) tellDisk(env *actor.Env) {
 	free, err := p.o.Disk.Free()
 	free = min(max(free, 1), 1<<62)
 	if err != nil {
@@ -160,6 +161,12 @@ func (p *Planner) review(env *actor.Env, c *event.Cluster) {
 	}
 	disk := DiskState{Free: int64(free), Size: int64(min(p.o.Disk.DiskSize(), 1<<62)), MapUnsaved: p.disk.hasFailed}
 	env.Tell(event.Reporter, actor.Event{Kind: Reviewed, Body: disk})
+}
+
+// review takes what the reporter knows of the cluster.
+func (p *Planner) review(env *actor.Env, c *event.Cluster) {
+	first := p.cluster == nil
+	p.cluster = c
 	p.reviewSaving(env)
 	if m := p.o.Current.Get(); m.Known() && p.leads() && env.Now >= p.calmAt {
 		if next, _ := placement.Plan(m, c.View(len(m.Nodes))); next != nil {

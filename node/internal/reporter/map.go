@@ -114,4 +114,8 @@ func (r *Reporter) reviewed(env *actor.Env, disk planner.DiskState) {
 	if r.reviewAgain {
 		r.review(env)
 	}
+	if r.states.awaitsDisk {
+		r.states.awaitsDisk = false
+		r.countAnswer(env)
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/internal/router"
+	"sierradb/node/planner"
 	"sierradb/node/replica"
 )
 
@@ -19,7 +20,8 @@ type states struct {
 
 	askers, nextAskers []stateAsker // of this round, and of the one after it
 	round              uint64       // counts from 1
-	unanswered         int          // gateways that the round waits for; 0: no round runs
+	unanswered         int          // answers that the round waits for; 0: no round runs
+	awaitsDisk         bool         // one of them is that of the planner
 	ticks              int          // of the round's timer
 }
 
@@ -121,6 +123,11 @@ func (r *Reporter) askStates(env *actor.Env) {
 			env.Tell(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.SurveyRequest, Body: &replica.Survey{Owner: k}})
 		}
 	}
+	if !r.timed && !r.reviewing { // a single server has no regular reviews, which would tell its free space
+		r.reviewing, s.awaitsDisk = true, true
+		s.unanswered++
+		env.Tell(event.Planner, actor.Event{Kind: planner.Review})
+	}
 	if s.unanswered == 0 {
 		r.endRound(env)
 		return
@@ -132,10 +139,14 @@ func (r *Reporter) stateAnswered(env *actor.Env, k *knownState) {
 	isAwaited := !k.isLate
 	k.isAsked, k.isLate = false, false
 	if isAwaited {
-		r.states.unanswered--
-		if r.states.unanswered == 0 {
-			r.endRound(env)
-		}
+		r.countAnswer(env)
+	}
+}
+
+func (r *Reporter) countAnswer(env *actor.Env) {
+	r.states.unanswered--
+	if r.states.unanswered == 0 {
+		r.endRound(env)
 	}
 }
 
@@ -153,7 +164,7 @@ func (r *Reporter) roundTicked(env *actor.Env, round uint64) {
 	for b := range s.buckets {
 		s.buckets[b].isLate = s.buckets[b].isAsked
 	}
-	s.unanswered = 0
+	s.unanswered, s.awaitsDisk = 0, false
 	r.endRound(env)
 }
 
