@@ -2,6 +2,7 @@ package router
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"sierradb/core/actor"
@@ -43,5 +44,21 @@ func TestPage_ReportsALossBeforeAnError(t *testing.T) {
 		if errors.Is(q.Err, c.err) != c.fails || q.More == c.fails {
 			t.Errorf("%s: the page ends with %v and has_more %v", name, q.Err, q.More)
 		}
+	}
+}
+
+// A bucket answers for its own sources, whose indexes differ from those in the subscription.
+func TestReopened_MovesOnlyTheSourcesOfItsBucket(t *testing.T) {
+	r, env := New(&Options{Buckets: 2}), &actor.Env{Hooks: actor.NoHooks{}}
+	sub := &subscription{Subscription: &event.Subscription{
+		Sources: make([]event.Source, 2), Next: []uint64{3, 7}, Waits: true,
+	}}
+	c := &bucketCursor{sub: sub, bucket: 1, sources: []int32{1}}
+	r.reopen(env, c)
+	answer := env.Out.Tells[0].Ev.Body.(*replica.Lookup)
+	answer.Err = event.ErrUnavailable
+	c.reopened(r, env, answer)
+	if want := []uint64{3, 7}; !slices.Equal(sub.Next, want) {
+		t.Errorf("the subscription goes on at %v, want %v", sub.Next, want)
 	}
 }
