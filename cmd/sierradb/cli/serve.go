@@ -371,7 +371,8 @@ func (s *serverRun) stop() int {
 	go func() {
 		s.srv.Stopping()
 		s.db.HandOver(ctx)
-		if err := s.srv.Shutdown(ctx); err != nil {
+		// A second signal cancels the wait, and has its own line in the log.
+		if err := s.srv.Shutdown(ctx); err != nil && ctx.Err() != context.Canceled {
 			s.log.Warn("connections were closed before they took all replies", "waited", s.deps.drain.String())
 		}
 		closed <- s.db.Close()

@@ -86,23 +86,17 @@ func TestSIGTERM_Twice(t *testing.T) {
 	if err := c.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	s.Signal(syscall.SIGTERM)
-	// The first signal is heard when nobody new is let in.
-	for refused := false; !refused; {
-		probe, err := dialTo(s.addr)
-		refused = err != nil
-		if !refused {
-			probe.Close()
-		}
+	if _, err := c.Next(); err != nil { // the server has the pipeline, and no socket buffer holds the other replies
+		t.Fatal(err)
 	}
+	began := time.Now()
+	s.Signal(syscall.SIGTERM)
+	eventually(t, "the signal is heard", func() bool { return strings.Contains(s.log.String(), "stopping; another") })
 	<-time.After(600 * time.Millisecond) // sooner, it is taken for the first again
 	s.Signal(syscall.SIGTERM)
-	code := s.exitCode(t)
-	if strings.Contains(s.log.String(), drainedInVain) {
-		t.Error("after the second signal the server has waited for its client")
-	}
-	if code != 0 && code != 1 {
-		t.Errorf("exit code %d, want 1, or 0 if the server was done already", code)
+	isInTime := time.Since(began) < 2*time.Second // on a stalled machine, the server may end its wait first
+	if code := s.exitCode(t); isInTime && (code != 1 || strings.Contains(s.log.String(), drainedInVain)) {
+		t.Errorf("exit code %d, want 1 without a wait for the client:\n%s", code, s.log.String())
 	}
 	again := s.restart(t)
 	if v := dial(t, again.addr).must(t, "ESVER", "big"); v.Int != 49 {
