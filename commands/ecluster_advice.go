@@ -106,6 +106,12 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 	} else if c.Archive != nil && c.Archive.Err != "" {
 		say("the archive does not work, and may lack new events: %s", printable(c.Archive.Err))
 	}
+	for i := range c.Nodes {
+		if c.Nodes[i].UsersRejected {
+			say("node %d has rejected its users file and keeps its previous users, and it would not start with that file: "+
+				"correct the mistake that its log names", i)
+		}
+	}
 	if c.UsersDiffer() {
 		say("the nodes have different users, and each node enforces its own: give all nodes the same file as auth.users")
 	}

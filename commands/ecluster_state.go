@@ -63,7 +63,7 @@ func (c *Call) textList(texts []string) {
 func replyNode(call *Call, c *event.Cluster, node int, outlook *event.Outlook) {
 	n := &c.Nodes[node]
 	known := n.Condition != event.Unheard
-	call.Map(21)
+	call.Map(22)
 	call.Simple("node")
 	call.Int(int64(node))
 	call.Simple("state")
@@ -116,6 +116,9 @@ func replyNode(call *Call, c *event.Cluster, node int, outlook *event.Outlook) {
 	call.textOrNull(c.Zone(node))
 	call.Simple("demoted")
 	call.flagOrNull(c.Map.IsDemoted(node), true)
+	const reportsRejection = 10 // the version of the peer protocol
+	call.Simple("users_rejected")
+	call.flagOrNull(n.UsersRejected, n.Condition == event.Up && n.Speaks >= reportsRejection)
 }
 
 func replyBucket(call *Call, c *event.Cluster, bucket int) {

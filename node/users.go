@@ -33,6 +33,12 @@ func (n *Node) SetUsers(users *access.Users) {
 	n.host.Post(event.Reporter, actor.Event{Kind: reporter.UsersChanged, Body: users})
 }
 
+// SetUsersRejected says whether the source of the users is unusable now, so that the node keeps earlier ones. ECLUSTER
+// shows that on all nodes.
+func (db *DB) SetUsersRejected(isRejected bool) {
+	db.runner.Post(event.Reporter, actor.Event{Kind: reporter.UsersChanged, Body: reporter.UsersRejected(isRejected)})
+}
+
 // Policy says whom the node serves now. It may be called from any goroutine.
 func (n *Node) Policy() *access.Policy { return n.policy.Get() }
 

@@ -159,6 +159,8 @@ type NodeState struct {
 	SyncWait actor.Instant // how long its oldest unfinished sync has waited; a node says that only of itself
 
 	Busiest []BusyClient // for admins only; read-only
+
+	UsersRejected bool // its file of users can't be used as it is now, so Users is the digest of an earlier one
 }
 
 // ClockOffMax is how much the clocks of two nodes may differ before that is worth a word. A report may be late by some

@@ -36,6 +36,8 @@ type Report struct {
 	Zone string // "" if it has none
 
 	Busiest []event.BusyClient
+
+	UsersRejected bool // see event.NodeState
 }
 
 // ReportBucketsMax is the largest number of buckets in a report.
@@ -136,6 +138,9 @@ func (m *Report) laterFields(c *codec.Coder) {
 			codec.Clamped(c, math.MaxInt64, &b.CommitsAhead)
 		})
 		codec.List(c, &m.Busiest, busyClientMin, func(b *event.BusyClient) { busyClient(c, b) })
+	}
+	if c.More(true) { // since version 10
+		c.Flag(&m.UsersRejected)
 	}
 }
 

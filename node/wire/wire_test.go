@@ -209,7 +209,7 @@ func TestReport_MalformedZone(t *testing.T) {
 func TestReport_Golden(t *testing.T) {
 	const want = reportVersion1 + reportVersion2 + "ac02" + "808080808020" + "0200c801" +
 		"01" + "8827" + "05" + "0d" + "ab02" + "02" + "0202" + "c80101" + "00" + "0000" + reportVersion4 +
-		reportVersion6 + reportStored + reportDisk + reportZone + reportVersion8 + reportVersion9
+		reportVersion6 + reportStored + reportDisk + reportZone + reportVersion8 + reportVersion9 + reportVersion10
 	if got := hex.EncodeToString(reportOf(&report)); got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
@@ -227,6 +227,8 @@ const (
 	reportZone     = "0161"
 	reportVersion8 = "00000000" + "00000000"
 	reportVersion9 = "0000" + "0000" + "00"
+
+	reportVersion10 = "00"
 )
 
 func TestReport_RoundTrip(t *testing.T) {
@@ -235,12 +237,13 @@ func TestReport_RoundTrip(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, report) {
 		t.Errorf("got  %+v, %v\nwant %+v", got, err, report)
 	}
-	eighth := len(b) - len(reportVersion9)/2
+	ninth := len(b) - len(reportVersion10)/2
+	eighth := ninth - len(reportVersion9)/2
 	seventh := eighth - len(reportVersion8)/2
 	sixth := seventh - len(reportDisk+reportZone)/2
 	second, fourth := basic+len(reportVersion2)/2, sixth-len(reportVersion6+reportStored)/2
 	ends := []int{
-		basic, second, fourth - len(reportVersion4)/2, fourth, sixth - len(reportStored)/2, sixth, seventh, eighth,
+		basic, second, fourth - len(reportVersion4)/2, fourth, sixth - len(reportStored)/2, sixth, seventh, eighth, ninth,
 	}
 	for n := range len(b) {
 		if _, err := Decode[Report](b[:n]); err == nil && !slices.Contains(ends, n) {

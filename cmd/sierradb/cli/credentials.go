@@ -69,9 +69,10 @@ func (k *credentials) tlsConfig() *tls.Config {
 }
 
 // reload reads the files again, and gives new users to setUsers. A problem is logged once.
-func (k *credentials) reload(now time.Time, setUsers func(*access.Users)) {
+func (k *credentials) reload(now time.Time, setUsers func(*access.Users)) (usersRejected bool) {
 	problems := ""
-	if err := errors.Join(k.reloadUsers(setUsers), k.reloadCertificate(now)); err != nil {
+	usersErr := k.reloadUsers(setUsers)
+	if err := errors.Join(usersErr, k.reloadCertificate(now)); err != nil {
 		problems = err.Error()
 	}
 	switch {
@@ -84,6 +85,7 @@ func (k *credentials) reload(now time.Time, setUsers func(*access.Users)) {
 	}
 	k.problems = problems
 	k.failing.Store(problems != "")
+	return usersErr != nil
 }
 
 // reloadUsers takes users that were read twice. A file that is being written may end behind any line, and the sessions

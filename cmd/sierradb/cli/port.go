@@ -58,8 +58,12 @@ func (p *port) Open(opened database) {
 	p.clients.Open(db)
 	go p.web.AwaitReady(p.closing)
 	go func() {
+		wasRejected := false
 		for tick := time.Tick(reloadEvery); ; {
-			p.credentials.reload(time.Now(), db.SetUsers)
+			if isRejected := p.credentials.reload(time.Now(), db.SetUsers); isRejected != wasRejected {
+				wasRejected = isRejected
+				db.SetUsersRejected(isRejected)
+			}
 			select {
 			case <-p.closing:
 				return

@@ -67,6 +67,7 @@ func (r *Reporter) cluster(env *actor.Env) *event.Cluster {
 				Users: r.o.Policy.Get().Users.Digest(), Free: r.self.Free, Zone: r.self.Zone,
 			}
 			n.DiskSize, n.MapUnsaved = r.self.DiskSize, r.self.MapUnsaved
+			n.UsersRejected = r.self.UsersRejected
 			n.SyncWait, n.SlowSync = r.o.SyncTimes()
 			if placed != nil {
 				n.Placed = placed.Number
@@ -103,6 +104,7 @@ func (r *Reporter) cluster(env *actor.Env) *event.Cluster {
 		n.SlowSync = h.report.SlowSync
 		if n.Condition == event.Up {
 			n.Busiest = h.report.Busiest
+			n.UsersRejected = h.report.UsersRejected
 		}
 		if h.report.Wall > 0 && !h.clock.suspected {
 			n.Wall = h.report.Wall + int64(n.Heard/actor.Millisecond)

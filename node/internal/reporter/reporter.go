@@ -101,8 +101,11 @@ const (
 // Kinds of event for the reporter, besides those of package router.
 const (
 	SessionBegan actor.Kind = 67 // Body is an *event.Client; event.SessionEnded follows
-	UsersChanged actor.Kind = 70 // Body is an *access.Users
+	UsersChanged actor.Kind = 70 // Body is an *access.Users, or a UsersRejected
 )
+
+// UsersRejected says whether the node's file of users is unusable now.
+type UsersRejected bool
 
 // errUnheard is the state of a bucket of which a node has not reported anything yet.
 var errUnheard = fmt.Errorf("%w: its node has not said how it is", event.ErrUnavailable)
@@ -162,7 +165,12 @@ func (r *Reporter) Step(env *actor.Env, ev *actor.Event) {
 	case archiver.Changed:
 		r.archive, r.archiveAt = ev.Body.(*event.ArchiveState), env.Now
 	case UsersChanged:
-		r.setPolicy(env, access.Policy{Users: ev.Body.(*access.Users)})
+		switch change := ev.Body.(type) {
+		case *access.Users:
+			r.setPolicy(env, access.Policy{Users: change})
+		case UsersRejected:
+			r.self.UsersRejected = bool(change)
+		}
 	case SessionBegan:
 		r.roster.began(env, ev.Body.(*event.Client))
 	case event.Described:

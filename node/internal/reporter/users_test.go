@@ -46,3 +46,18 @@ func TestReporter_WakesNewSession(t *testing.T) {
 		t.Errorf("the reporter tells %+v", env.Out.Tells)
 	}
 }
+
+func TestReporter_TellsOthersOfRejectedUsers(t *testing.T) {
+	r, env := reporterOf(t, 3)
+	other, otherEnv := reporterOf(t, 3)
+	for _, want := range []bool{true, false} {
+		r.Step(env, &actor.Event{Kind: UsersChanged, Body: UsersRejected(want)})
+		env.Out.Sends = nil
+		r.send(env)
+		other.Step(otherEnv, &actor.Event{Kind: actor.Received, Token: 1, Body: env.Out.Sends[0].Body})
+		own, heard := r.cluster(env).Nodes[0].UsersRejected, other.cluster(otherEnv).Nodes[1].UsersRejected
+		if own != want || heard != want {
+			t.Errorf("the node says %t and another one %t, want %t", own, heard, want)
+		}
+	}
+}
