@@ -21,7 +21,8 @@ var statusTool = tool{
 	name: "status",
 	about: `Print the state of each node, and the buckets that need attention, as one node
 sees them. With --all, print the lines that Redis clients get with ECLUSTER.
-For an admin, also print the busiest clients of all nodes.
+For an admin, also print the busiest clients of all nodes. The last line is the
+verdict. It says "healthy" only if the exit code would be 0 without --wait.
 
 Usage:
   sierradb status [HOST:PORT] [flags]
@@ -189,7 +190,8 @@ func (c *statusCall) askStatus(db commandSender, digest string, last bool) (int,
 	if !c.all {
 		lines = summarizeBuckets(lines, state)
 	}
-	for _, line := range append(lines, clientLines(busiest, c.all)...) {
+	lines = slices.Concat(lines, splitAdvice(state), clientLines(busiest, c.all), spreadAdvice(state, busiest))
+	for _, line := range append(lines, c.verdict(state, digest)) {
 		c.printf("%s", line)
 	}
 	return code, nil

@@ -142,7 +142,8 @@ func TestStatus(t *testing.T) {
 		got = runTool("status", "-a", addr)
 	}
 	if got.code != cmdline.ExitOK || !strings.HasPrefix(got.stdout, "nodes up: 1 of 1, buckets with a leader: 4 of 4, ") ||
-		strings.Count(got.stdout, "\n") != 3 || !strings.HasSuffix(got.stdout, "\nhealthy buckets: 4 of 4\n") {
+		strings.Count(got.stdout, "\n") != 4 || !strings.Contains(got.stdout, "iB free") ||
+		!strings.HasSuffix(got.stdout, "\nhealthy buckets: 4 of 4\nverdict: healthy\n") {
 		t.Errorf("%+v", got)
 	}
 	if got := runTool("status", addr, "--all"); strings.Count(got.stdout, ": led by node 0 for ") != 4 {

@@ -1,0 +1,46 @@
+package tools
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"sierradb/client"
+	"sierradb/cmd/sierradb/internal/cmdline"
+)
+
+// verdict returns the last line. It judges as a call without --wait does, since --wait passes over a failing archive
+// and stalled work. No other verdict has the word "healthy", so that scripts can search for it.
+func (c *statusCall) verdict(state client.Value, digest string) string {
+	withoutWait := statusCall{users: c.users}
+	if code, differences := withoutWait.judge(state, digest); code != cmdline.ExitOK {
+		return "verdict: degraded: " + strings.Join(slices.Concat(faultsOf(state), differences), "; ")
+	}
+	if code, _ := c.judge(state, digest); code != cmdline.ExitOK {
+		return "verdict: not settled: all buckets serve, but the conditions of --wait are not met yet"
+	}
+	return "verdict: healthy"
+}
+
+// faultsOf sums up what is wrong in a reply to ECLUSTER STATE. The other lines have the details.
+func faultsOf(state client.Value) (faults []string) {
+	count := func(list, what string, isWell func(client.Value) bool) {
+		elements, _ := state.Get(list)
+		if faulty := slices.DeleteFunc(slices.Clone(elements.Elems), isWell); len(faulty) > 0 {
+			faults = append(faults, fmt.Sprintf("%d of %d %s %s", len(faulty), len(elements.Elems), list, what))
+		}
+	}
+	count("buckets", "out of service for appends", func(b client.Value) bool { return hasText(b, "state", "ok") })
+	count("nodes", "down or faulty", isNodeWhole)
+	count("buckets", "with a replica that is down, faulty or far behind", func(b client.Value) bool {
+		return all(b, "replicas", isReplicaWhole)
+	})
+	count("buckets", "without a trusted clock", trustsClock)
+	if stalled, _ := state.Get("stalled"); len(stalled.Elems) > 0 {
+		faults = append(faults, "work is stalled")
+	}
+	if archiveFails(state) {
+		faults = append(faults, "the archive fails, or is not known to be restorable")
+	}
+	return faults
+}

@@ -1,0 +1,33 @@
+package tools
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"sierradb/client"
+)
+
+func TestStatus_Verdict(t *testing.T) {
+	f := func(c *statusCall, state client.Value, want string) {
+		t.Helper()
+		got := c.verdict(state, "digest")
+		if !strings.HasPrefix(got, "verdict: "+want) || strings.Contains(got, "healthy") != (want == "healthy") {
+			t.Errorf("with --wait %v: %q, want %q", c.wait, got, want)
+		}
+	}
+	bucket := func(fields ...any) client.Value { return mapOf("buckets", listOf(mapOf(fields...))) }
+	plain, waiting := new(statusCall), &statusCall{wait: time.Minute}
+	for _, c := range []*statusCall{plain, waiting} {
+		f(c, bucket("state", "ok"), "healthy")
+		f(c, bucket("state", "full"), "degraded: 1 of 1 buckets out of service")
+		f(c, bucket("state", "ok", "clock", "jumped"), "degraded: 1 of 1 buckets without a trusted clock")
+		f(c, bucket("state", "ok", "replicas", listOf(mapOf("state", "mending"))), "degraded: 1 of 1 buckets with a")
+		f(c, mapOf("nodes", listOf(mapOf("state", "up"), mapOf("state", "lost"))), "degraded: 1 of 2 nodes down")
+		f(c, mapOf("stalled", listOf(mapOf())), "degraded: work is stalled")
+		f(c, mapOf("backup", mapOf("error", "denied")), "degraded: the archive fails")
+	}
+	f(plain, mapOf("settled", 0), "healthy")
+	f(waiting, mapOf("settled", 0), "not settled")
+	f(&statusCall{users: "file"}, mapOf("nodes", listOf(mapOf("state", "up"))), "degraded: the users of node 0 differ")
+}
