@@ -9,6 +9,7 @@ var deterministicRoots = []string{
 	"commands/...",
 	"internal/base/allowance",
 	"internal/archive",
+	"internal/base/bisect",
 	"internal/base/codec",
 	"internal/base/deferred",
 	"internal/base/feature",

@@ -56,7 +56,7 @@ func (f *deletingLog) commit(txn event.Transaction, commitTime segment.CommitTim
 	var assigned []event.Assigned
 	for n := range txn.Events {
 		id := uuid.UUID{byte(i), byte(n), byte(i >> 8)}
-		assigned = append(assigned, event.Assigned{ID: id, Version: v + event.Version(n)})
+		assigned = append(assigned, event.Assigned{ID: id, Version: v + event.Version(n), Timestamp: txn.Events[n].Timestamp})
 	}
 	e := segment.Entry{Kind: segment.Transaction, Term: 1, Index: i,
 		Data: commitTime.AppendBody(nil, &txn, f.NextSequence(txn.Partition), assigned, i, i-1)}

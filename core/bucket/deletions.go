@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sort"
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
+	"sierradb/internal/base/bisect"
 )
 
 // deletions holds what the records in the bucket's own partition have deleted, and which segments still contain it.
@@ -319,10 +319,10 @@ func (b *Bucket) markOf(p event.PartitionID, key event.StreamKey, v event.Versio
 func (b *Bucket) firstBehind(
 	p event.PartitionID, key event.StreamKey, lo, hi event.Version, mark deletion.Mark,
 ) (_ event.Version, failed error) {
-	n := int(hi - lo)
-	isBehind := func(i int) bool {
+	n := uint64(max(hi, lo) - lo)
+	isBehind := func(i uint64) bool {
 		// A lost event is not behind the mark if a later one is not. The steps double, since a corrupt range may be large.
-		for step := 0; i+step < n; step = 2*step + 1 {
+		for step := uint64(0); i+step < n; step = 2*step + 1 {
 			at, err := b.markOf(p, key, lo+event.Version(i+step))
 			if err == nil {
 				return at > mark
@@ -332,9 +332,9 @@ func (b *Bucket) firstBehind(
 		return true
 	}
 	if n > 0 && isBehind(n-1) { // most often none is
-		n = sort.Search(n-1, isBehind)
+		hi = lo + event.Version(bisect.First(0, n-1, isBehind))
 	}
-	return lo + event.Version(n), failed
+	return hi, failed
 }
 
 // firstBelow returns the first version of a stream that is kept, or limit if none below that is.

@@ -9,6 +9,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
+	"sierradb/internal/base/bisect"
 	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
@@ -88,8 +89,8 @@ func (b *Bucket) FirstSequence(p event.PartitionID, filter *event.Filter) (_ eve
 	}
 	var room [1]segment.Position
 	whole := true
-	first := event.Sequence(sort.Search(int(b.NextSequence(p)), func(n int) bool {
-		found, err := b.PartitionPositions(room[:0], p, uint64(n), uint64(n), 1, false)
+	first := event.Sequence(bisect.First(0, uint64(b.NextSequence(p)), func(n uint64) bool {
+		found, err := b.PartitionPositions(room[:0], p, n, n, 1, false)
 		if len(found) == 0 {
 			whole, failed = false, cmp.Or(failed, b.unlessCorruptRange(err))
 		}

@@ -4,6 +4,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/bisect"
 )
 
 // Before returns the place behind the applied transactions that are older than a time in milliseconds: by their commit
@@ -29,7 +30,7 @@ func (b *Bucket) StoredBefore(millis int64) (event.Place, error) {
 // time. guess returns the time of a transaction without a commit time.
 func (b *Bucket) lastOlder(millis int64, guess func(*segment.Body) int64) (older event.Place, stored int64, _ error) {
 	for lo, hi := uint64(1), b.applied+1; lo < hi; {
-		mid := lo + (hi-lo)/2
+		mid := bisect.Pivot(lo, hi)
 		i, body, behind, err := b.firstTransaction(mid, hi)
 		if err != nil {
 			return event.Place{}, 0, err

@@ -3,6 +3,7 @@ package feed
 import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/bisect"
 )
 
 // beginBehind sets where the sources of a new subscriber begin, so that it gets what stands behind a place of the log.
@@ -41,7 +42,6 @@ func (f *Feed) SequenceBehind(p event.PartitionID, at event.Place) (uint64, erro
 // firstBehind returns the number of the first event of a source that stands behind a place, which may be an event that
 // does not exist yet. Most places are near the end, so the search begins there.
 func (f *Feed) firstBehind(src event.Source, at event.Place, atEnd bool) (uint64, error) {
-	lo := uint64(0)
 	hi, lost := f.NextNumber(src)
 	if _, inCorruptRange := f.log.Behind(lost, at); lost != nil && !inCorruptRange && src.Stream != nil {
 		return 0, lost // nobody knows how many events it has
@@ -53,42 +53,25 @@ func (f *Feed) firstBehind(src event.Source, at event.Place, atEnd bool) (uint64
 		return hi, nil
 	}
 	var room [1]segment.Position
-	isBehind := func(n uint64) (bool, error) {
+	var failed error
+	first := bisect.FirstNearEnd(hi, func(n uint64) bool {
+		if failed != nil {
+			return false
+		}
 		found, err := f.positionsOf(room[:0], src, n, n, 1)
-		if len(found) == 0 {
-			end, inCorruptRange := f.log.Behind(err, at)
-			if inCorruptRange {
-				err = nil
-			}
-			return end.Compare(at) > 0, err
+		if len(found) > 0 {
+			return found[0].Place(0).Compare(at) > 0
 		}
-		return found[0].Place(0).Compare(at) > 0, nil
+		end, inCorruptRange := f.log.Behind(err, at)
+		if !inCorruptRange {
+			failed = err
+		}
+		return end.Compare(at) > 0
+	})
+	if failed != nil {
+		return 0, failed
 	}
-	for step := uint64(1); lo < hi; step *= 2 {
-		n := hi - min(step, hi-lo)
-		behind, err := isBehind(n)
-		if err != nil {
-			return 0, err
-		}
-		if !behind {
-			lo = n + 1
-			break
-		}
-		hi = n
-	}
-	for lo < hi {
-		n := lo + (hi-lo)/2
-		behind, err := isBehind(n)
-		if err != nil {
-			return 0, err
-		}
-		if behind {
-			hi = n
-		} else {
-			lo = n + 1
-		}
-	}
-	return lo, nil
+	return first, nil
 }
 
 // nothingLost says whether all corruption that may have taken events of a source comes before a place.

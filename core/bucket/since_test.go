@@ -1,0 +1,31 @@
+package bucket_test
+
+import (
+	"testing"
+
+	"sierradb/core/event"
+	"sierradb/core/segment"
+)
+
+// Where timestamps don't ascend, the result shows which entries the search has probed.
+func TestBefore_ProbesTheSameEntriesWhileTheLogGrows(t *testing.T) {
+	const early, wanted, late = 1000, 2000, 3000
+	f := newDeletingLog(t)
+	appendAt := func(millis int64) {
+		f.commit(event.Transaction{Key: keyOf("a").Key, Partition: 1,
+			Events: []event.NewEvent{{Stream: "a", Name: "n", Timestamp: millis}}}, segment.CommitTime{})
+	}
+	for range 20 {
+		appendAt(early)
+		appendAt(late)
+		appendAt(late)
+	}
+	first, err := f.Before(wanted)
+	must(t, err)
+	for range 40 {
+		appendAt(late)
+		if got, err := f.Before(wanted); got != first || err != nil {
+			t.Fatalf("with %d entries, the search ends at %v, and before at %v: %v", f.LastIndex(), got, first, err)
+		}
+	}
+}
