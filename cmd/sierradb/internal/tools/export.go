@@ -30,7 +30,7 @@ Usage:
 `,
 	notes: `
 Events are printed in the order in which EPREAD * returns them. The export ends
-when it has caught up with the server. Trimmed and erased events are omitted,
+once it has all that was stored at its start. Deleted events are omitted,
 and a warning names their streams. With --framed, the header lists these streams
 for import, so the events are read twice.
 
@@ -98,8 +98,12 @@ func (c *exportCall) run() (int, error) {
 		return 0, err
 	}
 	defer db.Close()
+	reader, err := newBoundedReader(ctx, db, &c.filter)
+	if err != nil {
+		return 0, withLoginAdvice(err)
+	}
 	if c.rows {
-		return cmdline.ExitOK, withLoginAdvice(c.exportRows(ctx, db))
+		return cmdline.ExitOK, withLoginAdvice(c.exportRows(ctx, reader))
 	}
 	state, err := db.Do(ctx, "ECLUSTER", "STATE")
 	if err != nil {
@@ -108,7 +112,12 @@ func (c *exportCall) run() (int, error) {
 	unused := c.filter.unused()
 	tooOld, late := 0, 0
 	hasBegun := false
-	pages := c.filter.reader(db).Pages(ctx, c.filter.narrow(client.All()).UntilEnd(), client.Start)
+	pages := reader.pages(ctx)
+	buckets, _ := state.Get("buckets")
+	isUnordered := len(buckets.Elems) > 1 && !mergesBuckets(state)
+	if isUnordered { // only at its very end are the transactions of all buckets complete
+		pages = reader.db.Pages(ctx, c.filter.narrow(client.All()).UntilEnd(), client.Start)
+	}
 	found := newGapFinder()
 	events := exportedEvents(pages, func(e *client.Event) bool {
 		if e.IsErased() {
@@ -127,7 +136,7 @@ func (c *exportCall) run() (int, error) {
 		found.take(e)
 		return true
 	})
-	if buckets, _ := state.Get("buckets"); len(buckets.Elems) > 1 && !mergesBuckets(state) {
+	if isUnordered {
 		fmt.Fprintln(c.stderr, "sierradb export: the server is of an earlier release, so the events of different buckets "+
 			"are in no particular order; upgrade it first to get them in time order")
 		events = wholeTransactions(events, len(buckets.Elems))

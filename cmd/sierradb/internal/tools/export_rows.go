@@ -25,7 +25,7 @@ import (
 const rowFileBytes = 32 << 20
 
 // exportRows adds the events since the last run to the directory of --out.
-func (c *exportCall) exportRows(ctx context.Context, db *client.Client) error {
+func (c *exportCall) exportRows(ctx context.Context, reader *boundedReader) error {
 	fs, err := vfs.OpenOS(c.out)
 	if err != nil {
 		return err
@@ -37,7 +37,7 @@ func (c *exportCall) exportRows(ctx context.Context, db *client.Client) error {
 	defer files.lock.Close()
 	before := files.Files
 	w := rowWriter{files: files, fileBytes: rowFileBytes, meter: c.meter, unused: c.filter.unused()}
-	switch err := w.writeEvents(ctx, c.filter.reader(db), c.filter.narrow(client.All())); {
+	switch err := w.writeEvents(ctx, reader); {
 	case errors.Is(err, client.ErrWrongPosition):
 		return fmt.Errorf("%s has events that this store lacks, so it is another store or a restored one: check "+
 			"--address, or export into a new directory (%w)", c.out, err)
@@ -80,15 +80,11 @@ type rowWriter struct {
 }
 
 // writeEvents writes the events behind the checkpoint. No transaction is divided between files.
-func (w *rowWriter) writeEvents(ctx context.Context, db *client.Client, what client.Selection) error {
+func (w *rowWriter) writeEvents(ctx context.Context, reader *boundedReader) error {
 	var lines []byte
 	var transaction uuid.UUID
 	position := w.files.Position
-	what = what.UntilEnd().OnPassed(func(passed string) error {
-		position = passed
-		return nil
-	})
-	for e, err := range db.Follow(ctx, what, cmp.Or(position, client.Start)) {
+	for e, err := range reader.events(ctx, cmp.Or(position, client.Start), func(passed string) { position = passed }) {
 		if err != nil {
 			return err
 		}

@@ -37,13 +37,15 @@ func TestExportRows_Interrupted(t *testing.T) {
 	db, err := client.New(client.Options{Addr: addr})
 	must(t, err)
 	defer db.Close()
+	reader, err := newBoundedReader(t.Context(), db, new(filterFlags))
+	must(t, err)
 	export := func(fs vfs.FS) error {
 		files, err := openRowFiles(fs, "no filter")
 		if err != nil {
 			return err
 		}
 		w := rowWriter{files: files, fileBytes: 1, meter: newMeter(io.Discard, "export"), unused: new(unusedFilter)}
-		return w.writeEvents(t.Context(), db, client.All())
+		return w.writeEvents(t.Context(), reader)
 	}
 	whole := vfs.NewMem(vfs.MemOptions{})
 	must(t, export(whole))
