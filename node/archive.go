@@ -62,9 +62,11 @@ func (n *Node) otherNodes() (nodes []uint32) {
 }
 
 // FinishArchive has the archive take all that was acknowledged so far, before the node stops. An actor calls done when
-// that has happened, or after three seconds. Without an archive, done is called at once.
+// that has happened, or after three seconds, and later if a single server has just started after a crash. done is
+// called at once without an archive, and on a removed node, whose buckets the other nodes ship.
 func (n *Node) FinishArchive(done func()) {
-	if n.o.Archive == nil {
+	m := n.maps.Get()
+	if n.o.Archive == nil || m.Known() && m.State(n.store.Node()) == placement.Removed {
 		done()
 		return
 	}

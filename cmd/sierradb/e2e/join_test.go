@@ -258,11 +258,16 @@ func TestJoin_Refused(t *testing.T) {
 
 // TestJoin_RemovesItself: whoever takes a machine out may well ask the node on that machine.
 func TestJoin_RemovesItself(t *testing.T) {
+	archive := "backup.to=" + t.TempDir()
 	g := newGrowing(t)
-	g.begin("--set", "replication.factor=1", "--set", "bucket.count=1")
-	second := g.join()
+	g.begin("--set", "replication.factor=1", "--set", "bucket.count=1", "--set", archive)
+	second := g.launch(g.newDir(), "--set", archive)
+	second.await(t)
 	second.wantReply(t, "REMOVE 1", "OK")
 	second.wantEnd(t, 0, "this node was removed from its cluster")
+	if log := second.log.String(); strings.Contains(log, "may lack its last events") {
+		t.Errorf("a node without replicas warns about the archive:\n%s", log)
+	}
 }
 
 func TestJoin_NoRoom(t *testing.T) {

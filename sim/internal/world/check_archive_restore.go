@@ -10,6 +10,7 @@ import (
 	"sierradb/core/backup"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 	"sierradb/core/segment"
 	"sierradb/internal/archive"
 	"sierradb/internal/archive/archivefs"
@@ -372,9 +373,11 @@ func (m *Machine) finishArchive(done func()) {
 	for b := range w.Model.Buckets {
 		applied = append(applied, m.Log(b).Next-1)
 	}
+	placed := n.Store().Map()
+	isRemoved := placed.Known() && placed.State(m.Index) == placement.Removed // other nodes ship what it had
 	// What the archiver knows when it answers reaches the reporter a moment later.
 	check := func(answeredAt actor.Instant) {
-		if m.Node != n || answeredAt-began >= finishMax || m.archiveMayFail(began) || w.Model.SkipsAfterLoss() {
+		if m.Node != n || isRemoved || answeredAt-began >= finishMax || m.archiveMayFail(began) || w.Model.SkipsAfterLoss() {
 			return
 		}
 		w.Checked("D15 stop")
