@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
 	"path/filepath"
 	"runtime"
@@ -12,8 +13,10 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/backup"
+	"sierradb/internal/archive"
 	"sierradb/internal/archive/archivefs"
 	"sierradb/internal/archive/archivetest"
+	"sierradb/internal/heavy"
 	"sierradb/vfs"
 )
 
@@ -69,6 +72,34 @@ func TestArchive_StopShipsAll(t *testing.T) {
 	events, _ := connect(t, db).do("EPREAD", "*", "FROM", "0", "COUNT", "1000").Get("events")
 	if len(events.Elems) != lives*each {
 		t.Errorf("the restored store has %d events of %d", len(events.Elems), lives*each)
+	}
+}
+
+// A program that opens its store only for moments has to ship again after a crash.
+func TestArchive_StopWaitsForTheLease(t *testing.T) {
+	heavy.Skip(t)
+	t.Parallel()
+	store, dir := new(archivetest.Memory), t.TempDir()
+	for range 2 {
+		db, err := Open(dir, Options{Archive: store, ArchiveInterval: ArchiveIntervalMin})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := connect(t, db)
+		c.do("EAPPEND", "s", "Happened")
+		db.Disconnect(c.id)
+		lease := archive.LeaseName(archive.Directory(db.node.store.Cluster(), 0))
+		if err := errors.Join(db.Close(), store.Put(lease, []byte("not released"))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	db, err := Open(restoreArchive(t, store), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if version := connect(t, db).do("ESVER", "s"); version.Int != 1 {
+		t.Errorf("the restored stream has the version %s", &version)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/archive"
 	"sierradb/node/internal/archiver"
 	"sierradb/node/loop"
 )
@@ -240,7 +241,7 @@ func (db *DB) prepareStop(ctx context.Context, handOver bool) {
 
 // finishArchive waits for [Node.FinishArchive], at most until the database is closed.
 func (db *DB) finishArchive() {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(2*archiver.FinishMax))
+	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(archive.ClaimMax+2*archiver.FinishMax))
 	defer cancel()
 	db.pace.end()
 	db.node.FinishArchive(cancel)

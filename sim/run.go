@@ -32,6 +32,7 @@ func (w *runner) runPhases() {
 	w.runReadModels()
 	w.StartClients()
 	w.Work(w.scenario.done)
+	w.Archive.StopCopies()
 	w.team.End()
 	w.scenario.end()
 	if w.Violation == nil && w.Plan.Mode == "calm" {

@@ -3,7 +3,7 @@
 // The logs are in two kinds of objects, which never change once they are written. A [Piece] has some committed frames
 // of one segment. A [Point] says where each log ends at one cut (contract D15), so a restore needs only the last point
 // and the pieces up to its ends. docs/internals/format.md specifies both. An [Origin] and beats tell
-// the directories of one store apart.
+// the directories of one store apart, and a [Fence] keeps a copy of the store out of a directory that is in use.
 //
 // The leader of each bucket has a [Shipper], which writes, joins and purges the bucket's pieces. The leader of bucket 0
 // also has the [PointWriter]. In each round, that sends an [Ask] with a tick to all nodes, collects the [Progress] of
@@ -89,6 +89,8 @@ type Options struct {
 	PutMax     actor.Instant // see [Options.PutLimit]
 	ListEvery  actor.Instant // how often the objects are listed while nothing is wrong, so that a lost one is noticed
 	CheckEvery actor.Instant // how often the points are checked, and a piece that could not be read
+	// AnswerGrace is how much longer than three probes the holder of a lease may take to answer a claim.
+	AnswerGrace actor.Instant
 
 	Limits Limits // the simulator lowers them
 }

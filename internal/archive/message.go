@@ -30,6 +30,9 @@ type Ask struct {
 	// Lost has the ends of a later point that the writer does not find; nil if none is known. Any deletion up to them may
 	// have been proved, so no new piece may have its content.
 	Lost []End
+
+	Holder   Holder // none until the cluster has held a lease
+	IsPaused bool   // see [Fence.IsPaused]
 }
 
 // IsFailing says whether an error keeps new events from the archive.
@@ -94,6 +97,7 @@ type Report struct {
 	// Format is that of the node's store once it has taken the cuts. A node of protocol version 7 says none.
 	Format  segment.StoreFormat
 	Buckets []Progress
+	Holder  Holder // of the cluster, if an ask has lacked it
 }
 
 // The first byte of a message. A later version may add fields at the end of a message.
@@ -156,6 +160,10 @@ func (a *Ask) layout(c *codec.Coder, buckets int) {
 		healthLayout(c, &s.Condition, &a.Flaw, (*warnings)(&s.Warnings))
 		perBucket(c, buckets, &a.Lost, endLayout)
 	}
+	if c.More(a.Holder.ID != 0 || a.IsPaused) { // since protocol version 10
+		a.Holder.layout(c)
+		c.Bool(math.MaxUint64, &a.IsPaused)
+	}
 }
 
 func (r *Report) layout(c *codec.Coder, buckets int) {
@@ -180,6 +188,9 @@ func (r *Report) layout(c *codec.Coder, buckets int) {
 			codec.Numbers(c, &p.Doubt, &p.Entries)
 			healthLayout(c, &p.Condition, &p.Flaw, (*warnings)(&p.Warnings))
 		})
+	}
+	if c.More(r.Holder.ID != 0) { // since protocol version 10
+		r.Holder.layout(c)
 	}
 }
 

@@ -76,6 +76,7 @@ const (
 	CauseNew     Cause = "new"     // the target had no directory of the store
 	CauseRestore Cause = "restore" // it had only those of other clusters
 	CauseFork    Cause = "fork"    // it had one of the same cluster
+	CauseFenced  Cause = "fenced"  // and another server was writing that one
 	CauseUnknown Cause = "unknown" // the directory is older than its origin
 )
 

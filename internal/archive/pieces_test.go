@@ -140,7 +140,10 @@ var (
 )
 
 func TestDecode(t *testing.T) {
-	for _, m := range []interface{ Encode() []byte }{exampleAsk, exampleReport} {
+	ask, report := *exampleAsk, *exampleReport
+	ask.Holder, ask.IsPaused = Holder{Since: 21, ID: 22}, true
+	report.Holder = ask.Holder
+	for _, m := range []interface{ Encode() []byte }{&ask, &report} {
 		body := m.Encode()
 		if got, err := Decode(append(body, "of a later version"...), 2); err != nil || !reflect.DeepEqual(got, m) {
 			t.Errorf("%+v is decoded as %+v: %v", m, got, err)
@@ -154,8 +157,8 @@ func TestDecode(t *testing.T) {
 				older = append(older, got)
 			}
 		}
-		if len(older) != 1 {
-			t.Fatalf("only the message of protocol version 7 may end early, got %+v", older)
+		if len(older) != 2 {
+			t.Fatalf("only the messages of protocol versions 7 and 8 may end early, got %+v", older)
 		}
 		if a, ok := older[0].(*Ask); ok && (a.State.Condition != "" || !a.IsFailing() || len(a.State.Proofs) != 2) {
 			t.Errorf("the ask of version 7 is %+v", a)

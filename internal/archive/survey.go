@@ -23,6 +23,7 @@ type survey struct {
 	ownBeat   int64  // see histories.beat
 	mayBeat   bool
 	mayDelete bool
+	wasFenced bool
 
 	origin     *Origin // nil while it is unknown
 	isOriginOK bool    // no survey has to write the origin
@@ -148,6 +149,8 @@ func (s *survey) newOrigin() *Origin {
 	switch {
 	case s.last != nil:
 		o.Cause = CauseUnknown
+	case s.wasFenced && slices.ContainsFunc(s.neighbors, isOfCluster):
+		o.Cause = CauseFenced
 	case slices.ContainsFunc(s.neighbors, isOfCluster):
 		o.Cause = CauseFork
 	case len(s.neighbors) > 0:

@@ -13,6 +13,8 @@ import (
 // A PointWriter writes the points of one history, for one term of the leader of bucket 0. It has one round at a time.
 // A round lasts until the pieces have reached its cut, however long that takes.
 type PointWriter struct {
+	WasFenced bool // the store was fenced before this history, which the origin has to say
+
 	o       *Options
 	history uint64
 	dir     string
@@ -88,7 +90,7 @@ func NewPointWriter(o *Options, history uint64, now, savedAt actor.Instant) *Poi
 
 // Inherit takes the last ask of the previous writer, so that a change of leader does not change the condition.
 func (w *PointWriter) Inherit(a *Ask) {
-	if a.History == w.history && a.State.Condition != "" {
+	if a.History == w.history && a.State.Condition != "" && !a.IsPaused {
 		w.inherited = Verdict{Condition: a.State.Condition, Flaw: a.Flaw}
 	}
 }

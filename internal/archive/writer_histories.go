@@ -48,7 +48,7 @@ func (w *PointWriter) surveyJob(env *actor.Env) *Job {
 		isFull: h.wantsFull, last: w.last, ownBeat: h.beat, origin: h.origin, isOriginOK: h.isOriginOK,
 		// A server that is about to find the directory foreign must not beat there: it would be its own rival.
 		mayBeat:   !w.IsForeign() && (w.last == nil || w.savedTick != 0 || env.Now >= h.since+w.o.checkEvery()),
-		mayDelete: w.isReady(),
+		mayDelete: w.isReady(), wasFenced: w.WasFenced,
 	}
 	pauseMax := w.o.Interval
 	if w.isReady() {

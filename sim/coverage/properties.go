@@ -75,6 +75,8 @@ var properties = []Property{
 		"that content, or gets it again."},
 	{"D15 liveness", "Once nothing fails, the archive catches up, replaces lost objects, and gets done with " +
 		"deletions. Nodes whose logs don't grow then send no request but their periodic checks. No point waits for upkeep."},
+	{"D15 fence", "Servers on snapshots change no archive while the nodes ship, and never lock the nodes out. Once " +
+		"the nodes are silent, they begin an archive of their own."},
 	{"D15 loss reported", "A restore from an archive with a lost or corrupt object fails, or gives the same logs."},
 	{"D15 own directory", "A node changes no directory of the object store but those of its cluster's histories. " +
 		"A server on a restore or on a backup changes none of the original's."},

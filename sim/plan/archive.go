@@ -27,9 +27,12 @@ var storeClass = FaultClass{"object-store", "the archive's store fails, hangs, r
 			return Fault{Kind: choose(d.Rand, LoseObject, FlipObject), At: when(), Arg: d.place()}
 		})...)
 		out = append(out, d.upTo(2, func() Fault { return Fault{Kind: RestoreArchive, At: when()} })...)
-		return append(out, d.upTo(choose(d.Rand, 0, 2), func() Fault {
+		out = append(out, d.upTo(choose(d.Rand, 0, 2), func() Fault {
 			kind := choose(d.Rand, StoreLocked, StoreLocked, StoreUnreadable, StoreCold, StoreSlow, StoreSlow)
 			return Fault{Kind: kind, At: when(), For: d.duration(choose(d.Rand, 3000, 15_000)), Arg: 1}
+		})...)
+		return append(out, d.upTo(choose(d.Rand, 0, 2), func() Fault {
+			return Fault{Kind: StartCopy, At: when(), For: d.duration(2000), Node: d.Intn(d.k.NodeCount()), Drop: d.Chance(1, 3)}
 		})...)
 	}}
 

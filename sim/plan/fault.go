@@ -120,6 +120,9 @@ const (
 	// Arg chooses the object that these two strike.
 	LoseObject FaultKind = "lose-object"
 	FlipObject FaultKind = "flip-object"
+	// StartCopy takes snapshots of the disks of all nodes, or with Drop only of Node. After For, servers start on them,
+	// which reach each other and the archive, but not the nodes.
+	StartCopy FaultKind = "start-copy"
 	// RestoreArchive is no fault: an operator restores the archive while the nodes change it.
 	RestoreArchive FaultKind = "restore-archive"
 
@@ -209,7 +212,7 @@ var faultKinds = map[FaultKind]faultTraits{
 	Lose: {killsProcess: true, needsMap: true}, PowerInMove: {cutsPower: true, killsProcess: true, needsMap: true},
 	StoreErrors: ofStore, StoreHang: ofStore, StoreFull: ofStore, StoreListsLate: ofStore, LoseObject: ofStore,
 	FlipObject: ofStore, RestoreArchive: ofStore, StoreLocked: ofStore, StoreUnreadable: ofStore, StoreCold: ofStore,
-	StoreSlow: ofStore,
+	StoreSlow: ofStore, StartCopy: ofStore,
 }
 
 // IsOfStore says whether the fault concerns the object store of the archive.

@@ -40,7 +40,7 @@ type Unfinished struct {
 // Leaving reports that a directory has entries which this store's log lacks, so that the store begins another one.
 type Leaving struct{ Directory string }
 
-// FinishMax is how long a stop waits for the archive.
+// FinishMax is how long a stop waits for the archive, after up to [archive.ClaimMax] for its lease.
 const FinishMax = 3 * actor.Second
 
 // Options configure an [Archiver].
@@ -66,6 +66,9 @@ type Archiver struct {
 	toldAt  actor.Instant      // when the reporter was last told
 	logged  event.ArchiveState // what was last observed
 
+	holder    archive.Holder // the oldest that any node of the cluster has named
+	wasFenced bool           // and no directory has begun since
+
 	visitedAt actor.Instant // when all buckets were last visited
 	purging   *bucket       // the one that may purge, nil if any may
 	report    archive.Report
@@ -77,6 +80,7 @@ type Archiver struct {
 // finishing is a FinishRequest that waits.
 type finishing struct {
 	tick     int64
+	began    actor.Instant
 	deadline actor.Instant
 	done     func()
 }
@@ -127,7 +131,7 @@ func (a *Archiver) Step(env *actor.Env, ev *actor.Event) {
 	case ListRequest:
 		a.report.WantsListing = true
 	case FinishRequest:
-		f := finishing{tick: env.NextTick(), deadline: env.Now + FinishMax, done: ev.Body.(func())}
+		f := finishing{tick: env.NextTick(), began: env.Now, deadline: env.Now + FinishMax, done: ev.Body.(func())}
 		a.finishing = append(a.finishing, f)
 		a.report.Wanted = f.tick
 	}
@@ -135,7 +139,7 @@ func (a *Archiver) Step(env *actor.Env, ev *actor.Event) {
 
 // Flush implements [actor.Actor].
 func (a *Archiver) Flush(env *actor.Env) {
-	if report := a.report; report.Wanted > 0 || report.WantsListing || len(report.Buckets) > 0 {
+	if report := a.report; report.Wanted > 0 || report.WantsListing || len(report.Buckets) > 0 || report.Holder.ID != 0 {
 		a.report = archive.Report{}
 		report.Format = a.o.Format()
 		a.send(env, a.asker, &report)
@@ -143,6 +147,7 @@ func (a *Archiver) Flush(env *actor.Env) {
 	a.stepPoints(env)
 	a.startJobs(env)
 	a.poll.Send(env)
+	a.outwaitClaim(env.Now)
 	for len(a.finishing) > 0 && a.hasFinished(env, a.finishing[0]) {
 		a.hasStopped = true
 		if s := a.state(env.Now); a.ask.SavedTick < a.finishing[0].tick || s.Condition == event.ArchiveBroken {
@@ -160,7 +165,7 @@ func (a *Archiver) Flush(env *actor.Env) {
 
 // hasFinished says whether a stop may go on. It does not wait for an archive that is known not to work.
 func (a *Archiver) hasFinished(env *actor.Env, f finishing) bool {
-	return a.ask.SavedTick >= f.tick || env.Now >= f.deadline || a.failure(env.Now) != ""
+	return a.ask.SavedTick >= f.tick && a.hasReleased(env) || env.Now >= f.deadline || a.failure(env.Now) != ""
 }
 
 func (a *Archiver) timerFired(env *actor.Env) {
@@ -175,8 +180,8 @@ func (a *Archiver) timerFired(env *actor.Env) {
 	case !a.hasFormat():
 	case env.Now-a.visitedAt > a.o.Interval+a.timerPeriod(): // the point writer is silent
 		a.visitAll(env)
-	case a.points.writer == nil:
-		a.visit(env, &a.buckets[0]) // this node may have become its leader
+	case a.points.writer == nil || a.points.fence.Unconfirmed() != 0:
+		a.visit(env, &a.buckets[0]) // this node may have become its leader, or the last visit may have failed
 	}
 }
 
@@ -196,6 +201,7 @@ func (a *Archiver) send(env *actor.Env, node uint32, m message) {
 func (a *Archiver) receive(env *actor.Env, node uint32, m any) {
 	switch m := m.(type) {
 	case *archive.Report:
+		a.holder = a.holder.Older(m.Holder)
 		if w := a.points.writer; w != nil {
 			w.Take(m, env.Now)
 		}
@@ -204,6 +210,7 @@ func (a *Archiver) receive(env *actor.Env, node uint32, m any) {
 			return
 		}
 		m.NoteLost(a.ask) // the node of the point writer may have restarted
+		a.noteFence(m)
 		a.ask = m
 		a.asker = node
 		a.askedAt = env.Now

@@ -26,8 +26,9 @@ type jobs struct {
 // job is a job with its owner.
 type job struct {
 	*archive.Job
-	bucket    *bucket       // nil for a job of the point writer
-	visitedAt actor.Instant // for a job of a shipper: when the read index of its visit was asked for
+	bucket    *bucket        // nil unless it is a job of a shipper
+	fence     *archive.Fence // nil unless it is a probe
+	visitedAt actor.Instant  // for a job of a shipper: when the read index of its visit was asked for
 	token     uint64
 	store     archive.Store
 }
@@ -80,7 +81,7 @@ func (a *Archiver) dispatch(env *actor.Env, j job, isBehind bool) bool {
 	case env.Now > j.visitedAt+a.o.QueueLimit(): // its leader may have been deposed for too long
 		env.Hooks.Sometimes("archive: job waited too long")
 		a.giveBack(env, j)
-	case j.IsJoin && isBehind:
+	case j.IsJoin && isBehind, a.ask.IsPaused:
 		a.giveBack(env, j)
 	case a.fits(j, isBehind):
 		a.start(env, j)
@@ -155,6 +156,10 @@ func (a *Archiver) giveBack(env *actor.Env, j job) {
 		b.isBusy[j.Lane] = false
 		b.finished[j.Lane] = j.Job
 		a.visit(env, b)
+		return
+	}
+	if j.fence != nil {
+		a.probeEnded(env, j)
 		return
 	}
 	a.points.isBusy[j.Lane] = false

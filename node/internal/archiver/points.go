@@ -16,6 +16,10 @@ type points struct {
 	isBusy        [archive.Lanes]bool // a job of this writer, or of an earlier one, runs
 	trustsClock   bool
 
+	fence  *archive.Fence      // nil if the writer is
+	probes int                 // the running jobs of this fence and of earlier ones
+	told   archive.FenceStatus // in the last ask
+
 	serial uint64 // of the last ask
 	sentAt actor.Instant
 
@@ -39,16 +43,25 @@ func (a *Archiver) noteLeadership(env *actor.Env, v *visit) {
 	}
 	switch {
 	case v.lookup.Err != nil:
-		p.writer = nil
+		p.writer, p.fence = nil, nil
 	case a.o.OnOwnHistory != nil:
 		a.beginHistory(env)
 	case p.writer == nil || p.term != v.progress.Term || p.history != v.history:
 		p.term, p.history = v.progress.Term, v.history
-		p.writer = archive.NewPointWriter(&a.o.Options, p.history, env.Now, env.Now-a.age(env.Now))
-		if a.hearsWriter(env.Now) {
-			p.writer.Inherit(a.ask)
-		}
+		p.fence = archive.NewFence(&a.o.Options, p.history, &a.holder, env.Rand)
+		a.newWriter(env)
+	default:
+		a.confirmProbe(env, v)
 	}
+}
+
+func (a *Archiver) newWriter(env *actor.Env) {
+	w := archive.NewPointWriter(&a.o.Options, a.points.history, env.Now, env.Now-a.age(env.Now))
+	w.WasFenced = a.wasFenced
+	if a.hearsWriter(env.Now) {
+		w.Inherit(a.ask)
+	}
+	a.points.writer = w
 }
 
 // ownHistoryToken is that of the barrier which calls Options.OnOwnHistory. The tokens of jobs begin with 1.
@@ -73,12 +86,21 @@ func (a *Archiver) noteHistory(env *actor.Env, history uint64) {
 	}})
 }
 
-// stepPoints lets the point writer go on, and sends its asks.
+// stepPoints lets the fence and the point writer go on, and sends the asks.
 func (a *Archiver) stepPoints(env *actor.Env) {
 	p := &a.points
 	if p.writer == nil {
 		return
 	}
+	a.stepFence(env)
+	if p.fence.IsHolding() {
+		a.stepWriter(env)
+	}
+	a.sendAsk(env)
+}
+
+func (a *Archiver) stepWriter(env *actor.Env) {
+	p := &a.points
 	if p.writer.IsForeign() {
 		if dir := archive.Directory(a.o.Cluster, p.history); dir != p.left {
 			p.left = dir
@@ -96,16 +118,24 @@ func (a *Archiver) stepPoints(env *actor.Env) {
 			a.start(env, job{Job: next})
 		}
 	}
+}
+
+// sendAsk sends an ask if there is news, or if it is time to repeat the last one.
+func (a *Archiver) sendAsk(env *actor.Env) {
+	p := &a.points
+	status := p.fence.Status()
 	every := a.o.Interval + a.timerPeriod()
 	if p.writer.IsWaiting() {
 		every = min(every, resendEvery)
 	}
-	if !p.writer.HasNews() && env.Now-p.sentAt < every {
+	if !p.writer.HasNews() && status == p.told && env.Now-p.sentAt < every {
 		return
 	}
 	p.serial++
 	p.sentAt = env.Now
 	ask := p.writer.Ask(env.Now)
+	p.told = status
+	status.AddTo(ask)
 	ask.Term, ask.Serial = p.term, p.serial
 	ask.NoteLost(a.ask) // for the nodes that have restarted
 	body := ask.Encode()
@@ -115,15 +145,16 @@ func (a *Archiver) stepPoints(env *actor.Env) {
 	a.receive(env, a.o.Node, ask)
 }
 
-// beginHistory appends the record that gives the cluster a new directory. Its number is random, so a server on a copy
-// of the data directory gets another one.
-func (a *Archiver) beginHistory(env *actor.Env) {
+// beginHistory gives the cluster a new directory.
+func (a *Archiver) beginHistory(env *actor.Env) { a.appendHistory(env, archive.NewHistory(env.Rand)) }
+
+func (a *Archiver) appendHistory(env *actor.Env, history uint64) {
 	p := &a.points
 	if p.isAppending || env.Now < p.appendAt {
 		return
 	}
 	p.isAppending = true
-	record := &deletion.Record{Kind: deletion.History, Archival: deletion.Archival{History: env.Rand.Uint64() | 1}}
+	record := &deletion.Record{Kind: deletion.History, Archival: deletion.Archival{History: history}}
 	t := record.Transaction(event.PartitionID(a.o.Partitions))
 	wall := min(max(env.Wall, 0), event.TimestampMax)
 	t.ID = event.NewID(env.Rand, wall, t.Key)
@@ -134,6 +165,6 @@ func (a *Archiver) beginHistory(env *actor.Env) {
 // historyAppended takes the answer to that append. Whatever it says, the log decides which history counts.
 func (a *Archiver) historyAppended(env *actor.Env) {
 	a.points.isAppending = false
-	a.points.appendAt = env.Now + a.o.Interval + archive.SilenceMax
+	a.points.appendAt = env.Now + min(a.o.Interval, archive.SilenceMax) + archive.SilenceMax
 	a.visit(env, &a.buckets[0])
 }

@@ -49,6 +49,7 @@ type visit struct {
 	ask      *archive.Ask
 	shipping shipping
 	sentAt   actor.Instant
+	probe    uint64 // of the fence, which a visit of bucket 0 confirms
 
 	// The results.
 	progress archive.Progress
@@ -76,6 +77,9 @@ func (a *Archiver) visit(env *actor.Env, b *bucket) {
 	v.MayPurge = a.purging == b
 	v.IsFailing, v.Doubt = a.ask.IsFailing(), a.ask.Doubt
 	v.IsBehind, v.Room = a.isBehind(env.Now), a.room()
+	if fence := a.points.fence; fence != nil {
+		v.probe = fence.Unconfirmed()
+	}
 	v.lookup = replica.VisitLookup(v, v.atLeader)
 	// Raft's own read index would wake an idle leader and its followers in each interval.
 	if row := a.o.Table.Row(b.id); row.State != idle.Awake && row.Leader == row.Replica {
@@ -117,7 +121,7 @@ func (v *visit) atLeader(env *actor.Env, r replica.Leader) {
 	*p = archive.Progress{Bucket: v.bucket, Term: term, History: v.ask.History, Proof: event.ArchiveProof{Term: term}}
 	p.Condition, p.Entries = event.ArchiveUnknown, log.Applied()
 	s := &v.shipping
-	if s.term != term || s.history != v.ask.History {
+	if s.term != term || s.history != v.ask.History || v.ask.IsPaused {
 		*s = shipping{term: term, history: v.ask.History}
 	}
 	if s.Shipper == nil && !v.ask.Ready {

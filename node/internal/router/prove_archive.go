@@ -60,7 +60,12 @@ func (r *Router) proveArchived(env *actor.Env, f *deleting, c *event.Cluster) {
 // isShipping says whether new events reach the archive. Otherwise ERASED waits, because its record has the followers
 // compact at once, which also removes trimmed events that the archive has not got for an undo.
 func isShipping(a *event.ArchiveState) bool {
-	return a.Condition == event.ArchiveRival || a.Condition == event.ArchiveOK && a.Err == ""
+	return shipsBesideRival(a) || a.Condition == event.ArchiveOK && a.Err == ""
+}
+
+// shipsBesideRival is false for a store that its rival has fenced, which has no directory.
+func shipsBesideRival(a *event.ArchiveState) bool {
+	return a.Condition == event.ArchiveRival && a.Directory != ""
 }
 
 // needsRecord says whether to append a record to a bucket whose earlier ones cover the deletions up to a mark. If the
@@ -88,7 +93,7 @@ func leftInArchive(proofs []proof, c *event.Cluster, leftOf func(*proof, *event.
 	}
 	switch warning := cmp.Or(a.Warnings[event.ArchiveLocked], a.Warnings[event.ArchiveUpkeep]); {
 	case left == "":
-	case a.Err != "" && a.Condition != event.ArchiveRival:
+	case a.Err != "" && !shipsBesideRival(a):
 		left = "the archive does not work: " + a.Err
 	case warning != "":
 		left += "; the archive has a warning: " + warning

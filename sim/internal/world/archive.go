@@ -38,6 +38,9 @@ type Archive struct {
 	uploads      []actor.Instant // when the uploads on the slow link end
 	stallsUpkeep bool            // see stallUpkeep
 
+	copies          []*site // that faults have started
+	copiesHaveEnded bool
+
 	archiveChecks
 }
 
@@ -76,6 +79,7 @@ func (a *Archive) tune(o *archive.Options) {
 	o.ListEvery = k.ArchiveListEvery
 	o.Now = a.w.Sched.Now
 	o.CheckEvery = archiveCheckEvery
+	o.AnswerGrace = answerGrace
 	// A turn for each segment must take much less than CatchUpMax, so visits must be frequent, and long logs get more.
 	if k.ArchiveInterval < actor.Second && a.w.Plan.Seed%2 == 0 {
 		o.Limits = archive.Limits{Segments: 1 + int(slices.Max(a.entries())/150), Obsolete: 4}
@@ -98,6 +102,8 @@ func (a *Archive) inject(f *plan.Fault) {
 	switch names := a.names(); {
 	case f.Kind == plan.RestoreArchive:
 		a.restoreBeside()
+	case f.Kind == plan.StartCopy:
+		a.copyDisks(f)
 	case f.Kind != plan.LoseObject && f.Kind != plan.FlipObject:
 		w.Logf("the object store has the fault %s for %s", f.Kind, model.Seconds(f.For))
 		a.faults = append(a.faults, storeFault{f, w.Sched.Now() + f.For})

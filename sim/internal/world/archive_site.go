@@ -12,6 +12,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/archive"
+	"sierradb/internal/archive/archivetest"
 	"sierradb/node"
 	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
@@ -19,7 +20,7 @@ import (
 	"sierradb/vfs"
 )
 
-// A site is a second server of the store, which runs beside the nodes of the world and has the same target. Its log is
+// A site is a second server or cluster of the store, which runs beside the nodes and has the same target. Its log is
 // not that of the model, so it has a scheduler of its own, which follows the world's. It suffers no faults, and the
 // checks see only its requests and what it says about its archive.
 type site struct {
@@ -30,8 +31,21 @@ type site struct {
 	isOff bool
 	state event.ArchiveState
 
-	process *sched.Process
-	isIdle  bool // it may not change the target yet, since the checks of the nodes know only their own objects
+	servers   []siteServer
+	processes []*sched.Process   // by the index of the node
+	isIdle    bool               // it may not change the target yet, since the checks know only the nodes' objects
+	hidden    archivetest.Memory // the lease of a twin
+
+	nodesHaveShipped func() bool // since the site has started
+	wasFenced        bool
+	hasEnded         bool // see mayChange
+}
+
+// A siteServer is one server of a site.
+type siteServer struct {
+	disk     *vfs.Mem
+	original node.Options // zero for a single server
+	speaks   uint8
 }
 
 // siteKind says what a site's data directory is made from.
@@ -41,53 +55,75 @@ const (
 	siteRestored siteKind = "a restore of the archive"
 	siteBackup   siteKind = "a backup"
 	siteSnapshot siteKind = "a snapshot"
-	// The nodes have been started on the same data, so the logs are equal until the site takes an append.
+	// The disks may be corrupt, full or too few for a quorum, so the site need not work.
+	siteAnyMoment siteKind = "a snapshot of any moment"
+	// The nodes have been started on the same data, so the logs are equal until the site takes an append. Like a release
+	// without a fence, the site does not see their lease.
 	siteTwin siteKind = "a copy of a stopped server"
 )
-
-// sharesDirectory says whether the site has no sign by which it could know that it is a copy.
-func (k siteKind) sharesDirectory() bool { return k == siteSnapshot || k == siteTwin }
 
 // siteStep is how far a site's time may lag behind that of the world.
 const siteStep = 20 * actor.Millisecond
 
-// startSite starts a server on a disk. Its clock is ahead by so many milliseconds.
-func (a *Archive) startSite(kind siteKind, disk *vfs.Mem, ahead int64) *site {
-	w, k := a.w, a.w.Knobs
+// startSite starts servers. Their clocks are ahead by so many milliseconds.
+func (a *Archive) startSite(kind siteKind, servers []siteServer, ahead int64) *site {
+	w := a.w
 	w.Logf("a second site starts on %s", kind)
 	w.Counters.Add("second sites on "+string(kind), 1)
-	s := &site{a: a, kind: kind, began: w.Sched.Now(), isIdle: kind == siteTwin}
+	s := &site{a: a, kind: kind, began: w.Sched.Now(), isIdle: kind == siteTwin, servers: servers}
+	s.nodesHaveShipped = a.watchShipping()
 	s.sched = sched.New(a.rand.Uint64(), sched.Options{
 		Knobs:       sched.Knobs{TellMax: 100 * actor.Microsecond, TurnMax: 100 * actor.Microsecond},
 		Environment: s, Entropy: w.options.Entropy, Stack: w.options.Stack, Stepped: s.stepped,
 	})
-	p := s.sched.NewProcess(max(w.Members[0].Process.Wall()+ahead, 0))
-	s.process = p
-	p.Speaks = w.Members[0].Process.Speaks
-	p.Start()
-	o := node.Options{
-		Buckets: k.Buckets, Partitions: k.Partitions, SegmentSize: k.SegmentSize, JournalSize: -1, Archive: s,
-		ArchiveInterval: time.Duration(k.ArchiveInterval), ArchiveUndo: time.Duration(k.ArchiveUndo),
+	for range w.Machines {
+		s.processes = append(s.processes, s.sched.NewProcess(max(w.Members[0].Process.Wall()+ahead, 0)))
 	}
-	tune := func(o *archive.Options) {
-		a.tune(o)
-		if kind == siteBackup {
-			o.OnOwnHistory = func() {}
-		}
-	}
-	p.Guard(func() {
-		startup := node.Startup{Rand: p.Rand().Fork(1), LockOwner: "the second site", Version: "sim", TuneArchive: tune}
-		if _, err := node.New(p, disk, o, startup); err != nil {
-			w.Violate(model.Violated("D8 recovery", "a server refuses to start on %s: %v", kind, err))
-		}
-	})
+	s.boot()
 	s.follow()
 	return s
 }
 
+// boot starts all servers, and first kills those that run.
+func (s *site) boot() {
+	w, k := s.a.w, s.a.w.Knobs
+	tune := func(o *archive.Options) {
+		s.a.tune(o)
+		if s.kind == siteBackup {
+			o.OnOwnHistory = func() {}
+		}
+	}
+	for _, server := range s.servers {
+		like := &server.original
+		p := s.processes[like.Node]
+		if p.Alive() {
+			p.End()
+			server.disk.Kill()
+		}
+		p.Speaks = server.speaks
+		p.Start()
+		o := node.Options{
+			Buckets: k.Buckets, Partitions: k.Partitions, SegmentSize: k.SegmentSize, JournalSize: -1, Archive: s,
+			ArchiveInterval: time.Duration(k.ArchiveInterval), ArchiveUndo: time.Duration(k.ArchiveUndo),
+			Node: like.Node, Nodes: like.Nodes, Founding: like.Founding, Joinable: like.Joinable, Factor: like.Factor,
+		}
+		var err error
+		p.Guard(func() {
+			_, err = node.New(p, server.disk, o, node.Startup{
+				Rand: p.Rand().Fork(1), LockOwner: "the second site", Version: "sim", TuneArchive: tune,
+				Boot: server.disk.Boot(),
+			})
+		})
+		if err != nil && s.kind != siteAnyMoment {
+			w.Violate(model.Violated("D8 recovery", "a server refuses to start on %s: %v", s.kind, err))
+		}
+		s.hasEnded = s.hasEnded || err != nil
+	}
+}
+
 func (s *site) follow() {
 	w := s.a.w
-	if !s.isOff {
+	if !s.isOff && !s.hasEnded {
 		s.sched.Run(w.Sched.Now()-s.began, w.Over)
 		w.Sched.After(siteStep, s.follow)
 	}
@@ -98,12 +134,12 @@ func (s *site) follow() {
 func (s *site) appendLate() bool {
 	w := s.a.w
 	w.Pass(2*w.Knobs.ArchivePutLimit + 3*archiveCheckEvery)
-	key, wall := uuid.UUID{}, s.process.Wall()
+	key, wall := uuid.UUID{}, s.processes[0].Wall()
 	id := event.NewID(s.a.rand, wall, key)
 	request := &event.Append{Transaction: event.Transaction{
 		ID: id, Key: key, Events: []event.NewEvent{{ID: id, Stream: "second-site", Name: "Noted", Timestamp: wall}},
 	}}
-	s.process.Post(replica.ID(0), actor.Event{Kind: event.AppendRequest, Body: request})
+	s.processes[0].Post(replica.ID(0), actor.Event{Kind: event.AppendRequest, Body: request})
 	w.Pass(actor.Second)
 	s.isIdle = false
 	return request.Err == nil && len(request.Assigned) > 0
@@ -118,29 +154,42 @@ func (s *site) stop() {
 func (s *site) stepped(_ *sched.Process, _ actor.ID, ev *actor.Event) {
 	if state, ok := ev.Body.(*event.ArchiveState); ok {
 		s.state = *state
+		if saysFenced(state) && !s.wasFenced {
+			s.wasFenced = true
+			s.a.w.Counters.Add("fenced sites on "+string(s.kind), 1)
+		}
 	}
 }
 
-// change checks that a site which can know that it is a copy changes no directory of the nodes.
-func (s *site) change(method, name string) {
+// change checks that a site changes no directory of the nodes. It returns false if the request must fail.
+func (s *site) change(method, name string) bool {
 	a := s.a
 	a.w.Sched.Note(func() string { return "the second site: " + method + " " + name }, sched.NoteStoreRequest,
 		sched.DigestBytes(uint64(len(method)), []byte(name)))
+	if isClaim(name) {
+		return true
+	}
+	if (s.kind == siteSnapshot || s.kind == siteAnyMoment) && !s.mayChange(name) {
+		return false
+	}
 	a.w.Checked("D15 own directory")
 	a.siteWrote = true
 	i := slices.IndexFunc(a.directories, func(d *directory) bool { return strings.HasPrefix(name, d.name) })
-	if i >= 0 && !s.kind.sharesDirectory() {
+	if i >= 0 && s.kind != siteTwin {
 		a.w.Violate(model.Violated("D15 own directory", "a server on %s changes %s", s.kind, name))
 	}
+	return true
 }
 
 // Put implements [archive.Store]. Like all requests of a site, it takes effect at once.
 func (s *site) Put(name string, data []byte) error {
-	if s.isIdle {
+	if s.kind == siteTwin && isOfFence(name) {
+		return s.hidden.Put(name, data)
+	}
+	if s.isIdle || !s.change("put", name) {
 		return errStoreFails
 	}
-	s.change("put", name)
-	if s.a.objects[name] == nil {
+	if s.a.objects[name] == nil || isOfFence(name) {
 		s.a.objects[name] = &object{data: bytes.Clone(data)}
 	}
 	return nil
@@ -148,6 +197,9 @@ func (s *site) Put(name string, data []byte) error {
 
 // Get implements [archive.Store].
 func (s *site) Get(name string) ([]byte, error) {
+	if s.kind == siteTwin && isOfFence(name) {
+		return s.hidden.Get(name)
+	}
 	if o := s.a.objects[name]; o != nil {
 		return bytes.Clone(o.data), nil
 	}
@@ -159,10 +211,9 @@ func (s *site) List(dir string) ([]string, error) { return s.a.list(dir), nil }
 
 // Delete implements [archive.Store]. It leaves the objects of the nodes, since the checks count on those.
 func (s *site) Delete(name string) error {
-	if s.isIdle {
+	if s.isIdle || !s.change("delete", name) {
 		return errStoreFails
 	}
-	s.change("delete", name)
 	if o := s.a.objects[name]; o != nil && o.dir == nil {
 		delete(s.a.objects, name)
 	}
@@ -185,14 +236,18 @@ func (s *site) Panicked(p *sched.Process, id actor.ID, what string, stack []byte
 	s.a.w.Panicked(p, id, what+" at the second site", stack)
 }
 
-// A site has no clients, no peers and no faults, so the rest of [sched.Environment] has nothing to do.
+// Send implements [sched.Environment].
+func (s *site) Send(_ *sched.Process, _ actor.ID, m *actor.Send) (*sched.Process, []actor.Instant) {
+	if int(m.Node) >= len(s.processes) {
+		return nil, nil
+	}
+	return s.processes[m.Node], []actor.Instant{s.sched.Now() + actor.Millisecond}
+}
+
+// A site has no clients and no faults, so the rest of [sched.Environment] has nothing to do.
 
 func (*site) Output(*sched.Process, actor.ID, *actor.Effects) {}
 func (*site) BarrierDone(*sched.Process, actor.ID, error)     {}
 func (*site) Crashed(*sched.Process, *sched.Crash)            {}
 func (*site) Observe(*sched.Process, any)                     {}
 func (*site) Mark(string)                                     {}
-
-func (*site) Send(*sched.Process, actor.ID, *actor.Send) (*sched.Process, []actor.Instant) {
-	return nil, nil
-}

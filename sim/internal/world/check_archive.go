@@ -155,6 +155,7 @@ func (a *Archive) actorStepped(m *Machine, id actor.ID, ev *actor.Event) {
 		}
 		a.w.Violate(a.checkProofs(state))
 		a.w.Violate(a.checkCondition(m, state))
+		a.w.Violate(a.checkNotFenced(m, state))
 		a.w.Violate(a.checkAlarm(m, state))
 	}
 }
@@ -164,7 +165,8 @@ func (a *Archive) checkOwn(m *Machine, name string) *model.Violation {
 	a.w.Checked("D15 own directory")
 	cluster := m.Node.Store().Cluster()
 	if slices.ContainsFunc(a.histories, func(h uint64) bool {
-		return strings.HasPrefix(name, archive.Directory(cluster, h))
+		dir := archive.Directory(cluster, h)
+		return strings.HasPrefix(name, dir) || name == archive.LeaseName(dir) || name == archive.ClaimName(dir)
 	}) {
 		return nil
 	}
@@ -173,7 +175,7 @@ func (a *Archive) checkOwn(m *Machine, name string) *model.Violation {
 
 // checkPut checks an object that a node is about to send, and notes what it has.
 func (a *Archive) checkPut(m *Machine, name string, o *object) *model.Violation {
-	if v := a.checkOwn(m, name); v != nil {
+	if v := a.checkOwn(m, name); v != nil || isOfFence(name) {
 		return v
 	}
 	o.dir = a.directoryOf(name)
@@ -362,6 +364,9 @@ func (a *Archive) noteLost(o *object) {
 
 // checkLanded checks an object that has just appeared.
 func (a *Archive) checkLanded(name string, o *object) *model.Violation {
+	if isOfFence(name) {
+		return nil
+	}
 	o.dir.noteWritten(o)
 	for _, f := range o.frames {
 		f.objects++

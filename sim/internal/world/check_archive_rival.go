@@ -83,12 +83,16 @@ func (a *Archive) RunSecondSite(meanwhile func()) {
 	if !a.awaitRest() {
 		return
 	}
-	kind, disk := a.siteDisk()
-	if disk == nil {
+	kind, servers := a.siteServers()
+	if w.Over() || len(servers) == 0 {
 		return
 	}
 	const hour = 3_600_000
-	s := a.startSite(kind, disk, Choose[int64](a.rand, 0, 0, hour, -hour))
+	s := a.startSite(kind, servers, Choose[int64](a.rand, 0, 0, hour, -hour))
+	if kind == siteSnapshot && !s.outlastFence() {
+		s.stop()
+		return
+	}
 	if kind == siteTwin {
 		if !s.appendLate() {
 			s.stop()
@@ -99,7 +103,7 @@ func (a *Archive) RunSecondSite(meanwhile func()) {
 	// A survey takes some requests for each directory, and the nodes hear of it with the next ask.
 	slack := actor.Second + w.Knobs.ArchiveInterval + actor.Instant(20*len(a.directories)+40)*w.Knobs.StoreDelayMax
 	within := 3*archiveCheckEvery + slack
-	if kind.sharesDirectory() { // the nodes first have to find its pieces, and to begin another directory
+	if kind == siteTwin { // the nodes first have to find its pieces, and to begin another directory
 		within = 2*within + archive.SilenceMax
 	}
 	areRivals := func() bool { return s.state.Condition == event.ArchiveRival && a.allSay(event.ArchiveRival) }
@@ -118,21 +122,30 @@ func (a *Archive) RunSecondSite(meanwhile func()) {
 	a.demandWithin(7*archiveCheckEvery+2*slack, isSide, s, "the nodes are not ok with the warning side")
 }
 
-// siteDisk returns the data directory of a second site, or nil if the run is over.
-func (a *Archive) siteDisk() (siteKind, *vfs.Mem) {
+// siteServers returns the servers of a second site, or none if the run is over.
+func (a *Archive) siteServers() (siteKind, []siteServer) {
 	w, d := a.w, a.current()
-	kind := Choose(a.rand, siteRestored, siteBackup, siteSnapshot, siteTwin, siteTwin)
+	kind := Choose(a.rand, siteRestored, siteBackup, siteSnapshot, siteSnapshot, siteTwin)
+	if kind == siteSnapshot {
+		return kind, snapshotsOf(w.Machines)
+	}
+	alone := func(disk *vfs.Mem) []siteServer {
+		if disk == nil {
+			return nil
+		}
+		return []siteServer{{disk: disk, speaks: w.Members[0].Process.Speaks}}
+	}
 	if kind != siteRestored && len(w.Machines) == 1 && !w.IsSpread() && !w.HasGroups {
 		if kind == siteTwin {
-			return kind, a.copyStopped(w.Machines[0])
+			return kind, alone(a.copyStopped(w.Machines[0]))
 		}
-		return kind, w.Machines[0].Disk.Clone()
+		return kind, alone(w.Machines[0].Disk.Clone())
 	}
 	_, disk, err := a.copyToDisk(a.snapshot(d), d, false)
 	if err != nil {
 		w.Violate(model.Violated("D15 restorable", "%s can't be restored: %v", d.name, err))
 	}
-	return siteRestored, disk
+	return siteRestored, alone(disk)
 }
 
 // copyStopped restarts a single server, and returns the disk on which it has started, or nil if the run is over.

@@ -54,7 +54,7 @@ func glob(t *testing.T, pattern string) []string {
 	t.Helper()
 	names, err := filepath.Glob(pattern)
 	must(t, err)
-	return names
+	return slices.DeleteFunc(names, func(name string) bool { return filepath.Base(name)[0] == '.' }) // as a shell does
 }
 
 // neededPieces deletes the pieces that another one replaces, and returns the others.

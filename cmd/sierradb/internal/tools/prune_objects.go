@@ -19,6 +19,7 @@ import (
 type oldObjects struct {
 	points  []string                // the last one last
 	rest    []string                // pieces, beats and unfinished objects
+	fence   []string                // the lease and the claim, which lie beside the directory
 	origin  []string                // one or none
 	folders []string                // each before its parent
 	pieces  map[int][]archive.Piece // by bucket
@@ -53,6 +54,13 @@ func isSameTarget(a, b objectstore.Target) bool {
 // listOldObjects refuses a directory with anything that no server has written.
 func listOldObjects(a *openedArchive) (*oldObjects, error) {
 	o := &oldObjects{pieces: make(map[int][]archive.Piece)}
+	beside, err := a.store.List("")
+	if err != nil {
+		return nil, err
+	}
+	o.fence = slices.DeleteFunc(beside, func(name string) bool {
+		return !strings.HasPrefix(name, archive.LeaseName(a.dir)) && !strings.HasPrefix(name, archive.ClaimName(a.dir))
+	})
 	return o, o.list(a, a.dir)
 }
 
@@ -97,7 +105,7 @@ func (o *oldObjects) list(a *openedArchive, dir string) error {
 // restore finds either the whole archive or no point. The origin goes last, so the next run needs no further flag.
 func (o *oldObjects) delete(a *openedArchive) error {
 	last := max(len(o.points)-1, 0)
-	for _, names := range [][]string{o.points[:last], o.points[last:], o.rest, o.origin} {
+	for _, names := range [][]string{o.points[:last], o.points[last:], o.rest, o.fence, o.origin} {
 		if err := deleteInParallel(a.store, names); err != nil {
 			return fmt.Errorf("%w; the same command deletes the rest", err)
 		}

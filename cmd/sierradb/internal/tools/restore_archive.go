@@ -58,7 +58,10 @@ func (c *restoreCall) warnOfOtherArchives() {
 			if fork := histories.describeFork(h, a.target); h.dir == a.dir && fork != "" {
 				c.warnf("%s: %s", &a, fork)
 			}
-			if h.dir != a.dir && h.Point.Time > a.Point.Time {
+			if h.dir == a.dir && h.wasFenced() {
+				c.warnf("%s is probably the archive of a copy: it was %s", &a, h.describeOrigin())
+			}
+			if h.dir != a.dir && h.Point.Time > a.Point.Time && !h.wasFenced() {
 				c.warnf("%s is a later archive of this store: %s", a.target.Join(h.dir), describePoint(h.Point))
 			}
 		}

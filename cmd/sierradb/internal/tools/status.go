@@ -15,6 +15,7 @@ import (
 	"sierradb/cmd/sierradb/internal/textfile"
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
+	"sierradb/internal/archive"
 )
 
 var statusTool = tool{
@@ -88,7 +89,7 @@ const (
 	staleMax      = 10 * time.Second // how far it may be behind at all
 	unservedMax   = 5 * time.Second  // how long clients may wait, since a change of leaders takes less
 
-	archiveStartMax = 5 * time.Second // how long status waits for an archive that is unknown or filling
+	archiveStartMax = 5 * time.Second // how long status waits for an archive that is filling
 )
 
 func (c *statusCall) run() (int, error) {
@@ -198,12 +199,16 @@ func (c *statusCall) askStatus(db commandSender, digest string, last bool) (int,
 }
 
 // askState returns the reply to ECLUSTER STATE. It gives the archive of a server that has just started time for its
-// listings and its first point.
+// lease, its listings and its first point.
 func (c *statusCall) askState(db commandSender) (client.Value, error) {
-	end := time.Now().Add(archiveStartMax)
+	began := time.Now()
 	for {
 		state, err := askInTime(db, "ECLUSTER", "STATE")
 		condition, hasError := archiveOf(state)
+		end := began.Add(archiveStartMax)
+		if condition == event.ArchiveUnknown {
+			end = began.Add(time.Duration(archive.ClaimMax))
+		}
 		isStarting := !hasError && (condition == event.ArchiveUnknown || condition == event.ArchiveFilling)
 		if err != nil || c.wait > 0 || !isStarting || time.Now().After(end) {
 			return state, err
@@ -309,9 +314,9 @@ func archiveFails(state client.Value) bool {
 
 // archiveOf returns what a node says about its archive. Older nodes name no condition.
 func archiveOf(state client.Value) (_ event.ArchiveCondition, hasError bool) {
-	archive, _ := state.Get("backup")
-	failure, said := archive.Get("error")
-	condition, _ := archive.Get("state")
+	backup, _ := state.Get("backup")
+	failure, said := backup.Get("error")
+	condition, _ := backup.Get("state")
 	return event.ArchiveCondition(condition.Text()), said && !failure.IsNull()
 }
 

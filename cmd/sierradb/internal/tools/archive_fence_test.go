@@ -1,0 +1,65 @@
+package tools
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"sierradb/client"
+	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/cmd/sierradb/internal/objectstore"
+	"sierradb/internal/archive"
+)
+
+func TestArchive_ServerOnASnapshot(t *testing.T) {
+	t.Chdir(t.TempDir())
+	withArchive(t, "data", func(c *client.Client) { appendShipped(t, c, 3, "to", 3) })
+	original := glob(t, "to/*")[0]
+	must(t, os.CopyFS("copy", os.DirFS("data")))
+	withArchive(t, "data", func(production *client.Client) {
+		appendShipped(t, production, 1, "to", 4)
+		withArchive(t, "copy", func(staging *client.Client) {
+			ask(t, staging, "ETRIM", "order-1", "MAXLEN", "0", "ERASE")
+			pollUntil(t, "the fence", func() bool {
+				state := ask(t, staging, "ECLUSTER", "STATE")
+				return archiveFails(state) && strings.Contains(state.String(), "this store ships nothing")
+			})
+		})
+		appendShipped(t, production, 1, "to", 5)
+	})
+	if got := glob(t, "to/*"); !slices.Equal(got, []string{original}) {
+		t.Errorf("the target has %q", got)
+	}
+}
+
+// An idle server gives its first beat only a minute after another directory has begun.
+func TestRestore_DoesNotRecommendACopyOfARunningServer(t *testing.T) {
+	for _, makeCopy := range []string{"restore to copy", "backup --dir data copy"} {
+		t.Chdir(t.TempDir())
+		withArchive(t, "data", func(production *client.Client) {
+			appendShipped(t, production, 3, "to", 3)
+			original := glob(t, "to/*")[0]
+			wantRun(t, makeCopy, cmdline.ExitOK)
+			withArchive(t, "copy", func(staging *client.Client) { appendShipped(t, staging, 1, "to/*", 4) })
+			for _, source := range []string{"to", original} {
+				got := runTool("restore", source, "restored")
+				if strings.Contains(got.stderr, "replaced") || strings.Contains(got.stderr, "instead") {
+					t.Errorf("after %q, restore says %s", makeCopy, got.stderr)
+				}
+			}
+		})
+	}
+}
+
+func TestHistories_FencedStoreReplacesNothing(t *testing.T) {
+	written := archive.Activity{Point: archive.PointName{Entries: 1}}
+	origin := &archive.Origin{Cause: archive.CauseFenced, Found: []archive.Found{{Directory: "a/", Activity: written}}}
+	all := histories{{dir: "a/", Activity: written}, {dir: "b/", Activity: written, origin: origin}}
+	got := all.describe(objectstore.Target{Dir: "to"})
+	for _, want := range []string{"current; its origin", "to/b started, which is therefore the copy", "fenced; begun"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the list lacks %q:\n%s", want, got)
+		}
+	}
+}

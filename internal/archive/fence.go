@@ -1,0 +1,385 @@
+package archive
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/vfs"
+)
+
+// A Fence keeps a server on a copy of a data directory out of the archive of its running original. It lasts for one
+// history and one term of the leader of bucket 0, whose point writer works only while the fence holds the lease.
+//
+// A server that finds the lease of another holder writes claims, which a running holder answers in the lease. Only such
+// an answer proves a rival, because any other change may be the late Put of a dead process. Without an answer, the
+// server takes the lease. If two servers hold it all the same, the older holder keeps it.
+type Fence struct {
+	o       *Options
+	history uint64  // as the log has it
+	dir     string  // whose lease is wanted
+	cluster *Holder // what the nodes know of themselves; none until they have held a lease
+	id      uint64
+
+	state fenceState
+	lease Lease  // as it was last read
+	write *Lease // what the next probe stores, if anything
+	err   error  // of the last probe
+
+	probes      uint64 // how many have begun
+	ended       uint64 // the number of the latest one that has ended
+	probedAt    actor.Instant
+	isUrgent    bool   // the next probe does not wait for its time
+	unconfirmed *probe // see Confirm
+
+	// silence counts a period for each claim that was stored and has changed nothing. The clock would also count an
+	// outage of the target, during which the holder can't answer.
+	silence actor.Instant
+	hasHung bool // a probe has, so those of the holder may still hang
+
+	isEmpty           bool // see probe
+	isClaimUnreadable bool
+	release           uint64 // the number of the probe that releases the lease, or 0
+}
+
+type fenceState int
+
+const (
+	reading  fenceState = iota // no other holder has been found
+	claiming                   // another holder may be running
+	holding
+	fenced  // another holder has answered, so the directory is never written again
+	leaving // that holder has fallen silent, so another history has to begin
+)
+
+const (
+	probePeriodMax = 2 * actor.Second
+	// answerGrace leaves the holder time for an election, and for slow requests.
+	answerGrace = 3 * actor.Second
+	// timeoutMax bounds Lease.timeout, so that a long interval does not keep a restarted server waiting for hours.
+	timeoutMax = 60 * actor.Second
+	// fencedWaits is how many times longer a fenced store waits, so that it outlasts a restart of the holder.
+	fencedWaits = 4
+)
+
+// ClaimMax is more than a server needs to take the lease of a dead holder, if the target works.
+const ClaimMax = 15 * actor.Second
+
+func (o *Options) probePeriod() actor.Instant { return min(o.Interval, probePeriodMax) }
+
+func (o *Options) answerWait(period actor.Instant) actor.Instant {
+	return 3*period + cmp.Or(o.AnswerGrace, answerGrace)
+}
+
+// NewFence returns a fence. It sets cluster when it takes the lease, and the caller does when other nodes name one.
+func NewFence(o *Options, history uint64, cluster *Holder, r *actor.Rand) *Fence {
+	f := &Fence{
+		o: o, history: history, dir: Directory(o.Cluster, contested(history)), cluster: cluster, id: r.Uint64() | 1,
+		isUrgent: true,
+	}
+	if IsFenced(history) {
+		f.state = fenced
+	}
+	return f
+}
+
+// IsHolding says whether the directory may be written.
+func (f *Fence) IsHolding() bool { return f.state == holding }
+
+// IsPaused says whether another server may be writing the directory, so that all shippers have to stop.
+func (f *Fence) IsPaused() bool { return f.state != reading && f.state != holding }
+
+// NextHistory returns the number that the log has to get, or 0.
+func (f *Fence) NextHistory(r *actor.Rand) uint64 {
+	switch {
+	case f.state == leaving:
+		return NewHistory(r)
+	case f.state == fenced && !IsFenced(f.history):
+		return fencedFrom(f.history)
+	}
+	return 0
+}
+
+// Release lets the next start take the lease without a claim. It returns true once there is nothing to wait for.
+func (f *Fence) Release() (isDone bool) {
+	if f.state == holding && f.release == 0 {
+		f.release = f.probes + 1
+		f.planWrite(*f.cluster, f.lease.answered)
+		f.unconfirmed = nil
+	}
+	return f.state != holding || f.ended >= f.release
+}
+
+// A probe stores a claim or a lease, if it has one, and then reads both objects.
+type probe struct {
+	o           *Options
+	dir         string
+	number      uint64
+	checksStore bool // the target may be that of another store, which must get no object
+	newClaim    *claim
+	newLease    *Lease
+
+	lease              Lease
+	claim              claim
+	leaseErr, claimErr error // the object is missing, corrupt or refused
+	isEmpty            bool  // the directory has neither a lease nor objects
+}
+
+func (p *probe) run(store Store) (err error) {
+	if p.checksStore {
+		_, err = otherDirectories(store, p.o, p.dir)
+	}
+	if err == nil && p.newLease != nil {
+		err = putLayout(store, LeaseName(p.dir), leaseMagic, p.newLease.layout)
+	}
+	if err == nil && p.newClaim != nil {
+		err = putLayout(store, ClaimName(p.dir), claimMagic, p.newClaim.layout)
+	}
+	if err != nil {
+		return err
+	}
+	p.claim, p.claimErr = fetchLayout(store, ClaimName(p.dir), claimMagic, (*claim).layout)
+	if isOutage(p.claimErr) {
+		return p.claimErr
+	}
+	p.lease, p.leaseErr = FetchLease(store, p.dir)
+	if isOutage(p.leaseErr) {
+		return p.leaseErr
+	}
+	if p.leaseErr != nil && p.checksStore {
+		names, err := store.List(p.dir)
+		p.isEmpty = len(names) == 0
+		return err
+	}
+	return nil
+}
+
+// isOutage says whether a read has failed without telling anything about its object.
+func isOutage(err error) bool {
+	return err != nil && !errors.Is(err, vfs.ErrNotExist) && !isFlaw(asFlaw(err))
+}
+
+func (f *Fence) isProbeDue(now actor.Instant) bool {
+	period := f.o.probePeriod()
+	switch {
+	case f.unconfirmed != nil || f.state == leaving:
+		return false
+	case f.isUrgent:
+		return true
+	case f.ended < f.probes: // one request that hangs must not silence a holder
+		return f.state == holding && now >= f.probedAt+f.o.answerWait(period)/3
+	case f.state == claiming && f.silence < 0: // in a fixed rhythm, the claims of another copy could always hide these
+		return now >= f.probedAt+actor.Instant(actor.Mix(f.id+f.probes)%uint64(2*period))
+	}
+	return now >= f.probedAt+period
+}
+
+// Step returns the next job, or nil. Earlier jobs may still be running.
+func (f *Fence) Step(began actor.Instant) *Job {
+	if !f.isProbeDue(began) {
+		return nil
+	}
+	f.probes++
+	p := &probe{o: f.o, dir: f.dir, number: f.probes, newLease: f.write}
+	switch {
+	case f.write != nil && f.isClaimUnreadable:
+		p.newClaim = new(claim)
+	case f.write != nil || f.state == holding:
+	case f.state == claiming || f.state == fenced && f.lease.wait > 0:
+		p.newClaim = &claim{id: f.id, serial: f.probes}
+	default:
+		p.checksStore = true
+	}
+	f.probedAt = began
+	f.write, f.isUrgent = nil, false
+	return &Job{
+		owner: f,
+		run:   p.run,
+		done: func(now actor.Instant, err error) {
+			if p.number < f.ended {
+				return
+			}
+			f.ended = p.number
+			f.hasHung = f.hasHung || now-began > f.o.answerWait(f.o.probePeriod())
+			if err != nil {
+				f.err = err
+				return
+			}
+			f.unconfirmed = p
+		},
+	}
+}
+
+// Finish takes a job back.
+func (f *Fence) Finish(job *Job, now actor.Instant) { job.end(f, now) }
+
+// Unconfirmed returns the number of the probe that waits for [Fence.Confirm], or 0.
+func (f *Fence) Unconfirmed() uint64 {
+	if f.unconfirmed == nil {
+		return 0
+	}
+	return f.unconfirmed.number
+}
+
+// Confirm acts on a probe, once a read index from after its end has shown that this node still leads. Without that, a
+// deposed leader and its successor could take each other for rivals. time is the time of day.
+func (f *Fence) Confirm(number uint64, time int64) {
+	p := f.unconfirmed
+	if p == nil || p.number != number {
+		return
+	}
+	lastErr := f.err
+	f.unconfirmed, f.err = nil, nil
+	if f.state == reading && p.newLease != nil && errors.Is(p.leaseErr, ErrRefused) { // the keys may only write
+		p.lease, p.leaseErr = *p.newLease, nil
+	}
+	f.isClaimUnreadable = isFlaw(asFlaw(p.claimErr))
+	f.isEmpty = p.isEmpty
+	isMissing := p.isEmpty || errors.Is(p.leaseErr, vfs.ErrNotExist)
+	switch {
+	case f.state < fenced && f.isOwn(p):
+		f.hold(p)
+	case errors.Is(p.leaseErr, ErrRefused) && !isMissing: // an answer would go unnoticed
+		f.err = asFlaw(p.leaseErr)
+	case f.state == reading && (isMissing || p.lease.IsReleased):
+		f.take(p, time)
+	case f.state == fenced && isMissing && p.newClaim == nil: // the store was restored, or has another target
+		f.state = leaving
+	default:
+		f.awaitAnswer(p, time)
+	}
+	if f.write != nil { // a read does not show that the target takes objects again
+		f.err = lastErr
+	}
+}
+
+// isOwn says whether this cluster has written the lease, or is older than whoever has.
+func (f *Fence) isOwn(p *probe) bool {
+	if p.leaseErr != nil {
+		return f.cluster.ID != 0 && f.state != claiming
+	}
+	return p.lease.holder.ID == f.id || !p.lease.holder.isOlderThan(*f.cluster)
+}
+
+func (f *Fence) hold(p *probe) {
+	f.state, f.hasHung = holding, false
+	f.lease = p.lease
+	*f.cluster = f.cluster.Older(p.lease.holder)
+	if p.newLease == nil && (p.lease != f.leaseOf(*f.cluster, p.claim) || f.isClaimUnreadable) {
+		f.planWrite(*f.cluster, p.claim)
+	}
+}
+
+func (f *Fence) take(p *probe, time int64) {
+	if p.newLease == nil {
+		f.planWrite(cmp.Or(*f.cluster, Holder{Since: max(time, p.lease.holder.Since+1), ID: f.id}), p.claim)
+	}
+}
+
+func (f *Fence) leaseOf(holder Holder, answered claim) Lease {
+	return Lease{
+		IsReleased: f.release != 0, holder: holder, host: f.o.Host, serial: f.lease.serial, answered: answered,
+		wait: f.o.answerWait(f.o.probePeriod()), timeout: min(f.o.PutLimit(), timeoutMax),
+	}
+}
+
+func (f *Fence) planWrite(holder Holder, answered claim) {
+	lease := f.leaseOf(holder, answered)
+	lease.serial++
+	f.write, f.isUrgent = &lease, true
+}
+
+// awaitAnswer takes a probe that has found the lease of another holder.
+func (f *Fence) awaitAnswer(p *probe, time int64) {
+	if p.leaseErr != nil { // a running holder replaces the object
+		p.lease = Lease{wait: f.o.answerWait(probePeriodMax)}
+	}
+	if !f.IsPaused() {
+		f.state = claiming
+		f.write, f.isUrgent = nil, true
+	}
+	if p.lease.answered.id == f.id {
+		f.state = fenced
+	}
+	f.silence += f.o.probePeriod()
+	if p.lease != f.lease || p.newClaim == nil {
+		f.silence = -f.o.probePeriod() // the time counts from the next claim
+	}
+	f.lease = p.lease
+	wait := p.lease.wait
+	if f.state == fenced {
+		wait *= fencedWaits
+	}
+	if f.hasHung {
+		wait += p.lease.timeout
+	}
+	switch {
+	case f.silence < wait:
+	case f.state == fenced:
+		f.state = leaving
+	default:
+		f.silence = 0 // if the Put fails, the answer may have failed as well
+		f.take(p, time)
+	}
+}
+
+// A FenceStatus is what the nodes are told about a fence. They need a new ask when it changes.
+type FenceStatus struct {
+	Verdict  // none if the point writer decides
+	IsPaused bool
+	Holder   Holder
+	Warning  string
+}
+
+// Status returns the present status.
+func (f *Fence) Status() FenceStatus {
+	s := FenceStatus{IsPaused: f.IsPaused(), Holder: *f.cluster}
+	switch {
+	case f.state == holding:
+		s.Warning = f.o.TextOf(f.err)
+	case isFlaw(f.err):
+		s.Verdict = f.o.broken(f.err)
+	case f.state == reading && f.isEmpty:
+		s.Verdict = Verdict{Condition: event.ArchiveFilling, Flaw: f.o.TextOf(f.err)}
+	case f.err != nil || f.state == claiming:
+		s.Verdict = Verdict{Condition: event.ArchiveUnknown, Flaw: f.o.TextOf(f.err)}
+	case f.state >= fenced && f.lease.wait == 0:
+		s.Verdict = Verdict{Condition: event.ArchiveUnknown, Flaw: f.o.TextOf(errWasFenced)}
+	case f.state >= fenced:
+		s.Verdict = Verdict{Condition: event.ArchiveRival, Flaw: f.o.TextOf(f.errFenced())}
+	}
+	return s
+}
+
+var errWasFenced = errors.New("another server has written the archive of this store, and may still be running")
+
+func (f *Fence) errFenced() error {
+	where := ""
+	if f.lease.host != "" {
+		where = " on the host " + f.lease.host
+	}
+	return fmt.Errorf("this store ships nothing, because another server%s writes its archive %s: one of the two runs "+
+		"on a copy of the other's data directory. If this is the copy, start it without backup.to. Otherwise stop the "+
+		"other server, and this store begins a new archive by itself", where, strings.TrimSuffix(f.dir, "/"))
+}
+
+// AddTo completes the ask of the point writer.
+func (s *FenceStatus) AddTo(a *Ask) {
+	a.Holder, a.IsPaused = s.Holder, s.IsPaused
+	if s.Condition != "" {
+		a.State.Condition, a.State.Err = s.Condition, s.Flaw
+		a.Flaw, a.Ships = "", false
+	}
+	if s.Condition == event.ArchiveBroken {
+		a.Flaw = s.Flaw
+	}
+	if s.Condition == event.ArchiveRival || IsFenced(a.History) {
+		a.State.Directory = ""
+	}
+	if a.State.Err == "" {
+		(*warnings)(&a.State.Warnings).add(event.ArchiveUpkeep, s.Warning)
+	}
+}

@@ -1,0 +1,302 @@
+package archive_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/internal/archive"
+	"sierradb/internal/archive/archivetest"
+)
+
+// A contest runs the fences of several servers with one target, in virtual time.
+type contest struct {
+	*testing.T
+	target  archivetest.Memory
+	rand    *actor.Rand
+	now     actor.Instant
+	servers []*contender
+}
+
+// A contender is a server, and its connection to the target.
+type contender struct {
+	*archivetest.Memory
+	fence    *archive.Fence
+	holder   archive.Holder
+	hasHeld  bool
+	puts     int
+	latePuts []func() // those that have failed
+	hung     []*archive.Job
+
+	isOff, isDeposed, failsGets, failsPuts bool
+	hangs                                  int // so many further jobs
+}
+
+var (
+	errOutage    = errors.New("the target is down")
+	contestedDir = archive.Directory(uuid.UUID{}, 0)
+)
+
+func (s *contender) Get(name string) ([]byte, error) {
+	if s.failsGets {
+		return nil, errOutage
+	}
+	return s.Memory.Get(name)
+}
+
+func (s *contender) Put(name string, data []byte) error {
+	s.puts++
+	if s.failsPuts {
+		s.latePuts = append(s.latePuts, func() { _ = s.Memory.Put(name, data) })
+		return errOutage
+	}
+	return s.Memory.Put(name, data)
+}
+
+func (*contender) Delete(string) error {
+	panic("a fence must work with a target that refuses deletions")
+}
+
+const (
+	usualInterval = 5 * actor.Second
+	takeoverMax   = 11 * actor.Second // as the manual says
+	longTime      = 120 * actor.Second
+)
+
+// newContest returns a contest with a server that holds the lease.
+func newContest(t *testing.T, interval actor.Instant) (*contest, *contender) {
+	c := &contest{T: t, rand: actor.NewRand(1)}
+	original := c.start(interval, 0)
+	c.pass(actor.Second / 5)
+	c.wantHolding(original)
+	return c, original
+}
+
+func (c *contest) start(interval actor.Instant, history uint64) *contender {
+	s := &contender{Memory: &c.target}
+	s.fence = archive.NewFence(&archive.Options{Interval: interval, Host: "db1"}, history, &s.holder, c.rand)
+	c.servers = append(c.servers, s)
+	return s
+}
+
+func (c *contest) pass(d actor.Instant) {
+	for end := c.now + d; c.now < end; c.now += 50 * actor.Millisecond {
+		for i, s := range c.servers {
+			if !s.isOff {
+				s.step(c.now, int64(1e12-i*1e7)) // the clock of each later server is further behind
+			}
+		}
+	}
+}
+
+func (s *contender) step(now actor.Instant, time int64) {
+	if job := s.fence.Step(now); job != nil && s.hangs > 0 {
+		s.hangs--
+		s.hung = append(s.hung, job)
+	} else if job != nil {
+		job.Run(s)
+		s.fence.Finish(job, now)
+	}
+	if !s.isDeposed {
+		s.fence.Confirm(s.fence.Unconfirmed(), time)
+	}
+	s.hasHeld = s.hasHeld || s.fence.IsHolding()
+}
+
+func (c *contest) wantHolding(s *contender) {
+	c.Helper()
+	if !s.fence.IsHolding() {
+		c.Fatalf("the server is locked out: %+v", s.fence.Status())
+	}
+}
+
+func (c *contest) wantFenced(s *contender) {
+	c.Helper()
+	status := s.fence.Status()
+	if s.hasHeld || status.Condition != event.ArchiveRival || !strings.Contains(status.Flaw, "on the host db1") ||
+		s.fence.NextHistory(c.rand)%2 == 1 {
+		c.Fatalf("the copy has held the lease: %t; it says %+v", s.hasHeld, status)
+	}
+}
+
+func TestFence_UnequalIntervals(t *testing.T) {
+	intervals := []actor.Instant{100 * actor.Millisecond, usualInterval, 3600 * actor.Second}
+	for _, ofOriginal := range intervals {
+		for _, ofCopy := range intervals {
+			c, original := newContest(t, ofOriginal)
+			original.hangs = 1
+			copied := c.start(ofCopy, 0)
+			c.pass(longTime)
+			c.wantFenced(copied)
+			c.wantHolding(original)
+		}
+	}
+}
+
+// The claims of the second copy may hide those of the first one.
+func TestFence_TwoCopies(t *testing.T) {
+	c, _ := newContest(t, usualInterval)
+	first, second := c.start(usualInterval, 0), c.start(usualInterval, 0)
+	c.pass(longTime)
+	c.wantFenced(second)
+	c.wantFenced(first)
+}
+
+func TestFence_CopyLeavesOnceTheRivalIsSilent(t *testing.T) {
+	c, original := newContest(t, usualInterval)
+	copied := c.start(usualInterval, 0)
+	c.pass(takeoverMax)
+	history := copied.fence.NextHistory(c.rand)
+	original.isOff, copied.isOff = true, true
+	copied = c.start(usualInterval, history)
+	c.pass(takeoverMax)
+	original = c.start(usualInterval, 0)
+	c.pass(longTime)
+	c.wantHolding(original)
+	c.wantFenced(copied)
+
+	original.isOff = true
+	c.pass(4 * takeoverMax)
+	if next := copied.fence.NextHistory(c.rand); next == 0 || archive.IsFenced(next) || copied.hasHeld {
+		t.Errorf("the copy wants the history %x, and has held the lease: %t", next, copied.hasHeld)
+	}
+}
+
+func TestFence_Restarts(t *testing.T) {
+	c, killed := newContest(t, usualInterval)
+	killed.isOff = true
+	stopped := c.start(usualInterval, 0)
+	c.pass(takeoverMax)
+	c.wantHolding(stopped)
+
+	for !stopped.fence.Release() {
+		c.pass(1)
+	}
+	stopped.isOff = true
+	deposed := c.start(usualInterval, 0)
+	c.pass(actor.Second / 5)
+	c.wantHolding(deposed)
+
+	deposed.isDeposed = true
+	informed := c.start(usualInterval, 0)
+	informed.holder = deposed.holder
+	c.pass(1)
+	c.wantHolding(informed)
+
+	informed.isDeposed = true
+	uninformed := c.start(usualInterval, 0)
+	c.pass(takeoverMax)
+	c.wantHolding(uninformed)
+}
+
+func TestFence_LatePutsProveNoRival(t *testing.T) {
+	for _, pause := range []actor.Instant{3 * actor.Second, 20 * actor.Second} { // before the takeover, and after it
+		c, killed := newContest(t, usualInterval)
+		killed.failsPuts = true
+		copied := c.start(usualInterval, 0)
+		for len(killed.latePuts) < 3 {
+			c.pass(1)
+		}
+		killed.isOff, copied.isOff = true, true
+		restarted := c.start(usualInterval, 0)
+		for _, put := range killed.latePuts {
+			c.pass(pause)
+			put()
+		}
+		c.pass(2 * takeoverMax)
+		c.wantHolding(restarted)
+	}
+}
+
+func TestFence_OutageIsNoSilence(t *testing.T) {
+	for _, failsGets := range []bool{false, true} {
+		c, original := newContest(t, usualInterval)
+		copied := c.start(usualInterval, 0)
+		c.pass(actor.Second / 5)
+		for _, s := range c.servers {
+			s.failsGets, s.failsPuts = failsGets, true
+		}
+		c.pass(longTime)
+		c.wantHolding(original)
+		for _, s := range slices.Backward(c.servers) {
+			s.failsGets, s.failsPuts = false, false
+			c.pass(5 * actor.Second)
+		}
+		c.wantFenced(copied)
+	}
+}
+
+func TestFence_HolderHangsLongerThanTheCopy(t *testing.T) {
+	c, original := newContest(t, usualInterval)
+	original.isOff = true
+	copied := c.start(usualInterval, 0)
+	copied.hangs = 1
+	c.pass(30 * actor.Second)
+	copied.hung[0].Run(copied)
+	copied.fence.Finish(copied.hung[0], c.now)
+	c.pass(archive.PutLimit(usualInterval))
+	original.isOff = false
+	c.pass(takeoverMax)
+	c.wantFenced(copied)
+}
+
+func TestFence_OlderHolderReturns(t *testing.T) {
+	c, original := newContest(t, usualInterval)
+	original.failsGets, original.failsPuts = true, true
+	copied := c.start(usualInterval, 0)
+	c.pass(takeoverMax)
+	c.wantHolding(copied)
+	original.failsGets, original.failsPuts = false, false
+	c.pass(5 * actor.Second)
+	copied.hasHeld = false
+	c.pass(longTime)
+	c.wantHolding(original)
+	c.wantFenced(copied)
+}
+
+func TestFence_ReplacesCorruptObjects(t *testing.T) {
+	for _, isRunning := range []bool{false, true} {
+		c, original := newContest(t, usualInterval)
+		original.isOff = !isRunning
+		origin := contestedDir + archive.OriginName
+		for _, name := range []string{origin, archive.LeaseName(contestedDir), archive.ClaimName(contestedDir)} {
+			if err := c.target.Put(name, []byte("corrupt")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		next := c.start(usualInterval, 0)
+		c.pass(takeoverMax)
+		if isRunning {
+			c.wantFenced(next)
+		} else {
+			c.wantHolding(next)
+		}
+	}
+}
+
+// A target that keeps versions would get one with each Put.
+func TestFence_LoneHolderWritesOnce(t *testing.T) {
+	c, original := newContest(t, usualInterval)
+	c.pass(longTime)
+	if original.puts != 1 {
+		t.Errorf("the holder has sent %d objects", original.puts)
+	}
+}
+
+func TestFence_ErrorOfAFullTargetLasts(t *testing.T) {
+	c := &contest{T: t, rand: actor.NewRand(1)}
+	s := c.start(usualInterval, 0)
+	s.failsPuts = true
+	c.pass(actor.Second)
+	for c.now < takeoverMax {
+		c.pass(1)
+		if status := s.fence.Status(); status.Condition != event.ArchiveFilling || status.Flaw == "" {
+			t.Fatalf("the server says %+v", status)
+		}
+	}
+}

@@ -1,0 +1,115 @@
+package virtual
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"sierradb/client"
+	"sierradb/core/actor"
+	"sierradb/internal/archive"
+	"sierradb/internal/archive/archivetest"
+	"sierradb/node"
+)
+
+// targetLink is the way of one site to the target of the archive. The target refuses deletions.
+type targetLink struct {
+	*archivetest.Memory
+	isCut           atomic.Bool
+	claims, changes atomic.Int64
+}
+
+func (l *targetLink) Within(actor.Instant) archive.Store { return l }
+
+func (l *targetLink) Put(name string, data []byte) error {
+	switch {
+	case l.isCut.Load():
+		return errors.New("the target is unreachable")
+	case strings.HasPrefix(name, archive.ClaimName("")):
+		l.claims.Add(1)
+	default:
+		l.changes.Add(1)
+	}
+	return l.Memory.Put(name, data)
+}
+
+func (l *targetLink) Delete(string) error {
+	l.changes.Add(1)
+	return archive.ErrRefused
+}
+
+// awaitArchive waits until the state of the archive has a text.
+func (r *run) awaitArchive(db *client.Client, field, text string) {
+	r.Helper()
+	r.eventually(func() error {
+		state, err := db.Do(r.Context(), "ECLUSTER", "STATE")
+		backup, _ := state.Get("backup")
+		if got, _ := backup.Get(field); err == nil && !strings.Contains(got.Text(), text) {
+			return fmt.Errorf("the %s of the archive lacks %q: %s", field, text, &backup)
+		}
+		return err
+	})
+}
+
+// Copies of all nodes reach the target, but not production. They may start while production can't write the target.
+func TestArchive_FencesCopiesOfAllNodes(t *testing.T) {
+	// The compressor makes a channel at its first use, which must not belong to the virtual time of one run.
+	db, err := node.OpenMemory(node.Options{Archive: new(archivetest.Memory), SegmentSize: node.SegmentSizeMin})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+	isOutage := false
+	eachSeed(t, func(r *run) {
+		isOutage = !isOutage
+		target := new(archivetest.Memory)
+		own, copied := &targetLink{Memory: target}, &targetLink{Memory: target}
+		production, staging := newCluster(r, 3), newCluster(r, 3)
+		production.options.Archive, production.options.ArchiveInterval = own, time.Second
+		staging.options, staging.syncTime = production.options, production.syncTime
+		staging.options.Archive = copied
+		original := production.start().client("production")
+		r.awaitArchive(original, "state", "ok")
+		for i, m := range production.machines {
+			m.stop()
+			production.boot(m)
+			r.awaitArchive(production.clientOf("operator", m), "state", "ok")
+			staging.machines = append(staging.machines, staging.newMachine(fmt.Sprint("copy", i), i, nil))
+		}
+		r.waitUpTo(3 * time.Second)
+		if n := own.claims.Load(); n > 2 { // a new leader may ask before the other nodes have named the holder
+			r.Errorf("a rolling restart has taken %d claims", n)
+		}
+
+		for i, m := range staging.machines {
+			m.disk = production.machines[i].disk.Clone()
+		}
+		own.isCut.Store(isOutage)
+		introduce(staging.machines)
+		r.Cleanup(func() { atOnce(staging.machines, (*machine).stop) })
+		staging.boot(staging.machines...)
+		tester := staging.client("staging")
+		if isOutage {
+			r.awaitArchive(tester, "state", "ok")
+			own.isCut.Store(false)
+		}
+		r.awaitArchive(tester, "error", "this store ships nothing")
+		if isOutage {
+			copied.changes.Store(0)
+		}
+		for i := range 8 {
+			_, err := tester.Append(r.Context(), client.NewEvent{Stream: fmt.Sprint("test-", i), Name: "Tried"})
+			r.must(err)
+			r.waitUpTo(time.Second)
+		}
+		if n := copied.changes.Load(); n > 0 {
+			r.Errorf("the copies have sent %d changes", n)
+		}
+		r.awaitArchive(original, "state", "ok")
+	})
+}
