@@ -138,6 +138,7 @@ var properties = []Property{
 		"When an operator gives up corrupt entries, all partitions take appends again, and nothing else is missing."},
 	{"D6 backup", "A restored backup opens, and has of each bucket the beginning of its log, " +
 		"with everything that was acknowledged before the backup began."},
+	{"D6 split", "After a split of the buckets, positions and groups go on exactly, or get WRONGPOS."},
 	{"D6 buckets", "A restore to another number of buckets keeps events, their order, deletions and retention policies."},
 	{"D6 damage is left alone", "Recovery changes no byte of a bucket that is corrupt."},
 	{"D6 damage is mended", "A node of a cluster repairs what a read finds corrupt, while it serves."},

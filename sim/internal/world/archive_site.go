@@ -24,6 +24,7 @@ import (
 // not that of the model, so it has a scheduler of its own, which follows the world's. It suffers no faults, and the
 // checks see only its requests and what it says about its archive.
 type site struct {
+	faultless
 	a     *Archive
 	kind  siteKind
 	sched *sched.Sched
@@ -72,10 +73,8 @@ func (a *Archive) startSite(kind siteKind, servers []siteServer, ahead int64) *s
 	w.Counters.Add("second sites on "+string(kind), 1)
 	s := &site{a: a, kind: kind, began: w.Sched.Now(), isIdle: kind == siteTwin, servers: servers}
 	s.nodesHaveShipped = a.watchShipping()
-	s.sched = sched.New(a.rand.Uint64(), sched.Options{
-		Knobs:       sched.Knobs{TellMax: 100 * actor.Microsecond, TurnMax: 100 * actor.Microsecond},
-		Environment: s, Entropy: w.options.Entropy, Stack: w.options.Stack, Stepped: s.stepped,
-	})
+	s.faultless = faultless{w, "the second site"}
+	s.sched = s.newSched(a.rand.Uint64(), sched.Options{Environment: s, Stepped: s.stepped})
 	for range w.Machines {
 		s.processes = append(s.processes, s.sched.NewProcess(max(w.Members[0].Process.Wall()+ahead, 0)))
 	}
@@ -223,19 +222,6 @@ func (s *site) Delete(name string) error {
 // Within implements [archive.Store].
 func (s *site) Within(actor.Instant) archive.Store { return s }
 
-// Barrier implements [sched.Environment].
-func (*site) Barrier(*sched.Process, actor.ID, *actor.Barrier) sched.Sync {
-	return sched.Sync{After: actor.Millisecond, Done: func() error { return nil }}
-}
-
-// Halt implements [sched.Environment].
-func (s *site) Halt(p *sched.Process, id actor.ID, reason string) { s.a.w.Halt(p, id, reason) }
-
-// Panicked implements [sched.Environment].
-func (s *site) Panicked(p *sched.Process, id actor.ID, what string, stack []byte) {
-	s.a.w.Panicked(p, id, what+" at the second site", stack)
-}
-
 // Send implements [sched.Environment].
 func (s *site) Send(_ *sched.Process, _ actor.ID, m *actor.Send) (*sched.Process, []actor.Instant) {
 	if int(m.Node) >= len(s.processes) {
@@ -243,11 +229,3 @@ func (s *site) Send(_ *sched.Process, _ actor.ID, m *actor.Send) (*sched.Process
 	}
 	return s.processes[m.Node], []actor.Instant{s.sched.Now() + actor.Millisecond}
 }
-
-// A site has no clients and no faults, so the rest of [sched.Environment] has nothing to do.
-
-func (*site) Output(*sched.Process, actor.ID, *actor.Effects) {}
-func (*site) BarrierDone(*sched.Process, actor.ID, error)     {}
-func (*site) Crashed(*sched.Process, *sched.Crash)            {}
-func (*site) Observe(*sched.Process, any)                     {}
-func (*site) Mark(string)                                     {}

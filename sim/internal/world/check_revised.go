@@ -76,6 +76,7 @@ func (c *revisionCheck) check() {
 	c.Violate(c.checkUntil())
 	if c.rand.Chance(1, 3) {
 		c.Violate(c.checkRebucket())
+		c.Violate(c.checkSplit())
 	}
 }
 
