@@ -32,8 +32,25 @@ func TestRecoveryPage(t *testing.T) {
 }
 
 // followPage runs the sh blocks of a page in one shell, as a reader does. Each block must succeed, and print what the
-// text block after it shows, or nothing if there is none. Only the port differs from the page.
-func followPage(t *testing.T, path string) {
+// text block after it shows, or nothing if there is none. Only the ports differ from the page.
+func followPage(t *testing.T, path string) { followPageWith(t, path, make(pagePorts), func(string) {}) }
+
+// pagePorts has a free port for each port of a page.
+type pagePorts map[string]string
+
+var pagePort = regexp.MustCompile(`\b(909|710)\d\b`)
+
+func (ports pagePorts) replace(t *testing.T, text string) string {
+	return pagePort.ReplaceAllStringFunc(text, func(port string) string {
+		if ports[port] == "" {
+			_, ports[port], _ = net.SplitHostPort(freeAddr(t))
+		}
+		return ports[port]
+	})
+}
+
+// followPageWith is followPage, and calls done after each block.
+func followPageWith(t *testing.T, path string, ports pagePorts, done func(script string)) {
 	redisCLI(t)
 	for _, tool := range []string{"bash", "jq", "openssl"} {
 		if _, err := exec.LookPath(tool); err != nil && clientsWanted() {
@@ -46,11 +63,7 @@ func followPage(t *testing.T, path string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, port, err := net.SplitHostPort(freeAddr(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	blocks := codeBlock.FindAllStringSubmatch(strings.ReplaceAll(string(text), "9090", port), -1)
+	blocks := codeBlock.FindAllStringSubmatch(ports.replace(t, string(text)), -1)
 	if len(blocks) == 0 {
 		t.Fatalf("%s has no commands", path)
 	}
@@ -70,6 +83,7 @@ func followPage(t *testing.T, path string) {
 		if got := sh.run(t, script); !matches(strings.ReplaceAll(shown, "...", "<any>"), got) {
 			t.Fatalf("%s\nprints\n%s\nbut the page shows\n%s", script, got, shown)
 		}
+		done(script)
 	}
 }
 

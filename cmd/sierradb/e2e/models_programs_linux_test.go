@@ -28,6 +28,7 @@ func TestReadModels(t *testing.T) {
 	parts.Go(func() { t.Run("faults", func(t *testing.T) { runModelFaults(t, programs, startPostgres(t)) }) })
 	parts.Wait()
 	t.Run("frameworks", func(t *testing.T) { runModelFrameworks(t, programs, startPostgres(t)) })
+	t.Run("split", func(t *testing.T) { runSplitDrill(t, programs, startPostgres(t)) })
 }
 
 // clientDrivers has one driver for each client.
