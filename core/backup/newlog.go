@@ -17,6 +17,8 @@ import (
 const (
 	// tableEvents is how many events the index of a new log keeps in memory.
 	tableEvents = 1 << 15
+	// waitingMax is how many bytes of entries wait for one write. A split writes up to 32 logs at once.
+	waitingMax = 256 << 10
 	// firstTerm is that of all its entries. Nothing that the old logs say of leaders and members is taken over.
 	firstTerm = split.Term
 )
@@ -76,7 +78,7 @@ func (l *newLog) add(
 }
 
 // isDue says whether enough entries wait to be written.
-func (l *newLog) isDue() bool { return int64(len(l.data)) >= min(writeMax, l.segmentSize) }
+func (l *newLog) isDue() bool { return int64(len(l.data)) >= min(waitingMax, l.segmentSize) }
 
 // write appends and indexes the entries that wait.
 func (l *newLog) write() error {
