@@ -37,7 +37,6 @@ type Scan struct {
 	idOrder     []uuid.UUID
 	last        uint64 // entry
 	lastSegment uint64 // that has it
-	segments    int    // that hold entries
 }
 
 type streamID struct {
@@ -111,7 +110,6 @@ func (s *Scan) readFile(disk vfs.FS, name string, number uint64, seed uint32, up
 				"the frames before hold other events", name, next.Partition, next.Sequence)
 		}
 	}
-	s.segments++
 	for s.last < upto {
 		frame, flaw, err := scan.Frame(off)
 		if err != nil || off >= scan.Size() {
