@@ -31,7 +31,8 @@ func splitAdvice(state client.Value) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("advice: the store has %s for %d nodes, so some nodes have no bucket to lead. Split the "+
-		"buckets early, because that needs an outage which grows with the store: see docs/operating/more-buckets.md",
+		"buckets early if partition.count allows it, because that needs an outage which grows with the store: "+
+		"see docs/operating/more-buckets.md",
 		cmdline.Plural(len(buckets.Elems), "bucket"), nodes)}
 }
 
