@@ -21,6 +21,7 @@ class Connection(sqlite3.Connection):
     """Has a socket, as a connection to PostgreSQL does, and can lose the reply to one statement."""
 
     wire: socket.socket
+    failed: sqlite3.Cursor
     replies_left = -1
 
     def fileno(self) -> int:
@@ -37,6 +38,7 @@ class Cursor(sqlite3.Cursor):
         super().execute(*arguments)
         self.connection.replies_left -= 1
         if self.connection.replies_left == -1:
+            self.connection.failed = self
             raise TimeoutError
         return self
 
@@ -104,6 +106,8 @@ def test_a_lost_reply_proves_nothing(db: SierraDB, sql: Connection) -> None:
     for lost in range(15):
         sql.replies_left = lost
         db.read_model(f"m{lost}", lambda: nullcontext(sql), add).catch_up()
+        with pytest.raises(sqlite3.ProgrammingError, match="closed cursor"):
+            sql.failed.fetchall()
     assert sql.replies_left >= 0  # each statement has had its turn
     sql.replies_left = -1
     assert names(sql) == ["One"] * 15

@@ -168,17 +168,22 @@ class Session:
 
     async def execute(self, statement: str) -> int:
         """Returns the number of changed rows."""
+        async with self._executed(statement) as cursor:
+            return int(cursor.rowcount)
+
+    @asynccontextmanager
+    async def _executed(self, statement: str) -> AsyncIterator[Any]:
         cursor = await result_of(self.driver.cursor())
-        await result_of(cursor.execute(statement))
-        count: int = cursor.rowcount
-        await result_of(cursor.close())
-        return count
+        try:
+            await result_of(cursor.execute(statement))
+            yield cursor
+        finally:
+            with suppress(Exception):  # an open cursor of SQLite keeps its lock, even after its connection is closed
+                await result_of(cursor.close())
 
     async def text(self, query: str) -> str:
-        cursor = await result_of(self.driver.cursor())
-        await result_of(cursor.execute(query))
-        (row,) = await result_of(cursor.fetchall())
-        await result_of(cursor.close())
+        async with self._executed(query) as cursor:
+            (row,) = await result_of(cursor.fetchall())
         (value,) = row.values() if isinstance(row, dict) else row
         return str(value)
 
