@@ -7,6 +7,7 @@ form differs between drivers: the characters of names and positions are checked 
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
+from functools import partial
 from typing import Any, NamedTuple
 
 from ._events import Duration, SierraError, seconds
@@ -49,7 +50,7 @@ class Checkpoint:
         if not 0.001 <= idle_timeout <= 86400:
             raise ValueError(f"idle_timeout must be between a millisecond and a day, got {idle_timeout} seconds")
         self.name = name
-        self.borrow = lambda: borrow(connect, awaits)
+        self.borrow = partial(borrow, connect, awaits)
         self.idle_millis = round(idle_timeout * 1000)
         self.creates = check_flag("create_table", create_table)
         self.table = _Table()  # as the last run has resolved it
