@@ -32,7 +32,7 @@ import (
 //	7  a store may be of format 6: see Format6
 //	8  a store may be of format 7: see Format7
 //	9  reports name stalled compactions, and commit times that are ahead; forwarded appends name heavy senders
-//	10 a node tells a copy of another node that its original is running
+//	10 handshakes refuse copies; reports name rejected users, archivers their lease; see LogPoints, OrderingReads
 //
 // So a later version adds a field at the end of a message, behind all others, and names in actor.Send.Basic how much of
 // it was there in version 1. If the message ends with a list of unknown length, a zero comes first, where the next item
