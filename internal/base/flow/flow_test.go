@@ -49,19 +49,39 @@ func TestQueue_SmallAppendPassesPipelines(t *testing.T) {
 	}
 }
 
+func TestQueue_SmallAppendPassesPipelinesOfLargeOnes(t *testing.T) {
+	q := fullQueue()
+	for n := range uint32(1200) {
+		q.Offer(0, request(1+n%400, 4*creditsMin))
+	}
+	q.Tick(0)
+	for range 200 {
+		q.Next(0)
+	}
+	q.Offer(0, request(999, 1))
+	if r := q.Next(0); r.From != sessionID(999) {
+		t.Errorf("%s comes first", r.From)
+	}
+}
+
 func TestQueue_LargeAppendWaitsOnlyForTheCreditsOfOthers(t *testing.T) {
 	const pipelines, events = 300, 100
-	q := fullQueue()
-	for n := range uint32(50 * pipelines) {
-		q.Offer(0, request(1+n%pipelines, events))
-	}
-	q.Offer(0, request(999, len(manyEvents)))
-	passed := 0
-	for q.Next(0).From != sessionID(999) {
-		passed += events
-	}
-	if passed > pipelines*(creditsMin+events) {
-		t.Errorf("it waits for %d events of each pipeline", passed/pipelines)
+	for _, before := range []uint32{0, pipelines} {
+		q := fullQueue()
+		for n := range uint32(50 * pipelines) {
+			if n == before {
+				q.Offer(0, request(999, len(manyEvents)))
+			}
+			q.Offer(0, request(1+n%pipelines, events))
+		}
+		q.Tick(0)
+		passed := 0
+		for q.Next(0).From != sessionID(999) {
+			passed += events
+		}
+		if passed > pipelines*(creditsMin+events) {
+			t.Errorf("behind %d pipelines, it waits for %d events of each", before, passed/pipelines)
+		}
 	}
 }
 

@@ -27,7 +27,7 @@ type Queue struct {
 const (
 	servedUnit = 1 << 16
 	// awaitedMax is how much work of all other senders a large append lets pass, if their credits are not more.
-	awaitedMax = 8 * TurnWork
+	awaitedMax = 2 * TurnWork
 )
 
 // senderKey names a sender. The calls of an embedding program have no order, so each is a sender of its own.
@@ -85,9 +85,12 @@ func (q *Queue) Offer(now actor.Instant, r *Request) (isAdmitted bool) {
 	return false
 }
 
-// dueOf bounds the wait of a large append, which would not get its share of hundreds of senders before its deadline.
-func (q *Queue) dueOf(r *Request) uint64 {
-	return q.served + uint64(min(r.work, max(awaitedMax/q.sharing(), creditsMin)))*servedUnit
+func (q *Queue) dueOf(r *Request) uint64 { return q.served + q.countedWork(r) }
+
+// countedWork returns what an append counts in the shares, times servedUnit. A large one counts as less than it is,
+// because it would not get its share of hundreds of senders before its deadline.
+func (q *Queue) countedWork(r *Request) uint64 {
+	return uint64(min(r.work, max(awaitedMax/q.sharing(), creditsMin))) * servedUnit
 }
 
 // sharing returns how many senders share the bucket. A session that waits for its credits is about to return.
@@ -119,7 +122,7 @@ func (q *Queue) HasWorkedFor(now, d actor.Instant) bool {
 // Next admits the append whose turn it is, with or without room. The queue must not be empty.
 func (q *Queue) Next(now actor.Instant) Request {
 	s := q.senders[0]
-	q.served += uint64(s.waiting[0].work)*servedUnit/uint64(q.sharing()) + 1
+	q.served += q.countedWork(&s.waiting[0])/uint64(q.sharing()) + 1
 	r := q.take(s)
 	r.Ticket = q.limit.admit(now, r.weight())
 	return r
@@ -165,6 +168,10 @@ func (q *Queue) Drop(session actor.ID) {
 func (q *Queue) Tick(now actor.Instant) (expired []Request) {
 	isStalled := q.limit.isStalled(now)
 	for _, s := range slices.Clone(q.senders) {
+		if due := q.dueOf(&s.waiting[0]); due < s.due { // further senders have come since a large append did
+			s.due = due
+			heap.Fix(&q.senders, s.index)
+		}
 		for len(s.waiting) > 0 && now >= s.waiting[0].Deadline {
 			expired = append(expired, q.take(s))
 		}
