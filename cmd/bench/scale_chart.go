@@ -30,8 +30,8 @@ func (costs scaleCosts) curves(sizes []int) []curve {
 	for _, op := range operations {
 		c := curve{legend: op.legend}
 		for _, work := range costs[op.name] {
-			if work.busiest() > 0 {
-				c.factors = append(c.factors, costs[op.name][0].busiest()/work.busiest())
+			if micros := work.busiest(); micros > 0 {
+				c.factors = append(c.factors, costs[op.name][0].busiest()/micros)
 			}
 		}
 		if op.legend != "" && len(c.factors) == len(sizes) {

@@ -1,12 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"sierradb/client"
 )
@@ -113,11 +113,13 @@ func stepByStep(ctx context.Context, s *service, call func(int) error) error {
 }
 
 func inParallel(count int, work func(int) error) error {
-	var all errgroup.Group
+	errs := make([]error, count)
+	var all sync.WaitGroup
 	for i := range count {
-		all.Go(func() error { return work(i) })
+		all.Go(func() { errs[i] = work(i) })
 	}
-	return all.Wait()
+	all.Wait()
+	return cmp.Or(errs...)
 }
 
 func (s *service) append(ctx context.Context, db *client.Client) error {
