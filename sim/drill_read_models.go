@@ -125,9 +125,16 @@ func (w *runner) drillReadModels(*world.Client) {
 	}
 	d.writer = w.AddClient(w.NextMember(d.node, 1).Index)
 	d.countMessages()
-	d.addModels(0, 100, 1000)
+	d.addModels(100) // alone at first, since the polls of others would hide that it has left one out
 	d.loseFrames()
+	d.addModels(0, 1000)
+	subscriber := d.AddClient(d.node.Index)
+	subscriber.Queue = []*world.Request{subscriber.Gen.Understood("EPSUB", "*", "FROM", "LATEST")}
+	d.RunClient(subscriber, "D8 liveness", "EPSUB is not answered")
+	d.loseFrames()
+	d.delayAnswers()
 	d.deposeLeader()
+	subscriber.Disconnect()
 	d.endModels()
 }
 
@@ -161,19 +168,28 @@ func (d *readerDrill) appendTo(bucket int) {
 // loseFrames lets polls pass, but not the events of a remote bucket. An effect of those follows in any bucket.
 func (d *readerDrill) loseFrames() {
 	const lossTime = 400 * actor.Millisecond
-	subscriber := d.AddClient(d.node.Index)
-	subscriber.Queue = []*world.Request{subscriber.Gen.Understood("EPSUB", "*", "FROM", "LATEST")}
-	d.RunClient(subscriber, "D8 liveness", "EPSUB is not answered")
-	for range 4 {
+	for _, pause := range []actor.Instant{0, lossTime} {
 		cause := world.Choose(d.Rand, d.remote...)
 		d.SettledAt = 0
 		d.Net.CutBulk(d.LeaderOf(cause).Index, d.node.Index, d.Sched.Now()+lossTime)
 		d.appendTo(cause)
-		d.Pass(world.Choose(d.Rand, 0, 0, lossTime/2))
+		d.Pass(pause)
 		d.appendTo(d.Rand.Intn(d.Knobs.Buckets))
 		d.Pass(3 * lossTime)
 	}
-	subscriber.Disconnect()
+}
+
+// delayAnswers lets causes and their effects follow each other while the answers of a remote bucket are on their way.
+func (d *readerDrill) delayAnswers() {
+	const delay = 150 * actor.Millisecond // polls still succeed
+	cause := world.Choose(d.Rand, d.remote...)
+	until := d.Sched.Now() + 3*actor.Second
+	d.SettledAt = 0
+	d.Net.Slow(d.LeaderOf(cause).Index, d.node.Index, until, delay)
+	for d.Sched.Now() < until && !d.Over() {
+		d.appendTo(cause)
+		d.appendTo(d.Rand.Intn(d.Knobs.Buckets))
+	}
 }
 
 // deposeLeader cuts the leader of a remote bucket off from its followers. For a while it still answers as the leader.
