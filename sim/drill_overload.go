@@ -203,7 +203,9 @@ func (o *overload) appendLightly(l *world.Line) {
 	}
 	sent := o.Sched.Now()
 	words := []string{"EAPPEND", "light-" + o.key, "Paid"}
+	pause := lightPause
 	if o.lightEvents > 0 {
+		pause = 2 * actor.Second // or these clients alone would overload the leader
 		words = transactionOf(o.lightEvents)(o, o.connections)
 	}
 	l.Send(func(reply resp3.Value) {
@@ -214,7 +216,7 @@ func (o *overload) appendLightly(l *world.Line) {
 			o.Violate(o.violated("a light client of node %d is answered %s after %s, expected success within %s",
 				l.Machine.Index, cmp.Or(world.ErrorCode(reply), "with success"), model.Seconds(waited), model.Seconds(most)))
 		}
-		o.Sched.After(lightPause, func() { o.appendLightly(l) })
+		o.Sched.After(pause, func() { o.appendLightly(l) })
 	}, words...).OfScenario = true
 }
 
