@@ -9,6 +9,8 @@ import (
 const (
 	// fullFor is how long the pools make do with their open connections after a node has refused another one.
 	fullFor = 5 * time.Second
+	// roomWait is how long a caller waits for the place of a retired connection before it tries other nodes.
+	roomWait = time.Second
 	// idleAfter is how long a connection that the client can do without stays open at least.
 	idleAfter = 10 * time.Second
 )
@@ -26,8 +28,15 @@ func (c *Client) wasFullLately() bool {
 	return at != nil && time.Since(*at) < fullFor
 }
 
-// makeRoom gives up a shared connection for a caller that has none, and reports whether there was one to spare.
-func (c *Client) makeRoom() bool { return c.probes.shrink() || c.pool.shrink() }
+// makeRoom gives up a shared connection for a caller that has none, and reports whether that caller can hope for its
+// place. The place is free only once the commands on that connection have their replies.
+func (c *Client) makeRoom() bool {
+	if c.probes.shrink() || c.pool.shrink() {
+		c.shrunkAt.Store(new(time.Now()))
+	}
+	at := c.shrunkAt.Load()
+	return at != nil && time.Since(*at) < roomWait
+}
 
 // shrink retires a connection unless that is the only one, and reports whether it has done so.
 func (p *pool) shrink() bool {
