@@ -137,7 +137,7 @@ func (sh *shell) run(t *testing.T, script string) string {
 	t.Helper()
 	const end = "end of the script, status "
 	fmt.Fprintf(sh.input, "{\n%s} < /dev/null\necho %s$?\n", script, end)
-	sh.output.SetReadDeadline(time.Now().Add(2 * patience))
+	sh.output.SetReadDeadline(time.Now().Add(6 * patience)) // a script may wait for the moves of a cluster
 	var printed strings.Builder
 	for {
 		line, err := sh.lines.ReadString('\n')
