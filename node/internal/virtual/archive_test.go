@@ -10,7 +10,10 @@ import (
 
 	"sierradb/client"
 	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/internal/archive"
+	"sierradb/internal/archive/archivefs"
 	"sierradb/internal/archive/archivetest"
 	"sierradb/node"
 )
@@ -54,6 +57,56 @@ func (r *run) awaitArchive(db *client.Client, field, text string) {
 	})
 }
 
+// archivedFrames returns the frames of all pieces in a directory, and of those that its last point covers.
+func archivedFrames(target archive.Store, dir string) (all, restorable string, err error) {
+	fs, err := archivefs.Open(target, dir, archivefs.Options{})
+	if err != nil {
+		return "", "", err
+	}
+	for i, end := range fs.Point.Ends {
+		b := event.BucketID(i)
+		logDir := archive.LogDirectory(dir, b)
+		pieces, _, err := archive.ListPieces(target, logDir)
+		if err != nil {
+			return "", "", err
+		}
+		for _, p := range pieces {
+			content, err := archive.FetchPiece(target, logDir, p, segment.Seed(fs.Identity.Salt, b, p.Segment))
+			if err != nil {
+				return "", "", err
+			}
+			all += string(content.Frames)
+			if p.Last <= end.Index {
+				restorable += string(content.Frames)
+			}
+		}
+	}
+	return all, restorable, nil
+}
+
+// ship appends to a new stream, and waits until the archive that the store names can restore it. It returns all frames
+// of that archive.
+func (r *run) ship(db *client.Client, target archive.Store, stream string) (frames string) {
+	r.Helper()
+	_, err := db.Append(r.Context(), client.NewEvent{Stream: stream, Name: "Tried"})
+	r.must(err)
+	r.eventually(func() error {
+		state, err := db.Do(r.Context(), "ECLUSTER", "STATE")
+		if err != nil {
+			return err
+		}
+		backup, _ := state.Get("backup")
+		dir, _ := backup.Get("directory")
+		all, restorable, err := archivedFrames(target, dir.Text()+"/")
+		if err == nil && !strings.Contains(restorable, stream) {
+			return fmt.Errorf("the archive lacks %s: %s", stream, &backup)
+		}
+		frames = all
+		return err
+	})
+	return frames
+}
+
 // Copies of all nodes reach the target, but not production. They may start while production can't write the target.
 func TestArchive_FencesCopiesOfAllNodes(t *testing.T) {
 	// The compressor makes a channel at its first use, which must not belong to the virtual time of one run.
@@ -64,9 +117,8 @@ func TestArchive_FencesCopiesOfAllNodes(t *testing.T) {
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
-	isOutage := false
 	eachSeed(t, func(r *run) {
-		isOutage = !isOutage
+		isOutage := r.seed%2 == 0
 		target := new(archivetest.Memory)
 		own, copied := &targetLink{Memory: target}, &targetLink{Memory: target}
 		production, staging := newCluster(r, 3), newCluster(r, 3)
@@ -95,21 +147,28 @@ func TestArchive_FencesCopiesOfAllNodes(t *testing.T) {
 		staging.boot(staging.machines...)
 		tester := staging.client("staging")
 		if isOutage {
-			r.awaitArchive(tester, "state", "ok")
+			r.ship(tester, target, "staging-first")
 			own.isCut.Store(false)
-		}
-		r.awaitArchive(tester, "error", "this store ships nothing")
-		if isOutage {
-			copied.changes.Store(0)
+			// Production takes the lease back, unless it finds the entries of the copies first, and leaves the directory
+			// to them. Either way, the manual allows three minutes until they report a rival.
+			time.Sleep(2 * time.Minute)
+			r.awaitArchive(tester, "state", "rival")
+		} else {
+			r.awaitArchive(tester, "error", "this store ships nothing")
 		}
 		for i := range 8 {
-			_, err := tester.Append(r.Context(), client.NewEvent{Stream: fmt.Sprint("test-", i), Name: "Tried"})
+			_, err := tester.Append(r.Context(), client.NewEvent{Stream: fmt.Sprint("staging-", i), Name: "Tried"})
 			r.must(err)
 			r.waitUpTo(time.Second)
 		}
-		if n := copied.changes.Load(); n > 0 {
-			r.Errorf("the copies have sent %d changes", n)
+		if strings.Contains(r.ship(original, target, "production-last"), "staging-") {
+			r.Errorf("the archive of production has entries of the copies")
 		}
-		r.awaitArchive(original, "state", "ok")
+		if !isOutage {
+			if n := copied.changes.Load(); n > 0 {
+				r.Errorf("the copies have sent %d changes", n)
+			}
+			r.awaitArchive(original, "state", "ok")
+		}
 	})
 }

@@ -40,6 +40,7 @@ const (
 // run is one run of a test.
 type run struct {
 	*testing.T
+	seed    uint64
 	plan    *rand.Rand // only the test's own goroutine draws from it
 	history *history
 }
@@ -75,7 +76,7 @@ func runSeed(t *testing.T, seed uint64, test func(*run)) {
 		t.Cleanup(every(time.Second, func() { hasAdvanced.Store(true) }))
 		t.Cleanup(every(runMax, func() { abort(fmt.Sprint("it has not ended after a virtual ", runMax)) }))
 		t.Cleanup(func() { time.Sleep(2 * time.Minute) }) // for the timeouts of abandoned connections
-		test(&run{T: t, plan: rand.New(rand.NewPCG(seed, 1)), history: h})
+		test(&run{T: t, seed: seed, plan: rand.New(rand.NewPCG(seed, 1)), history: h})
 	})
 	hasPassed = !t.Failed()
 }
