@@ -5,7 +5,10 @@ package simtest
 import (
 	"crypto/rand"
 	"fmt"
+	"maps"
 	"runtime/debug"
+	"slices"
+	"strings"
 	"testing"
 
 	"sierradb/core/actor"
@@ -15,7 +18,8 @@ import (
 // Run simulates a scenario with the seeds from 1 to seeds: odd seeds on one node, even seeds on three. Each seed is a
 // subtest, so go test -run 'TestName/seed=7$' repeats one. A seed fails if the scenario's Check does, if a module
 // panics or misuses the API, if a command answers with a code that its Spec lacks, or if the database breaks a
-// guarantee. The first seed runs twice, to show that the modules and Next are deterministic.
+// guarantee. The first seed runs twice, to show that the modules and Next are deterministic. With
+// FailOnWarnings, the test also fails if all seeds have run, and a command has succeeded in none of them.
 //
 // A simulation replaces [crypto/rand.Reader] while it runs, so no other test may run in parallel.
 func Run(t *testing.T, s sim.Scenario, seeds int) {
@@ -23,6 +27,8 @@ func Run(t *testing.T, s sim.Scenario, seeds int) {
 	if s.Commands == nil || s.Next == nil || s.Check == nil || seeds < 1 {
 		t.Fatal("simtest: Run needs a scenario with Commands, Next and Check, and at least one seed")
 	}
+	calls := watchCalls(&s)
+	passed := 0
 	for seed := uint64(1); seed <= uint64(seeds); seed++ {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			r := play(&s, seed)
@@ -33,8 +39,43 @@ func Run(t *testing.T, s sim.Scenario, seeds int) {
 				t.Error("two runs of the seed differ: a module or Next uses a clock, random numbers, the order of a map, " +
 					"or state that outlives the run")
 			}
+			passed++
 		})
 	}
+	if err := calls.checkSuccess(); err != nil && s.FailOnWarnings && passed == seeds {
+		t.Error(err)
+	}
+}
+
+// callsByName has one call of each command: a successful one if there is any, or else preferably a refused one.
+type callsByName map[string]sim.Call
+
+// watchCalls wraps the Check of s, so that each run adds its calls to the result.
+func watchCalls(s *sim.Scenario) callsByName {
+	calls := callsByName{}
+	check := s.Check
+	s.Check = func(h *sim.History) error {
+		for _, call := range h.Calls {
+			name := strings.ToUpper(call.Words[0])
+			kept, found := calls[name]
+			if !found || kept.Outcome != sim.Done && call.Outcome != sim.Unknown {
+				calls[name] = call
+			}
+		}
+		return check(h)
+	}
+	return calls
+}
+
+// checkSuccess reports a command that has always failed, because such a command passes nearly any check.
+func (calls callsByName) checkSuccess() error {
+	for _, name := range slices.Sorted(maps.Keys(calls)) {
+		if call := calls[name]; call.Outcome != sim.Done {
+			return fmt.Errorf("%s has never succeeded, so correct the module or Next: for example, %v was answered %s",
+				name, call.Words, call.Reply.String())
+		}
+	}
+	return nil
 }
 
 func play(s *sim.Scenario, seed uint64) *sim.Result {

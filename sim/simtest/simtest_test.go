@@ -41,6 +41,8 @@ func (c *ticket) Done(call *commands.Call) {
 	switch {
 	case c.flaw == "panics":
 		panic("out of tickets")
+	case c.flaw == "refuses":
+		call.Fail(commands.Errorf(commands.InvalidArg, "no such queue"))
 	case c.flaw == "undeclared":
 		call.Fail(commands.Errorf("SOLDOUT", "no tickets"))
 	case c.steps%2 == 1 && !call.Failed(c.read.Err):
@@ -144,6 +146,19 @@ func TestRun_FindsFlawsOfModules(t *testing.T) {
 	r := wantViolation(t, "panics", "the module TICKET panicked: out of tickets")
 	if !strings.Contains(string(r.Stack), "(*ticket).Done") {
 		t.Errorf("the stack does not show the module:\n%s", r.Stack)
+	}
+}
+
+func TestRun_FindsCommandThatNeverSucceeds(t *testing.T) {
+	for _, flaw := range []string{"", "refuses"} {
+		s := tickets(flaw, map[sim.Outcome]int{})
+		calls := watchCalls(s)
+		if r := play(s, 1); r.Violation != nil {
+			t.Fatal(r.Violation)
+		}
+		if err := calls.checkSuccess(); (err != nil) != (flaw == "refuses") {
+			t.Errorf("with the flaw %q: got %v", flaw, err)
+		}
 	}
 }
 
