@@ -30,6 +30,8 @@ func (c *Client) Do(ctx context.Context, words ...any) (Value, error) {
 // DoRepeatable is [Client.Do] for a command that is safe to send twice, because it only reads or carries the ids of its
 // events. It is retried as an append is. A refusal does not undo an earlier attempt, so after an attempt that may have
 // been carried out, the refusal is only the Err of an [*UnknownError].
+//
+// DBOPFAILED is not retried: a module may have failed after its append, and a retry would report success.
 func (c *Client) DoRepeatable(ctx context.Context, words ...any) (Value, error) {
 	cmd, err := commandOf(words)
 	if err != nil {
@@ -37,7 +39,7 @@ func (c *Client) DoRepeatable(ctx context.Context, words ...any) (Value, error) 
 	}
 	cmd.late = 0
 	cmd.seeksNewer = true
-	return c.runRaw(ctx, retryAppend, cmd)
+	return c.runRaw(ctx, retryRead, cmd)
 }
 
 func (c *Client) runRaw(ctx context.Context, k retryMode, cmd *command) (Value, error) {

@@ -44,9 +44,13 @@ func TestDo_ReportsAnUnknownOutcome(t *testing.T) {
 }
 
 func TestDoRepeatable_IsRetried(t *testing.T) {
-	db := play(t, ordering(""), ordering("-BUSY later\r\n", "-DBOPFAILED broken\r\n", ":7\r\n")).client()
+	db := play(t, ordering(""), ordering("-BUSY later\r\n", ":7\r\n", "-DBOPFAILED broken\r\n")).client()
 	if v, err := db.DoRepeatable(within(t), "SHOP.ORDER", 1); err != nil || v.Int != 7 {
 		t.Errorf("got %v, %v; want 7", v, err)
+	}
+	_, err := db.DoRepeatable(within(t), "SHOP.ORDER", 1)
+	if !errors.Is(err, client.ErrDatabase) || !errors.Is(err, client.ErrUnknown) {
+		t.Errorf("the failure of a module is reported as %v", err)
 	}
 }
 

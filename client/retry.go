@@ -134,7 +134,7 @@ type retryMode uint8
 
 const (
 	retryUnsent retryMode = iota // only if the command did not reach the node
-	retryRead                    // a read, which changes nothing
+	retryRead                    // a read, or a raw command that is safe to repeat
 	retryAppend                  // an append, which can be repeated since it has event ids
 )
 

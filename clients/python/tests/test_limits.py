@@ -126,7 +126,9 @@ def test_unknown_outcome_keeps_the_type_of_its_cause(client: Any, reply: bytes, 
 
 @both
 def test_repeatable_command(client: Any) -> None:
-    assert client(shop(b"", b"-DBOPFAILED x\r\n", b":7\r\n")).execute("SHOP.ORDER", repeatable=True) == 7
+    assert client(shop(b"", b":7\r\n")).execute("SHOP.ORDER", repeatable=True) == 7
+    with pytest.raises(sierradb.Unknown, match="DBOPFAILED"):
+        client(shop(b"-DBOPFAILED x\r\n", b":7\r\n")).execute("SHOP.ORDER", repeatable=True)
     with pytest.raises(sierradb.Unknown, match="SOLDOUT") as raised:
         client(shop(b"", b"-SOLDOUT x\r\n")).execute("SHOP.ORDER", repeatable=True)
     assert not isinstance(raised.value, sierradb.SierraError)

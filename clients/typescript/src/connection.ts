@@ -182,7 +182,9 @@ export class Connection {
       if (isUnknownToNode(error)) olderNodes++;
       const passesOver = seeksNewer && isUnknownToNode(error) && olderNodes < this.#nodes.count;
       if (passesOver) this.#nodes.leave(turn, false);
-      const final = refusing.has(node) ? refusing.size === this.#nodes.count : code && !isTransient(error, code);
+      // A retry could hide that a module has failed after its write.
+      const mayPass = isTransient(error, code) && !(request.isRaw && code === 'DBOPFAILED');
+      const final = refusing.has(node) ? refusing.size === this.#nodes.count : code && !mayPass;
       const patience = this.#nodes.met || awaitsNode ? this.#patience : firstContact;
       // Time alone says nothing: the program may have been busy with other things.
       const late = performance.now() - began > patience && tries > (this.#nodes.met ? 1 : this.#nodes.choices);

@@ -59,7 +59,8 @@ test('raw commands', async (t) => {
   await assert.rejects(db.execute('ECHO', 1), (e) => e instanceof Unknown && e.constructor !== Unknown);
   await assert.rejects(db.execute('ECHO', 1), (e) => e instanceof SierraError && e.code === 'TIMEOUT' && e instanceof Unknown);
   await assert.rejects(db.execute('ECHO', 1), (e) => e instanceof SierraError && !(e instanceof Unknown));
-  troubles.push('lost', '-DBOPFAILED broken\r\n');
+  troubles.push('lost', '-DBOPFAILED broken\r\n', 'lost');
+  await assert.rejects(db.executeRepeatable('ECHO', 1), (e) => e instanceof SierraError && e instanceof Unknown);
   assert.equal(String(await db.executeRepeatable('ECHO', 7)), '7');
   troubles.push('lost', '-SOLDOUT sorry\r\n');
   await assert.rejects(db.executeRepeatable('ECHO', 1), (e) => e instanceof Unknown && !(e instanceof SierraError));

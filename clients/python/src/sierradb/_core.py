@@ -265,7 +265,7 @@ class Commands:
                     raise outcome(error)
             elif conditional and landed and code == "TOOLARGE":  # the work depends on the state of the leader's index
                 raise Unknown([str(e.id) for e in events], error)
-            elif code and not _may_pass(code, error) and not (code == "DBOPFAILED" and (events or is_raw)):
+            elif code and not _may_pass(code, error) and not (code == "DBOPFAILED" and events):
                 raise outcome(error)
             tries, began = tries + 1, began or time.monotonic()  # a program that was busy has not waited yet
             took, limit = time.monotonic() - asked, self.hasty if hasty else self.limit

@@ -41,7 +41,7 @@ final class Call {
         LEASED_UNTIL_END,
         /** A raw command, only while no try can have had an effect. */
         AT_MOST_ONCE,
-        /** A raw command that is retried as an append is. */
+        /** A raw command that is safe to repeat. A retry after DBOPFAILED could hide the fault of a module. */
         RAW_REPEATABLE,
         /** A command that its caller repeats. */
         SINGLE_TRY
@@ -313,8 +313,7 @@ final class Call {
         if (REFUSALS.contains(e.code())) {
             return refusing.size() == pool.nodes();
         }
-        boolean hasIds = kind == Kind.APPEND || kind == Kind.RAW_REPEATABLE;
-        return !TRANSIENT.contains(e.code()) && !e.isFull() && !(hasIds && e.is(DBOPFAILED));
+        return !TRANSIENT.contains(e.code()) && !e.isFull() && !(kind == Kind.APPEND && e.is(DBOPFAILED));
     }
 
     private boolean keepsWaiting(SierraException e) {

@@ -121,6 +121,7 @@ class LimitsTest {
     void aRepeatableCommandIsRetried() throws IOException {
         try (Listener node = shop(null, "-DBOPFAILED broken\r\n", ":7\r\n", null, "-SOLDOUT sorry\r\n");
                 SierraDB db = SierraDB.connect(node.address(), PATIENT)) {
+            assertThrows(UnknownOutcomeException.class, () -> db.executeRepeatable("SHOP.ORDER"));
             assertEquals(7, db.executeRepeatable("SHOP.ORDER").number());
             assertEquals("UNKNOWN",
                     assertThrows(UnknownOutcomeException.class, () -> db.executeRepeatable("SHOP.ORDER")).code());
