@@ -5,8 +5,8 @@ const DetoursVariable = "CHAOS_DETOURS"
 
 // Detours makes a server dial proxies. No setting does that: nodes tell each other where they listen, and go there.
 var Detours = Patch{
-	File:  "node/peer/listen.go",
-	Edits: map[string]string{`DialContext(ctx, "tcp", address)`: `DialContext(ctx, "tcp", detour(address))`},
+	File:  "node/peer/dial.go",
+	Edits: map[string]string{`Dial(ctx, "tcp", to.address)`: `Dial(ctx, "tcp", detour(to.address))`},
 	Source: `package peer
 
 import (
