@@ -74,7 +74,7 @@ type long struct {
 	fleet  *fleet
 	first  uint64 // the first seed of a new state
 	stderr io.Writer
-	limit  uint64 // seeds to run; 0: any number
+	limit  uint64 // seeds to run, with no saves in between, for tests; 0: any number
 
 	state *state
 }
@@ -121,7 +121,7 @@ func (l *long) run(ctx context.Context) (found []report, err error) {
 		}
 		l.state.done(r.Seed)
 		runs++
-		if failure == nil && now.Sub(saved) > saveEvery {
+		if failure == nil && l.limit == 0 && now.Sub(saved) > saveEvery {
 			saved = now
 			failure = l.state.save(l.dir)
 		}
