@@ -1,6 +1,7 @@
 package backup_test
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 
@@ -56,5 +57,22 @@ func TestSplit_AllLogsEndAtTheLastCommitTime(t *testing.T) {
 		if want := readLogs(t, h.FS)[0].stored; log.stored != want {
 			t.Errorf("bucket %d ends at %d, want %d", b, log.stored, want)
 		}
+	}
+}
+
+// Such events count as stored at the first commit time of their log, so an early one would let MAXAGE delete them.
+func TestSplit_EventsWithoutACommitTimeDoNotAge(t *testing.T) {
+	h := newHistory(t, 2)
+	plain := h.append("a", 1).Bucket
+	h.record(1-plain, deletion.Record{Kind: deletion.PurgeErased})
+	_, to := restore(t, backup.PlanOptions{Buckets: 4, Now: h.Now()}, h.sources()...)
+	var first int64
+	for _, e := range entries(t, to)[plain][1:] {
+		body, err := segment.DecodeBody(e.Index, e.Data)
+		must(t, err)
+		first = cmp.Or(first, body.Stored)
+	}
+	if first != h.Now() {
+		t.Errorf("the first commit time is %d, want %d", first, h.Now())
 	}
 }

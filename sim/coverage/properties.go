@@ -73,10 +73,10 @@ var properties = []Property{
 		"without its causes. A point has all that was visible before its tick."},
 	{"D15 erased", "Once the archive is said to be done with a deletion, or with the erasures alone, no object has " +
 		"that content, or gets it again."},
-	{"D15 liveness", "Once nothing fails, the archive catches up, replaces lost objects, and gets done with " +
-		"deletions. Nodes whose logs don't grow then send no request but their periodic checks. No point waits for upkeep."},
 	{"D15 fence", "Servers on snapshots change no archive while the nodes ship, and never lock the nodes out. Once " +
 		"the nodes are silent, they begin an archive of their own."},
+	{"D15 liveness", "Once nothing fails, the archive catches up, replaces lost objects, and gets done with " +
+		"deletions. Nodes whose logs don't grow then send no request but their periodic checks. No point waits for upkeep."},
 	{"D15 loss reported", "A restore from an archive with a lost or corrupt object fails, or gives the same logs."},
 	{"D15 own directory", "A node changes no directory of the object store but those of its cluster's histories. " +
 		"A server on a restore or on a backup changes none of the original's."},
@@ -138,7 +138,6 @@ var properties = []Property{
 		"When an operator gives up corrupt entries, all partitions take appends again, and nothing else is missing."},
 	{"D6 backup", "A restored backup opens, and has of each bucket the beginning of its log, " +
 		"with everything that was acknowledged before the backup began."},
-	{"D6 split", "After a split of the buckets, positions and groups go on exactly, or get WRONGPOS."},
 	{"D6 buckets", "A restore to another number of buckets keeps events, their order, deletions and retention policies."},
 	{"D6 damage is left alone", "Recovery changes no byte of a bucket that is corrupt."},
 	{"D6 damage is mended", "A node of a cluster repairs what a read finds corrupt, while it serves."},
@@ -151,6 +150,7 @@ var properties = []Property{
 	{"D6 rebuild", "A node replaces an index file or a table of deletions in which it has met a bad sector."},
 	{"D6 repair", "A repair writes no byte that is not right."},
 	{"D6 scrub", "A node of a cluster finds and repairs corruption that no client reads, also after the first scrub."},
+	{"D6 split", "After a split of the buckets, positions and groups go on exactly, or get WRONGPOS."},
 	{"D7 flow", "When all appends are answered, no gateway counts open work, and each session has its credits back."},
 	{"D7 limits", "Queues, mailboxes, output and the memory of an index stay within what the settings allow."},
 	{"D7 malformed", "A malformed request is refused with an error that says so, and changes nothing."},

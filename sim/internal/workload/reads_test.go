@@ -17,6 +17,7 @@ func TestCheck_Scans(t *testing.T) {
 	two := m.Land(4, m.Wants("a", "b")).Landed
 	f := func(call, ret uint64, stream string, reply resp3.Value, property string) {
 		t.Helper()
+		m.Reconnect()
 		world.WantBroken(t, m.Answer(m.Scan(call, ret, stream), reply), property)
 	}
 	f(1, 2, "", world.PageReply(false, one), "")
@@ -25,6 +26,7 @@ func TestCheck_Scans(t *testing.T) {
 	f(2, 5, "", world.PageReply(false, one, two[0], two[1]), "")
 	f(2, 5, "b", world.PageReply(false), "")
 	f(2, 5, "b", world.PageReply(false, two[1]), "")
+	world.WantBroken(t, m.Answer(m.Scan(2, 5, "b"), world.PageReply(false)), "D4") // behind that reply in its pipeline
 
 	f(4, 5, "", world.PageReply(false, one), "D3")                 // stale
 	f(1, 2, "", world.PageReply(false, one, two[0], two[1]), "D3") // from the future

@@ -20,8 +20,6 @@ import (
 // An operator splits the buckets of a restored store, whose readers and workers have stopped halfway. A server on the
 // result must then give them exactly what a server on the source would.
 
-const splitProperty = "D6 split"
-
 // splitCheck is the state of that check.
 type splitCheck struct {
 	*revisionCheck
@@ -51,12 +49,12 @@ func (c *revisionCheck) checkSplit() *model.Violation {
 		buckets *= c.rand.Range(2, min(partitions/buckets, 4))
 		source := s.useHalfway(disk)
 		if disk, err = s.restore([]backup.Source{{FS: source}}, backup.PlanOptions{Buckets: buckets}); err == nil {
-			c.Checked(splitProperty)
+			c.Checked("D6 split")
 			err = cmp.Or(s.compareLogs(source, disk), s.compareServers(source, disk.Clone()))
 		}
 	}
 	if err != nil && !c.Over() {
-		return model.Violated(splitProperty, "a split into %d buckets: %v", buckets, err)
+		return model.Violated("D6 split", "a split into %d buckets: %v", buckets, err)
 	}
 	return nil
 }

@@ -131,6 +131,9 @@ func (h *Handmade) Request(call, ret uint64, name string) *Request {
 	}
 }
 
+// Reconnect lets the next requests come on a new connection.
+func (h *Handmade) Reconnect() { h.Conn = h.newConn() }
+
 // Attempt makes a request that sends an append. An append that is retried has several attempts.
 func (h *Handmade) Attempt(call, ret uint64, ap *model.Append) *Request {
 	name := "EAPPEND"
