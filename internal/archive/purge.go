@@ -232,7 +232,10 @@ func (s *Shipper) cleanNewPiece(v *Visit, b *builder, from segment.Extent) {
 		begin.Offset = from.Offset
 	}
 	b.Clean = max(shown, deletion.MarkOf(begin)-1) // a record deletes nothing behind itself
-	due := max(s.purge.oldEnough, v.Log.Archival().Purged, s.savedMark, v.lostMark())
+	due := max(s.purge.oldEnough, v.Log.Archival().Purged, v.lostMark())
+	if b.First <= s.savedIndex { // in a corrupt log, the marks don't show that a piece begins behind all points
+		due = max(due, s.savedMark)
+	}
 	if b.First <= s.saved.Index {
 		v.Hooks.Sometimes("archive: piece written again")
 	}

@@ -80,3 +80,22 @@ func TestSetMarks_SecondMarkWaitsForItsRecord(t *testing.T) {
 		}
 	}
 }
+
+type corruptLog struct{ erasingLog }
+
+func (corruptLog) IsWhole() bool { return false }
+
+// Only a piece that replaces a lost one may have been purged before.
+func TestCleanNewPiece_KeepsDeletedEventsOfACorruptLog(t *testing.T) {
+	end := event.Place{Segment: 1, Offset: 800}
+	log := corruptLog{erasingLog{&askingLog{end: end, purged: deletion.MarkOf(end)}}}
+	s := &Shipper{o: &Options{Partitions: 1}, savedIndex: 2}
+	s.savedMark = deletion.MarkOf(event.Place{Segment: 1, Offset: 160})
+	for first, isPurged := range map[uint64]bool{2: true, 3: false} {
+		b := &builder{Piece: Piece{Segment: 1, First: first}}
+		s.cleanNewPiece(&Visit{Log: log}, b, segment.Extent{})
+		if (b.keys != nil) != isPurged {
+			t.Errorf("a piece from entry %d on loses its deleted content: %t", first, !isPurged)
+		}
+	}
+}

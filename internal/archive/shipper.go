@@ -90,6 +90,7 @@ type Shipper struct {
 
 	saved          End           // of the last point
 	savedMark      deletion.Mark // of that entry, or of an earlier one if isSavedCorrupt
+	savedIndex     uint64        // the highest entry that a point has had
 	isSavedCorrupt bool
 
 	goal   uint64 // the entry up to which the log is to be shipped
@@ -176,6 +177,7 @@ func (s *Shipper) compare(v *Visit) error {
 		}
 		s.saved = v.Saved
 		s.isSavedCorrupt = v.Saved.Index > 0 && at.Segment == 0
+		s.savedIndex = max(s.savedIndex, v.Saved.Index)
 		s.savedMark = max(s.savedMark, deletion.MarkOf(at))
 	}
 	for ; len(s.unchecked) > 0; s.unchecked = s.unchecked[1:] {
