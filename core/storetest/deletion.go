@@ -83,7 +83,9 @@ func (s *Store) Delete(id event.BucketID, r deletion.Record) (at event.Place, er
 }
 
 // SaveProgress appends the first event of a stream of the own partition, as a consumer group does with its progress.
-func (s *Store) SaveProgress(id event.BucketID, stream string) error { return s.AppendOwn(id, stream, nil) }
+func (s *Store) SaveProgress(id event.BucketID, stream string) error {
+	return s.AppendOwn(id, stream, nil)
+}
 
 // AppendOwn is SaveProgress with a payload.
 func (s *Store) AppendOwn(id event.BucketID, stream string, payload []byte) error {
