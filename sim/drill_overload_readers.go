@@ -51,6 +51,9 @@ func coolDisks(o *overload) {
 		}
 	}
 	o.awaitPreferredLeaders()
+	// Even a file that was just written is cold here. If every few appends wrote an index file, each repeated lookup
+	// would find a new one to wait for, which a real system still has in its page cache.
+	o.Sched.TurnOff("bucket/early-seal")
 	o.IsAllCold = true
 	o.Knobs.LoadMax = 100 * actor.Millisecond
 }

@@ -245,12 +245,15 @@ func (h hooks) BuggifyFor(site string, key uint64) bool {
 
 func (h hooks) buggify(site string, fires bool) bool {
 	on := digestString(h.m.s.seed, site)&3 == 0 || slices.Contains(h.m.s.o.Knobs.Sites, site)
-	on = on && !slices.Contains(h.m.s.o.Knobs.SitesOff, site)
+	on = on && !slices.Contains(h.m.s.o.Knobs.SitesOff, site) && !slices.Contains(h.m.s.sitesOff, site)
 	if on && fires {
 		h.m.s.o.Environment.Mark("buggify " + site)
 	}
 	return on && fires
 }
+
+// TurnOff keeps a site from firing for the rest of the run.
+func (s *Sched) TurnOff(site string) { s.sitesOff = append(s.sitesOff, site) }
 
 func (h hooks) Sometimes(mark string) { h.m.s.o.Environment.Mark(mark) }
 

@@ -139,6 +139,8 @@ type Sched struct {
 
 	clocksMoved actor.Instant // when a clock for ticks last started, or a tick of an ended life arrived
 	drifted     bool          // some clock for ticks has changed its speed
+
+	sitesOff []string // besides those of the plan
 }
 
 // New returns a scheduler at time zero.
