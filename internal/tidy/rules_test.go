@@ -11,7 +11,7 @@ import (
 
 // rulesPage contains the list of contracts and rules, which comments, other pages and the
 // simulator's properties cite by number.
-const rulesPage = "docs/internals/ARCHITECTURE.md"
+const rulesPage = "docs/internals/contracts.md"
 
 var (
 	ruleListed = regexp.MustCompile(`(?m)^- \*\*([DSI][0-9]+)\*\* `)

@@ -1,7 +1,7 @@
 package coverage
 
 // Property is an invariant that the simulator checks. A violation names the property that it breaks. Most names begin
-// with the number of a contract or rule in docs/internals/ARCHITECTURE.md.
+// with the number of a contract or rule in docs/internals/contracts.md.
 type Property struct{ Name, Meaning string }
 
 // Properties lists all properties. The counter "checked NAME" says how often a run has checked each; a property that is

@@ -15,7 +15,7 @@ import (
 	"sierradb/sim/internal/model"
 )
 
-// What must be durable before a message of Raft leaves a node: the table of rule S6 in docs/internals/ARCHITECTURE.md.
+// What must be durable before a message of Raft leaves a node: the table of rule S6 in docs/internals/contracts.md.
 // The check reads the medium, and believes nothing that the replica says of its syncs.
 
 // durableTerm is a term that a life of the node was seen to have on its disk, which spares most readings.
