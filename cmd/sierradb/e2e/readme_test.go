@@ -12,7 +12,7 @@ import (
 const readme = "../../../README.md"
 
 // TestREADME types the README's commands into redis-cli, against a server with default settings (but for the port and
-// the directory). .ci/run runs its "make test".
+// the directory). .ci/run runs its "make test", and TestPage of examples/bank its simulations.
 func TestREADME(t *testing.T) {
 	cli := redisCLI(t)
 	text, err := os.ReadFile(readme)
@@ -26,7 +26,7 @@ func TestREADME(t *testing.T) {
 			scripts = append(scripts, block[2])
 		}
 	}
-	if !slices.Equal(languages, []string{"sh", "sh", "text", "go"}) ||
+	if !slices.Equal(languages, []string{"sh", "sh", "text", "go", "console"}) ||
 		!slices.Equal(scripts, []string{"go run ./cmd/sierradb --client-address 127.0.0.1:9090\n", "make test\n"}) {
 		t.Errorf("the README has commands that no test runs: blocks of %v, with %q", languages, scripts)
 	}
@@ -58,22 +58,22 @@ func TestREADME(t *testing.T) {
 }
 
 // TestREADME_Compiles wants the lines of the README's Go code to stand, in their order, in the example that is compiled
-// and run. The README leaves out the handling of errors.
+// and run. The README leaves out some lines, and indents the others less.
 func TestREADME_Compiles(t *testing.T) {
 	text, err := os.ReadFile(readme)
 	if err != nil {
 		t.Fatal(err)
 	}
-	example, err := os.ReadFile("../../../client/example_test.go")
+	example, err := os.ReadFile("../examples/bank/withdraw.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	rest := string(example)
 	for line := range strings.Lines(fenced(t, string(text), "go")) {
 		var found bool
-		_, rest, found = strings.Cut(rest, line)
+		_, rest, found = strings.Cut(rest, "\t"+line)
 		if !found {
-			t.Fatalf("client/example_test.go does not go on with the README's line %q", line)
+			t.Fatalf("examples/bank/withdraw.go does not go on with the README's line %q", line)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"sierradb/internal/heavy"
 )
 
-// TestPage follows docs/guides/write-a-command.md in a Go module outside of the repository.
+// TestPage follows docs/guides/write-a-command.md in a Go module outside of the repository, and then the README.
 func TestPage(t *testing.T) {
 	heavy.Skip(t)
 	root, err := filepath.Abs("../../../..")
@@ -57,6 +57,39 @@ func TestPage(t *testing.T) {
 		if !strings.Contains(string(out), m.want) {
 			t.Errorf("without %s, the simulator does not say %q:\n%s", m.right, m.want, out)
 		}
+	}
+
+	must(t, os.WriteFile(file, []byte(strings.Replace(string(code), "e.Expected", "_", 1)), 0o644))
+	readme, err := os.ReadFile(filepath.Join(root, "README.md"))
+	must(t, err)
+	r.findAndReplay(string(readme))
+}
+
+// findAndReplay enters the README's two simulations, and wants the output that it shows. Any change of the server can
+// change the numbers in that output, so they are not compared with the README, and the replay takes the seed that has
+// failed here.
+func (r *reader) findAndReplay(readme string) {
+	_, block, _ := strings.Cut(readme, "```console\n$ ")
+	block, _, _ = strings.Cut(block, "```")
+	exchanges := strings.Split(block, "\n$ ")
+	if len(exchanges) != 2 {
+		r.Fatalf("the README has %d simulations, want 2", len(exchanges))
+	}
+	number := regexp.MustCompile(`\d+`)
+	seed := regexp.MustCompile(`seed=\d+`)
+	violation := regexp.MustCompile(`scenario violated.*`)
+	run := func(exchange string) string {
+		command, shown, _ := strings.Cut(exchange, "\n")
+		out, _ := r.command(strings.Fields(strings.ReplaceAll(command, "'", ""))...).CombinedOutput()
+		if !strings.Contains(number.ReplaceAllString(string(out), "N"), number.ReplaceAllString(shown, "N")) {
+			r.Fatalf("%s prints\n%s\nbut the README shows\n%s", command, out, shown)
+		}
+		return string(out)
+	}
+	found := run(exchanges[0])
+	replayed := run(seed.ReplaceAllString(exchanges[1], seed.FindString(found)))
+	if violation.FindString(replayed) != violation.FindString(found) {
+		r.Errorf("the simulator has found\n%s\nbut its seed replays\n%s", found, replayed)
 	}
 }
 
