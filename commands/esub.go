@@ -59,7 +59,8 @@ var notesSubscription = []string{
 		"fifth element: the position after its event.",
 	"The node pauses while the WINDOW is full, or the client does not read.",
 	"Send HELLO 3 first. In RESP2, events are indistinguishable from replies, so a subscribed connection accepts only " +
-		"ESUB, EPSUB, EACK, EUNSUB, PING, RESET and QUIT. redis-cli is exempt.",
+		"ESUB, EPSUB, EACK, EUNSUB, PING, RESET and QUIT. redis-cli is exempt, but prints pushes only with the reply to " +
+		"its next command. To watch events as they come, use [sierradb tail](tools.md#tail).",
 	"While one bucket is unavailable, the whole subscription pauses. If that lasts, the node ends it. After CLIENT " +
 		"KEEP-SUBSCRIPTIONS ON or CLIENT SETINFO LIB-NAME redis-rs, it waits instead, and resumes without a gap.",
 	"A subscription ends with EUNSUB, with RESET, or when the connection closes. If the node ends a subscription, " +
