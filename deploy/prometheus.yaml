@@ -1,3 +1,4 @@
+# This scrapes the cluster of docs/operating/production.md. For nodes without TLS, remove scheme and tls_config.
 # The alerts take each job whose name begins with sierradb for one cluster.
 global:
   scrape_interval: 10s
@@ -7,8 +8,11 @@ rule_files: [alerts.yaml]
 
 scrape_configs:
   - job_name: sierradb
+    scheme: https
+    tls_config:
+      ca_file: ca.crt
     basic_auth:
       username: monitor
       password_file: monitor.password
     static_configs: # Name each node, and take it out when it is removed.
-      - targets: ["db-0:9090", "db-1:9090", "db-2:9090"]
+      - targets: ["db1:9090", "db2:9090", "db3:9090"]

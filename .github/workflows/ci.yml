@@ -42,6 +42,18 @@ jobs:
           key: ${{ matrix.parts }}-${{ hashFiles('.ci/**', 'clients/**', 'cmd/sierradb/e2e/testdata/clients/**') }}
       - run: .ci/run ${{ matrix.parts }}
 
+  arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: make test
+      - run: go test -short ./client/... ./cmd/sierradb/... ./core/... ./node/... ./vfs/...
+      - run: go run ./cmd/chaos --for 2m --rate 60 --without damage # real nodes show the processor's memory order
+
   macos:
     runs-on: macos-latest
     timeout-minutes: 20

@@ -139,5 +139,5 @@ nothing that was acknowledged. A signal that comes within 500 milliseconds of th
 | 0 | after SIGTERM or SIGINT; when the cluster has removed the node; after help, config and version |
 | 1 | the configuration or the start failed, or a second signal came |
 | 2 | the command line was not understood; or the program has crashed, and the log ends with its stack |
-| 3 | a [tool](../operating/backup-and-restore.md#tools-for-the-files) found corrupt data |
+| 3 | a [tool](tools.md) found corrupt data, or deleted events that are still stored; or [status](tools.md#status) found the cluster degraded or not settled |
 `

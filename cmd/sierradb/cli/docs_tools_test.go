@@ -13,6 +13,10 @@ const toolsHead = `<!-- Printed by "go test ./cmd/sierradb/cli -update" from the
 The tools are subcommands of the server's binary, and ` + "`sierradb help TOOL`" + ` prints the same texts.
 [config.md](config.md) has the flags of the server itself.
 
+The tools that connect to a server also take their login from the variables that their flags name, as in
+[the setup for production](../operating/production.md#2-users-and-secrets). A flag wins over its variable, and either
+flag for TLS wins over both variables for TLS. ` + "`status --alive`" + ` ignores the variables. None gives an address.
+
 `
 
 // exitCodes is the paragraph that the page has once, and not with each tool.

@@ -51,7 +51,8 @@ Examples:
   sierradb config --set reply.max_bytes=16MiB
 
 Exit codes: 0 after SIGTERM, SIGINT or ECLUSTER REMOVE, 1 after an error or a
-second signal, 2 for an invalid command line, 3 when a tool found corrupt data.
+second signal, 2 for an invalid command line, 3 when a tool found corrupt data
+or status found a fault.
 `
 
 const replaceHelp = `Run a node of a cluster that has lost its data. The node copies its replicas

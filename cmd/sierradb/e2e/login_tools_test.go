@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,42 +15,49 @@ import (
 	"sierradb/internal/heavy"
 )
 
-// TestLogin_SecurityManual types the shell commands of docs/operating/security.md. Only the address is another one.
+// TestLogin_SecurityManual starts a server with the users of docs/operating/security.md.
 func TestLogin_SecurityManual(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/operating/security.md")
-	if err != nil {
-		t.Fatal(err)
+	needPrograms(t, "bash")
+	addr, sh := freeAddr(t), startShell(t)
+	script := stepWith(t, readSteps(t, readPage(t, "../../../docs/operating/security.md")), "cat > users").script
+	sh.run(t, "export SIERRADB_NETWORK_CLIENT_ADDRESS="+addr+"\n"+strings.TrimSpace(script)+" 2> server.log &\n")
+	sh.run(t, "sierradb status "+addr+" --wait 1m --user admin --password-file admin.password\n")
+	audit := "REDISCLI_AUTH=$(cat audit.password) redis-cli --user audit -p ${SIERRADB_NETWORK_CLIENT_ADDRESS#*:} "
+	if got := sh.run(t, audit+"EGROUP CREATE mail PREFIX order-\n"); !strings.HasPrefix(got, "NOPERM") {
+		t.Errorf("the read-only user creates a group, and gets %q", got)
 	}
-	if _, err := exec.LookPath("openssl"); err != nil && !clientsWanted() {
-		t.Skip(err)
-	}
-	dir, addr := t.TempDir(), freeAddr(t)
-	host := strings.Replace(addr, "127.0.0.1", "localhost", 1)
-	here := strings.NewReplacer("localhost:9090", host, "sierradb status -", "sierradb status "+addr+" -")
-	var s *server
-	var shown []byte
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
-		for _, line := range regexp.MustCompile(`.*<<EOF(?s:.*?)\nEOF|(?:.*\\\n)*.+`).FindAllString(block[1], -1) {
-			if flags, serves := strings.CutPrefix(line, "sierradb --dir ./data "); serves {
-				if s != nil {
-					s.stop(t)
-				}
-				s = launchAt(t, addr, filepath.Join(dir, "data"), strings.Fields(flags)...)
-				awaitRefusal(t, addr, "NOAUTH")
-				continue
-			}
-			cmd := exec.CommandContext(t.Context(), "sh", "-ec", `sierradb() { "$BINARY" "$@"; }; `+here.Replace(line))
-			cmd.Dir, cmd.Env = dir, append(process.Environ(), "BINARY="+binary(t))
-			out, err := cmd.CombinedOutput()
-			if err != nil {
-				t.Fatalf("%s: %v\n%s", line, err, out)
-			}
-			shown = append(shown, out...)
+}
+
+func TestLogin_Variables(t *testing.T) {
+	heavy.Skip(t)
+	s := startGuarded(t, "app # read=* write=*")
+	appendTo(t, s.admin, "order-1", "tea")
+	file := putText(t, filepath.Join(t.TempDir(), "password"), password)
+	empty := putText(t, filepath.Join(t.TempDir(), "empty.jsonl"), "")
+	f := func(want int, text, variable string, args ...string) {
+		t.Helper()
+		cmd := exec.CommandContext(t.Context(), binary(t), append(args, "--address", s.host)...)
+		cmd.Env = append(process.Environ(), "SIERRA_USER=app", "SIERRA_PASSWORD_FILE="+file, "SIERRA_TLS_CA="+s.ca, variable)
+		out, _ := cmd.CombinedOutput()
+		if code := cmd.ProcessState.ExitCode(); code != want || !strings.Contains(string(out), text) {
+			t.Errorf("%s %v: exit code %d, want %d and %q\n%s", variable, args, code, want, text, out)
 		}
 	}
-	if strings.Count(string(shown), "nodes up: 1 of 1") < 3 {
-		t.Errorf("want the status three times, got\n%s", shown)
-	}
+	f(0, "verdict: healthy", "SIERRA_TLS=", "status")
+	f(0, "tea", "SIERRA_TLS=", "tail", "--until-end", "order-1")
+	f(0, "order-1", "SIERRA_TLS=", "export")
+	f(0, "", "SIERRA_TLS=", "import", empty)
+	f(1, "SIERRA_USER", "SIERRA_USER=nobody", "status")
+	f(0, "healthy", "SIERRA_USER=nobody", "status", "--user", "app")
+	f(1, "SIERRA_PASSWORD_FILE: open", "SIERRA_PASSWORD_FILE=missing", "status")
+	f(0, "healthy", "SIERRA_PASSWORD_FILE=missing", "status", "--password-file", file)
+	f(2, "SIERRA_USER needs --password-file", "SIERRA_PASSWORD_FILE=", "tail", "order-1")
+	f(1, "SIERRA_TLS_CA: expected a certificate", "SIERRA_TLS_CA="+file, "status")
+	f(0, "healthy", "SIERRA_TLS_CA="+file, "status", "--tls=false")
+	f(1, "with --tls-ca", "SIERRA_TLS=", "status", "--tls")
+	f(2, "SIERRA_TLS: expected true or false", "SIERRA_TLS=ca.crt", "status")
+	f(0, "alive", "SIERRA_TLS=ca.crt", "status", "--alive")
+	f(0, "alive", "SIERRA_PASSWORD_FILE=", "status", "--alive")
 }
 
 func TestLogin_Password(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -51,40 +52,73 @@ func (ports pagePorts) replace(t *testing.T, text string) string {
 
 // followPageWith is followPage, and calls done after each block.
 func followPageWith(t *testing.T, path string, ports pagePorts, done func(script string)) {
+	needPrograms(t, "bash", "jq", "openssl")
+	steps := readSteps(t, ports.replace(t, readPage(t, path)))
+	sh := startShell(t)
+	for _, step := range steps {
+		sh.follow(t, step)
+		done(step.script)
+	}
+}
+
+// needPrograms skips a test, or fails it in CI, unless redis-cli and these programs are installed.
+func needPrograms(t *testing.T, programs ...string) {
+	t.Helper()
 	redisCLI(t)
-	for _, tool := range []string{"bash", "jq", "openssl"} {
-		if _, err := exec.LookPath(tool); err != nil && clientsWanted() {
+	for _, program := range programs {
+		if _, err := exec.LookPath(program); err != nil && clientsWanted() {
 			t.Fatal(err)
 		} else if err != nil {
 			t.Skip(err)
 		}
 	}
+}
+
+func readPage(t *testing.T, path string) string {
+	t.Helper()
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	blocks := codeBlock.FindAllStringSubmatch(ports.replace(t, string(text)), -1)
+	return string(text)
+}
+
+// A pageStep is a sh block of a page, and the output that the page shows for it.
+type pageStep struct{ script, shown string }
+
+func (s pageStep) shows(output string) bool {
+	return matches(strings.ReplaceAll(s.shown, "...", "<any>"), output)
+}
+
+func readSteps(t *testing.T, page string) (steps []pageStep) {
+	t.Helper()
+	blocks := codeBlock.FindAllStringSubmatch(page, -1)
 	if len(blocks) == 0 {
-		t.Fatalf("%s has no commands", path)
+		t.Fatal("the page has no commands")
 	}
-	sh := startShell(t)
 	for len(blocks) > 0 {
-		language, script, shown := blocks[0][1], blocks[0][2], ""
+		language, step := blocks[0][1], pageStep{script: blocks[0][2]}
 		if language != "sh" && language != "python" && language != "ts" {
-			t.Fatalf("this block is neither commands nor their output:\n%s", script)
+			t.Fatalf("this block is neither commands nor their output:\n%s", step.script)
 		}
 		blocks = blocks[1:]
 		if len(blocks) > 0 && blocks[0][1] == "text" {
-			shown, blocks = blocks[0][2], blocks[1:]
+			step.shown, blocks = blocks[0][2], blocks[1:]
 		}
-		if language != "sh" {
-			continue // the tests of the clients run it
+		if language == "sh" { // the tests of the clients run the others
+			steps = append(steps, step)
 		}
-		if got := sh.run(t, script); !matches(strings.ReplaceAll(shown, "...", "<any>"), got) {
-			t.Fatalf("%s\nprints\n%s\nbut the page shows\n%s", script, got, shown)
-		}
-		done(script)
 	}
+	return steps
+}
+
+func stepWith(t *testing.T, steps []pageStep, text string) pageStep {
+	t.Helper()
+	i := slices.IndexFunc(steps, func(s pageStep) bool { return strings.Contains(s.script, text) })
+	if i < 0 {
+		t.Fatalf("no step has %q", text)
+	}
+	return steps[i]
 }
 
 // codeBlock matches a fenced block, with its language and its content as groups.
@@ -130,6 +164,14 @@ func startShell(t *testing.T) *shell {
 	sh := &shell{input: input, output: output, lines: bufio.NewReader(output)}
 	sh.run(t, shellSetup)
 	return sh
+}
+
+// follow runs a step, which must print what its page shows.
+func (sh *shell) follow(t *testing.T, step pageStep) {
+	t.Helper()
+	if got := sh.run(t, step.script); !step.shows(got) {
+		t.Fatalf("%s\nprints\n%s\nbut the page shows\n%s", step.script, got, step.shown)
+	}
 }
 
 // run returns what a script writes to standard output and standard error. Its last command must succeed.

@@ -75,7 +75,12 @@ func (c *serverCall) defineFlags(fs *pflag.FlagSet) {
 	c.login.flags(fs)
 }
 
-func (c *serverCall) checkFlags(*pflag.FlagSet) error { return c.login.check(c.address) }
+func (c *serverCall) checkFlags(fs *pflag.FlagSet) error {
+	if err := c.login.readVariables(fs); err != nil {
+		return err
+	}
+	return c.login.check(c.address)
+}
 
 // connect returns a client of a server that has answered.
 func (c *serverCall) connect(ctx context.Context) (*client.Client, error) {

@@ -1,10 +1,13 @@
 package tools
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"os"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -16,22 +19,61 @@ import (
 	"sierradb/core/access"
 )
 
+// These variables stand in for the flags of a login. They don't begin with SIERRADB_, because a server that is started
+// from the same shell refuses unknown variables with that prefix.
+const (
+	userVariable         = "SIERRA_USER"
+	passwordFileVariable = "SIERRA_PASSWORD_FILE"
+	tlsVariable          = "SIERRA_TLS"
+	authorityVariable    = "SIERRA_TLS_CA"
+)
+
 // login has the flags with which a tool gets into a server.
 type login struct {
 	user, passwordFile string
 	password           string // only there to be refused with advice
 	tls                bool
 	authority          string
+	variables          map[string]string // by the name of a flag, the variable that has given its value
 }
 
 func (l *login) flags(fs *pflag.FlagSet) {
-	fs.StringVar(&l.user, "user", "", "`NAME` to log in with; a password alone is that of the user default")
-	fs.StringVar(&l.passwordFile, "password-file", "", "`FILE` that holds the password")
+	fs.StringVar(&l.user, "user", "", "`NAME` to log in with; a password alone is that of the user default ($"+
+		userVariable+")")
+	fs.StringVar(&l.passwordFile, "password-file", "", "`FILE` that holds the password ($"+passwordFileVariable+")")
 	fs.StringVar(&l.password, "password", "", "")
 	fs.Lookup("password").Hidden = true
-	fs.BoolVar(&l.tls, "tls", false, "use TLS, and trust the system's certificate authorities")
-	fs.StringVar(&l.authority, "tls-ca", "", "use TLS, and trust only the certificate authorities in this `FILE`")
+	fs.BoolVar(&l.tls, "tls", false, "use TLS, and trust the system's certificate authorities ($"+tlsVariable+")")
+	fs.StringVar(&l.authority, "tls-ca", "", "use TLS, and trust only the certificate authorities in this `FILE` ($"+
+		authorityVariable+")")
 }
+
+// readVariables fills in what the command line does not give. Either flag for TLS overrides both variables for TLS,
+// because each of them chooses the authorities.
+func (l *login) readVariables(fs *pflag.FlagSet) error {
+	l.variables = make(map[string]string)
+	read := func(flag, variable string, value *string) {
+		if text := os.Getenv(variable); text != "" && !fs.Changed(flag) {
+			*value = text
+			l.variables[flag] = variable
+		}
+	}
+	read("user", userVariable, &l.user)
+	read("password-file", passwordFileVariable, &l.passwordFile)
+	if fs.Changed("tls") || fs.Changed("tls-ca") {
+		return nil
+	}
+	read("tls-ca", authorityVariable, &l.authority)
+	var err error
+	if l.tls, err = strconv.ParseBool(cmp.Or(os.Getenv(tlsVariable), "false")); err != nil {
+		return fmt.Errorf("%s: expected true or false; the file of an authority belongs in %s",
+			tlsVariable, authorityVariable)
+	}
+	return nil
+}
+
+// source returns how the user has given the value of a flag.
+func (l *login) source(flag string) string { return cmp.Or(l.variables[flag], "--"+flag) }
 
 // check returns what is wrong with the command line. It quotes nothing that may be a password.
 func (l *login) check(address string) error {
@@ -42,9 +84,10 @@ func (l *login) check(address string) error {
 	case l.password != "":
 		return errors.New("--password: the list of processes shows it to everybody: use --password-file")
 	case l.user != "" && !access.ValidName(l.user):
-		return errors.New("--user: only the name of a user is expected; the password comes from --password-file")
+		return fmt.Errorf("%s: only the name of a user is expected; the password comes from --password-file",
+			l.source("user"))
 	case l.user != "" && l.passwordFile == "":
-		return errors.New("--user needs --password-file")
+		return fmt.Errorf("%s needs --password-file or %s", l.source("user"), passwordFileVariable)
 	}
 	return nil
 }
@@ -58,13 +101,13 @@ func (l *login) apply(o *client.Options) error {
 			o.Password, err = readPassword(name)
 		}
 		if err != nil {
-			return fmt.Errorf("--password-file: %w%s", err, datadir.AccessAdvice(name, err))
+			return fmt.Errorf("%s: %w%s", l.source("password-file"), err, datadir.AccessAdvice(name, err))
 		}
 	}
 	if l.authority != "" {
 		roots, err := readAuthorities(l.authority)
 		if err != nil {
-			return fmt.Errorf("--tls-ca: %w", err)
+			return fmt.Errorf("%s: %w", l.source("tls-ca"), err)
 		}
 		o.TLS = &tls.Config{RootCAs: roots}
 	} else if l.tls {
@@ -96,7 +139,7 @@ func withLoginAdvice(err error) error {
 	case errors.Is(err, client.ErrNoAuth):
 		return fmt.Errorf("%w the node has users: log in with --user and --password-file", client.ErrNoAuth)
 	case errors.Is(err, client.ErrWrongPass):
-		advice = "Check --user and --password-file."
+		advice = "Check --user and --password-file, or " + userVariable + " and " + passwordFileVariable + "."
 	case errors.Is(err, client.ErrNoPerm):
 		advice = "Name a --user who has that right."
 	case errors.Is(err, client.ErrDenied) && strings.Contains(err.Error(), "TLS"):
@@ -106,7 +149,8 @@ func withLoginAdvice(err error) error {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		advice = "Name the certificate authority that signed it with --tls-ca."
 	case errors.As(err, new(tls.RecordHeaderError)):
-		advice = "The node has no certificate: leave out --tls, --tls-ca and rediss://."
+		advice = "The node has no certificate: leave out --tls, --tls-ca and rediss://, and unset " +
+			tlsVariable + " and " + authorityVariable + "."
 	default:
 		return err
 	}

@@ -76,6 +76,9 @@ func (c *statusCall) checkFlags(fs *pflag.FlagSet) error {
 		c.address = strings.Join(c.args, ",")
 		c.args = nil
 	}
+	if c.alive {
+		return c.login.check(c.address) // without the variables, so that a wrong one can't fail a container's health check
+	}
 	return c.serverCall.checkFlags(fs)
 }
 

@@ -107,6 +107,9 @@ func tail(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return cmdline.ExitOK
 	}
 	f.streams = fs.Args()
+	if err := f.login.readVariables(fs); err != nil {
+		return badTailUsage(stderr, err)
+	}
 	if err := f.login.check(f.address); err != nil {
 		return badTailUsage(stderr, err)
 	}
