@@ -101,8 +101,7 @@ var (
 	// ErrReply is returned when a reply is not one that the command can have. The server is not
 	// SierraDB, or a newer version.
 	ErrReply = errors.New("client: unexpected reply")
-	// ErrUnknown matches every [*UnknownError], and the error of any command of [Client.Do] or a pipeline that may have
-	// been carried out.
+	// ErrUnknown matches every [*UnknownError]. For [Client.Do] and pipelines, see [MayHaveRun].
 	ErrUnknown = errors.New("outcome unknown")
 	// ErrGap is returned by Follow when the node skipped an event that was not trimmed, and did so again
 	// after reconnecting.

@@ -14,7 +14,7 @@ type Reply struct {
 
 // Pipeline sends commands in order on one connection, without waiting for replies in between, and returns the reply to
 // each. So appends to one bucket are stored in that order, and share syncs of the disk. They are no transaction: one
-// may fail and the next succeed. Nothing is retried, and after [ErrUnknown] a command may have been run.
+// may fail and the next succeed. Nothing is retried, and a failed command may have been run: see [MayHaveRun].
 func (c *Client) Pipeline(ctx context.Context, commands ...[]any) []Reply {
 	replies := make([]Reply, len(commands))
 	c.pipeline(ctx, len(commands), func(i int) (*command, error) { return commandOf(commands[i]) },
@@ -29,8 +29,8 @@ type AppendReply struct {
 }
 
 // PipelineAppends is [Client.Pipeline] for transactions, each of which is as [Client.Commit] takes it. It is the
-// fastest way to append many events on one connection. Nothing is retried: after [ErrUnknown], a transaction may be
-// stored. So give each event an ID, which makes it safe to append the transaction again.
+// fastest way to append many events on one connection. Nothing is retried, and a failed transaction may be stored: see
+// [MayHaveRun]. So give each event an ID, which makes it safe to append the transaction again.
 func (c *Client) PipelineAppends(ctx context.Context, transactions ...[]NewEvent) []AppendReply {
 	replies := make([]AppendReply, len(transactions))
 	var firstErr error
@@ -102,13 +102,9 @@ func (c *Client) pipeline(
 		if reply == nil {
 			continue
 		}
-		v, uncertain, err := n.await(ctx, reply)
+		v, _, err := n.await(ctx, reply)
 		if err == nil && v.IsError() {
 			v, err = Value{}, parseError(v.Text())
-			uncertain = isInconclusive(err)
-		}
-		if err != nil && uncertain {
-			err = unknownOutcome{err}
 		}
 		take(i, v, err)
 	}

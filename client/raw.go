@@ -17,19 +17,23 @@ var notShared = []string{
 // fmt.Sprint formats them. An error reply is returned as an error, any other reply as the node sent it. If the command
 // blocks, later commands on the same connection wait too.
 //
-// The command is retried only if it did not reach the node. If it may have been carried out, errors.Is matches the
-// error with [ErrUnknown] as well as with its cause.
+// The command is retried only if it did not reach the node. After an error, [MayHaveRun] tells whether its outcome is
+// unknown.
 func (c *Client) Do(ctx context.Context, words ...any) (Value, error) {
 	cmd, err := commandOf(words)
 	if err != nil {
 		return Value{}, err
 	}
-	return c.runRaw(ctx, retryUnsent, cmd)
+	if err := c.tellTick(ctx); err != nil {
+		return Value{}, err
+	}
+	v, _, err := c.run(ctx, retryUnsent, cmd)
+	return v, err
 }
 
 // DoRepeatable is [Client.Do] for a command that is safe to send twice, because it only reads or carries the ids of its
-// events. It is retried as an append is. A refusal does not undo an earlier attempt, so after an attempt that may have
-// been carried out, the refusal is only the Err of an [*UnknownError].
+// events. It is retried as an append is. After an attempt that may have been carried out, its error is an
+// [*UnknownError], since a later refusal does not undo that attempt.
 //
 // DBOPFAILED is not retried: a module may have failed after its append, and a retry would report success.
 func (c *Client) DoRepeatable(ctx context.Context, words ...any) (Value, error) {
@@ -37,33 +41,30 @@ func (c *Client) DoRepeatable(ctx context.Context, words ...any) (Value, error) 
 	if err != nil {
 		return Value{}, err
 	}
-	cmd.late = 0
-	cmd.seeksNewer = true
-	return c.runRaw(ctx, retryRead, cmd)
-}
-
-func (c *Client) runRaw(ctx context.Context, k retryMode, cmd *command) (Value, error) {
 	if err := c.tellTick(ctx); err != nil {
 		return Value{}, err
 	}
-	v, a, err := c.run(ctx, k, cmd)
-	switch {
-	case err == nil || !a.uncertain:
-		return v, err
-	case codeOf(err) == "" || isInconclusive(err):
-		return v, unknownOutcome{err}
+	cmd.late = 0
+	cmd.seeksNewer = true
+	v, a, err := c.run(ctx, retryRead, cmd)
+	if err != nil && a.uncertain {
+		err = &UnknownError{Attempts: a.n, Err: err}
 	}
-	return v, &UnknownError{Attempts: a.n, Err: err}
+	return v, err
+}
+
+// MayHaveRun reports whether a command of [Client.Do], [Client.DoRepeatable] or a pipeline may have been carried out
+// in spite of its error. Only a refusal rules that out, so a failure to connect counts, too. ctx is that of the call:
+// the call returns the cause of its end, which may be the refusal of another command.
+func MayHaveRun(ctx context.Context, err error) bool {
+	if err == nil {
+		return false
+	}
+	return codeOf(err) == "" || isInconclusive(err) || errors.Is(err, context.Cause(ctx))
 }
 
 // isInconclusive reports whether an error reply leaves open if the command was carried out.
 func isInconclusive(err error) bool { return errors.Is(err, ErrTimeout) || errors.Is(err, ErrDatabase) }
-
-// unknownOutcome makes an error match [ErrUnknown] too.
-type unknownOutcome struct{ error }
-
-func (e unknownOutcome) Is(target error) bool { return target == ErrUnknown }
-func (e unknownOutcome) Unwrap() error        { return e.error }
 
 // commandOf encodes the words of a command for a connection that is shared.
 func commandOf(words []any) (*command, error) {

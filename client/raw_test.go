@@ -1,7 +1,9 @@
 package client_test
 
 import (
+	"context"
 	"errors"
+	"net"
 	"testing"
 
 	"sierradb/client"
@@ -17,28 +19,62 @@ func ordering(replies ...string) func(*fakeConn) {
 	}
 }
 
-func TestDo_ReportsAnUnknownOutcome(t *testing.T) {
-	for _, c := range []struct {
-		reply     string
-		cause     error
-		isUnknown bool
-	}{
-		{"", client.ErrConnection, true},
-		{"-TIMEOUT late\r\n", client.ErrTimeout, true},
-		{"-DBOPFAILED broken\r\n", client.ErrDatabase, true},
-		{"-NOTFOUND no such article\r\n", client.ErrNotFound, false},
-	} {
-		check := func(t *testing.T, err error) {
-			if !errors.Is(err, c.cause) || errors.Is(err, client.ErrUnknown) != c.isUnknown {
-				t.Errorf("got %#v, want %v with an unknown outcome: %t", err, c.cause, c.isUnknown)
-			}
+// rawCalls send SHOP.ORDER without repeating it. Programs compare their errors with ==, and assert their types.
+var rawCalls = map[string]func(context.Context, *client.Client) error{
+	"Do": func(ctx context.Context, db *client.Client) error {
+		_, err := db.Do(ctx, "SHOP.ORDER", 1)
+		return err
+	},
+	"Pipeline": func(ctx context.Context, db *client.Client) error {
+		return db.Pipeline(ctx, []any{"SHOP.ORDER", 1})[0].Err
+	},
+}
+
+func TestDo_ReturnsAnErrorReplyUnwrapped(t *testing.T) {
+	for name, call := range rawCalls {
+		for code, mayHaveRun := range map[string]bool{"TIMEOUT": true, "DBOPFAILED": true, "NOTFOUND": false} {
+			t.Run(name+" "+code, func(t *testing.T) {
+				ctx := within(t)
+				err := call(ctx, play(t, ordering("-"+code+" text\r\n")).client())
+				if reply, ok := err.(*client.Error); !ok || reply.Code != code || client.MayHaveRun(ctx, err) != mayHaveRun {
+					t.Errorf("got %#v, want an *Error that may have run: %t", err, mayHaveRun)
+				}
+			})
 		}
-		t.Run(c.cause.Error(), func(t *testing.T) {
-			_, err := play(t, ordering(c.reply)).client().Do(within(t), "SHOP.ORDER", 1)
-			check(t, err)
-		})
-		t.Run(c.cause.Error()+" in a pipeline", func(t *testing.T) {
-			check(t, play(t, ordering(c.reply)).client().Pipeline(within(t), []any{"SHOP.ORDER", 1})[0].Err)
+	}
+}
+
+func TestDo_ReturnsTheEndOfItsContextUnwrapped(t *testing.T) {
+	refusalOfAnother := &client.Error{Code: "NOTFOUND", Text: "as an errgroup passes it on"}
+	for name, call := range rawCalls {
+		for _, cause := range []error{context.DeadlineExceeded, refusalOfAnother} {
+			t.Run(name+" "+cause.Error(), func(t *testing.T) {
+				ctx, cancel := context.WithCancelCause(within(t))
+				defer cancel(nil)
+				returned := make(chan struct{})
+				defer close(returned)
+				err := call(ctx, play(t, func(c *fakeConn) {
+					c.want("SHOP.ORDER", "1")
+					cancel(cause)
+					<-returned
+				}).client())
+				_, isOfNet := err.(net.Error)
+				if err != cause || isOfNet != (cause == context.DeadlineExceeded) || !client.MayHaveRun(ctx, err) {
+					t.Errorf("got %#v, want %#v itself, which may have run", err, cause)
+				}
+			})
+		}
+	}
+}
+
+func TestDo_MayHaveRunAfterALostConnection(t *testing.T) {
+	for name, call := range rawCalls {
+		t.Run(name, func(t *testing.T) {
+			ctx := within(t)
+			err := call(ctx, play(t, ordering("")).client())
+			if !errors.Is(err, client.ErrConnection) || !client.MayHaveRun(ctx, err) || client.MayHaveRun(ctx, nil) {
+				t.Errorf("got %#v, want a lost connection", err)
+			}
 		})
 	}
 }
@@ -49,7 +85,7 @@ func TestDoRepeatable_IsRetried(t *testing.T) {
 		t.Errorf("got %v, %v; want 7", v, err)
 	}
 	_, err := db.DoRepeatable(within(t), "SHOP.ORDER", 1)
-	if !errors.Is(err, client.ErrDatabase) || !errors.Is(err, client.ErrUnknown) {
+	if unknown, ok := err.(*client.UnknownError); !ok || !errors.Is(unknown.Err, client.ErrDatabase) {
 		t.Errorf("the failure of a module is reported as %v", err)
 	}
 }
@@ -60,5 +96,8 @@ func TestDoRepeatable_RefusalAfterALostReplyIsUnknown(t *testing.T) {
 	const want = "outcome of the command unknown after 2 attempts: NOTFOUND sold out"
 	if !errors.Is(err, client.ErrUnknown) || errors.Is(err, client.ErrNotFound) || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
+	}
+	if !client.MayHaveRun(t.Context(), err) {
+		t.Error("the refusal rules out the first attempt")
 	}
 }

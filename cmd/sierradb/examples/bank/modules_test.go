@@ -223,7 +223,7 @@ func TestWithdraw_AfterLostReplies(t *testing.T) {
 	}
 	c := r.connect()
 	words := []any{"BANK.WITHDRAW", "account-7", 70, uuid.New()}
-	if _, err := c.Do(t.Context(), words...); !errors.Is(err, client.ErrUnknown) {
+	if _, err := c.Do(t.Context(), words...); !client.MayHaveRun(t.Context(), err) {
 		t.Errorf("got %v, want an unknown outcome", err)
 	}
 	if reply, err := c.DoRepeatable(t.Context(), words...); err != nil || reply.Int != 1 {
