@@ -108,7 +108,7 @@ func (c checkpointRow) open(ctx context.Context) (*runCheckpoint, error) {
 		}
 		c.table = schema + "." + checkpointsTable
 	}
-	return &runCheckpoint{checkpointRow: c, last: stored}, nil
+	return &runCheckpoint{checkpointRow: c, last: stored, writes: newWriteCheck(ctx, c.db, c.isPostgres)}, nil
 }
 
 func (c *checkpointRow) errNoTable() error {
@@ -119,7 +119,8 @@ func (c *checkpointRow) errNoTable() error {
 // A runCheckpoint is the checkpoint as one run knows it.
 type runCheckpoint struct {
 	checkpointRow
-	last storedCheckpoint // keeps its position when the table vanishes
+	last   storedCheckpoint // keeps its position when the table vanishes
+	writes writeCheck
 }
 
 // load returns the stored position, or [Start] for a read model that is new or was reset.

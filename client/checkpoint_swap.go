@@ -20,7 +20,9 @@ const (
 var ownRollback = regexp.MustCompile(`disk is full|disk I/O|out of memory|interrupted|is locked|Deadlock found`)
 
 // swap does the work and moves the checkpoint in one transaction, unless another instance has moved the checkpoint.
-func (c *runCheckpoint) swap(ctx context.Context, from, to string, work func(tx any) error) (won bool, err error) {
+func (c *runCheckpoint) swap(
+	ctx context.Context, from, to string, work func(sqlTransaction) error,
+) (won bool, err error) {
 	if err := c.check(to); err != nil {
 		return false, err
 	}
@@ -49,7 +51,7 @@ func (c *runCheckpoint) swap(ctx context.Context, from, to string, work func(tx 
 		return false, err
 	}
 
-	failure := work(tx.handle)
+	failure := work(tx)
 	if failure != nil && !c.isPostgres && ownRollback.MatchString(failure.Error()) {
 		return false, failure
 	}
@@ -100,7 +102,7 @@ func (c *checkpointRow) storeMark(ctx context.Context, mark string) (err error) 
 // awaitLock waits for the transaction of another instance. Only load tells what has come of it.
 func (c *runCheckpoint) awaitLock(ctx context.Context, at string) {
 	if at != Start {
-		c.swap(ctx, at, at, func(any) error { return nil })
+		c.swap(ctx, at, at, func(sqlTransaction) error { return nil })
 	}
 }
 

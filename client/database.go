@@ -11,32 +11,33 @@ type Database[Tx any] struct{ db sqlDatabase }
 
 type sqlDatabase struct {
 	exec  sqlExec
-	text  func(ctx context.Context, query string) (string, error)
+	text  sqlText
 	begin func(ctx context.Context) (sqlTransaction, error)
 }
 
 type sqlTransaction struct {
 	handle           any // what the handlers get
 	exec             sqlExec
+	text             sqlText
 	commit, rollback func() error
 }
 
-type sqlExec func(ctx context.Context, statement string) (changedRows int64, err error)
+type (
+	sqlExec func(ctx context.Context, statement string) (changedRows int64, err error)
+	sqlText func(ctx context.Context, query string) (string, error)
+)
 
 // SQL returns a database of database/sql for read models.
 func SQL(db *sql.DB) Database[*sql.Tx] {
 	return Database[*sql.Tx]{sqlDatabase{
 		exec: execOfSQL(db.ExecContext),
-		text: func(ctx context.Context, query string) (text string, err error) {
-			err = db.QueryRowContext(ctx, query).Scan(&text)
-			return text, err
-		},
+		text: textOf(db.QueryRowContext),
 		begin: func(ctx context.Context) (sqlTransaction, error) {
 			tx, err := db.BeginTx(ctx, nil)
 			if err != nil {
 				return sqlTransaction{}, err
 			}
-			return sqlTransaction{tx, execOfSQL(tx.ExecContext), tx.Commit, tx.Rollback}, nil
+			return sqlTransaction{tx, execOfSQL(tx.ExecContext), textOf(tx.QueryRowContext), tx.Commit, tx.Rollback}, nil
 		},
 	}}
 }
@@ -52,6 +53,13 @@ func execOfSQL(exec func(context.Context, string, ...any) (sql.Result, error)) s
 	}
 }
 
+func textOf[Row pgxRow](queryRow func(context.Context, string, ...any) Row) sqlText {
+	return func(ctx context.Context, query string) (text string, err error) {
+		err = queryRow(ctx, query).Scan(&text)
+		return text, err
+	}
+}
+
 // These interfaces describe pgx, so that this package need not import it.
 type (
 	pgxTag            interface{ RowsAffected() int64 }
@@ -60,6 +68,9 @@ type (
 		Exec(context.Context, string, ...any) (Tag, error)
 		Commit(context.Context) error
 		Rollback(context.Context) error
+	}
+	pgxReader[Row any] interface {
+		QueryRow(context.Context, string, ...any) Row
 	}
 	pgxPool[Tx, Tag, Row any] interface {
 		Begin(context.Context) (Tx, error)
@@ -73,10 +84,7 @@ type (
 func Pgx[Tx pgxTx[Tag], Tag pgxTag, Row pgxRow](pool pgxPool[Tx, Tag, Row]) Database[Tx] {
 	return Database[Tx]{sqlDatabase{
 		exec: execOfPgx(pool.Exec),
-		text: func(ctx context.Context, query string) (text string, err error) {
-			err = pool.QueryRow(ctx, query).Scan(&text)
-			return text, err
-		},
+		text: textOf(pool.QueryRow),
 		begin: func(ctx context.Context) (sqlTransaction, error) {
 			tx, err := pool.Begin(ctx)
 			if err != nil {
@@ -84,7 +92,11 @@ func Pgx[Tx pgxTx[Tag], Tag pgxTag, Row pgxRow](pool pgxPool[Tx, Tag, Row]) Data
 			}
 			commit := func() error { return tx.Commit(ctx) }
 			rollback := func() error { return tx.Rollback(ctx) }
-			return sqlTransaction{tx, execOfPgx(tx.Exec), commit, rollback}, nil
+			var text sqlText // stays nil for a wrapper of pgx that lacks the method
+			if reader, ok := any(tx).(pgxReader[Row]); ok {
+				text = textOf(reader.QueryRow)
+			}
+			return sqlTransaction{tx, execOfPgx(tx.Exec), text, commit, rollback}, nil
 		},
 	}}
 }

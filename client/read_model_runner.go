@@ -96,7 +96,11 @@ func (r *modelRunner) follow(ctx context.Context, ask asker) (err error) {
 				}
 				to = events[cut-1].Position
 			}
-			if err := r.commit(ctx, events[:cut], to); err != nil {
+			err = r.commit(ctx, events[:cut], to)
+			if err == nil || errors.Is(err, errOvertaken) {
+				r.checkpoint.writes.report(r.c.log(), r.name)
+			}
+			if err != nil {
 				return err
 			}
 			events = slices.Delete(events, 0, cut)
@@ -124,6 +128,9 @@ func (r *modelRunner) commit(ctx context.Context, events []Event, to string) err
 	if errors.Is(err, ErrInconsistent) {
 		return err
 	}
+	if last != nil {
+		r.checkpoint.writes.hasRetried = true
+	}
 	if err := r.confirm(ctx); err != nil { // after a conflict, or a commit whose reply was lost
 		return err
 	}
@@ -146,9 +153,17 @@ func (r *modelRunner) try(ctx context.Context, events []Event, to string) (last 
 	if to == r.at {
 		return nil, r.confirm(ctx) // the database may have lost commits, in a failover or a restore
 	}
-	won, err := r.checkpoint.swap(ctx, r.at, to, func(tx any) (err error) {
-		last, err = r.apply(ctx, r.c, tx, events)
-		return err
+	writes, watched := &r.checkpoint.writes, 0
+	for i := 0; writes.isActive() && i < len(events); i++ {
+		if r.selects(&events[i]) {
+			watched++
+		}
+	}
+	won, err := r.checkpoint.swap(ctx, r.at, to, func(tx sqlTransaction) error {
+		return writes.watch(ctx, tx, watched, func() (err error) {
+			last, err = r.apply(ctx, r.c, tx.handle, events)
+			return err
+		})
 	})
 	if err == nil && !won {
 		err = errOvertaken
@@ -223,6 +238,9 @@ func (r *modelRunner) backOff(ctx context.Context, err error) error {
 	before := r.failure.Swap(&text)
 	isNews := before == nil || *before != text || r.failures%30 == 0
 	r.failures++
+	if r.failures == triesUntilEnd && r.checkpoint != nil { // a model that stays stuck completes no batch
+		r.checkpoint.writes.report(r.c.log(), r.name)
+	}
 	if slices.Contains(finalCodes, codeOf(err)) || r.goal != nil && r.failures == triesUntilEnd {
 		return err
 	}

@@ -5,6 +5,7 @@
 import { mustBlock, type Database, type Session, type Steps } from './database.js';
 import { SierraError } from './errors.js';
 import { checkFlag } from './options.js';
+import { WriteCheck } from './write-check.js';
 
 const plainTable = 'sierradb_checkpoints';
 const create = `CREATE TABLE IF NOT EXISTS ${plainTable} (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)`;
@@ -61,6 +62,7 @@ export class Checkpoint {
 
 /** The checkpoint as one run knows it. Only its first load creates the table, and resolves its schema. */
 export class RunCheckpoint {
+  readonly writes = new WriteCheck();
   readonly #row: Checkpoint;
   #table: string | undefined;
   #last: Stored = { position: '', tableId: undefined }; // keeps its position when the table vanishes
@@ -84,9 +86,9 @@ export class RunCheckpoint {
     return stored.position;
   }
 
-  /** Does the work and moves the checkpoint in one transaction, unless another instance has moved it. */
-  async swap(from: string, to: string, work: Work): Promise<boolean> {
-    const won = await this.#row.database.use((session) => this.#swap(session, from, this.#row.checked(to), work));
+  /** Does the work and moves the checkpoint in one transaction, unless another instance has moved it. `watched` is the number of events for `writes`. */
+  async swap(from: string, to: string, work: Work, watched = 0): Promise<boolean> {
+    const won = await this.#row.database.use((session) => this.#swap(session, from, this.#row.checked(to), work, watched));
     if (won) this.#last.position = to;
     return won;
   }
@@ -103,6 +105,7 @@ export class RunCheckpoint {
       const refusal = creates ? await database.use((session) => errorOf(session, create)) : undefined; // another instance may be faster
       if (await isMissing()) throw refusal instanceof Error ? refusal : this.#noTable();
     }
+    await database.use((session) => this.writes.begin(session, isPostgres));
     const schema = isPostgres && (await database.use((session) => rowOf(session, selectSchema))).schema;
     this.#row.table = schema ? `${schema}.${plainTable}` : plainTable;
     return this.#row.table;
@@ -113,7 +116,7 @@ export class RunCheckpoint {
       + `restore it if it was dropped, or else let a migration run ${create}`);
   }
 
-  *#swap(session: Session<unknown>, from: string, to: string, work: Work): Steps<boolean> {
+  *#swap(session: Session<unknown>, from: string, to: string, work: Work, watched: number): Steps<boolean> {
     const { isPostgres, idleTimeout } = this.#row;
     const mark = applying + from;
     let committed = false;
@@ -125,7 +128,7 @@ export class RunCheckpoint {
         yield session.execute(this.#insert(mark));
       }
       yield session.execute(isPostgres ? asUsual : 'SAVEPOINT sierradb');
-      if (!(yield* this.#work(session, work, identity))) {
+      if (!(yield* this.writes.watch(session, watched, this.#work(session, work, identity)))) {
         yield* this.#storeMark(session, mark);
         throw this.#row.inconsistent();
       }

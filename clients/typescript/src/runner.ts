@@ -69,7 +69,9 @@ export class Runner {
       position = page.position;
       held = page.more ? events.splice(startOfTransaction(events, events.length - 1)) : [];
       const to = held.length > 0 ? events.at(-1)?.position : position;
-      if (to && !(await this.#commit(events, to))) return false;
+      const won = !to || (await this.#commit(events, to));
+      this.#checkpoint.writes.report(this.#model.checkpoint.name);
+      if (!won) return false;
       if (this.#goal && !page.more) return true;
       if (this.#goal?.mayEndBefore(position) && !(await this.#goal.search(this.#at))) return true;
     }
@@ -79,10 +81,12 @@ export class Runner {
   async #commit(events: Undecoded[], to: string): Promise<boolean> {
     const { checkpoint, projector } = this.#model;
     const progress: { last?: Undecoded } = {};
+    const { writes } = this.#checkpoint;
+    const watched = writes.isActive ? events.filter(projector.selects).length : 0;
     try {
       const won = to === this.#at
         ? (await this.#checkpoint.load()) === to // the database may have lost commits, in a failover or a restore
-        : await this.#checkpoint.swap(this.#at, to, (sql) => projector.apply(sql, events, progress));
+        : await this.#checkpoint.swap(this.#at, to, (sql) => projector.apply(sql, events, progress), watched);
       if (won) this.#logBeginning(to);
       this.#at = to;
       this.#failures = 0;
@@ -91,6 +95,7 @@ export class Runner {
     } catch (e) {
       if (e instanceof SierraError && e.message.endsWith(mustBlock)) throw e; // each try would write outside its transaction
       if (e instanceof SierraError && e.code === 'INCONSISTENT') throw e;
+      if (progress.last) writes.hasRetried = true;
       if ((await this.#checkpoint.load()) !== this.#at) return false; // a conflict, or a commit whose reply was lost
       if (!progress.last) throw e;
       const cut = startOfTransaction(events, events.length >> 1) || startOfTransaction(events, events.length - 1);
@@ -126,6 +131,7 @@ export class Runner {
     const isNews = text !== this.#model.failure || this.#failures % 30 === 0;
     this.#model.failure = text;
     this.#failures++;
+    if (this.#failures === triesUntilEnd) this.#checkpoint.writes.report(this.#model.checkpoint.name); // a model that stays stuck completes no batch
     if ((error instanceof SierraError && finalCodes.includes(error.code)) || (this.#goal && this.#failures === triesUntilEnd)) throw error;
     const detail = error instanceof Error && error.cause instanceof Error ? error.cause.stack : undefined;
     if (isNews) process.emitWarning(`the read model ${this.#model.checkpoint.name} will try again: ${text}`, { type: 'SierraDBWarning', detail });

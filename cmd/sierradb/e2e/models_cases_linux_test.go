@@ -157,6 +157,10 @@ func (r *modelCaseRun) take(t *testing.T, s modelStep) modelReply {
 	case "logged":
 		wanted := regexp.MustCompile(strings.ReplaceAll(s.Text, "MODEL", s.Model))
 		awaitModels(t, "the log has "+s.Text, func() bool { return wanted.MatchString(r.program.log.String()) })
+	case "not_logged":
+		if text := strings.ReplaceAll(s.Text, "MODEL", s.Model); strings.Contains(r.program.log.String(), text) {
+			t.Fatalf("the log has %q", text)
+		}
 	case "freeze":
 		r.server.Signal(process.Suspend)
 	case "thaw":

@@ -129,6 +129,9 @@ func (s *shop) launch(line ...string) *process.Process {
 	s.Cleanup(func() {
 		p.Signal(syscall.SIGTERM) // a kill would leave the workers of gunicorn
 		<-p.Exited
+		if strings.Contains(log.String(), "have written nothing") {
+			s.Error("the runner has not seen the writes of the recipe")
+		}
 		if s.Failed() {
 			s.Log(log.String())
 		}

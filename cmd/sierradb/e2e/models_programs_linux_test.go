@@ -70,6 +70,7 @@ type modelRequest struct {
 	Stream   string   `json:"stream,omitempty"`
 	Streams  []string `json:"streams,omitempty"`
 	Migrated bool     `json:"migrated,omitempty"`
+	Stray    bool     `json:"stray,omitempty"`
 	Key      string   `json:"key,omitempty"`
 	SQL      string   `json:"sql,omitempty"`
 	Millis   int64    `json:"millis"`

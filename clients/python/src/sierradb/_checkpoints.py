@@ -14,6 +14,7 @@ from ._events import Duration, SierraError, seconds
 from ._forks import ForkGuard
 from ._sessions import Session, borrow, check_connect, result_of
 from ._strict import check_flag
+from ._write_check import WriteCheck
 
 _TABLE = "sierradb_checkpoints"
 _CREATE = f"CREATE TABLE IF NOT EXISTS {_TABLE} (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)"
@@ -103,6 +104,7 @@ class RunCheckpoint:
         self._is_lent_in_transaction = False
         self._table = _Table()
         self._last = _Stored("", None)  # keeps its position when the table vanishes
+        self.writes = WriteCheck()
 
     async def load(self) -> str:
         """The stored position, or "" for a read model that is new or was reset."""
@@ -125,6 +127,7 @@ class RunCheckpoint:
         await self._refuse_callers_transaction()
         async with self._session() as session:
             self._table = _Table(_TABLE, await _is_postgres(session))
+            await self.writes.begin(session, self._table.is_postgres)
         if (await self._read()).table_id is None:
             await self._create()
         if self._table.is_postgres:
@@ -174,8 +177,9 @@ class RunCheckpoint:
         async with self._session() as session:
             return await self._row.read(session, self._table)
 
-    async def swap(self, old: str, new: str, work: Callable[[Any], Awaitable[None]]) -> bool:
-        """Does the work and moves the checkpoint in one transaction, unless another instance has moved it."""
+    async def swap(self, old: str, new: str, work: Callable[[Any], Awaitable[None]], watched: int = 0) -> bool:
+        """Does the work and moves the checkpoint in one transaction, unless another instance has moved it. `watched`
+        is the number of events for `writes`."""
         mark = _APPLYING + old
         try:
             async with self._session() as session:
@@ -187,7 +191,8 @@ class RunCheckpoint:
                     if old:
                         return False
                     await session.execute(self._insert(mark))
-                await self._work(session, work, identity)
+                async with self.writes.watching(session, watched):
+                    await self._work(session, work, identity)
                 if await session.execute(self._replace(mark, self._row.checked(new))) != 1:
                     raise RuntimeError("the handler has changed the checkpoint")
                 await session.commit()

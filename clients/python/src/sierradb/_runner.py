@@ -89,7 +89,9 @@ class Runner:
             whole, held = events[:cut], events[cut:]
             if held and not whole:
                 continue
-            if not await self._commit(whole, whole[-1].position if held else position):
+            won = await self._commit(whole, whole[-1].position if held else position)
+            self._checkpoint.writes.report(self._model.name)
+            if not won:
                 return False
             if goal and (not page.more or (goal.may_end_before(position) and not await goal.search(self._at))):
                 return True
@@ -98,14 +100,17 @@ class Runner:
     async def _commit(self, events: list[Event], to: str) -> bool:
         """Returns False if the checkpoint was elsewhere. It halves a batch that fails, down to one transaction."""
         work = Work(self._model.projection, events, self._strictness)
+        writes = self._checkpoint.writes
+        watched = sum(map(self._model.projection.selects, events)) if writes.is_active else 0
         try:
             if to == self._at:  # the database may have lost commits, in a failover or a restore
                 won = await self._checkpoint.load() == to
             else:
-                won = await self._checkpoint.swap(self._at, to, work)
+                won = await self._checkpoint.swap(self._at, to, work, watched)
         except Exception as e:
             if isinstance(e, SierraError) and e.code == "INCONSISTENT":
                 raise
+            writes.has_retried |= work.event is not None
             if await self._checkpoint.load() != self._at:  # a conflict, or a commit whose reply was lost
                 return False
             if work.event is None:
@@ -151,6 +156,8 @@ class Runner:
         is_news = str(error) != str(self._model.failure) or self._failures % 30 == 0
         self._model.failure = error
         self._failures += 1
+        if self._failures == _TRIES_UNTIL_END:  # a model that stays stuck completes no batch
+            self._checkpoint.writes.report(self._model.name)
         is_final = isinstance(error, SierraError) and error.code in _FINAL
         if is_final or (self._until_end and self._failures == _TRIES_UNTIL_END):
             raise error

@@ -13,7 +13,8 @@ import sierradb.client.*;
 public final class Models {
     record Request(@com.google.gson.annotations.SerializedName("do") String action, String address, String database,
             String model, String prefix, String handler, String stream, String sql, UUID key, List<String> names,
-            List<String> tags, List<String> streams, boolean migrated, boolean erased, boolean notices, long millis) {
+            List<String> tags, List<String> streams, boolean migrated, boolean erased, boolean notices, boolean stray,
+            long millis) {
     }
 
     private static final Set<String> FAILED = new HashSet<>();
@@ -82,7 +83,7 @@ public final class Models {
         });
     }
 
-    private static Projection projectionOf(Request r) {
+    private Projection projectionOf(Request r) {
         Query query = r.prefix == null ? Query.all() : Query.all().prefixes(r.prefix);
         for (String name : Objects.requireNonNullElse(r.names, List.<String>of())) {
             query = query.names(name);
@@ -90,8 +91,14 @@ public final class Models {
         for (String tag : Objects.requireNonNullElse(r.tags, List.<String>of())) {
             query = query.tags(tag);
         }
-        Projection p = r.handler == null ? Projection.of(query, (sql, e) -> apply(r, sql, List.of(e)))
-                : Projection.ofBatches(query, (sql, events) -> apply(r, sql, events));
+        DataSource pool = databaseOf(r);
+        Projection.Apply<List<Event>> handler = !r.stray ? (sql, events) -> apply(r, sql, events) : (sql, events) -> {
+            try (Connection other = pool.getConnection()) {
+                apply(r, other, events);
+            }
+        };
+        Projection p = r.handler == null ? Projection.of(query, (sql, e) -> handler.apply(sql, List.of(e)))
+                : Projection.ofBatches(query, handler);
         if (r.notices) {
             String delete = "DELETE FROM %s WHERE stream = '%s'";
             p = p.onForgotten((sql, e) -> execute(sql, delete.formatted(r.model, e.stream())));

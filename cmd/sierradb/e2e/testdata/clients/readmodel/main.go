@@ -23,10 +23,11 @@ type request struct {
 	Do, Address, Database, Model, Prefix, Handler, Stream, SQL string
 	Key                                                        uuid.UUID
 	Names, Tags, Streams                                       []string
-	Erased, Notices, Migrated                                  bool
+	Erased, Notices, Migrated, Stray                           bool
 	Millis                                                     time.Duration
 
 	hasFailed bool
+	other     *sql.DB // through which a stray handler writes
 }
 
 type pools struct {
@@ -136,6 +137,9 @@ func define[Tx any](r *request, in client.Database[Tx]) (err error) {
 	if len(r.Names)+len(r.Tags) > 0 {
 		p.Query.Items = []client.QueryItem{{Names: r.Names, Tags: r.Tags}}
 	}
+	if r.Stray {
+		r.other = r.pools().sql
+	}
 	if r.Handler == "" {
 		p.Apply = func(_ context.Context, tx Tx, e client.Event) error {
 			if err := r.apply(tx, []client.Event{e}); err != nil {
@@ -156,6 +160,9 @@ func define[Tx any](r *request, in client.Database[Tx]) (err error) {
 }
 
 func (r *request) apply(tx any, events []client.Event) error {
+	if r.Stray {
+		tx = r.other
+	}
 	if r.Handler == "count" {
 		return execute(tx, fmt.Sprintf("INSERT INTO %s VALUES ('', %d, '')", r.Model, len(events)))
 	}
@@ -185,6 +192,8 @@ func execute(tx any, statement string) (err error) {
 	case pgx.Tx:
 		_, err = tx.Exec(ctx, statement)
 	case *sql.Tx:
+		_, err = tx.Exec(statement)
+	case *sql.DB:
 		_, err = tx.Exec(statement)
 	}
 	return err

@@ -43,7 +43,7 @@ async function applyAsync(r, sql, events) {
 }
 
 function define(r, database) {
-  const applyBatch = (sql, events) => (blocks ? applyBlocking : applyAsync)(r, sql, events);
+  const applyBatch = (sql, events) => (blocks ? applyBlocking : applyAsync)(r, r.stray ? database : sql, events);
   models.set(r.model, db.readModel(r.model, (blocks ? sqlite : postgres)(database), {
     ...(r.handler ? { applyBatch } : { apply: (sql, e) => applyBatch(sql, [e]) }),
     ...(r.notices && { onForgotten: (sql, e) => execute(sql, `DELETE FROM ${r.model} WHERE stream = '${e.stream}'`) }),

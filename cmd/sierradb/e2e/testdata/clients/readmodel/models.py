@@ -63,8 +63,20 @@ async def apply_async(r: Request, sql: Any, events: list[sierradb.Event]) -> Non
             await sql.execute(statement)
 
 
+def stray_blocking(r: Request, connect: Any, _: Any, events: list[sierradb.Event]) -> None:
+    with connect() as other:
+        apply_blocking(r, other, events)
+
+
+async def stray_async(r: Request, connect: Any, _: Any, events: list[sierradb.Event]) -> None:
+    async with connect() as other:
+        await apply_async(r, other, events)
+
+
 def define(db: Any, r: Request, connect: Any) -> Any:
     apply = partial(apply_async if AWAITS else apply_blocking, r)
+    if "stray" in r:
+        apply = partial(stray_async if AWAITS else stray_blocking, r, connect)
     options: Request = {"apply_batch": apply} if "handler" in r else {"apply": lambda sql, e: apply(sql, [e])}
     if r.get("notices"):
         options["on_forgotten"] = lambda sql, e: sql.execute(f"DELETE FROM {r['model']} WHERE stream = '{e.stream}'")

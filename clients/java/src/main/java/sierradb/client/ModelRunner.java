@@ -1,6 +1,7 @@
 package sierradb.client;
 
 import java.lang.System.Logger.Level;
+import java.sql.Connection;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -19,6 +20,7 @@ final class ModelRunner {
             SierraException.WRONGPASS);
 
     private final Pool pool;
+    private final WriteCheck writes = new WriteCheck();
     private final RunCheckpoint checkpoint;
     private final Projection projection;
     private final AtomicReference<String> failure;
@@ -32,7 +34,7 @@ final class ModelRunner {
     ModelRunner(Pool pool, Checkpoint checkpoint, Projection projection, AtomicReference<String> failure,
             Backlog goal) {
         this.pool = pool;
-        this.checkpoint = new RunCheckpoint(checkpoint, projection);
+        this.checkpoint = new RunCheckpoint(checkpoint, projection, writes);
         this.projection = projection;
         this.failure = failure;
         this.goal = goal;
@@ -85,7 +87,9 @@ final class ModelRunner {
             if (!whole && batch.isEmpty()) {
                 continue;
             }
-            if (!commit(batch, whole ? page.position() : endOf(batch))) {
+            boolean won = commit(batch, whole ? page.position() : endOf(batch));
+            writes.report(checkpoint.name());
+            if (!won) {
                 return false;
             }
             batch.clear();
@@ -99,10 +103,11 @@ final class ModelRunner {
     /** Returns false if the checkpoint was elsewhere. It halves a batch that fails, down to one transaction. */
     private boolean commit(List<Event> events, Position to) throws Exception {
         last = null;
+        long watched = writes.isActive() ? events.stream().filter(projection::selects).count() : 0;
+        Handler<Connection> work = sql -> projection.apply(sql, events, pool.mistakes(), e -> last = e);
         try {
             // An idle instance looks, too: the database may have lost commits, in a failover or a restore.
-            boolean won = to.equals(at) ? checkpoint.load().equals(at)
-                    : checkpoint.swap(at, to, sql -> projection.apply(sql, events, pool.mistakes(), e -> last = e));
+            boolean won = to.equals(at) ? checkpoint.load().equals(at) : checkpoint.swap(at, to, watched, work);
             if (won) {
                 logBeginning(to);
             }
@@ -113,6 +118,9 @@ final class ModelRunner {
         } catch (Exception | AssertionError | LinkageError | StackOverflowError e) {
             if (e instanceof SierraException refusal && refusal.is(ReadModel.INCONSISTENT)) {
                 throw e;
+            }
+            if (last != null) {
+                writes.noteRetry();
             }
             if (!checkpoint.load().equals(at)) { // a conflict, or a commit whose reply was lost
                 return false;
@@ -174,6 +182,9 @@ final class ModelRunner {
         String before = failure.getAndSet(error.toString());
         boolean news = !error.toString().equals(before) || failures % 30 == 0;
         failures++;
+        if (failures == TRIES_UNTIL_END) { // a model that stays stuck completes no batch
+            writes.report(checkpoint.name());
+        }
         boolean incurable = error instanceof SierraException e && FINAL.contains(e.code());
         if (incurable || error instanceof InterruptedException || (goal != null && failures == TRIES_UNTIL_END)) {
             throw error;

@@ -18,13 +18,15 @@ final class RunCheckpoint {
 
     private final Checkpoint row;
     private final Projection projection;
+    private final WriteCheck writes;
     private String table; // null until the first load
     private String tableId; // null while the table is lost
     private Position last = Position.START;
 
-    RunCheckpoint(Checkpoint row, Projection projection) {
+    RunCheckpoint(Checkpoint row, Projection projection, WriteCheck writes) {
         this.row = row;
         this.projection = projection;
+        this.writes = writes;
     }
 
     String name() {
@@ -58,6 +60,7 @@ final class RunCheckpoint {
             if (row.read(session, Checkpoint.TABLE).tableId() == null) {
                 create(session);
             }
+            writes.begin(session);
             return session.isPostgres() ? session.text(SCHEMA) + "." + Checkpoint.TABLE : Checkpoint.TABLE;
         }
     }
@@ -80,8 +83,12 @@ final class RunCheckpoint {
                 + Checkpoint.TABLE + ": restore it if it was dropped, or else let a migration run " + CREATE);
     }
 
-    /** Does the work and moves the checkpoint in one transaction, unless another instance has moved it. */
-    boolean swap(Position from, Position to, Handler<Connection> work) throws Exception {
+    /**
+     * Does the work and moves the checkpoint in one transaction, unless another instance has moved it.
+     *
+     * @param watched the number of events for the {@link WriteCheck}, or 0 if that has ended
+     */
+    boolean swap(Position from, Position to, long watched, Handler<Connection> work) throws Exception {
         String old = from.isExact() ? from.toString() : "";
         String mark = Checkpoint.APPLYING + old;
         boolean ended = false;
@@ -96,11 +103,15 @@ final class RunCheckpoint {
                 session.execute(insert(mark));
             }
             session.execute(session.isPostgres() ? AS_USUAL : "SAVEPOINT sierradb");
+            long writesBefore = watched > 0 ? writes.count(session) : 0;
             // If this throws, the session's rollback also undoes what was written after a rollback of the handler.
             work.handle(session.connection());
             ended = !identify(session).equals(identity);
             if (ended) {
                 throw row.inconsistent();
+            }
+            if (writesBefore > 0) {
+                writes.compare(session, writesBefore, watched);
             }
             finish(session, mark, to);
             return true;
@@ -150,7 +161,7 @@ final class RunCheckpoint {
     void awaitLock(Position at) throws Exception {
         try {
             if (at.isExact()) {
-                swap(at, at, sql -> { });
+                swap(at, at, 0, sql -> { });
             }
         } catch (SQLException e) {
             SierraDB.LOG.log(Level.DEBUG, "a standby has not got the checkpoint's lock", e);
