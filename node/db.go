@@ -44,7 +44,7 @@ const Version = "0.8.0"
 type DB struct {
 	runner  *runner.Runner
 	network Network // nil: there are no other nodes
-	hooks   actor.Hooks
+	hooks   *logging.EventLogger
 	log     *slog.Logger
 	node    *Node
 	report  Report
@@ -448,6 +448,7 @@ func (db *DB) Close() error {
 		db.runner.Post(replica.ID(event.BucketID(b)), actor.Event{Kind: actor.Stop})
 	}
 	db.runner.Quiesce()
+	db.hooks.Flush()
 	var err error
 	if store, ok := db.node.o.Archive.(io.Closer); ok {
 		err = store.Close() // the runner waits for the requests that are under way

@@ -44,7 +44,8 @@ type EventLogger struct {
 	remove  sync.Once
 	accepts chan struct{} // has a value once a bucket is added to accepted
 
-	mistakes sync.Map // has each guard.Warning that was logged
+	mistakes  sync.Map // has each guard.Warning that was logged
+	summaries summaries
 
 	mu      sync.Mutex // guards the fields below
 	corrupt map[corruptPlace]bool
@@ -87,7 +88,8 @@ const corruptEvery = 10 * time.Second
 // adds them when it sets the memory limit of the Go runtime.
 func New(log *slog.Logger, meter Meter, ballast int64) *EventLogger {
 	return &EventLogger{log: log, meter: meter, ballast: ballast,
-		removed: make(chan struct{}), accepts: make(chan struct{}, 1),
+		summaries: summaries{log: log, recent: make(map[routine]*routineWork)},
+		removed:   make(chan struct{}), accepts: make(chan struct{}, 1),
 		accepted: make(map[event.BucketID]bool), faults: make(map[string]time.Time),
 		archiveWarnedAt: make(map[event.ArchiveWarning]time.Time),
 		corrupt:         make(map[corruptPlace]bool), latest: make(map[string]time.Time)}

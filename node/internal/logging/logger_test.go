@@ -93,7 +93,7 @@ func TestEventLogger_Retention(t *testing.T) {
 	one := event.Rule{Prefix: "cart-1", MaxLength: 2, Exact: true}
 	f("stream=cart-1 max_age_ms=0 max_length=2 streams=1 events=5", &event.RuleApplied{Rule: one, Streams: 1, Events: 5})
 	f("overrules=[cart-1]", &event.Overruled{Rule: event.Rule{Prefix: "cart-", MaxLength: 1}, Narrower: []event.Rule{one}})
-	f("segment=3 events=7", &event.Compacted{Segment: 3, Events: 7})
+	f("compactions=1 events=7", &event.Compacted{Segment: 3, Events: 7})
 	f("format=5", &event.FormatRaised{Format: 5})
 }
 

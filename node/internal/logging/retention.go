@@ -1,6 +1,7 @@
 package logging
 
 import (
+	"log/slog"
 	"time"
 
 	"sierradb/core/event"
@@ -26,7 +27,8 @@ func (j *EventLogger) retention(fact any) {
 	case *upkeep.PackingFailed:
 		j.log.Warn("packing failed: a segment stays uncompressed; retrying", "bucket", f.Bucket, "error", f.Err)
 	case *event.Compacted:
-		j.log.Info("compaction has removed deleted events", "bucket", f.Bucket, "segment", f.Segment, "events", f.Events)
+		j.summaries.add(routine{message: "compaction has removed deleted events"}, f.Bucket,
+			slog.Uint64("compactions", 1), slog.Uint64("events", f.Events))
 	case *event.ClockDoubted:
 		if f.Doubt == event.ClockTrusted {
 			j.log.Info("retention by age resumes: the clock is trusted again", "bucket", f.Bucket)
@@ -42,8 +44,8 @@ func (j *EventLogger) retention(fact any) {
 				"ahead_ms", f.Millis)
 		}
 	case *event.Expired:
-		j.log.Info("events expire", "bucket", f.Bucket, "prefix", f.Rule.Prefix, "max_age_ms", f.Rule.MaxAge,
-			"stored_before", time.UnixMilli(f.Before).UTC())
+		j.summaries.add(routine{"events expire", f.Rule}, f.Bucket,
+			slog.Time("stored_before", time.UnixMilli(f.Before).UTC()))
 		if m, ok := j.meter.(optional.ExpiryMeter); ok {
 			m.Expired()
 		}
@@ -51,12 +53,8 @@ func (j *EventLogger) retention(fact any) {
 		j.countTrimmed(f.Events)
 	case *event.RuleApplied:
 		j.countTrimmed(f.Events)
-		scope := "prefix"
-		if f.Rule.Exact {
-			scope = "stream"
-		}
-		j.log.Info("a retention policy has trimmed events", "bucket", f.Bucket, scope, f.Rule.Prefix,
-			"max_age_ms", f.Rule.MaxAge, "max_length", f.Rule.MaxLength, "streams", f.Streams, "events", f.Events)
+		j.summaries.add(routine{"a retention policy has trimmed events", f.Rule}, f.Bucket,
+			slog.Uint64("streams", f.Streams), slog.Uint64("events", f.Events))
 	case *event.PrefixIsStream:
 		j.log.Warn("the prefix of a retention policy is the id of a stream, and also limits all longer ids: "+
 			"for that stream alone, remove the policy and use EKEEP STREAM", "prefix", f.Rule.Prefix)
