@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"sierradb/client"
@@ -12,14 +13,18 @@ import (
 // clusterPage shows the moves of replicas, the nodes, the consumers and the buckets. The last three lists begin with
 // the worst rows.
 type clusterPage struct {
+	showsAll bool // also the healthy buckets
+
 	Self                       int
 	Factor                     int
 	Settled                    bool
 	Waiting                    []string
+	Advice                     []string
 	Backup                     *client.ClusterBackup
 	Moves                      []client.ClusterBucket // the buckets that have a move
 	Nodes                      []nodeRow
 	Buckets                    []bucketRow
+	Healthy                    int // buckets that are not listed, because they have no problem
 	Consumers                  []consumer
 	Up, Led                    int // nodes that are up, and buckets with a leader
 	BucketCount, ConsumerCount int
@@ -55,7 +60,7 @@ func isSpare(r client.ClusterReplica) bool {
 	return r.State == "filling" || r.State == "standby" || r.State == "leaving"
 }
 
-func parseCluster(*query) page { return new(clusterPage) }
+func parseCluster(q *query) page { return &clusterPage{showsAll: q.oneOf("buckets", "all") != ""} }
 
 func (p *clusterPage) Title() string { return "Cluster" }
 
@@ -64,13 +69,14 @@ func (p *clusterPage) load(ctx context.Context, v *visit) error {
 	if err != nil {
 		return err
 	}
-	*p = clusterPage{NoAdmin: p.NoAdmin}
+	*p = clusterPage{showsAll: p.showsAll, NoAdmin: p.NoAdmin}
 	p.rank(c)
+	ctx, cancel := context.WithTimeout(ctx, turnTime)
+	defer cancel()
+	p.loadAdvice(ctx, v)
 	if p.NoAdmin {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, turnTime)
-	defer cancel()
 	p.loadBusiest(ctx, v)
 	switch list, err := v.db.Do(ctx, "CLIENT", "CONSUMERS"); {
 	case codeOf(err) == "NOPERM":
@@ -83,6 +89,16 @@ func (p *clusterPage) load(ctx context.Context, v *visit) error {
 		p.ConsumerCount = len(all)
 	}
 	return nil
+}
+
+// loadAdvice takes the advice from the lines of ECLUSTER. The page is still of use without it.
+func (p *clusterPage) loadAdvice(ctx context.Context, v *visit) {
+	lines, _ := v.db.Do(ctx, "ECLUSTER")
+	for _, line := range lines.Elems {
+		if advice, found := strings.CutPrefix(line.Text(), "advice: "); found {
+			p.Advice = append(p.Advice, advice)
+		}
+	}
 }
 
 func firstRows[T any](all []T) []T { return slices.Clone(all[:min(len(all), rowsMax)]) }
@@ -113,7 +129,13 @@ func (p *clusterPage) rank(c client.Cluster) {
 		}
 	}
 	slices.SortStableFunc(c.Buckets, func(a, b client.ClusterBucket) int { return slices.Compare(harm(b), harm(a)) })
-	for _, b := range firstRows(c.Buckets) {
+	shown := c.Buckets
+	if !p.showsAll {
+		shown = slices.DeleteFunc(slices.Clone(shown), func(b client.ClusterBucket) bool {
+			return !isTroubled(b, severalZones)
+		})
+	}
+	for _, b := range firstRows(shown) {
 		row := bucketRow{ClusterBucket: b}
 		for _, r := range b.Replicas {
 			row.Replicas = append(row.Replicas, replicaTag{r, !isSpare(r) && (r.State != "ok" || r.EntriesBehind != 0)})
@@ -122,6 +144,7 @@ func (p *clusterPage) rank(c client.Cluster) {
 	}
 	p.Self = c.Node
 	p.BucketCount = len(c.Buckets)
+	p.Healthy = len(c.Buckets) - len(shown)
 	p.Moves = firstRows(p.Moves)
 	p.Factor = c.Factor
 	p.Settled = c.Settled
@@ -160,6 +183,13 @@ func harm(b client.ClusterBucket) []int {
 		}
 	}
 	return []int{oneIf(b.State != "ok" || b.Leader < 0), unwell, oneIf(b.Move != nil), oneIf(b.ZoneAtRisk != ""), entries}
+}
+
+// isTroubled passes over a lag in a replica that works, which is usual under load and shows in the row of its node.
+func isTroubled(b client.ClusterBucket, severalZones bool) bool {
+	isUnwell := func(r client.ClusterReplica) bool { return !isSpare(r) && r.State != "ok" }
+	return b.State != "ok" || b.Leader < 0 || b.Move != nil || severalZones && b.ZoneAtRisk != "" ||
+		slices.ContainsFunc(b.Replicas, isUnwell)
 }
 
 func oneIf(b bool) int {

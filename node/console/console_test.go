@@ -204,7 +204,7 @@ func TestData(t *testing.T) {
 }
 
 func TestWhoIsBehindComesFirst(t *testing.T) {
-	var p clusterPage
+	p := clusterPage{showsAll: true}
 	p.rank(client.Cluster{
 		Nodes: []client.ClusterNode{{Index: 0, State: "up"}, {Index: 1, State: "up"}, {Index: 2, State: "lost"}},
 		Buckets: []client.ClusterBucket{

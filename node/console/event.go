@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/google/uuid"
 
 	"sierradb/client"
+	"sierradb/core/event"
 )
 
 // An address names an event: by its id, or by its stream and version.
@@ -117,6 +119,14 @@ func parseEvent(q *query) page {
 
 func (p *eventPage) Title() string   { return p.Name }
 func (p *eventPage) Related() string { return link("related?"+p.Stream.Query(), "version", p.Version) }
+
+// Correlated links to the events with the same correlation id. Only the tag finds them by the index.
+func (p *eventPage) Correlated() string {
+	if slices.Contains(p.Event.Tags, event.CutText(correlationTag+string(p.Correlation), nameMax)) {
+		return link("search", "correlation", p.Correlation)
+	}
+	return p.Related()
+}
 
 func (p *eventPage) load(ctx context.Context, v *visit) error {
 	e, err := p.address.getOrEffect(ctx, v)

@@ -109,6 +109,11 @@ func TestSearch_Correlation(t *testing.T) {
 	}
 	link := found(s.get("/event?stream=order-1&version=0", 200), `href="(search\?correlation[^"]*)"`)[0]
 	s.get(link, 200, "order-1", "!order-2", `name="correlation" value="request 7"`)
+	for _, stream := range []string{"cart-1", "payment-1"} { // without the tag
+		s.append(client.NewEvent{Stream: stream, Name: "Placed", Metadata: []byte(`{"$correlationId":"request 9"}`)})
+	}
+	link = found(s.get("/event?stream=cart-1&version=0", 200), `href="([^"]*)"><bdi[^>]*>request 9`)[0]
+	s.get(link, 200, "payment-1", "!order-1")
 	s.get("/search?correlation=other", 200, "Only clients with the option")
 	s.get("/search?correlation=a&tag=b", 400, "either a tag or a correlation id")
 }

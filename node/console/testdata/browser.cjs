@@ -71,6 +71,8 @@ async function look(page, name, fullPage = false) {
     const { violations } = await page.evaluate('axe.run({ preload: false })');
     faults.push(...violations.map((v) => `${name}, ${colorScheme}: ${v.id}: ${v.nodes[0].html}`));
     if (await page.evaluate('document.documentElement.scrollWidth') > width) faults.push(`${name}: too wide`);
+    const isLive = await page.locator('#state.live').count();
+    if (isLive && (await page.locator('header').boundingBox()).height > 60) faults.push(`${name}: the header wraps`);
   }
 }
 
@@ -285,6 +287,7 @@ async function main() {
   await sees(plain, 'Version 49');
 
   await page.goto('/cluster');
+  await look(page, 'cluster-healthy');
   await db.sendCommand(['EPREAD', '*', 'FROM', '0', 'COUNT', '10']);
   nodes[2].kill();
   await events.once(nodes[2], 'exit');
@@ -300,6 +303,8 @@ async function main() {
   do status = (await unavailable.goto('/groups')).status(); while (status === 200);
   assert.equal(status, 503);
   await look(unavailable, 'groups-unavailable');
+  await sees(page, 'Advice: too few nodes are up');
+  await look(page, 'cluster-advice');
 
   nodes[0].kill();
   assert.deepEqual(await events.once(nodes[0], 'exit'), [0, null]);
