@@ -55,15 +55,17 @@ func checkLinear(r *sim.Result) {
 	goroutinesEnd(before)
 }
 
-// goroutinesEnd waits briefly until there are at most n goroutines.
+// goroutinesEndMax is how long a goroutine that has done its work may take to exit. Yielding would not help it, since
+// on a busy machine it is its thread that waits for a processor.
+const goroutinesEndMax = 30 * time.Second
+
+// goroutinesEnd waits until there are at most n goroutines, and reports false if some never end.
 func goroutinesEnd(n int) bool {
-	for range 1000 {
-		if runtime.NumGoroutine() <= n {
-			return true
-		}
-		runtime.Gosched()
+	deadline := time.Now().Add(goroutinesEndMax)
+	for runtime.NumGoroutine() > n && time.Now().Before(deadline) {
+		time.Sleep(time.Millisecond)
 	}
-	return false
+	return runtime.NumGoroutine() <= n
 }
 
 // shared is a writer that several processes may write to.

@@ -42,7 +42,7 @@ func TestRunner_HeartbeatPassesACrowdOfSessions(t *testing.T) {
 	inbox := r.PeerInbox(1<<20, 1)
 	l, err := inbox.Loop(0)
 	if err != nil {
-		t.Skip(err)
+		t.Skipf("this system has no event loops: %v", err)
 	}
 	on := func(kind actor.Kind, do func(*actor.Env)) stepper {
 		return func(env *actor.Env, ev *actor.Event) {
