@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"sierradb/core/event"
+	"sierradb/internal/base/optional"
 	"sierradb/vfs"
 )
 
@@ -58,7 +59,7 @@ func (c *Cursor) held() int { return cap(c.buf) * (1 + c.Siblings) }
 func (c *Cursor) readCold(p []byte, off int64) (n int, err error) {
 	reader, ahead := c.reader, c.rangesAhead(off, len(p))
 	c.hasWaited = true
-	c.wait(func() {
+	c.wait(max(len(ahead), 1), func() {
 		prefetch(ahead)
 		n, err = reader.read(p, off)
 	})
@@ -85,14 +86,18 @@ func (c *Cursor) fate(pos Position, ev *event.Event) (event.Fate, error) {
 }
 
 func (c *Cursor) coldFate(pos Position, ev *event.Event) (fate event.Fate, err error) {
-	c.wait(func() { fate, err = pos.Segment.Fate(ev, pos.Offset) })
+	c.wait(1, func() { fate, err = pos.Segment.Fate(ev, pos.Offset) })
 	return fate, err
 }
 
-func (c *Cursor) wait(read func()) {
-	if c.Turn == nil {
+// wait calls read, which asks the disk for so many reads at once.
+func (c *Cursor) wait(reads int, read func()) {
+	switch turn := c.Turn.(type) {
+	case nil:
 		read()
-		return
+	case optional.ReadTurn:
+		turn.WaitForReads(c.held(), reads, read)
+	default:
+		turn.Wait(c.held(), read)
 	}
-	c.Turn.Wait(c.held(), read)
 }

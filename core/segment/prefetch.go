@@ -40,7 +40,7 @@ func (c *Cursor) PrefetchFor(others []*Cursor) {
 		ranges = append(ranges, other.appendRanges(nil, max(2*vfs.PrefetchMax/len(others), 1))...)
 	}
 	if len(ranges) > 0 {
-		c.wait(func() { prefetch(ranges) })
+		c.wait(len(ranges), func() { prefetch(ranges) })
 	}
 }
 

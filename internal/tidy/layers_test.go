@@ -50,6 +50,7 @@ var layerExceptions = []struct{ from, to, why string }{
 	{"internal/base/mail", "core/event", "appends overtake a backlog of reads"},
 	{"core/placement", "internal/base/codec", "a map has a layout"},
 	{"internal/base/feature", "core/segment", "a feature needs a format"},
+	{"core/segment", "internal/base/optional", "a cursor tells a real node how many reads it makes at once"},
 	{"core/index", "core/deletion", "an index file says up to which deletion it has no terms of deleted events"},
 	{"core/index", "internal/base/sorted", "an index file is a sorted file"},
 	{"core/deletion", "internal/base/sorted", "so is a table of deletions"},

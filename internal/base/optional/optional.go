@@ -26,6 +26,12 @@ type Store interface {
 	CheckAnswers(accepts func(q *event.Query, applied uint64) bool)
 }
 
+// ReadTurn is what the turn of a real node has beyond actor.ReadTurn.
+type ReadTurn interface {
+	// WaitForReads is Wait for a function that asks the disk for so many reads at once.
+	WaitForReads(held, reads int, read func())
+}
+
 // InfoField is a line of the reply to INFO.
 type InfoField struct{ Section, Name, Value string }
 

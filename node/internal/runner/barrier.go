@@ -21,7 +21,7 @@ const (
 type logSyncs struct {
 	open  atomic.Int32 // asked for, and not done
 	pace  pace
-	loads loadPace
+	reads coldReads
 
 	onLoops, onGoroutines atomic.Int64 // how many have run there
 }
@@ -44,7 +44,7 @@ func (s *logSyncs) begins(turn loop.Turn) {
 func (s *logSyncs) ended(took time.Duration) {
 	s.open.Add(-1)
 	s.pace.note(took)
-	s.loads.noteSync(time.Now(), took, s.pace.usual())
+	s.reads.noteSync(took, s.pace.usual())
 }
 
 // fitLoop reports whether a loop should wait for a sync itself. It does so for a single quick one, since handing it to

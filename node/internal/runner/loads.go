@@ -1,10 +1,6 @@
 package runner
 
-import (
-	"time"
-
-	"sierradb/core/actor"
-)
+import "sierradb/core/actor"
 
 // loadsMax is how many loads of a node wait for the disk at the same time. Each takes a thread.
 const loadsMax = 64
@@ -13,13 +9,13 @@ const loadsMax = 64
 func (w *worker) startLoad(l actor.Load) {
 	r := w.runner
 	r.running.Go(func() {
-		r.loads <- struct{}{}
-		reads, began := l.Attempt.Misses(), time.Now()
-		if !w.isGone() {
-			l.Attempt.Load()
-		}
-		<-r.loads
-		time.Sleep(r.syncs.loads.delay(time.Now(), reads, time.Since(began)))
+		r.syncs.reads.run(l.Attempt.Misses(), func() {
+			r.loads <- struct{}{}
+			if !w.isGone() {
+				l.Attempt.Load()
+			}
+			<-r.loads
+		})
 		w.post(actor.Event{Kind: actor.Loaded, Body: l.Body})
 	})
 }
