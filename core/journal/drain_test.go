@@ -3,6 +3,7 @@ package journal
 import (
 	"bytes"
 	"testing"
+	"testing/synctest"
 
 	"sierradb/core/actor"
 	"sierradb/sim/mutants"
@@ -112,6 +113,32 @@ func TestDrain_FindsBugsOfLeavingOut(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestDrain_DoesNotWaitForABucketThatHasSyncedItsWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.commit(0, "acknowledged")
+		r.syncOwn(false)
+		r.write(0, ", and more")
+		segment := r.files[0].(*segmentFile)
+		held := heldFile{droppingFile{segment.File, r.disk}, make(chan struct{})}
+		segment.File = held
+		go segment.Sync()
+		synctest.Wait()
+		drained := make(chan error, 1)
+		go func() { drained <- r.j.Drain() }()
+		synctest.Wait()
+		if len(drained) == 0 {
+			t.Error("the drain waits for a sync of later writes")
+		}
+		close(held.goOn)
+		check(<-drained)
+		synctest.Wait()
+		if got := text(r.afterPowerCut(), 0); got != "acknowledged" {
+			t.Errorf("after that sync has failed, the segment has %q", got)
+		}
+	})
 }
 
 func TestBegin_WritesZerosByPages(t *testing.T) {
