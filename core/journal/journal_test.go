@@ -154,8 +154,14 @@ func TestWriter_OneSyncForAllThatWait(t *testing.T) {
 	}
 	check(first.Barriers[0].Files[0].Sync())
 	second := r.step(actor.Event{Kind: actor.BarrierDone})
-	if len(second.Tells) != 1 || second.Tells[0].Ev.Token != 1 || len(second.Barriers) != 1 {
-		t.Fatalf("after the first sync: %+v", second)
+	if len(second.Tells) != 2 || second.Tells[0].Ev.Token != 1 || second.Tells[1].To != WriterID {
+		t.Fatalf("after the first sync: %+v, want an answer, and then a further turn", second)
+	}
+	r.write(0, "just in time")
+	ticket := r.share(0)
+	third := r.step(second.Tells[1].Ev)
+	if len(second.Barriers) > 0 || len(third.Barriers) != 1 || r.writer.covered != ticket {
+		t.Fatalf("the next batch covers ticket %d, want %d of the bucket that was answered", r.writer.covered, ticket)
 	}
 	failed := r.step(actor.Event{Kind: actor.BarrierDone, Err: vfs.ErrIO})
 	if len(failed.Tells) != 2 || failed.Tells[0].Ev.Kind != Refused || failed.Tells[1].Ev.Kind != Refused {

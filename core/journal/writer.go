@@ -24,6 +24,9 @@ const (
 	// Redo asks the Drainer to drain the journal after a failed sync. It shares its number with Await, which only the
 	// Writer gets.
 	Redo = Await
+	// resume gives the Writer a further turn, behind the actors that it has answered. It shares its number with full,
+	// which only the Drainer gets.
+	resume = full
 )
 
 // Writer is the actor that writes and syncs the journal. All barriers that are shared during one sync form the next
@@ -65,8 +68,14 @@ func (w *Writer) Step(env *actor.Env, ev *actor.Event) {
 
 // Flush implements [actor.Actor].
 func (w *Writer) Flush(env *actor.Env) {
+	waited := len(w.waiting)
 	w.answer(env, w.durable, actor.BarrierDone)
 	if len(w.waiting) == 0 || w.covered > 0 {
+		return
+	}
+	if len(w.waiting) < waited {
+		// The buckets that were just answered have gathered appends meanwhile, which would miss this batch by moments.
+		env.Tell(WriterID, actor.Event{Kind: resume})
 		return
 	}
 	switch file, last, err := w.Journal.writeBatch(); {

@@ -59,7 +59,8 @@ func (s *logSyncs) fitLoop(inCluster bool) bool {
 // barrier is a barrier that an actor has asked for.
 type barrier struct {
 	actor.Barrier
-	of *worker
+	of   *worker
+	from *loop.Loop // that has handed it to a goroutine; else nil
 }
 
 // syncsLog says whether the barrier is the sync of a log. Work may take long, so no loop runs it.
@@ -70,7 +71,7 @@ func (b *barrier) syncsLog() bool {
 
 // startBarrier syncs files and directories in order, and reports once.
 func (w *worker) startBarrier(of actor.Barrier) {
-	b := &barrier{of, w}
+	b := &barrier{Barrier: of, of: w}
 	w.runner.running.Add(1)
 	if b.syncsLog() {
 		w.runner.syncs.open.Add(1)
@@ -86,6 +87,7 @@ func (w *worker) startBarrier(of actor.Barrier) {
 func (b *barrier) Run(turn loop.Turn) {
 	w, r := b.of, b.of.runner
 	if turn.Loop() != nil && !r.syncs.fitLoop(w.home() != nil) {
+		b.from = turn.Loop()
 		go b.Run(loop.Turn{})
 		return
 	}
@@ -102,10 +104,14 @@ func (b *barrier) Run(turn loop.Turn) {
 	if b.syncsLog() {
 		r.syncs.ended(took)
 	}
-	if done := (actor.Event{Kind: actor.BarrierDone, Token: b.Token, Err: err}); turn.Loop() == nil {
-		w.post(done)
-	} else if _, wake := w.enqueue(done); wake {
+	switch _, wake := w.enqueue(actor.Event{Kind: actor.BarrierDone, Token: b.Token, Err: err}); {
+	case !wake:
+	case turn.Loop() != nil:
 		w.drain(turn)
+	case w.env.Self.Role == actor.Journal && b.from != nil && w.mayRunOn(b.from):
+		b.from.Post(w, loop.Soon) // only a loop runs the journal's next turn after the buckets that it answers
+	default:
+		w.signal()
 	}
 }
 

@@ -191,11 +191,12 @@ func (w *worker) yields(turn loop.Turn, batches int) bool {
 	return true
 }
 
-// resumesItself reports whether a replica has left work for a later turn, which its replies should not wait for. The
-// caller holds w.mu.
+// resumesItself reports whether a replica or the journal has left work for a later turn, which should come after those
+// that it has answered. The caller holds w.mu.
 func (w *worker) resumesItself() bool {
 	isOfOther := func(ev actor.Event) bool { return ev.From != w.env.Self }
-	return w.env.Self.Role == actor.Replica && !slices.ContainsFunc(w.mailbox, isOfOther)
+	role := w.env.Self.Role
+	return (role == actor.Replica || role == actor.Journal) && !slices.ContainsFunc(w.mailbox, isOfOther)
 }
 
 // loopWriter is a [Conn] that can write on a loop, which it leaves before it waits for the client.
