@@ -117,3 +117,32 @@ func TestColdReads_DoNotPayForOtherCausesOfSlowSyncs(t *testing.T) {
 		})
 	}
 }
+
+func TestWaitForReads_HoldsBackNoReaderThatOthersWaitFor(t *testing.T) {
+	for _, c := range []struct {
+		name       string
+		conn       Conn
+		held       int
+		frame      int64
+		isHeldBack bool
+	}{
+		{"a session", silentConn{}, 0, 0, true},
+		{"a coordinator", nil, 0, 0, false},
+		{"a session that keeps its turn", silentConn{}, 2 * pausedMax, 0, false},
+		{"a session with a large frame", silentConn{}, 0, 1 << 20, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newOneTurnEach(t).Runner
+			began := time.Now()
+			r.syncs.reads.rate = coldRateMin
+			r.syncs.reads.syncedAt = began
+			turn := pageTurn{w: &worker{runner: r, conn: c.conn, frame: frameTurn{held: c.frame}}}
+			for range 2 {
+				turn.WaitForReads(c.held, 32, func() {})
+			}
+			if waited := time.Since(began); (waited > 0) != c.isHeldBack {
+				t.Errorf("%s has waited for %v", c.name, waited)
+			}
+		})
+	}
+}
