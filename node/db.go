@@ -448,12 +448,12 @@ func (db *DB) Close() error {
 		db.runner.Post(replica.ID(event.BucketID(b)), actor.Event{Kind: actor.Stop})
 	}
 	db.runner.Quiesce()
-	db.hooks.Flush()
 	var err error
 	if store, ok := db.node.o.Archive.(io.Closer); ok {
 		err = store.Close() // the runner waits for the requests that are under way
 	}
 	err = errors.Join(err, db.disconnect())
+	db.hooks.Flush()
 	db.repairing.Wait()
 	return errors.Join(err, db.node.Close())
 }
