@@ -153,7 +153,7 @@ func New(from, to vfs.FS, o Options) (*Copy, error) {
 	if c.Identity, _, err = core.ReadIdentity(from); err != nil {
 		return nil, err
 	}
-	names, err := to.List(".")
+	names, err := listTarget(to, ".")
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"sierradb/core"
@@ -14,11 +15,17 @@ import (
 // lockName is the file that whoever writes a directory has made before.
 const lockName = "LOCK"
 
+// listTarget lists a directory of a target, without the one that a new disk has from the start.
+func listTarget(fs vfs.FS, dir string) ([]string, error) {
+	names, err := fs.List(dir)
+	return slices.DeleteFunc(names, func(name string) bool { return name == "lost+found/" }), err
+}
+
 // CheckEmpty returns ErrNotEmpty if the root of fs has anything but a lock.
 func CheckEmpty(fs vfs.FS) error {
-	names, err := fs.List(".")
-	if len(names) > 1 || len(names) == 1 && names[0] != lockName {
-		return ErrNotEmpty
+	names, err := listTarget(fs, ".")
+	if i := slices.IndexFunc(names, func(name string) bool { return name != lockName }); i >= 0 {
+		return fmt.Errorf("%w (it has %q)", ErrNotEmpty, names[i])
 	}
 	return err
 }
@@ -98,7 +105,7 @@ func removeStore(fs vfs.FS) error {
 
 // removeBelow deletes all that is in a directory but the lock.
 func removeBelow(fs vfs.FS, dir string) error {
-	names, err := fs.List(dir)
+	names, err := listTarget(fs, dir)
 	for _, name := range names {
 		full := path.Join(dir, name)
 		if err == nil && strings.HasSuffix(name, "/") {

@@ -3,6 +3,7 @@ package backup_test
 import (
 	"errors"
 	"reflect"
+	"slices"
 	"testing"
 
 	"sierradb/core"
@@ -117,5 +118,25 @@ func TestRestore_NotEmpty(t *testing.T) {
 	if _, _, err := smallPlans(t)[1].Restore(to, actor.NewRand(1), nil); !errors.Is(err, backup.ErrNotEmpty) ||
 		len(to.Names()) != 1 {
 		t.Errorf("%v, and there are %q", err, to.Names())
+	}
+}
+
+func TestRestore_TakesTheRootOfANewDisk(t *testing.T) {
+	const recovered = "lost+found/17"
+	newExt4 := func(o vfs.MemOptions) *vfs.Mem {
+		disk := vfs.NewMem(o)
+		must(t, errors.Join(disk.MkdirAll("lost+found"), vfs.WriteFile(disk, recovered, nil)))
+		return disk
+	}
+	restored := newExt4(vfs.MemOptions{})
+	_, _, err := smallPlans(t)[1].Restore(restored, actor.NewRand(1), nil)
+	must(t, err)
+	_, err = backup.New(restored, newExt4(vfs.MemOptions{}), backup.Options{})
+	must(t, err)
+
+	small := newExt4(vfs.MemOptions{Capacity: 4096})
+	_, _, err = smallPlans(t)[1].Restore(small, actor.NewRand(1), nil)
+	if !errors.Is(err, vfs.ErrNoSpace) || !slices.Contains(small.Names(), recovered) {
+		t.Errorf("a restore that fails with %v leaves %q", err, small.Names())
 	}
 }

@@ -27,7 +27,7 @@ const (
 
 // IsUnfinished reports whether the root of fs has the work of a restore, and nothing else.
 func IsUnfinished(fs vfs.FS) bool {
-	names, err := fs.List(".")
+	names, err := listTarget(fs, ".")
 	own := []string{markerName + vfs.TempSuffix}
 	if slices.Contains(names, lockName) { // without it, a directory with the name of the spool is somebody else's
 		own = append(own, lockName, SpoolDir+"/")
