@@ -101,6 +101,9 @@ func parseURL(text string) (Target, error) {
 			return Target{}, errors.New("an option of the URL is given twice")
 		}
 		if err := t.setOption(name, query.Get(name)); err != nil {
+			if strings.Contains(query.Get(name), "/") && name != "endpoint" {
+				err = fmt.Errorf("%w; a directory belongs before the ?", err)
+			}
 			return Target{}, err
 		}
 	}

@@ -52,6 +52,7 @@ func TestParse_Refuses(t *testing.T) {
 		"s3://host:9000/events":                          "?endpoint=",
 		"s3:///events":                                   "name of a bucket",
 		"s3://events?endpoint=https://host/events":       "without a bucket",
+		"s3://events?allow_http=true/dir":                "a directory belongs before the ?",
 		"s3://events?endpoint=http://host":               "allow_http=true",
 		"s3://events?endpoint=http://127.0.0.1.example":  "allow_http=true",
 		"s3://events?region=r?endpoint=https://host":     "follow an &",

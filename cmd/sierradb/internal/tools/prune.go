@@ -187,8 +187,12 @@ func (c *pruneCall) check(old *archiveHistory, result *pruned) (*oldObjects, err
 		return nil, err
 	}
 	if len(result.GivenUp) > 0 && !c.acceptLoss {
+		when := old.describeWriting()
+		if old.Point.Time > c.kept.Point.Time {
+			when += ", later than the kept archive, so the two arguments may be swapped"
+		}
 		return nil, fmt.Errorf("%s may still be needed: %s. It was %s. Restore it to look at its events, or give it up "+
-			"with --accept-loss", c.old, strings.Join(result.GivenUp, "; "), old.describeWriting())
+			"with --accept-loss", c.old, strings.Join(result.GivenUp, "; "), when)
 	}
 	return objects, nil
 }

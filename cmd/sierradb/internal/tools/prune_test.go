@@ -58,7 +58,8 @@ func TestPrune_Refusals(t *testing.T) {
 	wantRun(t, "prune --keep "+kept+" "+old, cmdline.ExitOK, "nothing is deleted: with --yes")
 	wantRun(t, prune+"to", cmdline.ExitError, "is a whole target", old, "replaced")
 	wantRun(t, prune+kept+"/", cmdline.ExitError, "is to be kept")
-	wantRun(t, "prune --yes --keep "+old+" "+kept, cmdline.ExitError, "entries that the kept archive lacks")
+	wantRun(t, "prune --yes --keep "+old+" "+kept, cmdline.ExitError, "entries that the kept archive lacks",
+		"may be swapped")
 
 	must(t, os.CopyFS("elsewhere/"+filepath.Base(old), os.DirFS(old)))
 	wantRun(t, prune+"elsewhere/"+filepath.Base(old), cmdline.ExitError, "not in the same target")
