@@ -82,6 +82,34 @@ func TestAppend_ErrorTellsOverloadFromAnOutage(t *testing.T) {
 	f(10, 10, "no leader")
 }
 
+func TestAppend_HungDiskIsNoOverload(t *testing.T) {
+	for _, hasTimedOut := range []bool{false, true} {
+		r := newRig(t, 0, false)
+		r.o.Timeout = 10 * actor.Second
+		answered := func(at actor.Instant, err error) {
+			other := flow.Request{Append: &event.Append{Err: err}}
+			r.queue.Offer(at, &other)
+			other.Ticket.Answer(at, other.Append)
+		}
+		unsynced := flow.Request{Append: &event.Append{Err: event.ErrTimeout}}
+		r.queue.Offer(actor.Second, &unsynced)
+		for second := range actor.Instant(10) {
+			answered((second+2)*actor.Second, event.ErrWrongVersion)
+		}
+		now := 11 * actor.Second
+		if hasTimedOut {
+			unsynced.Ticket.Answer(now, unsynced.Append)
+		}
+		if r.isOverloaded(now) {
+			t.Errorf("timed out %t: a bucket that only refuses versions counts as overloaded", hasTimedOut)
+		}
+		answered(now, nil)
+		if !r.isOverloaded(now) {
+			t.Errorf("timed out %t: a bucket that stores appends again does not count as overloaded", hasTimedOut)
+		}
+	}
+}
+
 func TestAppend_DoesNotWaitAtANodeThatIsCutOff(t *testing.T) {
 	r := newBusyRig(t)
 	a := r.appendEvents(session, 1, 1)

@@ -43,6 +43,8 @@ type limit struct {
 	term             uint64        // in which the latency was measured
 	decidedAt        actor.Instant // when a leader's decision on an append was last seen
 	decidingSince    actor.Instant // since when there has been no pause between those
+	storedAt         actor.Instant // when an append was last stored
+	hasTimedOut      bool          // an append that was admitted since then
 }
 
 type admission struct {
@@ -94,6 +96,12 @@ func (l *limit) hasPaused(now actor.Instant) bool {
 	return l.decidedAt == 0 || now-l.decidedAt > 3*stalledAfter
 }
 
+// isStuck says whether an append has waited for so long, or until its timeout, while no other one was stored. The
+// decisions don't show that: a leader whose disk hangs still refuses wrong versions.
+func (l *limit) isStuck(now, d actor.Instant) bool {
+	return l.hasTimedOut || l.work > 0 && now-max(l.at(l.head).at, l.storedAt) >= d
+}
+
 func (l *limit) admit(now actor.Instant, work int) Ticket {
 	if int(l.tail-l.head) == len(l.open) {
 		l.grow()
@@ -132,6 +140,7 @@ func (t Ticket) Answer(now actor.Instant, a *event.Append) {
 		l.head++
 	}
 	if a.Err != nil && isUndecided(a.Err) {
+		l.hasTimedOut = l.hasTimedOut || admitted.at >= l.storedAt && errors.Is(a.Err, event.ErrTimeout)
 		return
 	}
 	if l.hasPaused(now) {
@@ -140,6 +149,8 @@ func (t Ticket) Answer(now actor.Instant, a *event.Append) {
 	l.decidedAt = now
 	took := max(now-admitted.at, 1)
 	if a.Err == nil && !a.Repeated {
+		l.storedAt = now
+		l.hasTimedOut = false
 		l.stored.note(now, took, l.sync, admitted.inFlight >= l.floor)
 	} else {
 		l.unstored.note(now, took, l.sync, admitted.inFlight >= l.floor)

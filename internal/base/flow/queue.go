@@ -116,7 +116,7 @@ func (q *Queue) HasRoom(now actor.Instant) bool { return q.limit.hasRoom(now) }
 // HasWorkedFor says whether a leader has kept deciding on this gateway's appends for so long, up to now.
 func (q *Queue) HasWorkedFor(now, d actor.Instant) bool {
 	l := q.limit
-	return !l.hasPaused(now) && now-l.decidingSince >= d
+	return !l.hasPaused(now) && now-l.decidingSince >= d && !l.isStuck(now, d)
 }
 
 // Next admits the append whose turn it is, with or without room. The queue must not be empty.
