@@ -362,6 +362,19 @@ func (cn *Conn) checkEnded() *model.Violation {
 	return nil
 }
 
+// expectStopped makes the check of checkStopped. A read needs its buckets, which serve only after the first syncs of a
+// start. If the stop has met those, the check is repeated after them.
+func (cn *Conn) expectStopped(since actor.Instant) {
+	w := cn.w
+	firstSyncs := 4 * w.Knobs.SyncMax
+	v := cn.checkStopped(since)
+	if v != nil && since < cn.Machine.startedAt+firstSyncs && w.Excuse("stop during a start") {
+		w.Sched.After(firstSyncs, func() { w.Violate(cn.checkStopped(since)) })
+		return
+	}
+	w.Violate(v)
+}
+
 // checkStopped demands that a blocked read is answered when the node has been stopping
 // since a time. If the client does not read, the session may not have begun with the
 // read.

@@ -134,7 +134,7 @@ func (m *Machine) Stop() {
 		m.World.stopLines(m)
 		for _, cn := range m.openConns() {
 			m.Process.Post(cn.ID, actor.Event{Kind: actor.Stop})
-			m.World.Sched.After(m.World.DeliveryMax(cn, 100), func() { m.World.Violate(cn.checkStopped(since)) })
+			m.World.Sched.After(m.World.DeliveryMax(cn, 100), func() { cn.expectStopped(since) })
 		}
 		after(2*actor.Second, func() {
 			m.dropConns()
