@@ -1,6 +1,7 @@
 package crashenum_test
 
 import (
+	"slices"
 	"testing"
 
 	"sierradb/internal/heavy"
@@ -11,7 +12,9 @@ import (
 // test that runs often.
 func TestScripts(t *testing.T) {
 	scripts := crashenum.Scripts()
-	for _, s := range heavy.Size(scripts, scripts[:6]) { // the first ones are the smallest
+	// The first ones are the smallest. The one with a replica shows when the checks no longer fit that.
+	replica := slices.IndexFunc(scripts, func(s crashenum.Script) bool { return s.Name == "replica" })
+	for _, s := range heavy.Size(scripts, append(scripts[:6:6], scripts[replica])) {
 		t.Run(s.Name, func(t *testing.T) {
 			r := crashenum.Run(s, crashenum.Quick)
 			if r.Violation != nil {

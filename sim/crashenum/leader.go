@@ -109,17 +109,25 @@ var _ replica.Log = (*recordingLog)(nil)
 // Append implements replica.Log.
 func (r *recordingLog) Append(entries []segment.Entry) error { return r.l.put(entries) }
 
-// SaveState implements replica.Log.
-func (r *recordingLog) SaveState(st segment.State, sync bool) error { return r.l.saveState(st, sync) }
+// SaveState implements replica.Log. A start applies up to the saved commit index, which may precede the apply.
+func (r *recordingLog) SaveState(st segment.State, sync bool) error {
+	r.promise(st.Commit)
+	return r.l.saveState(st, sync)
+}
 
-// Apply implements replica.Log. What is applied is visible, so it must stay.
-func (r *recordingLog) Apply(e segment.Entry) error {
+// promise notes that the replica takes entries for committed, so that they must stay.
+func (r *recordingLog) promise(index uint64) {
 	g := &r.l.guaranteed
-	g.commit = max(g.commit, e.Index)
-	if e.Index > uint64(len(g.synced)) {
-		g.synced = r.l.log[:e.Index]
+	g.commit = max(g.commit, index)
+	if index > uint64(len(g.synced)) {
+		g.synced = r.l.log[:index]
 	}
 	r.l.guaranteeChanged()
+}
+
+// Apply implements replica.Log. What is applied is visible.
+func (r *recordingLog) Apply(e segment.Entry) error {
+	r.promise(e.Index)
 	r.l.point(func() string { return "the script dies when an entry is visible" })
 	return r.Bucket.Apply(e)
 }
