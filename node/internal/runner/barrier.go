@@ -108,7 +108,7 @@ func (b *barrier) Run(turn loop.Turn) {
 	case !wake:
 	case turn.Loop() != nil:
 		w.drain(turn)
-	case w.env.Self.Role == actor.Journal && b.from != nil && w.mayRunOn(b.from):
+	case w.isJournalOfFewBuckets() && b.from != nil && w.mayRunOn(b.from):
 		b.from.Post(w, loop.Soon) // only a loop runs the journal's next turn after the buckets that it answers
 	default:
 		w.signal()

@@ -56,7 +56,7 @@ func TestBarrier_JournalResumesAfterTheBucketsThatItAnswers(t *testing.T) {
 	if err != nil {
 		t.Skipf("this system has no event loops: %v", err)
 	}
-	const buckets = 8
+	const buckets = fewBuckets
 	journal := actor.ID{Role: actor.Journal}
 	var answered atomic.Int32
 	answeredBefore := make(chan int32, 1)

@@ -109,7 +109,7 @@ func (w *worker) pipelinedLimit(l *loop.Loop, tells []actor.Tell) int {
 	if w.env.Self.Role != actor.Replica || tells[0].Ev.Kind != event.AppendRequest {
 		return pipelinedMax
 	}
-	share := max(pipelinedAll/w.runner.replicas, pipelineMin)
+	share := max(pipelinedAll/int(w.runner.replicas.Load()), pipelineMin)
 	if len(tells) < pipelineMin {
 		share = max(share, scatteredMin)
 	}
@@ -195,8 +195,15 @@ func (w *worker) yields(turn loop.Turn, batches int) bool {
 // that it has answered. The caller holds w.mu.
 func (w *worker) resumesItself() bool {
 	isOfOther := func(ev actor.Event) bool { return ev.From != w.env.Self }
-	role := w.env.Self.Role
-	return (role == actor.Replica || role == actor.Journal) && !slices.ContainsFunc(w.mailbox, isOfOther)
+	return (w.env.Self.Role == actor.Replica || w.isJournalOfFewBuckets()) && !slices.ContainsFunc(w.mailbox, isOfOther)
+}
+
+// fewBuckets is up to how many buckets it pays to let them take a turn between two batches of the journal. With more,
+// an answered bucket seldom has further appends, and the disk would only be idle meanwhile.
+const fewBuckets = 8
+
+func (w *worker) isJournalOfFewBuckets() bool {
+	return w.env.Self.Role == actor.Journal && w.runner.replicas.Load() <= fewBuckets
 }
 
 // loopWriter is a [Conn] that can write on a loop, which it leaves before it waits for the client.
