@@ -13,7 +13,6 @@ type appendRow struct {
 	setup                   setup
 	sierra, redis, postgres series
 	before                  series // the older server in the same setup
-	first                   series // SierraDB in the first setup, unless this is that
 }
 
 // appendTable compares durable appends to one server with Redis and PostgreSQL, in several setups.
@@ -78,9 +77,6 @@ func (b *bench) appendRows(ctx context.Context, setups []setup, loads []shape) (
 		for i, s := range setups {
 			at := sierraAt[i]
 			row := appendRow{load: load, setup: s, sierra: all[at], before: all[at+1], redis: all[redisAt[s.isSecure]]}
-			if i > 0 {
-				row.first = all[sierraAt[0]]
-			}
 			rows[i] = append(rows[i], row)
 		}
 	}
@@ -94,9 +90,8 @@ func (b *bench) sustainedRows(ctx context.Context, s setup, loads []shape) (rows
 		return nil, err
 	}
 	for _, shape := range loads {
-		run := b.newRun()
 		l := load{nodes: c.nodes, shape: shape, warm: b.archiveInterval, window: b.archiveInterval}
-		l.script = func(conn int) script { return newAppends(run, conn) }
+		l.script = b.newAppends(c, shape)
 		got, err := l.run(ctx)
 		if err != nil {
 			return nil, err
@@ -126,14 +121,11 @@ func (b *bench) addPostgres(ctx context.Context, rows []appendRow) error {
 }
 
 func appendGrid(rows []appendRow) string {
-	g := newGrid("appends a second", "setup", "PostgreSQL", "Redis", sierraColumn, "over Redis", "µs: Redis / SierraDB",
-		"over the first setup: rate / µs")
+	g := newGrid("appends a second", "setup", sierraColumn, overRedis, overPostgres, "µs: SierraDB / Redis")
 	for _, row := range rows {
 		rates := row.sierra.rates()
-		costs := row.sierra.costs()
-		g.add(row.load.String(), row.setup.label, medians(row.postgres.rates()), medians(row.redis.rates()),
-			medians(rates), spread(ratios(rates, row.redis.rates())), medians(row.redis.costs(), costs),
-			medians(ratios(rates, row.first.rates()), ratios(costs, row.first.costs())))
+		g.add(row.load.String(), row.setup.label, medians(rates), spread(ratios(rates, row.redis.rates())),
+			figure(median(rates)/median(row.postgres.rates())), medians(row.sierra.costs(), row.redis.costs()))
 	}
 	return g.String()
 }

@@ -27,7 +27,7 @@ func (a *archiving) delay(ctx context.Context) (string, error) {
 	// Both servers get the full load, so that their stores are alike.
 	var full []float64
 	for _, s := range servers {
-		l := load{nodes: []*server{s}, shape: shape{orderConns, 1}, warm: a.warm(), window: a.window(),
+		l := load{nodes: []*server{s}, shape: shape{conns: orderConns, depth: 1}, warm: a.warm(), window: a.window(),
 			script: newOrderScript}
 		got, err := l.run(ctx)
 		if err != nil {

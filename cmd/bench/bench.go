@@ -139,13 +139,16 @@ func (b *bench) loading(ctx context.Context, c *cluster, s shape, scripts func()
 
 // appending returns the measurement of appends to streams that no earlier sample has used.
 func (b *bench) appending(ctx context.Context, c *cluster, s shape) measurement {
-	return b.loading(ctx, c, s, func() scriptMaker {
-		run := b.newRun()
-		if c.nodes[0].kind == redis {
-			return func(conn int) script { return newXadds(run, conn) }
-		}
-		return func(conn int) script { return newAppends(run, conn) }
-	})
+	return b.loading(ctx, c, s, func() scriptMaker { return b.newAppends(c, s) })
+}
+
+// newAppends returns the scripts of one sample of that measurement.
+func (b *bench) newAppends(c *cluster, s shape) scriptMaker {
+	run := b.newRun()
+	if c.nodes[0].kind == redis {
+		return func(conn int) script { return newXadds(run, conn, s.payload) }
+	}
+	return func(conn int) script { return newAppends(run, conn, s.payload) }
 }
 
 // appendInTurns measures the appends of some clusters, which may be nil.

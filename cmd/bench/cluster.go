@@ -40,12 +40,15 @@ func (b *bench) startRedis(ctx context.Context, withTLS bool) (*cluster, error) 
 	}
 	b.beside = append(b.beside, redisVersion(b.redis))
 	c := b.newCluster(b.redis)
-	s, err := startRedis(ctx, b.redis, c.dir, withTLS)
-	if err != nil {
-		return nil, err
+	return c, c.startRedis(ctx, withTLS)
+}
+
+func (c *cluster) startRedis(ctx context.Context, withTLS bool) error {
+	s, err := startRedis(ctx, c.binary, c.nodeDir(0), withTLS)
+	if err == nil {
+		c.nodes = []*server{s}
 	}
-	c.nodes = []*server{s}
-	return c, nil
+	return err
 }
 
 // startBefore returns a single server of the older binary, or nil if there is none.

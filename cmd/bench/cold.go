@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
-	"time"
 )
 
 const (
-	coldReadTime = time.Millisecond
 	coldPipeline = 16
 	// warmStreams are read after each start, so that a sample does not include the opening of files. They are the last
 	// streams, and the measured ones are of the first half, so the two share no page of events.
@@ -33,17 +30,10 @@ var coldRows = []coldRow{
 
 // coldTable measures reads from a slow disk, beside those of PostgreSQL.
 func (b *bench) coldTable(ctx context.Context) (string, error) {
-	measure := b.isolate
-	if isIsolated() {
-		measure = b.coldGrid
-	} else if b.postgres != "" {
+	if b.postgres != "" {
 		b.beside = append(b.beside, postgresVersion(b.postgres))
 	}
-	text, err := measure(ctx)
-	if errors.Is(err, errSkipped) {
-		return wrap(fmt.Sprintf("This table was %v.", err)) + "\n", nil
-	}
-	return text, err
+	return b.isolated(ctx, b.coldGrid)
 }
 
 func (b *bench) coldGrid(ctx context.Context) (string, error) {
@@ -60,7 +50,7 @@ func (b *bench) coldGrid(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	g := newGrid("ms for a request", "PostgreSQL", sierraColumn, "over PostgreSQL",
+	g := newGrid("ms for a request", "PostgreSQL", sierraColumn, overPostgres,
 		"pages for an event: PostgreSQL / SierraDB")
 	older := newGrid("cold reads", "time over --before", "ms of --before", "its pages for an event")
 	for _, row := range coldRows {
@@ -92,8 +82,9 @@ func (b *bench) startCold(ctx context.Context, binary string, d dataset) (s *col
 		return nil, nil
 	}
 	s = new(coldServer)
+	s.cluster = b.newCluster(binary)
 	single := trial{bench: b, nodes: 1}
-	if s.cluster, s.disks, err = single.startOnSlowDisks(ctx, binary); err != nil {
+	if s.disks, err = single.startOnSlowDisks(ctx, s.cluster, slowReads); err != nil {
 		return nil, err
 	}
 	return s, s.preload(ctx, d)
@@ -140,7 +131,7 @@ func coldStream(round, streams int) int { return streams/4 + round%(streams/4) }
 
 // readCold evicts the files of a process, and takes a sample while the disks are slow.
 func (all slowDisks) readCold(pid int, files []string, read measurement) (*sample, error) {
-	if err := errors.Join(all.delay(coldReadTime, 0), evict(pid, files)); err != nil {
+	if err := errors.Join(all.slowDown(), evict(pid, files)); err != nil {
 		return nil, err
 	}
 	before := all.pages()
@@ -152,7 +143,7 @@ func (all slowDisks) readCold(pid int, files []string, read measurement) (*sampl
 	if got.pages < float64(got.count) { // no two of the events share a page
 		return nil, fmt.Errorf("the disk has read %g pages for %d events, so some were still cached", got.pages, got.count)
 	}
-	return got, all.delay(0, 0)
+	return got, all.speedUp()
 }
 
 // coldPostgres stores the events on a slow disk, and returns the measurement of a stream, or nil without PostgreSQL.
@@ -160,13 +151,7 @@ func (b *bench) coldPostgres(ctx context.Context, d dataset) (measurement, error
 	if b.postgres == "" {
 		return nil, nil
 	}
-	dir := b.dir + "-disk" // PostgreSQL's user can't enter the directory of the run
-	b.stops = append(b.stops, func() error { return os.Remove(dir) })
-	disks := make(slowDisks, 1)
-	if err := b.mountSlowDisk(ctx, &disks[0], dir); err != nil {
-		return nil, err
-	}
-	pg, err := b.startPostgresIn(ctx, dir)
+	pg, disks, err := b.startPostgresOn(ctx, slowReads)
 	if err != nil {
 		return nil, err
 	}

@@ -24,6 +24,18 @@ const tableVariable = "BENCH_TABLE"
 
 func isIsolated() bool { return os.Getenv(isolatedVariable) != "" }
 
+// isolated measures a table in that copy. If the machine can't run the table, its text says why.
+func (b *bench) isolated(ctx context.Context, measure func(context.Context) (string, error)) (string, error) {
+	if !isIsolated() {
+		measure = b.isolate
+	}
+	text, err := measure(ctx)
+	if errors.Is(err, errSkipped) {
+		return wrap(fmt.Sprintf("This table was %v.", err)) + "\n", nil
+	}
+	return text, err
+}
+
 // isolate returns the current table from that copy.
 func (b *bench) isolate(ctx context.Context) (string, error) {
 	enter := []string{"unshare", "--net", "--mount", "sh", "-c", `ip link set lo up && exec "$@"`, "sh"}
@@ -39,7 +51,7 @@ func (b *bench) isolate(ctx context.Context) (string, error) {
 		return "", err
 	}
 	words := slices.Concat(enter, []string{self}, b.args,
-		[]string{"--sierradb", b.binary, "--redis", "none", "--postgres", cmp.Or(b.postgres, "none")})
+		[]string{"--sierradb", b.binary, "--redis", cmp.Or(b.redis, "none"), "--postgres", cmp.Or(b.postgres, "none")})
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
 	cmd.Env = append(os.Environ(), isolatedVariable+"="+slowdisk, tableVariable+"="+b.table)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }

@@ -15,25 +15,32 @@ import (
 // silenceMax is how long a server may take to reply.
 const silenceMax = 30 * time.Second
 
-// A shape says how many connections there are, and how many commands each of them sends at once.
-type shape struct{ conns, depth int }
+// A shape says how many connections there are, how many commands each of them sends at once, and how many bytes the
+// payload of an append has.
+type shape struct{ conns, depth, payload int }
 
 var (
-	oneClient   = shape{1, 1}
-	manyClients = shape{64, 1}
-	pipelining  = shape{64, 16}
+	oneClient   = shape{1, 1, payloadBytes}
+	manyClients = shape{64, 1, payloadBytes}
+	pipelining  = shape{64, 16, payloadBytes}
 )
 
 // parseShape parses a value of --loads.
 func parseShape(text string) (shape, error) {
-	const most = 1024
-	left, right, _ := strings.Cut(text, "x")
-	conns, _ := strconv.Atoi(left) // 0 if it is no number
-	depth, _ := strconv.Atoi(right)
-	if min(conns, depth) < 1 || max(conns, depth) > most {
-		return shape{}, fmt.Errorf("--loads %s: expected connections and a pipeline of 1 to %d, as in 64x16", text, most)
+	const most, payloadMax = 1024, 1 << 20
+	left, rest, _ := strings.Cut(text, "x")
+	middle, right, hasSize := strings.Cut(rest, "x")
+	s := shape{payload: payloadBytes}
+	s.conns, _ = strconv.Atoi(left) // 0 if it is no number
+	s.depth, _ = strconv.Atoi(middle)
+	if hasSize {
+		s.payload, _ = strconv.Atoi(right)
 	}
-	return shape{conns, depth}, nil
+	if min(s.conns, s.depth, s.payload) < 1 || max(s.conns, s.depth) > most || s.payload > payloadMax {
+		return shape{}, fmt.Errorf("--loads %s: expected connections and a pipeline of 1 to %d, and optionally "+
+			"a payload of up to %d bytes, as in 64x16 or 64x1x4096", text, most, payloadMax)
+	}
+	return s, nil
 }
 
 // String returns the label of a row.
@@ -44,6 +51,9 @@ func (s shape) String() string {
 	}
 	if s.depth > 1 {
 		label += fmt.Sprint(", pipeline ", s.depth)
+	}
+	if s.payload != payloadBytes {
+		label += ", " + thousands(float64(s.payload)) + " bytes"
 	}
 	return label
 }
@@ -71,7 +81,11 @@ func (l *load) run(ctx context.Context) (*sample, error) {
 	}
 	m := startMeter(pids(l.nodes)...)
 	count, err := l.runFor(ctx, workers, l.window)
-	return m.sample(count), err
+	got := m.sample(count)
+	for _, w := range workers {
+		got.latency.merge(&w.latency)
+	}
+	return got, err
 }
 
 // connect opens the connections, which are closed when ctx ends.
@@ -91,10 +105,14 @@ func (l *load) runFor(ctx context.Context, workers []*worker, d time.Duration) (
 	end := time.Now().Add(d)
 	counts := make([]uint64, len(workers))
 	err = together(ctx, workers, func(i int, w *worker) error {
-		for counts[i] == 0 || time.Now().Before(end) {
+		w.latency = histogram{}
+		for now := time.Now(); counts[i] == 0 || now.Before(end); {
 			if err := w.exchange(l.depth); err != nil {
 				return err
 			}
+			took := time.Since(now)
+			now = now.Add(took)
+			w.latency.record(took)
 			counts[i] += uint64(l.depth)
 		}
 		return nil
@@ -128,7 +146,7 @@ func together(ctx context.Context, workers []*worker, work func(i int, w *worker
 func fill(ctx context.Context, nodes []*server, n int, scripts scriptMaker) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	l := load{nodes: nodes, shape: shape{16, 64}, script: scripts}
+	l := load{nodes: nodes, shape: shape{16, 64, payloadBytes}, script: scripts}
 	workers, err := l.connect(ctx)
 	if err != nil {
 		return err
@@ -153,9 +171,10 @@ func wait(ctx context.Context, d time.Duration) {
 
 // A worker runs a script on one connection.
 type worker struct {
-	conn   *process.Conn
-	script script
-	out    []byte
+	conn    *process.Conn
+	script  script
+	out     []byte
+	latency histogram // of the batches of the last [load.runFor]
 }
 
 // exchange writes a batch of commands, and checks their replies.

@@ -20,10 +20,11 @@ func standIn(addr string) []*server {
 	return []*server{{addr: addr, Process: &process.Process{Cmd: &exec.Cmd{Process: &os.Process{Pid: ownPID}}}}}
 }
 
-func testScripts(conn int) script { return newAppends(1, conn) }
+func testScripts(conn int) script { return newAppends(1, conn, payloadBytes) }
 
 func testLoad(addr string) *load {
-	return &load{nodes: standIn(addr), shape: shape{3, 4}, window: 10 * time.Millisecond, script: testScripts}
+	few := shape{3, 4, payloadBytes}
+	return &load{nodes: standIn(addr), shape: few, window: 10 * time.Millisecond, script: testScripts}
 }
 
 func TestLoad_CountsAllRepliesBehindTheWarmUp(t *testing.T) {
@@ -89,7 +90,7 @@ func TestLoad_EndsWithItsContext(t *testing.T) {
 }
 
 func TestAppends_ExpectTheRightVersions(t *testing.T) {
-	a := newAppends(1, 1)
+	a := newAppends(1, 1, payloadBytes)
 	commands := resp3.NewReader(resp3.Limits{})
 	server, versions := new(responder), make(map[string]int)
 	for turn := range 3 * streamsPerConn {
@@ -112,7 +113,8 @@ func TestAppends_ExpectTheRightVersions(t *testing.T) {
 func TestScript_AllocatesNothing(t *testing.T) {
 	commands := [][]byte{resp3.AppendCommand(nil, "EGET", "id")}
 	for name, s := range map[string]script{
-		"appends": newAppends(1, 1), "xadds": newXadds(1, 1), "choices": newChoices(commands, -1, 1),
+		"appends": newAppends(1, 1, payloadBytes), "xadds": newXadds(1, 1, payloadBytes),
+		"choices": newChoices(commands, -1, 1),
 	} {
 		out := make([]byte, 0, 16<<10)
 		if n := testing.AllocsPerRun(100, func() { out = s.batch(out[:0], 16) }); n != 0 {
@@ -128,11 +130,11 @@ func TestScript_Check(t *testing.T) {
 			t.Errorf("check(%+v) = %q, want %q", r, got, want)
 		}
 	}
-	one(newAppends(1, 1), reply{kind: '%', items: -1}, "")
-	one(newAppends(1, 1), reply{kind: '+', items: -1}, "expected a map")
-	one(newAppends(1, 1), reply{kind: '-', failed: "WRONGVER x"}, "WRONGVER x")
-	one(newXadds(1, 1), reply{kind: '$'}, "")
-	one(newXadds(1, 1), reply{kind: '$', null: true}, "expected a bulk string")
+	one(newAppends(1, 1, payloadBytes), reply{kind: '%', items: -1}, "")
+	one(newAppends(1, 1, payloadBytes), reply{kind: '+', items: -1}, "expected a map")
+	one(newAppends(1, 1, payloadBytes), reply{kind: '-', failed: "WRONGVER x"}, "WRONGVER x")
+	one(newXadds(1, 1, payloadBytes), reply{kind: '$'}, "")
+	one(newXadds(1, 1, payloadBytes), reply{kind: '$', null: true}, "expected a bulk string")
 	one(newChoices(nil, -1, 1), reply{kind: '%'}, "")
 	one(newChoices(nil, -1, 1), reply{kind: '_', null: true}, "null")
 	one(newChoices(nil, 100, 1), reply{kind: '%', items: 100}, "")

@@ -48,9 +48,9 @@ func TestRun_WritesTheTablesThatSucceed(t *testing.T) {
 		t.Fatalf("status %d, errors\n%s", status, stderr)
 	}
 	written := readText(t, doc)
-	wantRows(t, written, "1 connection | default | – | N | N | N", "64 connections | TLS and users | – | N | N | N",
-		"1 connection | "+sustainedLabel+" | – | – | N")
-	wantRows(t, stdout, "over --before | setup | rate", "1 connection | the checklist | N")
+	wantRows(t, written, "1 connection | default | N | N | –", "64 connections | TLS and users | N | N | –",
+		"1 connection | "+sustainedLabel+" | N | – | –")
+	wantRows(t, stdout, "over --before | setup | rate", "1 connection | production | N")
 	const command = "`go run ./cmd/bench --rows append --events 10000 --seconds 0.001 --warmup 0 --rounds 1 "
 	if !strings.Contains(written, command) || strings.Contains(written, "before") || !strings.Contains(written, oldReads) {
 		t.Errorf("want the command, no older server, and the old table of reads in\n%s", written)
@@ -73,7 +73,7 @@ func TestRun_RealServer(t *testing.T) {
 		"the first 300 `EGET`s after a start | – | N")
 	if runtime.GOOS == "linux" { // which has the processor time
 		wantRows(t, stdout, "the same with a position for each event | N", "three idle nodes, % of a core | N",
-			"3 connections, pipeline 2 | 3 | N | N / N | N / N")
+			"3 connections, pipeline 2 | 3 | N | N | N")
 	}
 }
 
@@ -125,6 +125,7 @@ func TestRun_ErrFlags(t *testing.T) {
 	one("--seconds -1", "--seconds", "-1")
 	one("--seconds NaN", "--seconds", "NaN")
 	one("--loads 64: expected", "--loads", "1x1,64")
+	one("--loads 1x1x0: expected", "--loads", "1x1x0")
 	one("--loads 1x9999: expected", "--loads", "1x9999")
 	one("--buckets 0: expected 1 to 320", "--buckets", "4,0")
 	one("--out replaces whole tables", "--out", "x.md", "--loads", "1x1")

@@ -86,7 +86,8 @@ func (b *bench) growToThree(ctx context.Context, c *cluster) (joining []string, 
 	if err := c.startSingle(ctx, "network.cluster_address="+first[0]); err != nil {
 		return nil, err
 	}
-	err = fill(ctx, c.nodes, int(b.moveBytes/eventBytes)+1, func(conn int) script { return newAppends(0, conn) })
+	scripts := func(conn int) script { return newAppends(0, conn, payloadBytes) }
+	err = fill(ctx, c.nodes, int(b.moveBytes/eventBytes)+1, scripts)
 	if err != nil {
 		return nil, err
 	}
@@ -204,8 +205,8 @@ func (b *bench) latencyDuring(ctx context.Context, at *server, do func() error) 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	run := b.newRun()
-	l := load{nodes: []*server{at}, shape: shape{moveConns, 1}}
-	l.script = func(conn int) script { return newAppends(run, conn) }
+	l := load{nodes: []*server{at}, shape: shape{moveConns, 1, payloadBytes}}
+	l.script = func(conn int) script { return newAppends(run, conn, payloadBytes) }
 	workers, err := l.connect(ctx)
 	if err != nil {
 		return nil, err

@@ -53,9 +53,9 @@ func (o *options) flags() *pflag.FlagSet {
 	f.SortFlags = false
 	f.StringSliceVar(&o.rows, "rows", defaultRows, "which tables: "+strings.Join(tableNames(), ", "))
 	f.StringSliceVar(&o.loadNames, "loads", nil,
-		"connections x pipeline, such as 64x16, in place of those of append and replication")
+		"connections x pipeline [x bytes], such as 64x16, in place of those of append, volume and replication")
 	f.IntSliceVar(&o.buckets, "buckets", nil,
-		"bucket counts in place of those of buckets and replication, and of the setups of append")
+		"bucket counts in place of those of volume, buckets and replication, and of the setups of append")
 	f.StringSliceVar(&o.setups, "setups", setupNames(), "which rows of append")
 	f.StringSliceVar(&o.costs, "costs", bucketCosts, "which rows of buckets")
 	f.StringSliceVar(&o.operations, "operations", operationNames(), "which rows of scale")
@@ -73,7 +73,8 @@ func (o *options) flags() *pflag.FlagSet {
 	f.StringVar(&o.parent, "dir", "", "existing directory on the disk to measure (default: that for temporary files)")
 	f.StringVar(&o.binPath, "sierradb", "auto", "server binary; auto: build ./cmd/sierradb")
 	f.StringVar(&o.beforePath, "before", "",
-		"older server that takes turns in append, replication, read, cold and overload; its figures are only printed")
+		"older server that takes turns in append, volume, replication, read, cold and overload; "+
+			"its figures are only printed")
 	f.StringVar(&o.redisPath, "redis", "auto", "redis-server to compare with; auto: the one in PATH, none: no comparison")
 	f.StringVar(&o.postgresPath, "postgres", "auto",
 		"directory with initdb, postgres, psql and pgbench; auto: in PATH or /usr/lib/postgresql, none: no comparison")

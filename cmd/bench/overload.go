@@ -23,10 +23,10 @@ var overloads = []overload{
 	{"crowd", (*trial).crowd, false},
 	{"handshakes", (*trial).handshakes, false},
 	{"cold", (*trial).coldReads, true},
+	{"volume", (*trial).fullVolume, true},
 	{"storm-go", (*trial).stormOfGoAppends, false},
 	{"storm-python", (*trial).stormOfPythonReads, false},
 	{"rates", (*trial).usualRates, false},
-	{"rates-syncs", (*trial).ratesWithSlowSyncs, true},
 	{"rates-far", (*trial).ratesOfFarNodes, true},
 }
 

@@ -21,7 +21,8 @@ const (
 
 // coldReads compares appends alone with appends beside clients whose EGETs wait for a slow disk.
 func (t *trial) coldReads(ctx context.Context) error {
-	c, disks, err := t.startOnSlowDisks(ctx, t.binary)
+	c := t.newCluster(t.binary)
+	disks, err := t.startOnSlowDisks(ctx, c, slowReads)
 	if err != nil {
 		return err
 	}
@@ -33,19 +34,18 @@ func (t *trial) coldReads(ctx context.Context) error {
 	var alone tally
 	var reads float64
 	for range t.slowRounds() {
-		if err := errors.Join(disks.delay(0, 0), c.restartCold(ctx), disks.delay(time.Millisecond, 0)); err != nil {
+		if err := errors.Join(disks.speedUp(), c.restartCold(ctx), disks.slowDown()); err != nil {
 			return err
 		}
 		more, err := coldRound(ctx, w, &alone, gets, disks)
-		if err = errors.Join(err, alone.first); err != nil {
+		if err != nil {
 			return err
 		}
 		reads += more
 	}
 	fmt.Fprintf(t.stderr, "bench: %s reads of the disk for each EGET\n",
 		figure(reads/float64(t.slowRounds()*manyClients.conns*coldGets)))
-	ratio := float64(w.light.latency.quantile(0.5)) / float64(alone.latency.quantile(0.5))
-	t.add("64 clients with cold `EGET`s", fmt.Sprintf("an append takes %s times as long", figure(ratio)), w)
+	t.add("64 clients with cold `EGET`s", w.slowdown(&alone), w)
 	return nil
 }
 
@@ -59,32 +59,44 @@ func coldRound(ctx context.Context, w *watch, alone *tally, gets [][]byte, disks
 	if err != nil {
 		return 0, err
 	}
-	conn, err := l.nodes[0].connect(ctx)
+	before := disks.reads()
+	err = w.appendBeside(ctx, alone, coldPause, func() error { return together(ctx, readers, getSome) })
+	return disks.reads() - before, err
+}
+
+// appendBeside lets a light client of the first node append with pauses: first alone, and then beside a load.
+func (w *watch) appendBeside(ctx context.Context, alone *tally, pause time.Duration, load func() error) error {
+	conn, err := w.cluster.nodes[0].connect(ctx)
 	if err != nil {
-		return 0, err
+		return err
 	}
+	defer conn.Close()
 	// The first pass takes the writer's own cold reads.
 	for _, appendOne := range []func(){lightClient(conn, new(tally)), lightClient(conn, alone)} {
 		for range lightStreams {
 			appendOne()
-			wait(ctx, coldPause)
+			wait(ctx, pause)
 		}
 	}
-	before := disks.reads()
-	err = w.during(ctx, func() error {
+	return w.during(ctx, func() error {
 		ended := make(chan error, 1)
-		go func() { ended <- together(ctx, readers, getSome) }()
+		go func() { ended <- load() }()
 		appendOne := lightClient(conn, &w.light)
 		for {
 			select {
 			case err := <-ended:
-				return err
-			case <-time.After(coldPause):
+				return errors.Join(err, alone.first)
+			case <-time.After(pause):
 				appendOne()
 			}
 		}
 	})
-	return disks.reads() - before, err
+}
+
+// slowdown compares the median appends of the light client beside a load and alone.
+func (w *watch) slowdown(alone *tally) string {
+	ratio := float64(w.light.latency.quantile(0.5)) / float64(alone.latency.quantile(0.5))
+	return fmt.Sprintf("an append takes %s times as long", figure(ratio))
 }
 
 func getSome(_ int, reader *worker) error {

@@ -7,7 +7,6 @@ import (
 )
 
 const (
-	slowSync     = 50 * time.Millisecond
 	farRoundTrip = 150 * time.Millisecond
 	loneEvents   = 100_000 // of each sample of the lone pipeline
 )
@@ -16,16 +15,6 @@ func (t *trial) usualRates(ctx context.Context) error {
 	return t.rates(ctx, "", t.rounds, func(binary string) (*cluster, error) {
 		c := t.newCluster(binary)
 		return c, t.start(ctx, c)
-	})
-}
-
-func (t *trial) ratesWithSlowSyncs(ctx context.Context) error {
-	return t.rates(ctx, ", syncs of 50 ms", t.readRounds(), func(binary string) (*cluster, error) {
-		c, disks, err := t.startOnSlowDisks(ctx, binary)
-		if err != nil {
-			return nil, err
-		}
-		return c, disks.delay(0, slowSync)
 	})
 }
 
@@ -73,9 +62,11 @@ func (t *trial) rates(ctx context.Context, where string, rounds int, start func(
 		}
 		return nil
 	}
-	err = compare(pipelining.String(), t.appending(ctx, ours, pipelining), t.appending(ctx, older, pipelining))
-	if err != nil {
-		return err
+	if where != "" { // the tables of appends and of replication have the usual rates of this load
+		err := compare(pipelining.String(), t.appending(ctx, ours, pipelining), t.appending(ctx, older, pipelining))
+		if err != nil {
+			return err
+		}
 	}
 	return compare("1 pipeline", t.alone(ctx, ours), t.alone(ctx, older))
 }

@@ -249,6 +249,7 @@ func sampleOfLog(log string, warm, window time.Duration) (*sample, error) {
 		}
 		if !end.Before(from) && end.Before(from.Add(window)) {
 			s.count++
+			s.latency.record(time.Duration(micros) * time.Microsecond)
 		}
 	}
 	if end.Before(from.Add(window)) {

@@ -21,7 +21,8 @@ type claims struct {
 }
 
 func newClaims(run, conn int) *claims {
-	c := &claims{payload: newPayload(uint64(conn)), chance: rand.New(rand.NewPCG(uint64(run), uint64(conn)))}
+	chance := rand.New(rand.NewPCG(uint64(run), uint64(conn)))
+	c := &claims{payload: newPayload(uint64(conn), payloadBytes), chance: chance}
 	for k := range c.streams {
 		c.streams[k] = fmt.Sprintf("{app}stream-%d-%d-%d", run, conn, k)
 	}

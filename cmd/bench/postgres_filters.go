@@ -72,7 +72,7 @@ INSERT INTO events (position, stream, name, tags, payload)
 	FROM generate_series(0::bigint, %[9]d) AS i;
 INSERT INTO event_tags SELECT %[7]s, i FROM generate_series(0::bigint, %[9]d) AS i;
 %[10]s COMMIT; VACUUM ANALYZE; CHECKPOINT;`, eventTables, loadBatch, h.keys(), step, searchCount,
-		commonNames, tag, newPayload(0), int(h)-1, eventIndexes)
+		commonNames, tag, payload, int(h)-1, eventIndexes)
 }
 
 func (h haystack) database() string { return fmt.Sprint("events", int(h)) }

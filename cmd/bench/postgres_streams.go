@@ -34,7 +34,8 @@ func (p *postgres) appends(ctx context.Context, l shape) (*sample, error) {
 `, streamsPerConn, l.depth)
 	for i := range l.depth {
 		fmt.Fprintf(&script, "INSERT INTO events (stream, version, name, payload) "+
-			"VALUES ('stream-' || :stream, :version + %d, 'Bench', '\\x%x') RETURNING position;\n", i, newPayload(0))
+			"VALUES ('stream-' || :stream, :version + %d, 'Bench', '\\x%x') RETURNING position;\n",
+			i, newPayload(0, l.payload))
 	}
 	script.WriteString("\\endpipeline\n")
 	s, err := p.load(ctx, appendsDatabase, script.String(), l.conns)

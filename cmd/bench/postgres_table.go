@@ -11,7 +11,7 @@ func (b *bench) postgresTable(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	g := newGrid("requests a second", "PostgreSQL", sierraColumn, "over PostgreSQL")
+	g := newGrid("requests a second", "PostgreSQL", sierraColumn, overPostgres)
 	if err := b.filterRows(ctx, g, pg); err != nil {
 		return "", err
 	}

@@ -43,8 +43,8 @@ func TestRun_BesidePostgres(t *testing.T) {
 	if strings.Contains(stderr, "no initdb") {
 		theirs = absent
 	}
-	wantRows(t, stdout, "2 connections, pipeline 2 | default | "+theirs+" | – | N",
-		"2 connections, pipeline 2 | the checklist | – | – | N",
+	wantRows(t, stdout, "2 connections, pipeline 2 | default | N | – | "+theirs,
+		"2 connections, pipeline 2 | production | N | – | –",
 		"50 events by name, 1 in a transaction | "+theirs+" | N", "50 events by tag, 100 in a transaction | "+theirs+" | N",
 		"conditional appends, 64 connections | "+theirs+" | N",
 		"processor time to read a stream of 20 events | N µs | plain: N µs")

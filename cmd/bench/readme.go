@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -17,45 +17,71 @@ const (
 	readmeSection = "summary" // the name in the README's markers
 )
 
-// A headline is a row of the README's table. It quotes one cell of performance.md, so the two pages can't show
-// different measurements.
+// A headline is a row of the README's table. It quotes cells of performance.md, so the two pages can't show different
+// measurements.
 type headline struct {
-	workload string
-	setup    string
-	heading  string   // of the section whose first table has the cell
-	labels   []string // the first cells of the row
-	column   string
-	part     int // which figure of a cell that has several, as in "20 / 10"
+	workload, setup string
+	result          string // a format with a verb for each quote
+	quotes          []quote
+}
+
+// A quote is a figure of performance.md.
+type quote struct {
+	heading string   // of the section whose first table has the cell
+	labels  []string // the first cells of the row
+	column  string
+	part    int // which figure of a cell that has several, as in "20 / 10"
+	// dividesFirst quotes the first figure of the cell, divided by that part.
+	dividesFirst bool
 }
 
 // The sections of performance.md that the README quotes.
 const (
 	appendHeading      = "Append"
+	volumeHeading      = "On a network volume"
 	replicationHeading = "The cost of replication"
+	scaleHeading       = "More nodes"
 	readHeading        = "Reads"
+	coldHeading        = "Cold reads"
 )
 
-// headlines are the rows of the README's table. Four buckets are the server's default. Readers compare the rates of
-// appends with each other, so those of one node and of three come from the same rounds.
-var headlines = slices.Concat(
-	appendHeadlines("durable appends, 64 pipelining clients", pipelining),
-	appendHeadlines("durable appends, one client that waits for each reply", oneClient),
-	[]headline{
-		{"one subscriber catching up", "default, cached", readHeading, []string{subscriberRow}, sierraColumn, 0},
-		{"the Go client reading the whole store", "default, cached", readHeading, []string{pagesRow}, sierraColumn, 0},
-	})
+// The labels of the table of more nodes that the README quotes.
+const (
+	busiestColumn  = "busiest node, µs"
+	scaleAppendRow = "an append"
+	scaleRoutedRow = "the same with `RouteReads`"
+)
 
-func appendHeadlines(workload string, load shape) []headline {
-	replicated := []string{load.String(), "4"}
-	return []headline{
-		{workload, "default, one node", replicationHeading, replicated, replicationRates, 0},
-		{"the same", "checklist, one node", appendHeading, []string{load.String(), sustainedLabel}, sierraColumn, 0},
-		{"the same", "default, three nodes", replicationHeading, replicated, replicationRates, 1},
-	}
+// headlines are the rows of the README's table. Four buckets are the server's default.
+var headlines = []headline{
+	{"durable appends, 64 pipelining clients", "default", "%s events/s: %s of Redis, %s of PostgreSQL",
+		quotesOf(appendHeading, []string{pipelining.String(), "default"}, sierraColumn, overRedis, overPostgres)},
+	{"the same", "production", "%s events/s: %s of Redis",
+		quotesOf(appendHeading, []string{pipelining.String(), productionLabel}, sierraColumn, overRedis)},
+	{"the same", "three nodes on one machine", "%s events/s",
+		quotesOf(replicationHeading, []string{pipelining.String(), "4"}, replicationRates)},
+	{"durable appends, one client", "default", "%s events/s: %s of Redis, %s of PostgreSQL",
+		quotesOf(appendHeading, []string{oneClient.String(), "default"}, sierraColumn, overRedis, overPostgres)},
+	{"the same", "an emulated network volume", "%s events/s: %s of Redis, %s of PostgreSQL",
+		quotesOf(volumeHeading, []string{oneClient.String(), "4"}, sierraColumn, overRedis, overPostgres)},
+	{"reading streams, 16 clients", "default, cached", "%s events/s: %s of Redis",
+		quotesOf(readHeading, []string{scanRow + manyReaders.String()}, sierraColumn, overRedis)},
+	{"reading a stream of 100 events", "default, not cached", "%s ms: %s of PostgreSQL's time",
+		quotesOf(coldHeading, []string{coldRows[0].label}, sierraColumn, overPostgres)},
+	{"12 nodes in place of 3", "32 buckets; a projection", "%s times the appends, %s times the routed reads",
+		[]quote{scalingOf(scaleAppendRow), scalingOf(scaleRoutedRow)}},
 }
 
-// figurePattern matches a valid measurement.
-var figurePattern = regexp.MustCompile(`^\d[\d,.]*$`)
+func quotesOf(heading string, labels []string, columns ...string) (quotes []quote) {
+	for _, column := range columns {
+		quotes = append(quotes, quote{heading: heading, labels: labels, column: column})
+	}
+	return quotes
+}
+
+func scalingOf(label string) quote {
+	return quote{heading: scaleHeading, labels: []string{label}, column: busiestColumn, part: 2, dividesFirst: true}
+}
 
 // runReadme copies the headline figures from performance.md to the README, and returns the exit status.
 func runReadme(args []string, stderr io.Writer) int {
@@ -88,39 +114,59 @@ func writeReadme(from, out string) error {
 		return fmt.Errorf("--from: %w", err)
 	}
 	var b strings.Builder
-	b.WriteString("| workload | setup | result |\n| --- | --- | ---: |\n")
+	b.WriteString("| workload | setup | result |\n| --- | --- | --- |\n")
 	for _, h := range headlines {
-		figure, err := h.figure(string(page))
-		if err != nil {
-			return fmt.Errorf("%s, section %q: %w; measure that table again with its default rows", from, h.heading, err)
+		var figures []any
+		for _, q := range h.quotes {
+			value, err := q.value(string(page))
+			if err != nil {
+				return fmt.Errorf("%s, section %q: %w; measure that table again with its default rows", from, q.heading, err)
+			}
+			figures = append(figures, figure(value))
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s events/s |\n", h.workload, h.setup, figure)
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", h.workload, h.setup, fmt.Sprintf(h.result, figures...))
 	}
 	return writeSection(out, readmeSection, b.String())
 }
 
-// figure returns the headline's number in the page.
-func (h headline) figure(page string) (string, error) {
-	rows := firstTable(page, h.heading)
+// value returns the quoted number.
+func (q quote) value(page string) (float64, error) {
+	rows := firstTable(page, q.heading)
 	if len(rows) == 0 {
-		return "", errors.New("no table")
+		return 0, errors.New("no table")
 	}
-	column := slices.Index(rows[0], h.column)
+	column := slices.Index(rows[0], q.column)
 	if column < 0 {
-		return "", fmt.Errorf("no column %q", h.column)
+		return 0, fmt.Errorf("no column %q", q.column)
 	}
-	name := strings.Join(h.labels, " | ")
+	name := strings.Join(q.labels, " | ")
 	for _, cells := range rows[1:] {
-		if len(cells) != len(rows[0]) || len(cells) < len(h.labels) || !slices.Equal(cells[:len(h.labels)], h.labels) {
+		if len(cells) != len(rows[0]) || len(cells) < len(q.labels) || !slices.Equal(cells[:len(q.labels)], q.labels) {
 			continue
 		}
-		parts := strings.Split(cells[column], " / ")
-		if h.part >= len(parts) || !figurePattern.MatchString(parts[h.part]) {
-			return "", fmt.Errorf("the row %q has %q in place of a figure", name, cells[column])
+		values := figuresIn(cells[column])
+		switch {
+		case q.part >= len(values):
+			return 0, fmt.Errorf("the row %q has %q in place of a figure", name, cells[column])
+		case q.dividesFirst:
+			return values[0] / values[q.part], nil
 		}
-		return parts[h.part], nil
+		return values[q.part], nil
 	}
-	return "", fmt.Errorf("no row %q", name)
+	return 0, fmt.Errorf("no row %q", name)
+}
+
+// figuresIn returns the figures of a cell without their ranges, or nil if it has something else.
+func figuresIn(cell string) (values []float64) {
+	for part := range strings.SplitSeq(cell, " / ") {
+		text, _, _ := strings.Cut(part, " [")
+		value, err := strconv.ParseFloat(strings.ReplaceAll(text, ",", ""), 64)
+		if err != nil {
+			return nil
+		}
+		values = append(values, value)
+	}
+	return values
 }
 
 // firstTable returns the cells of the first table in a section of a Markdown page, with the header as the first row.

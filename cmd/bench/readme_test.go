@@ -7,53 +7,7 @@ import (
 	"testing"
 )
 
-const (
-	emptyReadme = "intro\n<!-- bench:summary begin -->\nold\n<!-- bench:summary end -->\nrest\n"
-
-	pageWithoutAppends = `# Performance
-
-## The cost of replication
-
-<!-- bench:replication begin -->
-<!-- bench:replication end -->
-
-### Another table
-
-| work | buckets | appends a second |
-| --- | --- | --- |
-| 1 connection | 4 | 9 / 9 |
-
-## Reads
-
-| events a second | Redis | SierraDB |
-| --- | --- | --- |
-| ` + subscriberRow + ` | – | 400,000 |
-| ` + pagesRow + ` | – | 500,000 |
-`
-)
-
-// measuredPage returns a page whose table of replication is written as after a measurement of some loads. With four
-// buckets, the rate of one node is 1,000 times the commands in flight, and that of three nodes is 400 times.
-func measuredPage(t *testing.T, loads ...shape) string {
-	t.Helper()
-	var rows []replicationRow
-	for _, load := range loads {
-		inFlight := uint64(load.conns * load.depth)
-		rows = append(rows,
-			replicationRow{load: load, buckets: 32, one: testSeries(7), three: testSeries(7)},
-			replicationRow{load: load, buckets: 4, one: testSeries(1000 * inFlight), three: testSeries(400 * inFlight)})
-	}
-	page, err := replaceSection(pageWithoutAppends, "replication", replicationGrid(rows))
-	if err != nil {
-		t.Fatal(err)
-	}
-	sustained := setup{label: sustainedLabel}
-	return page + "\n## Append\n\n" + appendGrid([]appendRow{
-		{load: oneClient, setup: setups[0], sierra: testSeries(7)},
-		{load: oneClient, setup: sustained, sierra: testSeries(800)},
-		{load: pipelining, setup: sustained, sierra: testSeries(80_000)},
-	})
-}
+const emptyReadme = "intro\n<!-- bench:summary begin -->\nold\n<!-- bench:summary end -->\nrest\n"
 
 // runReadmeOn runs the readme command on copies of two documents, and returns what it left of the README.
 func runReadmeOn(t *testing.T, page, readme string) (status int, written, stderr string) {
@@ -79,29 +33,44 @@ func readText(t *testing.T, path string) string {
 	return string(text)
 }
 
-func TestReadme_QuotesTheMeasurement(t *testing.T) {
-	status, written, stderr := runReadmeOn(t, measuredPage(t, oneClient, pipelining), emptyReadme)
-	if status != 0 {
-		t.Fatalf("status %d, errors\n%s", status, stderr)
+func TestQuote_Value(t *testing.T) {
+	const page = `
+## Empty
+
+### Another table
+
+| load | buckets | rate |
+| --- | --- | --- |
+| one | 4 | 9 |
+
+## Full
+
+| load | buckets | rate | ratio | missing |
+| --- | --- | --- | --- | --- |
+| one | 32 | 7 | 7 | 7 |
+| one | 4 | 1,200 / 400 | 0.84 [0.72..0.89] | 1 / – |
+`
+	row := []string{"one", "4"}
+	f := func(q quote, want string) {
+		t.Helper()
+		value, err := q.value(page)
+		got := figure(value)
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%+v gives %s, want %s", q, got, want)
+		}
 	}
-	compare(t, written, `
-intro
-<!-- bench:summary begin -->
-
-| workload | setup | result |
-| --- | --- | ---: |
-| durable appends, 64 pipelining clients | default, one node | 1,024,000 events/s |
-| the same | checklist, one node | 80,000 events/s |
-| the same | default, three nodes | 409,600 events/s |
-| durable appends, one client that waits for each reply | default, one node | 1,000 events/s |
-| the same | checklist, one node | 800 events/s |
-| the same | default, three nodes | 400 events/s |
-| one subscriber catching up | default, cached | 400,000 events/s |
-| the Go client reading the whole store | default, cached | 500,000 events/s |
-
-<!-- bench:summary end -->
-rest
-`)
+	f(quote{"Full", row, "rate", 0, false}, "1,200")
+	f(quote{"Full", row, "rate", 1, false}, "400")
+	f(quote{"Full", row, "rate", 1, true}, "3.00")
+	f(quote{"Full", row, "ratio", 0, false}, "0.84")
+	f(quote{"Full", row, "rate", 2, false}, "in place of a figure")
+	f(quote{"Full", row, "missing", 1, false}, "in place of a figure")
+	f(quote{"Full", row, "other", 0, false}, `no column "other"`)
+	f(quote{"Full", []string{"two", "4"}, "rate", 0, false}, `no row "two | 4"`)
+	f(quote{"Empty", row, "rate", 0, false}, "no table")
 }
 
 func TestReadme_ErrLeavesTheFile(t *testing.T) {
@@ -112,12 +81,8 @@ func TestReadme_ErrLeavesTheFile(t *testing.T) {
 			t.Errorf("status %d, %q, README %q, want 1, %q and no change", status, stderr, written, want)
 		}
 	}
-	good := measuredPage(t, oneClient, pipelining)
-	one(pageWithoutAppends, emptyReadme, `section "The cost of replication": no table`)
-	one(measuredPage(t, oneClient), emptyReadme, `no row "64 connections, pipeline 16 | 4"`)
-	one(strings.Replace(good, "1,000 / 400", "1,000 / "+absent, 1), emptyReadme, "in place of a figure")
-	one(strings.Replace(good, "1,000 / 400", "1,000", 1), emptyReadme, "in place of a figure")
-	one(strings.Replace(good, "| appends a second |", "| other |", 1), emptyReadme, `no column "appends a second"`)
+	good := readText(t, "../../docs/reference/performance.md")
+	one(strings.Replace(good, "## "+scaleHeading, "## Other", 1), emptyReadme, `section "More nodes": no table`)
 	one(good, "no markers\n", "bench:summary begin")
 }
 

@@ -12,12 +12,16 @@ import (
 	"sierradb/core/actor"
 )
 
-// The labels that the README's table refers to.
 const (
+	scanRow       = "`ESCAN` of 100 events, "
 	subscriberRow = "one subscriber, `EPSUB * FROM 0`"
 	pagesRow      = "the Go client's `Pages`"
 	sierraColumn  = "SierraDB"
+	overRedis     = "over Redis"
+	overPostgres  = "over PostgreSQL"
 )
+
+var manyReaders = shape{16, 1, payloadBytes}
 
 // A readServer is a server with commands that read its events.
 type readServer struct {
@@ -58,7 +62,7 @@ func (b *bench) readTable(ctx context.Context) (_ string, err error) {
 			return "", fmt.Errorf("store what will be read: %w", err)
 		}
 	}
-	g := newGrid("events a second", "Redis", sierraColumn, "over Redis")
+	g := newGrid("events a second", "Redis", sierraColumn, overRedis)
 	older := newGrid("over --before", "time", "processor time")
 	for _, row := range b.readRows(ctx) {
 		all, err := alternate(b.rounds, row.of(theirs), row.of(ours), row.of(before))
@@ -76,8 +80,8 @@ func (b *bench) readTable(ctx context.Context) (_ string, err error) {
 }
 
 func (b *bench) readRows(ctx context.Context) (rows []readRow) {
-	for _, load := range []shape{oneClient, {16, 1}} {
-		rows = append(rows, readRow{"`ESCAN` of 100 events, " + load.String(), true, func(s readServer) (*sample, error) {
+	for _, load := range []shape{oneClient, manyReaders} {
+		rows = append(rows, readRow{scanRow + load.String(), true, func(s readServer) (*sample, error) {
 			return inEvents(b.choosing(ctx, s.cluster, load, s.scans, shortPage)())
 		}})
 	}

@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// replicationRates is the column that has the rates of one node and of three.
+// replicationRates is the column that has the rates of three nodes. The table of appends has those of one.
 const replicationRates = "appends a second"
 
 // A replicationRow has the samples of one load with one number of buckets.
@@ -65,10 +65,10 @@ func (b *bench) replicationRows(ctx context.Context, buckets int, loads []shape)
 }
 
 func replicationGrid(rows []replicationRow) string {
-	g := newGrid("one node / three", "buckets", "processor time, three over one", "µs", replicationRates)
+	g := newGrid("three nodes", "buckets", "processor time over one node", "µs", replicationRates)
 	for _, row := range rows {
 		g.add(row.load.String(), strconv.Itoa(row.buckets), spread(ratios(row.three.costs(), row.one.costs())),
-			medians(row.one.costs(), row.three.costs()), medians(row.one.rates(), row.three.rates()))
+			medians(row.three.costs()), medians(row.three.rates()))
 	}
 	return g.String()
 }

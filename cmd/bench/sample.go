@@ -15,6 +15,7 @@ type sample struct {
 	// Only where a row shows them:
 	latency   histogram
 	pages     float64       // read from the disk
+	written   float64       // bytes that the disk has written for one of the count
 	clientCPU time.Duration // the part of cpu that an application has used
 }
 
@@ -50,6 +51,11 @@ func (all series) costs() []float64 { return all.each((*sample).cost) }
 
 func (all series) millis() []float64 {
 	return all.each(func(s *sample) float64 { return inMillis(s.elapsed) })
+}
+
+// tails returns the 99th percentiles of the latencies in milliseconds.
+func (all series) tails() []float64 {
+	return all.each(func(s *sample) float64 { return inMillis(s.latency.quantile(0.99)) })
 }
 
 // pages returns the pages from the disk for one of the count.

@@ -82,7 +82,7 @@ func (b *bench) scaleTable(ctx context.Context) (string, error) {
 
 func (costs scaleCosts) table(sizes []int) string {
 	head := strings.ReplaceAll(strings.Trim(fmt.Sprint(sizes), "[]"), " ", " / ") + " nodes"
-	g := newGrid(head, "busiest node, µs", "its share, %", "messages", "bytes")
+	g := newGrid(head, busiestColumn, "its share, %", "messages", "bytes")
 	for _, op := range operations {
 		cell := func(value func(clusterWork) float64) string {
 			var figures []string

@@ -44,14 +44,14 @@ var operations = []operation{
 	{name: "stream-wait", label: "`WaitStream`, 1 caller", prepare: (*service).catchUp,
 		pace: inAll(1), call: (*service).waitForStream},
 	{name: "read", label: "a read of a stream", legend: "reads", pace: atEachNode(busyCallers), call: (*service).read},
-	{name: "routed-read", label: "the same with `RouteReads`", legend: "routed reads",
+	{name: "routed-read", label: scaleRoutedRow, legend: "routed reads",
 		connect: (*service).connectRouted, prepare: (*service).learnRoutes,
 		pace: atEachNode(busyCallers), call: (*service).read},
 	{name: "one-url", label: "100 instances read, with one URL", legend: "reads, one URL without spread",
 		connect: withOneURL(""), pace: inAll(urlInstances), call: (*service).read},
 	{name: "spread", label: "the same with `spread=true`",
 		connect: withOneURL("?spread=true"), pace: inAll(urlInstances), call: (*service).read},
-	{name: "append", label: "an append", legend: "appends", pace: atEachNode(busyCallers), call: (*service).append},
+	{name: "append", label: scaleAppendRow, legend: "appends", pace: atEachNode(busyCallers), call: (*service).append},
 }
 
 func operationNames() (names []string) {

@@ -8,7 +8,7 @@ import (
 	"sierradb/commands/resp3"
 )
 
-// payloadBytes is the size of every event's payload.
+// payloadBytes is the size of an event's payload, unless a row names another.
 const payloadBytes = 256
 
 // streamsPerConn is the number of streams that a connection appends to, one after the other.
@@ -27,12 +27,12 @@ type script interface {
 type scriptMaker func(conn int) script
 
 // payload is that of the events whose commands are made in advance.
-var payload = string(newPayload(0))
+var payload = string(newPayload(0, payloadBytes))
 
 // newPayload returns incompressible bytes that depend only on the seed.
-func newPayload(seed uint64) []byte {
+func newPayload(seed uint64, size int) []byte {
 	chance := rand.New(rand.NewPCG(seed, payloadBytes))
-	p := make([]byte, payloadBytes)
+	p := make([]byte, size)
 	for i := range p {
 		p[i] = byte(chance.Uint32())
 	}
@@ -49,8 +49,8 @@ type appends struct {
 }
 
 // newAppends returns the script of a connection. Each run and connection has its own streams.
-func newAppends(run, conn int) *appends {
-	a := &appends{tail: resp3.AppendBulk(resp3.AppendBulkString(nil, "PAYLOAD"), newPayload(uint64(conn)))}
+func newAppends(run, conn, size int) *appends {
+	a := &appends{tail: resp3.AppendBulk(resp3.AppendBulkString(nil, "PAYLOAD"), newPayload(uint64(conn), size))}
 	for k := range a.heads {
 		stream := fmt.Sprintf("stream-%d-%d-%d", run, conn, k)
 		a.heads[k] = appendWords(resp3.AppendArray(nil, 7), "EAPPEND", stream, "Bench", "EXPECTED_VERSION")
@@ -95,8 +95,8 @@ type xadds struct {
 	turn    int
 }
 
-func newXadds(run, conn int) *xadds {
-	x := &xadds{tail: resp3.AppendBulk(resp3.AppendBulkString(nil, "payload"), newPayload(uint64(conn)))}
+func newXadds(run, conn, size int) *xadds {
+	x := &xadds{tail: resp3.AppendBulk(resp3.AppendBulkString(nil, "payload"), newPayload(uint64(conn), size))}
 	for k := range x.heads {
 		x.heads[k] = appendWords(resp3.AppendArray(nil, 5), "XADD", fmt.Sprintf("stream-%d-%d-%d", run, conn, k))
 	}

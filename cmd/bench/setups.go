@@ -26,13 +26,16 @@ type setup struct {
 	isSustained bool
 }
 
-const sustainedLabel = "the checklist, sustained"
+const (
+	productionLabel = "production"
+	sustainedLabel  = "production, sustained"
+)
 
 var setups = []setup{
 	{name: "default", label: "default"},
 	{name: "cores", label: "`GOMAXPROCS=8`", env: []string{"GOMAXPROCS=8"}},
 	{name: "tls", label: "TLS and users", isSecure: true},
-	{name: "checklist", label: "the checklist", settings: withBuckets(32), isSecure: true, hasArchive: true},
+	{name: "checklist", label: productionLabel, settings: withBuckets(32), isSecure: true, hasArchive: true},
 	{name: "sustained", label: sustainedLabel, settings: withBuckets(32), isSecure: true, hasArchive: true,
 		isSustained: true},
 }

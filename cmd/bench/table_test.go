@@ -82,14 +82,22 @@ func testSeries(counts ...uint64) (all series) {
 // The ratio over Redis is the median of 2, 0.5 and 2, where the ratio of the medians would be 1.
 func TestAppendGrid(t *testing.T) {
 	rows := []appendRow{{load: manyClients, setup: setup{label: "TLS"}, redis: testSeries(1000, 2000, 4000),
-		sierra: testSeries(2000, 1000, 8000), first: testSeries(8000), before: testSeries(1000)}}
-	wantRows(t, appendGrid(rows), "64 connections | TLS | – | 2,000 | 2,000 | 2.00 [0.50..2.00] | 500 / 500 | 0.25 / 4.00")
+		sierra: testSeries(2000, 1000, 8000), postgres: testSeries(8000), before: testSeries(1000)}}
+	wantRows(t, appendGrid(rows), "64 connections | TLS | 2,000 | 2.00 [0.50..2.00] | 0.25 | 500 / 500")
 	wantRows(t, olderAppends(rows), "64 connections | TLS | 2.00 | 0.50")
+}
+
+func TestVolumeGrid(t *testing.T) {
+	ours := testSeries(3000)
+	ours[0].written = 2 * largePayload
+	ours[0].latency.record(7 * time.Millisecond)
+	rows := []volumeRow{{load: shape{64, 1, largePayload}, buckets: 4, sierra: ours, redis: testSeries(2000)}}
+	wantRows(t, volumeGrid(rows), "64 connections, 4,096 bytes | 4 | 3,000 | 1.50 | – | 7.00 / 0.00 / – | 2.00")
 }
 
 func TestReplicationGrid(t *testing.T) {
 	rows := []replicationRow{{manyClients, 4, testSeries(10_000), testSeries(2500), testSeries(5000)}}
-	wantRows(t, replicationGrid(rows), "64 connections | 4 | 4.00 | 100 / 400 | 10,000 / 2,500")
+	wantRows(t, replicationGrid(rows), "64 connections | 4 | 4.00 | 400 | 2,500")
 	wantRows(t, olderReplication(rows), "64 connections | 4 | 2.00 | 0.50 | 0.50 | 2.00")
 }
 
