@@ -111,7 +111,9 @@ func (l *login) apply(o *client.Options) error {
 		}
 		o.TLS = &tls.Config{RootCAs: roots}
 	} else if l.tls {
-		o.TLS = new(tls.Config)
+		// In the handshake, reading them would use up the time that the server has for its answer. An error shows there.
+		roots, _ := x509.SystemCertPool()
+		o.TLS = &tls.Config{RootCAs: roots}
 	}
 	return nil
 }
