@@ -39,6 +39,7 @@ func cutOff(t *testing.T, o Options) *vfs.Mem {
 		if ticket := s.Journal().Share(actor.Barrier{Files: files, Dirs: dirs}); ticket > 0 {
 			env := actor.Env{Hooks: actor.NoHooks{}}
 			w.Step(&env, &actor.Event{Kind: actor.BarrierDone})
+			w.Flush(&env)
 			w.Step(&env, &actor.Event{Kind: journal.Await, Body: ticket})
 			w.Flush(&env)
 			files = env.Out.Barriers[0].Files
