@@ -57,7 +57,7 @@ func (p *Plan) oldLog(b event.BucketID) *oldLog {
 
 // survey reads the log for the first time. It shows each transaction to look, unless that is nil.
 func (o *oldLog) survey(look func(event.Place, *segment.Body)) error {
-	return o.surveyFrames(func(at event.Place, _ *segment.Frame, body *segment.Body) error {
+	return o.surveyFrames(withKeys(), func(at event.Place, _ *segment.Frame, body *segment.Body) error {
 		if look != nil && body != nil {
 			look(at, body)
 		}
@@ -65,12 +65,12 @@ func (o *oldLog) survey(look func(event.Place, *segment.Body)) error {
 	})
 }
 
-// surveyFrames is survey, but shows all frames, as walkBodies does.
-func (o *oldLog) surveyFrames(look func(event.Place, *segment.Frame, *segment.Body) error) error {
+// surveyFrames is survey, but shows all frames, as walkDecoded does.
+func (o *oldLog) surveyFrames(decode decoder, look func(event.Place, *segment.Frame, *segment.Body) error) error {
 	o.deletions = inspect.NewDeletions(o.identity)
 	var first deletion.Mark
 	var end logEnd
-	err := o.walkBodies(func(at event.Place, f *segment.Frame, body *segment.Body) error {
+	err := o.walkDecoded(decode, func(at event.Place, f *segment.Frame, body *segment.Body) error {
 		end = endAt(at, f)
 		o.term = max(o.term, f.Entry.Term)
 		if body == nil {
@@ -180,15 +180,35 @@ func (o *oldLog) walk(each func(event.Place, *segment.Frame) error) error {
 	return o.read(&gapless{log: o, each: each})
 }
 
+// A decoder decodes the transaction of an entry.
+type decoder func(e *segment.Entry) (segment.Body, error)
+
+// withKeys returns a decoder for one reading of a log.
+func withKeys() decoder {
+	keys := segment.NewKeyCache(4096)
+	return func(e *segment.Entry) (segment.Body, error) { return segment.DecodeBodyWith(e.Index, e.Data, keys) }
+}
+
+// withOwnKeys is a faster decoder for a reader that needs partition keys only in the system partition.
+func (o *oldLog) withOwnKeys(e *segment.Entry) (segment.Body, error) {
+	if p, _ := e.Partition(); event.IsOwn(p, o.identity.Partitions) {
+		return segment.DecodeBody(e.Index, e.Data)
+	}
+	return segment.DecodeBodyWithoutKey(e.Index, e.Data)
+}
+
 // walkBodies is walk with the decoded transactions. body is nil for an entry of another kind.
 func (o *oldLog) walkBodies(each func(at event.Place, f *segment.Frame, body *segment.Body) error) error {
-	keys := segment.NewKeyCache(4096)
+	return o.walkDecoded(withKeys(), each)
+}
+
+func (o *oldLog) walkDecoded(decode decoder, each func(event.Place, *segment.Frame, *segment.Body) error) error {
 	var body segment.Body
 	return o.walk(func(at event.Place, f *segment.Frame) (err error) {
 		if f.Entry.Kind != segment.Transaction {
 			return each(at, f, nil)
 		}
-		if body, err = segment.DecodeBodyWith(f.Entry.Index, f.Entry.Data, keys); err != nil {
+		if body, err = decode(&f.Entry); err != nil {
 			return err
 		}
 		return each(at, f, &body)

@@ -39,7 +39,7 @@ func (s *splitSource) collect(p *Plan, to vfs.FS, progress func(int64)) error {
 		return s.keepChunk(stream, chunk)
 	})
 	var unreported int64
-	err := s.surveyFrames(func(at event.Place, f *segment.Frame, body *segment.Body) error {
+	err := s.surveyFrames(s.withOwnKeys, func(at event.Place, f *segment.Frame, body *segment.Body) error {
 		unreported += f.Size
 		if unreported >= writeMax {
 			progress(unreported)

@@ -272,7 +272,7 @@ func (l *Log) take(v Visitor, s *Segment, f *segment.Frame) error {
 
 // count checks a transaction and adds its events to their partition.
 func (l *Log) count(e segment.Entry) error {
-	b, err := segment.DecodeBodyWith(e.Index, e.Data, l.keys)
+	b, err := segment.DecodeBodyWithoutKey(e.Index, e.Data)
 	if err != nil {
 		return err
 	}

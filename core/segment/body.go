@@ -116,8 +116,33 @@ func DecodeBody(index uint64, data []byte) (Body, error) { return DecodeBodyWith
 // DecodeBodyWith is DecodeBody for callers that decode many bodies: keys, if not nil, caches
 // derived partition keys.
 func DecodeBodyWith(index uint64, data []byte, keys *KeyCache) (b Body, err error) {
-	if err := b.decodeHead(index, data); err != nil {
+	stream, err := b.decode(index, data)
+	switch {
+	case err != nil:
 		return Body{}, err
+	case data[0]&bodyDerived == 0:
+	case keys != nil:
+		b.Key = keys.keyOf(stream)
+	default:
+		b.Key = route.KeyOf(stream)
+	}
+	return b, nil
+}
+
+// DecodeBodyWithoutKey is DecodeBody, but leaves a derived partition key zero, also in the events. That key is a hash,
+// which takes longer than all the rest.
+func DecodeBodyWithoutKey(index uint64, data []byte) (b Body, err error) {
+	if _, err := b.decode(index, data); err != nil {
+		return Body{}, err
+	}
+	return b, nil
+}
+
+// decode decodes and validates everything but a derived key into b, which must be zero. It returns the stream id of the
+// first event.
+func (b *Body) decode(index uint64, data []byte) (stream []byte, _ error) {
+	if err := b.decodeHead(index, data); err != nil {
+		return nil, err
 	}
 	explicit := data[0]&bodyEventID == 0
 	off := b.eventsStart
@@ -125,7 +150,7 @@ func DecodeBodyWith(index uint64, data []byte, keys *KeyCache) (b Body, err erro
 	for i := range b.Count {
 		h, err := b.eventAt(off)
 		if err != nil {
-			return Body{}, err
+			return nil, err
 		}
 		if i == 0 {
 			first = h
@@ -133,7 +158,7 @@ func DecodeBodyWith(index uint64, data []byte, keys *KeyCache) (b Body, err erro
 		off = h.end
 	}
 	if off != len(data) {
-		return Body{}, flawBodyRest
+		return nil, flawBodyRest
 	}
 	b.findRank()
 	id := uuid.UUID(data[first.start : first.start+16])
@@ -141,17 +166,9 @@ func DecodeBodyWith(index uint64, data []byte, keys *KeyCache) (b Body, err erro
 	case !explicit:
 		b.Transaction = id
 	case b.single && b.Transaction == id:
-		return Body{}, flawBodyID
+		return nil, flawBodyID
 	}
-	if data[0]&bodyDerived != 0 {
-		stream := data[first.streamStart : first.streamStart+first.stream]
-		if keys != nil {
-			b.Key = keys.keyOf(stream)
-		} else {
-			b.Key = route.KeyOf(stream)
-		}
-	}
-	return b, nil
+	return data[first.streamStart : first.streamStart+first.stream], nil
 }
 
 // decodeHead decodes everything before the events into b, which must be zero. It sets Transaction and Key only if the

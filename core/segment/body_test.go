@@ -2,6 +2,7 @@ package segment
 
 import (
 	"bytes"
+	"reflect"
 	"testing"
 
 	"sierradb/core/event"
@@ -156,6 +157,13 @@ func FuzzBody(f *testing.F) {
 	f.Add(uint64(1<<40), AppendBody(nil, &b, 1<<40, placed2, 1<<40, 7))
 	f.Fuzz(func(t *testing.T, index uint64, data []byte) {
 		body, err := DecodeBody(index, data)
+		plain, plainErr := DecodeBodyWithoutKey(index, data)
+		if plain.Key == uuid.Nil {
+			plain.Key = body.Key
+		}
+		if plainErr != err || !reflect.DeepEqual(plain, body) {
+			t.Fatalf("without the key, %x decodes to %+v, %v instead of %+v, %v", data, plain, plainErr, body, err)
+		}
 		if err != nil {
 			return
 		}
