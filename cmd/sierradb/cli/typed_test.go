@@ -198,6 +198,22 @@ func TestSecretDoubt(t *testing.T) {
 	f("\n", "is empty")
 }
 
+func TestSecure_ReadsTheOldSecret(t *testing.T) {
+	const current, previous = "the new secret of the cluster", "the old secret of the cluster"
+	at(t, "new", current+"\n", "old", previous+"\n")
+	var log strings.Builder
+	o := peer.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	if err := secure(mustLoad(t, nil, "--secret-file", "new", "--set", "cluster.old_secret_file=old"), &o); err != nil {
+		t.Fatal(err)
+	}
+	if string(o.Secret) != current || string(o.OldSecret) != previous {
+		t.Errorf("the secret is %q, and the old one %q", o.Secret, o.OldSecret)
+	}
+	if !strings.Contains(log.String(), "remove cluster.old_secret_file") {
+		t.Errorf("the log does not warn of the old secret: %s", &log)
+	}
+}
+
 func TestDir_LooksRemote(t *testing.T) {
 	at(t)
 	f := func(dir string, wantWarning bool) {

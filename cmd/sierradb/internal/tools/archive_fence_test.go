@@ -2,6 +2,7 @@ package tools
 
 import (
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -25,11 +26,22 @@ func TestArchive_ServerOnASnapshot(t *testing.T) {
 				state := ask(t, staging, "ECLUSTER", "STATE")
 				return archiveFails(state) && strings.Contains(state.String(), "this store ships nothing")
 			})
+			ask(t, staging, "EAPPEND", "order-1", "Tried") // is stored behind the record of the fence
 		})
 		appendShipped(t, production, 1, "to", 5)
 	})
 	if got := glob(t, "to/*"); !slices.Equal(got, []string{original}) {
-		t.Errorf("the target has %q", got)
+		t.Fatalf("the target has %q", got)
+	}
+
+	// Without the lease, the copy begins its own archive at once, instead of after a long silence of the original.
+	must(t, os.Remove(filepath.Join("to", archive.LeaseName(filepath.Base(original)))))
+	withArchive(t, "copy", func(staging *client.Client) { appendShipped(t, staging, 3, "to/*", 7) })
+	ofCopy := slices.DeleteFunc(glob(t, "to/*"), func(dir string) bool { return dir == original })[0]
+	wantRun(t, "restore "+ofCopy+" staging", cmdline.ExitOK, "is probably the archive of a copy")
+	got := runTool("restore", original, "production")
+	if got.code != cmdline.ExitOK || strings.Contains(got.stderr, "later archive") {
+		t.Errorf("restore points from the original's archive to that of the copy: %+v", got)
 	}
 }
 
