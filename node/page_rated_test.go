@@ -4,12 +4,19 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"sierradb/commands"
 )
 
 func TestPage_EndsAfterASecondOfTheRate(t *testing.T) {
+	set := commands.Builtin()
+	builtin, _ := set.Lookup([]byte("EPREAD"))
+	module := *builtin
+	module.Spec.Name = "APP.READ"
+	set.Add(module)
 	f := func(command string, wantEvents int, wantMore bool) {
 		t.Helper()
-		admin, users := openWithUsers(t, "app read=* rate=30")
+		admin, users := openWithCommands(t, set, "app read=* rate=30")
 		threeUnits := []string{"order-{a}-1", "Paid", "PAYLOAD", strings.Repeat("x", 2<<10)}
 		admin.do(append([]string{"EMAPPEND", "{a}"}, slices.Repeat(threeUnits, 50)...)...)
 		page := users[0].do(strings.Fields(command)...)
@@ -26,4 +33,5 @@ func TestPage_EndsAfterASecondOfTheRate(t *testing.T) {
 	f("EPREAD {a} FROM 40", 10, false)
 	f("EPSCAN {a} - +", 50, false)
 	f("EREAD order-{a}-1 FROM 0", 50, false)
+	f("APP.READ {a} FROM 0", 50, false) // the same query, from a program's module
 }

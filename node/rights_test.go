@@ -6,11 +6,18 @@ import (
 
 	"github.com/google/uuid"
 
+	"sierradb/commands"
 	"sierradb/core/access"
 )
 
 // openWithUsers returns a connection for admin, and one for each user on some lines.
 func openWithUsers(t *testing.T, lines ...string) (admin *talker, others []*talker) {
+	t.Helper()
+	return openWithCommands(t, nil, lines...)
+}
+
+// openWithCommands is openWithUsers for a set of commands; nil is the built-in one.
+func openWithCommands(t *testing.T, set *commands.Set, lines ...string) (admin *talker, others []*talker) {
 	t.Helper()
 	text := "default\n"
 	lines = append(lines, "admin read=* write=* admin=yes")
@@ -21,7 +28,7 @@ func openWithUsers(t *testing.T, lines ...string) (admin *talker, others []*talk
 	if err != nil {
 		t.Fatal(err)
 	}
-	db, err := OpenMemory(Options{Buckets: 2, Partitions: 32, Users: users})
+	db, err := OpenMemory(Options{Buckets: 2, Partitions: 32, Users: users, Commands: set})
 	if err != nil {
 		t.Fatal(err)
 	}
