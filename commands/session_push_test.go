@@ -213,6 +213,24 @@ func TestPush_Crowded(t *testing.T) {
 	}
 }
 
+// A resumed subscription may have nothing more to push, so the others can't wait for further output to be sent.
+func TestPush_AllBlockedSubscriptionsUseTheRoom(t *testing.T) {
+	h := newSubscriber(t, Options{OutputMax: 8000})
+	h.do("EAPPEND", "large", "Made", "PAYLOAD", strings.Repeat("x", 4000))
+	h.do("EAPPEND", "small", "Made")
+	h.stuck = true
+	h.subscribed("ESUB", "large", "FROM", "0")
+	for range 3 {
+		if _, rest := h.subscribed("ESUB", "small", "FROM", "0"); rest != "" {
+			t.Fatalf("%.60q is pushed without room", rest)
+		}
+	}
+	h.step(actor.Event{Kind: actor.Sent, Token: uint64(h.s.Usage().Unsent)})
+	if got := strings.Count(h.take(), "+message"); got != 3 {
+		t.Errorf("%d pushes came when there was room for all 3", got)
+	}
+}
+
 // TestPush_Window: no more than the window is under way, whatever is
 // acknowledged.
 func TestPush_Window(t *testing.T) {

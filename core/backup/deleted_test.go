@@ -117,6 +117,22 @@ func TestCopy_DeletedContentLeaves(t *testing.T) {
 	}
 }
 
+// A compaction keeps the size of a segment's content, and the frames with which it begins and ends.
+func TestSameSegment_TellsACompactedOneApart(t *testing.T) {
+	s, out := newStore(t), vfs.NewMem(vfs.MemOptions{})
+	id := run(t, s.FS, out, backup.Options{}, nil).Identity
+	want := func(isSame bool) {
+		t.Helper()
+		if got, err := inspect.SameSegment(s.FS, out, id, 0, 1); err != nil || got != isSame {
+			t.Errorf("the segments are the same: %t, %v; want %t", got, err, isSame)
+		}
+	}
+	want(true)
+	_, _, err := s.DeleteSome()
+	noError(t, errors.Join(err, s.Compact()))
+	want(false)
+}
+
 func TestCopy_CorruptPackedSegment(t *testing.T) {
 	s, out := newStore(t), vfs.NewMem(vfs.MemOptions{})
 	for range 2 {

@@ -70,3 +70,20 @@ func TestFetch_EndsInOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestFetch_IsRefusedByAHaltedFollower(t *testing.T) {
+	c := newCluster(roomy, func(string, ...any) {})
+	c.elect(0)
+	r, env := c.nodes[1].replica, c.nodes[1].env
+	l := &Lookup{
+		Selection:    event.Selection{Kind: event.Subscribe},
+		Subscription: feed.Subscription{Sources: []event.Source{{Partition: 1}}, Next: []uint64{0}},
+	}
+	r.subscribe(env, asker, l)
+	r.halt(env, vfs.ErrIO)
+	f := &feed.Fetch{Subscriber: l.Subscriber, Limit: 9}
+	r.stepFetch(env, asker, f)
+	if !errors.Is(f.Err, event.ErrUnavailable) {
+		t.Errorf("the fetch ends with %v, although the other nodes may have gone on", f.Err)
+	}
+}

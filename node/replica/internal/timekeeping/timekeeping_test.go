@@ -85,3 +85,20 @@ func TestTick_PauseIsNoDisagreement(t *testing.T) {
 		t.Errorf("without further reports, the operator is told %s", shown)
 	}
 }
+
+// The monotonic clock stands still while a machine is suspended, so the reports seem fresh, and are a day old.
+func TestTime_AfterASuspendNeedsNewReports(t *testing.T) {
+	k := newKeeper(today, today)
+	env := &actor.Env{Now: 2 * actor.Second, Wall: today}
+	k.Time(env)
+	env.Wall += day
+	if got := k.Time(env); got.Doubt != event.ClocksDisagree {
+		t.Errorf("with the reports from before the suspend: %+v", got)
+	}
+	env.Now += 2 * timing.RoundTripMax
+	env.Wall += millis(2 * timing.RoundTripMax)
+	k.o.Clocks.Note(1, env.Wall, env.Now)
+	if got := k.Time(env); got.Doubt != event.ClockTrusted || got.Earliest != env.Wall {
+		t.Errorf("with a new report: %+v, want the time %d", got, env.Wall)
+	}
+}
