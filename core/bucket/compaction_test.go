@@ -92,7 +92,6 @@ func TestCompaction_ForSpace(t *testing.T) {
 	}
 }
 
-// A record that has taken its searches still finds every segment.
 // An expiry concerns every segment, but those without an event of its prefix stay as they are, also after a start.
 func TestCompaction_KeepsSegmentsThatLoseNothing(t *testing.T) {
 	f := newDeletingLog(t)
@@ -117,6 +116,7 @@ func TestCompaction_KeepsSegmentsThatLoseNothing(t *testing.T) {
 	}
 }
 
+// A record that has taken its searches still finds every segment.
 func TestCompaction_ManyStreamsAtOnce(t *testing.T) {
 	f := newDeletingLog(t)
 	record := trim("a", eachStream)

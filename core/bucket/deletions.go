@@ -47,6 +47,7 @@ type appliedRecord struct {
 	stored   int64
 	owesAll  bool     // every segment has got its debt
 	searches int      // for the end of a stream's events in a segment, so far
+	costMax  int      // of the index, at which the searches end
 	owed     []uint64 // the segments whose reasons were looked for, in order
 	edges    []spanEdge
 	// isRepeated says that the events at hand were trimmed before. Only the archive has to learn of their erasure.
@@ -60,8 +61,13 @@ type spanEdge struct {
 	streams, events int64
 }
 
-// searchesMax limits the searches in the index for one record, because appends wait meanwhile.
-const searchesMax = 64
+// A record begins no further search in the index after so many searches or reads, because appends wait meanwhile. One
+// search takes hundreds of reads if a stream has many index files, and they are not cached.
+const searchesMax, searchReadsMax = 64, 1024
+
+func (b *Bucket) maySearch(r *appliedRecord) bool {
+	return r.searches < searchesMax && b.index.Cost() < r.costMax
+}
 
 // applyRecord updates the deletions for an entry that was just applied, which may hold a record.
 func (b *Bucket) applyRecord(e *segment.Entry) {
@@ -102,6 +108,7 @@ func (b *Bucket) countDeletions(bytes int64) {
 // delete notes which segments have what a record deletes, and adds it to the state.
 func (b *Bucket) delete(r *appliedRecord) {
 	d := &b.deletions
+	r.costMax = b.index.Cost() + searchReadsMax
 	switch r.Kind {
 	case deletion.Trim:
 		b.oweTrims(r)
@@ -228,7 +235,7 @@ func (b *Bucket) oweTrims(r *appliedRecord) {
 // oweTrimErase notes an erasure in the segments of all events that a record names, from version 0 on. A wrong retention
 // policy may have trimmed them, and the archive then keeps them for an undo.
 func (b *Bucket) oweTrimErase(r *appliedRecord) {
-	repeated := &appliedRecord{Record: r.Record, at: r.at, isRepeated: true}
+	repeated := &appliedRecord{Record: r.Record, at: r.at, costMax: r.costMax, isRepeated: true}
 	b.oweTrims(repeated)
 	b.deletions.unsaved += 10 * repeated.searches
 }
@@ -255,12 +262,12 @@ func (b *Bucket) oweTrim(r *appliedRecord, f deletion.First) {
 			break
 		}
 		from, n := v, first.Segment()
-		if !own && n < last.Segment() && r.searches == searchesMax {
+		if !own && n < last.Segment() && !b.maySearch(r) {
 			each := int64(uint64(f.Version-from) / (last.Segment() - n + 1))
 			r.edges = append(r.edges, spanEdge{n, 1, each}, spanEdge{last.Segment() + 1, -1, -each})
 			return
 		}
-		if n == last.Segment() || r.searches == searchesMax {
+		if n == last.Segment() || !b.maySearch(r) {
 			for i := n; i <= last.Segment(); i++ {
 				lose(i, uint64(f.Version-from)/(last.Segment()-n+1))
 			}

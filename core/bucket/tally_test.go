@@ -1,6 +1,7 @@
 package bucket_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/job"
 	"sierradb/internal/base/reserve"
 	"sierradb/internal/heavy"
 	"sierradb/sim/mutants"
@@ -128,6 +130,26 @@ func TestTrim_StreamsThatSpanManySegments(t *testing.T) {
 	if _, why := f.Compacted(); why != fmt.Sprint("segments to sweep: ", 1+segments+1) {
 		t.Errorf("with %d segments in the span, %q are left", segments, why)
 	}
+}
+
+// Index files that are not merged yet make each search long.
+func TestTrim_SearchesEndAfterManyReads(t *testing.T) {
+	const segments = 60
+	f := newDeletingLog(t)
+	o := options
+	o.TableEvents = 2
+	f.reopenWith(f.fs, o)
+	for range segments {
+		f.addSegments("long", 1)
+		for j := f.NextIndexJob(false); j != nil; j = f.NextIndexJob(false) {
+			must(t, errors.Join(j.Run(job.Unpaced()), f.IndexJobDone(j)))
+		}
+	}
+	f.record(trim("long", segments))
+	if reads := f.AppliedReads(); reads < 1024 || reads > 1500 {
+		t.Errorf("the trim has taken %d reads, want a little more than 1024", reads)
+	}
+	f.wantCompacted(1000, segments-1) // the last one is still being written
 }
 
 func TestCompaction_BeginsInTimeForTheBacklog(t *testing.T) {
