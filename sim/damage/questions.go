@@ -1,6 +1,7 @@
 package damage
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/index"
+	"sierradb/core/segment"
 )
 
 // IsCorrupt says whether a bucket has corrupted bytes; -1 stands for the store's own
@@ -73,6 +75,24 @@ func (d *Disk) IsHit(bucket int, entry uint64) bool {
 	for i := range d.corruptions {
 		c := &d.corruptions[i]
 		if c.bucket == bucket && !c.repaired && c.hitFirst > 0 && c.hitFirst <= entry && entry <= c.hitLast {
+			return true
+		}
+	}
+	return false
+}
+
+// ZerosPrecedeMisplacedBytes says whether the file of a frame has these before it, in this order: at least as many
+// wrong zeros as the frame is long, and wrong bytes that can hold a frame, and don't belong where the zeros are.
+func (d *Disk) ZerosPrecedeMisplacedBytes(f *Frame) bool {
+	for _, zeros := range d.corruptions {
+		if zeros.name != f.File || zeros.repaired || !bytes.Contains(zeros.written, make([]byte, f.Size)) {
+			continue
+		}
+		if slices.ContainsFunc(d.corruptions, func(c corruption) bool {
+			isBetween := c.name == f.File && !c.repaired && zeros.off < c.off && c.off < f.Offset
+			canHoldFrame := len(bytes.Trim(c.written, "\x00")) >= segment.FrameMin
+			return isBetween && canHoldFrame && !bytes.Equal(c.written, zeros.original)
+		}) {
 			return true
 		}
 	}

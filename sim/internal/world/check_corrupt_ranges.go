@@ -61,13 +61,16 @@ func (m *Machine) entriesLost(f *event.EntriesLost) *model.Violation {
 	return w.Model.StepOver(m.Index, f, stored)
 }
 
-// zerosMislead says whether a corrupt entry has as many zeros in a row as the frame of entry is long. If a
-// write went to the wrong place, they look like the space that it left blank, and recovery can't tell which
-// of two runs of frames stands where it belongs.
+// zerosMislead says whether a corrupt entry or another fault has as many zeros in a row as the frame of entry is long.
+// If a write went to the wrong place, they look like the space that it left blank, and recovery can't tell which of two
+// runs of frames stands where it belongs.
 func (m *Machine) zerosMislead(bucket int, entry uint64) bool {
 	log := m.Disk.Log(bucket)
 	i := slices.IndexFunc(log, func(f damage.Frame) bool { return f.Entry.Index == entry })
-	return i >= 0 && slices.ContainsFunc(log, func(f damage.Frame) bool {
+	if i < 0 {
+		return false
+	}
+	return m.Disk.ZerosPrecedeMisplacedBytes(&log[i]) || slices.ContainsFunc(log, func(f damage.Frame) bool {
 		return m.Disk.IsHit(bucket, f.Entry.Index) && bytes.Contains(f.Entry.Data, make([]byte, log[i].Size))
 	})
 }
