@@ -158,6 +158,9 @@ func (m *Machine) checkStopped(bucket int, r *replica.Replica) *model.Violation 
 			return nil
 		}
 	}
+	if r.WritesBatch() && m.World.Excuse("stop during a batch") {
+		return nil
+	}
 	return model.Violated("shutdown", "bucket %d stops at entry %d, which is not durable in raft.state",
 		bucket, b.Applied())
 }
