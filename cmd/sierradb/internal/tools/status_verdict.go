@@ -16,10 +16,32 @@ func (c *statusCall) verdict(state client.Value, digest string) string {
 	if code, differences := withoutWait.judge(state, digest); code != cmdline.ExitOK {
 		return "verdict: degraded: " + strings.Join(slices.Concat(faultsOf(state), differences), "; ")
 	}
+	if lacking := bucketsThatAwaitReplicas(state); lacking > 0 {
+		return fmt.Sprintf("verdict: not settled: all buckets serve, but %d of them still wait for replicas", lacking)
+	}
 	if code, _ := c.judge(state, digest); code != cmdline.ExitOK {
 		return "verdict: not settled: all buckets serve, but the conditions of --wait are not met yet"
 	}
 	return "verdict: healthy"
+}
+
+// bucketsThatAwaitReplicas counts the buckets that have fewer replicas than the nodes can hold and the replication
+// factor demands, while the cluster is not settled. The exit code does not show them without --wait.
+func bucketsThatAwaitReplicas(state client.Value) (count int) {
+	if settled, said := state.Get("settled"); !said || settled.Int == 1 {
+		return 0
+	}
+	factor, _ := state.Get("factor")
+	nodes, _ := state.Get("nodes")
+	buckets, _ := state.Get("buckets")
+	for _, bucket := range buckets.Elems {
+		replicas, _ := bucket.Get("replicas")
+		isFilling := func(replica client.Value) bool { return hasText(replica, "state", "filling") }
+		if len(slices.DeleteFunc(slices.Clone(replicas.Elems), isFilling)) < min(int(factor.Int), len(nodes.Elems)) {
+			count++
+		}
+	}
+	return count
 }
 
 // faultsOf sums up what is wrong in a reply to ECLUSTER STATE. The other lines have the details.
