@@ -44,7 +44,8 @@ func TestOpen_Refused(t *testing.T) {
 	}
 	var fixed *core.FixedSettingError
 	f("d", Options{Buckets: 4, Partitions: 8}, "bucket.count is 4, but this data directory was made with 2, "+
-		"which can't be changed; start with bucket.count = 2", event.ErrInvalid)
+		"which can't be changed; start with bucket.count = 2. If the store was split into more buckets, join it with an "+
+		"empty directory instead", event.ErrInvalid)
 	if _, err := Open("d", Options{Buckets: 2}); !errors.As(err, &fixed) || fixed.Setting != "partition.count" ||
 		fixed.Configured != 32 || fixed.Existing != 8 {
 		t.Errorf("open with another partition.count: %v", err)

@@ -35,6 +35,8 @@ func openError(dir string, err error) error {
 		return err
 	case errors.As(err, &locked):
 		return because("directory %s is locked by %s: one process serves it at a time", dir, locked.Owner)
+	case errors.As(err, &fixed) && fixed.Setting == "bucket.count" && fixed.Configured > fixed.Existing:
+		return because("%v. If the store was split into more buckets, join it with an empty directory instead", fixed)
 	case errors.As(err, &fixed):
 		return because("%v", fixed)
 	case errors.Is(err, core.ErrNoDatabase):

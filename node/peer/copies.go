@@ -19,9 +19,9 @@ import (
 var ErrCopy = errors.New("this directory is a copy, and can't rejoin its cluster")
 
 func copyError(reason string) error {
-	return fmt.Errorf("%w: %s. To make a separate store of it, run `sierradb restore DIR NEWDIR`. With an empty "+
-		"directory, this machine can --join as a new node, or replace the stopped original by `sierradb replace-node`",
-		ErrCopy, reason)
+	return fmt.Errorf("%w: %s. To make a separate store of it, run `sierradb restore DIR... NEWDIR` with copies of "+
+		"all nodes, or with the archive. With an empty directory, this machine can --join as a new node, or replace the "+
+		"stopped original by `sierradb replace-node`", ErrCopy, reason)
 }
 
 // stillRuns refuses a proven copy. It begins with hasRun, so that an older release also marks its directory.
