@@ -204,7 +204,8 @@ func TestSegments_MissingDirectory(t *testing.T) {
 }
 
 // A segment that was begun while the log was corrupt keeps a table whose sequences are too low, also after the repair.
-func TestWalk_UnsureTableBehindALoss(t *testing.T) {
+// newUnsureStore makes segment 3 such a one.
+func newUnsureStore(t *testing.T) (*storetest.Store, core.Identity) {
 	s, err := storetest.New(1, 1, 1)
 	must(t, err)
 	must(t, s.Append(60, 300))
@@ -218,6 +219,27 @@ func TestWalk_UnsureTableBehindALoss(t *testing.T) {
 	h.NextSequences[0].Sequence--
 	h.NextSequences[0].Unsure = true
 	must(t, s.FS.Corrupt(inspect.SegmentPath(0, 3), 0, segment.AppendHeader(nil, h)))
+	return s, id
+}
+
+func TestSkip_UnsureTableIsNoCorruption(t *testing.T) {
+	s, id := newUnsureStore(t)
+	l, err := inspect.Open(s.FS, id, 0)
+	must(t, err)
+	for range 2 {
+		_, err := l.Skip()
+		must(t, err)
+	}
+	got := &found{offsets: map[uint64]int64{}, files: map[uint64]string{}}
+	must(t, l.Walk(got))
+	if len(got.corruption) > 0 || len(got.entries) == 0 || len(l.Lost) > 0 {
+		t.Errorf("%d entries behind two segments, with the corruption %v and the loss %v",
+			len(got.entries), got.corruption, l.Lost)
+	}
+}
+
+func TestWalk_UnsureTableBehindALoss(t *testing.T) {
+	s, _ := newUnsureStore(t)
 	must(t, s.FS.Remove(inspect.SegmentPath(0, 2)))
 	if got, _ := walk(t, s.FS); len(got.corruption) != 1 {
 		t.Errorf("only segment 2 is lost, and the walk finds %v", got.corruption)

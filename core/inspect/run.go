@@ -319,9 +319,11 @@ func (l *Log) Skip() (size int64, err error) {
 	l.segment, l.offset = s.Number-1, 0
 	l.last = h.Before()
 	clear(l.next)
+	l.unsure = make([]bool, len(l.next))
 	for _, n := range h.NextSequences {
 		if int(n.Partition) < len(l.next) {
 			l.next[n.Partition] = n.Sequence
+			l.unsure[n.Partition] = n.Unsure
 		}
 	}
 	return size, nil

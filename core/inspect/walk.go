@@ -179,6 +179,9 @@ func (l *Log) readHeader(s *Segment) (flaw, err error) {
 	if !l.isNamedBy(&h) {
 		return errors.New("the segment's header does not continue the log"), nil
 	}
+	for _, n := range h.NextSequences {
+		l.correctUnsure(n)
+	}
 	if l.corruptRanges { // the table shows which sequences the missing entries had
 		for _, n := range h.NextSequences {
 			if int(n.Partition) < len(l.next) && n.Sequence > l.next[n.Partition] {
@@ -193,6 +196,17 @@ func (l *Log) readHeader(s *Segment) (flaw, err error) {
 	}
 	s.Base, s.Start = h.Base, size
 	return nil, nil
+}
+
+// correctUnsure takes what a frame or a table says of a partition, if Skip could not know its next sequence.
+func (l *Log) correctUnsure(n segment.NextSequence) {
+	if int(n.Partition) >= len(l.unsure) || !l.unsure[n.Partition] {
+		return
+	}
+	l.unsure[n.Partition] = n.Unsure
+	if !l.corruptRanges {
+		l.next[n.Partition] = max(l.next[n.Partition], n.Sequence)
+	}
 }
 
 // isNamedBy reports whether a header names the last entry of the log. The term of a missing entry is unknown.
@@ -279,6 +293,7 @@ func (l *Log) count(e segment.Entry) error {
 	if int(b.Partition) >= len(l.next) {
 		return fmt.Errorf("partition %d is not below the count of %d", b.Partition, l.identity.Partitions)
 	}
+	l.correctUnsure(segment.NextSequence{Partition: b.Partition, Sequence: b.First})
 	if l.corruptRanges && b.First > l.next[b.Partition] {
 		l.lose(b.Partition, b.First)
 	}
