@@ -147,7 +147,7 @@ func (g *Gateway) isOverloaded(now actor.Instant) bool {
 func (g *Gateway) refuseLate(env *actor.Env, r *flow.Request) {
 	reason := "no leader took the append in time"
 	if g.isOverloaded(env.Now) {
-		reason = "it is overloaded, and the append has waited too long behind others: send fewer appends at once"
+		reason = "it is overloaded, so the append was not stored: send fewer appends at once"
 	}
 	refuse(env, r, fmt.Errorf("bucket %d: %w: %s", g.o.Bucket, event.ErrUnavailable, reason))
 }
