@@ -150,3 +150,16 @@ func TestStatus_WaitsOnIfTheStateChangesDuringItsReport(t *testing.T) {
 		}
 	}
 }
+
+func TestStatus_FailsBesideAnotherWriterOfTheArchive(t *testing.T) {
+	f := func(backup client.Value, want int) {
+		t.Helper()
+		var c statusCall
+		if code, _ := c.judge(mapOf("backup", backup), ""); code != want {
+			t.Errorf("with the archive %v, the exit code is %d, want %d", backup, code, want)
+		}
+	}
+	f(mapOf("state", "ok"), cmdline.ExitOK)
+	f(mapOf("state", "rival"), cmdline.ExitCorruption)
+	f(mapOf("state", "ok", "error", "this store ships nothing"), cmdline.ExitCorruption)
+}
