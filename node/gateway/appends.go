@@ -136,7 +136,8 @@ func (g *Gateway) tickQueue(env *actor.Env) {
 // isLate says whether an append has waited too long to be admitted. Under overload, many get their turn just before
 // their deadline, and would then time out with an unknown outcome.
 func (g *Gateway) isLate(now actor.Instant, r *flow.Request) bool {
-	return now >= r.Deadline || now >= r.Deadline-g.o.Timeout/16 && g.isOverloaded(now)
+	needed := min(max(2*g.queue.StoreTime(), g.o.Timeout/16), g.o.Timeout/3)
+	return now >= r.Deadline || now >= r.Deadline-needed && g.isOverloaded(now)
 }
 
 // isOverloaded says whether the appends that are late have waited for other appends, rather than for a leader.
@@ -145,9 +146,9 @@ func (g *Gateway) isOverloaded(now actor.Instant) bool {
 }
 
 func (g *Gateway) refuseLate(env *actor.Env, r *flow.Request) {
-	reason := "no leader took the append in time"
+	reason := flow.NotTakenInTime
 	if g.isOverloaded(env.Now) {
-		reason = "it is overloaded, so the append was not stored: send fewer appends at once"
+		reason = "it is overloaded, so the append was not stored: try again later, with fewer appends at once"
 	}
 	refuse(env, r, fmt.Errorf("bucket %d: %w: %s", g.o.Bucket, event.ErrUnavailable, reason))
 }

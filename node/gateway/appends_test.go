@@ -82,6 +82,28 @@ func TestAppend_ErrorTellsOverloadFromAnOutage(t *testing.T) {
 	f(10, 10, "no leader")
 }
 
+// Otherwise all appends of a backlog would be admitted too late for their answers, and end with an unknown outcome.
+func TestAppend_IsNotAdmittedWithLessTimeThanAppendsTake(t *testing.T) {
+	f := func(took, left actor.Instant, want bool) {
+		t.Helper()
+		r := newRig(t, 0, false)
+		r.o.Timeout = 10 * actor.Second
+		for second := range actor.Instant(10) {
+			other := flow.Request{Append: new(event.Append)}
+			r.queue.Offer((second+11)*actor.Second-took, &other)
+			other.Ticket.Answer((second+11)*actor.Second, other.Append)
+		}
+		now := 20 * actor.Second
+		if got := r.isLate(now, &flow.Request{Deadline: now + left}); got != want {
+			t.Errorf("while appends take %v, one with %v left is refused: %t", took, left, got)
+		}
+	}
+	f(10*actor.Millisecond, actor.Second, false)
+	f(actor.Second, actor.Second, true)
+	f(actor.Second, 3*actor.Second, false)
+	f(9*actor.Second, 4*actor.Second, false)
+}
+
 func TestAppend_HungDiskIsNoOverload(t *testing.T) {
 	for _, hasTimedOut := range []bool{false, true} {
 		r := newRig(t, 0, false)

@@ -48,8 +48,8 @@ func (r *Replica) enqueue(env *actor.Env, q request) {
 	size := flow.SizeOf(q.append)
 	if !r.room.takes(&r.o, r.queuedBytes, size, q.hasHeavySender) {
 		env.Hooks.Sometimes("replica: busy")
-		busy := fmt.Errorf("bucket %d: %w: %d bytes are waiting for the disk, of %d (bucket.queue_bytes, limits.memory)",
-			r.o.Bucket, event.ErrBusy, r.queuedBytes, r.o.queueMax())
+		busy := fmt.Errorf("bucket %d: %w: %d bytes are waiting for the disk, of %d (bucket.queue_bytes, limits.memory), "+
+			"so the append was not stored: try again later", r.o.Bucket, event.ErrBusy, r.queuedBytes, r.o.queueMax())
 		r.replyAppend(env, q, cmp.Or(r.fullEverywhere(), busy))
 		return
 	}
@@ -119,10 +119,10 @@ func (r *Replica) expireRequests(env *actor.Env) {
 // giveUp answers a request that waited too long in a list. An append that was proposed or forwarded has an unknown
 // outcome, and gets ErrTimeout. Any other request has certainly had no effect, and gets ErrUnavailable.
 func (r *Replica) giveUp(env *actor.Env, in list, q request) {
-	why, reason := event.ErrUnavailable, "no majority of the nodes confirmed it in time"
+	why, reason := event.ErrUnavailable, flow.NotConfirmedInTime
 	switch {
 	case in == inQueue:
-		reason = "no leader took the append in time"
+		reason = flow.NotTakenInTime
 	case in == inForwarded:
 		env.Hooks.Sometimes("replica: forwarded append timed out")
 		why = event.ErrTimeout

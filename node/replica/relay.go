@@ -51,8 +51,8 @@ func (y *Relay) Append(env *actor.Env, admitted *flow.Request) {
 	case y.IsCutOff(env.Now):
 		y.replyAppend(env, q, LeaderlessError(y.o.Bucket))
 	case !y.room.takes(y.o, y.queuedBytes, size, q.hasHeavySender):
-		y.replyAppend(env, q,
-			fmt.Errorf("bucket %d: %w: %d bytes are waiting for its leader", y.o.Bucket, event.ErrBusy, y.queuedBytes))
+		y.replyAppend(env, q, fmt.Errorf("bucket %d: %w: %d bytes are waiting for its leader, so the append was not "+
+			"stored: try again later", y.o.Bucket, event.ErrBusy, y.queuedBytes))
 	default:
 		y.arrivals++
 		q.size, q.arrival = size, y.arrivals
@@ -219,8 +219,8 @@ func (y *Relay) Tick(env *actor.Env, busy bool) {
 	}
 	f.each(func(number uint64, q *request) {
 		if env.Now >= q.deadline {
-			y.replyAppend(env, f.remove(number), fmt.Errorf(
-				"bucket %d: %w: no majority of the nodes confirmed it in time", y.o.Bucket, event.ErrTimeout))
+			y.replyAppend(env, f.remove(number),
+				fmt.Errorf("bucket %d: %w: %s", y.o.Bucket, event.ErrTimeout, flow.NotConfirmedInTime))
 		}
 	})
 	y.queue = slices.DeleteFunc(y.queue, func(q request) bool {
@@ -228,8 +228,7 @@ func (y *Relay) Tick(env *actor.Env, busy bool) {
 		case y.IsCutOff(env.Now):
 			y.replyAppend(env, q, LeaderlessError(y.o.Bucket))
 		case env.Now >= q.deadline:
-			y.replyAppend(env, q,
-				fmt.Errorf("bucket %d: %w: no leader took the append in time", y.o.Bucket, event.ErrUnavailable))
+			y.replyAppend(env, q, fmt.Errorf("bucket %d: %w: %s", y.o.Bucket, event.ErrUnavailable, flow.NotTakenInTime))
 		default:
 			return false
 		}

@@ -115,3 +115,12 @@ func (r *Request) weight() int {
 	}
 	return r.work
 }
+
+// The reasons of a request that has reached its deadline. The node that gives it up can't tell which cause applies: a
+// leader that is short of processor time also misses its heartbeats.
+const (
+	NotTakenInTime     = "no leader took the append in time, so it was not stored" + causesOfDelay
+	NotConfirmedInTime = "no majority of the nodes confirmed it in time" + causesOfDelay
+
+	causesOfDelay = ": nodes are down, cut off or too busy"
+)

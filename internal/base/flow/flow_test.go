@@ -85,6 +85,38 @@ func TestQueue_LargeAppendWaitsOnlyForTheCreditsOfOthers(t *testing.T) {
 	}
 }
 
+// With many busy buckets, each has a small part of the node's rate.
+func TestQueue_LargeAppendGetsATurnInASlowBucket(t *testing.T) {
+	const pipelines, each = 300, ms
+	q := fullQueue()
+	q.Offer(0, request(999, len(manyEvents)))
+	for n := range uint32(10 * pipelines) {
+		q.Offer(0, request(1+n%pipelines, 1))
+	}
+	for now := actor.Instant(0); q.Next(now).From != sessionID(999); now += each {
+		if now%(100*ms) == 0 {
+			q.Tick(now)
+		}
+		if now > passedOverMax+100*ms {
+			t.Fatalf("the large append still waits after %d ms", now/ms)
+		}
+	}
+}
+
+func TestQueue_SmallAppendWaitsForOneOfManyThatWerePassedOver(t *testing.T) {
+	q := fullQueue()
+	for n := range uint32(400) {
+		q.Offer(0, request(1+n, 4*creditsMin))
+	}
+	now := 2 * passedOverMax
+	q.Offer(now, request(999, 1))
+	q.Tick(now)
+	q.Tick(now)
+	if first, second := q.Next(now).From, q.Next(now).From; first == sessionID(999) || second != sessionID(999) {
+		t.Errorf("%s comes first, and %s second", first, second)
+	}
+}
+
 func conditional(session uint32, c *Credits) *Request {
 	r := request(session, 1)
 	r.Append.Transaction.Unless = new(event.AppendCondition)

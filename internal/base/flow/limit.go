@@ -44,6 +44,7 @@ type limit struct {
 	decidedAt        actor.Instant // when a leader's decision on an append was last seen
 	decidingSince    actor.Instant // since when there has been no pause between those
 	storedAt         actor.Instant // when an append was last stored
+	storeTime        actor.Instant // how long that took
 	hasTimedOut      bool          // an append that was admitted since then
 }
 
@@ -150,6 +151,7 @@ func (t Ticket) Answer(now actor.Instant, a *event.Append) {
 	took := max(now-admitted.at, 1)
 	if a.Err == nil && !a.Repeated {
 		l.storedAt = now
+		l.storeTime = took
 		l.hasTimedOut = false
 		l.stored.note(now, took, l.sync, admitted.inFlight >= l.floor)
 	} else {

@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"container/heap"
 	"slices"
 
@@ -28,6 +29,9 @@ const (
 	servedUnit = 1 << 16
 	// awaitedMax is how much work of all other senders a large append lets pass, if their credits are not more.
 	awaitedMax = 2 * TurnWork
+	// passedOverMax is after how long without a turn a sender goes first. A limit of work can't bound that time, because
+	// the rate of a bucket falls with the number of busy buckets.
+	passedOverMax = actor.Second
 )
 
 // senderKey names a sender. The calls of an embedding program have no order, so each is a sender of its own.
@@ -45,10 +49,11 @@ func keyOf(r *Request) senderKey {
 
 type sender struct {
 	key      senderKey
-	waiting  []Request // never empty
-	credited int       // so many of the first ones are known to want no credits any more
-	due      uint64    // the value of Queue.served at which the first one would be done
-	index    int       // in the heap
+	waiting  []Request     // never empty
+	credited int           // so many of the first ones are known to want no credits any more
+	due      uint64        // the value of Queue.served at which the first one would be done
+	since    actor.Instant // its arrival or its last turn
+	index    int           // in the heap
 }
 
 // NewQueue returns the queue of one of so many buckets.
@@ -77,7 +82,7 @@ func (q *Queue) Offer(now actor.Instant, r *Request) (isAdmitted bool) {
 	key := keyOf(r)
 	s := q.byKey[key]
 	if s == nil {
-		s = &sender{key: key, due: q.dueOf(r)}
+		s = &sender{key: key, due: q.dueOf(r), since: now}
 		q.byKey[key] = s
 		heap.Push(&q.senders, s)
 	}
@@ -119,10 +124,14 @@ func (q *Queue) HasWorkedFor(now, d actor.Instant) bool {
 	return !l.hasPaused(now) && now-l.decidingSince >= d && !l.isStuck(now, d)
 }
 
+// StoreTime returns how long the last append that was stored took from its admission.
+func (q *Queue) StoreTime() actor.Instant { return q.limit.storeTime }
+
 // Next admits the append whose turn it is, with or without room. The queue must not be empty.
 func (q *Queue) Next(now actor.Instant) Request {
 	s := q.senders[0]
 	q.served += q.countedWork(&s.waiting[0])/uint64(q.sharing()) + 1
+	s.since = now
 	r := q.take(s)
 	r.Ticket = q.limit.admit(now, r.weight())
 	return r
@@ -179,7 +188,21 @@ func (q *Queue) Tick(now actor.Instant) (expired []Request) {
 			q.debts.add(&s.waiting[s.credited])
 		}
 	}
+	q.preferPassedOver(now)
 	return expired
+}
+
+// preferPassedOver gives the next turn to the sender that has waited longest, if that is too long. Only one sender gets
+// that in a tick, so that a small append never waits for a crowd of large ones.
+func (q *Queue) preferPassedOver(now actor.Instant) {
+	if q.IsEmpty() {
+		return
+	}
+	s := slices.MinFunc(q.senders, func(x, y *sender) int { return cmp.Compare(x.since, y.since) })
+	if now-s.since >= passedOverMax {
+		s.due = 0
+		heap.Fix(&q.senders, s.index)
+	}
 }
 
 // Reset removes and returns all appends, and starts with a new limit. It is for a gateway that changes sides: the open
