@@ -35,7 +35,7 @@ func (l *lacking) String() string {
 	counts := fmt.Sprintf("%s of clients, and %s", cmdline.Plural(l.events, "event"),
 		cmdline.Plural(l.changes, "deletion or other change", "deletions or other changes"))
 	if l.isPartial {
-		counts = "not all could be read, so there may be more than " + counts
+		counts = "not all could be read; those that were read have " + counts
 	}
 	return fmt.Sprintf("it has log entries that the kept archive lacks, in bucket %s (%s)", numbersText(l.buckets), counts)
 }

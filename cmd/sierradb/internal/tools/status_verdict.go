@@ -25,19 +25,18 @@ func (c *statusCall) verdict(state client.Value, digest string) string {
 	return "verdict: healthy"
 }
 
-// bucketsThatAwaitReplicas counts the buckets that have fewer replicas than the nodes can hold and the replication
-// factor demands, while the cluster is not settled. The exit code does not show them without --wait.
+// bucketsThatAwaitReplicas counts the buckets of a cluster that have fewer replicas than the replication factor.
+// The exit code does not show them without --wait, nor with it while nodes are missing. A single server lacks nothing.
 func bucketsThatAwaitReplicas(state client.Value) (count int) {
-	if settled, said := state.Get("settled"); !said || settled.Int == 1 {
+	if nodes, _ := state.Get("nodes"); len(nodes.Elems) < 2 {
 		return 0
 	}
 	factor, _ := state.Get("factor")
-	nodes, _ := state.Get("nodes")
 	buckets, _ := state.Get("buckets")
 	for _, bucket := range buckets.Elems {
 		replicas, _ := bucket.Get("replicas")
 		isFilling := func(replica client.Value) bool { return hasText(replica, "state", "filling") }
-		if len(slices.DeleteFunc(slices.Clone(replicas.Elems), isFilling)) < min(int(factor.Int), len(nodes.Elems)) {
+		if len(slices.DeleteFunc(slices.Clone(replicas.Elems), isFilling)) < int(factor.Int) {
 			count++
 		}
 	}

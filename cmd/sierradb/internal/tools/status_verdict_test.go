@@ -35,6 +35,7 @@ func TestStatus_Verdict(t *testing.T) {
 		return mapOf("settled", 0, "factor", 3, "nodes", nodes, "buckets", buckets)
 	}
 	f(plain, growing(listOf(up), ok), "healthy")
+	f(plain, growing(listOf(up, up), ok, ok), "not settled")
 	f(plain, growing(listOf(up, up, up), ok), "not settled: all buckets serve, but 1 of them still wait for replicas")
 	f(plain, growing(listOf(up, up, up), ok, ok, mapOf("state", "filling")), "not settled")
 	f(plain, growing(listOf(up, up, up, up), ok, ok, ok, mapOf("state", "filling")), "healthy")
