@@ -14,6 +14,7 @@ type coldReads struct {
 
 	mu        sync.Mutex    // guards the fields below
 	rate      float64       // reads a second; 0: any number
+	atOnce    float64       // a moving average of the reads that a reader makes at once
 	calmSync  time.Duration // what a sync takes when readers don't disturb it
 	syncedAt  time.Time
 	busyUntil time.Time // until then the readers count as a possible cause of slow syncs
@@ -26,8 +27,8 @@ const (
 	recent = 200 * time.Millisecond
 	// The first limit is coldRateFirst. Readers always get coldRateMin, and have no limit from coldRateMax on.
 	coldRateMin, coldRateFirst, coldRateMax = 250, 4000, 256_000
-	// Each slow sync lowers the rate, and each other one raises it. Larger steps would leave the disk idle for longer.
-	coldRateDown, coldRateUp = 0.85, 1.03
+	// Readers that make fewer than scanReadsMin reads at once count as lookups.
+	scanReadsMin = 4
 	// busyPerRead lets readers that stay below half of coldRateMin never count as busy for long.
 	busyPerRead = 2 * time.Second / coldRateMin
 	// coldWaitMax keeps a wait far below the time after which a replica gives its loads up.
@@ -36,30 +37,41 @@ const (
 	oversleepMax = 2 * time.Millisecond
 )
 
-// noteSync takes the time of a sync, and the moving average that includes it. A sync is slow if both have doubled: the
+// steps returns from how many times its calm time on a sync is slow, and the factors for the rate after a slow sync and
+// after another one. Scans fill the disk's queue, which shows at once, and larger steps down would leave the disk idle.
+// Lookups fill the processors first, which delays the other parts of an append more than its sync.
+func (c *coldReads) steps() (slowFrom, down, up float64) {
+	if c.atOnce < scanReadsMin {
+		return 1.5, 0.8, 1.006
+	}
+	return 2, 0.85, 1.03
+}
+
+// noteSync takes the time of a sync, and the moving average that includes it. A sync is slow only if both are: the
 // average alone would lag behind a lower rate, and a single sync may be slow by chance.
 func (c *coldReads) noteSync(took, usual time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
 	c.syncedAt = now
-	switch isSlow := min(took, usual) > 2*c.calmSync; {
+	slowFrom, down, up := c.steps()
+	switch isSlow := float64(min(took, usual)) > slowFrom*float64(c.calmSync); {
 	case now.After(c.busyUntil):
 		c.rate = 0
 		c.calmSync = usual
 	case !isSlow && c.rate >= coldRateMax:
 		c.rate = 0
 	case !isSlow:
-		c.rate *= coldRateUp
+		c.rate *= up
 	case now.Add(-took).Before(c.settledAt): // the sync has waited behind reads of the former rate
 	default:
-		c.lowerRate(usual)
+		c.lowerRate(down, usual)
 		c.loweredAt = now
 		c.settledAt = now
 	}
 }
 
-func (c *coldReads) lowerRate(usualSync time.Duration) {
+func (c *coldReads) lowerRate(factor float64, usualSync time.Duration) {
 	switch c.rate {
 	case 0:
 		c.rate = coldRateFirst
@@ -67,7 +79,7 @@ func (c *coldReads) lowerRate(usualSync time.Duration) {
 		c.calmSync += (usualSync - c.calmSync) / 4
 		c.rate = coldRateFirst
 	default:
-		c.rate = max(c.rate*coldRateDown, coldRateMin)
+		c.rate = max(c.rate*factor, coldRateMin)
 	}
 }
 
@@ -94,6 +106,7 @@ func (c *coldReads) begin(reads int) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
+	c.atOnce += (float64(reads) - c.atOnce) / 64
 	busy := max(c.busyUntil.Sub(now), 0) + time.Duration(reads)*busyPerRead
 	c.busyUntil = now.Add(min(busy, recent))
 	return now

@@ -82,7 +82,7 @@ func TestColdReads_LeaveRoomInTheQueue(t *testing.T) {
 		share                      float64 // the least that the readers get
 	}{
 		{"scans", 3000, 16, 32, 20 * time.Millisecond, 0.8},
-		{"lookups", 3000, 64, 1, 20 * time.Millisecond, 0.8},
+		{"lookups", 3000, 64, 1, 20 * time.Millisecond, 0.75},
 		{"scans on a larger volume", 16_000, 16, 32, 20 * time.Millisecond, 0.8},
 		{"scans on a disk without bursts", 3000, 16, 32, 0, 0.5},
 	} {
@@ -90,6 +90,19 @@ func TestColdReads_LeaveRoomInTheQueue(t *testing.T) {
 			median, share := newSharedDisk(c.perSecond, c.burst).run(3*time.Second, c.readers, c.atOnce, true)
 			if median > 3*volumeLatency || share < c.share {
 				t.Errorf("%s: a sync takes %v, and the readers get %.2f of the requests", c.name, median, share)
+			}
+		})
+	}
+}
+
+func TestColdReads_OnlyLookupsYieldBeforeSyncsHaveDoubled(t *testing.T) {
+	for atOnce, wantsLimit := range map[int]bool{1: true, 32: false} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newSharedDisk(1_000_000, 20*time.Millisecond)
+			d.ofWrites.Store(int64(volumeLatency * 3 / 4))
+			d.run(300*time.Millisecond, 16, atOnce, true)
+			if rate := d.syncs.reads.rate; (rate > 0) != wantsLimit {
+				t.Errorf("readers that make %d reads at once have the limit %.0f", atOnce, rate)
 			}
 		})
 	}
