@@ -19,24 +19,28 @@ func (c *statusCall) verdict(state client.Value, digest string) string {
 	if lacking := bucketsThatAwaitReplicas(state); lacking > 0 {
 		return fmt.Sprintf("verdict: not settled: all buckets serve, but %d of them still wait for replicas", lacking)
 	}
+	if waiting, _ := state.Get("waiting"); len(waiting.Elems) > 0 { // such as for the third node of a cluster
+		return "verdict: not settled: all buckets serve, but " + waiting.Elems[0].Text()
+	}
 	if code, _ := c.judge(state, digest); code != cmdline.ExitOK {
 		return "verdict: not settled: all buckets serve, but the conditions of --wait are not met yet"
 	}
 	return "verdict: healthy"
 }
 
-// bucketsThatAwaitReplicas counts the buckets of a cluster that have fewer replicas than the replication factor.
-// The exit code does not show them without --wait, nor with it while nodes are missing. A single server lacks nothing.
+// bucketsThatAwaitReplicas counts the buckets that have fewer replicas than the nodes can hold and the replication
+// factor demands, while the cluster is not settled. The exit code does not show them without --wait.
 func bucketsThatAwaitReplicas(state client.Value) (count int) {
-	if nodes, _ := state.Get("nodes"); len(nodes.Elems) < 2 {
+	if settled, said := state.Get("settled"); !said || settled.Int == 1 {
 		return 0
 	}
 	factor, _ := state.Get("factor")
+	nodes, _ := state.Get("nodes")
 	buckets, _ := state.Get("buckets")
 	for _, bucket := range buckets.Elems {
 		replicas, _ := bucket.Get("replicas")
 		isFilling := func(replica client.Value) bool { return hasText(replica, "state", "filling") }
-		if len(slices.DeleteFunc(slices.Clone(replicas.Elems), isFilling)) < int(factor.Int) {
+		if len(slices.DeleteFunc(slices.Clone(replicas.Elems), isFilling)) < min(int(factor.Int), len(nodes.Elems)) {
 			count++
 		}
 	}

@@ -29,13 +29,14 @@ func TestStatus_Verdict(t *testing.T) {
 	}
 	f(plain, mapOf("settled", 0), "healthy")
 	f(waiting, mapOf("settled", 0), "not settled")
+	tooFew := mapOf("settled", 1, "waiting", listOf(valueOf("the factor is 3")))
+	f(waiting, tooFew, "not settled: all buckets serve, but the factor is 3")
 	up, ok := mapOf("state", "up"), mapOf("state", "ok")
 	growing := func(nodes client.Value, replicas ...client.Value) client.Value {
 		buckets := listOf(mapOf("state", "ok", "replicas", listOf(replicas...)))
 		return mapOf("settled", 0, "factor", 3, "nodes", nodes, "buckets", buckets)
 	}
 	f(plain, growing(listOf(up), ok), "healthy")
-	f(plain, growing(listOf(up, up), ok, ok), "not settled")
 	f(plain, growing(listOf(up, up, up), ok), "not settled: all buckets serve, but 1 of them still wait for replicas")
 	f(plain, growing(listOf(up, up, up), ok, ok, mapOf("state", "filling")), "not settled")
 	f(plain, growing(listOf(up, up, up, up), ok, ok, ok, mapOf("state", "filling")), "healthy")
