@@ -49,7 +49,7 @@ func (r *Replica) enqueue(env *actor.Env, q request) {
 	if !r.room.takes(&r.o, r.queuedBytes, size, q.hasHeavySender) {
 		env.Hooks.Sometimes("replica: busy")
 		busy := fmt.Errorf("bucket %d: %w: %d bytes are waiting for the disk, of %d (bucket.queue_bytes, limits.memory), "+
-			"so the append was not stored: try again later", r.o.Bucket, event.ErrBusy, r.queuedBytes, r.o.queueMax())
+			"%s: try again later", r.o.Bucket, event.ErrBusy, r.queuedBytes, r.o.queueMax(), flow.NothingStored)
 		r.replyAppend(env, q, cmp.Or(r.fullEverywhere(), busy))
 		return
 	}
@@ -132,7 +132,7 @@ func (r *Replica) giveUp(env *actor.Env, in list, q request) {
 	case in == inWaiters:
 		env.Hooks.Sometimes("replica: append timed out")
 		q.size = 0 // the waiter stays counted: Raft and the disk still hold the append
-		why, reason = event.ErrTimeout, "the append was not confirmed in time"
+		why, reason = event.ErrTimeout, "the append was not confirmed in time: "+flow.CausesOfDelay
 	case q.append != nil:
 		reason = "the append was not done, and the leader did not confirm why"
 	}

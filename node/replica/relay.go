@@ -51,8 +51,8 @@ func (y *Relay) Append(env *actor.Env, admitted *flow.Request) {
 	case y.IsCutOff(env.Now):
 		y.replyAppend(env, q, LeaderlessError(y.o.Bucket))
 	case !y.room.takes(y.o, y.queuedBytes, size, q.hasHeavySender):
-		y.replyAppend(env, q, fmt.Errorf("bucket %d: %w: %d bytes are waiting for its leader, so the append was not "+
-			"stored: try again later", y.o.Bucket, event.ErrBusy, y.queuedBytes))
+		y.replyAppend(env, q, fmt.Errorf("bucket %d: %w: %d bytes are waiting for its leader, %s: try again later",
+			y.o.Bucket, event.ErrBusy, y.queuedBytes, flow.NothingStored))
 	default:
 		y.arrivals++
 		q.size, q.arrival = size, y.arrivals

@@ -116,11 +116,11 @@ func (r *Request) weight() int {
 	return r.work
 }
 
-// The reasons of a request that has reached its deadline. The node that gives it up can't tell which cause applies: a
-// leader that is short of processor time also misses its heartbeats.
+// Parts of the errors of appends. An earlier attempt with the same event ids may be stored even so.
 const (
-	NotTakenInTime     = "no leader took the append in time, so it was not stored" + causesOfDelay
-	NotConfirmedInTime = "no majority of the nodes confirmed it in time" + causesOfDelay
-
-	causesOfDelay = ": nodes are down, cut off or too busy"
+	NothingStored = "so this attempt stored nothing"
+	// CausesOfDelay names all, because a node can't tell them apart: a busy leader also misses its heartbeats.
+	CausesOfDelay      = "nodes or their disks are unreachable or too busy"
+	NotTakenInTime     = "no leader took the append in time, " + NothingStored + ": " + CausesOfDelay
+	NotConfirmedInTime = "no majority of the nodes confirmed it in time: " + CausesOfDelay
 )

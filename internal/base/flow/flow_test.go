@@ -110,9 +110,11 @@ func TestQueue_SmallAppendWaitsForOneOfManyThatWerePassedOver(t *testing.T) {
 	}
 	now := 2 * passedOverMax
 	q.Offer(now, request(999, 1))
-	q.Tick(now)
-	q.Tick(now)
-	if first, second := q.Next(now).From, q.Next(now).From; first == sessionID(999) || second != sessionID(999) {
+	afterTick := func() actor.ID {
+		q.Tick(now)
+		return q.Next(now).From
+	}
+	if first, second := afterTick(), afterTick(); first == sessionID(999) || second != sessionID(999) {
 		t.Errorf("%s comes first, and %s second", first, second)
 	}
 }

@@ -21,6 +21,8 @@ type Queue struct {
 	byKey   map[senderKey]*sender
 	served  uint64 // the work that a sender would have got which had always waited, times servedUnit
 
+	wasPreferred bool // the last turn went to a sender that had been passed over
+
 	callerBytes int64  // of the waiting appends of the embedding program
 	delayed     uint64 // appends that have had to wait
 }
@@ -131,6 +133,7 @@ func (q *Queue) StoreTime() actor.Instant { return q.limit.storeTime }
 func (q *Queue) Next(now actor.Instant) Request {
 	s := q.senders[0]
 	q.served += q.countedWork(&s.waiting[0])/uint64(q.sharing()) + 1
+	q.wasPreferred = s.due == 0
 	s.since = now
 	r := q.take(s)
 	r.Ticket = q.limit.admit(now, r.weight())
@@ -193,9 +196,9 @@ func (q *Queue) Tick(now actor.Instant) (expired []Request) {
 }
 
 // preferPassedOver gives the next turn to the sender that has waited longest, if that is too long. Only one sender gets
-// that in a tick, so that a small append never waits for a crowd of large ones.
+// that in a tick, and never two in a row, so that a small append does not wait for a crowd of large ones.
 func (q *Queue) preferPassedOver(now actor.Instant) {
-	if q.IsEmpty() {
+	if q.IsEmpty() || q.wasPreferred {
 		return
 	}
 	s := slices.MinFunc(q.senders, func(x, y *sender) int { return cmp.Compare(x.since, y.since) })
