@@ -20,7 +20,7 @@ func (c *statusCall) verdict(state client.Value, digest string) string {
 		return fmt.Sprintf("verdict: not settled: all buckets serve, but %d of them still wait for replicas", lacking)
 	}
 	if waiting, _ := state.Get("waiting"); len(waiting.Elems) > 0 { // such as for the third node of a cluster
-		return "verdict: not settled: all buckets serve, but " + waiting.Elems[0].Text()
+		return "verdict: not settled: " + waiting.Elems[0].Text()
 	}
 	if code, _ := c.judge(state, digest); code != cmdline.ExitOK {
 		return "verdict: not settled: all buckets serve, but the conditions of --wait are not met yet"

@@ -30,7 +30,7 @@ func TestStatus_Verdict(t *testing.T) {
 	f(plain, mapOf("settled", 0), "healthy")
 	f(waiting, mapOf("settled", 0), "not settled")
 	tooFew := mapOf("settled", 1, "waiting", listOf(valueOf("the factor is 3")))
-	f(waiting, tooFew, "not settled: all buckets serve, but the factor is 3")
+	f(waiting, tooFew, "not settled: the factor is 3")
 	up, ok := mapOf("state", "up"), mapOf("state", "ok")
 	growing := func(nodes client.Value, replicas ...client.Value) client.Value {
 		buckets := listOf(mapOf("state", "ok", "replicas", listOf(replicas...)))
