@@ -128,6 +128,7 @@ func (g *Gateway) dropAppends(session actor.ID) {
 
 // tickQueue refuses the appends that have waited until their deadline.
 func (g *Gateway) tickQueue(env *actor.Env) {
+	g.queue.NoteIfStuck(env.Now, g.o.Timeout/2)
 	for _, r := range g.queue.Tick(env.Now) {
 		g.refuseLate(env, &r)
 	}

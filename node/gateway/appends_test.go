@@ -132,6 +132,21 @@ func TestAppend_HungDiskIsNoOverload(t *testing.T) {
 	}
 }
 
+func TestAppend_BacklogOfAHungDiskIsNoOverload(t *testing.T) {
+	r := newRig(t, 0, false)
+	r.o.Timeout = 2 * actor.Second
+	first, unsynced := flow.Request{Append: new(event.Append)}, flow.Request{Append: new(event.Append)}
+	r.queue.Offer(actor.Second, &first)
+	first.Ticket.Answer(actor.Second, first.Append)
+	r.queue.Offer(actor.Second, &unsynced)
+	now := 3 * actor.Second
+	r.tickQueue(&actor.Env{Now: now})
+	unsynced.Ticket.Answer(now, unsynced.Append)
+	if r.isOverloaded(now) {
+		t.Error("the bucket counts as overloaded as soon as its disk is back")
+	}
+}
+
 func TestAppend_DoesNotWaitAtANodeThatIsCutOff(t *testing.T) {
 	r := newBusyRig(t)
 	a := r.appendEvents(session, 1, 1)

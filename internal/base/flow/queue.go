@@ -126,6 +126,14 @@ func (q *Queue) HasWorkedFor(now, d actor.Instant) bool {
 	return !l.hasPaused(now) && now-l.decidingSince >= d && !l.isStuck(now, d)
 }
 
+// NoteIfStuck lets the time of HasWorkedFor begin anew if no append was stored for so long. The appends that are late
+// afterwards have waited for that.
+func (q *Queue) NoteIfStuck(now, d actor.Instant) {
+	if q.limit.isStuck(now, d) {
+		q.limit.decidingSince = now
+	}
+}
+
 // StoreTime returns how long the last append that was stored took from its admission.
 func (q *Queue) StoreTime() actor.Instant { return q.limit.storeTime }
 
