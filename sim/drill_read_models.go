@@ -23,6 +23,8 @@ type liveModel struct {
 	at     string // the position of its last page
 	pages  int    // that have had all events
 	isOver func() bool
+
+	fullPages int // that have had events, and left others for the next page
 }
 
 func (w *runner) startReadModel(node, block int, isOver func() bool) *liveModel {
@@ -56,6 +58,8 @@ func (r *liveModel) Answered(_ *world.World, req *world.Request) *model.Violatio
 		r.at = world.FieldText(&req.Reply, "position")
 		if !world.FieldBool(&req.Reply, "has_more") {
 			r.pages++
+		} else if len(world.FieldList(&req.Reply, "events")) > 0 {
+			r.fullPages++
 		}
 	}
 	return nil
@@ -154,10 +158,24 @@ func (d *readerDrill) endModels() {
 
 func (d *readerDrill) awaitModels(what string, isDone func(*liveModel) bool) {
 	areDone := func() bool { return !slices.ContainsFunc(d.models, func(r *liveModel) bool { return !isDone(r) }) }
-	d.RunUntil(d.Sched.Now()+world.ServeMax, areDone)
+	began := d.Sched.Now()
+	d.RunUntil(began+world.ServeMax, areDone)
+	if !d.Over() && !areDone() && d.fullPagesMax() > pagesInTime && d.Excuse("hundreds of pages") {
+		d.RunUntil(began+4*world.ServeMax, areDone)
+	}
 	if !d.Over() && !areDone() {
 		d.Violate(model.Violated("D8 liveness", "the read models of node %d don't %s", d.node.Index, what))
 	}
+}
+
+// pagesInTime is how many pages a read model can surely read within world.ServeMax, with the pauses of its client.
+const pagesInTime = 100
+
+func (d *readerDrill) fullPagesMax() (most int) {
+	for _, r := range d.models {
+		most = max(most, r.fullPages)
+	}
+	return most
 }
 
 func (d *readerDrill) appendTo(bucket int) {
