@@ -94,6 +94,9 @@ func (b *Bucket) applyRecord(e *segment.Entry) {
 // AppliedReads estimates how many blocks the last Apply has read.
 func (b *Bucket) AppliedReads() int { return b.deletions.reads }
 
+// IndexReads counts the work of all searches in the index so far, in reads.
+func (b *Bucket) IndexReads() int { return b.index.Cost() }
+
 // publishDeletions shows the state to readers, and counts its memory.
 func (b *Bucket) publishDeletions() {
 	b.deletions.current.Set(b.deletions.state.Snapshot())

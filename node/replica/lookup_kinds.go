@@ -33,25 +33,32 @@ type (
 // DryRunLookup returns the lookup for a dry run. Its answer is read with [Lookup.Excess].
 func DryRunLookup(owner any, d DryRun) *Lookup {
 	l := &Lookup{Owner: owner, Selection: event.Selection{
-		Kind: CountExcess, Prefix: d.Prefix, Stream: d.After, Limit: d.Limit, To: d.MaxLength,
+		Kind: CountExcess, Prefix: d.Prefix, Stream: d.After, Limit: d.Limit, To: d.MaxLength, Reverse: d.MayEndEarly,
 	}}
 	l.Since = d.Before
 	return l
 }
 
 func (l *Lookup) dryRun() DryRun {
-	return DryRun{Prefix: l.Prefix, After: l.Stream, Limit: l.Limit, MaxLength: l.To, Before: l.Since}
+	return DryRun{
+		Prefix: l.Prefix, After: l.Stream, Limit: l.Limit, MayEndEarly: l.Reverse, MaxLength: l.To, Before: l.Since,
+	}
 }
 
 func (l *Lookup) setExcess(x Excess, err error) {
 	l.Streams = x.Streams
 	l.Next = x.Losses
 	l.Found = x.IsWhole
+	if x.HasEndedEarly {
+		l.Last = 1
+	}
 	l.Err = err
 }
 
 // Excess returns the answer to a lookup of DryRunLookup.
-func (l *Lookup) Excess() Excess { return Excess{Streams: l.Streams, Losses: l.Next, IsWhole: l.Found} }
+func (l *Lookup) Excess() Excess {
+	return Excess{Streams: l.Streams, Losses: l.Next, IsWhole: l.Found, HasEndedEarly: l.Last > 0 && len(l.Streams) > 0}
+}
 
 // Visit is called in a step of the bucket's leader, once that has applied all that was committed when the lookup was
 // sent. Any other replica answers with event.ErrNotLeader. A visit never leaves its node.

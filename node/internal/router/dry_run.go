@@ -27,7 +27,7 @@ func (r *Router) tryRule(k *await.Task, f *deleting) error {
 	run, rule := &dryRun{deleting: f}, f.Deletion.Rule
 	result := &f.Deletion.DryRun
 	*result = event.DryRun{Complete: !f.lacksGroups}
-	ask := replica.DryRun{Prefix: rule.Prefix, MaxLength: rule.MaxLength}
+	ask := replica.DryRun{Prefix: rule.Prefix, MaxLength: rule.MaxLength, MayEndEarly: true}
 	if rule.MaxAge > 0 {
 		ask.Before = min(max(0, k.Wall-rule.MaxAge), event.TimestampMax)
 	}
@@ -52,8 +52,8 @@ func (r *Router) tryRule(k *await.Task, f *deleting) error {
 			return l.Err
 		}
 		result.Complete = result.Complete && x.IsWhole
-		if run.count(x) && len(x.Streams) == l.Limit {
-			ask.After = x.Streams[l.Limit-1].Stream
+		if run.count(x) && (len(x.Streams) == l.Limit || x.HasEndedEarly) {
+			ask.After = x.Streams[len(x.Streams)-1].Stream
 		} else {
 			ask.After = event.StreamKey{}
 			b++

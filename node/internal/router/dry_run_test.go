@@ -52,3 +52,13 @@ func TestDryRun_IsIncompleteBesideCorruption(t *testing.T) {
 		}
 	}
 }
+
+func TestDryRun_GoesOnBehindAnAnswerThatHasEndedEarly(t *testing.T) {
+	for last, isDone := range []bool{true, false} {
+		l := &replica.Lookup{Streams: []event.StreamEnd{{Stream: event.StreamKey{ID: "s"}}}, Last: uint64(last)}
+		l.Limit, l.Next = 2, []uint64{0}
+		if q := dryRunWith(l, 0); (q != nil) != isDone {
+			t.Errorf("the lookup has ended early: %t, and the answer is %+v", !isDone, q)
+		}
+	}
+}

@@ -10,6 +10,9 @@ type DryRun struct {
 	Prefix string
 	After  event.StreamKey // the streams behind this one are counted
 	Limit  int             // the most streams
+	// MayEndEarly lets the answer end after ReadsMax reads. Older nodes don't set it, since they would take a short answer
+	// for the last one.
+	MayEndEarly bool
 
 	MaxLength uint64 // a stream keeps so many events; 0: all
 	// Before is a time in milliseconds: a stream loses the events that were stored before it. It is no age, so that the
@@ -22,11 +25,14 @@ type Excess struct {
 	Streams []event.StreamEnd // Last is event.NoVersion in a stream that has no event left
 	Losses  []uint64          // by stream: how many events it would lose
 	IsWhole bool              // the log has no corrupt range, beside which the numbers may be too low
+
+	HasEndedEarly bool // further streams follow, although these are fewer than the limit
 }
 
 // Count answers the dry run. SortStreams must have returned true, with nothing applied since.
 func (d DryRun) Count(log Streams) (x Excess, err error) {
 	x.IsWhole = log.IsWhole()
+	readsEnd := log.IndexReads() + ReadsMax
 	keep := kept{length: d.MaxLength}
 	if d.Before > 0 {
 		through, err := log.StoredBefore(d.Before)
@@ -41,6 +47,9 @@ func (d DryRun) Count(log Streams) (x Excess, err error) {
 	}
 	x.Losses = make([]uint64, len(x.Streams))
 	for i, s := range x.Streams {
+		if d.MayEndEarly && i > 0 && log.IndexReads() >= readsEnd {
+			return Excess{Streams: x.Streams[:i], Losses: x.Losses[:i], IsWhole: x.IsWhole, HasEndedEarly: true}, nil
+		}
 		first, err := log.FirstVersion(s.Partition, s.Stream, s.Last+1)
 		if err != nil {
 			return x, err

@@ -123,6 +123,7 @@ func (e *Enforcer) tooLong(env *actor.Env, t *task) (firsts []deletion.First, mo
 		limit = exactListedMax
 	}
 	t.began = cmp.Or(t.began, e.log.Applied())
+	readsEnd := e.log.IndexReads() + ReadsMax
 	streams, err := e.log.AllStreams(nil, t.Prefix, t.after, limit, t.visited)
 	if err != nil {
 		e.failRound(env, t, err)
@@ -147,6 +148,9 @@ func (e *Enforcer) tooLong(env *actor.Env, t *task) (firsts []deletion.First, mo
 			e.noteTrim(t, lost)
 		}
 		t.after = s.Stream
+		if e.log.IndexReads() >= readsEnd {
+			return firsts, true
+		}
 	}
 	return firsts, len(streams) == limit
 }

@@ -16,6 +16,8 @@ import (
 // Streams is what a dry run needs of a bucket's log.
 type Streams interface {
 	IsWhole() bool
+	// IndexReads counts the work of all searches so far, in reads.
+	IndexReads() int
 	// SortStreams prepares Streams, in steps of n streams, and returns true once that is done.
 	SortStreams(n int) bool
 	// Streams appends to dst the next streams behind one whose ids begin with prefix, in order: at most
@@ -138,6 +140,9 @@ type task struct {
 const (
 	// A step looks at listedMax streams, and trims trimmedMax: no more than appends can wait for.
 	listedMax, trimmedMax = 1024, 128
+	// ReadsMax is after how many reads a step takes no further stream, because appends wait meanwhile. One stream takes
+	// hundreds if it has many index files.
+	ReadsMax = 2048
 	// sealEvery bounds how many small segments come of those who are in a hurry again and again.
 	sealEvery = 10 * actor.Second
 	// A step that was refused is done again after retryEvery, a round that could not read all after failedEvery.

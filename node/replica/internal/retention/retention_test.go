@@ -33,6 +33,8 @@ type bucket struct {
 	streams []event.StreamEnd
 	firsts  map[event.StreamKey]event.Version
 	record  *deletion.Record // that has no answer yet
+
+	reads, readsEach int // so far, and for each stream
 }
 
 func newBucket(streams int) *bucket {
@@ -44,6 +46,7 @@ func newBucket(streams int) *bucket {
 }
 
 func (b *bucket) IsWhole() bool                             { return true }
+func (b *bucket) IndexReads() int                           { return b.reads }
 func (b *bucket) SortStreams(int) bool                      { return true }
 func (b *bucket) Applied() uint64                           { return 1 }
 func (b *bucket) End() event.Place                          { return event.Place{} }
@@ -76,6 +79,7 @@ func (b *bucket) AllStreams(
 }
 
 func (b *bucket) FirstVersion(_ event.PartitionID, key event.StreamKey, next event.Version) (event.Version, error) {
+	b.reads += b.readsEach
 	return min(b.firsts[key], next), nil
 }
 
@@ -206,5 +210,28 @@ func TestDryRun_LeavesOutWhatIsDeleted(t *testing.T) {
 	x, err := DryRun{Prefix: "s-", After: b.streams[0].Stream, Limit: 3, MaxLength: 1}.Count(b)
 	if err != nil || !slices.Equal(x.Losses, []uint64{2, 1, 0}) || x.Streams[2].Last != event.NoVersion {
 		t.Errorf("the dry run finds %+v, %v", x, err)
+	}
+}
+
+func TestDryRun_EndsEarlyOnlyIfTheAskerGoesOn(t *testing.T) {
+	for mayEndEarly, want := range map[bool]int{true: 4, false: 10} {
+		b := newBucket(10)
+		b.readsEach = ReadsMax / 4
+		x, err := DryRun{Prefix: "s-", Limit: 20, MaxLength: 1, MayEndEarly: mayEndEarly}.Count(b)
+		if err != nil || len(x.Streams) != want || len(x.Losses) != want || x.HasEndedEarly != mayEndEarly {
+			t.Errorf("the dry run finds %+v, %v, want %d streams", x, err, want)
+		}
+	}
+}
+
+func TestEnforce_StepEndsAfterManyReads(t *testing.T) {
+	b := newBucket(10)
+	b.readsEach = ReadsMax / 4
+	e := &Enforcer{log: b, o: Options{Partitions: 1}}
+	task := &task{Rule: b.rule}
+	for _, want := range []int{4, 4, 2} {
+		if firsts, more := e.tooLong(new(actor.Env), task); len(firsts) != want || more != (want == 4) {
+			t.Fatalf("a step trims %d streams, want %d; more follow: %t", len(firsts), want, more)
+		}
 	}
 }
