@@ -24,7 +24,7 @@ type liveModel struct {
 	pages  int    // that have had all events
 	isOver func() bool
 
-	fullPages int // that have had events, and left others for the next page
+	fullPages int // of the present wait, with events and has_more
 }
 
 func (w *runner) startReadModel(node, block int, isOver func() bool) *liveModel {
@@ -158,24 +158,20 @@ func (d *readerDrill) endModels() {
 
 func (d *readerDrill) awaitModels(what string, isDone func(*liveModel) bool) {
 	areDone := func() bool { return !slices.ContainsFunc(d.models, func(r *liveModel) bool { return !isDone(r) }) }
+	// So many pages take less than world.ServeMax, with the pauses of a client.
+	const pagesInTime = 100
+	isSlow := func(r *liveModel) bool { return !isDone(r) && r.fullPages <= pagesInTime }
+	for _, r := range d.models {
+		r.fullPages = 0
+	}
 	began := d.Sched.Now()
 	d.RunUntil(began+world.ServeMax, areDone)
-	if !d.Over() && !areDone() && d.fullPagesMax() > pagesInTime && d.Excuse("hundreds of pages") {
+	if !d.Over() && !areDone() && !slices.ContainsFunc(d.models, isSlow) && d.Excuse("hundreds of pages") {
 		d.RunUntil(began+4*world.ServeMax, areDone)
 	}
 	if !d.Over() && !areDone() {
 		d.Violate(model.Violated("D8 liveness", "the read models of node %d don't %s", d.node.Index, what))
 	}
-}
-
-// pagesInTime is how many pages a read model can surely read within world.ServeMax, with the pauses of its client.
-const pagesInTime = 100
-
-func (d *readerDrill) fullPagesMax() (most int) {
-	for _, r := range d.models {
-		most = max(most, r.fullPages)
-	}
-	return most
 }
 
 func (d *readerDrill) appendTo(bucket int) {
