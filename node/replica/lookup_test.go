@@ -76,3 +76,14 @@ func TestLookup_ListingEndsWithItsReplica(t *testing.T) {
 		t.Error("the listing still waits for a replica that gets no further turn")
 	}
 }
+
+func TestDryRunLookup_CarriesAnEarlyEnd(t *testing.T) {
+	for _, isEarly := range []bool{false, true} {
+		ask := DryRun{Prefix: "s-", Limit: 2, MayEndEarly: isEarly}
+		l := DryRunLookup(nil, ask)
+		l.setExcess(Excess{Streams: make([]event.StreamEnd, 1), HasEndedEarly: isEarly}, nil)
+		if l.dryRun() != ask || l.Excess().HasEndedEarly != isEarly {
+			t.Errorf("%+v arrives as %+v, and its answer as %+v", ask, l.dryRun(), l.Excess())
+		}
+	}
+}

@@ -32,7 +32,6 @@ type Excess struct {
 // Count answers the dry run. SortStreams must have returned true, with nothing applied since.
 func (d DryRun) Count(log Streams) (x Excess, err error) {
 	x.IsWhole = log.IsWhole()
-	readsEnd := log.IndexReads() + ReadsMax
 	keep := kept{length: d.MaxLength}
 	if d.Before > 0 {
 		through, err := log.StoredBefore(d.Before)
@@ -46,6 +45,7 @@ func (d DryRun) Count(log Streams) (x Excess, err error) {
 		return x, err
 	}
 	x.Losses = make([]uint64, len(x.Streams))
+	readsEnd := log.IndexReads() + ReadsMax
 	for i, s := range x.Streams {
 		if d.MayEndEarly && i > 0 && log.IndexReads() >= readsEnd {
 			return Excess{Streams: x.Streams[:i], Losses: x.Losses[:i], IsWhole: x.IsWhole, HasEndedEarly: true}, nil

@@ -123,12 +123,12 @@ func (e *Enforcer) tooLong(env *actor.Env, t *task) (firsts []deletion.First, mo
 		limit = exactListedMax
 	}
 	t.began = cmp.Or(t.began, e.log.Applied())
-	readsEnd := e.log.IndexReads() + ReadsMax
 	streams, err := e.log.AllStreams(nil, t.Prefix, t.after, limit, t.visited)
 	if err != nil {
 		e.failRound(env, t, err)
 	}
 	room := e.log.DataMax() / 2
+	readsEnd := e.log.IndexReads() + ReadsMax
 	for _, s := range streams {
 		if !t.AppliesTo(s.Stream.ID) {
 			return firsts, false // longer ids sort behind the exact one

@@ -141,7 +141,7 @@ const (
 	// A step looks at listedMax streams, and trims trimmedMax: no more than appends can wait for.
 	listedMax, trimmedMax = 1024, 128
 	// ReadsMax is after how many reads a step takes no further stream, because appends wait meanwhile. One stream takes
-	// hundreds if it has many index files.
+	// hundreds if it has many index files. The listing does not count, or a long one would leave room for no stream.
 	ReadsMax = 2048
 	// sealEvery bounds how many small segments come of those who are in a hurry again and again.
 	sealEvery = 10 * actor.Second

@@ -64,6 +64,7 @@ func (b *bucket) LastCommitTime() int64                     { return 1 }
 func (b *bucket) Streams(
 	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int,
 ) ([]event.StreamEnd, error) {
+	b.reads += 4 * b.readsEach
 	for _, s := range b.streams {
 		if strings.HasPrefix(s.Stream.ID, prefix) && s.Stream.ID > after.ID && len(dst) < limit {
 			dst = append(dst, s)
