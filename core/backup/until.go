@@ -51,7 +51,8 @@ func (p *Plan) planUntil(logs []*revision, u *Until) error {
 		if err := c.cut(); err != nil {
 			return err
 		}
-		if c.cutsSplit || m.time < r.source.splitTime() {
+		splitTime := r.source.splitTime()
+		if c.cutsSplit || splitTime > 0 && m.time < splitTime {
 			return splitError(logs)
 		}
 		err := r.review(p.Revised, func(ev *event.Event, _ event.Place, _ uint64, _ int64) {

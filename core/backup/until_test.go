@@ -204,3 +204,17 @@ func TestUntil_NoMoment(t *testing.T) {
 	f(backup.Until{Before: &withoutTick.ID}, backup.ErrNoTicks)
 	f(backup.Until{Before: &uuid.UUID{1}}, backup.ErrNoEvent)
 }
+
+// A clock at 1970 gives ticks near 0. The moment before an event then lies before 0, the time of no split.
+func TestUntil_ClockAt1970IsNoSplit(t *testing.T) {
+	h := newHistory(t, 1)
+	h.SetTick(1)
+	kept, err := h.AppendEvent(event.NewEvent{Stream: "a", Name: "Kept"})
+	must(t, err)
+	next, err := h.AppendEvent(event.NewEvent{Stream: "a", Name: "Cut"})
+	must(t, err)
+	p, _ := restore(t, backup.PlanOptions{Until: &backup.Until{Before: &next.ID}}, h.sources()...)
+	if last := p.Revised.Last; last.ID != kept.ID {
+		t.Errorf("the last event is %+v", last)
+	}
+}
