@@ -103,6 +103,19 @@ func TestQueue_LargeAppendGetsATurnInASlowBucket(t *testing.T) {
 	}
 }
 
+// Beside a busier gateway, this one may admit so little that the pipelines are passed over, too.
+func TestQueue_LargeAppendGoesBeforePipelinesThatWerePassedOver(t *testing.T) {
+	q := fullQueue()
+	for n := range uint32(200) {
+		q.Offer(0, request(1+n%50, creditsMin))
+	}
+	q.Offer(ms, request(999, len(manyEvents)))
+	q.Tick(2 * passedOverMax)
+	if r := q.Next(2 * passedOverMax); r.From != sessionID(999) {
+		t.Errorf("%s comes first", r.From)
+	}
+}
+
 func TestQueue_SmallAppendWaitsForOneOfManyThatWerePassedOver(t *testing.T) {
 	q := fullQueue()
 	for n := range uint32(400) {

@@ -203,16 +203,24 @@ func (q *Queue) Tick(now actor.Instant) (expired []Request) {
 	return expired
 }
 
-// preferPassedOver gives the next turn to the sender that has waited longest, if that is too long. Only one sender gets
-// that in a tick, and never two in a row, so that a small append does not wait for a crowd of large ones.
+// preferPassedOver gives the next turn to the largest append whose sender has waited too long. That happens once in a
+// tick, and never twice in a row, so that a small append does not wait for a crowd of large ones.
 func (q *Queue) preferPassedOver(now actor.Instant) {
 	if q.IsEmpty() || q.wasPreferred {
 		return
 	}
-	s := slices.MinFunc(q.senders, func(x, y *sender) int { return cmp.Compare(x.since, y.since) })
-	if now-s.since >= passedOverMax {
-		s.due = 0
-		heap.Fix(&q.senders, s.index)
+	workIfPassedOver := func(s *sender) int {
+		if now-s.since < passedOverMax {
+			return 0
+		}
+		return s.waiting[0].work
+	}
+	first := slices.MaxFunc(q.senders, func(x, y *sender) int {
+		return cmp.Or(cmp.Compare(workIfPassedOver(x), workIfPassedOver(y)), cmp.Compare(y.since, x.since))
+	})
+	if workIfPassedOver(first) > 0 {
+		first.due = 0
+		heap.Fix(&q.senders, first.index)
 	}
 }
 
