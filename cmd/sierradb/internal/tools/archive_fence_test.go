@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
@@ -75,23 +74,4 @@ func TestHistories_FencedStoreReplacesNothing(t *testing.T) {
 			t.Errorf("the list lacks %q:\n%s", want, got)
 		}
 	}
-}
-
-// A cluster that stops keeps its lease, so its archive looks like that of an idle store for the first minutes.
-func TestHistories_NameTheSuccessorThatIsNotProvenYet(t *testing.T) {
-	f := func(age time.Duration, isLeased bool, want string) {
-		t.Helper()
-		written := archive.Activity{Point: archive.PointName{Entries: 1}}
-		origin := &archive.Origin{Cause: archive.CauseRestore, Time: time.Now().Add(-age).UnixMilli(),
-			Found: []archive.Found{{Directory: "a/", Activity: written}}}
-		all := histories{{dir: "a/", Activity: written, isLeased: isLeased}, {dir: "b/", Activity: written, origin: origin}}
-		got := all.describe(objectstore.Target{Dir: "to"})
-		hasDoubt := strings.Contains(got, "to/b has replaced it, unless its server still runs")
-		if !strings.Contains(got, want+"; its origin") || hasDoubt != (want == "current") {
-			t.Errorf("after %v, the old archive is not listed as %s:\n%s", age, want, got)
-		}
-	}
-	f(0, true, "current")
-	f(0, false, "replaced")
-	f(time.Hour, true, "replaced")
 }

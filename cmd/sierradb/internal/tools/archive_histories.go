@@ -99,18 +99,6 @@ func (all histories) describeFork(h archiveHistory, target objectstore.Target) s
 	return ""
 }
 
-// describeDoubt says that it is too early to tell whether a later directory has replaced one, or returns "".
-func (all histories) describeDoubt(h archiveHistory, target objectstore.Target) string {
-	released := h
-	released.isLeased = false
-	by := all.replacing(released)
-	if by == "" || all.replacing(h) != "" {
-		return ""
-	}
-	return fmt.Sprintf("%s has replaced it, unless its server still runs: that takes up to three minutes to tell",
-		target.Join(by))
-}
-
 // describe returns two or three lines for each directory.
 func (all histories) describe(target objectstore.Target) string {
 	var lines []string
@@ -125,8 +113,8 @@ func (all histories) describe(target objectstore.Target) string {
 		}
 		lines = append(lines, fmt.Sprintf("  %s  %s", target.Join(h.dir), describePoint(h.Point)),
 			fmt.Sprintf("    %s; %s", standing, h.describeOrigin()))
-		if remark := cmp.Or(all.describeFork(h, target), all.describeDoubt(h, target)); remark != "" {
-			lines = append(lines, "    "+remark)
+		if fork := all.describeFork(h, target); fork != "" {
+			lines = append(lines, "    "+fork)
 		}
 	}
 	return strings.Join(lines, "\n")
