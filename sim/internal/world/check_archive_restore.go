@@ -373,8 +373,7 @@ func (m *Machine) finishArchive(done func()) {
 	for b := range w.Model.Buckets {
 		applied = append(applied, m.Log(b).Next-1)
 	}
-	placed := n.Store().Map()
-	isRemoved := placed.Known() && placed.State(m.Index) == placement.Removed // other nodes ship what it had
+	isRemoved := w.Placed.Known() && w.Placed.State(m.Index) == placement.Removed // other nodes ship what it had
 	// What the archiver knows when it answers reaches the reporter a moment later.
 	check := func(answeredAt actor.Instant) {
 		if m.Node != n || isRemoved || answeredAt-began >= finishMax || m.archiveMayFail(began) || w.Model.SkipsAfterLoss() {
