@@ -132,6 +132,30 @@ func TestQueue_SmallAppendWaitsForOneOfManyThatWerePassedOver(t *testing.T) {
 	}
 }
 
+func TestQueue_PrefersOneSenderWhileTheBucketHasNoRoom(t *testing.T) {
+	q := fullQueue()
+	q.Offer(0, request(1, 2*creditsMin))
+	q.Offer(100*ms, request(2, len(manyEvents)))
+	q.Tick(passedOverMax)
+	q.Tick(passedOverMax + 100*ms)
+	now := passedOverMax + 200*ms
+	q.Offer(now, request(999, 1))
+	if first, second := q.Next(now).From, q.Next(now).From; second != sessionID(999) {
+		t.Errorf("%s comes first, and %s second", first, second)
+	}
+}
+
+func TestQueue_LargerAppendsDoNotTakeAllPreferredTurns(t *testing.T) {
+	q := fullQueue()
+	q.Offer(0, request(999, len(manyEvents)/2))
+	now := 3 * passedOverMax
+	q.Offer(now-passedOverMax, request(1, len(manyEvents)))
+	q.Tick(now)
+	if r := q.Next(now); r.From != sessionID(999) {
+		t.Errorf("%s comes first", r.From)
+	}
+}
+
 func conditional(session uint32, c *Credits) *Request {
 	r := request(session, 1)
 	r.Append.Transaction.Unless = new(event.AppendCondition)

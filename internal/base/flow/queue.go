@@ -203,25 +203,27 @@ func (q *Queue) Tick(now actor.Instant) (expired []Request) {
 	return expired
 }
 
-// preferPassedOver gives the next turn to the largest append whose sender has waited too long. That happens once in a
-// tick, and never twice in a row, so that a small append does not wait for a crowd of large ones.
+// preferPassedOver gives the next turn to a sender that has waited too long. That happens once in a tick, and never
+// twice in a row, so that a small append does not wait for a crowd of large ones.
 func (q *Queue) preferPassedOver(now actor.Instant) {
-	if q.IsEmpty() || q.wasPreferred {
+	if q.IsEmpty() || q.wasPreferred || q.senders[0].due == 0 {
 		return
 	}
-	workIfPassedOver := func(s *sender) int {
-		if now-s.since < passedOverMax {
-			return 0
-		}
-		return s.waiting[0].work
-	}
-	first := slices.MaxFunc(q.senders, func(x, y *sender) int {
-		return cmp.Or(cmp.Compare(workIfPassedOver(x), workIfPassedOver(y)), cmp.Compare(y.since, x.since))
-	})
-	if workIfPassedOver(first) > 0 {
+	first := slices.MaxFunc(q.senders, func(x, y *sender) int { return cmp.Compare(x.urgency(now), y.urgency(now)) })
+	if first.urgency(now) > 0 {
 		first.due = 0
 		heap.Fix(&q.senders, first.index)
 	}
+}
+
+// urgency is 0 unless a sender was passed over. It grows with the work, which delays the ordinary turn, and with the
+// wait, so that larger appends can't take all the turns.
+func (s *sender) urgency(now actor.Instant) int64 {
+	waited := now - s.since
+	if waited < passedOverMax {
+		return 0
+	}
+	return int64(s.waiting[0].work) * int64(waited/actor.Millisecond)
 }
 
 // Reset removes and returns all appends, and starts with a new limit. It is for a gateway that changes sides: the open
