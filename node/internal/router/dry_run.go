@@ -27,7 +27,7 @@ func (r *Router) tryRule(k *await.Task, f *deleting) error {
 	run, rule := &dryRun{deleting: f}, f.Deletion.Rule
 	result := &f.Deletion.DryRun
 	*result = event.DryRun{Complete: !f.lacksGroups}
-	ask := replica.DryRun{Prefix: rule.Prefix, MaxLength: rule.MaxLength, MayEndEarly: true}
+	ask := replica.DryRun{Prefix: rule.Prefix, MaxLength: rule.MaxLength, Limit: dryRunStreams, MayEndEarly: true}
 	if rule.MaxAge > 0 {
 		ask.Before = min(max(0, k.Wall-rule.MaxAge), event.TimestampMax)
 	}
@@ -37,7 +37,6 @@ func (r *Router) tryRule(k *await.Task, f *deleting) error {
 			result.Complete = false
 			break
 		}
-		ask.Limit = dryRunStreams
 		if k.Hooks.Buggify("router/dry-run-few-streams") {
 			ask.Limit = 1
 		}
@@ -52,6 +51,11 @@ func (r *Router) tryRule(k *await.Task, f *deleting) error {
 			return l.Err
 		}
 		result.Complete = result.Complete && x.IsWhole
+		if len(x.Streams) == l.Limit {
+			ask.Limit = min(2*l.Limit, dryRunStreams)
+		} else if x.HasEndedEarly { // the bucket would list the remaining streams again for each short answer
+			ask.Limit = len(x.Streams)
+		}
 		if run.count(x) && (len(x.Streams) == l.Limit || x.HasEndedEarly) {
 			ask.After = x.Streams[len(x.Streams)-1].Stream
 		} else {

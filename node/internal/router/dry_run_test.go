@@ -53,6 +53,26 @@ func TestDryRun_IsIncompleteBesideCorruption(t *testing.T) {
 	}
 }
 
+func TestDryRun_AsksForAsManyStreamsAsTheBucketCanCount(t *testing.T) {
+	r, env := New(&Options{Buckets: 1}), &actor.Env{Hooks: actor.NoHooks{}}
+	q := &event.Query{Deletion: &event.Deletion{Kind: event.TryRule, Rule: event.Rule{MaxLength: 1}}}
+	await.Go(env, func(k *await.Task) { q.Err = r.tryRule(k, &deleting{Query: q}) })
+	asked := func() *replica.Lookup { return env.Out.Tells[len(env.Out.Tells)-1].Ev.Body.(*replica.Lookup) }
+	answer := func(streams int, endedEarly uint64) {
+		l := asked()
+		l.Streams, l.Next, l.Last = make([]event.StreamEnd, streams), make([]uint64, streams), endedEarly
+		r.deliver(env, &actor.Event{Kind: replica.LookupReply, Body: l})
+	}
+	answer(7, 1)
+	afterShort := asked().Limit
+	answer(7, 0)
+	afterFull := asked().Limit
+	answer(0, 0)
+	if afterShort != 7 || afterFull != 14 {
+		t.Errorf("it asks for %d streams after a short answer, and for %d after a full one", afterShort, afterFull)
+	}
+}
+
 func TestDryRun_GoesOnBehindAnAnswerThatHasEndedEarly(t *testing.T) {
 	for last, isDone := range []bool{true, false} {
 		l := &replica.Lookup{Streams: []event.StreamEnd{{Stream: event.StreamKey{ID: "s"}}}, Last: uint64(last)}
