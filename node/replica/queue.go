@@ -7,7 +7,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/base/flow"
-	"sierradb/node/replica/internal/evaluation"
 )
 
 // Append takes an append that the gateway has admitted. Like Step, it needs a Flush.
@@ -76,10 +75,7 @@ func (r *Replica) replyAppend(env *actor.Env, q request, err error) {
 		r.answerForwarded(env, q)
 		return
 	}
-	// A working leader refuses records that set the time while clocks disagree, so those don't count as unserved.
-	if !evaluation.RecordKind(&q.append.Transaction, r.o.Partitions).SetsTime() {
-		r.unservedAppends.noteAppend(q.deadline-r.o.Timeout, err, env.Now)
-	}
+	r.unservedAppends.noteAppend(&r.o, q, err, env.Now)
 	answerAppend(env, q, err)
 }
 

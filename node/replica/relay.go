@@ -7,7 +7,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/base/flow"
-	"sierradb/node/replica/internal/evaluation"
 	"sierradb/node/replica/internal/leadership"
 	"sierradb/node/wire"
 )
@@ -63,9 +62,7 @@ func (y *Relay) Append(env *actor.Env, admitted *flow.Request) {
 
 func (y *Relay) replyAppend(env *actor.Env, q request, err error) {
 	y.queuedBytes -= q.size
-	if !evaluation.RecordKind(&q.append.Transaction, y.o.Partitions).SetsTime() { // see Replica.replyAppend
-		y.unserved.noteAppend(q.deadline-y.o.Timeout, err, env.Now)
-	}
+	y.unserved.noteAppend(y.o, q, err, env.Now)
 	answerAppend(env, q, err)
 }
 

@@ -204,9 +204,10 @@ func restsAfterTakeover(t *testing.T) bool {
 func countsGivenUp(*testing.T) bool {
 	var u Unserved
 	const now = 5 * actor.Second
-	u.noteAppend(actor.Second, event.ErrUnavailable, 4*actor.Second)
+	o, q := &Options{Partitions: 4}, request{append: &event.Append{}, deadline: actor.Second}
+	u.noteAppend(o, q, event.ErrUnavailable, 4*actor.Second)
 	before := u.Waits(now, now)
-	u.noteAppend(now, nil, now)
+	u.noteAppend(o, q, nil, now)
 	return before == 4*actor.Second && u.Waits(now, now) == 0
 }
 

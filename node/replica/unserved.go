@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/replica/internal/evaluation"
 )
 
 // What clients of this node feel, for a survey: elections and heartbeats can go well while nobody is served.
@@ -42,12 +43,14 @@ func (u *Unserved) Waits(oldest, now actor.Instant) actor.Instant {
 }
 
 // noteAppend notes how an append ended. Whoever is refused for good reasons is served, too.
-func (u *Unserved) noteAppend(came actor.Instant, err error, now actor.Instant) {
+func (u *Unserved) noteAppend(o *Options, q request, err error, now actor.Instant) {
 	switch {
 	case err == nil:
 		u.Served()
+	case errors.Is(err, event.ErrUnavailable) && evaluation.RecordKind(&q.append.Transaction, o.Partitions).SetsTime():
+		// A working leader refuses such a record while clocks disagree, so the refusal shows nothing.
 	case errors.Is(err, event.ErrTimeout) || errors.Is(err, event.ErrUnavailable):
-		u.Fail(came, now)
+		u.Fail(q.deadline-o.Timeout, now)
 	case !errors.Is(err, event.ErrBusy): // those that wait say more
 		u.Served()
 	}

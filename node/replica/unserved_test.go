@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 )
 
@@ -39,6 +40,20 @@ func TestSurvey_Waits(t *testing.T) {
 	want("a read was given up", 0, 2*actor.Second)
 	c.nodes[0].env.Now += failureExpiry
 	want("nobody has asked since", 0, 0)
+}
+
+// A follower takes over only if the time of appends that were given up adds up.
+func TestUnserved_CountsTheTimeoutOfARewindButNotItsRefusal(t *testing.T) {
+	o := &Options{Partitions: 4, Timeout: 10 * actor.Second}
+	rewind := deletion.Record{Kind: deletion.Rewind}
+	q := request{append: &event.Append{Transaction: rewind.Transaction(4)}, deadline: 11 * actor.Second}
+	for err, want := range map[error]actor.Instant{event.ErrUnavailable: 0, event.ErrTimeout: o.Timeout} {
+		var u Unserved
+		u.noteAppend(o, q, err, q.deadline)
+		if got := u.Waits(q.deadline, q.deadline); got != want {
+			t.Errorf("after %q, appends have waited for %d, expected %d", err, got, want)
+		}
+	}
 }
 
 // TestSurvey_LostMajority replaces one node, and then another one before the first has a vote.
