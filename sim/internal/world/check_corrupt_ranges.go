@@ -187,6 +187,15 @@ func (m *Machine) rebuildExplains(req *Request) bool {
 	return false
 }
 
+// unconfirmedTermsExplain says whether a condition has waited for a terms file that the start could not compare with
+// the log, because a read failed.
+func (m *Machine) unconfirmedTermsExplain(req *Request) bool {
+	w := m.World
+	return req.Append != nil && m.failuresOf(w.Model.Partitions[req.Append.Partition].Bucket).reads &&
+		w.markedSince("recovery: index file knows a later deletion", 0) &&
+		w.markedSince("replica: condition waits for a terms file", req.CallAt)
+}
+
 // corruptionExplains says whether corruption explains that a request is answered with READERR: what it
 // asks for first is corrupt, or may be.
 func (m *Machine) corruptionExplains(req *Request) bool {
