@@ -265,7 +265,7 @@ func (b *Bucket) adoptDeletions(s *SavedDeletions) error {
 	for i, saved := range s.debts {
 		d.debts[i] = saved.debt
 		if now := b.segs[i].compacted; now != saved.compacted {
-			d.debts[i].restart(now)
+			d.debts[i].relabel(saved.compacted, now)
 		}
 	}
 	return nil
@@ -276,6 +276,16 @@ func (o *debt) restart(compacted deletion.Mark) {
 	*o = debt{last: o.last, erased: o.erased}
 	if o.last > compacted {
 		o.first = compacted + 1
+	}
+}
+
+// relabel is restart for a segment whose file has another label than was known. What a newer file still owes is no
+// older than the debt was. Without that time the compaction would be overdue, and would not wait for the archive.
+func (o *debt) relabel(known, found deletion.Mark) {
+	since := o.since
+	o.restart(found)
+	if o.first > 0 && found > known {
+		o.since = since
 	}
 }
 

@@ -297,3 +297,26 @@ func TestInventory_MisreadSegmentIsReadAgain(t *testing.T) {
 		}
 	})
 }
+
+// After a crash, the inventory and the saved deletions may not know that a segment was packed.
+func TestInventory_SegmentWithANewerLabelIsNotOverdue(t *testing.T) {
+	f, o := newListedLog(t, 70)
+	o.PlainSegments = 1
+	f.record(trim("a", 1))
+	f.reopenWith(f.fs, o)
+	must(t, f.Finish())
+	older, err := f.fs.ReadFile(inventoryFile)
+	must(t, err)
+	f.reopenWith(f.fs, o)
+	_, err = f.work(1000) // opens the segments
+	must(t, errors.Join(err, f.finish(f.Compactor().NextPacking())))
+	f.record(trim("a", 3))
+	must(t, vfs.WriteFile(f.fs, inventoryFile, older))
+	f.reopenWith(f.fs, o)
+	f.Compactor().AwaitArchive(1)
+	_, err = f.work(week - week/8) // a second before the trims are due
+	must(t, err)
+	if f.inFiles("a", 0) || !f.inFiles("a", 2) {
+		t.Error("the files do not have just the events that were trimmed after the packing")
+	}
+}

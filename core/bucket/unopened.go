@@ -244,8 +244,8 @@ func (b *Bucket) takeOpened(s *logFile) error {
 	}
 	if compacted != s.compacted {
 		b.opts.Hooks.Sometimes("inventory: a segment has another label")
+		b.debtOf(s.number).relabel(s.compacted, compacted)
 		s.compacted = compacted
-		b.debtOf(s.number).restart(compacted)
 	}
 	if s.packedBytes != listed.packedBytes || compacted != listed.compacted {
 		b.inventory.changed++
