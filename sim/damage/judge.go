@@ -122,8 +122,8 @@ func (d *Disk) segments(right bool) map[string][]byte {
 		if err != nil {
 			panic("damage: " + err.Error())
 		}
-		for i := range d.corruptions {
-			if c := &d.corruptions[i]; right && c.name == name && !c.repaired && c.off < int64(len(data)) &&
+		for c := range d.newestFirst() {
+			if right && c.name == name && !c.repaired && c.off < int64(len(data)) &&
 				(!c.packed || c.isInPlace(data)) {
 				copy(data[c.off:], c.original)
 			}

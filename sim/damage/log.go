@@ -32,8 +32,7 @@ func (d *Disk) Log(bucket int) (log []Frame) {
 			}
 		}
 	}
-	for i := range d.corruptions {
-		c := &d.corruptions[i]
+	for c := range d.newestFirst() {
 		data, end := files[c.name], c.off+int64(len(c.written))
 		if !c.repaired && end <= int64(len(data)) && bytes.Equal(data[c.off:end], c.written) &&
 			(!c.packed || c.isInPlace(data)) {

@@ -3,7 +3,9 @@ package damage
 import (
 	"bytes"
 	"errors"
+	"iter"
 	"path"
+	"slices"
 	"strings"
 
 	"sierradb/core/index"
@@ -13,8 +15,7 @@ import (
 
 // Repair restores corrupted bytes, unless the node has written there since.
 func (d *Disk) Repair(why string) {
-	for i := range d.corruptions {
-		c := &d.corruptions[i]
+	for c := range d.newestFirst() {
 		if c.repaired || c.superseded {
 			continue
 		}
@@ -73,6 +74,18 @@ func (d *Disk) restoreBytes(c *corruption) error {
 	}
 	_, err = f.WriteAt(c.original, c.off)
 	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// newestFirst returns the corruptions in the order in which to undo them, since a later one may have changed the
+// surroundings of an earlier one.
+func (d *Disk) newestFirst() iter.Seq[*corruption] {
+	return func(yield func(*corruption) bool) {
+		for i := range slices.Backward(d.corruptions) {
+			if !yield(&d.corruptions[i]) {
+				return
+			}
+		}
+	}
 }
 
 // isInPlace says whether a file is around a corruption as that has left it.
