@@ -47,6 +47,25 @@ func TestMembership_LeavesJoint(t *testing.T) {
 	}
 }
 
+func TestMembership_OfferIsDeclinedWhileAChangeIsNotApplied(t *testing.T) {
+	c := newTestCluster(t)
+	c.elect(0)
+	leader := c.nodes[0].replica
+	leader.changeMembers(&pb.ConfChangeV2{Changes: []*pb.ConfChangeSingle{noVote(13)}})
+	c.turn(0)
+	c.settle(1)
+	c.deliverAll(0, 1) // node 1 applies the change only after its sync
+	c.transfer(1)
+	offer := &pb.Message{
+		Type: pb.MsgTimeoutNow.Enum(), From: ptr(leader.ID()), To: ptr(c.nodes[1].replica.ID()), Term: ptr(leader.term),
+	}
+	c.deliver(0, 1, actor.Send{Body: encodeRaft(offer)})
+	c.deliverAll(1, 0)
+	if to := leader.raft.BasicStatus().LeadTransferee; to != 0 || !leader.isLeader {
+		t.Errorf("node 0 leads: %t, and hands over to %d", leader.isLeader, to)
+	}
+}
+
 // voteMove returns the change with which a leader moves the vote of member 12 to the learner 13.
 func voteMove() []*pb.ConfChangeSingle {
 	c := newCluster(roomy, func(string, ...any) {})
