@@ -138,11 +138,14 @@ func (s *Session) startWaiting() {
 	s.mayStartWaiting = false
 	s.requestsBefore.clear()
 	late := false // an earlier heavy request is held back
-	for seq := s.head; seq != s.tail && s.waiting > 0 && s.credits.AreLeft(); seq++ {
+	// The oldest request needs no credits. Later ones may have spent them all, and their replies wait for its own.
+	isOldest := true
+	for seq := s.head; seq != s.tail && s.waiting > 0 && (isOldest || s.credits.AreLeft()); seq++ {
 		c := s.at(seq)
 		if c.state == callDone {
 			continue
 		}
+		isOldest = false
 		if c.state == callWaiting {
 			blocked := s.requestsBefore.blocks(&c.req) || c.req.order.awaitsEarlier()
 			if blocked || s.awaitsPolicy(&c.req) || !s.fitsOutput(c, late) {

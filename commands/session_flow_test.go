@@ -56,6 +56,18 @@ func TestSession_AppendsWaitForCredits(t *testing.T) {
 	f("PING", "MINE")
 }
 
+func TestSession_OldestAppendNeedsNoCredits(t *testing.T) {
+	h := newHarness(t, Builtin(), newFakeStore(), Options{})
+	h.s.flowStore = creditStore{h.store, flow.NewQueue(1, creditStore{}.Scale())}
+	toOtherBucket := lines("EAPPEND users Made")
+	h.input(lines("ESVER orders") + lines("EAPPEND orders Made") + toOtherBucket + toOtherBucket)
+	before := len(h.store.pending)
+	h.answer(0)
+	if after := len(h.store.pending); before != 3 || after != 3 {
+		t.Errorf("%d requests are in flight with the read, and %d after it; want 3 and 3", before, after)
+	}
+}
+
 func TestSession_CountsParsedEvents(t *testing.T) {
 	h := newHarness(t, Builtin(), newFakeStore(), Options{})
 	command := lines("EMAPPEND {k}" + strings.Repeat(" k E", 100))
