@@ -264,8 +264,12 @@ func (b *Bucket) adoptDeletions(s *SavedDeletions) error {
 	d.debts = make([]debt, len(s.debts))
 	for i, saved := range s.debts {
 		d.debts[i] = saved.debt
-		if now := b.segs[i].compacted; now != saved.compacted {
-			d.debts[i].relabel(saved.compacted, now)
+		seg := b.segs[i]
+		if seg.isAssumed { // the inventory may be older than this file
+			seg.compacted = max(seg.compacted, saved.compacted)
+		}
+		if seg.compacted != saved.compacted {
+			d.debts[i].relabel(saved.compacted, seg.compacted)
 		}
 	}
 	return nil

@@ -3,6 +3,7 @@ package bucket_test
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -300,6 +301,11 @@ func TestInventory_MisreadSegmentIsReadAgain(t *testing.T) {
 
 // After a crash, the inventory and the saved deletions may not know that a segment was packed.
 func TestInventory_SegmentWithANewerLabelIsNotOverdue(t *testing.T) {
+	t.Run("the deletions were not saved", func(t *testing.T) { startWithOlderInventory(t, false) })
+	t.Run("the deletions were saved", func(t *testing.T) { startWithOlderInventory(t, true) })
+}
+
+func startWithOlderInventory(t *testing.T, savesDeletions bool) {
 	f, o := newListedLog(t, 70)
 	o.PlainSegments = 1
 	f.record(trim("a", 1))
@@ -311,6 +317,14 @@ func TestInventory_SegmentWithANewerLabelIsNotOverdue(t *testing.T) {
 	_, err = f.work(1000) // opens the segments
 	must(t, errors.Join(err, f.finish(f.Compactor().NextPacking())))
 	f.record(trim("a", 3))
+	if savesDeletions {
+		many := deletion.Record{Kind: deletion.Trim, Firsts: slices.Repeat(trim("a", 3).Firsts, 64)}
+		f.record(slices.Repeat([]deletion.Record{many}, 64)...)
+		_, err = f.work(1000)
+		must(t, err)
+		_, err = f.fs.ReadFile(dir + "/" + bucket.DeletionsName)
+		must(t, err)
+	}
 	must(t, vfs.WriteFile(f.fs, inventoryFile, older))
 	f.reopenWith(f.fs, o)
 	f.Compactor().AwaitArchive(1)
