@@ -47,7 +47,8 @@ func (u *Unserved) noteAppend(o *Options, q request, err error, now actor.Instan
 	switch {
 	case err == nil:
 		u.Served()
-	case errors.Is(err, event.ErrUnavailable) && evaluation.RecordKind(&q.append.Transaction, o.Partitions).SetsTime():
+	case now < q.deadline && errors.Is(err, event.ErrUnavailable) &&
+		evaluation.RecordKind(&q.append.Transaction, o.Partitions).SetsTime():
 		// A working leader refuses such a record while clocks disagree, so the refusal shows nothing.
 	case errors.Is(err, event.ErrTimeout) || errors.Is(err, event.ErrUnavailable):
 		u.Fail(q.deadline-o.Timeout, now)

@@ -47,13 +47,17 @@ func TestUnserved_CountsTheTimeoutOfARewindButNotItsRefusal(t *testing.T) {
 	o := &Options{Partitions: 4, Timeout: 10 * actor.Second}
 	rewind := deletion.Record{Kind: deletion.Rewind}
 	q := request{append: &event.Append{Transaction: rewind.Transaction(4)}, deadline: 11 * actor.Second}
-	for err, want := range map[error]actor.Instant{event.ErrUnavailable: 0, event.ErrTimeout: o.Timeout} {
+	f := func(err error, now, want actor.Instant) {
+		t.Helper()
 		var u Unserved
-		u.noteAppend(o, q, err, q.deadline)
-		if got := u.Waits(q.deadline, q.deadline); got != want {
+		u.noteAppend(o, q, err, now)
+		if got := u.Waits(now, now); got != want {
 			t.Errorf("after %q, appends have waited for %d, expected %d", err, got, want)
 		}
 	}
+	f(event.ErrUnavailable, 2*actor.Second, 0)
+	f(event.ErrUnavailable, q.deadline, o.Timeout)
+	f(event.ErrTimeout, q.deadline, o.Timeout)
 }
 
 // TestSurvey_LostMajority replaces one node, and then another one before the first has a vote.
