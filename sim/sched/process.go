@@ -252,8 +252,13 @@ func (h hooks) buggify(site string, fires bool) bool {
 	return on && fires
 }
 
-// TurnOff keeps a site from firing for the rest of the run.
+// TurnOff keeps a site from firing until TurnOn.
 func (s *Sched) TurnOff(site string) { s.sitesOff = append(s.sitesOff, site) }
+
+// TurnOn undoes TurnOff.
+func (s *Sched) TurnOn(site string) {
+	s.sitesOff = slices.DeleteFunc(s.sitesOff, func(off string) bool { return off == site })
+}
 
 func (h hooks) Sometimes(mark string) { h.m.s.o.Environment.Mark(mark) }
 

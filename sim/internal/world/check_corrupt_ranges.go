@@ -191,7 +191,7 @@ func (m *Machine) rebuildExplains(req *Request) bool {
 // the log, because a read failed.
 func (m *Machine) unconfirmedTermsExplain(req *Request) bool {
 	w := m.World
-	return req.Append != nil && m.failuresOf(w.Model.Partitions[req.Append.Partition].Bucket).reads &&
+	return req.Unless != nil && m.failuresOf(w.Model.Partitions[req.Append.Partition].Bucket).reads &&
 		w.markedSince("recovery: index file knows a later deletion", 0) &&
 		w.markedSince("replica: condition waits for a terms file", req.CallAt)
 }

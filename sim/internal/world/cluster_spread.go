@@ -239,7 +239,8 @@ func (w *World) AwaitSettled() bool {
 // awaitMoves is AwaitSettled without the demand that each replica has caught up.
 func (w *World) awaitMoves() {
 	began, wrong := w.Sched.Now(), ""
-	mayBeSlow := true
+	const slowTransfers = "indexer/slow-transfer"
+	defer w.Sched.TurnOn(slowTransfers)
 	w.Checked("S28 settled")
 	for calm, last := 0, w.Placed; calm < calmLooks && !w.Over(); w.Pass(500 * actor.Millisecond) {
 		calm++
@@ -251,9 +252,8 @@ func (w *World) awaitMoves() {
 			calm, wrong = 0, now
 		}
 		// Slow transfers are a fault too. With them, the 65 moves of 32 buckets would take all of the time.
-		if mayBeSlow && w.Sched.Now() >= began+MovesMax/2 {
-			w.Sched.TurnOff("indexer/slow-transfer")
-			mayBeSlow = false
+		if w.Sched.Now() >= began+MovesMax/2 {
+			w.Sched.TurnOff(slowTransfers)
 		}
 		if w.Sched.Now() < began+MovesMax {
 			continue
