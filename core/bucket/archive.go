@@ -26,6 +26,12 @@ func (b *Bucket) Extent(first uint64) (segment.Extent, error) {
 	if err != nil {
 		return segment.Extent{}, err
 	}
+	if s.isAssumed { // Debt must describe the file that the frames come from
+		s.keep()
+		if err := b.takeOpened(s); err != nil {
+			return segment.Extent{}, err
+		}
+	}
 	last := b.applied
 	if next := int(s.number); next < len(b.segs) {
 		last = min(last, b.segs[next].base-1)

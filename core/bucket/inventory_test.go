@@ -105,9 +105,8 @@ func TestInventory_OnlyReadersKeepSegmentsOpen(t *testing.T) {
 	must(t, new(segment.Cursor).Event(positions[0], new(event.Event)))
 }
 
-// provesOldCopy puts a segment back as it was before its compaction, and says whether the deletion ever counts as done
-// while its content is in the files.
-func provesOldCopy(t *testing.T) bool {
+// startWithOldCopy puts the first segment back as it was before its compaction.
+func startWithOldCopy(t *testing.T) *deletingLog {
 	f, o := newListedLog(t, 70)
 	old, err := f.fs.ReadFile(firstFile)
 	must(t, err)
@@ -117,12 +116,18 @@ func provesOldCopy(t *testing.T) bool {
 	f.wantGone(3, true)
 	must(t, vfs.WriteFile(f.fs, firstFile, old))
 	f.reopenWith(f.fs, o)
+	return f
+}
+
+// provesOldCopy says whether a deletion ever counts as done while an old copy has its content.
+func provesOldCopy(t *testing.T) bool {
+	f := startWithOldCopy(t)
 	isProven := func() bool {
 		through, _ := f.Compacted()
 		return through == deletion.MarkOf(f.End())
 	}
 	early := isProven()
-	_, err = f.work(1000)
+	_, err := f.work(1000)
 	if err != nil || !isProven() {
 		t.Fatalf("the deletion is not done: %v", err)
 	}
@@ -132,6 +137,15 @@ func provesOldCopy(t *testing.T) bool {
 func TestInventory_OlderCopyIsCompactedAgain(t *testing.T) {
 	if provesOldCopy(t) {
 		t.Error("the deletion is done, and its content is in a file")
+	}
+}
+
+func TestInventory_ArchiveSeesTheDebtOfAnOlderCopy(t *testing.T) {
+	f := startWithOldCopy(t)
+	_, err := f.Extent(1)
+	must(t, err)
+	if last, shown, _ := f.Debt(1); shown >= last {
+		t.Errorf("the old copy is said to show the deletions up to %d, and lacks that of %d", shown, last)
 	}
 }
 
