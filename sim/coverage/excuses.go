@@ -151,6 +151,9 @@ var excuses = []Excuse{
 		Page: "operating/failures.md",
 		Sentence: "Retention by age [pauses](troubleshooting.md#wrong-clocks) until the clock is " +
 			"corrected or an operator confirms it."},
+	{Name: "clock set back since its report", Property: "D11 asked", Budget: 0.5, Strict: true, Optional: true,
+		Page:     "operating/troubleshooting.md",
+		Sentence: "A node that has been unreachable for 10 seconds does not count."},
 	{Name: "file being rebuilt", Property: "I15 errors", Budget: 8, Strict: true, Page: "operating/troubleshooting.md",
 		Sentence: "Requests that need the file get `UNAVAILABLE`, which the SierraDB clients retry."},
 	{Name: "timeout by a wrong clock", Property: "D12 early", Budget: 1.5, Strict: true, Page: "guides/consumer-groups.md",

@@ -254,7 +254,7 @@ func (m *Model) checkExpired(bucket int, by, r *Record) *Violation {
 			maxAge = min(maxAge, rule.MaxAge)
 		}
 	}
-	if age < maxAge {
+	if age < maxAge && (m.LatestReading()-b.StoredAt(r) < maxAge || !m.Excuse("clock set back since its report")) {
 		return Violated("D11 asked", "entry %d of bucket %d lets %s expire, which is %d ms old at most; the rules are %+v",
 			by.Index, bucket, r, age, b.RulesNow())
 	}

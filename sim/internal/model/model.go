@@ -49,6 +49,8 @@ type Model struct {
 	WasCorrupt  func() bool // says whether any disk has had corruption; nil in tests without disks
 	// LatestWall is the highest time that any wall clock has shown, in milliseconds.
 	LatestWall func() int64
+	// LatestReading is the highest time that a node may take the clock of another one to show.
+	LatestReading func() int64
 	// TrueCommitTime checks the commit time of a new entry, and TrueAge the age of an event that a retention policy
 	// expires. Both go by the true time of the simulation, which no clock fault changes.
 	TrueCommitTime func(*Record) *Violation

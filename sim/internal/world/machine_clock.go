@@ -73,6 +73,35 @@ func (c *WallClock) highest(since, now actor.Instant) (millis int64) {
 	return millis
 }
 
+// highestReading returns the highest sum of a time that the clock has shown and the time that has passed since. Within
+// a period that sum only rises or only falls.
+func (c *WallClock) highestReading(now actor.Instant) (millis int64) {
+	for i, p := range c.Periods {
+		until := now
+		if i+1 < len(c.Periods) {
+			until = c.Periods[i+1].from
+		}
+		for _, at := range []actor.Instant{p.from, until} {
+			millis = max(millis, p.at(int64((at-p.since)/actor.Millisecond))+int64((now-at)/actor.Millisecond))
+		}
+	}
+	return millis
+}
+
+// readingCountsMillis is for how long the manual lets the last report of a clock count.
+const readingCountsMillis = 10_000
+
+// latestReading returns the highest time that a node may take the clock of another one to show.
+func (w *World) latestReading() (millis int64) {
+	if len(w.Machines) == 1 {
+		return 0
+	}
+	for _, m := range w.Machines {
+		millis = max(millis, m.Clock.highestReading(w.Sched.Now()))
+	}
+	return min(millis, w.Model.LatestWall()+readingCountsMillis)
+}
+
 func clampWall(millis int64) int64 { return min(max(millis, 0), event.TimestampMax) }
 
 // bounds returns the lowest and the highest time that the clock showed between two

@@ -151,6 +151,7 @@ func New(p *plan.Plan, traffic *Traffic, o Options) *World {
 		}
 		return millis
 	}
+	w.Model.LatestReading = w.latestReading
 	w.Model.TrueCommitTime, w.Model.TrueAge = w.checkTrueCommitTime, w.checkTrueAge
 	w.Model.Admits = func(ap *model.Append) *model.Violation { return cmp.Or(w.checkCondition(ap), w.checkTagsGate(ap)) }
 	w.connectMachines()
