@@ -149,6 +149,7 @@ func (g *Gateway) isOverloaded(now actor.Instant) bool {
 func (g *Gateway) refuseLate(env *actor.Env, r *flow.Request) {
 	reason := flow.NotTakenInTime
 	if g.isOverloaded(env.Now) {
+		env.Hooks.Sometimes("gateway: append refused for overload")
 		reason = "it is overloaded, " + flow.NothingStored + ": try again later, with fewer appends at once"
 	}
 	refuse(env, r, fmt.Errorf("bucket %d: %w: %s", g.o.Bucket, event.ErrUnavailable, reason))

@@ -72,7 +72,7 @@ func TestAppend_ErrorTellsOverloadFromAnOutage(t *testing.T) {
 		if isLate := r.isLate(r.o.Timeout, &late); isLate != (want == "overloaded") {
 			t.Errorf("%s: just before its deadline, the append is refused: %t", want, isLate)
 		}
-		r.refuseLate(&actor.Env{Now: late.Deadline}, &late)
+		r.refuseLate(&actor.Env{Hooks: actor.NoHooks{}, Now: late.Deadline}, &late)
 		if err := late.Append.Err; !errors.Is(err, event.ErrUnavailable) || !strings.Contains(err.Error(), want) {
 			t.Errorf("with answers from second %d to %d: %v, want %q", from, to, err, want)
 		}
