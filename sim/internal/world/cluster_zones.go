@@ -102,9 +102,10 @@ func (w *World) giveUpLostZone() {
 	active := activeNodes(p)
 	sharesZone := func(node int) bool { return node != lost && p.Zone(node) == p.Zone(lost) }
 	holders := slices.Clone(p.Buckets[0].Homes)
-	for _, m := range w.Groups[0].Last.Voters {
-		if len(w.Groups[0].Last.Voters) > len(p.Buckets[0].Homes) && !p.IsHome(0, int(m.Node)) {
-			holders = append(holders, int(m.Node))
+	voters := w.votersOf(0)
+	for _, node := range voters {
+		if len(voters) > len(p.Buckets[0].Homes) && !p.IsHome(0, node) {
+			holders = append(holders, node)
 		}
 	}
 	waits := func(node int) bool {
@@ -117,6 +118,20 @@ func (w *World) giveUpLostZone() {
 	if mustShrink && !slices.ContainsFunc(active, sharesZone) && slices.ContainsFunc(holders, waits) {
 		w.Operator.Leaves[lost] = true
 	}
+}
+
+// votersOf returns the nodes that vote in a bucket. Until the first change of members, those are the founders.
+func (w *World) votersOf(bucket int) (nodes []int) {
+	last := &w.Groups[bucket].Last
+	for _, m := range last.Voters {
+		nodes = append(nodes, int(m.Node))
+	}
+	if last.Index == 0 {
+		for node := range w.Knobs.Founders {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
 }
 
 // SurvivesZone says whether the map lets all buckets survive the loss of any zone.
