@@ -377,3 +377,14 @@ func TestLimit_KeepsTheRateWithShortQueues(t *testing.T) {
 	f("disk that becomes slow", bucketModel{perUnit: quick, sync: 50 * ms, from: 29 * actor.Second}, 1500*ms)
 	f("link that becomes slow", bucketModel{perUnit: quick, link: 150 * ms, from: 24 * actor.Second}, 2500*ms)
 }
+
+func TestLimit_ElectionIsNoLatency(t *testing.T) {
+	const election = 4 * actor.Second
+	q, first := NewQueue(1, 0), request(1, 1)
+	q.Offer(0, first)
+	q.NoteBucket(2, 0)
+	first.Ticket.Answer(election, first.Append)
+	if late := q.limit.lateAfter(); late > actor.Second {
+		t.Errorf("after an election, an append is late only after %d ms", late/ms)
+	}
+}

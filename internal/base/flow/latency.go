@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"slices"
 
 	"sierradb/core/actor"
@@ -12,6 +13,9 @@ const (
 	lateTimes   = 3
 	waitedSyncs = 3
 	lateSlack   = 10 * actor.Millisecond
+	// firstMax bounds the first estimate, because the first append may have waited for an election. A gateway that took
+	// that for the latency would admit seconds of work. A longer latency is learned as the estimate rises.
+	firstMax = 150 * actor.Millisecond
 	// periodTimes is how many times the latency without load a period lasts, if that is more than a second.
 	periodTimes = 12
 	// Under load, all appends of loadedPeriods periods must be loadedTimes too late before the estimate rises.
@@ -39,9 +43,7 @@ func (l *latency) lateAfter(sync actor.Instant) actor.Instant {
 // the same, and gateways that adapted to each other's queues would let those grow without end. So under load, the
 // estimate rises only for a delay that no such queue explains.
 func (l *latency) note(now, took, sync actor.Instant, isLoaded bool) {
-	if l.unloaded == 0 || took < l.unloaded {
-		l.unloaded = took
-	}
+	l.unloaded = min(cmp.Or(l.unloaded, firstMax), took)
 	l.least = min(l.least, took)
 	l.isLoaded = l.isLoaded || isLoaded
 	period := max(actor.Second, periodTimes*l.unloaded)
