@@ -38,8 +38,9 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 			"see Backups of a cluster in docs/operating/backup-and-restore.md", numbered("bucket", orphans))
 	case len(down) > 0 && (stuck || c.Map == nil && 2*nodesUp(c) <= c.Size()):
 		say("too few nodes are up for a quorum: start %s again. If one of them is running, this node is partitioned from "+
-			"it: ask that node. Only if their disks are permanently lost, ECLUSTER RECOVER %s resumes from the surviving "+
-			"replicas: see Most nodes are lost in docs/operating/backup-and-restore.md",
+			"it: ask that node. This node's log says if it is refused, as a copy with another secret is. Only if their "+
+			"disks are permanently lost, ECLUSTER RECOVER %s resumes from the surviving replicas: see Most nodes are "+
+			"lost in docs/operating/backup-and-restore.md",
 			numbered("node", down), strings.Trim(fmt.Sprint(down), "[]"))
 	case stuck:
 		say("some buckets have no leader: the nodes may not reach each other, or were replaced at the same time. " +

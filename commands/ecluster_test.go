@@ -65,7 +65,7 @@ node 2: unreachable, last contact 12s ago, clients connect to db3:9090, version 
 node 3: no contact since node 0 started 1s ago
 bucket 0: led by node 0 for 11s (the connection to node 2 broke); node 0 is repairing corruption; node 1 is full: DISKFULL bucket 0: disk is full; node 2 lacks 1200 entries, 11s behind
 bucket 1: no leader for 3s; node 1 has no vote yet
-advice: too few nodes are up for a quorum: start nodes 2, 3 again. If one of them is running, this node is partitioned from it: ask that node. Only if their disks are permanently lost, ECLUSTER RECOVER 2 3 resumes from the surviving replicas: see Most nodes are lost in docs/operating/backup-and-restore.md
+advice: too few nodes are up for a quorum: start nodes 2, 3 again. If one of them is running, this node is partitioned from it: ask that node. This node's log says if it is refused, as a copy with another secret is. Only if their disks are permanently lost, ECLUSTER RECOVER 2 3 resumes from the surviving replicas: see Most nodes are lost in docs/operating/backup-and-restore.md
 advice: node 0 is repairing corruption. If the repair does not finish, start any node that is down, read the node's log, and see Corruption in docs/operating/failures.md
 advice: make room on the disk of node 1, or add nodes`
 	if got := strings.Join(clusterLines(troubledCluster()), "\n"); got != want {

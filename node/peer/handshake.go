@@ -25,8 +25,12 @@ const (
 // zero without encryption.
 type binding [bindingSize]byte
 
+// unlessCopy keeps an operator from giving a staging copy the settings of production.
+const unlessCopy = "If one of the two runs on a copy of a directory, stop it, and make a separate store with " +
+	"`sierradb restore`"
+
 var errSecret = refusal("the shared secrets of the two nodes differ: give all nodes of a cluster the same one. " +
-	"If one of the two runs on a copy of a directory, stop it, and make a separate store with `sierradb restore`")
+	unlessCopy)
 
 // A handshake finds out who is at the other end of a connection and whether it belongs to the
 // same cluster. After the preambles and TLS, if there is any:

@@ -161,8 +161,8 @@ func (g *guard) readPreamble(c io.Reader) error {
 			"run releases that are nearer to each other",
 			p.version, protocolVersion))
 	case p.security != g.security:
-		return refusal(fmt.Sprintf("the node is set to use %s, this one %s: give all nodes the same settings",
-			p.security, g.security))
+		return refusal(fmt.Sprintf("the node is set to use %s, this one %s: give all nodes the same settings. %s",
+			p.security, g.security, unlessCopy))
 	}
 	return nil
 }

@@ -159,7 +159,7 @@ func TestSecurity_Refusals(t *testing.T) {
 	f(none, func(o *Options) { o.Self.Index = 2 }, "node 1 was looked for at this address, but it is that of node 2")
 
 	secret := func(s string) func(*Options) { return func(o *Options) { o.Secret = []byte(s) } }
-	f(none, secret("the secret of this cluster"), "give all nodes the same settings")
+	f(none, secret("the secret of this cluster"), "give all nodes the same settings. If one of the two runs on a copy")
 	f(secret("the secret of this cluster"), none, "give all nodes the same settings")
 	f(secret("the secret of this cluster"), secret("the secret of another one"),
 		"the shared secrets of the two nodes differ")
