@@ -31,8 +31,11 @@ const format6Release = "216da98e"
 // format7Release is version 0.6.0, whose new stores have format 7.
 const format7Release = "9069af78"
 
-// lastRelease is the latest commit whose program is in use: version 0.7.0.
-const lastRelease = "3a5444dd"
+// unfencedRelease is version 0.7.0, the last one whose nodes do not refuse a copy.
+const unfencedRelease = "3a5444dd"
+
+// lastRelease is the latest commit whose program is in use: version 0.8.0.
+const lastRelease = "1cc41bb6"
 
 // TestUpgrade upgrades a cluster of an old release node by node, takes nodes back before and after all are new, but
 // not once the cluster was changed, and appends and reads all the time.
@@ -325,6 +328,8 @@ func TestUpgrade_Format6Release(t *testing.T) {
 }
 
 func TestUpgrade_Format7Release(t *testing.T) { upgradeInNewestFormat(t, format7Release) }
+
+func TestUpgrade_UnfencedRelease(t *testing.T) { upgradeInNewestFormat(t, unfencedRelease) }
 
 func TestUpgrade_LastRelease(t *testing.T) { upgradeInNewestFormat(t, lastRelease) }
 
