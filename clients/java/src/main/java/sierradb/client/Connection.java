@@ -10,7 +10,6 @@ import java.net.UnknownHostException;
 import java.security.GeneralSecurityException;
 import java.security.cert.CertificateException;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
@@ -30,6 +29,7 @@ final class Connection {
     private static final int CONNECT_MIN_MILLIS = 1000;
     // A command of this size fits the socket's buffer, so writing it never blocks.
     private static final int UNBLOCKED_BYTES = 8 << 10;
+    private static final int DRAIN_MAX_MILLIS = 60_000;
     private static final int WORD_FRAMING = 16;
 
     private final Host host;
@@ -39,7 +39,7 @@ final class Connection {
     private final Lock inUse = new ReentrantLock(); // guards the wire and the next two fields
     private boolean hasServed;
     private int unreadPings;
-    private volatile Socket socket = new Socket();
+    private volatile TimedSocket socket = new TimedSocket(this::close);
     private volatile boolean closed;
     private InetAddress ip;
     private Wire wire;
@@ -119,7 +119,7 @@ final class Connection {
             }
             noteFailure();
             socket.close();
-            socket = new Socket();
+            socket = new TimedSocket(this::close);
         }
     }
 
@@ -203,8 +203,10 @@ final class Connection {
                 wire.buffer(words);
                 wire.send(new Command("ETICK").words(false));
                 unreadPings++; // if the read is refused, the tick is skipped like the reply to a PING
+            } else if (size > UNBLOCKED_BYTES) {
+                writeLarge(words, timeoutMillis);
             } else {
-                write(words, size > UNBLOCKED_BYTES, timeoutMillis);
+                wire.send(words);
             }
             Reply reply = new Reply(wire.getOne());
             if (asksForTick) {
@@ -271,20 +273,14 @@ final class Connection {
         return size;
     }
 
-    private void write(List<byte[]> words, boolean mayBlock, int timeoutMillis) {
-        // The timeout of a socket does not apply to writes, so a node that hangs would block this one for ever.
-        CompletableFuture<Void> written = new CompletableFuture<>();
-        if (mayBlock) {
-            written.orTimeout(timeoutMillis, TimeUnit.MILLISECONDS).exceptionally(late -> {
-                close();
-                return null;
-            });
-        }
-        try {
-            wire.send(words);
-        } finally {
-            written.complete(null);
-        }
+    private void writeLarge(List<byte[]> words, int timeoutMillis) throws IOException {
+        long began = System.nanoTime();
+        socket.setWriteTimeout(timeoutMillis);
+        wire.send(words);
+        socket.setWriteTimeout(0);
+        // The end of the command is still in buffers. If the link is slow, they take a while to drain, too.
+        long took = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - began);
+        socket.setSoTimeout(socket.getSoTimeout() + (int) Math.min(took, DRAIN_MAX_MILLIS));
     }
 
     private SierraException lost(Exception e) {
