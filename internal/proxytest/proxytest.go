@@ -29,6 +29,11 @@ func Start(t testing.TB, server string, faults Faults) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return StartOn(t, ln, server, faults)
+}
+
+// StartOn is Start with a listener of the test, which it closes when the test ends.
+func StartOn(t testing.TB, ln net.Listener, server string, faults Faults) string {
 	ctx := t.Context()
 	t.Cleanup(func() { ln.Close() })
 	go func() {

@@ -42,7 +42,8 @@ func TestConnections(t *testing.T) {
 				}
 				b := &faultyBalancer{conns: map[*proxytest.Conn]*balancedConn{}}
 				group := client.Group{Name: uuid.NewString(), Tries: 1, Timeout: time.Hour}
-				s := startCaseService(newSagaRun(t, address), programs, language, proxytest.Start(t, address, b.pass), group)
+				proxy := b.link.start(t, address, b.pass)
+				s := startCaseService(newSagaRun(t, address), programs, language, proxy, group)
 				for i, step := range c.Steps {
 					t.Logf("step %d, %s", i+1, step)
 					b.step(s, step, fmt.Sprint("Step", i+1))
@@ -61,6 +62,7 @@ func skipUnlessLong(t *testing.T) {
 
 // A faultyBalancer has the faults of a load balancer and of the nodes behind it. A new connection is healthy.
 type faultyBalancer struct {
+	link slowLink
 	held sync.RWMutex // replies wait while it is locked
 
 	mu         sync.Mutex // guards the fields below, and those of the connections
@@ -105,6 +107,14 @@ func (b *faultyBalancer) step(s *caseService, step, name string) {
 		b.each(func(_ *proxytest.Conn, c *balancedConn) { c.isSilent = true })
 	case "idle":
 		b.closeIdle(s.run)
+	case "slow":
+		b.link.isSlow.Store(true)
+	case "hang":
+		b.link.hangsAfter.Store(transferBytes / 4)
+	case "upload":
+		s.upload()
+	case "download":
+		s.download()
 	default:
 		s.run.Fatalf("unknown step %q", step)
 	}

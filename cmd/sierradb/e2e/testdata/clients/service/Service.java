@@ -8,6 +8,7 @@ import sierradb.client.Page;
 import sierradb.client.Position;
 import sierradb.client.Selection;
 import sierradb.client.SierraDB;
+import sierradb.client.SierraException;
 import sierradb.client.UnknownOutcomeException;
 import sierradb.client.WrongVersionException;
 
@@ -44,6 +45,8 @@ public final class Service {
                     call.join();
                     System.out.println("abandoned");
                 }
+                case "upload" -> transfer(args[0], in.nextInt(), stream);
+                case "download" -> transfer(args[0], 0, stream);
                 case "finish" -> finish.countDown();
                 case "stop" -> {
                     Thread.currentThread().interrupt(); // so that close does not wait for the handler
@@ -52,6 +55,21 @@ public final class Service {
                 }
                 default -> throw new IllegalArgumentException("unknown command");
             }
+        }
+    }
+
+    /** Uses a client that gives a node one second. */
+    private static void transfer(String address, int uploadBytes, String stream) {
+        try (SierraDB db = SierraDB.connect(address, Options.defaults().patience(Duration.ofSeconds(1)))) {
+            if (uploadBytes > 0) {
+                db.append(NewEvent.of("up-" + stream, "Large", new byte[uploadBytes]));
+                System.out.println("uploaded");
+            } else {
+                System.out.println("downloaded " + db.read("down-" + stream).toList().size());
+            }
+        } catch (SierraException e) {
+            e.printStackTrace();
+            System.out.println("failed");
         }
     }
 

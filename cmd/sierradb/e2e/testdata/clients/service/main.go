@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -66,6 +67,11 @@ func main() {
 				fmt.Println("abandoned")
 			}
 			cancel()
+		case "upload", "download":
+			if err := transfer(ctx, command, name); err != nil {
+				log.Print(err)
+				fmt.Println("failed")
+			}
 		case "finish":
 			close(finish)
 		case "stop":
@@ -73,6 +79,32 @@ func main() {
 			fmt.Println("stopping")
 		}
 	}
+}
+
+// transfer uses a client that gives a node one second.
+func transfer(ctx context.Context, command, bytes string) error {
+	db, err := client.New(client.Options{Addr: os.Args[1], ReplyTimeout: time.Second, Retry: client.Retry{For: -1}})
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	if command == "upload" {
+		size, _ := strconv.Atoi(bytes)
+		_, err := db.Append(ctx, client.NewEvent{Stream: "up-" + os.Args[2], Name: "Large", Payload: make([]byte, size)})
+		if err == nil {
+			fmt.Println("uploaded")
+		}
+		return err
+	}
+	count := 0
+	for _, err := range db.ScanStream(ctx, "down-"+os.Args[2], client.ScanOptions{}) {
+		if err != nil {
+			return err
+		}
+		count++
+	}
+	fmt.Println("downloaded", count)
+	return nil
 }
 
 func outcome(err error) string {

@@ -25,6 +25,26 @@ function outcome(error) {
   throw error;
 }
 
+/** Uses a client that gives a node one second. */
+async function transfer(command, bytes) {
+  const hasty = new SierraDB(address, { patience: 1000 });
+  try {
+    if (command === 'upload') {
+      await hasty.append(`up-${stream}`, 'Large', 'x'.repeat(Number(bytes)));
+      console.log('uploaded');
+    } else {
+      const read = [];
+      for await (const e of hasty.read(`down-${stream}`)) read.push(e);
+      console.log('downloaded', read.length);
+    }
+  } catch (error) {
+    console.error(error);
+    console.log('failed');
+  } finally {
+    await hasty.close();
+  }
+}
+
 async function main() {
   await db.waitForCluster(60_000);
   void follow();
@@ -34,6 +54,8 @@ async function main() {
     if (command === 'abandon') {
       void db.append('other', name); // a program can only stop waiting for a call
       console.log('abandoned');
+    } else if (command === 'upload' || command === 'download') {
+      await transfer(command, name);
     } else if (command === 'finish') {
       finish.abort();
     } else if (command === 'stop') {

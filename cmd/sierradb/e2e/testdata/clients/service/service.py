@@ -4,6 +4,7 @@ import os
 import signal
 import sys
 import threading
+import traceback
 
 from sierradb import Job, New, SierraDB, Unknown, WrongVersion
 
@@ -32,6 +33,22 @@ def work() -> None:
     say("stopped")
 
 
+def transfer(command: str, size: str) -> None:
+    """Uses a client that gives a node one second."""
+    hasty = SierraDB(sys.argv[1], patience=1)
+    try:
+        if command == "upload":
+            hasty.append(f"up-{stream}", "Large", "x" * int(size))
+            say("uploaded")
+        else:
+            say(f"downloaded {len(list(hasty.read(f'down-{stream}')))}")
+    except Exception:
+        traceback.print_exc()
+        say("failed")
+    finally:
+        hasty.close()
+
+
 db.wait_for_cluster(60)
 signal.signal(signal.SIGALRM, signal.default_int_handler)
 for loop in follow, work:
@@ -42,6 +59,8 @@ for line in sys.stdin:
         if command == "abandon":
             signal.setitimer(signal.ITIMER_REAL, 0.2)
             db.append("other", name)
+        elif command in ("upload", "download"):
+            transfer(command, name)
         elif command == "finish":
             finish.set()
         elif command == "stop":

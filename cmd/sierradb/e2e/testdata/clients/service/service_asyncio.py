@@ -2,6 +2,7 @@
 
 import asyncio
 import sys
+import traceback
 
 from sierradb import Job, New, Unknown, WrongVersion
 from sierradb.asyncio import SierraDB
@@ -27,10 +28,28 @@ async def work() -> None:
     print("stopped")
 
 
+async def transfer(command: str, size: str) -> None:
+    """Uses a client that gives a node one second."""
+    hasty = SierraDB(sys.argv[1], patience=1)
+    try:
+        if command == "upload":
+            await hasty.append(f"up-{stream}", "Large", "x" * int(size))
+            print("uploaded")
+        else:
+            print("downloaded", len([e async for e in hasty.read(f"down-{stream}")]))
+    except Exception:
+        traceback.print_exc()
+        print("failed")
+    finally:
+        await hasty.close()
+
+
 async def obey(command: str, name: str = "") -> None:
     try:
         if command == "abandon":
             await asyncio.wait_for(db.append("other", name), 0.2)
+        elif command in ("upload", "download"):
+            await transfer(command, name)
         elif command == "finish":
             finish.set()
         elif command == "stop":
