@@ -14,5 +14,5 @@ scrape_configs:
     basic_auth:
       username: monitor
       password_file: monitor.password
-    static_configs: # Name each node, and take it out when it is removed.
+    static_configs: # "sierradb setup" names each node here, and takes out those that have left cluster.join.
       - targets: ["db1:9090", "db2:9090", "db3:9090"]

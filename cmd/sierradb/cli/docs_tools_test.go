@@ -26,7 +26,7 @@ data is corrupt.`
 // toolsPage returns docs/reference/tools.md.
 func toolsPage() string {
 	var index, sections strings.Builder
-	for _, name := range tools.Names() {
+	for _, name := range append([]string{"setup"}, tools.Names()...) {
 		help := strings.TrimSpace(runWith(nil, name, "--help").stdout)
 		summary, _, _ := strings.Cut(strings.ReplaceAll(help, "\n", " "), ". ")
 		fmt.Fprintf(&index, "| [`%s`](#%[1]s) | %s. |\n", name, summary)

@@ -47,7 +47,7 @@ func Main(o Options) {
 }
 
 // subcommands are the words that may follow the program's name.
-var subcommands = append([]string{"config", "help", "replace-node", "version"}, tools.Names()...)
+var subcommands = append([]string{"config", "help", "replace-node", "setup", "version"}, tools.Names()...)
 
 func isTool(name string) bool { return slices.Contains(tools.Names(), name) }
 
@@ -58,6 +58,9 @@ func run(o Options, args, env []string, stdout, stderr io.Writer) int {
 	}
 	if len(args) > 0 && isTool(args[0]) { // tools have flags of their own
 		return tools.Run(args, stdout, stderr)
+	}
+	if len(args) > 0 && args[0] == "setup" {
+		return runSetup(args[1:], stdout, stderr)
 	}
 	in, err := parseArgs(args)
 	if err != nil {
@@ -73,7 +76,7 @@ func run(o Options, args, env []string, stdout, stderr io.Writer) int {
 		return cmdline.ExitOK
 	case command == "help":
 		return help(o.Commands, rest, stdout, stderr)
-	case isTool(command):
+	case isTool(command) || command == "setup":
 		return badUsage(stderr, fmt.Sprintf("write %s first, and its flags after it", command))
 	case len(rest) > 0:
 		return badUsage(stderr, fmt.Sprintf("unexpected argument %q", rest[0]))

@@ -1,0 +1,162 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/cmd/sierradb/internal/setup"
+)
+
+const setupAbout = `Write the directory from which you install and run a cluster. It gets a
+certificate authority, the cluster's secret, three users, the settings of all
+nodes, and a script for each machine. Run it again to add nodes, to change
+settings or to renew certificates. It never replaces a secret or a key, and it
+logs in to no machine.
+
+Usage:
+  sierradb setup DIR [NODE[=ZONE]...] [flags]
+`
+
+const setupNotes = `
+NODE is the host name or IP address by which you, the clients and the other
+nodes reach a machine. The list of the nodes is cluster.join in node.toml.
+
+These files are made once, and are then yours:
+  node.toml        the settings of all nodes
+  archive.env      the keys for an archive in S3
+  users            admin, app and monitor, each with a file NAME.password
+  cluster.secret   authenticates and encrypts the traffic between the nodes
+  ca.crt, ca.key   the authority; without ca.key, no certificate is touched
+  NODE/node.key    the key of a node; delete it to get a new one
+
+These files follow from the others:
+  NODE/node.crt    valid for a year, and renewed within its last 90 days
+  NODE/install     installs the node; it has the files that node.toml names in
+                   /etc/sierradb, from NODE/ or from DIR
+  admin.sh         logs the tools and redis-cli in
+  ssh.sh           the shell functions that work on the machines
+  prometheus.yaml, alerts.yaml, dashboard.json
+
+If you edit ssh.sh or a file for monitoring, it stays, and a newer version gets
+the suffix .new. docs/operating/production.md shows all procedures.
+`
+
+// setupCall is the command line of "sierradb setup".
+type setupCall struct {
+	invocation // for --set and --help
+	names      []string
+}
+
+func (c *setupCall) flags() *pflag.FlagSet {
+	fs := pflag.NewFlagSet("sierradb setup", pflag.ContinueOnError)
+	fs.SetOutput(io.Discard)
+	fs.Usage = func() {}
+	fs.SortFlags = false
+	fs.Var(setFlag{&c.invocation}, "set", "write a setting to node.toml; may be repeated")
+	fs.StringSliceVar(&c.names, "name", nil,
+		"add a `HOST` to all certificates, such as that of a load balancer; may be repeated")
+	fs.BoolVarP(&c.help, "help", "h", false, "print this help and exit")
+	return fs
+}
+
+// runSetup is the subcommand "setup".
+func runSetup(args []string, stdout, stderr io.Writer) int {
+	c := new(setupCall)
+	fs := c.flags()
+	err := cmdline.ParseFlags(fs, args)
+	if err == nil && c.help {
+		fmt.Fprint(stdout, setupAbout, "\nFlags:\n", fs.FlagUsagesWrapped(cmdline.Columns), setupNotes)
+		return cmdline.ExitOK
+	}
+	var request setup.Request
+	if err == nil {
+		request, err = c.request(fs.Args())
+	}
+	if err != nil {
+		fmt.Fprintf(stderr, "sierradb setup: %s\nRun 'sierradb setup --help' for usage.\n", cmdline.HideKeys(err.Error()))
+		return cmdline.ExitUsage
+	}
+	report, err := setup.Run(request)
+	for _, warning := range report.Warnings {
+		fmt.Fprintln(stderr, "sierradb setup: warning:", warning)
+	}
+	if err != nil {
+		fmt.Fprintln(stderr, "sierradb setup:", cmdline.HideKeys(err.Error()))
+		return cmdline.ExitError
+	}
+	if len(report.Written) > 0 {
+		fmt.Fprintln(stdout, "nodes:", strings.Join(report.Nodes, " "))
+		fmt.Fprintln(stdout, "written:", strings.Join(report.Written, " "))
+	}
+	return cmdline.ExitOK
+}
+
+func (c *setupCall) request(args []string) (r setup.Request, err error) {
+	r = setup.Request{Now: time.Now(), ReadSettings: readSettings}
+	if len(args) == 0 || args[0] == "" {
+		return r, errors.New("DIR is expected")
+	}
+	if r.Dir, err = cmdline.MeantPath(args[0]); err != nil {
+		return r, err
+	}
+	for _, arg := range args[1:] {
+		if name, _, hasValue := strings.Cut(arg, "="); hasValue && keyNamed(name) != nil {
+			return r, fmt.Errorf("%s is a setting, and no node: write --set before it", name)
+		}
+		for _, word := range strings.FieldsFunc(arg, func(r rune) bool { return r == ',' || r == ' ' }) {
+			node, err := setup.ParseNode(word)
+			if err != nil {
+				return r, err
+			}
+			r.Nodes = append(r.Nodes, node)
+		}
+	}
+	for _, typed := range c.names {
+		name, err := setup.ParseHost(typed)
+		if err != nil {
+			return r, fmt.Errorf("--name: %w", err)
+		}
+		r.Names = append(r.Names, name)
+	}
+	if len(c.problems) > 0 {
+		return r, problemsError(c.problems)
+	}
+	for _, e := range c.entries {
+		var parsed config
+		if err := e.key.set(&parsed, e.value); err != nil {
+			return r, fmt.Errorf("--set: %w", err)
+		}
+		r.Settings = append(r.Settings, setup.Setting{Key: e.key.name, Literal: e.key.valueText(&parsed)})
+	}
+	return r, nil
+}
+
+// readSettings is [setup.Request.ReadSettings]. The variables of this process don't count, since the nodes lack them.
+func readSettings(name string, text []byte) (map[string]string, error) {
+	entries, problems := parseFile(name, text)
+	c, wrong := newConfig(entries)
+	problems = append(problems, wrong...)
+	if len(problems) > 0 {
+		return nil, problemsError(sortProblems(problems))
+	}
+	values := make(map[string]string)
+	for _, e := range entries {
+		values[e.key.name] = fmt.Sprint(reflect.ValueOf(e.key.field(c)).Elem())
+	}
+	return values, nil
+}
+
+func problemsError(problems []problem) error {
+	var all []error
+	for _, p := range problems {
+		all = append(all, errors.New(p.String()))
+	}
+	return errors.Join(all...)
+}

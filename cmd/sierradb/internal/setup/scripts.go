@@ -1,0 +1,143 @@
+package setup
+
+import (
+	"bytes"
+	_ "embed"
+	"encoding/base64"
+	"fmt"
+	"net"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"text/template"
+
+	"sierradb/deploy"
+)
+
+var (
+	//go:embed scripts/admin.sh
+	adminTemplate string
+	//go:embed scripts/install
+	installTemplate string
+	//go:embed scripts/ssh.sh
+	sshScript string
+	//go:embed scripts/sierradb-run
+	runScript string
+)
+
+// quote makes one word of a text for a shell.
+func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+
+// base64Lines carries any bytes through a here-document, whose end no such line can imitate.
+func base64Lines(content []byte) string {
+	var lines strings.Builder
+	for piece := range slices.Chunk(content, 57) {
+		fmt.Fprintln(&lines, base64.StdEncoding.EncodeToString(piece))
+	}
+	return lines.String()
+}
+
+func render(text string, values any) ([]byte, error) {
+	t, err := template.New("").Funcs(template.FuncMap{"quote": quote, "base64": base64Lines}).Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	var out bytes.Buffer
+	err = t.Execute(&out, values)
+	return out.Bytes(), err
+}
+
+func (r *run) writeScripts() error {
+	var addresses, targets []string
+	for _, host := range r.nodes {
+		if err := r.writeInstall(host); err != nil {
+			return err
+		}
+		address := net.JoinHostPort(host, portOf(r.settings["network.client_address"], defaultClientPort))
+		addresses = append(addresses, address)
+		targets = append(targets, strconv.Quote(address))
+	}
+	if err := r.writeAdmin(addresses); err != nil {
+		return err
+	}
+	list := "targets: [" + strings.Join(targets, ", ") + "]"
+	r.offer(map[string]string{
+		"ssh.sh":          sshScript,
+		"prometheus.yaml": targetList.ReplaceAllLiteralString(deploy.Prometheus, list),
+		"alerts.yaml":     deploy.Alerts,
+		"dashboard.json":  deploy.Dashboard,
+	})
+	return nil
+}
+
+var targetList = regexp.MustCompile(`targets: \[.*\]`)
+
+func (r *run) writeAdmin(addresses []string) error {
+	const name = "admin.sh"
+	script, err := render(adminTemplate, map[string]string{
+		"Nodes":     strings.Join(r.nodes, " "),
+		"Addresses": strings.Join(addresses, " "),
+		"Dir":       r.settings["dir"],
+		"Archive":   r.settings["backup.to"],
+	})
+	if err != nil {
+		return err
+	}
+	if r.has(name) && !strings.Contains(r.text(name), "sierradb setup") { // it was written by hand
+		r.write(name+".old", r.read(name))
+	}
+	r.write(name, script)
+	return nil
+}
+
+// A packedFile is part of a script install. Its folder says what the script does with it: "etc" goes to machineFolder,
+// "own" has places of its own, and "earlier" is what the machine has got by hand from this directory.
+type packedFile struct {
+	Name    string
+	Content []byte
+}
+
+func (r *run) writeInstall(host string) error {
+	files := []packedFile{
+		{"own/sierradb.toml", []byte(r.text(settingsFile))},
+		{"own/sierradb.service", []byte(deploy.Unit)},
+		{"own/sierradb-run", []byte(runScript)},
+	}
+	if name := path.Join(host, "sierradb.toml"); r.has(name) {
+		files = append(files, packedFile{"earlier/sierradb.toml", r.read(name)})
+	}
+	if r.has(keysFile) {
+		files = append(files, packedFile{"etc/" + keysFile, []byte(r.text(keysFile))})
+	}
+	if name := path.Join(host, zoneFile); r.has(name) {
+		zone := strings.TrimSpace(r.text(name))
+		files = append(files, packedFile{"etc/zone.env", []byte("SIERRA_NODE_ZONE=" + zone + "\n")})
+	}
+	var checked []namedFile
+	for _, f := range r.namedFiles() {
+		if f.Name == authorityKey {
+			return fmt.Errorf("%s: %s names %s, which no node may have", r.path(settingsFile), f.Key, authorityKey)
+		}
+		source := path.Join(host, f.Name)
+		if !r.has(source) {
+			source = f.Name
+		}
+		if r.has(source) { // else the operator puts it on the machine
+			r.protect(source)
+			files = append(files, packedFile{"etc/" + f.Name, r.read(source)})
+			checked = append(checked, namedFile{f.Key, "etc/" + f.Name})
+		}
+	}
+	script, err := render(installTemplate, map[string]any{
+		"Node": host, "Dir": r.settings["dir"], "Files": files, "Checked": checked,
+	})
+	if err != nil {
+		return err
+	}
+	name := path.Join(host, "install")
+	r.write(name, script)
+	r.protect(name)
+	return nil
+}

@@ -1,0 +1,20 @@
+# Load this file into bash to work on the cluster as its admin. "sierradb setup" rewrites it at each run.
+cluster=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" >/dev/null && pwd)
+nodes={{quote .Nodes}}
+addresses={{quote .Addresses}}
+data_dir={{quote .Dir}}
+archive={{quote .Archive}}
+
+# The tools, such as "sierradb status", take their login from these variables.
+export SIERRA_USER=admin SIERRA_PASSWORD_FILE="$cluster/admin.password" SIERRA_TLS_CA="$cluster/ca.crt"
+
+# db [-h NODE] COMMAND...: sends a command to the first node that runs, and fails if the node refuses it.
+db() {
+	local address host
+	for address in $addresses; do
+		if sierradb status --alive "$address" >/dev/null 2>&1; then break; fi
+	done
+	host=${address%:*}
+	REDISCLI_AUTH=$(cat "$SIERRA_PASSWORD_FILE") redis-cli -e --tls --cacert "$SIERRA_TLS_CA" --user "$SIERRA_USER" \
+		-h "${host//[][]/}" -p "${address##*:}" "$@"
+}
