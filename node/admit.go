@@ -103,14 +103,6 @@ func (db *DB) admit(ctx context.Context, knock []byte) []byte {
 	}
 	founding.Format = max(founding.Format, reportedFormat(survey.Cluster))
 	return formation.Answer(knock, founding, own, func(c *placement.Change) (*placement.Map, error) {
-		if len(db.node.corruptRanges) > 0 && !db.node.hasSpares() {
-			return nil, fmt.Errorf("%w: bucket %d has lost events, and a log with a corrupt range can't be replicated to "+
-				"other nodes: repair the database from a backup first", event.ErrInvalid, db.node.corruptRanges[0].Bucket)
-		}
-		q := &event.Query{Selection: event.Selection{Kind: event.ChangeCluster}, Change: c}
-		if err := db.ask(ctx, q); err != nil {
-			return nil, err
-		}
-		return q.Map, nil
+		return db.changeMembership(ctx, c)
 	})
 }

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
+	"regexp"
 	"testing"
 
 	"sierradb/core"
@@ -37,10 +37,11 @@ func TestOpen_Existing(t *testing.T) {
 // A new node often gets the configuration of the others, which has existing = true.
 func TestExisting_NamesTheRemedy(t *testing.T) {
 	dir := t.TempDir()
+	joinFirst := regexp.MustCompile("--join .* --set existing=false")
 	_, opening := Open(dir, Options{Existing: true})
 	_, joining := Join(t.Context(), dir, Options{Existing: true}, nil)
 	for _, err := range []error{opening, joining} {
-		if !errors.Is(err, core.ErrNoDatabase) || !strings.Contains(err.Error(), "--set existing=false") {
+		if !errors.Is(err, core.ErrNoDatabase) || !joinFirst.MatchString(err.Error()) {
 			t.Errorf("the error is %v", err)
 		}
 	}

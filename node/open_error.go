@@ -40,7 +40,9 @@ func openError(dir string, err error) error {
 	case errors.As(err, &fixed):
 		return because("%v", fixed)
 	case errors.Is(err, core.ErrNoDatabase):
-		return because("open directory %s: %v If this node is new, add --set existing=false for its first start", dir, err)
+		return because("open directory %s: %v A node of a cluster that is new or has a new disk needs --join with the "+
+			"addresses of the other nodes, and --set existing=false for its first start. Without --join, that would make "+
+			"a separate, empty database", dir, err)
 	case errors.Is(err, syscall.ENOTDIR):
 		return because("%s is not a directory", notDirectory(dir))
 	case vfs.IsErrno(err, syscall.EROFS), errors.Is(err, vfs.ErrNoSpace):

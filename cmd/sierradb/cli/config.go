@@ -98,8 +98,9 @@ type config struct {
 	Journal struct{ SizeBytes int64 }
 	Threads struct{ Loops, Read, Write int }
 
-	Commands *commands.Set // of the program: see Options
-	Replaces bool          // the data of this node is lost: see "sierradb replace-node"
+	Commands  *commands.Set // of the program: see Options
+	Replaces  bool          // the data of this node is lost: see "sierradb replace-node"
+	ToJournal bool          // the log goes to the journal of systemd
 
 	// File is the configuration file that was read, or "".
 	File string

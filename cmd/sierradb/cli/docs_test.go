@@ -77,6 +77,10 @@ is a configuration file itself. ` + "`sierradb help config <key>`" + ` explains 
 
 Don't redirect that output to the file that is read, because the shell empties the file first.
 
+` + "`sierradb config --check`" + ` opens the users file, the certificates, the secrets and the data directory as a
+start would, and exits with 1 if any of them can't be used or a certificate has expired. Run it as the server's user
+before a restart. It changes nothing, uses no network, and may run beside the server.
+
 ## Sources
 
 The first source that gives a setting wins:
@@ -140,4 +144,5 @@ nothing that was acknowledged. A signal that comes within 500 milliseconds of th
 | 1 | the configuration or the start failed, or a second signal came |
 | 2 | the command line was not understood; or the program has crashed, and the log ends with its stack |
 | 3 | a [tool](tools.md) found corrupt data, or deleted events that are still stored; or [status](tools.md#status) found the cluster degraded or not settled |
+| 78 | in place of 1, only under a systemd unit of ` + "`Type=notify`" + `: the node was removed, or its directory is a copy |
 `

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 
@@ -16,10 +17,15 @@ type invocation struct {
 	file      string   // the value of --config
 	emptyFile bool     // that is given, and empty
 	temporary bool
-	help      bool
-	version   bool
-	entries   []entry
-	problems  []problem
+
+	check      bool   // of config
+	ends       string // of create-cluster
+	acceptLoss bool   // of create-cluster
+
+	help     bool
+	version  bool
+	entries  []entry
+	problems []problem
 }
 
 // parseArgs parses the command line, without the program's name. It returns an error if the
@@ -31,7 +37,20 @@ func parseArgs(args []string) (*invocation, error) {
 		return nil, err
 	}
 	in.command, in.emptyFile = fs.Args(), fs.Changed("config") && in.file == ""
+	for _, f := range commandFlags {
+		if fs.Changed(f.name) && fs.Arg(0) != f.command {
+			return nil, fmt.Errorf("--%s is a flag of 'sierradb %s'", f.name, f.command)
+		}
+	}
+	if fs.Changed("ends") && in.ends == "" {
+		return nil, errors.New("--ends is empty, and names no file")
+	}
 	return in, nil
+}
+
+// commandFlags are the flags that only one subcommand takes, and that its help explains.
+var commandFlags = []struct{ name, command string }{
+	{"check", "config"}, {"ends", "create-cluster"}, {"accept-loss", "create-cluster"},
 }
 
 // flags defines all flags, in the order in which the help shows them.
@@ -56,6 +75,12 @@ func (in *invocation) flags() *pflag.FlagSet {
 		"and stop and delete the directory when standard input closes")
 	fs.BoolVarP(&in.version, "version", "V", false, "print the version and exit")
 	fs.BoolVarP(&in.help, "help", "h", false, "print this help and exit")
+	fs.BoolVar(&in.check, "check", false, "")
+	fs.StringVar(&in.ends, "ends", "", "")
+	fs.BoolVar(&in.acceptLoss, "accept-loss", false, "")
+	for _, f := range commandFlags {
+		fs.Lookup(f.name).Hidden = true
+	}
 	return fs
 }
 

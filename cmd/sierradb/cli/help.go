@@ -27,9 +27,11 @@ Usage:
   sierradb restore OUT NEWDIR        create a database from a backup
   sierradb repair --dir DIR          repair corrupt files
   sierradb prune --keep KEPT OLD     delete an archive that is not needed
+  sierradb create-cluster [flags]    make a stopped node the first of a cluster
   sierradb replace-node [flags]      run a node that has lost its data
   sierradb dump FILE                 print the contents of a database file
   sierradb config [flags]            print every setting and its source
+  sierradb config --check [flags]    check the settings and the files they name
   sierradb help TOOL                 explain a tool, such as backup
   sierradb help config [key...]      explain the settings
   sierradb help commands [name...]   explain the commands that clients can send
@@ -89,6 +91,9 @@ func help(set *commands.Set, topic []string, stdout, stderr io.Writer) int {
 		return helpConfig(topic[1:], stdout, stderr)
 	case "commands", "command":
 		return helpCommands(set, topic[1:], stdout, stderr)
+	case "create-cluster":
+		fmt.Fprint(stdout, createHelp)
+		return cmdline.ExitOK
 	case "replace-node":
 		fmt.Fprint(stdout, replaceHelp)
 		return cmdline.ExitOK

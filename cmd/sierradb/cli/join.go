@@ -29,14 +29,11 @@ import (
 // process has to end.
 func (s *serverRun) join() (code int, ok bool) {
 	c := s.c
-	switch {
-	case !c.joins():
-		return cmdline.ExitOK, true
-	case isLoner(c.Dir): // it would take the events that are meant for the cluster
-		s.log.Error(fmt.Sprintf("cluster.join (--join) names other nodes, but %s is a database of its own: join "+
-			"them with an empty directory, or leave cluster.join out and let them join this node", c.absDir()))
+	if err := c.checkJoin(); err != nil {
+		s.log.Error(err.Error())
 		return cmdline.ExitError, false
-	case datadir.HasStore(c.Dir) || datadir.HasBuckets(c.Dir):
+	}
+	if !c.joins() || datadir.HasStore(c.Dir) || datadir.HasBuckets(c.Dir) {
 		return cmdline.ExitOK, true
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -60,17 +57,19 @@ func (s *serverRun) join() (code int, ok bool) {
 	return cmdline.ExitOK, true
 }
 
+// checkJoin refuses cluster.join for a single server, which would take the events that are meant for the cluster.
+func (c *config) checkJoin() error {
+	if !c.joins() || !isLoner(c.Dir) {
+		return nil
+	}
+	return fmt.Errorf("cluster.join (--join) names other nodes, but %s is a database of its own: join them with an "+
+		"empty directory, or run 'sierradb create-cluster' here and let them join this node", c.absDir())
+}
+
 // isLoner reports whether a directory has a database that has never had other nodes.
 func isLoner(dir string) bool {
-	if !datadir.HasStore(dir) {
-		return false
-	}
-	fs, err := vfs.OpenOS(dir)
-	if err != nil {
-		return false // whoever opens it reports that
-	}
-	id, _, err := core.ReadIdentity(fs)
-	return err == nil && !id.HasPeers()
+	_, id, err := readIdentity(dir)
+	return err == nil && !id.HasPeers() // whoever opens it reports an error
 }
 
 // knock asks the nodes of cluster.join until one has made this node a member.
@@ -102,7 +101,14 @@ func (s *serverRun) knock(ctx context.Context) error {
 	if !c.isSet("partition.count") {
 		o.Partitions = 0
 	}
-	index, err := node.Join(ctx, c.Dir, o, d.knock)
+	tries := 0
+	index, err := node.Join(ctx, c.Dir, o, func(ctx context.Context, id uuid.UUID, question []byte) ([]byte, error) {
+		tries++
+		if tries == 2 {
+			s.notifyReady("waiting to join the cluster")
+		}
+		return d.knock(ctx, id, question)
+	})
 	if err == nil {
 		s.log.Info("joined the cluster", "node", index)
 	}
@@ -167,7 +173,7 @@ func (d *doors) knock(ctx context.Context, id uuid.UUID, question []byte) ([]byt
 		if e := new(net.OpError); errors.As(err, &e) {
 			// The whole error names the port of this side, and would be news for the log each time.
 			err, advice = e.Err, ". cluster.join takes the address that a running node logs as `listening for other "+
-				"nodes`, not the one for clients; the first node of a cluster starts without it"
+				"nodes`, not the one for clients; a new cluster needs 'sierradb create-cluster' on one node"
 		}
 		failures = append(failures, fmt.Sprintf("%s: %v", address, err))
 	}

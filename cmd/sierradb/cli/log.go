@@ -14,10 +14,24 @@ var levels = map[string]slog.Level{
 // newLogger returns a logger that writes to w as configured.
 func newLogger(c *config, w io.Writer) *slog.Logger {
 	o := &slog.HandlerOptions{Level: levels[c.Log.Level]}
+	w = c.withPriorities(w)
 	if c.Log.Format == "json" {
 		return slog.New(slog.NewJSONHandler(w, o))
 	}
 	return slog.New(slog.NewTextHandler(w, o))
+}
+
+// withPriorities returns a writer that adds the priority to each line if the log goes to the journal.
+func (c *config) withPriorities(w io.Writer) io.Writer {
+	if c.ToJournal {
+		return priorityWriter{w}
+	}
+	return w
+}
+
+// newCommandLogger returns the logger of a subcommand that does not serve. It prints only warnings and errors.
+func newCommandLogger(w io.Writer) *slog.Logger {
+	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelWarn}))
 }
 
 // missingLines returns how the log says that lines are missing.

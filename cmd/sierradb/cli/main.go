@@ -47,7 +47,8 @@ func Main(o Options) {
 }
 
 // subcommands are the words that may follow the program's name.
-var subcommands = append([]string{"config", "help", "replace-node", "setup", "version"}, tools.Names()...)
+var subcommands = append([]string{"config", "create-cluster", "help", "replace-node", "setup", "version"},
+	tools.Names()...)
 
 func isTool(name string) bool { return slices.Contains(tools.Names(), name) }
 
@@ -71,6 +72,8 @@ func run(o Options, args, env []string, stdout, stderr io.Writer) int {
 		command, rest = in.command[0], in.command[1:]
 	}
 	switch {
+	case in.help && command == "create-cluster":
+		return help(o.Commands, in.command, stdout, stderr)
 	case in.help:
 		writeHelp(stdout)
 		return cmdline.ExitOK
@@ -83,14 +86,14 @@ func run(o Options, args, env []string, stdout, stderr io.Writer) int {
 	case in.version || command == "version":
 		fmt.Fprintln(stdout, versionText())
 		return cmdline.ExitOK
-	case command != "" && command != "config" && command != "replace-node":
+	case command != "" && !slices.Contains(subcommands, command):
 		near := cmdline.Nearest(command, subcommands)
 		return badUsage(stderr, fmt.Sprintf("unknown command %q%s", command, cmdline.DidYouMean(near)))
 	case command != "" && in.temporary:
 		return badUsage(stderr, fmt.Sprintf("--temporary runs a server for tests, and can't be used with %s", command))
 	}
 	maintainHugePages := hugepages.Prepare()
-	if command != "config" {
+	if command != "config" || in.check {
 		if err := leaveRoot(in, env); err != nil {
 			fmt.Fprintln(stderr, err)
 			return cmdline.ExitError
@@ -98,15 +101,16 @@ func run(o Options, args, env []string, stdout, stderr io.Writer) int {
 	}
 	c, problems := load(in, env)
 	if len(problems) > 0 {
-		out := newLogQueue(stderr, missingLines(new(config))) // a server that can't start must not wait for a reader, either
-		defer out.close()
-		for _, p := range problems {
-			fmt.Fprintln(out, p)
-		}
+		reportProblems(problems, stderr)
 		return cmdline.ExitError
 	}
-	if command == "config" {
+	switch {
+	case in.check:
+		return checkConfig(c, stdout, stderr)
+	case command == "config":
 		return showConfig(c, in.file != "", stdout, stderr)
+	case command == "create-cluster":
+		return createCluster(c, in, os.Stdin, stdout, stderr)
 	}
 	if command == "replace-node" {
 		if c.Node.Count == 1 {
@@ -116,6 +120,7 @@ func run(o Options, args, env []string, stdout, stderr io.Writer) int {
 		c.Replaces = true
 	}
 	c.Commands = o.Commands
+	c.ToJournal = isJournal(stderr)
 	out := newLogQueue(crashWithoutWaiting(stderr), missingLines(c))
 	defer out.close()
 	log := newLogger(c, out)
@@ -129,6 +134,16 @@ func run(o Options, args, env []string, stdout, stderr io.Writer) int {
 		return serveTemporary(c, log, realDependencies(), os.Stdin, stdout)
 	}
 	return serve(c, log, realDependencies())
+}
+
+// reportProblems prints what is wrong with the settings.
+func reportProblems(problems []problem, stderr io.Writer) {
+	c := &config{ToJournal: isJournal(stderr)}
+	queue := newLogQueue(stderr, missingLines(c)) // a server that can't start must not wait for a reader, either
+	defer queue.close()
+	for _, p := range problems {
+		fmt.Fprintln(c.withPriorities(queue), p)
+	}
 }
 
 // load reads the settings from all sources and reports the problems in all of them.

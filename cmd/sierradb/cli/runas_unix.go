@@ -24,7 +24,7 @@ func leaveRoot(in *invocation, env []string) error {
 	if c.RunAs == 0 || os.Geteuid() != 0 {
 		return nil
 	}
-	if valid && !in.temporary {
+	if valid && !in.temporary && !in.check {
 		// Some file systems refuse this and let the user write all the same. On others, opening the database fails, and
 		// says what to type.
 		_ = giveIfEmpty(filepath.Clean(c.Dir), c.RunAs)

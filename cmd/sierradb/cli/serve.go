@@ -15,13 +15,11 @@ import (
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/datadir"
-	"sierradb/core"
 	"sierradb/core/access"
 	"sierradb/core/event"
 	"sierradb/node"
 	"sierradb/node/tcp"
 	"sierradb/node/web"
-	"sierradb/vfs"
 )
 
 // drainMax is how long clients may take to read their last replies after the first signal. It
@@ -51,11 +49,12 @@ type server interface {
 type dependencies struct {
 	open    func(ctx context.Context, dir string, o node.Options) (database, error)
 	accept  func(ln net.Listener, o tcp.Options, k *credentials, m *web.Metrics) server
-	signals func() <-chan os.Signal // begins to take requests to stop
-	now     func() time.Time        // called when a signal arrives
-	files   uint64                  // limit on open files; 0: unknown
-	memory  int64                   // of the machine or its cgroup, in bytes; 0: unknown
-	drain   time.Duration           // see drainMax
+	signals func() <-chan os.Signal  // begins to take requests to stop
+	now     func() time.Time         // called when a signal arrives
+	files   uint64                   // limit on open files; 0: unknown
+	memory  int64                    // of the machine or its cgroup, in bytes; 0: unknown
+	drain   time.Duration            // see drainMax
+	notify  func(state string) error // tells systemd; nil if that does not listen
 }
 
 // realDependencies returns the dependencies of the real program. It also keeps SIGPIPE from ending the process when
@@ -80,6 +79,7 @@ func realDependencies() dependencies {
 		files:  openFilesMax(),
 		memory: machineMemory(),
 		drain:  drainMax,
+		notify: systemdNotifier(),
 	}
 }
 
@@ -167,13 +167,14 @@ func serve(c *config, log *slog.Logger, m dependencies) int {
 	s.warnIfOpen(k.users)
 	s.srv.Open(s.db)
 	s.logReady(time.Since(begin))
+	s.notifyReady("ready for clients")
 	for s.stopSignal == nil {
 		select {
 		case sig := <-s.signals:
 			s.handleSignal(sig)
 		case err := <-s.isCopy:
 			log.Error(err.Error())
-			return cmdline.ExitError // a graceful stop would answer clients, and write to the original's archive
+			return s.exitCodeFor(err) // a graceful stop would answer clients, and write to the original's archive
 		case <-s.db.Removed():
 			log.Info("this node was removed from its cluster, and stops: its directory is not used any more. " +
 				"If the node was named in ECLUSTER RECOVER, keep the directory: it may have events that the cluster lacks")
@@ -196,14 +197,7 @@ func (c *config) replicaLoops() int {
 // keepCounts leaves the numbers of buckets and partitions to an existing directory, as far as they are not set. Whoever
 // opens the directory reports what is wrong with it.
 func (c *config) keepCounts() {
-	if _, err := os.Stat(c.Dir); err != nil {
-		return
-	}
-	fs, err := vfs.OpenOS(c.Dir)
-	if err != nil {
-		return
-	}
-	id, _, err := core.ReadIdentity(fs)
+	_, id, err := readIdentity(c.Dir)
 	if err != nil {
 		return
 	}
@@ -248,7 +242,7 @@ func (s *serverRun) open(users *access.Users, metrics *web.Metrics) (code int, o
 		o.Meter = metrics
 		o.Archive = s.archive
 		o.Loops, o.StartLoops = s.c.replicaLoops(), s.files.loops
-		o.Connect = connectWith(s.c, metrics, s.log, s.isCopy)
+		o.Connect = s.notifyingOfWait(connectWith(s.c, metrics, s.log, s.isCopy))
 		o.ClientAddress = clientAddress(s.ln.Addr())
 		s.db, err = s.deps.open(ctx, s.c.Dir, o)
 		failed <- err
@@ -257,7 +251,7 @@ func (s *serverRun) open(users *access.Users, metrics *web.Metrics) (code int, o
 		select {
 		case err := <-s.isCopy:
 			s.log.Error(err.Error())
-			return cmdline.ExitError, false
+			return s.exitCodeFor(err), false
 		case err := <-failed:
 			if s.stopSignal != nil && errors.Is(err, context.Canceled) {
 				s.log.Info("stopped before the other nodes were there")
@@ -265,7 +259,7 @@ func (s *serverRun) open(users *access.Users, metrics *web.Metrics) (code int, o
 			}
 			if err != nil {
 				s.log.Error(err.Error() + datadir.AccessAdvice(s.c.Dir, err))
-				return cmdline.ExitError, false
+				return s.exitCodeFor(err), false
 			}
 			s.logOpened()
 			return cmdline.ExitOK, true
@@ -365,6 +359,7 @@ func (s *serverRun) connectionLimit() int {
 
 // stop shuts the server down gracefully, or at once if another signal arrives.
 func (s *serverRun) stop() int {
+	s.notifyStopping()
 	ctx, cancel := context.WithTimeout(context.Background(), s.deps.drain)
 	defer cancel()
 	closed := make(chan error, 1)

@@ -45,6 +45,7 @@ func refuseLasting(entries []entry) (problems []problem) {
 func serveTemporary(c *config, log *slog.Logger, m dependencies, stdin io.Reader, stdout io.Writer) (code int) {
 	signals := withEndOf(stdin, m.signals()) // from here on no signal can leave the directory behind
 	m.signals = func() <-chan os.Signal { return signals }
+	m.notify = nil // the socket is that of a service which runs tests
 	accept := m.accept
 	m.accept = func(ln net.Listener, o tcp.Options, k *credentials, metrics *web.Metrics) server {
 		return announcingServer{accept(ln, o, k, metrics), ln.Addr(), stdout}

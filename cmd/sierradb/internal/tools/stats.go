@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/pflag"
+
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
@@ -17,7 +19,7 @@ which are the longest, and which categories take the most bytes. A server may
 be using the database. Nothing is changed.
 
 Usage:
-  sierradb stats --dir DIR
+  sierradb stats --dir DIR [--ends]
 `,
 	notes: `
 Trimmed events are not counted, nor are streams whose events are all trimmed. On
@@ -28,13 +30,25 @@ ids, names, tags, metadata and payloads before compression, including deleted
 ones that compaction has yet to remove. In a large store they are estimated from
 the last segment of each bucket and about 32 others.
 
+With --ends, stats prints only one line of JSON, which says where the logs of a
+stopped node end. With these lines of all old nodes, 'sierradb create-cluster'
+proves that a restored database has all their events.
+
 To list the streams of a running server, use ESTREAMS.
 `,
 	newRun: func(c *toolCall) toolRun { return &statsCall{dirCall: dirCall{toolCall: c}} },
 }
 
 // statsCall is one run of stats.
-type statsCall struct{ dirCall }
+type statsCall struct {
+	dirCall
+	ends bool
+}
+
+func (c *statsCall) defineFlags(fs *pflag.FlagSet) {
+	c.dirCall.defineFlags(fs)
+	fs.BoolVar(&c.ends, "ends", false, "print where the logs end, for create-cluster")
+}
 
 // measured is the result of stats as JSON.
 type measured struct {
@@ -72,6 +86,9 @@ func (c *statsCall) run() (int, error) {
 	fs, id, err := c.openStore(c.dir)
 	if err != nil {
 		return 0, err
+	}
+	if c.ends {
+		return c.printEnds(fs, id)
 	}
 	r := measured{Buckets: id.Buckets, Longest: []measuredStream{}}
 	if r.Bytes, err = inspect.StoredSize(fs, id); err != nil {

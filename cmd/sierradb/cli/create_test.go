@@ -1,0 +1,118 @@
+package cli
+
+import (
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/core/event"
+	"sierradb/internal/porttest"
+	"sierradb/node"
+)
+
+// wantRun runs the program, and wants an exit code and a text in its output.
+func wantRun(t *testing.T, code int, text string, args ...string) result {
+	t.Helper()
+	got := runWith(nil, args...)
+	if got.code != code || !strings.Contains(got.stdout+got.stderr, text) {
+		t.Fatalf("%v: want exit code %d and %q, got %+v", args, code, text, got)
+	}
+	return got
+}
+
+// inCluster moves the test to a directory with the settings of a node whose cluster does not run.
+func inCluster(t *testing.T) {
+	t.Helper()
+	at(t, "secret", strings.Repeat("secret", 4), "sierradb.toml", `
+		dir = "data"
+		network.client_address = "127.0.0.1:0"
+		cluster.secret_file = "secret"
+		cluster.join = "`+porttest.Closed(t)+`"
+	`)
+}
+
+// appendTo appends events to a single server.
+func appendTo(t *testing.T, dir string, events int) {
+	t.Helper()
+	db, err := node.Open(dir, node.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	for range events {
+		one := event.Transaction{Events: []event.NewEvent{{Stream: "s", Name: "E"}}}
+		if _, err := db.Append(t.Context(), one); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestCreateCluster_Twice(t *testing.T) {
+	inCluster(t)
+	os.Mkdir("offsite", 0o700)
+	create := []string{"create-cluster", "--set", "backup.to=offsite"}
+	if got := wantRun(t, cmdline.ExitOK, "is node 0 of a new cluster", create...); got.stderr != "" || isLoner("data") {
+		t.Errorf("the directory is that of a single server: %t; %+v", isLoner("data"), got)
+	}
+	wantRun(t, cmdline.ExitOK, "nothing is changed", create...)
+	wantRun(t, cmdline.ExitError, "archive of another store", append(create, "--dir", "other")...)
+	wantRun(t, cmdline.ExitError, "bucket.count", append(create, "--set", "bucket.count=8")...)
+	if _, err := os.Stat("other"); err == nil {
+		t.Error("a refusal has left a directory")
+	}
+}
+
+func TestCreateCluster_AfterAnInterruption(t *testing.T) {
+	inCluster(t)
+	appendTo(t, "data", 0)
+	wantRun(t, cmdline.ExitOK, "is node 0 of a new cluster", "create-cluster")
+}
+
+func TestCreateCluster_Refuses(t *testing.T) {
+	inCluster(t)
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	for text, args := range map[string][]string{
+		"stop it first":    {"--client-address", taken.Addr().String()},
+		"offsite":          {"--set", "backup.to=offsite"},
+		"restore it first": {"--accept-loss"},
+		"existing = true":  {"--set", "existing=true"},
+		"secret_file":      {"--secret-file", "missing"},
+	} {
+		wantRun(t, cmdline.ExitError, text, append([]string{"create-cluster"}, args...)...)
+	}
+	wantRun(t, cmdline.ExitUsage, "node.count", "create-cluster", "--node-count", "3")
+	wantRun(t, cmdline.ExitUsage, "--ends is empty", "create-cluster", "--ends", "")
+	wantRun(t, cmdline.ExitUsage, "a flag of 'sierradb create-cluster'", "--accept-loss")
+	os.Remove("sierradb.toml")
+	wantRun(t, cmdline.ExitUsage, "needs the settings", "create-cluster", "--dir", "data")
+	if _, err := os.Stat("data"); err == nil {
+		t.Error("a refusal has left a directory")
+	}
+}
+
+func TestCreateCluster_GuardsARestore(t *testing.T) {
+	inCluster(t)
+	appendTo(t, "old", 2)
+	wantRun(t, cmdline.ExitOK, "", "restore", "old", "behind")
+	appendTo(t, "old", 3)
+	ends := wantRun(t, cmdline.ExitOK, "next_sequences", "stats", "--ends", "--dir", "old").stdout
+	save(t, "ends", "\ufeff"+ends)
+
+	behind := []string{"create-cluster", "--dir", "behind"}
+	wantRun(t, cmdline.ExitError, "--ends FILE", behind...)
+	wantRun(t, cmdline.ExitError, "lacks 3 events", slices.Concat(behind, []string{"--ends", "ends"})...)
+	wantRun(t, cmdline.ExitError, "run 'sierradb create-cluster'", "config", "--check", "--dir", "behind")
+	wantRun(t, cmdline.ExitOK, "lacks 3 events", slices.Concat(behind, []string{"--ends", "ends", "--accept-loss"})...)
+
+	for _, buckets := range []string{"4", "8", "3"} { // a plain restore, a split, and neither
+		wantRun(t, cmdline.ExitOK, "", "restore", "--set", "bucket.count="+buckets, "old", buckets)
+		wantRun(t, cmdline.ExitOK, "is node 0", "create-cluster", "--dir", buckets, "--ends", "ends")
+	}
+}

@@ -1,0 +1,87 @@
+package ends
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/core/event"
+	"sierradb/core/placement"
+	"sierradb/internal/base/split"
+)
+
+// Compare returns an error unless the ends of the old nodes prove that the restored directory has all their events.
+func Compare(restored Directory, old []Directory) error {
+	// A restore to a number of buckets that is no split draws an unrelated cluster id.
+	isRelated := split.SameStore(restored.Cluster, old[0].Cluster) || restored.Buckets != old[0].Buckets
+	if !isRelated || restored.Partitions != old[0].Partitions {
+		return fmt.Errorf("the ends are of cluster %s, from which this database was not restored", old[0].Cluster)
+	}
+	want, err := nextSequences(old)
+	if err != nil {
+		return err
+	}
+	has := make(map[event.PartitionID]event.Sequence)
+	for _, r := range restored.Replicas {
+		maps.Copy(has, r.Next)
+	}
+	if missing := excess(want, has); missing > 0 {
+		return fmt.Errorf("the database lacks %s of the old nodes. Start the old cluster without its writers, wait "+
+			"until 'sierradb status' shows a later point of the archive, and repeat the restore into an empty directory; "+
+			"or restore from the old directories", cmdline.Plural(missing, "event"))
+	}
+	if surplus := excess(has, want); surplus > 0 {
+		return errors.New("the database has " + cmdline.Plural(surplus, "event") + " that the ends don't show, so they " +
+			"are outdated or of other directories: stop all old nodes, and print the ends of each again")
+	}
+	return nil
+}
+
+// excess returns how many events a has beyond those of b.
+func excess(a, b map[event.PartitionID]event.Sequence) (events uint64) {
+	for p, next := range a {
+		events += uint64(next - min(next, b[p]))
+	}
+	return events
+}
+
+// nextSequences returns the sequences of the best log of each bucket, or an error if a better log may be missing.
+func nextSequences(old []Directory) (map[event.PartitionID]event.Sequence, error) {
+	best := make([]Replica, old[0].Buckets)
+	present := make([][]uint32, len(best)) // by bucket: the nodes that have reported a replica
+	for _, d := range old {
+		for _, r := range d.Replicas {
+			b := &best[r.Bucket]
+			if cmp.Or(cmp.Compare(r.Term, b.Term), cmp.Compare(r.Index, b.Index)) >= 0 {
+				*b = r
+			}
+			present[r.Bucket] = append(present[r.Bucket], d.Node)
+		}
+	}
+	next := make(map[event.PartitionID]event.Sequence)
+	for b, r := range best {
+		if len(present[b]) == 0 {
+			return nil, fmt.Errorf("the ends show no replica of bucket %d: add those of the other old nodes", b)
+		}
+		for _, voters := range r.Voters {
+			if absent := absentVoters(voters, present[b]); 2*len(absent) >= len(voters) {
+				return nil, fmt.Errorf("the ends show no majority of the %d voters of bucket %d, so the others may have "+
+					"later events: add the ends of node %s", len(voters), b, placement.List(absent))
+			}
+		}
+		maps.Copy(next, r.Next)
+	}
+	return next, nil
+}
+
+func absentVoters(voters, present []uint32) (absent []int) {
+	for _, node := range voters {
+		if !slices.Contains(present, node) {
+			absent = append(absent, int(node))
+		}
+	}
+	return absent
+}

@@ -1,0 +1,10 @@
+package archive
+
+import "github.com/google/uuid"
+
+// CheckTarget returns an error if a target can't be listed, or if it has archives only of other stores than that of a
+// cluster. With [uuid.Nil], any archive is that of another store.
+func CheckTarget(store Store, cluster uuid.UUID) error {
+	_, err := otherDirectories(store, &Options{Cluster: cluster}, "")
+	return err
+}
