@@ -37,7 +37,10 @@ func (l *slowLink) start(t *testing.T, server string, next proxytest.Faults) str
 			<-t.Context().Done()
 		}
 		if l.isSlow.Load() {
-			time.Sleep(time.Duration(size) * time.Second / bytesPerSecond)
+			select {
+			case <-time.After(time.Duration(size) * time.Second / bytesPerSecond): // the time on the wire
+			case <-t.Context().Done():
+			}
 		}
 		return next(conn, data, isRequest)
 	})
