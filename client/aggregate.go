@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math"
 	"reflect"
 )
 
@@ -13,17 +15,28 @@ type Aggregate[S any] struct {
 	// a map or a slice, or are the same pointer.
 	Initial func() S
 	// Evolve returns the state after one more event, and may change the state that it gets. It gets no erased event.
+	// For event types, it is the method Evolve of an [Evolver].
 	Evolve func(state S, e Event) (S, error)
 	// Snapshots, unless it is zero, spares a load the events before the last snapshot.
 	Snapshots Snapshots
 	// AllowDeleted passes over trimmed and erased events, in place of returning [ErrIncompleteHistory].
 	AllowDeleted bool
+
+	at *uint64 // nil: the stream's last version
+}
+
+// At returns the aggregate at one version, such as that of an ETag. [Load] returns the state at that version, or
+// [ErrNotFound] if the stream has not reached it. [DecideAggregate] returns a [*VersionError] unless the stream is at
+// it, or an earlier transaction of its [Once] stands.
+func (a Aggregate[S]) At(version uint64) Aggregate[S] {
+	a.at = &version
+	return a
 }
 
 // Loaded is the state of a stream.
 type Loaded[S any] struct {
 	State   S
-	Version uint64 // of the stream's last event, even if that is deleted
+	Version uint64 // of the stream's last event, even if that is deleted, or that of [Aggregate.At]
 	Found   bool   // false if the stream never had an event
 }
 
@@ -43,6 +56,9 @@ func Load[S any](ctx context.Context, c *Client, stream StreamID, a Aggregate[S]
 	state, next, err := a.load(ctx, c.strictByDefault(), stream, false)
 	if err != nil {
 		return Loaded[S]{}, err
+	}
+	if !a.endsBefore(next) {
+		return Loaded[S]{}, &Error{Code: "NOTFOUND", Text: fmt.Sprintf("the stream %q has no version %d", stream.ID, *a.at)}
 	}
 	return Loaded[S]{State: state, Version: max(next, 1) - 1, Found: next > 0}, nil
 }
@@ -64,33 +80,64 @@ func DecideAggregate[S any](
 	c, once := w.writer()
 	ctx, span := c.startCall(ctx, "decide", stream.ID)
 	defer span.end(&err)
-	load := func() (S, uint64, error) { return a.load(ctx, c, stream, true) }
+	load := func() (S, uint64, error) {
+		state, next, err := a.load(ctx, c, stream, true)
+		if err == nil && !a.endsBefore(next) {
+			err = versionError(next, *a.at)
+		}
+		return state, next, err
+	}
 	run := func(ctx context.Context, decide decider[S]) (Outcome, error) {
 		return outcomeOf(decideStreamOn(ctx, c, stream, load, decide))
 	}
 	if once == nil {
 		return run(ctx, decide)
 	}
-	return decideOnce(ctx, once, stream.scope(), decide, run)
+	in := stream.scope()
+	in.isAtVersion = a.at != nil
+	return decideOnce(ctx, once, in, decide, run)
+}
+
+// endsBefore reports whether the events before a version are those that the aggregate wants.
+func (a *Aggregate[S]) endsBefore(next uint64) bool {
+	return a.at == nil || next > 0 && next-1 == *a.at
+}
+
+// versionError returns the error of a node for a stream whose next event has another version than expected.
+func versionError(next, expected uint64) error {
+	current := "empty"
+	if next > 0 {
+		current = fmt.Sprint(next - 1)
+	}
+	return parseError(fmt.Sprintf("WRONGVER current stream version is %s but expected %d", current, expected))
 }
 
 // load returns the state, and the version of the stream's next event. A decision saves its snapshot here, before the
 // program's function can change the state.
-func (a *Aggregate[S]) load(ctx context.Context, c *Client, s StreamID, saves bool) (state S, next uint64, err error) {
+func (a *Aggregate[S]) load(ctx context.Context, c *Client, s StreamID, decides bool) (state S, next uint64, _ error) {
 	if err := a.check(); err != nil {
 		return state, 0, err
 	}
 	var stored lastSnapshot[S]
+	var err error
 	if a.Snapshots != (Snapshots{}) {
+		a.checkRevision(c, s)
 		if stored, err = readSnapshot[S](ctx, c, s, a.revision()); err != nil {
 			return state, 0, err
 		}
 	}
-	f, err := a.fold(ctx, c, s, stored.snapshot)
-	if errors.Is(err, errAnchorGone) {
-		f, err = a.fold(ctx, c, s, snapshot[S]{})
+	until := uint64(math.MaxUint64)
+	if a.at != nil && !decides { // a decision must see whether the stream has moved on
+		until = *a.at
 	}
-	if err == nil && saves && stored.isRead && f.last != nil && f.count >= a.Snapshots.Every {
+	if stored.last != nil && stored.last.version > until {
+		stored.snapshot = snapshot[S]{}
+	}
+	f, err := a.fold(ctx, c, s, stored.snapshot, until)
+	if errors.Is(err, errAnchorGone) {
+		f, err = a.fold(ctx, c, s, snapshot[S]{}, until)
+	}
+	if err == nil && decides && stored.isRead && f.last != nil && f.count >= a.Snapshots.Every {
 		f.write(ctx, c, s, a.revision(), &stored)
 	}
 	return f.state, f.next, err
@@ -105,6 +152,22 @@ func (a *Aggregate[S]) revision() string {
 	return a.Snapshots.Revision
 }
 
+// A streamRevision names the snapshots that one aggregate may use.
+type streamRevision struct {
+	stream   StreamID
+	revision string
+}
+
+// checkRevision warns if another aggregate has lately used the same snapshots.
+func (a *Aggregate[S]) checkRevision(c *Client, s StreamID) {
+	identity := reflect.TypeFor[S]().String() + " " + evolveIdentity(a.Evolve)
+	if c.revisions.first(streamRevision{s, a.revision()}, identity) != identity {
+		c.warn(fmt.Sprintf("two aggregates of one stream have the same revision, so each may begin with the state of the "+
+			"other; in place of %q for %q, give each a new revision with its own name, such as \"balance-1\"",
+			a.Snapshots.Revision, s.ID))
+	}
+}
+
 // folded is a state after count more events. It has no last event if that is erased: no load would accept it.
 type folded[S any] struct {
 	snapshot[S]
@@ -112,13 +175,15 @@ type folded[S any] struct {
 	next  uint64 // the version of the stream's next event
 }
 
-func (a *Aggregate[S]) fold(ctx context.Context, c *Client, s StreamID, from snapshot[S]) (f folded[S], err error) {
+func (a *Aggregate[S]) fold(
+	ctx context.Context, c *Client, s StreamID, from snapshot[S], until uint64,
+) (f folded[S], err error) {
 	f.state = from.state
 	if from.last == nil {
 		f.state = a.initial()
 	}
 	var last Event
-	f.next, err = c.visitHistory(ctx, s, from.last, historyVisitor{
+	f.next, err = c.visitHistory(ctx, s, from.last, until, historyVisitor{
 		onEvent: func(e Event) (err error) {
 			f.count++
 			last = e

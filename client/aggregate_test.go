@@ -2,6 +2,8 @@ package client_test
 
 import (
 	"errors"
+	"log/slog"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -153,5 +155,49 @@ func TestDecideAggregate_SnapshotSplitsNoObject(t *testing.T) {
 	f(true, func(s *state) {
 		s.Ring = new(ring)
 		s.Ring.next = s.Ring
+	})
+}
+
+func TestLoad_WarnsOfTwoAggregatesWithOneRevision(t *testing.T) {
+	addr := serve(t).addr
+	f := func(want int, evolves ...func(int, client.Event) (int, error)) {
+		t.Helper()
+		var log strings.Builder
+		db, err := client.New(client.Options{Addr: addr, Strict: true, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		noError(t, err)
+		defer db.Close()
+		for _, evolve := range slices.Repeat(evolves, 2) {
+			a := client.Aggregate[int]{Evolve: evolve, Snapshots: everyEvent}
+			_, err := client.Load(within(t), db, client.StreamID{ID: "a"}, a)
+			noError(t, err)
+		}
+		if got := strings.Count(log.String(), "the same revision"); got != want {
+			t.Errorf("got %d warnings, want %d: %s", got, want, &log)
+		}
+	}
+	counting := func() func(int, client.Event) (int, error) {
+		return func(count int, _ client.Event) (int, error) { return count + 1, nil }
+	}
+	typed := func(evolve func(int, client.Typed[payment]) int) func(int, client.Event) (int, error) {
+		return client.NewEvolver(client.Evolve(paid, evolve)).Evolve
+	}
+	f(1, unchanged[int], counting())
+	f(1, typed(plusCents), typed(plusOne))
+	f(0, counting(), counting())
+	f(0, typed(plusCents), client.NewEvolver(client.Evolve(paid, plusCents)).Evolve)
+}
+
+func TestLoad_AtAVersionReadsNoLaterPage(t *testing.T) {
+	testModel(t, func(t *modelTest) {
+		for range 3 {
+			t.append("a", "N", 1000)
+		}
+		counter := client.Aggregate[int]{Evolve: func(n int, _ client.Event) (int, error) { return n + 1, nil }}
+		loaded, err := client.Load(t.Context(), t.db, client.StreamID{ID: "a"}, counter.At(9))
+		if reads := t.sent.count("EREAD"); err != nil || loaded.State != 10 || reads != 1 {
+			t.Errorf("Load() = %+v, %v after %d reads", loaded, err, reads)
+		}
+		_, err = client.Load(t.Context(), t.db, client.StreamID{ID: "a"}, counter.At(math.MaxUint64))
+		t.wantError(err, client.ErrNotFound, "has no version")
 	})
 }

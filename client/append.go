@@ -12,10 +12,11 @@ import (
 
 	"github.com/google/uuid"
 
+	"sierradb/client/internal/jsondata"
 	"sierradb/core/route"
 )
 
-// NewEvent is an event to append.
+// NewEvent is an event to append. [EventType.New] makes one of typed data.
 type NewEvent struct {
 	Stream string // 1 to 255 bytes of UTF-8 without NUL
 	Name   string // 1 to 255 bytes of UTF-8 without NUL
@@ -31,6 +32,26 @@ type NewEvent struct {
 	Payload  []byte
 	Metadata []byte
 	Tags     []string // what a [Query] finds the event by: up to 32, each 1 to 255 bytes of UTF-8 without NUL
+	// Schema, unless it is zero, replaces the field schema of the Metadata, which must then be a JSON object or empty.
+	// Schema 1 is stored without that field, so it allows any metadata.
+	Schema int
+
+	err error // of EventType.New
+}
+
+// Err returns the error with which an append would refuse the event's data or its Schema, or nil.
+func (e NewEvent) Err() error {
+	_, err := e.storedMetadata()
+	return err
+}
+
+func (e *NewEvent) storedMetadata() ([]byte, error) {
+	metadata, ok := jsondata.WithSchema(e.Metadata, e.Schema)
+	if !ok {
+		return nil, invalidArg("the metadata of %s can't hold the schema %d: give the event a positive schema, and "+
+			"metadata that is a JSON object, or none", e.Name, e.Schema)
+	}
+	return metadata, e.err
 }
 
 // Appended describes an event that was appended.
@@ -57,7 +78,9 @@ func (c *Client) Append(ctx context.Context, e NewEvent) (Appended, error) {
 	}
 	e.ID = idOr(e.ID, key)
 	cmd := newCommand("EAPPEND", e.Stream, e.Name).key(e.PartitionKey)
-	e.options(cmd)
+	if err := e.options(cmd); err != nil {
+		return Appended{}, err
+	}
 	v, err := c.append(ctx, key, cmd, []NewEvent{e})
 	if err != nil {
 		return Appended{}, err
@@ -182,7 +205,9 @@ func addEvents(cmd *command, key uuid.UUID, events []NewEvent) ([]NewEvent, erro
 		if e.ID == uuid.Nil {
 			e.ID = idOr(e.ID, key)
 		}
-		e.options(cmd.word(e.Stream).word(e.Name))
+		if err := e.options(cmd.word(e.Stream).word(e.Name)); err != nil {
+			return nil, err
+		}
 	}
 	return events, nil
 }
@@ -227,7 +252,11 @@ func isAppendOption(word string) bool {
 }
 
 // options adds the arguments after an event's stream and name.
-func (e *NewEvent) options(cmd *command) {
+func (e *NewEvent) options(cmd *command) error {
+	metadata, err := e.storedMetadata()
+	if err != nil {
+		return err
+	}
 	cmd.word("EVENT_ID").word(e.ID.String())
 	if e.Expected != Any {
 		cmd.word("EXPECTED_VERSION").word(e.Expected.String())
@@ -238,12 +267,13 @@ func (e *NewEvent) options(cmd *command) {
 	if len(e.Payload) > 0 {
 		cmd.word("PAYLOAD").bytes(e.Payload)
 	}
-	if len(e.Metadata) > 0 {
-		cmd.word("METADATA").bytes(e.Metadata)
+	if len(metadata) > 0 {
+		cmd.word("METADATA").bytes(metadata)
 	}
 	for _, tag := range e.Tags {
 		cmd.word("TAG").word(tag)
 	}
+	return nil
 }
 
 // append sends an append. It returns an [*UnknownError] if the outcome is unknown.

@@ -3,7 +3,7 @@
 //	db, err := client.New(client.Options{Addr: "127.0.0.1:9090", Strict: true})
 //	...
 //	defer db.Close()
-//	placed, err := db.Append(ctx, client.NewEvent{Stream: "user-123", Name: "UserCreated", Payload: payload})
+//	placed, err := db.Append(ctx, UserCreated.New("user-123", User{Name: "John"}))
 //	...
 //	for ev, err := range db.Follow(ctx, client.Streams("user-123"), client.Start) {
 //		...
@@ -26,6 +26,9 @@
 //
 // # Decisions and handlers
 //
+// An [EventType] declares the name and the data of events, and aggregates, workers and read models take a [Case] for
+// each type.
+//
 // [DecideAggregate] loads the state of a stream, decides and appends. [Client.Work] handles the events of a consumer
 // group. A request or a job may come twice, so append its effects through [Client.OnceForRequest] or [Client.Once].
 //
@@ -46,6 +49,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/google/uuid"
 )
 
 // A Client talks to a node, and to another one of the same cluster if that fails.
@@ -75,8 +80,9 @@ type shared struct {
 	retries  retries
 	givenLog *slog.Logger // Options.Logger as it was given
 	warned   sync.Map     // the causes of the mistakes that were logged
-	requests recentRequests
 
+	requests      recentUses[uuid.UUID]      // the stream or the key of each transaction, by the id of its first event
+	revisions     recentUses[streamRevision] // the aggregate that uses each
 	snapshotKinds snapshotKinds
 	modelHandlers sync.Map // the handler that has last run under the name of each read model
 

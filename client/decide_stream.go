@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/google/uuid"
@@ -23,7 +24,7 @@ func (c *Client) DecideStream(
 	ctx context.Context, stream StreamID, decide func(history []Event) ([]NewEvent, error),
 ) (_ []Appended, position string, _ error) {
 	read := func() (history []Event, next uint64, err error) {
-		next, err = c.visitHistory(ctx, stream, nil, historyVisitor{
+		next, err = c.visitHistory(ctx, stream, nil, math.MaxUint64, historyVisitor{
 			onEvent: func(e Event) error {
 				history = append(history, e)
 				return nil

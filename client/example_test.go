@@ -16,6 +16,12 @@ import (
 	"sierradb/node/tcp"
 )
 
+type Seat struct {
+	Row int `json:"row"`
+}
+
+var SeatTaken = client.EventType[Seat]{Name: "SeatTaken"}
+
 func Example() {
 	addr, stop := exampleNode()
 	defer stop()
@@ -28,25 +34,31 @@ func Example() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 
-	placed, err := db.Append(ctx, client.NewEvent{
-		Stream:  "user-123",
-		Name:    "UserCreated",
-		Payload: []byte(`{"name":"john"}`),
-	})
+	placed, err := db.Append(ctx, SeatTaken.New("bus-1", Seat{Row: 7}))
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Printf("version %d in partition %d\n", placed.Version, placed.Partition)
+	fmt.Printf("version %d\n", placed.Version)
 
-	for e, err := range db.ScanStream(ctx, "user-123", client.ScanOptions{}) {
+	for e, err := range db.ScanStream(ctx, "bus-1", client.ScanOptions{}) {
 		if err != nil {
 			log.Fatal(err)
 		}
-		fmt.Println(e.Version, e.Name, string(e.Payload))
+		fmt.Println(SeatTaken.Read(e))
 	}
 	// Output:
-	// version 0 in partition 21
-	// 0 UserCreated {"name":"john"}
+	// version 0
+	// {7} <nil>
+}
+
+func ExampleUpcast() {
+	type Deposit struct{ Cents int }
+	Deposited := client.EventType[Deposit]{Name: "Deposited", Schema: 2, Upcasters: map[int]client.Upcaster[Deposit]{
+		1: client.Upcast(func(old struct{ Euros int }) Deposit { return Deposit{old.Euros * 100} }),
+	}}
+	fmt.Println(Deposited.Read(client.Event{Name: "Deposited", Payload: []byte(`{"Euros":5}`)}))
+	// Output:
+	// {500} <nil>
 }
 
 func ExampleClient_Decide() {
@@ -305,15 +317,16 @@ func ExampleDecideAggregate() {
 	defer stop()
 	request := uuid.New()
 
+	count := client.NewEvolver(client.Evolve(SeatTaken, func(n int, _ client.Typed[Seat]) int { return n + 1 }))
 	seatsTaken := client.Aggregate[int]{
-		Evolve:    func(taken int, _ client.Event) (int, error) { return taken + 1, nil },
+		Evolve:    count.Evolve,
 		Snapshots: client.Snapshots{Revision: "seats-1", Every: 100}, // optional; change the revision with Evolve
 	}
 	book := func(taken int) ([]client.NewEvent, error) {
 		if taken >= 50 {
 			return nil, errors.New("the bus is full")
 		}
-		return []client.NewEvent{{Stream: "bus-1", Name: "SeatTaken"}}, nil
+		return []client.NewEvent{SeatTaken.New("bus-1", Seat{Row: 7})}, nil
 	}
 	bus := client.StreamID{ID: "bus-1"}
 	_, err := client.DecideAggregate(ctx, db.OnceForRequest(request), bus, seatsTaken, book)
@@ -329,27 +342,25 @@ func ExampleDecideAggregate() {
 func ExampleClient_Work() {
 	db, ctx, stop := exampleClient()
 	defer stop()
-	if _, err := db.Append(ctx, client.NewEvent{Stream: "order-7", Name: "Placed"}); err != nil {
+	if _, err := db.Append(ctx, SeatTaken.New("bus-1", Seat{Row: 7})); err != nil {
 		log.Fatal(err)
 	}
 	const delay = time.Millisecond
+	ReminderDue := client.EventType[Seat]{Name: "ReminderDue"}
 
-	err := db.CreateGroup(ctx, client.Group{Name: "remind", Prefix: "order-", Events: []string{"Placed"}, After: delay})
-	if err != nil {
-		log.Fatal(err)
-	}
-	remind := func(ctx context.Context, job client.Job) error {
-		if job.IsErased() { // every handler must expect that
-			return nil
-		}
-		_, err := db.Once(job).Commit(ctx, client.NewEvent{Stream: job.Stream, Name: "ReminderDue"})
+	remind := client.NewHandler(client.On(SeatTaken, func(ctx context.Context, j client.Job, e client.Typed[Seat]) error {
+		_, err := db.Once(j).Commit(ctx, ReminderDue.New(e.Stream, e.Data))
 		return err
-	}
-	err = db.Work(ctx, client.Worker{Group: "remind", Handle: remind, UntilEnd: true})
+	}))
+	err := db.CreateGroup(ctx, client.Group{Name: "remind", Prefix: "bus-", Events: remind.Names(), After: delay})
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(db.StreamVersion(ctx, "order-7"))
+	err = db.Work(ctx, client.Worker{Group: "remind", Handle: remind.Handle, UntilEnd: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(db.StreamVersion(ctx, "bus-1"))
 	// Output:
 	// 1 true <nil>
 }

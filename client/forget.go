@@ -54,8 +54,8 @@ func (c *Client) eraseWithNotice(ctx context.Context, stream StreamID) (position
 	if err != nil {
 		return "", err
 	}
-	if _, err := c.TrimBeforeAndErase(ctx, stream, version); err != nil {
-		return "", err
+	if erased, err := c.TrimBeforeAndErase(ctx, stream, version); err != nil || !mayHaveSnapshots(stream) {
+		return erased.Position, err
 	}
 	// The snapshots are in the bucket of their stream, so this position covers both erasures.
 	last, err := c.EraseSnapshots(ctx, stream)

@@ -21,22 +21,27 @@ type historyVisitor struct {
 	onDeleted func(what string) error // gets a phrase that names what is missing; onEvent also gets an erased event
 }
 
-// visitHistory visits the events after an anchor, or all if that is nil, and returns the version of the stream's next
-// event. If the error is errAnchorGone, it has visited nothing.
-func (c *Client) visitHistory(ctx context.Context, s StreamID, after *anchor, v historyVisitor) (next uint64, _ error) {
+// visitHistory visits the events after an anchor, or all if that is nil, up to the version until. It returns the
+// version that follows them. If the error is errAnchorGone, it has visited nothing.
+func (c *Client) visitHistory(
+	ctx context.Context, s StreamID, after *anchor, until uint64, v historyVisitor,
+) (next uint64, _ error) {
 	if after != nil {
 		next = after.version
 	}
 	skipTo := func(version uint64) error {
-		if version <= next {
+		if version <= next || next > until {
 			return nil
 		}
-		next = version
+		next = min(version-1, until) + 1
 		return v.onDeleted(fmt.Sprintf("the events of the stream %q before version %d are trimmed", s.ID, version))
 	}
 	visit := func(e *Event) error {
 		err := skipTo(e.Version)
-		if err == nil && e.IsErased() {
+		if err != nil || next > until {
+			return err
+		}
+		if e.IsErased() {
 			err = v.onDeleted(fmt.Sprintf("the event with version %d of the stream %q is erased", e.Version, s.ID))
 		}
 		if err != nil {
@@ -63,7 +68,8 @@ func (c *Client) visitHistory(ctx context.Context, s StreamID, after *anchor, v 
 				return 0, err
 			}
 		}
-		if err := skipTo(page.FirstVersion); err != nil || !page.More { // no event may be left to show the gap
+		err = skipTo(page.FirstVersion) // no event may be left to show the gap
+		if err != nil || !page.More || next > until {
 			return next, err
 		}
 	}

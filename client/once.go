@@ -138,15 +138,17 @@ type scope struct {
 	target string // the stream or the key, as the program has given it
 	key    uuid.UUID
 	has    func(stream string) bool
+	// isAtVersion says that the decision needs one version, which its own earlier effect has left behind.
+	isAtVersion bool
 }
 
 func scopeOf(key string, q Query) scope {
 	id, _, _ := parseScope(key, q) // the decision reports the error
-	return scope{key, id, q.hasPrefixOf}
+	return scope{target: key, key: id, has: q.hasPrefixOf}
 }
 
 func (s StreamID) scope() scope {
-	return scope{s.ID, s.source().key, func(stream string) bool { return stream == s.ID }}
+	return scope{target: s.ID, key: s.source().key, has: func(stream string) bool { return stream == s.ID }}
 }
 
 // decideOnce has run make a decision. If that appends nothing, its own earlier effect may be why.
@@ -171,6 +173,7 @@ func decideOnce[T any](
 		case differsIn(err, "metadata") || differsIn(err, "content"):
 			return Outcome{Repeated: true}, nil
 		case errors.Is(err, ErrIDConflict) || errors.Is(err, ErrIncompleteHistory):
+		case in.isAtVersion && errors.Is(err, ErrWrongVersion):
 		case err != nil || len(outcome.Events) > 0:
 			return outcome, err
 		}

@@ -1,25 +1,21 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"sync"
-
-	"github.com/google/uuid"
 )
 
-const (
-	requestHashField  = "$requestHash"
-	recentRequestsMax = 1000
-)
+const requestHashField = "$requestHash"
 
 // WithContent returns the same transaction for a request with some content, such as its path and its body. A call then
 // fails with [ErrIDConflict] if the id was used with other content, or for another stream or key. It stores a hash in
 // the metadata, and first looks for that in all partitions.
+//
+// That hash has no key, and stays with an event that outlives [Client.Forget], where it confirms a guess of the
+// content. So if the request has personal data or a password, pass an HMAC of it.
 func (o *Once) WithContent(content []byte) *Once {
 	return &Once{c: o.c, cause: o.cause, step: o.step, content: new(string(content))}
 }
@@ -45,7 +41,7 @@ func (o *Once) checkingReuse(ctx context.Context, target string, call func() (Ou
 		}
 	}
 	if !o.cause.isJob() && (outcome.Repeated || len(outcome.Events) > 0) {
-		if first := o.c.requests.firstTarget(o.ID(), target); first != target {
+		if first := o.c.requests.first(o.ID(), target); first != target {
 			o.c.warn(fmt.Sprintf("one request id is used for two streams or keys, so a transaction can be lost or stored "+
 				"twice; give %q and %q a Step each", first, target))
 		}
@@ -66,21 +62,4 @@ func (o *Once) checkContent(ctx context.Context, target string) error {
 			"stream or key: give each request an id of its own, and each of its transactions a Step"}
 	}
 	return nil
-}
-
-// recentRequests has the streams or keys of the last transactions of requests, by the ids of their first events.
-type recentRequests struct {
-	mu      sync.Mutex
-	targets map[uuid.UUID]string
-}
-
-func (r *recentRequests) firstTarget(id uuid.UUID, target string) string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	first := cmp.Or(r.targets[id], target)
-	if r.targets == nil || len(r.targets) == recentRequestsMax {
-		r.targets = make(map[uuid.UUID]string)
-	}
-	r.targets[id] = first
-	return first
 }

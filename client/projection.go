@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"fmt"
-	"reflect"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 // A Projection says which events a [ReadModel] gets, and what it makes of them. The handlers run in a transaction,
 // which they must neither commit nor roll back. Their events share memory, as those of [Client.Pages] do.
+// [NewProjection] makes one of cases for event types.
 type Projection[Tx any] struct {
 	// Query selects the events. Snapshots are left out, unless a prefix begins with "snapshot-".
 	Query Query
@@ -27,13 +27,13 @@ type Projection[Tx any] struct {
 	// NoCreateTable leaves the table sierradb_checkpoints to the application's migrations. A run then can't take a
 	// dropped table for a new read model, and apply all events again.
 	NoCreateTable bool
+
+	cases string // the identity of those of NewProjection, whose results all have the same Apply
 }
 
-func (p *Projection[Tx]) handler() uintptr {
-	if p.Apply != nil {
-		return reflect.ValueOf(p.Apply).Pointer()
-	}
-	return reflect.ValueOf(p.ApplyBatch).Pointer()
+// handler returns a text that tells the handlers of two projections apart.
+func (p *Projection[Tx]) handler() string {
+	return codeIdentity(p.Apply) + codeIdentity(p.ApplyBatch) + p.cases
 }
 
 // filter returns the query for the node. A checkpoint is valid with one filter only, so the filter has the notice even

@@ -11,7 +11,7 @@ import (
 var (
 	// ErrStuck is returned by [ReadModel.CatchUp] when a handler keeps failing. It also wraps the handler's error.
 	ErrStuck error = &Error{Code: "STUCK"}
-	// ErrBehind is returned by [ReadModel.Wait] when its context ends first. It also wraps the context's error.
+	// ErrBehind is returned by [ReadModel.Wait] when its time ends first. It also wraps the context's error.
 	ErrBehind error = &Error{Code: "BEHIND"}
 	// ErrInconsistent is returned once a handler has ended its transaction. The read model needs a rebuild.
 	ErrInconsistent error = &Error{Code: "INCONSISTENT"}
@@ -24,10 +24,12 @@ var (
 type ReadModel struct {
 	c       *Client
 	name    string
+	query   Query // as the program has given it
+	filter  Query // the query with the notices
 	what    Selection
 	selects func(*Event) bool
 	apply   func(ctx context.Context, c *Client, tx any, events []Event) (last *Event, err error)
-	handler uintptr // the address of its code
+	handler string // the identity of its code
 
 	row         atomic.Pointer[checkpointRow] // as the last run has resolved it
 	failure     atomic.Pointer[string]        // of the last try in this process
@@ -52,7 +54,10 @@ func NewReadModel[Tx any](c *Client, name string, in Database[Tx], p Projection[
 	if err := what.check(c); err != nil {
 		return nil, err
 	}
-	m := &ReadModel{c: c, name: name, what: what, selects: p.selects, apply: p.apply, handler: p.handler()}
+	m := &ReadModel{
+		c: c, name: name, query: p.Query, filter: p.filter(), what: what, selects: p.selects, apply: p.apply,
+		handler: p.handler(),
+	}
 	m.row.Store(&checkpointRow{
 		db: in.db, name: name, idleTimeout: idle, creates: !p.NoCreateTable, table: checkpointsTable,
 	})
@@ -95,7 +100,11 @@ func (m *ReadModel) Lag(ctx context.Context) (time.Duration, error) {
 
 // position returns the checkpoint, or [Start] if its row or its table is missing.
 func (m *ReadModel) position(ctx context.Context) (string, error) {
+	began := time.Now()
 	stored, err := m.row.Load().read(ctx)
+	if err != nil && ctx.Err() != nil && time.Since(began) >= longestPoll {
+		err = fmt.Errorf("%w: %w", errDatabaseLate, err)
+	}
 	return stored.position, err
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 )
 
 const (
@@ -63,6 +64,9 @@ func (r *modelRunner) takeTurn(ctx context.Context) error {
 	}
 	if err == nil || errors.Is(err, errCaughtUp) {
 		return err
+	}
+	if isOfOtherFilter(err) && !errors.Is(err, ErrStuck) {
+		err = r.errChangedFilter(ctx, r.at)
 	}
 	return r.backOff(ctx, err)
 }
@@ -236,7 +240,8 @@ func (r *modelRunner) backOff(ctx context.Context, err error) error {
 	}
 	text, _, _ := strings.Cut(err.Error(), "\n") // without the stack of a panic
 	before := r.failure.Swap(&text)
-	isNews := before == nil || *before != text || r.failures%30 == 0
+	isNews := before == nil || withoutDigits(*before) != withoutDigits(text)
+	isReminder := r.failures%30 == 0
 	r.failures++
 	if r.failures == triesUntilEnd && r.checkpoint != nil { // a model that stays stuck completes no batch
 		r.checkpoint.writes.report(r.c.log(), r.name)
@@ -246,8 +251,15 @@ func (r *modelRunner) backOff(ctx context.Context, err error) error {
 	}
 	if isNews {
 		r.c.log().Warn("a read model will try again", "name", r.name, "error", err)
+	} else if isReminder {
+		r.c.log().Warn("a read model will try again", "name", r.name, "error", text)
 	}
 	return r.c.wait(ctx, min(50*time.Millisecond<<min(r.failures, 6), 2*time.Second))
+}
+
+// withoutDigits removes what differs between the errors of one outage, such as ports and times.
+func withoutDigits(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
 }
 
 func startOfTransaction(events []Event, i int) int {

@@ -249,3 +249,28 @@ func TestReadModel_DroppedTable(t *testing.T) {
 		t.wantLogged("starts from the first event", 2)
 	})
 }
+
+func TestReadModel_LogsAnOutageOnce(t *testing.T) {
+	testModel(t, func(t *modelTest) {
+		port := 50_000
+		t.tables.After = func(string) error {
+			port++
+			return fmt.Errorf("read tcp 127.0.0.1:%d: connection reset", port)
+		}
+		t.append("a", "Paid", 1)
+		t.wantError(t.define(sqlProjection{}).Run(t.limited()), context.DeadlineExceeded, "")
+		t.wantLogged("will try again", 1)
+	})
+}
+
+func TestReadModel_LogsTheStackOfAPanicOnce(t *testing.T) {
+	testModel(t, func(t *modelTest) {
+		t.append("a", "Paid", 1)
+		model := t.define(sqlProjection{Apply: func(context.Context, *sql.Tx, client.Event) error { panic("always") }})
+		ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
+		defer cancel()
+		t.wantError(model.Run(ctx), context.DeadlineExceeded, "")
+		t.wantLogged("panic: always", 2)
+		t.wantLogged("runtime/debug.Stack", 1)
+	})
+}

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -12,31 +13,49 @@ const (
 	longestPoll = 200 * time.Millisecond
 	// A probe holds up other calls for so long at most, since its connection may be dead.
 	longestShare = time.Second
+	// waitTimeout ends a wait without a deadline if the checkpoint stands still.
+	waitTimeout = 10 * time.Second
 )
 
+var errDatabaseLate = errors.New("its database has not answered in time")
+
 // Wait returns once the tables have each selected event that was acknowledged before this call, whichever process
-// applies it. Concurrent calls share their reads of the buckets. Give ctx a deadline.
-func (m *ReadModel) Wait(ctx context.Context) error {
-	b, err := m.measureShared(ctx)
-	if err == nil {
-		err = b.await(ctx)
-	}
-	return m.behind(ctx, b.first, err)
-}
+// applies it. Concurrent calls share their reads of the buckets. Unless ctx has a deadline, Wait returns [ErrBehind]
+// when the read model has made no progress for 10 s.
+//
+// Wait and the runner each need a connection to the database. So if requests wait inside their own transactions, give
+// the read model a small pool of its own.
+func (m *ReadModel) Wait(ctx context.Context) error { return m.waitFor(ctx, m.measureShared) }
 
 // WaitStream is [ReadModel.Wait] for the events of one stream's partition, and asks only the bucket of that. If the
 // stream does not exist, as with a wrong partition key, it waits for all events.
 func (m *ReadModel) WaitStream(ctx context.Context, stream StreamID) error {
-	_, exists, err := m.c.KeyedStreamVersion(ctx, stream.ID, stream.PartitionKey)
-	if err != nil && codeOf(err) != "WRONGKEY" {
-		return m.behind(ctx, nil, err)
+	return m.waitFor(ctx, func(ctx context.Context) (modelBacklog, error) {
+		_, exists, err := m.c.KeyedStreamVersion(ctx, stream.ID, stream.PartitionKey)
+		if err != nil && codeOf(err) != "WRONGKEY" {
+			return modelBacklog{}, err
+		}
+		if !exists {
+			return m.measureShared(ctx)
+		}
+		return m.measure(ctx, PartitionKey(stream.source().key))
+	})
+}
+
+// waitFor waits until the read model has the backlog that measure returns.
+func (m *ReadModel) waitFor(ctx context.Context, measure func(context.Context) (modelBacklog, error)) error {
+	onProgress := func() {}
+	if _, hasDeadline := ctx.Deadline(); !hasDeadline {
+		var cancel context.CancelCauseFunc
+		ctx, cancel = context.WithCancelCause(ctx)
+		defer cancel(nil)
+		timeout := time.AfterFunc(waitTimeout, func() { cancel(context.DeadlineExceeded) })
+		defer timeout.Stop()
+		onProgress = func() { timeout.Reset(waitTimeout) }
 	}
-	if !exists {
-		return m.Wait(ctx)
-	}
-	b, err := m.measure(ctx, PartitionKey(stream.source().key))
+	b, err := measure(ctx)
 	if err == nil {
-		err = b.await(ctx)
+		err = b.await(ctx, onProgress)
 	}
 	return m.behind(ctx, b.first, err)
 }
@@ -47,7 +66,10 @@ func (m *ReadModel) behind(ctx context.Context, missing *Event, err error) error
 		return err
 	}
 	state := "may lack events: SierraDB or its database has not answered in time"
-	if missing != nil {
+	if errors.Is(err, errDatabaseLate) {
+		state = "may lack events: " + errDatabaseLate.Error() + "; if requests hold all connections of its pool while " +
+			"they wait, give the read model a pool of its own"
+	} else if missing != nil {
 		advice := "check that an instance runs, and read its log"
 		state = "still lacks " + describeEvent(missing) + ": " + *cmp.Or(m.failure.Load(), &advice)
 	}
@@ -55,7 +77,8 @@ func (m *ReadModel) behind(ctx context.Context, missing *Event, err error) error
 }
 
 // await polls the checkpoint. With exact ends, it asks a node only once the wait is long: the events may be deleted.
-func (b *modelBacklog) await(ctx context.Context) error {
+func (b *modelBacklog) await(ctx context.Context, onProgress func()) error {
+	before := Start
 	for pause := 2 * time.Millisecond; b.first != nil; pause = min(2*pause, longestPoll) {
 		if err := b.m.c.wait(ctx, pause); err != nil {
 			return err
@@ -63,6 +86,10 @@ func (b *modelBacklog) await(ctx context.Context) error {
 		at, err := b.m.position(ctx)
 		if err != nil || b.isReachedBy(at) {
 			return err
+		}
+		if at != before {
+			before = at
+			onProgress()
 		}
 		if !b.isExact || pause > longestPoll/2 {
 			if err := b.search(ctx, at, b.m.selects); err != nil {

@@ -2,11 +2,13 @@ package client_test
 
 import (
 	"context"
+	"database/sql"
 	"io"
 	"net"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -120,6 +122,44 @@ func TestWaitStream(t *testing.T) {
 		t.ok(model.WaitStream(t.limited(), client.StreamID{ID: "a"}))
 		for _, stream := range []client.StreamID{keyed, {ID: "k"}, {ID: "absent"}} {
 			t.wantError(model.WaitStream(t.limited(), stream), client.ErrBehind, "version 0 of k")
+		}
+	})
+}
+
+func TestWait_NamesAPoolThatItsCallersHaveExhausted(t *testing.T) {
+	testModel(t, func(t *modelTest) {
+		t.pool.SetMaxOpenConns(1)
+		model := t.define(sqlProjection{})
+		held, err := t.pool.Conn(t.Context())
+		t.ok(err)
+		t.start(model)
+		t.append("a", "Paid", 1)
+		began := time.Now()
+		err = model.Wait(t.Context())
+		t.wantError(err, client.ErrBehind, "a pool of its own")
+		t.wantError(err, context.DeadlineExceeded, "")
+		if took := time.Since(began); took != 10*time.Second {
+			t.Errorf("the wait has taken %v", took)
+		}
+		t.ok(held.Close())
+		t.ok(model.Wait(t.Context()))
+	})
+}
+
+func TestWait_WithoutADeadlineLastsWhileTheModelAdvances(t *testing.T) {
+	testModel(t, func(t *modelTest) {
+		for range 4 {
+			t.append("a", "Paid", 1000)
+		}
+		model := t.define(sqlProjection{Apply: func(context.Context, *sql.Tx, client.Event) error {
+			<-time.After(4 * time.Millisecond)
+			return nil
+		}})
+		t.start(model)
+		began := time.Now()
+		t.ok(model.Wait(t.Context()))
+		if took := time.Since(began); took <= 10*time.Second {
+			t.Errorf("the rebuild has taken only %v", took)
 		}
 	})
 }

@@ -17,8 +17,8 @@ import (
 // fields are exported and its times are in UTC. A state in which two pointers, maps or slices lead to the same memory
 // gets no snapshot.
 type Snapshots struct {
-	// Revision has a name and a number, such as "balance-1". Only snapshots with the same revision are used, so raise
-	// the number whenever the type of the state, Initial or Evolve changes.
+	// Revision has the aggregate's name and a number, such as "balance-1". Only snapshots with the same revision are
+	// used, so raise the number whenever the type of the state, Initial, Evolve or an upcaster changes.
 	Revision string
 	// Every is the number of events that a decision must have read since the last snapshot to write a new one.
 	Every int
@@ -55,13 +55,19 @@ func snapshotsOf(s StreamID) StreamID {
 	return StreamID{ID: "snapshot-" + id, PartitionKey: s.source().key}
 }
 
+// mayHaveSnapshots is false if the id of the stream for the snapshots would be too long.
+func mayHaveSnapshots(s StreamID) bool {
+	const streamMax = 255 // bytes
+	return len(snapshotsOf(s).ID) <= streamMax
+}
+
 // EraseSnapshots erases the snapshots of a stream, if it has any. Call it after erasing events of that stream. It first
 // appends an empty event to the snapshots, so that a decision that is under way can't store the erased content again.
 // The count includes that event.
 func (c *Client) EraseSnapshots(ctx context.Context, stream StreamID) (Trimmed, error) {
 	// This deletes nothing, but fails for a wrong stream or key, which would leave the real snapshots.
-	if _, err := c.TrimBefore(ctx, stream, 0); err != nil {
-		return Trimmed{}, err
+	if nothing, err := c.TrimBefore(ctx, stream, 0); err != nil || !mayHaveSnapshots(stream) {
+		return nothing, err
 	}
 	of := snapshotsOf(stream)
 	reset := NewEvent{Stream: of.ID, PartitionKey: of.PartitionKey, Name: "Reset"}

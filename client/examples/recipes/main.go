@@ -7,7 +7,6 @@ import (
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -21,43 +20,46 @@ import (
 
 const secret = "a secret of the application"
 
+type (
+	movement struct {
+		Amount int `json:"amount"`
+	}
+	name struct {
+		First string `json:"first"`
+		Last  string `json:"last"`
+	}
+	contact struct {
+		Email string `json:"email"`
+	}
+)
+
+var (
+	moved        = client.EventType[movement]{Name: "Moved"}
+	contactGiven = client.EventType[contact]{Name: "ContactGiven"}
+	registered   = client.EventType[name]{Name: "Registered", Schema: 2, Upcasters: map[int]client.Upcaster[name]{
+		1: client.Upcast(func(old struct{ Name string }) name {
+			first, last, _ := strings.Cut(old.Name, " ")
+			return name{first, last}
+		}),
+	}}
+)
+
 var balance = client.Aggregate[int]{
-	Evolve:    plusAmount,
+	Evolve:    client.NewEvolver(client.Evolve(moved, plusAmount)).Evolve,
 	Snapshots: client.Snapshots{Revision: "balance-1", Every: 100},
 }
+
+func plusAmount(sum int, e client.Typed[movement]) int { return sum + e.Data.Amount }
 
 func withdraw(ctx context.Context, db *client.Client, account string, amount int, request uuid.UUID) error {
 	decision := func(balance int) ([]client.NewEvent, error) {
 		if balance < amount {
 			return nil, errors.New("the balance is too low")
 		}
-		return []client.NewEvent{{Stream: account, Name: "Moved", Payload: withAmount(-amount)}}, nil
+		return []client.NewEvent{moved.New(account, movement{-amount})}, nil
 	}
 	_, err := client.DecideAggregate(ctx, db.OnceForRequest(request), client.StreamID{ID: account}, balance, decision)
 	return err
-}
-
-type name struct{ First, Last string }
-
-// upcast returns the data of a Registered event, in the newest schema.
-func upcast(e client.Event) (n name, err error) {
-	metadata := struct{ Schema int }{Schema: 1}
-	if len(e.Metadata) > 0 {
-		if err := json.Unmarshal(e.Metadata, &metadata); err != nil {
-			return name{}, err
-		}
-	}
-	switch metadata.Schema {
-	case 1:
-		var old struct{ Name string }
-		err = json.Unmarshal(e.Payload, &old)
-		n.First, n.Last, _ = strings.Cut(old.Name, " ")
-	case 2:
-		err = json.Unmarshal(e.Payload, &n)
-	default:
-		err = fmt.Errorf("event %s has the unknown schema %d: deploy its readers first", e.ID, metadata.Schema)
-	}
-	return n, err
 }
 
 func sell(ctx context.Context, db *client.Client, order string, seats ...int) (bool, error) {
@@ -76,16 +78,12 @@ func register(ctx context.Context, db *client.Client, user int, email string) (b
 	mac := hmac.New(sha256.New, []byte(secret))
 	mac.Write([]byte(strings.ToLower(email)))
 	tags := []string{fmt.Sprintf("email:%x", mac.Sum(nil))}
-	contact, err := json.Marshal(map[string]string{"email": email})
-	if err != nil {
-		return false, err
-	}
+	personal := contactGiven.New(fmt.Sprint("{trials}personal-", user), contact{email})
+	personal.Expected = client.Empty
 	sameAddress := client.Query{Prefixes: []string{"{trials}"}, Items: []client.QueryItem{{Tags: tags}}}
 	placed, _, err := db.Decide(ctx, "{trials}", sameAddress, unlessFound(
 		client.NewEvent{Stream: fmt.Sprint("{trials}user-", user), Name: "TrialStarted", Tags: tags},
-		client.NewEvent{
-			Stream: fmt.Sprint("{trials}personal-", user), Name: "ContactGiven", Payload: contact, Expected: client.Empty,
-		},
+		personal,
 	))
 	return len(placed) > 0, err
 }
@@ -104,14 +102,6 @@ func unlessFound(events ...client.NewEvent) func([]client.Event) ([]client.NewEv
 	}
 }
 
-func withAmount(amount int) []byte { return fmt.Appendf(nil, `{"amount":%d}`, amount) }
-
-func plusAmount(sum int, e client.Event) (int, error) {
-	var data struct{ Amount int }
-	err := json.Unmarshal(e.Payload, &data)
-	return sum + data.Amount, err
-}
-
 func main() {
 	address := flag.String("address", "127.0.0.1:9090", "where the server listens")
 	flag.Parse()
@@ -125,7 +115,7 @@ func main() {
 		return events
 	}
 
-	must(db.Append(ctx, client.NewEvent{Stream: "account-1", Name: "Moved", Payload: withAmount(100)}))
+	must(db.Append(ctx, moved.New("account-1", movement{100})))
 	request := uuid.New()
 	check(withdraw(ctx, db, "account-1", 30, request))
 	check(withdraw(ctx, db, "account-1", 30, request))
@@ -135,12 +125,9 @@ func main() {
 	must(db.Append(ctx, client.NewEvent{
 		Stream: "person-1", Name: "Registered", Payload: []byte(`{"name":"Ada Lovelace"}`),
 	}))
-	must(db.Append(ctx, client.NewEvent{
-		Stream: "person-2", Name: "Registered", Payload: []byte(`{"first":"Grace","last":"Hopper"}`),
-		Metadata: []byte(`{"schema":2}`),
-	}))
+	must(db.Append(ctx, registered.New("person-2", name{"Grace", "Hopper"})))
 	for _, e := range append(read("person-1"), read("person-2")...) {
-		fmt.Println("last name:", must(upcast(e)).Last)
+		fmt.Println("last name:", must(registered.Read(e)).Last)
 	}
 
 	sale := map[bool]string{true: "sold", false: "refused"}

@@ -25,6 +25,9 @@ func (s *caseStep) runDeletion(t *testing.T, db *client.Client) (any, error) {
 		trimmed, err := db.EraseSnapshots(ctx, client.StreamID{ID: string(*s.Stream), PartitionKey: key})
 		s.kept[s.Keep] = trimmed.Position
 		return trimmed.Count, err
+	case "forget":
+		proof, err := db.Forget(ctx, client.StreamID{ID: string(*s.Stream), PartitionKey: key})
+		return proof.Done, err
 	case "trim":
 		trim, trimBefore, limit := db.KeepLast, db.TrimBefore, uint64(s.count())
 		if s.Erase {

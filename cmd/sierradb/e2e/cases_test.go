@@ -284,7 +284,8 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 		return s.snapshot()
 	case "find", "append_unless", "decide":
 		return s.runWithQuery(t, db)
-	case "first_version", "trim", "erase", "erase_snapshots", "deleted", "await_deleted", "purge_erased", "verify_erased":
+	case "first_version", "trim", "erase", "erase_snapshots", "forget", "deleted", "await_deleted", "purge_erased",
+		"verify_erased":
 		return s.runDeletion(t, db)
 	case "retain", "dry_run", "policies", "rules":
 		return s.runRetention(t, db)

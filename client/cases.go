@@ -1,0 +1,167 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// Typed is an event whose Data has the present schema of its type.
+type Typed[T any] struct {
+	Event
+	Data T
+}
+
+// A Case says what a reader does with an event type. C is the state, the job or the transaction that the reader has.
+//
+// A reader skips erased events, and the notice [Forgotten] unless that has a case. For any other name without a case,
+// it returns [ErrUnreadable]: otherwise an old instance would decide without an event that a newer one has appended.
+//
+// Cases are declarations, so the functions that make and take them panic for a mistake, such as an invalid event type
+// or two cases for one name.
+type Case[C any] struct {
+	names   []string
+	run     caseFunc[C] // nil: the events are ignored
+	handler string      // see codeIdentity
+}
+
+type caseFunc[C any] func(context.Context, C, Event) (C, error)
+
+// Evolve returns a case for [NewEvolver].
+func Evolve[T, S any](t EventType[T], evolve func(state S, e Typed[T]) S) Case[S] {
+	return caseOf(t, evolve, func(_ context.Context, state S, e Typed[T]) (S, error) { return evolve(state, e), nil })
+}
+
+// On returns a case for [NewHandler], whose handler gets a [Job], or for [NewProjection], whose handler gets the
+// transaction.
+func On[T, C any](t EventType[T], handle func(context.Context, C, Typed[T]) error) Case[C] {
+	return caseOf(t, handle, func(ctx context.Context, c C, e Typed[T]) (C, error) { return c, handle(ctx, c, e) })
+}
+
+// AnyEventType is an [EventType] with any data.
+type AnyEventType interface{ eventName() string }
+
+// Ignore returns the case for types that don't matter to a reader, as in Ignore[int](Noted). It decodes nothing, and
+// adds no name to a filter.
+func Ignore[C any](types ...AnyEventType) (c Case[C]) {
+	for _, t := range types {
+		c.names = append(c.names, t.eventName())
+	}
+	return c
+}
+
+func caseOf[T, C any](t EventType[T], handler any, run func(context.Context, C, Typed[T]) (C, error)) Case[C] {
+	if err := t.check(); err != nil {
+		panic(err)
+	}
+	read := func(ctx context.Context, c C, e Event) (C, error) {
+		data, err := t.read(&e)
+		if err != nil {
+			return c, err
+		}
+		return run(ctx, c, Typed[T]{e, data})
+	}
+	return Case[C]{names: []string{t.Name}, run: read, handler: codeIdentity(handler)}
+}
+
+// A caseTable has the cases of one reader.
+type caseTable[C any] struct {
+	byName   map[string]caseFunc[C]
+	identity string // equal for tables with the same handlers for the same names
+}
+
+func tableOf[C any](cases []Case[C]) caseTable[C] {
+	byName, handlers := make(map[string]caseFunc[C]), make(map[string]string)
+	for _, c := range cases {
+		for _, name := range c.names {
+			if _, isTaken := byName[name]; isTaken || name == "" {
+				panic(invalidArg("a reader has two cases for the event type %q, or that type has no Name", name))
+			}
+			byName[name] = c.run
+			if c.run != nil {
+				handlers[name] = c.handler
+			}
+		}
+	}
+	return caseTable[C]{byName, fmt.Sprint(handlers)} // fmt sorts the keys
+}
+
+// names returns those with a handler. They are sorted, so that the order of the cases changes no filter.
+func (t caseTable[C]) names() []string {
+	isIgnored := func(name string) bool { return t.byName[name] == nil }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.byName)), isIgnored)
+}
+
+func (t caseTable[C]) run(ctx context.Context, c C, e *Event) (C, error) {
+	switch run, hasCase := t.byName[e.Name]; {
+	case run != nil:
+		return run(ctx, c, *e)
+	case hasCase || e.IsErased() || e.Name == ForgottenName:
+		return c, nil
+	}
+	return c, unreadable(e, "has no case: add a handler, or ignore its type", &noCaseError{t.identity})
+}
+
+// A noCaseError is the cause of [ErrUnreadable] for a name without a case.
+type noCaseError struct{ table string }
+
+func (*noCaseError) Error() string { return "the reader has no case for the name" }
+
+// An Evolver makes a state of typed events. Its method Evolve serves an [Aggregate] or a [Cache].
+type Evolver[S any] struct{ cases caseTable[S] }
+
+// NewEvolver takes cases from [Evolve] and [Ignore].
+func NewEvolver[S any](cases ...Case[S]) Evolver[S] { return Evolver[S]{tableOf(cases)} }
+
+// Names returns the event names that have a handler, for a [QueryItem].
+func (v Evolver[S]) Names() []string { return v.cases.names() }
+
+// Evolve returns the state after one more event.
+func (v Evolver[S]) Evolve(state S, e Event) (S, error) {
+	return v.cases.run(context.Background(), state, &e)
+}
+
+// Fold returns the state after some events, such as those that [Client.Decide] passes.
+func (v Evolver[S]) Fold(state S, events []Event) (_ S, err error) {
+	for i := 0; i < len(events) && err == nil; i++ {
+		state, err = v.Evolve(state, events[i])
+	}
+	return state, err
+}
+
+// A Handler passes each job to the case for its type. Its method Handle serves a [Worker].
+type Handler struct{ cases caseTable[Job] }
+
+// NewHandler takes cases from [On] and [Ignore].
+func NewHandler(cases ...Case[Job]) Handler { return Handler{tableOf(cases)} }
+
+// Names returns the event names that have a handler, for the Events of a [Group].
+func (h Handler) Names() []string { return h.cases.names() }
+
+// Handle runs the case for a job.
+func (h Handler) Handle(ctx context.Context, job Job) error {
+	_, err := h.cases.run(ctx, job, &job.Event)
+	return err
+}
+
+// NewProjection takes cases from [On] and [Ignore], and selects their types in the streams with some prefixes. It needs
+// a case for [Forgotten], so that no personal data stays in the tables by oversight. A new handler changes the filter,
+// and therefore needs a rebuild or [Refilter]. A loop over [Client.Follow] can use the result's Query and Apply.
+func NewProjection[Tx any](prefixes []string, cases ...Case[Tx]) Projection[Tx] {
+	t := tableOf(cases)
+	if _, hasCase := t.byName[ForgottenName]; !hasCase {
+		panic(invalidArg("a projection must say what becomes of a forgotten stream: add On or Ignore for Forgotten"))
+	}
+	apply := func(ctx context.Context, tx Tx, e Event) error {
+		_, err := t.run(ctx, tx, &e)
+		return err
+	}
+	// The notice has an item of its own, as in the filter of any read model. So a checkpoint stays valid when its read
+	// model adopts event types, and in all languages.
+	query := Query{Prefixes: prefixes, Items: []QueryItem{{Names: []string{ForgottenName}}}}
+	if names := slices.DeleteFunc(t.names(), func(name string) bool { return name == ForgottenName }); len(names) > 0 {
+		query.Items = slices.Insert(query.Items, 0, QueryItem{Names: names})
+	}
+	return Projection[Tx]{Query: query, Apply: apply, OnForgotten: apply, cases: t.identity}
+}

@@ -1,0 +1,61 @@
+package client
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"runtime"
+	"strings"
+	"sync"
+)
+
+// codeIdentity tells functions apart by their place in the source. Their addresses would not do, because the compiler
+// copies a function literal when it inlines the function around it. Closures of one literal count as equal.
+func codeIdentity(function any) string {
+	f := runtime.FuncForPC(reflect.ValueOf(function).Pointer())
+	if f == nil {
+		return ""
+	}
+	if strings.HasSuffix(f.Name(), "-fm") { // a method value has no source
+		return f.Name()
+	}
+	file, line := f.FileLine(f.Entry())
+	return fmt.Sprint(file, ":", line)
+}
+
+var evolverMethods = reflect.TypeFor[Event]().PkgPath() + ".Evolver["
+
+// evolveIdentity is codeIdentity for the Evolve of an aggregate. All evolvers share their code, so it has an evolver
+// name its cases, in the error for an event without a name.
+func evolveIdentity[S any](evolve func(S, Event) (S, error)) string {
+	identity := codeIdentity(evolve)
+	if !strings.HasPrefix(identity, evolverMethods) {
+		return identity
+	}
+	var state S
+	_, err := evolve(state, Event{})
+	noCase, _ := errors.AsType[*noCaseError](err)
+	return noCase.table
+}
+
+const recentUsesMax = 1000
+
+// recentUses notices that a key is used for two purposes, if few other keys are used in between.
+type recentUses[K comparable] struct {
+	mu       sync.Mutex
+	purposes map[K]string
+}
+
+// first notes a use of a key, and returns the purpose of the first one.
+func (r *recentUses[K]) first(key K, purpose string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if first, isKnown := r.purposes[key]; isKnown {
+		return first
+	}
+	if r.purposes == nil || len(r.purposes) == recentUsesMax {
+		r.purposes = make(map[K]string)
+	}
+	r.purposes[key] = purpose
+	return purpose
+}

@@ -1,0 +1,168 @@
+// Package jsondata stores the data of event types as JSON. It uses encoding/json, but refuses what that package would
+// change or leave zero without an error.
+package jsondata
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// Check returns an error if values of a type would not come back from JSON. The error quotes no value.
+func Check[T any]() error {
+	_, err := shapeFor[T]()
+	return err
+}
+
+// A MissingError names a required part of the data that is missing or null. It quotes nothing but the type's own names.
+type MissingError struct{ Path string }
+
+func (e *MissingError) Error() string { return "data" + e.Path + " is missing" }
+
+var errNoUTF8 = errors.New("a text is not valid UTF-8")
+
+// Encode returns JSON that [Decode] accepts. A nil slice or map becomes an empty one, because other languages would
+// take null for a missing value.
+func Encode[T any](data T) ([]byte, error) {
+	payload, err := json.Marshal(&data)
+	if err != nil {
+		return nil, err
+	}
+	if hasReplacedBytes(payload) {
+		return nil, errNoUTF8
+	}
+	_, nulls, err := decode[T](payload)
+	if err != nil {
+		return nil, err
+	}
+	var filled []byte
+	copied := 0
+	for _, n := range nulls {
+		filled = append(append(filled, payload[copied:n.at]...), n.empty...)
+		copied = n.at + len("null")
+	}
+	return append(filled, payload[copied:]...), nil
+}
+
+// hasReplacedBytes finds the escape that encoding/json writes for invalid bytes. It writes a real U+FFFD as it is.
+func hasReplacedBytes(payload []byte) bool {
+	for at := 0; ; at++ {
+		offset := bytes.Index(payload[at:], []byte(`\ufffd`))
+		if offset < 0 {
+			return false
+		}
+		at += offset
+		if !isEscaped(payload, at) {
+			return true
+		}
+	}
+}
+
+// Decode ignores unknown fields, and refuses data that lacks a required one. It takes an empty payload and null for {}.
+func Decode[T any](payload []byte) (T, error) {
+	if len(payload) == 0 || string(payload) == "null" {
+		payload = []byte("{}")
+	}
+	data, _, err := decode[T](payload)
+	return data, err
+}
+
+func decode[T any](payload []byte) (zero T, _ []null, _ error) {
+	s, err := shapeFor[T]()
+	if err != nil {
+		return zero, nil, err
+	}
+	if !utf8.Valid(payload) {
+		return zero, nil, errNoUTF8
+	}
+	var data T
+	if err := json.Unmarshal(payload, &data); err != nil {
+		return zero, nil, err
+	}
+	c := checker{scanner: scanner{text: payload}}
+	if missing := c.check(s); missing != nil {
+		return zero, nil, missing
+	}
+	return data, c.nulls, nil
+}
+
+// A checker compares JSON with the shape of a type into which encoding/json has decoded it.
+type checker struct {
+	scanner
+	nulls []null
+}
+
+// A null stands for an empty slice or map.
+type null struct {
+	at    int
+	empty string
+}
+
+func (c *checker) check(s *shape) *MissingError {
+	switch first := c.peek(); {
+	case first == 'n' && s.empty != "":
+		c.nulls = append(c.nulls, null{c.at, s.empty})
+	case first == 'n' && !s.isOptional:
+		return new(MissingError)
+	case first == 'n':
+	case s.isPointer:
+		return c.check(s.element)
+	case s.kind == reflect.Struct && first == '{':
+		return c.checkFields(s.fields)
+	case s.kind != reflect.Invalid && s.kind != reflect.Struct && (first == '{' || first == '['):
+		return c.checkElements(s, first == '{')
+	}
+	c.value()
+	return nil
+}
+
+func (c *checker) checkFields(fields []field) *MissingError {
+	isPresent := make([]bool, len(fields))
+	c.enter()
+	for c.more() {
+		i := indexOf(fields, c.key())
+		if i < 0 || fields[i].isOptional && c.peek() == 'n' {
+			c.value()
+			continue
+		}
+		if missing := c.check(fields[i].shape); missing != nil {
+			return &MissingError{"." + fields[i].name + missing.Path}
+		}
+		isPresent[i] = true
+	}
+	for i, f := range fields {
+		if !isPresent[i] && !f.isOptional {
+			return &MissingError{"." + f.name}
+		}
+	}
+	return nil
+}
+
+// indexOf finds a field as encoding/json does: by its exact name, or else without regard to case.
+func indexOf(fields []field, name []byte) int {
+	if i := slices.IndexFunc(fields, func(f field) bool { return f.name == string(name) }); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(fields, func(f field) bool { return strings.EqualFold(f.name, string(name)) })
+}
+
+func (c *checker) checkElements(s *shape, hasKeys bool) *MissingError {
+	count := 0
+	c.enter()
+	for ; c.more(); count++ {
+		if hasKeys {
+			c.value()
+		}
+		if missing := c.check(s.element); missing != nil {
+			return &MissingError{"[]" + missing.Path}
+		}
+	}
+	if s.kind == reflect.Array && count != s.length {
+		return &MissingError{" with the length of its array"}
+	}
+	return nil
+}
