@@ -44,7 +44,7 @@ type conn struct {
 	queued      uint64     // total size of all commands so far
 	waiting     []*call    // commands without a reply, oldest first
 	hasDeadline bool       // a read deadline is set
-	silentSince time.Time  // if hasDeadline: since then the node owes a reply, and has sent nothing
+	silentSince time.Time  // if hasDeadline: since then the node owes a reply, and has moved no bytes
 	err         error      // why the connection has failed; nil while it works
 
 	wake    chan struct{} // signals the writer that out is not empty
@@ -68,9 +68,6 @@ type result struct {
 	sent bool // the command may have reached the node
 	err  error
 }
-
-// errSilent is the error of a connection on which the node owes a reply and sends nothing.
-var errSilent = errors.New("the node is silent")
 
 // newConn starts the goroutines of a connection.
 func newConn(c *Client, nc net.Conn, addr string, turn uint64, f *pushQueue) (*conn, error) {
@@ -184,7 +181,7 @@ func (n *conn) send(cmd *command, reply chan result, isHasty bool) error {
 	}
 	n.enqueue(cmd, reply, isHasty)
 	if !n.hasDeadline {
-		n.expectReply()
+		n.expectReply(0)
 	}
 	return nil
 }
@@ -219,9 +216,7 @@ func (n *conn) writeLoop() {
 		out := n.out
 		n.out = spare[:0]
 		n.mu.Unlock()
-		wrote, err := n.nc.Write(out)
-		n.written += uint64(wrote)
-		if err != nil {
+		if err := n.write(out); err != nil {
 			n.fail(err)
 			return
 		}
@@ -230,6 +225,33 @@ func (n *conn) writeLoop() {
 			spare = nil
 		}
 	}
+}
+
+// writeStep is how many bytes a node must take to show that it is not silent.
+const writeStep = 64 << 10
+
+// write sends commands. The node can't reply to a long one before it has all of it, so each step of the oldest command
+// renews the read deadline. Later commands don't count, since the system also buffers those for a node that hangs.
+func (n *conn) write(out []byte) error {
+	began := time.Now()
+	for step := range slices.Chunk(out, writeStep) {
+		before := n.written
+		wrote, err := n.nc.Write(step)
+		n.written += uint64(wrote)
+		if err != nil || len(out) <= writeStep {
+			return err
+		}
+		n.mu.Lock()
+		switch {
+		case len(n.waiting) == 0 || n.waiting[0].end <= before:
+		case n.waiting[0].end > n.written:
+			n.expectReply(0)
+		default: // the end of the command is still in buffers, which a slow link also takes long to empty
+			n.expectReply(min(time.Since(began), n.c.o.ReplyTimeout))
+		}
+		n.mu.Unlock()
+	}
+	return nil
 }
 
 // keptMax is the largest buffer, in bytes, that is kept for reuse.
@@ -384,57 +406,6 @@ func (n *conn) retire() {
 	if n.load.Load() == 0 {
 		n.failLocked(errLeft)
 	}
-}
-
-// setDeadline extends the read deadline if a reply is owed, and removes it otherwise.
-func (n *conn) setDeadline() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	switch {
-	case len(n.waiting) > 0:
-		n.expectReply()
-	case n.hasDeadline:
-		n.hasDeadline = false
-		n.nc.SetReadDeadline(time.Time{})
-	}
-}
-
-// expectReply sets a read deadline for a reply that is owed from now on. The caller holds mu.
-func (n *conn) expectReply() {
-	n.hasDeadline, n.silentSince = true, time.Now()
-	n.nc.SetReadDeadline(n.silentSince.Add(n.patience()))
-}
-
-// hasOwedFor reports whether the node has owed a reply for so long, and has sent nothing meanwhile.
-func (n *conn) hasOwedFor(d time.Duration) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.hasDeadline && len(n.waiting) > 0 && time.Since(n.silentSince) >= d
-}
-
-// patience is how long the node may be silent before staysSilent is asked.
-func (n *conn) patience() time.Duration {
-	if len(n.c.nodes.addrs) > 1 {
-		return n.c.o.quiet()
-	}
-	return n.c.firstTimeout
-}
-
-// staysSilent decides after a read deadline whether the connection is lost. A node that is only slow answers on a new
-// connection. With a single address that proves nothing, since a load balancer may choose another node.
-func (n *conn) staysSilent() bool {
-	n.mu.Lock()
-	limit := n.c.firstTimeout
-	if slices.ContainsFunc(n.waiting, func(c *call) bool { return !c.isHasty }) {
-		limit = n.c.o.ReplyTimeout
-	}
-	left := limit - time.Since(n.silentSince)
-	n.mu.Unlock()
-	if left <= 0 || len(n.c.nodes.addrs) > 1 && !n.c.answers(n.addr) {
-		return true
-	}
-	n.nc.SetReadDeadline(time.Now().Add(min(left, n.patience())))
-	return false
 }
 
 // fail closes the connection. Only the first error is kept.

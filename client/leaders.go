@@ -54,8 +54,8 @@ func (c *Client) appendAtLeader(ctx context.Context, key uuid.UUID, cmd *command
 	if n == nil || !c.askForTick(ctx) {
 		return result{}, false
 	}
-	limited, cancel := context.WithTimeoutCause(ctx, leaderPatience, errLate)
-	defer cancel()
+	limited, stop := n.untilLate(ctx, leaderPatience)
+	defer stop()
 	r.v, r.sent, r.err = cmd.sendOn(limited, n)
 	if r.err == nil && r.v.IsError() {
 		r.err = parseError(r.v.Text())
@@ -76,8 +76,8 @@ func readStream[T any](c *Client, s StreamID, read func(ask asker) (T, error)) (
 	}
 	if n, isLocal := c.leaderOf(s.source().key); n != nil && !isLocal {
 		result, err := read(func(ctx context.Context, cmd *command) (Value, error) {
-			limited, cancel := context.WithTimeoutCause(ctx, leaderPatience, errLate)
-			defer cancel()
+			limited, stop := n.untilLate(ctx, leaderPatience)
+			defer stop()
 			v, err := n.readWithTick(limited, cmd)
 			c.noteAtLeader(n, err)
 			return v, err

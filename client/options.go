@@ -45,15 +45,16 @@ type Options struct {
 	// DialTimeout is the time limit for connecting, including HELLO, 5 s.
 	DialTimeout time.Duration
 	// ReplyTimeout is how long a node may be silent while it owes a reply, 30 s. After that the
-	// connection counts as lost. It should be longer than the node's append.timeout_ms, which
-	// is 10 s by default. If Addr names several nodes, one that is out of reach is left after
+	// connection counts as lost. A node that sends a reply or takes a long command is not silent,
+	// however slowly it does so. The timeout should be longer than the node's append.timeout_ms,
+	// which is 10 s by default. If Addr names several nodes, one that is out of reach is left after
 	// some 4 s. Unless ReplyTimeout is set, the first attempt at a read or an append gets half of
 	// Retry.For, if that is 4 s or more, so that there is time for one on a new connection.
 	ReplyTimeout time.Duration
 	// Retry says how long and how often a command is retried.
 	Retry Retry
 
-	// Logger, if not nil, is told when commands are retried, at most once a second. It also gets the failures of
+	// Logger, if not nil, is told when commands are retried, at most once a minute. It also gets the failures of
 	// a [Worker] and the warnings of a client that is not Strict, which go to slog.Default without it.
 	Logger *slog.Logger
 

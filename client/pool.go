@@ -54,8 +54,8 @@ func (p *pool) do(ctx context.Context, cmd *command) attempt {
 		return attempt{result: result{err: err}}
 	}
 	if lateAfter > 0 {
-		limited, cancel := context.WithTimeoutCause(ctx, lateAfter, errLate)
-		defer cancel()
+		limited, stop := n.untilLate(ctx, lateAfter)
+		defer stop()
 		ctx = limited
 	}
 	a := attempt{turn: n.turn}

@@ -118,12 +118,12 @@ type retries struct {
 	logged time.Time
 }
 
-// note logs that a command is retried, unless it has logged that less than a second ago.
+// note logs that a command is retried, unless it has logged that less than a minute ago.
 func (r *retries) note(log *slog.Logger, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.count++
-	if now := time.Now(); now.Sub(r.logged) >= time.Second {
+	if now := time.Now(); now.Sub(r.logged) >= time.Minute {
 		log.Warn("commands are retried", "retries", r.count, "error", err)
 		r.count, r.logged = 0, now
 	}
