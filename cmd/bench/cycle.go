@@ -43,7 +43,7 @@ func (b *bench) cycleTable(ctx context.Context) (string, error) {
 		}
 	}
 	g := newGrid("µs for a cycle", "events", "PostgreSQL: server / client", "SierraDB: server / client",
-		"both, over PostgreSQL")
+		"both, over PostgreSQL", "client, with event types over without")
 	for _, length := range []int{20, 200} {
 		err := b.cycleRows(ctx, g, applications, b.streamsOf(length, reading))
 		if err = errors.Join(err, b.stopAll()); err != nil {
@@ -57,21 +57,24 @@ func (b *bench) cycleTable(ctx context.Context) (string, error) {
 type cycleStore struct {
 	dataset
 	url       string
+	isTyped   bool // the application uses event types
 	processes func(context.Context) ([]int, error)
 	cycles    int // so far
 }
 
-// startCycleStores returns PostgreSQL, which may be nil, and SierraDB.
-func (b *bench) startCycleStores(ctx context.Context, d dataset) (stores [2]*cycleStore, _ error) {
-	c, err := b.startNodes(ctx, 1)
-	if err != nil {
-		return stores, err
+// startCycleStores returns PostgreSQL, which may be nil, and a SierraDB each without and with event types.
+func (b *bench) startCycleStores(ctx context.Context, d dataset) (stores [3]*cycleStore, _ error) {
+	for i, isTyped := range []bool{false, true} {
+		c, err := b.startNodes(ctx, 1)
+		if err != nil {
+			return stores, err
+		}
+		if err := (&readServer{cluster: c}).preload(ctx, d); err != nil {
+			return stores, err
+		}
+		processes := func(context.Context) ([]int, error) { return pids(c.nodes), nil }
+		stores[1+i] = &cycleStore{dataset: d, url: "redis://" + c.nodes[0].addr, isTyped: isTyped, processes: processes}
 	}
-	if err := (&readServer{cluster: c}).preload(ctx, d); err != nil {
-		return stores, err
-	}
-	processes := func(context.Context) ([]int, error) { return pids(c.nodes), nil }
-	stores[1] = &cycleStore{dataset: d, url: "redis://" + c.nodes[0].addr, processes: processes}
 	pg, err := b.startPostgres(ctx)
 	if pg == nil || err != nil {
 		return stores, err
@@ -89,7 +92,7 @@ func (b *bench) cycleRows(ctx context.Context, g *grid, applications []applicati
 	server := func(s *sample) float64 { return perUnit(cpuBetween(s.clientCPU, s.cpu), float64(s.count)) }
 	client := func(s *sample) float64 { return perUnit(s.clientCPU, float64(s.count)) }
 	for _, a := range applications {
-		var cells [2]measurement
+		var cells [3]measurement
 		for i, s := range stores {
 			if cells[i], err = b.cycling(ctx, a, s); err != nil {
 				return fmt.Errorf("%s: %w", a.language, err)
@@ -99,9 +102,10 @@ func (b *bench) cycleRows(ctx context.Context, g *grid, applications []applicati
 		if err != nil {
 			return fmt.Errorf("%s: %w", a.language, err)
 		}
-		theirs, ours := all[0], all[1]
+		theirs, ours, typed := all[0], all[1], all[2]
 		g.add(a.language, fmt.Sprint(d.length), medians(theirs.each(server), theirs.each(client)),
-			medians(ours.each(server), ours.each(client)), spread(ratios(ours.costs(), theirs.costs())))
+			medians(ours.each(server), ours.each(client)), spread(ratios(ours.costs(), theirs.costs())),
+			spread(ratios(typed.each(client), ours.each(client))))
 	}
 	return nil
 }
@@ -113,6 +117,9 @@ func (b *bench) cycling(ctx context.Context, a application, s *cycleStore) (meas
 	}
 	cmd := exec.CommandContext(ctx, a.command[0], a.command[1:]...)
 	cmd.Env = append(os.Environ(), "BENCH_URL="+s.url)
+	if s.isTyped {
+		cmd.Env = append(cmd.Env, "BENCH_TYPED=1")
+	}
 	program, err := b.startCoprocess(cmd)
 	if err != nil {
 		return nil, err

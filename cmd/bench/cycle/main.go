@@ -2,7 +2,7 @@
 //
 // BENCH_URL names SierraDB or PostgreSQL. For each stream in a line of its input, the program loads the events, parses
 // their payloads to count the orders in euros, and appends one more at the version that it has read. It then prints the
-// sum of the counts.
+// sum of the counts. With BENCH_TYPED=1, it uses an event type.
 package main
 
 import (
@@ -25,7 +25,17 @@ const (
 	insert = "INSERT INTO events (id, stream, version, name, payload) VALUES ($1, $2, $3, $4, $5)"
 )
 
-var order = []byte(`{"currency":"EUR","note":"` + strings.Repeat("x", 200) + `"}`)
+var (
+	note  = strings.Repeat("x", 200)
+	order = []byte(`{"currency":"EUR","note":"` + note + `"}`)
+)
+
+type orderData struct {
+	Currency string `json:"currency"`
+	Note     string `json:"note"`
+}
+
+var recorded = client.EventType[orderData]{Name: "Recorded"}
 
 // A cycle returns the state on which it has decided.
 type cycle func(stream string) (count int, err error)
@@ -67,13 +77,27 @@ func evolve(count int, e client.Event) (int, error) {
 	return count, err
 }
 
+func evolveTyped(count int, e client.Typed[orderData]) int {
+	if e.Data.Currency == "EUR" {
+		count++
+	}
+	return count
+}
+
 func withSierra(ctx context.Context, url string) (cycle, error) {
 	db, err := client.New(client.Options{Addr: url, Strict: true})
 	orders := client.Aggregate[int]{Evolve: evolve}
+	newOrder := func(stream string) client.NewEvent {
+		return client.NewEvent{Stream: stream, Name: "Recorded", Payload: order}
+	}
+	if os.Getenv("BENCH_TYPED") == "1" {
+		orders.Evolve = client.NewEvolver(client.Evolve(recorded, evolveTyped)).Evolve
+		newOrder = func(stream string) client.NewEvent { return recorded.New(stream, orderData{"EUR", note}) }
+	}
 	return func(stream string) (count int, err error) {
 		decide := func(state int) ([]client.NewEvent, error) {
 			count = state
-			return []client.NewEvent{{Stream: stream, Name: "Recorded", Payload: order}}, nil
+			return []client.NewEvent{newOrder(stream)}, nil
 		}
 		_, err = client.DecideAggregate(ctx, db, client.StreamID{ID: stream}, orders, decide)
 		return count, err
