@@ -1,5 +1,5 @@
 // Testreport runs go test with its arguments. It prints the result of each package and the output of failed tests, and
-// then which tests were skipped and why, which go test shows only among all the output of -v.
+// then the skipped tests that the reader could make run, which go test shows only among all the output of -v.
 package main
 
 import (
@@ -13,6 +13,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"sierradb/sim/mutants"
 )
 
 func main() {
@@ -70,12 +72,20 @@ func (r *report) add(e event) {
 		}
 		delete(r.held, e.Package)
 	case e.Action == "skip":
-		reason := lastMessage(held, e.Test)
-		r.skipped[reason] = append(r.skipped[reason], e.Test)
+		if reason := lastMessage(held, e.Test); isWorthListing(e.Test, reason) {
+			r.skipped[reason] = append(r.skipped[reason], e.Test)
+		}
 		fallthrough
 	case e.Action == "pass":
 		r.held[e.Package] = slices.DeleteFunc(held, func(h event) bool { return h.Test == e.Test })
 	}
+}
+
+// isWorthListing says whether the reader could act on a skip. An input of a fuzz target counts as skipped when it has
+// run to its end, and the tests of planted bugs belong to a build of their own.
+func isWorthListing(test, reason string) bool {
+	isFuzzInput := strings.HasPrefix(test, "Fuzz") && strings.Contains(test, "/")
+	return !isFuzzInput && !strings.Contains(reason, mutants.BuildFlag)
 }
 
 // message matches the first line of what a test logs.
