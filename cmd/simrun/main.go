@@ -7,6 +7,7 @@
 //	simrun --seeds 1..2000 --jobs 2        many runs, with counts at the end
 //	simrun --seeds 1..20 --twice           each seed in two processes that differ
 //	simrun --seeds 1..200 --hashes         each seed's hashes, to compare two builds
+//	simrun --report FILE                   what the sweeps with --findings FILE have found
 //	simrun --long DIR --hours 8            fresh seeds for hours, with their sums
 //	simrun --crash-states                  every crash state of short scripts
 //	go run -overlay $(go run ./cmd/mutants) ./cmd/simrun --mutants --seeds 1..100
@@ -60,6 +61,8 @@ type flags struct {
 	expectFound bool
 	twice       bool
 	hashes      bool
+	findings    string
+	report      string
 	cpuLimit    time.Duration
 	long        string
 	hours       float64
@@ -114,6 +117,8 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	switch {
 	case f.worker:
 		return work(stdin, stdout, stderr, f.draw, f.cpuLimit)
+	case f.report != "":
+		return reportFindings(f.report, stdout, stderr)
 	case f.long != "":
 		return runLong(f, stdout, stderr)
 	case f.crashStates:
@@ -164,6 +169,8 @@ func parse(args []string, stderr io.Writer) (*flags, error) {
 		"with --seeds or --long: run each seed in two processes that differ in GOMAXPROCS and GOGC, and compare")
 	s.BoolVar(&f.hashes, "hashes", false, "with --seeds: print only the hashes of each seed's trace and counters, "+
 		"which a change that keeps all behaviour leaves as they are")
+	s.StringVar(&f.findings, "findings", "", "with --seeds: also append the failures to this `FILE`")
+	s.StringVar(&f.report, "report", "", "print the failures that --findings has collected in this `FILE`, by property")
 	s.StringVar(&f.long, "long", "", "run fresh seeds until --hours have passed or a signal comes; "+
 		"this folder keeps the sums and the findings, and the next run goes on from there")
 	s.Float64Var(&f.hours, "hours", 0, "with --long: how long; 0: until a signal")
@@ -207,7 +214,7 @@ func (f *flags) check() error {
 		}
 	}
 	modes := 0
-	for _, name := range []string{"seed", "seeds", "plan", "long", "crash-states", "worker"} {
+	for _, name := range []string{"seed", "seeds", "plan", "long", "crash-states", "report", "worker"} {
 		if given(name) {
 			modes++
 		}
@@ -239,6 +246,8 @@ func (f *flags) check() error {
 		return errors.New("--require-all goes with --seeds, without planted bugs")
 	case f.hashes && (f.seeds == "" || f.mutants || f.mutant != "" || f.requireAll):
 		return errors.New("--hashes goes with --seeds, without planted bugs and without --require-all")
+	case f.findings != "" && (f.seeds == "" || f.mutants || f.mutant != "" || f.hashes):
+		return errors.New("--findings goes with --seeds, without planted bugs and without --hashes")
 	case f.list && !f.mutants:
 		return errors.New("--list goes with --mutants")
 	case f.list, f.without == "list", f.profile == "list":
@@ -250,7 +259,7 @@ func (f *flags) check() error {
 	case f.expectFound && (f.mutant == "" || f.seeds == ""):
 		return errors.New("--expect-found goes with --mutant and --seeds")
 	case modes != 1:
-		return errors.New("give one of --seed, --seeds, --plan, --long and --crash-states; --help explains them")
+		return errors.New("give one of --seed, --seeds, --plan, --long, --crash-states and --report; --help explains them")
 	case f.twice && (f.seeds == "" && f.long == "" || f.mutants || f.mutant != ""):
 		return errors.New("--twice goes with --seeds or --long, without planted bugs")
 	case f.cpuLimit < time.Second:

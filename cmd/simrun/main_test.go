@@ -52,6 +52,7 @@ func TestUsage(t *testing.T) {
 	f("no such file", "--plan", "does-not-exist.json")
 	f("--twice goes with", "--seed", "1", "--twice")
 	f("--hashes goes with", "--seed", "1", "--hashes")
+	f("--findings goes with", "--seed", "1", "--findings", "file")
 	f("--hours goes with", "--seeds", "1..2", "--hours", "1")
 	f("--cpu-limit must be", "--seeds", "1..2", "--cpu-limit", "10ms")
 	f("takes no --without", "--long", "dir", "--without", "pause")

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sort"
 	"strings"
 	"time"
 
@@ -84,27 +83,29 @@ func sweep(f *flags, stdout, stderr io.Writer) int {
 	}
 	complete, inBudget := t.coverage(stdout, f.requireAll), t.excuses(stdout)
 	for i, r := range t.failed {
-		fmt.Fprintln(stdout)
 		switch {
 		case r.NotOfRun:
 			// It would hang or die here, too.
-			fmt.Fprintf(stdout, "seed %d: %s\n%sreplay: %s\n", r.Seed, r.Violation, r.Stack, f.replay(r))
+			fmt.Fprintf(stdout, "\nseed %d: %s\n%s", r.Seed, r.Violation, r.Stack)
 		case i < reportedInFull:
+			fmt.Fprintln(stdout)
 			runOne(&flags{seed: r.Seed, lines: f.lines, without: f.without, nodes: f.nodes, replicas: f.replicas,
 				journal: f.journal, archive: f.archive, profile: f.profile},
 				stdout, stderr)
-		default:
-			fmt.Fprintf(stdout, "seed %d: %.400s\nreplay: %s\n", r.Seed, r.Violation, f.replay(r))
 		}
 	}
-	status := worst(t.failed)
 	inBudget = inBudget || plan.ProfileNamed(f.profile) != nil // the budgets are those of a mix of profiles
 	complete = complete || !f.requireAll
-	if status == exitClean && (!complete || !inBudget) {
-		status = exitViolation
-	}
+	findings := f.findingsOf(t.failed, complete, inBudget)
+	printFindings(stdout, findings)
 	fmt.Fprintln(stdout, t.verdict(complete, inBudget))
-	return status
+	if f.findings != "" {
+		if err := appendFindings(f.findings, findings); err != nil {
+			fmt.Fprintln(stderr, "simrun:", err)
+			return exitUsage
+		}
+	}
+	return statusOf(findings)
 }
 
 // verdict is the last line of a sweep.
@@ -199,18 +200,6 @@ func (t *tally) print(out io.Writer, took time.Duration) {
 		"crashes %d (power cuts %d, in recovery %d), torn sectors %d, acknowledged events %d, violations %d\n",
 		c["process deaths"]+c["power cuts"], c["power cuts"], c["crashes in recovery"], c["sectors torn"],
 		c["events acknowledged"], len(t.failed))
-	properties := map[string]int{}
-	var names []string
-	for _, r := range t.failed {
-		properties[r.Property]++
-		if properties[r.Property] == 1 {
-			names = append(names, r.Property)
-		}
-	}
-	sort.Strings(names)
-	for _, name := range names {
-		fmt.Fprintf(out, "  violations of %-30s %6d\n", name, properties[name])
-	}
 	fmt.Fprintf(out, "%-46s %12s %8s\n", "count", "total", "seeds")
 	for _, name := range c.Names() {
 		if !strings.HasPrefix(name, "mark ") && !strings.HasPrefix(name, "excused ") {
