@@ -57,6 +57,17 @@ func wantAll(t *testing.T, s *storetest.Store, out *vfs.Mem) {
 	readLogs(t, out)
 }
 
+// A backup that has ended survives a power cut, whether it has extended a segment or added some.
+func TestCopy_IsDurableAtItsEnd(t *testing.T) {
+	for _, transactions := range []int{2, 200} {
+		s, out := oneBucket(t, segment.Format6)
+		noError(t, s.Append(transactions, 0))
+		run(t, s.FS, out, backup.Options{}, nil)
+		out.CutKeeping(func(int) bool { return false })
+		wantAll(t, s, out)
+	}
+}
+
 func TestCopy_AppendsOnlyNewBytes(t *testing.T) {
 	s, out := oneBucket(t, segment.Format6)
 	before := out.Digest()

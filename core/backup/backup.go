@@ -199,6 +199,9 @@ func (c *Copy) Step() (more bool, err error) {
 		c.beginRound(c.round.number + 1)
 		return true, nil
 	}
+	if err := c.syncRemovals(); err != nil {
+		return false, err
+	}
 	if c.revised && slices.ContainsFunc(c.Buckets, Bucket.mayKeepOlderFrames) {
 		c.stale = false // they may be undone records, so a repair must still know the backup as the older one
 	}
@@ -216,6 +219,17 @@ func (c *Copy) Step() (more bool, err error) {
 		return false, c.plan.commit(c.to, id)
 	}
 	return false, core.WriteIdentity(c.to, id)
+}
+
+// syncRemovals makes the removal of files durable. Otherwise a power cut would bring back index files that are corrupt,
+// or that have the terms of deleted events.
+func (c *Copy) syncRemovals() error {
+	for i := range c.Buckets {
+		if err := c.to.SyncDir(core.BucketDir(c.Buckets[i].ID)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // start is the first step. Unlike New, it may change the target, which the caller has locked by now.

@@ -33,9 +33,13 @@ func newStore(t *testing.T) *storetest.Store {
 	return s
 }
 
-// run makes a copy and calls between after each step.
+// run makes a copy and calls between after each step. All that it has written must be durable at its end.
 func run(t *testing.T, from, to vfs.FS, o backup.Options, between func() error) *backup.Copy {
 	t.Helper()
+	checkDurable := func() error { return nil }
+	if disk, isMem := to.(*vfs.Mem); isMem {
+		checkDurable = storetest.WatchDurability(disk)
+	}
 	c, err := backup.New(from, to, o)
 	if err != nil {
 		t.Fatal(err)
@@ -49,6 +53,7 @@ func run(t *testing.T, from, to vfs.FS, o backup.Options, between func() error) 
 			t.Fatal(err)
 		}
 		if !more {
+			must(t, checkDurable())
 			return c
 		}
 	}

@@ -34,8 +34,9 @@ func restore(t *testing.T, o backup.PlanOptions, from ...backup.Source) (*backup
 	p, err := backup.NewPlan(from, o)
 	must(t, err)
 	to := newDisk()
+	checkDurable := storetest.WatchDurability(to)
 	_, _, err = p.Restore(to, actor.NewRand(7), nil)
-	must(t, err)
+	must(t, err, checkDurable())
 	return p, to
 }
 

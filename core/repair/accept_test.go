@@ -50,7 +50,7 @@ func TestRepair_AcceptLoss(t *testing.T) {
 			missing := uint64(0)
 			p, err := repair.New(fs, repair.Options{AcceptLoss: true})
 			if err == nil {
-				err = p.Apply()
+				err = applyDurably(fs, p)
 			}
 			if err != nil || len(p.Left) > 0 {
 				t.Fatalf("left %+v, %v", p.Left, err)

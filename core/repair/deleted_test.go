@@ -51,7 +51,7 @@ func TestRepair_PackedSegment(t *testing.T) {
 		must(c.corruption(fs))
 		p, err := repair.New(fs, repair.Options{From: c.from})
 		must(err)
-		must(p.Apply())
+		must(applyDurably(fs, p))
 		id, _, err := core.ReadIdentity(fs)
 		must(err)
 		r, remnants, err := inspect.VerifyDeleted(fs, id, 0, at, nil)
@@ -70,7 +70,7 @@ func TestRepair_PackedSegment(t *testing.T) {
 	must(spoil(s.FS))
 	p, err := repair.New(s.FS, repair.Options{AcceptLoss: true})
 	must(err)
-	must(p.Apply())
+	must(applyDurably(s.FS, p))
 	id, _, err := core.ReadIdentity(s.FS)
 	must(err)
 	if r, remnants, err := inspect.VerifyDeleted(s.FS, id, 0, at, nil); err != nil || r.Corruption != nil ||

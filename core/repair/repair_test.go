@@ -52,6 +52,15 @@ func files(t *testing.T, fs *vfs.Mem) map[string]string {
 	return all
 }
 
+// applyDurably carries out a plan, and fails unless a power cut would keep all of its changes.
+func applyDurably(fs *vfs.Mem, p *repair.Plan) error {
+	checkDurable := storetest.WatchDurability(fs)
+	if err := p.Apply(); err != nil {
+		return err
+	}
+	return checkDurable()
+}
+
 // apply repairs a store and returns what was done.
 func apply(t *testing.T, fs *vfs.Mem, from vfs.FS) *repair.Plan {
 	t.Helper()
@@ -63,7 +72,7 @@ func apply(t *testing.T, fs *vfs.Mem, from vfs.FS) *repair.Plan {
 	if names := storetest.Differences(before, files(t, fs)); len(names) > 0 {
 		t.Fatalf("the plan changed %v", names)
 	}
-	if err := p.Apply(); err != nil {
+	if err := applyDurably(fs, p); err != nil {
 		t.Fatal(err)
 	}
 	return p
@@ -99,7 +108,7 @@ func TestRepair(t *testing.T) {
 			fs := corrupt.Clone()
 			p, err := repair.New(fs, repair.Options{From: from})
 			if err == nil {
-				err = p.Apply()
+				err = applyDurably(fs, p)
 			}
 			if from == nil && !alone {
 				if err == nil && len(p.Left) == 0 {
@@ -202,7 +211,7 @@ func TestRepair_Acceptable(t *testing.T) {
 	for _, from := range []vfs.FS{out, newer} { // the newer one is found in the end
 		p, err := repair.New(s.FS, repair.Options{From: from, AcceptLoss: true})
 		if err == nil {
-			err = p.Apply()
+			err = applyDurably(s.FS, p)
 		}
 		if err != nil || len(p.Left) > 0 {
 			t.Errorf("left %+v, %v", p.Left, err)

@@ -12,9 +12,12 @@ import (
 // test that runs often.
 func TestScripts(t *testing.T) {
 	scripts := crashenum.Scripts()
-	// The first ones are the smallest. The one with a replica shows when the checks no longer fit that.
-	replica := slices.IndexFunc(scripts, func(s crashenum.Script) bool { return s.Name == "replica" })
-	for _, s := range heavy.Size(scripts, append(scripts[:6:6], scripts[replica])) {
+	// The first ones are the smallest. Each of the others has checks of its own.
+	short := scripts[:6:6]
+	for _, name := range []string{"replica", "backup-appends"} {
+		short = append(short, scripts[slices.IndexFunc(scripts, func(s crashenum.Script) bool { return s.Name == name })])
+	}
+	for _, s := range heavy.Size(scripts, short) {
 		t.Run(s.Name, func(t *testing.T) {
 			r := crashenum.Run(s, crashenum.Quick)
 			if r.Violation != nil {

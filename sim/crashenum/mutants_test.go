@@ -37,6 +37,7 @@ func TestMutants(t *testing.T) {
 	found("promise-is-torn", "bit-flip-promised")
 	found("backup-append-unannounced", "backup-appends")
 	found("backup-trusts-unsynced", "backup-appends")
+	found("backup-extends-unsynced", "backup-appends")
 	found("skip-fsync", "replica")
 	found("ack-before-sync", "replica")
 	found("ignore-sync-error", "replica-fails")

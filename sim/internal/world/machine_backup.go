@@ -13,6 +13,7 @@ import (
 	"sierradb/core/inspect"
 	"sierradb/core/repair"
 	"sierradb/core/segment"
+	"sierradb/core/storetest"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
 	"sierradb/vfs"
@@ -140,6 +141,7 @@ func (m *Machine) copySegment(run *backupRun) (more bool) {
 		return err == nil
 	}
 	k.running, k.least = nil, run.least
+	k.disk.PowerCut(m.Rand, vfs.CutLosesAll) // a complete backup must not depend on the page cache
 	m.World.Counters.Add("backups", 1)
 	m.Logf("the backup is complete: %d bytes were copied", run.copy.Bytes)
 	for i := range run.copy.Buckets {
@@ -319,6 +321,7 @@ func (m *Machine) repairByTool() {
 		return
 	}
 	findStray, noteEnds := m.Disk.WatchRepair(), m.Disk.WatchEnds()
+	checkDurable := storetest.WatchDurability(m.Disk.Mem)
 	p, err := repair.New(m.Disk, repair.Options{From: from})
 	if err == nil {
 		err = p.Apply()
@@ -330,6 +333,9 @@ func (m *Machine) repairByTool() {
 		return
 	}
 	m.World.Checked("D6 repair")
+	if err := checkDurable(); err != nil {
+		m.World.Violate(model.Violated("D6 repair", "the repair has ended, and %v", err))
+	}
 	m.World.Counters.Add("places repaired by the tool", uint64(len(p.Actions)))
 	var saved func(string) ([]byte, error)
 	if len(m.World.Machines) > 1 && from != nil { // a follower may lose committed entries before it has synced them
