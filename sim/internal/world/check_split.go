@@ -23,8 +23,9 @@ import (
 // splitCheck is the state of that check.
 type splitCheck struct {
 	*revisionCheck
-	wall    int64
-	readers []splitReader
+	wall     int64
+	readers  []splitReader
+	promises []splitPromise
 }
 
 // A splitReader is a stored position, with the read that has returned it.
@@ -50,7 +51,7 @@ func (c *revisionCheck) checkSplit() *model.Violation {
 		source := s.useHalfway(disk)
 		if disk, err = s.restore([]backup.Source{{FS: source}}, backup.PlanOptions{Buckets: buckets}); err == nil {
 			c.Checked("D6 split")
-			err = cmp.Or(s.compareLogs(source, disk), s.compareServers(source, disk.Clone()))
+			err = cmp.Or(s.compareLogs(source, disk), s.compareServers(source, disk.Clone()), s.checkDeletions(disk.Clone()))
 		}
 	}
 	if err != nil && !c.Over() {
@@ -70,7 +71,7 @@ func (c *splitCheck) restore(from []backup.Source, o backup.PlanOptions) (*vfs.M
 
 // useHalfway lets readers and a worker do a part of their work, and returns the store afterwards.
 func (c *splitCheck) useHalfway(disk *vfs.Mem) *vfs.Mem {
-	s := c.startSideServer("the server before a split", disk, c.rand.Uint64(), c.wall)
+	s := c.startSideServer("the server before a split", disk, c.rand.Uint64(), c.wall, paused)
 	defer s.sched.Close()
 	if s.format < segment.Format7 {
 		s.do("ECLUSTER", "UPGRADE")
@@ -88,6 +89,7 @@ func (c *splitCheck) useHalfway(disk *vfs.Mem) *vfs.Mem {
 		}
 		c.readers = append(c.readers, splitReader{read, FieldText(page, "position")})
 	}
+	c.makePromises(s)
 	if c.rand.Chance(3, 4) { // otherwise some logs may have no commit times
 		c.workHalfway(s)
 	}
@@ -127,9 +129,9 @@ func (c *splitCheck) workHalfway(s *sideServer) {
 }
 
 func (c *splitCheck) compareServers(source, result *vfs.Mem) error {
-	old := c.startSideServer("the server on the source of a split", source, c.rand.Uint64(), c.wall)
+	old := c.startSideServer("the server on the source of a split", source, c.rand.Uint64(), c.wall, paused)
 	defer old.sched.Close()
-	split := c.startSideServer("the server after a split", result, c.rand.Uint64(), c.wall)
+	split := c.startSideServer("the server after a split", result, c.rand.Uint64(), c.wall, paused)
 	defer split.sched.Close()
 	for _, r := range c.readers {
 		want, oldErr := readOn(old, r)
@@ -138,7 +140,7 @@ func (c *splitCheck) compareServers(source, result *vfs.Mem) error {
 			return fmt.Errorf("%q from %s: %w", r.read, r.position, err)
 		}
 	}
-	if err := c.checkUnproved(old, split); err != nil {
+	if err := cmp.Or(c.checkUnproved(old, split), c.checkRetries(split)); err != nil {
 		return err
 	}
 	for _, g := range old.do("EGROUP", "LIST").Elems {

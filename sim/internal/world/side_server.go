@@ -45,8 +45,7 @@ func (faultless) Send(*sched.Process, actor.ID, *actor.Send) (*sched.Process, []
 	return nil, nil
 }
 
-// A sideServer serves a restored store to a check. It has one connection, and a time of its own. Its retention policies
-// are paused.
+// A sideServer serves a restored store to a check. It has one connection, and a time of its own.
 type sideServer struct {
 	faultless
 	sched   *sched.Sched
@@ -56,7 +55,12 @@ type sideServer struct {
 	format  segment.StoreFormat // at the start
 }
 
-func (w *World) startSideServer(name string, disk *vfs.Mem, seed uint64, wall int64) *sideServer {
+// retentionMode says whether a side server applies its retention policies.
+type retentionMode bool
+
+const paused, enforcing retentionMode = false, true
+
+func (w *World) startSideServer(name string, disk *vfs.Mem, seed uint64, wall int64, mode retentionMode) *sideServer {
 	s := &sideServer{faultless: faultless{w, name}}
 	// Two delayed jobs fill a small window, and two servers on the same data would then hand out different jobs.
 	knobs := sched.Knobs{SitesOff: []string{"dealer/small-window"}}
@@ -67,7 +71,8 @@ func (w *World) startSideServer(name string, disk *vfs.Mem, seed uint64, wall in
 	s.process.Guard(func() {
 		id, _, _ := core.ReadIdentity(disk) // the node reports the error
 		o := node.Options{
-			Buckets: id.Buckets, Partitions: id.Partitions, SegmentSize: id.SegmentSize, JournalSize: -1, KeepPaused: true,
+			Buckets: id.Buckets, Partitions: id.Partitions, SegmentSize: id.SegmentSize, JournalSize: -1,
+			KeepPaused: mode == paused,
 		}
 		startup := node.Startup{Rand: s.process.Rand().Fork(1), LockOwner: name, Version: "sim"}
 		n, err := node.New(s.process, disk, o, startup)

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -108,6 +109,45 @@ func TestSplit_OldDeletionCoversNoLaterOne(t *testing.T) {
 		}
 	})
 	wantRun(t, "verify --dir split --deleted "+old, cmdline.ExitError, "the buckets were split")
+}
+
+// A policy was set before a split, and is applied after it. Its position is done only when no part of the old bucket
+// has the deleted events.
+func TestSplit_OldDeletionCoversAllParts(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const secret = "what the policy deletes"
+	var position string
+	o := node.Options{Buckets: 1, SegmentSize: 64 << 10, KeepPaused: true}
+	withOptions(t, "data", o, func(_ string, _ *node.DB, c *client.Client) {
+		for i := range 16 {
+			ask(t, c, "EAPPEND", fmt.Sprint("order-", i), "Placed", "PAYLOAD", secret)
+			ask(t, c, "EAPPEND", fmt.Sprint("order-", i), "Paid")
+		}
+		ask(t, c, "EKEEP", "PREFIX", "order-", "MAXLEN", 1)
+		var err error
+		position, err = c.End(t.Context())
+		must(t, err)
+	})
+	succeeds(t, "restore --set bucket.count=2 data split")
+	o.Buckets, o.KeepPaused = 2, false
+	withOptions(t, "split", o, func(_ string, _ *node.DB, c *client.Client) {
+		pollUntil(t, "compaction", func() bool {
+			d, err := c.Deleted(t.Context(), position, true)
+			must(t, err)
+			return d.Done
+		})
+	})
+	segments := glob(t, "split/buckets/*/*.seg")
+	if len(segments) < 2 {
+		t.Fatalf("the segments are %q", segments)
+	}
+	for _, name := range segments {
+		data, err := os.ReadFile(name)
+		must(t, err)
+		if bytes.Contains(data, []byte(secret)) {
+			t.Errorf("EDELETED is done, and %s still has a deleted event", name)
+		}
+	}
 }
 
 // Bucket 1 comes from an older backup than the catalog in bucket 0.
