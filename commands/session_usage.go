@@ -16,6 +16,8 @@ type Usage struct {
 	Borrows  bool   // a request for a loan is under way
 	Credits  int    // of flow control, which the session has spent and not got back
 
+	Conditions int // appends with a condition that flow control counts as open
+
 	// Because others waited for what it had borrowed, the session
 	Ended      bool // ends the connection
 	PollsEnded int  // has answered reads that waited for events, so many times
@@ -33,7 +35,7 @@ func (s *Session) Usage() Usage {
 	h := Usage{
 		Commands: s.tail, Open: s.outstanding(), Unsent: s.unsent, Lent: s.lent, Claimed: s.claimed, Recalled: s.recalled,
 		Borrows: s.loanFor != forNothing, Ended: s.calledBack, PollsEnded: s.pollsEnded, WaitsEnded: s.waitsEnded,
-		Credits: s.credits.Spent(),
+		Credits: s.credits.Spent(), Conditions: s.credits.OpenConditions(),
 	}
 	for seq := s.head; seq != s.tail; seq++ {
 		c := s.at(seq)

@@ -39,6 +39,9 @@ func (c *Credits) OpenCondition() (search int) {
 	return cmp.Or(c.conditions.search, searchUnknown)
 }
 
+// OpenConditions returns how many conditions have been sent, and are not answered yet.
+func (c *Credits) OpenConditions() int { return c.conditions.open }
+
 // CloseCondition takes the answer to an append with a condition.
 func (c *Credits) CloseCondition(a *event.Append) {
 	c.conditions.open--

@@ -47,15 +47,23 @@ func (m *Machine) checkFlowSettled() *model.Violation {
 				"appends wait: %t", b, m.Index, q.OpenWork(), !q.IsEmpty())
 		}
 	}
-	sessions := 0
+	var withCredits, withConditions int
 	for id := range m.Conns { //det:ok a count
-		if s, ok := m.Process.Actor(id).(*commands.Session); ok && s.Usage().Credits != 0 {
-			sessions++
+		s, ok := m.Process.Actor(id).(*commands.Session)
+		if !ok {
+			continue
+		}
+		usage := s.Usage()
+		if usage.Credits != 0 {
+			withCredits++
+		}
+		if usage.Conditions != 0 {
+			withConditions++
 		}
 	}
-	if sessions > 0 {
-		return model.Violated("D7 flow", "all clients are done, and %d sessions of node %d have not got back exactly "+
-			"the credits that they have spent", sessions, m.Index)
+	if withCredits+withConditions > 0 {
+		return model.Violated("D7 flow", "all clients are done; %d sessions of node %d have not got back exactly the "+
+			"credits that they have spent, and %d count open conditions", withCredits, m.Index, withConditions)
 	}
 	return nil
 }
