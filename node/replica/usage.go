@@ -73,9 +73,6 @@ func (r *Replica) KnowsLeader() bool { return r.leader != 0 && r.halted == "" }
 // Syncs says whether a barrier is in flight.
 func (r *Replica) Syncs() bool { return r.disk.barrierInFlight || r.disk.work != nil }
 
-// WritesBatch says whether a batch has begun, and has yet to be written.
-func (r *Replica) WritesBatch() bool { return r.disk.batch > 0 }
-
 // SyncsEntries says whether that barrier is the one that makes a batch durable.
 func (r *Replica) SyncsEntries() bool { return r.disk.work == nil }
 

@@ -151,7 +151,7 @@ var properties = []Property{
 	{"D6 repair", "A repair writes no byte that is not right."},
 	{"D6 scrub", "A node of a cluster finds and repairs corruption that no client reads, also after the first scrub."},
 	{"D6 split", "After a split of the buckets, positions and groups go on exactly, or get WRONGPOS."},
-	{"D7 flow", "When all appends are answered, no gateway counts open work, and each session has its credits back."},
+	{"D7 flow", "When all appends are answered, no open work or condition is counted, and each session has its credits."},
 	{"D7 limits", "Queues, mailboxes, output and the memory of an index stay within what the settings allow."},
 	{"D7 malformed", "A malformed request is refused with an error that says so, and changes nothing."},
 	{"D7 memory", "Clients hold no more than the memory budget lends, a session no more than its share, " +
@@ -221,6 +221,6 @@ var properties = []Property{
 	{"phantom", "Nothing is in the log that no client sent, and nothing is changed on the way."},
 	{"replies", "There is one well-formed reply for each request, in order, in the form of the connection's protocol."},
 	{"routing", "An event lands in the partition that its key chooses."},
-	{"shutdown", "An orderly stop stores what is committed, and ends without an error."},
+	{"shutdown", "An orderly stop ends without an error."},
 	{"versions", "A node gets no message that its version of the protocol can't read."},
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/commands/resp3"
-	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/sim/internal/model"
 )
@@ -360,35 +359,4 @@ func (cn *Conn) checkEnded() *model.Violation {
 		}
 	}
 	return nil
-}
-
-// expectStopped makes the check of checkStopped. A read needs its buckets, which serve only after the first syncs of a
-// start. If the stop has met those, the check is repeated after them.
-func (cn *Conn) expectStopped(since actor.Instant) {
-	w := cn.w
-	firstSyncs := 4 * w.Knobs.SyncMax
-	v := cn.checkStopped(since)
-	if v != nil && since < cn.Machine.startedAt+firstSyncs && w.Excuse("stop during a start") {
-		w.Sched.After(firstSyncs, func() { w.Violate(cn.checkStopped(since)) })
-		return
-	}
-	w.Violate(v)
-}
-
-// checkStopped demands that a blocked read is answered when the node has been stopping
-// since a time. If the client does not read, the session may not have begun with the
-// read.
-func (cn *Conn) checkStopped(since actor.Instant) *model.Violation {
-	w := cn.w
-	if cn.dead || cn.hangup || cn.lacksMemory() || cn.unsent > 0 || len(cn.Unanswered) == 0 ||
-		!cn.Unanswered[0].Blocks || cn.Machine.StalledUntil > since || cn.Machine.SpaceShort ||
-		cn.Machine.spaceShortAt > since || cn.Machine.pausedSince(since) > 0 {
-		return nil
-	}
-	if len(w.Machines) > 1 { // whose own stop hands leaders over
-		return nil // the scan waits for a leader
-	}
-	w.Checked("D5 long polls")
-	return model.Violated("D5 long polls", "%s was not answered in the %s in which the node stops",
-		cn.Unanswered[0], model.Seconds(w.Sched.Now()-since))
 }

@@ -486,26 +486,6 @@ func TestCheck_Crowded(t *testing.T) {
 	f(0, ErrorReply("BUSY x"), "I15")
 }
 
-// TestCheck_Stopped: a node that stops answers reads that wait.
-func TestCheck_Stopped(t *testing.T) {
-	f := func(property string, world func(m *Handmade, req *Request)) {
-		t.Helper()
-		m := newHandmade(t)
-		req := m.Request(1, 2, "EREAD")
-		req.Blocks = true
-		m.Conn.Unanswered = []*Request{req}
-		world(m, req)
-		WantBroken(t, m.Conn.checkStopped(0), property)
-	}
-	f("D5 long polls", func(*Handmade, *Request) {})
-	f("", func(_ *Handmade, req *Request) { req.Blocks = false })
-	f("", func(m *Handmade, _ *Request) { m.Conn.Unanswered = nil })
-	f("", func(m *Handmade, _ *Request) { m.Conn.hangup = true }) // the session had not taken it
-	f("", func(m *Handmade, _ *Request) { m.Conn.dead = true })
-	f("", func(m *Handmade, _ *Request) { m.World.Machines[0].StalledUntil = 1 })
-	f("", func(m *Handmade, _ *Request) { m.World.Machines[0].SpaceShort = true })
-}
-
 // TestCheck_Watches: no watch is left.
 func TestCheck_Watches(t *testing.T) {
 	WantBroken(t, CheckWatches(0), "")

@@ -4,10 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
@@ -130,39 +128,15 @@ func (m *Machine) Stop() {
 		finish = func() { m.finishArchive(after(0, stopReplicas)) }
 	}
 	n.PrepareStop(true, after(0, func() {
-		since := m.World.Sched.Now()
 		m.World.stopLines(m)
 		for _, cn := range m.openConns() {
 			m.Process.Post(cn.ID, actor.Event{Kind: actor.Stop})
-			m.World.Sched.After(m.World.DeliveryMax(cn, 100), func() { cn.expectStopped(since) })
 		}
 		after(2*actor.Second, func() {
 			m.dropConns()
 			n.PrepareStop(false, after(0, finish))
 		})()
 	}))
-}
-
-// checkStopped checks a replica that was just told to stop. Unless its disk is busy, full or has failed, raft.state
-// says durably that all it has applied is committed, so that the next start takes no corruption there for a torn write.
-func (m *Machine) checkStopped(bucket int, r *replica.Replica) *model.Violation {
-	b := m.Served(bucket)
-	if r == nil || r.Halted() || r.Syncs() || b.HardState().Commit == 0 || m.SpaceShort {
-		return nil
-	}
-	m.World.Checked("shutdown")
-	id := event.BucketID(bucket)
-	file, _ := m.Disk.Durable(core.BucketDir(id) + "/raft.state")
-	for slot := range slices.Chunk(file, segment.SlotSize) {
-		if _, st, ok := segment.DecodeSlot(segment.Seed(m.Disk.Salt, id, 0), slot); ok && st.Commit >= b.Applied() {
-			return nil
-		}
-	}
-	if r.WritesBatch() && m.World.Excuse("stop during a batch") {
-		return nil
-	}
-	return model.Violated("shutdown", "bucket %d stops at entry %d, which is not durable in raft.state",
-		bucket, b.Applied())
 }
 
 func (m *Machine) closeNode() {

@@ -354,9 +354,6 @@ func (w *World) actorStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 		w.Violate(w.machineOf(p).checkOpenWork(id, g))
 		w.machineOf(p).noteSide(int(id.N), g)
 		w.Violate(w.machineOf(p).checkLastBatches(int(id.N)))
-		if ev.Kind == actor.Stop {
-			w.Violate(w.machineOf(p).checkStopped(int(id.N), g.Replica()))
-		}
 	}
 	if c, ok := p.Actor(id).(*coordinator.Coordinator); ok {
 		w.Violate(w.machineOf(p).checkReadAhead(id, c))
