@@ -48,10 +48,16 @@ func (w *runner) hasFormat7() bool {
 // purgeArchive sends EDELETED for the last deletion until a field of its reply is true. It returns false when the run
 // is over.
 func (w *runner) purgeArchive(ask func(world.Proof) *world.Request, done string) bool {
-	if w.SkipsPlaces() || !w.Archive.HasOneDirectory() {
+	p := w.Proofs[len(w.Proofs)-1]
+	if w.Model.SkipsAfterLoss() || !w.Archive.HasOneDirectory() {
 		return true
 	}
-	c, p := w.AddClient(w.AnyMachine().Index), w.Proofs[len(w.Proofs)-1]
+	for bucket, entry := range p.UpTo { // only a single server goes on with frames in wrong places
+		if entry > 0 && len(w.Machines) == 1 && w.ExcusesPlaces(bucket) {
+			return true
+		}
+	}
+	c := w.AddClient(w.AnyMachine().Index)
 	defer c.Disconnect()
 	began := w.Sched.Now()
 	w.Archive.Await(func() string {
@@ -76,7 +82,7 @@ func (w *runner) purgeArchive(ask func(world.Proof) *world.Request, done string)
 // archive of the first one must stay restorable, and the second one must get an archive of its own.
 func (w *runner) startClone() {
 	m := w.Machines[0]
-	if !w.Archive.CanWork() || len(w.Machines) > 1 || w.HasGroups || w.SkipsPlaces() {
+	if !w.Archive.CanWork() || len(w.Machines) > 1 || w.HasGroups || w.Model.SkipsAfterLoss() || m.SkipsCopy() {
 		return
 	}
 	replace := m.CopyDirectory()
@@ -100,7 +106,7 @@ func (w *runner) startClone() {
 // runSecondSite ends some runs with a second server of the store, beside which the nodes must go on taking appends.
 func (w *runner) runSecondSite() {
 	r := actor.NewRand(actor.Mix(w.Plan.Seed) + 0xa5c3)
-	if r.Chance(2, 3) || w.Knobs.Drills || !w.Archive.CanWork() || w.SkipsPlaces() {
+	if r.Chance(2, 3) || w.Knobs.Drills || !w.Archive.CanWork() || w.Model.SkipsAfterLoss() {
 		return
 	}
 	w.Archive.RunSecondSite(func() {

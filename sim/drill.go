@@ -27,7 +27,7 @@ func (w *runner) drill() {
 		w.Recovered { // there may be no second replica
 		return
 	}
-	if len(w.Machines) == 1 && (w.Plan.Mode == "calm" || actor.Mix(w.Plan.Seed+0x13)%4 == 0) && !w.SkipsPlaces() {
+	if len(w.Machines) == 1 && (w.Plan.Mode == "calm" || actor.Mix(w.Plan.Seed+0x13)%4 == 0) && w.canRestoreOlder() {
 		w.restoreOlder(c)
 		w.Archive.Check()
 		return

@@ -11,7 +11,7 @@ var singleDrills = map[string]func(w *runner, c *world.Client){
 	"users":  func(w *runner, _ *world.Client) { w.runWithUsers() },
 	"limits": (*runner).drillLimits,
 	"restore": func(w *runner, c *world.Client) {
-		if len(w.Machines) == 1 && !w.SkipsPlaces() {
+		if len(w.Machines) == 1 && w.canRestoreOlder() {
 			w.restoreOlder(c)
 			w.Archive.Check()
 		}

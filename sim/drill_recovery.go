@@ -41,7 +41,9 @@ func (w *runner) loseMajority(c *world.Client) bool {
 		}
 	}
 	var readers []*readModel
-	if !w.SkipsPlaces() {
+	hasCorruptLog := func(m *world.Machine) bool { return m.AnyFile(m.Disk.LogIsCorrupt) }
+	if !w.Model.SkipsAfterLoss() &&
+		!(slices.ContainsFunc(w.Members, hasCorruptLog) && w.Excuse("positions beside corruption")) {
 		readers = w.readAhead(lost[0], bucket)
 	}
 	if m := w.AnyMachine(); !slices.Contains(lost, m) && w.Rand.Chance(1, 2) { // while the command runs

@@ -41,6 +41,11 @@ var resumeWork = &world.Workload{
 	Check: func(*world.World, *world.Request) *model.Violation { return nil },
 }
 
+// canRestoreOlder says whether a backup of the single server would have all of the model's logs.
+func (w *runner) canRestoreOlder() bool {
+	return !w.Model.SkipsAfterLoss() && !w.Machines[0].SkipsCopy()
+}
+
 // restoreOlder restores a single server from a backup that its readers have passed. It may do that a second time,
 // while the first readers sleep.
 func (w *runner) restoreOlder(c *world.Client) {

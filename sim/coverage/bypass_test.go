@@ -16,7 +16,7 @@ import (
 
 // faultFacts are the functions and fields that say whether something was corrupted or lost.
 var faultFacts = strings.Fields(`
-	wasCorrupt WasCorrupt IsCorrupt IsHurt IsBeyondRepair IsLost isHidden mayLack
+	wasCorrupt WasCorrupt LogWasCorrupt IsCorrupt IsHurt IsBeyondRepair IsLost isHidden mayLack
 	hadCorruptRange HadCorruptRange HadCorruptRanges HasCorruptRanges hasCorruptRangesFor corruptRangesFor CorruptRangeIn
 	StrayIn strayBytes misreadPacked hasLost lostOwn orderLost wasLost hasLostPoint hasLostObject isInDoubt
 	servesTransfer`)
@@ -35,7 +35,7 @@ var mayAskFaultFacts = map[string]string{
 		corruptionExplains faultExplains leaderHasCorruptRange corruptCompacted corruptUnread awaitRepaired
 		readUntilRepaired`,
 	"leaves the excuse to a later line, or to its only caller": `
-		SkipsAfterLoss countSkip checkPull startRefused AwaitStart holdMayFail MayTakeStalePlace`,
+		SkipsAfterLoss countCorrupt checkPull startRefused AwaitStart holdMayFail MayTakeStalePlace`,
 }
 
 // TestFaultFacts_GoThroughExcuses: a check that asks for a fault and then passes would be neither counted nor limited.

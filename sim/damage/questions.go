@@ -10,6 +10,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/index"
+	"sierradb/core/journal"
 	"sierradb/core/segment"
 )
 
@@ -27,6 +28,15 @@ func (d *Disk) IsCorrupt(bucket int) bool {
 // WasCorrupt says whether a bucket has corrupted bytes, or had some.
 func (d *Disk) WasCorrupt(bucket int) bool {
 	return slices.ContainsFunc(d.corruptions, func(c corruption) bool { return c.bucket == bucket })
+}
+
+// LogWasCorrupt says whether a file with entries of a bucket has corrupted bytes, or had some. Those files are its
+// segments and the journal.
+func (d *Disk) LogWasCorrupt(bucket int) bool {
+	return slices.ContainsFunc(d.corruptions, func(c corruption) bool {
+		_, isSegment := segmentNumber(c.name)
+		return isSegment && c.bucket == bucket || c.name == journal.Name
+	})
 }
 
 // NamesRemovedFile says whether an error reports corruption in a file that was corrupt, and is gone.

@@ -110,6 +110,7 @@ var profiles = []Profile{
 			"backup of a damaged log", "damage beyond repair", "last batches lost", "events in a corrupt range",
 			"deletion in a corrupt range", "more before an error", "numbers reused after a loss", "error until mended",
 			"files beside corruption", "pause in a corrupt range", "cause in a corrupt range", "stamp hidden by damage",
+			"positions beside corruption",
 		},
 		Within: 4 * actor.Second,
 	},

@@ -296,9 +296,12 @@ func checkAppendPosition(w *world.World, req *world.Request) *model.Violation {
 		return nil
 	case position.Kind != resp3.KindBulk || text == "":
 		return model.Violated("D3 positions", "%s is answered without a position: %s", req, &req.Reply)
-	case w.SkipsPlaces():
+	case w.Model.SkipsAfterLoss():
 		return nil
 	case ap.Position != "" && ap.Position != text:
+		if w.ExcusesPlaces(w.Model.BucketOf(ap.Partition)) {
+			return nil
+		}
 		return model.Violated("D3 positions", "%s is answered with position %s, and was with %s before", req,
 			text, ap.Position)
 	}

@@ -127,7 +127,7 @@ func (a *Archive) CanWork() bool {
 	}
 	return !slices.ContainsFunc(a.w.Members, func(m *Machine) bool {
 		return !m.Up() || m.Process.Speaks < wire.Archiving || m.Node.Store().Format() < segment.Format6 ||
-			len(a.w.Machines) == 1 && (m.IsCorrupt() || m.IsHurt()) && a.w.Excuse("files beside corruption")
+			len(a.w.Machines) == 1 && (m.AnyFile(m.Disk.LogIsCorrupt) || m.IsHurt()) && a.w.Excuse("files beside corruption")
 	})
 }
 

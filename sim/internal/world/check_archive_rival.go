@@ -126,6 +126,9 @@ func (a *Archive) RunSecondSite(meanwhile func()) {
 func (a *Archive) siteServers() (siteKind, []siteServer) {
 	w, d := a.w, a.current()
 	kind := Choose(a.rand, siteRestored, siteBackup, siteSnapshot, siteSnapshot, siteTwin)
+	if kind != siteRestored && slices.ContainsFunc(w.Machines, (*Machine).SkipsCopy) {
+		kind = siteRestored
+	}
 	if kind == siteSnapshot {
 		return kind, snapshotsOf(w.Machines)
 	}

@@ -78,7 +78,7 @@ func (a *Archive) checkWaited(m *Machine, f *event.Compacted) *model.Violation {
 		return nil
 	}
 	w.Checked("D15 waits")
-	if last <= landed || m.skipsFiles() || w.Model.SkipsAfterLoss() {
+	if last <= landed || m.skipsLog(bucket) || w.Model.SkipsAfterLoss() {
 		return nil
 	}
 	return model.Violated("D15 waits", "node %d leads bucket %d and removes %d events from %s, which ends with entry %d; "+

@@ -16,10 +16,10 @@ type writeTimes struct {
 	looked uint64     // the step of the last look
 }
 
-// HasCuts says whether the backups of the machine promise a cut.
+// HasCuts says whether the backups of the machine promise a cut, which concerns all of its logs.
 func (m *Machine) HasCuts() bool {
 	w := m.World
-	return len(w.Machines) == 1 && w.Knobs.Buckets > 1 && !m.skipsFiles() && !w.Model.SkipsOrder()
+	return len(w.Machines) == 1 && w.Knobs.Buckets > 1 && !m.AnyFile(m.skipsLog) && !w.Model.SkipsOrder()
 }
 
 // noteWrites looks at the ends of the logs while a backup does so.

@@ -139,7 +139,8 @@ func (w *World) CheckSegments() *model.Violation {
 		}
 		var first map[string][]byte
 		for _, m := range holders {
-			if (m.IsHurt() || m.Disk.IsCorrupt(i) || m.hadCorruptRange[i]) && w.Excuse("files beside corruption") {
+			if (m.CorruptBuckets[i] || m.HasCorruptRanges(i) || m.Disk.LogIsCorrupt(i) || m.hadCorruptRange[i]) &&
+				w.Excuse("files beside corruption") {
 				continue // after corruption its segments may be longer (docs/internals/format.md)
 			}
 			w.Checked("D3 same bytes")

@@ -76,7 +76,7 @@ func (m *Machine) checkFormatOfZstd(op vfs.Op) *model.Violation {
 // event that is deleted up to the record which its label names, because nobody looks there for such events again.
 func (m *Machine) checkLabel(op vfs.Op) *model.Violation {
 	w := m.World
-	if m.PlainSegments() == 0 || m.skipsFiles() || w.Model.SkipsAfterLoss() {
+	if m.PlainSegments() == 0 || w.Model.SkipsAfterLoss() {
 		return nil
 	}
 	data, err := m.Disk.ReadFile(op.Name)
@@ -85,6 +85,9 @@ func (m *Machine) checkLabel(op vfs.Op) *model.Violation {
 		return nil
 	}
 	bucket, label := damage.BucketOf(op.To), deletion.Mark(binary.LittleEndian.Uint64(data[16:])).Place(0)
+	if m.skipsLog(bucket) {
+		return nil
+	}
 	b, log := w.Model.Buckets[bucket], m.Disk.Log(bucket)
 	i := slices.IndexFunc(log, func(f damage.Frame) bool {
 		return f.Offset == label.Offset && f.File == inspect.SegmentPath(event.BucketID(bucket), label.Segment)

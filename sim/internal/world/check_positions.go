@@ -13,17 +13,21 @@ import (
 // behind an event that it wants and has not got (rule D5). The positions that appends are answered with show where a
 // reader's position is.
 
-// SkipsPlaces says whether a check is left out because events may not stand where they stood. It counts that as an
-// excuse.
-func (w *World) SkipsPlaces() bool {
-	return w.Model.SkipsAfterLoss() ||
-		slices.ContainsFunc(w.Machines, (*Machine).wasCorrupt) && w.Excuse("positions beside corruption")
+// ExcusesPlaces says whether a check of the places in a bucket may fail, because the log of a replica was corrupt.
+func (w *World) ExcusesPlaces(bucket int) bool {
+	return slices.ContainsFunc(w.Machines, func(m *Machine) bool { return m.Disk.LogWasCorrupt(bucket) }) &&
+		w.Excuse("positions beside corruption")
+}
+
+// excusesPlaceOf is ExcusesPlaces for the bucket of an event.
+func (w *World) excusesPlaceOf(r *model.Record) bool {
+	return w.ExcusesPlaces(w.Model.BucketOf(r.Partition))
 }
 
 // reaches says whether a position is behind an event. That is known of the last one of an acknowledged append.
 func (w *World) reaches(position string, r *model.Record) (reached, known bool) {
 	ap := r.Append
-	if ap.Position == "" || r != ap.Landed[len(ap.Landed)-1] || w.SkipsPlaces() {
+	if ap.Position == "" || r != ap.Landed[len(ap.Landed)-1] || w.Model.SkipsAfterLoss() {
 		return false, false
 	}
 	reached, _ = event.Reached(position, ap.Position)
@@ -33,7 +37,7 @@ func (w *World) reaches(position string, r *model.Record) (reached, known bool) 
 // CheckReaches demands that a position which comes with an event is behind that event, and not behind the next one that
 // its reader wants of the bucket, if there is any.
 func (w *World) CheckReaches(req *Request, position string, got *model.Record, next []*model.Record) *model.Violation {
-	if reached, known := w.reaches(position, got); known && !reached {
+	if reached, known := w.reaches(position, got); known && !reached && !w.excusesPlaceOf(got) {
 		return model.Violated("D3 positions", "%s shows %s with a position that has not reached it", req, got.Append)
 	}
 	return w.CheckNotBehind(req, position, next)
@@ -44,7 +48,7 @@ func (w *World) CheckNotBehind(req *Request, position string, next []*model.Reco
 	if len(next) == 0 {
 		return nil
 	}
-	if reached, _ := w.reaches(position, next[0]); reached {
+	if reached, _ := w.reaches(position, next[0]); reached && !w.excusesPlaceOf(next[0]) {
 		return model.Violated("D3 positions", "%s gets position %s, which is behind %s, and has not got that",
 			req, position, next[0].Append)
 	}
@@ -96,7 +100,7 @@ func (w *World) owesPosition(sub *Subscription) bool {
 			return false // it begins behind what has expired in all streams
 		}
 		reached, known := w.reaches(cmp.Or(sub.position, sub.From), last)
-		return known && !reached
+		return known && !reached && !w.excusesPlaceOf(last)
 	})
 }
 
@@ -134,7 +138,8 @@ func (req *Request) ToPass(m *model.Model) (n int) {
 // timeRange says where a reader from a time on begins in a bucket, who is answered by a given step: not before all
 // transactions that come before the first one of that time, and not behind the last older one.
 func (w *World) timeRange(req *Request, bucket int, since int64, until uint64) (from PlaceRange) {
-	reached := w.SkipsPlaces()                          // an older event may be lost, and then the reader begins before it
+	// An older event may be lost, and then the reader begins before it.
+	reached := w.Model.SkipsAfterLoss() || w.ExcusesPlaces(bucket)
 	for _, e := range w.Model.Buckets[bucket].Entries { // those of its own partition count, too
 		landed := e.Records
 		if landed == nil || e.Step > until {

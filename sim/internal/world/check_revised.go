@@ -61,10 +61,12 @@ func (w *World) newRevisionCheck() *revisionCheck {
 }
 
 // countSkip counts that the sources do not have the model's logs. Entries that are not committed yet cause that without
-// any fault, so it needs no excuse, but counts as one beside corruption.
-func (c *revisionCheck) countSkip() {
-	c.Counters.Add("revisions that can't be judged", 1)
-	if slices.ContainsFunc(c.Machines, (*Machine).wasCorrupt) {
+// any fault, so it needs no excuse.
+func (c *revisionCheck) countSkip() { c.Counters.Add("revisions that can't be judged", 1) }
+
+// countCorrupt counts such a skip as one beside corruption, if the log that differs was corrupt on some node.
+func (c *revisionCheck) countCorrupt(bucket int) {
+	if slices.ContainsFunc(c.Machines, func(m *Machine) bool { return m.Disk.LogWasCorrupt(bucket) }) {
 		c.Excuse("files beside corruption")
 	}
 }
@@ -85,6 +87,7 @@ func (c *revisionCheck) gather() bool {
 	for _, m := range c.Members {
 		left, err := core.ReadJournal(m.Disk.Clone(), nil)
 		if err != nil || left.Corruption != nil {
+			c.countCorrupt(-1)
 			return false
 		}
 		c.sources = append(c.sources, backup.Source{Name: "node " + strconv.Itoa(m.Index), FS: left.Files})
@@ -114,10 +117,12 @@ func (c *revisionCheck) readSources() bool {
 		log, err := readLog(p.Choices[i].FS, p.Identity, i)
 		if err != nil || log.isCorrupt || len(log.frames) != len(b.Entries) || c.noteReadable(b, log) < len(b.Entries) ||
 			!trimsAlike(b, log) {
+			c.countCorrupt(i)
 			return false
 		}
 		for _, s := range slices.Concat(c.sources, c.older) {
 			if log, err = readLog(s.FS, p.Identity, i); err != nil {
+				c.countCorrupt(i)
 				return false
 			}
 			c.noteReadable(b, log)

@@ -483,10 +483,13 @@ func (m *Machine) excusesState() bool {
 	return m.wasCorrupt() && m.World.Excuse("state on a corrupt disk")
 }
 
-// skipsFiles says whether a check of the node's files is left out, because its disk was corrupt.
-func (m *Machine) skipsFiles() bool {
-	return m.wasCorrupt() && m.World.Excuse("files beside corruption")
+// skipsLog says whether a check of the node's log of a bucket is left out, because that log was corrupt.
+func (m *Machine) skipsLog(bucket int) bool {
+	return m.Disk.LogWasCorrupt(bucket) && m.World.Excuse("files beside corruption")
 }
+
+// SkipsCopy says whether no server is started on a copy of the node's directory, because the copy would be corrupt.
+func (m *Machine) SkipsCopy() bool { return m.IsCorrupt() && m.World.Excuse("files beside corruption") }
 
 // wasCorrupt says whether any file has corrupted bytes, or had some.
 func (m *Machine) wasCorrupt() bool { return m.AnyFile(m.Disk.WasCorrupt) }
