@@ -8,6 +8,7 @@ import type { Mistakes } from './mistakes.js';
 import { shortest, type Nodes } from './nodes.js';
 import { checkWords } from './options.js';
 import { Order, keyIn } from './order.js';
+import { RetryOrder, type Place } from './retry-order.js';
 import type { StrictCheck } from './strict.js';
 import { clearInterval, setInterval, sleep } from './timers.js';
 
@@ -50,6 +51,7 @@ export class Connection {
   readonly #extra: number;
   readonly #end = new AbortController();
   readonly #order = new Order();
+  readonly #retries = new RetryOrder();
   readonly #appends = new Map<Promise<unknown>, Link>(); // tries that are under way
   // Clients that fail together must not retry together. A factor for each call would change the order of the calls.
   readonly #jitter = (1 + Math.random()) / 2;
@@ -61,13 +63,19 @@ export class Connection {
 
   /**
    * What can pass is tried again for `patience` milliseconds, or for `firstContact` if no node has ever
-   * answered. A reply is waited for until then, too, and `extra` milliseconds longer. `name` replaces that of the client.
+   * answered. A reply is waited for until then, too, and `extra` milliseconds longer, or for as long as bytes move.
+   * `name` replaces that of the client.
    */
   constructor(nodes: Nodes, readonly mistakes: Mistakes, patience: number, extra = 0, readonly name?: string) {
     this.#extra = extra;
     this.#nodes = nodes;
     this.#patience = patience;
-    setMaxListeners(0, this.#end.signal); // any number of requests may wait
+    try {
+      setMaxListeners(0, this.#end.signal); // any number of requests may wait
+    } catch (cause) {
+      throw new TypeError("the client needs the AbortController of Node.js, which an imitation of a browser has replaced: in Jest or Vitest, " +
+        "give the test the environment 'node'", { cause });
+    }
   }
 
   get closed(): boolean {
@@ -149,14 +157,16 @@ export class Connection {
   async #ask<Reply>(request: Request): Promise<Reply> {
     checkWords(request.words);
     const limit = new Limit(Math.max(this.#patience, shortest * this.#nodes.count) + this.#extra);
+    const place = request.events.length > 0 ? this.#retries.enter(() => keyOf(request)) : undefined;
     try {
-      return (await this.#insist(request, limit)) as Reply;
+      return (await this.#insist(request, limit, place)) as Reply;
     } finally {
       limit.stop();
+      if (place) this.#retries.leave(place);
     }
   }
 
-  async #insist(request: Request, limit: Limit): Promise<unknown> {
+  async #insist(request: Request, limit: Limit, place: Place | undefined): Promise<unknown> {
     const { words, events, once, check, seeksNewer, awaitsNode, stop, effect } = request;
     const began = performance.now();
     let landed = false; // for all we know
@@ -165,11 +175,12 @@ export class Connection {
     let olderNodes = 0; // refusals by nodes that don't know the command
     const refusing = new Set<number>();
     for (let tries = 1, pause = 10; ; tries++, pause = Math.min(2 * pause, 1000)) {
-      const turn = this.#nodes.turn;
-      const node = turn % this.#nodes.count;
+      let turn = this.#nodes.turn;
       try {
+        if (place && this.#retries.isHeld(place)) await this.#retries.turn(place, limit.reached);
+        turn = this.#nodes.turn;
         this.#end.signal.throwIfAborted();
-        return await this.#send(request, limit.reached);
+        return await this.#send(request, limit);
       } catch (e) {
         // If the patience has cut a try short, the reply to the try before says more about the cause.
         if (!(e instanceof Lost && limit.over && code)) [error, code] = explained(e);
@@ -177,6 +188,7 @@ export class Connection {
       }
       if (request.spare && isFull(error)) return request.spare.ask(words);
       if (request.hasFallback && request.refusal) throw error;
+      const node = turn % this.#nodes.count;
       if (refused.includes(code)) refusing.add(node);
       else refusing.delete(node);
       if (isUnknownToNode(error)) olderNodes++;
@@ -189,7 +201,11 @@ export class Connection {
       // Time alone says nothing: the program may have been busy with other things.
       const late = performance.now() - began > patience && tries > (this.#nodes.met ? 1 : this.#nodes.choices);
       if (!(this.closed || limit.over || (once && landed)) && (passesOver || !(late || final))) {
-        if (!stop?.aborted) await this.pause(Math.ceil(pause * this.#jitter));
+        // An append that waits for an upgrade must not hold up those that need none.
+        if (place && request.refusal) this.#retries.leave(place);
+        else if (place) this.#retries.join(place);
+        const isHeld = place !== undefined && this.#retries.isHeld(place);
+        if (!stop?.aborted && !isHeld) await this.pause(Math.ceil(pause * this.#jitter));
         if (stop?.aborted) this.close(stop.reason);
         if (!limit.over) continue; // a later try would get no time for its reply
       }
@@ -238,8 +254,9 @@ export class Connection {
     this.#leasing = undefined;
   }
 
-  async #send(request: Request, overdue: Promise<never>): Promise<unknown> {
+  async #send(request: Request, limit: Limit): Promise<unknown> {
     const { packed, check } = request;
+    const overdue = limit.reached;
     const silence = this.#nodes.silence(this.#patience, this.#extra);
     const leases = request.words[0] === 'EGREAD';
     if (leases) this.#endLeases();
@@ -248,11 +265,11 @@ export class Connection {
     if (leases) this.#leasing = link;
     let sent: Promise<unknown> | undefined;
     this.#sending++;
+    limit.watch(link.traffic);
     try {
       const packs = packed && (request.inOrder ? link.isKnownToPack(overdue) : await link.packs(overdue));
       const words = packs ? [...request.words, ...packed] : request.words;
-      const key = () => request.key ?? keyIn(request.words);
-      sent = this.#order.send(link, words, overdue, key, check);
+      sent = this.#order.send(link, words, overdue, () => keyOf(request), check);
       if (request.events.length > 0) this.#appends.set(sent, link);
       const reply = await sent;
       this.#nodes.answered();
@@ -280,10 +297,13 @@ export class Connection {
       throw error;
     } finally {
       this.#sending--;
+      limit.watch(undefined);
       if (sent) this.#appends.delete(sent);
     }
   }
 }
+
+const keyOf = (request: Request): string => request.key ?? keyIn(request.words);
 
 /** Adds a remedy to an error, which keeps its type and its code. Requests that have shared a link also share its error. */
 function advise(error: unknown, remedy: string): void {

@@ -2,6 +2,7 @@ import { isIP, type LookupFunction } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
 import { createClient, ErrorReply, RESP_TYPES } from 'redis';
 import type { Address } from './addresses.js';
+import { Traffic } from './traffic.js';
 
 export type Word = string | number | Buffer;
 
@@ -24,7 +25,9 @@ export class Lost extends Error {
 
 const pingEvery = 3000; // milliseconds; less than the idle timeout of a load balancer
 const settled = () => {};
-const bytes = { typeMapping: { [RESP_TYPES.BLOB_STRING]: Buffer } }; // given with each command: some versions forget it otherwise
+// These are given with each command, because some versions forget them otherwise. The time-out of node-redis 6 would end a command
+// that waits behind a slow write.
+const commandOptions = { typeMapping: { [RESP_TYPES.BLOB_STRING]: Buffer }, timeout: undefined };
 
 // createClient builds a class with all commands of Redis whenever its options differ from those of the call before,
 // which blocks the event loop. A duplicate reuses the class of its original, which is never connected.
@@ -37,6 +40,7 @@ export class Link {
   #opened: Promise<unknown>;
   readonly #connecting = new AbortController();
   readonly silence: number;
+  readonly traffic = new Traffic();
   /** Makes the next link to the node begin with another IP address of its name. */
   readonly noteFailure: () => void;
   /** False once the node has refused the word STRICT. A node that is upgraded gets new links. */
@@ -47,7 +51,7 @@ export class Link {
   #packs?: boolean; // whether the node has packed pages, once it was asked
   #isAsked = false; // by isKnownToPack
 
-  /** A node that owes a reply and sends nothing for `silence` milliseconds counts as lost. */
+  /** A node that owes a reply, and neither sends nor takes bytes for `silence` milliseconds counts as lost. */
   constructor({ host, port, ...url }: Address, login: Login, silence: number, lookup: LookupFunction, noteFailure: () => void) {
     const { user: username = url.username, password = url.password, tls, name } = login;
     const secure = { ...(isIP(host) === 0 && { servername: host }), ...(typeof tls === 'object' && tls) };
@@ -63,7 +67,7 @@ export class Link {
       disableOfflineQueue: true,
       pingInterval: Math.min(silence / 3, pingEvery), // an idle connection is one on which nothing comes, too
     }).on('error', settled); // whoever has asked hears of it
-    this.#opened = this.#client.connect();
+    this.#opened = this.traffic.capture(() => this.#client.connect());
     this.#opened.catch(settled);
   }
 
@@ -80,16 +84,17 @@ export class Link {
   /** What has not been sent when `overdue` fails is never sent. */
   async send(words: Word[], overdue: Promise<never>): Promise<unknown> {
     let sent = false;
+    // Each request starts the time-out of node-redis anew. Replies come in order, so while one is overdue, others lose
+    // nothing if they wait for it.
+    if (this.#owed > 0 && performance.now() - this.#heard > this.silence / 3) this.sendAfter(this.#last);
     try {
       await Promise.race([this.#opened, overdue]);
-      // Each request starts the time-out of node-redis anew. Replies come in order, so while one is overdue, others lose
-      // nothing if they wait for it.
-      while (this.#owed > 0 && performance.now() - this.#heard > this.silence / 3) await Promise.race([this.#last, overdue]);
       sent = this.#client.isReady;
-      const reply = this.#client.sendCommand(words.map((w) => (Buffer.isBuffer(w) ? w : `${w}`)), bytes);
+      const reply = this.#client.sendCommand(words.map((w) => (Buffer.isBuffer(w) ? w : `${w}`)), commandOptions);
+      this.traffic.noteRequest();
       if (this.#owed++ === 0) this.#heard = performance.now();
       this.#last = reply.then(settled, settled).then(() => {
-        this.#owed--;
+        if (--this.#owed === 0) this.traffic.noteIdle();
         this.#heard = performance.now();
       });
       return await Promise.race([reply, overdue]);

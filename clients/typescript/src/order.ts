@@ -78,7 +78,7 @@ export function keyIn(words: Word[]): string {
 }
 
 /** A key has several spellings. What is no key stays as it is, and the node judges it. */
-function normalized(key: string): string {
+export function normalized(key: string): string {
   try {
     return canonical(key);
   } catch {

@@ -1,9 +1,12 @@
 // Nodes that are silent, slow or gone, and what `close` ends.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { connect, createServer, type AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { SierraDB, SierraError, Unknown } from 'sierradb';
+import { Connection } from '../src/connection.js';
 import { connected, freePort, list, Server, wire } from './server.js';
 
 // A node hangs while more and more is asked of it: another one answers all, and each event is there once.
@@ -121,4 +124,36 @@ test('the process ends', async (t) => {
     loop.next().catch(() => {});
     setTimeout(() => db.close(), 300);`;
   for (const at of [url, gone]) await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program(at)]);
+});
+
+test('appends that are not awaited one by one keep their order while they are retried', async (t) => {
+  const server = await Server.start(t);
+  const calls: Promise<number>[] = [];
+  let refusals = 0;
+  // The proxy refuses the first tries itself, and the program makes a further call after each refusal.
+  const proxy = createServer((client) => {
+    const node = connect(server.port, '127.0.0.1');
+    node.pipe(client);
+    client.on('data', (data) => {
+      if (refusals === 4 || !data.includes('EAPPEND')) return void node.write(data);
+      refusals++;
+      client.destroy();
+    });
+    for (const [a, b] of [[client, node], [node, client]] as const) a.on('error', () => {}).on('close', () => b.destroy());
+  });
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => proxy.close());
+  const db = new SierraDB(`127.0.0.1:${(proxy.address() as AddressInfo).port}`);
+  t.after(() => db.close());
+  const call = () => calls.push(db.append('a', 'Happened', calls.length));
+  const { pause } = Connection.prototype; // eslint-disable-line @typescript-eslint/unbound-method
+  t.mock.method(Connection.prototype, 'pause', function (this: Connection, milliseconds: number) {
+    setImmediate(call);
+    return pause.call(this, milliseconds);
+  });
+  call();
+  await calls[0];
+  const versions = await Promise.all(calls);
+  assert.ok(versions.length > 1);
+  assert.deepEqual(versions, [...versions.keys()]);
 });
