@@ -1,5 +1,6 @@
 /** The SQL databases of read models. This package imports no driver: the types describe what it calls. */
 import { SierraError } from './errors.js';
+import { PoolWatch } from './pool-watch.js';
 
 /** Yields what a driver or a handler has returned, and gets the result. So one text serves blocking drivers and others. */
 export type Steps<Result> = Generator<unknown, Result, unknown>;
@@ -20,6 +21,8 @@ export type Session<Sql> = {
 export type Database<Sql> = {
   readonly dialect: 'postgres' | 'sqlite';
   use<Result>(steps: (session: Session<Sql>) => Steps<Result>): Result | Promise<Result>;
+  /** The size of the pool, while the model waits for one that is full and lends nothing. */
+  stalledSize?(): number | undefined;
 };
 
 type PgClient = {
@@ -33,13 +36,18 @@ export const isThenable = (value: unknown): value is PromiseLike<unknown> => typ
 
 const ignore = (): void => {};
 
-/** A `Pool` of node-postgres. Handlers get the `query` of the connection that has the transaction. */
+/**
+ * A `Pool` of node-postgres. Handlers get the `query` of the connection that has the transaction. Give the model a small pool of its
+ * own, because requests that call `wait` could hold all connections of a shared one.
+ */
 export function postgres<Pool extends { connect(): Promise<unknown>; query: unknown; totalCount: number }>(pool: Pool): Database<Pick<Pool, 'query'>> {
   if (typeof pool?.totalCount !== 'number') throw new TypeError('postgres takes a Pool of node-postgres, because a Client can neither be shared nor reconnect');
+  const watch = new PoolWatch(pool);
   return {
     dialect: 'postgres',
+    stalledSize: () => watch.stalledSize(),
     async use(make) {
-      const client = (await pool.connect()) as PgClient;
+      const client = (await watch.connect()) as PgClient;
       const session = new PgSession(client);
       client.on('error', ignore); // the next statement reports a lost connection, which would otherwise end the process
       try {

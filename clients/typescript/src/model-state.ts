@@ -1,4 +1,5 @@
 /** What the instances of a read model in one process share. */
+import { changedFilter, changeOf, isChangedFilter } from './changed-filter.js';
 import type { Checkpoint } from './checkpoint.js';
 import type { Connection } from './connection.js';
 import type { Undecoded } from './event.js';
@@ -13,6 +14,7 @@ export const described = (e: Undecoded): string => `the event ${e.id} (${e.name}
 
 export class ModelState {
   failure: string | undefined; // of the last try in this process
+  #change: Promise<string> | undefined; // of the filter, which only the first refusal looks for
 
   constructor(
     readonly checkpoint: Checkpoint,
@@ -24,7 +26,13 @@ export class ModelState {
   ) {}
 
   async read(from: Connection, partitions: string, at: string, ...options: Word[]): Promise<{ events: Undecoded[]; position: string; more: boolean }> {
-    const reply = await from.askPage<Reply>(['EPREAD', partitions, 'FROM', at || 0, ...this.projector.filter, ...options], ['PACKED', 'WITHPOSITIONS']);
-    return { events: eventsOf(reply), position: reply.position.toString(), more: reply.has_more };
+    try {
+      const reply = await from.askPage<Reply>(['EPREAD', partitions, 'FROM', at || 0, ...this.projector.filter, ...options], ['PACKED', 'WITHPOSITIONS']);
+      return { events: eventsOf(reply), position: reply.position.toString(), more: reply.has_more };
+    } catch (e) {
+      if (!isChangedFilter(e)) throw e;
+      this.#change ??= changeOf(this.probes, this.projector, at);
+      throw changedFilter(this.checkpoint.name, await this.#change, e);
+    }
   }
 }

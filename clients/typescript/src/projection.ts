@@ -19,7 +19,10 @@ export type Projection<Sql, E extends Events = Events> = Filter & {
   /** Gets each event. Give this or `applyBatch`. */
   apply?(this: void, sql: Sql, e: Event<E>): unknown;
   applyBatch?(this: void, sql: Sql, events: Event<E>[]): unknown;
-  /** Gets the notice of `forget` for each stream with the model's prefixes. */
+  /**
+   * Gets the notice of `forget` for each stream with the model's prefixes. Without it, the notice is an ordinary event without data,
+   * and a model that selects other names or tags keeps the rows of a forgotten stream.
+   */
   onForgotten?(this: void, sql: Sql, notice: Event): unknown;
   /** Also passes on the erased events of those streams. */
   erased?: boolean | undefined;
@@ -37,6 +40,8 @@ const isOfSnapshots = (id: string): boolean => id.startsWith('snapshot-');
 
 export class Projector {
   readonly filter: Word[];
+  /** The names that the program has selected. */
+  readonly names: string[];
   readonly #mistakes: Mistakes;
   readonly #given: Projection<unknown>;
   readonly #query: Query;
@@ -58,10 +63,20 @@ export class Projector {
     this.#given = given;
     this.#query = query;
     this.#snapshots = [query.prefixes ?? []].flat().some(isOfSnapshots);
+    this.filter = this.filterWithout(undefined);
+    this.names = [...new Set(itemsOf(query).flatMap((item) => item.names))].filter((name) => name !== FORGOTTEN);
+  }
+
+  /** The filter that the model would have without a name. */
+  filterWithout(name: string | undefined): Word[] {
+    const given = itemsOf(this.#query);
+    const items = given
+      .filter(({ names }) => names.length !== 1 || names[0] !== name)
+      .map(({ names, tags }) => ({ names: names.filter((other) => other !== name), tags }));
     // A checkpoint is valid with one filter only, so the filter has the notice even before a handler wants it.
-    const notices = { names: given.erased ? [FORGOTTEN, ERASED] : [FORGOTTEN] };
-    const items = itemsOf(query);
-    this.filter = filterOf(items.length > 0 ? { ...query, items: [...items, notices] } : query);
+    const notices = { names: this.#given.erased ? [FORGOTTEN, ERASED] : [FORGOTTEN] };
+    const hasNotices = items.some(({ names, tags }) => tags.length === 0 && names.join() === notices.names.join());
+    return filterOf(given.length > 0 ? { ...this.#query, items: hasNotices ? items : [...items, notices] } : this.#query);
   }
 
   /** Warns if the client has run another handler under a name. */

@@ -5,6 +5,7 @@ import type { Connection } from './connection.js';
 import { mustBlock } from './database.js';
 import { SierraError } from './errors.js';
 import type { Undecoded } from './event.js';
+import { FailureLog, textOf } from './failure-log.js';
 import { described, type ModelState } from './model-state.js';
 import { unfiltered } from './position.js';
 
@@ -17,6 +18,7 @@ export class Runner {
   readonly #model: ModelState;
   readonly #checkpoint: RunCheckpoint;
   readonly #goal: Backlog | undefined;
+  readonly #log: FailureLog;
   #own: Connection | undefined;
   #at = ''; // the checkpoint, as this instance has last seen it
   #failures = 0; // since the last progress
@@ -27,6 +29,7 @@ export class Runner {
     this.#model = model;
     this.#checkpoint = new RunCheckpoint(model.checkpoint);
     this.#goal = goal;
+    this.#log = new FailureLog(model.checkpoint.name);
     model.projector.checkName(model.checkpoint.name);
   }
 
@@ -127,14 +130,11 @@ export class Runner {
 
   /** Logs a failure and returns the milliseconds until the next try, or throws the error if there is none. */
   #delayAfter(error: unknown): number {
-    const text = String(error);
-    const isNews = text !== this.#model.failure || this.#failures % 30 === 0;
-    this.#model.failure = text;
+    this.#model.failure = textOf(error);
     this.#failures++;
     if (this.#failures === triesUntilEnd) this.#checkpoint.writes.report(this.#model.checkpoint.name); // a model that stays stuck completes no batch
     if ((error instanceof SierraError && finalCodes.includes(error.code)) || (this.#goal && this.#failures === triesUntilEnd)) throw error;
-    const detail = error instanceof Error && error.cause instanceof Error ? error.cause.stack : undefined;
-    if (isNews) process.emitWarning(`the read model ${this.#model.checkpoint.name} will try again: ${text}`, { type: 'SierraDBWarning', detail });
+    this.#log.note(error, this.#failures);
     return Math.min(50 * 2 ** this.#failures, 2000);
   }
 }

@@ -1,10 +1,11 @@
 // The mistakes with read models that only JavaScript allows. clients/cases/read-models.json has what all clients share.
 import assert from 'node:assert/strict';
-import { EventEmitter } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { test, type TestContext } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
+import { Database } from 'node-sqlite3-wasm';
 import { postgres, SierraDB, sqlite, type ReadModel } from 'sierradb';
-import { Server } from './server.js';
+import { Server, warningsOf } from './server.js';
 
 async function withOneEvent(t: TestContext): Promise<SierraDB> {
   const db = new SierraDB((await Server.start(t)).url, { strict: true });
@@ -51,4 +52,38 @@ test('a handler for SQLite must not be async', async (t) => {
   assert.throws(() => db.readModel('m', file, { apply: async () => await setImmediate() }), /must not be async/);
   await assert.rejects(db.readModel('m', file, { apply: () => setImmediate() }).run(), /must not be async/);
   assert.equal(sent.at(-1), 'ROLLBACK');
+});
+
+test("the log of a stuck model has the database's own error", async (t) => {
+  const db = await withOneEvent(t);
+  const warnings = warningsOf(t);
+  const apply = () => {
+    throw new Error('Failed query: insert', { cause: new Error('invalid byte sequence') });
+  };
+  await assert.rejects(db.readModel('m', sqlite(new Database()), { apply }).catchUp(), { code: 'STUCK' });
+  assert.equal(warnings.length, 1);
+  assert.match(warnings[0]!, /Failed query: insert.*caused by Error: invalid byte sequence/s);
+});
+
+test('an outage of the database logs one line', async (t) => {
+  const db = await withOneEvent(t);
+  const warnings = warningsOf(t);
+  const refused = Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' });
+  const errors = [Object.assign(new AggregateError([refused]), { code: refused.code }), new Error('Connection terminated unexpectedly', { cause: refused }), refused];
+  const pool = { totalCount: 0, query() {}, connect: () => Promise.reject(errors.shift()!) };
+  await assert.rejects(db.readModel('m', postgres(pool), { apply() {} }).catchUp(), refused);
+  assert.deepEqual(warnings, ['the read model m will try again: Error: connect ECONNREFUSED']);
+});
+
+test('of the waits that hold all connections of a pool, one fails early, and the others go on', async (t) => {
+  const db = await withOneEvent(t);
+  const query = () => Promise.resolve({ rows: [] });
+  const pool = Object.assign(new EventEmitter(), { totalCount: 3, options: { max: 3 }, query });
+  const released = once(pool, 'release');
+  const connect = () => released.then(() => Object.assign(new EventEmitter(), { query, release() {} }));
+  const model = db.readModel('m', postgres(Object.assign(pool, { connect })), { prefix: 'other-', apply() {} });
+  const request = () => model.wait({ minutes: 1 }).finally(() => pool.emit('release'));
+  const results = await Promise.allSettled([request(), request(), request()]);
+  assert.deepEqual(results.map((result) => result.status), ['fulfilled', 'fulfilled', 'rejected']);
+  assert.match(String((results[2] as PromiseRejectedResult).reason), /BEHIND .*give the model a small pool of its own/);
 });

@@ -149,3 +149,10 @@ export async function list<T>(items: AsyncIterable<T>): Promise<T[]> {
   for await (const item of items) all.push(item);
   return all;
 }
+
+/** The warnings of the client during a test, each with its detail. */
+export function warningsOf(t: TestContext): string[] {
+  const warnings: string[] = [];
+  t.mock.method(process, 'emitWarning', (text: string, how: { detail?: string }) => warnings.push(how.detail ? `${text}\n${how.detail}` : text));
+  return warnings;
+}
