@@ -1,5 +1,5 @@
 /** A payment that is charged, declined, or expired and perhaps refunded. saga-main.ts runs it. */
-import { Aggregate, Later, type Duration, type Job, type SierraDB } from 'sierradb';
+import { Aggregate, eventType, json, Later, type Duration, type Job, type SierraDB } from 'sierradb';
 
 /** Every handler may run twice, so the bank must repeat its first final answer for a key, also a refusal. */
 export type Bank = {
@@ -7,8 +7,10 @@ export type Bank = {
   refund(key: string): Promise<unknown>;
 };
 
+const Requested = eventType('Requested', json<{ cents: number }>());
+
 export const pay = (db: SierraDB, request: string, cents: number) =>
-  db.once(request).commit([{ stream: `payment-${request.toLowerCase()}`, name: 'Requested', data: { cents } }]);
+  db.once(request).commit([Requested.new(`payment-${request.toLowerCase()}`, { cents })]);
 
 export async function createGroups(db: SierraDB, after: Duration, timeout = 30_000) {
   await db.createGroup('charge', { prefix: 'payment-', events: ['Requested'], timeout }); // the outbox
@@ -22,7 +24,7 @@ const settle = (db: SierraDB, job: Job, next: Record<string, string>) =>
 
 export const handlers = (db: SierraDB, bank: Bank) => ({
   charge: async (job: Job) => { // also after Expired: an earlier try may have charged
-    const reply = await bank.charge(job.stream, (job.data as { cents: number }).cents);
+    const reply = await bank.charge(job.stream, Requested.read(job).cents);
     if (reply.retryAt) throw new Later(reply.retryAt);
     await settle(db, job, reply.ok ? { Requested: 'Charged', Expired: 'ChargedLate' } : { Requested: 'Declined' });
   },

@@ -1,8 +1,13 @@
+import { createHash } from 'node:crypto';
+import { inspect } from 'node:util';
+import { brand } from './brand.js';
+import { checkCodec, type Codec } from './codec.js';
 import type { Connection } from './connection.js';
-import { IncompleteHistory } from './errors.js';
+import { IncompleteHistory, SierraError } from './errors.js';
 import type { Event, Events } from './event.js';
 import { ERASED, FORGOTTEN } from './forget.js';
 import { visitHistory, type Anchor, type Source } from './history.js';
+import type { Mistakes } from './mistakes.js';
 import { checkCallback, checkFlag, checkOptions, kindOf } from './options.js';
 import { payloadOf, readSnapshots, revisionOf, writeSnapshot, type Snapshot } from './snapshot.js';
 import { checkNumbers, evolved, isCopyOf } from './state.js';
@@ -13,14 +18,22 @@ import { checkNumbers, evolved, isCopyOf } from './state.js';
  */
 export type Snapshotting = { revision: string; every: number };
 
+/** With a `codec`, the state may have values such as a Date or a bigint. A snapshot that does not fit the codec is ignored. */
+type SnapshotOptions<State> = Snapshotting & { codec?: Codec<State> | undefined };
+
+/** The key of a method whose result tells one aggregate or evolver from another. The package does not export it. */
+export const fingerprint = Symbol.for('sierradb.fingerprint');
+
+const revisionsMax = 1000; // pairs of a stream and a revision that a client remembers
+
 /** The definition of an aggregate. */
 export type AggregateOptions<State, E extends Events = Events> = {
   /** The state of a stream without events. Each load gets a copy. */
   initial: State;
   /** Returns the state after one more event, and may change the state that it gets. */
   evolve: (state: State, event: Event<E>) => State;
-  /** With snapshots, the state must be JSON. */
-  snapshot?: Snapshotting | undefined;
+  /** With snapshots, the state must be plain JSON, or have a codec. */
+  snapshot?: SnapshotOptions<State> | undefined;
   /** Passes over trimmed and erased events, in place of throwing `IncompleteHistory`. */
   allowDeleted?: boolean | undefined;
 };
@@ -31,9 +44,12 @@ export type Loaded<State> = { state: State; version: number | undefined };
 /** Says how the events of a stream become a state, for `load` and `decideStream`. It keeps nothing between calls, so one serves all streams. */
 export class Aggregate<State, E extends Events = Events> {
   readonly evolve: (state: State, event: Event<E>) => State;
-  readonly snapshot: Readonly<Snapshotting> | undefined;
+  readonly snapshot: Readonly<SnapshotOptions<State>> | undefined;
   readonly allowDeleted: boolean;
+  /** Only a result of `at` has it. */
+  readonly version?: number;
   readonly #initial: State;
+  #fingerprint: string | undefined;
 
   constructor(options: AggregateOptions<State, E>) {
     checkOptions(true, 'Aggregate', options, ['initial', 'evolve', 'snapshot', 'allowDeleted']);
@@ -43,18 +59,38 @@ export class Aggregate<State, E extends Events = Events> {
     this.#initial = copyOf(initial);
     if (snapshot !== undefined) {
       checkSnapshotting(snapshot);
-      payloadOf(initial, 'initial');
+      payloadOf(initial, 'initial', snapshot.codec);
     }
     this.evolve = evolve;
     this.snapshot = snapshot && { ...snapshot };
     this.allowDeleted = allowDeleted ?? false;
   }
 
+  /**
+   * The aggregate at one version of a stream. `load` returns the state at that version, or throws NOTFOUND. `decideStream` throws
+   * `WrongVersion` unless the stream is at that version, as a request with an ETag needs it.
+   */
+  at(version: number): Aggregate<State, E> {
+    if (!Number.isSafeInteger(version) || version < 0) throw new TypeError('at takes the version of an event, which is a whole number from 0 on');
+    const { evolve, snapshot, allowDeleted } = this;
+    return Object.assign(new Aggregate({ initial: this.#initial, evolve, snapshot, allowDeleted }), { version });
+  }
+
   /** A new copy of the state without events. */
   initial(): State {
     return structuredClone(this.#initial);
   }
+
+  /** It goes by the source of `evolve`, because a program may build an equal aggregate for each request. */
+  [fingerprint](): string {
+    if (this.#fingerprint !== undefined) return this.#fingerprint;
+    const source = (this.evolve as { [fingerprint]?: () => string })[fingerprint]?.() ?? String(this.evolve);
+    this.#fingerprint = createHash('sha256').update(source).update(inspect(this.#initial, { depth: null, sorted: true })).digest('base64');
+    return this.#fingerprint;
+  }
 }
+
+brand({ Aggregate });
 
 function copyOf<State>(initial: State): State {
   if (initial === undefined || typeof initial === 'function') {
@@ -65,13 +101,25 @@ function copyOf<State>(initial: State): State {
   return copy;
 }
 
-function checkSnapshotting(snapshot: Snapshotting): void {
-  checkOptions(true, 'snapshot', snapshot, ['revision', 'every'], 'snapshot.');
+function checkSnapshotting(snapshot: SnapshotOptions<unknown>): void {
+  checkOptions(true, 'snapshot', snapshot, ['revision', 'every', 'codec'], 'snapshot.');
   const { revision, every } = snapshot;
   if (typeof revision !== 'string' || revision === '') {
     throw new TypeError("snapshot.revision must be a text that no other aggregate of the same streams has, such as 'balance-1'");
   }
   if (!Number.isInteger(every) || every < 1) throw new TypeError('snapshot.every must be a number of events, such as 100');
+  if (snapshot.codec !== undefined) checkCodec('snapshot.codec', snapshot.codec);
+}
+
+/** Warns if another aggregate has used a revision on a stream, because each would begin with the snapshots of the other. */
+function noteRevision(mistakes: Mistakes, stream: string, revision: string, own: string): void {
+  const key = `${stream}\0${revision}`;
+  const first = mistakes.revisions.get(key) ?? own;
+  if (mistakes.revisions.size === revisionsMax) mistakes.revisions.clear();
+  mistakes.revisions.set(key, first);
+  if (first === own) return;
+  mistakes.warn(`two different aggregates share a revision, so each loads the snapshots of the other; both have "${revision}" on the ` +
+    `stream "${stream}": give each a new revision with a name of its own, such as 'balance-1'`);
 }
 
 /** Loads a stream from its last snapshot on. Only a decision `saves` a new one, before its decider can change the state. */
@@ -81,12 +129,16 @@ export async function load<State, E extends Events>(
   if (!(aggregate instanceof Aggregate)) throw new TypeError(`aggregate must be a new Aggregate({ initial, evolve }), got ${kindOf(aggregate)}`);
   const { snapshot: settings } = aggregate;
   const revision = settings ? revisionOf(settings.revision, aggregate.allowDeleted) : '';
-  const stored = settings && (await readSnapshots(connection, source, revision));
-  const resumed = stored?.snapshot && (await fold(connection, source, aggregate, stored.snapshot));
-  const { state, version, count, last } = resumed ?? (await fold(connection, source, aggregate))!;
+  if (settings) noteRevision(connection.mistakes, source.stream, revision, aggregate[fingerprint]());
+  const stored = settings && (await readSnapshots(connection, source, revision, settings.codec));
+  const until = saves ? Infinity : (aggregate.version ?? Infinity); // a decision must see whether the stream has moved on
+  const snapshot = stored?.snapshot && stored.snapshot.last.version <= until ? stored.snapshot : undefined;
+  const resumed = snapshot && (await fold(connection, source, aggregate, until, snapshot));
+  const { state, version, count, last } = resumed ?? (await fold(connection, source, aggregate, until))!;
+  if (until !== Infinity && version !== until) throw new SierraError(`NOTFOUND the stream "${source.stream}" has no version ${until}`);
   checkNumbers(connection.mistakes, state, source.stream);
   if (saves && stored && last && count >= settings.every) {
-    await writeSnapshot(connection, source, revision, { state, last }, stored);
+    await writeSnapshot(connection, source, revision, { state, last }, stored, settings.codec);
   }
   return { state, version: version < 0 ? undefined : version };
 }
@@ -96,7 +148,7 @@ type Folded<State> = { state: State; version: number; count: number; last: Ancho
 
 /** The result is undefined if the last event of the snapshot is no longer stored. */
 async function fold<State, E extends Events>(
-  connection: Connection, source: Source, aggregate: Aggregate<State, E>, snapshot?: Snapshot,
+  connection: Connection, source: Source, aggregate: Aggregate<State, E>, until: number, snapshot?: Snapshot,
 ): Promise<Folded<State> | undefined> {
   let state = snapshot ? (snapshot.state as State) : aggregate.initial();
   let count = 0;
@@ -114,6 +166,6 @@ async function fold<State, E extends Events>(
   const onDeleted = (what: string) => {
     if (!aggregate.allowDeleted) throw new IncompleteHistory(what, 'give the aggregate allowDeleted: true');
   };
-  const version = await visitHistory(connection, source, { onEvent, onDeleted }, snapshot?.last);
+  const version = await visitHistory(connection, source, { onEvent, onDeleted }, snapshot?.last, until);
   return version === undefined ? undefined : { state, version, count, last };
 }

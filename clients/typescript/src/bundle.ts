@@ -2,15 +2,9 @@
  * Lets the package work in a bundle. An ES module has no `require`, which this package and node-redis need for the modules
  * of Node.js. Bundlers then fall back to a global one, so this module provides that while the package loads.
  */
-import * as errors from './errors.js';
 
 const needsRequire = !canRequire() && !('require' in globalThis);
 if (needsRequire) Reflect.set(globalThis, 'require', requireBuiltin);
-
-// A minifier renames classes, and errors have the names of theirs.
-for (const [name, type] of Object.entries(errors)) {
-  if (typeof type === 'function') Object.defineProperty(type, 'name', { value: name });
-}
 
 export function endLoading(): void {
   if (needsRequire) Reflect.deleteProperty(globalThis, 'require');

@@ -1,3 +1,4 @@
+import { brand } from './brand.js';
 import { SierraError } from './errors.js';
 import type { Event, Events } from './event.js';
 import { checkCallback } from './options.js';
@@ -14,10 +15,10 @@ type Checkpoint = { sequence: number; id: string; scope: string };
 
 const checkpointText = /^(\d{1,15}):([-0-9a-f]{36}):([0-9a-f]{16})$/; // the same in the clients of all languages
 
-/** The keys of the methods that only `decide` calls. The package does not export them. */
-export const inTurn = Symbol();
-export const update = Symbol();
-export const watchInitial = Symbol();
+/** The keys of the methods that only `decide` calls. The package does not export them, but all its copies share them. */
+export const inTurn = Symbol.for('sierradb.inTurn');
+export const update = Symbol.for('sierradb.update');
+export const watchInitial = Symbol.for('sierradb.watchInitial');
 
 /**
  * Holds the state that the events of one query lead to, so that `decide` reads only new events. The cache starts again if
@@ -94,3 +95,5 @@ export class Cache<State, E extends Events = Events> {
     return watch(this.#initial(), 'evolve has changed a state that initial returns each time: let initial make a new one, with all its parts');
   }
 }
+
+brand({ Cache });

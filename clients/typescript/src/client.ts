@@ -1,4 +1,5 @@
 import { load, type Aggregate, type Loaded } from './aggregate.js';
+import { brand } from './brand.js';
 import type { Cache } from './cache.js';
 import { causeOf } from './cause.js';
 import { Checkpoint } from './checkpoint.js';
@@ -6,7 +7,7 @@ import { clusterOf, type Cluster } from './cluster.js';
 import { Connection } from './connection.js';
 import type { Database } from './database.js';
 import { appendUnless, decide, find, type Decider, type Finding, type Found } from './decide.js';
-import { checkData, checkEvent, checkMissing, decoded, event, keyed, sent, undecoded, type Event, type Events, type Keyed, type New, type Options, type Stored } from './event.js';
+import { checkData, checkEvent, checkMissing, decoded, event, keyed, sent, undecoded, warnOfChange, type Event, type Events, type Keyed, type New, type Options, type Stored } from './event.js';
 import { decideStream } from './decide-stream.js';
 import { millisecondsOf } from './duration.js';
 import { behind, LATEST, type Batch, type Following, type Form, type Paging } from './follow.js';
@@ -92,12 +93,16 @@ export class SierraDB<E extends Events = Events> {
     await this.#aside(patience, 0, (connection) => connection.awaitNode());
   }
 
-  /** Appends an event and returns its version. Bytes are stored as they are, all else as JSON. */
+  /**
+   * Appends an event and returns its version. Bytes are stored as they are, all else as JSON. A Date comes back as a string, and a
+   * whole number as a bigint only if it is beyond `Number.MAX_SAFE_INTEGER`. A value that changes its type in this way gets a warning,
+   * unless the call has `strict: false`. An event type keeps the types: see `eventType`.
+   */
   async append<N extends keyof E & string>(stream: string, name: N, data?: E[N], options?: Options): Promise<number> {
     if (options === undefined) checkData(this.#mistakes, data);
     checkEvent(this.#mistakes, 'append', options ?? {}, []);
     checkMissing(this.#mistakes, stream, options ?? {});
-    const one = sent({ ...options, stream, name, data });
+    const one = sent({ ...options, stream, name, data }, '', warnOfChange(this.#mistakes, options ?? {}));
     const ask = () => this.#shared.ask<{ stream_version: number }>(['EAPPEND', ...one.words, ...keyed(options ?? {})], [one]);
     return (await this.#writer.inSpan('append', stream, ask)).stream_version;
   }
@@ -205,7 +210,10 @@ export class SierraDB<E extends Events = Events> {
     return this.#writer.inSpan('decide', stream, () => decideStream(this.#writer, stream, decider, options));
   }
 
-  /** The state of a stream, from its last snapshot on. It throws `IncompleteHistory` if events that it needs are trimmed or erased. */
+  /**
+   * The state of a stream, from its last snapshot on. It throws `IncompleteHistory` if events that it needs are trimmed or erased.
+   * With `aggregate.at(version)`, it is the state at that version.
+   */
   async load<State>(stream: string, aggregate: Aggregate<State, E>, options: Keyed & Strictness = {}): Promise<Loaded<State>> {
     checkOptions(true, 'load', options, ['partitionKey', 'strict']);
     checkStream(this.#mistakes, stream, { strict: strictOf(options) ?? true });
@@ -621,6 +629,8 @@ export class SierraDB<E extends Events = Events> {
     return keyed(options);
   }
 }
+
+brand({ SierraDB });
 
 const closed = () => Object.assign(new Error('the client is closed'), { code: 'CLOSED' });
 

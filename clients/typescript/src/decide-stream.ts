@@ -23,6 +23,7 @@ export async function decideStream<E extends Events, Input>(
   let deadline = Infinity;
   for (let pause = 0; ; pause = Math.min(Math.max(2 * pause, 10), 1000)) {
     const { state, version } = await (hasAggregate ? load(connection, source, options.aggregate!, true) : historyOf<E>(writer, source, how));
+    checkVersion(stream, version, options.aggregate?.version);
     const decision = decisionOf(connection.mistakes, await decider(state as Input), how);
     if (decision.length === 0) return undefined;
     const events = expecting(stream, source.partitionKey, version, decision);
@@ -37,6 +38,13 @@ export async function decideStream<E extends Events, Input>(
     deadline = Math.min(deadline, performance.now() + patience);
     if (pause > 0) await connection.pause((pause * (1 + Math.random())) / 2); // so that rivals don't meet again
   }
+}
+
+/** Fails as an append would, if the aggregate is a result of `at` and the stream is elsewhere. */
+function checkVersion(stream: string, version: number | undefined, wanted: number | undefined): void {
+  if (wanted === undefined || wanted === version) return;
+  const error = new WrongVersion(`WRONGVER the stream "${stream}" is ${version === undefined ? 'empty' : `at version ${version}`}, and not at version ${wanted}`);
+  throw Object.assign(error, { current: version });
 }
 
 /** The events of a stream. Only `once` refuses a history with deleted events, since a decision on the others can be right. */

@@ -1,3 +1,5 @@
+import { alsoInstanceOf, brand } from './brand.js';
+
 /** An error that the server answered. Nothing was appended. */
 export class SierraError extends Error {
   readonly code: string;
@@ -44,7 +46,17 @@ export class CertificateRefused extends Error {
   }
 }
 
-const unknownOutcomes = new WeakSet<object>();
+/**
+ * A reader does not understand a stored event. A group stores this message as the reason of a failure, where it would outlast
+ * `forget`, so only the `cause` may quote the event's data.
+ */
+export class Unreadable extends Error {
+  readonly code = 'UNREADABLE';
+  constructor(e: { name: string; stream: string; version: number }, why: string, cause?: unknown) {
+    super(`the event ${e.name} with version ${e.version} of the stream "${e.stream}" ${why}`, cause === undefined ? {} : { cause });
+    this.name = 'Unreadable';
+  }
+}
 
 /**
  * The append may have landed. The same events with these `ids` land once, and tell. The error of a raw command that may have
@@ -55,16 +67,13 @@ export class Unknown extends Error {
     super(`outcome of the ${ids.length > 0 ? `append of ${ids.join(', ')}` : 'command'} unknown: ${String(cause)}`, { cause });
     this.name = 'Unknown';
   }
-
-  static [Symbol.hasInstance](error: unknown): boolean {
-    return Function.prototype[Symbol.hasInstance].call(this, error) || (this === Unknown && unknownOutcomes.has(error as object));
-  }
 }
+
+brand({ SierraError, WrongVersion, Matched, IncompleteHistory, CertificateRefused, Unreadable, Unknown });
 
 /** Makes an error an instance of `Unknown` as well. It keeps its class and its code. */
 export function alsoUnknown(error: Error): Error {
-  unknownOutcomes.add(error);
-  return Object.assign(error, { ids: [] });
+  return Object.assign(alsoInstanceOf('Unknown', error), { ids: [] });
 }
 
 /** Whether a node has refused a connection because of its own limit, or that of the user. */

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { Word } from './link.js';
 import type { Mistakes, Strictness } from './mistakes.js';
 import { checkOptions, texts } from './options.js';
-import { bytesOf, printable, valueOf } from './values.js';
+import { bytesOf, printable, valueOf, type OnChange } from './values.js';
 
 /** Names of events and what they hold: `{ ItemAdded: { sku: string }; Emptied: null }`. */
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- data of events without types can be used as it is
@@ -61,26 +61,32 @@ export type Keyed = { partitionKey?: string | undefined };
 /** The option that names the partition key of a stream. */
 export const keyed = ({ partitionKey }: Keyed): Word[] => (partitionKey ? ['PARTITION_KEY', partitionKey] : []);
 
-/** An event for `appendAll`. */
+/** An event to append. The `new` of an event type sets `schema`, which the append stores in the metadata, whatever else that has. */
 export type New<E extends Events = Events> = {
-  [N in keyof E & string]: { stream: string; name: N; data?: E[N] } & Options;
+  [N in keyof E & string]: { stream: string; name: N; data?: E[N]; schema?: number } & Options;
 }[keyof E & string];
 
 /** An event that can be sent again. */
 export type Sent = { id: string; expected: number | string; words: Word[]; tagged: boolean };
 
 /** An `expected` that is there but undefined is a stream without events: that is what `version` returns for one. `at` is where errors say that the event is. */
-export function sent(e: { stream: string; name: string; data?: unknown } & Options, at = ''): Sent {
+export function sent(e: { stream: string; name: string; data?: unknown } & Options, at = '', onChange?: OnChange): Sent {
   const id = e.id ?? randomUUID();
   const expected = 'expected' in e ? (e.expected ?? 'empty') : 'any';
   const words: Word[] = [e.stream, e.name, 'EVENT_ID', id, 'EXPECTED_VERSION', expected];
   if (e.time !== undefined && e.time !== null) words.push('TIMESTAMP', milliseconds(e.time));
-  if (e.data !== undefined) words.push('PAYLOAD', bytesOf(e.data, `${at}data`));
+  if (e.data !== undefined) words.push('PAYLOAD', bytesOf(e.data, `${at}data`, onChange));
   if (e.metadata !== undefined) words.push('METADATA', bytesOf(e.metadata, `${at}metadata`));
   const tags = texts(`${at}tags`, e.tags);
   words.push(...tags.flatMap((tag) => ['TAG', tag]));
   return { id, expected, words, tagged: tags.length > 0 };
 }
+
+/** Only warns, because the program's readers may expect what they get. */
+export const warnOfChange = (mistakes: Mistakes, call: Strictness): OnChange => (change, place) => {
+  mistakes.doubt(`${change}; convert ${place} yourself, or declare the event with eventType and a codec. If its readers expect that, ` +
+    'pass { strict: false }', call);
+};
 
 const eventOptions = ['expected', 'metadata', 'id', 'time', 'tags', 'partitionKey', 'strict'];
 const readFields = ['stream', 'name', 'version', 'data', 'payload', 'rawMetadata', 'partition', 'sequence', 'position', 'more',

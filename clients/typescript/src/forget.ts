@@ -3,11 +3,13 @@ import type { Connection } from './connection.js';
 import { keyed, type Keyed } from './event.js';
 import { checkOptions } from './options.js';
 
+// The names have the type string, so that a program can compare them with those of its own union of events.
+
 /** The name of an event that has lost its content. */
-export const ERASED = '$erased';
+export const ERASED: string = '$erased';
 
 /** The name of the notice that `forget` appends. */
-export const FORGOTTEN = 'Forgotten';
+export const FORGOTTEN: string = 'Forgotten';
 
 /** How many of the last events of a stream stay, or the version before which all are deleted. With `erase`, no restore undoes that. */
 export type Trim = ({ keep: number; before?: never } | { before: number; keep?: never }) & Keyed & { erase?: boolean | undefined };

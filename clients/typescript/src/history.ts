@@ -25,13 +25,14 @@ export async function streamPage(
 }
 
 /**
- * Visits the events after `anchor`, or all, and returns the version of the stream, which is -1 if it never had an event. The
- * result is undefined, and nothing was visited, if the event of the anchor is deleted or another one has its version.
+ * Visits the events after `anchor`, or all, up to the version `until`. It returns the version that it has reached, which is -1 if
+ * the stream never had an event. The result is undefined, and nothing was visited, if the event of the anchor is deleted or another
+ * one has its version.
  */
 export async function visitHistory<E extends Events>(
-  connection: Connection, source: Source, visitor: Visitor<E>, anchor?: Anchor,
+  connection: Connection, source: Source, visitor: Visitor<E>, anchor?: Anchor, until = Infinity,
 ): Promise<number | undefined> {
-  const scan = (start: number) => streamPage(connection, source, start, page);
+  const scan = (start: number) => streamPage(connection, source, start, Math.min(page, until + 1 - start));
   let next = anchor?.version ?? 0;
   let reply = await scan(next);
   if (anchor) {
@@ -40,19 +41,20 @@ export async function visitHistory<E extends Events>(
     next++;
   }
   const skipTo = (version: number) => {
-    if (version <= next) return;
+    if (version <= next || next > until) return;
     visitor.onDeleted(`the events of the stream "${source.stream}" before version ${version} are trimmed`);
     next = version;
   };
   for (;;) {
     for (const e of reply.events) {
       skipTo(e.version);
+      if (next > until) break;
       if (e.name === ERASED) visitor.onDeleted(`the event with version ${e.version} of the stream "${source.stream}" is erased`);
       visitor.onEvent(decoded(e));
       next++;
     }
     skipTo(reply.first_version ?? 0); // no event may be left to show the gap
-    if (!reply.has_more) return next - 1;
+    if (!reply.has_more || next > until) return Math.min(next - 1, until);
     reply = await scan(next);
   }
 }

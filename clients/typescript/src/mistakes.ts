@@ -12,6 +12,8 @@ const causesMax = 100;
 export class Mistakes {
   /** The stream or key of recent requests, by the id of their first event. */
   readonly requests = new Map<string, string>();
+  /** The fingerprint of the aggregate that has first used a revision, for recent streams. */
+  readonly revisions = new Map<string, string>();
   /** The kinds of snapshots that were compared with the retention policies. */
   readonly snapshotKinds = new Set<string>();
   /** The handler that has last run under the name of each read model. */

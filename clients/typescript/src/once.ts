@@ -4,7 +4,7 @@ import type { Cause } from './cause.js';
 import type { Connection } from './connection.js';
 import { decideStream } from './decide-stream.js';
 import { decide, type Decider, type Finding } from './decide.js';
-import { IncompleteHistory, SierraError } from './errors.js';
+import { IncompleteHistory, SierraError, WrongVersion } from './errors.js';
 import type { Events, Keyed, New, Stored } from './event.js';
 import { requestHashIn, withLineage, type Tracing } from './lineage.js';
 import { strictOf, type Strictness } from './mistakes.js';
@@ -30,7 +30,7 @@ export type Correlating = {
 };
 
 /** A call of `once`. Its target is the stream or the key, as the program has given it. */
-type Call = { operation: 'append' | 'decide'; target: string; how: Strictness };
+type Call = { operation: 'append' | 'decide'; target: string; how: Strictness & { aggregate?: { version?: number | undefined } } };
 
 /** Where the events of a decision lie: their partition key, and a test of their stream ids. */
 type Scope = { key: string; has: (stream: string) => boolean };
@@ -66,13 +66,17 @@ export class Once<E extends Events = Events> {
   }
 
   /**
-   * The same transaction for a request with some content, such as its path and its body. A call then fails with IDCONFLICT if the
-   * id was used with other content, or for another stream or key. It stores a hash in the metadata, and first looks for that in all
-   * partitions.
+   * The same transaction for a request with some content, such as an HMAC of its path and its body. A call then fails with IDCONFLICT
+   * if the id was used with other content, or for another stream or key. It stores a hash in the metadata, and first looks for that in
+   * all partitions. That hash has no key, so a reader can test guesses of the content against it.
    */
   withContent(content: string | Uint8Array): Once<E> {
     if (typeof content !== 'string' && !ArrayBuffer.isView(content)) {
       throw new TypeError(`content must be a text or bytes that each try repeats, got ${kindOf(content)}`);
+    }
+    if (typeof content === 'string' && content.includes('[object Object]')) {
+      this.#client.connection.mistakes.warn('the content of a request has "[object Object]", so different requests look like repeats; ' +
+        'build it from the raw body, or from JSON.stringify(body)');
     }
     return new Once(this.#client, this.#options, this.#cause, this.#step, Buffer.from(content));
   }
@@ -143,7 +147,8 @@ export class Once<E extends Events = Events> {
         const difference = differenceOf(e);
         // A conflict that the decider throws is about the ids of another append.
         if (!hasRefused && (difference === 'metadata' || difference === 'content')) return { repeated: true };
-        const mayBeRepeat = hasRefused || difference !== undefined || e instanceof IncompleteHistory;
+        const hasMovedOn = e instanceof WrongVersion && call.how.aggregate?.version !== undefined;
+        const mayBeRepeat = hasRefused || hasMovedOn || difference !== undefined || e instanceof IncompleteHistory;
         if (mayBeRepeat && (await isStored())) return { repeated: true };
         throw e;
       }

@@ -1,4 +1,5 @@
 /** How a handler ends, other than by returning or failing. */
+import { brand } from './brand.js';
 import { signedMillisecondsOf, type Duration } from './duration.js';
 import type { Mistakes } from './mistakes.js';
 
@@ -29,6 +30,8 @@ export class Later extends Error {
     this.time = time;
   }
 }
+
+brand({ Park, Later });
 
 /** Throws an error that a handler has returned, and warns of a result that looks as if the worker would act on it. */
 export function checkResult(mistakes: Mistakes, result: unknown): void {

@@ -1,4 +1,5 @@
 /** The snapshots of aggregates. clients/cases/README.md specifies their bytes, which all clients share. */
+import { roundTrip, type Codec } from './codec.js';
 import type { Connection } from './connection.js';
 import { SierraError, WrongVersion } from './errors.js';
 import { sent, type Stored } from './event.js';
@@ -24,6 +25,7 @@ const name = 'Snapshot';
 const recent = 4; // among so many snapshots a load looks for its revision, since two take turns during a deployment
 // The user lacks the right, the id of the stream is too long, or the snapshot is corrupt.
 const unreadable = ['NOPERM', 'INVALIDARG', 'READERR'];
+const streamIdMax = 255; // bytes
 
 const streamOf = ({ stream }: Source): string => snapshotsOf(stream);
 
@@ -35,16 +37,20 @@ const keyWords = (source: Source): Word[] => ['PARTITION_KEY', partitionKeyOf(so
 export const revisionOf = (revision: string, allowDeleted: boolean): string => (allowDeleted ? `${revision}+allow-deleted` : revision);
 
 /** The JSON of a state. It throws if the state would not come back as it is. */
-export function payloadOf(state: unknown, what: string): Buffer {
+export function payloadOf(state: unknown, what: string, codec: Codec<unknown> | undefined): Buffer {
+  if (codec) return Buffer.from(bytesOf(roundTrip(codec, state, what).encoded));
   const payload = Buffer.from(bytesOf(state, what));
   if (state instanceof Uint8Array || !isCopyOf(state, valueOf(payload))) {
-    throw new TypeError(`${what} does not come back from JSON as it is: with snapshots, a state has no Date, small bigint or instance of a class`);
+    throw new TypeError(`${what} does not come back from JSON as it is: with snapshots, a state has no Date, small bigint or instance of a class, ` +
+      'unless snapshot.codec converts it');
   }
   return payload;
 }
 
 /** The result is undefined if the snapshots can't be read. They only save time, so that is no error. */
-export async function readSnapshots(connection: Connection, source: Source, revision: string): Promise<Snapshots | undefined> {
+export async function readSnapshots(
+  connection: Connection, source: Source, revision: string, codec: Codec<unknown> | undefined,
+): Promise<Snapshots | undefined> {
   let stored: Snapshots | undefined;
   let start: Word = '+';
   try {
@@ -54,7 +60,7 @@ export async function readSnapshots(connection: Connection, source: Source, revi
       stored ??= { expected: e?.stream_version ?? (first ? first - 1 : 'empty') };
       if (e?.event_name.toString() !== name) break; // Reset and $erased hide older snapshots
       const found = fieldsOf(valueOf(e.metadata))?.revision;
-      if (found === revision) return { snapshot: snapshotOf(e, source), expected: stored.expected };
+      if (found === revision) return { snapshot: decoded(connection, snapshotOf(e, source), codec), expected: stored.expected };
       stored.other = typeof found === 'string' ? found : '';
       if (!stored.other || e.stream_version === 0) break;
       start = e.stream_version - 1;
@@ -74,13 +80,23 @@ function snapshotOf(e: Stored, source: Source): Snapshot | undefined {
   return state === undefined || Buffer.isBuffer(state) ? undefined : { state, last: { version, id } };
 }
 
+function decoded(connection: Connection, snapshot: Snapshot | undefined, codec: Codec<unknown> | undefined): Snapshot | undefined {
+  try {
+    return snapshot && codec ? { ...snapshot, state: codec.decode(snapshot.state) } : snapshot;
+  } catch {
+    connection.mistakes.warn('a snapshot does not fit the codec of its state, so the whole stream is read; change the revision');
+    return undefined;
+  }
+}
+
 /** A failure only warns. WRONGVER is none: another client has just written a snapshot. */
 export async function writeSnapshot(
   connection: Connection, source: Source, revision: string, { state, last }: Snapshot, { expected, other }: Snapshots,
+  codec: Codec<unknown> | undefined,
 ): Promise<void> {
   try {
     const metadata = Buffer.from(`{"stream":${quoted(source.stream)},"revision":${quoted(revision)},"version":${last.version},"id":"${last.id}"}`);
-    const one = sent({ stream: streamOf(source), name, data: payloadOf(state, 'state'), metadata, expected });
+    const one = sent({ stream: streamOf(source), name, data: payloadOf(state, 'state', codec), metadata, expected });
     checkShape(state);
     await connection.ask(['EAPPEND', ...one.words, ...keyWords(source)], [one]);
     await checkNewSnapshot(connection, source.stream, revision);
@@ -97,8 +113,9 @@ export async function writeSnapshot(
 /** The append makes the expected version of every decision that is under way wrong. */
 export async function eraseSnapshots(connection: Connection, source: Source): Promise<Trimmed> {
   // This deletes nothing, but fails for a wrong stream or key, which would leave the real snapshots.
-  await trim(connection, source.stream, { before: 0, partitionKey: source.partitionKey });
+  const { position } = await trim(connection, source.stream, { before: 0, partitionKey: source.partitionKey });
   const stream = streamOf(source);
+  if (Buffer.byteLength(stream) > streamIdMax) return { firstVersion: 0, count: 0, position }; // no snapshot can exist
   await appendNotice(connection, stream, 'Reset', keyWords(source));
   return trim(connection, stream, { keep: 0, erase: true, partitionKey: partitionKeyOf(source) });
 }

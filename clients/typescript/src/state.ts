@@ -42,11 +42,12 @@ export function isCopyOf(state: unknown, copy: unknown): boolean {
 
 /** Throws if a copy with the same values, as JSON makes it, would still behave differently. */
 export function checkShape(state: unknown, seen = new Set<object>()): void {
-  if (typeof state !== 'object' || state === null) return;
+  if (typeof state !== 'object' || state === null || state instanceof Date) return; // programs share a Date as they share a number
   const refusal = (fault: string) => new TypeError(`the state ${fault}, and change the revision`);
   // Even a frozen object counts, because indexOf and === tell it from its copy.
   if (seen.has(state)) throw refusal('holds one object twice, and JSON would make two of it: keep an id or a copy in the second place');
   seen.add(state);
+  if (state instanceof Map || state instanceof Set) checkShape([...state.values()], seen);
   const isArray = Array.isArray(state);
   if (isArray && Object.keys(state).length < state.length) throw refusal('has an array with holes, which JSON would fill: fill it with null');
   for (const key of Reflect.ownKeys(state)) {
@@ -61,10 +62,10 @@ export function checkShape(state: unknown, seen = new Set<object>()): void {
 }
 
 // Some test runners have an Object of their own, so classes are compared by name.
-const classOf = (value: object): string | undefined => (Object.getPrototypeOf(value) as object | null)?.constructor.name;
+export const classOf = (value: object): string | undefined => (Object.getPrototypeOf(value) as object | null)?.constructor.name;
 
 /** The key of a client option that only the fixtures set, because `watch` is slow. The package does not export it. */
-export const watchesStates = Symbol();
+export const watchesStates = Symbol.for('sierradb.watchesStates');
 
 /** Returns a function that throws a TypeError with the text `fault` if the state has changed since this call. */
 export function watch(state: unknown, fault: string): () => void {

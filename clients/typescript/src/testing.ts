@@ -1,14 +1,17 @@
-/** A real server for tests: `import { temporaryClient } from 'sierradb/testing'`. */
+/** A real server for tests, and events for tests without one: `import { given, temporaryClient } from 'sierradb/testing'`. */
 import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import { createRequire } from 'node:module';
 import type { Socket } from 'node:net';
 import { devNull } from 'node:os';
 import { dirname } from 'node:path';
 import { createInterface } from 'node:readline';
+import { brand } from './brand.js';
 import { SierraDB } from './client.js';
 import type { Events } from './event.js';
 import { watchesStates } from './state.js';
 import { clearTimeout, setTimeout } from './timers.js';
+
+export { given } from './given.js';
 
 type ClientOptions = ConstructorParameters<typeof SierraDB>[1];
 
@@ -105,6 +108,8 @@ export class TemporaryServer {
     }
   }
 }
+
+brand({ TemporaryServer });
 
 const platformPackage = `sierradb-server-${process.platform}-${process.arch}`;
 

@@ -1,8 +1,9 @@
 import type { Connection } from './connection.js';
 import { SierraError } from './errors.js';
-import { checkEvent, sent, type Events, type New } from './event.js';
+import { checkEvent, sent, warnOfChange, type Events, type New } from './event.js';
 import type { Word } from './link.js';
 import type { Strictness } from './mistakes.js';
+import { withSchemaInMetadata } from './schema.js';
 import type { InSpan } from './spans.js';
 import type { StrictCheck } from './strict.js';
 
@@ -42,8 +43,9 @@ export async function transaction<E extends Events>(
     throw new TypeError('appendAll takes an array of events: appendAll([{ stream, name, data }])');
   }
   if (events.length === 0) throw new TypeError('appendAll needs at least one event');
-  events.forEach((e, i) => checkEvent(connection.mistakes, 'appendAll', e, ['stream', 'name', 'data'], `events[${i}].`, how));
-  const all = (asEffects?.(events) ?? events).map((e, i) => sent(e, `events[${i}].`));
+  const merged = events.map((e, i) => withSchemaInMetadata(e, `events[${i}].`));
+  merged.forEach((e, i) => checkEvent(connection.mistakes, 'appendAll', e, ['stream', 'name', 'data'], `events[${i}].`, how));
+  const all = (asEffects?.(merged) ?? merged).map((e, i) => sent(e, `events[${i}].`, warnOfChange(connection.mistakes, { strict: e.strict ?? how?.strict })));
   // Older servers know only EMAPPEND.
   const takesTags = options.includes('UNLESS') || all.some((one) => one.tagged);
   const reserved = takesTags ? [...keywords, 'TAG'] : keywords;

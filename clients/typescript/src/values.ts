@@ -4,19 +4,24 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
+import { brand } from './brand.js';
 
 // Stands before the digits of a bigint, in a string that JSON.parse and JSON.stringify pass on as it is.
 const mark = randomUUID();
 const marked = new RegExp(`"${mark}(-?\\d+)"`, 'g');
-const stringOrNumber = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+
+/** Is told of a value that a reader gets with another type: how it changes, and where it is. */
+export type OnChange = (change: string, place: string) => void;
 
 /** The bytes to store: bytes as they are, all else as JSON. `name` is that of the value in errors. */
-export function bytesOf(value: unknown, name = 'value'): string | Buffer {
+export function bytesOf(value: unknown, name = 'value', onChange?: OnChange): string | Buffer {
   if (value instanceof Uint8Array) return Buffer.from(value.buffer, value.byteOffset, value.length);
   const places = new Map<unknown, [holder: object, key: string]>(); // of the objects in it
   const text: string | undefined = JSON.stringify(value, function (this: Record<string, unknown>, key, v: unknown) {
     const fault = lost(this[key], v);
     if (fault) throw new TypeError(`${name}${path(places, this, key)} is ${fault}, which JSON can't hold`);
+    const change = onChange && changeOf(this[key], v);
+    if (change) onChange(change, name + path(places, this, key));
     if (typeof v === 'object' && v !== null) places.set(v, [this, key]);
     return typeof v === 'bigint' || v instanceof Digits ? mark + v.toString() : v;
   });
@@ -33,6 +38,12 @@ function lost(value: unknown, written: unknown): string | undefined {
   return /^(Object|Number|String|Boolean|BigInt)$|Array$/.test(type) || Object.keys(written).length > 0 ? undefined : `a ${type}`;
 }
 
+function changeOf(value: unknown, written: unknown): string | undefined {
+  if (typeof written === 'bigint') return Number.isSafeInteger(Number(written)) ? 'a small bigint comes back as a number' : undefined;
+  if (typeof written === 'number') return isLong(String(written)) ? 'a number beyond Number.MAX_SAFE_INTEGER comes back as a bigint' : undefined;
+  return typeof written === 'string' && typeof value === 'object' ? 'a Date, or another object with toJSON, comes back as a string' : undefined;
+}
+
 /** The way to a key, as a program would write it. */
 function path(places: Map<unknown, [object, string]>, holder: object, key: string): string {
   const place = places.get(holder);
@@ -45,13 +56,15 @@ function path(places: Map<unknown, [object, string]>, holder: object, key: strin
 export function valueOf(bytes: Buffer): unknown {
   if (bytes.length === 0) return undefined;
   if (!isUtf8(bytes)) return bytes;
+  const text = bytes.toString();
+  let rounded: unknown;
   try {
-    const text = bytes.toString();
-    const rounded: unknown = JSON.parse(text);
-    return /\d{16}/.test(text) ? JSON.parse(text.replace(stringOrNumber, exact), revive) : rounded;
+    rounded = JSON.parse(text);
   } catch {
     return bytes;
   }
+  const exact = /\d{16}/.test(text) ? withMarks(text) : text;
+  return exact === text ? rounded : revived(JSON.parse(exact));
 }
 
 /** The fields of a decoded value that is a JSON object. */
@@ -71,12 +84,44 @@ export function cut(text: string, bytes: number): string {
 }
 
 // That a number would print the same digits proves nothing: 1524831183200260096 and its neighbours are all one number.
-const exact = (token: string): string => (/^-?\d{16,}$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${mark}${token}"` : token);
+const isLong = (token: string): boolean => token.length >= 16 && /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token));
 
-function revive(this: object, _: string, value: unknown): unknown {
-  if (typeof value !== 'string' || !value.startsWith(mark)) return value;
-  printable(this);
-  return BigInt(value.slice(mark.length));
+/** Turns the long whole numbers of valid JSON into marked strings. An expression for strings would run out of stack on many escapes. */
+function withMarks(text: string): string {
+  const tokens = /"|-?\d[\d.eE+-]*/g;
+  let result = '';
+  let copied = 0;
+  for (let match = tokens.exec(text); match; match = tokens.exec(text)) {
+    if (match[0] === '"') {
+      tokens.lastIndex = endOfString(text, match.index) + 1;
+    } else if (isLong(match[0])) {
+      result += `${text.slice(copied, match.index)}"${mark}${match[0]}"`;
+      copied = tokens.lastIndex;
+    }
+  }
+  return copied === 0 ? text : result + text.slice(copied);
+}
+
+/** The index of the quotation mark that closes a string, which is the first after an even number of backslashes. */
+function endOfString(text: string, start: number): number {
+  for (let end = text.indexOf('"', start + 1); ; end = text.indexOf('"', end + 1)) {
+    let backslashes = 0;
+    while (text[end - backslashes - 1] === '\\') backslashes++;
+    if (backslashes % 2 === 0) return end;
+  }
+}
+
+/** Turns the marked strings into bigints. A reviver of JSON.parse would run out of stack on deep nesting. */
+function revived(value: unknown): unknown {
+  const root = { value };
+  const holders: Record<string, unknown>[] = [root];
+  for (const holder of holders) {
+    for (const [key, part] of Object.entries(holder)) {
+      if (typeof part === 'object' && part !== null) holders.push(part as Record<string, unknown>);
+      else if (typeof part === 'string' && part.startsWith(mark)) printable(holder)[key] = BigInt(part.slice(mark.length));
+    }
+  }
+  return root.value;
 }
 
 /**
@@ -88,6 +133,8 @@ export function printable<T extends object>(holder: T): T {
 }
 
 class Digits extends String {}
+
+brand({ Digits });
 
 function withDigits(this: Record<string, unknown>): unknown {
   const written = (value: unknown) => (typeof value === 'bigint' ? new Digits(value) : value);

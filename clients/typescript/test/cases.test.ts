@@ -64,7 +64,7 @@ type Step = {
   trace?: TraceContext;
   repeated?: boolean;
   refuses?: boolean;
-  aggregate?: { revision?: string; every?: number; allow_deleted?: boolean };
+  aggregate?: { revision?: string; every?: number; allow_deleted?: boolean; at?: number };
   group?: string;
   ids_of?: string;
   after_ms?: number;
@@ -118,12 +118,15 @@ function cacheOf({ caches, folded }: Run, name: string): Cache<number> {
   return caches.get(name)!;
 }
 
-const aggregateOf = ({ revision, every, allow_deleted }: NonNullable<Step['aggregate']>) => new Aggregate({
-  initial: 0,
-  evolve: (count) => count + 1,
-  snapshot: revision === undefined ? undefined : { revision, every: every! },
-  allowDeleted: allow_deleted,
-});
+function aggregateOf({ revision, every, allow_deleted, at }: NonNullable<Step['aggregate']>): Aggregate<number> {
+  const aggregate = new Aggregate({
+    initial: 0,
+    evolve: (count) => count + 1,
+    snapshot: revision === undefined ? undefined : { revision, every: every! },
+    allowDeleted: allow_deleted,
+  });
+  return at === undefined ? aggregate : aggregate.at(at);
+}
 
 /** The view through which a step appends, if it is inside a step `once`. */
 const viewOf = ({ view }: Run, step: Omit<Step, 'do'>): Once | undefined => (step.step === undefined ? view : view!.step(step.step));
@@ -258,6 +261,8 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
       kept.set(step.keep, position);
       return count;
     }
+    case 'forget':
+      return (await db.forget(stream!, keyed)).done;
     case 'deleted':
       return (await db.deleted(positionOf(shared, step.after))).done;
     case 'purge_erased': {

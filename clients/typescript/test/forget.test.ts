@@ -60,3 +60,12 @@ test('deletions', async (t) => {
   await db.keep('sensor-');
   assert.deepEqual(await db.rules(), []);
 });
+
+test('the erasure of snapshots that cannot exist covers the erasure before it', async (t) => {
+  const db = new SierraDB((await Server.start(t)).url);
+  t.after(() => db.close());
+  const [stream, id] = ['a'.repeat(250), '01920000-0000-7000-8000-000000000001'];
+  await db.append(stream, 'Registered', null, { id });
+  const { position } = await db.erase(id);
+  assert.ok(reached((await db.eraseSnapshots(stream)).position, position));
+});

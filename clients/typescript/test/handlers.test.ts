@@ -4,18 +4,12 @@ import { randomUUID } from 'node:crypto';
 import { test, type TestContext } from 'node:test';
 import { Aggregate, Later, reached, SierraDB, Unknown, type Job } from 'sierradb';
 import { stateOf, type Ask } from '../src/groups.js';
-import { list, Server, wire } from './server.js';
+import { list, Server, warningsOf, wire } from './server.js';
 
 function open(t: TestContext, url: string): SierraDB {
   const db = new SierraDB(url);
   t.after(() => db.close());
   return db;
-}
-
-function warningsOf(t: TestContext): string[] {
-  const warnings: string[] = [];
-  t.mock.method(process, 'emitWarning', (text: string) => warnings.push(text));
-  return warnings;
 }
 
 const evolve = <State>(state: State) => state;
@@ -176,4 +170,25 @@ test('a state that an older shape has made NaN gets a warning', async (t) => {
   await db.append('account-1', 'Paid', { euros: 5 });
   await db.load('account-1', aggregate);
   assert.match(warnings.join(), /a state has NaN.*account-1/);
+});
+
+test('content that was built from a parsed body gets a warning', (t) => {
+  const warnings = warningsOf(t);
+  const once = open(t, '127.0.0.1:1').once(randomUUID());
+  once.withContent(`/pay${JSON.stringify({ cents: 1 })}`);
+  assert.deepEqual(warnings, []);
+  once.withContent('/pay[object Object]');
+  assert.match(warnings.join(), /different requests look like repeats; .*raw body/);
+});
+
+test('two aggregates that share a revision get a warning, and equal ones get none', async (t) => {
+  const db = open(t, (await Server.start(t)).url);
+  const warnings = warningsOf(t);
+  const count = () => new Aggregate({ initial: 0, evolve: (n) => n + 1, snapshot });
+  const other = new Aggregate({ initial: 0, evolve: (n) => n + 100, snapshot });
+  for (const [stream, aggregate] of [['a', count()], ['a', count()], ['b', other]] as const) await db.load(stream, aggregate);
+  assert.deepEqual(warnings, []);
+  for (const aggregate of [other, other]) await db.load('a', aggregate);
+  assert.equal(warnings.length, 1);
+  assert.match(warnings.join(), /both have "test-1" on the stream "a": give each a new revision/);
 });

@@ -20,10 +20,11 @@ function project(manifest: object): string {
   return dir;
 }
 
-const program = `import { SierraDB, type Event } from 'sierradb';
+const program = `import { ERASED, FORGOTTEN, SierraDB, type Event } from 'sierradb';
 export { temporaryClient } from 'sierradb/testing';
 const db = new SierraDB<{ Counted: number }>('redis://127.0.0.1:1');
 export const next = (e: Event<{ Counted: number }>): number => e.data + 1;
+export const hasData = (e: Event<{ Counted: number }>): boolean => e.name !== ERASED && e.name !== FORGOTTEN;
 export const version: Promise<number> = db.append('a', 'Counted', 1);
 // @ts-expect-error the data of this event is a number
 export const wrong = db.append('a', 'Counted', 'one');

@@ -167,9 +167,9 @@ test('the README rebuilds a read model', async (t) => {
   const code = /## Read models.*?```js\n(.*?)```/s.exec(readFileSync('README.md', 'utf8'))![1]!
     .replace("{ DatabaseSync } from 'node:sqlite'", "wasm from 'node-sqlite3-wasm'; const DatabaseSync = wasm.Database"); // for Node.js 20
   for (const run of [1, 2]) {
-    await db.appendAll(many(1000, 'Added'));
-    await db.append('d', 'Removed');
+    await db.appendAll(Array.from({ length: 1000 }, () => ({ stream: 'cart-a', name: 'ItemAdded' })));
+    await db.append('cart-a', 'Emptied');
     const printed = await node('--input-type=module', '-e', code.replace('localhost:9090', `127.0.0.1:${port}`));
-    assert.equal(printed, `Added ${1000 * run}\nRemoved ${run}\n`);
+    assert.equal(printed, `cart-a ${1000 * run}\n`);
   }
 });

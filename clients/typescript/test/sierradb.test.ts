@@ -74,10 +74,8 @@ test('readme', async (t) => {
   const { port } = await Server.start(t);
   const code = /```js\n(.*?)```/s.exec(readFileSync('README.md', 'utf8'))![1]!;
   assert.ok(code.includes('localhost:9090'));
-  for (const items of [1, 2]) {
+  for (let run = 0; run < 2; run++) {
     const printed = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', code.replace('localhost:9090', `127.0.0.1:${port}`)]);
-    const lines = printed.stdout.trimEnd().split('\n');
-    assert.deepEqual(lines.slice(0, items), Array.from({ length: items }, (_, n) => `${2 * n} ItemAdded { sku: 'tea' }`));
-    assert.deepEqual(lines.slice(-3), ['somebody was faster: decide again', 'order-{9}', `${4 * items} events`]);
+    assert.deepEqual(printed, { stdout: "0 { sku: 'tea' }\n", stderr: '' });
   }
 });

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { SierraDB } from 'sierradb';
+import { SierraDB, since } from 'sierradb';
 import { bytesOf, valueOf } from '../src/values.js';
-import { list, Server } from './server.js';
+import { list, Server, warningsOf } from './server.js';
 
 test('data', async (t) => {
   const db = new SierraDB((await Server.start(t)).url, { strict: true });
@@ -13,6 +14,63 @@ test('data', async (t) => {
   assert.deepEqual(events.map((e) => e.data as unknown), [17, Buffer.from([1, 255]), 'text', null, 2n ** 64n]);
   assert.deepEqual(events.map((e) => e.payload.toString('latin1')), ['17', '\x01\xff', '"text"', 'null', '18446744073709551616']);
   assert.equal((JSON.parse(JSON.stringify(events[4])) as { data: unknown }).data, '18446744073709551616');
+});
+
+type Table = {
+  times: { text: string; milliseconds?: number }[];
+  times_without_zone: { text: string }[];
+  numbers: { json: string; whole?: string; float?: string }[];
+  payloads: { name: string; before: string; repeat?: string; times?: number; after?: string; is_json: boolean }[];
+};
+
+test('the table of times and numbers', async (t) => {
+  const table = JSON.parse(readFileSync('../cases/values.json', 'utf8')) as Table;
+  const { url } = await Server.start(t);
+  const warnings = warningsOf(t);
+  const db = new SierraDB(url, { strict: true });
+  t.after(() => db.close());
+  const last = async () => (await list(db.read('a', undefined, { backwards: true, limit: 1 })))[0]!;
+  for (const { text, milliseconds } of table.times) {
+    for (const time of [new Date(text), Date.parse(text) + 0.9]) {
+      const append = db.append('a', 'Timed', null, { time, strict: false });
+      if (milliseconds === undefined) {
+        await assert.rejects(append, text);
+        continue;
+      }
+      await append;
+      const stored = (await last()).time;
+      assert.deepEqual([stored.getTime(), since(time), since(stored)], [milliseconds, `time ${milliseconds}`, `time ${milliseconds}`]);
+    }
+  }
+  for (const { text } of table.times_without_zone) await assert.rejects(db.append('a', 'Timed', null, { time: text as never }), /expected a Date/);
+  for (const { json, whole, float } of table.numbers) {
+    const payload = Buffer.from(`{"n":${json}}`);
+    await db.append('a', 'Counted', payload);
+    const read = await last();
+    assert.deepEqual(read.payload, payload);
+    const { n } = read.data as { n: number | bigint };
+    assert.equal(whole === undefined ? n : String(n), whole ?? Number(float), json);
+    const writer = new SierraDB(url, { strict: true }); // a client warns only once
+    await writer.append('a', 'Counted', { n }).finally(() => writer.close());
+    assert.equal(warnings.splice(0).length, ((await last()).data as { n: unknown }).n === n ? 0 : 1, json);
+  }
+  for (const { name, before, repeat = '', times = 0, after = '', is_json } of table.payloads) {
+    assert.equal(Buffer.isBuffer(valueOf(Buffer.from(before + repeat.repeat(times) + after))), !is_json, name);
+  }
+  assert.ok(Array.isArray(valueOf(Buffer.from(`${'['.repeat(20_000)}9007199254740993${']'.repeat(20_000)}`))));
+});
+
+test('a value that comes back with another type gets a warning', async (t) => {
+  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  t.after(() => db.close());
+  const warnings = warningsOf(t);
+  await db.append('a', 'Issued', { until: new Date(), customer: 7n }, { strict: false });
+  assert.deepEqual(warnings, []);
+  await db.append('a', 'Issued', { until: new Date() });
+  await db.once(randomUUID()).decideStream('a', () => [{ stream: 'a', name: 'Redeemed', data: { customers: [7n] } }]);
+  assert.equal(warnings.length, 2);
+  assert.match(warnings[0]!, /comes back as a string; convert data.until yourself, or declare the event with eventType/);
+  assert.match(warnings[1]!, /comes back as a number; convert events\[0\].data.customers\[0\] /);
 });
 
 // What is read and stored again has the same digits. The type of a number follows from its size, not from its digits.

@@ -1,0 +1,22 @@
+/** The number of an event's schema, which is stored in its metadata from 2 on. */
+import type { New } from './event.js';
+import { bytesOf, fieldsOf, valueOf } from './values.js';
+
+export const isSchema = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 1;
+
+/** What the decoded metadata of an event gives as its schema. */
+export const schemaIn = (metadata: unknown): unknown => fieldsOf(metadata)?.schema ?? 1;
+
+/**
+ * Moves the field `schema` of a new event into its metadata. It replaces a schema that is there, as in metadata that was copied
+ * from another event. `at` is where errors say that the event is.
+ */
+export function withSchemaInMetadata(e: New, at: string): New {
+  if (!isSchema(e?.schema)) return e;
+  const { schema, ...rest } = e;
+  const metadata = e.metadata === undefined ? undefined : valueOf(Buffer.from(bytesOf(e.metadata, `${at}metadata`)));
+  if (schemaIn(metadata) === schema) return rest;
+  const fields = fieldsOf(metadata ?? {});
+  if (!fields) throw new TypeError(`${at}metadata must be a JSON object, because it has to hold the schema of ${e.name}`);
+  return { ...rest, metadata: { ...fields, schema: schema === 1 ? undefined : schema } };
+}

@@ -1,0 +1,107 @@
+// clients/cases/event-types.json, which clients/cases/README.md explains.
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { eventType, evolver, Forgotten, ignore, on, projection, Unreadable, worker } from 'sierradb';
+import type { Case, Event, EventType, Leased, New } from 'sierradb';
+import { given } from 'sierradb/testing';
+import { z } from 'zod';
+
+type Stored = { event?: string; payload: string; metadata?: string };
+type Notice = 'on' | 'ignore' | 'none';
+type Cases = {
+  read: (Stored & { name: string; type: string; gives?: string })[];
+  new: { name: string; type: string; value: string; payloads?: string[]; metadata?: string; stored?: string; tags?: string[]; refused?: boolean }[];
+  readers: (Stored & { name: string; forgotten: Notice; evolver: string; worker: string; projection: string })[];
+  names: { forgotten: Notice; names: string[]; filter: string[] }[];
+};
+
+const cases = JSON.parse(readFileSync('../cases/event-types.json', 'utf8')) as Cases;
+
+const time = z.codec(z.iso.datetime({ offset: true }), z.date(), { decode: (text) => new Date(text), encode: (date) => date.toISOString() });
+const Paid = eventType('Paid', z.object({ cents: z.int() }), {
+  schema: 2,
+  upcasters: { 1: (old: { euros: number }) => ({ cents: old.euros * 100 }), 3: (next: { mills: number }) => ({ cents: next.mills / 10 }) },
+});
+const Noted = eventType('Noted', z.object({ note: z.string().nullish() }));
+
+/** A type whose data is written as a text. */
+const asText = <T>(type: EventType<T>, parse: (text: string) => T, print: (data: T) => unknown) => ({
+  make: (text: string): New => type.new('s', parse(text)),
+  read: (e: Event): string => String(print(type.read(e))),
+});
+
+const types: Record<string, ReturnType<typeof asText>> = {
+  Paid: asText(Paid, (text) => ({ cents: Number(text) }), (data) => data.cents),
+  Noted: asText(Noted, (note) => ({ note: note === 'none' ? undefined : note }), (data) => data.note ?? 'none'),
+  Billed: asText(
+    eventType('Billed', z.object({ lines: z.array(z.object({ cents: z.int() })) })),
+    (text) => ({ lines: text.split('+').filter(Boolean).map((cents) => ({ cents: Number(cents) })) }),
+    (data) => data.lines.map((line) => line.cents).join('+'),
+  ),
+  Timed: asText(eventType('Timed', z.object({ at: time })), (text) => ({ at: new Date(Number(text)) }), (data) => data.at.getTime()),
+  Priced: asText(eventType('Priced', z.object({ amount: z.string().regex(/^-?\d+(\.\d+)?$/) })), (amount) => ({ amount }), (data) => data.amount),
+  Counted: asText(eventType('Counted', z.object({ count: z.coerce.bigint() })), (text) => ({ count: BigInt(text) }), (data) => data.count),
+  Joined: asText(
+    eventType('Joined', z.object({ id: z.uuid() }), { tags: (data) => [`member:${data.id}`] }),
+    (id) => ({ id }),
+    (data) => data.id.toLowerCase(),
+  ),
+};
+
+const stored = (name: string, { event = name, payload, metadata = '' }: Stored): Event =>
+  given({ stream: 's', name: event, data: Buffer.from(payload), metadata: Buffer.from(metadata) })[0]!;
+
+function outcomeOf(read: () => unknown): unknown {
+  try {
+    return read() ?? 'skipped';
+  } catch (e) {
+    assert.ok(!String(e).includes('secret'), String(e));
+    if (e instanceof Unreadable) return 'unreadable';
+    if (e instanceof TypeError && e.message.includes('ignore(Forgotten)')) return 'refused';
+    throw e;
+  }
+}
+
+function casesOf<Context>(notice: Notice): Case<Context, string>[] {
+  const notices = { on: [on(Forgotten, () => 'forgotten')], ignore: [ignore(Forgotten)], none: [] };
+  return [on(Paid, (_, e) => String(e.data.cents)), ignore(Noted), ...notices[notice]];
+}
+
+test('read', () => {
+  for (const c of cases.read) assert.equal(outcomeOf(() => types[c.type]!.read(stored(c.type, c))), c.gives ?? 'unreadable', c.name);
+});
+
+test('new', () => {
+  const parsed = (text = ''): unknown => text && JSON.parse(text);
+  for (const c of cases.new) {
+    const type = types[c.type]!;
+    const store = () => given({ ...type.make(c.value), ...(c.metadata && { metadata: parsed(c.metadata) }) })[0]!;
+    if (c.refused) {
+      assert.throws(store, TypeError, c.name);
+      continue;
+    }
+    const e = store();
+    assert.ok(c.payloads!.includes(e.payload.toString()), `${c.name}: ${e.payload.toString()}`);
+    assert.deepEqual([parsed(e.rawMetadata.toString()), e.tags], [parsed(c.stored), c.tags], c.name);
+    for (const payload of c.payloads!) assert.equal(type.read(stored(c.type, { payload, metadata: c.stored })), c.value, c.name);
+  }
+});
+
+test('readers', () => {
+  for (const c of cases.readers) {
+    const e = stored('', c);
+    assert.deepEqual([
+      outcomeOf(() => evolver<string>(...casesOf(c.forgotten))('skipped', e)),
+      outcomeOf(() => worker(...casesOf(c.forgotten))(e as Leased)),
+      outcomeOf(() => projection([], ...casesOf(c.forgotten)).apply(undefined, e)),
+    ], [c.evolver, c.worker, c.projection], c.name);
+  }
+});
+
+test('names', () => {
+  for (const { forgotten, names, filter } of cases.names) {
+    assert.deepEqual([evolver<string>(...casesOf(forgotten)).names, worker(...casesOf(forgotten)).names], [names, names]);
+    assert.deepEqual(projection([], ...casesOf(forgotten)).query.items!.flatMap((item) => item.names).sort(), filter);
+  }
+});

@@ -1,0 +1,144 @@
+// Event types with a server, and the mistakes that only this language allows. event-type-cases.test.ts has the shared rules.
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { test } from 'node:test';
+import { Database } from 'node-sqlite3-wasm';
+import { Aggregate, Cache, eventType, evolver, Forgotten, ignore, json, on, projection, refilter, SierraDB, sqlite, Unreadable, worker } from 'sierradb';
+import type { Case } from 'sierradb';
+import { z } from 'zod';
+import { list, Server, warningsOf } from './server.js';
+
+const Paid = eventType('Paid', z.object({ cents: z.int() }), { schema: 2, upcasters: { 1: (old: { euros: number }) => ({ cents: old.euros * 100 }) } });
+const Noted = eventType('Noted', json<{ n?: number }>());
+const sum = evolver<number>(on(Paid, (cents, e) => cents + e.data.cents), ignore(Noted));
+const aggregate = new Aggregate({ initial: 0, evolve: sum });
+
+test('wrong declarations and data are refused', () => {
+  const quoting = { decode: (): string => assert.fail('secret') };
+  const mistakes: [() => unknown, RegExp][] = [
+    [() => Noted.new('s', { n: 1e20 }), /too large/],
+    [() => Noted.new('s', { n: NaN }), /data.n is NaN/],
+    [() => eventType('A', z.object({ at: z.date() })).new('s', { at: new Date() }), /expected date/],
+    [() => eventType('A', { decode: (data) => data }).new('s', { at: [new Date()] }), /data.at.0 does not come back/],
+    [() => Paid.new('s', { cents: 1, note: 'dropped' } as never), /data.note does not come back/],
+    [() => eventType('A', quoting).new('s', ''), /the cause has the details secret/],
+    [() => eventType('A', json<null>()).new('s', null), /data is null/],
+    [() => eventType('A', json as never), /must be json\(\)/],
+    [() => eventType('A', json<object>(), { upcasters: { 1: () => ({}) } }), /raise schema/],
+    [() => eventType('A', json<object>(), { version: 2 } as never), /version is not known/],
+    [() => eventType('A', json<object>(), { schema: 0 }), /whole number from 1/],
+    [() => on('Paid' as never, () => 0), /on takes a result of eventType/],
+    [() => worker(Paid as never), /a case must be a result of on or ignore/],
+    [() => worker(on(Paid, () => 0), ignore(Paid)), /Paid has two cases/],
+    [() => projection(on(Paid, () => 0) as never, ignore(Forgotten)), /prefixes of a projection must be an array of strings/],
+    [() => aggregate.at(Number('"3"')), /at takes the version/],
+  ];
+  for (const [mistake, text] of mistakes) {
+    assert.throws(mistake, (e: TypeError) => e instanceof TypeError && !e.message.includes('secret') && text.test(`${e.message} ${(e.cause as Error)?.message}`));
+  }
+  assert.deepEqual([Noted.new('s', { n: undefined }).data, Noted.new('s', { n: -0 }).data], [{}, { n: 0 }]);
+});
+
+test('with a server', async (suite) => {
+  const db = new SierraDB((await Server.start(suite)).url, { strict: true });
+  suite.after(() => db.close());
+
+  function model(prefix: string, file: Database, ...more: Case<Database, unknown>[]) {
+    file.exec('CREATE TABLE IF NOT EXISTS paid (stream TEXT, cents INTEGER)');
+    return db.readModel(prefix, sqlite(file), projection([prefix], ...more,
+      on(Paid, (sql, e) => sql.run('INSERT INTO paid VALUES (?, ?)', [e.stream, e.data.cents])),
+      on(Forgotten, (sql, e) => sql.run('DELETE FROM paid WHERE stream = ?', [e.stream]))));
+  }
+
+  await suite.test('each append stores the schema', async () => {
+    const paid = { ...Paid.new('a', { cents: 5 }), metadata: { by: 'desk' } };
+    await db.commit([paid]);
+    await db.once(randomUUID()).decideStream('a', () => [paid], { aggregate });
+    assert.equal((await db.load('a', aggregate)).state, 10);
+    assert.match((await list(db.read('a', 1)))[0]!.rawMetadata.toString(), /^{"by":"desk","schema":2,"\$correlationId"/);
+  });
+
+  await suite.test('each reader fails on data that does not fit, and no reason quotes it', async (t) => {
+    warningsOf(t);
+    const Picky = eventType('Paid', { decode: (data) => assert.fail(JSON.stringify(data)) }, { schema: 2 });
+    await db.append('b', 'Paid', { cents: 'secret' }, { metadata: { schema: 2 } });
+    await assert.rejects(db.decideStream('b', () => [Noted.new('b', {})], { aggregate }), Unreadable);
+    assert.equal(await db.version('b'), 0);
+    await assert.rejects(model('b', new Database()).catchUp(), { code: 'STUCK' });
+    await db.createGroup('b', { prefix: 'b', tries: 1 });
+    await db.work('b', worker(on(Picky, () => {})), { untilEnd: true, onError() {} });
+    const [{ reason = '' } = {}] = await list(db.parked('b'));
+    assert.ok(reason.includes('does not fit its type') && !reason.includes('secret'), reason);
+  });
+
+  await suite.test('readers go on after forget', async (t) => {
+    warningsOf(t);
+    const file = new Database();
+    const paid = model('c', file);
+    await db.commit([Paid.new('c', { cents: 1 }), Noted.new('c', {})]);
+    await paid.catchUp();
+    assert.deepEqual(file.all('SELECT * FROM paid'), [{ stream: 'c', cents: 1 }]);
+    await db.forget('c');
+    await paid.catchUp();
+    assert.deepEqual(file.all('SELECT * FROM paid'), []);
+    assert.equal((await db.load('c', new Aggregate({ initial: 0, evolve: sum, allowDeleted: true }))).state, 0);
+    await db.createGroup('c', { prefix: 'c', tries: 1 });
+    await db.work('c', worker(on(Paid, () => assert.fail())), { untilEnd: true });
+    assert.equal((await db.groupState('c')).parked, 0);
+  });
+
+  await suite.test('only a new handler changes the filter of a read model, and the error names it', async (t) => {
+    warningsOf(t);
+    const file = new Database();
+    await db.commit([Paid.new('d', { cents: 1 })]);
+    await db.readModel('d', sqlite(file), { prefix: 'd', events: ['Paid'], apply() {} }).catchUp();
+    await model('d', file, ignore(Noted)).catchUp();
+    const wider = model('d', file, on(Noted, () => assert.fail()));
+    const refusal = { code: 'INVALIDARG', message: /has gained Noted, .*Rebuild .*refilter/ };
+    await assert.rejects(wider.catchUp(), refusal);
+    await assert.rejects(wider.wait(), refusal);
+    const { position } = file.get('SELECT position FROM sierradb_checkpoints') as { position: string };
+    file.run('UPDATE sierradb_checkpoints SET position = ?', [refilter(position)]);
+    await wider.catchUp();
+  });
+
+  await suite.test('decide by tags, on events and on a cache', async () => {
+    const Joined = eventType('Joined', json<{ course: string }>(), { tags: (data) => [`course:${data.course}`] });
+    const taken = evolver<number>(on(Joined, (n) => n + 1));
+    const query = { prefixes: ['{school}'], items: [{ names: taken.names, tags: ['course:1'] }] };
+    const join = (n: number) => (n < 3 ? [Joined.new('{school}log', { course: '1' })] : []);
+    const cache = new Cache(() => 0, taken);
+    await Promise.all([1, 2, 3].flatMap(() => [
+      db.once(randomUUID()).decide('{school}', query, (events) => join(events.reduce(taken, 0))),
+      db.decide('{school}', query, join, { cache }),
+    ]));
+    assert.equal(await db.version('{school}log'), 2);
+  });
+
+  await suite.test('a snapshot has a codec, and is ignored if it does not fit', async (t) => {
+    const warnings = warningsOf(t);
+    const codec = z.object({ cents: z.coerce.bigint(), first: z.coerce.date(), last: z.coerce.date() });
+    const at = new Date(1000);
+    let calls = 0;
+    const evolve = evolver<z.output<typeof codec>>(on(Paid, ({ cents }, e) => {
+      calls++;
+      return { cents: cents + BigInt(e.data.cents), first: at, last: at };
+    }));
+    const initial = { cents: 0n, first: at, last: at };
+    const rich = new Aggregate({ initial, evolve, snapshot: { revision: 'rich-1', every: 2, codec } });
+    for (let i = 0; i < 3; i++) await db.decideStream('e', () => [Paid.new('e', { cents: 5 })], { aggregate: rich });
+    calls = 0;
+    assert.deepEqual([(await db.load('e', rich)).state, calls, warnings], [{ ...initial, cents: 15n }, 1, []]);
+    const picky = codec.refine(({ cents }) => cents !== 10n);
+    const { state } = await db.load('e', new Aggregate({ initial, evolve, snapshot: { revision: 'rich-1', every: 2, codec: picky } }));
+    assert.deepEqual([state.cents, calls], [15n, 4]);
+    assert.match(warnings.join(), /^a snapshot does not fit the codec/);
+  });
+
+  await suite.test('two evolvers that share a revision get a warning', async (t) => {
+    const warnings = warningsOf(t);
+    const snapshot = { revision: 'v1', every: 5 };
+    for (const evolve of [sum, evolver<number>(on(Paid, (n) => n + 1))]) await db.load('f', new Aggregate({ initial: 0, evolve, snapshot }));
+    assert.match(warnings.join(), /^two different aggregates share a revision/);
+  });
+});
