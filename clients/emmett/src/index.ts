@@ -26,6 +26,9 @@ import {
 import { randomUUID } from 'node:crypto';
 import type { Event as Stored, Expected, SierraDB } from 'sierradb';
 
+// The client's ERASED and FORGOTTEN, which its first releases lack.
+const [erased, forgotten] = ['$erased', 'Forgotten'];
+
 export type SierraDBReadEventMetadata = ReadEventMetadataWithoutGlobalPosition;
 export type SierraDBReadEvent<E extends Event = Event> = ReadEvent<E, SierraDBReadEventMetadata>;
 export type SierraDBEventStoreOptions = DefaultEventStoreOptions<EventStore<SierraDBReadEventMetadata>> & {
@@ -70,7 +73,9 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
     }
     const currentStreamVersion = events.at(-1)?.metadata.streamPosition ?? BigInt(await this.versionWithoutEvents(streamName, first, end));
     assertExpectedVersionMatchesCurrent(currentStreamVersion, read?.expectedStreamVersion, 0n);
-    return { currentStreamVersion, streamExists: currentStreamVersion > 0n, events: upcastRecordedMessages<E, P, SierraDBReadEventMetadata>(events, read?.schema?.versioning) };
+    // An upcaster would fail on the empty data of the events that a deletion leaves.
+    const upcast = (e: SierraDBReadEvent<P>) => upcastRecordedMessages<E, P, SierraDBReadEventMetadata>([e], isDeletion(e) ? undefined : read?.schema?.versioning);
+    return { currentStreamVersion, streamExists: currentStreamVersion > 0n, events: events.flatMap(upcast) };
   }
 
   async aggregateStream<State, E extends Event, P extends Event = E>(
@@ -82,11 +87,16 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
     const isOpenEnded = read?.to === undefined && read?.maxCount === undefined;
     if (events.length === 0 && read?.from !== undefined && isOpenEnded) await this.checkReached(streamName, BigInt(read.from) - 1n);
     const firstRead = Number(stream.currentStreamVersion) - events.length + 1;
-    if (firstRead > Math.max(Number(read?.from ?? 1n), 1)) {
+    if (firstRead > Math.max(Number(read?.from ?? 1n), 1) && events[0]?.type !== forgotten) {
       this.warnOnce('trimmed', `the events of stream ${streamName} before position ${firstRead} are trimmed, so its state may be wrong. ` +
         'If the state does not depend on them, begin after them with `read.from`');
     }
-    return { ...stream, state: events.reduce((state, e) => evolve(state, e), initialState()) };
+    // A switch over the program's own types returns nothing for the events that a deletion leaves.
+    const next = (state: State, e: SierraDBReadEvent<E>) => {
+      const result = evolve(state, e);
+      return result === undefined && isDeletion(e) ? state : result;
+    };
+    return { ...stream, state: events.reduce(next, initialState()) };
   }
 
   async appendToStream<E extends Event, P extends Event = E>(streamName: string, events: E[], append?: AppendToStreamOptions<bigint, E, P>): Promise<SierraDBAppendResult> {
@@ -147,6 +157,8 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
   }
 }
 
+const isDeletion = (e: Message): boolean => e.type === erased || (e.type === forgotten && Object.keys(e.data as object).length === 0);
+
 type Message = { type: string; data: unknown; metadata?: unknown };
 
 function recorded<E extends Event>(e: Message, streamName: string, messageId: string, version: number): SierraDBReadEvent<E> {
@@ -170,4 +182,25 @@ function expectedOf(version: ExpectedStreamVersion): Expected {
 
 // Values are written and read as in Emmett's other stores, where a bigint becomes a string and no number becomes a bigint.
 const written = (value: unknown): Buffer | undefined => (value === undefined ? undefined : Buffer.from(JSONParser.stringify(value)));
-const parsed = (bytes: Buffer, value: unknown): unknown => (value === undefined || Buffer.isBuffer(value) ? value : JSON.parse(bytes.toString()));
+
+let hasWarnedOfRounding = false;
+
+/** `value` is what the client has made of the bytes. */
+function parsed(bytes: Buffer, value: unknown): unknown {
+  if (value === undefined || Buffer.isBuffer(value)) return value;
+  if (!hasWarnedOfRounding && losesDigits(value)) {
+    hasWarnedOfRounding = true;
+    process.emitWarning('an event has a whole number beyond Number.MAX_SAFE_INTEGER, which Emmett gets rounded; let its writer store it ' +
+      'as a string, or read the event with the client, which gives a bigint', 'SierraDBWarning');
+  }
+  return JSON.parse(bytes.toString());
+}
+
+function losesDigits(value: unknown): boolean {
+  const parts = [value];
+  for (const part of parts) {
+    if (typeof part === 'bigint' && String(Number(part)) !== String(part)) return true;
+    if (typeof part === 'object' && part !== null) Object.values(part).forEach((inner) => parts.push(inner));
+  }
+  return false;
+}

@@ -35,6 +35,11 @@ export class Server {
     return server;
   }
 
+  /** Throws unless the files have lost all that was erased up to a position. */
+  verifyErased(position: string): void {
+    execFileSync(binary, ['verify', '--dir', join(this.dir, 'data'), '--erased', position], { stdio: 'pipe' });
+  }
+
   backup(): void {
     execFileSync(binary, ['backup', '--dir', join(this.dir, 'data'), join(this.dir, 'backup')], { stdio: 'pipe' });
   }

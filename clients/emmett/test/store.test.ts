@@ -32,6 +32,31 @@ test('versions count from 1', async () => {
   assert.deepEqual([await store.streamExists('a'), await store.streamExists('none')], [true, false]);
 });
 
+test('a forgotten stream leaves no data, and its readers go on', async (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => {});
+  type Named = Event<'Named', { name: string }>;
+  const evolve = (names: string[], e: Named) => (e.type === 'Named' ? [...names, e.data.name] : (undefined as never));
+  const upcast = (e: Named): Named => ({ ...e, data: { name: e.data.name.trim() } });
+  const person = { evolve, initialState: (): string[] => [], read: { schema: { versioning: { upcast } } } };
+  await store.appendToStream<Named>('person-1', [{ type: 'Named', data: { name: 'Ada Lovelace' } }]);
+  assert.equal((await db.forget('person-1')).done, true);
+  server.verifyErased(await db.end());
+  for await (const e of db.follow(undefined, { untilEnd: true })) assert.ok(!JSON.stringify(toReadEvent(e).data).includes('Lovelace'));
+  assert.deepEqual(await store.aggregateStream('person-1', person), { state: [], currentStreamVersion: 2n, streamExists: true });
+  const { newState } = await CommandHandler(person)(store, 'person-1', () => ({ type: 'Named', data: { name: 'Grace' } }));
+  assert.deepEqual([newState, warn.mock.callCount()], [['Grace'], 0]);
+});
+
+test('a number that Emmett gets rounded causes a warning', async (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => {});
+  await store.appendToStream('rounded', added(123456789012345680000));
+  await store.readStream('rounded');
+  assert.equal(warn.mock.callCount(), 0);
+  await db.append('rounded', 'Added', { n: 2n ** 62n + 1n });
+  await store.readStream('rounded');
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /Emmett gets rounded/);
+});
+
 test('a window beyond the end gives the initial state', async () => {
   await store.appendToStream('short', added(1));
   const strict = getSierraDBEventStore(db, { strict: true });
