@@ -2,7 +2,8 @@
 const { randomUUID } = require('node:crypto');
 const { createInterface } = require('node:readline');
 const { Client } = require('pg');
-const { Aggregate, SierraDB } = require('sierradb');
+const { Aggregate, eventType, evolver, on, SierraDB } = require('sierradb');
+const { z } = require('zod');
 
 const load = 'SELECT position, id, stream, version, name, time, payload FROM events WHERE stream = $1 ORDER BY version';
 const insert = 'INSERT INTO events (id, stream, version, name, payload) VALUES ($1, $2, $3, $4, $5)';
@@ -10,15 +11,32 @@ const order = { currency: 'EUR', note: 'x'.repeat(200) };
 
 /** @typedef {(stream: string) => Promise<number>} Cycle */
 
+/** @typedef {{ aggregate: import('sierradb').Aggregate<number>, record: (stream: string) => import('sierradb').New }} Domain */
+
+/** @type {() => Domain} */
+const untyped = () => ({
+  aggregate: new Aggregate({ initial: 0, evolve: (count, e) => count + Number(e.data.currency === 'EUR') }),
+  record: (stream) => ({ stream, name: 'Recorded', data: order }),
+});
+
+/** @type {() => Domain} */
+function typed() {
+  const Recorded = eventType('Recorded', z.object({ currency: z.string(), note: z.string() }));
+  return {
+    aggregate: new Aggregate({ initial: 0, evolve: evolver(on(Recorded, (count, e) => count + Number(e.data.currency === 'EUR'))) }),
+    record: (stream) => Recorded.new(stream, order),
+  };
+}
+
 /** @type {(url: string) => Cycle} */
 function withSierra(url) {
   const db = new SierraDB(url, { strict: true });
-  const aggregate = new Aggregate({ initial: 0, evolve: (count, e) => count + Number(e.data.currency === 'EUR') });
+  const { aggregate, record } = process.env.BENCH_TYPED ? typed() : untyped();
   return async (stream) => {
     let count = 0;
     await db.decideStream(stream, (state) => {
       count = state;
-      return [{ stream, name: 'Recorded', data: order }];
+      return [record(stream)];
     }, { aggregate });
     return count;
   };
