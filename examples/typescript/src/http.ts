@@ -1,0 +1,67 @@
+/** Checks the input of requests, and turns errors into statuses. */
+import { isUtf8 } from 'node:buffer';
+import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
+import { SierraError, Unknown } from 'sierradb';
+import { z } from 'zod';
+import { Refusal } from './decisions.js';
+
+export const uuid = z.guid().toLowerCase();
+
+// PostgreSQL refuses NUL, so one such event would stop the read model.
+export const text = z.string().regex(/^[^\0\p{Surrogate}]{1,200}$/u, 'must have 1 to 200 characters, without NUL or a lone surrogate');
+
+export function createApp(): FastifyInstance {
+  const app = Fastify({ bodyLimit: 16 * 1024, requestTimeout: 30_000 });
+  // A repeat of a request is recognized by its bytes, so the routes get those.
+  app.removeAllContentTypeParsers();
+  app.addContentTypeParser('*', { parseAs: 'buffer' }, (_, body, done) => done(null, body));
+  app.setNotFoundHandler((_, reply) => reply.code(404).send({ error: 'there is no such path' }));
+  app.setErrorHandler((error: Error, _, reply) => {
+    const { status, message } = refusalOf(error);
+    if (status >= 500) console.error(status === 500 ? error : String(error));
+    return reply.code(status).send({ error: message });
+  });
+  return app;
+}
+
+// These codes mean that SierraDB or PostgreSQL is out of reach, or can't serve now.
+const passing = /^(BEHIND|BUSY|UNAVAILABLE|LOADING|NOTLEADER|TIMEOUT|DBOPFAILED|DISKFULL|READONLY|E(CONN|TIMEDOUT|PIPE|HOST|NET|NOTFOUND)\w*|57P0.)$/;
+
+function refusalOf(error: Error & { code?: string; statusCode?: number }): Refusal {
+  if (error instanceof Refusal) return error;
+  if (error.statusCode && error.statusCode < 500) return new Refusal(error.statusCode, error.message); // of Fastify
+  if (error instanceof SierraError && error.code === 'IDCONFLICT') return new Refusal(422, 'the Idempotency-Key belongs to another request');
+  if (error instanceof Unknown || passing.test(error.code ?? '')) return new Refusal(503, 'the service is unavailable: repeat the request');
+  return new Refusal(500, 'the service has failed');
+}
+
+export const bytesOf = (request: FastifyRequest): Buffer => (Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0));
+
+export function bodyOf<T>(request: FastifyRequest, schema: z.ZodType<T>): T {
+  const bytes = bytesOf(request);
+  if (!isUtf8(bytes)) throw new Refusal(400, 'the body must be UTF-8');
+  try {
+    return schema.parse(JSON.parse(bytes.toString()));
+  } catch (error) {
+    throw new Refusal(400, error instanceof z.ZodError ? z.prettifyError(error) : 'the body must be JSON');
+  }
+}
+
+export function keyOf(request: FastifyRequest): string {
+  const { data: key } = uuid.safeParse(request.headers['idempotency-key']);
+  if (!key) throw new Refusal(400, 'the header Idempotency-Key must be a UUID');
+  return key;
+}
+
+export function idIn(request: FastifyRequest, parameter: string): string {
+  const { data: id } = uuid.safeParse((request.params as Record<string, string>)[parameter]);
+  if (!id) throw new Refusal(404, 'an id in the path is no UUID');
+  return id;
+}
+
+export function versionOf(request: FastifyRequest): number {
+  const etag = request.headers['if-match'];
+  if (etag === undefined) throw new Refusal(428, 'the header If-Match must have the ETag of the course');
+  if (!/^"(0|[1-9]\d{0,14})"$/.test(etag)) throw new Refusal(412, 'the header If-Match is no ETag of this service');
+  return Number(etag.slice(1, -1));
+}

@@ -1,0 +1,48 @@
+/** The two SQL databases. An application that has only one of them calls Drizzle directly. */
+import Sqlite from 'better-sqlite3';
+import type { Query, SQLWrapper } from 'drizzle-orm';
+import { drizzle } from 'drizzle-orm/better-sqlite3';
+import pg from 'pg';
+import { postgres, sqlite, type Database } from 'sierradb';
+
+type Statement = SQLWrapper & { toSQL(): Query };
+
+export type Storage<Tx> = {
+  database: Database<Tx>;
+  run: (tx: Tx, statement: Statement) => unknown;
+  rows: (query: Statement) => Promise<unknown[]>;
+  close: () => unknown;
+};
+
+export function openSqlite(path: string, migrations: string[]): Storage<Sqlite.Database> {
+  const file = new Sqlite(path);
+  file.pragma('journal_mode = WAL');
+  file.pragma('secure_delete = ON'); // the row of a forgotten customer must not stay in a free page
+  for (const migration of migrations) file.exec(migration);
+  const orm = drizzle(file); // the handlers get this same connection
+  return {
+    database: sqlite(file),
+    run: (_, statement) => orm.run(statement.getSQL()),
+    rows: (query) => Promise.resolve(orm.all(query.getSQL())),
+    close: () => file.close(),
+  };
+}
+
+export async function openPostgres(connectionString: string, migrations: string[]): Promise<Storage<Pick<pg.Pool, 'query'>>> {
+  // Without a listener, a restart of PostgreSQL would end the process.
+  const poolOf = (max: number) => new pg.Pool({ connectionString, max }).on('error', (e) => console.error(`PostgreSQL: ${e.message}`));
+  // The model has a pool of its own, so that no number of requests can keep it from its work.
+  const [ofRequests, ofModel] = [poolOf(10), poolOf(3)];
+  // These statements are one transaction, whose lock lets several instances start at once.
+  await ofRequests.query(['SELECT pg_advisory_xact_lock(1)', ...migrations].join(';'));
+  const run = (tx: Pick<pg.Pool, 'query'>, statement: Statement) => {
+    const { sql, params } = statement.toSQL();
+    return tx.query<object>(sql, params);
+  };
+  return {
+    database: postgres(ofModel),
+    run,
+    rows: async (query) => (await run(ofRequests, query)).rows,
+    close: () => Promise.all([ofRequests.end(), ofModel.end()]),
+  };
+}
