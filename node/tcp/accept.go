@@ -19,7 +19,7 @@ func (s *Server) accept(open func() (io.Closer, error)) {
 	for {
 		hasSpare := err == nil
 		nc, acceptErr := s.ln.Accept()
-		if hasSpare && (errors.Is(acceptErr, syscall.EMFILE) || errors.Is(acceptErr, syscall.ENFILE)) {
+		if hasSpare && isOutOfFiles(acceptErr) {
 			spare.Close()
 			hasSpare = false
 			nc, acceptErr = s.ln.Accept()
@@ -37,7 +37,7 @@ func (s *Server) accept(open func() (io.Closer, error)) {
 			pause = min(max(2*pause, 5*time.Millisecond), time.Second)
 			s.o.Logger.Warn("accept a connection", "error", acceptErr, "retry_in", pause)
 			time.Sleep(pause)
-		case err != nil: // the database needs files more than another client does
+		case isOutOfFiles(err): // the database needs files more than another client does
 			s.warn("connection refused: too many open files (see ulimit -n)", nc, "limit", s.o.MaxConnections)
 			refuse(nc)
 			spare, err = open()
@@ -47,6 +47,8 @@ func (s *Server) accept(open func() (io.Closer, error)) {
 		}
 	}
 }
+
+func isOutOfFiles(err error) bool { return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) }
 
 // refuse tells a client that there are too many, and frees its descriptor at once.
 func refuse(nc net.Conn) {

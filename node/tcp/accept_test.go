@@ -1,12 +1,15 @@
 package tcp
 
 import (
+	"bufio"
 	"io"
 	"log/slog"
 	"net"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // scarce is a listener of a process that may have one file open besides those of the database: a spare one, or a
@@ -72,5 +75,26 @@ func TestAccept_NoFiles(t *testing.T) {
 	s.done.Wait()
 	if ln.used {
 		t.Error("the spare file is open still")
+	}
+}
+
+// TestAccept_NoSpareFile: a sandbox without /dev/null has no lack of descriptors.
+func TestAccept_NoSpareFile(t *testing.T) {
+	ln := NewLocal()
+	s := &Server{ln: ln, shaking: newHandshakes(), conns: make(map[*conn]struct{})}
+	s.o = Options{
+		MaxConnections: 10, WriteTimeout: time.Minute, LoginTimeout: time.Minute, Logger: slog.New(slog.DiscardHandler),
+	}
+	s.done.Add(1)
+	go s.accept(func() (io.Closer, error) { return nil, os.ErrNotExist })
+	defer s.Shutdown(t.Context())
+	c, err := ln.Dial(t.Context(), "", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	go c.Write([]byte("PING\r\n"))
+	if reply, err := bufio.NewReader(c).ReadString('\n'); !strings.HasPrefix(reply, "-LOADING") {
+		t.Errorf("the client gets %q, %v", reply, err)
 	}
 }
