@@ -47,6 +47,8 @@ func TestLogin_Variables(t *testing.T) {
 	f(0, "tea", "SIERRA_TLS=", "tail", "--until-end", "order-1")
 	f(0, "order-1", "SIERRA_TLS=", "export")
 	f(0, "", "SIERRA_TLS=", "import", empty)
+	f(0, "healthy", "SIERRA_USER=\"app\"\r", "status")
+	f(0, "healthy", "SIERRA_TLS= 'true'\r", "status")
 	f(1, "SIERRA_USER", "SIERRA_USER=nobody", "status")
 	f(0, "healthy", "SIERRA_USER=nobody", "status", "--user", "app")
 	f(1, "SIERRA_PASSWORD_FILE: open", "SIERRA_PASSWORD_FILE=missing", "status")

@@ -59,13 +59,16 @@ func (l *login) readVariables(fs *pflag.FlagSet) error {
 		}
 	}
 	read("user", userVariable, &l.user)
+	if l.variables["user"] != "" {
+		l.user = cmdline.WithoutQuotes(l.user)
+	}
 	read("password-file", passwordFileVariable, &l.passwordFile)
 	if fs.Changed("tls") || fs.Changed("tls-ca") {
 		return nil
 	}
 	read("tls-ca", authorityVariable, &l.authority)
 	var err error
-	if l.tls, err = strconv.ParseBool(cmp.Or(os.Getenv(tlsVariable), "false")); err != nil {
+	if l.tls, err = strconv.ParseBool(cmp.Or(cmdline.WithoutQuotes(os.Getenv(tlsVariable)), "false")); err != nil {
 		return fmt.Errorf("%s: expected true or false; the file of an authority belongs in %s",
 			tlsVariable, authorityVariable)
 	}
