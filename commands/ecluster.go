@@ -60,6 +60,8 @@ var ECluster = Module{
 			{"0.5.0", "Added DEMOTE and UNDEMOTE."},
 			{"0.6.0", "UPGRADE goes up to format 7. Added state and warnings to backup in the reply of STATE."},
 			{"0.7.0", "Added CLIENTS, and stalled and commit_time_ahead_ms in the reply of STATE."},
+			{"0.9.0", "Added certificate_rejected, copy_at, other_store_at, successor, location and other_locations in the " +
+				"reply of STATE."},
 		},
 		Examples: []string{"ECLUSTER", "ECLUSTER STATE"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, Err}, recordErrors),

@@ -28,6 +28,7 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 	}
 	stuck := slices.ContainsFunc(c.Leaders, func(l event.Leadership) bool { return l.Leader < 0 && l.For >= waitsLong })
 	lines = waitLines(c)
+	quorumless, absent := quorumlessBuckets(c)
 	for _, node := range refused {
 		say("node %d is running, but can't connect with node %d: %s", node, c.Node, printable(c.Nodes[node].Reason))
 	}
@@ -36,16 +37,19 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 	case len(orphans) > 0:
 		say("no node that is up has a replica of %s: start a node that has one. If all replicas are lost, restore a backup: "+
 			"see Backups of a cluster in docs/operating/backup-and-restore.md", numbered("bucket", orphans))
-	case len(down) > 0 && (stuck || c.Map == nil && 2*nodesUp(c) <= c.Size()):
+	case len(quorumless) > 0 && len(absent) > 0:
 		say("too few nodes are up for a quorum: start %s again. If one of them is running, this node is partitioned from "+
 			"it: ask that node. This node's log says if it is refused, as a copy with another secret is. Only if their "+
 			"disks are permanently lost, ECLUSTER RECOVER %s resumes from the surviving replicas: see Most nodes are "+
 			"lost in docs/operating/backup-and-restore.md",
-			numbered("node", down), strings.Trim(fmt.Sprint(down), "[]"))
+			numbered("node", absent), strings.Trim(fmt.Sprint(absent), "[]"))
+	case len(quorumless) > 0:
+		say("the nodes of %s run, but too few of their replicas vote. If nodes were replaced at the same time, send "+
+			"ECLUSTER RECOVER without arguments: see Most nodes are lost in docs/operating/backup-and-restore.md",
+			numbered("bucket", quorumless))
 	case stuck:
-		say("some buckets have no leader: the nodes may not reach each other, or were replaced at the same time. " +
-			"In the latter case, send ECLUSTER RECOVER without arguments: see Most nodes are lost in " +
-			"docs/operating/backup-and-restore.md")
+		say("some buckets have no leader, although a majority of their voters is up: the nodes may be overloaded, or may " +
+			"not reach each other. Read their logs, and see A slow store in docs/operating/troubleshooting.md")
 	}
 	for i := range c.Nodes {
 		if slices.ContainsFunc(c.Nodes[i].Buckets, func(b event.BucketState) bool { return b.Mending }) &&
@@ -64,7 +68,10 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 			numbered("node", nodes), divergence)
 	}
 	for _, node := range outlook.Drained {
-		if c.Map.State(node) == placement.Draining {
+		if c.Nodes[node].HasSuccessor {
+			say("node %d has no replicas any more, and node %d runs at its address: remove it with ECLUSTER REMOVE %[1]d",
+				node, c.Nodes[node].Successor)
+		} else if c.Map.State(node) == placement.Draining {
 			say("node %d is drained: move its clients to other nodes, and remove it with ECLUSTER REMOVE %[1]d", node)
 		} else {
 			say("the replicas of node %d were rebuilt on other nodes: start it again, or remove it with ECLUSTER REMOVE %[1]d",
@@ -74,7 +81,11 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 	for _, node := range down {
 		silent := c.Nodes[node].Silent
 		switch left := c.RepairAfter - silent; {
-		case ledBy(c, -1) > 0 || silent < waitsLong || c.Map.State(node) != placement.Active || c.Map.Loads()[node] == 0:
+		case ledBy(c, -1) > 0 || c.Map.State(node) != placement.Active || c.Map.Loads()[node] == 0:
+		case c.Nodes[node].HasSuccessor && c.Map.Count(placement.Active) > c.Map.Factor:
+			say("node %d runs at the address of node %d: if that machine has a new disk, send ECLUSTER DRAIN %[2]d, and "+
+				"then ECLUSTER REMOVE %[2]d", c.Nodes[node].Successor, node)
+		case silent < waitsLong:
 		case isZoneDown(c, node) && len(c.Zones()) <= c.Map.Factor: // with more zones, the others take its replicas
 			say("no node of zone %s is up: start node %d again; if its disk is lost, add a new node in that zone, and then "+
 				"send ECLUSTER DRAIN %[2]d", c.Map.Zone(node), node)
@@ -112,6 +123,10 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 			say("node %d has rejected its users file and keeps its previous users, and it would not start with that file: "+
 				"correct the mistake that its log names", i)
 		}
+		if c.Nodes[i].CertificateRejected {
+			say("node %d has rejected the certificate for clients in its files, and would not serve clients with it after a "+
+				"restart: correct the mistake that its log names before you restart that node", i)
+		}
 	}
 	if c.UsersDiffer() {
 		say("the nodes have different users, and each node enforces its own: give all nodes the same file as auth.users")
@@ -143,7 +158,55 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 				c.Node, i, shortTime(max(ahead, -ahead)))
 		}
 	}
+	return append(strangerLines(c), lines...)
+}
+
+// strangerLines are the advice about servers outside the cluster that clients may mistake for it.
+func strangerLines(c *event.Cluster) (lines []string) {
+	if i := slices.IndexFunc(c.Nodes, func(n event.NodeState) bool { return n.CopyAt != "" }); i >= 0 {
+		lines = append(lines, fmt.Sprintf("advice: node %d has met a server at %s that runs another copy of this store. "+
+			"They refuse each other, and both may take appends. Find out which site has the newest events, stop the other "+
+			"one, and keep its directories: see A copy of a node in docs/operating/failures.md",
+			i, printable(c.Nodes[i].CopyAt)))
+	}
+	if host := c.Nodes[c.Node].OtherStoreAt; host != "" {
+		lines = append(lines, fmt.Sprintf("advice: this server is alone, but a node of another store at %s calls it with "+
+			"its secret. If this machine belongs to that cluster, it serves the wrong store: stop it, keep its directory "+
+			"for the events that it has acknowledged, and start it with --join and a new directory", printable(host)))
+	}
 	return lines
+}
+
+// quorumlessBuckets returns the buckets without a leader in which the voters that are up are no majority, and those of
+// their voters that are not running, as far as this node knows.
+func quorumlessBuckets(c *event.Cluster) (buckets, absent []int) {
+	for b, l := range c.Leaders {
+		var voters, voting int
+		var down []int
+		for node := range c.Nodes {
+			n := &c.Nodes[node]
+			// A node that has lost its map does not know the voters, so it counts all nodes.
+			if n.Gone || c.Map.Known() && !c.CountsOn(b, node) {
+				continue
+			}
+			voters++
+			switch {
+			case n.Refused:
+				voting++ // it runs, and has its own advice
+			case n.Condition != event.Up:
+				down = append(down, node)
+			case b >= len(n.Buckets) || !n.Buckets[b].Voteless && !n.Buckets[b].Absent:
+				voting++
+			}
+		}
+		isDue := l.Leader < 0 && l.For >= waitsLong || c.Map == nil && 2*len(down) >= voters
+		if isDue && 2*voting <= voters {
+			buckets = append(buckets, b)
+			absent = append(absent, down...)
+		}
+	}
+	slices.Sort(absent)
+	return buckets, slices.Compact(absent)
 }
 
 // commitsAhead returns by how many milliseconds the commit times of a bucket are ahead of the clock. A node without a

@@ -1,18 +1,20 @@
 package commands
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/shell"
 )
 
 // What ECLUSTER says about the archive.
 
 func replyArchive(call *Call, a *event.ArchiveState) {
-	call.Map(6)
+	call.Map(8)
 	call.Simple("age_ms")
 	call.Int(int64(a.Age / actor.Millisecond))
 	call.Simple("error")
@@ -20,10 +22,11 @@ func replyArchive(call *Call, a *event.ArchiveState) {
 	call.Simple("directory")
 	call.textOrNull(a.Directory)
 	call.Simple("other_directories")
-	call.Array(len(a.Others))
-	for _, other := range a.Others {
-		call.BulkString(other)
-	}
+	call.textList(a.Others)
+	call.Simple("location")
+	call.textOrNull(a.Location)
+	call.Simple("other_locations")
+	call.textList(a.OtherLocations)
 	call.Simple("state")
 	call.textOrNull(string(a.Condition))
 	call.Simple("warnings")
@@ -66,8 +69,9 @@ func archiveLines(a *event.ArchiveState) []string {
 		return nil
 	}
 	line := "archive: " + archiveSummary(a)
-	if a.Directory != "" {
-		line += ", in the directory " + printable(a.Directory)
+	own, others := archiveNames(a)
+	if own != "" {
+		line += ", in the directory " + own
 	}
 	if a.Err != "" && a.Condition != event.ArchiveRival {
 		line += ", failing"
@@ -76,13 +80,27 @@ func archiveLines(a *event.ArchiveState) []string {
 	for _, kind := range warningKinds(a) {
 		lines = append(lines, fmt.Sprintf("note: the archive has the warning %s: %s", kind, printable(a.Warnings[kind])))
 	}
-	if len(a.Others) == 0 {
+	if len(others) == 0 {
 		return lines
 	}
 	lines = append(lines, "note: backup.to also has other archives of this store, which another server may still "+
-		"be writing: "+printable(strings.Join(a.Others, ", ")))
+		"be writing: "+strings.Join(others, " and "))
 	if a.Condition == event.ArchiveOK && a.Err == "" {
-		lines = append(lines, "note: `sierradb prune` checks whether one of them is still needed, and removes it")
+		lines = append(lines, fmt.Sprintf("note: this command checks whether the first of them is still needed: "+
+			"sierradb prune --keep %s %s", own, others[0]))
 	}
 	return lines
+}
+
+// archiveNames returns the archive and the others of its store as arguments for the tools.
+func archiveNames(a *event.ArchiveState) (own string, others []string) {
+	word := func(name string) string { return printable(shell.Word(name)) }
+	names := a.OtherLocations
+	if len(names) == 0 {
+		names = a.Others
+	}
+	for _, name := range names {
+		others = append(others, word(name))
+	}
+	return word(cmp.Or(a.Location, a.Directory)), others
 }

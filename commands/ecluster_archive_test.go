@@ -30,10 +30,13 @@ func TestECluster_ArchiveLines(t *testing.T) {
 	const others = "note: backup.to also has other archives of this store, which another server may still be writing: a"
 	f(event.ArchiveState{Condition: event.ArchiveRival, Err: "in a", Others: []string{"a"}},
 		"archive: rival, another server writes this store too", others, "advice: the archive has a rival: in a")
-	f(event.ArchiveState{Condition: event.ArchiveOK, Age: actor.Second, Others: []string{"a"}}, "archive: 1s old", others,
-		"note: `sierradb prune` checks whether one of them is still needed, and removes it")
+	f(event.ArchiveState{
+		Condition: event.ArchiveOK, Age: actor.Second, Directory: "d", Location: "s3://b/d?region=r&role=true",
+		Others: []string{"x"}, OtherLocations: []string{"a"},
+	}, "archive: 1s old, in the directory 's3://b/d?region=r&role=true'", others, "note: this command checks whether the "+
+		"first of them is still needed: sierradb prune --keep 's3://b/d?region=r&role=true' a")
 	f(event.ArchiveState{Age: 90 * actor.Second, Err: "no\r\n\x1b[2Jway", Others: []string{"a", "b"}},
 		"archive: 1m30s old, failing",
-		"note: backup.to also has other archives of this store, which another server may still be writing: a, b",
+		"note: backup.to also has other archives of this store, which another server may still be writing: a and b",
 		`advice: the archive does not work, and may lack new events: no\r\n\x1b[2Jway`)
 }

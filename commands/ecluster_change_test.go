@@ -164,11 +164,38 @@ func TestECluster_AdviceCanBeFollowed(t *testing.T) {
 		c.Map.Nodes[2].State = placement.Active
 	}, "start node 4 again; otherwise its replicas are rebuilt on other nodes in 9m0s, or at once after ECLUSTER DRAIN 4")
 	f(func(c *event.Cluster) {
+		lose(c)
+		c.Map.Nodes[2].State = placement.Active
+		c.Nodes[4].Successor, c.Nodes[4].HasSuccessor = 3, true
+	}, "node 3 runs at the address of node 4: if that machine has a new disk, send ECLUSTER DRAIN 4, and then "+
+		"ECLUSTER REMOVE 4")
+	f(func(c *event.Cluster) {
 		c.Map.Nodes[1].State, c.Nodes[1] = placement.Joining, event.NodeState{Silent: 60 * actor.Second}
 	}, "node 1 is joining, but does not report: read its log, or remove it with ECLUSTER REMOVE 1")
 	f(func(c *event.Cluster) {
 		c.Map.Nodes[1].State, c.Nodes[1] = placement.Draining, event.NodeState{Condition: event.Stopped}
 	}, "node 1 is drained: move its clients to other nodes, and remove it with ECLUSTER REMOVE 1")
+}
+
+// TestECluster_RecoverNeedsALostQuorum: an election under overload is no reason to give up a node's events.
+func TestECluster_RecoverNeedsALostQuorum(t *testing.T) {
+	f := func(want string, change func(nodes []event.NodeState)) {
+		t.Helper()
+		c := clusterInZones("   ", 0, 1, 2)
+		c.Leaders[0].Leader, c.Leaders[0].For = -1, 2*waitsLong
+		c.Nodes[0].Buckets[0].LastIndex = 1
+		change(c.Nodes)
+		text := strings.Join(clusterLines(c), "\n")
+		if !strings.Contains(text, want) || strings.Contains(text, "RECOVER") != strings.Contains(want, "RECOVER") {
+			t.Errorf("want %q in\n%s", want, text)
+		}
+	}
+	f("a majority of their voters is up", func([]event.NodeState) {})
+	f("a majority of their voters is up", func(n []event.NodeState) { n[1].Condition = event.Lost })
+	f("RECOVER 1 2 resumes", func(n []event.NodeState) { n[1].Condition, n[2].Condition = event.Lost, event.Lost })
+	f("RECOVER without arguments", func(n []event.NodeState) {
+		n[1].Buckets[0].Voteless, n[2].Buckets[0].Voteless = true, true
+	})
 }
 
 func TestECluster_CommitTimesAhead(t *testing.T) {

@@ -63,7 +63,7 @@ func (c *Call) textList(texts []string) {
 func replyNode(call *Call, c *event.Cluster, node int, outlook *event.Outlook) {
 	n := &c.Nodes[node]
 	known := n.Condition != event.Unheard
-	call.Map(22)
+	call.Map(26)
 	call.Simple("node")
 	call.Int(int64(node))
 	call.Simple("state")
@@ -119,6 +119,15 @@ func replyNode(call *Call, c *event.Cluster, node int, outlook *event.Outlook) {
 	const reportsRejection = 10 // the version of the peer protocol
 	call.Simple("users_rejected")
 	call.flagOrNull(n.UsersRejected, n.Condition == event.Up && n.Speaks >= reportsRejection)
+	const reportsCertificate = 11
+	call.Simple("certificate_rejected")
+	call.flagOrNull(n.CertificateRejected, n.Condition == event.Up && n.Speaks >= reportsCertificate)
+	call.Simple("copy_at")
+	call.textOrNull(n.CopyAt)
+	call.Simple("other_store_at")
+	call.textOrNull(n.OtherStoreAt)
+	call.Simple("successor")
+	call.intOrNull(int64(n.Successor), n.HasSuccessor)
 }
 
 func replyBucket(call *Call, c *event.Cluster, bucket int) {

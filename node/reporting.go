@@ -10,6 +10,10 @@ import (
 
 func newReporter(n *Node, gateways []*gateway.Gateway) *reporter.Reporter {
 	o := &n.o
+	var locate func(dir string) string
+	if store, ok := o.Archive.(interface{ Locate(dir string) string }); ok {
+		locate = store.Locate
+	}
 	return reporter.New(reporter.Options{
 		Node: o.Node, Nodes: n.nodes(), Promised: max(o.Nodes, len(n.store.Members())), Buckets: o.Buckets,
 		Self: wire.Report{
@@ -17,7 +21,7 @@ func newReporter(n *Node, gateways []*gateway.Gateway) *reporter.Reporter {
 		},
 		RepairAfter: actor.Instant(o.RepairAfter), HasArchive: o.Archive != nil,
 		ArchiveInterval: actor.Instant(o.ArchiveInterval), ArchiveUndo: actor.Instant(o.ArchiveUndo),
-		Router: n.router(), Maps: n.maps, Policy: &n.policy, Clocks: &n.clocks, Ledger: n.ledger,
+		LocateArchive: locate, Router: n.router(), Maps: n.maps, Policy: &n.policy, Clocks: &n.clocks, Ledger: n.ledger,
 		LastTurn:  func(bucket int) actor.Instant { return gateways[bucket].LastTurn() },
 		HasOthers: n.hasOthers, CorruptPlaces: n.corruptPlaces, SyncTimes: n.syncs.times,
 	})

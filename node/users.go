@@ -39,6 +39,13 @@ func (db *DB) SetUsersRejected(isRejected bool) {
 	db.runner.Post(event.Reporter, actor.Event{Kind: reporter.UsersChanged, Body: reporter.UsersRejected(isRejected)})
 }
 
+// SetCertificateRejected says whether the source of the certificate for clients is unusable now. ECLUSTER shows that on
+// all nodes.
+func (db *DB) SetCertificateRejected(isRejected bool) {
+	db.runner.Post(event.Reporter,
+		actor.Event{Kind: reporter.UsersChanged, Body: reporter.CertificateRejected(isRejected)})
+}
+
 // Policy says whom the node serves now. It may be called from any goroutine.
 func (n *Node) Policy() *access.Policy { return n.policy.Get() }
 

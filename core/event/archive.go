@@ -20,6 +20,11 @@ type ArchiveState struct {
 	Others []string
 	Proofs []ArchiveProof // by bucket; nil while they are unknown
 
+	// Location and OtherLocations are Directory and Others as whole paths or URLs, which the tools take. They are empty
+	// if the object store does not name its target.
+	Location       string
+	OtherLocations []string
+
 	Interval, Undo actor.Instant // backup.interval_ms and backup.undo_days of the node that says so
 }
 

@@ -161,6 +161,18 @@ type NodeState struct {
 	Busiest []BusyClient // for admins only; read-only
 
 	UsersRejected bool // its file of users can't be used as it is now, so Users is the digest of an earlier one
+
+	CertificateRejected bool // its certificate for clients can't be used as the files are now
+
+	// CopyAt is the host of a server that runs another copy of this store, "" if the node has met none of late.
+	CopyAt string
+	// OtherStoreAt is the host of a member of another store that calls this node with its secret, although this node is
+	// alone; else "". A node says that only of itself.
+	OtherStoreAt string
+
+	// Successor is a node that is up at the address at which this one was last, if HasSuccessor is set.
+	Successor    int
+	HasSuccessor bool
 }
 
 // ClockOffMax is how much the clocks of two nodes may differ before that is worth a word. A report may be late by some

@@ -17,7 +17,7 @@ var layers = [][]string{
 	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "core/varint", "commands/resp3", "node/loop",
 		"internal/heavy", "internal/memsql", "internal/porttest", "internal/proxytest", "internal/base/task",
 		"internal/base/shares", "internal/base/logpoint", "internal/tidy", "cmd/chaos/internal/strace",
-		"client/internal/jsondata", "internal/base/bisect", "deploy"},
+		"client/internal/jsondata", "internal/base/bisect", "internal/base/shell", "deploy"},
 	1: {"core/event", "internal/base/ticks", "internal/base/allowance", "internal/base/deferred",
 		"internal/base/reserve", "internal/base/mail", "internal/base/codec", "internal/base/job", "node/internal/await",
 		"core/machinetest", "netsim", "vfs/vfstest", "vfs/packed", "cmd/chaos/internal/replay", "node/internal/timing",

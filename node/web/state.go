@@ -64,8 +64,12 @@ func (sc *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s.gauge("deletions_memory_bytes", "Memory of trimmed streams and erased events.", float64(memory.Deletions))
 	s.gauge("deletions_memory_limit_bytes", "Memory of deletions from which no further stream is trimmed.",
 		float64(memory.DeletionsMax))
+	self := &cluster.Nodes[cluster.Node]
+	s.gauge("copy_running", "1 if this node meets a server that runs another copy of the store.", one(self.CopyAt != ""))
+	s.gauge("other_store_calling", "1 if this server is alone, and nodes of another store call it with its secret.",
+		one(self.OtherStoreAt != ""))
 	s.gauge("users_differ", "1 if a node that is up has other users than this one.", one(cluster.UsersDiffer()))
-	if digest := cluster.Nodes[cluster.Node].Users; digest != "" {
+	if digest := self.Users; digest != "" {
 		s.gaugeBy("digest", digest, "users_info", "Always 1, on a node with users.", 1)
 	}
 }

@@ -38,6 +38,16 @@ type Report struct {
 	Busiest []event.BusyClient
 
 	UsersRejected bool // see event.NodeState
+
+	CertificateRejected bool   // see event.NodeState
+	CopyAt              string // see event.NodeState
+	Successions         []Succession
+}
+
+// Succession says that a node was reached at the address at which another one was last.
+type Succession struct {
+	Node int // which had the address
+	By   int // which has it now
 }
 
 // ReportBucketsMax is the largest number of buckets in a report.
@@ -141,6 +151,11 @@ func (m *Report) laterFields(c *codec.Coder) {
 	}
 	if c.More(true) { // since version 10
 		c.Flag(&m.UsersRejected)
+	}
+	if c.More(true) { // since version 11
+		c.Flag(&m.CertificateRejected)
+		line(c, &m.CopyAt)
+		codec.List(c, &m.Successions, 2, func(s *Succession) { codec.UpTo(c, placement.NodesMax-1, &s.Node, &s.By) })
 	}
 }
 

@@ -197,6 +197,18 @@ func TestReport_Busiest(t *testing.T) {
 	}
 }
 
+func TestReport_Version11(t *testing.T) {
+	sent := report
+	sent.CertificateRejected, sent.CopyAt, sent.Successions = true, "::1", []Succession{{Node: 0, By: 3}}
+	b := reportOf(&sent)
+	if got := hex.EncodeToString(b); !strings.HasSuffix(got, reportVersion10+"01"+"033a3a31"+"010003") {
+		t.Errorf("the report is %s", got)
+	}
+	if got, err := Decode[Report](b); err != nil || !reflect.DeepEqual(got, sent) {
+		t.Errorf("the report is read as %+v, %v", got, err)
+	}
+}
+
 func TestReport_MalformedZone(t *testing.T) {
 	sent := report
 	sent.Zone = "eu 1a"
@@ -209,7 +221,8 @@ func TestReport_MalformedZone(t *testing.T) {
 func TestReport_Golden(t *testing.T) {
 	const want = reportVersion1 + reportVersion2 + "ac02" + "808080808020" + "0200c801" +
 		"01" + "8827" + "05" + "0d" + "ab02" + "02" + "0202" + "c80101" + "00" + "0000" + reportVersion4 +
-		reportVersion6 + reportStored + reportDisk + reportZone + reportVersion8 + reportVersion9 + reportVersion10
+		reportVersion6 + reportStored + reportDisk + reportZone + reportVersion8 + reportVersion9 + reportVersion10 +
+		reportVersion11
 	if got := hex.EncodeToString(reportOf(&report)); got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
@@ -229,6 +242,7 @@ const (
 	reportVersion9 = "0000" + "0000" + "00"
 
 	reportVersion10 = "00"
+	reportVersion11 = "00" + "00" + "00"
 )
 
 func TestReport_RoundTrip(t *testing.T) {
@@ -237,13 +251,15 @@ func TestReport_RoundTrip(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, report) {
 		t.Errorf("got  %+v, %v\nwant %+v", got, err, report)
 	}
-	ninth := len(b) - len(reportVersion10)/2
+	tenth := len(b) - len(reportVersion11)/2
+	ninth := tenth - len(reportVersion10)/2
 	eighth := ninth - len(reportVersion9)/2
 	seventh := eighth - len(reportVersion8)/2
 	sixth := seventh - len(reportDisk+reportZone)/2
 	second, fourth := basic+len(reportVersion2)/2, sixth-len(reportVersion6+reportStored)/2
 	ends := []int{
 		basic, second, fourth - len(reportVersion4)/2, fourth, sixth - len(reportStored)/2, sixth, seventh, eighth, ninth,
+		tenth,
 	}
 	for n := range len(b) {
 		if _, err := Decode[Report](b[:n]); err == nil && !slices.Contains(ends, n) {

@@ -68,11 +68,15 @@ func (k *credentials) tlsConfig() *tls.Config {
 	}
 }
 
+// rejections say which files can't be used as they are now.
+type rejections struct{ users, certificate bool }
+
 // reload reads the files again, and gives new users to setUsers. A problem is logged once.
-func (k *credentials) reload(now time.Time, setUsers func(*access.Users)) (usersRejected bool) {
+func (k *credentials) reload(now time.Time, setUsers func(*access.Users)) rejections {
 	problems := ""
 	usersErr := k.reloadUsers(setUsers)
-	if err := errors.Join(usersErr, k.reloadCertificate(now)); err != nil {
+	certificateErr := k.reloadCertificate(now)
+	if err := errors.Join(usersErr, certificateErr); err != nil {
 		problems = err.Error()
 	}
 	switch {
@@ -85,7 +89,7 @@ func (k *credentials) reload(now time.Time, setUsers func(*access.Users)) (users
 	}
 	k.problems = problems
 	k.failing.Store(problems != "")
-	return usersErr != nil
+	return rejections{users: usersErr != nil, certificate: certificateErr != nil}
 }
 
 // reloadUsers takes users that were read twice. A file that is being written may end behind any line, and the sessions

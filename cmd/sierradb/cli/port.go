@@ -58,11 +58,12 @@ func (p *port) Open(opened database) {
 	p.clients.Open(db)
 	go p.web.AwaitReady(p.closing)
 	go func() {
-		wasRejected := false
+		var before rejections
 		for tick := time.Tick(reloadEvery); ; {
-			if isRejected := p.credentials.reload(time.Now(), db.SetUsers); isRejected != wasRejected {
-				wasRejected = isRejected
-				db.SetUsersRejected(isRejected)
+			if rejected := p.credentials.reload(time.Now(), db.SetUsers); rejected != before {
+				before = rejected
+				db.SetUsersRejected(rejected.users)
+				db.SetCertificateRejected(rejected.certificate)
 			}
 			select {
 			case <-p.closing:

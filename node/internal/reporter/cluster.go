@@ -67,7 +67,11 @@ func (r *Reporter) cluster(env *actor.Env) *event.Cluster {
 				Users: r.o.Policy.Get().Users.Digest(), Free: r.self.Free, Zone: r.self.Zone,
 			}
 			n.DiskSize, n.MapUnsaved = r.self.DiskSize, r.self.MapUnsaved
-			n.UsersRejected = r.self.UsersRejected
+			n.UsersRejected, n.CertificateRejected = r.self.UsersRejected, r.self.CertificateRejected
+			n.CopyAt = r.copyRuns.at(now)
+			if host := r.otherStoreCalls.at(now); host != "" && !r.o.HasOthers() {
+				n.OtherStoreAt = host
+			}
 			n.SyncWait, n.SlowSync = r.o.SyncTimes()
 			if placed != nil {
 				n.Placed = placed.Number
@@ -104,12 +108,14 @@ func (r *Reporter) cluster(env *actor.Env) *event.Cluster {
 		n.SlowSync = h.report.SlowSync
 		if n.Condition == event.Up {
 			n.Busiest = h.report.Busiest
-			n.UsersRejected = h.report.UsersRejected
+			n.UsersRejected, n.CertificateRejected = h.report.UsersRejected, h.report.CertificateRejected
+			n.CopyAt = h.report.CopyAt
 		}
 		if h.report.Wall > 0 && !h.clock.suspected {
 			n.Wall = h.report.Wall + int64(n.Heard/actor.Millisecond)
 		}
 	}
+	r.addSuccessors(c)
 	return c
 }
 
@@ -124,5 +130,13 @@ func (r *Reporter) archiveState(now actor.Instant) *event.ArchiveState {
 		state.Age += now - r.archiveAt
 	}
 	state.Interval, state.Undo = r.o.ArchiveInterval, r.o.ArchiveUndo
+	if locate := r.o.LocateArchive; locate != nil {
+		if state.Directory != "" {
+			state.Location = locate(state.Directory)
+		}
+		for _, other := range state.Others {
+			state.OtherLocations = append(state.OtherLocations, locate(other))
+		}
+	}
 	return &state
 }

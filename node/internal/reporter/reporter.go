@@ -35,6 +35,8 @@ type Options struct {
 	RepairAfter                  actor.Instant
 	HasArchive                   bool
 	ArchiveInterval, ArchiveUndo actor.Instant
+	// LocateArchive returns the whole path or URL of a directory of the archive. It may be nil.
+	LocateArchive func(dir string) string
 
 	Router *router.Router // for the reporter alone
 	Maps   *placement.Current
@@ -74,6 +76,8 @@ type Reporter struct {
 	archive   *event.ArchiveState // nil until the archiver has said how the archive is
 	archiveAt actor.Instant
 
+	copyRuns, otherStoreCalls alarm
+
 	roster roster
 	states states
 	moves  moveWatch
@@ -90,6 +94,8 @@ type heard struct {
 	why    error         // it can't be reached
 	clock  heardClock    // what its reports show of its clock
 	silent bool          // it can, but it has said nothing since
+
+	succession *wire.Succession // unless it is nil, another node has been reached at its address since its report
 }
 
 const (
@@ -101,11 +107,14 @@ const (
 // Kinds of event for the reporter, besides those of package router.
 const (
 	SessionBegan actor.Kind = 67 // Body is an *event.Client; event.SessionEnded follows
-	UsersChanged actor.Kind = 70 // Body is an *access.Users, or a UsersRejected
+	UsersChanged actor.Kind = 70 // Body is an *access.Users, a UsersRejected or a CertificateRejected
 )
 
 // UsersRejected says whether the node's file of users is unusable now.
 type UsersRejected bool
+
+// CertificateRejected says whether the files of the node's certificate for clients are unusable now.
+type CertificateRejected bool
 
 // errUnheard is the state of a bucket of which a node has not reported anything yet.
 var errUnheard = fmt.Errorf("%w: its node has not said how it is", event.ErrUnavailable)
@@ -170,7 +179,11 @@ func (r *Reporter) Step(env *actor.Env, ev *actor.Event) {
 			r.setPolicy(env, access.Policy{Users: change})
 		case UsersRejected:
 			r.self.UsersRejected = bool(change)
+		case CertificateRejected:
+			r.self.CertificateRejected = bool(change)
 		}
+	case Noticed:
+		r.noticed(env, ev.Body)
 	case SessionBegan:
 		r.roster.began(env, ev.Body.(*event.Client))
 	case event.Described:
@@ -302,6 +315,8 @@ func (r *Reporter) send(env *actor.Env) {
 	m.Wall = env.Wall
 	m.Users = r.o.Policy.Get().Users.Digest()
 	_, m.SlowSync = r.o.SyncTimes()
+	m.CopyAt = r.copyRuns.at(env.Now)
+	m.Successions = r.successions()
 	placed := r.followMap(env)
 	if placed != nil {
 		m.Placed = placed.Number

@@ -11,8 +11,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
+
+	"sierradb/internal/base/shell"
 )
 
 // ownerOf returns the user and the group that a file belongs to.
@@ -55,7 +56,7 @@ func OwnAs(made []string, other string) error {
 	for _, dir := range slices.Backward(made) { // the owner of an outer one may rename the others at once
 		if err := os.Lchown(dir, uid, gid); err != nil {
 			return fmt.Errorf("the copy can't be given to the owner of %s (%w): before a server uses it, "+
-				"type where root may do that: chown -R %s:%s %s", other, err, userName(uid), groupName(gid), shellWord(made[0]))
+				"type where root may do that: chown -R %s:%s %s", other, err, userName(uid), groupName(gid), shell.Word(made[0]))
 		}
 	}
 	return nil
@@ -75,7 +76,7 @@ func AccessAdvice(name string, err error) string {
 	st, err := os.Stat(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Sprintf("; %s may not make it, so type as root: install -d -m 700 -o %s -g %s %s",
-			me, me, groupName(os.Getegid()), shellWord(name))
+			me, me, groupName(os.Getegid()), shell.Word(name))
 	}
 	found, owner := foreignFile(name)
 	if found == "" {
@@ -86,12 +87,12 @@ func AccessAdvice(name string, err error) string {
 	case len(found) < len(name):
 		return text + "choose a place that " + me + " may enter"
 	case !st.IsDir():
-		return text + "type as root: chown " + me + " " + shellWord(name)
+		return text + "type as root: chown " + me + " " + shell.Word(name)
 	case found == name && owner != 0:
 		return text + "run it as " + userName(owner) + ", with sudo -u " + userName(owner) + " sierradb ..."
 	}
 	return text + fmt.Sprintf("if all of %s is meant for %s, type as root: chown -R %s %s",
-		name, me, mine, shellWord(name))
+		name, me, mine, shell.Word(name))
 }
 
 // foreignFile returns the first file of another user in a directory, which may be the directory itself or, if that
@@ -109,12 +110,4 @@ func foreignFile(dir string) (name string, owner int) {
 		return fs.SkipAll
 	})
 	return name, owner
-}
-
-// shellWord quotes a path for a shell, if it needs that.
-func shellWord(s string) string {
-	if !strings.ContainsAny(s, " \t\n'\"\\$`*?[]{}()<>|&;!#~") {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

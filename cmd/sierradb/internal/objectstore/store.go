@@ -34,6 +34,7 @@ const RequestsMax = 24
 // Store is an [archive.Store] that gives up on a request at its time limit, whatever that request waits for.
 type Store struct {
 	target   Target
+	whole    Target // the same, with an absolute path
 	backend  backend
 	limit    time.Duration
 	deadline time.Time // of Put; zero if there is none
@@ -98,8 +99,15 @@ func Open(t Target, o Options) (*Store, error) {
 func newStore(t Target, b backend, limit time.Duration) *Store {
 	s := &Store{target: t, backend: b, limit: limit, hasRead: new(successes), requests: make(chan struct{}, RequestsMax)}
 	s.open, s.close = context.WithCancelCause(context.Background())
+	s.whole = t
+	if t.Dir != "" {
+		s.whole.Dir = absolute(t.Dir)
+	}
 	return s
 }
+
+// Locate returns the path or URL under which a tool finds a directory of the store. It calls nothing of the system.
+func (s *Store) Locate(dir string) string { return s.whole.Join(dir).String() }
 
 // Close ends all requests, without waiting for them.
 func (s *Store) Close() error {

@@ -1,0 +1,12 @@
+// Package shell writes texts that an operator can paste into a POSIX shell.
+package shell
+
+import "strings"
+
+// Word quotes a path or a URL, if it needs that.
+func Word(s string) string {
+	if !strings.ContainsAny(s, " \t\n'\"\\$`*?[]{}()<>|&;!#~") {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
