@@ -36,6 +36,21 @@ groups:
             The log of bucket {{ $labels.bucket }} on {{ $labels.instance }} differs from that of another node,
             from entry {{ $value | printf "%.0f" }} on
 
+      # A copy that is refused at its start does not last a minute.
+      - alert: SierraCopyRunning
+        expr: max by (job) (sierradb_copy_running) > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "Another site runs a copy of this store, and both may take appends: sierradb status names a host"
+
+      - alert: SierraWrongStore
+        expr: sierradb_other_store_calling > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} serves a store of its own at the address of a cluster's node"
+
       # A node that is cut off misses all others, so the majority decides. A node without replicas endangers no bucket.
       - alert: SierraNodeGone
         expr: >-

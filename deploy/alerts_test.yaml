@@ -626,6 +626,33 @@ tests:
           - exp_labels: {severity: page, job: sierradb, instance: "a"}
             exp_annotations: {summary: "a cannot use its file of users or its certificate"}
 
+  - name: a copy is refused for a moment, and later another site goes on
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_copy_running{job="sierradb",instance="a"}', values: 1 0x3 1x4}
+      - {series: 'sierradb_copy_running{job="sierradb",instance="b"}', values: 0x9}
+    alert_rule_test:
+      - {alertname: SierraCopyRunning, eval_time: 1m, exp_alerts: []}
+      - alertname: SierraCopyRunning
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb}
+            exp_annotations:
+              summary: "Another site runs a copy of this store, and both may take appends: sierradb status names a host"
+
+  - name: a machine with a new disk has founded a store of its own
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_other_store_calling{job="sierradb",instance="a"}', values: 0x2 1x6}
+      - {series: 'sierradb_other_store_calling{job="sierradb",instance="b"}', values: 0x9}
+    alert_rule_test:
+      - {alertname: SierraWrongStore, eval_time: 2m, exp_alerts: []}
+      - alertname: SierraWrongStore
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "a serves a store of its own at the address of a cluster's node"}
+
   - name: one change of users reaches all nodes, and the next does not
     interval: 1m
     input_series:

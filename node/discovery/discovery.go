@@ -51,9 +51,12 @@ type Options struct {
 	Nodes   int    // that the cluster is known to have; further ones may come
 	Network Network
 	Seeds   []string // addresses where other nodes may be
-	Known   []string // addresses where nodes have been; nobody is told if they lead nowhere
 	MDNS    bool     // look for nodes on the local network, and be found there
 	Folder  string   // where processes on this machine meet, see RuntimeFolder; empty: they don't
+
+	// Known returns the addresses where nodes were last; nobody is told if they lead nowhere. It is asked in each round,
+	// since a copy of the cluster may run at an address that a node has left. It may be nil.
+	Known func() []string
 
 	// Changed is called with all known nodes, in the order of their indexes, whenever they
 	// change. One call follows the other. It may be nil.
@@ -233,7 +236,7 @@ func (d *Directory) missing() bool {
 
 // search makes contact with all sources of addresses, again and again.
 func (d *Directory) search() {
-	sources := []source{fixed(d.o.Seeds), fixed(d.o.Known), d}
+	sources := []source{fixed(d.o.Seeds), d}
 	if d.o.Folder != "" {
 		f, err := newFolder(d.o.Folder, d.o.Name, d.Self())
 		if err != nil {
@@ -280,15 +283,17 @@ type fixed []string
 
 func (f fixed) addresses(context.Context) []string { return f }
 
-// addresses returns where nodes were that don't answer now: after a partition they are there again.
-func (d *Directory) addresses(context.Context) []string {
-	var gone []string
+// addresses returns where nodes were last: after a partition or a restart they are there again.
+func (d *Directory) addresses(context.Context) (last []string) {
+	if d.o.Known != nil {
+		last = d.o.Known()
+	}
 	for _, n := range d.Nodes() {
 		if n.Gone {
-			gone = append(gone, n.Peer)
+			last = append(last, n.Peer)
 		}
 	}
-	return gone
+	return last
 }
 
 // joinMax is how many addresses of a source are tried in one round.

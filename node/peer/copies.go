@@ -1,27 +1,26 @@
 package peer
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
-	"sync/atomic"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
+
+	"sierradb/node/internal/reporter"
 )
 
-// A process that runs on a copy of a node's directory looks like a restart of that node. Only a third node that is
-// connected to the original can tell them apart: see docs/decisions/0285-a-running-node-wins-against-its-copy.md.
+// A process that runs on a copy of a node's directory looks like a restart of that node. Only a third node can tell
+// them apart: see docs/decisions/0285-a-running-node-wins-against-its-copy.md. This file is the side of that third
+// node, and accused.go is the side of the process that may be a copy.
 
-// ErrCopy is why a transport does not start or has ended: the node has run on another copy of its directory.
-var ErrCopy = errors.New("this directory is a copy, and can't rejoin its cluster")
+// hasRun begins each refusal that accuses a node of running on a copy of its directory.
+func hasRun(index uint32) string { return fmt.Sprintf("node %d has run ", index) }
 
-func copyError(reason string) error {
-	return fmt.Errorf("%w: %s. To make a separate store of it, run `sierradb restore DIR... NEWDIR` with copies of "+
-		"all nodes, or with the archive. With an empty directory, this machine can --join as a new node, or replace the "+
-		"stopped original by `sierradb replace-node`", ErrCopy, reason)
+func isAccusation(refused refusal, index uint32) bool {
+	return strings.HasPrefix(string(refused), hasRun(index))
 }
 
 // stillRuns refuses a proven copy. It begins with hasRun, so that an older release also marks its directory.
@@ -34,19 +33,150 @@ func stillConnected(index uint32) refusal {
 	return refusal(fmt.Sprintf("another process is still connected as node %d", index))
 }
 
-// The side that is connected to the original --------------------------------
+// wasRefused refuses a known copy that this node has dialed. It is no accusation, which would let a copy of the cluster
+// end an original that is starting, merely by dialing it.
+func wasRefused(index uint32) refusal {
+	return refusal(fmt.Sprintf("two directories have run as node %d, and the cluster has the other one", index))
+}
 
-// copiesMax is how many refused copies of each node are remembered.
-const copiesMax = 16
+// A mark is the lower half of the number of a process, which is always random. The upper half is random, too, unless
+// the directory has been accused: then it is the mark of the accused process, so that a restart hides no copy.
+type mark uint32
 
-// isRival says whether n claims to be a node that is connected through another process, or has been proven a copy. The
-// caller holds Transport.mu.
+func markOf(process uint64) mark { return mark(process) }
+
+// passOn makes a process a successor of the one that has the mark.
+func (m mark) passOn(process uint64) uint64 { return uint64(m)<<32 | uint64(markOf(process)) }
+
+func isSuccessor(process, of uint64) bool { return mark(process>>32) == markOf(of) }
+
+// copiesMax is how many refused copies are remembered.
+const copiesMax = 64
+
+// A refusedCopy is a process that this node has accused.
+type refusedCopy struct {
+	Node    uuid.UUID `json:"node"`
+	Process uint64    `json:"process"`
+	Reason  refusal   `json:"reason"`
+
+	at time.Time // of its first refusal; zero if that was in an earlier life of this node
+}
+
+// refusedCopy returns the note of a process, or else of the one whose successor it is; nil: there is neither.
+func (n *notes) refusedCopy(other Node) *refusedCopy {
+	for i, c := range slices.Backward(n.Copies) {
+		if c.Node == other.ID && (c.Process == other.process || isSuccessor(other.process, c.Process)) {
+			return &n.Copies[i]
+		}
+	}
+	return nil
+}
+
+// checkCopy refuses a process that has dialed this node, if that runs on a copy or may do so.
+func (t *Transport) checkCopy(them hello, from string) refusal {
+	refused := t.knownAsCopy(them.Node)
+	if refused == "" {
+		refused = t.checkRival(them.Node)
+	}
+	// An older release marks its directory only if it is refused on a connection for messages.
+	if refused == "" && (them.purpose != stream || them.speaks >= namesPeers) {
+		refused = t.checkOutdated(them.Node)
+	}
+	if isAccusation(refused, them.Index) {
+		t.noteCopy(them.Node, refused, from)
+	}
+	return refused
+}
+
+// knownAsCopy returns why a process, or the one whose successor it is, was refused before.
+func (t *Transport) knownAsCopy(n Node) refusal {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if c, r := t.notes.refusedCopy(n), t.known(n.Index); c != nil && (r == nil || !r.isRemoved()) {
+		return c.Reason
+	}
+	return ""
+}
+
+func (t *Transport) checkOutdated(n Node) refusal {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.known(n.Index).refuseOutdated(n)
+}
+
+// isCopy reports, without waiting for a proof, whether a process is not the one that this node takes for its node.
+func (t *Transport) isCopy(n Node) bool { return t.isRival(n) || t.knownAsCopy(n) != "" }
+
+// noteCopy remembers an accused process. It raises the alarm if that has been accused before, and has not ended.
+func (t *Transport) noteCopy(n Node, reason refusal, from string) {
+	goesOn := false
+	changed := t.changeNotes(func(_ uuid.UUID, next *notes) bool {
+		if c := next.refusedCopy(n); c != nil && c.Process == n.process {
+			goesOn = time.Since(c.at) > 2*t.o.SilenceMax // the handshakes that it began at its start are over
+			return false
+		}
+		if isSuccessor(next.Met[n.ID].Process, n.process) { // a late handshake of the original's earlier process
+			return false
+		}
+		kept := next.Copies[max(0, len(next.Copies)+1-copiesMax):]
+		next.Copies = append(slices.Clip(kept), refusedCopy{n.ID, n.process, reason, time.Now()})
+		return true
+	})
+	if changed {
+		t.wantNotesSaved()
+	}
+	if goesOn {
+		t.raiseAlarm(from, reason)
+	}
+}
+
+// raiseAlarm tells the operator that two copies of the cluster, or of a part of it, go on beside each other.
+func (t *Transport) raiseAlarm(address string, reason refusal) {
+	t.log.warn("another server runs a copy of this store: see A copy of a node in docs/operating/failures.md", "",
+		"host", hostOf(address), "refusal", string(reason))
+	t.notice(reporter.CopyRuns(hostOf(address)))
+}
+
+// connectedProcesses returns the marks of the processes that this node exchanges messages with.
+func (t *Transport) connectedProcesses() (marks []mark) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, r := range *t.remotes.Load() {
+		if r != nil && r.reached {
+			marks = append(marks, markOf(r.node.process))
+		}
+	}
+	return marks
+}
+
+// refuseOutdated refuses a process whose directory lacks a life in which this node has met that node. The caller holds
+// Transport.mu.
+func (r *remote) refuseOutdated(n Node) refusal {
+	if r == nil || r.isRemoved() {
+		return ""
+	}
+	last, met := r.t.notes.Met[n.ID]
+	if n.ID == r.node.ID {
+		last, met = life{r.node.Life, r.node.process}, true
+	}
+	switch {
+	case met && n.Life < last.Number:
+		return refusal(fmt.Sprintf("%ssince with a newer state: this is an old copy of its directory, "+
+			"or a process that should have ended (life %d after %d)", hasRun(r.index), n.Life, last.Number))
+	case met && n.Life == last.Number && n.process != last.Process:
+		return refusal(hasRun(r.index) + "from another copy of this directory")
+	}
+	return ""
+}
+
+// isRival says whether n claims to be a node that is connected through another process. The caller holds
+// Transport.mu.
 func (r *remote) isRival(n Node) bool {
 	if r == nil || n.ID != r.node.ID || n.process == r.node.process || r.isRemoved() {
 		return false
 	}
 	isOpen := func(c *conn) bool { return c.ctx.Err() == nil }
-	return slices.Contains(r.copies, n.process) || slices.ContainsFunc(r.connected(), isOpen)
+	return slices.ContainsFunc(r.connected(), isOpen)
 }
 
 func (t *Transport) isRival(n Node) bool {
@@ -82,10 +212,7 @@ func (r *remote) proveCopy(n Node, appeared time.Time) bool {
 	defer r.t.mu.Unlock()
 	switch {
 	case !r.isRival(n): // n may have connected meanwhile, and its own handshake proves nothing
-	case slices.Contains(r.copies, n.process):
-		return true
 	case r.ranAt.After(appeared):
-		r.copies = append(r.copies[max(0, len(r.copies)+1-copiesMax):], n.process)
 		return true
 	case time.Since(r.probedAt) > r.t.o.SilenceMax/6 && time.Now().After(appeared):
 		r.probedAt = time.Now()
@@ -112,93 +239,4 @@ func (t *Transport) dialRestarted(n Node) {
 	if isRestarted {
 		r.dialNow()
 	}
-}
-
-// The side that may be a copy -----------------------------------------------
-
-// firstByteWait is how long a node that starts at a new address waits for the first byte from each other node.
-const firstByteWait = 200 * time.Millisecond
-
-// askPeers gives the other nodes the chance to refuse this one before it takes part in anything. Otherwise a node that
-// has just lost the original would accept a copy, and the copies of several nodes would elect leaders among themselves.
-//
-// The wait ends when a node dials this one, because a copy is not at the original's address. An answer that comes after
-// the wait still ends the transport.
-func (t *Transport) askPeers() error {
-	if t.identity().Cluster == uuid.Nil {
-		return nil
-	}
-	addresses := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.inherited, t.o.Seeds))))
-	patience, cancel := context.WithTimeout(t.undialed, firstByteWait)
-	defer cancel()
-	type question struct {
-		isHeard atomic.Bool
-		done    chan struct{}
-	}
-	questions := make([]question, len(addresses))
-	for i, address := range addresses {
-		q := &questions[i]
-		q.done = make(chan struct{})
-		t.running.Go(func() {
-			defer close(q.done)
-			t.ask(address, &q.isHeard)
-		})
-	}
-	for i := range questions {
-		select {
-		case <-questions[i].done:
-		case <-patience.Done():
-		}
-	}
-	for i := range questions {
-		if questions[i].isHeard.Load() {
-			select {
-			case <-questions[i].done:
-			case <-t.undialed.Done():
-			}
-		}
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.notes.err()
-}
-
-// ask makes a handshake that commits neither side to anything. isHeard, unless it is nil, is set at the first byte.
-func (t *Transport) ask(address string, isHeard *atomic.Bool) {
-	if c, _, err := t.call(t.ctx, callee{address: address, node: anyNode, purpose: stream, isHeard: isHeard}); err == nil {
-		closeNow(c)
-	}
-}
-
-// heardConn notes whether anything has arrived.
-type heardConn struct {
-	net.Conn
-	isHeard *atomic.Bool
-}
-
-// Read implements [net.Conn].
-func (c heardConn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
-	if n > 0 {
-		c.isHeard.Store(true)
-	}
-	return n, err
-}
-
-// heedCopy marks the directory and ends the transport, if err says that the node at an address has proven it a copy.
-//
-// If the copies of several nodes have formed a cluster of their own, each side takes the other for copies. The side
-// wins that is at the addresses which the directory had noted.
-func (t *Transport) heedCopy(err error, from Node, address string) {
-	if !errors.Is(err, stillRuns(t.o.Self.Index)) || t.isRival(from) && !slices.Contains(t.inherited, address) {
-		return
-	}
-	t.refused.Do(func() {
-		reason := fmt.Sprintf("%v, says node %d at %s", err, from.Index, address)
-		t.heed(refusal(reason))
-		t.end()
-		if t.o.OnCopy != nil {
-			t.o.OnCopy(copyError(reason))
-		}
-	})
 }

@@ -41,7 +41,7 @@ func TestCopy_OriginalWins(t *testing.T) {
 			// A copy of an older release goes on after its refusal.
 			original.Close()
 			awaitTrue(t, "the end of the original's connections", func() bool { return !a.isRival(testIdentity(1)) })
-			if got := a.checkRival(duplicate.identity()); got != stillRuns(1) {
+			if got := a.checkCopy(hello{Node: duplicate.identity()}, duplicate.address); got != stillRuns(1) {
 				t.Errorf("once the original is down, the copy is told %q", got)
 			}
 		}

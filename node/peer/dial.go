@@ -18,6 +18,8 @@ type callee struct {
 	// search, unless it is nil, ends when the address is outdated. That ends the handshake, too, since the kernel takes
 	// connections for a process that hangs.
 	search context.Context
+	// isQuiet says that the caller only wants to know who is there: a refusal has no further effect.
+	isQuiet bool
 }
 
 // dialAny connects to whoever is at an address. The end of ctx ends only the wait for a connection.
@@ -59,7 +61,9 @@ func (t *Transport) callWith(ctx context.Context, to callee, secret []byte) (c n
 		a, err = h.dial(c, b, to.node, to.purpose)
 		return c, err
 	})
-	t.heedCopy(err, h.other, to.address)
+	if !to.isQuiet {
+		t.heed(err, &h, to.address)
+	}
 	isStranger := h.other.ID != uuid.Nil && (h.other.Index != to.node || h.other.Cluster != h.self.Cluster)
 	if errors.As(err, new(refusal)) && !isStranger {
 		err = refusedError{err}
@@ -79,7 +83,7 @@ func (refusedError) Refused() {}
 // protocol. The other node finds it in Streams.
 func (t *Transport) DialStream(address string) (net.Conn, error) {
 	c, a, err := t.dialAny(t.ctx, address, anyNode, stream)
-	if err == nil && t.isRival(a.node) { // its gossip would replace the address of the original
+	if err == nil && t.isCopy(a.node) { // its gossip would replace the address of the original
 		closeNow(c)
 		return nil, stillConnected(a.node.Index)
 	}

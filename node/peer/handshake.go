@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"strconv"
+	"strings"
 )
 
 // A refusal is why two nodes don't talk to each other. The side that refuses tells the other
@@ -59,7 +61,12 @@ type handshake struct {
 	// other side has proved anything.
 	check func(theirs hello) refusal
 
-	other Node // is set to whom the other side claims to be, even if the handshake fails
+	// peers, unless it is nil, returns the processes that an acceptor names when it refuses a node.
+	peers func() []mark
+
+	other      Node   // is set to whom the other side claims to be, even if the handshake fails
+	otherPeers []mark // the processes that the other side has named in its refusal
+	isProven   bool   // the other side has proved that it has the secret
 }
 
 // agreed is what a successful handshake has found out.
@@ -91,7 +98,7 @@ func (h *handshake) dial(c io.ReadWriter, b binding, want uint32, p purpose) (ag
 	if refused != "" {
 		return agreed{}, refused
 	}
-	if err := t.readVerdict(c, "acceptor"); err != nil {
+	if err := h.readVerdict(&t, c, "acceptor"); err != nil {
 		return agreed{}, err
 	}
 	return agreed{them.Node, p, t.seed()}, nil
@@ -109,7 +116,7 @@ func (h *handshake) accept(c io.ReadWriter, b binding) (agreed, error) {
 	}
 	h.other = them.Node
 	t := transcript{secret: h.secret, oldSecret: h.oldSecret, binding: b, dialer: theirs, acceptor: mine}
-	if err := t.readVerdict(c, "dialer  "); err != nil {
+	if err := h.readVerdict(&t, c, "dialer  "); err != nil {
 		if errors.Is(err, errSecret) {
 			// Without a valid proof the other side knows what is wrong, and a stranger gets
 			// nothing on which to try secrets.
@@ -118,13 +125,55 @@ func (h *handshake) accept(c io.ReadWriter, b binding) (agreed, error) {
 		return agreed{}, err
 	}
 	refused := h.check(them)
-	if err := t.sendVerdict(c, "acceptor", refused); err != nil {
+	text := refused
+	if isAccusation(refused, them.Index) && them.speaks >= namesPeers && h.peers != nil {
+		text = withPeers(refused, h.peers())
+	}
+	if err := t.sendVerdict(c, "acceptor", text); err != nil {
 		return agreed{}, err
 	}
 	if refused != "" {
 		return agreed{}, refused
 	}
 	return agreed{them.Node, them.purpose, t.seed()}, nil
+}
+
+// readVerdict is that of a transcript, and keeps what a verdict says besides its reason.
+func (h *handshake) readVerdict(t *transcript, c io.Reader, side string) error {
+	err := t.readVerdict(c, side)
+	var refused refusal
+	if !errors.As(err, &refused) || refused == errSecret {
+		h.isProven = err == nil
+		return err
+	}
+	h.isProven = true
+	refused, h.otherPeers = cutPeers(refused)
+	return refused
+}
+
+// namesPeers is the version of the protocol from which an old copy of a directory is refused on streams, too, and from
+// which the refusal of a copy has a second line with the marks of the sender's peers.
+const namesPeers = 11
+
+// withPeers adds as many marks to a refusal as fit into a verdict.
+func withPeers(refused refusal, peers []mark) refusal {
+	text := string(refused) + "\n"
+	for _, peer := range peers {
+		if next := fmt.Sprintf("%s%08x ", text, uint32(peer)); len(next) <= refusalMax {
+			text = next
+		}
+	}
+	return refusal(text)
+}
+
+func cutPeers(text refusal) (refused refusal, peers []mark) {
+	reason, line, _ := strings.Cut(string(text), "\n")
+	for word := range strings.FieldsSeq(line) {
+		if n, err := strconv.ParseUint(word, 16, 32); err == nil {
+			peers = append(peers, mark(n))
+		}
+	}
+	return refusal(reason), peers
 }
 
 func readHello(c io.Reader) (encoded []byte, h hello, err error) {

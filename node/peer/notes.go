@@ -3,10 +3,8 @@ package peer
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -17,7 +15,7 @@ import (
 
 // A node notes on disk which life of which other node it has met last. An old copy of a directory looks like the node
 // itself, and lacks what that has acknowledged since. Whoever has met the newer one refuses it, also after a restart;
-// see remote.refuse.
+// see remote.refuseOutdated.
 
 // notesName is that file in the data directory, as JSON.
 const notesName = "peers.json"
@@ -35,6 +33,13 @@ type notes struct {
 	// Outdated is why others refuse this directory. Each start begins a later life, so they would take the next one for
 	// new.
 	Outdated string `json:"outdated,omitempty"`
+
+	// Accused is the mark of the last process on this directory that was called a copy, and went on.
+	Accused mark `json:"accused,omitempty"`
+	// Copies are the processes that this node has refused as copies, the latest last.
+	Copies []refusedCopy `json:"copies,omitempty"`
+	// Sites are former addresses of nodes, at which another copy of the cluster has answered.
+	Sites []string `json:"sites,omitempty"`
 }
 
 type life struct {
@@ -52,7 +57,9 @@ func (t *Transport) readNotes() error {
 		t.notes = notes{}
 		t.o.Logger.Warn("who the other nodes were is not known", "file", notesName, "error", err)
 	}
-	t.inherited = t.Addresses()
+	if t.notes.Accused != 0 {
+		t.self.process = t.notes.Accused.passOn(t.self.process)
+	}
 	return t.notes.err()
 }
 
@@ -104,35 +111,35 @@ func (t *Transport) Addresses() (addresses []string) {
 	return addresses
 }
 
-// heed notes that another node has refused this one for its old directory, if that is what err says. It waits for
-// the sync, since without the note the next start would be accepted.
-func (t *Transport) heed(err error) {
-	if refused := refusal(""); !errors.As(err, &refused) || !strings.HasPrefix(string(refused), hasRun(t.o.Self.Index)) {
-		return
+// formerNodesAt returns the nodes that were reached last at an address which another node has now.
+func (t *Transport) formerNodesAt(address string, node uint32) (former []uint32) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for other, last := range t.notes.Addresses {
+		if other != node && last == address {
+			former = append(former, other)
+		}
 	}
-	changed := t.changeNotes(func(_ uuid.UUID, next *notes) bool {
-		isNew := next.Outdated != err.Error()
-		next.Outdated = err.Error()
-		return isNew
-	})
-	if changed && !t.saveNotes() {
+	return former
+}
+
+// changeNotesNow is changeNotes for a change that the next start must find. It waits for the sync.
+func (t *Transport) changeNotesNow(change func(next *notes) bool) {
+	if t.changeNotes(func(_ uuid.UUID, next *notes) bool { return change(next) }) && !t.saveNotes() {
 		t.wantNotesSaved()
 	}
 }
 
-// hasRun begins a refusal of an old copy of the directory of a node.
-func hasRun(index uint32) string { return fmt.Sprintf("node %d has run ", index) }
-
 // changeNotes changes the notes in memory, and reports whether the file has to be written. change must replace the maps
-// that it changes. A node that belongs to no cluster yet has no directory for notes.
+// and slices that it changes. A node that belongs to no cluster yet has no directory for notes.
 func (t *Transport) changeNotes(change func(own uuid.UUID, next *notes) bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.o.Files == nil || t.self.Cluster == uuid.Nil || !change(t.self.Cluster, &t.notes) {
+	if t.self.Cluster == uuid.Nil || !change(t.self.Cluster, &t.notes) {
 		return false
 	}
-	t.notesChanged = true
-	return true
+	t.notesChanged = t.o.Files != nil
+	return t.notesChanged
 }
 
 func (t *Transport) wantNotesSaved() {

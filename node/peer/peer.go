@@ -44,7 +44,7 @@ type Node struct {
 	Index   uint32    // in the cluster
 	Life    uint64    // greater in each life of the node
 
-	process uint64 // random: tells two processes that run copies of one directory
+	process uint64 // tells two processes that run copies of one directory: see mark
 	speaks  uint8  // the highest version of the protocol that it speaks; 0 in Options: wire.Version
 }
 
@@ -95,8 +95,8 @@ type Options struct {
 
 	// Seeds are addresses where other nodes may be. They are asked at the start, like those that were noted in Files.
 	Seeds []string
-	// OnCopy is called once, with an [ErrCopy], if another node proves that this one runs on a copy. The transport has
-	// ended then, and the process should exit. It must not block, and may be nil.
+	// OnCopy is called once, with an [ErrCopy], if this node believes another one that it runs on a copy. The transport
+	// has ended then, and the process should exit. It must not block, and may be nil.
 	OnCopy func(error)
 
 	// Without certificates and secret, only connections from and to this machine are allowed.
@@ -181,7 +181,6 @@ type Transport struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup // all goroutines
 
-	inherited []string        // the addresses that the directory had noted at the start
 	undialed  context.Context // ends when another node has first connected to this one, or with ctx
 	setDialed context.CancelFunc
 	refused   sync.Once // as a copy
@@ -192,6 +191,7 @@ type Transport struct {
 	mu           sync.Mutex // guards the fields below and some of remotes
 	self         Node
 	notes        notes
+	hasServed    bool       // it has been connected to a majority of the nodes
 	notesChanged bool       // the file may lack some of them
 	pending      []net.Conn // connections from others whose handshake is not over, oldest first
 }
@@ -222,8 +222,10 @@ func New(o Options) (*Transport, error) {
 	for i := range uint32(o.Nodes) {
 		t.remote(i)
 	}
+	noted := slices.Concat(t.Addresses(), t.notes.Sites)
 	t.running.Go(t.accept)
 	t.running.Go(t.keepNotes)
+	t.running.Go(func() { t.watchSites(noted) })
 	if err := t.askPeers(); err != nil {
 		return nil, errors.Join(err, t.Close())
 	}

@@ -29,7 +29,6 @@ type remote struct {
 
 	ranAt         time.Time // when the latest handshake with the process of node began
 	probedAt      time.Time // when it was last asked for one
-	copies        []uint64  // processes that were proven to run on copies, the latest last
 	otherSecretAt time.Time // when it last showed another secret
 
 	search    context.Context // ends when the addresses change
@@ -223,21 +222,15 @@ const ownAddress refusal = "the address leads back to the node itself"
 
 // refuse returns why a node can't have the index of r. The caller holds Transport.mu.
 func (r *remote) refuse(n Node) refusal {
-	last, met := r.t.notes.Met[n.ID]
-	if n.ID == r.node.ID {
-		last, met = life{r.node.Life, r.node.process}, true
-	}
-	switch {
-	case r.t.o.Maps.Get().State(int(r.index)) == placement.Removed:
+	switch outdated := r.refuseOutdated(n); {
+	case r.isRemoved():
 		return "" // whichever copy of its directory it runs from, it has to hear that, and stop
 	case r.isRival(n):
 		return stillConnected(r.index)
-	case met && n.Life < last.Number:
-		return refusal(fmt.Sprintf("%ssince with a newer state: this is an old copy of its directory, "+
-			"or a process that should have ended (life %d after %d)", hasRun(r.index), n.Life, last.Number))
-	case met && n.Life == last.Number && n.process != last.Process:
-		return refusal(hasRun(r.index) +
-			"from another copy of this directory: start it with the newer one, or replace the node")
+	case outdated != "":
+		return outdated
+	case r.t.notes.refusedCopy(n) != nil:
+		return wasRefused(r.index)
 	case len(r.connected()) == 0:
 		return ""
 	case n.ID == r.node.ID:
@@ -278,6 +271,7 @@ func (t *Transport) register(c *conn) error {
 	lost := r.reached && slices.ContainsFunc(replaced, func(c *conn) bool { return c.purpose == control })
 	reached := c.purpose == control && (lost || !r.reached)
 	r.reached = r.reached && !lost || c.purpose == control
+	t.hasServed = t.hasServed || t.reachesMajority()
 	t.mu.Unlock()
 
 	for _, old := range replaced {

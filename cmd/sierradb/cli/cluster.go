@@ -105,7 +105,7 @@ func connect(
 		Name: c.Cluster.Name, Nodes: self.Nodes, Network: t,
 		Self: discovery.Node{Cluster: self.Cluster, ID: self.ID, Index: uint32(self.Node), Life: self.Life,
 			Peer: ln.Addr().String(), Client: c.Network.ClientAddress},
-		Seeds: o.Seeds, Known: t.Addresses(), Logger: log,
+		Seeds: o.Seeds, Known: t.Addresses, Logger: log,
 	}
 	if !alone { // else the nodes of a new cluster next to it would take it for their node 0
 		search.MDNS, search.Folder = c.Network.MDNS, discovery.RuntimeFolder()

@@ -21,7 +21,10 @@ func TestPlantedBugs(t *testing.T) {
 		{"copy-asks-nobody", copyNeverRejoins, "was not refused as a copy"},
 		{"copy-is-not-marked", copyNeverRejoins, "was not refused as a copy"},
 		{"restart-is-a-copy", restartIsNoCopy, "is marked as a copy"},
-		{"copies-refuse-original", copyFindsItsClusterLate, "is marked as a copy"},
+		{"copies-refuse-original", oldMachinesReturn, "is marked as a copy"},
+		{"restart-believes-stranger", restartBesideStaging, "is a copy"},
+		{"common-peer-counts-for-nothing", copyGetsInThroughOneNode, "still runs"},
+		{"restart-hides-copy", majorityIsRolledBack, "has taken a report"},
 	} {
 		t.Run(bug.name, func(t *testing.T) {
 			mutants.Plant(t, bug.name)

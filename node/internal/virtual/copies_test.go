@@ -35,11 +35,14 @@ func (c *cluster) startCopies(age time.Duration, originals ...*machine) {
 }
 
 // awaitConnected waits until each node has a new report from each other node.
-func (c *cluster) awaitConnected() {
+func (c *cluster) awaitConnected() { c.awaitSite(c.machines) }
+
+func (c *cluster) awaitSite(machines []*machine) {
 	c.Helper()
 	began := time.Now()
 	c.eventually(func() error {
-		for _, m := range c.machines {
+		c.checkUnmarked(machines)
+		for _, m := range machines {
 			for i, n := range m.view() {
 				if n.Condition != event.Up || time.Duration(n.Heard) >= time.Since(began) {
 					return fmt.Errorf("%s sees node %d as %s (%s)", m.name, i, n.Condition, n.Reason)
@@ -60,15 +63,18 @@ func (m *machine) view() []event.NodeState {
 func (c *cluster) checkRefused(m *machine) {
 	err := m.start()
 	names := func(word string) bool { return strings.Contains(err.Error(), word) }
-	if !errors.Is(err, peer.ErrCopy) || !names("restore") || !names("replace-node") || names("peers.json") {
+	if !errors.Is(err, peer.ErrCopy) || !names("restore") || !names("replace-node") ||
+		!names("first stop all nodes of the other site for good, then delete peers.json") {
 		c.Errorf("%s was not refused as a copy: %v", m.name, err)
 	}
 }
 
 // checkOriginals demands that no node of the cluster has been marked as a copy. Each run ends with it.
-func (c *cluster) checkOriginals() {
-	for _, m := range c.machines {
-		if notes, _ := m.disk.ReadFile("peers.json"); strings.Contains(string(notes), "outdated") {
+func (c *cluster) checkOriginals() { c.checkUnmarked(c.machines) }
+
+func (c *cluster) checkUnmarked(machines []*machine) {
+	for _, m := range machines {
+		if notes, _ := m.disk.ReadFile("peers.json"); strings.Contains(string(notes), "outdated") || len(m.isCopy) > 0 {
 			c.Errorf("%s is marked as a copy: %s", m.name, notes)
 		}
 	}
@@ -116,36 +122,28 @@ func copyNeverRejoins(r *run) {
 	c.checkServes()
 }
 
-func TestCopy_FindsItsClusterLate(t *testing.T) { eachSeed(t, copyFindsItsClusterLate) }
+func TestCopy_GetsInThroughOneNode(t *testing.T) { eachSeed(t, copyGetsInThroughOneNode) }
 
-// The copies of all nodes form a cluster of their own, until a route opens in both directions.
-func copyFindsItsClusterLate(r *run) {
+// A copy is admitted by a node that has lost the original, and has not met the process that is connected to that.
+func copyGetsInThroughOneNode(r *run) {
 	c := newCluster(r, 3).start()
 	c.checkServes()
-	copies := c.snapshot(c.machines...)
-	c.net.separate(c.machines, copies, runMax)
-	c.boot(copies...)
-	c.checkAppend(c.clientOf("staging", copies...))
-	misled := pick(r, c.machines...)
-	misled.stop()
-	for _, m := range copies {
-		misled.seeds = append(misled.seeds, m.address(peerPort))
-	}
-	c.boot(misled)
+	original, witness, misled := c.machines[0], c.machines[1], c.machines[2]
+	duplicate := c.snapshot(original)[0]
+	witness.stop()
+	c.boot(witness)
 	c.awaitConnected()
-	r.waitUpTo(10 * time.Second)
-	r.record("the route opens")
-	c.net.separate(c.machines, copies, 0)
-	for _, m := range copies {
-		select {
-		case <-m.isCopy:
-		case <-time.After(20 * time.Second):
-			r.Fatalf("%s still runs", m.name)
-		}
-		m.kill()
-		c.checkRefused(m)
+	c.net.separate([]*machine{original}, []*machine{misled}, runMax)
+	c.net.separate([]*machine{duplicate}, []*machine{witness}, 20*time.Second)
+	time.Sleep(5 * time.Second)
+	c.boot(duplicate)
+	select {
+	case <-duplicate.isCopy:
+	case <-time.After(time.Minute):
+		r.Fatalf("%s still runs", duplicate.name)
 	}
-	c.checkServes()
+	duplicate.kill()
+	c.checkRefused(duplicate)
 }
 
 func TestRestart_IsNoCopy(t *testing.T) { eachSeed(t, restartIsNoCopy) }

@@ -99,7 +99,7 @@ func (m *machine) connect(s node.Self, inbox interface{ Post(actor.ID, actor.Eve
 	}
 	directory, err := discovery.Start(discovery.Options{
 		Self:  discovery.Node{Cluster: s.Cluster, ID: s.ID, Index: uint32(s.Node), Life: s.Life, Peer: m.address(peerPort)},
-		Nodes: s.Nodes, Network: t, Seeds: m.seeds, Known: t.Addresses(), Logger: log,
+		Nodes: s.Nodes, Network: t, Seeds: m.seeds, Known: t.Addresses, Logger: log,
 	})
 	if err != nil {
 		return nil, errors.Join(err, t.Close())

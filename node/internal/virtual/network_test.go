@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -39,6 +40,11 @@ type host struct {
 type site struct {
 	unreachable map[*site]time.Time // until when no bytes pass between the two
 	hasFirewall bool                // other nodes can't dial it
+	blocked     []*site             // those that it can't dial
+}
+
+func (s *site) canDial(other *site) bool {
+	return !other.hasFirewall && !slices.Contains(s.blocked, other)
 }
 
 // separate cuts the links between two groups of machines for a while, also for processes that start later.
@@ -164,7 +170,7 @@ func (h *host) connect(address string) (net.Conn, error) {
 	if l == nil || h.isDead {
 		return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
 	}
-	if l.host.isDead || time.Until(h.arrival(l.host)) > n.delay || h.isNode && l.host.site.hasFirewall {
+	if l.host.isDead || time.Until(h.arrival(l.host)) > n.delay || h.isNode && !h.site.canDial(l.host.site) {
 		return nil, nil
 	}
 	c := &conn{host: h, port: 32768 + rand.N(32768), changed: sync.NewCond(&n.mu)}
