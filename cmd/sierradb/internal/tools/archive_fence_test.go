@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
@@ -61,6 +62,21 @@ func TestRestore_DoesNotRecommendACopyOfARunningServer(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// The nodes of a cluster that stop together release no lease.
+func TestHistories_OneIsCurrentAfterASplit(t *testing.T) {
+	written := archive.Activity{Point: archive.PointName{Entries: 1}}
+	origin := &archive.Origin{
+		Time: time.Now().UnixMilli(), Cause: archive.CauseRestore,
+		Found: []archive.Found{{Directory: "a/", Activity: written}},
+	}
+	all := histories{{dir: "a/", Activity: written, isLeased: true}, {dir: "b/", Activity: written, origin: origin}}
+	got := all.describe(objectstore.Target{Dir: "my archives"})
+	if strings.Count(got, "current;") != 1 || !strings.Contains(got, "probably replaced") ||
+		!strings.Contains(got, "  'my archives/b'  ") {
+		t.Errorf("the list is\n%s", got)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"sierradb/cmd/sierradb/internal/objectstore"
 	"sierradb/internal/archive"
+	"sierradb/internal/base/shell"
 	"sierradb/vfs"
 )
 
@@ -74,6 +75,13 @@ func (all histories) replacing(h archiveHistory) string {
 	return ""
 }
 
+// isSilentSinceLater reports whether nobody has written a directory since a later one began.
+func (all histories) isSilentSinceLater(h archiveHistory) bool {
+	return slices.ContainsFunc(all, func(later archiveHistory) bool {
+		return later.hasPoint() && later.origin.Replaces(h.dir, h.Activity) && !later.wasFenced()
+	})
+}
+
 // describeFork says what it means that another directory has forked from one, or returns "" if none has. Nothing in the
 // target tells which of the two servers was the original.
 func (all histories) describeFork(h archiveHistory, target objectstore.Target) string {
@@ -108,10 +116,12 @@ func (all histories) describe(target objectstore.Target) string {
 			standing = "replaced"
 		} else if !h.hasPoint() {
 			standing = "incomplete"
+		} else if all.isSilentSinceLater(h) {
+			standing = "probably replaced, which takes three minutes to tell"
 		} else if h.wasFenced() && len(all) > 1 {
 			standing = "fenced"
 		}
-		lines = append(lines, fmt.Sprintf("  %s  %s", target.Join(h.dir), describePoint(h.Point)),
+		lines = append(lines, fmt.Sprintf("  %s  %s", shell.Word(target.Join(h.dir).String()), describePoint(h.Point)),
 			fmt.Sprintf("    %s; %s", standing, h.describeOrigin()))
 		if fork := all.describeFork(h, target); fork != "" {
 			lines = append(lines, "    "+fork)

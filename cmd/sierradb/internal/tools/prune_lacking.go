@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"strings"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/deletion"
@@ -134,8 +135,20 @@ func (c *pruneCall) countPiece(l *lacking, kept keptLog, p archive.Piece, counte
 	return err
 }
 
-// routineRecords are those that a server writes on its own, and that delete nothing.
-var routineRecords = []deletion.Kind{deletion.History, deletion.Seal, deletion.Upgrade, deletion.Applied}
+// isRoutine reports whether a server writes such a record on its own, so that no client would miss it. A server makes
+// an expiry again from its policy, whose own record is no routine.
+func isRoutine(r deletion.Record, partitions int) bool {
+	switch r.Kind {
+	case deletion.History, deletion.Seal, deletion.Upgrade, deletion.Applied, deletion.Hold, deletion.Clock,
+		deletion.Expire:
+		return true
+	case deletion.Trim:
+		return !slices.ContainsFunc(r.Firsts, func(f deletion.First) bool {
+			return !event.IsOwn(f.Partition, partitions) || !strings.HasPrefix(f.Stream.ID, event.LatestPrefix)
+		})
+	}
+	return false
+}
 
 func (l *lacking) count(e segment.Entry, partitions int) {
 	if e.Kind == segment.Empty || e.Kind == segment.ConfChange {
@@ -148,8 +161,7 @@ func (l *lacking) count(e segment.Entry, partitions int) {
 		l.changes++
 	case int(body.Partition) < partitions:
 		l.events += max(body.Count, 1)
-	case body.Count != 1 || !body.Next(&ev) || !deletion.IsRecord(&ev) ||
-		!slices.Contains(routineRecords, deletion.Decode(&ev).Kind):
+	case body.Count != 1 || !body.Next(&ev) || !deletion.IsRecord(&ev) || !isRoutine(deletion.Decode(&ev), partitions):
 		l.changes++
 	}
 }

@@ -4,12 +4,16 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
 	"sierradb/internal/archive"
+	"sierradb/internal/base/progress"
 	"sierradb/node"
 )
 
@@ -105,6 +109,49 @@ func TestPrune_StartsAreNoLoss(t *testing.T) {
 	})
 	prune := "prune --keep " + kept + " " + old
 	wantRun(t, prune, cmdline.ExitOK, "nothing is deleted: with --yes")
+}
+
+func TestPrune_OwnTrimsAreNoLoss(t *testing.T) {
+	const partitions = 8
+	f := func(wantChanges int, kind deletion.Kind, firsts ...deletion.First) {
+		t.Helper()
+		record := deletion.Record{Kind: kind, Firsts: firsts}
+		if isRoutine(record, partitions) != (wantChanges == 0) {
+			t.Errorf("%+v does not count as %d changes", record, wantChanges)
+		}
+	}
+	first := func(partition event.PartitionID, stream string) deletion.First {
+		return deletion.First{Partition: partition, Stream: event.StreamKey{ID: stream}, Version: 1}
+	}
+	own := first(partitions, progress.Stream)
+	f(0, deletion.Trim, own)
+	f(0, deletion.Expire)
+	f(1, deletion.Trim, own, first(0, "order-1"))
+	f(1, deletion.Trim, first(0, progress.Stream))
+	f(1, deletion.Trim, first(partitions, "parked/mail/00000001"))
+	f(1, deletion.TrimErase, own)
+	f(1, deletion.Keep)
+}
+
+// The names of a target with two archives are useless to the tools without the target before them.
+func TestStatus_NamesArchivesForTheTools(t *testing.T) {
+	old, kept := takeOver(t)
+	var command string
+	withArchive(t, "next", func(c *client.Client) {
+		pollUntil(t, "the advice to prune", func() bool {
+			lines, err := c.Do(t.Context(), "ECLUSTER")
+			must(t, err)
+			for _, line := range lines.Elems {
+				if _, after, found := strings.Cut(line.Text(), ": sierradb prune "); found {
+					command = "prune " + after
+				}
+			}
+			return command != ""
+		})
+	})
+	t.Chdir(t.TempDir())
+	wantRun(t, command, cmdline.ExitOK, "nothing is deleted: with --yes", old)
+	wantRun(t, "verify --dir "+strings.Fields(command)[2], cmdline.ExitOK, kept, "21 events")
 }
 
 func TestArchive_DirectoryWithoutAPointIsNotCurrent(t *testing.T) {
