@@ -31,6 +31,9 @@ Usage:
 	notes: `
 The exit code is 3 if:
   - a node is unreachable or has found corruption;
+  - a node has rejected its certificate for clients;
+  - another site runs a copy of the store, or members of another store call a
+    single server with its secret;
   - a bucket has no leader;
   - a replica has failed, does not vote yet, is being repaired, differs from
     other replicas, or lags by more than 10 seconds;
@@ -180,7 +183,11 @@ func (c *statusCall) askStatus(db commandSender, digest string, last bool) (int,
 		fmt.Fprintln(c.stderr, "sierradb status:", line)
 	}
 	busiest, hasBusiest := askBusiest(db)
+	passedOver := c.passedOver(state, code)
 	if c.json {
+		for _, line := range passedOver {
+			fmt.Fprintln(c.stderr, "sierradb status:", line)
+		}
 		report := plainValue(state)
 		if fields, isMap := report.(map[string]any); isMap && hasBusiest {
 			fields["clients"] = plainValue(busiest)
@@ -194,7 +201,7 @@ func (c *statusCall) askStatus(db commandSender, digest string, last bool) (int,
 	if !c.all {
 		lines = summarizeBuckets(lines, state)
 	}
-	lines = slices.Concat(lines, splitAdvice(state), clientLines(busiest, c.all), spreadAdvice(state, busiest))
+	lines = slices.Concat(lines, splitAdvice(state), clientLines(busiest, c.all), spreadAdvice(state, busiest), passedOver)
 	for _, line := range append(lines, c.verdict(state, digest)) {
 		c.printf("%s", line)
 	}
@@ -253,98 +260,6 @@ func usersDifferences(state client.Value, file, digest string) (lines []string) 
 		}
 	}
 	return lines
-}
-
-// all reports whether something is true of each element of a list.
-func all(v client.Value, list string, well func(client.Value) bool) bool {
-	elements, _ := v.Get(list)
-	return !slices.ContainsFunc(elements.Elems, func(e client.Value) bool { return !well(e) })
-}
-
-// isRecent reports whether all replicas have what was committed a moment ago, and are where they should be. Older
-// nodes don't say the latter, and move nothing.
-func isRecent(state client.Value) bool {
-	settled, said := state.Get("settled")
-	return (!said || settled.Int == 1) && all(state, "buckets", func(b client.Value) bool {
-		return all(b, "replicas", func(r client.Value) bool {
-			entries, _ := r.Get("entries_behind")
-			behind, _ := r.Get("behind_ms")
-			return !entries.IsNull() && (entries.Int == 0 || time.Duration(behind.Int)*time.Millisecond < behindMax)
-		})
-	})
-}
-
-// isWhole reports whether all nodes are up or drained, and serve all buckets without loss.
-func isWhole(state client.Value) bool {
-	return all(state, "nodes", isNodeWhole) && all(state, "buckets", func(b client.Value) bool {
-		return hasText(b, "state", "ok") && trustsClock(b) && all(b, "replicas", isReplicaWhole)
-	})
-}
-
-func isNodeWhole(node client.Value) bool {
-	isUpIfNeeded := hasText(node, "state", "up") || isDrained(node)
-	return isUpIfNeeded && !hasCorruptRanges(node) && servesClients(node)
-}
-
-// isReplicaWhole reports whether a replica works and has all events. A replica that no majority counts on may lag.
-func isReplicaWhole(replica client.Value) bool {
-	state, _ := replica.Get("state")
-	switch state.Text() {
-	case "filling", "leaving", "standby":
-		return true
-	case "ok":
-		corrupt, _ := replica.Get("partitions_damaged")
-		return corrupt.Int == 0 && !exceeds(replica, "behind_ms", staleMax) && servesClients(replica)
-	}
-	return false
-}
-
-// servesClients reports whether no client of a node or a replica has waited for long.
-func servesClients(v client.Value) bool {
-	return !exceeds(v, "appends_wait_ms", unservedMax) && !exceeds(v, "reads_wait_ms", unservedMax)
-}
-
-func hasText(v client.Value, field, want string) bool {
-	got, _ := v.Get(field)
-	return got.Text() == want
-}
-
-// archiveFails reports whether the node has an archive that does not work, or may not be restorable.
-func archiveFails(state client.Value) bool {
-	condition, hasError := archiveOf(state)
-	return hasError || condition != "" && condition != event.ArchiveOK
-}
-
-// archiveOf returns what a node says about its archive. Older nodes name no condition.
-func archiveOf(state client.Value) (_ event.ArchiveCondition, hasError bool) {
-	backup, _ := state.Get("backup")
-	failure, said := backup.Get("error")
-	condition, _ := backup.Get("state")
-	return event.ArchiveCondition(condition.Text()), said && !failure.IsNull()
-}
-
-// trustsClock reports whether the leader of a bucket knows the time. Older nodes don't say that.
-func trustsClock(bucket client.Value) bool {
-	clock, said := bucket.Get("clock")
-	return !said || clock.Text() == "ok"
-}
-
-// isDrained reports whether nothing counts on a node any more, so that it need not be up.
-func isDrained(node client.Value) bool {
-	role, _ := node.Get("role")
-	return role.Text() == "drained"
-}
-
-// hasCorruptRanges reports whether a node says that it has found corruption. It only knows that of itself.
-func hasCorruptRanges(node client.Value) bool {
-	corruptRanges, ok := node.Get("holes")
-	return ok && !corruptRanges.IsNull() && corruptRanges.Int > 0
-}
-
-// exceeds reports whether a time that is known is longer than most. Older nodes don't tell all.
-func exceeds(v client.Value, field string, most time.Duration) bool {
-	got, ok := v.Get(field)
-	return ok && !got.IsNull() && time.Duration(got.Int)*time.Millisecond > most
 }
 
 // plainValue returns a reply as encoding/json takes it.

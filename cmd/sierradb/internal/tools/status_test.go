@@ -123,7 +123,8 @@ func TestStatus_Archive(t *testing.T) {
 	}
 	for want, args := range map[int][]string{cmdline.ExitOK: {"--wait", "1m"}, cmdline.ExitCorruption: nil} {
 		got := runTool(append([]string{"status", fails}, args...)...)
-		if got.code != want || !strings.Contains(got.stdout, "access denied") {
+		isExplained := strings.Contains(got.stdout, "has not waited for the archive")
+		if got.code != want || !strings.Contains(got.stdout, "access denied") || isExplained != (want == cmdline.ExitOK) {
 			t.Errorf("with %q: %+v", args, got)
 		}
 	}

@@ -28,6 +28,21 @@ func (c *statusCall) verdict(state client.Value, digest string) string {
 	return "verdict: healthy"
 }
 
+// passedOver explains an exit code of 0 beside a degraded verdict.
+func (c *statusCall) passedOver(state client.Value, code int) (lines []string) {
+	if code != cmdline.ExitOK {
+		return nil
+	}
+	if archiveFails(state) {
+		lines = append(lines, "note: --wait has not waited for the archive, so the exit code is 0: run status without "+
+			"--wait before you rely on the archive")
+	}
+	if stalled, _ := state.Get("stalled"); len(stalled.Elems) > 0 {
+		lines = append(lines, "note: --wait has not waited for the stalled work, so the exit code is 0")
+	}
+	return lines
+}
+
 // bucketsThatAwaitReplicas counts the buckets that have fewer replicas than the nodes can hold and the replication
 // factor demands, while the cluster is not settled. The exit code does not show them without --wait.
 func bucketsThatAwaitReplicas(state client.Value) (count int) {
@@ -56,10 +71,14 @@ func faultsOf(state client.Value) (faults []string) {
 		}
 	}
 	count("buckets", "out of service for appends", func(b client.Value) bool { return hasText(b, "state", "ok") })
-	count("nodes", "down or faulty", isNodeWhole)
-	count("buckets", "with a replica that is down, faulty or far behind", func(b client.Value) bool {
-		return all(b, "replicas", isReplicaWhole)
-	})
+	for _, fault := range nodeFaults {
+		count("nodes", fault.what, func(n client.Value) bool { return !fault.has(n) })
+	}
+	for _, fault := range []string{replicaUnavailable, replicaCorrupt, replicaFailed, replicaVoteless, replicaSlow} {
+		count("buckets", fault, func(b client.Value) bool {
+			return all(b, "replicas", func(r client.Value) bool { return replicaFault(r) != fault })
+		})
+	}
 	count("buckets", "without a trusted clock", trustsClock)
 	if stalled, _ := state.Get("stalled"); len(stalled.Elems) > 0 {
 		faults = append(faults, "work is stalled")

@@ -24,6 +24,18 @@ func TestStatus_Verdict(t *testing.T) {
 		f(c, bucket("state", "ok", "clock", "jumped"), "degraded: 1 of 1 buckets without a trusted clock")
 		f(c, bucket("state", "ok", "replicas", listOf(mapOf("state", "mending"))), "degraded: 1 of 1 buckets with a")
 		f(c, mapOf("nodes", listOf(mapOf("state", "up"), mapOf("state", "lost"))), "degraded: 1 of 2 nodes down")
+		node := func(fields ...any) client.Value {
+			return mapOf("nodes", listOf(mapOf("state", "lost"), mapOf(append(fields, "state", "up")...)))
+		}
+		const down = "degraded: 1 of 2 nodes down or unreachable; 1 of 2 nodes "
+		f(c, node("appends_wait_ms", 7000), down+"with clients that wait")
+		f(c, node("holes", 1), down+"with corruption")
+		f(c, node("certificate_rejected", 1), down+"with a rejected certificate")
+		f(c, node("copy_at", "10.0.0.1"), down+"in contact with another copy")
+		f(c, node("other_store_at", "10.0.0.1"), down+"called by the members of another store")
+		f(c, mapOf("nodes", listOf(mapOf("state", "up", "copy_at", nil, "certificate_rejected", nil))), "healthy")
+		f(c, bucket("state", "ok", "replicas", listOf(mapOf("state", "ok", "behind_ms", 20000))),
+			"degraded: 1 of 1 buckets with a replica that is far behind")
 		f(c, mapOf("stalled", listOf(mapOf())), "degraded: work is stalled")
 		f(c, mapOf("backup", mapOf("error", "denied")), "degraded: the archive fails")
 	}
