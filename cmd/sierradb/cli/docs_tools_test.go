@@ -14,7 +14,7 @@ The tools are subcommands of the server's binary, and ` + "`sierradb help TOOL`"
 [config.md](config.md) has the flags of the server itself.
 
 The tools that connect to a server also take their login from the variables that their flags name, as in
-[the setup for production](../operating/production.md#2-users-and-secrets). A flag wins over its variable, and either
+[the setup for production](../operating/production.md#set-up). A flag wins over its variable, and either
 flag for TLS wins over both variables for TLS. ` + "`status --alive`" + ` ignores the variables. None gives an address.
 
 `

@@ -1,192 +1,314 @@
 package e2e
 
 import (
-	"encoding/pem"
 	"fmt"
-	"net"
-	"net/http/httptest"
-	"net/http/httputil"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
+	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"sierradb/cmd/process"
 	"sierradb/internal/heavy"
 )
 
-// machinesVariable names the directory with the process ids and logs of the machines. It is set only for the run of
-// the test that has namespaces of its own.
-const machinesVariable = "SIERRA_MACHINES"
+// An operator follows the pages about production, and appends an event after each procedure.
+type operator struct {
+	*shell
+	t      *testing.T
+	events int // of the stream proof
+}
 
-// TestProductionPage follows docs/operating/production.md, and then the commands of other pages for that cluster. The
-// operator and each node have a network namespace, because a client on loopback is exempt from TLS. The scripts in
-// testdata/machines stand in for ssh, scp and systemctl. Nothing in the pages is replaced.
-func TestProductionPage(t *testing.T) {
+// becomeOperator returns nil after it has run the test in namespaces of its own.
+func becomeOperator(t *testing.T, ipVersion int) *operator {
 	heavy.Skip(t)
-	needPrograms(t, "bash", "openssl", "curl", "ip", "unshare", "nsenter", "setpriv", "weed", "prometheus")
+	needPrograms(t, "bash", "openssl", "curl", "ip", "unshare", "nsenter", "setpriv", "/usr/bin/python3", "weed",
+		"prometheus")
 	if os.Getenv(machinesVariable) == "" {
 		t.Parallel()
 		rerunInNamespaces(t)
+		return nil
+	}
+	return &operator{shell: startMachines(t, ipVersion), t: t}
+}
+
+// section returns the steps below a heading of a page.
+func section(t *testing.T, page, heading string) []pageStep {
+	t.Helper()
+	_, text, _ := strings.Cut(readPage(t, "../../../docs/operating/"+page), "\n## "+heading+"\n")
+	text, _, _ = strings.Cut(text, "\n## ")
+	return readSteps(t, text)
+}
+
+func (o *operator) do(commands string) string {
+	o.t.Helper()
+	began := time.Now()
+	out := o.run(o.t, commands+"\n")
+	if took := time.Since(began); took > time.Second {
+		o.t.Logf("%.0f s: %.100s", took.Seconds(), strings.TrimSpace(commands))
+	}
+	return out
+}
+
+// twice runs each line of a step, and then each again. It returns the second output.
+func (o *operator) twice(step pageStep) (out string) {
+	o.t.Helper()
+	for range 2 {
+		out = ""
+		for line := range strings.Lines(step.script) {
+			out += o.do(line)
+		}
+	}
+	return out
+}
+
+func (o *operator) want(commands, says string) {
+	o.t.Helper()
+	if got := o.do(commands); !strings.Contains(got, says) {
+		o.t.Fatalf("%s prints %q, want %q", commands, got, says)
+	}
+}
+
+// wantAgain runs a step twice, and wants a text in its second output.
+func (o *operator) wantAgain(step pageStep, says string) {
+	o.t.Helper()
+	if got := o.twice(step); !strings.Contains(got, says) {
+		o.t.Fatalf("%s prints %q the second time, want %q", step.script, got, says)
+	}
+}
+
+func (o *operator) wantFailure(commands, says string) {
+	o.t.Helper()
+	o.want("! { "+commands+"; }", says)
+}
+
+// wantEvents appends an event, and wants all earlier ones on a number of nodes.
+func (o *operator) wantEvents(nodes int) {
+	o.t.Helper()
+	o.do(". ./admin.sh && db EAPPEND proof Checked")
+	o.events++
+	o.want(`for node in $nodes; do db -h $node ESVER proof; done`, strings.Repeat(fmt.Sprintln(o.events-1), nodes))
+	o.want("sierradb status db1 --wait 1m", fmt.Sprintf("nodes up: %d of %[1]d,", nodes))
+}
+
+// editor enters the keys. Without systemd, it also chooses settings with which the procedures take less time.
+const editor = `edit() {
+  sed -i 's/_KEY_ID=$/&YOUR_KEY/; s/_ACCESS_KEY=$/&YOUR_SECRET/' "$1"
+  [ "$` + imageVariable + `" ] || sierradb setup . --set bucket.count=4 --set backup.interval_ms=500
+}
+EDITOR=edit patience=2m`
+
+// TestProductionPage runs each command of docs/operating/production.md twice, and those of other pages for that
+// cluster, on a network with only IPv6. Nothing in the pages is replaced.
+func TestProductionPage(t *testing.T) {
+	o := becomeOperator(t, 6)
+	if o == nil {
 		return
 	}
-	sh := startMachines(t)
 	steps := readSteps(t, readPage(t, "../../../docs/operating/production.md"))
+	if first := steps[0].script; strings.Count(first, "\n") > 10 || strings.Contains(first, "openssl") {
+		t.Errorf("the setup needs more than 10 lines, or openssl:\n%s", first)
+	}
+	o.do(editor + "\nmkdir ~/release && cp \"$(command -v sierradb)\" ~/release")
 	for _, step := range steps {
-		switch {
-		case step.script == "sierradb status db1\n": // the page says that this takes some seconds
-			sh.await(t, "sierradb status db1", step.shows)
-			continue
-		case strings.Contains(step.script, "/metrics"):
-			sh.run(t, "prometheus --config.file prometheus.yaml --web.listen-address 127.0.0.1:9100 2> /dev/null &\n")
-		case strings.Contains(step.script, "sierradb restore"):
-			awaitArchivedEvent(t, sh)
-		}
-		sh.follow(t, step)
+		o.followPage(step)
 	}
-	wantRefusals(t, sh)
-
-	sh.run(t, "nodes=db4\n")
-	sh.follow(t, stepWith(t, steps, "useradd"))
-	sh.follow(t, stepWith(t, steps, "systemctl enable"))
-	for _, other := range []struct{ page, command string }{
-		{"security.md", "sierradb status"}, {"upgrading.md", "ECLUSTER UPGRADE"}, {"cluster.md", "ECLUSTER DRAIN"},
-	} {
-		sh.run(t, "(set -e\n"+commandsWith(t, other.page, other.command)+")\n")
-	}
-	sh.await(t, "curl -s 127.0.0.1:9100/api/v1/query --data-urlencode 'query=sum(max_over_time(up[1h]))'",
-		func(answer string) bool { return strings.Contains(answer, `,"3"]`) })
-}
-
-// await repeats a command until its output is as wanted.
-func (sh *shell) await(t *testing.T, command string, isWanted func(output string) bool) {
-	t.Helper()
-	tick := time.NewTicker(250 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(6 * patience); ; <-tick.C {
-		output := sh.run(t, command+" || true\n")
-		if isWanted(output) {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("%s\nstill prints\n%s", command, output)
-		}
+	if hasSystemd() {
+		o.splitBesideWriter()
+		o.changeSecret()
+		o.loseSite()
 	}
 }
 
-// rerunInNamespaces runs the test again as root, with a network, mounts and process ids of its own. That network
-// reaches nothing else, and all processes and files of the run end with it.
-func rerunInNamespaces(t *testing.T) {
-	isolate := []string{"unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"}
-	if os.Geteuid() != 0 && clientsWanted() {
-		isolate = append([]string{"sudo", "--non-interactive"}, isolate...)
+// followPage runs a step between what leads to it and what it must achieve.
+func (o *operator) followPage(step pageStep) {
+	has := func(text string) bool { return strings.Contains(step.script, text) }
+	switch {
+	case has("create-cluster"):
+		o.wantAgain(step, "db1: unchanged\ndb2: unchanged\ndb3: unchanged\n")
+		o.do("prometheus --config.file prometheus.yaml --web.listen-address 127.0.0.1:9100 2> /dev/null &")
+		o.wantEvents(3)
+		o.wantRefusals()
+		o.wantGuards()
+	case step.shown != "":
+		o.await(o.t, strings.TrimSpace(step.script), step.shows) // the page says that the archive takes some seconds
+		o.follow(o.t, step)
+	case has("--users"):
+		o.renew(step)
+		o.changeAuthority()
+	case has("roll"):
+		o.twice(step)
+		o.do(commandsWith(o.t, "upgrading.md", "ECLUSTER UPGRADE"))
+		o.wantEvents(3)
+	case has("retire 0"):
+		o.replaceDisk(step)
+	case has("setup . db4"):
+		o.twice(step)
+		o.wantEvents(4)
+	case has("retire"):
+		o.twice(step)
+		o.wantEvents(3)
+	case has("drill"):
+		o.do("await_point")
+		o.wantAgain(step, fmt.Sprintf("%d events in 1 stream", o.events))
+	case has("bucket.count=64"):
+		o.twice(step)
+		o.wantEvents(3)
+		o.want("sierradb status db3 --wait 1m", "healthy buckets: 64 of 64")
+	case has("restore"):
+		o.twice(step)
+		o.wantEvents(3)
+		o.wantFailure("restore /var/lib/sierradb/1", "has a database in /var/lib/sierradb/1")
+	default:
+		o.t.Fatalf("the test does not know what this must achieve:\n%s", step.script)
 	}
-	if out, err := exec.Command(isolate[0], append(isolate[1:], "true")...).CombinedOutput(); err != nil {
-		if clientsWanted() {
-			t.Fatalf("this test needs root or sudo, and namespaces: %v: %s", err, out)
-		}
-		t.Skipf("this test needs root and namespaces: %v: %s", err, out)
-	}
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	// The shell stays as the first process, which has to collect the servers that have ended.
-	args := slices.Concat(isolate[1:], []string{
-		"env", "-i", "PATH=" + os.Getenv("PATH"), "HOME=" + dir, "TMPDIR=" + dir, machinesVariable + "=" + dir,
-		"SIERRADB_E2E_CLIENTS=1", "SIERRADB_E2E_BINARY=" + binary(t),
-		"bash", "-c", `mount -t tmpfs tmpfs "$HOME" && "$@"; exit`, "bash",
-		self, "-test.run=^" + t.Name() + "$", "-test.timeout=15m", "-test.v",
-	})
-	out, err := exec.Command(isolate[0], args...).CombinedOutput()
-	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
-		t.Fatalf("the test has not passed in its namespaces (%v):\n%s", err, out)
-	}
-}
-
-// startMachines creates the machines and the S3 server of the page. It returns the operator's shell, which is in the
-// top directory of the repository.
-func startMachines(t *testing.T) *shell {
-	scripts, err := filepath.Abs("testdata/machines")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("PATH", scripts+":"+os.Getenv("PATH"))
-	dir := os.Getenv(machinesVariable)
-	t.Cleanup(func() {
-		if logs, _ := filepath.Glob(filepath.Join(dir, "*.log")); t.Failed() {
-			for _, name := range logs {
-				t.Logf("%s:\n%s", filepath.Base(name), readPage(t, name))
-			}
-		}
-	})
-	sh := startShell(t)
-	sh.run(t, fmt.Sprintf("cd %q && ./create && cd ../../../../..\n", scripts))
-	certificate := putText(t, filepath.Join(dir, "s3.crt"), startPublicS3(t))
-	sh.run(t, fmt.Sprintf("export SSL_CERT_FILE=%q\n", certificate))
-	sh.run(t, `for n in 1 2 3 4; do ssh root@db$n 'cat > /run/s3.crt' < "$SSL_CERT_FILE"; done`+"\n")
-	return sh
-}
-
-// startPublicS3 serves the bucket of the page as https://s3.example.com, and returns that server's certificate.
-func startPublicS3(t *testing.T) string {
-	const users = `{"identities": [{"name": "nodes", "actions": ["Read", "List", "Write"],
-		"credentials": [{"accessKey": "YOUR_KEY", "secretKey": "YOUR_SECRET"}]}]}`
-	dir := t.TempDir()
-	// SeaweedFS needs many seconds to start, in which the cluster can form. Its first requests wait.
-	start := sync.OnceValues(func() (*process.Seaweed, error) {
-		return process.StartSeaweed(t.Context(), "weed", dir, "events", users)
-	})
-	go start()
-	t.Cleanup(func() {
-		if weed, err := start(); err != nil {
-			t.Errorf("SeaweedFS has not started: %v", err)
-		} else {
-			weed.Kill()
-		}
-	})
-	front := httptest.NewUnstartedServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		if weed, err := start(); err == nil {
-			r.Out.URL.Scheme = "http"
-			r.Out.URL.Host = weed.Address
-		}
-	}})
-	front.Listener.Close()
-	var err error
-	if front.Listener, err = net.Listen("tcp", "10.0.0.100:443"); err != nil {
-		t.Fatal(err)
-	}
-	front.StartTLS()
-	t.Cleanup(front.Close)
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: front.Certificate().Raw}))
-}
-
-// awaitArchivedEvent waits for the point that a reader, who is slower than this test, would find.
-func awaitArchivedEvent(t *testing.T, sh *shell) {
-	const count = `rm -rf trial; (set -a; . ./archive.env; sierradb restore "$archive" trial) && sierradb stats -jd trial`
-	sh.await(t, count, func(report string) bool { return strings.Contains(report, `"events":1,`) })
 }
 
 // wantRefusals checks that the cluster needs the page's login, and that a refusal shows in the exit code.
-func wantRefusals(t *testing.T, sh *shell) {
-	f := func(command, says string) {
-		t.Helper()
-		if got := sh.run(t, "! "+command+"\n"); !strings.Contains(got, says) {
-			t.Errorf("%s prints %q, want %s", command, got, says)
-		}
+func (o *operator) wantRefusals() {
+	o.wantFailure("db ECLUSTER DRAIN 2", "INVALIDARG")
+	o.wantFailure("SIERRA_USER=app db ECLUSTER UPGRADE", "WRONGPASS")
+	o.wantFailure("SIERRA_USER=app SIERRA_PASSWORD_FILE=app.password db ECLUSTER UPGRADE", "NOPERM")
+	o.wantFailure("SIERRA_USER=app sierradb status db1", "WRONGPASS")
+	o.wantFailure("SIERRA_TLS_CA= sierradb status db1", "DENIED")
+	o.wantFailure("curl -fsS http://db1:9090/metrics", "403")
+	o.wantFailure("curl -fsS --cacert ca.crt https://db1:9090/metrics", "401")
+}
+
+// wantGuards makes the mistakes after which a machine must be as it was.
+func (o *operator) wantGuards() {
+	mistake := func(commands, says string) {
+		o.t.Helper()
+		o.wantFailure("(rm -rf ../copy && cp -r . ../copy && cd ../copy && . ./ssh.sh && "+commands+" && push db2)", says)
 	}
-	f("db ECLUSTER DRAIN 2", "INVALIDARG")
-	f("SIERRA_USER=app db ECLUSTER UPGRADE", "WRONGPASS")
-	f("SIERRA_USER=app SIERRA_PASSWORD_FILE=app.password db ECLUSTER UPGRADE", "NOPERM")
-	f("SIERRA_USER=app sierradb status db1", "WRONGPASS")
-	f("SIERRA_TLS_CA= sierradb status db1", "DENIED")
-	f("curl -fsS http://db1:9090/metrics", "403")
-	f("curl -fsS --cacert ca.crt https://db1:9090/metrics", "401")
+	mistake("sierradb setup . --set dir=/var/lib/sierradb/9", "the server runs in /var/lib/sierradb/1")
+	mistake("sierradb setup . --set bucket.count=16", "the server would not start")
+	mistake("sierradb setup . --set cluster.old_secret_file=/etc/sierradb/none", "the server would not start")
+	mistake("rm cluster.secret && sierradb password cluster.secret", "cluster.secret differs")
+	mistake("use /bin/true", "is no build of sierradb")
+
+	o.do(`on db2 sh -c 'echo "limits.connections = 99" >> /etc/sierradb/sierradb.toml'`)
+	o.wantFailure("push db2", "has lines that node.toml lacks: limits.connections.")
+	o.do("on db2 sed -i /^limits.connections/d /etc/sierradb/sierradb.toml")
+	o.do("head -n -1 db2/install | on db2 sh")
+	o.want("push db2", "db2: unchanged")
+}
+
+// renew gives db2 a certificate that ends tomorrow, and adds a user.
+func (o *operator) renew(step pageStep) {
+	o.await(o.t, "curl -s 127.0.0.1:9100/api/v1/query --data-urlencode 'query=sum(max_over_time(up[1h]))'",
+		func(answer string) bool { return strings.Contains(answer, `,"3"]`) })
+	o.do("kill $!")
+	o.do(`openssl req -x509 -key db2/node.key -CA ca.crt -CAkey ca.key -days 1 -subj /CN=db2 ` +
+		`-addext basicConstraints=critical,CA:FALSE -addext subjectAltName=DNS:db2 -out db2/node.crt`)
+	o.do(`echo "audit $(sierradb password audit.password) read=*" >> users`)
+	o.twice(step)
+	o.want("SIERRA_USER=audit SIERRA_PASSWORD_FILE=audit.password db -h db3 PING", "PONG")
+	o.do("openssl x509 -in db2/node.crt -checkend 30000000")
+	o.awaitCertificates()
+}
+
+// awaitCertificates waits until each node shows clients the certificate that the directory has.
+func (o *operator) awaitCertificates() {
+	const compare = `for node in $nodes; do
+  openssl s_client -connect $node:9090 2> /dev/null | openssl x509 | cmp - $node/node.crt
+done`
+	o.await(o.t, compare, func(differences string) bool { return differences == "" })
+}
+
+func (o *operator) changeAuthority() {
+	o.do("cp ca.crt ../old.crt")
+	for _, step := range section(o.t, "security.md", "Change the authority") {
+		o.twice(step)
+		o.awaitCertificates()
+		o.wantEvents(3)
+	}
+	o.wantFailure("SIERRA_TLS_CA=../old.crt sierradb status db1", "certificate")
+}
+
+func (o *operator) replaceDisk(step pageStep) {
+	o.do("on db1 systemctl stop sierradb && on db1 umount /var/lib/sierradb && push db1")
+	o.wantFailure("on db1 systemctl restart sierradb", "Assertion failed")
+	o.mountDisk(o.t, "db1")
+	o.wantFailure("on db1 sierradb-run create-cluster", "")
+	o.twice(step)
+	o.wantEvents(3)
+}
+
+// splitBesideWriter forgets to stop a writer. Whether the restore succeeds or goes back, no event may be missing.
+func (o *operator) splitBesideWriter() {
+	o.do("db -h db3 -r -1 -i 0.002 EAPPEND busy Written > ../acknowledged 2> /dev/null &")
+	o.t.Log(o.do("restore /var/lib/sierradb/4 || settle"))
+	o.do("wait $! || true")
+	acknowledged, _ := strconv.Atoi(strings.TrimSpace(o.do("grep -cx stream_version ../acknowledged")))
+	last, err := strconv.Atoi(strings.TrimSpace(o.do("db ESVER busy")))
+	if err != nil || acknowledged == 0 || last+1 < acknowledged {
+		o.t.Fatalf("%d appends were acknowledged, and the last version is %d (%v)", acknowledged, last, err)
+	}
+	o.wantEvents(3)
+	o.do("restore /var/lib/sierradb/4")
+	o.want("db ESVER busy", fmt.Sprintln(last))
+	o.wantEvents(3)
+}
+
+func (o *operator) changeSecret() {
+	o.do("mv cluster.secret old.secret && sierradb password cluster.secret")
+	o.do("sierradb setup . --set cluster.old_secret_file=/etc/sierradb/old.secret && push && roll")
+	o.do("sed -i /old_secret_file/d node.toml && push && roll")
+	o.wantEvents(3)
+}
+
+func (o *operator) loseSite() {
+	o.do("await_point && last=$(current_archive) && each systemctl stop sierradb && each umount /var/lib/sierradb")
+	for _, machine := range []string{"db1", "db2", "db3"} {
+		o.mountDisk(o.t, machine)
+	}
+	o.wantFailure("push && on db1 sierradb-run create-cluster", "")
+	o.wantFailure("restore /var/lib/sierradb/1", "the restore has failed")
+	o.wantFailure("accept_loss=yes restore /var/lib/sierradb/1", "current")
+	o.twice(pageStep{script: `push && from=$last accept_loss=yes restore /var/lib/sierradb/1`})
+	o.wantEvents(3)
+}
+
+// TestProductionUpgrade follows the page of a release in which the operator has made the directory by hand. It then
+// upgrades that cluster with today's page, and rolls it back.
+func TestProductionUpgrade(t *testing.T) {
+	old := os.Getenv(handMadeVariable)
+	if old == "" {
+		t.Skip(".ci/systemd runs this test")
+	}
+	o := becomeOperator(t, 4)
+	if o == nil {
+		return
+	}
+	o.do(fmt.Sprintf("new=$(command -v sierradb) old=%q/sierradb path=$PATH; cd %[1]q; PATH=$PWD:$PATH", old))
+	for _, step := range readSteps(t, readPage(t, filepath.Join(old, "docs/operating/production.md"))) {
+		if step.script == "sierradb status db1\n" {
+			break
+		}
+		o.follow(t, step)
+	}
+	o.do(`ssh root@db2 'echo "node.zone = \"eu-1b\"" >> /etc/sierradb/sierradb.toml'`)
+	o.wantEvents(3)
+
+	o.do("PATH=$path patience=2m; sha256sum ca.* cluster.secret users *.password */node.* > ../sums; mkdir ~/release")
+	o.twice(pageStep{script: "sierradb setup ~/production && . ./ssh.sh"})
+	upgrade := stepWith(t, section(t, "production.md", "Upgrade, roll back, or change settings"), "roll")
+	for _, program := range []struct{ path, unitType string }{{"$new", "notify"}, {"$old", "exec"}, {"$new", "notify"}} {
+		o.do("cp " + program.path + " ~/release/sierradb")
+		o.twice(upgrade)
+		o.want("push", "db1: unchanged\ndb2: unchanged\ndb3: unchanged\n")
+		o.do(`each sh -c 'cmp /proc/$(systemctl show -P MainPID sierradb)/exe /usr/local/bin/sierradb'`)
+		o.do("on db3 cmp - /usr/local/bin/sierradb < " + program.path)
+		o.want("each systemctl show -P Type sierradb", strings.Repeat(program.unitType+"\n", 3))
+		o.want("on db2 sierradb-run config | grep ^node.zone", `"eu-1b"`)
+		o.wantEvents(3)
+	}
+	o.do("sha256sum --check --quiet ../sums")
+	o.do("sierradb setup . db1=eu-1a db3=eu-1c && push && roll")
+	o.replaceDisk(section(t, "production.md", "Replace a dead disk")[0])
+	o.twice(section(t, "production.md", "Split")[0])
+	o.wantEvents(3)
 }
 
 // commandsWith returns the first block of a page, fenced or indented, that has a text.

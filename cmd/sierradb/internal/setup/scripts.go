@@ -20,7 +20,9 @@ var (
 	//go:embed scripts/admin.sh
 	adminTemplate string
 	//go:embed scripts/install
-	installTemplate string
+	installScript string
+	//go:embed scripts/node.tmpl
+	nodeTemplate string
 	//go:embed scripts/ssh.sh
 	sshScript string
 	//go:embed scripts/sierradb-run
@@ -130,14 +132,14 @@ func (r *run) writeInstall(host string) error {
 			checked = append(checked, namedFile{f.Key, "etc/" + f.Name})
 		}
 	}
-	script, err := render(installTemplate, map[string]any{
+	part, err := render(nodeTemplate, map[string]any{
 		"Node": host, "Dir": r.settings["dir"], "Files": files, "Checked": checked,
 	})
 	if err != nil {
 		return err
 	}
 	name := path.Join(host, "install")
-	r.write(name, script)
+	r.write(name, bytes.Replace([]byte(installScript), []byte("# The part of one node comes here.\n"), part, 1))
 	r.protect(name)
 	return nil
 }

@@ -21,7 +21,8 @@ push() {
 	local node
 	refresh || return
 	[ -e "$cluster/program" ] || use "$(type -P sierradb)" || return
-	for node in ${*:-$nodes}; do
+	local chosen=${*:-$nodes}
+	for node in $chosen; do
 		on "$node" sh -c 'cat > /usr/local/bin/sierradb.new' <"$cluster/program" &&
 			on "$node" sh <"$cluster/$node/install" || return
 	done
