@@ -3,31 +3,44 @@
 import hmac
 import sys
 import uuid
+from dataclasses import dataclass
+from typing import Any
 
-from sierradb import Aggregate, Event, New, Query, QueryItem, SierraDB
+from sierradb import Aggregate, EventType, Evolver, New, Query, QueryItem, SierraDB, on
 
 SECRET = b"a secret of the application"
-BALANCE = Aggregate(0, lambda balance, e: balance + e.data["amount"], revision="balance-1", snapshot_every=100)
+
+
+@dataclass
+class Move:
+    amount: int
+
+
+@dataclass
+class Person:
+    first: str
+    last: str
+
+
+def split_name(old: Any) -> Person:
+    first, _, last = old["name"].partition(" ")
+    return Person(first, last)
+
+
+Moved = EventType("Moved", Move)
+Registered = EventType("Registered", Person, schema=2, upcasters={1: split_name})
+BALANCE = Aggregate(
+    0, Evolver[int](on(Moved, lambda balance, e: balance + e.data.amount)), revision="balance-1", snapshot_every=100
+)
 
 
 def withdraw(db: SierraDB, account: str, amount: int, request: str) -> None:
     def decision(balance: int) -> list[New]:
         if balance < amount:
             raise ValueError("the balance is too low")
-        return [New(account, "Moved", {"amount": -amount})]
+        return [Moved.new(account, Move(-amount))]
 
     db.once(request).decide_stream(account, decision, aggregate=BALANCE)
-
-
-def upcast(e: Event) -> dict[str, str]:
-    """The data of a Registered event, in the newest schema."""
-    schema = (e.metadata or {}).get("schema", 1)
-    if schema == 1:
-        first, _, last = e.data["name"].partition(" ")
-        return {"first": first, "last": last}
-    if schema == 2:
-        return dict(e.data)
-    raise ValueError(f"event {e.id} has the unknown schema {schema}: deploy its readers first")
 
 
 def sell(db: SierraDB, order: str, seats: list[int]) -> bool:
@@ -52,16 +65,16 @@ def delete_personal_data(db: SierraDB, user: int) -> None:
 
 
 def main(db: SierraDB) -> None:
-    db.append("account-1", "Moved", {"amount": 100})
+    db.commit([Moved.new("account-1", Move(100))])
     request = str(uuid.uuid4())
     for _ in range(2):
         withdraw(db, "account-1", 30, request)
     print("balance after a repeated request:", db.load("account-1", BALANCE).state)
 
-    db.append("person-1", "Registered", {"name": "Ada Lovelace"})
-    db.append("person-2", "Registered", {"first": "Grace", "last": "Hopper"}, metadata={"schema": 2})
+    db.append("person-1", "Registered", {"name": "Ada Lovelace"})  # as an older program wrote it
+    db.commit([Registered.new("person-2", Person("Grace", "Hopper"))])
     for e in [*db.read("person-1"), *db.read("person-2")]:
-        print("last name:", upcast(e)["last"])
+        print("last name:", Registered.read(e).last)
 
     for order, seats in ("a", [1, 2]), ("b", [2, 3]), ("c", [3, 4]):
         print(f"order {order}:", "sold" if sell(db, order, seats) else "refused")

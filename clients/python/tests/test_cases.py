@@ -73,8 +73,11 @@ def check(event: Event, want: dict[str, Any]) -> None:
             assert getattr(event, key) == value
 
 
-def aggregate_of(revision: str | None = None, every: int | None = None, allow_deleted: bool = False) -> Aggregate[int]:
-    return Aggregate(0, lambda n, _: n + 1, revision=revision, snapshot_every=every, allow_deleted=allow_deleted)
+def aggregate_of(
+    revision: str | None = None, every: int | None = None, allow_deleted: bool = False, at: int | None = None
+) -> Aggregate[int]:
+    count = Aggregate(0, lambda n, _: n + 1, revision=revision, snapshot_every=every, allow_deleted=allow_deleted)
+    return count if at is None else count.at(at)
 
 
 def versions_of(result: sierradb.Appended | sierradb.Handled | None, repeated: bool) -> list[int]:
@@ -292,8 +295,11 @@ class Run:
         self.kept[keep] = erased.position
         return erased.version
 
-    def erase_snapshots(self, stream: str, key: str | None = None, keep: str = "") -> Any:
-        trimmed = self.db.erase_snapshots(stream, partition_key=key)
+    def forget(self, stream: Any) -> bool:
+        return bool(self.db.forget(raw(stream).decode()))
+
+    def erase_snapshots(self, stream: Any, key: str | None = None, keep: str = "") -> Any:
+        trimmed = self.db.erase_snapshots(raw(stream).decode(), partition_key=key)
         self.kept[keep] = trimmed.position
         return trimmed.count
 

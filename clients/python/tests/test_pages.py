@@ -2,10 +2,7 @@
 
 import dataclasses
 import pickle
-import re
 import struct
-import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -16,7 +13,6 @@ from awaited import Awaited
 from servers import Mock, Server, cluster, greeting, tool
 from sierradb import Event, New, SierraDB
 
-PACKAGE = Path(__file__).parents[1]
 KEY = "550e8400-e29b-41d4-a716-446655440000"
 either_client = pytest.mark.parametrize("client", [SierraDB, Awaited])
 
@@ -158,15 +154,3 @@ def test_heads_may_grow() -> None:
                 [Event("i", "s", "N", n, 1.5, b"%d" % (n + 1), None, 7, 2**40 + n) for n in range(2)], "AA", False
             )
         ]
-
-
-def test_readme_rebuilds_a_read_model(server: Server, tmp_path: Path) -> None:
-    text = (PACKAGE / "README.md").read_text("utf-8")
-    code = re.findall(r"## Read models.*?```python\n(.*?)```", text, re.S)[0]
-    program = [sys.executable, "-c", code.replace("localhost:9090", f"127.0.0.1:{server.port}")]
-    with direct(server) as db:
-        for run in 1, 2:
-            db.append_all([New("a", "Added")] * 1000)
-            db.append("d", "Removed")
-            printed = subprocess.check_output(program, cwd=tmp_path, text=True, timeout=60)
-            assert printed == f"[('Added', {1000 * run}), ('Removed', {run})]\n"

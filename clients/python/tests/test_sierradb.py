@@ -180,21 +180,15 @@ def test_cancel(server):
     asyncio.run(main())
 
 
-def test_readme(server):
-    """The README's lines run as printed, but for the port, and do so again."""
+def test_readme(server, tmp_path):
+    """The README's first program and its read model run as printed, but for the port, and do so again."""
     text = (pathlib.Path(__file__).parent.parent / "README.md").read_text("utf-8")
-    code = re.search(r"```python\n(.*?)```", text, re.S)[1]
-    assert "localhost:9090" in code
+    code = "".join(block for block in re.findall(r"```python\n(.*?)```", text, re.S) if "localhost:9090" in block)
     program = [sys.executable, "-c", code.replace("localhost:9090", f"127.0.0.1:{server.port}")]
-    for events in 3, 6:
-        out = subprocess.run(program, capture_output=True, text=True, timeout=60)
+    for balance, version in (70, 1), (140, 3):
+        out = subprocess.run(program, capture_output=True, text=True, timeout=60, cwd=tmp_path)
         assert out.returncode == 0, out.stderr
-        assert out.stdout.splitlines() == [
-            "0 ItemAdded {'sku': 'tea'}",
-            "somebody was faster, the cart is at 0",
-            "['order-{9}']",
-            f"{events} events",
-        ]
+        assert out.stdout.splitlines() == [f"Loaded(state={balance}, version={version})", f"({balance},)"]
 
 
 def test_first_program(server):

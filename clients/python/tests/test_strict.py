@@ -1,7 +1,7 @@
 """Strict clients, nodes of older releases, and calls that are probably mistakes."""
 
 from collections.abc import Callable
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
@@ -188,7 +188,7 @@ def test_what_is_meant_is_not_reported(client: Any, server: Server, caplog: pyte
     assert len(db.find("{order-{s}}", Query(prefixes=["{s}", "order-{s}", "order-", "{"])).events) == 2
     for partition in ("{t}", 3, "550e8400-e29b-41d4-a716-446655440000"):
         assert not list(db.read_partition(partition, prefix="log-{t}"))
-    db.append("old", "Born", time=datetime(1970, 8, 23))
+    db.append("old", "Born", time=datetime(1970, 8, 23, tzinfo=UTC))
     db.create_group("g", start=sierradb.since(0), timeout=timedelta(hours=8), after=timedelta(hours=1))
     db.keep("log-", max_age=None, max_length=1)
     db.keep("log-")

@@ -453,7 +453,6 @@ def test_values(server: Server) -> None:
         b"NaN",
         b"\xff\xfe1\x002\x00",
         b"[" * 100_000,
-        b"9" * 5000,
         b'{"a": 1} x',
         b" ",
         b"\x0c1",

@@ -28,18 +28,21 @@ from . import (
     _model,
     _retention,
     _snapshot,
-    _spread,
+    _sockets,
     _worker,
 )
 from ._aggregate import Aggregate, Loaded
 from ._cache import Cache
 from ._callbacks import refuse_deferred, refuse_unfinished
+from ._cases import Case, Evolver, Worker, ignore, on, projection
 from ._cause import cause_of
 from ._checkpoints import Checkpoint
 from ._cluster import Cluster, ClusterBucket, ClusterMove, ClusterNode, ClusterReplica
+from ._codec import Codec
 from ._connections import Connections, Greet, WorkerConnections, finish
 from ._core import LATEST, Asking, CertificateRefused, Commands, Result
 from ._decide import Decider, Found, Returned
+from ._event_types import EventType, Forgotten, Typed
 from ._events import (
     OMITTED,
     Appended,
@@ -55,6 +58,7 @@ from ._events import (
     Stream,
     Time,
     Unknown,
+    Unreadable,
     WrongVersion,
 )
 from ._forget import ERASED, FORGOTTEN, Deletion, Erased, Trimmed
@@ -81,6 +85,7 @@ __all__ = [
     "Appended",
     "Cache",
     "CallTracing",
+    "Case",
     "CertificateRefused",
     "Closed",
     "Cluster",
@@ -88,11 +93,15 @@ __all__ = [
     "ClusterMove",
     "ClusterNode",
     "ClusterReplica",
+    "Codec",
     "Deletion",
     "Duration",
     "Erased",
     "Event",
+    "EventType",
+    "Evolver",
     "Expected",
+    "Forgotten",
     "Found",
     "Group",
     "GroupConsumer",
@@ -122,9 +131,15 @@ __all__ = [
     "TracedCall",
     "Tracing",
     "Trimmed",
+    "Typed",
     "Unknown",
+    "Unreadable",
+    "Worker",
     "WrongVersion",
     "id_from",
+    "ignore",
+    "on",
+    "projection",
     "reached",
     "refilter",
     "since",
@@ -451,9 +466,10 @@ class SierraDB:
         It may also be a `sessionmaker` of SQLAlchemy.
 
         `apply(connection, event)` or `apply_batch(connection, events)` runs in a transaction, which it must neither
-        commit nor roll back. `on_forgotten(connection, event)` gets the notice of `forget` for each stream with the
-        model's prefixes. Erased events are left out without `erased`, and snapshots unless a prefix begins with
-        "snapshot-". PostgreSQL ends a transaction that is idle for `idle_timeout`, as that of a frozen instance is.
+        commit nor roll back. `**projection(...)` gives these arguments from cases by event type.
+        `on_forgotten(connection, event)` gets the notice of `forget` for each stream with the model's prefixes.
+        Erased events are left out without `erased`, and snapshots unless a prefix begins with "snapshot-".
+        PostgreSQL ends a transaction that is idle for `idle_timeout`, as that of a frozen instance is.
 
         `create_table=False` leaves the table sierradb_checkpoints to the application's migrations. A run then can't
         take a dropped table for a new read model, and apply all events again."""
@@ -806,7 +822,7 @@ class SierraDB:
         def open_nodes(greet: Greet) -> list[redis.Redis]:
             # Its own retries are off: they know nothing of ids, and their number depends on its version.
             more = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": lambda new: finish(greet(new))}
-            return [_spread.node(url, options | more) for url in urls]
+            return [_sockets.blocking_node(url, options | more) for url in urls]
 
         return Connections(self._commands, open_nodes)
 

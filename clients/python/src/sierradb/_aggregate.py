@@ -1,15 +1,21 @@
 """The state of one stream, loaded from its last snapshot on."""
 
+import copy
 import inspect
+import math
 from collections.abc import Callable
-from typing import Generic, NamedTuple
+from typing import Generic, NamedTuple, Self
 
 from ._callbacks import refuse_deferred, refuse_unfinished
+from ._cases import Evolver
+from ._codec import Codec, codec_of
 from ._core import Asking, Commands
-from ._events import Event, IncompleteHistory, Key
+from ._events import Event, IncompleteHistory, Key, SierraError, WrongVersion
 from ._forget import ERASED, FORGOTTEN
 from ._history import Anchor, visit
-from ._snapshot import Snapshot, Snapshots, payload_of
+from ._revisions import fingerprint, note_revision
+from ._snapshot import Snapshot, Snapshots
+from ._snapshot_state import payload_of
 from ._state import SHARED, State, maker_of, watch
 from ._strict import check_flag
 
@@ -21,8 +27,9 @@ class Aggregate(Generic[State]):
     only if `initial` is None.
 
     A decision that has read `snapshot_every` events since the last snapshot writes a new one, so the state must then
-    be JSON. Only snapshots with the same `revision` are used. Give it a name and a number, such as "balance-1", and
-    raise the number whenever `initial` or `evolve` changes.
+    be JSON, or have a `snapshot_codec`: its dataclass, or a `Codec`. A snapshot that does not fit that is ignored. Only
+    snapshots with the same `revision` are used. Give it the name of the aggregate and a number, such as "balance-1",
+    and raise the number whenever `initial`, `evolve` or an upcaster changes.
 
     With `allow_deleted`, a load passes over trimmed and erased events, in place of raising `IncompleteHistory`."""
 
@@ -33,6 +40,7 @@ class Aggregate(Generic[State]):
         *,
         revision: str | None = None,
         snapshot_every: int | None = None,
+        snapshot_codec: type[State] | Codec[State] | None = None,
         allow_deleted: bool = False,
     ) -> None:
         if inspect.isroutine(initial):
@@ -45,15 +53,26 @@ class Aggregate(Generic[State]):
         self._revision = revision
         self._every = snapshot_every or 0
         self._allow_deleted = allow_deleted
-        if revision is None and snapshot_every is None:
+        self._version: int | None = None  # of `at`
+        self._codec = None if snapshot_codec is None else codec_of(snapshot_codec)
+        if revision is None and snapshot_every is None and snapshot_codec is None:
             return
         if not isinstance(revision, str) or not revision:
             raise TypeError('revision must be a text that no other aggregate of the same streams has, as "balance-1"')
         if type(snapshot_every) is not int or snapshot_every < 1:
             raise TypeError("snapshot_every must be a number of events, such as 100")
-        payload_of(self._initial(), "initial")
+        self._fingerprint = fingerprint(payload_of(self._initial(), "initial", self._codec), evolve)
         if allow_deleted:  # a state that may lack deleted events must not reach an aggregate that refuses those
             self._revision = f"{revision}+allow-deleted"
+
+    def at(self, version: int) -> Self:
+        """The aggregate at one version, such as that of an ETag. `load` gives the state after the event with that
+        version, or fails with NOTFOUND. `decide_stream` raises `WrongVersion` unless the stream is at that version."""
+        if type(version) is not int or version < 0:
+            raise TypeError(f"at takes the version of an event, a whole number from 0 on: got {version!r}")
+        aggregate = copy.copy(self)
+        aggregate._version = version
+        return aggregate
 
 
 class Loaded(NamedTuple, Generic[State]):
@@ -68,6 +87,7 @@ class _Fold(Generic[State]):
 
     def __init__(self, aggregate: Aggregate[State], state: State) -> None:
         self._aggregate = aggregate
+        self._cases = aggregate._evolve if type(aggregate._evolve) is Evolver else None  # which have a faster way
         self.state = state
         self.count = 0
         self.last: Event | None = None  # unless it is erased: no load would take a snapshot of that
@@ -78,7 +98,10 @@ class _Fold(Generic[State]):
         if self.last is None:
             return
         try:
-            self.state = self._aggregate._evolve(self.state, e)
+            if self._cases is None:
+                self.state = self._aggregate._evolve(self.state, e)
+            else:
+                self.state = self._cases._run(self.state, e, True)
         except Exception as error:
             if e.name == FORGOTTEN:
                 error.add_note("evolve has got the notice Forgotten, which has no data: return a state for that name")
@@ -93,22 +116,32 @@ class _Fold(Generic[State]):
 
 
 def load(
-    commands: Commands, stream: str, aggregate: Aggregate[State], key: Key, strict: bool | None, saves: bool = False
+    commands: Commands, stream: str, aggregate: Aggregate[State], key: Key, strict: bool | None, decides: bool = False
 ) -> Asking[Loaded[State]]:
-    """Only a decision `saves` a new snapshot, before its decider can change the state."""
+    """Only a load that `decides` saves a new snapshot, before its decider can change the state."""
     if not isinstance(aggregate, Aggregate):
         raise TypeError(f"aggregate is a {type(aggregate).__name__}, expected Aggregate(initial, evolve)")
     commands.strictness.check_stream_ids([stream], True if strict is None else strict)
     check_initial = watch(aggregate._initial() if commands.watches_states else None, SHARED)
-    snapshots = Snapshots(commands, stream, key, aggregate._revision) if aggregate._revision else None
+    wanted = aggregate._version
+    until = math.inf if wanted is None or decides else wanted  # a decision must see whether the stream has moved on
+    snapshots = None
+    if aggregate._revision:
+        note_revision(commands.strictness, stream, aggregate._revision, aggregate._fingerprint)
+        snapshots = Snapshots(commands, stream, key, aggregate._revision, aggregate._codec)
     version = None
-    if snapshots and (snapshot := (yield from snapshots.read())):
+    if snapshots and (snapshot := (yield from snapshots.read())) and snapshot.last.version <= until:
         fold = _Fold(aggregate, snapshot.state)
-        version = yield from visit(commands, stream, key, fold.add, fold.miss, snapshot.last)
+        version = yield from visit(commands, stream, key, fold.add, fold.miss, snapshot.last, until)
     if version is None:
         fold = _Fold(aggregate, aggregate._initial())
-        version = yield from visit(commands, stream, key, fold.add, fold.miss)
+        version = yield from visit(commands, stream, key, fold.add, fold.miss, None, until)
     check_initial()
-    if saves and snapshots and fold.last and fold.count >= aggregate._every:
+    if wanted is not None and version != wanted:
+        actual = "it is empty" if version is None else f"its version is {version}"
+        if decides:
+            raise WrongVersion(f"WRONGVER the stream is expected at version {wanted}, but {actual}")
+        raise SierraError(f'NOTFOUND the stream "{stream}" has no version {wanted}: {actual}')
+    if decides and snapshots and fold.last and fold.count >= aggregate._every:
         yield from snapshots.write(Snapshot(fold.state, Anchor(fold.last.version, fold.last.id)))
     return Loaded(fold.state, version)

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from ._events import Duration, SierraError, seconds
 from ._forks import ForkGuard
-from ._sessions import Session, borrow, check_connect, result_of
+from ._sessions import Session, borrow, check_connect, result_of, serves_any_thread
 from ._strict import check_flag
 from ._write_check import WriteCheck
 
@@ -52,13 +52,15 @@ class Checkpoint:
             raise ValueError(f"idle_timeout must be between a millisecond and a day, got {idle_timeout} seconds")
         self.name = name
         self.borrow = partial(borrow, connect, awaits)
+        self.serves_any_thread = serves_any_thread(connect)
         self.idle_millis = round(idle_timeout * 1000)
         self.creates = check_flag("create_table", create_table)
         self.table = _Table()  # as the last run has resolved it
 
-    async def position(self) -> str:
+    async def position(self, on_borrowed: Callable[[], None] = lambda: None) -> str:
         """The stored position, or "" if its row or its table is missing."""
         async with self.borrow() as session:
+            on_borrowed()
             return (await self.read(session, self.table)).position
 
     async def read(self, session: Session, table: _Table) -> _Stored:

@@ -154,6 +154,7 @@ class Commands:
         self.met = False  # a server has answered
         self.silent_since = math.inf  # when the first try began that none has answered since
         self.closed = False
+        self._has_logged_outage = False  # since the last reply
         self._handlers: set[object] = set()  # the values of `_handler` whose calls have not returned
         self.watches_states = False  # only the fixtures set it, because the checks are slow
         parts = max(math.ceil(min(patience, 1e6) / LONGEST), min(nodes, 2))
@@ -219,6 +220,7 @@ class Commands:
         A `timeout` replaces the patience, also before a server has answered. `effect` is added to the error if a try
         may have been carried out. A caller that `has_fallback` does not wait for an upgrade."""
         tries, began, pause, landed, silence = 0, 0.0, 0.01, False, 0.0
+        has_logged = False  # other calls may get replies while this one gets none
         refusing: set[int] = set()
         older = _OlderNodes(self.nodes if seeks_newer or events else 1)
         since = time.monotonic() if timeout is None and not endless else math.inf
@@ -233,7 +235,7 @@ class Commands:
             hasty = self.nodes > 1 and not (landed or follows or once)
             try:
                 reply = yield Send(words, waits, hasty, since, packed=packed, check=check)
-                self.met, self.silent_since = True, math.inf
+                self.met, self.silent_since, self._has_logged_outage = True, math.inf, False
                 return reply
             except Overdue as e:
                 raise outcome(e) from None
@@ -281,7 +283,9 @@ class Commands:
                     if timeout is None and (code == "LOADING" or not self.met):
                         error.args = (f"{str(error).rstrip('.')}; {_NOT_UP}",)
                     raise outcome(error)
-                log.warning("still waiting for a server that answers: %s", error)
+                if not (has_logged or self._has_logged_outage):
+                    log.warning("still waiting for a server that answers: %s", error)
+                has_logged = self._has_logged_outage = True
                 began, silence = time.monotonic(), 0.0
             yield random.uniform(pause / 2, pause)  # so that calls which fail together don't come back together
             pause = min(2 * pause, 1.0)
@@ -408,6 +412,11 @@ class Commands:
 def giving(asking: Asked) -> Steps:
     """Gives the result of a command that returns it."""
     yield Give((yield from asking))
+
+
+def is_outage(e: Exception) -> bool:
+    """Whether an error only says that SierraDB is away or overloaded, so that its traceback explains nothing."""
+    return isinstance(e, (*LOST, Unknown)) or (isinstance(e, SierraError) and e.code in PASSING)
 
 
 def needs_upgrade(e: Exception) -> bool:

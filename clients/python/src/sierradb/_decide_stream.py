@@ -30,7 +30,7 @@ def decide_stream(
         if aggregate is None:
             state, version = yield from _history(commands, stream, key, strict, is_once)
         else:
-            state, version = yield from load(commands, stream, aggregate, key, strict, saves=True)
+            state, version = yield from load(commands, stream, aggregate, key, strict, decides=True)
         decision = yield from ask_decider(commands.strictness, state, strict, is_once, refuses)
         if not decision:
             return None

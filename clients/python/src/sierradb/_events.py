@@ -1,18 +1,25 @@
 """Events and errors, and how they are written in commands and replies."""
 
 import json
+import json.scanner
 import re
 import uuid
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from datetime import datetime, timedelta
+from datetime import UTC, date, datetime, timedelta
+from decimal import Decimal
 from functools import cached_property
 from typing import Any, TypeAlias
+
+from . import _extreme_json
 
 Expected: TypeAlias = int | str | None  # the last version, None or "empty" for none, "any" or "exists"
 Time: TypeAlias = float | datetime | str  # seconds since 1970, as `time.time()` gives them, a datetime or its ISO text
 Duration: TypeAlias = float | timedelta  # a number counts seconds
 Key: TypeAlias = str | uuid.UUID | None  # the partition key of a stream, None for the one that its id gives
+
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 class _Omitted:
@@ -64,7 +71,8 @@ class Event:
 class New:
     """An event for `append_all`. Without an `id` it gets one, without a `time` that of the server's clock.
     A `Query` finds it by its `tags`: up to 32, each 1 to 255 bytes of UTF-8 without NUL. A `partition_key`, a
-    UUID, takes the place of the key that the stream id gives. That of the first event holds for a transaction."""
+    UUID, takes the place of the key that the stream id gives. That of the first event holds for a transaction.
+    `EventType.new` sets `schema`, which the append stores in the metadata, in place of any that this has."""
 
     stream: str
     name: str
@@ -75,6 +83,7 @@ class New:
     time: Time | None = None
     tags: Sequence[str] = field(default=(), kw_only=True)
     partition_key: Key = field(default=None, kw_only=True)
+    schema: int | None = field(default=None, kw_only=True)
 
 
 @dataclass(frozen=True)
@@ -98,7 +107,18 @@ class Stream:
     partition: int
 
 
-class SierraError(Exception):
+class _Picklable(Exception):
+    """pickle would call the class with the text of the error, and a process pool hangs if that fails."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _without_init, (type(self), self.args), vars(self)
+
+
+def _without_init(kind: type[Exception], arguments: tuple[Any, ...]) -> Exception:
+    return kind.__new__(kind, *arguments)
+
+
+class SierraError(_Picklable):
     """An error that the server answered, whose `code` is one of its table. Nothing was appended."""
 
     def __init__(self, text: str) -> None:
@@ -131,10 +151,11 @@ class IncompleteHistory(SierraError):
         super().__init__(
             f"INCOMPLETE {what}, so the state would be wrong. If it does not depend on deleted events, {remedy}"
         )
-        self._arguments = what, remedy
 
-    def __reduce__(self) -> tuple[Any, ...]:
-        return type(self), self._arguments
+
+class Unreadable(SierraError):
+    """An event has no case, an unknown schema, or data that does not fit its type. The client raises it, with the code
+    UNREADABLE. A group stores the text of an error, so this has no data of the event: the details are in its cause."""
 
 
 class Closed(SierraError):
@@ -144,7 +165,7 @@ class Closed(SierraError):
         super().__init__("CLOSED the client was closed")
 
 
-class Unknown(Exception):
+class Unknown(_Picklable):
     """The append may have landed. The same events with these `ids` land once, and tell."""
 
     def __init__(self, ids: list[str], why: Exception) -> None:
@@ -184,7 +205,32 @@ def hash_tag(stream: str) -> str:
 
 def named(event: New) -> New:
     """The event with an id, so that it can be sent again."""
-    return replace(event, id=str(event.id or uuid.uuid4()), tags=texts("tags", event.tags))
+    id, tags = str(event.id or uuid.uuid4()), texts("tags", event.tags)
+    return replace(event, id=id, tags=tags, metadata=metadata_of(event), schema=None)
+
+
+def metadata_of(event: New) -> Any:
+    """The metadata to store. It has the schema of the event, unless that is 1."""
+    if event.schema is None or (event.schema == 1 and event.metadata is None):
+        return event.metadata
+    stored = compact(event.metadata) or b"{}"
+    own = value_of(stored)
+    if not isinstance(own, dict):
+        if event.schema == 1:
+            return stored
+        raise SierraError(f"INVALIDARG the metadata of {event.name} must be a JSON object, because it gets the schema")
+    members = [member for key, member in _members(stored.decode()) if key != "schema"]
+    if event.schema != 1:
+        members.append(f'"schema":{event.schema}')
+    return ("{" + ",".join(members) + "}").encode()
+
+
+def _members(text: str) -> Iterator[tuple[str, str]]:
+    """The key and the text of each member of a valid JSON object. To write its values again could change numbers."""
+    end = 0
+    while key := _KEY.search(text, end):
+        _, end = _json.raw_decode(text, key.end())
+        yield json.loads(key[1]), text[key.start() : end]
 
 
 def words(event: New) -> list[Any]:
@@ -197,8 +243,19 @@ def words(event: New) -> list[Any]:
         if isinstance(value, bytes | bytearray | memoryview):
             words += [word, bytes(value)]
         elif value is not None:
-            words += [word, json.dumps(value, allow_nan=False)]
+            words += [word, json_text(value)]
     return words + [word for tag in event.tags for word in ("TAG", tag)]
+
+
+def json_text(value: Any, **form: Any) -> str:
+    return json.dumps(value, allow_nan=False, default=_refuse, **form)
+
+
+def _refuse(value: Any) -> None:
+    remedy = "declare an EventType with a dataclass or a Codec"
+    if isinstance(value, date | Decimal | uuid.UUID):
+        remedy += ", which also reads it back, or store it as a str"
+    raise TypeError(f"Object of type {type(value).__name__} is not JSON serializable: {remedy}")
 
 
 def compact(value: Any) -> bytes | None:
@@ -207,7 +264,7 @@ def compact(value: Any) -> bytes | None:
         return None
     if isinstance(value, bytes | bytearray | memoryview):
         return bytes(value)
-    text = json.dumps(value, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
+    text = json_text(value, ensure_ascii=False, separators=(",", ":"))
     return text.encode(errors="backslashreplace")  # that gives half of a surrogate pair its escape in JSON
 
 
@@ -280,14 +337,26 @@ def seconds(duration: Duration) -> float:
     return duration.total_seconds() if isinstance(duration, timedelta) else duration
 
 
-def milliseconds(time: Time) -> int:
-    try:
+def lacks_zone(time: object) -> bool:
+    """Python takes such a time as local, so one that is meant as UTC would be hours off."""
+    with suppress(ValueError):
         moment = datetime.fromisoformat(time) if isinstance(time, str) else time
-        count = (moment.timestamp() if isinstance(moment, datetime) else moment) * 1000
-        if -0.5 <= count < 1 << 48:  # false of what is no number, too
-            return round(count)
-    except (TypeError, ValueError, OverflowError):
-        pass  # the same is wrong with it
+        return isinstance(moment, datetime) and moment.utcoffset() is None
+    return False
+
+
+def milliseconds(time: Time) -> int:
+    """It cuts, as the server does: to round up would put `since` behind an event of the same millisecond."""
+    with suppress(TypeError, ValueError, OverflowError, OSError):  # the same is wrong with it
+        moment = datetime.fromisoformat(time) if isinstance(time, str) else time
+        if isinstance(moment, datetime):
+            count = (moment.astimezone(UTC) - _EPOCH) // timedelta(milliseconds=1)
+        else:
+            count = round(moment * 1000)
+            if count / 1000 - float(moment) >= 0.5e-6:  # less is an error of floating point
+                count -= 1
+        if 0 <= count < 1 << 48:
+            return count
     expected = "a datetime, its ISO text or seconds since 1970, up to the year 10889"
     raise SierraError(f"INVALIDARG time must be {expected}, got {time!r}")
 
@@ -297,6 +366,8 @@ def _no_number(text: str) -> None:
 
 
 _json = json.JSONDecoder(parse_constant=_no_number)
+scan = json.scanner.make_scanner(_json)  # type: ignore[arg-type]  # what `raw_decode` calls
+_KEY = re.compile(r'("(?:[^"\\]|\\.)*+")\s*:\s*')
 
 
 def value_of(b: bytes) -> Any:
@@ -307,6 +378,10 @@ def value_of(b: bytes) -> Any:
         # `_json.decode` would search for the white space with two regular expressions, which is slower.
         text = b.decode().removeprefix("\ufeff").strip(" \t\n\r")
         value, end = _json.raw_decode(text)
-    except (ValueError, RecursionError):
+    except (json.JSONDecodeError, UnicodeDecodeError):
+        return b
+    except (ValueError, RecursionError):  # the text may only exceed a limit of the module json
+        with suppress(ValueError):
+            return _extreme_json.parse(text)
         return b
     return value if end == len(text) else b

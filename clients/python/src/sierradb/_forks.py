@@ -9,13 +9,13 @@ import threading
 from contextlib import suppress
 from functools import cache
 from typing import Any
-from weakref import WeakSet
+from weakref import WeakKeyDictionary
 
 from ._strict import log
 
 _LONGEST_BATCH = 5  # seconds that a fork waits for a runner
 
-_connections: WeakSet[Any] = WeakSet()  # that read models have borrowed
+_connections: WeakKeyDictionary[Any, int] = WeakKeyDictionary()  # that read models have borrowed, and in which process
 _guards: set["ForkGuard"] = set()
 _paused: dict[int, list["ForkGuard"]] = {}  # by the thread that forks
 
@@ -33,9 +33,20 @@ class ForkGuard:
 
 
 def note_borrowed(connection: Any) -> None:
+    """Notices a fork that has run none of the hooks below, such as that of uWSGI."""
     if hasattr(connection, "fileno"):
         with suppress(TypeError):  # it takes no weak reference
-            _connections.add(connection)
+            if _connections.setdefault(connection, os.getpid()) != os.getpid():
+                _warn_of_sharing(os.getpid())
+
+
+@cache
+def _warn_of_sharing(process: int) -> None:
+    log.warning(
+        "the forked process %d uses a pooled connection of its parent, so requests can get each other's rows; use "
+        "models only after the fork, and start uWSGI with lazy-apps",
+        process,
+    )
 
 
 def _open_sockets() -> list[int]:

@@ -6,7 +6,7 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple, Protocol, runtime_checkable
 
-from ._events import New, compact, cut, quoted, texts, value_of
+from ._events import New, compact, cut, metadata_of, quoted, texts, value_of
 from ._groups import Job
 from ._strict import check_flag
 
@@ -76,11 +76,12 @@ def with_lineage(e: New, lineage: Lineage, tagged: bool) -> New:
     tag = cut("$correlation:" + (_text(own, "$correlationId") or lineage.correlation), TAG_MAX)
     if tagged and tag not in tags and "\0" not in tag:  # the server would refuse every try
         tags += (tag,)
-    return replace(e, metadata=_spliced(metadata, own, lineage) if isinstance(own, dict) else metadata, tags=tags)
+    metadata = _spliced(metadata, own, lineage) if isinstance(own, dict) else metadata
+    return replace(e, metadata=metadata, tags=tags, schema=None)
 
 
 def _metadata(e: New) -> bytes:
-    return compact(e.metadata) or b"{}"
+    return compact(metadata_of(e)) or b"{}"
 
 
 def _parsed(metadata: bytes) -> Any:

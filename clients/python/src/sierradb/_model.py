@@ -25,6 +25,10 @@ from ._selection import partition_key_of
 _PROBES = "read-models:probe"  # a node does not take a connection with such a name for a reader that falls behind
 _LONGEST_POLL = 0.2
 _LAST_LOOK, _ONLY_LOOK = 0.25, 1.0  # seconds that a wait may take beyond its timeout, and with a timeout of 0
+_OWN_POOL = (
+    "wait has got no connection of the model's database in time; if requests wait while they hold all connections of "
+    "its pool, give the model a small pool of its own"
+)
 
 
 @dataclass
@@ -81,7 +85,7 @@ class Model:
 
 
 class Wait:
-    """One call of `wait`. A blocking driver runs in the caller's thread, to which its connection may be bound."""
+    """One call of `wait`. A blocking driver runs in the caller's thread if its connection may be bound to that."""
 
     def __init__(self, model: Model, timeout: float) -> None:
         self._model = model
@@ -89,6 +93,7 @@ class Wait:
         self._deadline = time.monotonic() + min(max(timeout, 0), threading.TIMEOUT_MAX / 2)
         self._limit = self._deadline + (_LAST_LOOK if timeout > 0 else _ONLY_LOOK)
         self._backlog = Backlog(self._ask, model.projection.filter, model.projection.selects)
+        self._is_borrowing = False
 
     async def run(self, stream: str | None, key: Key) -> None:
         if stream is None and key is not None:
@@ -107,7 +112,7 @@ class Wait:
     async def _poll(self, stream: str | None, key: Key) -> None:
         if stream is not None and await self._exists(stream, key):
             self._backlog.partitions = ",".join([partition_key_of(stream, key)] * 2)  # a list gets positions
-            await self._backlog.measure(await self._model.checkpoint.position())
+            await self._backlog.measure(await self._position())
         else:
             await self._measure_shared()
         pause = 0.002
@@ -116,7 +121,7 @@ class Wait:
             if left <= 0:
                 raise self._behind()
             await self._model.client.sleep(min(pause, left))
-            at = await self._model.checkpoint.position()
+            at = await self._position()
             if self._backlog.is_reached_by(at):
                 return
             # With exact ends, only a long wait asks a node again: the events may be deleted.
@@ -145,7 +150,7 @@ class Wait:
             self._backlog = replace(shared, ask=self._ask)
             return
         try:
-            await self._backlog.measure(await self._model.checkpoint.position())
+            await self._backlog.measure(await self._position())
             own.result = replace(self._backlog)
         finally:
             own.over.set_result(None)
@@ -158,8 +163,31 @@ class Wait:
             concurrent.futures.wait([probe.over], left)
         return probe.result
 
+    async def _position(self) -> str:
+        """An empty pool must not hold the caller beyond its timeout, since the runner may need its connection."""
+        checkpoint = self._model.checkpoint
+        self._is_borrowing = True
+        reading = checkpoint.position(self._note_borrowed)
+        try:
+            if self._awaits or not checkpoint.serves_any_thread:
+                return await reading
+            reply = _in_thread(reading)
+            if concurrent.futures.wait([reply], self._look_time()).done:
+                return str(reply.result())
+        except Exception as e:
+            if self._is_borrowing and self._time_left() < 0:
+                e.add_note(_OWN_POOL)
+            raise
+        raise self._behind()
+
+    def _note_borrowed(self) -> None:
+        self._is_borrowing = False
+
+    def _look_time(self) -> float:
+        return max(self._time_left(), _LAST_LOOK)  # a blocking driver may have used up the time
+
     async def _ask(self, words: list[Any], packed: tuple[str, ...]) -> Any:
-        left = max(self._time_left(), _LAST_LOOK)  # a blocking driver may have used up the time
+        left = self._look_time()
         asking = self._model.probe(words, packed, patience=1.2 * left)  # so that BEHIND comes first
         if self._awaits:
             return await asking
@@ -176,6 +204,8 @@ class Wait:
         if self._backlog.first:
             cause = self._model.failure or "check that an instance runs, and read its log"
             state = f"still lacks {described(self._backlog.first)}: {cause}"
+        if self._is_borrowing:
+            state += f"; {_OWN_POOL}"
         return SierraError(f"BEHIND the read model {self._model.name} {state}")
 
 

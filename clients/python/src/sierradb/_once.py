@@ -12,7 +12,18 @@ from ._aggregate import Aggregate
 from ._cache import Cache
 from ._cause import Cause
 from ._core import Asked, Commands
-from ._events import Appended, Event, IncompleteHistory, Key, New, SierraError, compact, listed
+from ._events import (
+    Appended,
+    Event,
+    IncompleteHistory,
+    Key,
+    New,
+    SierraError,
+    Unreadable,
+    WrongVersion,
+    compact,
+    listed,
+)
 from ._lineage import Correlating, names_other_cause, request_hash_in, with_lineage
 from ._query import Query, has_prefix_of
 from ._selection import partition_key_of
@@ -103,9 +114,11 @@ class View(Generic[Committed, Decided, Returned]):
     def with_content(self, content: str | bytes) -> Self:
         """The same transaction for a request with some content, such as its path and its body. A call then fails with
         IDCONFLICT if the id was used with other content, or for another stream or key. It stores a hash in the
-        metadata, and first looks for that in all partitions."""
+        metadata, and first looks for that in all partitions. That hash outlives `forget`, so pass an HMAC of content
+        that has personal data."""
         if not isinstance(content, str | bytes):
             raise TypeError(f"content is a {type(content).__name__}, expected a text or bytes that each try repeats")
+        _reuse.check_text(self._commands.strictness, content)
         raw = content.encode() if isinstance(content, str) else content
         return type(self)(self._commands, self._options, self._run, self._cause, self._step, raw)
 
@@ -272,7 +285,7 @@ def _decide_once(call: Call, deciding: Asked, is_stored: Asked) -> Asked:
     except SierraError as e:
         if _difference(e) in ("metadata", "content"):
             return Handled(None)
-        if e.code != "IDCONFLICT" and not isinstance(e, IncompleteHistory):
+        if e.code != "IDCONFLICT" and not isinstance(e, IncompleteHistory | Unreadable | WrongVersion):
             raise
         error = e
     call.keeps_step = True

@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Self
 
 from ._cause import as_cause, running
-from ._events import New, SierraError, Time, milliseconds
+from ._events import New, SierraError, Time, lacks_zone, milliseconds
 from ._groups import Job
 from ._lineage import Tracing
 from ._strict import Strictness
@@ -27,7 +27,7 @@ class Later(Exception):
 
     def __init__(self, when: Time | timedelta) -> None:
         super().__init__(when)
-        if _lacks_zone(when):
+        if lacks_zone(when):
             raise ValueError(
                 f"Later needs a time zone, which {when!r} lacks: use datetime.now(UTC) in place of utcnow() or now(), "
                 "or pass a timedelta such as timedelta(seconds=30)"
@@ -42,14 +42,6 @@ class Later(Exception):
 
     def __str__(self) -> str:
         return f"the handler waits until {datetime.fromtimestamp(self.time, UTC).isoformat(timespec='milliseconds')}"
-
-
-def _lacks_zone(when: object) -> bool:
-    """Python takes such a time as local, so one that is meant as UTC would be hours off."""
-    with suppress(ValueError):
-        moment = datetime.fromisoformat(when) if isinstance(when, str) else when
-        return isinstance(moment, datetime) and moment.utcoffset() is None
-    return False
 
 
 class Handling:

@@ -9,10 +9,12 @@ from ._strict import Strictness
 
 SINCE = "time "  # before the milliseconds
 _APPENDED = 2  # the first byte of the position of an append; 1 is that of a reader
+_without_client = Strictness(False)  # so that each process warns once
 
 
 def since(time: Time) -> str:
     """The position before the events that were stored at a time or later. It goes by their `time`."""
+    _without_client.check_zone(time, None)
     return f"{SINCE}{milliseconds(time)}"
 
 

@@ -40,22 +40,25 @@ class Projection:
             raise TypeError("a read model takes either apply or apply_batch")
         for name, handler in ("apply", apply), ("apply_batch", apply_batch), ("on_forgotten", on_forgotten):
             refuse_deferred(name, handler, awaits=awaits)
-        self._query = query
+        self.query = query
         self._apply, self._apply_batch, self._on_forgotten = apply, apply_batch, on_forgotten
         self.handler = apply or apply_batch
         self._erased = erased
         self.awaits = awaits
         self._snapshots = any(prefix.startswith(_SNAPSHOTS) for prefix in query.prefixes)
-        # A checkpoint is valid with one filter only, so the filter has the notice even before a handler wants it.
-        notices = QueryItem([FORGOTTEN, ERASED] if erased else [FORGOTTEN])
-        self.filter = filter_of(Query([*query.items, notices], query.prefixes) if query.items else query)
+        self.filter = self.filter_for(query)
+
+    def filter_for(self, query: Query) -> list[str]:
+        """A checkpoint is valid with one filter only, so the filter has the notice even before a handler wants it."""
+        notices = QueryItem([FORGOTTEN, ERASED] if self._erased else [FORGOTTEN])
+        return filter_of(Query([*query.items, notices], query.prefixes) if query.items else query)
 
     def selects(self, e: Event) -> bool:
         """Whether a handler gets an event that has passed the filter."""
         if e.name not in _SPECIAL:
             return True
         if e.name == FORGOTTEN:
-            return self._on_forgotten is not None or matches(self._query, New(e.stream, e.name, tags=e.tags))
+            return self._on_forgotten is not None or matches(self.query, New(e.stream, e.name, tags=e.tags))
         return (self._snapshots or not e.stream.startswith(_SNAPSHOTS)) and (self._erased or e.name != ERASED)
 
     def calls(self, events: list[Event], strictness: Strictness) -> Iterable[tuple[Any, Iterable[Any]]]:

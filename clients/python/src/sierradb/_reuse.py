@@ -1,6 +1,7 @@
 """Notices that the id of a request is used for another request. These are generators like those of `_core`."""
 
 import hashlib
+import re
 
 from ._core import Asking, Commands
 from ._events import SierraError
@@ -8,6 +9,14 @@ from ._lineage import request_hash_in
 from ._strict import Strictness
 
 RECENT = 1000  # requests that a client remembers at most
+# What Python, Django and Flask print for an object in place of its content.
+_PRINTED = re.compile(r"<(bound method |coroutine object |(WSGI|ASGI)?Request[: ])| object at 0x[0-9a-fA-F]+>")
+
+
+def check_text(strictness: Strictness, content: str | bytes) -> None:
+    if isinstance(content, str) and _PRINTED.search(content):
+        cause = "with_content has got the printed form of an object, which can't tell two requests apart"
+        strictness.doubt(f"{cause}; pass the bytes of the body, or their HMAC")
 
 
 def hash_of(id: str, target: str, content: bytes | None) -> str:

@@ -8,8 +8,9 @@ import time
 from ._backlog import Backlog, page_of
 from ._checkpoints import RunCheckpoint
 from ._connections import Connections
-from ._core import PAGE
+from ._core import PAGE, is_outage
 from ._events import Closed, Event, SierraError
+from ._filter_change import explain_change
 from ._forks import ForkGuard
 from ._model import Model, described
 from ._pages import PACKED_WITH_POSITIONS
@@ -20,6 +21,7 @@ from ._strict import log
 _BLOCK = 1000  # milliseconds; less than a standby waits, since a read that skips events moves the checkpoint only then
 _LOOK_EVERY, _LOOKS = 0.5, 3  # a standby takes over once the checkpoint has stood still for so many looks
 _TRIES_UNTIL_END = 3
+_REMIND_EVERY = 30  # tries, which take a minute
 _FINAL = {"WRONGPOS", "INCONSISTENT", "INVALIDARG", "SYNTAX", "NOPERM", "NOAUTH", "WRONGPASS"}
 
 
@@ -34,6 +36,7 @@ class Runner:
         self._until_end = until_end
         self._at = ""  # the checkpoint, as this instance has last seen it
         self._failures = 0  # since the last progress
+        self._logged: set[str] = set()  # the kinds of those failures
         self.stopping = False
 
     async def run(self) -> None:
@@ -123,6 +126,7 @@ class Runner:
             if won:
                 self._log_beginning(to)
             self._at, self._failures, self._model.failure = to, 0, None
+            self._logged.clear()
             return won
         return await self._commit(events[:cut], events[cut - 1].position) and await self._commit(events[cut:], to)
 
@@ -153,7 +157,8 @@ class Runner:
     async def _back_off(self, error: Exception) -> None:
         if isinstance(error, Closed):
             return
-        is_news = str(error) != str(self._model.failure) or self._failures % 30 == 0
+        if isinstance(error, SierraError) and error.code == "INVALIDARG":
+            error = await explain_change(self._model, self._at, error)
         self._model.failure = error
         self._failures += 1
         if self._failures == _TRIES_UNTIL_END:  # a model that stays stuck completes no batch
@@ -161,9 +166,24 @@ class Runner:
         is_final = isinstance(error, SierraError) and error.code in _FINAL
         if is_final or (self._until_end and self._failures == _TRIES_UNTIL_END):
             raise error
-        if is_news:
-            log.warning("the read model %s will try again: %s", self._model.name, error, exc_info=error.__cause__)
+        self._log_failure(error)
         await self._pause(min(0.05 * 2 ** min(self._failures, 6), 2))
+
+    def _log_failure(self, error: Exception) -> None:
+        """Logs each kind of failure once. Only that of a handler gets a traceback, and an outage gets no reminders."""
+        kind = type(error).__name__
+        is_stuck = False
+        if is_outage(error):
+            kind = "outage"
+        elif isinstance(error, SierraError):
+            is_stuck = error.code == "STUCK"
+            kind = str(error).partition("): ")[0]  # the text of the handler's error may differ in each try
+        text = "the read model %s will try again: %s"
+        if kind not in self._logged:
+            log.warning(text, self._model.name, _one_line(error), exc_info=error.__cause__ if is_stuck else None)
+        elif kind != "outage" and isinstance(error, SierraError) and self._failures % _REMIND_EVERY == 0:
+            log.warning(text, self._model.name, _one_line(error))
+        self._logged.add(kind)
 
     async def _pause(self, seconds: float) -> None:
         deadline = time.monotonic() + seconds
@@ -172,6 +192,14 @@ class Runner:
 
     def _has_ended(self) -> bool:
         return self.stopping or self._client.commands.closed
+
+
+def _one_line(error: Exception) -> str:
+    """The text of an error. One of a pool or a framework is followed by that of the database, if it wraps that."""
+    text = str(error) or type(error).__name__
+    if not isinstance(error, SierraError) and error.__cause__ and str(error.__cause__) not in text:
+        text += f": {error.__cause__}"
+    return " ".join(text.split())
 
 
 def _start_of_transaction(events: list[Event], i: int) -> int:

@@ -13,6 +13,7 @@ from concurrent.futures import Future
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from typing import Any
 
+from ._cancellation import keeping_cancellation
 from ._events import SierraError
 from ._forks import note_borrowed
 
@@ -35,11 +36,23 @@ def check_connect(connect: Any) -> None:
         raise TypeError("getconn would empty its pool: pass a context manager that also calls putconn")
 
 
+def serves_any_thread(connect: Any) -> bool:
+    """Whether `connect` is known to borrow from a pool that binds no connection to a thread: that of psycopg, or the
+    QueuePool of SQLAlchemy through an engine or a sessionmaker."""
+    owner = getattr(connect, "__self__", connect)
+    if hasattr(owner, "getconn") and hasattr(owner, "get_stats"):
+        return True
+    engine = owner.kw.get("bind") if hasattr(owner, "class_") and hasattr(owner, "kw") else owner
+    return hasattr(engine, "raw_connection") and hasattr(getattr(engine, "pool", None), "checkedout")
+
+
 @asynccontextmanager
 async def borrow(connect: Callable[[], Any], awaits: bool) -> AsyncIterator["Session"]:
     """Rolls back what the block has not committed, before a pool can commit it. A transaction that was open before
     stays as it is, unless the block calls `take_over`."""
     async with AsyncExitStack() as stack:
+        if awaits:
+            stack.enter_context(keeping_cancellation())
         connection, is_lent = await _enter(connect(), awaits, stack)
         kind = _kind_of(connection)
         if kind is None:

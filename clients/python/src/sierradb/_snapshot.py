@@ -1,32 +1,20 @@
 """The snapshots of aggregates. clients/cases/README.md specifies their bytes, which all clients share."""
 
-import json
 from typing import Any, NamedTuple
 
 import redis
 
+from ._codec import Codec
 from ._core import Asked, Asking, Commands
-from ._events import (
-    Closed,
-    Event,
-    Key,
-    New,
-    SierraError,
-    Unknown,
-    WrongVersion,
-    compact,
-    event,
-    keyed,
-    named,
-    quoted,
-    words,
-)
+from ._events import Closed, Event, Key, New, SierraError, Unknown, WrongVersion, event, keyed, named, quoted, words
 from ._forget import Trimmed, trim
 from ._history import Anchor
 from ._notice import append_notice
 from ._selection import partition_key_of
 from ._snapshot_expiry import check_new_snapshot, snapshots_of
+from ._snapshot_state import check_unshared, payload_of, state_of
 
+STREAM_MAX = 255  # bytes of a stream id
 NAME = "Snapshot"
 RECENT = 4  # among so many snapshots a load looks for its revision, since two take turns during a deployment
 # The user lacks the right, the id of the stream is too long, or the snapshot is corrupt.
@@ -41,7 +29,8 @@ class Snapshot(NamedTuple):
 class Snapshots:
     """The snapshots of one stream, for one load. They only save time, so a failure is no error."""
 
-    def __init__(self, commands: Commands, stream: str, key: Key, revision: str) -> None:
+    def __init__(self, commands: Commands, stream: str, key: Key, revision: str, codec: Codec[Any] | None) -> None:
+        self._codec = codec
         self._commands = commands
         self._source = stream
         self._revision = revision
@@ -92,8 +81,8 @@ class Snapshots:
             f'"version":{snapshot.last.version},"id":"{snapshot.last.id}"}}'
         )
         try:
-            payload = payload_of(snapshot.state, "state")
-            _check_unshared(snapshot.state)
+            payload = payload_of(snapshot.state, "state", self._codec)
+            check_unshared(snapshot.state)
             new = named(New(self._stream, NAME, payload, self._version, metadata.encode()))
             yield from self._commands.ask(["EAPPEND", *words(new), *self._key], [new])
         except (WrongVersion, Closed):
@@ -116,56 +105,29 @@ class Snapshots:
         version, id = fields.get("version"), fields.get("id")
         if type(version) is not int or not 0 <= version < 1 << 53 or not isinstance(id, str):
             return None
-        return Snapshot(e.data, Anchor(version, id)) if e.payload and not isinstance(e.data, bytes) else None
+        if not e.payload or isinstance(e.data, bytes):
+            return None
+        try:
+            return Snapshot(state_of(e.data, self._codec) if self._codec else e.data, Anchor(version, id))
+        except Exception as error:
+            remedy = f"change the revision whenever the state changes: {type(error).__name__}"
+            self._warn("a snapshot does not fit the snapshot_codec, so the whole stream is read", remedy)
+            return None
 
-    def _warn(self, cause: str, error: Exception) -> None:
+    def _warn(self, cause: str, error: Exception | str) -> None:
         self._commands.strictness.doubt(f'{cause}; "{self._stream}": {error}')
+
+
+def can_have_snapshots(stream: str) -> bool:
+    return len(snapshots_of(stream).encode()) <= STREAM_MAX
 
 
 def erase_snapshots(commands: Commands, stream: str, *, partition_key: Key) -> Asking[Trimmed]:
     # This deletes nothing, but fails for a wrong stream or key, which would leave the real snapshots.
-    yield from trim(commands, stream, before=0, partition_key=partition_key)
+    checked = yield from trim(commands, stream, before=0, partition_key=partition_key)
+    if not can_have_snapshots(stream):
+        return Trimmed(0, 0, checked.position)
     key = partition_key_of(stream, partition_key)
     snapshots = snapshots_of(stream)
     yield from append_notice(commands, snapshots, "Reset", key)
     return (yield from trim(commands, snapshots, keep=0, partition_key=key, erase=True))
-
-
-def payload_of(state: Any, what: str) -> bytes:
-    """The JSON of a state. It raises TypeError if the state would not come back as it is."""
-    try:
-        payload = compact(state) or b"null"
-        if _is_copy(state, json.loads(payload)):
-            return payload
-    except (TypeError, ValueError, RecursionError):
-        pass  # the same is wrong with it
-    raise TypeError(
-        f"{what} does not come back from JSON as it is: with snapshots, a state consists of dict with str keys, list, "
-        "str, int, float, bool and None, and has no subclass of them"
-    )
-
-
-def _check_unshared(state: Any) -> None:
-    seen = set()
-    parts = [state]
-    while parts:
-        part = parts.pop()
-        if not isinstance(part, dict | list):
-            continue
-        if id(part) in seen:
-            raise TypeError(
-                "the state holds one object twice, and JSON would make two of it: keep an id or a copy in the second "
-                "place, and change the revision"
-            )
-        seen.add(id(part))
-        parts.extend(part.values() if isinstance(part, dict) else part)
-
-
-def _is_copy(state: Any, copy: Any) -> bool:
-    if type(state) is not type(copy):
-        return False
-    if isinstance(state, dict):
-        return _is_copy(list(state), list(copy)) and _is_copy(list(state.values()), list(copy.values()))
-    if isinstance(state, list):
-        return len(state) == len(copy) and all(map(_is_copy, state, copy))
-    return bool(state == copy)

@@ -5,7 +5,6 @@ import hashlib
 import os
 import socket
 from collections.abc import Iterable
-from typing import Any
 from urllib.parse import urlsplit
 
 import redis
@@ -53,28 +52,3 @@ class Host:
     def leave(self, ip: str) -> None:
         if self._current[0] == ip:
             self._current = ip, -1
-
-
-class Connection(redis.Connection):
-    """Connects to a chosen IP address. TLS still checks the certificate against the name."""
-
-    ip = ""
-
-    def _connect(self) -> Any:
-        name: str = self.host
-        self.host: str = self.ip or name
-        try:
-            return super()._connect()  # type: ignore[no-untyped-call, unused-ignore]
-        finally:
-            self.host = name
-
-
-class SecureConnection(redis.SSLConnection, Connection):
-    pass
-
-
-def node(url: str, options: dict[str, Any]) -> redis.Redis:
-    """A blocking client of redis-py with such connections."""
-    client: redis.Redis = redis.Redis.from_url(url, **options)
-    client.connection_pool.connection_class = SecureConnection if url.startswith("rediss:") else Connection
-    return client

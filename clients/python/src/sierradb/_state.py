@@ -26,24 +26,24 @@ def maker_of(initial: State | type[State]) -> Callable[[], State]:
 
 def watch(state: object, fault: str) -> Callable[[], None]:
     """Returns a function that raises a TypeError with the text `fault` if the state has changed since this call."""
-    before = _content(state, ())
+    before = content_of(state)
 
     def check() -> None:
-        if _content(state, ()) != before:
+        if content_of(state) != before:
             raise TypeError(fault)
 
     return check
 
 
-def _content(value: Any, path: tuple[int, ...]) -> Any:
+def content_of(value: Any, path: tuple[int, ...] = ()) -> Any:
     """What a value holds now. A copy would not do, because many objects are equal only to themselves."""
     if id(value) in path:
         return None
     path += (id(value),)
     if isinstance(value, dict):
-        return [(repr(key), _content(part, path)) for key, part in value.items()]
+        return [(repr(key), content_of(part, path)) for key, part in value.items()]
     if isinstance(value, list | tuple | set | deque):
-        return [_content(part, path) for part in value]
+        return [content_of(part, path) for part in value]
     kind = type(value)
     if kind.__module__.partition(".")[0] in sys.stdlib_module_names:
         return repr(value)
@@ -54,5 +54,5 @@ def _content(value: Any, path: tuple[int, ...]) -> Any:
             declared, list | dict | set | MemberDescriptorType
         )
         if is_stored and not name.startswith("__") and not isinstance(declared, cached_property):
-            parts[name] = _content(getattr(value, name, None), path)
+            parts[name] = content_of(getattr(value, name, None), path)
     return parts or repr(value)

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 from weakref import WeakSet
 
-from ._events import SierraError, hash_tag
+from ._events import SierraError, hash_tag, lacks_zone
 
 VERDICT = "INVALIDARG STRICT: "  # then a cause without user data, a semicolon, and the remedy
 _DAY = 86400  # seconds
@@ -22,6 +22,7 @@ class Strictness:
         self._strict = bool(check_flag("strict", strict))
         self._warned: dict[str, object] = {}  # by cause
         self.requests: dict[str, str] = {}  # the stream or key of recent requests, by the id of their first event
+        self.revisions: dict[tuple[str, str], int] = {}  # the aggregates of recent loads, by stream and revision
         self.snapshot_kinds: set[tuple[str, str]] = set()  # those that were compared with the retention policies
         self.older: WeakSet[Any] = WeakSet()  # the connections to nodes that don't know UNLESS STRICT
 
@@ -77,9 +78,16 @@ class Strictness:
 
     def check_time(self, time: object, strict: bool | None) -> None:
         """Takes the time of an event. Tests count their times from 0, so the first day of 1970 is no mistake."""
+        self.check_zone(time, strict)
         if isinstance(time, int | float) and _DAY <= time < 365 * _DAY:
             remedy = f"in place of {time}, give a datetime or its ISO text, such as '2026-01-01'"
             self.suspect(f"the time of an event is in 1970, because a number counts seconds; {remedy}", strict)
+
+    def check_zone(self, time: object, strict: bool | None) -> None:
+        """Refuses nothing, because the time may really be local."""
+        if time is not None and lacks_zone(time):
+            remedy = "give it one, as in datetime.now(UTC), time.replace(tzinfo=UTC) or '2026-03-01T14:30:00Z'"
+            self.doubt(f"a time without a zone is taken as local, so one in UTC is hours off; {remedy}", strict)
 
     def check_scope(self, key: str, prefixes: Sequence[str], strict: bool | None) -> None:
         """A search finds nothing under a prefix that does not go with its key."""

@@ -15,7 +15,7 @@ from typing import Any
 
 import redis
 
-from ._core import Asked, Commands, Give, Send, Steps, is_full, needs_upgrade
+from ._core import Asked, Commands, Give, Send, Steps, is_full, is_outage, needs_upgrade
 from ._events import Closed, Duration, SierraError, Unknown, cut, seconds
 from ._groups import Job, Lease, job, state_of
 from ._lineage import Tracing
@@ -176,7 +176,10 @@ class Worker:
             elif error is not None:
                 failed = job(e)
                 text = "event %s of group %s has failed in try %d"
-                log.warning(text, failed.id, self._group, failed.tries, exc_info=error)
+                if is_outage(error):
+                    log.warning(text + ": %s", failed.id, self._group, failed.tries, _reason(error))
+                else:
+                    log.warning(text, failed.id, self._group, failed.tries, exc_info=error)
                 yield from self._fail(failed, self._failure(failed, error), error)
             elif time.monotonic() - b.acked >= ACK_EVERY:
                 yield from self._ack(b)

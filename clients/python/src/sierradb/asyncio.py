@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import inspect
 import uuid
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable, Sequence
 from datetime import timedelta
 from functools import cached_property
 from typing import Any, Self, overload
@@ -29,11 +29,13 @@ from . import (
     _model,
     _retention,
     _snapshot,
+    _sockets,
     _worker,
 )
 from ._aggregate import Aggregate, Loaded
 from ._cache import Cache
 from ._callbacks import refuse_deferred, refuse_unfinished
+from ._cancellation import keeping_cancellation
 from ._cause import cause_of
 from ._checkpoints import Checkpoint
 from ._cluster import Cluster
@@ -495,7 +497,7 @@ class SierraDB:
                 beside = beside or asyncio.create_task(keep_alive())  # only now the worker knows how often it has to
                 result, error = None, None
                 try:
-                    with self._commands.in_handler(), worker.handling(job) as handling:
+                    with keeping_cancellation(), self._commands.in_handler(), worker.handling(job) as handling:
                         returned = handle(job)
                         result = await returned if inspect.isawaitable(returned) else returned
                         handling.take(result)
@@ -621,7 +623,7 @@ class SierraDB:
 
         def open_nodes(greet: Greet) -> list[redis.asyncio.Redis]:
             more = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": greet}
-            return [_node(url, options | more) for url in urls]
+            return [_sockets.async_node(url, options | more) for url in urls]
 
         return Connections(self._commands, open_nodes)
 
@@ -706,32 +708,6 @@ def _copy_docstrings() -> None:
 
 
 _copy_docstrings()
-
-
-def _node(url: str, options: dict[str, Any]) -> redis.asyncio.Redis:
-    node: redis.asyncio.Redis = redis.asyncio.Redis.from_url(url, **options)
-    node.connection_pool.connection_class = _SecureConnection if url.startswith("rediss:") else _Connection
-    return node
-
-
-class _Connection(redis.asyncio.Connection):
-    """Tries the addresses of a host name side by side. By default, one that is silent uses up the time for all."""
-
-    ip = ""  # the one to connect to, if the client has chosen
-
-    def _connection_arguments(self) -> Mapping[str, Any]:
-        arguments = dict(super()._connection_arguments())
-        if isinstance(asyncio.get_running_loop(), asyncio.BaseEventLoop):  # uvloop does not take the argument
-            arguments["happy_eyeballs_delay"] = 0.25
-        if self.ip:
-            arguments["host"] = self.ip
-            if isinstance(self, redis.asyncio.SSLConnection):
-                arguments["server_hostname"] = self.host
-        return arguments
-
-
-class _SecureConnection(redis.asyncio.SSLConnection, _Connection):
-    pass
 
 
 async def _comes(event: asyncio.Event, seconds: float) -> bool:

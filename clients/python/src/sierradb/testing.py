@@ -1,4 +1,5 @@
-"""A real server for tests. With pytest, ask for the fixture `sierradb_client` instead."""
+"""Events for the tests of decisions, and a real server for other tests. With pytest, the fixture `sierradb_client`
+has such a server."""
 
 import contextlib
 import importlib.metadata
@@ -8,14 +9,44 @@ import subprocess
 import sys
 import tempfile
 import threading
+import uuid
+from collections import Counter
 from typing import Any, Self
 
-from . import SierraDB
+from . import Event, New, SierraDB
 from . import asyncio as _asyncio
+from ._events import compact, metadata_of, milliseconds, texts, value_of
 
-__all__ = ["TemporaryServer"]
+__all__ = ["TemporaryServer", "given"]
 
 _PATIENCE = 60  # seconds for the server to start or to stop
+
+
+def given(*events: New) -> list[Event]:
+    """New events as a reader would get them, without a server: `reduce(evolve, given(...), initial)` is the state for
+    a decision. The versions of each stream count from 0. An event without a `time` gets 0."""
+    lengths: Counter[str] = Counter()
+    stored = []
+    for sequence, new in enumerate(events):
+        if not isinstance(new, New):
+            raise TypeError(f"given takes each event as an argument of its own, got a {type(new).__name__}")
+        metadata = compact(metadata_of(new)) or b""
+        e = Event(
+            id=str(new.id or uuid.UUID(int=sequence, version=4)),
+            stream=new.stream,
+            name=new.name,
+            version=lengths[new.stream],
+            time=milliseconds(new.time or 0) / 1000,
+            payload=compact(new.data) or b"",
+            metadata=value_of(metadata),
+            partition=0,
+            sequence=sequence,
+            raw_metadata=metadata,
+            tags=texts("tags", new.tags),
+        )
+        stored.append(e)
+        lengths[new.stream] += 1
+    return stored
 
 
 class TemporaryServer:

@@ -1,0 +1,29 @@
+"""Keeps the clean-up of a handler or a driver from hiding that its task is canceled."""
+
+import asyncio
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from ._strict import log
+
+
+@contextmanager
+def keeping_cancellation() -> Iterator[None]:
+    """Raises the cancellation of the current task again if another error has taken its place. The count of the task
+    alone proves nothing: before Python 3.13, a TaskGroup whose child fails leaves it raised."""
+    task = asyncio.current_task()
+    before = task.cancelling() if task else 0
+    try:
+        yield
+    except Exception as error:
+        cancellation = _cancellation_behind(error) if task and task.cancelling() > before else None
+        if cancellation is None:
+            raise
+        log.warning("the clean-up of a canceled task has failed", exc_info=error)
+        raise asyncio.CancelledError(*cancellation.args) from error
+
+
+def _cancellation_behind(error: BaseException | None) -> asyncio.CancelledError | None:
+    while error is not None and not isinstance(error, asyncio.CancelledError):
+        error = error.__context__
+    return error

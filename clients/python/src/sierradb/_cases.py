@@ -1,0 +1,148 @@
+"""Handlers by event type. They become the callbacks and the filters that the calls of the clients take."""
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any, Generic, TypedDict, TypeVar
+
+from ._callbacks import refuse_deferred
+from ._codec import Data
+from ._event_types import EventType, Typed, unreadable
+from ._events import Event, event_with
+from ._forget import ERASED, FORGOTTEN
+from ._groups import Job
+from ._query import Query, QueryItem
+from ._state import State
+
+Context = TypeVar("Context", contravariant=True)  # the state, the job or the connection
+Result = TypeVar("Result", covariant=True)
+
+
+@dataclass(frozen=True)
+class Case(Generic[Context, Result]):
+    """What a reader does with some event types. Get it from `on` or `ignore`."""
+
+    types: Sequence[EventType[Any]]
+    handle: Callable[[Context, Typed[Any]], Result] | None
+
+
+def on(event_type: EventType[Data], handle: Callable[[Context, Typed[Data]], Result]) -> Case[Context, Result]:
+    """Calls `handle` for the events of a type, with the state, the job or the connection, and with the event."""
+    refuse_deferred("the handler of a case", False if handle is None else handle, awaits=True)
+    return Case(_checked([event_type]), handle)
+
+
+def ignore(*event_types: EventType[Any]) -> Case[Any, Any]:
+    """Skips the events of some types, without reading their data."""
+    return Case(_checked(event_types), None)
+
+
+def _checked(event_types: Sequence[EventType[Any]]) -> Sequence[EventType[Any]]:
+    for given in event_types:
+        if not isinstance(given, EventType):
+            raise TypeError(f'a case takes an event type, such as EventType("Paid", Payment): got {given!r}')
+    return event_types
+
+
+class Cases:
+    """The cases of one reader. It fails on what it does not understand, and skips only what has no content."""
+
+    def __init__(self, cases: Sequence[Case[Any, Any]]) -> None:
+        self._handlers: dict[str, tuple[Callable[[Event], Any], Callable[[Any, Any], Any]]] = {}
+        self._declared: set[str] = set()
+        for case in cases:
+            if not isinstance(case, Case):
+                raise TypeError(f"expected the results of on and ignore, got a {type(case).__name__}")
+            for event_type in case.types:
+                if event_type.name in self._declared:
+                    raise TypeError(f"the event type {event_type.name} has two cases: keep one of them")
+                self._declared.add(event_type.name)
+                if case.handle is not None:
+                    self._handlers[event_type.name] = event_type.read, case.handle
+
+    @property
+    def names(self) -> list[str]:
+        """The sorted names of the types that have a handler, for a filter."""
+        return sorted(self._handlers)
+
+    def _run(self, context: Any, e: Event, is_own: bool = False) -> Any:
+        """If the event `is_own`, nobody else sees it, so it becomes the typed event without a copy."""
+        found = self._handlers.get(e.name)
+        if found is None:
+            if e.name in self._declared or e.name in (ERASED, FORGOTTEN):
+                return self._skip(context)
+            raise unreadable(e, "has no case: add one with on, or with ignore")
+        read, handle = found
+        data = read(e)
+        typed = e if is_own else event_with(e.__dict__.copy())
+        typed.__dict__["data"] = data
+        object.__setattr__(typed, "__class__", Typed)
+        return handle(context, typed)
+
+    def _skip(self, context: Any) -> Any:
+        return _SKIPPED
+
+
+class Evolver(Cases, Generic[State]):
+    """The `evolve` of an `Aggregate` or a `Cache`, or for `functools.reduce` over the events of a decision. Each
+    handler returns the next state. An event without a case raises `Unreadable`, unless it is erased or a notice."""
+
+    def __init__(self, *cases: Case[State, State]) -> None:
+        super().__init__(cases)
+        for case in cases:
+            refuse_deferred("a handler of an Evolver", case.handle)
+
+    def _skip(self, context: Any) -> Any:
+        return context
+
+    def __call__(self, state: State, e: Event) -> State:
+        evolved: State = self._run(state, e)
+        return evolved
+
+
+class Worker(Cases):
+    """A handler for `work` of either client. Create its group with `events=worker.names`. An event without a case
+    fails with `Unreadable`, unless it is erased or a notice."""
+
+    def __init__(self, *cases: Case[Job, object]) -> None:
+        super().__init__(cases)
+
+    def __call__(self, job: Job) -> Any:
+        return self._run(job, job)
+
+
+class _Skipped:
+    """A result for both clients: the one for asyncio awaits it, and the blocking one would refuse a coroutine."""
+
+    def __await__(self) -> Iterator[None]:
+        return iter(())
+
+
+_SKIPPED = _Skipped()
+
+
+class ProjectionArguments(TypedDict):
+    query: Query
+    apply: Callable[[Any, Event], Any]
+    on_forgotten: Callable[[Any, Event], Any]
+
+
+def projection(prefixes: Sequence[str], *cases: Case[Any, object]) -> ProjectionArguments:
+    """The arguments of a read model for the streams with some prefixes, or for all if there are none:
+    `db.read_model(name, connect, **projection(...))`. A loop over `follow` uses its "query" and its "apply". One of the
+    cases must be for `Forgotten`, because the filter would otherwise hide that personal data has to go."""
+    if isinstance(prefixes, Case):
+        raise TypeError('projection takes the prefixes of its streams first, as in ["order-"], or [] for all streams')
+    table = Cases(cases)
+    if FORGOTTEN not in table._declared:
+        raise TypeError(
+            "a projection must say what becomes of a forgotten stream: add on(Forgotten, remove), or ignore(Forgotten) "
+            "if its tables have no personal data"
+        )
+
+    def apply(connection: Any, e: Event) -> Any:
+        return table._run(connection, e)
+
+    # The runner adds the same item for the notice, so this is the filter of a model with these names in any client.
+    names = [name for name in table.names if name != FORGOTTEN]
+    query = Query([*([QueryItem(names)] if names else []), QueryItem([FORGOTTEN])], prefixes)
+    return {"query": query, "apply": apply, "on_forgotten": apply}

@@ -1,0 +1,141 @@
+"""The connections of redis-py, for a chosen IP address, and with a timeout that counts only silence.
+
+redis-py gives each write one timeout, and with asyncio each reply, too. On a slow link, that ends a healthy transfer.
+"""
+
+import asyncio
+import socket
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from typing import Any
+
+import redis
+import redis.asyncio
+
+PIECE = 16384  # bytes that a node must take within one timeout
+
+
+def _pieces(command: Iterable[Any]) -> Iterator[Any]:
+    for part in command:
+        if len(part) <= PIECE:
+            yield part
+        else:
+            view = memoryview(part)
+            yield from (view[at : at + PIECE] for at in range(0, len(view), PIECE))
+
+
+def _limit_unsent(sock: Any) -> None:
+    """The kernel would otherwise take megabytes at once, and send them while the wait for the reply runs out."""
+    with suppress(AttributeError, OSError):  # not each system has the option
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, PIECE)
+
+
+class _Blocking(redis.Connection):
+    """TLS still checks the certificate against the name."""
+
+    ip = ""  # the one to connect to, if the client has chosen
+
+    def _connect(self) -> Any:
+        name: str = self.host
+        self.host: str = self.ip or name
+        try:
+            sock = super()._connect()  # type: ignore[no-untyped-call, unused-ignore]
+        finally:
+            self.host = name
+        _limit_unsent(sock)
+        return sock
+
+    def send_packed_command(self, command: Any, check_health: bool = True) -> None:
+        super().send_packed_command(list(_pieces(command)), check_health)  # type: ignore[no-untyped-call, unused-ignore]
+
+
+class _SecureBlocking(redis.SSLConnection, _Blocking):
+    pass
+
+
+def blocking_node(url: str, options: dict[str, Any]) -> redis.Redis:
+    node: redis.Redis = redis.Redis.from_url(url, **options)
+    node.connection_pool.connection_class = _SecureBlocking if url.startswith("rediss:") else _Blocking
+    return node
+
+
+class _Silence:
+    """Fails the reads of a stream once no bytes have come for some time."""
+
+    def __init__(self, reader: asyncio.StreamReader) -> None:
+        self._reader = reader
+        self._loop = asyncio.get_running_loop()
+        self._feed = reader.feed_data
+        self._heard = 0.0
+        self._timer: asyncio.TimerHandle | None = None
+        reader.feed_data = self._note  # type: ignore[method-assign, assignment, unused-ignore]
+
+    def _note(self, data: bytes) -> None:
+        self._heard = self._loop.time()
+        self._feed(data)
+
+    def watch(self, limit: float) -> None:
+        self._heard = self._loop.time()
+        self._look(limit)
+
+    def _look(self, limit: float) -> None:
+        if self._loop.time() < self._heard + limit:
+            self._timer = self._loop.call_at(self._heard + limit, self._look, limit)
+        else:
+            self._reader.set_exception(TimeoutError())  # redis-py takes that for its own timeout
+
+    def stop(self) -> None:
+        if self._timer:
+            self._timer.cancel()
+
+
+class _Async(redis.asyncio.Connection):
+    ip = ""  # the one to connect to, if the client has chosen
+
+    def _connection_arguments(self) -> Mapping[str, Any]:
+        """Tries the addresses of a host name side by side. By default, one that is silent uses up the time for all."""
+        arguments = dict(super()._connection_arguments())
+        if isinstance(asyncio.get_running_loop(), asyncio.BaseEventLoop):  # uvloop does not take the argument
+            arguments["happy_eyeballs_delay"] = 0.25
+        if self.ip:
+            arguments["host"] = self.ip
+            if isinstance(self, redis.asyncio.SSLConnection):
+                arguments["server_hostname"] = self.host
+        return arguments
+
+    async def _connect(self) -> None:
+        await super()._connect()  # type: ignore[no-untyped-call, unused-ignore]
+        assert self._reader is not None and self._writer is not None
+        self._silence = _Silence(self._reader)
+        self._writer.transport.set_write_buffer_limits(PIECE)
+        _limit_unsent(self._writer.get_extra_info("socket"))
+
+    async def send_packed_command(self, command: Any, check_health: bool = True) -> None:
+        if sum(map(len, command)) <= PIECE:
+            await super().send_packed_command(command, check_health)
+            return
+        for n, piece in enumerate(_pieces(command)):
+            if n > 0 and not self.is_connected:  # redis-py would send the rest on a new connection
+                raise redis.ConnectionError("Connection closed while writing to socket")
+            await super().send_packed_command([piece], check_health and n == 0)
+
+    async def read_response(self, *arguments: Any, **options: Any) -> Any:
+        limit, silence = self.socket_timeout, self._silence
+        self.socket_timeout = None
+        if limit:
+            silence.watch(limit)
+        try:
+            return await super().read_response(*arguments, **options)
+        finally:
+            silence.stop()
+            self.socket_timeout = limit
+
+
+class _SecureAsync(redis.asyncio.SSLConnection, _Async):
+    pass
+
+
+def async_node(url: str, options: dict[str, Any]) -> redis.asyncio.Redis:
+    node: redis.asyncio.Redis = redis.asyncio.Redis.from_url(url, **options)
+    node.connection_pool.connection_class = _SecureAsync if url.startswith("rediss:") else _Async
+    return node

@@ -1,0 +1,195 @@
+"""Event types with a server and both clients, also while two releases of an application run side by side."""
+
+import asyncio
+import sqlite3
+from contextlib import closing, nullcontext
+from dataclasses import dataclass, field, replace
+from decimal import Decimal
+from functools import partial
+from uuid import uuid4
+
+import aiosqlite
+import pytest
+
+import sierradb.asyncio
+from sierradb import (
+    Aggregate,
+    Codec,
+    EventType,
+    Evolver,
+    Forgotten,
+    SierraDB,
+    SierraError,
+    Unreadable,
+    Worker,
+    ignore,
+    on,
+    projection,
+    refilter,
+)
+
+
+@dataclass
+class Euros:
+    euros: int
+
+
+@dataclass
+class Cents:
+    cents: int
+
+
+OldPaid = EventType("Paid", Euros)
+Paid = EventType("Paid", Cents, schema=2, upcasters={1: lambda old: Cents(old["euros"] * 100)})
+Refunded = EventType("Refunded", Cents)
+Noted = EventType("Noted", Cents)
+balance = Evolver[int](on(Paid, lambda n, e: n + e.data.cents), on(Refunded, lambda n, e: n - e.data.cents))
+
+
+@pytest.fixture
+def stream():
+    return uuid4().hex
+
+
+def test_no_append_loses_the_schema(db, stream):
+    new = replace(Paid.new(stream, Cents(5)), metadata={"schema": 1, "by": "desk"})
+    db.commit([new])
+    db.once(uuid4()).commit([new])
+    db.once(uuid4()).with_content("a").decide_stream(stream, lambda _: [new], aggregate=Aggregate(0, balance))
+    assert [(e.metadata["schema"], e.metadata["by"], Paid.read(e)) for e in db.read(stream)] == [
+        (2, "desk", Cents(5))
+    ] * 3
+
+
+def test_an_old_release_decides_nothing_on_a_new_schema_but_knows_a_repeat(db, stream):
+    old, request = Aggregate(0, Evolver[int](on(OldPaid, lambda n, e: n + e.data.euros))), uuid4()
+
+    def pay_in_old_release(request):
+        return db.once(request).decide_stream(stream, lambda _: [OldPaid.new(stream, Euros(1))], aggregate=old)
+
+    pay_in_old_release(uuid4())
+    db.once(request).commit([Paid.new(stream, Cents(5))])
+    with pytest.raises(Unreadable, match="unknown schema 2"):
+        pay_in_old_release(uuid4())
+    assert pay_in_old_release(request).repeated
+    assert db.load(stream, Aggregate(0, balance)) == (105, 1)
+
+
+def test_a_group_stores_no_data_as_a_reason(db, stream):
+    db.append(stream, "Refunded", {"cents": "secret"})
+    db.erase(next(db.read(stream, db.append(stream, "Refunded"))).id)
+    db.commit([Refunded.new(stream, Cents(5)), Noted.new(stream, Cents(1))])
+    worker = Worker(on(Refunded, lambda job, e: db.once(job).commit([Noted.new(f"copy-{stream}", e.data)])))
+    db.create_group(stream, prefix=stream, events=worker.names, tries=1)
+    db.work(stream, worker, until_end=True)
+    (parked,) = db.parked(stream)
+    assert parked.reason.startswith("Unreadable: UNREADABLE the event Refunded") and "secret" not in parked.reason
+    assert [Noted.read(e) for e in db.read(f"copy-{stream}")] == [Cents(5)]
+
+
+def test_asyncio_takes_the_same_cases(address, stream, tmp_path):
+    seen = []
+
+    async def note(_, e):
+        seen.append(e.data)
+
+    async def run():
+        async with sierradb.asyncio.SierraDB(address, strict=True) as db:
+            await db.append(stream, "Forgotten")
+            await db.commit([Noted.new(stream, Cents(1)), Paid.new(stream, Cents(5))])
+            await db.create_group(stream, prefix=stream, tries=1)
+            await db.work(stream, Worker(on(Paid, note), ignore(Noted)), until_end=True)
+            assert (await db.group_state(stream)).parked == 0
+            arguments = projection([stream], on(Paid, note), ignore(Forgotten))
+            await db.read_model("m", partial(aiosqlite.connect, tmp_path / "m.db"), **arguments).catch_up()
+
+    asyncio.run(run())
+    assert seen == [Cents(5)] * 2
+
+
+def test_a_read_model_names_its_added_types(db, stream):
+    seen = []
+
+    def catch_up(*types):
+        arguments = projection([stream], *(on(each, lambda _, e: seen.append(e.data)) for each in (*types, Forgotten)))
+        db.read_model("m", lambda: nullcontext(sql), **arguments).catch_up()
+
+    with closing(sqlite3.connect(":memory:")) as sql:
+        db.commit([Paid.new(stream, Cents(5))])
+        db.read_model("m", lambda: nullcontext(sql), lambda *_: None, prefix=stream, events=["Paid"]).catch_up()
+        db.commit([Paid.new(stream, Cents(5))])
+        catch_up(Paid)  # the same names are the same filter
+        for types, change in ([Paid, Refunded], "gained Refunded"), ([Paid, Refunded, Noted], "gained Noted, Refunded"):
+            with pytest.raises(SierraError, match=f"^INVALIDARG .* has {change} since .*rebuild.*refilter"):
+                catch_up(*types)
+        with pytest.raises(SierraError, match="has changed since"):
+            catch_up(Refunded)
+        (position,) = sql.execute("SELECT position FROM sierradb_checkpoints").fetchone()
+        sql.execute("UPDATE sierradb_checkpoints SET position = ?", [refilter(position)])
+        sql.commit()
+        db.commit([Refunded.new(stream, Cents(2))])
+        catch_up(Paid, Refunded)
+    assert seen == [Cents(5), Cents(2)]
+
+
+@dataclass
+class Wallet:
+    total: Decimal = Decimal("0.00")
+
+
+@dataclass
+class CountingWallet(Wallet):
+    payments: list[int] = field(default_factory=list)
+
+
+def wallet_of(kind, folded):
+    def add(wallet, e):
+        folded.append(e.version)
+        wallet.total += Decimal(e.data.cents) / 100
+        getattr(wallet, "payments", []).append(e.data.cents)
+        return wallet
+
+    return Aggregate(kind, Evolver(on(Paid, add)), revision="wallet-1", snapshot_every=2, snapshot_codec=kind)
+
+
+def pay(db, stream, aggregate, times):
+    for _ in range(times):
+        db.decide_stream(stream, lambda _: [Paid.new(stream, Cents(10))], aggregate=aggregate)
+
+
+def test_a_snapshot_has_a_codec_and_is_ignored_if_the_state_gains_a_field(db, address, stream, caplog):
+    pay(db, stream, wallet_of(Wallet, []), 3)
+    folded = []
+    assert db.load(stream, wallet_of(Wallet, folded)).state == Wallet(Decimal("0.30"))
+    assert folded == [2] and not caplog.records
+    with SierraDB(address) as later:
+        assert later.load(stream, wallet_of(CountingWallet, [])).state == CountingWallet(Decimal("0.30"), [10] * 3)
+    assert "does not fit the snapshot_codec" in caplog.text
+
+
+def test_a_codec_that_loses_a_part_of_the_state_is_refused():
+    with pytest.raises(TypeError, match="initial does not come back from its snapshot_codec"):
+        Aggregate(1.5, balance, revision="a-1", snapshot_every=1, snapshot_codec=Codec(int, float))
+
+
+def sum_of(name):
+    return lambda n, e: n + e.data.get(name, 0)
+
+
+@pytest.mark.parametrize(
+    ("one", "other"),
+    [
+        (lambda: lambda n, e: n + e.data["cents"], lambda n, e: n + 1),
+        (lambda: sum_of("cents"), sum_of("fee")),
+        (lambda: Evolver(on(Paid, lambda n, e: n + e.data.cents)), Evolver(on(Paid, lambda n, e: n + 1))),
+    ],
+)
+def test_two_aggregates_with_one_revision_get_one_warning(db, stream, caplog, one, other):
+    for _ in range(3):
+        pay(db, stream, Aggregate(0, one(), revision="v1", snapshot_every=1), 1)
+    second = Aggregate(0, other, revision="v1", snapshot_every=1)
+    db.load(f"other-{stream}", second)
+    assert not caplog.records
+    for _ in range(2):
+        db.load(stream, second)
+    assert ["give each a new revision" in record.message for record in caplog.records] == [True]
