@@ -1,5 +1,6 @@
 """A persistence module for the eventsourcing library: PERSISTENCE_MODULE=eventsourcing_sierradb."""
 
+from ._forget import forget
 from .factory import SierraDBFactory
 from .recorders import (
     SierraDBAggregateRecorder,
@@ -16,4 +17,5 @@ __all__ = [
     "SierraDBFactory",
     "SierraDBProcessRecorder",
     "SierraDBTrackingRecorder",
+    "forget",
 ]

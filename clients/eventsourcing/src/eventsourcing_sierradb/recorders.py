@@ -8,6 +8,7 @@ from itertools import islice, takewhile
 from typing import Any
 from uuid import UUID
 
+from eventsourcing.application import AggregateNotFoundError
 from eventsourcing.persistence import (
     AggregateRecorder,
     ApplicationRecorder,
@@ -31,7 +32,8 @@ from .records import (
     SierraDBDatastore,
     SierraDBRecorder,
     follow,
-    kept,
+    is_notice,
+    kept_records,
     number_of,
     refuse_unreached,
     translated,
@@ -73,7 +75,7 @@ class SierraDBAggregateRecorder(SierraDBRecorder, AggregateRecorder):
         found: Iterable[Event]
         with translated():
             if desc:
-                found = (e for e in kept(self._back(stream, gt, lte)) if lte is None or number_of(e) <= lte)
+                found = (e for e in kept_records(self._back(stream, gt, lte)) if lte is None or number_of(e) <= lte)
                 found = takewhile(lambda e: gt is None or number_of(e) > gt, found)
             else:  # what comes behind a snapshot is near the end
                 events = db.read(stream, strict=False) if gt is None else reversed(list(self._back(stream, gt, lte)))
@@ -107,6 +109,10 @@ class SierraDBAggregateRecorder(SierraDBRecorder, AggregateRecorder):
         event behind it, and would take an earlier state of the aggregate for the one that was asked for."""
         reached, end, offset = gt, None, 0  # without an event that tells, the lowest that the first version can be
         for e in events:
+            if is_notice(e):
+                if gt is not None and not self._snapshots:  # the caller has a state from a cache or a snapshot
+                    raise AggregateNotFoundError(f"{stream} is forgotten")
+                continue
             if e.name != ERASED:
                 offset = number_of(e) - e.version
             if lte is not None and e.version + offset > lte:
@@ -155,7 +161,7 @@ class SierraDBApplicationRecorder(SierraDBAggregateRecorder, ApplicationRecorder
         with translated():
             while (wanted := limit - len(found)) > 0:  # fewer than the limit would say that there are no more
                 events = list(read(first, stop, limit=wanted))
-                found += kept(events)
+                found += kept_records(events)
                 if len(events) < wanted:
                     break
                 first = events[-1].sequence + 1
@@ -174,7 +180,7 @@ class SierraDBApplicationRecorder(SierraDBAggregateRecorder, ApplicationRecorder
             count = 4
             while stop > 0:
                 start = max(stop - count, 0)
-                for e in deque(kept(db.read_partition(partition, start, stop, prefix=self.prefix)), maxlen=1):
+                for e in deque(kept_records(db.read_partition(partition, start, stop, prefix=self.prefix)), maxlen=1):
                     return e.sequence + 1
                 stop, count = start, 8 * count
         return None
@@ -202,7 +208,7 @@ class SierraDBSubscription(Subscription[SierraDBApplicationRecorder]):
         if self._has_been_stopped:
             raise StopIteration
         with translated():
-            e = next(kept(self._events), None)
+            e = next(kept_records(self._events), None)
         if e is None:
             raise StopIteration
         return self._recorder.notification(e)
@@ -244,7 +250,7 @@ class SierraDBTrackingRecorder(SierraDBRecorder, TrackingRecorder):
     def max_tracking_id(self, application_name: str) -> int | None:
         db, stream = self.datastore.db, self._tracking_stream(application_name)
         with translated():
-            last = next(kept(db.read(stream, backwards=True)), None)
+            last = next(kept_records(db.read(stream, backwards=True)), None)
             if last is None:
                 return None
             number: int = last.metadata

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 import redis
 from eventsourcing.persistence import DataError, IntegrityError, OperationalError
 
-from sierradb import ERASED, Closed, Event, Expected, New, SierraDB, SierraError, Unknown, WrongVersion
+from sierradb import ERASED, FORGOTTEN, Closed, Event, Expected, New, SierraDB, SierraError, Unknown, WrongVersion
 
 # The stream of dynamic consistency boundaries, after {application}, and the one that version 0.1 of this module used.
 TAGGED, UNTAGGED = "tagged", "decisions"
@@ -66,6 +66,16 @@ def translated() -> Iterator[None]:
 def kept(events: Iterable[Event]) -> Iterator[Event]:
     """Leaves out erased events: they have lost their topic and their number, so the library can do nothing with one."""
     return (e for e in events if e.name != ERASED)
+
+
+def is_notice(e: Event) -> bool:
+    """Whether `forget` has appended an event. A record of the application with that name has its number."""
+    return e.name == FORGOTTEN and not e.payload and type(e.metadata) is not int
+
+
+def kept_records(events: Iterable[Event]) -> Iterator[Event]:
+    """`kept` for the streams of aggregates, which may also have notices."""
+    return (e for e in kept(events) if not is_notice(e))
 
 
 def number_of(e: Event) -> int:
@@ -137,6 +147,8 @@ class SierraDBRecorder:
         version = None
         with translated():
             for e in self.datastore.db.read(stream, backwards=True, strict=False):
+                if is_notice(e):
+                    raise IntegrityError(f"{stream} is forgotten, and takes no further records")
                 version = e.version if version is None else version
                 if e.name != ERASED:
                     return number_of(e) + version - e.version, version
