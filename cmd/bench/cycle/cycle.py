@@ -5,6 +5,7 @@ import os
 import sys
 import uuid
 from collections.abc import Callable
+from dataclasses import dataclass
 
 import psycopg
 
@@ -33,6 +34,33 @@ def with_sierra(url: str) -> Callable[[str], int]:
     return cycle
 
 
+@dataclass
+class Order:
+    currency: str
+    note: str
+
+
+def with_event_types(url: str) -> Callable[[str], int]:
+    db = sierradb.SierraDB(url, strict=True)
+    recorded = sierradb.EventType("Recorded", Order)
+    evolve = sierradb.Evolver[int](sierradb.on(recorded, lambda count, e: count + (e.data.currency == "EUR")))
+    orders = sierradb.Aggregate(0, evolve)
+    order = Order(**ORDER)
+
+    def cycle(stream: str) -> int:
+        count = 0
+
+        def decide(state: int) -> list[sierradb.New]:
+            nonlocal count
+            count = state
+            return [recorded.new(stream, order)]
+
+        db.decide_stream(stream, decide, aggregate=orders)
+        return count
+
+    return cycle
+
+
 def with_postgres(url: str) -> Callable[[str], int]:
     db = psycopg.connect(url, autocommit=True)
 
@@ -46,7 +74,8 @@ def with_postgres(url: str) -> Callable[[str], int]:
 
 
 def main(url: str) -> None:
-    cycle = with_postgres(url) if url.startswith("postgres") else with_sierra(url)
+    with_store = with_event_types if os.environ.get("BENCH_TYPED") else with_sierra
+    cycle = with_postgres(url) if url.startswith("postgres") else with_store(url)
     for line in sys.stdin:
         print(sum(map(cycle, line.split())), flush=True)
 
