@@ -1,0 +1,1 @@
+"""A web service that sells the seats of courses."""
