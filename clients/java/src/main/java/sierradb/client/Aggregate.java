@@ -3,6 +3,7 @@ package sierradb.client;
 import com.google.errorprone.annotations.CheckReturnValue;
 import java.lang.reflect.Modifier;
 import java.util.Objects;
+import java.util.OptionalLong;
 import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -21,6 +22,7 @@ public final class Aggregate<S> {
     private final BiFunction<S, Event, S> evolve;
     private final Snapshotting<S> snapshotting; // null without snapshots
     private final boolean allowsDeleted;
+    private final long version; // of at, or else History.END
     // No load gets this state, so it changes only if initial returns shared objects.
     private final S sample;
     private final int sampleHash;
@@ -29,20 +31,47 @@ public final class Aggregate<S> {
      * Defines an aggregate without snapshots, which refuses a history with deleted events.
      *
      * @param initial returns a new state without events
-     * @param evolve returns the state after one more event, and may change the state that it gets
+     * @param evolve returns the state after one more event, and may change the state that it gets. An {@link Evolver}
+     *     is such a function.
      */
     public Aggregate(Supplier<S> initial, BiFunction<S, Event, S> evolve) {
-        this(Objects.requireNonNull(initial, "initial"), Objects.requireNonNull(evolve, "evolve"), null, false);
+        this(Objects.requireNonNull(initial, "initial"), Objects.requireNonNull(evolve, "evolve"), null, false,
+                History.END);
     }
 
     private Aggregate(Supplier<S> initial, BiFunction<S, Event, S> evolve, Snapshotting<S> snapshotting,
-            boolean allowsDeleted) {
+            boolean allowsDeleted, long version) {
         this.initial = initial;
         this.evolve = evolve;
         this.snapshotting = snapshotting;
         this.allowsDeleted = allowsDeleted;
+        this.version = version;
         sample = initial.get();
         sampleHash = Objects.hashCode(sample);
+    }
+
+    private Aggregate(Aggregate<S> same, long version) {
+        initial = same.initial;
+        evolve = same.evolve;
+        snapshotting = same.snapshotting;
+        allowsDeleted = same.allowsDeleted;
+        sample = same.sample;
+        sampleHash = same.sampleHash;
+        this.version = version;
+    }
+
+    /**
+     * Works like {@link #snapshots(String, int, Function, Function)} with a codec. A snapshot is ignored if the codec
+     * refuses it, or would add or drop a field, as when instances with two forms of the state run side by side.
+     */
+    public Aggregate<S> snapshots(String revision, int every, Codec<S> codec) {
+        return with(new Snapshotting<>(revision, every, codec::encode, json -> {
+            S state = codec.decode(json);
+            if (!Json.haveSameFields(json, codec.encode(state))) {
+                throw new IllegalArgumentException("the snapshot has other fields than the state: change the revision");
+            }
+            return state;
+        }));
     }
 
     /**
@@ -59,26 +88,72 @@ public final class Aggregate<S> {
      */
     public Aggregate<S> snapshots(String revision, int every, Function<S, String> toJson,
             Function<String, S> fromJson) {
-        Snapshotting<S> settings = new Snapshotting<>(revision, every, toJson, fromJson);
+        return with(new Snapshotting<>(revision, every, toJson, fromJson));
+    }
+
+    private Aggregate<S> with(Snapshotting<S> settings) {
+        Function<String, S> fromJson = settings.fromJson();
         S first = initial.get();
         String json = settings.jsonOf(first);
         // A constant needs the copy, or all loads would share it.
         boolean keepsInitial = first != sample && SharedParts.areSplit(first, fromJson.apply(json));
-        return new Aggregate<>(keepsInitial ? initial : () -> fromJson.apply(json), evolve, settings, allowsDeleted);
+        return new Aggregate<>(keepsInitial ? initial : () -> fromJson.apply(json), evolve, settings, allowsDeleted,
+                version);
     }
 
     /** Passes over trimmed and erased events, in place of throwing {@link IncompleteHistoryException}. */
     public Aggregate<S> allowDeleted() {
-        return new Aggregate<>(initial, evolve, snapshotting, true);
+        return new Aggregate<>(initial, evolve, snapshotting, true, version);
     }
 
-    /** Loads a stream from its last snapshot on. Only a decision saves a new one, before it can change the state. */
-    Loaded<S> load(Pool pool, StreamId stream, boolean saves) {
-        Snapshots<S> snapshots = snapshotting == null ? null
-                : new Snapshots<>(pool, stream, allowsDeleted ? snapshotting.allowingDeleted() : snapshotting);
-        Snapshots.Snapshot<S> snapshot = snapshots == null ? null : snapshots.read().orElse(null);
+    /**
+     * Returns the aggregate at one version, for a history or an ETag. {@code load} then returns the state at that
+     * version, or fails with {@code NOTFOUND} if the stream has not reached it. {@code decideStream} throws a
+     * {@link WrongVersionException} unless the stream is at that version.
+     */
+    public Aggregate<S> at(long streamVersion) {
+        if (streamVersion < 0 || streamVersion == History.END) {
+            throw new IllegalArgumentException("at takes the version of an event, got " + streamVersion);
+        }
+        return new Aggregate<>(this, streamVersion);
+    }
+
+    Loaded<S> load(Pool pool, StreamId stream) {
+        Loaded<S> loaded = read(pool, stream, version, false);
+        if (!isAt(loaded.version())) {
+            throw new SierraException(SierraException.NOTFOUND,
+                    "the stream \"" + stream.id() + "\" has no version " + version);
+        }
+        return loaded;
+    }
+
+    /** Reads to the end, because a decision must see whether the stream has moved on. */
+    Loaded<S> loadToDecide(Pool pool, StreamId stream) {
+        Loaded<S> loaded = read(pool, stream, History.END, true);
+        if (!isAt(loaded.version())) {
+            String found = loaded.version().isEmpty() ? "the stream is empty"
+                    : "the current stream version is " + loaded.version().getAsLong();
+            throw new WrongVersionException(found + " but expected " + version);
+        }
+        return loaded;
+    }
+
+    private boolean isAt(OptionalLong found) {
+        return version == History.END || found.equals(OptionalLong.of(version));
+    }
+
+    /** Reads a stream from its last snapshot on. Only a decision saves a new one, before it can change the state. */
+    private Loaded<S> read(Pool pool, StreamId stream, long until, boolean saves) {
+        Snapshots<S> snapshots = null;
+        if (snapshotting != null) {
+            Snapshotting<S> settings = allowsDeleted ? snapshotting.allowingDeleted() : snapshotting;
+            pool.mistakes().checkRevision(stream, settings.revision(), Evolver.codeOf(evolve));
+            snapshots = new Snapshots<>(pool, stream, settings);
+        }
+        Snapshots.Snapshot<S> snapshot = snapshots == null ? null
+                : snapshots.read().filter(found -> found.last().version() <= until).orElse(null);
         Fold fold = new Fold();
-        History history = new History(pool, stream, fold::add, this::noteDeleted);
+        History history = new History(pool, stream, until, fold::add, this::noteDeleted);
         fold.state = snapshot == null ? null : snapshot.state();
         if (snapshot == null || !history.visitAfter(snapshot.last())) {
             fold.state = initial.get();
@@ -127,7 +202,7 @@ public final class Aggregate<S> {
             try {
                 state = e.isErased() ? state : evolve.apply(state, e);
             } catch (RuntimeException error) {
-                if (e.name().equals(Event.FORGOTTEN)) {
+                if (e.name().equals(Event.FORGOTTEN) && !(evolve instanceof Evolver)) {
                     error.addSuppressed(new IllegalStateException(
                             "evolve has got the notice Forgotten, which has no data: return a state for that name"));
                 }

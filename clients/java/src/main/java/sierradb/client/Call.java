@@ -133,6 +133,7 @@ final class Call {
             return tries.get();
         } finally {
             pool.endTurn();
+            pool.outage().compareAndSet(this, null);
         }
     }
 
@@ -318,8 +319,10 @@ final class Call {
 
     private boolean keepsWaiting(SierraException e) {
         if (isEndless()) {
-            SierraDB.LOG.log(Level.WARNING,
-                    "still waiting for a node that serves " + command.name() + ": " + e.getMessage());
+            if (pool.outage().compareAndSet(null, this)) {
+                SierraDB.LOG.log(Level.WARNING,
+                        "still waiting for a node that serves " + command.name() + ": " + e.getMessage());
+            }
             deadline = Deadline.after(patience);
         }
         return isEndless();

@@ -1,6 +1,8 @@
 package sierradb.client;
 
 import java.sql.SQLException;
+import java.time.Duration;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.regex.Pattern;
 import javax.sql.DataSource;
 
@@ -16,9 +18,12 @@ final class Checkpoint {
     // This stands for the position in a row that only a collation takes for the model's, as that of MySQL does.
     private static final String OTHER_CASE = "the row of a name that differs only in case";
     private static final Pattern MISSING_TABLE = Pattern.compile("^42(P01|S0[234])|no such table");
+    private static final Duration STARVED_AFTER = Duration.ofMillis(500);
 
     private final String name;
     private final DataSource database;
+    private final AtomicInteger borrowers = new AtomicInteger();
+    private volatile Deadline starvedFrom = Deadline.after(STARVED_AFTER);
     private volatile String resolvedTable = TABLE; // by the last run
 
     /** Without a table, tableId is null. PostgreSQL gives a later table of the same name another one. */
@@ -39,7 +44,21 @@ final class Checkpoint {
     }
 
     SqlSession borrow() throws SQLException {
-        return SqlSession.borrow(database);
+        if (borrowers.getAndIncrement() == 0) {
+            starvedFrom = Deadline.after(STARVED_AFTER);
+        }
+        try {
+            SqlSession session = SqlSession.borrow(database);
+            starvedFrom = Deadline.after(STARVED_AFTER);
+            return session;
+        } finally {
+            borrowers.decrementAndGet();
+        }
+    }
+
+    /** Returns whether the model has been waiting for a connection for a while, and has got none. */
+    boolean isStarved() {
+        return borrowers.get() > 0 && starvedFrom.passed();
     }
 
     void resolve(String table) {

@@ -128,12 +128,20 @@ final class Command {
         return new String(bytes, 0, end, UTF_8);
     }
 
-    /** Refuses half a surrogate pair, which would become a question mark and so name another stream or tag. */
-    private static byte[] encode(String text) {
+    /** Returns false for a text with half a surrogate pair. */
+    static boolean isUnicode(String text) {
         for (int i = 0; i < text.length(); i++) {
             if (Character.isSurrogate(text.charAt(i)) && !Character.isSupplementaryCodePoint(text.codePointAt(i++))) {
-                throw SierraException.invalid("\"" + text + "\" is not valid Unicode: it has half a surrogate pair");
+                return false;
             }
+        }
+        return true;
+    }
+
+    /** Refuses half a surrogate pair, which would become a question mark and so name another stream or tag. */
+    private static byte[] encode(String text) {
+        if (!isUnicode(text)) {
+            throw SierraException.invalid("\"" + text + "\" is not valid Unicode: it has half a surrogate pair");
         }
         return text.getBytes(UTF_8);
     }

@@ -81,16 +81,27 @@ abstract class DeletionCalls {
         Position last = null;
         for (StreamId stream : streams) {
             NewEvent notice = NewEvent.of(stream.id(), Event.FORGOTTEN).partitionKey(stream.withKey().partitionKey());
-            trimBeforeAndErase(stream, Notices.append(pool, notice));
-            // The snapshots are in the bucket of their stream, so this position covers both erasures.
-            last = eraseSnapshots(stream).position();
+            last = trimBeforeAndErase(stream, Notices.append(pool, notice)).position();
+            if (Snapshots.arePossible(stream.id())) {
+                // The snapshots are in the bucket of their stream, so this position covers both erasures.
+                last = eraseSnapshots(stream).position();
+            }
         }
         if (last != null) {
-            awaitProof(streams.size() == 1 ? last : end(), deadline); // an erasure's position covers only its bucket
+            // An erasure's position covers only its bucket.
+            awaitErased(streams.size() == 1 ? last : end(), Duration.ofNanos(deadline.nanosLeft()));
         }
     }
 
-    private void awaitProof(Position last, Deadline deadline) throws InterruptedException {
+    /**
+     * Waits for the proof with which {@link #forget} ends: the erasures up to a position have left all nodes and the
+     * archive.
+     *
+     * @param last as for {@link #deleted}
+     * @throws SierraException {@code TIMEOUT} if that takes longer than the given time
+     */
+    public void awaitErased(Position last, Duration timeout) throws InterruptedException {
+        Deadline deadline = Deadline.after(timeout);
         boolean hasArchive = !pool.call(new Command("EDELETED", last)).get("backup_done").isNull();
         // NOW could compact the trims of others before the archive has their events.
         ErasedDeletion proof = deadline.poll(
@@ -98,7 +109,7 @@ abstract class DeletionCalls {
                 ErasedDeletion::done, DELETION_POLL_MILLIS);
         if (!proof.done()) {
             throw new SierraException(SierraException.TIMEOUT,
-                    "the stream is erased, but its data has not left all files yet, so repeat the call: " + proof);
+                    "the events are erased, but their data has not left all files yet, so repeat the call: " + proof);
         }
     }
 

@@ -3,7 +3,10 @@ package sierradb.client;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.time.Instant;
+import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
 
@@ -35,6 +38,17 @@ public record Event(UUID id, String stream, String name, long version, Instant t
     /** Begins an event for a test that needs no server. It gets the stream, name and content of a new event. */
     public static EventBuilder builder(NewEvent content) {
         return new EventBuilder(content);
+    }
+
+    /** Returns new events as a reader would get them after they were appended in this order, for such a test. */
+    public static List<Event> given(NewEvent... contents) {
+        Map<String, Long> versions = new HashMap<>();
+        List<Event> events = new ArrayList<>();
+        for (NewEvent content : contents) {
+            long version = versions.merge(content.stream(), 1L, Long::sum) - 1;
+            events.add(builder(content).version(version).sequence(events.size()).build());
+        }
+        return List.copyOf(events);
     }
 
     /** Returns the payload as UTF-8 text. */

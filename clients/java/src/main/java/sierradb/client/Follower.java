@@ -140,7 +140,7 @@ public final class Follower implements AutoCloseable {
                     throw e;
                 }
                 long delay = options.delayMillis(tries);
-                SierraDB.LOG.log(Level.WARNING,
+                SierraDB.LOG.log(tries == 1 ? Level.WARNING : Level.DEBUG,
                         "a follower's handler has failed in try " + tries + "; retrying in " + delay + " ms", e);
                 if (stopping.await(delay, TimeUnit.MILLISECONDS)) {
                     throw e;

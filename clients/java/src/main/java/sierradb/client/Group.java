@@ -191,11 +191,11 @@ public final class Group {
 
     /** Describes the names that the group selects, and that are not among the wanted ones. */
     private String namesBeyond(List<String> wanted) {
-        return pool.call(new Command("EGROUP", "LIST")).list().stream().filter(g -> g.get("group").text().equals(name))
+        return listing()
                 .map(g -> filterOf(g).selectedNames()
                         .map(names -> String.join(", ", names.stream().filter(n -> !wanted.contains(n)).toList()))
                         .orElse("all names but " + String.join(", ", wanted)))
-                .findFirst().orElse("");
+                .orElse("");
     }
 
     /** Changes the timeout and the number of tries. The group keeps its progress. */
@@ -238,12 +238,27 @@ public final class Group {
     private Worker start(WorkerOptions options, Handler<Job> handler, boolean untilEnd) {
         Objects.requireNonNull(handler, "handler");
         options.check(pool.mistakes());
-        if (!list(pool).containsKey(name)) {
-            state(); // the node says why the group is not listed
+        Reply listed = listing().orElseGet(() -> pool.call(command("STATE"))); // the node says why it is not listed
+        if (handler instanceof JobHandler byType) {
+            filterOf(listed).selectedNames().ifPresent(selected -> checkCases(byType, selected));
         }
         Worker worker = new Worker(pool, name, options, handler, untilEnd);
         starter.accept(worker.loop());
         return worker;
+    }
+
+    private Optional<Reply> listing() {
+        return pool.call(new Command("EGROUP", "LIST")).list().stream().filter(g -> g.get("group").text().equals(name))
+                .findFirst();
+    }
+
+    /** It only warns, because the workers with a new case may be deployed before the filter is changed. */
+    private void checkCases(JobHandler handler, List<String> selected) {
+        List<String> skipped = handler.names().stream().filter(type -> !selected.contains(type)).toList();
+        if (!skipped.isEmpty()) {
+            pool.mistakes().warn("the group \"" + name + "\" skips events for which its worker has a case; add "
+                    + String.join(", ", skipped) + " to its filter with updateFilter");
+        }
     }
 
     /** Returns the progress of the group. */

@@ -2,6 +2,7 @@ package sierradb.client;
 
 import com.google.errorprone.annotations.CheckReturnValue;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.List;
 
 /**
@@ -41,6 +42,11 @@ public record GroupSettings(String prefix, List<String> names, Duration timeout,
     /** Adds names. */
     public GroupSettings names(String first, String... more) {
         return new GroupSettings(prefix, Query.concat(Query.concat(names, first), more), timeout, tries);
+    }
+
+    /** Adds one or more names, such as those of a {@link JobHandler}. */
+    public GroupSettings names(Collection<String> all) {
+        return new GroupSettings(prefix, Query.withNames(names, all), timeout, tries);
     }
 
     /** Sets the timeout. Workers renew their leases, so it need not cover the running time of a handler. */

@@ -52,7 +52,8 @@ final class Handling {
             handler.handle(job);
             job.cause().end(pool.mistakes());
         } catch (CompletionException | ExecutionException e) {
-            throw e.getCause() instanceof LaterException later ? later : e;
+            boolean isOutcome = e.getCause() instanceof LaterException || e.getCause() instanceof ParkException;
+            throw isOutcome ? (RuntimeException) e.getCause() : e;
         } finally {
             CURRENT.remove();
         }

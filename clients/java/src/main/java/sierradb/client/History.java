@@ -6,6 +6,9 @@ import java.util.function.Consumer;
 
 /** One read of a stream for a decision, which notices the events that are deleted. */
 final class History {
+    /** The last version of a read that goes to the end of its stream. */
+    static final long END = Long.MAX_VALUE;
+
     /** The event after which a read begins. */
     record Anchor(long version, String id) {
         static Anchor of(Event e) {
@@ -15,14 +18,16 @@ final class History {
 
     private final Pool pool;
     private final StreamId stream;
+    private final long until;
     private final Consumer<Event> onEvent;
     private final Consumer<String> onDeleted;
     private long next;
 
     /** onDeleted gets a phrase that names what is missing. An erased event is passed to onEvent after that. */
-    History(Pool pool, StreamId stream, Consumer<Event> onEvent, Consumer<String> onDeleted) {
+    History(Pool pool, StreamId stream, long until, Consumer<Event> onEvent, Consumer<String> onDeleted) {
         this.pool = pool;
         this.stream = stream;
+        this.until = until;
         this.onEvent = onEvent;
         this.onDeleted = onDeleted;
     }
@@ -48,7 +53,7 @@ final class History {
 
     /** Returns the version that the stream had in the visit. */
     OptionalLong version() {
-        return next == 0 ? OptionalLong.empty() : OptionalLong.of(next - 1);
+        return next == 0 ? OptionalLong.empty() : OptionalLong.of(Math.min(next - 1, until));
     }
 
     private void visit(Reply first, List<Event> unvisited) {
@@ -56,7 +61,7 @@ final class History {
         unvisited.forEach(this::visit);
         while (true) {
             skipTo(page.get("first_version").numberOr(0)); // no event may be left to show the gap
-            if (!page.get("has_more").isTrue()) {
+            if (!page.get("has_more").isTrue() || next > until) {
                 return;
             }
             page = read();
@@ -66,6 +71,9 @@ final class History {
 
     private void visit(Event e) {
         skipTo(e.version());
+        if (next > until) {
+            return;
+        }
         if (e.isErased()) {
             onDeleted.accept("the event with version " + next + " of the stream \"" + stream.id() + "\" is erased");
         }
@@ -74,7 +82,7 @@ final class History {
     }
 
     private void skipTo(long version) {
-        if (version > next) {
+        if (version > next && next <= until) {
             onDeleted.accept("the events of the stream \"" + stream.id() + "\" before version " + version
                     + " are trimmed");
             next = version;

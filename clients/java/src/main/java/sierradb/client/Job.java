@@ -9,10 +9,14 @@ public final class Job {
     private volatile Deadline leaseEnd; // null while it is not known
 
     Job(Reply leased, String idsOf) {
-        event = Events.plain(leased);
+        this(Events.plain(leased), leased.get("tries").integer(), leased.get("receipt").text(), idsOf);
+    }
+
+    Job(Event event, int tries, String receipt, String idsOf) {
+        this.event = event;
         cause = new Cause(event.id(), event.metadata(), idsOf, event.partitionKey().toString());
-        tries = leased.get("tries").integer();
-        receipt = leased.get("receipt").text();
+        this.tries = tries;
+        this.receipt = receipt;
     }
 
     /** Returns the event. It may have been handled before, so append its effects with {@link SierraDB#once(Job)}. */

@@ -3,6 +3,7 @@ package sierradb.client;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import com.google.gson.Gson;
+import com.google.gson.JsonArray;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonPrimitive;
@@ -12,8 +13,10 @@ import com.google.gson.stream.JsonToken;
 import java.io.IOException;
 import java.io.StringReader;
 import java.nio.ByteBuffer;
+import java.util.HashSet;
 import java.util.HexFormat;
 import java.util.Optional;
+import java.util.Set;
 import java.util.regex.Pattern;
 
 /** Reads JSON with Gson, which Jedis brings, and writes the strings whose bytes all clients share. */
@@ -22,18 +25,21 @@ final class Json {
     // The Gson of Jedis 5 has no strict mode. It accepts tokens that other clients refuse, such as TRUE.
     private static final Pattern TOKENS = Pattern.compile("(?:[-+.\\deE{}\\[\\],: \\t\\r\\n]|true|false|null"
             + "|\"(?:[^\"\\\\\\x00-\\x1f]|\\\\[\"\\\\/bfnrt]|\\\\u\\p{XDigit}{4})*+\")*+");
+    private static final int DIGITS_MAX = 300;
+    private static final Pattern LONG_DIGITS = Pattern.compile("(?<!\\d)(\\d{" + DIGITS_MAX + "})\\d++");
+    private static final Pattern STRING_OR_LONG_DIGITS = Pattern.compile("\"(?:[^\"\\\\]|\\\\.)*+\"|" + LONG_DIGITS);
 
     private Json() {
     }
 
-    /** Returns nothing unless the bytes are one JSON value in UTF-8. */
+    /** Returns nothing unless the bytes are one JSON value in UTF-8. Numbers with hundreds of digits are cut. */
     static Optional<JsonElement> parse(byte[] bytes) {
         try {
             String text = UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
             if (text.isEmpty() || !TOKENS.matcher(text).matches()) {
                 return Optional.empty();
             }
-            JsonReader reader = new JsonReader(new StringReader(text));
+            JsonReader reader = new JsonReader(new StringReader(withShortNumbers(text)));
             JsonElement value = PARSER.read(reader);
             return reader.peek() == JsonToken.END_DOCUMENT ? Optional.of(value) : Optional.empty();
         } catch (IOException malformed) {
@@ -41,8 +47,39 @@ final class Json {
         }
     }
 
+    /** Gson takes a number of more than 1,023 characters for a syntax error. */
+    static String withShortNumbers(String json) {
+        if (json.length() <= DIGITS_MAX || !LONG_DIGITS.matcher(json).find()) {
+            return json;
+        }
+        return STRING_OR_LONG_DIGITS.matcher(json).replaceAll(found -> found.group(1) == null ? "$0" : "$1");
+    }
+
     static Optional<JsonObject> parseObject(byte[] bytes) {
         return parse(bytes).filter(JsonElement::isJsonObject).map(JsonElement::getAsJsonObject);
+    }
+
+    /** Returns whether two texts have the same fields at each depth. A field that is null counts as missing. */
+    static boolean haveSameFields(String a, String b) {
+        return a.equals(b) || fieldsOf(a).equals(fieldsOf(b));
+    }
+
+    private static Set<String> fieldsOf(String json) {
+        Set<String> paths = new HashSet<>();
+        parse(json.getBytes(UTF_8)).ifPresent(value -> addFields(value, "", paths));
+        return paths;
+    }
+
+    /** The elements of a list share one path, because the order of a set may vary. */
+    private static void addFields(JsonElement value, String path, Set<String> paths) {
+        if (!value.isJsonNull()) {
+            paths.add(path);
+        }
+        if (value instanceof JsonObject object) {
+            object.entrySet().forEach(field -> addFields(field.getValue(), path + "." + field.getKey(), paths));
+        } else if (value instanceof JsonArray list) {
+            list.forEach(element -> addFields(element, path, paths));
+        }
     }
 
     /** Returns a field that is a string, and otherwise the empty text. Half a surrogate pair is replaced. */

@@ -16,6 +16,7 @@ import java.util.stream.Collectors;
 final class Mistakes {
     private static final int CAUSES_MAX = 100;
     private static final int REQUESTS_MAX = 1000;
+    private static final int STREAMS_MAX = 1000;
     private static final int KINDS_MAX = 100;
     // What the languages of the clients print for a missing value: as a hash tag, or as the last part of a text.
     private static final Pattern MISSING =
@@ -26,6 +27,7 @@ final class Mistakes {
     private final Set<String> snapshotKinds = new HashSet<>();
     private final Map<UUID, String> requests = new HashMap<>(); // the stream or key, by the id of the first event
     private final Map<String, Object> modelHandlers = new HashMap<>(); // the last that has run, by the model's name
+    private final Map<List<Object>, Integer> evolvers = new HashMap<>(); // their codes, by stream and revision
 
     Mistakes(boolean strict) {
         this.strict = strict;
@@ -66,9 +68,22 @@ final class Mistakes {
     /** Warns if the client has run another handler under the name of a read model. */
     synchronized void checkModelName(String name, Object handler) {
         Object other = modelHandlers.put(name, handler);
-        if (other != null && other != handler) {
+        if (other != null && !other.equals(handler)) {
             warn("two handlers run as the read model " + name + "; in one database, each gets only a part of the "
                     + "events, so give each its own name");
+        }
+    }
+
+    /** Warns if the client has loaded a stream with the same revision, but with the code of another aggregate. */
+    synchronized void checkRevision(StreamId stream, String revision, int evolver) {
+        if (evolvers.size() == STREAMS_MAX) {
+            evolvers.clear();
+        }
+        Integer other = evolvers.put(List.of(stream, revision), evolver);
+        if (other != null && other != evolver) {
+            warn("two aggregates of one stream have the revision \"" + revision + "\", so each takes the other's "
+                    + "snapshots for its own state; give each a revision with its own name, such as balance-1 and "
+                    + "count-1. If they are the same aggregate, define it in one place");
         }
     }
 

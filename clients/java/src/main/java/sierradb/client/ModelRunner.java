@@ -2,12 +2,17 @@ package sierradb.client;
 
 import java.lang.System.Logger.Level;
 import java.sql.Connection;
+import java.sql.SQLException;
+import java.sql.SQLNonTransientConnectionException;
+import java.sql.SQLTransientConnectionException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Stream;
 
 /** One instance of a read model. docs/decisions/0277 explains the algorithm. */
 final class ModelRunner {
@@ -15,6 +20,9 @@ final class ModelRunner {
     private static final int LOOKS = 3;
     private static final long LOOK_MILLIS = 500;
     private static final int TRIES_UNTIL_END = 3;
+    // A connection has failed, or PostgreSQL is stopping or starting.
+    private static final String OUTAGE_STATES = "08...|57P0.";
+    private static final int CAUSES_MAX = 20;
     private static final Set<String> FINAL = Set.of(SierraException.WRONGPOS, ReadModel.INCONSISTENT,
             SierraException.INVALIDARG, SierraException.SYNTAX, SierraException.NOPERM, SierraException.NOAUTH,
             SierraException.WRONGPASS);
@@ -30,6 +38,7 @@ final class ModelRunner {
     private Position at; // the checkpoint, as this instance has last seen it
     private Event last; // that a handler has got in the current try
     private int failures; // since the last progress
+    private boolean inOutage; // the last try has not reached the database
 
     ModelRunner(Pool pool, Checkpoint checkpoint, Projection projection, AtomicReference<String> failure,
             Backlog goal) {
@@ -77,7 +86,7 @@ final class ModelRunner {
         Pages pages = new Pages(own, goal == null ? selection : selection.untilEnd(), at, Pages::abort);
         List<Event> events = new ArrayList<>(); // between pages, those of a transaction that may go on
         while (!isStopping()) {
-            Page page = pages.read(true);
+            Page page = read(pages);
             if (page == null) {
                 return goal != null;
             }
@@ -100,6 +109,14 @@ final class ModelRunner {
         return false;
     }
 
+    private Page read(Pages pages) {
+        try {
+            return pages.read(true);
+        } catch (SierraException e) {
+            throw FilterChange.explain(e, own, checkpoint.name(), projection, at);
+        }
+    }
+
     /** Returns false if the checkpoint was elsewhere. It halves a batch that fails, down to one transaction. */
     private boolean commit(List<Event> events, Position to) throws Exception {
         last = null;
@@ -113,6 +130,7 @@ final class ModelRunner {
             }
             at = to;
             failures = 0;
+            inOutage = false;
             failure.set(null);
             return won;
         } catch (Exception | AssertionError | LinkageError | StackOverflowError e) {
@@ -132,7 +150,7 @@ final class ModelRunner {
             int cut = middle > 0 ? middle : startOfTransaction(events, events.size() - 1);
             if (cut == 0) {
                 throw new SierraException(ReadModel.STUCK, "the read model " + checkpoint.name()
-                        + " can't apply the transaction of " + describe(last) + ": " + e, e);
+                        + " can't apply the transaction of " + describe(last) + ": " + withDatabaseError(e), e);
             }
             List<Event> first = events.subList(0, cut);
             return commit(first, endOf(first)) && commit(events.subList(cut, events.size()), to);
@@ -180,7 +198,10 @@ final class ModelRunner {
             return;
         }
         String before = failure.getAndSet(error.toString());
-        boolean news = !error.toString().equals(before) || failures % 30 == 0;
+        boolean repeats = error.toString().equals(before);
+        // The text of an outage varies, as by the milliseconds that a pool has waited.
+        boolean news = isOutage(error) ? !inOutage : !repeats || failures % 30 == 0;
+        inOutage = isOutage(error);
         failures++;
         if (failures == TRIES_UNTIL_END) { // a model that stays stuck completes no batch
             writes.report(checkpoint.name());
@@ -189,10 +210,26 @@ final class ModelRunner {
         if (incurable || error instanceof InterruptedException || (goal != null && failures == TRIES_UNTIL_END)) {
             throw error;
         }
-        if (news) {
-            SierraDB.LOG.log(Level.WARNING, "the read model " + checkpoint.name() + " will try again", error);
+        String text = "the read model " + checkpoint.name() + " will try again";
+        if (news && !repeats && !inOutage) {
+            SierraDB.LOG.log(Level.WARNING, text, error);
+        } else if (news) {
+            SierraDB.LOG.log(Level.WARNING, text + " after " + withDatabaseError(error));
         }
         stopping.await(Math.min(50L << Math.min(failures, 6), 2000), TimeUnit.MILLISECONDS);
+    }
+
+    private static boolean isOutage(Exception error) {
+        return error instanceof SQLTransientConnectionException || error instanceof SQLNonTransientConnectionException
+                || error instanceof SQLException e && String.valueOf(e.getSQLState()).matches(OUTAGE_STATES);
+    }
+
+    /** Frameworks and pools wrap the error of the database, often in a text that does not say what is wrong. */
+    private static String withDatabaseError(Throwable error) {
+        String text = error.toString();
+        return Stream.iterate(error, Objects::nonNull, Throwable::getCause).limit(CAUSES_MAX)
+                .filter(cause -> cause instanceof SQLException && !text.contains(String.valueOf(cause.getMessage())))
+                .reduce((outer, inner) -> inner).map(cause -> text + ", caused by " + cause).orElse(text);
     }
 
     private static Position endOf(List<Event> events) {

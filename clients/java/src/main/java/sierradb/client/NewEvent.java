@@ -28,6 +28,8 @@ public final class NewEvent {
     private UUID id;
     private UUID partitionKey;
     private Instant time;
+    private int schema; // 0 unless an EventType has made the event
+    private boolean lostText; // a text that was given for the payload or the metadata is not valid Unicode
     // An event shares a reference with the last result of its expected(). The reference holds the thread that has made
     // the call until the program uses the result. Other threads may append a shared event in the meantime.
     private volatile AtomicReference<Thread> unusedResult;
@@ -51,7 +53,9 @@ public final class NewEvent {
 
     /** Returns an event with a text, such as JSON, as its payload in UTF-8. */
     public static NewEvent of(String stream, String name, String payload) {
-        return new NewEvent(stream, name, payload.getBytes(UTF_8));
+        NewEvent e = new NewEvent(stream, name, payload.getBytes(UTF_8));
+        e.lostText = !Command.isUnicode(payload);
+        return e;
     }
 
     /**
@@ -67,16 +71,30 @@ public final class NewEvent {
         return e;
     }
 
-    /** Sets the metadata. */
+    /**
+     * Sets the metadata. In an event of an {@link EventType}, the field {@code schema} keeps the value of that type.
+     *
+     * @throws IllegalArgumentException if the event has a schema above 1, and the metadata is no JSON object
+     */
     public NewEvent metadata(byte[] bytes) {
+        Objects.requireNonNull(bytes, "metadata");
         NewEvent e = copy();
-        e.metadata = Objects.requireNonNull(bytes, "metadata");
+        e.metadata = schema == 0 ? bytes : Schemas.put(schema, bytes);
         return e;
     }
 
     /** Sets the metadata to a text in UTF-8. */
     public NewEvent metadata(String text) {
-        return metadata(text.getBytes(UTF_8));
+        NewEvent e = metadata(text.getBytes(UTF_8));
+        e.lostText |= !Command.isUnicode(text);
+        return e;
+    }
+
+    NewEvent inSchema(int number) {
+        NewEvent e = copy();
+        e.schema = number;
+        e.metadata = Schemas.put(number, metadata);
+        return e;
     }
 
     /** Adds tags, by which a {@link Query} finds the event: up to 32, each 1 to 255 bytes of UTF-8 without NUL. */
@@ -192,6 +210,10 @@ public final class NewEvent {
         Query.mistakeInTags(tags).ifPresent(text -> mistakes.report(text, strictness));
         mistakes.checkMissing(stream, strictness);
         tags.forEach(tag -> mistakes.checkMissing(tag, strictness));
+        if (lostText) {
+            mistakes.doubt("the text of an event has half a surrogate pair, which is stored as a question mark; cut "
+                    + "texts only between code points", strictness, false);
+        }
         AtomicReference<Thread> result = unusedResult;
         if (result != null && result.get() == Thread.currentThread()) {
             mistakes.report("the result of NewEvent.expected was dropped, so the event is appended without that "
@@ -236,6 +258,8 @@ public final class NewEvent {
         e.id = id;
         e.partitionKey = partitionKey;
         e.time = time;
+        e.schema = schema;
+        e.lostText = lostText;
         return e;
     }
 

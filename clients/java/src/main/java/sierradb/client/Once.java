@@ -13,6 +13,7 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
+import java.util.regex.Pattern;
 
 /**
  * One transaction, which is stored once however often its cause is handled. Its events get their ids from the cause and
@@ -36,6 +37,7 @@ public final class Once {
     }
 
     private static final int HASH_BYTES = 16;
+    private static final Pattern OBJECT_ADDRESS = Pattern.compile("[\\w;]@[0-9a-f]{6,8}(?![\\w.-])");
 
     private final Pool pool;
     private final Cause cause;
@@ -71,7 +73,8 @@ public final class Once {
     /**
      * Returns the same transaction for a request with some content, such as its path and its body. A call then fails
      * with {@code IDCONFLICT} if the id was used with other content, or for another stream or key. It stores a hash in
-     * the metadata, and first looks for that in all partitions.
+     * the metadata, and first looks for that in all partitions. That hash has no key, and outlasts the erasure of other
+     * events. So if the content is personal or secret, pass its HMAC.
      */
     @CheckReturnValue
     public Once withContent(byte[] bytes) {
@@ -81,6 +84,10 @@ public final class Once {
     /** Works like {@link #withContent(byte[])} for a text. */
     @CheckReturnValue
     public Once withContent(String text) {
+        if (OBJECT_ADDRESS.matcher(text).find()) {
+            pool.mistakes().doubt("the content of a request seems to have the default text of an array or an object, "
+                    + "which says nothing about its values; pass the bytes of the body", strictness, false);
+        }
         return withContent(text.getBytes(UTF_8));
     }
 
@@ -185,7 +192,8 @@ public final class Once {
             try {
                 commit = decision.apply(watched);
             } catch (Exception e) {
-                boolean mayBeRepeat = refused.get() || isConflict(e) || e instanceof IncompleteHistoryException;
+                boolean mayBeRepeat = refused.get() || isConflict(e) || e instanceof IncompleteHistoryException
+                        || e instanceof WrongVersionException || e instanceof UnreadableException;
                 // A conflict that the program's function throws is about the ids of another append.
                 boolean isRepeat = !refused.get() && (differsIn(e, "metadata") || differsIn(e, "content"));
                 if (isRepeat || (mayBeRepeat && wasStored.getAsBoolean())) {

@@ -11,6 +11,7 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicReference;
 
 /**
  * Connections to the nodes of a cluster, and the choice of the node that gets the next request. Each failover begins a
@@ -35,6 +36,7 @@ final class Pool {
     private final CountDownLatch stopped = new CountDownLatch(1);
     private final Leaders leaders;
     private final AtomicBoolean owesRoom = new AtomicBoolean(); // the next connection that comes back is closed
+    private final AtomicReference<Call> outage = new AtomicReference<>();
     private volatile Deadline fullUntil = Deadline.after(Duration.ZERO);
     private volatile boolean closed;
     private volatile Connection lastUsed;
@@ -108,6 +110,11 @@ final class Pool {
                         e.text() + "; " + effect + " by a try without a reply: check that, or repeat the call", e);
             }
         }
+    }
+
+    /** Holds the call that has logged the present outage, so that the client's other loops don't repeat that. */
+    AtomicReference<Call> outage() {
+        return shared.outage;
     }
 
     Mistakes mistakes() {

@@ -42,6 +42,23 @@ public final class Projection {
         this.batch = batch;
     }
 
+    /**
+     * Passes each event to the handler of its type.
+     *
+     * @throws IllegalStateException if the projector has no case for {@link EventType#FORGOTTEN}
+     */
+    public static Projection of(Projector<Connection> projector) {
+        return new Projection(projector.query(), new ByType(projector), null);
+    }
+
+    /** Two projections of one projector have equal handlers, so they may run under one name. */
+    private record ByType(Projector<Connection> projector) implements Apply<Event> {
+        @Override
+        public void apply(Connection sql, Event e) throws Exception {
+            projector.apply(sql, e);
+        }
+    }
+
     /** Passes each event that matches a query to a handler. */
     public static Projection of(Query query, Apply<Event> handler) {
         return new Projection(query, Objects.requireNonNull(handler, "handler"), null);
@@ -115,11 +132,26 @@ public final class Projection {
 
     /** A checkpoint is valid with one filter only, so the filter has the notice even before a handler wants it. */
     Query filter() {
-        if (query.items().isEmpty()) {
-            return query;
+        return withNotices(query);
+    }
+
+    private Query withNotices(Query selected) {
+        if (selected.items().isEmpty()) {
+            return selected;
         }
-        Query notices = query.or().names(Event.FORGOTTEN);
+        Query notices = selected.or().names(Event.FORGOTTEN);
         return erased ? notices.names(Event.ERASED) : notices;
+    }
+
+    /** Returns the names that a new case may have added to the filter. */
+    List<String> typeNames() {
+        return each instanceof ByType typed ? typed.projector().typeNames() : List.of();
+    }
+
+    /** Returns the filter as it was before some of the {@link #typeNames} were added. */
+    Query filterWithout(List<String> added) {
+        List<String> earlier = typeNames().stream().filter(name -> !added.contains(name)).toList();
+        return withNotices(((ByType) each).projector().queryFor(earlier));
     }
 
     /** Returns whether a handler gets an event that has passed the filter. */

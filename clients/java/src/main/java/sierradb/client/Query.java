@@ -2,6 +2,7 @@ package sierradb.client;
 
 import com.google.errorprone.annotations.CheckReturnValue;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
@@ -62,6 +63,18 @@ public record Query(List<String> prefixes, List<Item> items) {
     /** Adds names to the last item. */
     public Query names(String first, String... more) {
         return withLast(last -> new Item(concat(concat(last.names, first), more), last.tags));
+    }
+
+    /** Adds one or more names to the last item, such as those of an {@link Evolver}. */
+    public Query names(Collection<String> all) {
+        return withLast(last -> new Item(withNames(last.names, all), last.tags));
+    }
+
+    static List<String> withNames(List<String> names, Collection<String> added) {
+        if (added.isEmpty()) {
+            throw new IllegalArgumentException("a filter without names would select all events: give it at least one");
+        }
+        return concat(names, added.toArray(String[]::new));
     }
 
     /** Adds tags to the last item. */

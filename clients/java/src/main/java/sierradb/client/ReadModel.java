@@ -29,6 +29,8 @@ public final class ReadModel implements AutoCloseable {
     /** The code with which {@link #catchUp} fails if the table of checkpoints is missing, or was dropped meanwhile. */
     public static final String NOCHECKPOINT = "NOCHECKPOINT";
 
+    private static final String STARVED = "gets no connection from its pool; if requests hold all connections while "
+            + "they call await, give the model a small pool of its own";
     // A wait may take so long beyond its timeout, and with a timeout of zero.
     private static final Duration LAST_LOOK = Duration.ofMillis(250);
     private static final Duration ONLY_LOOK = Duration.ofSeconds(1);
@@ -90,7 +92,8 @@ public final class ReadModel implements AutoCloseable {
 
     /**
      * Returns once the tables have each selected event that was acknowledged before this call, whichever process
-     * applies it.
+     * applies it. Both this call and the model need connections, so if the caller holds one, as in a transaction, give
+     * the model a pool of its own.
      *
      * @throws SierraException {@link #BEHIND} with the first missing event, if the time runs out
      */
@@ -112,7 +115,7 @@ public final class ReadModel implements AutoCloseable {
         Backlog backlog = backlog(projection::selects, limit.plus(ONLY_LOOK)); // so that BEHIND comes first
         ModelWait wait = new ModelWait(checkpoint, latestProbe, backlog, stream, timeout);
         try {
-            if (!PROBING.submit(wait).get(limit.toNanos(), TimeUnit.NANOSECONDS)) {
+            if (!result(PROBING.submit(wait), Deadline.after(limit))) {
                 throw behind(wait);
             }
         } catch (TimeoutException e) {
@@ -124,11 +127,29 @@ public final class ReadModel implements AutoCloseable {
         }
     }
 
+    /** A pool that gives no connection is no reason to fail early, because its database may only be restarting. */
+    private boolean result(Future<Boolean> wait, Deadline limit)
+            throws ExecutionException, InterruptedException, TimeoutException {
+        while (true) {
+            try {
+                return wait.get(Math.min(limit.nanosLeft(), ONLY_LOOK.toNanos()), TimeUnit.NANOSECONDS);
+            } catch (TimeoutException e) {
+                if (limit.passed()) {
+                    throw e;
+                }
+                if (checkpoint.isStarved()) {
+                    probes.mistakes().warn("the read model " + checkpoint.name() + " " + STARVED);
+                }
+            }
+        }
+    }
+
     private SierraException behind(ModelWait wait) {
         String cause = Objects.requireNonNullElse(failure.get(), "check that an instance runs, and read its log");
         String state = wait.missing().map(e -> "still lacks " + ModelRunner.describe(e) + ": " + cause)
                 .orElse("may lack events: SierraDB or its database has not answered in time");
-        return new SierraException(BEHIND, "the read model " + checkpoint.name() + " " + state);
+        return new SierraException(BEHIND, "the read model " + checkpoint.name() + " " + state
+                + (checkpoint.isStarved() ? ". It " + STARVED : ""));
     }
 
     /** Returns how long ago the time of the first missing event is, or zero. It works while no instance runs. */

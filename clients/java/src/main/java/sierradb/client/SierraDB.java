@@ -207,7 +207,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      * @param <S> the type of the state
      */
     public <S> Loaded<S> load(StreamId stream, Aggregate<S> aggregate) {
-        return Spans.around(pool, "load", stream.id(), () -> aggregate.load(pool, stream, false));
+        return Spans.around(pool, "load", stream.id(), () -> aggregate.load(pool, stream));
     }
 
     /** Returns the events in a range of a partition that match a query. Only {@link Query#all()} can go backwards. */

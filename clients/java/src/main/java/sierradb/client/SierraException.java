@@ -19,6 +19,8 @@ public class SierraException extends RuntimeException {
     public static final String UNKNOWN = "UNKNOWN";
     /** The code of an {@link IncompleteHistoryException}. */
     public static final String INCOMPLETE = "INCOMPLETE";
+    /** The code of an {@link UnreadableException}. */
+    public static final String UNREADABLE = "UNREADABLE";
 
     // The codes of the server, in the order of docs/reference/commands.md.
 

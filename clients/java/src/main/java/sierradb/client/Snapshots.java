@@ -1,5 +1,6 @@
 package sierradb.client;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static sierradb.client.SierraException.CLOSED;
 import static sierradb.client.SierraException.INVALIDARG;
 import static sierradb.client.SierraException.NOPERM;
@@ -22,6 +23,7 @@ final class Snapshots<S> {
     private static final String NAME = "Snapshot";
     // Among so many snapshots a load looks for its revision, since two take turns during a deployment.
     private static final int RECENT = 4;
+    private static final int ID_BYTES_MAX = 255;
     // The user lacks the right, the id of the stream is too long, or the snapshot is corrupt.
     private static final Set<String> UNREADABLE = Set.of(NOPERM, INVALIDARG, READERR);
 
@@ -50,11 +52,19 @@ final class Snapshots<S> {
     /** The append makes the expected version of every decision that is under way wrong. */
     static Trimmed erase(Pool pool, StreamId source) {
         // This deletes nothing, but fails for a wrong stream or key, which would leave the real snapshots.
-        pool.call(source.command("ETRIM", "MINVERSION", 0));
+        Trimmed nothing = Trimmed.of(pool.call(source.command("ETRIM", "MINVERSION", 0)));
+        if (!arePossible(source.id())) {
+            return new Trimmed(0, 0, nothing.position());
+        }
         StreamId stream = streamOf(source);
         NewEvent reset = NewEvent.of(stream.id(), "Reset", "").partitionKey(stream.partitionKey());
         Notices.append(pool, reset);
         return Trimmed.of(pool.call(stream.command("ETRIM", "MAXLEN", 0, "ERASE")));
+    }
+
+    /** Returns false for a stream whose id leaves no room for the id of its snapshots. */
+    static boolean arePossible(String source) {
+        return idOf(source).getBytes(UTF_8).length <= ID_BYTES_MAX;
     }
 
     static String idOf(String source) {

@@ -29,12 +29,12 @@ final class StreamDecisions {
     }
 
     <S> Optional<Commit> decide(Aggregate<S> aggregate, Function<S, List<NewEvent>> decider) {
-        return decideOn(() -> aggregate.load(pool, stream, true), decider, true);
+        return decideOn(() -> aggregate.loadToDecide(pool, stream), decider, true);
     }
 
     private Loaded<List<Event>> loadEvents() {
         List<Event> events = new ArrayList<>();
-        History history = new History(pool, stream, events::add, this::noteDeleted);
+        History history = new History(pool, stream, History.END, events::add, this::noteDeleted);
         history.visitAll();
         return new Loaded<>(List.copyOf(events), history.version());
     }

@@ -33,7 +33,21 @@ final class Fields {
 
     /** Returns a test for each case in a file of clients/cases. */
     static Stream<DynamicTest> cases(String file, String nameField, Handler<Fields> runner) throws IOException {
-        return JsonParser.parseString(Files.readString(Path.of("..", "cases", file))).getAsJsonArray().asList().stream()
+        return testsOf(read(file), nameField, runner);
+    }
+
+    /** Does the same for one section of a file. */
+    static Stream<DynamicTest> cases(String file, String section, String nameField, Handler<Fields> runner)
+            throws IOException {
+        return testsOf(read(file).getAsJsonObject().get(section), nameField, runner);
+    }
+
+    private static JsonElement read(String file) throws IOException {
+        return JsonParser.parseString(Files.readString(Path.of("..", "cases", file)));
+    }
+
+    private static Stream<DynamicTest> testsOf(JsonElement cases, String nameField, Handler<Fields> runner) {
+        return cases.getAsJsonArray().asList().stream()
                 .map(Fields::new).map(c -> DynamicTest.dynamicTest("case " + c.text(nameField), () -> {
                     try {
                         runner.handle(c);

@@ -17,7 +17,8 @@ class SierraExceptionTest {
     void theConstantsAreTheCodesOfTheReferenceAndOfTheClient() throws IOException, IllegalAccessException {
         String table = Files.readString(Path.of("../../docs/reference/commands.md")).split("\n## Errors\n")[1];
         Set<String> codes = new TreeSet<>(
-                List.of("CONNECTION", "CERTIFICATE", "CLOSED", "INTERRUPTED", "INCOMPLETE", "PROTOCOL", "UNKNOWN"));
+                List.of("CONNECTION", "CERTIFICATE", "CLOSED", "INTERRUPTED", "INCOMPLETE", "PROTOCOL", "UNKNOWN",
+                        "UNREADABLE"));
         Pattern.compile("(?m)^\\| `(\\w+)` \\|").matcher(table.split("\n## ")[0]).results()
                 .forEach(row -> codes.add(row.group(1)));
         Set<String> constants = new TreeSet<>();

@@ -120,6 +120,7 @@ final class Steps implements AutoCloseable {
             case "decide_stream" -> decisions.decideStream(db, viewFor(s), s);
             case "erase" -> keep(s, db.erase(s.uuid("id")), Erased::position).version();
             case "erase_snapshots" -> keep(s, db.eraseSnapshots(Arguments.stream(s)), Trimmed::position).count();
+            case "forget" -> forget(Arguments.stream(s));
             case "deleted" -> db.deleted(position(s, "after"), false).done();
             case "purge_erased", "verify_erased" -> proveErased(s.text("do"), position(s, "after"));
             case "await_deleted" -> awaitDeleted(position(s, "after"));
@@ -293,6 +294,11 @@ final class Steps implements AutoCloseable {
         ErasedDeletion d = db.purgeErased(position);
         assertEquals(d.backupVersions(), db.backupVersions());
         return List.of(d.erasedDone(), !d.erasedReason().isEmpty(), d.backupVersions());
+    }
+
+    private boolean forget(StreamId stream) throws InterruptedException {
+        db.forget(stream, Servers.LONG);
+        return true;
     }
 
     private Object awaitDeleted(Position position) throws InterruptedException {

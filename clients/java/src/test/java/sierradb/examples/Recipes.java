@@ -1,9 +1,8 @@
 package sierradb.examples;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static sierradb.examples.Codecs.codecOf;
 
-import com.google.gson.JsonObject;
-import com.google.gson.JsonParser;
 import java.io.PrintStream;
 import java.security.GeneralSecurityException;
 import java.util.Arrays;
@@ -15,7 +14,8 @@ import java.util.stream.Stream;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 import sierradb.client.Aggregate;
-import sierradb.client.Event;
+import sierradb.client.EventType;
+import sierradb.client.Evolver;
 import sierradb.client.Expected;
 import sierradb.client.NewEvent;
 import sierradb.client.Query;
@@ -24,8 +24,29 @@ import sierradb.client.SierraDB;
 /** The recipes of docs/guides/recipes.md that need a client. */
 public final class Recipes {
     private static final byte[] SECRET = "a secret of the application".getBytes(UTF_8);
-    private static final Aggregate<Integer> BALANCE = new Aggregate<>(() -> 0, (balance, e) -> balance + amountOf(e))
-            .snapshots("balance-1", 100, String::valueOf, Integer::valueOf);
+    private static final EventType<Move> MOVED = EventType.of("Moved", codecOf(Move.class));
+    private static final EventType<Name> REGISTERED = EventType.of("Registered", codecOf(Name.class))
+            .schema(2).upcaster(1, codecOf(WholeName.class), WholeName::split);
+    private static final EventType<Contact> CONTACT_GIVEN = EventType.of("ContactGiven", codecOf(Contact.class));
+    private static final Aggregate<Integer> BALANCE =
+            new Aggregate<>(() -> 0, Evolver.<Integer>of().on(MOVED, (balance, e) -> balance + e.data().amount()))
+                    .snapshots("balance-1", 100, codecOf(Integer.class));
+
+    record Move(int amount) {
+    }
+
+    record Name(String first, String last) {
+    }
+
+    record WholeName(String name) {
+        Name split() {
+            String[] parts = name.split(" ", 2);
+            return new Name(parts[0], parts.length > 1 ? parts[1] : "");
+        }
+    }
+
+    record Contact(String email) {
+    }
 
     private Recipes() {
     }
@@ -35,27 +56,8 @@ public final class Recipes {
             if (balance < amount) {
                 throw new IllegalStateException("the balance is too low");
             }
-            return List.of(NewEvent.of(account, "Moved", amount(-amount)));
+            return List.of(MOVED.of(account, new Move(-amount)));
         });
-    }
-
-    record Name(String first, String last) {
-    }
-
-    /** Returns the data of a Registered event, in the newest schema. */
-    static Name upcast(Event e) {
-        JsonObject data = json(e.payload());
-        JsonObject metadata = json(e.metadata());
-        int schema = metadata.has("schema") ? metadata.get("schema").getAsInt() : 1;
-        return switch (schema) {
-            case 1 -> {
-                String[] parts = data.get("name").getAsString().split(" ", 2);
-                yield new Name(parts[0], parts.length > 1 ? parts[1] : "");
-            }
-            case 2 -> new Name(data.get("first").getAsString(), data.get("last").getAsString());
-            default -> throw new IllegalStateException(
-                    "event " + e.id() + " has the unknown schema " + schema + ": deploy its readers first");
-        };
     }
 
     static boolean sell(SierraDB db, String order, int... seats) {
@@ -70,10 +72,8 @@ public final class Recipes {
         Mac mac = Mac.getInstance("HmacSHA256");
         mac.init(new SecretKeySpec(SECRET, "HmacSHA256"));
         String tag = "email:" + HexFormat.of().formatHex(mac.doFinal(email.toLowerCase(Locale.ROOT).getBytes(UTF_8)));
-        JsonObject contact = new JsonObject();
-        contact.addProperty("email", email);
         List<NewEvent> events = List.of(NewEvent.of("{trials}user-" + user, "TrialStarted").tags(tag),
-                NewEvent.of("{trials}personal-" + user, "ContactGiven", contact.toString()).expected(Expected.EMPTY));
+                CONTACT_GIVEN.of("{trials}personal-" + user, new Contact(email)).expected(Expected.EMPTY));
         Query sameAddress = Query.all().prefixes("{trials}").tags(tag);
         return db.decide("{trials}", sameAddress, earlier -> earlier.isEmpty() ? events : List.of()).isPresent();
     }
@@ -84,16 +84,16 @@ public final class Recipes {
 
     /** Runs all recipes on an empty store. */
     public static void run(SierraDB db, PrintStream out) throws GeneralSecurityException {
-        db.append(NewEvent.of("account-1", "Moved", amount(100)));
+        db.append(MOVED.of("account-1", new Move(100)));
         UUID request = UUID.randomUUID();
         withdraw(db, "account-1", 30, request);
         withdraw(db, "account-1", 30, request);
         out.println("balance after a repeated request: " + db.load("account-1", BALANCE).state());
 
         db.append(NewEvent.of("person-1", "Registered", "{\"name\":\"Ada Lovelace\"}"));
-        db.append(NewEvent.of("person-2", "Registered", "{\"first\":\"Grace\",\"last\":\"Hopper\"}")
-                .metadata("{\"schema\":2}"));
-        Stream.of("person-1", "person-2").flatMap(db::read).forEach(e -> out.println("last name: " + upcast(e).last()));
+        db.append(REGISTERED.of("person-2", new Name("Grace", "Hopper")));
+        Stream.of("person-1", "person-2").flatMap(db::read).map(REGISTERED::read)
+                .forEach(name -> out.println("last name: " + name.last()));
 
         out.println("order a: " + (sell(db, "a", 1, 2) ? "sold" : "refused"));
         out.println("order b: " + (sell(db, "b", 2, 3) ? "sold" : "refused"));
@@ -103,17 +103,5 @@ public final class Recipes {
         deletePersonalData(db, 1);
         out.println("events with personal data: " + db.read("{trials}personal-1").count());
         out.println("user 2: " + (register(db, 2, "Ada@example.com") ? "registered" : "refused"));
-    }
-
-    private static String amount(int amount) {
-        return "{\"amount\":" + amount + "}";
-    }
-
-    private static int amountOf(Event e) {
-        return json(e.payload()).get("amount").getAsInt();
-    }
-
-    private static JsonObject json(byte[] text) {
-        return text.length == 0 ? new JsonObject() : JsonParser.parseString(new String(text, UTF_8)).getAsJsonObject();
     }
 }

@@ -1,0 +1,186 @@
+package sierradb.client;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static sierradb.examples.Codecs.codecOf;
+
+import java.io.IOException;
+import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.List;
+import java.util.Optional;
+import java.util.UUID;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Supplier;
+import org.h2.jdbcx.JdbcDataSource;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Old and new instances of an application, side by side on one store. Each test has a stream of its own. */
+class DeploymentTest {
+    private static final EventType<Deposit> DEPOSITED = EventType.of("Deposited", codecOf(Deposit.class));
+    private static final EventType<Freeze> FROZEN = EventType.of("Frozen", codecOf(Freeze.class));
+    private static final Evolver<Long> SUM = Evolver.<Long>of().on(DEPOSITED, (sum, e) -> sum + e.data().amount());
+    private static final Aggregate<Long> BALANCE = new Aggregate<>(() -> 0L, SUM);
+    private static Servers server;
+
+    private final SierraDB db = server.connect();
+    private final String wallet = "wallet-" + UUID.randomUUID();
+
+    record Deposit(long amount) {
+    }
+
+    record NotedDeposit(long amount, Optional<String> note) {
+    }
+
+    record RenamedDeposit(long cents) {
+    }
+
+    record Freeze(String by) {
+    }
+
+    record OldWallet(long balance) {
+    }
+
+    record NewWallet(long balance, boolean frozen) {
+    }
+
+    @BeforeAll
+    static void start(@TempDir Path dir) throws IOException {
+        server = new Servers(dir, "--set", "bucket.count=1");
+    }
+
+    @AfterAll
+    static void stop() {
+        server.close();
+    }
+
+    @AfterEach
+    void close() {
+        db.close();
+    }
+
+    @Test
+    void anOptionalFieldIsAdded() {
+        EventType<NotedDeposit> noted = EventType.of("Deposited", codecOf(NotedDeposit.class));
+        db.append(deposit(5), noted.of(wallet, new NotedDeposit(7, Optional.of("tea"))));
+        assertEquals(12, db.load(wallet, BALANCE).state());
+        assertEquals(List.of("", "tea"), db.read(wallet).map(e -> noted.read(e).note().orElse("")).toList());
+    }
+
+    @Test
+    void aFieldIsRenamed() {
+        EventType<RenamedDeposit> careless = EventType.of("Deposited", codecOf(RenamedDeposit.class));
+        EventType<RenamedDeposit> renamed = careless.schema(2)
+                .upcaster(1, codecOf(Deposit.class), old -> new RenamedDeposit(old.amount()));
+        db.append(deposit(5));
+        assertThrows(UnreadableException.class, () -> db.read(wallet).forEach(careless::read));
+
+        UUID request = UUID.randomUUID();
+        assertFalse(db.once(request).decideStream(wallet, BALANCE, sum -> List.of(deposit(1))).repeated());
+        db.once(UUID.randomUUID()).append(renamed.of(wallet, new RenamedDeposit(7)).metadata("{\"by\":\"desk\"}"));
+        assertEquals(13, db.read(wallet).mapToLong(e -> renamed.read(e).cents()).sum());
+        assertThrows(UnreadableException.class, () -> db.decideStream(wallet, BALANCE, sum -> List.of(deposit(1))));
+        assertTrue(db.once(request).decideStream(wallet, BALANCE, sum -> List.of(deposit(1))).repeated());
+
+        EventType<Deposit> prepared = DEPOSITED.upcaster(2, codecOf(RenamedDeposit.class), d -> new Deposit(d.cents()));
+        assertEquals(13, db.read(wallet).mapToLong(e -> prepared.read(e).amount()).sum());
+    }
+
+    @Test
+    void theSnapshotOfANewInstanceHidesNoTypeFromAnOldOne() {
+        Aggregate<OldWallet> older = new Aggregate<>(() -> new OldWallet(0),
+                Evolver.<OldWallet>of().on(DEPOSITED, (w, e) -> new OldWallet(w.balance() + e.data().amount())))
+                .snapshots("wallet-1", 1, codecOf(OldWallet.class));
+        Aggregate<NewWallet> newer = new Aggregate<>(() -> new NewWallet(0, false), Evolver.<NewWallet>of()
+                .on(DEPOSITED, (w, e) -> new NewWallet(w.balance() + e.data().amount(), w.frozen()))
+                .on(FROZEN, (w, e) -> new NewWallet(w.balance(), true)))
+                .snapshots("wallet-1", 1, codecOf(NewWallet.class));
+        db.append(deposit(5));
+        db.decideStream(wallet, older, w -> List.of(freeze()));
+        assertEquals(new NewWallet(5, true), db.load(wallet, newer).state());
+        db.decideStream(wallet, newer, w -> List.of());
+        assertEquals(2, db.read(Snapshots.idOf(wallet)).count());
+        assertThrows(UnreadableException.class, () -> db.load(wallet, older));
+    }
+
+    @Test
+    void twoAggregatesWithOneRevisionGetOneWarning() {
+        Supplier<Aggregate<Long>> count = () -> new Aggregate<>(() -> 0L,
+                Evolver.<Long>of().on(DEPOSITED, (n, e) -> n + 1)).snapshots("v1", 5, codecOf(Long.class));
+        try (Warnings warnings = new Warnings()) {
+            db.append(deposit(100));
+            db.load(wallet, count.get());
+            db.load(wallet, count.get().at(0));
+            db.load(wallet + "-other", BALANCE.snapshots("v1", 5, codecOf(Long.class)));
+            assertEquals(List.of(), warnings.texts());
+            db.load(wallet, BALANCE.snapshots("v1", 5, codecOf(Long.class)));
+            db.load(wallet, count.get());
+            assertEquals(1, warnings.texts().size());
+            assertTrue(warnings.texts().get(0).contains("give each a revision with its own name"));
+        }
+    }
+
+    @Test
+    void aWorkerParksANewTypeWithoutItsData() {
+        List<String> handled = new CopyOnWriteArrayList<>();
+        JobHandler older = JobHandler.of().on(DEPOSITED, (job, e) -> handled.add("" + e.data().amount()));
+        JobHandler newer = older.on(FROZEN, (job, e) -> handled.add(e.data().by()));
+        Group group = db.group(wallet).create(GroupSettings.defaults().prefix(wallet).names(older.names()).tries(1));
+        try (Warnings warnings = new Warnings()) {
+            group.workUntilEnd(newer);
+            assertTrue(warnings.texts().get(0).endsWith("add Frozen to its filter with updateFilter"));
+        }
+        group.updateFilter(Query.all().names(newer.names()));
+        db.append(deposit(5), freeze(), NewEvent.of(wallet, "Deposited", "{\"amount\":\"secret\"}"));
+        group.workUntilEnd(older);
+        List<String> reasons = group.parked().map(ParkedEvent::toString).toList();
+        assertEquals(2, reasons.stream().filter(r -> r.contains("UNREADABLE") && !r.contains("secret")).count());
+        group.replayAll();
+        group.workUntilEnd(newer);
+        assertEquals(List.of("5", "secret"), handled);
+    }
+
+    @Test
+    void aReadModelNamesItsNewCaseAndBothRemedies() throws SQLException, InterruptedException {
+        JdbcDataSource tables = new JdbcDataSource();
+        tables.setURL("jdbc:h2:mem:" + wallet + ";DB_CLOSE_DELAY=-1");
+        List<String> rows = new CopyOnWriteArrayList<>();
+        Projector<Connection> older = Projector.<Connection>of(wallet)
+                .on(DEPOSITED, (sql, e) -> rows.add("" + e.data().amount()))
+                .on(EventType.FORGOTTEN, (sql, e) -> rows.clear());
+        db.append(deposit(5));
+        Query untyped = Query.all().prefixes(wallet).names("Deposited");
+        db.readModel("rows", tables, Projection.of(untyped, older::apply)).catchUp();
+        db.readModel("rows", tables, Projection.of(older)).catchUp();
+        db.readModel("rows", tables, Projection.of(older.ignore(FROZEN))).catchUp();
+
+        db.append(freeze());
+        ReadModel newer = db.readModel("rows", tables, Projection.of(older.on(FROZEN, (sql, e) -> rows.add("frozen"))));
+        String text = assertThrows(SierraException.class, newer::catchUp).getMessage();
+        assertTrue(text.matches("INVALIDARG .* a new case for Frozen,.* rebuild .* refilter .*"), text);
+        try (Connection sql = tables.getConnection()) {
+            String position = text.substring(text.lastIndexOf(' ') + 1);
+            sql.createStatement().execute("UPDATE sierradb_checkpoints SET position = '" + position + "'");
+        }
+        newer.catchUp();
+        assertEquals(List.of("5", "frozen"), rows);
+        db.forget(StreamId.of(wallet), Servers.LONG);
+        newer.catchUp();
+        assertEquals(List.of(), rows);
+    }
+
+    private NewEvent deposit(long amount) {
+        return DEPOSITED.of(wallet, new Deposit(amount));
+    }
+
+    private NewEvent freeze() {
+        return FROZEN.of(wallet, new Freeze("secret"));
+    }
+}
