@@ -1,7 +1,10 @@
 package sierradb.axon;
 
+import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
+import com.fasterxml.jackson.databind.cfg.JsonNodeFeature;
+import com.fasterxml.jackson.databind.json.JsonMapper;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.io.IOException;
 import java.time.Instant;
@@ -16,7 +19,9 @@ import sierradb.client.Event;
 /** All of a message except its payload. It is stored as the event's metadata, in JSON. */
 record Envelope(String identifier, MessageType type, Instant time, Map<String, String> metadata, boolean nullPayload) {
     // The program's converter is not used for the envelope, so that stored events stay readable if it is replaced.
-    private static final ObjectMapper JSON = new ObjectMapper();
+    private static final ObjectMapper JSON = JsonMapper.builder()
+            .enable(DeserializationFeature.USE_BIG_DECIMAL_FOR_FLOATS) // a number in metadata keeps its digits
+            .disable(JsonNodeFeature.STRIP_TRAILING_BIGDECIMAL_ZEROES).build();
 
     /** Reads the envelope of any event. What its metadata lacks, as after an import, comes from the event itself. */
     static Envelope of(Event event) {

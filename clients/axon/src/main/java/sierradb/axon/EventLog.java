@@ -2,6 +2,7 @@ package sierradb.axon;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
@@ -109,6 +110,31 @@ final class EventLog {
         return checked;
     }
 
+    /** Erases the matching events, also those that arrive meanwhile, and waits for the proof. */
+    void forget(EventCriteria criteria, Duration timeout) throws InterruptedException {
+        Filter filter = filter(criteria);
+        if (!filter.needsTags()) {
+            throw new IllegalArgumentException("these criteria match the events of all entities: give each of their "
+                    + "alternatives the tag of the entity to forget");
+        }
+        for (Found page = read(filter, 0, 1); !page.events().isEmpty(); page = read(filter, page.nextSequence(), 1)) {
+            page.events().forEach(this::erase);
+        }
+        // The end also covers the erasures of an earlier call that has not got its proof.
+        db.awaitErased(db.end(), timeout);
+    }
+
+    /** An erasure names only an id, and ids are unique only within a partition. */
+    private void erase(Event e) {
+        Event found = db.get(e.id()).orElse(e);
+        if (!found.equals(e)) {
+            throw new EventStoreException("the event " + e.id() + " of " + stream + " can't be erased, because an "
+                    + "event of " + found.stream() + " has the same id: copy the other events into a new context, "
+                    + "and forget this whole stream with the client");
+        }
+        db.erase(e.id());
+    }
+
     /** Returns the sequence after the last event. */
     long end() {
         return db.read(stream, Range.all().backwards().limit(1)).mapToLong(e -> e.sequence() + 1).findFirst().orElse(0);
@@ -122,7 +148,7 @@ final class EventLog {
         long end = end();
         // An event has whole milliseconds, and its message the exact time.
         return db.read(stream).takeWhile(e -> e.sequence() < end)
-                .filter(e -> !e.isErased() && e.time().plusMillis(1).isAfter(time)
+                .filter(e -> Filter.hasContent(e) && e.time().plusMillis(1).isAfter(time)
                         && !Envelope.of(e).time().isBefore(time))
                 .mapToLong(Event::sequence).findFirst().orElse(end);
     }

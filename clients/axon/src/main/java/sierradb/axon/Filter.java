@@ -48,8 +48,19 @@ final class Filter {
     }
 
     boolean matches(Event e) {
-        return e.stream().equals(stream) && !e.isErased()
+        return e.stream().equals(stream) && hasContent(e)
                 && (items.isEmpty() || items.stream().anyMatch(item -> matches(item, e)));
+    }
+
+    /** Returns false for an erased event, and for the notice of the client's forget, which has no envelope. */
+    static boolean hasContent(Event e) {
+        boolean isNotice = e.name().equals(Event.FORGOTTEN) && e.payload().length == 0 && e.metadata().length == 0;
+        return !e.isErased() && !isNotice;
+    }
+
+    /** Returns whether each event that matches has one of the tags of the criteria. */
+    boolean needsTags() {
+        return !items.isEmpty() && items.stream().noneMatch(item -> item.tags().isEmpty());
     }
 
     private static boolean matches(Query.Item item, Event e) {

@@ -2,6 +2,7 @@ package sierradb.axon;
 
 import static sierradb.axon.Futures.completed;
 
+import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Objects;
@@ -23,6 +24,7 @@ import org.axonframework.messaging.eventhandling.EventMessage;
 import org.axonframework.messaging.eventhandling.conversion.EventConverter;
 import org.axonframework.messaging.eventhandling.processing.streaming.token.GlobalSequenceTrackingToken;
 import org.axonframework.messaging.eventhandling.processing.streaming.token.TrackingToken;
+import org.axonframework.messaging.eventstreaming.EventCriteria;
 import org.axonframework.messaging.eventstreaming.StreamingCondition;
 import sierradb.client.Event;
 import sierradb.client.Found;
@@ -151,6 +153,18 @@ public final class SierraDBEventStorageEngine implements EventStorageEngine {
     /** Calls {@link #tokenAt(Instant)}. */
     public CompletableFuture<TrackingToken> tokenAt(Instant at, ProcessingContext context) {
         return tokenAt(at);
+    }
+
+    /**
+     * Erases the events that match criteria, such as those with the tag of a customer, and waits until they have left
+     * all nodes and the archive. Entities and processors then skip them. Repeat a call that has not succeeded. The user
+     * needs the rights of the client's {@code forget}.
+     *
+     * @throws IllegalArgumentException if an alternative of the criteria has no tag
+     * @throws SierraException {@code TIMEOUT} if the proof takes longer than the given time
+     */
+    public void forget(EventCriteria criteria, Duration timeout) throws InterruptedException {
+        log.forget(criteria, timeout);
     }
 
     @Override

@@ -1,5 +1,6 @@
 package sierradb.axon;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
@@ -10,6 +11,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.Collections;
 import java.util.HashMap;
@@ -59,16 +61,18 @@ import sierradb.client.NewEvent;
 import sierradb.client.Options;
 import sierradb.client.SierraDB;
 import sierradb.client.SierraException;
+import sierradb.client.StreamId;
 
 /** What Axon's suite leaves out. The tests share a server, and each has a context of its own. */
 class EngineTest {
     private static final Tag SEAT = Tag.of("seat", "1");
     private static final EventCriteria ANY = EventCriteria.havingAnyTag();
+    private static final Duration LONG = Duration.ofMinutes(2);
     private static Server server;
 
     private final String context = UUID.randomUUID().toString();
     private final SierraDB db = SierraDB.connect(server.address(), Options.defaults().strict(true));
-    private final EventStorageEngine engine = new SierraDBEventStorageEngine(db, context, Server.CONVERTER);
+    private final SierraDBEventStorageEngine engine = new SierraDBEventStorageEngine(db, context, Server.CONVERTER);
 
     @BeforeAll
     static void start(@TempDir Path dir) throws IOException {
@@ -249,6 +253,49 @@ class EngineTest {
         db.erase(UUID.fromString(secret.event().identifier()));
         assertTrue(tryAppend(AppendCondition.withCriteria(ANY), event("Taken", SEAT)));
         assertEquals(List.of("Taken"), types(source(ANY)));
+    }
+
+    @Test
+    void aForgottenCustomerLeavesNoDataAndReadersGoOn() throws Exception {
+        Tag ann = Tag.of("student", "ann@example.com");
+        append(engine, AppendCondition.none(), event("MovedToSecretLane", ann, SEAT));
+        append(engine, AppendCondition.none(), event("Taken", SEAT));
+        append(engine, AppendCondition.none(), event("MovedToSecretLane", ann));
+        assertThrows(IllegalArgumentException.class, () -> engine.forget(ANY, LONG));
+        assertThrows(IllegalArgumentException.class,
+                () -> engine.forget(EventCriteria.havingAnyTag().andBeingOneOfTypes("Taken"), LONG));
+        for (int call = 1; call <= 2; call++) {
+            engine.forget(EventCriteria.havingTags(ann), LONG);
+        }
+        String all = db.read("{" + context + "}axon")
+                .map(e -> e.name() + e.text() + new String(e.metadata(), UTF_8) + e.tags()).toList().toString();
+        assertFalse(all.contains("Secret") || all.contains("ann@"), all);
+        server.verifyErased(db.end());
+
+        assertEquals(List.of(), source(EventCriteria.havingTags(ann)));
+        Reader reader = new Reader(engine.stream(StreamingCondition.startingFrom(engine.firstToken(null).join())));
+        assertTrue(tryAppend(AppendCondition.withCriteria(EventCriteria.havingTags(ann)), event("Returned", ann)));
+        assertEquals(List.of("Taken", "Returned"), types(List.of(reader.take().message(), reader.take().message())));
+    }
+
+    @Test
+    void theNoticeOfTheClientsForgetIsNoMessage() throws InterruptedException {
+        append(engine, AppendCondition.none(), event("Taken", SEAT));
+        db.forget(StreamId.of("{" + context + "}axon"), LONG);
+        append(engine, AppendCondition.none(), event("Forgotten", SEAT));
+        assertEquals(List.of("Forgotten"), types(source(ANY)));
+    }
+
+    @Test
+    void forgetErasesNoEventOfAnotherContext() {
+        TaggedEventMessage<?> shared = event("Taken", SEAT);
+        List<SierraDBEventStorageEngine> both = Stream.of("copy-a", "copy-b")
+                .map(name -> new SierraDBEventStorageEngine(db, name, Server.CONVERTER)).toList();
+        both.forEach(one -> append(one, AppendCondition.none(), shared));
+        UUID id = UUID.fromString(shared.event().identifier());
+        var hidden = both.get(db.get(id).orElseThrow().stream().equals("{copy-a}axon") ? 1 : 0);
+        assertThrows(EventStoreException.class, () -> hidden.forget(EventCriteria.havingTags(SEAT), LONG));
+        assertFalse(db.get(id).orElseThrow().isErased());
     }
 
     @Test

@@ -36,6 +36,7 @@ class EnvelopeTest {
             null                                                   | {}
             [1]                                                    | {}
             {"user":"ann","tries":2}                               | {tries=2, user=ann}
+            {"fee":12.30,"rate":0.1234567890123456789}             | {fee=12.30, rate=0.1234567890123456789}
             {"type":"web","version":7,"timestamp":"noon"}          | {timestamp=noon, type=web, version=7}
             {"identifier":"","metadata":{"user":"ann","by":null}}  | {by=null, user=ann}
             """)

@@ -11,6 +11,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.axonframework.conversion.json.JacksonConverter;
 import org.axonframework.messaging.eventhandling.conversion.DelegatingEventConverter;
 import org.axonframework.messaging.eventhandling.conversion.EventConverter;
+import sierradb.client.Position;
 
 /** A real node on a loopback port. The program is the one that SIERRADB names, or sierradb. */
 final class Server implements AutoCloseable {
@@ -54,6 +55,11 @@ final class Server implements AutoCloseable {
         Path backup = dir.resolve("backup");
         run(PROGRAM, "backup", "--dir", data.toString(), backup.toString());
         return backup;
+    }
+
+    /** Fails if the files still have something that was erased up to a position. */
+    void verifyErased(Position position) throws IOException {
+        run(PROGRAM, "verify", "--dir", data.toString(), "--erased", position.toString());
     }
 
     /** Replaces the store with a backup, at the same address. */
