@@ -16,40 +16,39 @@ jobs:
       fail-fast: false
       matrix:
         parts: [lint scripts short, go race, e2e, faults upgrade, clients, sim bugs]
+        python: ["3.11"]
+        node: ["20"]
+        include:
+          - parts: clients
+            python: "3.x"
+            node: latest
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # old releases are built from the history
-      - uses: actions/setup-go@v5
+      - uses: ./.github/actions/tools
         with:
-          go-version-file: go.mod
-      - uses: actions/setup-python@v5
-        with:
-          python-version: "3.11"
-      - uses: actions/setup-node@v4
-        with:
-          node-version: 20
-      - uses: actions/setup-java@v4
-        with:
-          distribution: temurin
-          java-version: 21
-      - uses: mamba-org/setup-micromamba@v2
-      - uses: actions/cache@v4
+          python: ${{ matrix.python }}
+          node: ${{ matrix.node }}
+      - uses: actions/cache@v5
         with:
           path: |
             ~/.cache/sierradb-ci
             ~/.m2/repository
-          key: ${{ matrix.parts }}-${{ hashFiles('.ci/**', 'clients/**', 'cmd/sierradb/e2e/testdata/clients/**') }}
-      - run: .ci/run ${{ matrix.parts }}
+          key: >-
+            ${{ matrix.parts }} ${{ matrix.python }} ${{ matrix.node }}
+            ${{ hashFiles('.ci/**', 'clients/**', 'examples/**', 'cmd/sierradb/e2e/testdata/clients/**') }}
+      - run: .github/as-root .ci/run ${{ matrix.parts }}
 
   arm64:
     runs-on: ubuntu-24.04-arm
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
       - run: make test
       - run: go test -short ./client/... ./cmd/sierradb/... ./core/... ./node/... ./vfs/...
       - run: go run ./cmd/chaos --for 2m --rate 60 --without damage # real nodes show the processor's memory order
@@ -58,10 +57,11 @@ jobs:
     runs-on: macos-latest
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
       - run: make test
       - run: go test -short ./client/... ./cmd/sierradb/... ./core/... ./node/... ./vfs/...
 
@@ -72,14 +72,15 @@ jobs:
       run:
         shell: bash
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
-      - uses: actions/setup-python@v5
+          go-version: "1.26"
+          check-latest: true
+      - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: 20
       - run: go test ./client/clienttest
