@@ -55,6 +55,13 @@ func isFlaw(err error) bool {
 // Lost reports that a restore needed an object that was missing or corrupt.
 type Lost struct{}
 
+// Unfinished reports that a node stops without knowing that its last events can be restored from the archive.
+type Unfinished struct {
+	Condition event.ArchiveCondition
+	Age       actor.Instant // of the archive
+	Err       string        // why it does not work, if that is known
+}
+
 // lostFor is how long the warning about a lost object stays. A lifecycle rule strikes once a day.
 const lostFor = 24 * 3600 * actor.Second
 

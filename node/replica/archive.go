@@ -1,7 +1,10 @@
 package replica
 
 import (
+	"slices"
+
 	"sierradb/core/actor"
+	"sierradb/core/segment"
 	"sierradb/internal/archive"
 	"sierradb/internal/base/feature"
 )
@@ -19,6 +22,29 @@ func (r *Replica) unshipped() uint64 {
 		return 0
 	}
 	return r.cuts.FirstUnshipped()
+}
+
+// beyondPointMax is how many bytes of frames IsArchivedBy reads. They hold the first entries of about 100 leaders.
+const beyondPointMax = 4 << 10
+
+// IsArchivedBy says whether a point that ends the bucket at an entry is known to have every transaction of this log.
+// Entries that are not applied count, too, because their leader may have acknowledged them.
+func (r *Replica) IsArchivedBy(end archive.End) bool {
+	if end.Index > r.log.Applied() {
+		return false
+	}
+	if end.Index > 0 {
+		if at, err := r.log.PlaceOf(end.Index); err != nil || at.CRC != end.CRC {
+			return false
+		}
+	}
+	last := r.log.LastIndex()
+	if last == end.Index {
+		return true
+	}
+	beyond, err := r.log.Entries(nil, end.Index+1, last+1, beyondPointMax)
+	isTransaction := func(e segment.Entry) bool { return e.Kind == segment.Transaction }
+	return err == nil && uint64(len(beyond)) == last-end.Index && !slices.ContainsFunc(beyond, isTransaction)
 }
 
 // Leader is what a [Visit] sees of the replica that ships the log. It is valid only during that visit.

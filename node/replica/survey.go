@@ -8,6 +8,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
+	"sierradb/internal/archive"
 )
 
 // Survey asks the gateway of a bucket for its state, which answers at once, whatever state that is. Only the numbers of
@@ -26,6 +27,10 @@ type Survey struct {
 	// says whether an operator has accepted its loss.
 	Batch          *uint64
 	BatchIsGivenUp bool
+	// PointEnd, unless it is nil, is where the bucket ends in a point of the archive. IsArchived says that the point has
+	// every transaction of this node's log.
+	PointEnd   *archive.End
+	IsArchived bool
 	// AcceptLoss ends the wait of a replica whose State is Waiting.
 	AcceptLoss bool
 

@@ -86,7 +86,8 @@ var properties = []Property{
 	{"D15 shipped", "A piece of the archive has only committed entries."},
 	{"D15 state", "The archive is called ok only if it can be restored, as far as the last checks can show, and " +
 		"broken only after a fault."},
-	{"D15 stop", "A node that stops in order waits for a point with all that it has applied, unless the archive fails."},
+	{"D15 stop", "A node that stops in order waits for a point with all that it has applied, unless the archive fails. " +
+		"It warns if the points lack one of those transactions."},
 	{"D15 undo", "The archive keeps deleted content until the undo time has passed, or a purge is asked for. " +
 		"A purge of the erasures takes nothing else. " +
 		"A restore that succeeds without --accept-loss has all that was asked for."},

@@ -30,18 +30,8 @@ const (
 	ListRequest
 )
 
-// Unfinished reports that a node stops without knowing that its last events can be restored from the archive.
-type Unfinished struct {
-	Condition event.ArchiveCondition
-	Age       actor.Instant // of the archive
-	Err       string        // why it does not work, if that is known
-}
-
 // Leaving reports that a directory has entries which this store's log lacks, so that the store begins another one.
 type Leaving struct{ Directory string }
-
-// FinishMax is how long a stop waits for the archive, after up to [archive.ClaimMax] for its lease.
-const FinishMax = 3 * actor.Second
 
 // Options configure an [Archiver].
 type Options struct {
@@ -73,16 +63,9 @@ type Archiver struct {
 	purging   *bucket       // the one that may purge, nil if any may
 	report    archive.Report
 
-	finishing  []finishing
+	proven     []archive.End // see noteProven
+	finishing  []*finishing
 	hasStopped bool // the store is being closed, so its errors are not worth a word
-}
-
-// finishing is a FinishRequest that waits.
-type finishing struct {
-	tick     int64
-	began    actor.Instant
-	deadline actor.Instant
-	done     func()
 }
 
 // New returns an archiver.
@@ -131,9 +114,9 @@ func (a *Archiver) Step(env *actor.Env, ev *actor.Event) {
 	case ListRequest:
 		a.report.WantsListing = true
 	case FinishRequest:
-		f := finishing{tick: env.NextTick(), began: env.Now, deadline: env.Now + FinishMax, done: ev.Body.(func())}
-		a.finishing = append(a.finishing, f)
-		a.report.Wanted = f.tick
+		a.beginFinish(env, ev.Body.(func()))
+	case replica.SurveyReply:
+		a.surveyed(ev.Body.(*replica.Survey))
 	}
 }
 
@@ -147,25 +130,7 @@ func (a *Archiver) Flush(env *actor.Env) {
 	a.stepPoints(env)
 	a.startJobs(env)
 	a.poll.Send(env)
-	a.outwaitClaim(env.Now)
-	for len(a.finishing) > 0 && a.hasFinished(env, a.finishing[0]) {
-		a.hasStopped = true
-		if s := a.state(env.Now); a.ask.SavedTick < a.finishing[0].tick || s.Condition == event.ArchiveBroken {
-			u := &Unfinished{Condition: s.Condition, Age: s.Age, Err: s.Err}
-			if s.Condition == event.ArchiveRival { // a rival does not hold up events
-				u.Err = a.failure(env.Now)
-			}
-			env.Hooks.Observe(u)
-			a.tellReporter(env) // the status must show the failure for which the stop does not wait
-		}
-		a.finishing[0].done()
-		a.finishing = a.finishing[1:]
-	}
-}
-
-// hasFinished says whether a stop may go on. It does not wait for an archive that is known not to work.
-func (a *Archiver) hasFinished(env *actor.Env, f finishing) bool {
-	return a.ask.SavedTick >= f.tick && a.hasReleased(env) || env.Now >= f.deadline || a.failure(env.Now) != ""
+	a.stepFinish(env)
 }
 
 func (a *Archiver) timerFired(env *actor.Env) {
@@ -211,6 +176,7 @@ func (a *Archiver) receive(env *actor.Env, node uint32, m any) {
 		}
 		m.NoteLost(a.ask) // the node of the point writer may have restarted
 		a.noteFence(m)
+		a.noteProven(m)
 		a.ask = m
 		a.asker = node
 		a.askedAt = env.Now

@@ -67,8 +67,8 @@ func (a *Archiver) hasReleased(env *actor.Env) bool {
 // outwaitClaim gives a single server that stops the time to take its lease. Otherwise a program that opens its store
 // only for moments would never ship again after a crash.
 func (a *Archiver) outwaitClaim(now actor.Instant) {
-	for i := range a.finishing {
-		if f := &a.finishing[i]; a.ask.IsPaused && len(a.o.Peers()) == 0 {
+	for _, f := range a.finishing {
+		if !f.isComparing && a.ask.IsPaused && len(a.o.Peers()) == 0 {
 			f.deadline = min(now, f.began+archive.ClaimMax) + FinishMax
 		}
 	}

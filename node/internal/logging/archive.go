@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sierradb/core/event"
+	"sierradb/internal/archive"
 	"sierradb/node/internal/archiver"
 )
 
@@ -45,7 +46,7 @@ func (j *EventLogger) archiveLeft(l *archiver.Leaving) {
 }
 
 // archiveUnfinished gives an age only for an archive that can be restored, since a low one looks like a small loss.
-func (j *EventLogger) archiveUnfinished(u *archiver.Unfinished) {
+func (j *EventLogger) archiveUnfinished(u *archive.Unfinished) {
 	text := "the node stops, and the archive may lack its last events"
 	if u.Condition == event.ArchiveFilling || u.Condition == event.ArchiveBroken {
 		text += ", and can't be restored at all"

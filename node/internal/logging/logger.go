@@ -119,7 +119,7 @@ func (j *EventLogger) Observe(fact any) {
 		j.likelyMistake(*f)
 	case *archiver.Leaving:
 		j.archiveLeft(f)
-	case *archiver.Unfinished:
+	case *archive.Unfinished:
 		j.archiveUnfinished(f)
 	case *archive.Lost:
 		if m, ok := j.meter.(optional.ArchiveMeter); ok {

@@ -107,9 +107,8 @@ func (r *run) ship(db *client.Client, target archive.Store, stream string) (fram
 	return frames
 }
 
-// Copies of all nodes reach the target, but not production. They may start while production can't write the target.
-func TestArchive_FencesCopiesOfAllNodes(t *testing.T) {
-	// The compressor makes a channel at its first use, which must not belong to the virtual time of one run.
+// warmCompressor has the compressor make its channel, which must not belong to the virtual time of one run.
+func warmCompressor(t *testing.T) {
 	db, err := node.OpenMemory(node.Options{Archive: new(archivetest.Memory), SegmentSize: node.SegmentSizeMin})
 	if err != nil {
 		t.Fatal(err)
@@ -117,6 +116,11 @@ func TestArchive_FencesCopiesOfAllNodes(t *testing.T) {
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// Copies of all nodes reach the target, but not production. They may start while production can't write the target.
+func TestArchive_FencesCopiesOfAllNodes(t *testing.T) {
+	warmCompressor(t)
 	eachSeed(t, func(r *run) {
 		isOutage := r.seed%2 == 0
 		target := new(archivetest.Memory)

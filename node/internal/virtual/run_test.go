@@ -157,10 +157,16 @@ func (h *history) Write(line []byte) (int, error) {
 	defer h.mu.Unlock()
 	to := io.Writer(&h.lines)
 	if testing.Verbose() {
-		to = os.Stdout
+		to = io.MultiWriter(to, os.Stdout)
 	}
 	_, err := fmt.Fprintf(to, "%s %s", time.Now().UTC().Format("04:05.0000"), line)
 	return len(line), err
+}
+
+func (h *history) count(text string) int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return bytes.Count(h.lines.Bytes(), []byte(text))
 }
 
 func (h *history) print(to io.Writer) {

@@ -131,6 +131,9 @@ func (a *Archive) observe(m *Machine, fact any) {
 	if f, ok := fact.(*event.Compacted); ok {
 		a.w.Violate(a.checkWaited(m, f))
 	}
+	if _, ok := fact.(*archive.Unfinished); ok {
+		m.archiveWarnings++
+	}
 	f, ok := fact.(*event.Applied)
 	if !ok || a.w.Over() {
 		return

@@ -381,17 +381,42 @@ func (m *Machine) finishArchive(done func()) {
 		}
 		w.Checked("D15 stop")
 		for b, entry := range applied {
-			if !slices.ContainsFunc(w.Archive.directories, func(d *directory) bool { return d.logs[b].saved >= entry }) {
+			if !w.Archive.hasSaved(b, entry) {
 				w.Violate(model.Violated("D15 stop", "node %d stops, and no point has entry %d of bucket %d",
 					m.Index, entry, b))
 			}
 		}
 	}
+	warnings := m.archiveWarnings
 	n.FinishArchive(func() {
+		if m.Node == n && !isRemoved && m.archiveWarnings == warnings && !w.Model.SkipsAfterLoss() {
+			m.checkSilentStop(applied)
+		}
 		answeredAt := w.Sched.Now()
 		w.Sched.After(90*actor.Millisecond, func() { check(answeredAt) })
 		done()
 	})
+}
+
+// checkSilentStop checks that a node which stops without a warning has applied no transaction that all points lack.
+func (m *Machine) checkSilentStop(applied []uint64) {
+	w := m.World
+	w.Checked("D15 stop")
+	for b, entry := range applied {
+		entries := w.Model.Buckets[b].Entries
+		for ; entry > 0 && entry <= uint64(len(entries)) && !w.Archive.hasSaved(b, entry); entry-- {
+			if len(entries[entry-1].Records) > 0 {
+				w.Violate(model.Violated("D15 stop", "node %d stops without a warning, and no point has the transaction "+
+					"in entry %d of bucket %d", m.Index, entry, b))
+				return
+			}
+		}
+	}
+}
+
+// hasSaved says whether any point has had an entry of a bucket.
+func (a *Archive) hasSaved(bucket int, entry uint64) bool {
+	return slices.ContainsFunc(a.directories, func(d *directory) bool { return d.logs[bucket].saved >= entry })
 }
 
 // finishMax is how long a stop waits for the archive.

@@ -122,6 +122,7 @@ type Machine struct {
 	joined          bool // the node came to a cluster that there was
 	backups         backups
 	archiveState    *event.ArchiveState         // what the node was told last, in this life or an earlier one
+	archiveWarnings int                         // how often it has warned at a stop that the archive may lack events
 	archiveFailedAt actor.Instant               // when it was last told of an error
 	Lost            map[int][]event.EntriesLost // by bucket: what this life can't read
 	holed           map[event.PartitionID]bool  // in this life events of it may be lost, so that it takes no appends
