@@ -1,16 +1,21 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/uuid"
 
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/archive/archivetest"
 )
 
 // TestDB_MisplacedFrames: two whole frames change places in their file, as a
@@ -87,24 +92,71 @@ func TestDB_MisplacedFrames_OneID(t *testing.T) {
 	}
 }
 
+// The archive would close the gap before a frame that has moved back, and expiries would then hit other events.
+func TestArchive_RefusesMovedFrames(t *testing.T) {
+	for _, isShippedBefore := range []bool{false, true} {
+		dir, target := t.TempDir(), new(archivetest.Memory)
+		var log bytes.Buffer
+		life := func(archive ArchiveStore) (salt uint64) {
+			logger := slog.New(slog.NewTextHandler(&log, nil))
+			db, err := Open(dir, Options{Buckets: 1, Partitions: 1, SegmentSize: 64 << 10, Archive: archive, Logger: logger})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for range 3 {
+				if _, err := db.Append(t.Context(), one(uuid.New())); err != nil {
+					t.Fatal(err)
+				}
+			}
+			salt = db.node.Store().Salt()
+			if err := db.Close(); err != nil {
+				t.Fatal(err)
+			}
+			return salt
+		}
+		var first ArchiveStore
+		if isShippedBefore {
+			first = target
+		}
+		seed := segment.Seed(life(first), 0, 1)
+		file := filepath.Join(dir, "buckets/00000/0000000001.seg")
+		data, at := readFrames(t, file, seed)
+		if err := os.WriteFile(file, slices.Insert(data, int(at[len(at)-2]), make([]byte, 4096)...), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		life(target)
+		_, warning, _ := strings.Cut(log.String(), "may lack its last events")
+		if !strings.Contains(warning, "a misdirected write has put entry") {
+			t.Errorf("shipped before: %t; the log is\n%s", isShippedBefore, &log)
+		}
+	}
+}
+
 func one(id uuid.UUID) event.Transaction {
 	return event.Transaction{Events: []event.NewEvent{{ID: id, GivenID: true, Stream: "s", Name: "Happened"}}}
 }
 
-// swapLastFrames exchanges the last two frames of a file, which are of one size.
-func swapLastFrames(t *testing.T, file string, seed uint32) {
+// readFrames returns the bytes of a file, and the offsets of its frames.
+func readFrames(t *testing.T, file string, seed uint32) (data []byte, at []int64) {
 	t.Helper()
 	data, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var at []int64
-	var size int64
 	for off := int64(0); off < int64(len(data)); off += segment.FrameAlign {
-		if f, flaw := segment.DecodeFrame(seed, data[off:]); flaw == nil {
-			at, size = append(at, off), f.Size
+		if _, flaw := segment.DecodeFrame(seed, data[off:]); flaw == nil {
+			at = append(at, off)
 		}
 	}
+	return data, at
+}
+
+// swapLastFrames exchanges the last two frames of a file, which are of one size.
+func swapLastFrames(t *testing.T, file string, seed uint32) {
+	t.Helper()
+	data, at := readFrames(t, file, seed)
+	last, _ := segment.DecodeFrame(seed, data[at[len(at)-1]:])
+	size := last.Size
 	if n := len(at); n < 2 || at[n-1]-at[n-2] != size {
 		t.Fatalf("frames at %v, the last of %d bytes: two of one size were expected", at, size)
 	}

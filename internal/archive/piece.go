@@ -178,7 +178,7 @@ type builder struct {
 	plain []byte
 	pause func(bytes int) // see Options.NewPause; nil: the job runs at full speed
 	// judge says which events get tombstones; nil: none. start is the offset of the segment's first frame in the file of
-	// this replica, by which a judge knows the places of frames.
+	// this replica, by which the places of frames are known.
 	judge         segment.Judge
 	start         int64
 	keys          *segment.KeyCache

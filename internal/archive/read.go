@@ -37,6 +37,11 @@ func (b *builder) read(from segment.Extent, bytesMax int64) (nextBytes int64, er
 			return 0, nil
 		case flaw != nil:
 			err = &event.CorruptionError{File: from.Reader.Name(), Offset: off, Reason: flaw.Error()}
+		case off != b.start+b.Offset+b.Bytes && b.End().IsContinuedBy(&f):
+			// Pieces have no gaps. An expiry names an offset, so it would delete other events in a restored store.
+			err = fmt.Errorf("%s: a misdirected write has put entry %d at offset %d instead of %d, and the archive takes "+
+				"no such log: export its events, and import them into a new store",
+				from.Reader.Name(), f.Entry.Index, off, b.start+b.Offset+b.Bytes)
 		default:
 			err = b.add(&f)
 		}

@@ -310,6 +310,7 @@ func (s *Shipper) shipJob(v *Visit, last Piece, next uint64) *Job {
 		from.Last = min(from.Last, next-1)
 	}
 	b := newBuilder(number, s.o.seed(s.bucket, number), last.End(), offset)
+	_, _, b.start = v.Log.Debt(number)
 	s.cleanNewPiece(v, b, from)
 	s.sending = b.First
 	dir, bytesMax := s.dir, max(min(s.pieceBytes, cmp.Or(v.Room/3, s.pieceBytes)), s.frameBytes)

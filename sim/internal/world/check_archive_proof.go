@@ -1,8 +1,6 @@
 package world
 
 import (
-	"slices"
-
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/sim/internal/model"
@@ -62,11 +60,6 @@ func (a *Archive) checkMark(l *archivedLog, kind claimKind, mark deletion.Mark) 
 		}
 	}
 	if last == nil || !a.isInModel(l, last) {
-		return nil
-	}
-	// The marks of such a server are ahead of the offsets in the pieces. What it replies to EDELETED is still checked.
-	if m := a.w.Machines[0]; len(a.w.Machines) == 1 && slices.Contains(m.StrayIn, l.bucket) &&
-		m.entryAt(l.bucket, mark) < last.Index && a.w.Excuse("mark behind a misdirected write") {
 		return nil
 	}
 	if last.Index > l.saved {
