@@ -25,7 +25,7 @@ func Probe(ctx context.Context, o Options, address string) (Node, error) {
 	}
 	defer t.cancel()
 	var isHeard atomic.Bool
-	c, a, err := t.call(ctx, callee{address: address, node: anyNode, purpose: knock, isHeard: &isHeard})
+	c, a, err := t.call(ctx, callee{address: address, node: anyNode, purpose: knock, isHeard: &isHeard, isQuiet: true})
 	if err != nil && !isHeard.Load() {
 		return Node{}, fmt.Errorf("%w: %w", ErrNoAnswer, err)
 	}
