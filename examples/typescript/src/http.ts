@@ -1,6 +1,6 @@
 /** Checks the input of requests, and turns errors into statuses. */
 import { isUtf8 } from 'node:buffer';
-import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
+import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
 import { SierraError, Unknown } from 'sierradb';
 import { z } from 'zod';
 import { Refusal } from './decisions.js';
@@ -11,11 +11,12 @@ export const uuid = z.guid().toLowerCase();
 export const text = z.string().regex(/^[^\0\p{Surrogate}]{1,200}$/u, 'must have 1 to 200 characters, without NUL or a lone surrogate');
 
 export function createApp(): FastifyInstance {
-  const app = Fastify({ bodyLimit: 16 * 1024, requestTimeout: 30_000 });
+  const notFound = (reply: FastifyReply) => void reply.code(404).send({ error: 'there is no such path' });
+  const app = Fastify({ bodyLimit: 16 * 1024, requestTimeout: 30_000, frameworkErrors: (_error, _request, reply) => notFound(reply) });
   // A repeat of a request is recognized by its bytes, so the routes get those.
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', { parseAs: 'buffer' }, (_, body, done) => done(null, body));
-  app.setNotFoundHandler((_, reply) => reply.code(404).send({ error: 'there is no such path' }));
+  app.setNotFoundHandler((_, reply) => notFound(reply));
   app.setErrorHandler((error: Error, _, reply) => {
     const { status, message } = refusalOf(error);
     if (status >= 500) console.error(status === 500 ? error : String(error));
