@@ -94,7 +94,7 @@ test('readers', () => {
     assert.deepEqual([
       outcomeOf(() => evolver<string>(...casesOf(c.forgotten))('skipped', e)),
       outcomeOf(() => worker(...casesOf(c.forgotten))(e as Leased)),
-      outcomeOf(() => projection([], ...casesOf(c.forgotten)).apply(undefined, e)),
+      outcomeOf(() => projection([], ...casesOf(c.forgotten)).apply('a transaction', e)),
     ], [c.evolver, c.worker, c.projection], c.name);
   }
 });
