@@ -74,7 +74,7 @@ func TestHistories_OneIsCurrentAfterASplit(t *testing.T) {
 	}
 	all := histories{{dir: "a/", Activity: written, isLeased: true}, {dir: "b/", Activity: written, origin: origin}}
 	got := all.describe(objectstore.Target{Dir: "my archives"})
-	if strings.Count(got, "current;") != 1 || !strings.Contains(got, "probably replaced") ||
+	if strings.Count(got, "current;") != 1 || !strings.Contains(got, "undecided") ||
 		!strings.Contains(got, "  'my archives/b'  ") {
 		t.Errorf("the list is\n%s", got)
 	}

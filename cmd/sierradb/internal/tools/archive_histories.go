@@ -117,7 +117,7 @@ func (all histories) describe(target objectstore.Target) string {
 		} else if !h.hasPoint() {
 			standing = "incomplete"
 		} else if all.isSilentSinceLater(h) {
-			standing = "probably replaced, which takes three minutes to tell"
+			standing = "undecided for three minutes, since its server may still run"
 		} else if h.wasFenced() && len(all) > 1 {
 			standing = "fenced"
 		}
