@@ -84,7 +84,7 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 		case ledBy(c, -1) > 0 || c.Map.State(node) != placement.Active || c.Map.Loads()[node] == 0:
 		case c.Nodes[node].HasSuccessor && c.Map.Count(placement.Active) > c.Map.Factor:
 			say("node %d runs at the address of node %d: if that machine has a new disk, send ECLUSTER DRAIN %[2]d, and "+
-				"then ECLUSTER REMOVE %[2]d", c.Nodes[node].Successor, node)
+				"then ECLUSTER REMOVE %[2]d. Otherwise start node %[2]d again", c.Nodes[node].Successor, node)
 		case silent < waitsLong:
 		case isZoneDown(c, node) && len(c.Zones()) <= c.Map.Factor: // with more zones, the others take its replicas
 			say("no node of zone %s is up: start node %d again; if its disk is lost, add a new node in that zone, and then "+

@@ -168,7 +168,7 @@ func TestECluster_AdviceCanBeFollowed(t *testing.T) {
 		c.Map.Nodes[2].State = placement.Active
 		c.Nodes[4].Successor, c.Nodes[4].HasSuccessor = 3, true
 	}, "node 3 runs at the address of node 4: if that machine has a new disk, send ECLUSTER DRAIN 4, and then "+
-		"ECLUSTER REMOVE 4")
+		"ECLUSTER REMOVE 4. Otherwise start node 4 again")
 	f(func(c *event.Cluster) {
 		c.Map.Nodes[1].State, c.Nodes[1] = placement.Joining, event.NodeState{Silent: 60 * actor.Second}
 	}, "node 1 is joining, but does not report: read its log, or remove it with ECLUSTER REMOVE 1")
