@@ -161,6 +161,9 @@ func restartBesideStaging(r *run) {
 	if pick(r, false, true) { // otherwise the first restart comes before the sites have met
 		c.awaitAlarm(all, true)
 	}
+	for _, m := range c.machines { // nobody dials a node that starts at a new address, so it waits for all answers
+		m.ip = pick(r, m.ip, c.newIP())
+	}
 	c.roll(c.machines)
 	c.roll(copies[:1])
 	c.awaitAlarm(all, true)
