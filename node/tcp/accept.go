@@ -48,7 +48,9 @@ func (s *Server) accept(open func() (io.Closer, error)) {
 	}
 }
 
-func isOutOfFiles(err error) bool { return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) }
+func isOutOfFiles(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+}
 
 // refuse tells a client that there are too many, and frees its descriptor at once.
 func refuse(nc net.Conn) {
