@@ -104,10 +104,36 @@ func TestEventType_RequiredFields(t *testing.T) {
 	f(`{`+least+`}`, "")
 	f(`{`+least+`,"size":null,"parent":null,"raw":{"a":[null]},"point":[1,2]}`, "")
 	f(`{"name":"","count":"0","children":{}}`, ".Kind")
+	f(`{"name":"a","count":"1","children":{},"color":"red"}`, ".Kind")
 	f(`{"kind":"","name":"","count":"0"}`, ".children")
 	f(`{`+least+`,"point":[1,2,3]}`, ".point")
 	f(`{`+least+`,"point":[1,null]}`, ".point[]")
 	f(`{`+least+`,"children":{"secret":{"kind":"","count":"0"}}}`, ".children[].name")
+}
+
+func TestEventType_FindsAMissingFieldAmongValuesThatAreNotZero(t *testing.T) {
+	type pair struct{ A, B int }
+	type order struct {
+		ID       int
+		Lines    []pair
+		Pointer  *pair
+		Optional pair `json:",omitzero"`
+	}
+	orders := client.EventType[order]{Name: "N"}
+	for more, missing := range map[string]string{
+		`"Lines":[{"A":1,"B":1},{"A":1}]`: "Lines[].B",
+		`"Lines":[],"Pointer":{"A":1}`:    "Pointer.B",
+		`"Lines":[],"Pointer":{}`:         "Pointer.A",
+		`"Lines":[],"Optional":{}`:        "Optional.A",
+		`"Pointer":null`:                  "Lines",
+	} {
+		payload := `{"ID":1,"Optional":{"A":1,"B":1},` + more + `}`
+		if strings.Contains(more, "Optional") {
+			payload = `{"ID":1,` + more + `}`
+		}
+		_, err := orders.Read(client.Event{Name: "N", Payload: []byte(payload)})
+		wantError(t, err, client.ErrUnreadable, "data."+missing+" is missing")
+	}
 }
 
 func TestEventType_NewWritesNoNullForAList(t *testing.T) {

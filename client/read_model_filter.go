@@ -6,13 +6,12 @@ import (
 	"strings"
 )
 
-// isOfOtherFilter reports whether a node has refused a position because it was returned for another filter.
-func isOfOtherFilter(err error) bool {
-	return codeOf(err) == "INVALIDARG" && strings.Contains(err.Error(), "or of another PREFIX")
-}
-
-// errChangedFilter is the error of a read model whose checkpoint is that of another filter.
-func (m *ReadModel) errChangedFilter(ctx context.Context, checkpoint string) error {
+// checkFilter returns an error with the remedies if a checkpoint is that of another filter.
+func (m *ReadModel) checkFilter(ctx context.Context, checkpoint string) error {
+	unfiltered, _ := Refilter(checkpoint)
+	if unfiltered == Start || m.fits(ctx, m.filter, checkpoint) || !m.fits(ctx, m.filter, unfiltered) {
+		return nil
+	}
 	change := "has another filter than its checkpoint"
 	if names := m.query.names(); names != nil {
 		change += ", and now selects " + strings.Join(names, ", ")
@@ -24,26 +23,24 @@ func (m *ReadModel) errChangedFilter(ctx context.Context, checkpoint string) err
 		"stored yet, stop all instances and store Refilter of its position in %s", m.name, change, checkpointsTable)
 }
 
-// addedName returns the one name without which the filter fits a checkpoint, or "". A position has only a digest of its
-// filter, so the node has to try each.
+// addedName returns the one name without which the filter fits a checkpoint, or "".
 func (m *ReadModel) addedName(ctx context.Context, checkpoint string) string {
 	for i, item := range m.query.Items {
 		for j, name := range item.Names {
-			if len(item.Names) == 1 {
-				continue
-			}
 			before := m.filter
 			before.Items = slices.Clone(before.Items)
 			before.Items[i].Names = slices.Delete(slices.Clone(item.Names), j, j+1)
-			what := All().Query(before)
-			_, err := m.probe(ctx, what.filter(newCommand("EPREAD", "*", "FROM", checkpoint)).word("COUNT").number(0))
-			if err == nil {
+			if len(item.Names) > 1 && m.fits(ctx, before, checkpoint) {
 				return name
-			}
-			if !isOfOtherFilter(err) {
-				return ""
 			}
 		}
 	}
 	return ""
+}
+
+// fits asks a node whether a filter can continue from a position, which has only a digest of its own filter.
+func (m *ReadModel) fits(ctx context.Context, filter Query, position string) bool {
+	what := All().Query(filter)
+	_, err := m.probe(ctx, what.filter(newCommand("EPREAD", "*", "FROM", position)).word("COUNT").number(0))
+	return err == nil
 }

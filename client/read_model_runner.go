@@ -65,8 +65,8 @@ func (r *modelRunner) takeTurn(ctx context.Context) error {
 	if err == nil || errors.Is(err, errCaughtUp) {
 		return err
 	}
-	if isOfOtherFilter(err) && !errors.Is(err, ErrStuck) {
-		err = r.errChangedFilter(ctx, r.at)
+	if codeOf(err) == "INVALIDARG" {
+		err = cmp.Or(r.checkFilter(ctx, r.at), err)
 	}
 	return r.backOff(ctx, err)
 }

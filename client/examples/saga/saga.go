@@ -4,8 +4,6 @@ package saga
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"time"
 
 	"github.com/google/uuid"
@@ -20,62 +18,78 @@ type Bank interface {
 	Refund(ctx context.Context, key string) error
 }
 
+type amount struct {
+	Cents int `json:"cents"`
+}
+
+// An outcome is an event type without data.
+type outcome = client.EventType[struct{}]
+
+var (
+	requested   = client.EventType[amount]{Name: "Requested"}
+	charged     = outcome{Name: "Charged"}
+	declined    = outcome{Name: "Declined"}
+	expired     = outcome{Name: "Expired"}
+	chargedLate = outcome{Name: "ChargedLate"}
+	refunded    = outcome{Name: "Refunded"}
+)
+
 // Pay requests a payment.
 func Pay(ctx context.Context, db *client.Client, request uuid.UUID, cents int) error {
-	_, err := db.OnceForRequest(request).Commit(ctx, client.NewEvent{
-		Stream: "payment-" + request.String(), Name: "Requested", Payload: fmt.Appendf(nil, `{"cents":%d}`, cents),
-	})
+	_, err := db.OnceForRequest(request).Commit(ctx, requested.New("payment-"+request.String(), amount{cents}))
 	return err
 }
 
 // Groups returns the groups of the saga. A payment expires after the first duration, and a lease after the second.
 func Groups(after, timeout time.Duration) []client.Group {
 	return []client.Group{
-		{Name: "charge", Prefix: "payment-", Events: []string{"Requested"}, Timeout: timeout}, // the outbox
-		{Name: "expire", Prefix: "payment-", Events: []string{"Requested"}, Timeout: timeout, After: after},
-		{Name: "refund", Prefix: "payment-", Events: []string{"ChargedLate"}, Timeout: timeout},
+		{Name: "charge", Prefix: "payment-", Events: []string{requested.Name}, Timeout: timeout}, // the outbox
+		{Name: "expire", Prefix: "payment-", Events: []string{requested.Name}, Timeout: timeout, After: after},
+		{Name: "refund", Prefix: "payment-", Events: []string{chargedLate.Name}, Timeout: timeout},
 	}
 }
 
 var lastName = client.Aggregate[string]{Evolve: func(_ string, e client.Event) (string, error) { return e.Name, nil }}
 
-func settle(ctx context.Context, db *client.Client, job client.Job, next map[string]string) error {
+// settle appends the outcome that follows the last event of the payment, if there is one.
+func settle(ctx context.Context, db *client.Client, job client.Job, next map[string]outcome) error {
 	_, err := client.DecideAggregate(ctx, db.Once(job), client.StreamID{ID: job.Stream}, lastName,
 		func(last string) ([]client.NewEvent, error) {
-			if next[last] == "" {
-				return nil, nil
+			if result, ok := next[last]; ok {
+				return []client.NewEvent{result.New(job.Stream, struct{}{})}, nil
 			}
-			return []client.NewEvent{{Stream: job.Stream, Name: next[last]}}, nil
+			return nil, nil
 		})
 	return err
 }
 
 // Handlers returns the handler of each group.
 func Handlers(db *client.Client, bank Bank) map[string]func(context.Context, client.Job) error {
+	// charge also runs after Expired, because an earlier try may have charged.
+	charge := func(ctx context.Context, job client.Job, e client.Typed[amount]) error {
+		switch ok, retryAt, err := bank.Charge(ctx, e.Stream, e.Data.Cents); {
+		case err != nil:
+			return err
+		case !retryAt.IsZero():
+			return client.Later(retryAt)
+		case ok:
+			return settle(ctx, db, job, map[string]outcome{requested.Name: charged, expired.Name: chargedLate})
+		}
+		return settle(ctx, db, job, map[string]outcome{requested.Name: declined})
+	}
+	// Nothing cancels the timeout, because expire looks at the state.
+	expire := func(ctx context.Context, job client.Job, _ client.Typed[amount]) error {
+		return settle(ctx, db, job, map[string]outcome{requested.Name: expired})
+	}
+	refund := func(ctx context.Context, job client.Job, e client.Typed[struct{}]) error {
+		if err := bank.Refund(ctx, e.Stream); err != nil {
+			return err
+		}
+		return settle(ctx, db, job, map[string]outcome{chargedLate.Name: refunded})
+	}
 	return map[string]func(context.Context, client.Job) error{
-		"charge": func(ctx context.Context, job client.Job) error { // also after Expired: an earlier try may have charged
-			var data struct{ Cents int }
-			if err := json.Unmarshal(job.Payload, &data); err != nil {
-				return err
-			}
-			switch ok, retryAt, err := bank.Charge(ctx, job.Stream, data.Cents); {
-			case err != nil:
-				return err
-			case !retryAt.IsZero():
-				return client.Later(retryAt)
-			case ok:
-				return settle(ctx, db, job, map[string]string{"Requested": "Charged", "Expired": "ChargedLate"})
-			}
-			return settle(ctx, db, job, map[string]string{"Requested": "Declined"})
-		},
-		"expire": func(ctx context.Context, job client.Job) error { // nothing to cancel: it looks at the state
-			return settle(ctx, db, job, map[string]string{"Requested": "Expired"})
-		},
-		"refund": func(ctx context.Context, job client.Job) error {
-			if err := bank.Refund(ctx, job.Stream); err != nil {
-				return err
-			}
-			return settle(ctx, db, job, map[string]string{"ChargedLate": "Refunded"})
-		},
+		"charge": client.NewHandler(client.On(requested, charge)).Handle,
+		"expire": client.NewHandler(client.On(requested, expire)).Handle,
+		"refund": client.NewHandler(client.On(chargedLate, refund)).Handle,
 	}
 }

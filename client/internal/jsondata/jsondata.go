@@ -35,7 +35,11 @@ func Encode[T any](data T) ([]byte, error) {
 	if hasReplacedBytes(payload) {
 		return nil, errNoUTF8
 	}
-	_, nulls, err := decode[T](payload)
+	_, s, err := unmarshal[T](payload)
+	if err != nil {
+		return nil, err
+	}
+	nulls, err := s.check(payload)
 	if err != nil {
 		return nil, err
 	}
@@ -63,34 +67,44 @@ func hasReplacedBytes(payload []byte) bool {
 }
 
 // Decode ignores unknown fields, and refuses data that lacks a required one. It takes an empty payload and null for {}.
-func Decode[T any](payload []byte) (T, error) {
+func Decode[T any](payload []byte) (zero T, _ error) {
 	if len(payload) == 0 || string(payload) == "null" {
 		payload = []byte("{}")
 	}
-	data, _, err := decode[T](payload)
-	return data, err
+	data, s, err := unmarshal[T](payload)
+	if err != nil {
+		return zero, err
+	}
+	if !s.isFilled(reflect.ValueOf(data).Elem()) {
+		if _, err := s.check(payload); err != nil {
+			return zero, err
+		}
+	}
+	return *data, nil
 }
 
-func decode[T any](payload []byte) (zero T, _ []null, _ error) {
+func unmarshal[T any](payload []byte) (*T, *shape, error) {
 	s, err := shapeFor[T]()
 	if err != nil {
-		return zero, nil, err
+		return nil, nil, err
 	}
 	if !utf8.Valid(payload) {
-		return zero, nil, errNoUTF8
+		return nil, nil, errNoUTF8
 	}
-	var data T
-	if err := json.Unmarshal(payload, &data); err != nil {
-		return zero, nil, err
-	}
-	c := checker{scanner: scanner{text: payload}}
-	if missing := c.check(s); missing != nil {
-		return zero, nil, missing
-	}
-	return data, c.nulls, nil
+	data := new(T)
+	return data, s, json.Unmarshal(payload, data)
 }
 
-// A checker compares JSON with the shape of a type into which encoding/json has decoded it.
+// check takes JSON that encoding/json has decoded into the shape's type.
+func (s *shape) check(payload []byte) ([]null, error) {
+	c := checker{scanner: scanner{text: payload}}
+	if missing := c.check(s); missing != nil {
+		return nil, missing
+	}
+	return c.nulls, nil
+}
+
+// A checker compares JSON with a shape.
 type checker struct {
 	scanner
 	nulls []null

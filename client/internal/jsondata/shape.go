@@ -24,8 +24,38 @@ type shape struct {
 
 type field struct {
 	name       string
+	index      []int // for reflect.Value.FieldByIndex
 	shape      *shape
 	isOptional bool
+}
+
+// isFilled reports whether a decoded value proves that its JSON was complete, because no required part is zero. That is
+// much faster than a second pass over the JSON.
+func (s *shape) isFilled(v reflect.Value) bool {
+	switch {
+	case v.IsZero() || s.kind == reflect.Map || s.kind == reflect.Array:
+		return false
+	case s.isPointer:
+		return s.element.isFilled(v.Elem())
+	case s.kind == reflect.Slice:
+		for i := range v.Len() {
+			if !s.element.isFilled(v.Index(i)) {
+				return false
+			}
+		}
+	}
+	for _, f := range s.fields {
+		part, err := v.FieldByIndexErr(f.index)
+		if err != nil { // the field is in an embedded pointer that is nil
+			continue
+		}
+		// A struct or an array is also zero if it is there, but lacks its parts.
+		isLeftOut := f.isOptional && f.shape.kind != reflect.Struct && f.shape.kind != reflect.Array && part.IsZero()
+		if !isLeftOut && !f.shape.isFilled(part) {
+			return false
+		}
+	}
+	return true
 }
 
 // shapes has a shapeResult for each reflect.Type.
@@ -116,20 +146,22 @@ func withoutPointer(t reflect.Type) reflect.Type {
 func (b shapeBuilder) fieldsOf(t reflect.Type) (fields []field, _ error) {
 	type embedded struct {
 		reflect.Type
+		index      []int
 		isOptional bool
 	}
-	queue := []embedded{{t, false}}
+	queue := []embedded{{Type: t}}
 	for i := 0; i < len(queue); i++ {
 		for f := range queue[i].Fields() {
 			tag := f.Tag.Get("json")
 			options := strings.Split(tag, ",")
 			name, inner := cmp.Or(options[0], f.Name), withoutPointer(f.Type)
+			index := slices.Concat(queue[i].index, f.Index)
 			embedsStruct := f.Anonymous && inner.Kind() == reflect.Struct
 			switch {
 			case tag == "-" || f.Name == "_":
 			case embedsStruct && options[0] == "":
 				if !slices.ContainsFunc(queue, func(e embedded) bool { return e.Type == inner }) {
-					queue = append(queue, embedded{inner, queue[i].isOptional || inner != f.Type})
+					queue = append(queue, embedded{inner, index, queue[i].isOptional || inner != f.Type})
 				}
 			case !f.IsExported() && !embedsStruct:
 				return nil, fmt.Errorf("JSON leaves out the field %s of %v: export it", f.Name, t)
@@ -139,7 +171,7 @@ func (b shapeBuilder) fieldsOf(t reflect.Type) (fields []field, _ error) {
 					return nil, err
 				}
 				isOmitted := slices.Contains(options[1:], "omitempty") || slices.Contains(options[1:], "omitzero")
-				fields = append(fields, field{name, s, isOmitted || s.isOptional || queue[i].isOptional})
+				fields = append(fields, field{name, index, s, isOmitted || s.isOptional || queue[i].isOptional})
 			}
 		}
 	}
