@@ -52,11 +52,12 @@ func Ignore[C any](types ...AnyEventType) (c Case[C]) {
 }
 
 func caseOf[T, C any](t EventType[T], handler any, run func(context.Context, C, Typed[T]) (C, error)) Case[C] {
-	if err := t.check(); err != nil {
+	codec, err := t.codec()
+	if err != nil {
 		panic(err)
 	}
 	read := func(ctx context.Context, c C, e Event) (C, error) {
-		data, err := t.read(&e)
+		data, err := t.read(codec, &e)
 		if err != nil {
 			return c, err
 		}

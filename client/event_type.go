@@ -36,11 +36,12 @@ type Upcaster[T any] func(payload []byte) (T, error)
 
 // Upcast returns the Upcaster for a schema whose data is Old. It panics if Old can't be the data of an event type.
 func Upcast[Old, T any](upcast func(Old) T) Upcaster[T] {
-	if err := jsondata.Check[Old](); err != nil {
+	codec, err := jsondata.For[Old]()
+	if err != nil {
 		panic(fmt.Errorf("client: an upcaster can't read its data: %w", err))
 	}
 	return func(payload []byte) (data T, _ error) {
-		old, err := jsondata.Decode[Old](payload)
+		old, err := codec.Decode(payload)
 		if err != nil {
 			return data, err
 		}
@@ -51,14 +52,15 @@ func Upcast[Old, T any](upcast func(Old) T) Upcaster[T] {
 // New returns an event to append, whose other fields may then be set. If the data can't be stored as it is, the append
 // fails with [ErrInvalidArg], and stores nothing.
 func (t EventType[T]) New(stream string, data T) NewEvent {
-	e := NewEvent{Stream: stream, Name: t.Name, Schema: t.schema(), err: t.check()}
+	codec, err := t.codec()
+	e := NewEvent{Stream: stream, Name: t.Name, Schema: t.schema(), err: err}
 	if t.Tags != nil {
 		e.Tags = t.Tags(data)
 	}
 	if e.err != nil {
 		return e
 	}
-	payload, err := jsondata.Encode(data)
+	payload, err := codec.Encode(data)
 	if err != nil {
 		refusal := invalidArg("the data of %s would not come back from JSON: look for NaN, a text that is not UTF-8, "+
 			"two fields of one name, or a type that can't decode what it encodes", t.Name)
@@ -70,20 +72,21 @@ func (t EventType[T]) New(stream string, data T) NewEvent {
 
 // Read returns the data of a stored event in the present schema, or [ErrUnreadable].
 func (t EventType[T]) Read(e Event) (data T, _ error) {
-	if err := t.check(); err != nil {
+	codec, err := t.codec()
+	if err != nil {
 		return data, err
 	}
-	return t.read(&e)
+	return t.read(codec, &e)
 }
 
-func (t *EventType[T]) read(e *Event) (data T, err error) {
+func (t *EventType[T]) read(codec jsondata.Codec[T], e *Event) (data T, err error) {
 	switch schema := jsondata.SchemaOf(e.Metadata); {
 	case e.Name != t.Name:
 		return data, unreadable(e, "is no "+t.Name, nil)
 	case schema == 0:
 		return data, unreadable(e, "has a field schema in its metadata that is no positive whole number", nil)
 	case schema == t.schema():
-		data, err = jsondata.Decode[T](e.Payload)
+		data, err = codec.Decode(e.Payload)
 	case t.Upcasters[schema] != nil:
 		data, err = t.Upcasters[schema](e.Payload)
 	default:
@@ -103,19 +106,20 @@ func (t *EventType[T]) schema() int { return max(t.Schema, 1) }
 
 func (t EventType[T]) eventName() string { return t.Name }
 
-func (t *EventType[T]) check() error {
+// codec returns an error for an invalid declaration.
+func (t *EventType[T]) codec() (jsondata.Codec[T], error) {
+	codec, err := jsondata.For[T]()
 	switch {
 	case t.Name == "":
-		return invalidArg("an event type has no Name")
+		err = invalidArg("an event type has no Name")
 	case t.Schema < 0 || t.Upcasters[0] != nil:
-		return invalidArg("the event type %s has a schema below 1, which is the first one", t.Name)
+		err = invalidArg("the event type %s has a schema below 1, which is the first one", t.Name)
 	case t.Upcasters[t.schema()] != nil:
-		return invalidArg("the event type %s has an upcaster for its own schema %d: raise Schema", t.Name, t.schema())
+		err = invalidArg("the event type %s has an upcaster for its own schema %d: raise Schema", t.Name, t.schema())
+	case err != nil:
+		err = invalidArg("the event type %s can't store its data: %v", t.Name, err)
 	}
-	if err := jsondata.Check[T](); err != nil {
-		return invalidArg("the event type %s can't store its data: %v", t.Name, err)
-	}
-	return nil
+	return codec, err
 }
 
 // A dataError keeps the text of its cause out of its own, since that may quote an event's data.

@@ -183,6 +183,38 @@ func TestEventType_SchemaJoinsTheLineage(t *testing.T) {
 	}
 }
 
+// Each release must read the events of the other one rightly, or refuse them.
+func TestEventType_TwoReleasesSideBySide(t *testing.T) {
+	type withNote struct {
+		Cents int    `json:"cents"`
+		Note  string `json:"note,omitempty"`
+	}
+	type renamed struct {
+		Amount int `json:"amount"`
+	}
+	first := client.EventType[payment]{Name: "Paid"}
+	adding := client.EventType[withNote]{Name: "Paid"}
+	careless := client.EventType[renamed]{Name: "Paid"}
+	renaming := client.EventType[renamed]{Name: "Paid", Schema: 2, Upcasters: map[int]client.Upcaster[renamed]{
+		1: client.Upcast(func(old payment) renamed { return renamed{old.Cents} }),
+	}}
+	stored := clienttest.Given(t, first.New("s", payment{5}), adding.New("s", withNote{5, "tea"}),
+		careless.New("s", renamed{5}), renaming.New("s", renamed{5}))
+	f := func(read func(client.Event) (string, error), want ...string) {
+		t.Helper()
+		for i, e := range stored {
+			if got := resultOf(read(e)); got != want[i] {
+				t.Errorf("event %d is read as %q, want %q", i, got, want[i])
+			}
+		}
+	}
+	const refused = "unreadable"
+	f(asText(first, nil, func(p payment) any { return p }).read, "{5}", "{5}", refused, refused)
+	f(asText(adding, nil, func(p withNote) any { return p }).read, "{5 }", "{5 tea}", refused, refused)
+	f(asText(careless, nil, func(p renamed) any { return p }).read, refused, refused, "{5}", refused)
+	f(asText(renaming, nil, func(p renamed) any { return p }).read, "{5}", "{5}", refused, "{5}")
+}
+
 func TestHandler_ParksAnUnreadableEventWithoutItsData(t *testing.T) {
 	var log strings.Builder
 	db, ctx := open(t, serve(t).addr, loggingTo(&log)), within(t)

@@ -253,7 +253,10 @@ func TestReadModel_DroppedTable(t *testing.T) {
 func TestReadModel_LogsAnOutageOnce(t *testing.T) {
 	testModel(t, func(t *modelTest) {
 		port := 50_000
-		t.tables.After = func(string) error {
+		t.tables.After = func(statement string) error {
+			if !strings.Contains(statement, "sierradb_checkpoints") {
+				return nil
+			}
 			port++
 			return fmt.Errorf("read tcp 127.0.0.1:%d: connection reset", port)
 		}

@@ -12,10 +12,13 @@ import (
 	"unicode/utf8"
 )
 
-// Check returns an error if values of a type would not come back from JSON. The error quotes no value.
-func Check[T any]() error {
-	_, err := shapeFor[T]()
-	return err
+// A Codec encodes and decodes the values of one type.
+type Codec[T any] struct{ shape *shape }
+
+// For returns the codec for a type, or an error if its values would not come back from JSON. It examines a type once.
+func For[T any]() (Codec[T], error) {
+	s, err := shapeFor(reflect.TypeFor[T]())
+	return Codec[T]{s}, err
 }
 
 // A MissingError names a required part of the data that is missing or null. It quotes nothing but the type's own names.
@@ -25,9 +28,9 @@ func (e *MissingError) Error() string { return "data" + e.Path + " is missing" }
 
 var errNoUTF8 = errors.New("a text is not valid UTF-8")
 
-// Encode returns JSON that [Decode] accepts. A nil slice or map becomes an empty one, because other languages would
+// Encode returns JSON that Decode accepts. A nil slice or map becomes an empty one, because other languages would
 // take null for a missing value.
-func Encode[T any](data T) ([]byte, error) {
+func (c Codec[T]) Encode(data T) ([]byte, error) {
 	payload, err := json.Marshal(&data)
 	if err != nil {
 		return nil, err
@@ -35,11 +38,10 @@ func Encode[T any](data T) ([]byte, error) {
 	if hasReplacedBytes(payload) {
 		return nil, errNoUTF8
 	}
-	_, s, err := unmarshal[T](payload)
-	if err != nil {
+	if err := unmarshal(payload, new(T)); err != nil {
 		return nil, err
 	}
-	nulls, err := s.check(payload)
+	nulls, err := c.shape.check(payload)
 	if err != nil {
 		return nil, err
 	}
@@ -67,32 +69,27 @@ func hasReplacedBytes(payload []byte) bool {
 }
 
 // Decode ignores unknown fields, and refuses data that lacks a required one. It takes an empty payload and null for {}.
-func Decode[T any](payload []byte) (zero T, _ error) {
+func (c Codec[T]) Decode(payload []byte) (zero T, _ error) {
 	if len(payload) == 0 || string(payload) == "null" {
 		payload = []byte("{}")
 	}
-	data, s, err := unmarshal[T](payload)
-	if err != nil {
+	data := new(T)
+	if err := unmarshal(payload, data); err != nil {
 		return zero, err
 	}
-	if !s.isFilled(reflect.ValueOf(data).Elem()) {
-		if _, err := s.check(payload); err != nil {
+	if !c.shape.isFilled(reflect.ValueOf(data).Elem()) {
+		if _, err := c.shape.check(payload); err != nil {
 			return zero, err
 		}
 	}
 	return *data, nil
 }
 
-func unmarshal[T any](payload []byte) (*T, *shape, error) {
-	s, err := shapeFor[T]()
-	if err != nil {
-		return nil, nil, err
-	}
+func unmarshal(payload []byte, data any) error {
 	if !utf8.Valid(payload) {
-		return nil, nil, errNoUTF8
+		return errNoUTF8
 	}
-	data := new(T)
-	return data, s, json.Unmarshal(payload, data)
+	return json.Unmarshal(payload, data)
 }
 
 // check takes JSON that encoding/json has decoded into the shape's type.

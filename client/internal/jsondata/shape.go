@@ -66,8 +66,7 @@ type shapeResult struct {
 	err   error
 }
 
-func shapeFor[T any]() (*shape, error) {
-	t := reflect.TypeFor[T]()
+func shapeFor(t reflect.Type) (*shape, error) {
 	known, ok := shapes.Load(t)
 	if !ok {
 		var result shapeResult
