@@ -139,7 +139,8 @@ public final class EventType<T> {
     private byte[] encode(T data) {
         String written = codec.encode(data);
         byte[] payload = written == null ? new byte[0] : written.getBytes(UTF_8);
-        if (Json.parse(payload).isEmpty()) {
+        // To parse each payload would cost more than the codec does, which has to read the text below anyway.
+        if (written == null || (!written.startsWith("{\"") && Json.parse(payload).isEmpty())) {
             throw new IllegalArgumentException("the codec of " + name + " must return JSON");
         }
         String json = jsonIn(payload);

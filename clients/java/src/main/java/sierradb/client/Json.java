@@ -59,7 +59,7 @@ final class Json {
         return parse(bytes).filter(JsonElement::isJsonObject).map(JsonElement::getAsJsonObject);
     }
 
-    /** Returns whether two texts have the same fields at each depth. A field that is null counts as missing. */
+    /** Returns whether two texts have the same fields at each depth. */
     static boolean haveSameFields(String a, String b) {
         return a.equals(b) || fieldsOf(a).equals(fieldsOf(b));
     }
@@ -72,9 +72,7 @@ final class Json {
 
     /** The elements of a list share one path, because the order of a set may vary. */
     private static void addFields(JsonElement value, String path, Set<String> paths) {
-        if (!value.isJsonNull()) {
-            paths.add(path);
-        }
+        paths.add(path);
         if (value instanceof JsonObject object) {
             object.entrySet().forEach(field -> addFields(field.getValue(), path + "." + field.getKey(), paths));
         } else if (value instanceof JsonArray list) {

@@ -75,6 +75,20 @@ class DeploymentTest {
     }
 
     @Test
+    void theSnapshotOfAnOldInstanceHidesNoOptionalField() {
+        EventType<NotedDeposit> noted = EventType.of("Deposited", codecOf(NotedDeposit.class));
+        Aggregate<Deposit> older =
+                new Aggregate<>(() -> new Deposit(0), Evolver.<Deposit>of().on(DEPOSITED, (last, e) -> e.data()));
+        Aggregate<NotedDeposit> newer = new Aggregate<>(() -> new NotedDeposit(0, Optional.empty()),
+                Evolver.<NotedDeposit>of().on(noted, (last, e) -> e.data()));
+        NotedDeposit last = new NotedDeposit(7, Optional.of("tea"));
+        db.append(noted.of(wallet, last));
+        db.decideStream(wallet, older.snapshots("last-1", 1, codecOf(Deposit.class)), state -> List.of());
+        assertEquals(1, db.read(Snapshots.idOf(wallet)).count());
+        assertEquals(last, db.load(wallet, newer.snapshots("last-1", 1, codecOf(NotedDeposit.class))).state());
+    }
+
+    @Test
     void aFieldIsRenamed() {
         EventType<RenamedDeposit> careless = EventType.of("Deposited", codecOf(RenamedDeposit.class));
         EventType<RenamedDeposit> renamed = careless.schema(2)

@@ -3,7 +3,6 @@ package sierradb.examples;
 import java.util.Arrays;
 import java.util.List;
 import java.util.UUID;
-import java.util.function.Consumer;
 import sierradb.client.Aggregate;
 import sierradb.client.EventType;
 import sierradb.client.Evolver;
@@ -16,8 +15,7 @@ import tools.jackson.databind.json.JsonMapper;
  * argument is the address of a server.
  */
 public final class CycleBenchmark {
-    private static final int ROUNDS = 21;
-    private static final int STREAMS = 25;
+    private static final int CYCLES = 15_000;
     private static final int EVENTS = 20;
     private static final Order ORDER = new Order("EUR", "x".repeat(200));
 
@@ -38,27 +36,26 @@ public final class CycleBenchmark {
         EventType<Order> recorded = EventType.of("Recorded", Codecs.codecOf(Order.class));
         Aggregate<Integer> typed =
                 new Aggregate<>(() -> 0, Evolver.<Integer>of().on(recorded, (n, e) -> n + e.data().inEuros()));
-        double[] without = new double[ROUNDS];
-        double[] with = new double[ROUNDS];
+        UUID run = UUID.randomUUID();
+        double[] without = new double[CYCLES];
+        double[] with = new double[CYCLES];
         try (SierraDB db = SierraDB.connect(args[0])) {
-            for (int round = 0; round < ROUNDS; round++) {
-                without[round] = microseconds(stream -> db.decideStream(stream, plain,
-                        n -> List.of(NewEvent.of(stream, "Recorded", json.writeValueAsString(ORDER)))));
-                with[round] = microseconds(
-                        stream -> db.decideStream(stream, typed, n -> List.of(recorded.of(stream, ORDER))));
+            for (int i = 0; i < CYCLES; i++) {
+                String a = "plain-" + run + "-" + i / EVENTS;
+                String b = "typed-" + run + "-" + i / EVENTS;
+                without[i] = microseconds(() -> db.decideStream(a, plain,
+                        n -> List.of(NewEvent.of(a, "Recorded", json.writeValueAsString(ORDER)))));
+                with[i] = microseconds(() -> db.decideStream(b, typed, n -> List.of(recorded.of(b, ORDER))));
             }
         }
         System.out.printf("untyped %.0f us, typed %.0f us, ratio %.2f%n", median(without), median(with),
                 median(with) / median(without));
     }
 
-    private static double microseconds(Consumer<String> cycle) {
-        String prefix = "order-" + UUID.randomUUID() + "-";
+    private static double microseconds(Runnable cycle) {
         long began = System.nanoTime();
-        for (int i = 0; i < STREAMS * EVENTS; i++) {
-            cycle.accept(prefix + i % STREAMS);
-        }
-        return (System.nanoTime() - began) / 1e3 / (STREAMS * EVENTS);
+        cycle.run();
+        return (System.nanoTime() - began) / 1e3;
     }
 
     private static double median(double[] times) {
