@@ -92,6 +92,7 @@ func (c *exportCall) run() (int, error) {
 		if since, err = parseTime(c.since); err != nil {
 			return 0, fmt.Errorf("--since: %w", err)
 		}
+		since = since.Truncate(time.Millisecond) // as the timestamp of an event at that time was cut
 	}
 	db, err := c.connect(ctx)
 	if err != nil {
