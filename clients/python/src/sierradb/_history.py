@@ -50,8 +50,8 @@ def visit(
         for e in events:
             if e.version > start:
                 start = skip_to(e.version)
-                if start > until:
-                    break
+            if start > until:  # after a gap, a page reaches further than it was meant to
+                break
             start += 1
             if e.name == ERASED:
                 on_deleted(f'the event with version {e.version} of the stream "{stream}" is erased')
