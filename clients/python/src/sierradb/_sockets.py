@@ -92,6 +92,27 @@ class _Silence:
 class _Async(redis.asyncio.Connection):
     ip = ""  # the one to connect to, if the client has chosen
 
+    def __init__(self, *, redis_connect_func: Any, **options: Any) -> None:
+        """This class calls the greeting itself, because redis-py does that with a function that Python 3.14 has
+        deprecated."""
+        super().__init__(**options)
+        self._greet = redis_connect_func
+        self._is_greeting = False  # the greeting calls `on_connect` for the handshake of redis-py
+
+    async def on_connect(self) -> None:
+        if self._is_greeting:
+            await super().on_connect()
+            return
+        self._is_greeting = True
+        try:
+            await self._greet(self)
+        finally:
+            self._is_greeting = False
+
+    async def on_connect_check_health(self, check_health: bool = True) -> None:
+        """Later releases of redis-py call this in place of `on_connect`."""
+        await (super().on_connect_check_health(check_health) if self._is_greeting else self.on_connect())
+
     def _connection_arguments(self) -> Mapping[str, Any]:
         """Tries the addresses of a host name side by side. By default, one that is silent uses up the time for all."""
         arguments = dict(super()._connection_arguments())
