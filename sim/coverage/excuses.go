@@ -99,7 +99,7 @@ var excuses = []Excuse{
 	{Name: "fork that the store does not know", Property: "D5 resume", Budget: 2, Strict: true,
 		Page:     "operating/troubleshooting.md",
 		Sentence: "`RESUME` fails with `WRONGPOS` if the store does not know where the histories part."},
-	{Name: "positions beside corruption", Property: "D3 positions", Budget: 50, Strict: true, Skips: true,
+	{Name: "positions beside corruption", Property: "D3 positions", Budget: 20, Strict: true, Skips: true,
 		Page:     "internals/format.md",
 		Sentence: "A position whose frame is corrupt, or is misread twice, can't be compared with the log"},
 	{Name: "files beside corruption", Property: "I12 index", Budget: 30, Strict: true, Skips: true,
