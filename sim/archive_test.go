@@ -3,6 +3,7 @@ package sim
 import (
 	"runtime"
 	"testing"
+	"time"
 
 	"sierradb/internal/heavy"
 )
@@ -23,6 +24,10 @@ func TestArchive_SameRunAndNoLeak(t *testing.T) {
 			t.Errorf("seed %d has the hashes %x and %x: %v", p.Seed, first.Hash, second.Hash, first.Violation)
 		}
 		restores += first.Counters["restores from the archive"]
+	}
+	// The goroutine of a task ends a moment after it has handed control back.
+	for end := time.Now().Add(time.Minute); runtime.NumGoroutine() > goroutines && time.Now().Before(end); {
+		runtime.Gosched()
 	}
 	if left := runtime.NumGoroutine() - goroutines; left > 0 || restores == 0 {
 		t.Errorf("the runs leave %d goroutines, and have restored the archive %d times", left, restores)
