@@ -20,7 +20,7 @@ public final class FollowerOptions {
     }
 
     /**
-     * Sets how often the handler gets a page for which it throws an exception; 1 by default. Each failure is logged,
+     * Sets how often the handler gets a page for which it throws an exception; 1 by default. Its first error is logged,
      * and the last one stops the follower, as an {@link Error} always does. No page is skipped.
      *
      * <p>A failed try may have had its effect, as when the reply to a commit is lost. So the handler must do nothing if
