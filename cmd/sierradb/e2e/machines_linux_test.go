@@ -97,7 +97,7 @@ func startMachines(t *testing.T, ipVersion int) *shell {
 		t.Fatalf("%v: %s", err, out)
 	}
 	dir := os.Getenv(machinesVariable)
-	t.Setenv("SSL_CERT_FILE", putText(t, filepath.Join(dir, "s3.crt"), startPublicS3(t)))
+	t.Setenv("SSL_CERT_FILE", putText(t, filepath.Join(dir, "s3.crt"), startPublicS3(t, scripts)))
 	t.Cleanup(func() {
 		for n := 1; n <= 4 && t.Failed(); n++ {
 			log, _ := os.ReadFile(fmt.Sprintf("%s/db%d.log", dir, n))
@@ -124,13 +124,20 @@ func (sh *shell) mountDisk(t *testing.T, machine string) {
 }
 
 // startPublicS3 serves the bucket of the page as https://s3.example.com, and returns that server's certificate.
-func startPublicS3(t *testing.T) string {
+func startPublicS3(t *testing.T, scripts string) string {
 	const users = `{"identities": [{"name": "nodes", "actions": ["Read", "List", "Write"],
 		"credentials": [{"accessKey": "YOUR_KEY", "secretKey": "YOUR_SECRET"}]}]}`
 	dir := t.TempDir()
+	program, err := exec.LookPath("weed")
+	if err == nil {
+		err = os.Symlink(program, filepath.Join(dir, "weed"))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	// SeaweedFS needs many seconds to start, in which the machines can boot. Its first requests wait.
 	start := sync.OnceValues(func() (*process.Seaweed, error) {
-		return process.StartSeaweed(t.Context(), "weed", dir, "events", users)
+		return process.StartSeaweed(t.Context(), filepath.Join(scripts, "weed"), dir, "events", users)
 	})
 	go start()
 	t.Cleanup(func() {
@@ -138,6 +145,9 @@ func startPublicS3(t *testing.T) string {
 			t.Errorf("SeaweedFS has not started: %v", err)
 		} else {
 			weed.Kill()
+		}
+		if output, _ := os.ReadFile(filepath.Join(dir, "output")); t.Failed() {
+			t.Logf("the end of the output of SeaweedFS:\n%s", output[max(0, len(output)-4000):])
 		}
 	})
 	front := httptest.NewUnstartedServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
@@ -147,7 +157,6 @@ func startPublicS3(t *testing.T) string {
 		}
 	}})
 	front.Listener.Close()
-	var err error
 	if front.Listener, err = net.Listen("tcp", ":443"); err != nil { // the namespace has only the machines
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -99,37 +100,51 @@ const editor = `edit() {
 EDITOR=edit patience=2m`
 
 // TestProductionPage runs each command of docs/operating/production.md twice, and those of other pages for that
-// cluster, on a network with only IPv6. Nothing in the pages is replaced.
+// cluster, on a network with only IPv6. Nothing in the pages is replaced. The procedures mostly wait, so two clusters
+// share them.
 func TestProductionPage(t *testing.T) {
-	o := becomeOperator(t, 6)
-	if o == nil {
-		return
+	if os.Getenv(machinesVariable) == "" {
+		t.Parallel()
 	}
 	steps := readSteps(t, readPage(t, "../../../docs/operating/production.md"))
-	if first := steps[0].script; strings.Count(first, "\n") > 10 || strings.Contains(first, "openssl") {
-		t.Errorf("the setup needs more than 10 lines, or openssl:\n%s", first)
+	setUp := steps[0]
+	if strings.Count(setUp.script, "\n") > 10 || strings.Contains(setUp.script, "openssl") {
+		t.Errorf("the setup needs more than 10 lines, or openssl:\n%s", setUp.script)
 	}
-	o.do(editor + "\nmkdir ~/release && cp \"$(command -v sierradb)\" ~/release")
-	for _, step := range steps {
-		o.followPage(step)
+	firstRestore := slices.Index(steps, stepWith(t, steps, "restore"))
+	f := func(name string, steps []pageStep, before, after func(*operator)) {
+		t.Run(name, func(t *testing.T) {
+			o := becomeOperator(t, 6)
+			if o == nil {
+				return
+			}
+			o.do(editor + "\nmkdir ~/release && cp \"$(command -v sierradb)\" ~/release")
+			o.wantAgain(setUp, "db1: unchanged\ndb2: unchanged\ndb3: unchanged\n")
+			o.wantEvents(3)
+			before(o)
+			for _, step := range steps {
+				o.followPage(step)
+			}
+			if hasSystemd() {
+				after(o)
+				o.do("each journalctl > ../journal && ! grep -F -e YOUR_SECRET -f cluster.secret -f admin.password ../journal")
+			}
+		})
 	}
-	if hasSystemd() {
-		o.splitBesideWriter()
-		o.changeSecret()
+	f("machines", steps[1:firstRestore], func(o *operator) {
+		o.do("prometheus --config.file prometheus.yaml --web.listen-address 127.0.0.1:9100 2> /dev/null &")
+		o.wantRefusals()
+	}, (*operator).changeSecret)
+	f("archive", steps[firstRestore:], (*operator).wantGuards, func(o *operator) {
+		o.restoreBesideWriter()
 		o.loseSite()
-	}
+	})
 }
 
 // followPage runs a step between what leads to it and what it must achieve.
 func (o *operator) followPage(step pageStep) {
 	has := func(text string) bool { return strings.Contains(step.script, text) }
 	switch {
-	case has("create-cluster"):
-		o.wantAgain(step, "db1: unchanged\ndb2: unchanged\ndb3: unchanged\n")
-		o.do("prometheus --config.file prometheus.yaml --web.listen-address 127.0.0.1:9100 2> /dev/null &")
-		o.wantEvents(3)
-		o.wantRefusals()
-		o.wantGuards()
 	case step.shown != "":
 		o.await(o.t, strings.TrimSpace(step.script), step.shows) // the page says that the archive takes some seconds
 		o.follow(o.t, step)
@@ -142,13 +157,16 @@ func (o *operator) followPage(step pageStep) {
 		o.wantEvents(3)
 	case has("retire 0"):
 		o.replaceDisk(step)
-	case has("setup . db4"):
-		o.twice(step)
+	case has("setup . db4"): // this machine has only the disk of its system
+		o.do("on db4 umount /var/lib/sierradb")
+		o.want(step.script, "db4: warning: no disk is mounted")
+		o.do(step.script)
 		o.wantEvents(4)
 	case has("retire"):
 		o.twice(step)
 		o.wantEvents(3)
 	case has("drill"):
+		o.wantEvents(3)
 		o.do("await_point")
 		o.wantAgain(step, fmt.Sprintf("%d events in 1 stream", o.events))
 	case has("bucket.count=64"):
@@ -190,6 +208,10 @@ func (o *operator) wantGuards() {
 	o.do(`on db2 sh -c 'echo "limits.connections = 99" >> /etc/sierradb/sierradb.toml'`)
 	o.wantFailure("push db2", "has lines that node.toml lacks: limits.connections.")
 	o.do("on db2 sed -i /^limits.connections/d /etc/sierradb/sierradb.toml")
+	const unit = "/etc/systemd/system/sierradb.service"
+	o.do("on db2 sed -i '/^User=/a Environment=KEY=hidden' " + unit)
+	o.wantFailure("push db2", "has lines that were added by hand: Environment.")
+	o.do("on db2 sed -i /hidden/d " + unit)
 	o.do("head -n -1 db2/install | on db2 sh")
 	o.want("push db2", "db2: unchanged")
 }
@@ -230,13 +252,13 @@ func (o *operator) replaceDisk(step pageStep) {
 	o.do("on db1 systemctl stop sierradb && on db1 umount /var/lib/sierradb && push db1")
 	o.wantFailure("on db1 systemctl restart sierradb", "Assertion failed")
 	o.mountDisk(o.t, "db1")
-	o.wantFailure("on db1 sierradb-run create-cluster", "")
+	o.wantFailure("on db1 sierradb-run create-cluster", "of a cluster runs at")
 	o.twice(step)
 	o.wantEvents(3)
 }
 
-// splitBesideWriter forgets to stop a writer. Whether the restore succeeds or goes back, no event may be missing.
-func (o *operator) splitBesideWriter() {
+// restoreBesideWriter leaves a writer running. Whether the restore succeeds or goes back, no event may be missing.
+func (o *operator) restoreBesideWriter() {
 	o.do("db -h db3 -r -1 -i 0.002 EAPPEND busy Written > ../acknowledged 2> /dev/null &")
 	o.t.Log(o.do("restore /var/lib/sierradb/4 || settle"))
 	o.do("wait $! || true")
@@ -263,7 +285,7 @@ func (o *operator) loseSite() {
 	for _, machine := range []string{"db1", "db2", "db3"} {
 		o.mountDisk(o.t, machine)
 	}
-	o.wantFailure("push && on db1 sierradb-run create-cluster", "")
+	o.wantFailure("push && on db1 sierradb-run create-cluster", "sierradb create-cluster: ")
 	o.wantFailure("restore /var/lib/sierradb/1", "the restore has failed")
 	o.wantFailure("accept_loss=yes restore /var/lib/sierradb/1", "current")
 	o.twice(pageStep{script: `push && from=$last accept_loss=yes restore /var/lib/sierradb/1`})
