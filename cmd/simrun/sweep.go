@@ -94,7 +94,8 @@ func sweep(f *flags, stdout, stderr io.Writer) int {
 				stdout, stderr)
 		}
 	}
-	inBudget = inBudget || plan.ProfileNamed(f.profile) != nil // the budgets are those of a mix of profiles
+	// The budgets are those of the usual mix of plans. With --archive, many more runs end on a clone that lacks events.
+	inBudget = inBudget || plan.ProfileNamed(f.profile) != nil || f.archive
 	complete = complete || !f.requireAll
 	findings := f.findingsOf(t.failed, complete, inBudget)
 	printFindings(stdout, findings)
