@@ -21,8 +21,8 @@ export type Session<Sql> = {
 export type Database<Sql> = {
   readonly dialect: 'postgres' | 'sqlite';
   use<Result>(steps: (session: Session<Sql>) => Steps<Result>): Result | Promise<Result>;
-  /** The size of the pool, while the model waits for one that is full and lends nothing. */
-  stalledSize?(): number | undefined;
+  /** Whether the model waits for a pool that is full and lends nothing. */
+  isStalled?(): boolean;
 };
 
 type PgClient = {
@@ -45,7 +45,7 @@ export function postgres<Pool extends { connect(): Promise<unknown>; query: unkn
   const watch = new PoolWatch(pool);
   return {
     dialect: 'postgres',
-    stalledSize: () => watch.stalledSize(),
+    isStalled: () => watch.isStalled(),
     async use(make) {
       const client = (await watch.connect()) as PgClient;
       const session = new PgSession(client);

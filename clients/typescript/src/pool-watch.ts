@@ -34,11 +34,10 @@ export class PoolWatch {
     }
   }
 
-  /** The size of the pool if that is full and has lent nothing for a while, and else undefined. */
-  stalledSize(): number | undefined {
+  /** Whether the pool is full, and has lent nothing for a while. That proves no deadlock: a batch may only be slow. */
+  isStalled(): boolean {
     const { totalCount, options } = this.#pool;
-    const isStalled = this.#asking > 0 && totalCount >= (options?.max ?? Infinity) && performance.now() - this.#since >= stalledAfter;
-    return isStalled ? totalCount : undefined;
+    return this.#asking > 0 && totalCount >= (options?.max ?? Infinity) && performance.now() - this.#since >= stalledAfter;
   }
 
   readonly #noteLoan = (): void => {

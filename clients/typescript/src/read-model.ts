@@ -8,10 +8,9 @@ import { checkOptions } from './options.js';
 import { poolRemedy } from './pool-watch.js';
 import { Runner } from './runner.js';
 import { canonical, keyOf } from './selection.js';
-import { clearInterval, clearTimeout, setInterval, setTimeout } from './timers.js';
+import { clearTimeout, setTimeout } from './timers.js';
 
 const longestPoll = 200;
-const lookAtPoolEvery = 250; // milliseconds
 const longestShare = 1000; // milliseconds for which a probe holds up other calls at most, since its connection may be dead
 
 /** With a `stream` that exists, `wait` is only for the events of that stream's partition, and asks only one bucket. */
@@ -24,7 +23,6 @@ export type Waiting = Keyed & { stream?: string | undefined };
 export class ReadModel {
   readonly #model: ModelState;
   #running: { runner: Runner; done: Promise<void> } | undefined;
-  readonly #waits: object[] = []; // a token for each call of `wait` that has not ended, oldest first
   #lastRun: Promise<void> | undefined;
   #latestProbe: Promise<Backlog | undefined> | undefined; // gives undefined if it has failed or is late
 
@@ -71,8 +69,7 @@ export class ReadModel {
 
   /**
    * Returns once the tables have each selected event that was acknowledged before this call, whichever process applies it.
-   * After `timeout`, it throws BEHIND with the first missing event. If the calls that wait seem to hold all connections of the model's
-   * pool, the newest of them throws BEHIND after 2 seconds, so that the others can go on.
+   * After `timeout`, it throws BEHIND with the first missing event.
    */
   async wait(timeout: Duration = { seconds: 10 }, options: Waiting = {}): Promise<void> {
     checkOptions(true, 'wait', options, ['stream', 'partitionKey']);
@@ -90,14 +87,13 @@ export class ReadModel {
         if (!backlog.isExact || pause > longestPoll / 2) await backlog.search(position);
       }
     };
-    const expiry = this.#expiry(limit);
-    try {
-      const isReached = await Promise.race([poll().then(() => true), expiry.reached.then(() => false)]);
-      if (!isReached) throw this.#behind(backlog?.first);
-    } finally {
-      isLate = true;
-      expiry.stop();
-    }
+    return new Promise((resolve, reject) => {
+      const timer = setTimeout(() => {
+        isLate = true;
+        reject(this.#behind(backlog?.first));
+      }, limit);
+      poll().finally(() => clearTimeout(timer)).then(resolve, reject);
+    });
   }
 
   /** The milliseconds since the `time` of the first missing event, or 0. It works while no instance runs. */
@@ -106,26 +102,6 @@ export class ReadModel {
     const backlog = await new Backlog(model).readEnds();
     const missing = await backlog.search((await model.checkpoint.read()).position, (e) => e.name !== ERASED && model.projector.selects(e));
     return missing ? Math.max(Date.now() - missing.time.getTime(), 1) : 0;
-  }
-
-  /** The end of one call of `wait`: its timeout, or a deadlock of the pool that this call has completed. */
-  #expiry(limit: number): { reached: Promise<void>; stop: () => void } {
-    const { database } = this.#model.checkpoint;
-    let timer: NodeJS.Timeout | undefined;
-    let looks: NodeJS.Timeout | undefined;
-    const reached = new Promise<void>((resolve) => {
-      timer = setTimeout(resolve, limit);
-      looks = setInterval(() => {
-        if (this.#waits.at(-1) === reached && this.#waits.length >= (database.stalledSize?.() ?? Infinity)) resolve();
-      }, lookAtPoolEvery);
-    });
-    this.#waits.push(reached);
-    const stop = () => {
-      clearTimeout(timer);
-      clearInterval(looks);
-      this.#waits.splice(this.#waits.indexOf(reached), 1);
-    };
-    return { reached, stop };
   }
 
   async #measure({ stream, partitionKey }: Waiting): Promise<Backlog> {
@@ -158,7 +134,7 @@ export class ReadModel {
 
   #behind(missing: Undecoded | undefined): SierraError {
     const { checkpoint, failure = 'check that an instance runs, and read its log' } = this.#model;
-    if (checkpoint.database.stalledSize?.() !== undefined) return new SierraError(`BEHIND the read model ${checkpoint.name} is held up, because ${poolRemedy}`);
+    if (checkpoint.database.isStalled?.()) return new SierraError(`BEHIND the read model ${checkpoint.name} is held up, because ${poolRemedy}`);
     const state = missing ? `still lacks ${described(missing)}: ${failure}` : 'may lack events: SierraDB or its database has not answered in time';
     return new SierraError(`BEHIND the read model ${checkpoint.name} ${state}`);
   }

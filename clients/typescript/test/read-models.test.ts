@@ -75,15 +75,22 @@ test('an outage of the database logs one line', async (t) => {
   assert.deepEqual(warnings, ['the read model m will try again: Error: connect ECONNREFUSED']);
 });
 
-test('of the waits that hold all connections of a pool, one fails early, and the others go on', async (t) => {
+test('each wait for a full pool keeps its timeout, and then names the remedy', async (t) => {
   const db = await withOneEvent(t);
   const query = () => Promise.resolve({ rows: [] });
-  const pool = Object.assign(new EventEmitter(), { totalCount: 3, options: { max: 3 }, query });
-  const released = once(pool, 'release');
-  const connect = () => released.then(() => Object.assign(new EventEmitter(), { query, release() {} }));
+  const pool = Object.assign(new EventEmitter(), { totalCount: 1, options: { max: 1 }, query });
+  const [asked, released] = [once(pool, 'ask'), once(pool, 'release')];
+  const connect = async () => {
+    pool.emit('ask');
+    await released;
+    return Object.assign(new EventEmitter(), { query, release() {} });
+  };
   const model = db.readModel('m', postgres(Object.assign(pool, { connect })), { prefix: 'other-', apply() {} });
-  const request = () => model.wait({ minutes: 1 }).finally(() => pool.emit('release'));
-  const results = await Promise.allSettled([request(), request(), request()]);
-  assert.deepEqual(results.map((result) => result.status), ['fulfilled', 'fulfilled', 'rejected']);
-  assert.match(String((results[2] as PromiseRejectedResult).reason), /BEHIND .*give the model a small pool of its own/);
+  const first = model.wait({ minutes: 1 });
+  await asked;
+  const now = performance.now.bind(performance);
+  t.mock.method(performance, 'now', () => now() + 2000);
+  const hasty = model.wait({ seconds: 0.5 }).finally(() => pool.emit('release'));
+  const last = model.wait({ minutes: 1 });
+  await Promise.all([first, assert.rejects(hasty, /BEHIND .*give the model a small pool of its own/), last]);
 });
