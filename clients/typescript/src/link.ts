@@ -94,7 +94,8 @@ export class Link {
       this.traffic.noteRequest();
       if (this.#owed++ === 0) this.#heard = performance.now();
       this.#last = reply.then(settled, settled).then(() => {
-        if (--this.#owed === 0) this.traffic.noteIdle();
+        this.#owed--;
+        this.traffic.noteReply();
         this.#heard = performance.now();
       });
       return await Promise.race([reply, overdue]);

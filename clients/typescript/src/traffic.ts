@@ -43,8 +43,8 @@ export class Traffic {
     this.#timer ??= setInterval(() => this.#look(), lookEvery).unref();
   }
 
-  /** The node has answered all requests, so none of their bytes is still on its way. */
-  noteIdle(): void {
+  /** The time of an answered request must not count for later ones, or a long burst would hide a node that hangs. */
+  noteReply(): void {
     this.#queuedSince = undefined;
     this.#drainsUntil = 0;
   }
