@@ -201,3 +201,34 @@ func TestLoad_AtAVersionReadsNoLaterPage(t *testing.T) {
 		t.wantError(err, client.ErrNotFound, "has no version")
 	})
 }
+
+func TestDecideAggregate_RecognizesARepeatBeforeAnUnreadableEvent(t *testing.T) {
+	db, ctx := clienttest.NewStrict(t), within(t)
+	wallet := client.Aggregate[int]{Evolve: client.NewEvolver(client.Evolve(paid, plusCents)).Evolve}
+	pay := func(int) ([]client.NewEvent, error) { return []client.NewEvent{paid.New("a", payment{})}, nil }
+	decide := func(request uuid.UUID) (client.Outcome, error) {
+		return client.DecideAggregate(ctx, db.OnceForRequest(request), client.StreamID{ID: "a"}, wallet, pay)
+	}
+	request := uuid.New()
+	_, err := decide(request)
+	noError(t, err)
+	_, err = db.Append(ctx, client.NewEvent{Stream: "a", Name: "Frozen"})
+	noError(t, err)
+	if outcome, err := decide(request); err != nil || !outcome.Repeated {
+		t.Errorf("the repeat got %+v, %v", outcome, err)
+	}
+	_, err = decide(uuid.New())
+	wantError(t, err, client.ErrUnreadable, "has no case")
+}
+
+func TestEraseSnapshots_OfAStreamThatCanHaveNone(t *testing.T) {
+	db, ctx := clienttest.New(t), within(t)
+	stream := client.StreamID{ID: strings.Repeat("a", 255)}
+	_, err := db.Append(ctx, client.NewEvent{Stream: stream.ID, Name: "N"})
+	noError(t, err)
+	_, err = db.TrimBefore(ctx, stream, 1)
+	noError(t, err)
+	if got, err := db.EraseSnapshots(ctx, stream); err != nil || got.FirstVersion != 0 || got.Position == "" {
+		t.Errorf("EraseSnapshots() = %+v, %v", got, err)
+	}
+}

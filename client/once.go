@@ -172,7 +172,7 @@ func decideOnce[T any](
 		case hasRefused: // the error may be a conflict of another append
 		case differsIn(err, "metadata") || differsIn(err, "content"):
 			return Outcome{Repeated: true}, nil
-		case errors.Is(err, ErrIDConflict) || errors.Is(err, ErrIncompleteHistory):
+		case errors.Is(err, ErrIDConflict) || errors.Is(err, ErrIncompleteHistory) || errors.Is(err, ErrUnreadable):
 		case in.isAtVersion && errors.Is(err, ErrWrongVersion):
 		case err != nil || len(outcome.Events) > 0:
 			return outcome, err

@@ -67,7 +67,7 @@ func mayHaveSnapshots(s StreamID) bool {
 func (c *Client) EraseSnapshots(ctx context.Context, stream StreamID) (Trimmed, error) {
 	// This deletes nothing, but fails for a wrong stream or key, which would leave the real snapshots.
 	if nothing, err := c.TrimBefore(ctx, stream, 0); err != nil || !mayHaveSnapshots(stream) {
-		return nothing, err
+		return Trimmed{Position: nothing.Position}, err
 	}
 	of := snapshotsOf(stream)
 	reset := NewEvent{Stream: of.ID, PartitionKey: of.PartitionKey, Name: "Reset"}

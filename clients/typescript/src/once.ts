@@ -4,7 +4,7 @@ import type { Cause } from './cause.js';
 import type { Connection } from './connection.js';
 import { decideStream } from './decide-stream.js';
 import { decide, type Decider, type Finding } from './decide.js';
-import { IncompleteHistory, SierraError, WrongVersion } from './errors.js';
+import { IncompleteHistory, SierraError, Unreadable, WrongVersion } from './errors.js';
 import type { Events, Keyed, New, Stored } from './event.js';
 import { requestHashIn, withLineage, type Tracing } from './lineage.js';
 import { strictOf, type Strictness } from './mistakes.js';
@@ -148,7 +148,8 @@ export class Once<E extends Events = Events> {
         // A conflict that the decider throws is about the ids of another append.
         if (!hasRefused && (difference === 'metadata' || difference === 'content')) return { repeated: true };
         const hasMovedOn = e instanceof WrongVersion && call.how.aggregate?.version !== undefined;
-        const mayBeRepeat = hasRefused || hasMovedOn || difference !== undefined || e instanceof IncompleteHistory;
+        const lacksState = e instanceof IncompleteHistory || e instanceof Unreadable;
+        const mayBeRepeat = hasRefused || hasMovedOn || lacksState || difference !== undefined;
         if (mayBeRepeat && (await isStored())) return { repeated: true };
         throw e;
       }

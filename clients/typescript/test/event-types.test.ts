@@ -71,6 +71,15 @@ test('with a server', async (suite) => {
     assert.ok(reason.includes('does not fit its type') && !reason.includes('secret'), reason);
   });
 
+  await suite.test('a repeat is recognized before an event that is unreadable', async () => {
+    const pay = (request: string) => db.once(request).decideStream('repeat', () => [Paid.new('repeat', { cents: 5 })], { aggregate });
+    const request = randomUUID();
+    await pay(request);
+    await db.append('repeat', 'Frozen', {});
+    assert.deepEqual(await pay(request), { repeated: true });
+    await assert.rejects(pay(randomUUID()), Unreadable);
+  });
+
   await suite.test('readers go on after forget', async (t) => {
     warningsOf(t);
     const file = new Database();
