@@ -62,8 +62,8 @@ func (t EventType[T]) New(stream string, data T) NewEvent {
 	}
 	payload, err := codec.Encode(data)
 	if err != nil {
-		refusal := invalidArg("the data of %s would not come back from JSON: look for NaN, a text that is not UTF-8, "+
-			"two fields of one name, or a type that can't decode what it encodes", t.Name)
+		refusal := invalidArg("the data of %s would not come back from JSON: look for nil, NaN, a text that is not "+
+			"UTF-8, two fields of one name, or a type that can't decode what it encodes", t.Name)
 		e.err = &dataError{kind: refusal, text: refusal.Error(), cause: err}
 	}
 	e.Payload = payload

@@ -26,7 +26,10 @@ type MissingError struct{ Path string }
 
 func (e *MissingError) Error() string { return "data" + e.Path + " is missing" }
 
-var errNoUTF8 = errors.New("a text is not valid UTF-8")
+var (
+	errNoUTF8 = errors.New("a text is not valid UTF-8")
+	errNull   = errors.New("the data is null, which a reader takes for {}")
+)
 
 // Encode returns JSON that Decode accepts. A nil slice or map becomes an empty one, because other languages would
 // take null for a missing value.
@@ -37,6 +40,9 @@ func (c Codec[T]) Encode(data T) ([]byte, error) {
 	}
 	if hasReplacedBytes(payload) {
 		return nil, errNoUTF8
+	}
+	if string(payload) == "null" && c.shape.empty == "" {
+		return nil, errNull
 	}
 	if err := unmarshal(payload, new(T)); err != nil {
 		return nil, err

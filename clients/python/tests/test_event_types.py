@@ -202,6 +202,12 @@ def test_errors_of_a_codec_stay_in_the_cause():
         assert "secret" not in str(error) and "secret" in str(error.__cause__)
 
 
+@pytest.mark.parametrize("kind", [Payment, Note])
+def test_new_refuses_none_as_the_whole_data(kind):
+    with pytest.raises(TypeError, match="the data is None"):
+        EventType("Seen", kind | None).new("s", None)
+
+
 def test_the_repeated_hour_is_stored():
     at = datetime(2026, 10, 25, 2, 30, fold=1, tzinfo=ZoneInfo("Europe/Berlin"))
     assert TYPES["Timed"][0].new("s", Timing(at)).data == {"at": "2026-10-25T01:30:00Z"}

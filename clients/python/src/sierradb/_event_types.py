@@ -65,6 +65,8 @@ class EventType(Generic[Data]):
         try:
             value = self._encode(data)
             self._codec.decode(value)
+            if value is None and self.name != FORGOTTEN:
+                raise Misfit("the data is None, which a reader takes for {}")
         except Exception as error:
             detail = f": {error}" if isinstance(error, Misfit) else ""  # other errors may quote the data
             raise TypeError(f"the data does not fit the event type {self.name}{detail}") from error
