@@ -6,16 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
 	"testing"
-
-	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"sierradb/cmd/process"
 )
@@ -53,39 +49,12 @@ func startSeaweed(t *testing.T) seaweed {
 			"actions": ["Read", "List", "Write"]},
 		{"name": "reader", "credentials": [{"accessKey": "reader", "secretKey": %[1]q}],
 			"actions": ["Read", "List"]}]}`, s3Secret)
-	// On a busy machine, a new SeaweedFS may take objects that it then never serves.
-	for range 3 {
-		server, err := process.StartSeaweed(t.Context(), weed, t.TempDir(), "events", users)
-		if err != nil {
-			t.Fatalf("SeaweedFS does not start: %v", err)
-		}
-		t.Cleanup(server.Kill)
-		w := seaweed{addr: server.Address, filer: server.Buckets}
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		err = server.Await(ctx, func() error { return w.readFirstObject(ctx) })
-		cancel()
-		if err == nil {
-			return w
-		}
-		t.Logf("SeaweedFS does not serve its first object: %v", err)
-		server.Kill()
-	}
-	t.Fatal("no start of SeaweedFS serves objects")
-	return seaweed{}
-}
-
-func (w seaweed) readFirstObject(ctx context.Context) error {
-	s3, err := minio.New(w.addr, &minio.Options{Creds: credentials.NewStaticV4("reader", s3Secret, ""), Region: "here"})
+	server, err := process.StartSeaweed(t.Context(), weed, t.TempDir(), "events", users)
 	if err != nil {
-		return err
+		t.Fatalf("SeaweedFS does not start: %v", err)
 	}
-	object, err := s3.GetObject(ctx, "events", "ready", minio.GetObjectOptions{})
-	if err != nil {
-		return err
-	}
-	defer object.Close()
-	_, err = io.ReadAll(object)
-	return err
+	t.Cleanup(server.Kill)
+	return seaweed{addr: server.Address, filer: server.Buckets}
 }
 
 // download copies all objects below a prefix, which begins with the bucket, into an existing directory.
