@@ -84,6 +84,8 @@ func findMoment(logs []*revision, u *Until) (*moment, error) {
 	switch {
 	case err != nil:
 		return nil, err
+	case m.tick < lowest && u.Time < splitError(logs).Time:
+		return nil, splitError(logs)
 	case m.tick < lowest:
 		return nil, &TimeError{Limit: nearest.timeAt(lowest)}
 	case m.tick >= highest && u.Time > end:

@@ -75,6 +75,7 @@ func TestSplit_NoRestoreReachesBehindIt(t *testing.T) {
 	})
 	const undo, refusal = "restore split --undo-prefix= undone --undo-since ", "before the split of the buckets"
 	wantRun(t, fmt.Sprint("restore split early --until ", before), cmdline.ExitError, refusal)
+	wantRun(t, fmt.Sprint("restore split early --until ", before-60_000), cmdline.ExitError, refusal)
 	wantRun(t, fmt.Sprint(undo, before), cmdline.ExitError, refusal)
 	wantRun(t, fmt.Sprint(undo, after), cmdline.ExitOK, "events that are back: 1")
 	succeeds(t, "restore split early --before "+first)
