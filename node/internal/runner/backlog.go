@@ -5,17 +5,26 @@ import (
 	"sierradb/internal/base/mail"
 )
 
-// backlogMin is from how many events on the mail of a replica is a backlog. Fewer take only milliseconds.
-const backlogMin = 8 * batchMax
+// The mail of a replica is a backlog if it has backlogMin events. Fewer usually take only milliseconds, but on a node
+// that is short of processor time they become a backlog after backlogAfter.
+const (
+	backlogMin   = 8 * batchMax
+	backlogAfter = 20 * actor.Millisecond
+)
 
 // runMail runs the actor through the events that were taken from its mailbox.
 func (w *worker) runMail(events []actor.Event) {
-	if len(events) >= backlogMin && w.env.Self.Role == actor.Replica {
-		w.runBacklog(events)
-		return
-	}
+	var began actor.Instant
 	for from := 0; from == 0 || from < len(events); from += batchMax {
+		isSlow := from > 0 && w.runner.now()-began >= backlogAfter
+		if w.env.Self.Role == actor.Replica && (len(events) >= backlogMin || isSlow) {
+			w.runBacklog(events[from:])
+			return
+		}
 		w.runBatch(events[from:min(from+batchMax, len(events))])
+		if from == 0 {
+			began = w.env.Now
+		}
 	}
 }
 

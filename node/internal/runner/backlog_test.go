@@ -2,6 +2,8 @@ package runner
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"sierradb/core/actor"
 	"sierradb/vfs"
@@ -42,4 +44,34 @@ func TestBacklog_MessagesOfNodesOvertakeIt(t *testing.T) {
 	if len(heardAfter) != 2 || heardAfter[0] != 0 || heardAfter[1] != batchMax || r.mail.bytes.Load() != 0 {
 		t.Errorf("the heartbeats come after %v requests, and %d bytes stay counted", heardAfter, r.mail.bytes.Load())
 	}
+}
+
+func TestBacklog_BeginsWithSlowBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := New(vfs.NewMem(vfs.MemOptions{}), actor.NewRand(1), actor.NoHooks{}, func(why string) { t.Error(why) })
+		defer r.Close()
+		id, session := actor.ID{Role: actor.Replica}, actor.ID{Role: actor.Session, N: 1}
+		requests := 0
+		tickedAfter := make(chan int, 1)
+		r.Add(id, stepper(func(_ *actor.Env, ev *actor.Event) {
+			switch ev.Kind {
+			case pong:
+				for range backlogMin / 2 {
+					r.Post(id, actor.Event{From: session, Kind: ping})
+				}
+			case actor.Tick:
+				tickedAfter <- requests
+			case ping:
+				requests++
+				if requests == 1 {
+					<-time.After(time.Duration(backlogAfter))
+					r.Post(id, actor.Event{Kind: actor.Tick})
+				}
+			}
+		}))
+		r.Post(id, actor.Event{Kind: pong})
+		if n := <-tickedAfter; n != batchMax {
+			t.Errorf("the tick comes after %d requests, want one batch", n)
+		}
+	})
 }
