@@ -1,6 +1,8 @@
 package feed
 
 import (
+	"slices"
+
 	"sierradb/core/actor"
 	"sierradb/core/event"
 )
@@ -87,25 +89,11 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 	if want.Fetch != nil {
 		sub.resets = f.current.resets.Load() + 1
 	}
-	for i, src := range want.Sources {
-		latest := want.Next[i] == event.Latest
-		if latest {
-			next, lost := f.NextNumber(src)
-			want.Next[i] = next
-			if lost != nil && !f.mayHaveLost(src.Partition) { // what is lost is none of the latest events
-				return nil, lost
-			}
-		}
+	for i := range want.Sources {
 		var err error
-		if want.First, err = f.firstNumber(src, want); err != nil {
+		if sub.sources[i], err = f.beginSource(want, i); err != nil {
 			return nil, err
 		}
-		want.Skipped += want.First - min(want.First, want.Next[i])
-		want.Next[i] = max(want.Next[i], want.First)
-		if want.Behind != nil {
-			latest = f.nothingLost(src, *want.Behind)
-		}
-		sub.sources[i] = subscribedSource{partition: src.Partition, stream: src.Stream, next: want.Next[i], latest: latest}
 	}
 	if !f.log.IsWhole() {
 		sub.at = new(event.Place)
@@ -126,6 +114,64 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 		f.fill(env, sub, want.Fetch)
 	}
 	return sub, nil
+}
+
+// beginSource returns where source i of a subscription begins, and notes that in want.
+func (f *Feed) beginSource(want *Subscription, i int) (_ subscribedSource, err error) {
+	src := want.Sources[i]
+	latest := want.Next[i] == event.Latest
+	if latest {
+		next, lost := f.NextNumber(src)
+		want.Next[i] = next
+		if lost != nil && !f.mayHaveLost(src.Partition) { // what is lost is none of the latest events
+			return subscribedSource{}, lost
+		}
+	}
+	if want.First, err = f.firstNumber(src, want); err != nil {
+		return subscribedSource{}, err
+	}
+	want.Skipped += want.First - min(want.First, want.Next[i])
+	want.Next[i] = max(want.Next[i], want.First)
+	if want.Behind != nil {
+		latest = f.nothingLost(src, *want.Behind)
+	}
+	return subscribedSource{partition: src.Partition, stream: src.Stream, next: want.Next[i], latest: latest}, nil
+}
+
+// AddSource gives source i of want to a subscriber that has the earlier ones, and has not fetched yet. The latest
+// events are those behind end, where the log ended when the subscriber was made, so that it sees no transaction in
+// part. Nothing changes unless isWarm returns true after all reads.
+func (f *Feed) AddSource(sub *Subscriber, want *Subscription, i int, end event.Place, isWarm func() bool) (err error) {
+	one := *want
+	one.Sources, one.Next = want.Sources[i:i+1], []uint64{want.Next[i]}
+	latest := false
+	if want.Behind != nil && !want.Known {
+		one.Next[0], err = f.firstBehind(one.Sources[0], *want.Behind, false)
+	} else if one.Next[0] == event.Latest {
+		latest = true
+		one.Next[0], err = f.firstBehind(one.Sources[0], end, false)
+	}
+	if err != nil {
+		return err
+	}
+	s, err := f.beginSource(&one, 0)
+	if err != nil {
+		return err
+	}
+	s.latest = s.latest || latest
+	n := len(sub.sources)
+	sub.sources = append(slices.Grow(sub.sources, len(want.Sources)-n), s)
+	f.lookups = lookupsMax
+	a := f.newAhead(int32(n), 0)
+	hasEvents := f.lookAhead(sub, a)
+	if !isWarm() {
+		sub.sources = sub.sources[:n]
+		f.spare(a)
+		return nil
+	}
+	f.enqueue(sub, a, hasEvents)
+	want.Next[i], want.First, want.Skipped = one.Next[0], one.First, one.Skipped
+	return nil
 }
 
 // register adds a subscriber to those of its session.

@@ -3,10 +3,14 @@ package replica
 import (
 	"errors"
 	"math"
+	"slices"
+	"strconv"
 	"testing"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/feed"
+	"sierradb/node/replica/internal/retention"
 )
 
 // TestLookup_LaterPieces: a scan asks the leader once. Whatever could see newer events has to ask again.
@@ -85,5 +89,94 @@ func TestDryRunLookup_CarriesAnEarlyEnd(t *testing.T) {
 		if l.dryRun() != ask || l.Excess().HasEndedEarly != isEarly {
 			t.Errorf("%+v arrives as %+v, and its answer as %+v", ask, l.dryRun(), l.Excess())
 		}
+	}
+}
+
+// costlyLog has many streams, and the search for the first version of each takes a quarter of a turn's budget.
+type costlyLog struct {
+	*fakeLog
+	all   []event.StreamEnd
+	reads int
+}
+
+func (l *costlyLog) IndexReads() int { return l.reads }
+
+func (l *costlyLog) Stored() int64 { return 1 }
+
+func (l *costlyLog) FirstVersion(event.PartitionID, event.StreamKey, event.Version) (event.Version, error) {
+	l.reads += TurnLookupReads / 4
+	return 0, nil
+}
+
+func (l *costlyLog) Streams(_ []event.StreamEnd, _ string, after event.StreamKey, n int) ([]event.StreamEnd, error) {
+	rest := slices.DeleteFunc(slices.Clone(l.all), func(s event.StreamEnd) bool { return s.Stream.ID <= after.ID })
+	return rest[:min(n, len(rest))], nil
+}
+
+func newCostlyBench(t *testing.T) (*bench, *costlyLog) {
+	b := newBench(t, 1<<20)
+	b.r.o.Buckets = 1
+	log := &costlyLog{fakeLog: b.log}
+	for n := 1000; n < 1200; n++ {
+		log.all = append(log.all, event.StreamEnd{Stream: event.StreamKey{ID: strconv.Itoa(n)}, Partition: 1})
+	}
+	b.r.log = log
+	b.r.feed = feed.New(log, 0, b.r.noteCorruption)
+	return b, log
+}
+
+func (l *costlyLog) subscription() *Lookup {
+	want := &Lookup{Selection: event.Selection{Kind: event.Subscribe}}
+	for i := range l.all {
+		want.Sources = append(want.Sources, event.Source{Partition: 1, Stream: &l.all[i].Stream})
+		want.Next = append(want.Next, event.Latest)
+	}
+	return want
+}
+
+func TestLookup_OfManyStreamsPausesAtTheBudget(t *testing.T) {
+	b, log := newCostlyBench(t)
+	answer := func(l *Lookup, readsMax int) *Lookup {
+		t.Helper()
+		ev := actor.Event{From: asker, Kind: LookupRequest, Body: l}
+		for turns := 0; len(b.replies()) == 0; turns++ {
+			before := log.reads
+			b.turn(ev)
+			if log.reads-before > readsMax || turns > len(log.all) {
+				t.Fatalf("turn %d of a lookup of kind %d takes %d reads", turns, l.Kind, log.reads-before)
+			}
+			ev = actor.Event{Kind: resume}
+			readsMax = 2 * TurnLookupReads
+		}
+		return l
+	}
+	for _, limit := range []int{0, 7, len(log.all), 1000} {
+		l := answer(&Lookup{Selection: event.Selection{Kind: event.ListStreams, Limit: limit}}, 2*TurnLookupReads)
+		if !slices.Equal(l.Streams, log.all[:min(limit, len(log.all))]) {
+			t.Errorf("a listing of up to %d streams has %v", limit, l.Streams)
+		}
+	}
+	for mayEndEarly, want := range map[bool]int{true: 4 * retention.ReadsMax / TurnLookupReads, false: len(log.all)} {
+		x := answer(DryRunLookup(nil, DryRun{Limit: 1000, MayEndEarly: mayEndEarly}), 2*TurnLookupReads).Excess()
+		if !slices.Equal(x.Streams, log.all[:want]) || len(x.Losses) != want || x.HasEndedEarly != mayEndEarly {
+			t.Errorf("a dry run finds %+v, want %d streams", x, want)
+		}
+	}
+	l := answer(log.subscription(), (firstStepStreams+4)*TurnLookupReads/4)
+	if l.Subscriber == nil || slices.Contains(l.Next, event.Latest) {
+		t.Errorf("a subscription begins at %v, with the error %v", l.Next, l.Err)
+	}
+}
+
+func TestLookup_PausedSubscriptionThatIsRefusedLeavesNoSubscriber(t *testing.T) {
+	b, log := newCostlyBench(t)
+	l := log.subscription()
+	b.turn(actor.Event{From: asker, Kind: LookupRequest, Body: l})
+	if !b.r.HasSubscriber(asker) || l.Subscriber != nil {
+		t.Fatal("the subscription has not paused")
+	}
+	b.r.refusePostponed(&actor.Env{}, event.ErrUnavailable)
+	if l.Err == nil || b.r.HasSubscriber(asker) {
+		t.Errorf("the lookup has the error %v, and its subscriber is left: %t", l.Err, b.r.HasSubscriber(asker))
 	}
 }

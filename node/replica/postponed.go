@@ -32,7 +32,8 @@ const (
 )
 
 // Abandon tells a replica that probably nobody waits for the lookups of the sender any more, or for the one *Lookup
-// that Body names. They are still answered, perhaps with a refusal.
+// that Body names. They are still answered, perhaps with a refusal. A gateway also takes it for an *event.Append of the
+// embedding program.
 const Abandon actor.Kind = 52
 
 // postponedRead is a lookup that has its read index, or the fetch of a subscriber.
@@ -130,6 +131,9 @@ func (w *postponedReads) put(p *postponedRead) {
 
 func (w *postponedReads) hasBudget() bool { return w.spent < TurnLookupReads }
 
+// isWarm says whether the request that is being tried has had no cold read so far.
+func (w *postponedReads) isWarm() bool { return w.attempt == nil || w.attempt.Misses() == 0 }
+
 func takeFirst(list *[]*postponedRead) *postponedRead {
 	p := (*list)[0]
 	(*list)[0] = nil
@@ -220,8 +224,13 @@ func (r *Replica) sortStreamsFor(env *actor.Env, l *Lookup) bool {
 }
 
 // tryLookup fills in the answer to a lookup. If a read was cold, it takes the answer back, and returns false. The error
-// of the answer does not tell, because several steps of a lookup go on after a failed read.
+// of the answer does not tell, because several steps of a lookup go on after a failed read. It also returns false if
+// the lookup has paused: see lookup_steps.go.
 func (r *Replica) tryLookup(env *actor.Env, from actor.ID, l *Lookup) bool {
+	if l.progress.subscriber != nil {
+		r.addSources(env, l)
+		return !l.progress.isPaused
+	}
 	w := &r.postponed
 	asked, lost := l.Subscription, l.Lost
 	w.next = append(w.next[:0], l.Next...)
@@ -231,7 +240,7 @@ func (r *Replica) tryLookup(env *actor.Env, from actor.ID, l *Lookup) bool {
 	}
 	r.lookUp(env, from, l)
 	if w.attempt.Misses() == 0 {
-		return true
+		return !l.progress.isPaused
 	}
 	if l.Subscriber != nil {
 		r.feed.Unsubscribe(l.Subscriber)
@@ -314,6 +323,7 @@ func (r *Replica) refusePostponed(env *actor.Env, why error) {
 		if p.subscriber != nil {
 			p.subscriber.RefusePostponed(env, why)
 		} else {
+			r.dropProgress(p.lookup)
 			r.refuse(env, p.request, why)
 		}
 		w.end(p)
@@ -336,6 +346,7 @@ func (r *Replica) abandon(env *actor.Env, from actor.ID, only *Lookup) {
 		}
 	}
 	for _, p := range refused {
+		r.dropProgress(p.lookup)
 		p.lookup.Err = fmt.Errorf("bucket %d: %w: the read waited for a busy disk, and the client has closed its side "+
 			"of the connection: close it after the last reply", r.o.Bucket, event.ErrUnavailable)
 		env.Tell(from, actor.Event{Kind: LookupReply, Body: p.lookup})

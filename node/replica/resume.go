@@ -16,8 +16,9 @@ import (
 // A reader that had got entries which the log has given up has a place that the log refuses. With RESUME it goes back
 // to the fork of the two histories.
 
-// resume subscribes at the fork before a place that the log has refused, and notes what the reader has lost.
-func (r *Replica) resume(env *actor.Env, from actor.ID, l *Lookup) (*feed.Subscriber, error) {
+// resume subscribes at the fork before a place that the log has refused, and notes what the reader has lost. The
+// subscriber begins with n sources.
+func (r *Replica) resume(env *actor.Env, from actor.ID, l *Lookup, n int) (*feed.Subscriber, error) {
 	fork, err := r.log.ForkBefore(*l.Behind, l.BeforeRestore, recoveriesIn(r.log.Changes()))
 	if err != nil {
 		return nil, err
@@ -30,17 +31,21 @@ func (r *Replica) resume(env *actor.Env, from actor.ID, l *Lookup) (*feed.Subscr
 	l.Lost = lost
 	*l.Behind = fork
 	l.Known = false // the session's numbers are those of the lost history
-	return r.feed.Subscribe(env, from, &l.Subscription)
+	return r.makeSubscriber(env, from, l, n)
 }
 
 // sequencesBehind returns, by source, the first sequence of the source's partition behind a place.
 func (r *Replica) sequencesBehind(sources []event.Source, p event.Place) (first []uint64, err error) {
 	first = make([]uint64, len(sources))
+	known := make(map[event.PartitionID]uint64) // thousands of streams share a few partitions
 	for i, src := range sources {
-		first[i], err = r.feed.SequenceBehind(src.Partition, p)
-		if err != nil {
-			return nil, err
+		if _, isKnown := known[src.Partition]; !isKnown {
+			known[src.Partition], err = r.feed.SequenceBehind(src.Partition, p)
+			if err != nil {
+				return nil, err
+			}
 		}
+		first[i] = known[src.Partition]
 	}
 	return first, nil
 }

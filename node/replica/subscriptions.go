@@ -19,24 +19,31 @@ func (r *Replica) subscribe(env *actor.Env, from actor.ID, l *Lookup) {
 	if from == sessionGone {
 		return
 	}
-	for _, src := range l.Sources {
-		if !src.Home {
-			continue
-		}
-		if next, lost := r.feed.NextNumber(src); next == 0 && lost == nil {
-			l.Err = r.checkNoOtherKey(env, src.Stream.ID)
-			if l.Err != nil {
-				return
-			}
+	n := r.firstSources(env, l)
+	for _, src := range l.Sources[:n] {
+		l.Err = r.checkHome(env, src)
+		if l.Err != nil {
+			return
 		}
 	}
-	l.Subscriber, l.Err = r.feed.Subscribe(env, from, &l.Subscription)
+	l.Subscriber, l.Err = r.makeSubscriber(env, from, l, n)
 	if l.Resume && errors.Is(l.Err, event.ErrWrongPosition) {
-		l.Subscriber, l.Err = r.resume(env, from, l)
+		l.Subscriber, l.Err = r.resume(env, from, l, n)
 	}
 	if l.ToFork && errors.Is(l.Err, event.ErrWrongPosition) {
 		r.goBackToFork(l)
 	}
+}
+
+// checkHome refuses a stream that is empty under its default key, and exists under another one.
+func (r *Replica) checkHome(env *actor.Env, src event.Source) error {
+	if !src.Home {
+		return nil
+	}
+	if next, lost := r.feed.NextNumber(src); next > 0 || lost != nil {
+		return nil
+	}
+	return r.checkNoOtherKey(env, src.Stream.ID)
 }
 
 // stepFetch takes a Fetch.

@@ -26,6 +26,8 @@ type Evaluated struct {
 	Events     int
 	LastEvents int // of those, the events of the last transaction
 	Lookups    int // for conditions
+
+	StepStreams int // the most streams that one step of a reader's lookup has taken
 }
 
 // Flush ends a turn: everything that its events asked for is proposed, written and answered together.

@@ -1,6 +1,8 @@
 package retention
 
 import (
+	"cmp"
+
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 )
@@ -29,8 +31,9 @@ type Excess struct {
 	HasEndedEarly bool // further streams follow, although these are fewer than the limit
 }
 
-// Count answers the dry run. SortStreams must have returned true, with nothing applied since.
-func (d DryRun) Count(log Streams) (x Excess, err error) {
+// Count answers the dry run, and ends early after readsMax reads. It goes on behind a stream with an error, so that the
+// cold reads of several streams are noted at once. SortStreams must have returned true, with nothing applied since.
+func (d DryRun) Count(log Streams, readsMax int) (x Excess, err error) {
 	x.IsWhole = log.IsWhole()
 	keep := kept{length: d.MaxLength}
 	if d.Before > 0 {
@@ -45,26 +48,22 @@ func (d DryRun) Count(log Streams) (x Excess, err error) {
 		return x, err
 	}
 	x.Losses = make([]uint64, len(x.Streams))
-	readsEnd := log.IndexReads() + ReadsMax
+	readsEnd := log.IndexReads() + readsMax
 	for i, s := range x.Streams {
-		if d.MayEndEarly && i > 0 && log.IndexReads() >= readsEnd {
-			return Excess{Streams: x.Streams[:i], Losses: x.Losses[:i], IsWhole: x.IsWhole, HasEndedEarly: true}, nil
+		if i > 0 && log.IndexReads() >= readsEnd {
+			return Excess{Streams: x.Streams[:i], Losses: x.Losses[:i], IsWhole: x.IsWhole, HasEndedEarly: true}, err
 		}
-		first, err := log.FirstVersion(s.Partition, s.Stream, s.Last+1)
-		if err != nil {
-			return x, err
-		}
+		first, failed := log.FirstVersion(s.Partition, s.Stream, s.Last+1)
+		err = cmp.Or(err, failed)
 		if first > s.Last {
-			x.Streams[i].Last = event.NoVersion
+			x.Streams[i].Last = event.NoVersion // leaving empty streams out here could take unbounded time to fill the list
 			continue
 		}
-		wanted, err := firstToKeep(log, s, first, keep)
-		if err != nil {
-			return x, err
-		}
+		wanted, failed := firstToKeep(log, s, first, keep)
+		err = cmp.Or(err, failed)
 		x.Losses[i] = uint64(wanted - first)
 	}
-	return x, nil
+	return x, err
 }
 
 // kept is what a retention policy leaves of each stream at one moment.

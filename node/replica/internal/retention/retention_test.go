@@ -208,20 +208,18 @@ func TestDryRun_LeavesOutWhatIsDeleted(t *testing.T) {
 	b := newBucket(5)
 	b.firsts[b.streams[2].Stream] = 1
 	b.firsts[b.streams[3].Stream] = 3
-	x, err := DryRun{Prefix: "s-", After: b.streams[0].Stream, Limit: 3, MaxLength: 1}.Count(b)
+	x, err := DryRun{Prefix: "s-", After: b.streams[0].Stream, Limit: 3, MaxLength: 1}.Count(b, ReadsMax)
 	if err != nil || !slices.Equal(x.Losses, []uint64{2, 1, 0}) || x.Streams[2].Last != event.NoVersion {
 		t.Errorf("the dry run finds %+v, %v", x, err)
 	}
 }
 
-func TestDryRun_EndsEarlyOnlyIfTheAskerGoesOn(t *testing.T) {
-	for mayEndEarly, want := range map[bool]int{true: 4, false: 10} {
-		b := newBucket(10)
-		b.readsEach = ReadsMax / 4
-		x, err := DryRun{Prefix: "s-", Limit: 20, MaxLength: 1, MayEndEarly: mayEndEarly}.Count(b)
-		if err != nil || len(x.Streams) != want || len(x.Losses) != want || x.HasEndedEarly != mayEndEarly {
-			t.Errorf("the dry run finds %+v, %v, want %d streams", x, err, want)
-		}
+func TestDryRun_EndsAfterManyReads(t *testing.T) {
+	b := newBucket(10)
+	b.readsEach = ReadsMax / 4
+	x, err := DryRun{Prefix: "s-", Limit: 20, MaxLength: 1}.Count(b, ReadsMax)
+	if err != nil || len(x.Streams) != 4 || len(x.Losses) != 4 || !x.HasEndedEarly {
+		t.Errorf("the dry run finds %+v, %v, want 4 streams", x, err)
 	}
 }
 
