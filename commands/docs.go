@@ -55,6 +55,8 @@ string to a pipe as an empty line.
 The appends of a **pipeline** are separate transactions. A pipeline must not begin with [MULTI](#multi), which some
 libraries add by default. If a client writes a whole pipeline before it reads, keep it below 10,000 commands and its
 replies below 1 MB. Otherwise the server stops reading commands, and both sides block until a timeout.
+An append can be stored behind one that was refused, as with BUSY, so repeating only the failed ones changes their
+order. Where the order matters, give each append its EXPECTED_VERSION.
 Of two pipelined reads of one stream or partition, the later never shows an older state, on any node. EGETs among
 themselves, reads with BLOCK and pushes are exempt. EGETs and other reads wait for each other, so send them in groups.
 

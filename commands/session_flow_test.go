@@ -39,7 +39,7 @@ func TestSession_AppendsWaitForCredits(t *testing.T) {
 	f := func(first, command string) {
 		t.Helper()
 		h := newHarness(t, set, newFakeStore(), Options{})
-		store := creditStore{h.store, flow.NewQueue(1, creditStore{}.Scale())}
+		store := creditStore{h.store, flow.NewQueue(1, creditStore{}.Scale(), actor.Second)}
 		h.s.flowStore = store
 		h.input(lines(first) + strings.Repeat(lines(command), 10))
 		if first != "PING" {
@@ -58,7 +58,7 @@ func TestSession_AppendsWaitForCredits(t *testing.T) {
 
 func TestSession_OldestAppendNeedsNoCredits(t *testing.T) {
 	h := newHarness(t, Builtin(), newFakeStore(), Options{})
-	h.s.flowStore = creditStore{h.store, flow.NewQueue(1, creditStore{}.Scale())}
+	h.s.flowStore = creditStore{h.store, flow.NewQueue(1, creditStore{}.Scale(), actor.Second)}
 	toOtherBucket := lines("EAPPEND users Made")
 	h.input(lines("ESVER orders") + lines("EAPPEND orders Made") + toOtherBucket + toOtherBucket)
 	before := len(h.store.pending)
@@ -83,7 +83,7 @@ func TestSession_CountsParsedEvents(t *testing.T) {
 
 func TestSession_HasFewConditionsOpen(t *testing.T) {
 	h := newHarness(t, Builtin(), newFakeStore(), Options{})
-	store := creditStore{h.store, flow.NewQueue(1, creditStore{}.Scale())}
+	store := creditStore{h.store, flow.NewQueue(1, creditStore{}.Scale(), actor.Second)}
 	h.s.flowStore = store
 	h.input(strings.Repeat(lines("ETAPPEND UNLESS TAG seat {k} seats-{k} Taken"), 100))
 	for range 100 {

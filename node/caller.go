@@ -3,10 +3,13 @@ package node
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/flow"
 	"sierradb/node/internal/router"
+	"sierradb/node/replica"
 )
 
 // callRequest is the kind of event in which requests reach the caller. Body is a *call.
@@ -27,6 +30,7 @@ type call struct {
 	append *event.Append
 	query  *event.Query
 	done   chan struct{}
+	note   flow.Note
 }
 
 func newCaller(n *Node) *caller {
@@ -42,10 +46,14 @@ func (c *caller) Step(env *actor.Env, ev *actor.Event) {
 			c.sent++
 			req.append.Token = c.sent // flow control tells the calls apart by it
 			c.appends[req.append] = req
-			c.router.Append(env, req.append)
+			c.router.AppendWith(env, req.append, req.note)
 		} else {
 			c.queries[req.query] = req
 			c.router.Query(env, req.query)
+		}
+	case replica.Abandon:
+		if a := ev.Body.(*event.Append); c.appends[a] != nil {
+			c.router.AbandonAppend(env, a)
 		}
 	default:
 		a, q := c.router.Deliver(env, ev)
@@ -76,15 +84,20 @@ func (db *DB) do(ctx context.Context, req *call) error {
 	db.mu.Unlock()
 	defer db.calls.Done()
 	req.done = make(chan struct{})
+	if deadline, ok := ctx.Deadline(); ok {
+		req.note.Patience = actor.Instant(max(time.Until(deadline), 0))
+	}
 	db.runner.Post(callerID, actor.Event{Kind: callRequest, Body: req})
 	select {
 	case <-req.done:
 		return nil
 	case <-ctx.Done():
-		if req.append != nil {
-			return fmt.Errorf("%w: %w", event.ErrTimeout, ctx.Err())
+		if req.append == nil {
+			return ctx.Err()
 		}
-		return ctx.Err()
+		// No connection holds a program back, so new calls would time out behind those whose callers have left.
+		db.runner.Post(callerID, actor.Event{Kind: replica.Abandon, Body: req.append})
+		return fmt.Errorf("%w: %w", event.ErrTimeout, ctx.Err())
 	}
 }
 

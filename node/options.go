@@ -58,7 +58,7 @@ type Options struct {
 	StartLoops int
 
 	QueueBytes int64         // bucket.queue_bytes: appends waiting for a bucket's disk, 64 MiB; more are refused with BUSY
-	Timeout    time.Duration // append.timeout_ms: 10 s; then the outcome is reported as unknown
+	Timeout    time.Duration // append.timeout_ms: 10 s from its turn; then the outcome is reported as unknown
 
 	// TransferRate is replication.transfer_bytes_per_second: how fast new replicas here read the files of other nodes.
 	TransferRate int64

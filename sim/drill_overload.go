@@ -39,12 +39,15 @@ type neighbour struct {
 	check       func(o *overload) *model.Violation // runs at the end of the load; may be nil
 	refusal     string                             // the code with which its commands may be refused
 	lasts       actor.Instant                      // replaces overloadLasts, unless it is 0
+	timeout     actor.Instant                      // of appends; 0: the default
 	waitMax     actor.Instant                      // replaces lightWaitMax, unless it is 0
 }
 
 var neighbours = []neighbour{
 	{name: "deep pipelines", connections: 6, depth: 400, command: transactionOf(8), check: checkBacklog},
-	{name: "many pipelines", connections: 250, depth: 4, command: transactionOf(24)},
+	{ // each connection waits for more than two timeouts until its next turn
+		name: "many pipelines", connections: 250, depth: 4, command: transactionOf(24), timeout: actor.Second,
+	},
 	{
 		name: "costly conditions", connections: 1, depth: 800, command: costlyCondition, prepare: storeCandidates,
 		refusal: "TOOLARGE", eventWork: 2, waitMax: 3 * actor.Second, // a turn of conditions alone takes 0.3 s
@@ -63,7 +66,9 @@ var neighbours = []neighbour{
 	},
 	{
 		name: "waiting filters", connections: 200, depth: 1, command: awaitOtherTenant, prepare: storeStreams,
-		check: func(o *overload) *model.Violation { return cmp.Or(checkFewWoken(o), checkAbandoned(o)) },
+		check: func(o *overload) *model.Violation {
+			return cmp.Or(checkFewWoken(o), checkLongListing(o), checkAbandoned(o))
+		},
 	},
 	{
 		name: "pipelines that pass large appends", connections: 150, depth: 4, command: transactionOf(8),
@@ -132,7 +137,7 @@ func isWaiting(l *world.Line) bool { return len(l.Waiting) > 0 }
 func (o *overload) restartWithDefaults() bool {
 	k := *o.Knobs // the plan keeps its own
 	k.QueueBytes = cmp.Or(o.queueBytes, 64<<20)
-	k.AppendTimeout = 10 * actor.Second
+	k.AppendTimeout = cmp.Or(o.timeout, 10*actor.Second)
 	k.EventWork = cmp.Or(o.eventWork, k.EventWork)
 	k.Inflight = 1024
 	k.InflightBytes = 8 << 20

@@ -130,6 +130,31 @@ func checkFewWoken(o *overload) *model.Violation {
 	return nil
 }
 
+// checkLongListing checks that a listing which takes several steps shows each stream once.
+func checkLongListing(o *overload) *model.Violation {
+	l := o.Members[0].Dial()
+	l.Send(nil, "HELLO", "3")
+	var ids []string
+	for hasMore := true; hasMore && !o.Over(); {
+		words := []string{"ESTREAMS", "PREFIX", "old-" + o.key, "COUNT", strconv.Itoa(storedStreams)}
+		if len(ids) > 0 {
+			words = append(words, "AFTER", ids[len(ids)-1])
+		}
+		listing := l.Send(nil, words...)
+		o.RunUntil(o.Sched.Now()+world.ServeMax, func() bool { return !isWaiting(l) })
+		streams := world.FieldList(&listing.Reply, "streams")
+		for i := range streams {
+			id, _ := streams[i].Get("stream_id")
+			ids = append(ids, string(id.Str))
+		}
+		hasMore = len(streams) > 0 && len(ids) <= storedStreams && world.FieldBool(&listing.Reply, "has_more")
+	}
+	if listed := len(ids); listed != storedStreams || len(slices.Compact(ids)) != listed {
+		return o.violated("ESTREAMS shows %d streams, expected %d different ones", listed, storedStreams)
+	}
+	return nil
+}
+
 // checkAbandoned lets a client time out while its reads wait behind an append, and close its side. Their pages must end
 // early.
 func checkAbandoned(o *overload) *model.Violation {

@@ -15,7 +15,7 @@ import (
 
 // stepAppend takes the request for an append.
 func (g *Gateway) stepAppend(env *actor.Env, ev *actor.Event) {
-	r := flow.Request{Note: flow.NoteOf(ev.Token), From: ev.From, Append: ev.Body.(*event.Append)}
+	r := flow.Request{Note: flow.NoteOf(ev.Token), From: ev.From, Append: ev.Body.(*event.Append), Arrival: env.Now}
 	if len(g.held) > 0 || g.otherSideWaits() {
 		g.queue.ReturnCredits(&r) // the other side may hang
 		g.held = append(g.held, r)
@@ -98,11 +98,13 @@ func (g *Gateway) mayAdmit(env *actor.Env) bool {
 func (g *Gateway) admit(env *actor.Env) {
 	for g.mayAdmit(env) {
 		r := g.queue.Next(env.Now)
-		if g.isLate(env.Now, &r) {
-			g.refuseLate(env, &r)
-			continue
+		if env.Now >= r.Deadline {
+			g.refuseWaiting(env, &r, flow.NotTakenInTime)
+		} else if g.queue.OutlastsCaller(env.Now, &r) {
+			g.refuseWaiting(env, &r, contextEnds)
+		} else {
+			g.append(env, &r)
 		}
-		g.append(env, &r)
 	}
 }
 
@@ -126,32 +128,10 @@ func (g *Gateway) dropAppends(session actor.ID) {
 	g.held = slices.DeleteFunc(g.held, func(r flow.Request) bool { return r.From == session })
 }
 
-// tickQueue refuses the appends that have waited until their deadline.
-func (g *Gateway) tickQueue(env *actor.Env) {
-	g.queue.NoteIfStuck(env.Now, g.o.Timeout/2)
-	for _, r := range g.queue.Tick(env.Now) {
-		g.refuseLate(env, &r)
-	}
-}
+const contextEnds = "it is overloaded, and the context of the call ends too soon, " + flow.NothingStored
 
-// isLate says whether an append has waited too long to be admitted. Under overload, many get their turn just before
-// their deadline, and would then time out with an unknown outcome.
-func (g *Gateway) isLate(now actor.Instant, r *flow.Request) bool {
-	needed := min(max(2*g.queue.StoreTime(), g.o.Timeout/16), g.o.Timeout/3)
-	return now >= r.Deadline || now >= r.Deadline-needed && g.isOverloaded(now)
-}
-
-// isOverloaded says whether the appends that are late have waited for other appends, rather than for a leader.
-func (g *Gateway) isOverloaded(now actor.Instant) bool {
-	return g.queue.HasWorkedFor(now, g.o.Timeout/2)
-}
-
-func (g *Gateway) refuseLate(env *actor.Env, r *flow.Request) {
-	reason := flow.NotTakenInTime
-	if g.isOverloaded(env.Now) {
-		env.Hooks.Sometimes("gateway: append refused for overload")
-		reason = "it is overloaded, " + flow.NothingStored + ": try again later, with fewer appends at once"
-	}
+// refuseWaiting refuses an append that has waited in the queue.
+func (g *Gateway) refuseWaiting(env *actor.Env, r *flow.Request, reason string) {
 	refuse(env, r, fmt.Errorf("bucket %d: %w: %s", g.o.Bucket, event.ErrUnavailable, reason))
 }
 

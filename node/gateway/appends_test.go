@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"errors"
-	"strings"
 	"testing"
 
 	"sierradb/core/actor"
@@ -27,9 +26,16 @@ func newBusyRig(t *testing.T) *rig {
 	return r
 }
 
-func TestAppend_WaitsForItsTurnUntilItsDeadline(t *testing.T) {
-	r := newBusyRig(t)
-	r.o.Timeout = 2 * tickEvery
+func (r *rig) setTimeout(d actor.Instant) {
+	r.o.Timeout = d
+	r.queue = flow.NewQueue(r.o.Buckets, r.o.Scale, d)
+}
+
+func TestAppend_WaitsForOneTimeoutInAnOutage(t *testing.T) {
+	r := newRig(t, 0, false)
+	r.receive(1, wire.Encode(wire.Leader{Term: 1, Node: 1}))
+	r.setTimeout(2 * tickEvery)
+	r.appendEvents(session, 1, 3000)
 	a := r.appendEvents(session, 1, 1)
 	r.appendEvents(session, event.PartitionID(r.o.Partitions), 1) // the own partition does not wait
 	var s replica.Survey
@@ -48,102 +54,13 @@ func TestAppend_IsNotAdmittedAfterItsDeadline(t *testing.T) {
 	r := newRig(t, 0, false)
 	r.receive(1, wire.Encode(wire.Leader{Term: 1, Node: 1}))
 	large := flow.Request{Append: &event.Append{Transaction: event.Transaction{Events: make([]event.NewEvent, 3000)}}}
+	r.setTimeout(0)
 	r.queue.Offer(0, &large)
-	r.o.Timeout = 0
 	a := r.appendEvents(session, 1, 1)
 	large.Ticket.Answer(0, large.Append)
 	r.step(actor.Event{Kind: flow.Resume})
 	if !errors.Is(a.Err, event.ErrUnavailable) || r.relay.QueuedBytes() > 0 {
 		t.Errorf("the append has the error %v, and the relay has %d bytes", a.Err, r.relay.QueuedBytes())
-	}
-}
-
-func TestAppend_ErrorTellsOverloadFromAnOutage(t *testing.T) {
-	f := func(from, to actor.Instant, want string) {
-		t.Helper()
-		r := newRig(t, 0, false)
-		r.o.Timeout = 10 * actor.Second
-		for second := from; second <= to; second++ {
-			other := flow.Request{Append: new(event.Append)}
-			r.queue.Offer(second*actor.Second, &other)
-			other.Ticket.Answer(second*actor.Second, other.Append)
-		}
-		late := flow.Request{Append: new(event.Append), Deadline: r.o.Timeout + actor.Millisecond}
-		if isLate := r.isLate(r.o.Timeout, &late); isLate != (want == "overloaded") {
-			t.Errorf("%s: just before its deadline, the append is refused: %t", want, isLate)
-		}
-		r.refuseLate(&actor.Env{Hooks: actor.NoHooks{}, Now: late.Deadline}, &late)
-		if err := late.Append.Err; !errors.Is(err, event.ErrUnavailable) || !strings.Contains(err.Error(), want) {
-			t.Errorf("with answers from second %d to %d: %v, want %q", from, to, err, want)
-		}
-	}
-	f(1, 10, "overloaded")
-	f(1, 2, "no leader")
-	f(10, 10, "no leader")
-}
-
-// Otherwise all appends of a backlog would be admitted too late for their answers, and end with an unknown outcome.
-func TestAppend_IsNotAdmittedWithLessTimeThanAppendsTake(t *testing.T) {
-	f := func(took, left actor.Instant, want bool) {
-		t.Helper()
-		r := newRig(t, 0, false)
-		r.o.Timeout = 10 * actor.Second
-		for second := range actor.Instant(10) {
-			other := flow.Request{Append: new(event.Append)}
-			r.queue.Offer((second+11)*actor.Second-took, &other)
-			other.Ticket.Answer((second+11)*actor.Second, other.Append)
-		}
-		now := 20 * actor.Second
-		if got := r.isLate(now, &flow.Request{Deadline: now + left}); got != want {
-			t.Errorf("while appends take %v, one with %v left is refused: %t", took, left, got)
-		}
-	}
-	f(10*actor.Millisecond, actor.Second, false)
-	f(actor.Second, actor.Second, true)
-	f(actor.Second, 3*actor.Second, false)
-	f(9*actor.Second, 4*actor.Second, false)
-}
-
-func TestAppend_HungDiskIsNoOverload(t *testing.T) {
-	for _, hasTimedOut := range []bool{false, true} {
-		r := newRig(t, 0, false)
-		r.o.Timeout = 10 * actor.Second
-		answered := func(at actor.Instant, err error) {
-			other := flow.Request{Append: &event.Append{Err: err}}
-			r.queue.Offer(at, &other)
-			other.Ticket.Answer(at, other.Append)
-		}
-		unsynced := flow.Request{Append: &event.Append{Err: event.ErrTimeout}}
-		r.queue.Offer(actor.Second, &unsynced)
-		for second := range actor.Instant(10) {
-			answered((second+2)*actor.Second, event.ErrWrongVersion)
-		}
-		now := 11 * actor.Second
-		if hasTimedOut {
-			unsynced.Ticket.Answer(now, unsynced.Append)
-		}
-		if r.isOverloaded(now) {
-			t.Errorf("timed out %t: a bucket that only refuses versions counts as overloaded", hasTimedOut)
-		}
-		answered(now, nil)
-		if !r.isOverloaded(now) {
-			t.Errorf("timed out %t: a bucket that stores appends again does not count as overloaded", hasTimedOut)
-		}
-	}
-}
-
-func TestAppend_BacklogOfAHungDiskIsNoOverload(t *testing.T) {
-	r := newRig(t, 0, false)
-	r.o.Timeout = 2 * actor.Second
-	first, unsynced := flow.Request{Append: new(event.Append)}, flow.Request{Append: new(event.Append)}
-	r.queue.Offer(actor.Second, &first)
-	first.Ticket.Answer(actor.Second, first.Append)
-	r.queue.Offer(actor.Second, &unsynced)
-	now := 3 * actor.Second
-	r.tickQueue(&actor.Env{Now: now})
-	unsynced.Ticket.Answer(now, unsynced.Append)
-	if r.isOverloaded(now) {
-		t.Error("the bucket counts as overloaded as soon as its disk is back")
 	}
 }
 
@@ -179,4 +96,20 @@ func TestAppend_OfAProgramWaitsWithinTheLimitOfTheQueue(t *testing.T) {
 	f(20_000, nil)
 	f(2000, event.ErrBusy)
 	f(1, nil)
+}
+
+func TestAppend_OfAProgramIsWithdrawnOnlyWhileItWaits(t *testing.T) {
+	r, program := newRig(t, 0, false), actor.ID{Role: actor.Caller}
+	r.receive(1, wire.Encode(wire.Leader{Term: 1, Node: 1}))
+	admitted := r.appendEvents(program, 1, 3000)
+	admitted.Token = 1
+	waiting := r.appendEvents(program, 1, 1)
+	r.step(actor.Event{From: program, Kind: replica.Abandon, Body: admitted})
+	if admitted.Err != nil || waiting.Err != nil {
+		t.Fatalf("the appends have the errors %v and %v", admitted.Err, waiting.Err)
+	}
+	r.step(actor.Event{From: program, Kind: replica.Abandon, Body: waiting})
+	if !errors.Is(waiting.Err, event.ErrUnavailable) || r.queue.CallerBytes() != 0 {
+		t.Errorf("the append has the error %v, and %d bytes wait", waiting.Err, r.queue.CallerBytes())
+	}
 }

@@ -78,7 +78,8 @@ const (
 // New returns the gateway of a bucket. It opens the store's replica, if there is a usable one. With repairing set, it
 // waits for Arrived instead.
 func New(store *core.Store, maps *placement.Current, o replica.Options, repairing bool) (*Gateway, error) {
-	g := &Gateway{o: o, store: store, maps: maps, repairing: repairing, queue: flow.NewQueue(o.Buckets, o.Scale)}
+	g := &Gateway{o: o, store: store, maps: maps, repairing: repairing}
+	g.queue = flow.NewQueue(o.Buckets, o.Scale, o.Timeout)
 	switch _, err := store.Bucket(o.Bucket); {
 	case repairing:
 		g.broken = beingRepaired(o.Bucket)
@@ -207,6 +208,12 @@ func (g *Gateway) stepOther(env *actor.Env, ev *actor.Event) bool {
 			g.reader.CloseSession(env, ev.From)
 		}
 	case replica.Abandon:
+		if a, ok := ev.Body.(*event.Append); ok {
+			if r := (flow.Request{From: ev.From, Append: a}); g.queue.Withdraw(&r) {
+				g.refuseWaiting(env, &r, contextEnds)
+			}
+			return false
+		}
 		if g.reader != nil {
 			g.reader.Abandon(env, ev.From)
 		}
@@ -303,7 +310,9 @@ func (g *Gateway) QueueMemory() (bytes int64) {
 func (g *Gateway) tick(env *actor.Env) {
 	g.timed = false
 	g.ticks++
-	g.tickQueue(env)
+	for _, r := range g.queue.Tick(env.Now) {
+		g.refuseWaiting(env, &r, flow.NotTakenInTime)
+	}
 	if g.relay != nil {
 		g.relay.Tick(env, g.reader.Busy())
 		g.reader.Tick(env)

@@ -13,8 +13,8 @@ func TestAppend_ThatIsRefusedFreesItsRoom(t *testing.T) {
 	r := newRig(t, 0, false)
 	r.receive(1, wire.Encode(wire.Leader{Term: 1, Node: 1}))
 	large := flow.Request{Append: &event.Append{Transaction: event.Transaction{Events: make([]event.NewEvent, 3000)}}}
+	r.setTimeout(0)
 	r.queue.Offer(0, &large)
-	r.o.Timeout = 0
 	late := r.appendEvents(session, 1, 3000)
 	large.Ticket.Answer(0, large.Append)
 	r.step(actor.Event{Kind: flow.Resume})

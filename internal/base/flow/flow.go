@@ -59,21 +59,24 @@ func SizeOf(a *event.Append) int64 {
 	return n
 }
 
-// Note is what a session tells the gateway about an append. It travels as the Token of the request's event.
+// Note is what a sender tells the gateway about an append. It travels as the Token of the request's event.
 type Note struct {
-	WantsCredit bool // the gateway has to return the credits of the append, exactly once
-	SenderBytes int  // of all commands that the session has not answered
-	Search      int  // the work that the session expects of the condition, and has paid credits for
+	WantsCredit bool          // the gateway has to return the credits of the append, exactly once
+	SenderBytes int           // of all commands that the session has not answered
+	Search      int           // the work that the session expects of the condition, and has paid credits for
+	Patience    actor.Instant // for how long the call of an embedding program waits at most; 0: unknown
 }
 
 const (
-	wantsCreditBit = 1 << 63
-	searchShift    = 48
+	wantsCreditBit             = 1 << 63
+	patienceShift, searchShift = 24, 48
+	fieldMax                   = 1<<24 - 1 // of SenderBytes, and of Patience in milliseconds
 )
 
 // Token encodes the note.
 func (n Note) Token() uint64 {
-	token := uint64(n.Search)<<searchShift | uint64(n.SenderBytes)
+	patience := min(n.Patience/actor.Millisecond, fieldMax)
+	token := uint64(n.Search)<<searchShift | uint64(patience)<<patienceShift | uint64(min(n.SenderBytes, fieldMax))
 	if n.WantsCredit {
 		token |= wantsCreditBit
 	}
@@ -84,8 +87,9 @@ func (n Note) Token() uint64 {
 func NoteOf(token uint64) Note {
 	return Note{
 		WantsCredit: token&wantsCreditBit != 0,
-		SenderBytes: int(token % (1 << searchShift)),
+		SenderBytes: int(token & fieldMax),
 		Search:      int(token &^ wantsCreditBit >> searchShift),
+		Patience:    actor.Instant(token>>patienceShift&fieldMax) * actor.Millisecond,
 	}
 }
 
@@ -102,8 +106,9 @@ type Request struct {
 	Note
 	From     actor.ID
 	Append   *event.Append
-	Deadline actor.Instant
-	Ticket   Ticket // set when a Queue admits the append
+	Arrival  actor.Instant
+	Deadline actor.Instant // a Queue postpones it while the bucket works
+	Ticket   Ticket        // set when a Queue admits the append
 
 	work int // with Search: what it costs in credits and in turns; set by a Queue
 }

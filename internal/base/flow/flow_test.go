@@ -8,7 +8,7 @@ import (
 	"sierradb/core/event"
 )
 
-const ms = actor.Millisecond
+const ms, timeout = actor.Millisecond, 10 * actor.Second
 
 var manyEvents = make([]event.NewEvent, 1<<12)
 
@@ -16,12 +16,12 @@ func sessionID(n uint32) actor.ID { return actor.ID{Role: actor.Session, N: n} }
 
 func request(session uint32, events int) *Request {
 	a := &event.Append{Transaction: event.Transaction{Events: manyEvents[:events]}}
-	return &Request{From: sessionID(session), Append: a, Deadline: 10 * actor.Second, Note: Note{WantsCredit: true}}
+	return &Request{From: sessionID(session), Append: a, Deadline: timeout, Note: Note{WantsCredit: true}}
 }
 
 // fullQueue returns a queue that has no room, and owes no credits.
 func fullQueue() *Queue {
-	q := NewQueue(1, 0)
+	q := NewQueue(1, 0, timeout)
 	q.Offer(0, request(0, len(manyEvents)))
 	returned(q)
 	return q
@@ -156,6 +156,52 @@ func TestQueue_LargerAppendsDoNotTakeAllPreferredTurns(t *testing.T) {
 	}
 }
 
+func TestQueue_OnlyAWorkingBucketPostponesDeadlines(t *testing.T) {
+	const at = 4 * actor.Second
+	f := func(what string, want actor.Instant, answer func(first, second Ticket)) {
+		t.Helper()
+		for _, isAdmitted := range []bool{false, true} {
+			q, first, second := NewQueue(1, 0, timeout), request(0, 1), request(0, len(manyEvents))
+			q.Offer(0, first)
+			q.Offer(0, second)
+			q.Offer(0, request(1, 1))
+			answer(first.Ticket, second.Ticket)
+			if isAdmitted {
+				if got := q.Next(at + actor.Second).Deadline; got != want {
+					t.Errorf("after %s, an append is admitted until %d ms, want %d", what, got/ms, want/ms)
+				}
+			} else if len(q.Tick(want-1)) != 0 || len(q.Tick(want)) != 1 {
+				t.Errorf("after %s, a waiting append does not expire at %d ms", what, want/ms)
+			}
+		}
+	}
+	stored, refused := new(event.Append), &event.Append{Err: event.ErrWrongVersion}
+	timedOut := &event.Append{Err: event.ErrTimeout}
+	f("a stored append", at+timeout, func(_, second Ticket) { second.Answer(at, stored) })
+	f("a refusal", at+timeout, func(first, _ Ticket) { first.Answer(at, refused) })
+	f("a timeout", timeout, func(first, _ Ticket) { first.Answer(at, timedOut) })
+	f("BUSY", timeout, func(first, _ Ticket) { first.Answer(at, &event.Append{Err: event.ErrBusy}) })
+	f("a refusal beside a hung disk", timeout, func(_, second Ticket) { second.Answer(at, refused) })
+	f("a refusal behind a timeout", timeout, func(first, second Ticket) {
+		first.Answer(at, timedOut)
+		second.Answer(at, refused)
+	})
+}
+
+func TestQueue_TimeoutFreesNoPlace(t *testing.T) {
+	q, large := NewQueue(1, 0, timeout), request(0, len(manyEvents))
+	q.Offer(0, large)
+	large.Ticket.Answer(timeout, &event.Append{Err: event.ErrTimeout})
+	next := request(1, 1)
+	if !q.Offer(timeout, next) || q.HasRoom(timeout) {
+		t.Fatal("want room for exactly one append while the leader may have the work")
+	}
+	next.Ticket.Answer(timeout, next.Append)
+	if !q.Offer(timeout, request(1, 1)) || !q.HasRoom(timeout) {
+		t.Error("a stored append does not free the place")
+	}
+}
+
 func conditional(session uint32, c *Credits) *Request {
 	r := request(session, 1)
 	r.Append.Transaction.Unless = new(event.AppendCondition)
@@ -190,7 +236,7 @@ func TestQueue_ConditionsTakeTurnsByTheirCost(t *testing.T) {
 }
 
 func TestQueue_AdmitsFewConditionsOfUnknownCost(t *testing.T) {
-	q := NewQueue(1, 0)
+	q := NewQueue(1, 0, timeout)
 	for n := uint32(0); q.Offer(0, conditional(n, new(Credits))); n++ {
 		if n > startFloors*floorMax/conditionWork {
 			t.Fatalf("it admits those of %d sessions at once", n)
@@ -200,7 +246,7 @@ func TestQueue_AdmitsFewConditionsOfUnknownCost(t *testing.T) {
 
 func TestCredits_SlowBucketAllowsMoreConditions(t *testing.T) {
 	for sync, want := range map[actor.Instant]int{ms: conditionsMin, 50 * ms: 200, 900 * ms: conditionsMax} {
-		q := NewQueue(1, 0)
+		q := NewQueue(1, 0, timeout)
 		q.NoteBucket(1, sync)
 		var c Credits
 		open := 0
@@ -221,7 +267,7 @@ func TestCredits_SlowBucketAllowsMoreConditions(t *testing.T) {
 }
 
 func TestQueue_NewAppendWaitsBehindEarlierOnes(t *testing.T) {
-	q, large, earlier := NewQueue(1, 0), request(0, len(manyEvents)), request(1, 1)
+	q, large, earlier := NewQueue(1, 0, timeout), request(0, len(manyEvents)), request(1, 1)
 	q.Offer(0, large)
 	q.Offer(0, earlier)
 	large.Ticket.Answer(0, large.Append)
@@ -380,7 +426,7 @@ func TestLimit_KeepsTheRateWithShortQueues(t *testing.T) {
 
 func TestLimit_ElectionIsNoLatency(t *testing.T) {
 	const election = 4 * actor.Second
-	q, first := NewQueue(1, 0), request(1, 1)
+	q, first := NewQueue(1, 0, timeout), request(1, 1)
 	q.Offer(0, first)
 	q.NoteBucket(2, 0)
 	first.Ticket.Answer(election, first.Append)

@@ -28,8 +28,9 @@ const (
 
 // limit is the account of the appends that were admitted and are not answered.
 type limit struct {
-	floor int
-	work  int // of the open appends
+	floor    int
+	work     int // of the open appends
+	timedOut int // the work of appends that have timed out, and that the leader may still have
 
 	open       []admission // a ring, whose length is a power of two: append n is at n modulo that length
 	head, tail uint64      // the number of the oldest open append, and the next number
@@ -41,11 +42,8 @@ type limit struct {
 	stored, unstored latency
 	sync             actor.Instant // see Syncs; 0 for a relay
 	term             uint64        // in which the latency was measured
-	decidedAt        actor.Instant // when a leader's decision on an append was last seen
-	decidingSince    actor.Instant // since when there has been no pause between those
-	storedAt         actor.Instant // when an append was last stored
-	storeTime        actor.Instant // how long that took
-	hasTimedOut      bool          // an append that was admitted since then
+	decidedAt        actor.Instant // when a decision has last shown that the bucket works
+	storeTime        actor.Instant // how long the last append took that was stored
 }
 
 type admission struct {
@@ -77,30 +75,21 @@ func (l *limit) most(now actor.Instant) int {
 
 // hasRoom says whether another append may be admitted. Once one is late, the queues drain down to the floor, or to
 // the work that keeps a slow disk busy. That also corrects a latency without load that was estimated too high.
+// One append always has room, because only its answer can show that the leader is done with those that timed out.
 func (l *limit) hasRoom(now actor.Instant) bool {
-	if l.work < l.floor {
+	taken := l.work + l.timedOut
+	if l.work == 0 || taken < l.floor {
 		return true
 	}
 	most := int64(l.most(now))
 	if late := l.lateAfter(); now-l.at(l.head).at > late {
 		most = most * int64(waitedSyncs*l.sync) / int64(late+late/2)
 	}
-	return int64(l.work) < most
+	return int64(taken) < most
 }
 
 func (l *limit) isStalled(now actor.Instant) bool {
 	return l.work > 0 && now-max(l.at(l.head).at, l.decidedAt) > stalledAfter
-}
-
-// hasPaused says whether the last decision is longer ago than a busy bucket explains.
-func (l *limit) hasPaused(now actor.Instant) bool {
-	return l.decidedAt == 0 || now-l.decidedAt > 3*stalledAfter
-}
-
-// isStuck says whether an append has waited for so long, or until its timeout, while no other one was stored. The
-// decisions don't show that: a leader whose disk hangs still refuses wrong versions.
-func (l *limit) isStuck(now, d actor.Instant) bool {
-	return l.hasTimedOut || l.work > 0 && now-max(l.at(l.head).at, l.storedAt) >= d
 }
 
 func (l *limit) admit(now actor.Instant, work int) Ticket {
@@ -140,19 +129,23 @@ func (t Ticket) Answer(now actor.Instant, a *event.Append) {
 	for l.head < l.tail && l.at(l.head).work == 0 {
 		l.head++
 	}
-	if a.Err != nil && isUndecided(a.Err) {
-		l.hasTimedOut = l.hasTimedOut || admitted.at >= l.storedAt && errors.Is(a.Err, event.ErrTimeout)
+	switch {
+	case a.Err == nil:
+		l.timedOut = 0
+		l.decidedAt = now
+	case errors.Is(a.Err, event.ErrTimeout):
+		l.timedOut += admitted.work
 		return
+	case errors.Is(a.Err, event.ErrUnavailable) || errors.Is(a.Err, event.ErrBusy):
+		return
+	case l.timedOut > 0: // a leader whose disk hangs still refuses wrong versions, so a refusal shows little
+		l.timedOut = max(l.timedOut-admitted.work, 0)
+	case isOldest:
+		l.decidedAt = now
 	}
-	if l.hasPaused(now) {
-		l.decidingSince = now
-	}
-	l.decidedAt = now
 	took := max(now-admitted.at, 1)
 	if a.Err == nil && !a.Repeated {
-		l.storedAt = now
 		l.storeTime = took
-		l.hasTimedOut = false
 		l.stored.note(now, took, l.sync, admitted.inFlight >= l.floor)
 	} else {
 		l.unstored.note(now, took, l.sync, admitted.inFlight >= l.floor)
@@ -160,10 +153,6 @@ func (t Ticket) Answer(now actor.Instant, a *event.Append) {
 	if isOldest { // an answer that overtakes others does not show how long their work takes
 		l.measure(now, admitted.inFlight, took)
 	}
-}
-
-func isUndecided(err error) bool {
-	return errors.Is(err, event.ErrTimeout) || errors.Is(err, event.ErrUnavailable) || errors.Is(err, event.ErrBusy)
 }
 
 // measure takes the time in which some work was done. The limit is half as much again as the bucket does at that rate

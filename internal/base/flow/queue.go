@@ -11,8 +11,12 @@ import (
 // Queue has the appends that a gateway has not admitted yet. It keeps the order of each sender, and gives the senders
 // about equal shares of the work, by fair queueing: the next append is the one that would be done first if the bucket
 // served all senders at once. So a small append waits for no pipeline, and a large one is not passed over for ever.
+//
+// Waiting for one's turn is no failure, so each decision of the bucket lets the timeout of all waiting appends begin
+// anew. An append that is admitted during an outage has only what is left of that time.
 type Queue struct {
 	scale   Scale
+	timeout actor.Instant
 	buckets int
 	limit   *limit
 	debts   debts
@@ -59,9 +63,9 @@ type sender struct {
 }
 
 // NewQueue returns the queue of one of so many buckets.
-func NewQueue(buckets int, scale Scale) *Queue {
+func NewQueue(buckets int, scale Scale, timeout actor.Instant) *Queue {
 	return &Queue{
-		scale: scale, buckets: buckets, limit: newLimit(buckets), byKey: make(map[senderKey]*sender),
+		scale: scale, timeout: timeout, buckets: buckets, limit: newLimit(buckets), byKey: make(map[senderKey]*sender),
 		debts: debts{at: make(map[actor.ID]int), paid: make(map[actor.ID]bool)},
 	}
 }
@@ -95,7 +99,7 @@ func (q *Queue) Offer(now actor.Instant, r *Request) (isAdmitted bool) {
 func (q *Queue) dueOf(r *Request) uint64 { return q.served + q.countedWork(r) }
 
 // countedWork returns what an append counts in the shares, times servedUnit. A large one counts as less than it is,
-// because it would not get its share of hundreds of senders before its deadline.
+// because its equal share among hundreds of senders would keep it waiting for too long.
 func (q *Queue) countedWork(r *Request) uint64 {
 	return uint64(min(r.work, max(awaitedMax/q.sharing(), creditsMin))) * servedUnit
 }
@@ -120,22 +124,17 @@ func (q *Queue) IsEmpty() bool { return len(q.senders) == 0 }
 // HasRoom says whether the bucket can take more work.
 func (q *Queue) HasRoom(now actor.Instant) bool { return q.limit.hasRoom(now) }
 
-// HasWorkedFor says whether a leader has kept deciding on this gateway's appends for so long, up to now.
-func (q *Queue) HasWorkedFor(now, d actor.Instant) bool {
-	l := q.limit
-	return !l.hasPaused(now) && now-l.decidingSince >= d && !l.isStuck(now, d)
-}
+// DecidedAt returns when the timeout of the waiting appends last began anew.
+func (q *Queue) DecidedAt() actor.Instant { return q.limit.decidedAt }
 
-// NoteIfStuck lets the time of HasWorkedFor begin anew if no append was stored for so long. The appends that are late
-// afterwards have waited for that.
-func (q *Queue) NoteIfStuck(now, d actor.Instant) {
-	if q.limit.isStuck(now, d) {
-		q.limit.decidingSince = now
-	}
-}
+func (q *Queue) deadlineOf(r *Request) actor.Instant { return max(r.Deadline, q.DecidedAt()+q.timeout) }
 
-// StoreTime returns how long the last append that was stored took from its admission.
-func (q *Queue) StoreTime() actor.Instant { return q.limit.storeTime }
+// OutlastsCaller says whether an append that is admitted now would probably be answered after its caller has left. In
+// a lasting overload, each call would else get its turn just before the end of its context.
+func (q *Queue) OutlastsCaller(now actor.Instant, r *Request) bool {
+	needed := min(max(2*q.limit.storeTime, r.Patience/16), r.Patience/3)
+	return r.Patience > 0 && now+needed >= r.Arrival+r.Patience
+}
 
 // Next admits the append whose turn it is, with or without room. The queue must not be empty.
 func (q *Queue) Next(now actor.Instant) Request {
@@ -151,6 +150,7 @@ func (q *Queue) Next(now actor.Instant) Request {
 // take removes the first append of a sender, and returns its credits.
 func (q *Queue) take(s *sender) Request {
 	r := s.waiting[0]
+	r.Deadline = q.deadlineOf(&r)
 	s.waiting[0] = Request{}
 	s.waiting = s.waiting[1:]
 	s.credited = max(s.credited-1, 0)
@@ -183,6 +183,15 @@ func (q *Queue) Drop(session actor.ID) {
 	}
 }
 
+// Withdraw removes a call of the embedding program, and returns false if it does not wait here.
+func (q *Queue) Withdraw(r *Request) bool {
+	s := q.byKey[keyOf(r)]
+	if s != nil {
+		q.take(s)
+	}
+	return s != nil
+}
+
 // Tick removes and returns the appends whose deadline has passed. If the bucket is unavailable, the credits of the
 // others return, so that their sessions can go on with commands for other buckets.
 func (q *Queue) Tick(now actor.Instant) (expired []Request) {
@@ -192,7 +201,7 @@ func (q *Queue) Tick(now actor.Instant) (expired []Request) {
 			s.due = due
 			heap.Fix(&q.senders, s.index)
 		}
-		for len(s.waiting) > 0 && now >= s.waiting[0].Deadline {
+		for len(s.waiting) > 0 && now >= q.deadlineOf(&s.waiting[0]) {
 			expired = append(expired, q.take(s))
 		}
 		for ; isStalled && s.credited < len(s.waiting); s.credited++ {

@@ -13,3 +13,8 @@ func (r *Router) AbandonReads(env *actor.Env) {
 		env.Tell(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.Abandon})
 	}
 }
+
+// AbandonAppend asks the gateway to refuse an append of the embedding program if it still waits for its turn.
+func (r *Router) AbandonAppend(env *actor.Env, a *event.Append) {
+	env.Tell(replica.ID(r.Bucket(a.Transaction.Partition)), actor.Event{Kind: replica.Abandon, Body: a})
+}

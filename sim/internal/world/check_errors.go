@@ -93,19 +93,8 @@ func (w *World) checkCause(req *Request) *model.Violation {
 		}
 		return nil
 	}
-	if code == "UNAVAILABLE" && w.overloadExplains(req) && w.Excuse("late append refused early") {
-		return nil
-	}
 	return model.Violated("I15 errors", "%s is answered %s, and nothing in the world explains it (failed operations %v, "+
 		"space short %v, halted %v)", req, req.Reply, m.failures, m.SpaceShort, m.IsHalted)
-}
-
-// overloadExplains says whether an append has waited for two thirds of its timeout behind other ones. That takes a
-// short timeout or a slow disk.
-func (w *World) overloadExplains(req *Request) bool {
-	isSlow := w.Knobs.AppendTimeout < 10*actor.Second || req.Conn.Machine.StalledUntil > req.CallAt
-	return req.Append != nil && !req.NoExcuse && isSlow && req.ReturnAt-req.CallAt >= w.Knobs.AppendTimeout*2/3 &&
-		w.markedSince("gateway: append refused for overload", req.CallAt)
 }
 
 // failsUntilRepaired says whether a request has met corruption that its node had not found before, and is repairing

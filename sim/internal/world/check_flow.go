@@ -4,6 +4,7 @@ import (
 	"sierradb/commands"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/flow"
 	"sierradb/node/gateway"
 	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
@@ -66,4 +67,45 @@ func (m *Machine) checkFlowSettled() *model.Violation {
 			"credits that they have spent, and %d count open conditions", withCredits, m.Index, withConditions)
 	}
 	return nil
+}
+
+// backlog is what is known of the appends that wait for their turn in a gateway.
+type backlog struct {
+	exists    bool            // at the end of the gateway's last turn
+	decidedAt actor.Instant   // as the gateway has said then, by the clock of its process
+	decisions []actor.Instant // when its bucket has decided an append while others waited
+}
+
+// noteBacklog looks at a gateway at the end of its turn.
+func (m *Machine) noteBacklog(id actor.ID, q *flow.Queue) {
+	if m.backlogs == nil {
+		m.backlogs = make(map[actor.ID]*backlog)
+	}
+	b := m.backlogs[id]
+	if b == nil {
+		b = new(backlog)
+		m.backlogs[id] = b
+	}
+	if at := q.DecidedAt(); at > 0 && at != b.decidedAt && (b.exists || !q.IsEmpty()) {
+		b.decisions = append(b.decisions, m.World.Sched.Now())
+	}
+	b.exists = !q.IsEmpty()
+	b.decidedAt = q.DecidedAt()
+}
+
+// waitForTurn returns for how long since t an append may have waited for its turn, which is no part of its timeout.
+// That wait has ended when the bucket has decided nothing for longer than pauseMax.
+func (m *Machine) waitForTurn(req *Request, t, pauseMax actor.Instant) actor.Instant {
+	if req.Append == nil || len(m.backlogs) == 0 {
+		return 0
+	}
+	end := t
+	if b := m.backlogs[replica.ID(event.BucketID(m.World.Model.BucketOf(req.Append.Partition)))]; b != nil {
+		for _, at := range b.decisions {
+			if at > end && at-end <= pauseMax {
+				end = at
+			}
+		}
+	}
+	return end - t
 }

@@ -219,6 +219,10 @@ func (w *World) checkWait(req *Request) *model.Violation {
 	}
 	most += cn.Machine.undecidedSince(cn.oldest) + actor.Instant(cn.idle.pieces-cn.oldestPieces)*piece
 	most += cn.Machine.catchingUpSince(cn.oldest) + rechecked + catchUp
+	if waited > most {
+		waited -= cn.Machine.waitForTurn(req, cn.oldest, most+max(w.Sched.Now()-cn.oldest-waited, 0))
+		waited = max(waited, 0)
+	}
 	w.Peak("wait while faults strike, % of its bound", uint64(waited), uint64(most))
 	mayBeCounting := req.Deletion != nil && req.Deletion.Tried != nil && waited <= most+dryRunMax
 	if waited > most && !(mayBeCounting && w.Excuse("dry run that counts")) {

@@ -97,6 +97,7 @@ type Machine struct {
 	syncEndsAt     actor.Instant    // end of the last sync of this life
 	StalledUntil   actor.Instant    // end of the last stalled sync or pause
 	pauses         []pausePeriod
+	backlogs       map[actor.ID]*backlog // by gateway
 
 	// How many faults hold each of these states now. Faults overlap, so a state ends only when its count is 0.
 	lowSpace, noReserve, diskErrors, readErrors, syncErrors, slowDisk, misreads int

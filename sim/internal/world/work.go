@@ -6,6 +6,7 @@ import (
 	"sierradb/core/segment"
 	"sierradb/internal/base/flow"
 	"sierradb/node/feed"
+	"sierradb/node/gateway"
 	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/sched"
@@ -81,6 +82,9 @@ func (w *World) noteRequest(ev *actor.Event) {
 
 // turnEnded checks the turn of an actor, and lets it take its time.
 func (w *World) turnEnded(p *sched.Process, id actor.ID) {
+	if g, ok := p.Actor(id).(*gateway.Gateway); ok {
+		w.machineOf(p).noteBacklog(id, g.Queue())
+	}
 	r := ReplicaAt(p, id)
 	if r == nil {
 		return
@@ -95,7 +99,7 @@ func (w *World) turnEnded(p *sched.Process, id actor.ID) {
 
 // checkTurn checks the bounds. A transaction is never split, so the last one of a turn may end beyond them.
 func (w *World) checkTurn(id actor.ID, t *turnWork, evaluated replica.Evaluated) *model.Violation {
-	if t.reads+t.applied+evaluated.Events == 0 {
+	if t.reads+t.applied+evaluated.Events+evaluated.StepStreams == 0 {
 		return nil
 	}
 	w.Checked("S31 bounded turn")
@@ -108,6 +112,7 @@ func (w *World) checkTurn(id actor.ID, t *turnWork, evaluated replica.Evaluated)
 	}{
 		{"reads", t.reads, readsMax},
 		{"lookups for conditions", evaluated.Lookups, turnLookupsMax},
+		{"streams in one step of a lookup", evaluated.StepStreams, replica.StepStreamsMax},
 		{"evaluated events", evaluated.Events, eventsMax + evaluated.LastEvents},
 		{"applied events", t.applied, eventsMax + t.appliedLast},
 	} {
