@@ -119,10 +119,12 @@ func (a *Aggregate[S]) load(ctx context.Context, c *Client, s StreamID, decides 
 		return state, 0, err
 	}
 	var stored lastSnapshot[S]
+	var cases caseSummary
 	var err error
 	if a.Snapshots != (Snapshots{}) {
-		a.checkRevision(c, s)
-		if stored, err = readSnapshot[S](ctx, c, s, a.revision()); err != nil {
+		cases = casesOfEvolve(a.Evolve)
+		a.checkRevision(c, s, cases.identity)
+		if stored, err = readSnapshot[S](ctx, c, s, a.revision(), cases.ignored); err != nil {
 			return state, 0, err
 		}
 	}
@@ -138,7 +140,7 @@ func (a *Aggregate[S]) load(ctx context.Context, c *Client, s StreamID, decides 
 		f, err = a.fold(ctx, c, s, snapshot[S]{}, until)
 	}
 	if err == nil && decides && stored.isRead && f.last != nil && f.count >= a.Snapshots.Every {
-		f.write(ctx, c, s, a.revision(), &stored)
+		f.write(ctx, c, s, a.revision(), cases.ignored, &stored)
 	}
 	return f.state, f.next, err
 }
@@ -159,8 +161,8 @@ type streamRevision struct {
 }
 
 // checkRevision warns if another aggregate has lately used the same snapshots.
-func (a *Aggregate[S]) checkRevision(c *Client, s StreamID) {
-	identity := reflect.TypeFor[S]().String() + " " + evolveIdentity(a.Evolve)
+func (a *Aggregate[S]) checkRevision(c *Client, s StreamID, evolve string) {
+	identity := reflect.TypeFor[S]().String() + " " + evolve
 	if c.revisions.first(streamRevision{s, a.revision()}, identity) != identity {
 		c.warn(fmt.Sprintf("two aggregates of one stream have the same revision, so each may begin with the state of the "+
 			"other; in place of %q for %q, give each a new revision with its own name, such as \"balance-1\"",

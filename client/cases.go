@@ -68,8 +68,14 @@ func caseOf[T, C any](t EventType[T], handler any, run func(context.Context, C, 
 
 // A caseTable has the cases of one reader.
 type caseTable[C any] struct {
-	byName   map[string]caseFunc[C]
-	identity string // equal for tables with the same handlers for the same names
+	byName map[string]caseFunc[C]
+	caseSummary
+}
+
+// A caseSummary describes a table. Its names are sorted, so that the order of the cases changes no filter.
+type caseSummary struct {
+	handled, ignored []string
+	identity         string // equal for tables with the same handlers for the same names
 }
 
 func tableOf[C any](cases []Case[C]) caseTable[C] {
@@ -85,14 +91,15 @@ func tableOf[C any](cases []Case[C]) caseTable[C] {
 			}
 		}
 	}
-	return caseTable[C]{byName, fmt.Sprint(handlers)} // fmt sorts the keys
+	isHandled := func(name string) bool { return byName[name] != nil }
+	return caseTable[C]{byName, caseSummary{
+		handled:  slices.Sorted(maps.Keys(handlers)),
+		ignored:  slices.DeleteFunc(slices.Sorted(maps.Keys(byName)), isHandled),
+		identity: fmt.Sprint(handlers), // fmt sorts the keys
+	}}
 }
 
-// names returns those with a handler. They are sorted, so that the order of the cases changes no filter.
-func (t caseTable[C]) names() []string {
-	isIgnored := func(name string) bool { return t.byName[name] == nil }
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.byName)), isIgnored)
-}
+func (t caseTable[C]) names() []string { return slices.Clone(t.handled) }
 
 func (t caseTable[C]) run(ctx context.Context, c C, e *Event) (C, error) {
 	switch run, hasCase := t.byName[e.Name]; {
@@ -101,11 +108,11 @@ func (t caseTable[C]) run(ctx context.Context, c C, e *Event) (C, error) {
 	case hasCase || e.IsErased() || e.Name == ForgottenName:
 		return c, nil
 	}
-	return c, unreadable(e, "has no case: add a handler, or ignore its type", &noCaseError{t.identity})
+	return c, unreadable(e, "has no case: add a handler, or ignore its type", &noCaseError{t.caseSummary})
 }
 
 // A noCaseError is the cause of [ErrUnreadable] for a name without a case.
-type noCaseError struct{ table string }
+type noCaseError struct{ table caseSummary }
 
 func (*noCaseError) Error() string { return "the reader has no case for the name" }
 

@@ -80,7 +80,8 @@ func (t EventType[T]) Read(e Event) (data T, _ error) {
 }
 
 func (t *EventType[T]) read(codec jsondata.Codec[T], e *Event) (data T, err error) {
-	switch schema := jsondata.SchemaOf(e.Metadata); {
+	schema := jsondata.SchemaOf(e.Metadata)
+	switch {
 	case e.Name != t.Name:
 		return data, unreadable(e, "is no "+t.Name, nil)
 	case schema == 0:
@@ -99,7 +100,11 @@ func (t *EventType[T]) read(codec jsondata.Codec[T], e *Event) (data T, err erro
 	if missing, ok := errors.AsType[*jsondata.MissingError](err); ok {
 		why += ": " + missing.Error()
 	}
-	return data, unreadable(e, why, err)
+	remedy := "correct the type, or raise its Schema and add an upcaster"
+	if schema != t.schema() {
+		remedy = fmt.Sprintf("correct the upcaster of schema %d", schema)
+	}
+	return data, unreadable(e, why+"; "+remedy, err)
 }
 
 func (t *EventType[T]) schema() int { return max(t.Schema, 1) }

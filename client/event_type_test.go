@@ -240,6 +240,54 @@ func TestHandler_ParksAnUnreadableEventWithoutItsData(t *testing.T) {
 	}
 }
 
+func TestHandler_WarnsOfACaseThatItsGroupDoesNotSelect(t *testing.T) {
+	var log strings.Builder
+	db, ctx := open(t, serve(t).addr, loggingTo(&log)), within(t)
+	handle := func(context.Context, client.Job, client.Typed[payment]) error { return nil }
+	handler := client.NewHandler(client.On(paid, handle), client.On(client.EventType[payment]{Name: "Fee"}, handle))
+	for name, events := range map[string][]string{"all": nil, "both": handler.Names(), "old": {paid.Name}} {
+		noError(t, db.CreateGroup(ctx, client.Group{Name: name, Events: events}))
+		noError(t, db.Work(ctx, client.Worker{Group: name, Handle: handler.Handle, UntilEnd: true}))
+	}
+	wantLog(t, &log, "add Fee to its filter")
+	if n := strings.Count(log.String(), "has a case"); n != 1 {
+		t.Errorf("the log has %d warnings, want 1:\n%s", n, &log)
+	}
+}
+
+func TestEvolver_ASnapshotHidesNoTypeThatItsWriterHasIgnored(t *testing.T) {
+	var log strings.Builder
+	db, ctx := open(t, serve(t).addr, loggingTo(&log)), within(t)
+	fee, stream, calls := client.EventType[payment]{Name: "Fee"}, client.StreamID{ID: "s"}, 0
+	counting := client.Evolve(paid, func(sum int, e client.Typed[payment]) int {
+		calls++
+		return plusCents(sum, e)
+	})
+	with := func(c client.Case[int]) client.Aggregate[int] {
+		snapshots := client.Snapshots{Revision: "sum-1", Every: 1}
+		return client.Aggregate[int]{Evolve: client.NewEvolver(counting, c).Evolve, Snapshots: snapshots}
+	}
+	older, newer := with(client.Ignore[int](fee)), with(client.Evolve(fee, plusCents))
+	_, err := db.Append(ctx, paid.New("s", payment{Cents: 5}))
+	noError(t, err)
+	_, err = db.Append(ctx, fee.New("s", payment{Cents: 1}))
+	noError(t, err)
+	f := func(a client.Aggregate[int], want, wantCalls int) {
+		t.Helper()
+		_, err := client.DecideAggregate(ctx, db, stream, a, func(sum int) ([]client.NewEvent, error) {
+			if sum != want || calls != wantCalls {
+				t.Errorf("the state is %d after %d calls, want %d after %d", sum, calls, want, wantCalls)
+			}
+			return nil, nil
+		})
+		noError(t, err)
+	}
+	f(older, 5, 1)
+	f(older, 5, 1)
+	f(newer, 6, 2)
+	wantLog(t, &log, "has ignored Fee")
+}
+
 func addTyped[T any](ctx context.Context, tx *sql.Tx, e client.Typed[T]) error {
 	return addRow(ctx, tx, e.Event)
 }

@@ -116,6 +116,14 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 	return groups, nil
 }
 
+// selectedNames returns nil for a group that selects events of any name.
+func (g *Group) selectedNames() []string {
+	if g.Events != nil {
+		return g.Events
+	}
+	return g.Query.names()
+}
+
 // query reads the words of a filter.
 func (r *fieldReader) query(name string) (q Query) {
 	var item QueryItem

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
@@ -23,19 +24,31 @@ func codeIdentity(function any) string {
 	return fmt.Sprint(file, ":", line)
 }
 
-var evolverMethods = reflect.TypeFor[Event]().PkgPath() + ".Evolver["
+var (
+	evolverMethods = reflect.TypeFor[Event]().PkgPath() + ".Evolver["
+	handlerMethods = reflect.TypeFor[Event]().PkgPath() + ".Handler."
+)
 
-// evolveIdentity is codeIdentity for the Evolve of an aggregate. All evolvers share their code, so it has an evolver
-// name its cases, in the error for an event without a name.
-func evolveIdentity[S any](evolve func(S, Event) (S, error)) string {
+// casesOfEvolve describes the Evolve of an aggregate. All evolvers share their code, so it has an evolver name its
+// cases, in the error for an event without a name. Any other function has only its codeIdentity.
+func casesOfEvolve[S any](evolve func(S, Event) (S, error)) caseSummary {
 	identity := codeIdentity(evolve)
 	if !strings.HasPrefix(identity, evolverMethods) {
-		return identity
+		return caseSummary{identity: identity}
 	}
 	var state S
 	_, err := evolve(state, Event{})
 	noCase, _ := errors.AsType[*noCaseError](err)
 	return noCase.table
+}
+
+// namesOfHandle returns the names for which a [Handler] has handlers, and nil for any other function.
+func namesOfHandle(ctx context.Context, handle func(context.Context, Job) error) []string {
+	if !strings.HasPrefix(codeIdentity(handle), handlerMethods) {
+		return nil
+	}
+	noCase, _ := errors.AsType[*noCaseError](handle(ctx, Job{}))
+	return noCase.table.handled
 }
 
 const recentUsesMax = 1000

@@ -201,10 +201,7 @@ func unguardedIn(decision []NewEvent, matches func(NewEvent) bool) string {
 
 // droppedNames describes the event names that a group no longer selects after a change of its filter.
 func droppedNames(g *Group, wanted []string) string {
-	before := g.Events
-	if before == nil {
-		before = g.Query.names()
-	}
+	before := g.selectedNames()
 	dropped := "all names but " + strings.Join(wanted, ", ")
 	if before != nil {
 		isWanted := func(name string) bool { return slices.Contains(wanted, name) }

@@ -8,7 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
+	"strings"
 
 	"sierradb/core/route"
 )
@@ -78,7 +80,9 @@ func (c *Client) EraseSnapshots(ctx context.Context, stream StreamID) (Trimmed, 
 }
 
 // readSnapshot only warns if the snapshots can't be read, because they only save time.
-func readSnapshot[S any](ctx context.Context, c *Client, s StreamID, revision string) (lastSnapshot[S], error) {
+func readSnapshot[S any](
+	ctx context.Context, c *Client, s StreamID, revision string, ignored []string,
+) (lastSnapshot[S], error) {
 	var stored lastSnapshot[S]
 	from := snapshotsOf(s)
 	one := ScanOptions{PartitionKey: from.PartitionKey, Backwards: true, Limit: 1} // a snapshot may be large
@@ -102,7 +106,7 @@ func readSnapshot[S any](ctx context.Context, c *Client, s StreamID, revision st
 		stored.other = objectOf(e.Metadata).text("revision")
 		if stored.other == revision {
 			stored.other = ""
-			stored.snapshot = decodeSnapshot[S](c, e, s.ID)
+			stored.snapshot = decodeSnapshot[S](c, e, s.ID, ignored)
 		}
 		if stored.other == "" || e.Version == 0 {
 			break
@@ -112,11 +116,20 @@ func readSnapshot[S any](ctx context.Context, c *Client, s StreamID, revision st
 	return stored, nil
 }
 
-// decodeSnapshot returns the zero value if the event does not fit.
-func decodeSnapshot[S any](c *Client, e *Event, stream string) snapshot[S] {
+// decodeSnapshot returns the zero value if the event does not fit, or if its writer has ignored a type that the reader
+// does not ignore.
+func decodeSnapshot[S any](c *Client, e *Event, stream string, ignored []string) snapshot[S] {
 	about := objectOf(e.Metadata)
 	version, err := strconv.ParseUint(string(about["version"]), 10, 53)
 	if err != nil || about.text("stream") != stream || !json.Valid(e.Payload) {
+		return snapshot[S]{}
+	}
+	var lacking []string
+	_ = json.Unmarshal(about["ignored"], &lacking) // most snapshots have no such list
+	lacking = slices.DeleteFunc(lacking, func(name string) bool { return slices.Contains(ignored, name) })
+	if len(lacking) > 0 {
+		c.logOnce(snapshotUnreadable, fmt.Sprintf("the writer of a snapshot has ignored %s; change the revision %q",
+			strings.Join(lacking, ", "), about.text("revision")))
 		return snapshot[S]{}
 	}
 	state, err := decodeState[S](e.Payload)
@@ -129,7 +142,9 @@ func decodeSnapshot[S any](c *Client, e *Event, stream string) snapshot[S] {
 }
 
 // write only warns of a failure. A wrong version is none: another client has just written a snapshot.
-func (p *snapshot[S]) write(ctx context.Context, c *Client, s StreamID, revision string, stored *lastSnapshot[S]) {
+func (p *snapshot[S]) write(
+	ctx context.Context, c *Client, s StreamID, revision string, ignored []string, stored *lastSnapshot[S],
+) {
 	to := snapshotsOf(s)
 	payload, decoded, err := encodeState(p.state)
 	if err == nil && sharedParts(p.state) > sharedParts(decoded) {
@@ -137,8 +152,8 @@ func (p *snapshot[S]) write(ctx context.Context, c *Client, s StreamID, revision
 			"pointer, map or slice, keep an id or a copy, and change the revision")
 	}
 	if err == nil {
-		metadata := fmt.Appendf(nil, `{"stream":%s,"revision":%s,"version":%d,"id":"%s"}`,
-			jsonString(s.ID), jsonString(revision), p.last.version, p.last.id)
+		metadata := fmt.Appendf(nil, `{"stream":%s,"revision":%s,"version":%d,"id":"%s"%s}`,
+			jsonString(s.ID), jsonString(revision), p.last.version, p.last.id, ignoredField(ignored))
 		_, err = c.WithStrict(false).Append(ctx, NewEvent{
 			Stream: to.ID, PartitionKey: to.PartitionKey, Name: snapshotName, Expected: stored.expected,
 			Payload: payload, Metadata: metadata,
@@ -155,6 +170,18 @@ func (p *snapshot[S]) write(ctx context.Context, c *Client, s StreamID, revision
 	if err != nil && ctx.Err() == nil && !errors.Is(err, ErrWrongVersion) && !errors.Is(err, ErrClosed) {
 		c.logOnce("loads get slower without snapshots", fmt.Sprintf("a snapshot can't be written; %q: %v", to.ID, err))
 	}
+}
+
+// ignoredField returns the end of a snapshot's metadata.
+func ignoredField(names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	quoted := make([]string, len(names))
+	for i, name := range names {
+		quoted[i] = string(jsonString(name))
+	}
+	return `,"ignored":[` + strings.Join(quoted, ",") + "]"
 }
 
 // encodeState also returns what a load would decode, and fails if that has other values than the state.

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -80,6 +82,7 @@ func (c *Client) Work(ctx context.Context, w Worker) error {
 		host, _ := os.Hostname() // it only helps people to tell workers apart
 		w.Name = fmt.Sprintf("%.100s-%d", host, os.Getpid())
 	}
+	c.checkCases(ctx, &w)
 	own := newPool(c, 1) // the node takes the events back as soon as the connection closes that has read them
 	own.slots[0].keeps = true
 	ask, done := c.askerOf(own)
@@ -122,6 +125,25 @@ func (c *Client) Work(ctx context.Context, w Worker) error {
 		}
 	}
 	return context.Cause(ctx)
+}
+
+// checkCases only warns, because the workers with a new case are deployed before the filter is changed.
+func (c *Client) checkCases(ctx context.Context, w *Worker) {
+	names := namesOfHandle(ctx, w.Handle)
+	if len(names) == 0 {
+		return
+	}
+	groups, _ := c.Groups(ctx) // the first read reports what is wrong
+	i := slices.IndexFunc(groups, func(g Group) bool { return g.Name == w.Group })
+	if i < 0 {
+		return
+	}
+	selected := groups[i].selectedNames()
+	isSelected := func(name string) bool { return selected == nil || slices.Contains(selected, name) }
+	if skipped := slices.DeleteFunc(slices.Clone(names), isSelected); len(skipped) > 0 {
+		c.warn(fmt.Sprintf("the group %q skips events for which its worker has a case; add %s to its filter with "+
+			"UpdateGroupFilter", w.Group, strings.Join(skipped, ", ")))
+	}
 }
 
 // jobs reads the events of a reply about a group.
