@@ -148,7 +148,7 @@ public final class Aggregate<S> {
         if (snapshotting != null) {
             Snapshotting<S> settings = allowsDeleted ? snapshotting.allowingDeleted() : snapshotting;
             pool.mistakes().checkRevision(stream, settings.revision(), Evolver.codeOf(evolve));
-            snapshots = new Snapshots<>(pool, stream, settings);
+            snapshots = new Snapshots<>(pool, stream, settings, Evolver.ignoredBy(evolve));
         }
         Snapshots.Snapshot<S> snapshot = snapshots == null ? null
                 : snapshots.read().filter(found -> found.last().version() <= until).orElse(null);

@@ -42,6 +42,10 @@ record Cases<H>(Map<String, Optional<H>> byName) {
         return byName.keySet().stream().filter(name -> byName.get(name).isPresent()).sorted().toList();
     }
 
+    List<String> ignored() {
+        return byName.keySet().stream().filter(name -> byName.get(name).isEmpty()).sorted().toList();
+    }
+
     /** Returns nothing for an event that is skipped. */
     Optional<H> handlerOf(Event e) {
         Optional<H> found = byName.get(e.name());

@@ -174,7 +174,8 @@ public final class EventType<T> {
         try {
             return Objects.requireNonNull(decoder.apply(jsonIn(e.payload())), "the data is null");
         } catch (RuntimeException cause) {
-            throw new UnreadableException(e, "has data that does not fit schema " + stored + " of its type", cause);
+            throw new UnreadableException(e, "has data that does not fit schema " + stored + " of its type: correct "
+                    + "the codec, or raise the schema and add an upcaster", cause);
         }
     }
 

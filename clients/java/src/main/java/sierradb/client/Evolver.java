@@ -74,6 +74,11 @@ public final class Evolver<S> implements BiFunction<S, Event, S> {
         return state;
     }
 
+    /** Returns the names that a function is known to ignore. */
+    static List<String> ignoredBy(BiFunction<?, Event, ?> evolve) {
+        return evolve instanceof Evolver<?> evolver ? evolver.cases.ignored() : List.of();
+    }
+
     /** Returns the same number for functions that one place in a program makes again and again. */
     static int codeOf(BiFunction<?, Event, ?> evolve) {
         return evolve instanceof Evolver<?> evolver ? evolver.code : evolve.getClass().hashCode();

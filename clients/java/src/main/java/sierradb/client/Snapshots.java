@@ -7,6 +7,8 @@ import static sierradb.client.SierraException.NOPERM;
 import static sierradb.client.SierraException.READERR;
 import static sierradb.client.SierraException.WRONGVER;
 
+import com.google.gson.JsonArray;
+import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonPrimitive;
 import java.util.List;
@@ -39,13 +41,15 @@ final class Snapshots<S> {
     private final String source;
     private final StreamId stream;
     private final Snapshotting<S> settings;
+    private final List<String> ignored; // the names that the evolver ignores
     private Expected expected; // null unless the stream of snapshots was read
     private String other = ""; // the revision of a recent snapshot, if none has the wanted one
 
-    Snapshots(Pool pool, StreamId source, Snapshotting<S> settings) {
+    Snapshots(Pool pool, StreamId source, Snapshotting<S> settings, List<String> ignored) {
         this.pool = pool;
         this.source = source.id();
         this.settings = settings;
+        this.ignored = ignored;
         stream = streamOf(source);
     }
 
@@ -128,8 +132,10 @@ final class Snapshots<S> {
                 throw new IllegalArgumentException("the state holds one object twice, and JSON would make two of it: "
                         + "keep an id or a copy in the second place, and change the revision");
             }
+            String names = String.join(",", ignored.stream().map(Json::quote).toList());
+            String more = ignored.isEmpty() ? "" : ",\"ignored\":[" + names + "]";
             String metadata = "{\"stream\":" + Json.quote(source) + ",\"revision\":" + Json.quote(settings.revision())
-                    + ",\"version\":" + last.version() + ",\"id\":\"" + last.id() + "\"}";
+                    + ",\"version\":" + last.version() + ",\"id\":\"" + last.id() + "\"" + more + "}";
             NewEvent snapshot = NewEvent.of(stream.id(), NAME, json).metadata(metadata)
                     .partitionKey(stream.partitionKey()).expected(expected);
             new Append(List.of(snapshot), Strictness.LENIENT).run(pool);
@@ -155,10 +161,22 @@ final class Snapshots<S> {
             return Optional.empty();
         }
         try {
+            checkIgnored(fields);
             History.Anchor last = new History.Anchor((long) version, Json.text(fields, "id"));
             return Optional.of(new Snapshot<>(settings.fromJson().apply(e.text()), last));
         } catch (RuntimeException refusal) {
             return unreadable(refusal);
+        }
+    }
+
+    /** A state lacks the effects of each type that its writer has ignored. */
+    private void checkIgnored(JsonObject fields) {
+        if (fields.get("ignored") instanceof JsonArray names) {
+            for (JsonElement name : names) {
+                if (!ignored.contains(name.getAsString())) {
+                    throw new IllegalArgumentException("its writer has ignored " + name + ": change the revision");
+                }
+            }
         }
     }
 

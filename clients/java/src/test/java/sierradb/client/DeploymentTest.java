@@ -89,6 +89,18 @@ class DeploymentTest {
     }
 
     @Test
+    void theSnapshotOfAnOldInstanceHidesNoTypeThatItHasIgnored() {
+        Aggregate<Long> older = new Aggregate<>(() -> 0L, SUM.ignore(FROZEN)).snapshots("s-1", 1, codecOf(Long.class));
+        Aggregate<Long> newer =
+                new Aggregate<>(() -> 0L, SUM.on(FROZEN, (sum, e) -> -sum)).snapshots("s-1", 1, codecOf(Long.class));
+        db.append(deposit(5), freeze());
+        db.decideStream(wallet, older, sum -> List.of());
+        db.decideStream(wallet, older, sum -> List.of());
+        assertEquals(1, db.read(Snapshots.idOf(wallet)).count());
+        assertEquals(-5, db.load(wallet, newer).state());
+    }
+
+    @Test
     void aFieldIsRenamed() {
         EventType<RenamedDeposit> careless = EventType.of("Deposited", codecOf(RenamedDeposit.class));
         EventType<RenamedDeposit> renamed = careless.schema(2)
