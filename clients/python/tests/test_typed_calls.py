@@ -167,6 +167,26 @@ def test_a_snapshot_has_a_codec_and_is_ignored_if_the_state_gains_a_field(db, ad
     assert "does not fit the snapshot_codec" in caplog.text
 
 
+def test_the_snapshot_of_an_evolver_that_ignores_a_type_hides_no_event(db, address, stream, caplog):
+    folded = []
+    paid = on(Paid, lambda n, e: folded.append(e.version) or n + e.data.cents)
+    older = Aggregate(0, Evolver(paid, ignore(Refunded)), revision="sum-1", snapshot_every=1)
+    db.commit([Paid.new(stream, Cents(5)), Refunded.new(stream, Cents(1))])
+    db.decide_stream(stream, lambda _: [], aggregate=older)
+    assert (db.load(stream, older).state, folded) == (5, [0])
+    assert [e.metadata["ignored"] for e in db.read(f"snapshot-{{{stream}}}")] == [["Refunded"]]
+    with SierraDB(address) as later:
+        assert later.load(stream, Aggregate(0, balance, revision="sum-1", snapshot_every=1)).state == 4
+    assert "has ignored Refunded" in caplog.text
+
+
+@pytest.mark.parametrize(("events", "warns"), [(None, False), (["Paid", "Refunded"], False), (["Paid"], True)])
+def test_a_worker_warns_of_a_case_that_its_group_does_not_select(db, stream, caplog, events, warns):
+    db.create_group(stream, prefix=stream, events=events)
+    db.work(stream, Worker(on(Paid, print), on(Refunded, print)), until_end=True)
+    assert ("has a case" in caplog.text, "add Refunded to its filter" in caplog.text) == (warns, warns)
+
+
 def test_a_codec_that_loses_a_part_of_the_state_is_refused():
     with pytest.raises(TypeError, match="initial does not come back from its snapshot_codec"):
         Aggregate(1.5, balance, revision="a-1", snapshot_every=1, snapshot_codec=Codec(int, float))

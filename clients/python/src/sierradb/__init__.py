@@ -668,7 +668,7 @@ class SierraDB:
         that this one replaces: `once` derives its ids from that name, and so knows what that group has done."""
         refuse_deferred("handle", handle)
         worker = _worker.Worker(
-            self._commands, self._correlating.tracing, group, name, count, delay, max_lease, until_end, ids_of
+            self._commands, self._correlating.tracing, group, name, count, delay, max_lease, until_end, ids_of, handle
         )
         own = WorkerConnections(self._open(self._waiting), self._open(self._waiting), threading.Lock())
         ended, fatal = threading.Event(), False

@@ -128,7 +128,8 @@ def load(
     snapshots = None
     if aggregate._revision:
         note_revision(commands.strictness, stream, aggregate._revision, aggregate._fingerprint)
-        snapshots = Snapshots(commands, stream, key, aggregate._revision, aggregate._codec)
+        ignored = aggregate._evolve._ignored if isinstance(aggregate._evolve, Evolver) else []
+        snapshots = Snapshots(commands, stream, key, aggregate._revision, aggregate._codec, ignored)
     version = None
     if snapshots and (snapshot := (yield from snapshots.read())) and snapshot.last.version <= until:
         fold = _Fold(aggregate, snapshot.state)

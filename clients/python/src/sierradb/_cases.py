@@ -64,6 +64,10 @@ class Cases:
         """The sorted names of the types that have a handler, for a filter."""
         return sorted(self._handlers)
 
+    @property
+    def _ignored(self) -> list[str]:
+        return sorted(self._declared.difference(self._handlers))
+
     def _run(self, context: Any, e: Event, is_own: bool = False) -> Any:
         """If the event `is_own`, nobody else sees it, so it becomes the typed event without a copy."""
         found = self._handlers.get(e.name)

@@ -109,7 +109,10 @@ class EventType(Generic[Data]):
                 value = self._encode(self._upcasters[schema](value))  # so that the codec checks the result
             return self._codec.decode(value)
         except Exception as error:
-            raise unreadable(e, "has data that does not fit its type") from error
+            remedy = "correct the codec, or raise the schema and add an upcaster"
+            if schema != self._schema:
+                remedy = f"correct the upcaster of schema {schema}"
+            raise unreadable(e, f"has data that does not fit its type: {remedy}") from error
 
     def _encode(self, data: Data) -> Any:
         """The value that a reader's `json.loads` will give."""

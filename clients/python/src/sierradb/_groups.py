@@ -192,6 +192,10 @@ def _timeout(commands: Commands, timeout: Duration, strict: bool | None) -> list
 
 
 def groups(commands: Commands) -> Asking[list[Group]]:
+    return groups_of((yield from commands.ask(["EGROUP", "LIST"])))
+
+
+def groups_of(listed: list[dict[bytes, Any]]) -> list[Group]:
     def group(g: dict[bytes, Any]) -> Group:
         name, timeout = g[b"group"].decode(), g[b"timeout_ms"] / 1000
         after = timedelta(milliseconds=g[b"after_ms"]) if b"after_ms" in g else None
@@ -200,7 +204,7 @@ def groups(commands: Commands) -> Asking[list[Group]]:
         events = g[b"events"] and [name.decode() for name in g[b"events"]]
         return Group(name, g[b"prefix"].decode(), events, timeout, g[b"tries"], after=after)
 
-    return [group(g) for g in (yield from commands.ask(["EGROUP", "LIST"]))]
+    return [group(g) for g in listed]
 
 
 def _query(words: list[str]) -> Query:

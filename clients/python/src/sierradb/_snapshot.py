@@ -29,7 +29,10 @@ class Snapshot(NamedTuple):
 class Snapshots:
     """The snapshots of one stream, for one load. They only save time, so a failure is no error."""
 
-    def __init__(self, commands: Commands, stream: str, key: Key, revision: str, codec: Codec[Any] | None) -> None:
+    def __init__(
+        self, commands: Commands, stream: str, key: Key, revision: str, codec: Codec[Any] | None, ignored: list[str]
+    ) -> None:
+        self._ignored = ignored  # the names that the evolver ignores
         self._codec = codec
         self._commands = commands
         self._source = stream
@@ -76,9 +79,10 @@ class Snapshots:
     def write(self, snapshot: Snapshot) -> Asked:
         if not self._is_readable:
             return
+        more = f',"ignored":[{",".join(map(quoted, self._ignored))}]' if self._ignored else ""
         metadata = (
             f'{{"stream":{quoted(self._source)},"revision":{quoted(self._revision)},'
-            f'"version":{snapshot.last.version},"id":"{snapshot.last.id}"}}'
+            f'"version":{snapshot.last.version},"id":"{snapshot.last.id}"{more}}}'
         )
         try:
             payload = payload_of(snapshot.state, "state", self._codec)
@@ -106,6 +110,11 @@ class Snapshots:
         if type(version) is not int or not 0 <= version < 1 << 53 or not isinstance(id, str):
             return None
         if not e.payload or isinstance(e.data, bytes):
+            return None
+        ignored = fields.get("ignored")
+        if isinstance(ignored, list) and (lacking := [str(name) for name in ignored if name not in self._ignored]):
+            cause = f"the writer of a snapshot has ignored {', '.join(lacking)}, so the whole stream is read"
+            self._warn(cause, "change the revision")
             return None
         try:
             return Snapshot(state_of(e.data, self._codec) if self._codec else e.data, Anchor(version, id))

@@ -15,9 +15,10 @@ from typing import Any
 
 import redis
 
+from ._cases import Cases
 from ._core import Asked, Commands, Give, Send, Steps, is_full, is_outage, needs_upgrade
 from ._events import Closed, Duration, SierraError, Unknown, cut, seconds
-from ._groups import Job, Lease, job, state_of
+from ._groups import Job, Lease, groups_of, job, state_of
 from ._lineage import Tracing
 from ._outcome import Handling, Later, Park
 from ._strict import log
@@ -76,6 +77,7 @@ class Worker:
         max_lease: Duration,
         until_end: bool,
         ids_of: str | None,
+        handle: object,
     ) -> None:
         if commands.closed:
             raise Closed
@@ -90,6 +92,7 @@ class Worker:
         self._group = group
         self._ids_of = ids_of or (group.decode(errors="replace") if isinstance(group, bytes) else group)
         self._until_end = until_end
+        self._unchecked = handle.names if isinstance(handle, Cases) else []  # see _check_cases
         self._delay = None if delay is None else seconds(delay)
         self._max_lease = seconds(max_lease)
         self._read = ["EGREAD", group, name, "COUNT", count, "BLOCK", WAIT_UNTIL_END if until_end else WAIT]
@@ -106,6 +109,8 @@ class Worker:
     def take(self) -> Steps:
         """Gives the next job whose lease lasts, or nothing once the client is closed or the end has come."""
         with suppress(Closed):
+            if self._unchecked:
+                yield from self._check_cases()
             while not self._ends():
                 b = self._batch
                 if b.next == len(b.events):
@@ -135,6 +140,19 @@ class Worker:
                 return
         if self._until_end and not self.stopping:  # the end of such a loop says that all is done
             raise Closed
+
+    def _check_cases(self) -> Asked:
+        """It only warns, because the workers with a new case are deployed before the filter is changed."""
+        names, self._unchecked = self._unchecked, []
+        with suppress(SierraError):  # the first read reports what is wrong
+            for listed in groups_of((yield from self._ask(["EGROUP", "LIST"]))):
+                lists = [item.names for item in listed.query.items] if listed.query else [listed.events or []]
+                skipped = [name for name in names if lists and all(some and name not in some for some in lists)]
+                if listed.name == self._group and skipped:
+                    self._commands.strictness.doubt(
+                        f'the group "{listed.name}" skips events for which its worker has a case; '
+                        f"add {', '.join(skipped)} to its filter with update_group"
+                    )
 
     def handling(self, taken: Job) -> Handling:
         return Handling(self._commands.strictness, self._tracing, self._group, self._ids_of, taken)

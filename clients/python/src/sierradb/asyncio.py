@@ -465,7 +465,7 @@ class SierraDB:
         refuse_deferred("handle", handle, awaits=True)
         self._enter_loop()
         worker = _worker.Worker(
-            self._commands, self._correlating.tracing, group, name, count, delay, max_lease, until_end, ids_of
+            self._commands, self._correlating.tracing, group, name, count, delay, max_lease, until_end, ids_of, handle
         )
         own = WorkerConnections(self._open(self._waiting), self._open(self._waiting), asyncio.Lock())
         ended, fatal = asyncio.Event(), False
