@@ -24,6 +24,9 @@ type SnapshotOptions<State> = Snapshotting & { codec?: Codec<State> | undefined 
 /** The key of a method whose result tells one aggregate or evolver from another. The package does not export it. */
 export const fingerprint = Symbol.for('sierradb.fingerprint');
 
+/** The key of the names that an evolver ignores. */
+export const ignoredNames = Symbol.for('sierradb.ignoredNames');
+
 const revisionsMax = 1000; // pairs of a stream and a revision that a client remembers
 
 /** The definition of an aggregate. */
@@ -130,7 +133,8 @@ export async function load<State, E extends Events>(
   const { snapshot: settings } = aggregate;
   const revision = settings ? revisionOf(settings.revision, aggregate.allowDeleted) : '';
   if (settings) noteRevision(connection.mistakes, source.stream, revision, aggregate[fingerprint]());
-  const stored = settings && (await readSnapshots(connection, source, revision, settings.codec));
+  const form = { revision, codec: settings?.codec, ignored: (aggregate.evolve as { [ignoredNames]?: string[] })[ignoredNames] ?? [] };
+  const stored = settings && (await readSnapshots(connection, source, form));
   const until = saves ? Infinity : (aggregate.version ?? Infinity); // a decision must see whether the stream has moved on
   const snapshot = stored?.snapshot && stored.snapshot.last.version <= until ? stored.snapshot : undefined;
   const resumed = snapshot && (await fold(connection, source, aggregate, until, snapshot));
@@ -138,7 +142,7 @@ export async function load<State, E extends Events>(
   if (until !== Infinity && version !== until) throw new SierraError(`NOTFOUND the stream "${source.stream}" has no version ${until}`);
   checkNumbers(connection.mistakes, state, source.stream);
   if (saves && stored && last && count >= settings.every) {
-    await writeSnapshot(connection, source, revision, { state, last }, stored, settings.codec);
+    await writeSnapshot(connection, source, form, { state, last }, stored);
   }
   return { state, version: version < 0 ? undefined : version };
 }

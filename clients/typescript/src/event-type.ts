@@ -59,7 +59,8 @@ export function eventType<T>(name: string, codec: Codec<T>, options: EventTypeOp
         // An upcaster that reads a missing field gives NaN or undefined, and only the codec notices that.
         return upcast ? roundTrip(codec, upcast(data), 'the result of the upcaster').decoded : codec.decode(data);
       } catch (cause) {
-        throw new Unreadable(e, 'has data that does not fit its type: correct the codec, or the upcaster of its schema', cause);
+        const remedy = upcast ? `let the upcaster of schema ${String(stored)} return exactly the present fields` : 'correct the codec, or raise the schema and add an upcaster';
+        throw new Unreadable(e, `has data that does not fit its type: ${remedy}`, cause);
       }
     },
   };

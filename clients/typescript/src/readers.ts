@@ -1,5 +1,5 @@
 /** Turns cases, which say what a reader does with each event type, into the callbacks and filters that the client's calls take. */
-import { fingerprint } from './aggregate.js';
+import { fingerprint, ignoredNames } from './aggregate.js';
 import { Unreadable } from './errors.js';
 import type { EventType, Typed } from './event-type.js';
 import type { Event } from './event.js';
@@ -38,7 +38,7 @@ function checkType(call: string, type: { read: unknown }): void {
 export function evolver<State>(...cases: Case<State, State>[]): ((state: State, e: Event) => State) & Named {
   const table = new Table(cases);
   const evolve = (state: State, e: Event) => table.run(state, e, state);
-  return Object.assign(evolve, { names: table.names, [fingerprint]: () => table.fingerprint() });
+  return Object.assign(evolve, { names: table.names, [ignoredNames]: table.ignored, [fingerprint]: () => table.fingerprint() });
 }
 
 /** A handler for `work`. Its cases get the job, for `once`, and the decoded event. It acknowledges an erased event. */
@@ -69,6 +69,7 @@ export function projection<Sql>(
 /** The cases of one reader, by name. */
 class Table<Context, Result> {
   readonly names: string[];
+  readonly ignored: string[];
   readonly #cases = new Map<string, { read: (e: Event) => unknown; handle: Case<Context, Result>['handle'] }>();
 
   constructor(cases: Case<Context, Result>[]) {
@@ -80,6 +81,7 @@ class Table<Context, Result> {
       }
     }
     this.names = [...this.#cases].flatMap(([name, { handle }]) => (handle ? [name] : [])).sort();
+    this.ignored = [...this.#cases].flatMap(([name, { handle }]) => (handle ? [] : [name])).sort();
   }
 
   has(name: string): boolean {

@@ -21,6 +21,9 @@ export type Snapshot = { state: unknown; last: Anchor };
  */
 export type Snapshots = { snapshot?: Snapshot | undefined; expected: number | 'empty'; other?: string };
 
+/** What decides whether an aggregate can use a snapshot. `ignored` has the names that its evolver ignores. */
+type Form = { revision: string; codec: Codec<unknown> | undefined; ignored: string[] };
+
 const name = 'Snapshot';
 const recent = 4; // among so many snapshots a load looks for its revision, since two take turns during a deployment
 // The user lacks the right, the id of the stream is too long, or the snapshot is corrupt.
@@ -48,9 +51,7 @@ export function payloadOf(state: unknown, what: string, codec: Codec<unknown> | 
 }
 
 /** The result is undefined if the snapshots can't be read. They only save time, so that is no error. */
-export async function readSnapshots(
-  connection: Connection, source: Source, revision: string, codec: Codec<unknown> | undefined,
-): Promise<Snapshots | undefined> {
+export async function readSnapshots(connection: Connection, source: Source, { revision, codec, ignored }: Form): Promise<Snapshots | undefined> {
   let stored: Snapshots | undefined;
   let start: Word = '+';
   try {
@@ -60,7 +61,10 @@ export async function readSnapshots(
       stored ??= { expected: e?.stream_version ?? (first ? first - 1 : 'empty') };
       if (e?.event_name.toString() !== name) break; // Reset and $erased hide older snapshots
       const found = fieldsOf(valueOf(e.metadata))?.revision;
-      if (found === revision) return { snapshot: decoded(connection, snapshotOf(e, source), codec), expected: stored.expected };
+      if (found === revision) {
+        const snapshot = lacksEvents(connection, e, ignored) ? undefined : decoded(connection, snapshotOf(e, source), codec);
+        return { snapshot, expected: stored.expected };
+      }
       stored.other = typeof found === 'string' ? found : '';
       if (!stored.other || e.stream_version === 0) break;
       start = e.stream_version - 1;
@@ -70,6 +74,15 @@ export async function readSnapshots(
     connection.mistakes.warn(`a snapshot can't be read, so the whole stream is read; "${streamOf(source)}": ${e.message}`);
   }
   return stored;
+}
+
+/** Whether the writer of a snapshot has ignored a type that the reader does not ignore. */
+function lacksEvents(connection: Connection, e: Stored, own: string[]): boolean {
+  const ignored = fieldsOf(valueOf(e.metadata))?.ignored;
+  const lacking = Array.isArray(ignored) ? ignored.filter((one: string) => !own.includes(one)) : [];
+  if (lacking.length === 0) return false;
+  connection.mistakes.warn(`the writer of a snapshot has ignored ${lacking.join(', ')}, so the whole stream is read; change the revision`);
+  return true;
 }
 
 function snapshotOf(e: Stored, source: Source): Snapshot | undefined {
@@ -91,11 +104,11 @@ function decoded(connection: Connection, snapshot: Snapshot | undefined, codec: 
 
 /** A failure only warns. WRONGVER is none: another client has just written a snapshot. */
 export async function writeSnapshot(
-  connection: Connection, source: Source, revision: string, { state, last }: Snapshot, { expected, other }: Snapshots,
-  codec: Codec<unknown> | undefined,
+  connection: Connection, source: Source, { revision, codec, ignored }: Form, { state, last }: Snapshot, { expected, other }: Snapshots,
 ): Promise<void> {
   try {
-    const metadata = Buffer.from(`{"stream":${quoted(source.stream)},"revision":${quoted(revision)},"version":${last.version},"id":"${last.id}"}`);
+    const more = ignored.length > 0 ? `,"ignored":[${ignored.map((one) => quoted(one)).join()}]` : '';
+    const metadata = Buffer.from(`{"stream":${quoted(source.stream)},"revision":${quoted(revision)},"version":${last.version},"id":"${last.id}"${more}}`);
     const one = sent({ stream: streamOf(source), name, data: payloadOf(state, 'state', codec), metadata, expected });
     checkShape(state);
     await connection.ask(['EAPPEND', ...one.words, ...keyWords(source)], [one]);

@@ -4,10 +4,11 @@ import { asCause } from './cause.js';
 import { needsUpgrade } from './connection.js';
 import { SierraError, isFull } from './errors.js';
 import type { Events } from './event.js';
-import { jobOf, stateOf, type Ask, type Dealt, type Job, type Leased } from './groups.js';
+import { groupsOf, jobOf, stateOf, type Ask, type Dealt, type Job, type Leased } from './groups.js';
 import type { Tracing } from './lineage.js';
 import type { Mistakes } from './mistakes.js';
 import { checkResult, Later, Park } from './outcome.js';
+import type { Named } from './readers.js';
 import { clearTimeout, setTimeout } from './timers.js';
 import { cut } from './values.js';
 
@@ -71,6 +72,7 @@ export async function work<E extends Events>(client: Client, group: string, hand
   if (typeof idsOf !== 'string' || idsOf === '') throw new TypeError('idsOf must be the name of a group');
   const onError = how.onError ?? ((error, job) => console.error(`event ${job.id} of group ${group} has failed in try ${job.tries}:`, error));
   const shared = { ...client, group, maxLease, timeout: 0, older: false, reasonsFrom: 0 };
+  await checkCases(client, group, (handle as Partial<Named>).names);
   while (!signal?.aborted) {
     const { events } = await client.ask<{ events: Dealt[] }>('EGREAD', group, name, 'COUNT', count, 'BLOCK', untilEnd ? waitUntilEnd : wait);
     if (untilEnd && events.length === 0 && (await hasEnded(client.ask, group))) return;
@@ -99,6 +101,18 @@ export async function work<E extends Events>(client: Client, group: string, hand
     }
   }
   if (untilEnd) signal.throwIfAborted(); // the end of such a loop says that all is done
+}
+
+/** It only warns, because the workers with a new case are deployed before the filter is changed. */
+async function checkCases({ ask, mistakes }: Client, group: string, names: string[] | undefined): Promise<void> {
+  if (!Array.isArray(names)) return;
+  const groups = await groupsOf(ask).catch(() => []); // the first read reports what is wrong
+  const listed = groups.find(({ name }) => name === group);
+  const items = listed?.query?.items ?? [{ names: listed?.events }];
+  const isSelected = (name: string) => items.length === 0 || items.some((item) => !item.names?.length || item.names.includes(name));
+  const skipped = names.filter((name) => !isSelected(name));
+  if (skipped.length === 0) return;
+  mistakes.warn(`the group "${group}" skips events for which its worker has a case; add ${skipped.join(', ')} to its filter with updateGroup`);
 }
 
 async function hasEnded(ask: Ask, group: string): Promise<boolean> {

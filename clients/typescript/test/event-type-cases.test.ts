@@ -7,6 +7,8 @@ import type { Case, Event, EventType, Leased, New } from 'sierradb';
 import { given } from 'sierradb/testing';
 import { z } from 'zod';
 
+const int64 = z.codec(z.union([z.int(), z.bigint()]), z.bigint(), { decode: BigInt, encode: (n) => n }); // as in the README
+
 type Stored = { event?: string; payload: string; metadata?: string };
 type Notice = 'on' | 'ignore' | 'none';
 type Cases = {
@@ -41,7 +43,7 @@ const types: Record<string, ReturnType<typeof asText>> = {
   ),
   Timed: asText(eventType('Timed', z.object({ at: time })), (text) => ({ at: new Date(Number(text)) }), (data) => data.at.getTime()),
   Priced: asText(eventType('Priced', z.object({ amount: z.string().regex(/^-?\d+(\.\d+)?$/) })), (amount) => ({ amount }), (data) => data.amount),
-  Counted: asText(eventType('Counted', z.object({ count: z.coerce.bigint() })), (text) => ({ count: BigInt(text) }), (data) => data.count),
+  Counted: asText(eventType('Counted', z.object({ count: int64 })), (text) => ({ count: BigInt(text) }), (data) => data.count),
   Joined: asText(
     eventType('Joined', z.object({ id: z.uuid() }), { tags: (data) => [`member:${data.id}`] }),
     (id) => ({ id }),

@@ -40,7 +40,8 @@ test('wrong declarations and data are refused', () => {
 });
 
 test('with a server', async (suite) => {
-  const db = new SierraDB((await Server.start(suite)).url, { strict: true });
+  const server = await Server.start(suite);
+  const db = new SierraDB(server.url, { strict: true });
   suite.after(() => db.close());
 
   function model(prefix: string, file: Database, ...more: Case<Database, unknown>[]) {
@@ -142,6 +143,37 @@ test('with a server', async (suite) => {
     const { state } = await db.load('e', new Aggregate({ initial, evolve, snapshot: { revision: 'rich-1', every: 2, codec: picky } }));
     assert.deepEqual([state.cents, calls], [15n, 4]);
     assert.match(warnings.join(), /^a snapshot does not fit the codec/);
+  });
+
+  await suite.test('the snapshot of an evolver that ignores a type hides no event from one that handles it', async (t) => {
+    const warnings = warningsOf(t);
+    const later = new SierraDB(server.url);
+    t.after(() => later.close());
+    const snapshot = { revision: 'sum-1', every: 1 };
+    let calls = 0;
+    const paid = on(Paid, (cents: number, e) => {
+      calls++;
+      return cents + e.data.cents;
+    });
+    const older = new Aggregate({ initial: 0, evolve: evolver<number>(paid, ignore(Noted)), snapshot });
+    const newer = new Aggregate({ initial: 0, evolve: evolver<number>(paid, on(Noted, (cents) => cents - 1)), snapshot });
+    await db.commit([Paid.new('g', { cents: 5 }), Noted.new('g', {})]);
+    await db.decideStream('g', () => [], { aggregate: older });
+    assert.deepEqual([(await db.load('g', older)).state, calls], [5, 1]);
+    assert.equal((await later.load('g', newer)).state, 4);
+    assert.match(warnings.join(), /has ignored Noted/);
+    assert.match((await list(db.read('snapshot-{g}')))[0]!.rawMetadata.toString(), /,"ignored":\["Noted"]}$/);
+  });
+
+  await suite.test('a worker warns of a case that its group does not select', async (t) => {
+    const warnings = warningsOf(t);
+    const handle = worker(on(Paid, () => {}), on(Noted, () => {}));
+    await db.createGroup('all', { prefix: 'h' });
+    await db.createGroup('both', { prefix: 'h', events: handle.names });
+    await db.createGroup('old', { prefix: 'h', events: ['Paid'] });
+    for (const group of ['all', 'both', 'old']) await db.work(group, handle, { untilEnd: true });
+    assert.equal(warnings.length, 1);
+    assert.match(warnings.join(), /^the group "old" skips .* add Noted to/);
   });
 
   await suite.test('two evolvers that share a revision get a warning', async (t) => {
