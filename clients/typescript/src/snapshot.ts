@@ -94,12 +94,23 @@ function snapshotOf(e: Stored, source: Source): Snapshot | undefined {
 }
 
 function decoded(connection: Connection, snapshot: Snapshot | undefined, codec: Codec<unknown> | undefined): Snapshot | undefined {
+  if (!snapshot || !codec) return snapshot;
   try {
-    return snapshot && codec ? { ...snapshot, state: codec.decode(snapshot.state) } : snapshot;
+    const fields = pathsOf(snapshot.state).join();
+    const state = codec.decode(snapshot.state);
+    // A default would stand in for the effects of all earlier events.
+    if (pathsOf(valueOf(Buffer.from(bytesOf(codec.encode ? codec.encode(state) : state)))).join() !== fields) throw new TypeError('other fields');
+    return { ...snapshot, state };
   } catch {
     connection.mistakes.warn('a snapshot does not fit the codec of its state, so the whole stream is read; change the revision');
     return undefined;
   }
+}
+
+/** The sorted paths of all fields in parsed JSON. */
+function pathsOf(json: unknown): string[] {
+  if (typeof json !== 'object' || json === null) return [];
+  return Object.entries(json).flatMap(([key, value]) => [key, ...pathsOf(value).map((path) => `${key}.${path}`)]).sort();
 }
 
 /** A failure only warns. WRONGVER is none: another client has just written a snapshot. */

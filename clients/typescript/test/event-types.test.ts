@@ -145,6 +145,18 @@ test('with a server', async (suite) => {
     assert.match(warnings.join(), /^a snapshot does not fit the codec/);
   });
 
+  await suite.test('a snapshot is ignored if the codec would add a field to it', async (t) => {
+    warningsOf(t);
+    const later = new SierraDB(server.url);
+    t.after(() => later.close());
+    const snapshot = { revision: 'total-1', every: 1 };
+    await db.commit([Paid.new('i', { cents: 5 })]);
+    await db.decideStream('i', () => [], { aggregate: new Aggregate({ initial: {}, evolve: (state) => state, snapshot }) });
+    const codec = z.object({ count: z.int().default(0) });
+    const newer = new Aggregate({ initial: { count: 0 }, evolve: ({ count }) => ({ count: count + 1 }), snapshot: { ...snapshot, codec } });
+    assert.deepEqual((await later.load('i', newer)).state, { count: 1 });
+  });
+
   await suite.test('the snapshot of an evolver that ignores a type hides no event from one that handles it', async (t) => {
     const warnings = warningsOf(t);
     const later = new SierraDB(server.url);
