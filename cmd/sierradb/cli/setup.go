@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"reflect"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/spf13/pflag"
 
@@ -110,13 +112,16 @@ func (c *setupCall) request(args []string) (r setup.Request, err error) {
 		if name, _, hasValue := strings.Cut(arg, "="); hasValue && keyNamed(name) != nil {
 			return r, fmt.Errorf("%s is a setting, and no node: write --set before it", name)
 		}
-		for _, word := range strings.FieldsFunc(arg, func(r rune) bool { return r == ',' || r == ' ' }) {
+		for _, word := range strings.FieldsFunc(arg, func(r rune) bool { return r == ',' }) {
 			node, err := setup.ParseNode(word)
 			if err != nil {
 				return r, err
 			}
 			r.Nodes = append(r.Nodes, node)
 		}
+	}
+	if _, err := os.Stat(r.Dir); err != nil && len(r.Nodes) > 0 && looksLike(args[0], r.Nodes[0].Host) {
+		return r, fmt.Errorf("%s looks like a node: name the directory first, or write ./%[1]s if that is one", args[0])
 	}
 	for _, typed := range c.names {
 		name, err := setup.ParseHost(typed)
@@ -136,6 +141,13 @@ func (c *setupCall) request(args []string) (r setup.Request, err error) {
 		r.Settings = append(r.Settings, setup.Setting{Key: e.key.name, Literal: e.key.valueText(&parsed)})
 	}
 	return r, nil
+}
+
+// looksLike reports whether a word differs from the name of a machine only in its numbers, or has a zone.
+func looksLike(word, host string) bool {
+	withoutDigits := func(s string) string { return strings.Join(strings.FieldsFunc(s, unicode.IsDigit), "") }
+	node, err := setup.ParseNode(word)
+	return err == nil && (node.HasZone || node.Host != host && withoutDigits(node.Host) == withoutDigits(host))
 }
 
 // readSettings is [setup.Request.ReadSettings]. The variables of this process don't count, since the nodes lack them.

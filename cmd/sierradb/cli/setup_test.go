@@ -46,6 +46,9 @@ func TestSetup_Mistakes(t *testing.T) {
 		f(2, "is no host", "production", "--", node)
 	}
 	f(2, "is no zone", "production", "db1=a/b")
+	f(2, "is no zone", "production", "db1=eu 1a")
+	f(2, "db1 looks like a node", "db1", "db2", "db3")
+	f(1, "must be s3://BUCKET/PREFIX", "production", "db1", "--set", "backup.to=events/p")
 	f(2, "--name: ", "production", "db1", "--name", "a b")
 	f(2, "write --set before it", "production", "db1", "bucket.count=8")
 	f(2, "did you mean bucket.count", "production", "db1", "--set", "bucket.cont=8")

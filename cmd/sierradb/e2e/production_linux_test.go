@@ -134,7 +134,10 @@ func TestProductionPage(t *testing.T) {
 	f("machines", steps[1:firstRestore], func(o *operator) {
 		o.do("prometheus --config.file prometheus.yaml --web.listen-address 127.0.0.1:9100 2> /dev/null &")
 		o.wantRefusals()
-	}, (*operator).changeSecret)
+	}, func(o *operator) {
+		o.changeSecret()
+		o.rollMistakes()
+	})
 	f("archive", steps[firstRestore:], (*operator).wantGuards, func(o *operator) {
 		o.restoreBesideWriter()
 		o.loseSite()
@@ -174,8 +177,13 @@ func (o *operator) followPage(step pageStep) {
 		o.wantEvents(3)
 		o.want("sierradb status db3 --wait 1m", "healthy buckets: 64 of 64")
 	case has("restore"):
+		o.wantFailure("restore /var/lib/sierradb/2 --set bucket.count=6", "must be a multiple")
+		o.do(interrupt + `interrupt_when '[[ $data_dir = */2 && $1 = db2 ]]' ` + step.script)
+		o.wantFailure("start", "db2 is not ready to run in /var/lib/sierradb/2")
+		o.wantFailure("on db3 systemctl start sierradb", "Assertion failed")
 		o.twice(step)
 		o.wantEvents(3)
+		o.wantFailure("restore /var/lib/sierradb/2 --set bucket.count=64", "name a new one")
 		o.wantFailure("restore /var/lib/sierradb/1", "has a database in /var/lib/sierradb/1")
 	default:
 		o.t.Fatalf("the test does not know what this must achieve:\n%s", step.script)
@@ -257,10 +265,12 @@ func (o *operator) replaceDisk(step pageStep) {
 	o.wantEvents(3)
 }
 
-// restoreBesideWriter leaves a writer running. Whether the restore succeeds or goes back, no event may be missing.
+// restoreBesideWriter has a writer that runs, and then one that begins after the check. Whether that restore succeeds
+// or goes back, no event may be missing.
 func (o *operator) restoreBesideWriter() {
 	o.do("db -h db3 -r -1 -i 0.002 EAPPEND busy Written > ../acknowledged 2> /dev/null &")
-	o.t.Log(o.do("restore /var/lib/sierradb/4 || settle"))
+	o.wantFailure("restore /var/lib/sierradb/4", "stop the writers")
+	o.t.Log(o.do("(last_sequences() { :; }; restore /var/lib/sierradb/4) || settle"))
 	o.do("wait $! || true")
 	acknowledged, _ := strconv.Atoi(strings.TrimSpace(o.do("grep -cx stream_version ../acknowledged")))
 	last, err := strconv.Atoi(strings.TrimSpace(o.do("db ESVER busy")))
@@ -286,8 +296,8 @@ func (o *operator) loseSite() {
 		o.mountDisk(o.t, machine)
 	}
 	o.wantFailure("push && on db1 sierradb-run create-cluster", "sierradb create-cluster: ")
-	o.wantFailure("restore /var/lib/sierradb/1", "the restore has failed")
-	o.wantFailure("accept_loss=yes restore /var/lib/sierradb/1", "current")
+	o.wantFailure("restore /var/lib/sierradb/1", "all nodes are stopped")
+	o.wantFailure("accept_loss=yes restore /var/lib/sierradb/1", "put from=URL")
 	o.twice(pageStep{script: `push && from=$last accept_loss=yes restore /var/lib/sierradb/1`})
 	o.wantEvents(3)
 }

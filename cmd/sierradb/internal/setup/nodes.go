@@ -58,6 +58,9 @@ func ParseHost(typed string) (string, error) {
 const (
 	defaultClusterPort = 7100
 	defaultClientPort  = "9090"
+	defaultBuckets     = "4"
+	defaultInterval    = "5s"
+	defaultPartitions  = "32"
 )
 
 // hostsOf returns the hosts in a value of cluster.join.

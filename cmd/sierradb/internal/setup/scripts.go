@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"encoding/base64"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"text/template"
+	"time"
 
 	"sierradb/deploy"
 )
@@ -57,7 +59,7 @@ func (r *run) writeScripts() error {
 		if err := r.writeInstall(host); err != nil {
 			return err
 		}
-		address := net.JoinHostPort(host, portOf(r.settings["network.client_address"], defaultClientPort))
+		address := net.JoinHostPort(host, r.clientPort())
 		addresses = append(addresses, address)
 		targets = append(targets, strconv.Quote(address))
 	}
@@ -76,13 +78,47 @@ func (r *run) writeScripts() error {
 
 var targetList = regexp.MustCompile(`targets: \[.*\]`)
 
+func (r *run) clientPort() string {
+	return portOf(r.settings["network.client_address"], defaultClientPort)
+}
+
+var anyAddressLine = regexp.MustCompile(`(?m)^any_address='(.*)'`)
+
+// earlierPorts returns the other client ports that admin.sh has had, at which nodes may still listen.
+func (r *run) earlierPorts() (ports []string) {
+	line := anyAddressLine.FindStringSubmatch(r.text("admin.sh"))
+	if line == nil {
+		return nil
+	}
+	for _, address := range strings.Fields(line[1]) {
+		if port := portOf(address, defaultClientPort); port != r.clientPort() && !slices.Contains(ports, port) {
+			ports = append(ports, port)
+		}
+	}
+	return ports
+}
+
 func (r *run) writeAdmin(addresses []string) error {
 	const name = "admin.sh"
+	anyAddress := slices.Clone(addresses)
+	for _, port := range r.earlierPorts() {
+		for _, host := range r.nodes {
+			anyAddress = append(anyAddress, net.JoinHostPort(host, port))
+		}
+	}
+	interval, err := time.ParseDuration(cmp.Or(r.settings["backup.interval_ms"], defaultInterval))
+	if err != nil {
+		return err
+	}
 	script, err := render(adminTemplate, map[string]string{
-		"Nodes":     strings.Join(r.nodes, " "),
-		"Addresses": strings.Join(addresses, " "),
-		"Dir":       r.settings["dir"],
-		"Archive":   r.settings["backup.to"],
+		"Interval":   fmt.Sprint(interval.Milliseconds()),
+		"AnyAddress": strings.Join(anyAddress, " "),
+		"Buckets":    cmp.Or(r.settings["bucket.count"], defaultBuckets),
+		"Partitions": cmp.Or(r.settings["partition.count"], defaultPartitions),
+		"Nodes":      strings.Join(r.nodes, " "),
+		"Addresses":  strings.Join(addresses, " "),
+		"Dir":        r.settings["dir"],
+		"Archive":    r.settings["backup.to"],
 	})
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -71,6 +72,9 @@ func (r *run) updateSettings() error {
 		}
 	}
 	if !bytes.Equal(text, original) {
+		if factor, _ := strconv.Atoi(r.settings["replication.factor"]); factor > len(r.nodes) {
+			r.warnf("replication.factor is %d, but there are only as many replicas as nodes: %d", factor, len(r.nodes))
+		}
 		r.write(settingsFile, text)
 	}
 	return nil
@@ -85,13 +89,20 @@ func (r *run) adoptedHosts() (hosts []string) {
 	return hosts
 }
 
+// plainPath matches the paths that a unit of systemd takes as they are.
+var plainPath = regexp.MustCompile(`^(/[\w.-]+)+$`)
+
 func (r *run) loadSettings(text []byte) (err error) {
 	name := r.path(settingsFile)
 	if r.settings, err = r.ReadSettings(name, text); err != nil {
 		return err
 	}
-	if dir := r.settings["dir"]; !path.IsAbs(dir) {
-		return fmt.Errorf("%s: dir is %q, but must be an absolute path, such as %s/1", name, dir, machineDisk)
+	if dir := r.settings["dir"]; !plainPath.MatchString(dir) {
+		return fmt.Errorf("%s: dir is %q, but must be an absolute path of letters, digits and ._-, such as %s/1",
+			name, dir, machineDisk)
+	}
+	if to := r.settings["backup.to"]; to != "" && !path.IsAbs(to) && !strings.Contains(to, "://") {
+		return fmt.Errorf("%s: backup.to is %q, but must be s3://BUCKET/PREFIX or an absolute path", name, to)
 	}
 	if count := r.settings["node.count"]; count != "" && count != "1" {
 		return fmt.Errorf("%s: all nodes share this file, so leave out node.count: create-cluster founds the cluster", name)

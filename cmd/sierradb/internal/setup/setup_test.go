@@ -226,6 +226,7 @@ func TestRun_Refusals(t *testing.T) {
 	c.wantRefusal(Request{}, "has no nodes yet")
 	c.wantRefusal(Request{Nodes: []Node{{Host: "users"}}}, "has the name of a file")
 	c.wantRefusal(Request{Settings: []Setting{{"dir", `"data"`}}}, "must be an absolute path")
+	c.wantRefusal(Request{Settings: []Setting{{"dir", `"/a %n"`}}}, "must be an absolute path of letters")
 	c.put("notes.txt", "")
 	c.wantRefusal(Request{Nodes: []Node{{Host: "db1"}}}, "has other files")
 }
@@ -324,15 +325,16 @@ func TestScripts_Quote(t *testing.T) {
 	c.put("cluster.secret", "\xff\x00"+odd)
 	literal := fmt.Sprintf("%q", odd)
 	c.run(Request{Nodes: []Node{{Host: "fd00::1"}}, Settings: []Setting{
-		{"dir", literal}, {"backup.to", literal}, {"network.client_address", `":9191"`},
+		{"backup.to", literal}, {"network.client_address", `":9191"`},
 	}})
-	got := c.bash(`. ./ssh.sh; ssh() { echo "$1"; bash -c "$2"; }; on "$nodes" printf %s "$archive" "$data_dir" "$addresses"`)
-	if want := "root@fd00::1\n" + odd + odd + "[fd00::1]:9191"; got != want {
+	got := c.bash(`. ./ssh.sh; ssh() { echo "$1"; sh -c "$2"; }; on "$nodes" printf %s "$archive" "$addresses"`)
+	if want := "root@fd00::1\n" + odd + "[fd00::1]:9191"; got != want {
 		t.Errorf("the machine gets %q, want %q", got, want)
 	}
 	got = c.bash(`eval "$(sed '$d' fd00::1/install)"; stage=stage; mkdir -p stage/{etc,own}; unpack_all; printf %s "$dir"`)
 	files := c.files()
-	if _, hasRun := files["x"]; hasRun || got != odd || files["stage/etc/cluster.secret"] != c.read("cluster.secret") {
+	_, hasRun := files["x"]
+	if hasRun || got != machineDisk+"/1" || files["stage/etc/cluster.secret"] != c.read("cluster.secret") {
 		t.Errorf("install has the directory %q and the secret %q", got, files["stage/etc/cluster.secret"])
 	}
 	for name, content := range files {

@@ -2,6 +2,10 @@
 cluster=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" >/dev/null && pwd)
 nodes={{quote .Nodes}}
 addresses={{quote .Addresses}}
+any_address={{quote .AnyAddress}} # also with the port that nodes have until their restart
+buckets={{quote .Buckets}}
+partitions={{quote .Partitions}}
+interval_ms={{quote .Interval}}
 data_dir={{quote .Dir}}
 archive={{quote .Archive}}
 
@@ -11,7 +15,7 @@ export SIERRA_USER=admin SIERRA_PASSWORD_FILE="$cluster/admin.password" SIERRA_T
 # db [-h NODE] COMMAND...: sends a command to the first node that runs, and fails if the node refuses it.
 db() {
 	local address host
-	for address in $addresses; do
+	for address in $any_address; do
 		if sierradb status --alive "$address" >/dev/null 2>&1; then break; fi
 	done
 	host=${address%:*}

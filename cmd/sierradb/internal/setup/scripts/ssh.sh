@@ -1,10 +1,13 @@
 # Load this file into bash to work on the cluster's machines. Each function stops at its first failure, and can be
 # repeated. You may edit the file: "sierradb setup" then keeps it, and writes any newer version to ssh.sh.new.
-# shellcheck shell=bash disable=SC1091,SC2154 # admin.sh sets the variables
+# shellcheck shell=bash disable=SC1091,SC2016,SC2154 # admin.sh sets the variables
 . "$(dirname -- "${BASH_SOURCE[0]}")/admin.sh"
 
 # on NODE COMMAND...: runs a command as root. Only this function logs in, so change it for sudo or a jump host.
-on() { ssh "root@$1" "$(printf '%q ' "${@:2}")"; }
+on() {
+	local words=("${@:2}") quote="'\\''"
+	ssh "root@$1" "$(printf "'%s' " "${words[@]//\'/$quote}")"
+}
 
 # each COMMAND...: runs a command on one node after the other.
 each() {
@@ -31,10 +34,15 @@ push() {
 # use PROGRAM: chooses the build of sierradb that push installs from now on.
 use() { cp -- "${1:?name a build of sierradb}" "$cluster/program.new" && mv "$cluster/program.new" "$cluster/program"; }
 
-# healthy ADDRESS: waits until a node finds the cluster healthy, and prints its report if it does not.
+# complain TEXT...: prints an error, and fails.
+complain() { printf '%s\n' "$*" >&2 && return 1; }
+
+# healthy ADDRESSES: waits until the first of these nodes that answers finds the cluster healthy, by default for an hour.
 healthy() {
 	local report
-	report=$(sierradb status "$1" --wait "${patience:-1h}") || { printf '%s\n' "$report" >&2 && return 1; }
+	report=$(sierradb status "${1// /,}" --wait 15s 2>&1) && return
+	echo "waiting up to ${patience:-1h} for $1: ${report##*$'\n'}"
+	report=$(sierradb status "${1// /,}" --wait "${patience:-1h}" 2>&1) || complain "$report"
 }
 
 # settle: waits until all nodes have joined, and find the cluster healthy.
@@ -44,92 +52,60 @@ settle() {
 	for address in $addresses; do healthy "$address" || return; done
 }
 
-# start: starts the nodes that don't run, now and at each boot.
-start() { each systemctl enable --quiet --now sierradb && settle; }
-
-# roll: restarts one node at a time, each only while the cluster is healthy.
-roll() {
+# may_start: checks that all machines have the directory of node.toml, and that no restore has locked it.
+may_start() {
 	local node
-	settle || return
-	for node in $nodes; do
-		echo "$node: restarting"
-		on "$node" systemctl restart sierradb </dev/null && settle || return
-	done
-}
-
-# retire INDEX: moves all replicas off the node with this index, and removes it from the cluster.
-retire() {
-	local members
-	members=$(db ECLUSTER) || { printf '%s\n' "$members" >&2 && return 1; }
-	if ! grep -q "^node ${1:?name the index of a node}:" <<<"$members"; then
-		echo "the cluster has no node $1"
-		return
-	fi
-	db ECLUSTER DRAIN "$1" && healthy "${addresses// /,}" && db ECLUSTER REMOVE "$1"
-}
-
-# restore NEWDIR [FLAG...]: stops the cluster, and starts it in a new directory with what the archive has. The flags are
-# those of "sierradb restore". The old directories stay, and the old cluster goes on if the archive lacks an event.
-# accept_loss=yes before the command waives that check, and from=URL names one of several archives.
-restore() {
-	local new=${1%/} source=${from:-} was_running='' flag node settings=()
-	[[ $new =~ ^/var/lib/sierradb/[[:alnum:]][^/]*$ ]] ||
-		{ echo "name a new directory such as /var/lib/sierradb/2" >&2 && return 2; }
-	shift
 	refresh || return
-	if [ "$new" = "$data_dir" ] && on "${nodes%% *}" test -e "$new/store.state" </dev/null; then
-		echo "$new is the directory of the cluster already, so nothing is restored"
-		push && start
-		return
-	fi
-	[ "$source$archive" ] || { echo "node.toml names no archive in backup.to" >&2 && return 1; }
 	for node in $nodes; do
-		on "$node" test ! -e "$new/store.state" </dev/null ||
-			{ echo "$node can't be reached, or has a database in $new: name another directory" >&2 && return 1; }
+		on "$node" sh -c 'grep -qsxF "$0" /etc/sierradb/.installed/dir && test ! -e "$0/superseded"' "$data_dir" </dev/null ||
+			complain "$node is not ready to run in $data_dir. If a restore was interrupted, repeat it, or run" \
+				"cancel_restore. Otherwise run push." || return
 	done
-	if db PING >/dev/null 2>&1; then
-		was_running=yes
-		[ "${accept_loss:-}" = yes ] || await_point || return
-		source=${source:-$(current_archive)}
-	fi
-	for flag; do
-		case $flag in *bucket.count=*) settings=(--set "bucket.count=${flag##*=}") ;; esac
-	done
-	if ! restore_stopped "${source:-$archive}" "$new" "$@"; then
-		echo "the restore has failed, and the cluster stays in $data_dir" >&2
-		[ -z "$was_running" ] || for node in $nodes; do on "$node" systemctl start sierradb </dev/null; done
-		return 1
-	fi
-	sierradb setup "$cluster" --set "dir=$new" "${settings[@]}" && push && start
 }
 
-# restore_stopped ARCHIVE NEWDIR [FLAG...]: the part of restore that makes the new cluster on the first node.
-restore_stopped() {
-	local first=${nodes%% *} ends='' proof=(--accept-loss)
-	each systemctl stop sierradb || return
-	if [ "${accept_loss:-}" != yes ]; then
-		ends=$(each sierradb-run stats --ends --dir "$data_dir") || return
-		proof=(--ends -)
+# start: starts the nodes that don't run, now and at each boot.
+start() { may_start && each systemctl enable --quiet --now sierradb && settle; }
+
+# roll: restarts one node at a time, each only while the cluster is healthy. An archive that works must keep working.
+roll() {
+	local node address has_archive=''
+	may_start || return
+	[ "$archive" ] && [ "$(state directory)" ] && sierradb status "${any_address// /,}" >/dev/null && has_archive=yes
+	for address in $addresses; do
+		node=${address%:*}
+		healthy "$any_address" || return
+		echo "$node: restarting"
+		on "${node//[][]/}" systemctl restart sierradb </dev/null && healthy "$address" || return
+		[ -z "$has_archive" ] || { await_point && sierradb status "$address" >/dev/null; } ||
+			complain "the archive fails since the restart of $node: correct the settings, and repeat push and roll." \
+				"If you are moving the archive, just repeat roll." || return
+	done
+}
+
+# retire INDEX: drains the node with this index, waits for its replicas to move, and removes it from the cluster.
+retire() {
+	local reply
+	reply=$(db ECLUSTER) || complain "$reply" || return
+	if grep -q "^node ${1:?name the index of a node}:" <<<"$reply"; then
+		reply=$(db ECLUSTER DRAIN "$1") || complain "$reply" || return
+		echo "node $1: moving its replicas"
+		healthy "$any_address" || return
+		reply=$(db ECLUSTER REMOVE "$1") || complain "$reply" || return
 	fi
-	on "$first" sierradb-run restore "${@:3}" "$1" "$2" </dev/null || return
-	on "$first" sierradb-run create-cluster --dir "$2" "${settings[@]}" "${proof[@]}" <<<"$ends" && return
-	on "$first" rm -r -- "$2" </dev/null # the restore above has made this directory, and no server has used it
-	return 1
+	echo "the cluster has no node $1 now"
 }
 
 # state FIELD: prints a field of ECLUSTER STATE.
 state() { db ECLUSTER STATE | sed -n "/^$1\$/{n;p;}"; }
 
-# await_point: waits until the archive has all events that were appended before the call.
+# await_point: waits until the archive has all events that were appended before the call, for two intervals and a minute.
 await_point() {
 	local began=$SECONDS age
-	while sleep 1; do
+	while sleep 1 && [ $((SECONDS - began)) -lt $((interval_ms / 500 + 60)) ]; do
 		age=$(state age_ms)
 		if [ "$age" ] && [ "$age" -lt $(((SECONDS - began - 1) * 1000)) ]; then return; fi
-		[ $((SECONDS - began)) -lt 120 ] || break
 	done
-	echo "the archive gets no new point, so the cluster has not been stopped: see 'sierradb status'" >&2
-	return 1
+	complain "the archive gets no new point: see 'sierradb status'"
 }
 
 # current_archive: prints the URL of the archive that the running cluster writes, since the target may have several.
@@ -137,3 +113,100 @@ current_archive() {
 	local directory target=${archive%%\?*}
 	directory=$(state directory) && [ "$directory" ] && printf '%s\n' "${target%/}/$directory${archive#"$target"}"
 }
+
+# A restore may be interrupted anywhere, so three files keep its state:
+#   OLDDIR/superseded   on each node, from before its stop: systemd does not start a server in this directory
+#   NEWDIR.unused       on the first node, until push installs NEWDIR: no server has run there, so it may be deleted
+#   .restoring-OLDDIR   here: the cluster has run before the restore, and has written the archive that this file names
+# The change of dir in node.toml decides for the new directory. Before it, a repeat starts over, and proves again.
+restoring() { printf '%s\n' "$cluster/.restoring-${data_dir##*/}"; }
+
+# restore NEWDIR [FLAG...]: stops the cluster, and starts it in a new directory with what the archive has. The flags are
+# those of "sierradb restore". The old directories stay, and the old cluster goes on if the archive lacks an event.
+# accept_loss=yes before the command waives that check, and from=URL names one of several archives.
+restore() {
+	local new=${1%/} count flag
+	[[ $new =~ ^/var/lib/sierradb/[[:alnum:]][[:alnum:]_-]*$ ]] ||
+		complain "name a new directory such as /var/lib/sierradb/2" || return
+	shift
+	refresh || return
+	count=$buckets
+	for flag; do
+		case $flag in *bucket.count=*) count=${flag##*=} ;; esac
+	done
+	if [ "$new" = "$data_dir" ]; then
+		[ "$count" = "$buckets" ] && on "${nodes%% *}" test -e "$new/store.state" </dev/null ||
+			complain "$new is the directory of the cluster, with $buckets buckets: name a new one" || return
+		echo "the cluster has been restored to $new already"
+	else
+		check_restore "$new" "$count" || return
+		make_new_cluster "$new" "$count" "$@" || { give_up_restore; return 1; }
+		sierradb setup "$cluster" --set "dir=$new" --set "bucket.count=$count" || return
+	fi
+	rm -f "$cluster"/.restoring-*
+	push && start || complain "repeat the command to finish the restore" || return
+	echo "the cluster runs in $new with $count buckets: start the writers once 'sierradb status' exits with 0"
+}
+
+# check_restore NEWDIR BUCKETS: finds what it can before the outage.
+check_restore() {
+	local node before reply
+	[ "${from:-}$archive" ] || complain "node.toml names no archive in backup.to" || return
+	[[ $2 =~ ^[1-9][0-9]*$ ]] && [ $(($2 % buckets)) = 0 ] && [ "$2" -le "$partitions" ] ||
+		complain "bucket.count must be a multiple of $buckets, up to $partitions" || return
+	for node in $nodes; do
+		on "$node" true </dev/null ||
+			complain "$node can't be reached. If it is lost, keep it off, and take it out of cluster.join." || return
+		on "$node" sh -c 'test ! -e "$0/store.state" || test -e "$0.unused"' "$1" </dev/null ||
+			complain "$node has a database in $1: name another directory" || return
+	done
+	push || return
+	[ ! -e "$(restoring)" ] || return 0
+	if ! reply=$(db PING 2>&1); then
+		[ "${accept_loss:-}" != yes ] && sierradb status --alive "${any_address// /,}" >/dev/null 2>&1 || return 0
+		complain "a node runs, but db can't ask it: $reply" || return
+	fi
+	if [ "${accept_loss:-}" != yes ]; then
+		before=$(last_sequences) && await_point || return
+		[ "$(last_sequences)" = "$before" ] || complain "events are still being appended: stop the writers" || return
+	fi
+	printf '%s\n' "$(current_archive)" >"$(restoring)"
+}
+
+last_sequences() { seq -f 'EPSEQ %g' 0 $((partitions - 1)) | db; }
+
+# make_new_cluster NEWDIR BUCKETS [FLAG...]: stops and locks the old nodes, and makes the first node of the new cluster.
+make_new_cluster() {
+	local first=${nodes%% *} source=${from:-$(cat "$(restoring)" 2>/dev/null)} ends='' proof=(--accept-loss)
+	each sh -c 'if [ -d "$0" ]; then touch "$0/superseded" && sync "$0"; fi && systemctl stop sierradb' "$data_dir" &&
+		discard_unused || return
+	if [ "${accept_loss:-}" != yes ]; then
+		ends=$(each sierradb-run stats --ends --dir "$data_dir") || return
+		proof=(--ends -)
+	fi
+	on "$first" sh -c '{ [ ! -e "$0" ] || rmdir "$0"; } && touch "$0.unused"' "$1" </dev/null || return
+	on "$first" sierradb-run restore "${@:3}" "${source:-$archive}" "$1" </dev/null ||
+		complain "to name one of several archives, put from=URL before the command" || return
+	on "$first" sierradb-run create-cluster --dir "$1" --set "bucket.count=$2" "${proof[@]}" <<<"$ends"
+}
+
+# discard_unused: ends the tools of an interrupted restore, and deletes what they have made.
+discard_unused() {
+	each sh -ec 'systemctl stop "sierradb-run-*.service"
+		for mark in /var/lib/sierradb/*.unused; do
+			[ ! -e "$mark" ] || [ "$mark" = "$0.unused" ] || { rm -rf "${mark%.unused}"; rm "$mark"; }
+		done' "$data_dir"
+}
+
+unlock() { discard_unused && each rm -f "$data_dir/superseded"; }
+
+give_up_restore() {
+	if [ -e "$(restoring)" ]; then
+		cancel_restore && complain "the restore has failed, and the old cluster runs again in $data_dir"
+	else
+		unlock && complain "the restore has failed, and all nodes are stopped: start would run them in $data_dir"
+	fi
+}
+
+# cancel_restore: gives up an interrupted restore, and starts the cluster in the directory of node.toml.
+cancel_restore() { refresh && unlock && rm -f "$cluster"/.restoring-* && push && start; }
