@@ -163,6 +163,7 @@ func (r *modelCaseRun) take(t *testing.T, s modelStep) modelReply {
 		}
 	case "freeze":
 		r.server.Signal(process.Suspend)
+		awaitModels(t, "the server is suspended", func() bool { return isSuspended(r.server.Cmd.Process.Pid) })
 	case "thaw":
 		r.server.Signal(process.Resume)
 	case "restore":
@@ -257,4 +258,13 @@ func summarizeRows(rows []string) string {
 		}
 	}
 	return strings.Join(rows, " ")
+}
+
+// isSuspended looks at each thread of a process, because on a busy machine they go on for a while after the signal.
+func isSuspended(pid int) bool {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))
+	return !slices.ContainsFunc(threads, func(name string) bool {
+		status, err := os.ReadFile(name)
+		return err == nil && !bytes.Contains(status, []byte("\nState:\tT"))
+	})
 }
