@@ -184,6 +184,7 @@ func (o *operator) followPage(step pageStep) {
 		o.twice(step)
 		o.wantEvents(3)
 		o.wantFailure("restore /var/lib/sierradb/2 --set bucket.count=64", "name a new one")
+		o.wantFailure("restore /var/lib/sierradb/2 --undo-since 1h --undo-prefix order-", "name a new one")
 		o.wantFailure("restore /var/lib/sierradb/1", "has a database in /var/lib/sierradb/1")
 	default:
 		o.t.Fatalf("the test does not know what this must achieve:\n%s", step.script)

@@ -57,9 +57,11 @@ may_start() {
 	local node
 	refresh || return
 	for node in $nodes; do
-		on "$node" sh -c 'grep -qsxF "$0" /etc/sierradb/.installed/dir && test ! -e "$0/superseded"' "$data_dir" </dev/null ||
-			complain "$node is not ready to run in $data_dir. If a restore was interrupted, repeat it, or run" \
-				"cancel_restore. Otherwise run push." || return
+		on "$node" sh -c 'grep -qsxF "$0" /etc/sierradb/.installed/dir && test ! -e "$0/superseded"' "$data_dir" </dev/null &&
+			continue
+		[ $? != 255 ] || complain "$node can't be reached. Start the others with: on NODE systemctl start sierradb" || return
+		complain "$node is not ready to run in $data_dir. If a restore was interrupted, repeat it, or run" \
+			"cancel_restore. Otherwise run push." || return
 	done
 }
 
@@ -135,12 +137,13 @@ restore() {
 		case $flag in *bucket.count=*) count=${flag##*=} ;; esac
 	done
 	if [ "$new" = "$data_dir" ]; then
-		[ "$count" = "$buckets" ] && on "${nodes%% *}" test -e "$new/store.state" </dev/null ||
+		grep -qsxF -- "$new $*" "$cluster/.restored" && on "${nodes%% *}" test -e "$new/store.state" </dev/null ||
 			complain "$new is the directory of the cluster, with $buckets buckets: name a new one" || return
 		echo "the cluster has been restored to $new already"
 	else
 		check_restore "$new" "$count" || return
 		make_new_cluster "$new" "$count" "$@" || { give_up_restore; return 1; }
+		printf '%s\n' "$new $*" >"$cluster/.restored" || return # only this very command counts as a repeat
 		sierradb setup "$cluster" --set "dir=$new" --set "bucket.count=$count" || return
 	fi
 	rm -f "$cluster"/.restoring-*
