@@ -178,13 +178,16 @@ func (o *operator) followPage(step pageStep) {
 		o.want("sierradb status db3 --wait 1m", "healthy buckets: 64 of 64")
 	case has("restore"):
 		o.wantFailure("restore /var/lib/sierradb/2 --set bucket.count=6", "must be a multiple")
-		o.do(interrupt + `interrupt_when '[[ $data_dir = */2 && $1 = db2 ]]' ` + step.script)
-		o.wantFailure("start", "db2 is not ready to run in /var/lib/sierradb/2")
-		o.wantFailure("on db3 systemctl start sierradb", "Assertion failed")
+		o.do(interrupt + `interrupt_when '[[ $data_dir = */2 && $1 = db3 ]]' ` + step.script)
+		o.wantFailure("start", "db1 is not ready to run in /var/lib/sierradb/2")
+		o.wantFailure("on db1 systemctl start sierradb", "Assertion failed")
 		o.twice(step)
 		o.wantEvents(3)
 		o.wantFailure("restore /var/lib/sierradb/2 --set bucket.count=64", "name a new one")
 		o.wantFailure("restore /var/lib/sierradb/2 --undo-since 1h --undo-prefix order-", "name a new one")
+		o.wantFailure("(cp -a . ../outdated && cd ../outdated && sed -i s,sierradb/2,sierradb/1, node.toml && "+
+			". ./ssh.sh && cancel_restore)", "nothing has been installed")
+		o.do("each test -e /var/lib/sierradb/1/superseded")
 		o.wantFailure("restore /var/lib/sierradb/1", "has a database in /var/lib/sierradb/1")
 	default:
 		o.t.Fatalf("the test does not know what this must achieve:\n%s", step.script)

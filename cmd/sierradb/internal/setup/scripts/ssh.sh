@@ -147,8 +147,20 @@ restore() {
 		sierradb setup "$cluster" --set "dir=$new" --set "bucket.count=$count" || return
 	fi
 	rm -f "$cluster"/.restoring-*
-	push && start || complain "repeat the command to finish the restore" || return
+	push_first_last && start || complain "repeat the command to finish the restore" || return
 	echo "the cluster runs in $new with $count buckets: start the writers once 'sierradb status' exits with 0"
+}
+
+# The first node has the new cluster. After a reboot, it would serve alone if the others were still locked.
+# shellcheck disable=SC2086 # one word for each node
+push_first_last() { push ${nodes#* } "${nodes%% *}"; }
+
+reach_all() {
+	local node
+	for node in $nodes; do
+		on "$node" true </dev/null ||
+			complain "$node can't be reached. If it is lost, keep it off, and take it out of cluster.join." || return
+	done
 }
 
 # check_restore NEWDIR BUCKETS: finds what it can before the outage.
@@ -156,10 +168,9 @@ check_restore() {
 	local node before reply
 	[ "${from:-}$archive" ] || complain "node.toml names no archive in backup.to" || return
 	[[ $2 =~ ^[1-9][0-9]*$ ]] && [ $(($2 % buckets)) = 0 ] && [ "$2" -le "$partitions" ] ||
-		complain "bucket.count must be a multiple of $buckets, up to $partitions" || return
+		complain "bucket.count must be a multiple of $buckets, up to partition.count, which is $partitions" || return
+	reach_all || return
 	for node in $nodes; do
-		on "$node" true </dev/null ||
-			complain "$node can't be reached. If it is lost, keep it off, and take it out of cluster.join." || return
 		on "$node" sh -c 'test ! -e "$0/store.state" || test -e "$0.unused"' "$1" </dev/null ||
 			complain "$node has a database in $1: name another directory" || return
 	done
@@ -212,4 +223,8 @@ give_up_restore() {
 }
 
 # cancel_restore: gives up an interrupted restore, and starts the cluster in the directory of node.toml.
-cancel_restore() { refresh && unlock && rm -f "$cluster"/.restoring-* && push && start; }
+# push comes first, because it refuses an outdated copy of the cluster's directory.
+cancel_restore() {
+	refresh && reach_all && push_first_last && unlock && rm -f "$cluster"/.restoring-* && start &&
+		echo "the cluster runs in $data_dir"
+}
