@@ -62,6 +62,13 @@ func (d *Disk) RepairedSince(bucket int, t actor.Instant) bool {
 	})
 }
 
+// TermsWereCorruptSince says whether a corrupt terms file of a bucket was removed or replaced at t or later.
+func (d *Disk) TermsWereCorruptSince(bucket int, t actor.Instant) bool {
+	return slices.ContainsFunc(d.corruptions, func(c corruption) bool {
+		return c.bucket == bucket && strings.HasSuffix(c.name, ".terms"+index.Ext) && c.repaired && c.repairedAt >= t
+	})
+}
+
 // CorruptIndexes returns the index files and the tables of deletions with wrong bytes. Nobody can say what the corrupt
 // part would answer.
 func (d *Disk) CorruptIndexes() (names []string) {

@@ -187,13 +187,16 @@ func (m *Machine) rebuildExplains(req *Request) bool {
 	return false
 }
 
-// unconfirmedTermsExplain says whether a condition has waited for a terms file that the start could not compare with
-// the log, because a read failed.
-func (m *Machine) unconfirmedTermsExplain(req *Request) bool {
+// missingTermsExplain says whether a condition has waited for a terms file that the start has removed as corrupt, or
+// could not compare with the log because a read failed.
+func (m *Machine) missingTermsExplain(req *Request) bool {
 	w := m.World
-	return req.Unless != nil && m.failuresOf(w.Model.Partitions[req.Append.Partition].Bucket).reads &&
-		w.markedSince("recovery: index file knows a later deletion", 0) &&
-		w.markedSince("replica: condition waits for a terms file", req.CallAt)
+	if req.Unless == nil || !w.markedSince("replica: condition waits for a terms file", req.CallAt) {
+		return false
+	}
+	bucket := w.Model.Partitions[req.Append.Partition].Bucket
+	return m.Disk.TermsWereCorruptSince(bucket, m.downSince) ||
+		m.failuresOf(bucket).reads && w.markedSince("recovery: index file knows a later deletion", 0)
 }
 
 // corruptionExplains says whether corruption explains that a request is answered with READERR: what it

@@ -181,7 +181,7 @@ func (m *Machine) faultExplains(req *Request, code string) bool {
 	case "UNAVAILABLE":
 		return touched(m.CorruptBuckets) || write && touched(m.IsHalted) || m.Stopping || m.failuresExplainRead(req) ||
 			m.badSectorExplains(req) || slow && req.ReturnAt-req.CallAt >= w.Knobs.AppendTimeout ||
-			(m.rebuildExplains(req) || m.unconfirmedTermsExplain(req)) && w.Excuse("file being rebuilt")
+			(m.rebuildExplains(req) || m.missingTermsExplain(req)) && w.Excuse("file being rebuilt")
 	case "READERR":
 		return touched(m.CorruptBuckets) || m.failuresExplainRead(req) || m.corruptionExplains(req) ||
 			req.Code() == code && (req.Sub != nil || req.Pulled != nil) && m.logIsCorrupt(req) &&
