@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -65,7 +66,20 @@ func newFoundedSite(t *testing.T, users string, founding *core.Founding) site {
 		web.Close()
 		check(t, errors.Join(c.Close(), server.Shutdown(context.Background()), db.Close()))
 	})
+	awaitLeaders(t, c)
 	return site{t, db, c, ln.Dial, web.URL, "admin"}
+}
+
+// awaitLeaders waits for the first elections, which end after the database has opened.
+func awaitLeaders(t *testing.T, c *client.Client) {
+	t.Helper()
+	for {
+		state, err := c.Cluster(t.Context())
+		check(t, err)
+		if !slices.ContainsFunc(state.Buckets, func(b client.ClusterBucket) bool { return b.State != "ok" }) {
+			return
+		}
+	}
 }
 
 func (s site) as(user string) site {
