@@ -271,6 +271,7 @@ func (b *Bucket) adoptDeletions(s *SavedDeletions) error {
 		if seg.compacted != saved.compacted {
 			d.debts[i].relabel(saved.compacted, seg.compacted)
 		}
+		d.debts[i].beginIn(seg.number)
 	}
 	return nil
 }
@@ -280,6 +281,14 @@ func (o *debt) restart(compacted deletion.Mark) {
 	*o = debt{last: o.last, erased: o.erased}
 	if o.last > compacted {
 		o.first = compacted + 1
+	}
+}
+
+// beginIn moves a debt that went back to its segment's label up to the segment itself, in which no earlier record can
+// have deleted anything. Otherwise an earlier hurry record would make the last segment due, and no leader seals it.
+func (o *debt) beginIn(segment uint64) {
+	if o.first > 0 {
+		o.first = max(o.first, deletion.MarkOf(event.Place{Segment: segment})+1)
 	}
 }
 

@@ -348,6 +348,31 @@ func TestDeletions_DebtsOfACopyGoBackToTheLabels(t *testing.T) {
 	}
 }
 
+// The last segment of a copy has a debt that no label bounds. An erasure that was completed before must stay complete.
+func TestDeletions_CopyOwesNothingForEarlierSegments(t *testing.T) {
+	f := newDeletingLog(t)
+	many := trim("a", 3)
+	many.Firsts = slices.Repeat(many.Firsts, 150)
+	f.record(slices.Repeat([]deletion.Record{many}, 30)...) // enough for a snapshot
+	f.record(hurry, seal)
+	hurried := f.Hurried()
+	f.commit(event.Transaction{Key: keyOf("c").Key, Partition: 1,
+		Events: []event.NewEvent{{Stream: "c", Name: "n"}}}, segment.CommitTime{})
+	f.record(trim("c", 1))
+	f.wantWork()
+	seed := segment.Seed(salt, options.Bucket, 0)
+	saved, err := bucket.ReadDeletionsForCopy(f.fs, dir, seed)
+	if saved == nil {
+		t.Fatalf("the source has no snapshot: %v", err)
+	}
+	must(t, vfs.WriteFile(f.fs, dir+"/"+bucket.DeletionsName, saved.Encode(seed)))
+	f.reopen()
+	f.wantWork()
+	if through, left := f.Compacted(); through < hurried || f.Compactor().IsAwaited(1000, week) {
+		t.Errorf("the copy is compacted through %x, before the erasure at %x: %s", through, hurried, left)
+	}
+}
+
 func TestTables_Mutants(t *testing.T) {
 	f := func(bug string, isNoticed func(*testing.T) bool) {
 		t.Run(bug, func(t *testing.T) {
