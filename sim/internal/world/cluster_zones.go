@@ -90,17 +90,34 @@ func (w *World) keepNodesForZones() {
 	}
 }
 
-// giveUpLostZone lets the operator drain the lost only node of a zone, once another drain waits for that. Bucket 0 does
-// not go from five replicas to three while one of the three would be on that node. Its votes count too,
-// since the map may have changed just before the node was missed.
+// giveUpLostZone lets the operator drain the lost only active node of a zone, once another drain waits for that. A lost
+// zone is not rebuilt in the others before it is drained, so the replicas of a node that drains there have nowhere to
+// go.
 func (w *World) giveUpLostZone() {
 	p := w.Placed
 	lost := slices.IndexFunc(w.Machines, (*Machine).IsMissed)
-	if !w.Healed || lost < 0 || !p.Zoned() || !p.IsHome(0, lost) {
+	if !w.Healed || lost < 0 || !p.Zoned() {
 		return
 	}
-	active := activeNodes(p)
 	sharesZone := func(node int) bool { return node != lost && p.Zone(node) == p.Zone(lost) }
+	if slices.ContainsFunc(activeNodes(p), sharesZone) {
+		return
+	}
+	for node, load := range p.Loads() {
+		if load > 0 && p.State(node) == placement.Draining && sharesZone(node) {
+			w.Operator.Leaves[lost] = true
+		}
+	}
+	if p.IsHome(0, lost) && w.drainAwaitsShrinking() {
+		w.Operator.Leaves[lost] = true
+	}
+}
+
+// drainAwaitsShrinking says whether a drain waits only for bucket 0 to go from five replicas to three. It does not
+// while one of the three would be on a lost node. The votes count too, since the map may have changed just before the
+// node was missed.
+func (w *World) drainAwaitsShrinking() bool {
+	p := w.Placed
 	holders := slices.Clone(p.Buckets[0].Homes)
 	voters := w.votersOf(0)
 	for _, node := range voters {
@@ -114,10 +131,8 @@ func (w *World) giveUpLostZone() {
 		})
 		return p.State(node) == placement.Draining && !hasOthers
 	}
-	mustShrink := len(holders) > p.Factor && !hasSafePlacement(p, active, len(holders))
-	if mustShrink && !slices.ContainsFunc(active, sharesZone) && slices.ContainsFunc(holders, waits) {
-		w.Operator.Leaves[lost] = true
-	}
+	mustShrink := len(holders) > p.Factor && !hasSafePlacement(p, activeNodes(p), len(holders))
+	return mustShrink && slices.ContainsFunc(holders, waits)
 }
 
 // votersOf returns the nodes that vote in a bucket. Until the first change of members, those are the founders.
