@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -215,55 +214,4 @@ func (t *Transport) reachesMajority() bool {
 		}
 	}
 	return t.self.Cluster != uuid.Nil && 2*reached > size
-}
-
-// watchEvery is how often a node asks the addresses that the other nodes have left.
-const watchEvery = 10 * time.Second
-
-// watchSites asks those of some addresses that the other nodes have left, until the transport is closed. The machines
-// that a cluster was copied from or to may run there. These handshakes serve only the alarm: no gossip follows them, so
-// they can't bring a node of that site into this cluster.
-func (t *Transport) watchSites(noted []string) {
-	noted = slices.Compact(slices.Sorted(slices.Values(noted)))
-	for {
-		select {
-		case <-time.After(watchEvery):
-		case <-t.ctx.Done():
-			return
-		}
-		if !t.isServing() {
-			continue // it would believe a stranger
-		}
-		current := t.Addresses()
-		sites := slices.DeleteFunc(slices.Clone(noted), func(a string) bool { return slices.Contains(current, a) })
-		t.noteSites(t.accusersAmong(sites))
-	}
-}
-
-// accusersAmong returns the addresses at which this node is refused as a copy.
-func (t *Transport) accusersAmong(addresses []string) (accusers []string) {
-	errs := make([]error, len(addresses))
-	var asking sync.WaitGroup
-	for i, address := range addresses {
-		asking.Go(func() { errs[i] = t.ask(address, nil) })
-	}
-	asking.Wait()
-	for i, err := range errs {
-		if refused := refusal(""); errors.As(err, &refused) && isAccusation(refused, t.o.Self.Index) {
-			accusers = append(accusers, addresses[i])
-		}
-	}
-	return accusers
-}
-
-// noteSites lets the alarm outlast a restart of this node.
-func (t *Transport) noteSites(addresses []string) {
-	changed := t.ctx.Err() == nil && t.changeNotes(func(_ uuid.UUID, next *notes) bool {
-		isNew := !slices.Equal(next.Sites, addresses)
-		next.Sites = addresses
-		return isNew
-	})
-	if changed {
-		t.wantNotesSaved()
-	}
 }

@@ -38,7 +38,7 @@ type notes struct {
 	Accused mark `json:"accused,omitempty"`
 	// Copies are the processes that this node has refused as copies, the latest last.
 	Copies []refusedCopy `json:"copies,omitempty"`
-	// Sites are former addresses of nodes, at which another copy of the cluster has answered.
+	// Sites are addresses that other nodes have left, the latest last.
 	Sites []string `json:"sites,omitempty"`
 }
 
@@ -81,11 +81,7 @@ func (t *Transport) met(n Node, address string) {
 			return false
 		}
 		if moved {
-			next.Addresses = maps.Clone(next.Addresses)
-			if next.Addresses == nil {
-				next.Addresses = make(map[uint32]string)
-			}
-			next.Addresses[n.Index] = address
+			next.move(n.Index, address)
 		}
 		next.Met = maps.Clone(next.Met)
 		if next.Met == nil {
@@ -96,6 +92,20 @@ func (t *Transport) met(n Node, address string) {
 	})
 	if changed {
 		t.wantNotesSaved()
+	}
+}
+
+// move notes the new address of a node.
+func (n *notes) move(node uint32, address string) {
+	former := n.Addresses[node]
+	n.Addresses = maps.Clone(n.Addresses)
+	if n.Addresses == nil {
+		n.Addresses = make(map[uint32]string)
+	}
+	n.Addresses[node] = address
+	n.dropSite(address)
+	if former != "" && !slices.Contains(slices.Collect(maps.Values(n.Addresses)), former) {
+		n.noteSite(former)
 	}
 }
 

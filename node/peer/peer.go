@@ -222,10 +222,9 @@ func New(o Options) (*Transport, error) {
 	for i := range uint32(o.Nodes) {
 		t.remote(i)
 	}
-	noted := slices.Concat(t.Addresses(), t.notes.Sites)
 	t.running.Go(t.accept)
 	t.running.Go(t.keepNotes)
-	t.running.Go(func() { t.watchSites(noted) })
+	t.running.Go(t.watchSites)
 	if err := t.askPeers(); err != nil {
 		return nil, errors.Join(err, t.Close())
 	}

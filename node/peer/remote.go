@@ -184,6 +184,9 @@ func (r *remote) connected() []*conn {
 	return conns
 }
 
+// differentClusters begins the refusal of a node of another store.
+const differentClusters = "the nodes belong to different clusters"
+
 // check returns why a node is refused that says of itself what is in its hello, or "". want is the
 // index of the node that was dialed. Both nodes log the text.
 func (t *Transport) check(them hello, want, got uint32) refusal {
@@ -197,7 +200,7 @@ func (t *Transport) check(them hello, want, got uint32) refusal {
 		return refusal(fmt.Sprintf("two nodes have the same id %s: a directory must not be copied to make a node; "+
 			"start the second with an index and a new directory of its own", self.ID))
 	case them.Cluster != self.Cluster && them.Cluster != uuid.Nil && self.Cluster != uuid.Nil:
-		return refusal(fmt.Sprintf("the nodes belong to different clusters, %s and %s: correct the address, or the directory",
+		return refusal(fmt.Sprintf(differentClusters+", %s and %s: correct the address, or the directory",
 			self.Cluster, them.Cluster))
 	case them.purpose == stream || them.purpose == knock:
 		return ""

@@ -85,7 +85,14 @@ func (c *cluster) startStaging(copies []*machine) {
 
 func TestSites_OldMachinesReturn(t *testing.T) { eachSeed(t, oldMachinesReturn) }
 
-func oldMachinesReturn(r *run) {
+func TestSites_OldMachinesReturnAfterRestarts(t *testing.T) {
+	eachSeed(t, func(r *run) { oldMachinesReturnAfter(r, 2) })
+}
+
+func oldMachinesReturn(r *run) { oldMachinesReturnAfter(r, 0) }
+
+// oldMachinesReturnAfter moves a cluster, restarts each of its nodes some times, and then boots the old machines.
+func oldMachinesReturnAfter(r *run, restarts int) {
 	c := newCluster(r, 3).start()
 	c.checkServes()
 	old := c.machines
@@ -93,6 +100,9 @@ func oldMachinesReturn(r *run) {
 	c.machines = c.snapshot(old...)
 	c.boot(c.machines...)
 	c.write(c.machines)
+	for range restarts {
+		c.roll(c.machines)
+	}
 
 	old = old[:pick(r, 2, 3)]
 	c.Cleanup(func() { atOnce(old, (*machine).stop) })
