@@ -8,7 +8,7 @@ import socket
 import sqlite3
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import asynccontextmanager, closing, contextmanager, nullcontext
+from contextlib import asynccontextmanager, closing, contextmanager, nullcontext, suppress
 from datetime import timedelta
 from functools import partial
 
@@ -91,6 +91,34 @@ def test_a_canceled_loop_ends_although_its_handler_raises(address, loop, tmp_pat
             await asyncio.wait([task])
             assert task.cancelled() and len(calls) == 1
             assert [e async for e in db.pending("canceled")] == []  # the event has not failed
+
+    asyncio.run(run())
+
+
+@pytest.mark.parametrize("loop", ["worker", "read model"])
+def test_a_canceled_loop_ends_although_its_handler_swallows_that(server, loop, tmp_path):
+    async def run():
+        stream, begun, calls = "swallowed", asyncio.Event(), []
+
+        async def handle(*arguments):
+            calls.append(arguments)
+            if len(calls) > 1:
+                await db.close()
+                return
+            await db.append(stream, "Later")
+            with suppress(asyncio.CancelledError):
+                begun.set()
+                await asyncio.Event().wait()
+
+        async with sierradb.asyncio.SierraDB(f"127.0.0.1:{server.port}") as db:
+            await db.append(stream, "First")
+            await db.create_group(stream, prefix=stream)
+            model = db.read_model("m", partial(aiosqlite.connect, tmp_path / "m.db"), handle, prefix=stream)
+            task = asyncio.create_task(db.work(stream, handle) if loop == "worker" else model.run())
+            await begun.wait()
+            task.cancel()
+            await asyncio.wait([task])
+            assert task.cancelled() and len(calls) == 1
 
     asyncio.run(run())
 
