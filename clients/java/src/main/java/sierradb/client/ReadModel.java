@@ -134,11 +134,11 @@ public final class ReadModel implements AutoCloseable {
             try {
                 return wait.get(Math.min(limit.nanosLeft(), ONLY_LOOK.toNanos()), TimeUnit.NANOSECONDS);
             } catch (TimeoutException e) {
-                if (limit.passed()) {
-                    throw e;
-                }
                 if (checkpoint.isStarved()) {
                     probes.mistakes().warn("the read model " + checkpoint.name() + " " + STARVED);
+                }
+                if (limit.passed()) {
+                    throw e;
                 }
             }
         }

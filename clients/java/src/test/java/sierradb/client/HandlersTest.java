@@ -9,7 +9,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import com.google.gson.Gson;
 import java.io.IOException;
 import java.net.InetAddress;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -22,19 +21,14 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
-import org.junit.jupiter.api.io.TempDir;
 
 /** Once, aggregates and workers: the mistakes of this language, and older nodes. Each test has streams of its own. */
-class HandlersTest {
+class HandlersTest extends WithServer {
     private static final Aggregate<Integer> COUNT = new Aggregate<>(() -> 0, (count, e) -> count + 1);
-    private static Servers server;
 
-    private final SierraDB db = server.connect();
+    private final SierraDB db = client();
 
     /** A state whose class does not compare values. */
     private static final class Counter {
@@ -58,21 +52,6 @@ class HandlersTest {
             open.lines().add(e.name());
             return this;
         }
-    }
-
-    @BeforeAll
-    static void start(@TempDir Path dir) throws IOException {
-        server = new Servers(dir, "--set", "bucket.count=1");
-    }
-
-    @AfterAll
-    static void stop() {
-        server.close();
-    }
-
-    @AfterEach
-    void close() {
-        db.close();
     }
 
     @Test
@@ -242,7 +221,7 @@ class HandlersTest {
             }
         };
         Group group = group("hook");
-        try (SierraDB traced = SierraDB.connect(server.addresses(), Options.defaults().tracing(skipping))) {
+        try (SierraDB traced = SierraDB.connect(server().addresses(), Options.defaults().tracing(skipping))) {
             traced.group("hook").workUntilEnd(Job::event);
         }
         assertEquals(2, group.replayAll());

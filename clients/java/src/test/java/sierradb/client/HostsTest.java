@@ -6,7 +6,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
 import java.lang.reflect.Proxy;
-import java.nio.file.Path;
 import java.sql.SQLException;
 import java.sql.SQLTransientConnectionException;
 import java.time.Duration;
@@ -18,17 +17,11 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 import javax.sql.DataSource;
 import org.h2.jdbcx.JdbcDataSource;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 
 /** The client among the pools, futures and logs of an application. Each test has a stream of its own. */
-class HostsTest {
-    private static Servers server;
-
-    private final SierraDB db = server.connect();
+class HostsTest extends WithServer {
+    private final SierraDB db = client();
     private final String stream = "s" + UUID.randomUUID();
     private final Query query = Query.all().prefixes(stream);
     private final JdbcDataSource tables = new JdbcDataSource();
@@ -37,31 +30,16 @@ class HostsTest {
         tables.setURL("jdbc:h2:mem:" + stream + ";DB_CLOSE_DELAY=-1");
     }
 
-    @BeforeAll
-    static void start(@TempDir Path dir) throws IOException {
-        server = new Servers(dir, "--set", "bucket.count=1");
-    }
-
-    @AfterAll
-    static void stop() {
-        server.close();
-    }
-
-    @AfterEach
-    void close() {
-        db.close();
-    }
-
     @Test
-    void aWaitOnAnExhaustedPoolNamesTheRemedy() {
+    void aWaitOnAnExhaustedPoolNamesTheRemedy() throws InterruptedException {
         CountDownLatch free = new CountDownLatch(1);
         ReadModel model = db.readModel("m", poolThat(() -> {
             free.await();
             return null;
         }), Projection.of(query, (sql, e) -> { }));
         try (Warnings warnings = new Warnings()) {
-            String text = assertThrows(SierraException.class, () -> model.await(Duration.ofSeconds(3))).getMessage();
-            assertTrue(text.matches("BEHIND .* a small pool of its own"), text);
+            Servers.waitFor(() -> assertThrows(SierraException.class, () -> model.await(Duration.ofMillis(1)))
+                    .getMessage().matches("BEHIND .* a small pool of its own") && !warnings.texts().isEmpty());
             assertTrue(warnings.texts().get(0).endsWith("a small pool of its own"));
         } finally {
             free.countDown();
