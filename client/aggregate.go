@@ -135,14 +135,30 @@ func (a *Aggregate[S]) load(ctx context.Context, c *Client, s StreamID, decides 
 	if stored.last != nil && stored.last.version > until {
 		stored.snapshot = snapshot[S]{}
 	}
-	f, err := a.fold(ctx, c, s, stored.snapshot, until)
-	if errors.Is(err, errAnchorGone) {
-		f, err = a.fold(ctx, c, s, snapshot[S]{}, until)
-	}
+	f, err := a.resume(ctx, c, s, stored.snapshot, until)
 	if err == nil && decides && stored.isRead && f.last != nil && f.count >= a.Snapshots.Every {
 		f.write(ctx, c, s, a.revision(), cases.ignored, &stored)
 	}
 	return f.state, f.next, err
+}
+
+// resume folds from a snapshot on, if that can be trusted. A field that the snapshot lacks would stay zero whatever the
+// earlier events say, so such a snapshot serves only a stream that has lost some of them.
+func (a *Aggregate[S]) resume(
+	ctx context.Context, c *Client, s StreamID, from snapshot[S], until uint64,
+) (folded[S], error) {
+	if from.lacksField {
+		whole := *a
+		whole.AllowDeleted = false
+		if f, err := whole.fold(ctx, c, s, snapshot[S]{}, until); !errors.Is(err, ErrIncompleteHistory) {
+			return f, err
+		}
+	}
+	f, err := a.fold(ctx, c, s, from, until)
+	if errors.Is(err, errAnchorGone) {
+		return a.fold(ctx, c, s, snapshot[S]{}, until)
+	}
+	return f, err
 }
 
 // revision returns the revision as it is stored. A state that may lack deleted events must not reach an aggregate that

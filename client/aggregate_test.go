@@ -232,3 +232,41 @@ func TestEraseSnapshots_OfAStreamThatCanHaveNone(t *testing.T) {
 		t.Errorf("EraseSnapshots() = %+v, %v", got, err)
 	}
 }
+
+func TestLoad_UsesASnapshotThatLacksAFieldOnlyAfterATrim(t *testing.T) {
+	type before struct{ Last struct{ Name string } }
+	type after struct {
+		Last struct {
+			Name  string
+			Count int
+		}
+	}
+	var log strings.Builder
+	db, ctx, stream := open(t, serve(t).addr, loggingTo(&log)), within(t), client.StreamID{ID: "s"}
+	_, err := db.AppendAll(ctx, client.NewEvent{Stream: "s", Name: "A"}, client.NewEvent{Stream: "s", Name: "B"})
+	noError(t, err)
+	snapshots := client.Snapshots{Revision: "last-1", Every: 1}
+	older := client.Aggregate[before]{Snapshots: snapshots, Evolve: func(s before, e client.Event) (before, error) {
+		s.Last.Name = e.Name
+		return s, nil
+	}}
+	newer := client.Aggregate[after]{Snapshots: snapshots, Evolve: func(s after, e client.Event) (after, error) {
+		s.Last.Name = e.Name
+		s.Last.Count++
+		return s, nil
+	}}
+	_, err = client.DecideAggregate(ctx, db, stream, older, func(before) ([]client.NewEvent, error) { return nil, nil })
+	noError(t, err)
+	f := func(want int) {
+		t.Helper()
+		got, err := client.Load(ctx, db, stream, newer)
+		if err != nil || got.State.Last.Name != "B" || got.State.Last.Count != want {
+			t.Errorf("Load() = %+v, %v, want the count %d", got, err, want)
+		}
+	}
+	f(2)
+	wantLog(t, &log, "a snapshot lacks a field")
+	_, err = db.TrimBefore(ctx, stream, 1)
+	noError(t, err)
+	f(0)
+}

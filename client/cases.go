@@ -116,14 +116,12 @@ type noCaseError struct{ table caseSummary }
 
 func (*noCaseError) Error() string { return "the reader has no case for the name" }
 
-// An Evolver makes a state of typed events. Its method Evolve serves an [Aggregate] or a [Cache].
+// An Evolver makes a state of typed events. Its method Evolve serves an [Aggregate] or a [Cache]. Let its query select
+// by tags alone, because a list of names would hide a new type from an old instance.
 type Evolver[S any] struct{ cases caseTable[S] }
 
 // NewEvolver takes cases from [Evolve] and [Ignore].
 func NewEvolver[S any](cases ...Case[S]) Evolver[S] { return Evolver[S]{tableOf(cases)} }
-
-// Names returns the event names that have a handler, for a [QueryItem].
-func (v Evolver[S]) Names() []string { return v.cases.names() }
 
 // Evolve returns the state after one more event.
 func (v Evolver[S]) Evolve(state S, e Event) (S, error) {
@@ -142,7 +140,13 @@ func (v Evolver[S]) Fold(state S, events []Event) (_ S, err error) {
 type Handler struct{ cases caseTable[Job] }
 
 // NewHandler takes cases from [On] and [Ignore].
-func NewHandler(cases ...Case[Job]) Handler { return Handler{tableOf(cases)} }
+func NewHandler(cases ...Case[Job]) Handler {
+	t := tableOf(cases)
+	if len(t.handled) == 0 {
+		panic(invalidArg("a Handler needs a case from On, because a group without names selects all events"))
+	}
+	return Handler{t}
+}
 
 // Names returns the event names that have a handler, for the Events of a [Group].
 func (h Handler) Names() []string { return h.cases.names() }
@@ -155,7 +159,7 @@ func (h Handler) Handle(ctx context.Context, job Job) error {
 
 // NewProjection takes cases from [On] and [Ignore], and selects their types in the streams with some prefixes. It needs
 // a case for [Forgotten], so that no personal data stays in the tables by oversight. A new handler changes the filter,
-// and therefore needs a rebuild or [Refilter]. A loop over [Client.Follow] can use the result's Query and Apply.
+// so the read model stops, and its error says how to go on. A loop over [Client.Follow] can use Query and Apply.
 func NewProjection[Tx any](prefixes []string, cases ...Case[Tx]) Projection[Tx] {
 	t := tableOf(cases)
 	if _, hasCase := t.byName[ForgottenName]; !hasCase {

@@ -10,8 +10,9 @@ import (
 // An EventType gives the events of one name the data T, which encoding/json stores. Declare it once, and use it to
 // make events, and in the cases of [NewEvolver], [NewHandler] and [NewProjection].
 //
-// A reader ignores unknown fields, and refuses an event that lacks one, unless that is a pointer or has the option
-// omitempty or omitzero. So a new optional field needs no new schema, whereas a new required field or a new name does.
+// A reader refuses an event that lacks a field, unless that is a pointer or has the option omitempty or omitzero. So a
+// new optional field needs no new schema, whereas a new required field or a new name does. A stored field that T lacks
+// gets one warning in [log/slog.Default].
 // T may have neither unexported fields nor interfaces, since their values would not come back.
 type EventType[T any] struct {
 	Name string
@@ -21,6 +22,8 @@ type EventType[T any] struct {
 	Upcasters map[int]Upcaster[T]
 	// Tags, if not nil, returns those of a new event. Stored events keep the tags that they have.
 	Tags func(T) []string
+	// Unread names the stored fields, at any depth, that T leaves out on purpose. They get no warning.
+	Unread []string
 }
 
 // Forgotten is the type of the notice that [Client.Forget] appends.
@@ -41,7 +44,7 @@ func Upcast[Old, T any](upcast func(Old) T) Upcaster[T] {
 		panic(fmt.Errorf("client: an upcaster can't read its data: %w", err))
 	}
 	return func(payload []byte) (data T, _ error) {
-		old, err := codec.Decode(payload)
+		old, _, err := codec.Decode(payload)
 		if err != nil {
 			return data, err
 		}
@@ -87,7 +90,11 @@ func (t *EventType[T]) read(codec jsondata.Codec[T], e *Event) (data T, err erro
 	case schema == 0:
 		return data, unreadable(e, "has a field schema in its metadata that is no positive whole number", nil)
 	case schema == t.schema():
-		data, err = codec.Decode(e.Payload)
+		var unknown [][]byte
+		data, unknown, err = codec.Decode(e.Payload)
+		for _, field := range unknown {
+			t.warnOfUnknown(string(field))
+		}
 	case t.Upcasters[schema] != nil:
 		data, err = t.Upcasters[schema](e.Payload)
 	default:

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log"
 	"os"
 	"reflect"
 	"regexp"
@@ -123,7 +124,7 @@ type typeCase struct {
 	Name, Type, Event, Payload, Metadata, Gives, Value, Stored string
 	Forgotten, Evolver, Worker, Projection                     string
 	Unreadable, Refused                                        bool
-	Payloads, Tags, Names, Filter                              []string
+	Payloads, Tags, Names, Filter, Unread, Warns               []string
 }
 
 func (c *typeCase) event() client.Event {
@@ -144,7 +145,7 @@ func readSharedCases[T any](t *testing.T, name string) (cases T) {
 
 func runTypeCases(t *testing.T, part string, run func(*testing.T, typeCase)) {
 	cases := readSharedCases[map[string][]typeCase](t, "event-types.json")
-	if len(cases) != 4 || len(cases[part]) == 0 {
+	if len(cases) != 5 || len(cases[part]) == 0 {
 		t.Fatalf("the file has %d parts, and %d cases in %s", len(cases), len(cases[part]), part)
 	}
 	for _, c := range cases[part] {
@@ -171,6 +172,31 @@ func TestEventTypeCases_Read(t *testing.T) {
 		}
 		if got := resultOf(textTypes[c.Type].read(c.event())); got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
+func TestEventTypeCases_Unknown(t *testing.T) {
+	type offer struct {
+		Lines  []payment          `json:"lines"`
+		Prices map[string]payment `json:"prices"`
+		Note   *string            `json:"note"`
+	}
+	defer log.SetOutput(log.Writer())
+	runTypeCases(t, "unknown", func(t *testing.T, c typeCase) {
+		var logged strings.Builder
+		log.SetOutput(&logged)
+		c.Type = uuid.NewString()
+		for range 2 {
+			_, err := client.EventType[offer]{Name: c.Type, Unread: c.Unread}.Read(c.event())
+			noError(t, err)
+		}
+		var got []string
+		for _, match := range regexp.MustCompile(c.Type+` field=(.*)`).FindAllStringSubmatch(logged.String(), -1) {
+			got = append(got, match[1])
+		}
+		if !slices.Equal(got, c.Warns) || strings.Contains(logged.String(), "secret") {
+			t.Errorf("want warnings of %q, got:\n%s", c.Warns, &logged)
 		}
 	})
 }
@@ -262,11 +288,10 @@ func TestEventTypeCases_Names(t *testing.T) {
 			filter = append(filter, item.Names...)
 		}
 		got := [][]string{
-			client.NewEvolver(casesFor[int](c.Forgotten, nil)...).Names(),
 			client.NewHandler(casesFor[client.Job](c.Forgotten, nil)...).Names(),
 			slices.Sorted(slices.Values(filter)),
 		}
-		if want := [][]string{c.Names, c.Names, c.Filter}; !reflect.DeepEqual(got, want) {
+		if want := [][]string{c.Names, c.Filter}; !reflect.DeepEqual(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})

@@ -165,6 +165,7 @@ func TestCases_PanicForAMistake(t *testing.T) {
 	}
 	type old struct{ euros int }
 	f("two cases", func() { client.NewEvolver(client.Evolve(paid, plusCents), client.Ignore[int](paid)) })
+	f("selects all events", func() { client.NewHandler(client.Ignore[client.Job](paid)) })
 	f("no Name", func() { client.Evolve(client.EventType[payment]{}, plusCents) })
 	f("the field euros", func() { client.Upcast(func(o old) int { return o.euros }) })
 }
@@ -307,9 +308,19 @@ func TestNewProjection_NamesTheTypeThatChangesItsFilter(t *testing.T) {
 		t.wantRows(1)
 
 		withNotes := client.On(noted, addTyped)
-		t.wantError(catchUp(withNotes), client.ErrInvalidArg, "now also selects Noted, which its checkpoint has skipped")
-		withBills := client.On(client.EventType[bill]{Name: "Billed"}, addTyped)
-		t.wantError(catchUp(withNotes, withBills), client.ErrInvalidArg, "Billed, Noted, Paid, Forgotten: rebuild")
+		billed := client.EventType[bill]{Name: "Billed"}
+		withBills := client.On(billed, addTyped)
+		t.wantError(catchUp(withNotes), client.ErrInvalidArg, "gained Noted, and its checkpoint may have passed")
+		t.wantError(catchUp(withNotes, withBills), client.ErrInvalidArg, "gained Billed, Noted, and its checkpoint may")
+
+		_, err = t.db.Append(t.Context(), billed.New("s", bill{}))
+		t.ok(err)
+		err = catchUp(withBills)
+		t.wantError(err, client.ErrInvalidArg, "gained Billed, and its checkpoint has passed no such event")
+		_, statement, _ := strings.Cut(err.Error(), "run: ")
+		t.exec(statement)
+		t.ok(catchUp(withBills))
+		t.wantRows(2)
 	})
 }
 

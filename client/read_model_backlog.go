@@ -134,16 +134,21 @@ func (b *modelBacklog) read(ctx context.Context, selector, at string, count uint
 		// BLOCK bounds the time for passing over trimmed events, but an empty page then asks each bucket twice.
 		cmd.word("BLOCK").number(1)
 	}
-	from := puller{ask: b.m.probe, positions: true}
+	page, err := b.m.readPage(ctx, cmd)
+	if err != nil {
+		return Page{}, nil, err
+	}
+	places, err := event.PlacesOf(page.Position)
+	return page, places, err
+}
+
+func (m *ReadModel) readPage(ctx context.Context, cmd *command) (Page, error) {
+	from := puller{ask: m.probe, positions: true}
 	r := from.send(ctx, cmd)
 	if r.err == nil && r.packed.Kind != 0 {
 		r.page.Events, r.err = unpack(r.packed)
 	}
-	if r.err != nil {
-		return Page{}, nil, r.err
-	}
-	places, err := event.PlacesOf(r.page.Position)
-	return r.page, places, err
+	return r.page, r.err
 }
 
 func (b *modelBacklog) selector() string {

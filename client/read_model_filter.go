@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -12,30 +13,64 @@ func (m *ReadModel) checkFilter(ctx context.Context, checkpoint string) error {
 	if unfiltered == Start || m.fits(ctx, m.filter, checkpoint) || !m.fits(ctx, m.filter, unfiltered) {
 		return nil
 	}
-	change := "has another filter than its checkpoint"
-	if names := m.query.names(); names != nil {
-		change += ", and now selects " + strings.Join(names, ", ")
+	added := m.addedNames(ctx, checkpoint)
+	if added == nil {
+		return invalidArg("the read model %s has another filter than its checkpoint: rebuild it under a new name", m.name)
 	}
-	if name := m.addedName(ctx, checkpoint); name != "" {
-		change = "now also selects " + name + ", which its checkpoint has skipped"
+	change := fmt.Sprintf("the filter of the read model %s has gained %s", m.name, strings.Join(added, ", "))
+	if m.mayHavePassed(ctx, added, unfiltered) {
+		return invalidArg("%s, and its checkpoint may have passed such events: rebuild it under a new name", change)
 	}
-	return invalidArg("the read model %s %s: rebuild it under a new name or, if the added events are new and none is "+
-		"stored yet, stop all instances and store Refilter of its position in %s", m.name, change, checkpointsTable)
+	// The statement changes nothing once an old instance has moved the checkpoint, perhaps past such an event.
+	return invalidArg("%s, and its checkpoint has passed no such event. To keep its tables, stop its old instances, and "+
+		"run: UPDATE %s SET position = '%s' WHERE name = '%s' AND position = '%s'",
+		change, checkpointsTable, unfiltered, m.name, checkpoint)
 }
 
-// addedName returns the one name without which the filter fits a checkpoint, or "".
-func (m *ReadModel) addedName(ctx context.Context, checkpoint string) string {
-	for i, item := range m.query.Items {
-		for j, name := range item.Names {
-			before := m.filter
-			before.Items = slices.Clone(before.Items)
-			before.Items[i].Names = slices.Delete(slices.Clone(item.Names), j, j+1)
-			if len(item.Names) > 1 && m.fits(ctx, before, checkpoint) {
-				return name
-			}
+// addedNames returns the one or two names without which the filter fits a checkpoint, or nil.
+func (m *ReadModel) addedNames(ctx context.Context, checkpoint string) []string {
+	const triesMax = 200
+	names := slices.DeleteFunc(m.query.names(), func(name string) bool { return name == ForgottenName })
+	var tries [][]string
+	for _, name := range names {
+		tries = append(tries, []string{name})
+	}
+	for i := 0; i < len(names) && len(tries) < triesMax; i++ {
+		for _, other := range names[i+1:] {
+			tries = append(tries, []string{names[i], other})
 		}
 	}
-	return ""
+	for _, added := range tries[:min(len(tries), triesMax)] {
+		if m.fits(ctx, withoutNames(m.filter, added), checkpoint) {
+			return added
+		}
+	}
+	return nil
+}
+
+func withoutNames(q Query, names []string) Query {
+	smaller := Query{Prefixes: q.Prefixes}
+	for _, item := range q.Items {
+		left := slices.DeleteFunc(slices.Clone(item.Names), func(name string) bool { return slices.Contains(names, name) })
+		if len(left) > 0 || len(item.Names) == 0 {
+			item.Names = left
+			smaller.Items = append(smaller.Items, item)
+		}
+	}
+	return smaller
+}
+
+// mayHavePassed is false only if one page has all events with some names, and each of them follows a position.
+func (m *ReadModel) mayHavePassed(ctx context.Context, names []string, position string) bool {
+	what := All().Query(Query{Prefixes: m.query.Prefixes, Items: []QueryItem{{Names: names}}})
+	all, err := m.readPage(ctx, what.filter(newCommand("EPREAD", "*", "FROM", "0", "COUNT", "1000", "BLOCK", "1")))
+	if err != nil || all.More {
+		return true
+	}
+	ahead, err := m.readPage(ctx, what.filter(newCommand("EPREAD", "*", "FROM", position, "COUNT", "1000", "BLOCK", "1")))
+	return err != nil || slices.ContainsFunc(all.Events, func(e Event) bool {
+		return !slices.ContainsFunc(ahead.Events, func(later Event) bool { return later.ID == e.ID })
+	})
 }
 
 // fits asks a node whether a filter can continue from a position, which has only a digest of its own filter.

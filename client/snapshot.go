@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"sierradb/client/internal/jsondata"
 	"sierradb/core/route"
 )
 
@@ -30,6 +31,8 @@ type Snapshots struct {
 type snapshot[S any] struct {
 	state S
 	last  *anchor // nil: there is no snapshot
+	// lacksField says that the type of the state has gained a field since the snapshot was written.
+	lacksField bool
 }
 
 // lastSnapshot is the end of a stream of snapshots.
@@ -138,7 +141,13 @@ func decodeSnapshot[S any](c *Client, e *Event, stream string, ignored []string)
 			"%q: %v", about.text("revision"), err))
 		return snapshot[S]{}
 	}
-	return snapshot[S]{state, &anchor{version, about.text("id")}}
+	encoded, err := json.Marshal(&state)
+	lacksField := err == nil && !jsondata.HasAllFields(e.Payload, encoded)
+	if lacksField {
+		c.logOnce("a snapshot is used only if earlier events are deleted", fmt.Sprintf("a snapshot lacks a field of "+
+			"the state; change the revision %q", about.text("revision")))
+	}
+	return snapshot[S]{state, &anchor{version, about.text("id")}, lacksField}
 }
 
 // write only warns of a failure. A wrong version is none: another client has just written a snapshot.

@@ -47,13 +47,13 @@ func (c Codec[T]) Encode(data T) ([]byte, error) {
 	if err := unmarshal(payload, new(T)); err != nil {
 		return nil, err
 	}
-	nulls, err := c.shape.check(payload)
+	found, err := c.shape.check(payload)
 	if err != nil {
 		return nil, err
 	}
 	var filled []byte
 	copied := 0
-	for _, n := range nulls {
+	for _, n := range found.nulls {
 		filled = append(append(filled, payload[copied:n.at]...), n.empty...)
 		copied = n.at + len("null")
 	}
@@ -74,21 +74,25 @@ func hasReplacedBytes(payload []byte) bool {
 	}
 }
 
-// Decode ignores unknown fields, and refuses data that lacks a required one. It takes an empty payload and null for {}.
-func (c Codec[T]) Decode(payload []byte) (zero T, _ error) {
+// Decode refuses data that lacks a required field. It takes an empty payload and null for {}. It also returns the names
+// of the unknown fields that are not null, which may share the payload's memory.
+func (c Codec[T]) Decode(payload []byte) (zero T, unknown [][]byte, _ error) {
 	if len(payload) == 0 || string(payload) == "null" {
 		payload = []byte("{}")
 	}
 	data := new(T)
+	if c.shape.isFlat && decodeFlat(c.shape.fields, payload, reflect.ValueOf(data).Elem()) {
+		return *data, nil, nil
+	}
+	*data = zero
 	if err := unmarshal(payload, data); err != nil {
-		return zero, err
+		return zero, nil, err
 	}
-	if !c.shape.isFilled(reflect.ValueOf(data).Elem()) {
-		if _, err := c.shape.check(payload); err != nil {
-			return zero, err
-		}
+	found, err := c.shape.check(payload)
+	if err != nil {
+		return zero, nil, err
 	}
-	return *data, nil
+	return *data, found.unknown, nil
 }
 
 func unmarshal(payload []byte, data any) error {
@@ -99,18 +103,23 @@ func unmarshal(payload []byte, data any) error {
 }
 
 // check takes JSON that encoding/json has decoded into the shape's type.
-func (s *shape) check(payload []byte) ([]null, error) {
+func (s *shape) check(payload []byte) (findings, error) {
 	c := checker{scanner: scanner{text: payload}}
 	if missing := c.check(s); missing != nil {
-		return nil, missing
+		return findings{}, missing
 	}
-	return c.nulls, nil
+	return c.findings, nil
 }
 
 // A checker compares JSON with a shape.
 type checker struct {
 	scanner
-	nulls []null
+	findings
+}
+
+type findings struct {
+	nulls   []null
+	unknown [][]byte // names of fields
 }
 
 // A null stands for an empty slice or map.
@@ -141,7 +150,11 @@ func (c *checker) checkFields(fields []field) *MissingError {
 	isPresent := make([]bool, len(fields))
 	c.enter()
 	for c.more() {
-		i := indexOf(fields, c.key())
+		name := c.key()
+		i := indexOf(fields, name)
+		if i < 0 && c.peek() != 'n' {
+			c.unknown = append(c.unknown, name)
+		}
 		if i < 0 || fields[i].isOptional && c.peek() == 'n' {
 			c.value()
 			continue

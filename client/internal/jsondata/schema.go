@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"math"
 	"strconv"
 	"unicode/utf8"
 )
@@ -12,6 +13,7 @@ const schemaField = "schema"
 
 // SchemaOf returns the schema that metadata states, 1 if it states none, or 0 if its value is no schema.
 func SchemaOf(metadata []byte) int {
+	metadata = bytes.TrimPrefix(metadata, []byte("\uFEFF"))
 	mayHaveField := bytes.Contains(metadata, []byte(schemaField)) || bytes.IndexByte(metadata, '\\') >= 0
 	if !mayHaveField || !isObject(metadata) {
 		return 1
@@ -27,11 +29,12 @@ func SchemaOf(metadata []byte) int {
 	if stated == nil || string(stated) == "null" {
 		return 1
 	}
-	schema, err := strconv.Atoi(string(stated))
-	if err != nil {
+	// JavaScript can't tell 2.0 from 2.
+	schema, err := strconv.ParseFloat(string(stated), 64)
+	if err != nil || schema < 1 || schema > math.MaxInt32 || schema != math.Trunc(schema) {
 		return 0
 	}
-	return max(schema, 0)
+	return int(schema)
 }
 
 // WithSchema returns metadata that states a schema in place of any other. Schema 1 needs no field, and 0 changes

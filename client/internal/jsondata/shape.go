@@ -14,9 +14,11 @@ import (
 // A shape is what the JSON of a type must have, and encoding/json does not check.
 type shape struct {
 	kind       reflect.Kind // Struct, Map, Slice or Array; Invalid: the value has no parts to check
+	basic      reflect.Kind // of a value without parts that does not decode itself
 	fields     []field      // of a struct
 	element    *shape       // of the other three kinds, and what a pointer leads to
 	length     int          // of an array
+	isFlat     bool         // see decodeFlat
 	isPointer  bool
 	isOptional bool   // null stands for a value of the type, so a field may also be missing
 	empty      string // what replaces the null that encoding/json writes for a nil slice or map
@@ -24,38 +26,8 @@ type shape struct {
 
 type field struct {
 	name       string
-	index      []int // for reflect.Value.FieldByIndex
 	shape      *shape
 	isOptional bool
-}
-
-// isFilled reports whether a decoded value proves that its JSON was complete, because no required part is zero. That is
-// much faster than a second pass over the JSON.
-func (s *shape) isFilled(v reflect.Value) bool {
-	switch {
-	case v.IsZero() || s.kind == reflect.Map || s.kind == reflect.Array:
-		return false
-	case s.isPointer:
-		return s.element.isFilled(v.Elem())
-	case s.kind == reflect.Slice:
-		for i := range v.Len() {
-			if !s.element.isFilled(v.Index(i)) {
-				return false
-			}
-		}
-	}
-	for _, f := range s.fields {
-		part, err := v.FieldByIndexErr(f.index)
-		if err != nil { // the field is in an embedded pointer that is nil
-			continue
-		}
-		// A struct or an array is also zero if it is there, but lacks its parts.
-		isLeftOut := f.isOptional && f.shape.kind != reflect.Struct && f.shape.kind != reflect.Array && part.IsZero()
-		if !isLeftOut && !f.shape.isFilled(part) {
-			return false
-		}
-	}
-	return true
 }
 
 // shapes has a shapeResult for each reflect.Type.
@@ -110,6 +82,9 @@ func (b shapeBuilder) shapeOf(t reflect.Type) (s *shape, err error) {
 	case kind == reflect.Struct:
 		s.kind = kind
 		s.fields, err = b.fieldsOf(t)
+		s.isFlat = err == nil && isFlat(t, s.fields)
+	default:
+		s.basic = kind
 	}
 	return s, err
 }
@@ -145,7 +120,6 @@ func withoutPointer(t reflect.Type) reflect.Type {
 func (b shapeBuilder) fieldsOf(t reflect.Type) (fields []field, _ error) {
 	type embedded struct {
 		reflect.Type
-		index      []int
 		isOptional bool
 	}
 	queue := []embedded{{Type: t}}
@@ -154,13 +128,12 @@ func (b shapeBuilder) fieldsOf(t reflect.Type) (fields []field, _ error) {
 			tag := f.Tag.Get("json")
 			options := strings.Split(tag, ",")
 			name, inner := cmp.Or(options[0], f.Name), withoutPointer(f.Type)
-			index := slices.Concat(queue[i].index, f.Index)
 			embedsStruct := f.Anonymous && inner.Kind() == reflect.Struct
 			switch {
 			case tag == "-" || f.Name == "_":
 			case embedsStruct && options[0] == "":
 				if !slices.ContainsFunc(queue, func(e embedded) bool { return e.Type == inner }) {
-					queue = append(queue, embedded{inner, index, queue[i].isOptional || inner != f.Type})
+					queue = append(queue, embedded{inner, queue[i].isOptional || inner != f.Type})
 				}
 			case !f.IsExported() && !embedsStruct:
 				return nil, fmt.Errorf("JSON leaves out the field %s of %v: export it", f.Name, t)
@@ -170,7 +143,7 @@ func (b shapeBuilder) fieldsOf(t reflect.Type) (fields []field, _ error) {
 					return nil, err
 				}
 				isOmitted := slices.Contains(options[1:], "omitempty") || slices.Contains(options[1:], "omitzero")
-				fields = append(fields, field{name, index, s, isOmitted || s.isOptional || queue[i].isOptional})
+				fields = append(fields, field{name, s, isOmitted || s.isOptional || queue[i].isOptional})
 			}
 		}
 	}

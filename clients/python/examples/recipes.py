@@ -45,7 +45,7 @@ def withdraw(db: SierraDB, account: str, amount: int, request: str) -> None:
 
 def sell(db: SierraDB, order: str, seats: list[int]) -> bool:
     tags = [f"seat:{seat}" for seat in seats]
-    any_seat = Query([QueryItem(["Sold"], [tag]) for tag in tags], prefixes=["{hall}"])
+    any_seat = Query([QueryItem(tags=[tag]) for tag in tags], prefixes=["{hall}"])
     sold = New(f"{{hall}}order-{order}", "Sold", tags=tags)
     return db.decide("{hall}", any_seat, lambda taken: [] if taken else [sold]) is not None
 

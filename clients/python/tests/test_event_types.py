@@ -1,6 +1,7 @@
 """Event types without a server: the shared cases of clients/cases/event-types.json, and what only Python has."""
 
 import json
+import re
 from dataclasses import dataclass, field, replace
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
@@ -14,6 +15,7 @@ import pytest
 from mypy import api
 
 from sierradb import Codec, EventType, Evolver, Forgotten, New, SierraError, Unreadable, Worker, ignore, on, projection
+from sierradb._codec import codec_of
 from sierradb.testing import given
 
 CASES = json.loads((Path(__file__).parents[2] / "cases" / "event-types.json").read_text("utf-8"))
@@ -76,6 +78,22 @@ def test_read(case):
     assert outcome(lambda: text_of(event_type.read(e))) == case.get("gives", "unreadable")
 
 
+@cases("unknown")
+@pytest.mark.parametrize("is_own", [False, True], ids=["dataclass", "own codec"])
+def test_unknown(case, is_own, caplog):
+    offer = record(lines=list[Payment], prices=dict[str, Payment], note=str | None)
+    offered = EventType("Offered", codec_of(offer) if is_own else offer, unread=case.get("unread", ()))
+    for payload in '{"lines":[{"cents":1}],"prices":{"secret":{"cents":2}}}', case["payload"], case["payload"]:
+        offered.read(stored("Offered", {"payload": payload}))
+    assert re.findall(r"has the field (\S+),", caplog.text) == case["warns"]
+    assert "secret" not in caplog.text
+
+
+def test_a_worker_needs_a_handler():
+    with pytest.raises(TypeError, match="selects all events"):
+        Worker(ignore(Noted))
+
+
 @cases("new")
 def test_new(case):
     event_type, data_of, text_of = TYPES[case["type"]]
@@ -125,7 +143,7 @@ def test_reader(case, reader):
 @cases("names")
 def test_names(case):
     table = cases_for(case["forgotten"], [])
-    assert Evolver(*table).names == Worker(*table).names == case["names"]
+    assert Worker(*table).names == case["names"]
     assert sorted(name for item in projection(["a-"], *table)["query"].items for name in item.names) == case["filter"]
 
 

@@ -18,6 +18,7 @@ from sierradb import (
     EventType,
     Evolver,
     Forgotten,
+    New,
     SierraDB,
     SierraError,
     Unreadable,
@@ -25,7 +26,6 @@ from sierradb import (
     ignore,
     on,
     projection,
-    refilter,
 )
 
 
@@ -117,17 +117,17 @@ def test_a_read_model_names_its_added_types(db, stream):
     with closing(sqlite3.connect(":memory:")) as sql:
         db.commit([Paid.new(stream, Cents(5))])
         db.read_model("m", lambda: nullcontext(sql), lambda *_: None, prefix=stream, events=["Paid"]).catch_up()
-        db.commit([Paid.new(stream, Cents(5))])
+        db.commit([New(stream, "Noted"), Paid.new(stream, Cents(5))])
         catch_up(Paid)  # the same names are the same filter
-        for types, change in ([Paid, Refunded], "gained Refunded"), ([Paid, Refunded, Noted], "gained Noted, Refunded"):
-            with pytest.raises(SierraError, match=f"^INVALIDARG .* has {change} since .*rebuild.*refilter"):
-                catch_up(*types)
+        with pytest.raises(SierraError, match=r"^INVALIDARG .* gained Noted, Refunded, .* may have passed .* rebuild"):
+            catch_up(Paid, Refunded, Noted)
         with pytest.raises(SierraError, match="has changed since"):
             catch_up(Refunded)
-        (position,) = sql.execute("SELECT position FROM sierradb_checkpoints").fetchone()
-        sql.execute("UPDATE sierradb_checkpoints SET position = ?", [refilter(position)])
-        sql.commit()
         db.commit([Refunded.new(stream, Cents(2))])
+        with pytest.raises(SierraError, match=r"gained Refunded, .* has passed no such event") as refusal:
+            catch_up(Paid, Refunded)
+        sql.execute(str(refusal.value).partition("run: ")[2])
+        sql.commit()
         catch_up(Paid, Refunded)
     assert seen == [Cents(5), Cents(2)]
 

@@ -36,7 +36,7 @@ function splitName(name: string): { first: string; last: string } {
 
 async function sell(db: SierraDB, order: string, seats: number[]): Promise<boolean> {
   const tags = seats.map((seat) => `seat:${seat}`);
-  const anySeat = { prefixes: ['{hall}'], items: tags.map((tag) => ({ names: [Sold.name], tags: [tag] })) };
+  const anySeat = { prefixes: ['{hall}'], items: tags.map((tag) => ({ tags: [tag] })) };
   const sold = Sold.new(`{hall}order-${order}`, {}, { tags });
   return (await db.decide('{hall}', anySeat, (taken) => (taken.length > 0 ? [] : [sold]))) !== undefined;
 }

@@ -10,7 +10,7 @@ import { visitHistory, type Anchor, type Source } from './history.js';
 import type { Mistakes } from './mistakes.js';
 import { checkCallback, checkFlag, checkOptions, kindOf } from './options.js';
 import { payloadOf, readSnapshots, revisionOf, writeSnapshot, type Snapshot } from './snapshot.js';
-import { checkNumbers, evolved, isCopyOf } from './state.js';
+import { checkNumbers, evolved, isCopyOf, lackingFields } from './state.js';
 
 /**
  * A decision that has read `every` events since the last snapshot writes a new one. Only snapshots with the same `revision` are
@@ -137,7 +137,7 @@ export async function load<State, E extends Events>(
   const stored = settings && (await readSnapshots(connection, source, form));
   const until = saves ? Infinity : (aggregate.version ?? Infinity); // a decision must see whether the stream has moved on
   const snapshot = stored?.snapshot && stored.snapshot.last.version <= until ? stored.snapshot : undefined;
-  const resumed = snapshot && (await fold(connection, source, aggregate, until, snapshot));
+  const resumed = snapshot && (await fold(connection, source, aggregate, until, await completed(connection, source, aggregate, snapshot)));
   const { state, version, count, last } = resumed ?? (await fold(connection, source, aggregate, until))!;
   if (until !== Infinity && version !== until) throw new SierraError(`NOTFOUND the stream "${source.stream}" has no version ${until}`);
   checkNumbers(connection.mistakes, state, source.stream);
@@ -147,12 +147,35 @@ export async function load<State, E extends Events>(
   return { state, version: version < 0 ? undefined : version };
 }
 
+/**
+ * Replaces a snapshot that lacks a field of the initial state by the state that its events give, unless some of those are deleted. If
+ * that state lacks the field, too, `evolve` has removed it, and the client trusts such snapshots from then on.
+ */
+async function completed<State, E extends Events>(
+  connection: Connection, source: Source, aggregate: Aggregate<State, E>, snapshot: Snapshot,
+): Promise<Snapshot> {
+  const { mistakes } = connection;
+  const { revision } = aggregate.snapshot!;
+  const lackingIn = (state: unknown) => lackingFields(state, aggregate.initial()).map((field) => `${revision}\0${field}`);
+  const isDoubtful = () => lackingIn(snapshot.state).some((field) => !mistakes.removedFields.has(field));
+  if (!isDoubtful()) return snapshot;
+  const whole = await fold(connection, source, aggregate, snapshot.last.version, undefined, false).catch((e: unknown) => {
+    if (!(e instanceof IncompleteHistory)) throw e;
+  });
+  if (mistakes.removedFields.size >= revisionsMax) mistakes.removedFields.clear();
+  for (const field of whole ? lackingIn(whole.state) : []) mistakes.removedFields.add(field);
+  if (isDoubtful()) {
+    mistakes.warn(`a snapshot lacks a field of the initial state, so it is used only if earlier events are deleted; change the revision "${revision}"`);
+  }
+  return whole?.last ? { state: whole.state, last: whole.last } : snapshot;
+}
+
 /** `count` events were read. `last` is the last of them, unless it is erased: no load would take a snapshot of that. */
 type Folded<State> = { state: State; version: number; count: number; last: Anchor | undefined };
 
 /** The result is undefined if the last event of the snapshot is no longer stored. */
 async function fold<State, E extends Events>(
-  connection: Connection, source: Source, aggregate: Aggregate<State, E>, until: number, snapshot?: Snapshot,
+  connection: Connection, source: Source, aggregate: Aggregate<State, E>, until: number, snapshot?: Snapshot, allowsDeleted = aggregate.allowDeleted,
 ): Promise<Folded<State> | undefined> {
   let state = snapshot ? (snapshot.state as State) : aggregate.initial();
   let count = 0;
@@ -168,7 +191,7 @@ async function fold<State, E extends Events>(
     }
   };
   const onDeleted = (what: string) => {
-    if (!aggregate.allowDeleted) throw new IncompleteHistory(what, 'give the aggregate allowDeleted: true');
+    if (!allowsDeleted) throw new IncompleteHistory(what, 'give the aggregate allowDeleted: true');
   };
   const version = await visitHistory(connection, source, { onEvent, onDeleted }, snapshot?.last, until);
   return version === undefined ? undefined : { state, version, count, last };

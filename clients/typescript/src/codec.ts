@@ -12,7 +12,10 @@ export type Codec<T> = { decode(json: unknown): T; encode?(value: T): unknown };
 type Plain<T> = T extends string | number | boolean | null | undefined ? T
   : T extends bigint | symbol | ((...args: never[]) => unknown) ? never : { [K in keyof T]: Plain<T[K]> };
 
-/** The codec for a type that is JSON already, so it does not compile with a Date, a bigint or a Map. It checks no fields. */
+/**
+ * The codec for a type that is JSON already, so it does not compile with a Date, a bigint or a Map. It can't check fields, so it
+ * notices none that is missing or unknown.
+ */
 export function json<T>(...needsCodec: [T] extends [Plain<T>] ? [] : [needsCodec: never]): Codec<T>;
 export function json(): Codec<unknown> {
   return {

@@ -5,6 +5,7 @@ import type { Event, New, Options } from './event.js';
 import { FORGOTTEN } from './forget.js';
 import { checkCallback, checkOptions, kindOf, texts } from './options.js';
 import { isSchema, schemaIn } from './schema.js';
+import { UnknownFields } from './unknown-fields.js';
 
 /** A stored event whose `data` has the present schema of its type. */
 export type Typed<T> = Omit<Event, 'data'> & { data: T };
@@ -26,6 +27,8 @@ export type EventTypeOptions<T> = {
   upcasters?: Record<number, (json: any) => T> | undefined;
   /** The tags of a new event. Stored events keep those that they have. */
   tags?: ((data: T) => readonly string[]) | undefined;
+  /** The stored fields, at any depth, that the codec drops on purpose. Any other field that it drops gets one warning. */
+  unread?: readonly string[] | undefined;
 };
 
 /** `NoInfer`, which TypeScript lacks before 5.4. The codec alone determines the type, so that the compiler checks the upcasters. */
@@ -35,11 +38,12 @@ type Uninferred<T> = [T][T extends unknown ? 0 : never];
 export function eventType<T>(name: string, codec: Codec<T>, options: EventTypeOptions<Uninferred<T>> = {}): EventType<T> {
   if (typeof name !== 'string' || name === '') throw new TypeError(`eventType takes the name of the events first, got ${kindOf(name)}`);
   checkCodec(`the codec of ${name}`, codec);
-  checkOptions(true, 'eventType', options, ['schema', 'upcasters', 'tags']);
+  checkOptions(true, 'eventType', options, ['schema', 'upcasters', 'tags', 'unread']);
   const { schema = 1, tags } = options;
   if (!isSchema(schema)) throw new TypeError(`the schema of ${name} must be a whole number from 1 on`);
   checkCallback('tags', tags);
   const upcasters = upcastersOf<T>(name, schema, options.upcasters ?? {});
+  const unknown = new UnknownFields(name, codec, texts('unread', options.unread));
   return {
     name,
     new(stream, data, more = {}) {
@@ -57,7 +61,10 @@ export function eventType<T>(name: string, codec: Codec<T>, options: EventTypeOp
       if (Buffer.isBuffer(data)) throw new Unreadable(e, 'has a payload that is no JSON');
       try {
         // An upcaster that reads a missing field gives NaN or undefined, and only the codec notices that.
-        return upcast ? roundTrip(codec, upcast(data), 'the result of the upcaster').decoded : codec.decode(data);
+        if (upcast) return roundTrip(codec, upcast(data), 'the result of the upcaster').decoded;
+        const decoded = codec.decode(data);
+        unknown.check(data, decoded);
+        return decoded;
       } catch (cause) {
         const remedy = upcast ? `let the upcaster of schema ${String(stored)} return exactly the present fields` : 'correct the codec, or raise the schema and add an upcaster';
         throw new Unreadable(e, `has data that does not fit its type: ${remedy}`, cause);

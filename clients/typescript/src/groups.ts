@@ -9,7 +9,7 @@ import { itemsOf, type Query } from './query.js';
 /**
  * Which events a group wants, from which position on. A worker may be silent about its events for `timeout` milliseconds,
  * 30,000. After `tries`, 5, an event is parked. With `after`, the group delivers each event only that long after it was stored, which
- * makes timeouts. That delay can't be changed.
+ * makes timeouts. That delay can't be changed, so `after: undefined` throws: leave the option out for a group without one.
  */
 export type Group = Filter & { from?: string; after?: Duration; timeout?: number; tries?: number };
 

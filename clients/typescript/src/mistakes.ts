@@ -14,6 +14,8 @@ export class Mistakes {
   readonly requests = new Map<string, string>();
   /** The fingerprint of the aggregate that has first used a revision, for recent streams. */
   readonly revisions = new Map<string, string>();
+  /** The revisions with those fields of the initial state that their events are known to remove. */
+  readonly removedFields = new Set<string>();
   /** The kinds of snapshots that were compared with the retention policies. */
   readonly snapshotKinds = new Set<string>();
   /** The handler that has last run under the name of each read model. */

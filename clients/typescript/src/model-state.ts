@@ -1,7 +1,8 @@
 /** What the instances of a read model in one process share. */
-import { changedFilter, changeOf, isChangedFilter } from './changed-filter.js';
+import { changeOf, isChangedFilter } from './changed-filter.js';
 import type { Checkpoint } from './checkpoint.js';
 import type { Connection } from './connection.js';
+import { SierraError } from './errors.js';
 import type { Undecoded } from './event.js';
 import type { Word } from './link.js';
 import { eventsOf, type Reply } from './page.js';
@@ -14,7 +15,7 @@ export const described = (e: Undecoded): string => `the event ${e.id} (${e.name}
 
 export class ModelState {
   failure: string | undefined; // of the last try in this process
-  #change: Promise<string> | undefined; // of the filter, which only the first refusal looks for
+  #change: { at: string; text: Promise<string> } | undefined; // of the filter, which only the first refusal of a checkpoint looks for
 
   constructor(
     readonly checkpoint: Checkpoint,
@@ -31,8 +32,9 @@ export class ModelState {
       return { events: eventsOf(reply), position: reply.position.toString(), more: reply.has_more };
     } catch (e) {
       if (!isChangedFilter(e)) throw e;
-      this.#change ??= changeOf(this.probes, this.projector, at);
-      throw changedFilter(this.checkpoint.name, await this.#change, e);
+      const { name } = this.checkpoint;
+      if (this.#change?.at !== at) this.#change = { at, text: changeOf(this.probes, this.projector, name, at) };
+      throw Object.assign(new SierraError(`INVALIDARG the filter of the read model ${name} ${await this.#change.text}`), { cause: e });
     }
   }
 }

@@ -63,16 +63,21 @@ export class Projector {
     this.#given = given;
     this.#query = query;
     this.#snapshots = [query.prefixes ?? []].flat().some(isOfSnapshots);
-    this.filter = this.filterWithout(undefined);
+    this.filter = this.filterWithout([]);
     this.names = [...new Set(itemsOf(query).flatMap((item) => item.names))].filter((name) => name !== FORGOTTEN);
   }
 
-  /** The filter that the model would have without a name. */
-  filterWithout(name: string | undefined): Word[] {
+  /** The filter for all events with some names in the model's streams. */
+  filterOfOnly(names: string[]): Word[] {
+    return filterOf({ ...this.#query, items: [{ names }] });
+  }
+
+  /** The filter that the model would have without some names. */
+  filterWithout(left: string[]): Word[] {
     const given = itemsOf(this.#query);
     const items = given
-      .filter(({ names }) => names.length !== 1 || names[0] !== name)
-      .map(({ names, tags }) => ({ names: names.filter((other) => other !== name), tags }));
+      .filter(({ names }) => names.length === 0 || names.some((name) => !left.includes(name)))
+      .map(({ names, tags }) => ({ names: names.filter((name) => !left.includes(name)), tags }));
     // A checkpoint is valid with one filter only, so the filter has the notice even before a handler wants it.
     const notices = { names: this.#given.erased ? [FORGOTTEN, ERASED] : [FORGOTTEN] };
     const hasNotices = items.some(({ names, tags }) => tags.length === 0 && names.join() === notices.names.join());

@@ -14,7 +14,7 @@ export type Case<Context, Result> = {
   readonly handle?: (context: Context, e: Typed<never>) => Result;
 };
 
-/** The names of the types that have a handler, for the filter of a group or a query. */
+/** The names of the types that have a handler, for the filter of a group. */
 export type Named = { readonly names: string[] };
 
 /** A case that passes each event of a type to a handler, with its data decoded. */
@@ -34,16 +34,20 @@ function checkType(call: string, type: { read: unknown }): void {
   if (typeof type?.read !== 'function') throw new TypeError(`${call} takes a result of eventType, got ${kindOf(type)}`);
 }
 
-/** An `evolve` for an `Aggregate` or a `Cache`, or for `reduce` over the events of `decide`. It throws `Unreadable` for a name without a case. */
-export function evolver<State>(...cases: Case<State, State>[]): ((state: State, e: Event) => State) & Named {
+/**
+ * An `evolve` for an `Aggregate` or a `Cache`, or for `reduce` over the events of `decide`. It throws `Unreadable` for a name without a
+ * case. Let its query select by tags alone, because a list of names would hide a new type from an old instance.
+ */
+export function evolver<State>(...cases: Case<State, State>[]): (state: State, e: Event) => State {
   const table = new Table(cases);
   const evolve = (state: State, e: Event) => table.run(state, e, state);
-  return Object.assign(evolve, { names: table.names, [ignoredNames]: table.ignored, [fingerprint]: () => table.fingerprint() });
+  return Object.assign(evolve, { [ignoredNames]: table.ignored, [fingerprint]: () => table.fingerprint() });
 }
 
 /** A handler for `work`. Its cases get the job, for `once`, and the decoded event. It acknowledges an erased event. */
 export function worker(...cases: Case<Leased, unknown>[]): ((job: Leased) => unknown) & Named {
   const table = new Table(cases);
+  if (table.names.length === 0) throw new TypeError('a worker needs a case from on, because a group without names selects all events');
   return Object.assign((job: Leased) => table.run(job, job, undefined), { names: table.names });
 }
 

@@ -4,8 +4,13 @@ import { bytesOf, fieldsOf, valueOf } from './values.js';
 
 export const isSchema = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 1;
 
-/** What the decoded metadata of an event gives as its schema. */
-export const schemaIn = (metadata: unknown): unknown => fieldsOf(metadata)?.schema ?? 1;
+const byteOrderMark = Buffer.from('\uFEFF');
+
+/** What the decoded metadata of an event gives as its schema. With a byte order mark, it has stayed bytes. */
+export function schemaIn(metadata: unknown): unknown {
+  const isMarked = Buffer.isBuffer(metadata) && byteOrderMark.equals(metadata.subarray(0, byteOrderMark.length));
+  return fieldsOf(isMarked ? valueOf(metadata.subarray(byteOrderMark.length)) : metadata)?.schema ?? 1;
+}
 
 /**
  * Moves the field `schema` of a new event into its metadata. It replaces a schema that is there, as in metadata that was copied

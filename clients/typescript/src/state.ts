@@ -1,6 +1,7 @@
 /** Checks of the states that caches and aggregates build from events. */
 import { inspect } from 'node:util';
 import type { Mistakes } from './mistakes.js';
+import { fieldsOf } from './values.js';
 
 /** Calls `evolve`, and refuses a result that is no state. */
 export function evolved<State, Event>(evolve: (state: State, event: Event) => State, state: State, e: Event): State {
@@ -74,4 +75,14 @@ export function watch(state: unknown, fault: string): () => void {
   return () => {
     if (print() !== before) throw new TypeError(fault);
   };
+}
+
+/** The paths of the fields that a plain object has, and that a state lacks although it has the object around them. */
+export function lackingFields(state: unknown, model: unknown): string[] {
+  const [has, wanted] = [fieldsOf(state), fieldsOf(model)];
+  if (!has || !wanted) return [];
+  return Object.entries(wanted).flatMap(([key, part]) => {
+    if (key in has) return lackingFields(has[key], part).map((path) => `${key}.${path}`);
+    return part === undefined ? [] : [key];
+  });
 }

@@ -6,6 +6,7 @@ import { eventType, evolver, Forgotten, ignore, on, projection, Unreadable, work
 import type { Case, Event, EventType, Leased, New } from 'sierradb';
 import { given } from 'sierradb/testing';
 import { z } from 'zod';
+import { warningsOf } from './server.js';
 
 const int64 = z.codec(z.union([z.int(), z.bigint()]), z.bigint(), { decode: BigInt, encode: (n) => n }); // as in the README
 
@@ -13,6 +14,7 @@ type Stored = { event?: string; payload: string; metadata?: string };
 type Notice = 'on' | 'ignore' | 'none';
 type Cases = {
   read: (Stored & { name: string; type: string; gives?: string })[];
+  unknown: (Stored & { name: string; unread?: string[]; warns: string[] })[];
   new: { name: string; type: string; value: string; payloads?: string[]; metadata?: string; stored?: string; tags?: string[]; refused?: boolean }[];
   readers: (Stored & { name: string; forgotten: Notice; evolver: string; worker: string; projection: string })[];
   names: { forgotten: Notice; names: string[]; filter: string[] }[];
@@ -74,6 +76,17 @@ test('read', () => {
   for (const c of cases.read) assert.equal(outcomeOf(() => types[c.type]!.read(stored(c.type, c))), c.gives ?? 'unreadable', c.name);
 });
 
+test('unknown', (t) => {
+  const warnings = warningsOf(t);
+  const line = z.object({ cents: z.int() });
+  for (const c of cases.unknown) {
+    const type = eventType('Offered', z.object({ lines: z.array(line), prices: z.record(z.string(), line), note: z.string().nullish() }), { unread: c.unread });
+    for (let i = 0; i < 2; i++) type.read(stored('Offered', c));
+    assert.doesNotMatch(warnings.join(), /secret/);
+    assert.deepEqual(warnings.splice(0).map((text) => /has the field (\S+),/.exec(text)?.[1]), c.warns, c.name);
+  }
+});
+
 test('new', () => {
   const parsed = (text = ''): unknown => text && JSON.parse(text);
   for (const c of cases.new) {
@@ -103,7 +116,7 @@ test('readers', () => {
 
 test('names', () => {
   for (const { forgotten, names, filter } of cases.names) {
-    assert.deepEqual([evolver<string>(...casesOf(forgotten)).names, worker(...casesOf(forgotten)).names], [names, names]);
+    assert.deepEqual(worker(...casesOf(forgotten)).names, names);
     assert.deepEqual(projection([], ...casesOf(forgotten)).query.items!.flatMap((item) => item.names).sort(), filter);
   }
 });

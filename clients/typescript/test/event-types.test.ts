@@ -3,8 +3,9 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { Database } from 'node-sqlite3-wasm';
-import { Aggregate, Cache, eventType, evolver, Forgotten, ignore, json, on, projection, refilter, SierraDB, sqlite, Unreadable, worker } from 'sierradb';
+import { Aggregate, Cache, eventType, evolver, Forgotten, ignore, json, on, projection, SierraDB, sqlite, Unreadable, worker } from 'sierradb';
 import type { Case } from 'sierradb';
+import { given } from 'sierradb/testing';
 import { z } from 'zod';
 import { list, Server, warningsOf } from './server.js';
 
@@ -12,6 +13,16 @@ const Paid = eventType('Paid', z.object({ cents: z.int() }), { schema: 2, upcast
 const Noted = eventType('Noted', json<{ n?: number }>());
 const sum = evolver<number>(on(Paid, (cents, e) => cents + e.data.cents), ignore(Noted));
 const aggregate = new Aggregate({ initial: 0, evolve: sum });
+
+test('a field that a codec keeps in another form is known', (t) => {
+  const warnings = warningsOf(t);
+  const renaming = z.codec(z.object({ by_name: z.record(z.string(), z.int()) }), z.object({ byName: z.map(z.string(), z.int()) }), {
+    decode: (stored) => ({ byName: new Map(Object.entries(stored.by_name)) }),
+    encode: (data) => ({ by_name: Object.fromEntries(data.byName) }),
+  });
+  eventType('Split', renaming).read(given({ stream: 's', name: 'Split', data: { by_name: { ann: 1 }, fee: 2 } })[0]!);
+  assert.deepEqual(warnings.map((text) => text.split(',')[0]), ['a stored Split has the field fee']);
+});
 
 test('wrong declarations and data are refused', () => {
   const quoting = { decode: (): string => assert.fail('secret') };
@@ -27,6 +38,7 @@ test('wrong declarations and data are refused', () => {
     [() => eventType('A', json<object>(), { upcasters: { 1: () => ({}) } }), /raise schema/],
     [() => eventType('A', json<object>(), { version: 2 } as never), /version is not known/],
     [() => eventType('A', json<object>(), { schema: 0 }), /whole number from 1/],
+    [() => worker(ignore(Paid)), /selects all events/],
     [() => on('Paid' as never, () => 0), /on takes a result of eventType/],
     [() => worker(Paid as never), /a case must be a result of on or ignore/],
     [() => worker(on(Paid, () => 0), ignore(Paid)), /Paid has two cases/],
@@ -103,19 +115,35 @@ test('with a server', async (suite) => {
     await db.commit([Paid.new('d', { cents: 1 })]);
     await db.readModel('d', sqlite(file), { prefix: 'd', events: ['Paid'], apply() {} }).catchUp();
     await model('d', file, ignore(Noted)).catchUp();
-    const wider = model('d', file, on(Noted, () => assert.fail()));
-    const refusal = { code: 'INVALIDARG', message: /has gained Noted, .*Rebuild .*refilter/ };
-    await assert.rejects(wider.catchUp(), refusal);
+    const seen: unknown[] = [];
+    const wider = model('d', file, on(Noted, (_, e) => seen.push(e.data.n)));
+    await db.commit([Noted.new('d', { n: 1 })]);
+    const refusal = { code: 'INVALIDARG', message: /has gained Noted, and its checkpoint has passed no such event/ };
     await assert.rejects(wider.wait(), refusal);
-    const { position } = file.get('SELECT position FROM sierradb_checkpoints') as { position: string };
-    file.run('UPDATE sierradb_checkpoints SET position = ?', [refilter(position)]);
+    file.run(await wider.catchUp().then(() => '', (e: Error) => e.message.split('run: ')[1]!));
     await wider.catchUp();
+    assert.deepEqual(seen, [1]);
+  });
+
+  await suite.test('a read model must be rebuilt once an old instance has passed an event of a new type', async (t) => {
+    warningsOf(t);
+    const file = new Database();
+    const older = db.readModel('j', sqlite(file), projection(['j'], on(Paid, () => {}), ignore(Forgotten)));
+    const Billed = eventType('Billed', json<object>());
+    const newer = db.readModel('j', sqlite(file), projection(['j'], on(Paid, () => {}), on(Noted, () => {}), on(Billed, () => {}), ignore(Forgotten)));
+    await db.commit([Paid.new('j', { cents: 1 })]);
+    await older.catchUp();
+    const statement = await newer.catchUp().then(() => '', (e: Error) => e.message.split('run: ')[1]!);
+    await db.commit([Noted.new('j', {}), Paid.new('j', { cents: 1 })]);
+    await older.catchUp();
+    assert.equal(file.run(statement).changes, 0);
+    await assert.rejects(newer.catchUp(), /has gained Billed, Noted, and its checkpoint may have passed such events: rebuild/);
   });
 
   await suite.test('decide by tags, on events and on a cache', async () => {
     const Joined = eventType('Joined', json<{ course: string }>(), { tags: (data) => [`course:${data.course}`] });
     const taken = evolver<number>(on(Joined, (n) => n + 1));
-    const query = { prefixes: ['{school}'], items: [{ names: taken.names, tags: ['course:1'] }] };
+    const query = { prefixes: ['{school}'], items: [{ tags: ['course:1'] }] };
     const join = (n: number) => (n < 3 ? [Joined.new('{school}log', { course: '1' })] : []);
     const cache = new Cache(() => 0, taken);
     await Promise.all([1, 2, 3].flatMap(() => [
@@ -155,6 +183,29 @@ test('with a server', async (suite) => {
     const codec = z.object({ count: z.int().default(0) });
     const newer = new Aggregate({ initial: { count: 0 }, evolve: ({ count }) => ({ count: count + 1 }), snapshot: { ...snapshot, codec } });
     assert.deepEqual((await later.load('i', newer)).state, { count: 1 });
+  });
+
+  await suite.test('a snapshot that lacks a field of the initial state serves only a trimmed stream', async (t) => {
+    const warnings = warningsOf(t);
+    const later = new SierraDB(server.url);
+    t.after(() => later.close());
+    const snapshot = { revision: 'last-1', every: 1 };
+    await db.commit([Paid.new('k', { cents: 5 }), Paid.new('k', { cents: 5 })]);
+    await db.decideStream('k', () => [], { aggregate: new Aggregate({ initial: { last: {} }, evolve: (state) => state, snapshot }) });
+    const newer = new Aggregate({ initial: { last: { count: 0 } }, evolve: ({ last }) => ({ last: { count: last.count + 1 } }), snapshot });
+    assert.deepEqual((await later.load('k', newer)).state, { last: { count: 2 } });
+    assert.match(warnings.join(), /^a snapshot lacks a field/);
+    await db.trim('k', { keep: 1 });
+    assert.deepEqual((await later.load('k', newer)).state, { last: {} });
+  });
+
+  await suite.test('a field that evolve removes costs one read of the stream, and no warning', async (t) => {
+    const warnings = warningsOf(t);
+    let calls = 0;
+    const closing = new Aggregate<object>({ initial: { open: true }, evolve: () => ({ closed: ++calls }), snapshot: { revision: 'closing-1', every: 1 } });
+    await db.commit([Paid.new('l', { cents: 5 })]);
+    for (let i = 0; i < 4; i++) await db.decideStream('l', () => [], { aggregate: closing });
+    assert.deepEqual([calls, warnings], [2, []]);
   });
 
   await suite.test('the snapshot of an evolver that ignores a type hides no event from one that handles it', async (t) => {

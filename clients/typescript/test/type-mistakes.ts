@@ -21,7 +21,7 @@ const status = evolver<'free' | 'taken'>(on(Reserved, () => 'taken'), ignore(Iss
 new Cache<'free' | 'taken'>(() => 'free', status);
 is<number>()(new Aggregate({ initial: 0, evolve: (n) => n + 1, snapshot }).initial());
 db.readModel('seats', database, projection(['seat-'], ignore(Forgotten), on(Reserved, (sql, e) => sql.query('', [e.data.seat]))));
-void db.decide('{hall}', { items: [{ names: status.names, tags: ['seat:1'] }] }, (events) =>
+void db.decide('{hall}', { items: [{ tags: ['seat:1'] }] }, (events) =>
   (events.reduce(status, 'free') === 'free' ? [Reserved.new('{hall}1', { seat: '1', rows: [] })] : []));
 
 // @ts-expect-error a Date needs a codec

@@ -60,8 +60,7 @@ class Cases:
                     self._handlers[event_type.name] = event_type.read, case.handle
 
     @property
-    def names(self) -> list[str]:
-        """The sorted names of the types that have a handler, for a filter."""
+    def _handled(self) -> list[str]:
         return sorted(self._handlers)
 
     @property
@@ -88,7 +87,8 @@ class Cases:
 
 class Evolver(Cases, Generic[State]):
     """The `evolve` of an `Aggregate` or a `Cache`, or for `functools.reduce` over the events of a decision. Each
-    handler returns the next state. An event without a case raises `Unreadable`, unless it is erased or a notice."""
+    handler returns the next state. An event without a case raises `Unreadable`, unless it is erased or a notice.
+    Let its query select by tags alone, because a list of names would hide a new type from an old instance."""
 
     def __init__(self, *cases: Case[State, State]) -> None:
         super().__init__(cases)
@@ -109,6 +109,13 @@ class Worker(Cases):
 
     def __init__(self, *cases: Case[Job, object]) -> None:
         super().__init__(cases)
+        if not self._handlers:
+            raise TypeError("a Worker needs a case from on, because a group without names selects all events")
+
+    @property
+    def names(self) -> list[str]:
+        """The sorted names of the types that have a handler, for the filter of a group."""
+        return self._handled
 
     def __call__(self, job: Job) -> Any:
         return self._run(job, job)
@@ -147,6 +154,6 @@ def projection(prefixes: Sequence[str], *cases: Case[Any, object]) -> Projection
         return table._run(connection, e)
 
     # The runner adds the same item for the notice, so this is the filter of a model with these names in any client.
-    names = [name for name in table.names if name != FORGOTTEN]
+    names = [name for name in table._handled if name != FORGOTTEN]
     query = Query([*([QueryItem(names)] if names else []), QueryItem([FORGOTTEN])], prefixes)
     return {"query": query, "apply": apply, "on_forgotten": apply}

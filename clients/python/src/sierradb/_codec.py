@@ -14,6 +14,7 @@ from typing import Any, Generic, Literal, NewType, TypeVar, Union, get_args, get
 from uuid import UUID
 
 Data = TypeVar("Data")
+OnUnknown = Callable[[list[str]], None]
 
 _PLAIN = (str, int, bool)  # JSON has these as they are
 _DECIMAL = re.compile(r"[-+]?[0-9]+(\.[0-9]+)?([eE][-+]?[0-9]{1,6})?")
@@ -34,15 +35,16 @@ class Misfit(TypeError):
     """Its text names fields and types, but no value, so a group may store it."""
 
 
-def codec_of(kind: Any, outer: tuple[type, ...] = ()) -> Codec[Any]:
-    """It raises TypeError for a type that it does not know, so that a program fails at its start. `outer` has the
-    dataclasses that contain the type."""
+def codec_of(kind: Any, on_unknown: OnUnknown = lambda _: None, outer: tuple[type, ...] = ()) -> Codec[Any]:
+    """It raises TypeError for a type that it does not know, so that a program fails at its start. `on_unknown` gets
+    the stored fields that a dataclass lacks, unless they are null. `outer` has the dataclasses that contain the
+    type."""
     if isinstance(kind, Codec):
         return kind
     kind = getattr(kind, "__value__", kind)  # of a `type` statement
     origin, arguments = get_origin(kind), get_args(kind)
     if isinstance(kind, NewType):
-        return codec_of(kind.__supertype__, outer)
+        return codec_of(kind.__supertype__, on_unknown, outer)
     if kind in _PLAIN:
         return Codec(lambda v: v, lambda v: _only(v, kind))
     if kind in _SCALARS:
@@ -52,13 +54,13 @@ def codec_of(kind: Any, outer: tuple[type, ...] = ()) -> Codec[Any]:
     if origin is Literal and all(type(choice) in _PLAIN for choice in arguments):
         return Codec(lambda v: v, lambda v: _one_of(v, arguments))
     if origin in (Union, UnionType) and len(arguments) == 2 and NoneType in arguments:
-        return _optional(codec_of(next(part for part in arguments if part is not NoneType), outer))
+        return _optional(codec_of(next(part for part in arguments if part is not NoneType), on_unknown, outer))
     if (origin in (list, set, frozenset) and arguments) or (origin is tuple and arguments[1:] == (...,)):
-        return _collection(origin, codec_of(arguments[0], outer))
+        return _collection(origin, codec_of(arguments[0], on_unknown, outer))
     if origin is dict and arguments[:1] == (str,):
-        return _dictionary(codec_of(arguments[1], outer))
+        return _dictionary(codec_of(arguments[1], on_unknown, outer))
     if isinstance(kind, type) and is_dataclass(kind) and kind not in outer and all(f.init for f in fields(kind)):
-        return _record(kind, outer)
+        return _record(kind, on_unknown, outer)
     place = f" in {outer[-1].__name__}" if outer else ""
     raise TypeError(
         f"{kind!r}{place} needs a Codec, such as one made with pydantic. The client itself stores str, int, float, "
@@ -148,15 +150,16 @@ def _dictionary(part: Codec[Any]) -> Codec[Any]:
     return Codec(encode, decode)
 
 
-def _record(kind: type, outer: tuple[type, ...]) -> Codec[Any]:
+def _record(kind: type, on_unknown: OnUnknown, outer: tuple[type, ...]) -> Codec[Any]:
     hints = get_type_hints(kind)
-    parts = {field.name: codec_of(hints[field.name], (*outer, kind)) for field in fields(kind)}
+    parts = {field.name: codec_of(hints[field.name], on_unknown, (*outer, kind)) for field in fields(kind)}
     readers = []
     for field in fields(kind):
         hint = hints[field.name]
         plain = hint if hint in _PLAIN else None
         readers.append((field.name, plain, parts[field.name].decode, partial(_missing, field, hint)))
     is_positional = _is_positional(kind, list(parts))
+    are_known = frozenset(parts).issuperset
 
     def encode(value: Any) -> dict[str, Any]:
         _only(value, kind)  # the further fields of a subclass would be lost
@@ -180,6 +183,8 @@ def _record(kind: type, outer: tuple[type, ...]) -> Codec[Any]:
                 items.append(item)
         except Misfit as e:
             raise Misfit(f"{name}: {e}") from None
+        if not are_known(value):
+            on_unknown([name for name, item in value.items() if name not in parts and item is not None])
         return kind(*items) if is_positional else kind(**dict(zip(parts, items, strict=True)))
 
     return Codec(encode, decode)

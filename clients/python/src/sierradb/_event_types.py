@@ -1,12 +1,14 @@
 """Event types, which give the events of one name their data."""
 
 import json
+from codecs import BOM_UTF8
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Generic
 
 from ._codec import Codec, Data, Misfit, codec_of
 from ._events import Event, Expected, Key, New, Time, Unreadable, json_text, scan, texts, value_of
 from ._forget import ERASED, FORGOTTEN
+from ._unknown_fields import UnknownFields
 
 _SCHEMA_LIMIT = 1 << 31
 
@@ -18,8 +20,9 @@ class Typed(Event, Generic[Data]):
 
 
 class EventType(Generic[Data]):
-    """Declares the events of one name. `data` is a dataclass, or a `Codec` for any other type. Unknown fields are
-    ignored, and a missing one is an error unless it has a default or may be None. A datetime is read in UTC.
+    """Declares the events of one name. `data` is a dataclass, or a `Codec` for any other type. A missing field is
+    an error unless it has a default or may be None. A stored field that the type lacks gets one warning, unless
+    `unread` has its name. A datetime is read in UTC.
 
     `schema` is the one that the program writes. `upcasters` has a function for each other schema that it reads, which
     turns that JSON into the present type. `tags` gives the tags of a new event."""
@@ -32,11 +35,14 @@ class EventType(Generic[Data]):
         schema: int = 1,
         upcasters: Mapping[int, Callable[[Any], Data]] | None = None,
         tags: Callable[[Data], Sequence[str]] | None = None,
+        unread: Sequence[str] = (),
     ) -> None:
         if not isinstance(name, str) or name in ("", ERASED):
             raise TypeError(f'an event type needs a name, as in EventType("Paid", Payment): got {name!r}')
         self.name = name
-        self._codec: Codec[Data] = codec_of(data)
+        self._unknown = UnknownFields(name, texts("unread", unread))
+        self._codec: Codec[Data] = codec_of(data, self._unknown.warn)
+        self._has_own_codec = isinstance(data, Codec)
         self._schema = schema
         self._upcasters = dict(upcasters or {})
         self._tags = tags
@@ -93,7 +99,9 @@ class EventType(Generic[Data]):
         schema = e.metadata.get("schema") if type(e.metadata) is dict else None
         if schema is None:
             schema = 1
-        elif type(schema) is not int or not 0 < schema < _SCHEMA_LIMIT:
+        elif type(schema) in (int, float) and 0 < schema < _SCHEMA_LIMIT and schema % 1 == 0:
+            schema = int(schema)  # JavaScript can't tell 2.0 from 2
+        else:
             raise unreadable(e, "has a schema that is no small whole number from 1 on")
         if schema != self._schema and schema not in self._upcasters:
             raise unreadable(e, f"has the unknown schema {schema}: give its type an upcaster for that")
@@ -107,7 +115,10 @@ class EventType(Generic[Data]):
                 value = _json_of(e.payload)
             if schema != self._schema:
                 value = self._encode(self._upcasters[schema](value))  # so that the codec checks the result
-            return self._codec.decode(value)
+            data = self._codec.decode(value)
+            if self._has_own_codec:
+                self._unknown.compare(value, data, self._codec)
+            return data
         except Exception as error:
             remedy = "correct the codec, or raise the schema and add an upcaster"
             if schema != self._schema:
@@ -124,7 +135,7 @@ class EventType(Generic[Data]):
 
 def _json_of(payload: bytes) -> Any:
     value = value_of(payload)
-    if isinstance(value, bytes):
+    if isinstance(value, bytes) or payload.startswith(BOM_UTF8):  # as in the other clients
         raise Misfit("the payload is no JSON")
     return {} if value is None else value
 

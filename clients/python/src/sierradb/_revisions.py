@@ -25,7 +25,7 @@ def _code_of(part: Any, depth: int) -> Hashable:
     own: Hashable = getattr(part, "__qualname__", type(part).__qualname__)
     inner: list[Any] = []
     if isinstance(part, Cases):
-        inner = [each for name in part.names for each in (name, part._handlers[name][1])]
+        inner = [each for name in part._handled for each in (name, part._handlers[name][1])]
     elif isinstance(part, partial):
         inner = [part.func, *part.args, *part.keywords.values()]
     elif code := getattr(part, "__code__", None):

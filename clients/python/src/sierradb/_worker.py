@@ -92,7 +92,7 @@ class Worker:
         self._group = group
         self._ids_of = ids_of or (group.decode(errors="replace") if isinstance(group, bytes) else group)
         self._until_end = until_end
-        self._unchecked = handle.names if isinstance(handle, Cases) else []  # see _check_cases
+        self._unchecked = handle._handled if isinstance(handle, Cases) else []  # see _check_cases
         self._delay = None if delay is None else seconds(delay)
         self._max_lease = seconds(max_lease)
         self._read = ["EGREAD", group, name, "COUNT", count, "BLOCK", WAIT_UNTIL_END if until_end else WAIT]

@@ -9,6 +9,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.function.Function;
 import java.util.stream.Stream;
 
@@ -27,7 +28,7 @@ import java.util.stream.Stream;
 public final class EventType<T> {
     /** The notice that {@code forget} appends. Its data is null. */
     public static final EventType<Void> FORGOTTEN =
-            new EventType<>(Event.FORGOTTEN, null, 1, Map.of(), none -> List.of());
+            new EventType<>(Event.FORGOTTEN, null, 1, Map.of(), none -> List.of(), null);
 
     private static final String NO_FIELDS = "{}";
 
@@ -36,9 +37,10 @@ public final class EventType<T> {
     private final int schema;
     private final Map<Integer, Function<String, T>> upcasters;
     private final Function<T, List<String>> tags;
+    private final UnknownFields unknown; // null for the notice
 
     private EventType(String name, Codec<T> codec, int schema, Map<Integer, Function<String, T>> upcasters,
-            Function<T, List<String>> tags) {
+            Function<T, List<String>> tags, UnknownFields unknown) {
         if (upcasters.containsKey(schema)) {
             throw new IllegalArgumentException(name + " has an upcaster for its own schema " + schema
                     + ": call schema with the present number before you add upcasters");
@@ -48,6 +50,7 @@ public final class EventType<T> {
         this.schema = schema;
         this.upcasters = upcasters;
         this.tags = tags;
+        this.unknown = unknown;
     }
 
     /**
@@ -61,7 +64,7 @@ public final class EventType<T> {
                     + "For the notice of forget, use EventType.FORGOTTEN");
         }
         checkStrictness(name, Objects.requireNonNull(codec, "codec"));
-        return new EventType<>(name, codec, 1, Map.of(), data -> List.of());
+        return new EventType<>(name, codec, 1, Map.of(), data -> List.of(), new UnknownFields(name, Set.of()));
     }
 
     /** With a codec that makes up the fields of a record, a renamed field would read as null or 0. */
@@ -84,7 +87,7 @@ public final class EventType<T> {
      * meaning, or add one that is not optional, and add an {@link #upcaster} for the old schema.
      */
     public EventType<T> schema(int number) {
-        return new EventType<>(name, codec, checked(number), upcasters, tags);
+        return new EventType<>(name, codec, checked(number), upcasters, tags, unknown);
     }
 
     /**
@@ -101,7 +104,7 @@ public final class EventType<T> {
         if (all.put(checked(number), json -> convert.apply(codecOfSchema.decode(json))) != null) {
             throw new IllegalArgumentException(name + " has two upcasters for schema " + number + ": remove one");
         }
-        return new EventType<>(name, codec, schema, all, tags);
+        return new EventType<>(name, codec, schema, all, tags, unknown);
     }
 
     private static int checked(int schema) {
@@ -115,7 +118,13 @@ public final class EventType<T> {
     public EventType<T> tags(Function<? super T, List<String>> ofData) {
         Objects.requireNonNull(ofData, "ofData");
         return new EventType<>(name, codec, schema, upcasters,
-                data -> Stream.concat(tags.apply(data).stream(), ofData.apply(data).stream()).distinct().toList());
+                data -> Stream.concat(tags.apply(data).stream(), ofData.apply(data).stream()).distinct().toList(),
+                unknown);
+    }
+
+    /** Names stored fields, at any depth, that the codec drops on purpose. Any other that it drops gets one warning. */
+    public EventType<T> unread(String... fields) {
+        return new EventType<>(name, codec, schema, upcasters, tags, unknown.alsoUnread(List.of(fields)));
     }
 
     /** Returns the name of the events. */
@@ -167,7 +176,7 @@ public final class EventType<T> {
         }
         int stored = Schemas.in(e.metadata()).orElseThrow(
                 () -> new UnreadableException(e, "has a schema that is no whole number from 1 on", null));
-        Function<String, T> decoder = stored == schema ? codec::decode : upcasters.get(stored);
+        Function<String, T> decoder = stored == schema ? this::decode : upcasters.get(stored);
         if (decoder == null) {
             throw new UnreadableException(e, "has the unknown schema " + stored + ": add an upcaster", null);
         }
@@ -177,6 +186,12 @@ public final class EventType<T> {
             throw new UnreadableException(e, "has data that does not fit schema " + stored + " of its type: correct "
                     + "the codec, or raise the schema and add an upcaster", cause);
         }
+    }
+
+    private T decode(String json) {
+        T data = codec.decode(json);
+        unknown.check(json, data, codec);
+        return data;
     }
 
     private static String jsonIn(byte[] payload) {

@@ -7,7 +7,8 @@ import java.util.function.BiFunction;
 
 /**
  * Changes a state with a handler for each {@link EventType}. It is the function {@code evolve} of an {@link Aggregate}
- * or a {@link Cache}. It skips erased events, and the notice of {@code forget} unless that has a handler.
+ * or a {@link Cache}. It skips erased events, and the notice of {@code forget} unless that has a handler. Let its
+ * query select by tags alone, because a list of names would hide a new type from an old instance.
  *
  * <pre>{@code
  * Evolver<Long> balance = Evolver.<Long>of().on(DEPOSITED, (cents, e) -> cents + e.data().cents()).ignore(NOTED);
@@ -47,11 +48,6 @@ public final class Evolver<S> implements BiFunction<S, Event, S> {
     /** Adds types that leave the state as it is. */
     public Evolver<S> ignore(EventType<?>... types) {
         return new Evolver<>(cases.ignore(types), code);
-    }
-
-    /** Returns the names of the types with handlers, for {@link Query#names(java.util.Collection)}. */
-    public List<String> names() {
-        return cases.names();
     }
 
     /**

@@ -1,6 +1,9 @@
 package sierradb.client;
 
 import java.util.List;
+import java.util.Set;
+import java.util.UUID;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
@@ -21,12 +24,37 @@ final class FilterChange {
         }
         String change = onesAndPairs(projection.typeNames()).limit(TRIES_MAX)
                 .filter(added -> accepts(pool, checkpoint, projection.filterWithout(added))).findFirst()
-                .map(added -> "has a new case for " + String.join(" and ", added) + ", which changes its filter")
-                .orElse("has another filter than its checkpoint");
-        return new SierraException(SierraException.INVALIDARG, "the read model " + model + " " + change
-                + ": rebuild it under a new name. If no added type has events yet, you can instead stop all instances, "
-                + "and store this result of refilter in its row of " + Checkpoint.TABLE + ": " + checkpoint.refilter(),
+                .map(added -> "has gained " + String.join(", ", added) + ", and its checkpoint "
+                        + remedy(pool, model, new Query(projection.filter().prefixes(), List.of()).names(added),
+                                checkpoint))
+                .orElse("has changed since its checkpoint was stored: rebuild it under a new name");
+        return new SierraException(SierraException.INVALIDARG, "the filter of the read model " + model + " " + change,
                 refusal);
+    }
+
+    private static String remedy(Pool pool, String model, Query added, Position checkpoint) {
+        if (mayHavePassed(pool, added, checkpoint.refilter())) {
+            return "may have passed such events: rebuild it under a new name";
+        }
+        // The statement changes nothing once an old instance has moved the checkpoint, perhaps past such an event.
+        return "has passed no such event. To keep its tables, stop its old instances, and run: UPDATE "
+                + Checkpoint.TABLE + " SET position = '" + checkpoint.refilter() + "' WHERE name = '" + model
+                + "' AND position = '" + checkpoint + "'";
+    }
+
+    /** Returns false only if one page has all events of a filter, and each of them follows a position. */
+    private static boolean mayHavePassed(Pool pool, Query filter, Position position) {
+        Reply all = read(pool, Position.START, filter);
+        return all.get("has_more").isTrue() || !idsIn(read(pool, position, filter)).containsAll(idsIn(all));
+    }
+
+    private static Reply read(Pool pool, Position from, Query filter) {
+        Command command = new Command("EPREAD", "*", "FROM", from.words(), filter.words(), "COUNT", 1000, "BLOCK", 1);
+        return pool.call(command.packed(true));
+    }
+
+    private static Set<UUID> idsIn(Reply page) {
+        return Events.ofPage(page, true).stream().map(Event::id).collect(Collectors.toSet());
     }
 
     private static Stream<List<String>> onesAndPairs(List<String> names) {

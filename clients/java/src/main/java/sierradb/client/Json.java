@@ -64,6 +64,11 @@ final class Json {
         return a.equals(b) || fieldsOf(a).equals(fieldsOf(b));
     }
 
+    /** Returns whether a text has each field that another has, at the same place. */
+    static boolean hasAllFields(String json, String other) {
+        return json.equals(other) || fieldsOf(json).containsAll(fieldsOf(other));
+    }
+
     private static Set<String> fieldsOf(String json) {
         Set<String> paths = new HashSet<>();
         parse(json.getBytes(UTF_8)).ifPresent(value -> addFields(value, "", paths));

@@ -39,8 +39,8 @@ public final class Projector<C> {
     }
 
     /**
-     * Adds the handler of a type. That changes the filter, so a read model with a checkpoint needs a rebuild or
-     * {@link Position#refilter}.
+     * Adds the handler of a type. That changes the filter, so a read model with a checkpoint stops, and its error says
+     * how to go on.
      *
      * @param <T> the type of the data
      */

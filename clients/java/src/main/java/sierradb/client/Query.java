@@ -65,7 +65,7 @@ public record Query(List<String> prefixes, List<Item> items) {
         return withLast(last -> new Item(concat(concat(last.names, first), more), last.tags));
     }
 
-    /** Adds one or more names to the last item, such as those of an {@link Evolver}. */
+    /** Adds one or more names to the last item, such as those of a {@link JobHandler}. */
     public Query names(Collection<String> all) {
         return withLast(last -> new Item(withNames(last.names, all), last.tags));
     }

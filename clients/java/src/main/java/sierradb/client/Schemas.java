@@ -12,6 +12,7 @@ import java.util.OptionalInt;
 /** The field of the metadata that has the schema of an event. Without the field, the schema is 1. */
 final class Schemas {
     private static final String FIELD = "schema";
+    private static final String BYTE_ORDER_MARK = new String("\uFEFF".getBytes(UTF_8), ISO_8859_1);
 
     private Schemas() {
     }
@@ -22,7 +23,8 @@ final class Schemas {
         if (!text.contains(FIELD) && !text.contains("\\")) { // most events need no parser
             return OptionalInt.of(1);
         }
-        JsonElement value = Json.parseObject(metadata).map(fields -> fields.get(FIELD)).orElse(null);
+        byte[] json = text.substring(text.startsWith(BYTE_ORDER_MARK) ? 3 : 0).getBytes(ISO_8859_1);
+        JsonElement value = Json.parseObject(json).map(fields -> fields.get(FIELD)).orElse(null);
         if (value == null || value.isJsonNull()) {
             return OptionalInt.of(1);
         }

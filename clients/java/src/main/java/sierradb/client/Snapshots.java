@@ -163,9 +163,19 @@ final class Snapshots<S> {
         try {
             checkIgnored(fields);
             History.Anchor last = new History.Anchor((long) version, Json.text(fields, "id"));
-            return Optional.of(new Snapshot<>(settings.fromJson().apply(e.text()), last));
+            S state = settings.fromJson().apply(e.text());
+            checkFields(e.text(), state);
+            return Optional.of(new Snapshot<>(state, last));
         } catch (RuntimeException refusal) {
             return unreadable(refusal);
+        }
+    }
+
+    /** It only warns, because fromJson may rightly fill in a field. With a codec, the snapshot is already refused. */
+    private void checkFields(String json, S state) {
+        if (!Json.hasAllFields(json, settings.toJson().apply(state))) {
+            pool.mistakes().warn("a snapshot lacks a field of the state, so that field misses the earlier events; "
+                    + "change the revision \"" + settings.revision() + "\"");
         }
     }
 

@@ -6,8 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static sierradb.examples.Codecs.codecOf;
 
-import java.io.IOException;
-import java.nio.file.Path;
+import com.google.gson.Gson;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.List;
@@ -16,21 +15,16 @@ import java.util.UUID;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Supplier;
 import org.h2.jdbcx.JdbcDataSource;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 
 /** Old and new instances of an application, side by side on one store. Each test has a stream of its own. */
-class DeploymentTest {
+class DeploymentTest extends WithServer {
     private static final EventType<Deposit> DEPOSITED = EventType.of("Deposited", codecOf(Deposit.class));
     private static final EventType<Freeze> FROZEN = EventType.of("Frozen", codecOf(Freeze.class));
     private static final Evolver<Long> SUM = Evolver.<Long>of().on(DEPOSITED, (sum, e) -> sum + e.data().amount());
     private static final Aggregate<Long> BALANCE = new Aggregate<>(() -> 0L, SUM);
-    private static Servers server;
 
-    private final SierraDB db = server.connect();
+    private final SierraDB db = client();
     private final String wallet = "wallet-" + UUID.randomUUID();
 
     record Deposit(long amount) {
@@ -51,26 +45,15 @@ class DeploymentTest {
     record NewWallet(long balance, boolean frozen) {
     }
 
-    @BeforeAll
-    static void start(@TempDir Path dir) throws IOException {
-        server = new Servers(dir, "--set", "bucket.count=1");
-    }
-
-    @AfterAll
-    static void stop() {
-        server.close();
-    }
-
-    @AfterEach
-    void close() {
-        db.close();
-    }
-
     @Test
     void anOptionalFieldIsAdded() {
         EventType<NotedDeposit> noted = EventType.of("Deposited", codecOf(NotedDeposit.class));
         db.append(deposit(5), noted.of(wallet, new NotedDeposit(7, Optional.of("tea"))));
-        assertEquals(12, db.load(wallet, BALANCE).state());
+        try (Warnings warnings = new Warnings()) {
+            assertEquals(12, db.load(wallet, new Aggregate<>(() -> 0L, Evolver.<Long>of().on(
+                    EventType.of("Deposited", codecOf(Deposit.class)), (sum, e) -> sum + e.data().amount()))).state());
+            assertTrue(warnings.texts().get(0).startsWith("a stored Deposited has the field note,"));
+        }
         assertEquals(List.of("", "tea"), db.read(wallet).map(e -> noted.read(e).note().orElse("")).toList());
     }
 
@@ -86,6 +69,19 @@ class DeploymentTest {
         db.decideStream(wallet, older.snapshots("last-1", 1, codecOf(Deposit.class)), state -> List.of());
         assertEquals(1, db.read(Snapshots.idOf(wallet)).count());
         assertEquals(last, db.load(wallet, newer.snapshots("last-1", 1, codecOf(NotedDeposit.class))).state());
+    }
+
+    @Test
+    void aSnapshotThatLacksAFieldGetsAWarningWithoutACodec() {
+        Gson gson = new Gson();
+        db.append(deposit(5));
+        db.decideStream(wallet, new Aggregate<>(() -> new OldWallet(0), (w, e) -> w)
+                .snapshots("w-1", 1, codecOf(OldWallet.class)), w -> List.of());
+        try (Warnings warnings = new Warnings(); SierraDB later = server().connect()) {
+            later.load(wallet, new Aggregate<>(() -> new NewWallet(0, false), (w, e) -> w)
+                    .snapshots("w-1", 1, gson::toJson, json -> gson.fromJson(json, NewWallet.class)));
+            assertTrue(warnings.texts().get(0).startsWith("a snapshot lacks a field"));
+        }
     }
 
     @Test
@@ -174,7 +170,7 @@ class DeploymentTest {
     }
 
     @Test
-    void aReadModelNamesItsNewCaseAndBothRemedies() throws SQLException, InterruptedException {
+    void aReadModelKeepsItsTablesUnlessItHasPassedTheNewType() throws SQLException, InterruptedException {
         JdbcDataSource tables = new JdbcDataSource();
         tables.setURL("jdbc:h2:mem:" + wallet + ";DB_CLOSE_DELAY=-1");
         List<String> rows = new CopyOnWriteArrayList<>();
@@ -190,13 +186,21 @@ class DeploymentTest {
         db.append(freeze());
         ReadModel newer = db.readModel("rows", tables, Projection.of(older.on(FROZEN, (sql, e) -> rows.add("frozen"))));
         String text = assertThrows(SierraException.class, newer::catchUp).getMessage();
-        assertTrue(text.matches("INVALIDARG .* a new case for Frozen,.* rebuild .* refilter .*"), text);
+        assertTrue(text.matches("INVALIDARG .* has gained Frozen, and its checkpoint has passed no such .*"), text);
         try (Connection sql = tables.getConnection()) {
-            String position = text.substring(text.lastIndexOf(' ') + 1);
-            sql.createStatement().execute("UPDATE sierradb_checkpoints SET position = '" + position + "'");
+            sql.createStatement().execute(text.substring(text.indexOf("UPDATE")));
         }
         newer.catchUp();
         assertEquals(List.of("5", "frozen"), rows);
+
+        Projector<Connection> idle = Projector.<Connection>of(wallet).ignore(EventType.FORGOTTEN);
+        db.append(deposit(1));
+        db.readModel("late", tables, Projection.of(idle.on(DEPOSITED, (sql, e) -> { }))).catchUp();
+        ReadModel late = db.readModel("late", tables,
+                Projection.of(idle.on(DEPOSITED, (sql, e) -> { }).on(FROZEN, (sql, e) -> { })));
+        text = assertThrows(SierraException.class, late::catchUp).getMessage();
+        assertTrue(text.endsWith("may have passed such events: rebuild it under a new name"), text);
+
         db.forget(StreamId.of(wallet), Servers.LONG);
         newer.catchUp();
         assertEquals(List.of(), rows);

@@ -40,6 +40,9 @@ class EventTypeCasesTest {
     record Billed(List<Paid> lines) {
     }
 
+    record Offered(List<Paid> lines, Map<String, Paid> prices, Optional<String> note) {
+    }
+
     record Timed(Instant at) {
     }
 
@@ -99,6 +102,22 @@ class EventTypeCasesTest {
     }
 
     @TestFactory
+    Stream<DynamicTest> unknown() throws IOException {
+        return Fields.cases(FILE, "unknown", "name", c -> {
+            EventType<Offered> type =
+                    EventType.of("Offered", codecOf(Offered.class)).unread(c.texts("unread").toArray(String[]::new));
+            String known = "{\"lines\":[{\"cents\":1}],\"prices\":{\"secret\":{\"cents\":2}}}";
+            try (Warnings warnings = new Warnings()) {
+                List.of(known, c.text("payload"), c.text("payload"))
+                        .forEach(payload -> type.read(stored("Offered", payload, "")));
+                assertFalse(warnings.texts().toString().contains("secret"));
+                assertEquals(c.texts("warns"), warnings.texts().stream()
+                        .map(text -> text.replaceAll(".* has the field (\\S+), .*", "$1")).toList());
+            }
+        });
+    }
+
+    @TestFactory
     Stream<DynamicTest> newEvents() throws IOException {
         return Fields.cases(FILE, "new", "name", c -> {
             Declared<?> type = TYPES.get(c.text("type"));
@@ -133,7 +152,6 @@ class EventTypeCasesTest {
     Stream<DynamicTest> names() throws IOException {
         return Fields.cases(FILE, "names", "forgotten", c -> {
             String forgotten = c.text("forgotten");
-            assertEquals(c.texts("names"), evolver(forgotten).names());
             assertEquals(c.texts("names"), worker(forgotten, null).names());
             assertEquals(c.texts("filter"),
                     projector(forgotten).query().selectedNames().orElseThrow().stream().sorted().toList());

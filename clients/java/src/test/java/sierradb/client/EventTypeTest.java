@@ -142,7 +142,7 @@ class EventTypeTest {
         assertRefused("from 1 on", () -> NOTED.schema(0));
         assertRefused("EventType.FORGOTTEN", () -> EventType.of("Forgotten", codec));
         assertRefused("two cases", () -> JobHandler.of().on(NOTED, (job, e) -> { }).ignore(NOTED));
-        assertRefused("would select all", () -> Query.all().names(Evolver.of().names()));
+        assertRefused("would select all", () -> Query.all().names(JobHandler.of().names()));
         assertRefused("would select all", () -> GroupSettings.defaults().names(JobHandler.of().names()));
         assertThrows(IllegalStateException.class, () -> Projection.of(Projector.of("s")));
     }

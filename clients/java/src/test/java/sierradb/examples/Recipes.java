@@ -63,7 +63,7 @@ public final class Recipes {
     static boolean sell(SierraDB db, String order, int... seats) {
         String[] tags = Arrays.stream(seats).mapToObj(seat -> "seat:" + seat).toArray(String[]::new);
         Query anySeat = new Query(List.of("{hall}"),
-                Stream.of(tags).map(tag -> new Query.Item(List.of("Sold"), List.of(tag))).toList());
+                Stream.of(tags).map(tag -> new Query.Item(List.of(), List.of(tag))).toList());
         NewEvent sold = NewEvent.of("{hall}order-" + order, "Sold").tags(tags);
         return db.decide("{hall}", anySeat, taken -> taken.isEmpty() ? List.of(sold) : List.of()).isPresent();
     }

@@ -1,0 +1,46 @@
+package client
+
+import (
+	"log/slog"
+	"regexp"
+	"slices"
+	"sync"
+)
+
+// unknownFieldsMax is the number of fields that get a warning, for each name of events.
+const unknownFieldsMax = 10
+
+// A key of another form may be data, such as an address.
+var fieldName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,63}$`)
+
+// unknownFields has the fields that were logged, by the name of their events. An EventType is a plain value, so it
+// can't hold them.
+var unknownFields = struct {
+	sync.Mutex
+	logged map[string][]string
+}{logged: make(map[string][]string)}
+
+func (t *EventType[T]) warnOfUnknown(field string) {
+	if slices.Contains(t.Unread, field) {
+		return
+	}
+	if !fieldName.MatchString(field) {
+		field = "?"
+	}
+	if !isFirstWarning(t.Name, field) {
+		return
+	}
+	slog.Warn("a stored event has a field that its type lacks, so results may be wrong: add the field to the type, or "+
+		"to its Unread. A writer must raise the schema for a field that changes a result", "type", t.Name, "field", field)
+}
+
+func isFirstWarning(name, field string) bool {
+	unknownFields.Lock()
+	defer unknownFields.Unlock()
+	logged := unknownFields.logged[name]
+	if len(logged) == unknownFieldsMax || slices.Contains(logged, field) {
+		return false
+	}
+	unknownFields.logged[name] = append(logged, field)
+	return true
+}
