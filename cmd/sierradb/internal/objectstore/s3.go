@@ -14,6 +14,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -156,7 +157,7 @@ func (s *s3) get(r request, name string) (data []byte, err error) {
 		var body io.ReadCloser
 		var info minio.ObjectInfo
 		body, info, _, err = s.reader.GetObject(r, s.bucket, s.prefix+name, minio.GetObjectOptions{})
-		if s.isMissing(r, name, err) {
+		if s.isMissing(r, name, err) || s.isDeniedAsMissing(r, name, err) {
 			return nil, vfs.ErrNotExist
 		}
 		if err != nil {
@@ -192,7 +193,7 @@ func (s *s3) probe(r request, name string) error {
 	var o minio.GetObjectOptions
 	o.Set("Range", "bytes=0-0")
 	body, _, _, err := s.reader.GetObject(r, s.bucket, s.prefix+name, o)
-	if s.isMissing(r, name, err) {
+	if s.isMissing(r, name, err) || s.isDeniedAsMissing(r, name, err) {
 		return vfs.ErrNotExist
 	}
 	if err == nil {
@@ -241,6 +242,17 @@ func (s *s3) isMissing(r request, name string, err error) bool {
 	}
 	rests, err := s.list(r, name, "")
 	return err == nil && !slices.Contains(rests.names, "")
+}
+
+// isDeniedAsMissing reports whether a read was denied because its object does not exist. S3 answers so unless the right
+// to list covers the request. That right may be limited to directories, so the listing is one of the directory.
+func (s *s3) isDeniedAsMissing(r request, name string, err error) bool {
+	if minio.ToErrorResponse(err).Code != minio.AccessDenied {
+		return false
+	}
+	dir, base := path.Split(name)
+	listed, err := s.list(r, dir, base[:max(len(base)-1, 0)])
+	return err == nil && !slices.Contains(listed.names, base)
 }
 
 func (s *s3) close() { s.transport.CloseIdleConnections() }
