@@ -39,9 +39,11 @@ lacks deleted events of a stream, whose aggregate would then load a wrong state.
 An import deletes nothing, but it counts the events that the file lacks in
 streams that were imported before.
 
-Readers get the events in the order of the file. If the server refuses an append
-for a moment, or the import is interrupted, later lines of other streams may be
-stored first; the import reports that.
+Readers get the events in the order of the file. Later lines of other streams may
+be stored first if other clients append meanwhile, if the server refuses an append
+for a moment, or if the import is interrupted. The import reports that, and still
+exits with 0. Beside other writers, it reads its events back to check their order.
+Without the right to read all streams, it can only estimate how many are late.
 `,
 	args:        []string{"FILE"},
 	piped:       true,
@@ -175,8 +177,9 @@ func (c *toolCall) printImported(im *importer) {
 			cmdline.Plural(im.Behind, "stream"), im.Example)
 	}
 	if im.Overtaken > 0 {
-		c.printf("up to %s stored after later lines of the file, because of a refusal or an interruption: each stream "+
-			"is in order, but for the order across streams, import into a new store", cmdline.Plural(im.Overtaken, "event"))
+		c.printf("up to %s stored after later lines of the file, because of other writers, a refusal or an "+
+			"interruption: each stream is in order, but for the order across streams, import into a new store that nobody "+
+			"else writes", cmdline.Plural(im.Overtaken, "event"))
 	}
 	if im.Late > 0 {
 		c.printf("%s stored after newer ones: a read with FROM TIME may skip events of this store",

@@ -16,12 +16,14 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 )
 
-// An importer appends transactions in pipelines on one connection, which keep their order, also across buckets. Each
-// event expects the exact version of its stream, so if one fails, no later one of that stream is stored before it.
+// An importer appends transactions in pipelines on one connection, which keep their order across buckets unless other
+// clients append, too. Each event expects the exact version of its stream, so if one fails, no later one of that stream
+// is stored before it.
 type importer struct {
 	db      *client.Client
 	streams map[client.StreamID]*importedStream
 	queues  queueRoom
+	order   orderCheck
 	repeats bool      // the file has a line twice, so any may be there
 	latest  time.Time // of the events that were appended, and of one that the store had before
 
@@ -111,7 +113,7 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 		pipeline, rest := im.queues.split(groups)
 		im.expect(pipeline)
 		repeats := im.repeats
-		failed := im.send(ctx, pipeline)
+		failed := im.sendChecked(ctx, pipeline)
 		markOvertaken(pipeline)
 		if slices.ContainsFunc(failed, func(g *lineGroup) bool { return errors.Is(g.refusal, client.ErrBusy) }) {
 			im.queues.shrink(pipeline)
@@ -279,6 +281,7 @@ func (im *importer) send(ctx context.Context, groups []*lineGroup) (failed []*li
 		}
 		for j := range r.Events {
 			im.note(groups[i], r.Events[j].Version)
+			im.order.noteSequence(&r.Events[j])
 		}
 	}
 	return failed
@@ -290,6 +293,7 @@ func (im *importer) sendAlone(ctx context.Context, g *lineGroup) {
 	placed, g.refusal = im.db.AppendTransaction(ctx, g.events[0].PartitionKey, g.events...)
 	for i := range placed {
 		im.note(g, placed[i].Version)
+		im.order.noteSequence(&placed[i])
 	}
 }
 
