@@ -57,6 +57,14 @@ type Inspector interface {
 	Expiry() string
 }
 
+// listAfter is [Inspector.ListAfter] for any store.
+func listAfter(store Store, dir, after string) ([]string, error) {
+	if inspector, inspects := store.(Inspector); inspects {
+		return inspector.ListAfter(dir, after)
+	}
+	return store.List(dir)
+}
+
 // ErrRefused matches the errors of a store that last until an operator acts, such as a missing right or a cold object.
 var ErrRefused = errors.New("the object store refuses the request")
 
@@ -89,6 +97,7 @@ type Options struct {
 	PutMax     actor.Instant // see [Options.PutLimit]
 	ListEvery  actor.Instant // how often the objects are listed while nothing is wrong, so that a lost one is noticed
 	CheckEvery actor.Instant // how often the points are checked, and a piece that could not be read
+	ProbeEvery actor.Instant // how often a fence looks at the target
 	// AnswerGrace is how much longer than three probes the holder of a lease may take to answer a claim.
 	AnswerGrace actor.Instant
 

@@ -24,14 +24,19 @@ type Fence struct {
 	cluster *Holder // what the nodes know of themselves; none until they have held a lease
 	id      uint64
 
+	leases register[Lease]
+	claims register[claim]
+
 	state fenceState
 	lease Lease  // as it was last read
+	claim claim  // as it was last read or stored
 	write *Lease // what the next probe stores, if anything
 	err   error  // of the last probe
 
 	probes      uint64 // how many have begun
 	ended       uint64 // the number of the latest one that has ended
 	probedAt    actor.Instant
+	leaseReadAt actor.Instant
 	isUrgent    bool   // the next probe does not wait for its time
 	unconfirmed *probe // see Confirm
 
@@ -40,9 +45,15 @@ type Fence struct {
 	silence actor.Instant
 	hasHung bool // a probe has, so those of the holder may still hang
 
-	isEmpty           bool // see probe
-	isClaimUnreadable bool
-	release           uint64 // the number of the probe that releases the lease, or 0
+	// marks counts the claims that a new holder has stored itself. They make any other holder read the lease. They also
+	// keep NFS from remembering that there is no claim, and the second one shows whether the target replaces objects.
+	marks       int
+	isLocked    bool // see NoteLock
+	isContested bool // see IsContested
+	isAnswered  bool // the last probe has found a sign of life of the other holder
+
+	isEmpty bool   // see probe
+	release uint64 // the number of the probe that releases the lease, or 0
 }
 
 type fenceState int
@@ -56,7 +67,11 @@ const (
 )
 
 const (
-	probePeriodMax = 2 * actor.Second
+	// probeEvery does not follow the interval, because some vendors take only one write a second to a name.
+	probeEvery = 2 * actor.Second
+	// restProbes is for how many periods a fenced store rests after an answer. It may be forgotten for months.
+	restProbes = 12
+	marksMax   = 2
 	// answerGrace leaves the holder time for an election, and for slow requests.
 	answerGrace = 3 * actor.Second
 	// timeoutMax bounds Lease.timeout, so that a long interval does not keep a restarted server waiting for hours.
@@ -68,7 +83,7 @@ const (
 // ClaimMax is more than a server needs to take the lease of a dead holder, if the target works.
 const ClaimMax = 15 * actor.Second
 
-func (o *Options) probePeriod() actor.Instant { return min(o.Interval, probePeriodMax) }
+func (o *Options) probePeriod() actor.Instant { return cmp.Or(o.ProbeEvery, probeEvery) }
 
 func (o *Options) answerWait(period actor.Instant) actor.Instant {
 	return 3*period + cmp.Or(o.AnswerGrace, answerGrace)
@@ -80,6 +95,7 @@ func NewFence(o *Options, history uint64, cluster *Holder, r *actor.Rand) *Fence
 		o: o, history: history, dir: Directory(o.Cluster, contested(history)), cluster: cluster, id: r.Uint64() | 1,
 		isUrgent: true,
 	}
+	f.leases, f.claims = leaseRegister(f.dir), claimRegister(f.dir)
 	if IsFenced(history) {
 		f.state = fenced
 	}
@@ -91,6 +107,12 @@ func (f *Fence) IsHolding() bool { return f.state == holding }
 
 // IsPaused says whether another server may be writing the directory, so that all shippers have to stop.
 func (f *Fence) IsPaused() bool { return f.state != reading && f.state != holding }
+
+// IsContested says whether the holder has found the lease of another server, which may not have stopped writing yet.
+func (f *Fence) IsContested() bool { return f.isContested }
+
+// NoteLock says that the target may have a retention lock, so that claims may have new names.
+func (f *Fence) NoteLock() { f.isLocked = true }
 
 // NextHistory returns the number that the log has to get, or 0.
 func (f *Fence) NextHistory(r *actor.Rand) uint64 {
@@ -113,55 +135,6 @@ func (f *Fence) Release() (isDone bool) {
 	return f.state != holding || f.ended >= f.release
 }
 
-// A probe stores a claim or a lease, if it has one, and then reads both objects.
-type probe struct {
-	o           *Options
-	dir         string
-	number      uint64
-	checksStore bool // the target may be that of another store, which must get no object
-	newClaim    *claim
-	newLease    *Lease
-
-	lease              Lease
-	claim              claim
-	leaseErr, claimErr error // the object is missing, corrupt or refused
-	isEmpty            bool  // the directory has neither a lease nor objects
-}
-
-func (p *probe) run(store Store) (err error) {
-	if p.checksStore {
-		_, err = otherDirectories(store, p.o, p.dir)
-	}
-	if err == nil && p.newLease != nil {
-		err = putLayout(store, LeaseName(p.dir), leaseMagic, p.newLease.layout)
-	}
-	if err == nil && p.newClaim != nil {
-		err = putLayout(store, ClaimName(p.dir), claimMagic, p.newClaim.layout)
-	}
-	if err != nil {
-		return err
-	}
-	p.claim, p.claimErr = fetchLayout(store, ClaimName(p.dir), claimMagic, (*claim).layout)
-	if isOutage(p.claimErr) {
-		return p.claimErr
-	}
-	p.lease, p.leaseErr = FetchLease(store, p.dir)
-	if isOutage(p.leaseErr) {
-		return p.leaseErr
-	}
-	if p.leaseErr != nil && p.checksStore {
-		names, err := store.List(p.dir)
-		p.isEmpty = len(names) == 0
-		return err
-	}
-	return nil
-}
-
-// isOutage says whether a read has failed without telling anything about its object.
-func isOutage(err error) bool {
-	return err != nil && !errors.Is(err, vfs.ErrNotExist) && !isFlaw(asFlaw(err))
-}
-
 func (f *Fence) isProbeDue(now actor.Instant) bool {
 	period := f.o.probePeriod()
 	switch {
@@ -172,9 +145,34 @@ func (f *Fence) isProbeDue(now actor.Instant) bool {
 	case f.ended < f.probes: // one request that hangs must not silence a holder
 		return f.state == holding && now >= f.probedAt+f.o.answerWait(period)/3
 	case f.state == claiming && f.silence < 0: // in a fixed rhythm, the claims of another copy could always hide these
-		return now >= f.probedAt+actor.Instant(actor.Mix(f.id+f.probes)%uint64(2*period))
+		return now >= f.probedAt+period/2+actor.Instant(actor.Mix(f.id+f.probes)%uint64(period))
+	case f.state == fenced && f.isAnswered:
+		return now >= f.probedAt+restProbes*period
 	}
 	return now >= f.probedAt+period
+}
+
+func (f *Fence) newProbe(now actor.Instant) *probe {
+	p := &probe{
+		o: f.o, dir: f.dir, number: f.probes, leases: f.leases, claims: f.claims, lease: f.lease, claim: f.claim,
+		newLease: f.write, mayBeLocked: f.isLocked || f.marks < marksMax,
+	}
+	switch {
+	case f.write != nil:
+	case f.state == holding && f.marks < marksMax && f.release == 0:
+		p.mark = &claim{id: f.id}
+	case f.state == holding:
+		p.trustsLease = f.err == nil && now < f.leaseReadAt+f.o.checkEvery()/2
+	case f.state == claiming || f.state == fenced && f.lease.wait > 0:
+		f.claim = claim{id: f.id, serial: f.claim.serial + 1}
+		p.newClaim = new(f.claim)
+	default:
+		p.checksStore = true
+	}
+	if !p.trustsLease {
+		f.leaseReadAt = now
+	}
+	return p
 }
 
 // Step returns the next job, or nil. Earlier jobs may still be running.
@@ -183,18 +181,9 @@ func (f *Fence) Step(began actor.Instant) *Job {
 		return nil
 	}
 	f.probes++
-	p := &probe{o: f.o, dir: f.dir, number: f.probes, newLease: f.write}
-	switch {
-	case f.write != nil && f.isClaimUnreadable:
-		p.newClaim = new(claim)
-	case f.write != nil || f.state == holding:
-	case f.state == claiming || f.state == fenced && f.lease.wait > 0:
-		p.newClaim = &claim{id: f.id, serial: f.probes}
-	default:
-		p.checksStore = true
-	}
+	p := f.newProbe(began)
 	f.probedAt = began
-	f.write, f.isUrgent = nil, false
+	f.write, f.isUrgent, f.isAnswered = nil, false, false
 	return &Job{
 		owner: f,
 		run:   p.run,
@@ -236,15 +225,17 @@ func (f *Fence) Confirm(number uint64, time int64) {
 	if f.state == reading && p.newLease != nil && errors.Is(p.leaseErr, ErrRefused) { // the keys may only write
 		p.lease, p.leaseErr = *p.newLease, nil
 	}
-	f.isClaimUnreadable = isFlaw(asFlaw(p.claimErr))
+	f.leases, f.claims, f.claim = p.leases, p.claims, p.claim
+	f.isLocked = f.isLocked || p.isLocked
 	f.isEmpty = p.isEmpty
 	isMissing := p.isEmpty || errors.Is(p.leaseErr, vfs.ErrNotExist)
+	isUnused := isMissing && (p.isEmpty || p.claim.id == 0) // else the lease of a running holder may be lost
 	switch {
 	case f.state < fenced && f.isOwn(p):
 		f.hold(p)
 	case errors.Is(p.leaseErr, ErrRefused) && !isMissing: // an answer would go unnoticed
 		f.err = asFlaw(p.leaseErr)
-	case f.state == reading && (isMissing || p.lease.IsReleased):
+	case f.state == reading && (isUnused || p.lease.IsReleased):
 		f.take(p, time)
 	case f.state == fenced && isMissing && p.newClaim == nil: // the store was restored, or has another target
 		f.state = leaving
@@ -268,8 +259,32 @@ func (f *Fence) hold(p *probe) {
 	f.state, f.hasHung = holding, false
 	f.lease = p.lease
 	*f.cluster = f.cluster.Older(p.lease.holder)
-	if p.newLease == nil && (p.lease != f.leaseOf(*f.cluster, p.claim) || f.isClaimUnreadable) {
-		f.planWrite(*f.cluster, p.claim)
+	f.countMarks(p)
+	answered := p.claim
+	if answered.id == f.id || p.claimErr != nil {
+		answered = p.lease.answered
+	}
+	if p.newLease == nil && (p.lease != f.leaseOf(*f.cluster, answered) || isFlaw(asFlaw(p.claimErr))) {
+		f.planWrite(*f.cluster, answered)
+	}
+}
+
+// countMarks takes a probe of the holder. A contest ends one probe after the last mark, when the other server has had
+// two periods to read the first one.
+func (f *Fence) countMarks(p *probe) {
+	if p.isMarked {
+		f.claim = *p.mark
+	}
+	switch {
+	case p.lease.holder.ID != 0 && p.lease.holder != *f.cluster:
+		f.marks, f.isContested = 0, true
+	case p.isMarked:
+		f.marks++
+	case p.claimErr != nil:
+		f.marks = 0
+	}
+	if f.marks >= marksMax && p.mark == nil && p.newLease == nil {
+		f.isContested = false
 	}
 }
 
@@ -295,10 +310,10 @@ func (f *Fence) planWrite(holder Holder, answered claim) {
 // awaitAnswer takes a probe that has found the lease of another holder.
 func (f *Fence) awaitAnswer(p *probe, time int64) {
 	if p.leaseErr != nil { // a running holder replaces the object
-		p.lease = Lease{wait: f.o.answerWait(probePeriodMax)}
+		p.lease = Lease{wait: f.o.answerWait(probeEvery)}
 	}
 	if !f.IsPaused() {
-		f.state = claiming
+		f.state, f.marks, f.isContested = claiming, 0, false
 		f.write, f.isUrgent = nil, true
 	}
 	if p.lease.answered.id == f.id {
@@ -308,6 +323,7 @@ func (f *Fence) awaitAnswer(p *probe, time int64) {
 	if p.lease != f.lease || p.newClaim == nil {
 		f.silence = -f.o.probePeriod() // the time counts from the next claim
 	}
+	f.isAnswered = p.lease != f.lease && p.newClaim != nil
 	f.lease = p.lease
 	wait := p.lease.wait
 	if f.state == fenced {
@@ -332,11 +348,13 @@ type FenceStatus struct {
 	IsPaused bool
 	Holder   Holder
 	Warning  string
+
+	isContested bool
 }
 
 // Status returns the present status.
 func (f *Fence) Status() FenceStatus {
-	s := FenceStatus{IsPaused: f.IsPaused(), Holder: *f.cluster}
+	s := FenceStatus{IsPaused: f.IsPaused(), Holder: *f.cluster, isContested: f.isContested}
 	switch {
 	case f.state == holding:
 		s.Warning = f.o.TextOf(f.err)
@@ -372,6 +390,9 @@ func (s *FenceStatus) AddTo(a *Ask) {
 	if s.Condition != "" {
 		a.State.Condition, a.State.Err = s.Condition, s.Flaw
 		a.Flaw, a.Ships = "", false
+	}
+	if s.isContested && a.State.Condition == event.ArchiveOK {
+		a.State.Condition = event.ArchiveUnknown
 	}
 	if s.Condition == event.ArchiveBroken {
 		a.Flaw = s.Flaw

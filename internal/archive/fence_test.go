@@ -12,6 +12,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/internal/archive"
 	"sierradb/internal/archive/archivetest"
+	"sierradb/vfs"
 )
 
 // A contest runs the fences of several servers with one target, in virtual time.
@@ -21,16 +22,22 @@ type contest struct {
 	rand    *actor.Rand
 	now     actor.Instant
 	servers []*contender
+
+	restriction restriction
 }
 
 // A contender is a server, and its connection to the target.
 type contender struct {
 	*archivetest.Memory
+	options  archive.Options
 	fence    *archive.Fence
 	holder   archive.Holder
 	hasHeld  bool
 	puts     int
-	latePuts []func() // those that have failed
+	requests int
+	isLocked *bool
+	absent   map[string]bool // the names that it has found missing, if it remembers them
+	latePuts []func()        // those that have failed
 	hung     []*archive.Job
 
 	isOff, isDeposed, failsGets, failsPuts bool
@@ -46,15 +53,31 @@ func (s *contender) Get(name string) ([]byte, error) {
 	if s.failsGets {
 		return nil, errOutage
 	}
-	return s.Memory.Get(name)
+	s.requests++
+	data, err := s.Memory.Get(name)
+	if s.absent != nil && (err != nil || s.absent[name]) {
+		s.absent[name] = true
+		return nil, vfs.ErrNotExist
+	}
+	return data, err
+}
+
+func (s *contender) List(dir string) ([]string, error) {
+	s.requests++
+	return s.Memory.List(dir)
 }
 
 func (s *contender) Put(name string, data []byte) error {
 	s.puts++
+	s.requests++
 	if s.failsPuts {
 		s.latePuts = append(s.latePuts, func() { _ = s.Memory.Put(name, data) })
 		return errOutage
 	}
+	if _, err := s.Memory.Get(name); err == nil && *s.isLocked {
+		return archive.ErrRefused
+	}
+	delete(s.absent, name)
 	return s.Memory.Put(name, data)
 }
 
@@ -65,12 +88,17 @@ func (*contender) Delete(string) error {
 const (
 	usualInterval = 5 * actor.Second
 	takeoverMax   = 11 * actor.Second // as the manual says
+	leavingMax    = 90 * actor.Second
 	longTime      = 120 * actor.Second
 )
 
 // newContest returns a contest with a server that holds the lease.
 func newContest(t *testing.T, interval actor.Instant) (*contest, *contender) {
-	c := &contest{T: t, rand: actor.NewRand(1)}
+	return newRestrictedContest(t, interval, restriction{})
+}
+
+func newRestrictedContest(t *testing.T, interval actor.Instant, r restriction) (*contest, *contender) {
+	c := &contest{T: t, rand: actor.NewRand(1), restriction: r}
 	original := c.start(interval, 0)
 	c.pass(actor.Second / 5)
 	c.wantHolding(original)
@@ -78,8 +106,12 @@ func newContest(t *testing.T, interval actor.Instant) (*contest, *contender) {
 }
 
 func (c *contest) start(interval actor.Instant, history uint64) *contender {
-	s := &contender{Memory: &c.target}
-	s.fence = archive.NewFence(&archive.Options{Interval: interval, Host: "db1"}, history, &s.holder, c.rand)
+	s := &contender{Memory: &c.target, isLocked: &c.restriction.isLocked}
+	if c.restriction.cachesAbsence {
+		s.absent = make(map[string]bool)
+	}
+	s.options = archive.Options{Interval: interval, Host: "db1"}
+	s.fence = archive.NewFence(&s.options, history, &s.holder, c.rand)
 	c.servers = append(c.servers, s)
 	return s
 }
@@ -124,13 +156,17 @@ func (c *contest) wantFenced(s *contender) {
 	}
 }
 
+// A server of 0.8.0 probes once in each interval, if that is short.
 func TestFence_UnequalIntervals(t *testing.T) {
 	intervals := []actor.Instant{100 * actor.Millisecond, usualInterval, 3600 * actor.Second}
 	for _, ofOriginal := range intervals {
 		for _, ofCopy := range intervals {
 			c, original := newContest(t, ofOriginal)
+			original.options.ProbeEvery = min(ofOriginal, 2*actor.Second)
+			c.pass(takeoverMax)
 			original.hangs = 1
 			copied := c.start(ofCopy, 0)
+			copied.options.ProbeEvery = min(ofCopy, 2*actor.Second)
 			c.pass(longTime)
 			c.wantFenced(copied)
 			c.wantHolding(original)
@@ -161,7 +197,7 @@ func TestFence_CopyLeavesOnceTheRivalIsSilent(t *testing.T) {
 	c.wantFenced(copied)
 
 	original.isOff = true
-	c.pass(4 * takeoverMax)
+	c.pass(leavingMax)
 	if next := copied.fence.NextHistory(c.rand); next == 0 || archive.IsFenced(next) || copied.hasHeld {
 		t.Errorf("the copy wants the history %x, and has held the lease: %t", next, copied.hasHeld)
 	}
@@ -276,15 +312,6 @@ func TestFence_ReplacesCorruptObjects(t *testing.T) {
 		} else {
 			c.wantHolding(next)
 		}
-	}
-}
-
-// A target that keeps versions would get one with each Put.
-func TestFence_LoneHolderWritesOnce(t *testing.T) {
-	c, original := newContest(t, usualInterval)
-	c.pass(longTime)
-	if original.puts != 1 {
-		t.Errorf("the holder has sent %d objects", original.puts)
 	}
 }
 

@@ -1,9 +1,7 @@
 package archive
 
 import (
-	"bytes"
 	"cmp"
-	"errors"
 	"math"
 	"strings"
 
@@ -73,39 +71,25 @@ func (l *Lease) layout(c *codec.Coder) {
 	c.Bool(math.MaxUint64, &l.IsReleased)
 }
 
-const (
-	leaseMagic = "SIERRALS"
-	claimMagic = "SIERRACL"
-	leaseMax   = 4096 // bytes of a lease or a claim, uncompressed
-)
+// Holder returns who has written the lease.
+func (l *Lease) Holder() Holder { return l.holder }
+
+func leaseRegister(dir string) register[Lease] {
+	return register[Lease]{
+		name: LeaseName(dir), magic: "SIERRALS", layout: (*Lease).layout, serial: func(l *Lease) *uint64 { return &l.serial },
+	}
+}
+
+func claimRegister(dir string) register[claim] {
+	return register[claim]{
+		name: ClaimName(dir), magic: "SIERRACL", layout: (*claim).layout, serial: func(c *claim) *uint64 { return &c.serial },
+	}
+}
 
 // FetchLease gets the lease of a directory.
 func FetchLease(store Store, dir string) (Lease, error) {
-	return fetchLayout(store, LeaseName(dir), leaseMagic, (*Lease).layout)
-}
-
-func putLayout(store Store, name, magic string, layout func(*codec.Coder)) error {
-	c := codec.Writer([]byte(magic))
-	layout(c)
-	return store.Put(name, compress(c.Out, nil))
-}
-
-// fetchLayout passes over the fields that a later version adds at the end.
-func fetchLayout[T any](store Store, name, magic string, layout func(*T, *codec.Coder)) (T, error) {
-	return fetch(store, name, func(object []byte) (none T, _ error) {
-		plain, err := decompress(object, leaseMax)
-		if err != nil {
-			return none, err
-		}
-		rest, hasMagic := bytes.CutPrefix(plain, []byte(magic))
-		c := codec.Reader(rest)
-		var value T
-		layout(&value, c)
-		if !hasMagic || c.Bad {
-			return none, errors.New("it is not what its name says")
-		}
-		return value, nil
-	})
+	leases := leaseRegister(dir)
+	return leases.read(store)
 }
 
 // The number of a history is 0 or odd. Any other number in the log says that the store is fenced, and from which

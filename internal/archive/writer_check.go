@@ -61,6 +61,10 @@ func (w *PointWriter) isNewFlaw(before, after *Progress) bool {
 	return after.Condition == event.ArchiveBroken || before.Condition == event.ArchiveOK && hasLost
 }
 
+// Suspect has the points checked at once, and then the pieces, because another server may have written the directory.
+// The archive is not ok until then.
+func (w *PointWriter) Suspect() { w.isSuspect, w.doubtAt, w.hasNews = true, 0, true }
+
 // isDoubtDue says whether the flaw of a bucket calls for a check of the points now, and for a doubt after it.
 func (w *PointWriter) isDoubtDue(now actor.Instant) bool { return w.isSuspect && now >= w.doubtAt }
 
@@ -174,13 +178,8 @@ func (c *pointCheck) run(store Store) (err error) {
 	return err
 }
 
-func (c *pointCheck) listRecent(store Store) (err error) {
-	var names []string
-	if inspector, inspects := store.(Inspector); inspects {
-		names, err = inspector.ListAfter(PointDirectory(c.dir), c.after)
-	} else {
-		names, err = store.List(PointDirectory(c.dir))
-	}
+func (c *pointCheck) listRecent(store Store) error {
+	names, err := listAfter(store, PointDirectory(c.dir), c.after)
 	c.points, _ = parsePoints(names)
 	return err
 }

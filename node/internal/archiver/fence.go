@@ -18,6 +18,9 @@ func (a *Archiver) stepFence(env *actor.Env) {
 	if history := p.fence.NextHistory(env.Rand); history != 0 {
 		a.appendHistory(env, history)
 	}
+	if a.ask.State.Warnings[event.ArchiveLocked] != "" {
+		p.fence.NoteLock()
+	}
 	if p.probes == probesMax {
 		return
 	}
@@ -38,10 +41,13 @@ func (a *Archiver) probeEnded(env *actor.Env, j job) {
 // confirmProbe takes a visit that has found this node to lead bucket 0 in the term of its fence.
 func (a *Archiver) confirmProbe(env *actor.Env, v *visit) {
 	fence := a.points.fence
-	wasPaused := fence.IsPaused()
+	wasPaused, wasContested := fence.IsPaused(), fence.IsContested()
 	fence.Confirm(v.probe, min(max(env.Wall, 0), event.TimestampMax))
 	if fence.IsPaused() != wasPaused { // another server may change whatever the writer knows
 		a.newWriter(env)
+	}
+	if fence.IsContested() != wasContested { // that server may have written before the contest, and during it
+		a.points.writer.Suspect()
 	}
 }
 

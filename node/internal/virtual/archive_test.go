@@ -21,19 +21,21 @@ import (
 // targetLink is the way of one site to the target of the archive. The target refuses deletions.
 type targetLink struct {
 	*archivetest.Memory
-	isCut           atomic.Bool
-	claims, changes atomic.Int64
+	isCut    atomic.Bool
+	isLocked atomic.Bool // the target also refuses to replace an object
+	changes  atomic.Int64
 }
 
 func (l *targetLink) Within(actor.Instant) archive.Store { return l }
 
 func (l *targetLink) Put(name string, data []byte) error {
-	switch {
-	case l.isCut.Load():
+	if l.isCut.Load() {
 		return errors.New("the target is unreachable")
-	case strings.HasPrefix(name, archive.ClaimName("")):
-		l.claims.Add(1)
-	default:
+	}
+	if _, err := l.Get(name); err == nil && l.isLocked.Load() {
+		return archive.ErrRefused
+	}
+	if !strings.HasPrefix(name, archive.ClaimName("")) {
 		l.changes.Add(1)
 	}
 	return l.Memory.Put(name, data)
@@ -55,6 +57,16 @@ func (r *run) awaitArchive(db *client.Client, field, text string) {
 		}
 		return err
 	})
+}
+
+// holderIn returns the holder of the only lease in a target.
+func (r *run) holderIn(target *archivetest.Memory) archive.Holder {
+	r.Helper()
+	names := target.Names()
+	dir, _, _ := strings.Cut(names[len(names)-1], "/")
+	lease, err := archive.FetchLease(target, dir)
+	r.must(err)
+	return lease.Holder()
 }
 
 // archivedFrames returns the frames of all pieces in a directory, and of those that its last point covers.
@@ -131,6 +143,7 @@ func TestArchive_FencesCopiesOfAllNodes(t *testing.T) {
 		staging.options.Archive = copied
 		original := production.start().client("production")
 		r.awaitArchive(original, "state", "ok")
+		holder := r.holderIn(target)
 		for i, m := range production.machines {
 			m.stop()
 			production.boot(m)
@@ -138,8 +151,8 @@ func TestArchive_FencesCopiesOfAllNodes(t *testing.T) {
 			staging.machines = append(staging.machines, staging.newMachine(fmt.Sprint("copy", i), i, nil))
 		}
 		r.waitUpTo(3 * time.Second)
-		if n := own.claims.Load(); n > 2 { // a new leader may ask before the other nodes have named the holder
-			r.Errorf("a rolling restart has taken %d claims", n)
+		if r.holderIn(target) != holder {
+			r.Errorf("after a rolling restart, the lease has another holder")
 		}
 
 		for i, m := range staging.machines {
@@ -174,5 +187,74 @@ func TestArchive_FencesCopiesOfAllNodes(t *testing.T) {
 			}
 			r.awaitArchive(original, "state", "ok")
 		}
+	})
+}
+
+// shippingServer starts a single server, and waits until the listings that follow a start are over.
+func (r *run) shippingServer(link *targetLink) (*cluster, *client.Client) {
+	production := newCluster(r, 1)
+	production.options.Archive, production.options.ArchiveInterval = link, time.Second
+	db := production.start().client("production")
+	r.ship(db, link.Memory, "production-first")
+	time.Sleep(30 * time.Second)
+	return production, db
+}
+
+// startCopy starts a server on a snapshot of a single server.
+func (r *run) startCopy(production *cluster, link *targetLink) *client.Client {
+	staging := newCluster(r, 1)
+	staging.options, staging.syncTime = production.options, production.syncTime
+	staging.options.Archive = link
+	m := staging.newMachine("copy", 0, nil)
+	m.disk = production.machines[0].disk.Clone()
+	staging.machines = append(staging.machines, m)
+	r.Cleanup(m.stop)
+	staging.boot(m)
+	return staging.client("staging")
+}
+
+// The refused deletions tell the holder of the lease that it has to look for numbered claims.
+func TestArchive_LockBeginsWhileAServerRuns(t *testing.T) {
+	warmCompressor(t)
+	eachSeed(t, func(r *run) {
+		target := new(archivetest.Memory)
+		own, copied := &targetLink{Memory: target}, &targetLink{Memory: target}
+		production, original := r.shippingServer(own)
+		own.isLocked.Store(true)
+		copied.isLocked.Store(true)
+		for i := range 4 { // so that there are points to delete
+			r.ship(original, target, fmt.Sprint("production-", i))
+		}
+		r.awaitArchive(r.startCopy(production, copied), "error", "this store ships nothing")
+		if n := copied.changes.Load(); n > 0 {
+			r.Errorf("the copy has sent %d changes", n)
+		}
+	})
+}
+
+// Production is cut off for less than its checks take to notice, and a copy takes the lease and ships meanwhile.
+func TestArchive_NotOKAfterAForeignLease(t *testing.T) {
+	warmCompressor(t)
+	eachSeed(t, func(r *run) {
+		target := new(archivetest.Memory)
+		own := &targetLink{Memory: target}
+		production, original := r.shippingServer(own)
+		own.isCut.Store(true)
+		r.ship(r.startCopy(production, &targetLink{Memory: target}), target, "staging-first")
+		own.isCut.Store(false)
+		time.Sleep(3 * time.Second) // production has read the lease
+		r.eventually(func() error {
+			state, err := original.Do(r.Context(), "ECLUSTER", "STATE")
+			r.must(err)
+			backup, _ := state.Get("backup")
+			if condition, _ := backup.Get("state"); condition.Text() != "ok" && condition.Text() != "rival" {
+				return fmt.Errorf("production has not decided: %s", &backup)
+			}
+			dir, _ := backup.Get("directory")
+			if all, _, _ := archivedFrames(target, dir.Text()+"/"); strings.Contains(all, "staging-") {
+				r.Fatalf("the archive has entries of the copy, and production says %s", &backup)
+			}
+			return nil
+		})
 	})
 }

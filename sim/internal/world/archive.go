@@ -38,6 +38,9 @@ type Archive struct {
 	uploads      []actor.Instant // when the uploads on the slow link end
 	stallsUpkeep bool            // see stallUpkeep
 
+	restriction restriction
+	absences    map[absence]actor.Instant // until when a machine remembers that an object is missing
+
 	copies          []*site // that faults have started
 	copiesHaveEnded bool
 
@@ -65,6 +68,7 @@ func newArchive(w *World) *Archive {
 	a := &Archive{
 		w: w, rand: actor.NewRand(actor.Mix(w.Plan.Seed) + 0xa5c1), objects: make(map[string]*object),
 		unlisted: make(map[string]actor.Instant), archiveChecks: newArchiveChecks(w),
+		restriction: restrictionOf(w.Plan), absences: make(map[absence]actor.Instant),
 	}
 	w.Observers = append(w.Observers, a.observe)
 	return a
@@ -80,6 +84,7 @@ func (a *Archive) tune(o *archive.Options) {
 	o.Now = a.w.Sched.Now
 	o.CheckEvery = archiveCheckEvery
 	o.AnswerGrace = answerGrace
+	o.ProbeEvery = min(k.ArchiveInterval, 2*actor.Second)
 	// A turn for each segment must take much less than CatchUpMax, so visits must be frequent, and long logs get more.
 	if k.ArchiveInterval < actor.Second && a.w.Plan.Seed%2 == 0 {
 		o.Limits = archive.Limits{Segments: 1 + int(slices.Max(a.entries())/150), Obsolete: 4}
@@ -306,13 +311,19 @@ func (c *storeClient) Put(name string, data []byte) error {
 	} else if isFull {
 		o = nil
 	}
+	isRefused := false
 	err := c.request("put", name, c.deadline, func(shownBy actor.Instant) {
-		if o != nil {
+		isRefused = c.refusesPut(name)
+		if o != nil && !isRefused {
+			delete(c.absences, absence{c.m, name})
 			c.store(name, o, c.shownAt(shownBy))
 		}
 	})
 	if isFull {
 		return errStoreFull
+	}
+	if err == nil && isRefused {
+		return archive.ErrRefused
 	}
 	if err == nil {
 		c.noteStored(c.m, o)
@@ -382,7 +393,7 @@ func (c *storeClient) read(method, name string) ([]byte, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case data == nil:
+	case c.isAbsent(name, data == nil):
 		return nil, fmt.Errorf("get %s: %w", name, vfs.ErrNotExist)
 	case c.isCold(name) || c.striking(plan.StoreUnreadable, c.m) != nil:
 		return nil, archive.ErrRefused

@@ -185,6 +185,9 @@ func (s *site) Put(name string, data []byte) error {
 	if s.kind == siteTwin && isOfFence(name) {
 		return s.hidden.Put(name, data)
 	}
+	if s.a.refusesPut(name) {
+		return archive.ErrRefused
+	}
 	if s.isIdle || !s.change("put", name) {
 		return errStoreFails
 	}

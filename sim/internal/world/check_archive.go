@@ -169,7 +169,7 @@ func (a *Archive) checkOwn(m *Machine, name string) *model.Violation {
 	cluster := m.Node.Store().Cluster()
 	if slices.ContainsFunc(a.histories, func(h uint64) bool {
 		dir := archive.Directory(cluster, h)
-		return strings.HasPrefix(name, dir) || name == archive.LeaseName(dir) || name == archive.ClaimName(dir)
+		return strings.HasPrefix(name, dir) || isLeaseOf(dir, name) || strings.HasPrefix(name, archive.ClaimName(dir))
 	}) {
 		return nil
 	}

@@ -16,11 +16,11 @@ import (
 // answerGrace is short, so that a node that crashes often still ships in between.
 const answerGrace = actor.Second / 2
 
-func isLease(name string) bool { return strings.HasPrefix(name, archive.LeaseName("")) }
+func isLeaseOf(dir, name string) bool { return strings.HasPrefix(name, archive.LeaseName(dir)) }
 
 func isClaim(name string) bool { return strings.HasPrefix(name, archive.ClaimName("")) }
 
-func isOfFence(name string) bool { return isLease(name) || isClaim(name) }
+func isOfFence(name string) bool { return isLeaseOf("", name) || isClaim(name) }
 
 func saysFenced(s *event.ArchiveState) bool {
 	return s.Condition == event.ArchiveRival && s.Directory == ""
@@ -91,7 +91,7 @@ func (a *Archive) watchShipping() func() bool {
 func (s *site) mayChange(name string) bool {
 	a := s.a
 	a.w.Checked("D15 fence")
-	concerns := func(d *directory) bool { return strings.HasPrefix(name, d.name) || name == archive.LeaseName(d.name) }
+	concerns := func(d *directory) bool { return strings.HasPrefix(name, d.name) || isLeaseOf(d.name, name) }
 	isOfNodes := slices.ContainsFunc(a.directories, concerns)
 	switch {
 	case s.hasEnded:

@@ -58,9 +58,22 @@ func listOldObjects(a *openedArchive) (*oldObjects, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.fence = slices.DeleteFunc(beside, func(name string) bool {
-		return !strings.HasPrefix(name, archive.LeaseName(a.dir)) && !strings.HasPrefix(name, archive.ClaimName(a.dir))
-	})
+	for _, name := range beside {
+		switch {
+		case !strings.HasPrefix(name, archive.LeaseName(a.dir)) && !strings.HasPrefix(name, archive.ClaimName(a.dir)):
+		case strings.HasSuffix(name, archive.FolderSuffix):
+			numbered, err := a.store.List(name)
+			if err != nil {
+				return nil, err
+			}
+			for _, base := range numbered {
+				o.fence = append(o.fence, name+base)
+			}
+			o.folders = append(o.folders, name)
+		default:
+			o.fence = append(o.fence, name)
+		}
+	}
 	return o, o.list(a, a.dir)
 }
 

@@ -111,6 +111,19 @@ func TestPrune_StartsAreNoLoss(t *testing.T) {
 	wantRun(t, prune, cmdline.ExitOK, "nothing is deleted: with --yes")
 }
 
+// A retention lock leaves such objects.
+func TestPrune_NumberedClaims(t *testing.T) {
+	old, kept := takeOver(t)
+	claim := "to/" + archive.ClaimName(filepath.Base(old))
+	must(t, os.Mkdir(claim+archive.FolderSuffix, 0o700))
+	must(t, os.WriteFile(claim+archive.FolderSuffix+"00000000000000000009", nil, 0o600))
+	beatIn(t, kept)
+	wantRun(t, "prune --yes --keep "+kept+" "+old, cmdline.ExitOK)
+	if left, _ := filepath.Glob("to/*" + filepath.Base(old) + "*"); len(left) > 0 {
+		t.Errorf("the target still has %q", left)
+	}
+}
+
 func TestPrune_OwnTrimsAreNoLoss(t *testing.T) {
 	const partitions = 8
 	f := func(wantChanges int, kind deletion.Kind, firsts ...deletion.First) {
