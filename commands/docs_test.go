@@ -53,16 +53,16 @@ type listing struct {
 
 func TestDocs_WriteACommand(t *testing.T) {
 	wantListings(t, "../docs/guides/write-a-command.md", []listing{
-		{"../cmd/sierradb/examples/bank/main.go", strings.NewReplacer()},
-		{"../cmd/sierradb/examples/bank/withdraw.go", strings.NewReplacer()},
-		{"../cmd/sierradb/examples/bank/withdraw_test.go", strings.NewReplacer()},
-		{"../cmd/sierradb/examples/bank/simulation_test.go", strings.NewReplacer()},
+		{"../examples/bank/main.go", strings.NewReplacer()},
+		{"../examples/bank/withdraw.go", strings.NewReplacer()},
+		{"../examples/bank/withdraw_test.go", strings.NewReplacer()},
+		{"../examples/bank/simulation_test.go", strings.NewReplacer()},
 	})
 }
 
 func TestDocs_Embedding(t *testing.T) {
 	wantListings(t, "../docs/guides/embedding.md", []listing{
-		{"../cmd/sierradb/examples/embedded/main.go", strings.NewReplacer()},
+		{"../examples/embedded/main.go", strings.NewReplacer()},
 	})
 }
 

@@ -10,7 +10,7 @@ require (
 	github.com/jackc/pgx/v5 v5.14.1
 	golang.org/x/sync v0.24.0
 	modernc.org/sqlite v1.64.0
-	sierradb v0.0.0-00010101000000-000000000000
+	sierradb v0.0.0
 )
 
 require (

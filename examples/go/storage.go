@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
-	"net"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -16,55 +15,28 @@ import (
 	_ "modernc.org/sqlite"
 
 	"sierradb/client"
-	"sierradb/core/access"
-	"sierradb/node"
-	"sierradb/node/console"
-	"sierradb/node/tcp"
-	"sierradb/node/web"
+	"sierradb/node/embedded"
 )
 
-// connect returns a client of the store at SIERRADB, or else of one in this process, and what closes both.
-func connect(ctx context.Context, data string) (_ *client.Client, stop func() error, err error) {
-	o := client.Options{Addr: os.Getenv("SIERRADB"), Strict: true, Logger: slog.Default()}
-	stopStore := func() error { return nil }
-	if o.Addr == "" {
-		if o.Addr, stopStore, err = embedStore(filepath.Join(data, "store")); err != nil {
+// connect returns a client of the store at SIERRADB, or else of one in this process, and what closes it.
+func connect(ctx context.Context, data string) (_ *client.Client, disconnect func() error, _ error) {
+	addr := os.Getenv("SIERRADB")
+	if addr == "" {
+		store, err := embedded.Open(filepath.Join(data, "store"), embedded.Options{Addr: "127.0.0.1:0"})
+		if err != nil {
 			return nil, nil, err
 		}
+		slog.Info("the console is at http://" + store.Addr())
+		return store.Client, store.Close, nil
 	}
-	db, err := client.New(o)
+	db, err := client.New(client.Options{Addr: addr, Strict: true, Logger: slog.Default()})
 	if err != nil {
-		return nil, nil, errors.Join(err, stopStore())
+		return nil, nil, err
 	}
-	stop = func() error { return errors.Join(db.Close(), stopStore()) }
 	if err := db.WaitForCluster(ctx); err != nil {
-		return nil, nil, errors.Join(err, stop())
+		return nil, nil, errors.Join(err, db.Close())
 	}
-	return db, stop, nil
-}
-
-// embedStore serves a store and its console on a free port of the loopback interface.
-func embedStore(dir string) (addr string, stop func() error, _ error) {
-	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	store, err := node.Open(dir, node.Options{Logger: log})
-	if err != nil {
-		return "", nil, err
-	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", nil, errors.Join(err, store.Close())
-	}
-	browsers := tcp.NewLocal()
-	users := func() *access.Users { return store.Policy().Users }
-	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, listener.Addr().String())
-	}
-	pages := web.Serve(browsers, web.NewMetrics(node.Version), console.New(dial, users), log)
-	pages.Open(store)
-	server := tcp.Serve(store, listener, tcp.Options{HTTP: browsers, Logger: log})
-	slog.Info("the console is at http://" + listener.Addr().String())
-	stop = func() error { return errors.Join(pages.Close(), server.Shutdown(context.Background()), store.Close()) }
-	return listener.Addr().String(), stop, nil
+	return db, db.Close, nil
 }
 
 // openPool opens the database at DATABASE_URL, or else a file of SQLite.

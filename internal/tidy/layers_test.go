@@ -40,8 +40,8 @@ var layers = [][]string{
 	8: {"node/tcp", "node/peer", "node/discovery", "sim/mutants", "sim/internal/world"},
 	9: {"sim/internal/workload", "sim/internal/groups", "sim/crashenum", "client/clienttest", "node/web",
 		"cmd/sierradb/internal/tools", "cmd/sierradb/internal/setup", "node/internal/virtual"},
-	10: {"sim", "sim/shrink", "sim/simtest", "cmd/sierradb/cli"},
-	11: {"cmd/..."},
+	10: {"sim", "sim/shrink", "sim/simtest", "cmd/sierradb/cli", "node/embedded"},
+	11: {"cmd/...", "examples/..."},
 }
 
 // layerExceptions are imports that are allowed although the layers forbid them.

@@ -17,7 +17,7 @@ import (
 // TestPage follows docs/guides/write-a-command.md in a Go module outside of the repository, and then the README.
 func TestPage(t *testing.T) {
 	heavy.Skip(t)
-	root, err := filepath.Abs("../../../..")
+	root, err := filepath.Abs("../..")
 	must(t, err)
 	page, err := os.ReadFile(filepath.Join(root, "docs/guides/write-a-command.md"))
 	must(t, err)

@@ -6,11 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"log/slog"
 
 	"sierradb/client"
-	"sierradb/node"
-	"sierradb/node/tcp"
+	"sierradb/node/embedded"
 )
 
 func main() {
@@ -19,21 +17,12 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, dir string) (err error) {
-	store, err := node.Open(dir, node.Options{Logger: slog.Default()})
+func run(ctx context.Context, dir string) error {
+	store, err := embedded.Open(dir, embedded.Options{})
 	if err != nil {
 		return err
 	}
-	listener := tcp.NewLocal()
-	server := tcp.Serve(store, listener, tcp.Options{})
-	defer func() { err = errors.Join(err, server.Shutdown(ctx), store.Close()) }()
-
-	db, err := client.New(client.Options{Addr: "local:0", Dial: listener.Dial, Strict: true})
-	if err != nil {
-		return err
-	}
-	defer db.Close()
-	return welcome(ctx, db)
+	return errors.Join(welcome(ctx, store.Client), store.Close())
 }
 
 // welcome creates a user, and reacts to that event with another one.
