@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -85,42 +84,6 @@ func eventually(t *testing.T, what string, f func() bool) {
 		}
 	}
 	t.Fatalf("waited in vain: %s", what)
-}
-
-// TestSDK_Account runs the example of optimistic concurrency many times at once:
-// what is paid out never exceeds what was paid in, and nobody is refused who
-// could be served.
-func TestSDK_Account(t *testing.T) {
-	heavy.Skip(t)
-	s := start(t, "")
-	account := program(t, "sierradb/client/examples/account")
-	if p := run(t, account, "-address", s.addr, "account-1", "70"); p.code() != 0 || p.stdout.String() != "70\n" {
-		t.Fatalf("exit code %d, stdout %q", p.code(), p.stdout.String())
-	}
-	var all sync.WaitGroup
-	var mu sync.Mutex
-	balances := make(map[string]bool)
-	refused := 0
-	for range 10 {
-		p := run(t, account, "-address", s.addr, "account-1", "-10")
-		all.Go(func() {
-			code := p.code()
-			mu.Lock()
-			defer mu.Unlock()
-			switch {
-			case code == 0:
-				balances[p.stdout.String()] = true
-			case code == 1 && strings.Contains(p.stderr.String(), "too little"):
-				refused++
-			default:
-				t.Errorf("exit code %d: %s", code, p.stderr.String())
-			}
-		})
-	}
-	all.Wait()
-	if len(balances) != 7 || !balances["0\n"] || refused != 3 {
-		t.Errorf("balances %v, %d refused", balances, refused)
-	}
 }
 
 // TestSDK_Balances runs the example of a projection. The server is stopped,

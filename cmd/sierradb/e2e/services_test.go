@@ -16,7 +16,7 @@ import (
 	"sierradb/internal/proxytest"
 )
 
-// service is one of the examples beside the clients: writers who want the same streams, and a read model that counts
+// service is a program of testdata/clients/counts: writers who want the same streams, and a read model that counts
 // their events in a file.
 type service struct {
 	name    string
@@ -44,18 +44,18 @@ func TestServices(t *testing.T) {
 	skipUnderRace(t)
 	t.Parallel()
 	services := []service{
-		{name: "orders in Go", command: []string{program(t, "sierradb/client/examples/orders")}, write: "take",
+		{name: "orders in Go", command: []string{program(t, "./testdata/clients/counts")}, write: "take",
 			prefix: "order-"},
 	}
 	if clientsWanted() {
 		services = append(services,
 			service{
 				name: "carts in Python", command: []string{os.Getenv("SIERRADB_E2E_PYTHON"),
-					"../../../clients/python/examples/carts.py"}, write: "fill", prefix: "cart-", url: true,
+					"testdata/clients/counts/carts.py"}, write: "fill", prefix: "cart-", url: true,
 			},
 			service{
-				name: "carts in TypeScript", command: []string{"node",
-					os.Getenv("SIERRADB_E2E_TYPESCRIPT") + "/dist/examples/carts.js"}, write: "fill", prefix: "basket-", url: true,
+				name: "carts in TypeScript", command: []string{"node", "testdata/clients/counts/carts.cjs",
+					os.Getenv("SIERRADB_E2E_TYPESCRIPT")}, write: "fill", prefix: "basket-", url: true,
 			})
 	}
 	s := start(t, "")
