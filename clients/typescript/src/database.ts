@@ -1,6 +1,7 @@
 /** The SQL databases of read models. This package imports no driver: the types describe what it calls. */
 import { SierraError } from './errors.js';
 import { PoolWatch } from './pool-watch.js';
+import { transactionPool, type Query } from './transaction-pool.js';
 
 /** Yields what a driver or a handler has returned, and gets the result. So one text serves blocking drivers and others. */
 export type Steps<Result> = Generator<unknown, Result, unknown>;
@@ -34,13 +35,21 @@ type PgClient = {
 
 export const isThenable = (value: unknown): value is PromiseLike<unknown> => typeof (value as PromiseLike<unknown> | undefined)?.then === 'function';
 
+type AnyPool = { connect(): Promise<unknown>; query: unknown; totalCount: number };
+
 const ignore = (): void => {};
 
 /**
  * A `Pool` of node-postgres. Handlers get the `query` of the connection that has the transaction. Give the model a small pool of its
  * own, because requests that call `wait` could hold all connections of a shared one.
  */
-export function postgres<Pool extends { connect(): Promise<unknown>; query: unknown; totalCount: number }>(pool: Pool): Database<Pick<Pool, 'query'>> {
+export function postgres<Pool extends AnyPool>(pool: Pool): Database<Pick<Pool, 'query'>>;
+/**
+ * The same for an ORM. Handlers get what `makeOrm` makes of a pool whose connections are all the one that has the transaction. It is
+ * called for each batch. A transaction of the ORM becomes a savepoint.
+ */
+export function postgres<Pool extends AnyPool, Orm>(pool: Pool, makeOrm: (pool: Pool) => Orm): Database<Orm>;
+export function postgres<Pool extends AnyPool>(pool: Pool, makeOrm?: (pool: Pool) => unknown): Database<unknown> {
   if (typeof pool?.totalCount !== 'number') throw new TypeError('postgres takes a Pool of node-postgres, because a Client can neither be shared nor reconnect');
   const watch = new PoolWatch(pool);
   return {
@@ -48,7 +57,7 @@ export function postgres<Pool extends { connect(): Promise<unknown>; query: unkn
     isStalled: () => watch.isStalled(),
     async use(make) {
       const client = (await watch.connect()) as PgClient;
-      const session = new PgSession(client);
+      const session = new PgSession(client, (query) => (makeOrm ? makeOrm(transactionPool(pool, query)) : { query }));
       client.on('error', ignore); // the next statement reports a lost connection, which would otherwise end the process
       try {
         return await awaiting(make(session));
@@ -63,25 +72,31 @@ export function postgres<Pool extends { connect(): Promise<unknown>; query: unkn
 
 class PgSession {
   readonly #client: PgClient;
+  readonly #makeSql: (query: Query) => unknown;
+  #sql: unknown;
   #running = 0; // statements of handlers
   isOver = false; // for handlers
   hasFailed = false; // the last statement, so the connection may still be in a transaction
 
-  constructor(client: PgClient) {
+  constructor(client: PgClient, makeSql: (query: Query) => unknown) {
     this.#client = client;
+    this.#makeSql = makeSql;
   }
 
-  readonly sql = {
-    query: (...args: unknown[]): unknown => {
-      if (this.isOver) throw new Error('the transaction of this handler has ended: await each statement before the handler returns');
-      const result = this.#client.query(...args);
-      if (isThenable(result)) {
-        const ended = () => this.#running--;
-        this.#running++;
-        result.then(ended, ended);
-      }
-      return result;
-    },
+  /** Most sessions only read the checkpoint, and need no ORM. */
+  get sql(): unknown {
+    return (this.#sql ??= this.#makeSql(this.#query));
+  }
+
+  readonly #query = (...args: unknown[]): unknown => {
+    if (this.isOver) throw new Error('the transaction of this handler has ended: await each statement before the handler returns');
+    const result = this.#client.query(...args);
+    if (isThenable(result)) {
+      const ended = () => this.#running--;
+      this.#running++;
+      result.then(ended, ended);
+    }
+    return result;
   };
 
   async execute(statement: string): Promise<number | null> {

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -56,11 +57,11 @@ func runModelFrameworks(t *testing.T, programs modelPrograms, pg *postgresServer
 	}
 	t.Run("Spring", func(t *testing.T) {
 		s := newShop(t, programs, pg, "Spring")
-		s.sql("execute", `CREATE TABLE totals (stream TEXT PRIMARY KEY, cents INT); CREATE TABLE requests (id SERIAL);
-			CREATE TABLE sierradb_checkpoints (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)`)
+		s.sql("execute", shopTables)
 		java := compileJava(t, filepath.Join(s.dir, "Sales.java"), "Shop", os.Getenv("CLASSPATH"))
 		s.wantTotals(s.failOver(java, java), 3, 13)
 	})
+	runModelORMs(t, programs, pg)
 }
 
 func newShop(t *testing.T, programs modelPrograms, pg *postgresServer, sections ...string) *shop {
@@ -72,7 +73,8 @@ func newShop(t *testing.T, programs modelPrograms, pg *postgresServer, sections 
 	host, port, _ := net.SplitHostPort(pg.addr)
 	s.environment = append(process.Environ(), "HOME="+s.dir, "EVENTS="+events.addr,
 		"PGHOST="+host, "PGPORT="+port, "PGUSER=postgres", "PGDATABASE="+name)
-	s.ok(os.CopyFS(s.dir, os.DirFS("testdata/clients/frameworks/"+name)))
+	folder := cmp.Or(map[string]string{"drizzle": "typescript", "kysely": "typescript"}[name], name)
+	s.ok(os.CopyFS(s.dir, os.DirFS("testdata/clients/frameworks/"+folder)))
 	for _, heading := range sections {
 		s.addCodeOf(heading)
 	}
