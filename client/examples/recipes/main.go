@@ -68,7 +68,7 @@ func sell(ctx context.Context, db *client.Client, order string, seats ...int) (b
 	for _, seat := range seats {
 		tag := fmt.Sprint("seat:", seat)
 		sold.Tags = append(sold.Tags, tag)
-		anySeat.Items = append(anySeat.Items, client.QueryItem{Names: []string{"Sold"}, Tags: []string{tag}})
+		anySeat.Items = append(anySeat.Items, client.QueryItem{Tags: []string{tag}})
 	}
 	placed, _, err := db.Decide(ctx, "{hall}", anySeat, unlessFound(sold))
 	return len(placed) > 0, err

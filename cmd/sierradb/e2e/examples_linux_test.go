@@ -36,6 +36,7 @@ func TestExamples(t *testing.T) {
 				s.want(t, http.StatusCreated, course)
 				s.want(t, http.StatusConflict, post("/customers", `{"name": "Ada", "email": "ada@example.com"}`))
 				exampleSellsLastSeatOnce(t, s)
+				exampleFollowsREADME(t, s)
 				s.stop(t)
 			})
 			t.Run("with a server", func(t *testing.T) {
@@ -45,8 +46,35 @@ func TestExamples(t *testing.T) {
 				exampleReleasesUnpaidSeat(t, s, db)
 				exampleForgets(t, s, db)
 				s.stop(t)
+				if language == "typescript" {
+					runDecisionOfREADME(t, p, db, store.addr)
+				}
 			})
 		})
+	}
+}
+
+// exampleFollowsREADME enters the requests of the service's README. An earlier customer already has their address.
+func exampleFollowsREADME(t *testing.T, s exampleService) {
+	needPrograms(t, "bash", "curl")
+	walk := stepWith(t, readSteps(t, readPage(t, "../../../examples/"+s.language+"/README.md")), "curl").script
+	walk = strings.NewReplacer("localhost:8080", s.url, "ada@", "ada2@", "curl ", "curl --noproxy '*' ").Replace(walk)
+	got := startShell(t).run(t, walk)
+	if strings.Contains(got, "error") || !strings.Contains(got, `"title":"Knots","seats":1,"cents":1500,"taken":1`) {
+		t.Errorf("%s\nprints\n%s", walk, got)
+	}
+}
+
+// runDecisionOfREADME runs the TypeScript of the main README twice for one request.
+func runDecisionOfREADME(t *testing.T, p exampleProgram, db *client.Client, address string) {
+	line := []string{"node", "--import", "tsx", decisionOfREADME, address, uuid.NewString()}
+	for range 2 {
+		if said, err := p.command(t, line).CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, said)
+		}
+	}
+	if version, found, err := db.StreamVersion(t.Context(), "course-1"); version != 0 || !found {
+		t.Errorf("the stream has the version %d (%t, %v), want one event", version, found, err)
 	}
 }
 

@@ -36,12 +36,26 @@ func buildExample(t *testing.T, language string) exampleProgram {
 		compile(t, "go", "-C", p.dir, "build", "-o", p.start[0])
 	case "typescript":
 		p.dir = clientTool(t, "TYPESCRIPT_EXAMPLE")
+		saveDecisionOfREADME(t, p.dir)
 		p.start, p.unitTests = []string{"node", "--import", "tsx", "src/main.ts"}, []string{"npm", "test"}
 	case "python":
 		p.start = []string{python, "-B", "-m", "courses"}
 		p.unitTests = []string{python, "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider"}
 	}
 	return p
+}
+
+// decisionOfREADME is a file in the copy of the example in TypeScript, whose unit tests check its types.
+const decisionOfREADME = "test/readme.ts"
+
+func saveDecisionOfREADME(t *testing.T, dir string) {
+	program := `import { Aggregate, eventType, evolver, on, SierraDB } from 'sierradb';
+		import { z } from 'zod';
+		const [db, requestId] = [new SierraDB(process.argv[2], { strict: true }), process.argv[3]!];
+		` + fenced(t, readPage(t, readme), "ts") + "db.close();"
+	if err := os.WriteFile(filepath.Join(dir, decisionOfREADME), []byte(program), 0o600); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func (p exampleProgram) command(t *testing.T, line []string, settings ...string) *exec.Cmd {

@@ -19,7 +19,7 @@ import (
 	"sierradb/internal/heavy"
 )
 
-func TestTutorial(t *testing.T) { followPage(t, "../../../docs/tutorial.md") }
+func TestTour(t *testing.T) { followPage(t, "../../../docs/tour.md") }
 
 func TestRecipes(t *testing.T) { followPage(t, "../../../docs/guides/recipes.md") }
 

@@ -12,12 +12,16 @@ import (
 const readme = "../../../README.md"
 
 // TestREADME types the README's commands into redis-cli, against a server with default settings (but for the port and
-// the directory). .ci/run runs its "make test", and TestPage of examples/bank its simulations.
+// the directory). .ci/run runs its "make test", TestExamples its decision, and TestPage of examples/bank its
+// simulations.
 func TestREADME(t *testing.T) {
 	cli := redisCLI(t)
 	text, err := os.ReadFile(readme)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if lines := strings.Count(string(text), "\n"); lines > 150 {
+		t.Errorf("the README has %d lines, want at most 150", lines)
 	}
 	var languages, scripts []string
 	for _, block := range codeBlock.FindAllStringSubmatch(string(text), -1) {
@@ -26,7 +30,7 @@ func TestREADME(t *testing.T) {
 			scripts = append(scripts, block[2])
 		}
 	}
-	if !slices.Equal(languages, []string{"sh", "sh", "text", "go", "console"}) ||
+	if !slices.Equal(languages, []string{"sh", "sh", "text", "ts", "go", "console"}) ||
 		!slices.Equal(scripts, []string{"go run ./cmd/sierradb --client-address 127.0.0.1:9090\n", "make test\n"}) {
 		t.Errorf("the README has commands that no test runs: blocks of %v, with %q", languages, scripts)
 	}
@@ -64,7 +68,7 @@ func TestREADME_Compiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	example, err := os.ReadFile("../examples/bank/withdraw.go")
+	example, err := os.ReadFile("../../../examples/bank/withdraw.go")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,8 +27,9 @@ export function addRoutes(app: FastifyInstance, db: SierraDB, catalog: Catalog, 
 
   // The hash has a key, so that nobody can test a guess against what stays of a forgotten customer.
   const hash = (...parts: (string | Buffer)[]) => parts.reduce((mac, part) => mac.update(part), createHmac('sha256', secret)).digest('hex');
-  // The view stores the events of a request one time, however often it comes, and refuses its key for another request.
-  const once = (request: FastifyRequest) => db.once(keyOf(request)).withContent(hash(request.url.split('?')[0]!, '\n', bytesOf(request)));
+  const contentOf = (request: FastifyRequest) => hash(request.url.split('?')[0]!, '\n', bytesOf(request));
+  // The result stores the events of a request one time, however often it comes, and refuses its key for another request.
+  const once = (request: FastifyRequest) => db.once(keyOf(request)).withContent(contentOf(request));
 
   app.post('/courses', async (request, reply) => {
     const [id, offer] = [keyOf(request), bodyOf(request, bodies.offer)];
