@@ -44,7 +44,7 @@ func Upcast[Old, T any](upcast func(Old) T) Upcaster[T] {
 		panic(fmt.Errorf("client: an upcaster can't read its data: %w", err))
 	}
 	return func(payload []byte) (data T, _ error) {
-		old, _, err := codec.Decode(payload)
+		old, _, err := codec.Decode(payload, nil)
 		if err != nil {
 			return data, err
 		}
@@ -91,9 +91,9 @@ func (t *EventType[T]) read(codec jsondata.Codec[T], e *Event) (data T, err erro
 		return data, unreadable(e, "has a field schema in its metadata that is no positive whole number", nil)
 	case schema == t.schema():
 		var unknown [][]byte
-		data, unknown, err = codec.Decode(e.Payload)
+		data, unknown, err = codec.Decode(e.Payload, t.Unread)
 		for _, field := range unknown {
-			t.warnOfUnknown(string(field))
+			warnOfUnknown(t.Name, string(field))
 		}
 	case t.Upcasters[schema] != nil:
 		data, err = t.Upcasters[schema](e.Payload)

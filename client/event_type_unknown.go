@@ -20,27 +20,27 @@ var unknownFields = struct {
 	logged map[string][]string
 }{logged: make(map[string][]string)}
 
-func (t *EventType[T]) warnOfUnknown(field string) {
-	if slices.Contains(t.Unread, field) {
-		return
+func warnOfUnknown(name, field string) {
+	if logged := noteUnknown(name, field); logged != "" {
+		slog.Warn("a stored event has a field that its type lacks, so results may be wrong: add the field to the type, or "+
+			"to its Unread. A writer must raise the schema for a field that changes a result", "type", name, "field", logged)
 	}
-	if !fieldName.MatchString(field) {
-		field = "?"
-	}
-	if !isFirstWarning(t.Name, field) {
-		return
-	}
-	slog.Warn("a stored event has a field that its type lacks, so results may be wrong: add the field to the type, or "+
-		"to its Unread. A writer must raise the schema for a field that changes a result", "type", t.Name, "field", field)
 }
 
-func isFirstWarning(name, field string) bool {
+// noteUnknown returns a field as the log may show it, or "" if it needs no further warning.
+func noteUnknown(name, field string) string {
 	unknownFields.Lock()
 	defer unknownFields.Unlock()
 	logged := unknownFields.logged[name]
 	if len(logged) == unknownFieldsMax || slices.Contains(logged, field) {
-		return false
+		return ""
+	}
+	if !fieldName.MatchString(field) {
+		field = "?"
+	}
+	if slices.Contains(logged, field) {
+		return ""
 	}
 	unknownFields.logged[name] = append(logged, field)
-	return true
+	return field
 }

@@ -47,7 +47,7 @@ func (c Codec[T]) Encode(data T) ([]byte, error) {
 	if err := unmarshal(payload, new(T)); err != nil {
 		return nil, err
 	}
-	found, err := c.shape.check(payload)
+	found, err := c.shape.check(payload, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -75,20 +75,21 @@ func hasReplacedBytes(payload []byte) bool {
 }
 
 // Decode refuses data that lacks a required field. It takes an empty payload and null for {}. It also returns the names
-// of the unknown fields that are not null, which may share the payload's memory.
-func (c Codec[T]) Decode(payload []byte) (zero T, unknown [][]byte, _ error) {
+// of the unknown fields that are neither null nor in unread. They may share the payload's memory.
+func (c Codec[T]) Decode(payload []byte, unread []string) (zero T, unknown [][]byte, _ error) {
 	if len(payload) == 0 || string(payload) == "null" {
 		payload = []byte("{}")
 	}
 	data := new(T)
-	if c.shape.isFlat && decodeFlat(c.shape.fields, payload, reflect.ValueOf(data).Elem()) {
-		return *data, nil, nil
+	quick := checker{scanner: scanner{text: payload}, unread: unread}
+	if utf8.Valid(payload) && json.Valid(payload) && quick.decode(c.shape, reflect.ValueOf(data).Elem()) {
+		return *data, quick.unknown, nil
 	}
 	*data = zero
 	if err := unmarshal(payload, data); err != nil {
 		return zero, nil, err
 	}
-	found, err := c.shape.check(payload)
+	found, err := c.shape.check(payload, unread)
 	if err != nil {
 		return zero, nil, err
 	}
@@ -103,8 +104,8 @@ func unmarshal(payload []byte, data any) error {
 }
 
 // check takes JSON that encoding/json has decoded into the shape's type.
-func (s *shape) check(payload []byte) (findings, error) {
-	c := checker{scanner: scanner{text: payload}}
+func (s *shape) check(payload []byte, unread []string) (findings, error) {
+	c := checker{scanner: scanner{text: payload}, unread: unread}
 	if missing := c.check(s); missing != nil {
 		return findings{}, missing
 	}
@@ -115,6 +116,7 @@ func (s *shape) check(payload []byte) (findings, error) {
 type checker struct {
 	scanner
 	findings
+	unread []string
 }
 
 type findings struct {
@@ -150,11 +152,7 @@ func (c *checker) checkFields(fields []field) *MissingError {
 	isPresent := make([]bool, len(fields))
 	c.enter()
 	for c.more() {
-		name := c.key()
-		i := indexOf(fields, name)
-		if i < 0 && c.peek() != 'n' {
-			c.unknown = append(c.unknown, name)
-		}
+		i := c.nextField(fields)
 		if i < 0 || fields[i].isOptional && c.peek() == 'n' {
 			c.value()
 			continue
@@ -170,6 +168,16 @@ func (c *checker) checkFields(fields []field) *MissingError {
 		}
 	}
 	return nil
+}
+
+// nextField moves behind the name of a member, and returns the index of its field, or -1.
+func (c *checker) nextField(fields []field) int {
+	name := c.key()
+	i := indexOf(fields, name)
+	if i < 0 && c.peek() != 'n' && !slices.Contains(c.unread, string(name)) {
+		c.unknown = append(c.unknown, name)
+	}
+	return i
 }
 
 // indexOf finds a field as encoding/json does: by its exact name, or else without regard to case.

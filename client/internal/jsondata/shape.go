@@ -18,7 +18,7 @@ type shape struct {
 	fields     []field      // of a struct
 	element    *shape       // of the other three kinds, and what a pointer leads to
 	length     int          // of an array
-	isFlat     bool         // see decodeFlat
+	isPlain    bool         // see the function isPlain
 	isPointer  bool
 	isOptional bool   // null stands for a value of the type, so a field may also be missing
 	empty      string // what replaces the null that encoding/json writes for a nil slice or map
@@ -82,7 +82,7 @@ func (b shapeBuilder) shapeOf(t reflect.Type) (s *shape, err error) {
 	case kind == reflect.Struct:
 		s.kind = kind
 		s.fields, err = b.fieldsOf(t)
-		s.isFlat = err == nil && isFlat(t, s.fields)
+		s.isPlain = err == nil && isPlain(t, s.fields)
 	default:
 		s.basic = kind
 	}

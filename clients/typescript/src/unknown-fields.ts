@@ -8,20 +8,21 @@ const fieldName = /^[A-Za-z_]\w{0,63}$/; // a key of another form may be data, s
 export class UnknownFields<T> {
   readonly #type: string;
   readonly #codec: Codec<T>;
-  readonly #unread: Set<string>;
-  readonly #logged = new Set<string>();
+  readonly #settled: Set<string>; // the fields that are unread or logged
+  #warnings = 0;
 
   constructor(type: string, codec: Codec<T>, unread: string[]) {
     this.#type = type;
     this.#codec = codec;
-    this.#unread = new Set(unread);
+    this.#settled = new Set(unread);
   }
 
   check(json: unknown, decoded: T): void {
-    if (this.#droppedIn(json, decoded, []).length === 0) return;
+    if (this.#warnings === warningsMax || this.#droppedIn(json, decoded, []).length === 0) return;
     for (const field of this.#droppedIn(json, this.#encoded(decoded), [])) {
-      if (this.#logged.has(field) || this.#logged.size === warningsMax) continue;
-      this.#logged.add(field);
+      if (this.#settled.has(field) || this.#warnings === warningsMax) continue;
+      this.#settled.add(field);
+      this.#warnings++;
       process.emitWarning(`a stored ${this.#type} has the field ${field}, which its type lacks, so results may be wrong: add the field to the ` +
         'codec, or to the option unread. A writer must raise the schema for a field that changes a result', 'SierraDBWarning');
     }
@@ -38,10 +39,15 @@ export class UnknownFields<T> {
 
   #droppedIn(json: unknown, kept: unknown, found: string[]): string[] {
     if (json === kept || !hasParts(json) || !hasParts(kept)) return found;
+    if (Array.isArray(json)) {
+      json.forEach((part, i) => this.#droppedIn(part, kept[i], found));
+      return found;
+    }
     for (const key in json) {
-      if (Array.isArray(json) || key in kept) {
-        this.#droppedIn(json[key], kept[key], found);
-      } else if (json[key] !== null && !this.#unread.has(key) && !this.#logged.has(key)) {
+      const keptPart = kept[key];
+      if (keptPart !== undefined) {
+        if (typeof keptPart === 'object') this.#droppedIn(json[key], keptPart, found);
+      } else if (!this.#settled.has(key) && json[key] !== null) {
         found.push(fieldName.test(key) ? key : '?');
       }
     }

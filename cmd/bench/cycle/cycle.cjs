@@ -21,7 +21,8 @@ const untyped = () => ({
 
 /** @type {() => Domain} */
 function typed() {
-  const Recorded = eventType('Recorded', z.object({ currency: z.string(), note: z.string() }));
+  const unread = ['correlation_id', 'customer', 'items', 'channel', 'version'];
+  const Recorded = eventType('Recorded', z.object({ currency: z.string(), note: z.string() }), { unread });
   return {
     aggregate: new Aggregate({ initial: 0, evolve: evolver(on(Recorded, (count, e) => count + Number(e.data.currency === 'EUR'))) }),
     record: (stream) => Recorded.new(stream, order),

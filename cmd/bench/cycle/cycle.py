@@ -14,6 +14,7 @@ import sierradb
 LOAD = "SELECT position, id, stream, version, name, time, payload FROM events WHERE stream = %s ORDER BY version"
 INSERT = "INSERT INTO events (id, stream, version, name, payload) VALUES (%s, %s, %s, %s, %s)"
 ORDER = {"currency": "EUR", "note": "x" * 200}
+UNREAD = ["correlation_id", "customer", "items", "channel", "version"]
 
 
 def with_sierra(url: str) -> Callable[[str], int]:
@@ -42,7 +43,7 @@ class Order:
 
 def with_event_types(url: str) -> Callable[[str], int]:
     db = sierradb.SierraDB(url, strict=True)
-    recorded = sierradb.EventType("Recorded", Order)
+    recorded = sierradb.EventType("Recorded", Order, unread=UNREAD)
     evolve = sierradb.Evolver[int](sierradb.on(recorded, lambda count, e: count + (e.data.currency == "EUR")))
     orders = sierradb.Aggregate(0, evolve)
     order = Order(**ORDER)

@@ -35,7 +35,9 @@ type orderData struct {
 	Note     string `json:"note"`
 }
 
-var recorded = client.EventType[orderData]{Name: "Recorded"}
+var recorded = client.EventType[orderData]{
+	Name: "Recorded", Unread: []string{"correlation_id", "customer", "items", "channel", "version"},
+}
 
 // A cycle returns the state on which it has decided.
 type cycle func(stream string) (count int, err error)

@@ -14,7 +14,7 @@ from typing import Any, Generic, Literal, NewType, TypeVar, Union, get_args, get
 from uuid import UUID
 
 Data = TypeVar("Data")
-OnUnknown = Callable[[list[str]], None]
+OnUnknown = Callable[[list[str]], list[str]]  # returns the fields of which it need not hear again
 
 _PLAIN = (str, int, bool)  # JSON has these as they are
 _DECIMAL = re.compile(r"[-+]?[0-9]+(\.[0-9]+)?([eE][-+]?[0-9]{1,6})?")
@@ -35,7 +35,7 @@ class Misfit(TypeError):
     """Its text names fields and types, but no value, so a group may store it."""
 
 
-def codec_of(kind: Any, on_unknown: OnUnknown = lambda _: None, outer: tuple[type, ...] = ()) -> Codec[Any]:
+def codec_of(kind: Any, on_unknown: OnUnknown = lambda _: [], outer: tuple[type, ...] = ()) -> Codec[Any]:
     """It raises TypeError for a type that it does not know, so that a program fails at its start. `on_unknown` gets
     the stored fields that a dataclass lacks, unless they are null. `outer` has the dataclasses that contain the
     type."""
@@ -159,7 +159,8 @@ def _record(kind: type, on_unknown: OnUnknown, outer: tuple[type, ...]) -> Codec
         plain = hint if hint in _PLAIN else None
         readers.append((field.name, plain, parts[field.name].decode, partial(_missing, field, hint)))
     is_positional = _is_positional(kind, list(parts))
-    are_known = frozenset(parts).issuperset
+    settled = set(parts)
+    are_settled = settled.issuperset
 
     def encode(value: Any) -> dict[str, Any]:
         _only(value, kind)  # the further fields of a subclass would be lost
@@ -183,8 +184,8 @@ def _record(kind: type, on_unknown: OnUnknown, outer: tuple[type, ...]) -> Codec
                 items.append(item)
         except Misfit as e:
             raise Misfit(f"{name}: {e}") from None
-        if not are_known(value):
-            on_unknown([name for name, item in value.items() if name not in parts and item is not None])
+        if not are_settled(value):
+            settled.update(on_unknown([key for key, item in value.items() if key not in settled and item is not None]))
         return kind(*items) if is_positional else kind(**dict(zip(parts, items, strict=True)))
 
     return Codec(encode, decode)

@@ -23,7 +23,8 @@ class UnknownFields:
         self._logged: set[str] = set()
         self._shapes: set[Hashable] = set()  # of the values that `compare` has seen
 
-    def warn(self, fields: Iterable[str]) -> None:
+    def warn(self, fields: list[str]) -> list[str]:
+        """Returns those of the fields that are unread or logged, which are a limited number in all."""
         for field in fields:
             if field in self._unread or len(self._logged) >= _WARNINGS_MAX:
                 continue
@@ -36,6 +37,7 @@ class UnknownFields:
                     self._type,
                     name,
                 )
+        return [field for field in fields if field in self._unread or field in self._logged]
 
     def compare(self, value: Any, data: Any, codec: Codec[Any]) -> None:
         """Finds the fields that a program's own codec has dropped. That takes an encoding, so it is done once for all
@@ -50,7 +52,7 @@ class UnknownFields:
             kept = json.loads(json_text(codec.encode(data)))
         except Exception:  # a program that only reads may have no encoder
             return
-        self.warn(_dropped(value, kept))
+        self.warn(list(_dropped(value, kept)))
 
 
 def _shape_of(value: Any) -> Hashable:
