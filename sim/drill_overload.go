@@ -74,6 +74,10 @@ var neighbours = []neighbour{
 		name: "pipelines that pass large appends", connections: 150, depth: 4, command: transactionOf(8),
 		lightEvents: 200, lasts: 3 * actor.Second, waitMax: 3 * actor.Second, // an equal share would take 12 s
 	},
+	{
+		name: "pipelines on starved nodes", connections: 3, depth: 4, command: transactionOf(2),
+		prepare: starveNodes, lasts: starvedLasts, waitMax: 3 * actor.Second,
+	},
 }
 
 // overload is the drill under way.

@@ -58,6 +58,8 @@ const (
 	// bodyStep is how much memory is taken for a body before any of it has arrived. More
 	// follows as it arrives, so that announcing a large body costs the receiver little.
 	bodyStep = 1 << 20
+	// bodyGrowth is by which factor that memory grows. Each step copies the body, and touches fresh pages.
+	bodyGrowth = 16
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -161,7 +163,7 @@ func (r *frameReader) readBody(size int) ([]byte, error) {
 			return body, nil
 		}
 		have = len(body)
-		longer := make([]byte, min(size, 2*have))
+		longer := make([]byte, min(size, bodyGrowth*have))
 		copy(longer, body)
 		body = longer
 	}

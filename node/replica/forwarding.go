@@ -137,6 +137,20 @@ func (f *forwarding) send(env *actor.Env, node uint32, kind byte, s wire.Stream,
 	}
 }
 
+// resendBytes of open appends postpone their repetition by a tick, up to resendTicksMax. A leader with little processor
+// time is silent while it works on large appends, and each repetition would cost it much of that work again.
+const resendBytes, resendTicksMax = 256 << 10, 2 * roundTripTicks
+
+// isResendDue says whether the open appends are sent again. The caller allows the leader at least so many quiet ticks.
+func (f *forwarding) isResendDue(leastTicks int) bool {
+	if f.quiet < max(resendTicks, leastTicks) {
+		return false
+	}
+	var bytes int64
+	f.each(func(_ uint64, q *request) { bytes += q.size })
+	return f.quiet >= min(int(bytes/resendBytes), resendTicksMax)
+}
+
 // replier answers appends. It is a Replica or a Relay.
 type replier interface {
 	replyAppend(env *actor.Env, q request, err error)

@@ -50,6 +50,11 @@ func (f leadershipFacts) IsDemoted(member uint64) bool {
 
 func (f leadershipFacts) IsMoving() bool { return !f.r.shouldVote(f.r.o.Node) }
 
+func (f leadershipFacts) TicksSinceStarved(member uint64) int {
+	node, _ := f.r.group.nodeOf(member)
+	return f.r.o.Table.TicksSinceStarved(node)
+}
+
 func (f leadershipFacts) Followers(dst []leadership.Follower) []leadership.Follower {
 	f.r.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		isOtherVoter := id != f.r.group.self && !p.IsLearner

@@ -211,7 +211,7 @@ func (y *Relay) Tick(env *actor.Env, busy bool) {
 		y.finder.detour(env)
 	}
 	f.quiet++
-	if f.left > 0 && y.finder.known && f.quiet >= max(resendTicks, min(y.stalled/2, roundTripTicks)) {
+	if f.left > 0 && y.finder.known && f.isResendDue(min(y.stalled/2, roundTripTicks)) {
 		y.resend(env)
 	}
 	f.each(func(number uint64, q *request) {

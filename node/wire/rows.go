@@ -15,7 +15,11 @@ const (
 	KindAskRows    byte = iota + 3 // an AskRows
 	KindRows                       // a Rows that answers it
 	KindHeartbeats                 // a Rows without a Number, for idle replicas
+	KindStarved                    // the node is short of processor time; a byte says by how many ticks it may be late
 )
+
+// Starving is the version that brought [KindStarved].
+const Starving = 11
 
 // AskRows asks a node for the state of its replicas of some buckets.
 type AskRows struct {

@@ -42,6 +42,8 @@ type Heartbeats struct {
 	probed []bool // by event loop: one of its replicas has got a nudge in this tick
 	peers  []heartbeatPeer
 
+	starvation starvation
+
 	idle []idleRow // scratch, like rows
 	rows wire.Rows
 }
@@ -69,14 +71,24 @@ func (h *Heartbeats) Step(env *actor.Env, ev *actor.Event) {
 	}
 	switch ev.Kind {
 	case actor.Start:
-		env.After(timing.UntilTick(env.Now), 0)
+		h.setTimer(env, timing.UntilTick(env.Now), tickToken)
 	case actor.Tick:
-		env.After(timing.UntilTick(env.Now), 0)
-		h.tick(env)
+		late := h.starvation.endTimer(env.Now, ev.Token)
+		if ev.Token == tickToken {
+			h.setTimer(env, timing.UntilTick(env.Now), tickToken)
+			h.tick(env)
+		}
+		h.probe(env)
+		if ev.Token == tickToken || late >= starvedAfter {
+			h.tellIfStarved(env)
+		}
 	case actor.Received:
 		body, _ := ev.Body.([]byte)
-		isKnown := len(body) > 0 && body[0] == wire.KindHeartbeats && ev.Token < uint64(len(h.peers))
-		if isKnown && h.rows.Decode(body[1:]) == nil {
+		switch {
+		case len(body) == 0 || ev.Token >= uint64(len(h.peers)):
+		case body[0] == wire.KindStarved && len(body) > 1:
+			h.table.noteStarved(uint32(ev.Token), body[1])
+		case body[0] == wire.KindHeartbeats && h.rows.Decode(body[1:]) == nil:
 			h.hear(uint32(ev.Token))
 		}
 	}

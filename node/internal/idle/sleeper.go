@@ -51,6 +51,7 @@ type Sleeper struct {
 	quiet    int  // ticks since the replica has had work
 	awakeFor int  // what is left of wokenTicks
 	isInTurn bool // the table shows a turn that has not ended
+	isTick   bool // this turn has a timer tick, or the replica has woken in it
 
 	// These are ticks of the node's Heartbeats.
 	heardAt   int64 // the last one in which the partners are known to have been heard
@@ -91,6 +92,10 @@ func (s *Sleeper) EndTurn(env *actor.Env, row Row) {
 		env.Hooks.Sometimes("idle: a replica finds work")
 		s.Wake(env)
 	}
+	if s.isTick && s.table != nil {
+		s.isTick = false
+		s.table.noteTick(s.bucket, env.Now)
+	}
 	s.Publish(row)
 }
 
@@ -112,6 +117,7 @@ func (s *Sleeper) Wake(env *actor.Env) {
 	s.state = Awake
 	s.quiet = 0
 	if wasAsleep {
+		s.isTick = true
 		s.heardAt = max(s.heardAt, s.table.heardAt(s.bucket))
 		s.replica.Resume(env, int(min(s.table.ticks.Load()-s.heardAt, silentTicks)))
 		if s.table.noteWaking(s.bucket) {
@@ -149,6 +155,7 @@ func (s *Sleeper) TakeNudge(env *actor.Env, why uint64) {
 // BeginTick begins a tick of the replica's own timer. It reports whether the messages of their nodes have named all
 // partners since the last tick, which is always so for a replica without partners.
 func (s *Sleeper) BeginTick() (isHeard bool) {
+	s.isTick = true
 	if s.row.Term == 0 {
 		return false
 	}

@@ -8,10 +8,12 @@ package idle
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/varint"
 )
@@ -20,6 +22,8 @@ import (
 type Table struct {
 	rows  []sharedRow
 	ticks atomic.Int64 // of the node's Heartbeats
+
+	starvedUntil sync.Map // by node: the tick in which it has last said that it is starved, plus its grace
 }
 
 type sharedRow struct {
@@ -30,6 +34,8 @@ type sharedRow struct {
 	isInTurn  bool  // an idle replica is taking steps
 	isSeen    bool  // that turn had begun before the last tick
 	isAwaited bool  // see AwaitWaking
+
+	tickedAt actor.Instant // when the last completed turn began in which the replica took a timer tick, or woke
 }
 
 // Row is the state of a replica at the end of its last turn. The effects of a turn follow its end, so nobody can know
@@ -177,4 +183,35 @@ func (t *Table) heardAt(b event.BucketID) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.heardAt
+}
+
+func (t *Table) noteTick(b event.BucketID, at actor.Instant) {
+	s := &t.rows[b]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.tickedAt = at
+}
+
+func (t *Table) lastTick(b event.BucketID) (Row, actor.Instant) {
+	s := &t.rows[b]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.Row, s.tickedAt
+}
+
+func (t *Table) noteStarved(node uint32, graceTicks byte) {
+	t.starvedUntil.Store(node, t.ticks.Load()+int64(graceTicks))
+}
+
+// TicksSinceStarved returns how many ticks ago another node has last said that it is starved, less the grace that it
+// has asked for. The table may be nil.
+func (t *Table) TicksSinceStarved(node uint32) int {
+	if t == nil {
+		return math.MaxInt
+	}
+	until, hasSaid := t.starvedUntil.Load(node)
+	if !hasSaid {
+		return math.MaxInt
+	}
+	return int(t.ticks.Load() - until.(int64))
 }

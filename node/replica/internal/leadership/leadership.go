@@ -40,6 +40,9 @@ type Facts interface {
 	IsDemoted(member uint64) bool
 	// IsMoving says whether the map gives this replica's vote to another node.
 	IsMoving() bool
+	// TicksSinceStarved returns how many ticks ago the node of a member has last said that it is short of processor time,
+	// less the grace that it has asked for.
+	TicksSinceStarved(member uint64) int
 
 	// Followers appends the other voters that keep up with this leader to dst, in ascending order.
 	Followers(dst []Follower) []Follower

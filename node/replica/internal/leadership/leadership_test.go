@@ -1,6 +1,7 @@
 package leadership
 
 import (
+	"math"
 	"slices"
 	"testing"
 
@@ -33,6 +34,8 @@ func (r *replica) IsMoving() bool                      { return false }
 func (r *replica) Followers(dst []Follower) []Follower { return append(dst, r.followers...) }
 func (r *replica) HasCaughtUp(member uint64) bool      { return member != 0 }
 func (r *replica) IsHandingOver() bool                 { return false }
+
+func (r *replica) TicksSinceStarved(uint64) int { return math.MaxInt }
 
 func (r *replica) NodeOf(member uint64) (uint32, bool) {
 	return uint32(max(member, 1) - 1), member != 0

@@ -13,7 +13,8 @@ import (
 // hears the leader ignores the request, so the leader is replaced only if a majority misses it (decision 0240).
 //
 // The silence is counted in timer ticks, not read from the clock. A follower that was paused gets a single tick for the
-// whole pause, and so reads the waiting heartbeats before it suspects anybody.
+// whole pause, and so reads the waiting heartbeats before it suspects anybody. A leader whose node keeps saying that it
+// is short of processor time is left to Raft's timeout (decision 0297).
 
 const (
 	// DefaultTimeout is after how long a follower suspects a silent leader, unless a setting says otherwise.
@@ -58,6 +59,9 @@ func (p *Policy) TickSilence() Decision {
 			return Decision{Action: DropLeader}
 		}
 	case st.followsLeader() && s.ticks > timeout && timeout < timing.ElectTicks:
+		if p.facts.TicksSinceStarved(st.Leader) <= timeout {
+			return Decision{}
+		}
 		s.suspect = st.Leader
 		s.tooEarly = now - s.ticks + timing.ElectTicks
 		return Decision{Action: Suspect}

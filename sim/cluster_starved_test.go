@@ -1,0 +1,116 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/internal/heavy"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
+	"sierradb/sim/mutants"
+)
+
+// Scenes about the leader of bucket 1 in a cluster of three: one that is short of processor time is kept, and one that
+// hangs is still replaced (decision 0297).
+
+// graceOfQuota is the grace that a node with the quota of starve asks for, and a tick for its last message.
+const graceOfQuota = 4 * world.ReplicaTick
+
+var starvedScenes = []struct {
+	name  string
+	finds []string // planted bugs
+	play  func(s *stage)
+}{
+	{"a starved leader has long turns", []string{"starvation-ignored", "starvation-unprobed"}, func(s *stage) {
+		before := s.beginFailover(0)
+		for phase := actor.Instant(0); phase < quotaPeriod; phase += quotaRuns / 2 {
+			leader := s.wakeLeader()
+			s.Pass(quotaPeriod + phase - s.Sched.Now()%quotaPeriod)
+			starve(leader, actor.Second)
+			leader.Process.Occupy(replica.ID(1), longTurn)
+			s.Pass(5 * actor.Second)
+			s.expectElections(before, 0, 0)
+		}
+	}},
+	{"a replica hangs on a healthy node", []string{"always-starved"}, func(s *stage) {
+		s.beginFailover(0)
+		s.wakeLeader().Process.Occupy(replica.ID(1), 3*actor.Second)
+		s.expectSuccessor(failoverMax)
+	}},
+	{"a replica hangs on a starved node", nil, func(s *stage) {
+		s.beginFailover(0)
+		leader := s.wakeLeader()
+		starve(leader, 5*actor.Second)
+		leader.Process.Occupy(replica.ID(1), 5*actor.Second)
+		s.expectSuccessor(failoverMax - replica.DefaultLeaderTimeout + 2*replica.LeaderTimeoutMax)
+	}},
+	{"a starved node hangs", nil, func(s *stage) {
+		s.beginFailover(0)
+		leader := s.wakeLeader()
+		starve(leader, actor.Second/2)
+		s.Pass(actor.Second / 2)
+		leader.Pause(s.Sched.Now() + 3*actor.Second)
+		s.expectSuccessor(failoverMax + graceOfQuota)
+	}},
+}
+
+// wakeLeader appends to bucket 1, and returns its leader.
+func (s *stage) wakeLeader() *world.Machine {
+	req := s.append(s.LeaderOf(1), 1)
+	s.expect(s.answer(req) == "", "%s is answered %s", req, req.Reply)
+	return s.LeaderOf(1)
+}
+
+// expectSuccessor expects that bucket 1 gets another leader within some time.
+func (s *stage) expectSuccessor(most actor.Instant) {
+	old := s.LeaderOf(1)
+	s.RunUntil(s.Sched.Now()+most, func() bool { return s.LeaderOf(1) != old })
+	s.expect(s.LeaderOf(1) != old, "bucket 1 has no new leader after %s", model.Seconds(most))
+}
+
+// playStarvedScene plays a scene with the first seed whose nodes all can say that they are starved.
+func playStarvedScene(t *testing.T, seed uint64, play func(*stage)) *model.Violation {
+	isOld := func(m *world.Machine) bool { return m.Process.Speaks < wire.Starving }
+	for ; ; seed++ {
+		hasOld := false
+		v := playScene(t, seed, failoverSetting, func(s *stage) {
+			hasOld = slices.ContainsFunc(s.Machines, isOld)
+			s.ended = hasOld
+			if !hasOld {
+				play(s)
+			}
+		})
+		if !hasOld {
+			return v
+		}
+	}
+}
+
+func TestCluster_Starved(t *testing.T) {
+	heavy.Skip(t)
+	for _, scene := range starvedScenes {
+		t.Run(scene.name, func(t *testing.T) {
+			for seed := uint64(0); seed < 60; seed += 10 {
+				if v := playStarvedScene(t, seed, scene.play); v != nil {
+					t.Errorf("from seed %d: %v", seed, v)
+				}
+			}
+		})
+	}
+}
+
+func TestCluster_StarvedFindsBugs(t *testing.T) {
+	for _, scene := range starvedScenes {
+		for _, bug := range scene.finds {
+			t.Run(bug, func(t *testing.T) {
+				mutants.Plant(t, bug)
+				if playStarvedScene(t, 0, scene.play) == nil {
+					t.Errorf("the scene %q does not find it", scene.name)
+				}
+			})
+		}
+	}
+}
