@@ -85,9 +85,6 @@ func (d *debts) add(r *Request) {
 	d.list[i].work += r.work
 }
 
-// sessions returns how many sessions have pipelined lately.
-func (d *debts) sessions() int { return max(len(d.paid), d.paidBefore) }
-
 // pay sends the credits, while so many senders wait for the bucket and each may have so many conditions open.
 func (d *debts) pay(env *actor.Env, waiting, conditions int) {
 	if len(d.list) > 0 && env.Now-d.paidSince >= actor.Second {
@@ -96,7 +93,7 @@ func (d *debts) pay(env *actor.Env, waiting, conditions int) {
 	}
 	for _, owed := range d.list {
 		d.paid[owed.to] = true
-		share := creditsShared / max(waiting, len(d.list), d.sessions())
+		share := creditsShared / max(waiting, len(d.list), len(d.paid), d.paidBefore)
 		token := uint64(owed.work)<<returnedShift | uint64(conditions)<<conditionsShift | uint64(share)
 		env.Tell(owed.to, actor.Event{Kind: Credit, Token: token})
 		delete(d.at, owed.to)

@@ -64,29 +64,7 @@ func TestQueue_SmallAppendPassesPipelinesOfLargeOnes(t *testing.T) {
 	}
 }
 
-func TestQueue_LargeAppendWaitsOnlyForTheCreditsOfOthers(t *testing.T) {
-	const pipelines, events = 300, 100
-	for _, before := range []uint32{0, pipelines} {
-		q := fullQueue()
-		for n := range uint32(50 * pipelines) {
-			if n == before {
-				q.Offer(0, request(999, len(manyEvents)))
-			}
-			q.Offer(0, request(1+n%pipelines, events))
-		}
-		q.Tick(0)
-		passed := 0
-		for q.Next(0).From != sessionID(999) {
-			passed += events
-		}
-		if passed > pipelines*(creditsMin+events) {
-			t.Errorf("behind %d pipelines, it waits for %d events of each", before, passed/pipelines)
-		}
-	}
-}
-
-// With many busy buckets, each has a small part of the node's rate.
-func TestQueue_LargeAppendGetsATurnInASlowBucket(t *testing.T) {
+func TestQueue_LargeAppendGetsATurnAmongHundredsOfPipelines(t *testing.T) {
 	const pipelines, each = 300, ms
 	q := fullQueue()
 	q.Offer(0, request(999, len(manyEvents)))

@@ -32,8 +32,8 @@ type limit struct {
 	work     int // of the open appends
 	timedOut int // the work of appends that have timed out, and that the leader may still have
 
-	open       []admission // a ring, whose length is a power of two: append n is at n modulo that length
-	head, tail uint64      // the number of the oldest open append, and the next number
+	open []admission // from the oldest open append on
+	head uint64      // the number of that append
 
 	measured   int // the work that the bucket can take
 	measuredAt actor.Instant
@@ -55,8 +55,6 @@ type admission struct {
 func newLimit(buckets int) *limit {
 	return &limit{floor: min(max(floorOfNode/max(buckets, 1), floorMin), floorMax)}
 }
-
-func (l *limit) at(number uint64) *admission { return &l.open[number&uint64(len(l.open)-1)] }
 
 func (l *limit) lateAfter() actor.Instant {
 	if l.stored.unloaded == 0 {
@@ -82,33 +80,24 @@ func (l *limit) hasRoom(now actor.Instant) bool {
 		return true
 	}
 	most := int64(l.most(now))
-	if late := l.lateAfter(); now-l.at(l.head).at > late {
+	if late := l.lateAfter(); now-l.open[0].at > late {
 		most = most * int64(waitedSyncs*l.sync) / int64(late+late/2)
 	}
 	return int64(taken) < most
 }
 
 func (l *limit) isStalled(now actor.Instant) bool {
-	return l.work > 0 && now-max(l.at(l.head).at, l.decidedAt) > stalledAfter
+	return l.work > 0 && now-max(l.open[0].at, l.decidedAt) > stalledAfter
 }
 
 func (l *limit) admit(now actor.Instant, work int) Ticket {
-	if int(l.tail-l.head) == len(l.open) {
-		l.grow()
-	}
 	work = max(work, 1)
 	l.work += work
-	*l.at(l.tail) = admission{at: now, work: work, inFlight: l.work}
-	l.tail++
-	return Ticket{l, l.tail - 1}
-}
-
-func (l *limit) grow() {
-	old := *l
-	l.open = make([]admission, max(2*len(old.open), 8))
-	for n := l.head; n < l.tail; n++ {
-		*l.at(n) = *old.at(n)
+	if cap(l.open) == 0 {
+		l.open = make([]admission, 0, floorMin) // or each append of a lone client would allocate
 	}
+	l.open = append(l.open, admission{at: now, work: work, inFlight: l.work})
+	return Ticket{l, l.head + uint64(len(l.open)-1)}
 }
 
 // Ticket stands for an append in the limit of its gateway. The zero Ticket stands for none.
@@ -123,10 +112,11 @@ func (t Ticket) Answer(now actor.Instant, a *event.Append) {
 	if l == nil {
 		return
 	}
-	admitted, isOldest := *l.at(t.number), t.number == l.head
+	admitted, isOldest := l.open[t.number-l.head], t.number == l.head
 	l.work -= admitted.work
-	l.at(t.number).work = 0
-	for l.head < l.tail && l.at(l.head).work == 0 {
+	l.open[t.number-l.head].work = 0
+	for len(l.open) > 0 && l.open[0].work == 0 {
+		l.open = l.open[1:]
 		l.head++
 	}
 	switch {

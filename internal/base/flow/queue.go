@@ -12,8 +12,8 @@ import (
 // about equal shares of the work, by fair queueing: the next append is the one that would be done first if the bucket
 // served all senders at once. So a small append waits for no pipeline, and a large one is not passed over for ever.
 //
-// Waiting for one's turn is no failure, so each decision of the bucket lets the timeout of all waiting appends begin
-// anew. An append that is admitted during an outage has only what is left of that time.
+// Waiting for one's turn is no failure, so each decision of the bucket lets the timeout of all waiting appends start
+// again. An append that is admitted during an outage has only what is left of that time.
 type Queue struct {
 	scale   Scale
 	timeout actor.Instant
@@ -33,11 +33,9 @@ type Queue struct {
 
 const (
 	servedUnit = 1 << 16
-	// awaitedMax is how much work of all other senders a large append lets pass, if their credits are not more.
-	awaitedMax = 2 * TurnWork
-	// passedOverMax is after how long without a turn a sender goes first. A limit of work can't bound that time, because
-	// the rate of a bucket falls with the number of busy buckets.
-	passedOverMax = actor.Second
+	// passedOverMax is after how long without a turn a sender goes first. Among hundreds of senders, the equal share of a
+	// large append would keep it waiting for many seconds.
+	passedOverMax = 250 * actor.Millisecond
 )
 
 // senderKey names a sender. The calls of an embedding program have no order, so each is a sender of its own.
@@ -96,19 +94,10 @@ func (q *Queue) Offer(now actor.Instant, r *Request) (isAdmitted bool) {
 	return false
 }
 
-func (q *Queue) dueOf(r *Request) uint64 { return q.served + q.countedWork(r) }
-
-// countedWork returns what an append counts in the shares, times servedUnit. A large one counts as less than it is,
-// because its equal share among hundreds of senders would keep it waiting for too long.
-func (q *Queue) countedWork(r *Request) uint64 {
-	return uint64(min(r.work, max(awaitedMax/q.sharing(), creditsMin))) * servedUnit
-}
-
-// sharing returns how many senders share the bucket. A session that waits for its credits is about to return.
-func (q *Queue) sharing() int { return max(len(q.senders), q.debts.sessions(), 1) }
+func (q *Queue) dueOf(r *Request) uint64 { return q.served + uint64(r.work)*servedUnit }
 
 // NoteBucket takes the term of the bucket's leader, and the time of a sync on this node. Another leader may be further
-// away, so the latency is measured anew.
+// away, so the latency is measured again.
 func (q *Queue) NoteBucket(term uint64, sync actor.Instant) {
 	l := q.limit
 	l.sync = sync
@@ -124,7 +113,7 @@ func (q *Queue) IsEmpty() bool { return len(q.senders) == 0 }
 // HasRoom says whether the bucket can take more work.
 func (q *Queue) HasRoom(now actor.Instant) bool { return q.limit.hasRoom(now) }
 
-// DecidedAt returns when the timeout of the waiting appends last began anew.
+// DecidedAt returns when the timeout of the waiting appends last started again.
 func (q *Queue) DecidedAt() actor.Instant { return q.limit.decidedAt }
 
 func (q *Queue) deadlineOf(r *Request) actor.Instant { return max(r.Deadline, q.DecidedAt()+q.timeout) }
@@ -139,8 +128,10 @@ func (q *Queue) OutlastsCaller(now actor.Instant, r *Request) bool {
 // Next admits the append whose turn it is, with or without room. The queue must not be empty.
 func (q *Queue) Next(now actor.Instant) Request {
 	s := q.senders[0]
-	q.served += q.countedWork(&s.waiting[0])/uint64(q.sharing()) + 1
 	q.wasPreferred = s.due == 0
+	if !q.wasPreferred {
+		q.served += uint64(s.waiting[0].work)*servedUnit/uint64(len(q.senders)) + 1
+	}
 	s.since = now
 	r := q.take(s)
 	r.Ticket = q.limit.admit(now, r.weight())
@@ -197,10 +188,6 @@ func (q *Queue) Withdraw(r *Request) bool {
 func (q *Queue) Tick(now actor.Instant) (expired []Request) {
 	isStalled := q.limit.isStalled(now)
 	for _, s := range slices.Clone(q.senders) {
-		if due := q.dueOf(&s.waiting[0]); due < s.due { // further senders have come since a large append did
-			s.due = due
-			heap.Fix(&q.senders, s.index)
-		}
 		for len(s.waiting) > 0 && now >= q.deadlineOf(&s.waiting[0]) {
 			expired = append(expired, q.take(s))
 		}
