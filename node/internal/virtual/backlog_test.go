@@ -125,6 +125,37 @@ func TestBacklog_OfClientsOutlastsTheTimeout(t *testing.T) {
 	})
 }
 
+// The calls of a lasting backlog would wait for two timeouts, which is longer than their contexts allow. If each got
+// its turn just before its deadline, the disk would work only for callers who have left.
+func TestBacklog_ThatLastsServesTheCallsThatStillWait(t *testing.T) {
+	const lasts, patience, weight = time.Minute, 3 * node.DefaultTimeout / 2, 4
+	// The transactions have 1 MiB, because a gateway takes a long sync of fewer bytes for the latency of its disk.
+	payload := make([]byte, 1<<20/(weight*backlogEvents))
+	events := slices.Repeat([]event.NewEvent{{Stream: "s", Name: backlogName, Payload: payload}}, weight*backlogEvents)
+	onThinDisk(t, func(r *run, db *node.DB) {
+		end := time.Now().Add(lasts)
+		var acknowledged atomic.Int64
+		var callers sync.WaitGroup
+		for range backlogCalls / weight {
+			callers.Go(func() {
+				for time.Now().Before(end) {
+					ctx, cancel := context.WithTimeout(r.Context(), patience)
+					_, err := db.Append(ctx, event.Transaction{Key: uuid.Max, Events: slices.Clone(events)})
+					cancel()
+					if err == nil && time.Now().Before(end) {
+						acknowledged.Add(1)
+					}
+				}
+			})
+			<-time.After(backlogEach)
+		}
+		callers.Wait()
+		if used := time.Duration(acknowledged.Load()) * weight * backlogEach; used < lasts*3/4 {
+			r.Errorf("the disk has worked for %v of %v on calls that have succeeded", used, lasts)
+		}
+	})
+}
+
 // behindLongAppend makes a call that waits for its turn for 5 seconds.
 func behindLongAppend(t *testing.T, patience time.Duration, want error, wantEvents bool) {
 	onThinDisk(t, func(r *run, db *node.DB) {
