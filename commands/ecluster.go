@@ -11,7 +11,7 @@ var ECluster = Module{
 		Name: "ECLUSTER",
 		Usage: "[STATE] | DRAIN <node> [<node> ...] | UNDRAIN <node> [<node> ...] | REMOVE <node> [<node> ...] | " +
 			"DEMOTE <node> [<node> ...] | UNDEMOTE <node> [<node> ...] | FACTOR <copies> | ACCEPT-LOSS | " +
-			"RECOVER [<node> ...] | UPGRADE | ACCEPT-CLOCK | REWIND | CLIENTS",
+			"RECOVER [<node> ...] | UPGRADE | ACCEPT-CLOCK | REWIND | CLIENTS | READERS",
 		Summary: "Show the state of the nodes and buckets, or change the cluster.",
 		Group:   "server",
 		Since:   "0.2.0",
@@ -21,6 +21,7 @@ var ECluster = Module{
 			"DRAIN": NeedsAdmin, "UNDRAIN": NeedsAdmin, "REMOVE": NeedsAdmin, "FACTOR": NeedsAdmin,
 			"RECOVER": NeedsAdmin, "UPGRADE": NeedsAdmin, "ACCEPT-CLOCK": NeedsAdmin, "REWIND": NeedsAdmin,
 			"ACCEPT-LOSS": NeedsAdmin, "DEMOTE": NeedsAdmin, "UNDEMOTE": NeedsAdmin, "CLIENTS": NeedsAdmin,
+			"READERS": NeedsAdmin,
 		},
 		Args: []Arg{
 			{Name: "subcommand", Type: "string", Optional: true, About: "one of those in the usage line"},
@@ -53,15 +54,23 @@ var ECluster = Module{
 				"second, on average over the last 5 to 10. `limited_by` is `connections` if a login of its user was refused " +
 				"in that time, `rate` if the client was delayed, `connections,rate` for both, or null. A client " +
 				"qualifies if it is limited, from a work of 10, or from 100 connections.",
+			"READERS asks each node for its [readers](../operating/monitoring.md#stuck-readers), and returns `readers`, the " +
+				"worst first. A reader is all connections with the same `user` and `name`, which may be null. It has its " +
+				"`nodes`, its open `connections`, and their worst `lag` and `stalled_ms`. Its `state` is ok, or for a reader " +
+				"with a name of its own, stalled (for 10 seconds or more) or reconnecting. `event_id` names the first event " +
+				"that it has not confirmed, or is null. " +
+				"`gaps` has a `node` and a `cause` for each thing that the list lacks: the node is down, is older than 0.9.0, " +
+				"is late by 2.5 seconds, has cut its list at 100 readers, or has left a bucket unmeasured in its lags.",
 			"STATE returns [the state of the nodes, buckets, replicas and archive](cluster-state.md) for programs.",
 		},
-		Returns: "Lines of text, also for ACCEPT-LOSS and RECOVER. STATE: a map. CLIENTS: a list of maps. All others: OK.",
+		Returns: "Lines of text, also for ACCEPT-LOSS and RECOVER. STATE and READERS: a map. CLIENTS: a list of maps. " +
+			"All others: OK.",
 		History: []Change{
 			{"0.5.0", "Added DEMOTE and UNDEMOTE."},
 			{"0.6.0", "UPGRADE goes up to format 7. Added state and warnings to backup in the reply of STATE."},
 			{"0.7.0", "Added CLIENTS, and stalled and commit_time_ahead_ms in the reply of STATE."},
-			{"0.9.0", "Added certificate_rejected, copy_at, other_store_at, successor, location and other_locations in the " +
-				"reply of STATE."},
+			{"0.9.0", "Added READERS, and certificate_rejected, copy_at, other_store_at, successor, location and " +
+				"other_locations in the reply of STATE."},
 		},
 		Examples: []string{"ECLUSTER", "ECLUSTER STATE"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, Err}, recordErrors),
@@ -76,7 +85,7 @@ type ecluster struct {
 
 var eclusterSubs = Keywords{
 	"STATE", "DRAIN", "UNDRAIN", "REMOVE", "DEMOTE", "UNDEMOTE", "FACTOR", "ACCEPT-LOSS", "RECOVER", "UPGRADE",
-	"ACCEPT-CLOCK", "REWIND", "CLIENTS",
+	"ACCEPT-CLOCK", "REWIND", "CLIENTS", "READERS",
 }
 
 // clusterRecords are the subcommands that append a record to each bucket, and what the node's log says of them.
@@ -99,6 +108,9 @@ func (c *ecluster) Parse(a *Args) error {
 		if record, appends := clusterRecords[c.sub]; appends {
 			c.query.Kind, c.query.Deletion = event.Delete, &event.Deletion{Kind: record.kind}
 		}
+		if c.sub == "READERS" {
+			c.query = event.Query{Selection: event.Selection{Kind: event.ListClients}, AllNodes: true}
+		}
 		if c.sub == "ACCEPT-LOSS" {
 			c.query.Kind = event.AcceptLoss
 		}
@@ -115,6 +127,8 @@ func (c *ecluster) Done(call *Call) {
 		replyCluster(call, q.Cluster)
 	case c.sub == "CLIENTS":
 		replyBusiest(call, q.Cluster)
+	case c.sub == "READERS":
+		replyReaders(call, q.Readers)
 	case q.Kind == event.AcceptLoss:
 		replyAccepted(call, q.Cluster)
 	case q.Deletion != nil:

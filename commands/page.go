@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"github.com/google/uuid"
+
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
 )
@@ -14,7 +16,8 @@ type Page struct {
 	c          *Call
 	streams    bool // the reply names streams, not events
 	events     int
-	cutByBytes bool // an event did not fit
+	first      uuid.UUID // the id of the first event
+	cutByBytes bool      // an event did not fit
 	pull       *event.Pull
 	position   int          // the most bytes that a position takes, or the field in its place
 	dealt      *event.Dealt // of a consumer group: the receipt that goes with the next event
@@ -107,6 +110,9 @@ func (b *Page) Event(ev *event.Event) bool {
 		c.s.env.Hooks.Sometimes("commands/page-cut-by-bytes")
 		return false
 	}
+	if b.events == 0 {
+		b.first = ev.ID
+	}
 	b.events++
 	return true
 }
@@ -139,7 +145,7 @@ func (b *Page) End(q *event.Query) {
 		pairs++
 	}
 	if q.Pull != nil && q.Limit > 0 {
-		c.s.notePage(*q.Pull, b.events, q.More || b.cutByBytes, c.guarded)
+		c.s.notePage(*q.Pull, b.events, b.first, q.More || b.cutByBytes, c.guarded)
 	}
 	head := resp3.AppendMap(room[:0], c.proto, pairs)
 	head = resp3.AppendSimple(head, "has_more")

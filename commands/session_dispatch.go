@@ -249,7 +249,7 @@ func (s *Session) requestDone(a *event.Append, q *event.Query) {
 	case q.Kind == event.Delete && errors.Is(q.Err, event.ErrDiskFull):
 		q.Err = fmt.Errorf("%w. %s", q.Err, adviceWithoutReserve)
 	case q.Kind == event.ListClients:
-		c.reserve(max(c.reserved, clientListSize(q.Clients)+clientListSize(q.Reconnecting)))
+		c.reserve(max(c.reserved, clientListSize(q.Clients)+clientListSize(q.Reconnecting)+readersSize(q.Readers)))
 	}
 	if c.missing > 0 && q.Err == nil && c.fault == nil {
 		s.holdBack(c)

@@ -2,7 +2,8 @@ package commands
 
 import (
 	"slices"
-	"strings"
+
+	"github.com/google/uuid"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -14,8 +15,8 @@ import (
 const (
 	// pullExpiry is how long a connection has to do other things after a page until it is no consumer any more.
 	pullExpiry = 60 * actor.Second
-	// probeSuffix ends the name of a connection that need not confirm what it reads.
-	probeSuffix = ":probe"
+	// sentIDsMax is how many ids of its last events a subscription remembers.
+	sentIDsMax = 128
 )
 
 // pageProgress is how far a client is that reads pages from positions.
@@ -26,7 +27,8 @@ type pageProgress struct {
 	awaits   uint64
 	sentAt   actor.Instant
 	hasMore  bool
-	inHand   int // the events of the last page that had some, while the client may be reading ahead of it
+	inHand   int       // the events of the last page that had some, while the client may be reading ahead of it
+	inHandID uuid.UUID // of the first of them
 
 	// A client may read several pages before it fails and returns to Origin. depth counts the pages since Origin, and
 	// only a page beyond the deepest one of all tries is progress.
@@ -49,7 +51,7 @@ func (s *Session) reportProgress(p reportedProgress) {
 }
 
 func (s *Session) describeProgress(c *event.Client) {
-	isProbe := strings.HasSuffix(c.Name, probeSuffix)
+	isProbe := c.IsProbe()
 	c.TookOver, c.Awaits = s.pages.tookOver, s.pages.awaits
 	if s.lastInput-s.pages.sentAt < pullExpiry && !isProbe {
 		c.Pulled, c.PulledTo = s.pages.Progress, s.pages.end
@@ -58,6 +60,7 @@ func (s *Session) describeProgress(c *event.Client) {
 		p := event.Progress{Sources: u.request.Sources, Next: slices.Clone(u.request.Next), Origin: u.origin, Since: u.since}
 		if !isProbe && (u.window > 0 || u.acked > 0) { // other subscribers need not acknowledge anything
 			p.Unacked = u.sent - u.acked
+			p.Oldest = u.sentIDs.oldest
 		}
 		c.Subscriptions = append(c.Subscriptions, p)
 	}
@@ -75,8 +78,8 @@ func (s *Session) notePageRequest(p *event.Pull) {
 	}
 }
 
-// notePage remembers a page with a position, which has so many events.
-func (s *Session) notePage(p event.Pull, events int, hasMore, isOfModule bool) {
+// notePage remembers a page with a position, which has so many events and begins with the event first.
+func (s *Session) notePage(p event.Pull, events int, first uuid.UUID, hasMore, isOfModule bool) {
 	if isOfModule {
 		unsharePull(&p)
 	}
@@ -96,6 +99,12 @@ func (s *Session) notePage(p event.Pull, events int, hasMore, isOfModule bool) {
 		at.inHand = 0
 	}
 	at.depth++
+	if at.depth == 1 || at.depth > at.deepest { // a further try begins with its oldest event
+		at.Oldest = first
+		if at.inHand > 0 {
+			at.Oldest = at.inHandID
+		}
+	}
 	if at.depth > at.deepest {
 		at.deepest, at.Since = at.depth, s.env.Now
 	}
@@ -106,6 +115,7 @@ func (s *Session) notePage(p event.Pull, events int, hasMore, isOfModule bool) {
 	at.sentAt, at.hasMore = s.env.Now, hasMore
 	if events > 0 {
 		at.inHand = events
+		at.inHandID = first
 		s.reportProgress(reportedUnconfirmed)
 	}
 }
@@ -118,9 +128,23 @@ func hashOf(p *event.Position) uint64 {
 	return h
 }
 
+// sentIDs knows the oldest event that a subscriber has not acknowledged. After an acknowledgement of only some events,
+// it finds the next one among the last that were sent.
+type sentIDs struct {
+	oldest uuid.UUID
+	last   []uuid.UUID // a ring, by the count of the events sent before; nil for a connection without a name
+}
+
 // notePush is called before an event counts as sent.
 func (u *subscription) notePush(ev *event.Event) {
+	if u.sent == 0 && u.window > 1 && u.s.conn.Name != "" {
+		u.sentIDs.last = make([]uuid.UUID, min(u.window, sentIDsMax))
+	}
+	if ring := u.sentIDs.last; ring != nil {
+		ring[u.sent%uint64(len(ring))] = ev.ID
+	}
 	if u.sent == u.acked {
+		u.sentIDs.oldest = ev.ID
 		u.origin = uint64(ev.Sequence)<<16 + uint64(ev.Partition)
 		u.since = u.s.env.Now
 		u.s.reportProgress(reportedUnconfirmed)
@@ -130,6 +154,10 @@ func (u *subscription) notePush(ev *event.Event) {
 // noteAcked is called when the client has acknowledged further events.
 func (u *subscription) noteAcked() {
 	u.since = u.s.env.Now
+	u.sentIDs.oldest = uuid.Nil
+	if ring := u.sentIDs.last; ring != nil && u.sent-u.acked <= uint64(len(ring)) {
+		u.sentIDs.oldest = ring[u.acked%uint64(len(ring))]
+	}
 	if u.sent == u.acked {
 		u.s.reportProgress(reportedCaughtUp)
 	}

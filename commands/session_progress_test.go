@@ -3,6 +3,8 @@ package commands
 import (
 	"testing"
 
+	"github.com/google/uuid"
+
 	"sierradb/core/actor"
 	"sierradb/core/event"
 )
@@ -17,7 +19,7 @@ func TestProgress_ReadingAheadConfirmsNothing(t *testing.T) {
 		s.env.Now++
 		p := event.Pull{At: at(from), Next: at(from + 1)}
 		s.notePageRequest(&p)
-		s.notePage(p, events, hasMore, false)
+		s.notePage(p, events, uuid.UUID{byte(from)}, hasMore, false)
 		if got := s.pages.Progress; got.Unacked != unacked || got.Since != since {
 			t.Errorf("%d events are unconfirmed since %d, want %d since %d", got.Unacked, got.Since, unacked, since)
 		}
@@ -27,4 +29,32 @@ func TestProgress_ReadingAheadConfirmsNothing(t *testing.T) {
 	f(1, 10, true, 10, 2) // the reader has failed, and tries again
 	f(2, 1, false, 11, 2)
 	f(3, 0, false, 0, 5)
+}
+
+func TestProgress_KnowsTheOldestUnconfirmedEvent(t *testing.T) {
+	s := &Session{env: new(actor.Env)}
+	for _, page := range []struct{ from, oldest byte }{{1, 1}, {2, 1}, {3, 2}, {1, 1}, {2, 1}, {3, 1}, {4, 3}} {
+		at := func(offset byte) event.Position {
+			return event.Position{Places: []event.Place{{Offset: int64(offset)}}}
+		}
+		s.notePage(event.Pull{At: at(page.from), Next: at(page.from + 1)}, 10, uuid.UUID{page.from}, true, false)
+		if got := s.pages.Oldest[0]; got != page.oldest {
+			t.Errorf("after page %d, the oldest event is in page %d, want %d", page.from, got, page.oldest)
+		}
+	}
+
+	s.conn.Name = "model"
+	u := &subscription{s: s, window: 2 * sentIDsMax}
+	for ; u.sent < sentIDsMax+10; u.sent++ {
+		u.notePush(&event.Event{ID: uuid.UUID{byte(u.sent + 1)}})
+	}
+	for _, step := range []struct{ acked, oldest byte }{{0, 1}, {9, 0}, {10, 11}, {130, 131}} {
+		u.acked = uint64(step.acked)
+		if u.acked > 0 {
+			u.noteAcked()
+		}
+		if got := u.sentIDs.oldest[0]; got != step.oldest {
+			t.Errorf("with %d events acknowledged, the oldest is %d, want %d", step.acked, got, step.oldest)
+		}
+	}
 }

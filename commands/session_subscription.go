@@ -25,8 +25,9 @@ type subscription struct {
 	sent  uint64 // events delivered
 	acked uint64 // of these, events that were acknowledged
 
-	origin uint64 // see event.Progress, as for since
-	since  actor.Instant
+	origin  uint64 // see event.Progress, as for since
+	since   actor.Instant
+	sentIDs sentIDs
 
 	epoch      uint64 // subscriptions.epoch when the command was run
 	index      int    // in subscriptions.list

@@ -12,6 +12,7 @@ import (
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
 	"sierradb/sim/mutants"
+	"sierradb/sim/rights"
 )
 
 // Scenes in which faults strike while all buckets are asleep.
@@ -91,8 +92,11 @@ func (s *stage) fallAsleep(roundTrip actor.Instant) (leaders int) {
 
 func (s *stage) allSleep() bool {
 	for b := range event.BucketID(s.Knobs.Buckets) {
-		isAwake := func(m *world.Machine) bool { return !world.ReplicaAt(m.Process, replica.ID(b)).IsAsleep() }
-		if slices.ContainsFunc(s.Machines, isAwake) {
+		isAwake := func(m *world.Machine) bool {
+			r := world.ReplicaAt(m.Process, replica.ID(b))
+			return r != nil && !r.IsAsleep()
+		}
+		if slices.ContainsFunc(s.Members, isAwake) {
 			return false
 		}
 	}
@@ -154,6 +158,47 @@ func TestCluster_IdleWithArchive(t *testing.T) {
 	}
 }
 
+// An open overview asks for the state and the readers of the cluster, and for nothing else while no log changes.
+func TestCluster_IdleWhileWatched(t *testing.T) {
+	heavy.Skip(t)
+	played := 0
+	play := func(s *stage) {
+		s.ended = true // the last checks of a scene know no users
+		if !s.restartWithUsers(rights.File{}) {
+			return
+		}
+		operator := visitAsRoot(s.Members[0])
+		defer operator.Leave()
+		for _, m := range s.Members {
+			reader := visitAsRoot(m)
+			defer reader.Leave()
+			reader.Ask(command("EPREAD", "*", "FROM", "0"))
+		}
+		s.Pass(7 * actor.Second)
+		s.until("all replicas sleep", s.allSleep)
+		for range 5 {
+			operator.Send(command("ECLUSTER", "STATE"))
+			asked := command("ECLUSTER", "READERS")
+			operator.Send(asked)
+			s.RunUntil(s.Sched.Now()+2*actor.Second, func() bool { return !s.allSleep() })
+			s.expect(s.allSleep(), "a replica has woken")
+			readers := world.FieldList(&asked.Reply, "readers")
+			s.expect(len(readers) == 1, "the readers are %v", asked.Reply)
+			if len(readers) == 1 && len(world.FieldList(&readers[0], "nodes")) == len(s.Members) {
+				played++
+			}
+		}
+	}
+	for seed := range uint64(4) {
+		if v := playIdleScene(t, seed, setting{nodes: 5, founders: 5, replicas: 3}, play); v != nil {
+			t.Errorf("seed %d: %v", seed, v)
+		}
+	}
+	if played == 0 {
+		t.Error("in no seed have all nodes named their reader")
+	}
+}
+
 // playIdleScene skips a seed whose nodes run older programs, which never sleep.
 func playIdleScene(t *testing.T, seed uint64, setting setting, play func(*stage)) *model.Violation {
 	setting.noCopies = true
@@ -161,7 +206,7 @@ func playIdleScene(t *testing.T, seed uint64, setting setting, play func(*stage)
 	for ; ; seed += 2 {
 		isOld := false
 		v := playScene(t, seed, setting, func(s *stage) {
-			isOld = slices.ContainsFunc(s.Machines, func(m *world.Machine) bool { return m.Process.Speaks < wire.Tabling })
+			isOld = slices.ContainsFunc(s.Members, func(m *world.Machine) bool { return m.Process.Speaks < wire.Tabling })
 			s.ended = isOld
 			if !isOld {
 				play(s)

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +16,8 @@ import (
 type stuckReader struct {
 	w           *runner
 	admin, conn *world.Visitor
-	failed      bool // the shortest time-outs pass even without a fault, and then the scene proves nothing
+	first       string // the id of the first event that the model was sent
+	failed      bool   // the shortest time-outs pass even without a fault, and then the scene proves nothing
 }
 
 // watchStuckReader lets a read model retry on one connection, then on new ones, and at last recover.
@@ -31,10 +33,14 @@ func (w *runner) watchStuckReader() {
 
 	r.connect()
 	defer func() { r.conn.Leave() }()
-	read(checkpoint)
+	page := r.ask(r.conn, command("EREAD", stream, "FROM", checkpoint))
+	if events := world.FieldList(&page.Reply, "events"); len(events) > 0 {
+		r.first = world.FieldText(&events[0], "event_id")
+	}
 	w.Pass(4 * actor.Second)
 	read(checkpoint)
 	r.expect(4, "connected 2")
+	r.expectAtAnyNode(1, 2)
 	r.conn.Leave()
 	r.expect(0)
 
@@ -54,6 +60,7 @@ func (w *runner) watchStuckReader() {
 	r.ask(r.admin, w.appendVisit(1))
 	r.ask(r.admin, command("EREAD", stream, "FROM", "LATEST", "COUNT", "0")) // so that this node has the event
 	r.expect(2, "reconnecting 3")
+	r.expectAtAnyNode(0, 3)
 
 	r.connect()
 	for more := true; more && !r.failed; {
@@ -80,6 +87,35 @@ func (r *stuckReader) ask(v *world.Visitor, c *world.Order) *world.Order {
 
 func (r *stuckReader) positionOf(v *world.Visitor, c *world.Order) string {
 	return world.FieldText(&r.ask(v, c).Reply, "position")
+}
+
+// expectAtAnyNode checks that ECLUSTER READERS has the model with its first event, or says that it lacks its node.
+func (r *stuckReader) expectAtAnyNode(connections, lag uint64) {
+	operator := visitAsRoot(r.w.AnyMachine())
+	defer operator.Leave()
+	reply := r.ask(operator, command("ECLUSTER", "READERS")).Reply
+	if r.failed {
+		return
+	}
+	node := r.admin.Machine.Index
+	for _, gap := range world.FieldList(&reply, "gaps") {
+		if world.Field64(&gap, "node") == uint64(node) {
+			return
+		}
+	}
+	const form = "%d connections to node %d, a lag of %d from event %s"
+	var got []string
+	for _, reader := range world.FieldList(&reply, "readers") {
+		for _, at := range world.FieldList(&reader, "nodes") {
+			if world.FieldText(&reader, "name") == "model" {
+				got = append(got, fmt.Sprintf(form, world.Field64(&reader, "connections"), at.Int,
+					world.Field64(&reader, "lag"), world.FieldText(&reader, "event_id")))
+			}
+		}
+	}
+	want := fmt.Sprintf(form, connections, node, lag, r.first)
+	r.w.demand("S27 lag", slices.Equal(got, []string{want}),
+		"ECLUSTER READERS at node %d has %q for the model, expected %q", operator.Machine.Index, got, want)
 }
 
 // expect checks the state and the lag in each line about the model, which has stalled for at least so many seconds.

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/google/uuid"
+
 	"sierradb/core/actor"
 )
 
@@ -46,7 +48,12 @@ type Client struct {
 }
 
 // HasOwnName reports whether the program has named the connection, rather than a tool or a library's default.
-func (c *Client) HasOwnName() bool { return c.Name != "" && !strings.HasPrefix(c.Name, "sierradb-") }
+func (c *Client) HasOwnName() bool { return isOwnName(c.Name) }
+
+func isOwnName(name string) bool { return name != "" && !strings.HasPrefix(name, "sierradb-") }
+
+// IsProbe reports whether the name of the connection says that it need not confirm what it reads.
+func (c *Client) IsProbe() bool { return strings.HasSuffix(c.Name, ":probe") }
 
 // IsConsumer reports whether the client follows events.
 func (c *Client) IsConsumer() bool { return len(c.Subscriptions)+len(c.Pulled.Sources) > 0 }
@@ -57,9 +64,10 @@ type Progress struct {
 	Next    []uint64 // by source: the version or sequence that is delivered next
 	Unacked uint64   // events that were delivered and wait for their acknowledgement, or for the request of the next page
 
-	// These two are valid while Unacked is not 0.
+	// These three are valid while Unacked is not 0.
 	Origin uint64        // a hash of where the consumer last had no such events; it is the same for each retry from there
 	Since  actor.Instant // when the consumer last got further
+	Oldest uuid.UUID     // the id of the first of those events; zero if it is not known
 }
 
 // BusyClient sums up the connections to a node that have the same user, name and host.

@@ -95,6 +95,8 @@ type Query struct {
 	MayReach func(stream string) bool
 	// Prompt lets SurveyCluster take the last known state of a bucket that is slow to answer: see BucketState.Age.
 	Prompt bool
+	// AllNodes lets ListClients return the Readers of the cluster, instead of the connections of this node.
+	AllNodes bool
 
 	// Err and the fields below it are the result.
 	Err     error
@@ -111,6 +113,7 @@ type Query struct {
 	// Reconnecting has, for ListClients, the last closed connection of each consumer that keeps coming back to the same
 	// position. It is read-only.
 	Reconnecting []Client
+	Readers      *Readers // ListClients with AllNodes; read-only
 
 	Map       *placement.Map // ChangeCluster: a map that contains the change
 	Recovered []Recovery     // ChangeCluster: the buckets that had lost their majority

@@ -33,7 +33,8 @@ import (
 //	8  a store may be of format 7: see Format7
 //	9  reports name stalled compactions, and commit times that are ahead; forwarded appends name heavy senders
 //	10 handshakes refuse copies; reports name rejected users, archivers their lease; see LogPoints, OrderingReads
-//	11 verdicts name their sender's peers; reports name rejected certificates, copies of the store, and successions
+//	11 verdicts name their sender's peers; reports name rejected certificates, copies of the store, and successions;
+//	   see ListingReaders
 //
 // So a later version adds a field at the end of a message, behind all others, and names in actor.Send.Basic how much of
 // it was there in version 1. If the message ends with a list of unknown length, a zero comes first, where the next item

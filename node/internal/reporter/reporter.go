@@ -79,6 +79,7 @@ type Reporter struct {
 	copyRuns, otherStoreCalls alarm
 
 	roster roster
+	census census
 	states states
 	moves  moveWatch
 }
@@ -150,6 +151,10 @@ func (r *Reporter) Step(env *actor.Env, ev *actor.Event) {
 		r.send(env)
 	case actor.Received:
 		body, _ := ev.Body.([]byte)
+		if wire.IsReaders(body) {
+			r.receiveReaders(env, ev.Token, body)
+			return
+		}
 		r.receive(env, ev.Token, body)
 	case actor.PeerLost:
 		if ev.Token < uint64(len(r.others)) {
@@ -191,7 +196,13 @@ func (r *Reporter) Step(env *actor.Env, ev *actor.Event) {
 	case event.SessionEnded:
 		r.roster.ended(env, ev.From.N)
 	case router.ClientsRequest:
-		r.roster.query(env, ev.From, ev.Body.(*event.Query))
+		q := ev.Body.(*event.Query)
+		if q.Kind == event.ListClients && q.AllNodes {
+			r.census.nextAskers = append(r.census.nextAskers, asker{ev.From, q})
+			r.beginCensus(env)
+			return
+		}
+		r.roster.query(env, ev.From, q)
 	case replica.SurveyReply, router.MemoryRequest:
 		if s, ok := ev.Body.(*replica.Survey); ok && s.Sources != nil {
 			r.roster.measured(env, s.Owner.(*measurement), s)
@@ -227,6 +238,8 @@ func (r *Reporter) timerFired(env *actor.Env, token uint64) {
 	switch {
 	case token > statesToken:
 		r.roundTicked(env, token-statesToken)
+	case token > censusToken:
+		r.censusTicked(env, token-censusToken)
 	case token > 0:
 		if awaitsBuckets := r.roster.timerFired(env, token); awaitsBuckets {
 			r.askStates(env)

@@ -18,12 +18,15 @@ type roster struct {
 	connections uint64               // since the node started
 	reconnects  reconnects
 
-	askers, nextAskers []asker // of this round, and of the one after it; without the former none runs
-	round              uint64  // counts from 1, and is the token of the round's timer
-	unanswered         int     // sessions that the round waits for
+	askers, nextAskers []asker     // of this round, and of the one after it
+	nodes, nextNodes   []nodeAsker // likewise; each node has one question at most
+	isRunning          bool
+	round              uint64 // counts from 1, and is the token of the round's timer
+	unanswered         int    // sessions that the round waits for
 	list               []event.Client
-	connected          int // the list begins with so many connections, and ends with the consumers that reconnect
-	unmeasured         int // buckets that the round waits for
+	connected          int  // the list begins with so many connections, and ends with the consumers that reconnect
+	unmeasured         int  // buckets that the round waits for
+	isPartial          bool // the lags of the round leave out a bucket
 
 	measuring []*measurement // by bucket: what its gateway has not answered yet, or nil
 }
@@ -103,6 +106,16 @@ func (r *roster) query(env *actor.Env, from actor.ID, q *event.Query) {
 	r.beginRound(env)
 }
 
+// askForNode takes the question of a census, which replaces an earlier one of the same node.
+func (r *roster) askForNode(env *actor.Env, a nodeAsker) {
+	if slices.Contains(r.nodes, a) {
+		return
+	}
+	r.nextNodes = slices.DeleteFunc(r.nextNodes, func(o nodeAsker) bool { return o.node == a.node })
+	r.nextNodes = append(r.nextNodes, a)
+	r.beginRound(env)
+}
+
 func (r *roster) kill(env *actor.Env, from actor.ID, q *event.Query) {
 	by := r.sessions[from.N]
 	if by == nil {
@@ -119,10 +132,12 @@ func (r *roster) kill(env *actor.Env, from actor.ID, q *event.Query) {
 }
 
 func (r *roster) beginRound(env *actor.Env) {
-	if len(r.askers) > 0 || len(r.nextAskers) == 0 {
+	if r.isRunning || len(r.nextAskers)+len(r.nextNodes) == 0 {
 		return
 	}
 	r.askers, r.nextAskers = r.nextAskers, nil
+	r.nodes, r.nextNodes = r.nextNodes, nil
+	r.isRunning, r.isPartial = true, false
 	r.round++
 	for _, id := range r.ids() {
 		if s := r.sessions[id]; s.askedIn == 0 {
@@ -139,7 +154,7 @@ func (r *roster) beginRound(env *actor.Env) {
 
 // timerFired ends the wait for sessions, and reports whether the round waits for buckets.
 func (r *roster) timerFired(env *actor.Env, round uint64) (awaitsBuckets bool) {
-	if round != r.round || len(r.askers) == 0 {
+	if round != r.round || !r.isRunning {
 		return false
 	}
 	env.After(describeMax, r.round)
@@ -154,6 +169,7 @@ func (r *roster) timerFired(env *actor.Env, round uint64) (awaitsBuckets bool) {
 func (r *roster) giveUp(env *actor.Env, bucket int) {
 	if m := r.measuring[bucket]; m != nil && len(m.sources) > 0 {
 		m.sources = nil
+		r.isPartial = true
 		r.measureMore(env, m)
 	}
 }
@@ -238,15 +254,27 @@ func (r *roster) measureMore(env *actor.Env, m *measurement) {
 		env.Tell(replica.ID(m.bucket), actor.Event{Kind: replica.SurveyRequest, Body: request})
 		return
 	}
+	r.isPartial = r.isPartial || len(m.sources) > 0
 	r.unmeasured--
-	if r.unmeasured > 0 {
-		return
+	if r.unmeasured == 0 {
+		r.endRound(env)
+	}
+}
+
+func (r *roster) endRound(env *actor.Env) {
+	if len(r.nodes) > 0 {
+		readers := readersAmong(r.list, r.connected)
+		for _, a := range r.nodes {
+			a.answer(env, readers, r.isPartial)
+		}
 	}
 	for _, a := range r.askers {
 		a.query.Clients, a.query.Reconnecting = slices.Clip(r.list[:r.connected]), r.list[r.connected:]
 		env.Tell(a.id, actor.Event{Kind: router.ClientsReply, Body: a.query})
 	}
-	r.askers, r.list = nil, nil
+	r.askers, r.nodes = nil, nil
+	r.list = nil
+	r.isRunning = false
 	r.beginRound(env)
 }
 
@@ -259,6 +287,7 @@ func (r *roster) measured(env *actor.Env, m *measurement, answer *replica.Survey
 		m.clients[i].Behind += end - min(end, m.next[i])
 	}
 	n := len(answer.Sources)
+	r.isPartial = r.isPartial || len(answer.Next) < n
 	m.sources = m.sources[n:]
 	m.next = m.next[n:]
 	m.clients = m.clients[n:]
