@@ -12,6 +12,7 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/objectstore"
 	"sierradb/internal/archive"
+	"sierradb/internal/health"
 )
 
 func TestArchive_ServerOnASnapshot(t *testing.T) {
@@ -25,7 +26,7 @@ func TestArchive_ServerOnASnapshot(t *testing.T) {
 			ask(t, staging, "ETRIM", "order-1", "MAXLEN", "0", "ERASE")
 			pollUntil(t, "the fence", func() bool {
 				state := ask(t, staging, "ECLUSTER", "STATE")
-				return archiveFails(state) && strings.Contains(state.String(), "this store ships nothing")
+				return health.ArchiveFails(state) && strings.Contains(state.String(), "this store ships nothing")
 			})
 			ask(t, staging, "EAPPEND", "order-1", "Tried") // is stored behind the record of the fence
 		})

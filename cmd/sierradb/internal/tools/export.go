@@ -16,6 +16,7 @@ import (
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/route"
+	"sierradb/internal/health"
 	"sierradb/node/wire"
 )
 
@@ -257,7 +258,7 @@ func exportedEvents(
 // mergesBuckets reports whether all nodes in a reply to ECLUSTER STATE merge the buckets for a reader. Each of them
 // counts, because the client may continue on any.
 func mergesBuckets(state client.Value) bool {
-	return all(state, "nodes", func(n client.Value) bool {
+	return health.All(state, "nodes", func(n client.Value) bool {
 		protocol, said := n.Get("protocol")
 		return said && (protocol.IsNull() || protocol.Int >= wire.Ticking)
 	})

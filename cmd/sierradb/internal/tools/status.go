@@ -16,14 +16,16 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
 	"sierradb/internal/archive"
+	"sierradb/internal/health"
 )
 
 var statusTool = tool{
 	name: "status",
 	about: `Print the state of each node, and the buckets that need attention, as one node
 sees them. With --all, print the lines that Redis clients get with ECLUSTER.
-For an admin, also print the busiest clients of all nodes. The last line is the
-verdict. It says "healthy" only if the exit code would be 0 without --wait.
+For an admin, also print the busiest clients and the stuck readers of all nodes,
+which don't change the exit code. The last line is the verdict. It says
+"healthy" only if the exit code would be 0 without --wait.
 
 Usage:
   sierradb status [HOST:PORT] [flags]
@@ -91,9 +93,6 @@ const (
 	statusMax     = 5 * time.Second // how long status waits for an answer
 	statusDialMax = time.Second     // how long one address has to answer before the next is tried
 	statusAgain   = 500 * time.Millisecond
-	behindMax     = time.Second      // how far a replica may be behind for --wait
-	staleMax      = 10 * time.Second // how far it may be behind at all
-	unservedMax   = 5 * time.Second  // how long clients may wait, since a change of leaders takes less
 
 	archiveStartMax = 5 * time.Second // how long status waits for an archive that is filling
 )
@@ -145,12 +144,11 @@ func (c *statusCall) judge(state client.Value, digest string) (code int, differe
 		differences = usersDifferences(state, c.users, digest)
 	}
 	// While backup.to is being set node by node, the archive fails until the last node has it.
-	failsForArchive := c.wait <= 0 && archiveFails(state)
+	failsForArchive := c.wait <= 0 && health.ArchiveFails(state)
 	// A restart is the remedy for stalled work, so that must not hold up a rolling restart.
-	stalled, _ := state.Get("stalled")
-	isStalled := c.wait <= 0 && len(stalled.Elems) > 0
-	isUnsettled := c.wait > 0 && !isRecent(state)
-	if len(differences) > 0 || !isWhole(state) || isUnsettled || failsForArchive || isStalled {
+	isStalled := c.wait <= 0 && health.IsStalled(state)
+	isUnsettled := c.wait > 0 && !health.IsRecent(state)
+	if len(differences) > 0 || !health.IsWhole(state) || isUnsettled || failsForArchive || isStalled {
 		return cmdline.ExitCorruption, differences
 	}
 	return cmdline.ExitOK, nil
@@ -183,14 +181,19 @@ func (c *statusCall) askStatus(db commandSender, digest string, last bool) (int,
 		fmt.Fprintln(c.stderr, "sierradb status:", line)
 	}
 	busiest, hasBusiest := askBusiest(db)
+	readers, hasReaders := askReaders(db)
 	passedOver := c.passedOver(state, code)
 	if c.json {
 		for _, line := range passedOver {
 			fmt.Fprintln(c.stderr, "sierradb status:", line)
 		}
 		report := plainValue(state)
-		if fields, isMap := report.(map[string]any); isMap && hasBusiest {
+		fields, isMap := report.(map[string]any)
+		if isMap && hasBusiest {
 			fields["clients"] = plainValue(busiest)
+		}
+		if isMap && hasReaders {
+			fields["readers"] = plainValue(readers)
 		}
 		return code, c.printJSON(report)
 	}
@@ -201,7 +204,8 @@ func (c *statusCall) askStatus(db commandSender, digest string, last bool) (int,
 	if !c.all {
 		lines = summarizeBuckets(lines, state)
 	}
-	lines = slices.Concat(lines, splitAdvice(state), clientLines(busiest, c.all), spreadAdvice(state, busiest), passedOver)
+	lines = slices.Concat(lines, splitAdvice(state), clientLines(busiest, c.all), spreadAdvice(state, busiest),
+		readerLines(readers, c.all), passedOver)
 	for _, line := range append(lines, c.verdict(state, digest)) {
 		c.printf("%s", line)
 	}
@@ -214,7 +218,7 @@ func (c *statusCall) askState(db commandSender) (client.Value, error) {
 	began := time.Now()
 	for {
 		state, err := askInTime(db, "ECLUSTER", "STATE")
-		condition, hasError := archiveOf(state)
+		condition, hasError := health.ArchiveOf(state)
 		end := began.Add(archiveStartMax)
 		if condition == event.ArchiveUnknown {
 			end = began.Add(time.Duration(archive.ClaimMax))
@@ -255,7 +259,7 @@ func usersDifferences(state client.Value, file, digest string) (lines []string) 
 		index, up := field(n, "node").Int, field(n, "state").Text() == "up"
 		if up && field(n, "users").Text() != digest {
 			lines = append(lines, fmt.Sprintf("the users of node %d differ from those of %s", index, model))
-		} else if !up && digest != "" && !isDrained(n) {
+		} else if !up && digest != "" && !health.IsDrained(n) {
 			lines = append(lines, fmt.Sprintf("node %d is not up, so its users are not known", index))
 		}
 	}

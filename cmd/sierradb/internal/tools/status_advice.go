@@ -6,20 +6,16 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/internal/health"
 )
 
 // This file has the advice for a cluster that works, but does not use all of its nodes. It changes no exit code.
-
-func numberIn(v client.Value, field string) int64 {
-	got, _ := v.Get(field)
-	return got.Int
-}
 
 // workingNodes returns the nodes that are meant to take a share of the work.
 func workingNodes(state client.Value) []client.Value {
 	nodes, _ := state.Get("nodes")
 	return slices.DeleteFunc(slices.Clone(nodes.Elems), func(n client.Value) bool {
-		return !hasText(n, "state", "up") || !hasText(n, "role", "active") || numberIn(n, "demoted") == 1
+		return !health.HasText(n, "state", "up") || !health.HasText(n, "role", "active") || health.NumberIn(n, "demoted") == 1
 	})
 }
 
@@ -52,7 +48,8 @@ const (
 type clientLoad struct{ clients, connections, work int64 }
 
 func (l clientLoad) plus(c client.Value) clientLoad {
-	return clientLoad{l.clients + 1, l.connections + numberIn(c, "connections"), l.work + numberIn(c, "work")}
+	connections, work := health.NumberIn(c, "connections"), health.NumberIn(c, "work")
+	return clientLoad{l.clients + 1, l.connections + connections, l.work + work}
 }
 
 // isNearlyAllOf is false for a single process, such as an import, which can't be spread.
@@ -65,14 +62,14 @@ func (l clientLoad) isNearlyAllOf(total clientLoad) bool {
 // spreadAdvice names a node that serves nearly all busy clients. busiest is the reply to ECLUSTER CLIENTS.
 func spreadAdvice(state, busiest client.Value) []string {
 	nodes := workingNodes(state)
-	isOlder := func(n client.Value) bool { return numberIn(n, "protocol") < reportsClients }
+	isOlder := func(n client.Value) bool { return health.NumberIn(n, "protocol") < reportsClients }
 	if len(nodes) < 2 || slices.ContainsFunc(nodes, isOlder) {
 		return nil
 	}
 	var total clientLoad
 	byNode := make(map[int64]clientLoad)
 	for _, c := range busiest.Elems {
-		node := numberIn(c, "node")
+		node := health.NumberIn(c, "node")
 		total = total.plus(c)
 		byNode[node] = byNode[node].plus(c)
 	}

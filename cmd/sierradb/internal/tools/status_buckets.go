@@ -9,6 +9,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/core/placement"
+	"sierradb/internal/health"
 )
 
 // ECLUSTER has a line for each bucket. Without --all, status counts the buckets about which that line has nothing to
@@ -100,9 +101,9 @@ func bucketNumberOf(line string) (number int, isBucket bool) {
 // conditionOf judges a bucket by its state and by its line. The two come from different replies, so a bucket is healthy
 // only if both say so. cause is what the state has to say, for a line that names no problem.
 func conditionOf(bucket client.Value, line string) (_ bucketCondition, cause string) {
-	isUnavailable := func(replica client.Value) bool { return hasText(replica, "state", "unavailable") }
+	isUnavailable := func(replica client.Value) bool { return health.HasText(replica, "state", "unavailable") }
 	allAvailable := func(test func(client.Value) bool) bool {
-		return all(bucket, "replicas", func(replica client.Value) bool { return isUnavailable(replica) || test(replica) })
+		return health.All(bucket, "replicas", func(r client.Value) bool { return isUnavailable(r) || test(r) })
 	}
 	replicas, _ := bucket.Get("replicas")
 	available := len(slices.DeleteFunc(slices.Clone(replicas.Elems), isUnavailable))
@@ -111,15 +112,15 @@ func conditionOf(bucket client.Value, line string) (_ bucketCondition, cause str
 		return bucketDown, "it was " + state.Text() + " a moment ago"
 	case 2*available < len(replicas.Elems): // its leader has not resigned yet
 		return bucketDown, "most of its replicas are unavailable"
-	case !ledBucketLine.MatchString(line) || !allAvailable(servesClients):
-		return bucketDown, "clients have waited for more than " + unservedMax.String()
-	case !allAvailable(isReplicaWhole):
+	case !ledBucketLine.MatchString(line) || !allAvailable(health.ServesClients):
+		return bucketDown, "clients have waited for more than " + health.UnservedMax.String()
+	case !allAvailable(health.IsReplicaWhole):
 		return bucketFaulty, "a replica was faulty or far behind a moment ago"
 	case !plainBucketLine.MatchString(line) || !allAvailable(lagsBriefly):
 		return bucketNotable, "a replica lagged a moment ago"
 	case available < len(replicas.Elems):
 		return bucketLacksReplica, ""
-	case !trustsClock(bucket):
+	case !health.TrustsClock(bucket):
 		return bucketLacksClock, ""
 	}
 	return bucketHealthy, ""
@@ -135,4 +136,6 @@ func withCause(line string, condition bucketCondition, cause string) string {
 }
 
 // lagsBriefly reports whether a replica lags no more than any follower does while clients append.
-func lagsBriefly(replica client.Value) bool { return !exceeds(replica, "behind_ms", behindMax) }
+func lagsBriefly(replica client.Value) bool {
+	return !health.Exceeds(replica, "behind_ms", health.BehindMax)
+}

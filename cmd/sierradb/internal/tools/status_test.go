@@ -14,6 +14,7 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/internal/archive/archivetest"
+	"sierradb/internal/health"
 	"sierradb/node"
 )
 
@@ -51,7 +52,7 @@ func TestStatus_Whole(t *testing.T) {
 		replica := mapOf(slices.Concat([]any{"state", "ok", "partitions_damaged", 0}, more)...)
 		state := mapOf("nodes", listOf(mapOf("state", "up")), "buckets",
 			listOf(mapOf("state", "ok", "replicas", listOf(replica))))
-		if got := isWhole(state); got != want {
+		if got := health.IsWhole(state); got != want {
 			t.Errorf("with %v all is well: %v, expected %v", more, got, want)
 		}
 	}
@@ -63,20 +64,20 @@ func TestStatus_Whole(t *testing.T) {
 	f(false, "reads_wait_ms", 6000)
 	for state, want := range map[string]bool{"filling": true, "standby": true, "leaving": true, "voteless": false} {
 		replica := mapOf("state", state, "behind_ms", 20000)
-		if got := isWhole(mapOf("buckets", listOf(mapOf("state", "ok", "replicas", listOf(replica))))); got != want {
+		if got := health.IsWhole(mapOf("buckets", listOf(mapOf("state", "ok", "replicas", listOf(replica))))); got != want {
 			t.Errorf("with a copy that is %s all is well: %v, expected %v", state, got, want)
 		}
 	}
-	if isWhole(mapOf("nodes", listOf(mapOf("state", "up", "reads_wait_ms", 6000)))) {
+	if health.IsWhole(mapOf("nodes", listOf(mapOf("state", "up", "reads_wait_ms", 6000)))) {
 		t.Error("all is well, though clients wait at a node without copies")
 	}
 	for role, want := range map[string]bool{"drained": true, "draining": false} {
-		if got := isWhole(mapOf("nodes", listOf(mapOf("state", "lost", "role", role)))); got != want {
+		if got := health.IsWhole(mapOf("nodes", listOf(mapOf("state", "lost", "role", role)))); got != want {
 			t.Errorf("with a lost node that is %s all is well: %v, expected %v", role, got, want)
 		}
 	}
 	for corruptRanges, want := range map[any]bool{nil: true, 0: true, 1: false} {
-		if got := isWhole(mapOf("nodes", listOf(mapOf("state", "up", "holes", corruptRanges)), "buckets",
+		if got := health.IsWhole(mapOf("nodes", listOf(mapOf("state", "up", "holes", corruptRanges)), "buckets",
 			listOf())); got != want {
 			t.Errorf("with %v holes all is well: %v, expected %v", corruptRanges, got, want)
 		}
@@ -84,10 +85,10 @@ func TestStatus_Whole(t *testing.T) {
 }
 
 func TestStatus_WaitsForMoves(t *testing.T) {
-	if older, settled := isRecent(mapOf()), isRecent(mapOf("settled", 1)); !older || !settled {
+	if older, settled := health.IsRecent(mapOf()), health.IsRecent(mapOf("settled", 1)); !older || !settled {
 		t.Errorf("it goes on with an older node: %t, and when nothing moves: %t", older, settled)
 	}
-	if isRecent(mapOf("settled", 0)) {
+	if health.IsRecent(mapOf("settled", 0)) {
 		t.Error("it does not wait while copies move")
 	}
 }
@@ -144,7 +145,7 @@ func TestStatus_WaitsOnIfTheStateChangesDuringItsReport(t *testing.T) {
 		var out strings.Builder
 		c := statusCall{serverCall: serverCall{toolCall: &toolCall{meter: new(meter)}}, wait: time.Minute, all: true}
 		c.stdout = &cmdline.Output{To: &out}
-		server := replies{mapOf("settled", 1), listOf(valueOf("a line")), mapOf("settled", settled), listOf()}
+		server := replies{mapOf("settled", 1), listOf(valueOf("a line")), mapOf("settled", settled), listOf(), mapOf()}
 		code, err := c.askStatus(&server, "", false)
 		if err != nil || code != want || (out.Len() > 0) != (want == cmdline.ExitOK) {
 			t.Errorf("settled %d afterwards: exit code %d, %v, output %q", settled, code, err, out.String())

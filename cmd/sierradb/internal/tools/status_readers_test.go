@@ -1,0 +1,31 @@
+package tools
+
+import (
+	"slices"
+	"testing"
+
+	"sierradb/client"
+)
+
+func TestStatus_NamesStuckReadersAndWhatItLacks(t *testing.T) {
+	reader := func(name, state string) client.Value {
+		return mapOf("user", "app", "name", name, "state", state, "nodes", listOf(valueOf(4)), "lag", 3,
+			"stalled_ms", 61_200, "event_id", "e1")
+	}
+	gaps := listOf(mapOf("node", 1, "cause", "older"), mapOf("node", 5, "cause", "older"))
+	readers := listOf(reader("sales", "reconnecting"), reader("mail", "ok"))
+	got := readerLines(mapOf("readers", readers, "gaps", gaps), false)
+	want := []string{
+		"stuck reader: user app, name sales, at node 4; 3 events behind, no progress for 1m1s, keeps reconnecting; " +
+			"it has not got past event e1",
+		"note: the readers of nodes 1, 5 are not known, because a release before 0.9.0 runs there",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	many := mapOf("readers", listOf(slices.Repeat([]client.Value{reader("a", "stalled")}, readerLinesMax+2)...))
+	some, all := readerLines(many, false), readerLines(many, true)
+	if some[len(some)-1] != "more stuck readers, which --all prints: 2" || len(all) != readerLinesMax+2 {
+		t.Errorf("got %q, and with --all %q", some, all)
+	}
+}

@@ -1,0 +1,169 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"sierradb/commands/resp3"
+	"sierradb/core/event"
+)
+
+// This file says which parts of a reply to ECLUSTER STATE are well.
+
+const (
+	// BehindMax is how far a replica may be behind in a cluster that is settled.
+	BehindMax = time.Second
+	staleMax  = 10 * time.Second // how far it may be behind at all
+	// UnservedMax is how long clients may wait, since a change of leaders takes less.
+	UnservedMax = 5 * time.Second
+)
+
+// NumberIn returns a field of a map, or 0.
+func NumberIn(v resp3.Value, field string) int64 {
+	got, _ := v.Get(field)
+	return got.Int
+}
+
+// IsStalled reports whether a move or a compaction is due, and makes no progress.
+func IsStalled(state resp3.Value) bool {
+	stalled, _ := state.Get("stalled")
+	return len(stalled.Elems) > 0
+}
+
+// All reports whether something is true of each element of a list.
+func All(v resp3.Value, list string, well func(resp3.Value) bool) bool {
+	elements, _ := v.Get(list)
+	return !slices.ContainsFunc(elements.Elems, func(e resp3.Value) bool { return !well(e) })
+}
+
+// IsRecent reports whether all replicas have what was committed a moment ago, and are where they should be. Older
+// nodes don't say the latter, and move nothing.
+func IsRecent(state resp3.Value) bool {
+	settled, said := state.Get("settled")
+	return (!said || settled.Int == 1) && All(state, "buckets", func(b resp3.Value) bool {
+		return All(b, "replicas", func(r resp3.Value) bool {
+			entries, _ := r.Get("entries_behind")
+			behind, _ := r.Get("behind_ms")
+			return !entries.IsNull() && (entries.Int == 0 || time.Duration(behind.Int)*time.Millisecond < BehindMax)
+		})
+	})
+}
+
+// IsWhole reports whether all nodes are up or drained, and serve all buckets without loss.
+func IsWhole(state resp3.Value) bool {
+	return All(state, "nodes", isNodeWhole) && All(state, "buckets", func(b resp3.Value) bool {
+		return HasText(b, "state", "ok") && TrustsClock(b) && All(b, "replicas", IsReplicaWhole)
+	})
+}
+
+func isNodeWhole(node resp3.Value) bool { return len(NodeFaults(node)) == 0 }
+
+// NodeFaults returns what is wrong with a node, in the words of the verdict.
+func NodeFaults(node resp3.Value) (faults []string) {
+	for _, f := range nodeFaults {
+		if f.has(node) {
+			faults = append(faults, f.what)
+		}
+	}
+	return faults
+}
+
+// A nodeFault is one thing that can be wrong with a node, with its words in the verdict.
+type nodeFault struct {
+	what string
+	has  func(node resp3.Value) bool
+}
+
+var nodeFaults = []nodeFault{
+	{"down or unreachable", func(n resp3.Value) bool { return !HasText(n, "state", "up") && !IsDrained(n) }},
+	{"with corruption", hasCorruptRanges},
+	{"with clients that wait", func(n resp3.Value) bool { return !ServesClients(n) }},
+	{"with a rejected certificate", func(n resp3.Value) bool { return NumberIn(n, "certificate_rejected") == 1 }},
+	{"in contact with another copy of the store", func(n resp3.Value) bool { return !HasText(n, "copy_at", "") }},
+	{"called by the members of another store", func(n resp3.Value) bool { return !HasText(n, "other_store_at", "") }},
+}
+
+// IsReplicaWhole reports whether a replica has none of the faults below.
+func IsReplicaWhole(replica resp3.Value) bool { return replicaFault(replica) == "" }
+
+// The faults of a replica, in the words of the verdict.
+const (
+	replicaUnavailable = "with an unavailable replica"
+	replicaCorrupt     = "with a replica that is corrupt, is being repaired or differs"
+	replicaFailed      = "with a replica that can't write"
+	replicaVoteless    = "with a replica that does not vote yet"
+	replicaSlow        = "with a replica that is far behind or keeps clients waiting"
+)
+
+// replicaFault returns "" for a replica that works and has all events. A replica that no majority counts on may lag.
+func replicaFault(replica resp3.Value) string {
+	state, _ := replica.Get("state")
+	switch state.Text() {
+	case "filling", "leaving", "standby":
+		return ""
+	case "damaged", "mending", "diverged", "disputed":
+		return replicaCorrupt
+	case "full", "read_only":
+		return replicaFailed
+	case "voteless":
+		return replicaVoteless
+	case "ok":
+		if NumberIn(replica, "partitions_damaged") > 0 {
+			return replicaCorrupt
+		}
+		if Exceeds(replica, "behind_ms", staleMax) || !ServesClients(replica) {
+			return replicaSlow
+		}
+		return ""
+	}
+	return replicaUnavailable
+}
+
+// ServesClients reports whether no client of a node or a replica has waited for long.
+func ServesClients(v resp3.Value) bool {
+	return !Exceeds(v, "appends_wait_ms", UnservedMax) && !Exceeds(v, "reads_wait_ms", UnservedMax)
+}
+
+// HasText reports whether a field of a map is a given text. A field that is missing or null is "".
+func HasText(v resp3.Value, field, want string) bool {
+	got, _ := v.Get(field)
+	return got.Text() == want
+}
+
+// ArchiveFails reports whether the node has an archive that does not work, or may not be restorable.
+func ArchiveFails(state resp3.Value) bool {
+	condition, hasError := ArchiveOf(state)
+	return hasError || condition != "" && condition != event.ArchiveOK
+}
+
+// ArchiveOf returns what a node says about its archive. Older nodes name no condition.
+func ArchiveOf(state resp3.Value) (_ event.ArchiveCondition, hasError bool) {
+	backup, _ := state.Get("backup")
+	failure, said := backup.Get("error")
+	condition, _ := backup.Get("state")
+	return event.ArchiveCondition(condition.Text()), said && !failure.IsNull()
+}
+
+// TrustsClock reports whether the leader of a bucket knows the time. Older nodes don't say that.
+func TrustsClock(bucket resp3.Value) bool {
+	clock, said := bucket.Get("clock")
+	return !said || clock.Text() == "ok"
+}
+
+// IsDrained reports whether nothing counts on a node any more, so that it need not be up.
+func IsDrained(node resp3.Value) bool {
+	role, _ := node.Get("role")
+	return role.Text() == "drained"
+}
+
+// hasCorruptRanges reports whether a node says that it has found corruption. It only knows that of itself.
+func hasCorruptRanges(node resp3.Value) bool {
+	corruptRanges, ok := node.Get("holes")
+	return ok && !corruptRanges.IsNull() && corruptRanges.Int > 0
+}
+
+// Exceeds reports whether a time that is known is longer than most. Older nodes don't tell all.
+func Exceeds(v resp3.Value, field string, most time.Duration) bool {
+	got, ok := v.Get(field)
+	return ok && !got.IsNull() && time.Duration(got.Int)*time.Millisecond > most
+}

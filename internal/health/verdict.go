@@ -1,0 +1,93 @@
+// Package health judges the replies in which a node describes its cluster. The tool status and the console both use it,
+// so that they always agree.
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"sierradb/commands/resp3"
+)
+
+// The grades of a [Verdict].
+const (
+	Healthy    = "healthy"
+	NotSettled = "not settled"
+	Degraded   = "degraded"
+)
+
+// A Verdict sums up the state of a cluster.
+type Verdict struct {
+	Grade   string
+	Reasons []string // none if it is Healthy
+}
+
+// String has the word "healthy" for no other grade, so that scripts can search for it.
+func (v Verdict) String() string {
+	if len(v.Reasons) == 0 {
+		return v.Grade
+	}
+	return v.Grade + ": " + strings.Join(v.Reasons, "; ")
+}
+
+// Judge returns the verdict on a reply to ECLUSTER STATE, and on further faults that the caller has found.
+func Judge(state resp3.Value, moreFaults []string) Verdict {
+	if len(moreFaults) > 0 || !IsWhole(state) || ArchiveFails(state) || IsStalled(state) {
+		return Verdict{Degraded, append(faultsOf(state), moreFaults...)}
+	}
+	if lacking := bucketsThatAwaitReplicas(state); lacking > 0 {
+		reason := fmt.Sprintf("all buckets serve, but %d of them still wait for replicas", lacking)
+		return Verdict{NotSettled, []string{reason}}
+	}
+	if waiting, _ := state.Get("waiting"); len(waiting.Elems) > 0 { // such as for the third node of a cluster
+		return Verdict{NotSettled, []string{waiting.Elems[0].Text()}}
+	}
+	return Verdict{Grade: Healthy}
+}
+
+// bucketsThatAwaitReplicas counts the buckets that have fewer replicas than the nodes can hold and the replication
+// factor demands, while the cluster is not settled. The exit code does not show them without --wait.
+func bucketsThatAwaitReplicas(state resp3.Value) (count int) {
+	if settled, said := state.Get("settled"); !said || settled.Int == 1 {
+		return 0
+	}
+	factor, _ := state.Get("factor")
+	nodes, _ := state.Get("nodes")
+	buckets, _ := state.Get("buckets")
+	for _, bucket := range buckets.Elems {
+		replicas, _ := bucket.Get("replicas")
+		isFilling := func(replica resp3.Value) bool { return HasText(replica, "state", "filling") }
+		if len(slices.DeleteFunc(slices.Clone(replicas.Elems), isFilling)) < min(int(factor.Int), len(nodes.Elems)) {
+			count++
+		}
+	}
+	return count
+}
+
+// faultsOf sums up what is wrong in a reply to ECLUSTER STATE. The other lines have the details.
+func faultsOf(state resp3.Value) (faults []string) {
+	count := func(list, what string, isWell func(resp3.Value) bool) {
+		elements, _ := state.Get(list)
+		if faulty := slices.DeleteFunc(slices.Clone(elements.Elems), isWell); len(faulty) > 0 {
+			faults = append(faults, fmt.Sprintf("%d of %d %s %s", len(faulty), len(elements.Elems), list, what))
+		}
+	}
+	count("buckets", "out of service for appends", func(b resp3.Value) bool { return HasText(b, "state", "ok") })
+	for _, fault := range nodeFaults {
+		count("nodes", fault.what, func(n resp3.Value) bool { return !fault.has(n) })
+	}
+	for _, fault := range []string{replicaUnavailable, replicaCorrupt, replicaFailed, replicaVoteless, replicaSlow} {
+		count("buckets", fault, func(b resp3.Value) bool {
+			return All(b, "replicas", func(r resp3.Value) bool { return replicaFault(r) != fault })
+		})
+	}
+	count("buckets", "without a trusted clock", TrustsClock)
+	if IsStalled(state) {
+		faults = append(faults, "work is stalled")
+	}
+	if ArchiveFails(state) {
+		faults = append(faults, "the archive fails, or is not known to be restorable")
+	}
+	return faults
+}
