@@ -10,30 +10,29 @@ import (
 	"sierradb/client"
 )
 
-// clusterPage shows the moves of replicas, the nodes, the consumers and the buckets. The last three lists begin with
-// the worst rows.
+// clusterPage shows the moves of replicas, the nodes, the busiest clients and the buckets. The last three lists begin
+// with the worst rows.
 type clusterPage struct {
 	showsAll bool // also the healthy buckets
 
-	Self                       int
-	Factor                     int
-	Settled                    bool
-	Waiting                    []string
-	Advice                     []string
-	Backup                     *client.ClusterBackup
-	Moves                      []client.ClusterBucket // the buckets that have a move
-	Nodes                      []nodeRow
-	Buckets                    []bucketRow
-	Healthy                    int // buckets that are not listed, because they have no problem
-	Consumers                  []consumer
-	Up, Led                    int // nodes that are up, and buckets with a leader
-	BucketCount, ConsumerCount int
-	AtZoneRisk                 int // buckets that the loss of one zone would stop, in a cluster with several
-	NoAdmin                    bool
-	NoConsumers                string // why the consumers are not known
+	Self                                 int
+	Factor                               int
+	Settled                              bool
+	Waiting                              []string
+	Advice                               []string
+	Backup                               *client.ClusterBackup
+	Moves                                []client.ClusterBucket // the buckets that have a move
+	Nodes                                []nodeRow
+	Buckets                              []bucketRow
+	Healthy                              int // buckets that are not listed, because they have no problem
+	Up, Led                              int // nodes that are up, and buckets with a leader
+	BucketCount, MoveCount, WaitingCount int
+	AtZoneRisk                           int // buckets that the loss of one zone would stop, in a cluster with several
+	IsAdmin                              bool
 
-	Busiest   []busyClient
-	NoBusiest string // why those are not known
+	Busiest      []busyClient
+	BusiestCount int
+	NoBusiest    string // why those are not known
 }
 
 // A nodeRow is a node with the sum of its replicas.
@@ -69,36 +68,31 @@ func (p *clusterPage) load(ctx context.Context, v *visit) error {
 	if err != nil {
 		return err
 	}
-	*p = clusterPage{showsAll: p.showsAll, NoAdmin: p.NoAdmin}
+	*p = clusterPage{showsAll: p.showsAll}
 	p.rank(c)
 	ctx, cancel := context.WithTimeout(ctx, turnTime)
 	defer cancel()
-	p.loadAdvice(ctx, v)
-	if p.NoAdmin {
-		return nil
+	p.Advice = adviceOf(ctx, v)
+	user, err := v.user()
+	if err != nil {
+		return err
 	}
-	p.loadBusiest(ctx, v)
-	switch list, err := v.db.Do(ctx, "CLIENT", "CONSUMERS"); {
-	case codeOf(err) == "NOPERM":
-		p.NoAdmin = true
-	case err != nil:
-		p.NoConsumers = err.Error()
-	default:
-		all := consumersIn(list.Text())
-		p.Consumers = firstRows(all)
-		p.ConsumerCount = len(all)
+	p.IsAdmin = user.Admin
+	if p.IsAdmin {
+		p.loadBusiest(ctx, v)
 	}
 	return nil
 }
 
-// loadAdvice takes the advice from the lines of ECLUSTER. The page is still of use without it.
-func (p *clusterPage) loadAdvice(ctx context.Context, v *visit) {
+// adviceOf takes the advice from the lines of ECLUSTER. A page is still of use without it.
+func adviceOf(ctx context.Context, v *visit) (all []string) {
 	lines, _ := v.db.Do(ctx, "ECLUSTER")
 	for _, line := range lines.Elems {
 		if advice, found := strings.CutPrefix(line.Text(), "advice: "); found {
-			p.Advice = append(p.Advice, advice)
+			all = append(all, advice)
 		}
 	}
+	return all
 }
 
 func firstRows[T any](all []T) []T { return slices.Clone(all[:min(len(all), rowsMax)]) }
@@ -145,6 +139,7 @@ func (p *clusterPage) rank(c client.Cluster) {
 	p.Self = c.Node
 	p.BucketCount = len(c.Buckets)
 	p.Healthy = len(c.Buckets) - len(shown)
+	p.MoveCount, p.WaitingCount = len(p.Moves), len(c.Waiting)
 	p.Moves = firstRows(p.Moves)
 	p.Factor = c.Factor
 	p.Settled = c.Settled

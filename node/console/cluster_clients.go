@@ -19,6 +19,7 @@ func (p *clusterPage) loadBusiest(ctx context.Context, v *visit) {
 		p.NoBusiest = err.Error()
 		return
 	}
+	p.BusiestCount = len(reply.Elems)
 	for _, row := range firstRows(reply.Elems) {
 		p.Busiest = append(p.Busiest, busyClientOf(row))
 	}

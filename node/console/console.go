@@ -1,6 +1,6 @@
-// Package console serves the console: the web pages on which people look at streams, events, groups and the cluster.
-// The console is an ordinary client of its node. Each HTTP request logs in with its own name and password, so the
-// console shows nothing that commands would not show.
+// Package console serves the console: the web pages on which people look at streams, events, consumers and the
+// cluster. The console is an ordinary client of its node. Each HTTP request logs in with its own name and password, so
+// the console shows nothing that commands or the metrics would not show.
 package console
 
 import (
@@ -10,6 +10,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,7 +55,21 @@ type endpoint struct {
 func New(dial Dial, users func() *access.Users) http.Handler {
 	turns, lives := make(chan struct{}, turnsMax), make(chan struct{}, livesMax)
 	mux := http.NewServeMux()
-	mux.Handle("GET /{$}", &endpoint{dial, users, "streams", parseStreams, turns, lives})
+	// These pages have turns of their own, since they are wanted most while reads wait for a leader.
+	glances := make(chan struct{}, turnsMax)
+	overview := &endpoint{dial, users, "overview", parseOverview, glances, lives}
+	streams := &endpoint{dial, users, "streams", parseStreams, turns, lives}
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
+		// With its parameters, the list of streams has a second address, which bookmarks and other programs have.
+		if q := parseQuery(r.URL.RawQuery); q.err != nil || slices.ContainsFunc(streamsParameters, q.Has) {
+			streams.ServeHTTP(w, r)
+		} else {
+			overview.ServeHTTP(w, r)
+		}
+	})
+	mux.Handle("GET /consumers", &endpoint{dial, users, "consumers", parseConsumers, glances, lives})
+	mux.Handle("GET /cluster", &endpoint{dial, users, "cluster", parseCluster, make(chan struct{}, turnsMax), lives})
+	mux.Handle("GET /streams", streams)
 	mux.Handle("GET /stream", &endpoint{dial, users, "stream", parseStream, turns, lives})
 	mux.Handle("GET /latest", &endpoint{dial, users, "latest", parseLatest, turns, lives})
 	mux.Handle("GET /search", &endpoint{dial, users, "search", parseSearch, turns, nil})
@@ -62,8 +77,6 @@ func New(dial Dial, users func() *access.Users) http.Handler {
 	mux.Handle("GET /related", &endpoint{dial, users, "related", parseRelated, turns, nil})
 	mux.Handle("GET /groups", &endpoint{dial, users, "groups", parseGroups, turns, lives})
 	mux.Handle("GET /group", &endpoint{dial, users, "group", parseGroup, turns, lives})
-	// The cluster has turns of its own, since it is wanted most while reads wait for a leader.
-	mux.Handle("GET /cluster", &endpoint{dial, users, "cluster", parseCluster, make(chan struct{}, turnsMax), lives})
 	mux.Handle("GET /static/{file}", http.FileServerFS(files))
 	mux.HandleFunc("GET /login", func(w http.ResponseWriter, r *http.Request) {
 		if userOf(r) == "" {
@@ -93,9 +106,10 @@ func (e *endpoint) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	_, password, _ := r.BasicAuth()
 	v := &visit{users: e.users, options: client.Options{
-		Addr: "local:0", Dial: e.dial, Name: clientName, User: userOf(r), Password: password,
+		Addr: "local:0", Name: clientName, User: userOf(r), Password: password,
 		Connections: 1, Retry: client.Retry{For: time.Second},
 	}}
+	v.options.Dial = v.counting(e.dial)
 	defer v.disconnect()
 	f := frame{Name: e.name, User: userOf(r), Root: rootOf(r), Live: e.lives != nil, Page: p}
 	if f.Live && r.Header.Get("Accept") == eventStream {
@@ -121,7 +135,7 @@ func (e *endpoint) render(ctx context.Context, v *visit, f frame, part string) (
 	case <-ctx.Done():
 		return nil, &failure{http.StatusServiceUnavailable, "The node is busy with other pages. Try again in a moment."}
 	}
-	if err := v.turn(ctx, f.Page); err != nil {
+	if err := v.turn(ctx, func(ctx context.Context) error { return f.Page.load(ctx, v) }); err != nil {
 		return nil, err
 	}
 	return f.execute(part)

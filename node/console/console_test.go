@@ -32,7 +32,7 @@ func TestHostileDataStaysText(t *testing.T) {
 			Metadata: []byte(`{"$causationId":"` + name + "\",\"\xff\":1}")})
 		s.get(link("/stream", "stream", name), 200, "1 event with the partition key")
 	}
-	streams := found(s.get("/", 200, clean...), streamLinks)
+	streams := found(s.get("/streams", 200, clean...), streamLinks)
 	wantEachOnce(t, streams, 7)
 	for _, path := range streams {
 		event := found(s.get(path, 200, clean...), eventLinks)[0]
@@ -42,6 +42,7 @@ func TestHostileDataStaysText(t *testing.T) {
 		s.get(strings.Replace(event, "event", "related", 1), 200, clean...)
 	}
 	s.get("/latest", 200, clean...)
+	s.get("/", 200, clean...)
 	s.live("/latest")(`a<mark>\r</mark>id: 0`)
 }
 
@@ -66,7 +67,7 @@ func TestPagingShowsEverythingOnce(t *testing.T) {
 		s.append(client.NewEvent{Stream: "same", Name: "E", PartitionKey: uuid.New()})
 	}
 	for _, s := range []site{s, s.as("app")} {
-		wantEachOnce(t, found(s.walk("/", "Next"), streamLinks), 102)
+		wantEachOnce(t, found(s.walk("/?prefix=", "Next"), streamLinks), 102)
 		wantEachOnce(t, found(s.walk("/stream?stream=long", "Older"), eventLinks), 101)
 		wantEachOnce(t, found(s.walk("/stream?stream=long&from=0", "Newer"), eventLinks), 101)
 	}
@@ -84,7 +85,7 @@ func TestRights(t *testing.T) {
 		s.append(client.NewEvent{Stream: name, Name: "E", Metadata: causedBy(id)})
 	}
 	app, nobody := s.as("app"), s.as("")
-	wantEachOnce(t, found(app.get("/", 200), streamLinks), 2)
+	wantEachOnce(t, found(app.get("/streams", 200), streamLinks), 2)
 	app.get("/?prefix=o", 200, "stream=order-1", "!stream=a")
 	app.get("/latest", 200, "stream=a", "!Secret")
 	app.get("/event?stream=order-1&version=0", 200, "in none of the streams that you may read", "!Secret")
@@ -101,7 +102,9 @@ func TestRights(t *testing.T) {
 	nobody.get("/", 200, "stream=public", `href="login"`)
 	nobody.get("/login", 401)
 	app.get("/login", 200, "order-1")
-	s.as("writer").get("/", 403, "may read no stream")
+	s.as("writer").get("/streams", 403, "may read no stream")
+	s.as("writer").get("/", 200, "The cluster is", "may read no stream", "!order-1")
+	app.get("/", 200, "stream=order-1", "prefix=order-", "!Secret", "!=hidden", "!public")
 	s.as("stranger").get("/", 401)
 }
 
@@ -109,7 +112,7 @@ func TestLivePagesEndWithTheirRight(t *testing.T) {
 	for _, later := range []string{"", "app # read=prices"} {
 		s := newSite(t, "app # read=order-*")
 		var pages []func(string)
-		for _, path := range []string{"/", "/latest", "/stream?stream=order-1"} {
+		for _, path := range []string{"/", "/streams", "/latest", "/stream?stream=order-1"} {
 			pages = append(pages, s.as("app").live(path))
 		}
 		s.append(client.NewEvent{Stream: "order-1", Name: "E"})
@@ -217,14 +220,6 @@ func TestWhoIsBehindComesFirst(t *testing.T) {
 		if p.Nodes[i].Index != 2-i || p.Buckets[i].Bucket != 2-i {
 			t.Errorf("place %d: node %d, bucket %d", i, p.Nodes[i].Index, p.Buckets[i].Bucket)
 		}
-	}
-	got := consumersIn("id=1 name=a lag=2\nid=2 name=a lag=9\nid=3 name= lag=10\nid=4 name=b lag=1 state=reconnecting\n")
-	if !slices.Equal(got, []consumer{
-		{Name: "b", Lag: 1, Reconnects: true},
-		{Name: "connection 3", Lag: 10, Connections: 1},
-		{Name: "a", Lag: 9, Connections: 2},
-	}) {
-		t.Errorf("consumers: %+v", got)
 	}
 }
 

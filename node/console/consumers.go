@@ -2,66 +2,229 @@ package console
 
 import (
 	"cmp"
+	"context"
+	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/access"
+	"sierradb/core/event"
+	"sierradb/internal/health"
 )
 
-// stuckAfter is how long a consumer may take for its events until the page points that out.
-const stuckAfter = 10 * time.Second
+// readersRest is the least time between two lists of the readers, for which each node asks all its connections. It is
+// a variable for tests.
+var readersRest = 4 * time.Second
 
-// A consumer has the worst figures of the connections with one user and name, such as the instances of a read model.
+const (
+	readersRestMax = 15 * time.Second
+	// lookedUpMax is for how many readers, and for how many groups, a list reads the event that holds them up.
+	lookedUpMax = 10
+)
+
+// The conditions of a consumer, from the best to the worst.
+const (
+	consumerWell = iota
+	consumerUnknown
+	consumerParks
+	consumerStuck
+)
+
+// A consumer is a group or a reader.
 type consumer struct {
-	Name, User, Address string
-	Lag                 uint64
-	Idle, Stalled       time.Duration
-	Connections         int
-	Reconnects          bool
+	Group  *group // nil for a reader
+	Reader health.Reader
+	First  *row // the first event that it lacks, if that was read
+
+	condition int
+	lag       uint64
 }
 
-func (c consumer) IsStuck() bool { return c.Reconnects || c.Stalled >= stuckAfter }
+// IsStalled reports whether a reader makes no progress, also if it is not stuck for lack of a name.
+func (c consumer) IsStalled() bool { return c.Reader.Stalled >= time.Duration(event.StuckAfter) }
 
-// consumersIn returns those of a reply to CLIENT CONSUMERS: the stuck ones first, and then by their lag.
-func consumersIn(list string) (all []consumer) {
-	rows := make(map[[2]string]int)
-	for line := range strings.Lines(list) {
-		c := parseConsumer(line)
-		key := [2]string{c.User, c.Name}
-		if i, found := rows[key]; found {
-			all[i].add(c)
-		} else {
-			rows[key] = len(all)
-			all = append(all, c)
+// consumerList has the consumers of the cluster that its user may see.
+type consumerList struct {
+	All      []consumer // the worst first
+	Troubled int        // so many of them need attention
+	Lacks    []string   // what the list does not show
+	IsAdmin  bool
+
+	readersPart, groupsPart part
+	readers                 []health.Reader
+	gaps                    []string
+	events                  map[string]*row // that readers lack, by id; nil for one that can't be read
+	groups                  groupStates
+}
+
+func (l *consumerList) refresh(ctx context.Context, v *visit, g *glance, user *access.User) error {
+	l.IsAdmin = user.Admin
+	if p := &l.readersPart; user.Admin && !time.Now().Before(p.nextAt) {
+		began := time.Now()
+		if err := p.read(ctx, v, func(ctx context.Context) error { return l.loadReaders(ctx, v, g) }); err != nil {
+			return err
+		}
+		p.nextAt = time.Now().Add(min(readersRest*(1+time.Since(began)/(40*time.Millisecond)), readersRestMax))
+	}
+	if len(user.Read) > 0 {
+		if slices.ContainsFunc(l.groups.List, group.mayHaveChanged) {
+			l.groupsPart.reads = min(l.groupsPart.reads, 1)
+		}
+		if err := l.groupsPart.refresh(ctx, v, g, g.buckets, l.loadGroups); err != nil {
+			return err
 		}
 	}
-	slices.SortStableFunc(all, func(a, b consumer) int {
-		return cmp.Or(oneIf(b.IsStuck())-oneIf(a.IsStuck()), cmp.Compare(b.Lag, a.Lag))
+	l.rank()
+	l.noteLacks()
+	return nil
+}
+
+func (l *consumerList) loadReaders(ctx context.Context, v *visit, g *glance) error {
+	l.readers, l.gaps = nil, nil
+	reply, err := v.db.Do(ctx, "ECLUSTER", "READERS")
+	if err != nil {
+		return err
+	}
+	l.readers = slices.DeleteFunc(health.ReadersIn(reply), func(r health.Reader) bool { return r.Name == clientName })
+	l.gaps = health.ReaderGaps(reply)
+
+	known := l.events
+	if g.sample == nil || g.sample.Revision != l.readersPart.revision { // an event may have been erased
+		known = nil
+	}
+	if g.sample != nil {
+		l.readersPart.revision = g.sample.Revision
+	}
+	l.events = make(map[string]*row)
+	for _, r := range l.readers[:min(len(l.readers), lookedUpMax)] {
+		id, err := uuid.Parse(r.EventID)
+		if err != nil || !r.IsStuck || g.leaderless > 0 || len(v.readable) == 0 {
+			continue
+		}
+		if found, isKnown := known[r.EventID]; isKnown {
+			l.events[r.EventID] = found
+			continue
+		}
+		// Without the event, the row still links to its id.
+		if e, isFound, err := v.db.Get(ctx, id); isFound {
+			v.count(&e)
+			l.events[r.EventID] = new(rowOf(&e))
+		} else if err == nil || codeOf(err) == "NOPERM" {
+			l.events[r.EventID] = nil
+		}
+	}
+	return nil
+}
+
+func (l *consumerList) loadGroups(ctx context.Context, v *visit) (bool, error) {
+	if _, err := l.groups.load(ctx, v, "", -1); err != nil {
+		return false, err
+	}
+	looked := 0
+	for i := range l.groups.List {
+		if g := &l.groups.List[i]; g.condition() >= consumerParks && g.Trouble == "" && looked < lookedUpMax {
+			looked++
+			g.findFirst(ctx, v)
+		}
+	}
+	return l.groups.isComplete, nil
+}
+
+func (l *consumerList) rank() {
+	l.All, l.Troubled = nil, 0
+	for _, r := range l.readers {
+		c := consumer{Reader: r, First: l.events[r.EventID], lag: r.Lag}
+		if r.IsStuck {
+			c.condition = consumerStuck
+		}
+		l.All = append(l.All, c)
+	}
+	for _, g := range l.groups.List {
+		g.IsUnread = g.IsUnread || l.groupsPart.Trouble != ""
+		if g.IsBehind() && l.groupsPart.reads > 0 { // nothing has changed since
+			g.Behind += time.Since(g.readAt)
+		}
+		l.All = append(l.All, consumer{Group: &g, First: g.first, condition: g.condition(), lag: g.Lag})
+	}
+	slices.SortStableFunc(l.All, func(a, b consumer) int {
+		return cmp.Or(b.condition-a.condition, cmp.Compare(b.lag, a.lag))
 	})
-	return all
+	for _, c := range l.All {
+		l.Troubled += oneIf(c.condition >= consumerParks)
+	}
 }
 
-func parseConsumer(line string) consumer {
-	fields := make(map[string]string)
-	for word := range strings.FieldsSeq(line) {
-		name, value, _ := strings.Cut(word, "=")
-		fields[name] = strings.Clone(value[:min(len(value), nameMax)])
+func (l *consumerList) noteLacks() {
+	l.Lacks = slices.Clone(l.gaps)
+	if trouble := l.readersPart.Trouble; trouble != "" {
+		l.Lacks = append(l.Lacks, "the readers are not known: "+trouble)
 	}
-	c := consumer{Name: cmp.Or(fields["name"], "connection "+fields["id"]), User: fields["user"], Address: fields["addr"]}
-	c.Lag, _ = strconv.ParseUint(fields["lag"], 10, 64)
-	c.Idle, _ = time.ParseDuration(fields["idle"] + "s")
-	c.Stalled, _ = time.ParseDuration(fields["stalled"] + "s")
-	c.Reconnects = fields["state"] == "reconnecting"
-	c.Connections = oneIf(!c.Reconnects)
-	return c
+	if trouble := l.groupsPart.Trouble; trouble != "" {
+		l.Lacks = append(l.Lacks, "the state of the groups is not known: "+trouble)
+	} else if unread := l.groups.Unread(); unread > 0 {
+		l.Lacks = append(l.Lacks, fmt.Sprintf("the state of %s of %s has not been read yet", number(unread),
+			count(len(l.groups.List), "group")))
+	}
 }
 
-func (c *consumer) add(o consumer) {
-	if o.Lag > c.Lag {
-		c.Lag = o.Lag
-		c.Address, c.Idle = o.Address, o.Idle
+// GroupsAge returns the age of the groups' figures, if they are out of date.
+func (l consumerList) GroupsAge() time.Duration { return l.groupsPart.Age() }
+
+// consumersPage lists the groups, and the readers of all nodes.
+type consumersPage struct {
+	From      uint64
+	Limits    access.Streams
+	Consumers consumerList
+	Older     []olderNode
+}
+
+// An olderNode lists its readers only on its own page Cluster.
+type olderNode struct {
+	Index   int64
+	Address string
+}
+
+func parseConsumers(q *query) page {
+	from, _ := q.number("from")
+	return &consumersPage{From: from}
+}
+
+func (p *consumersPage) Title() string       { return "Consumers" }
+func (p *consumersPage) rest() time.Duration { return glanceRest }
+
+func (p *consumersPage) load(ctx context.Context, v *visit) error {
+	user, err := v.user()
+	if err != nil {
+		return err
 	}
-	c.Stalled = max(c.Stalled, o.Stalled)
-	c.Connections += o.Connections
-	c.Reconnects = c.Reconnects || o.Reconnects
+	g, err := glanceAt(ctx, v)
+	if err != nil {
+		return err
+	}
+	p.Limits, p.Older = v.limits(), nil
+	for _, n := range field(g.state, "nodes").Elems {
+		isOlder := health.HasText(n, "state", "up") && field(n, "protocol").Int < listsReaders
+		if address := textOf(n, "address"); user.Admin && isOlder && address != "" {
+			p.Older = append(p.Older, olderNode{field(n, "node").Int, address})
+		}
+	}
+	return p.Consumers.refresh(ctx, v, &g, user)
+}
+
+// listsReaders is the version of the peer protocol from which a node names its readers to the others.
+const listsReaders = 11
+
+// Rows returns the consumers of this page.
+func (p *consumersPage) Rows() []consumer {
+	return firstRows(p.Consumers.All[min(p.From, uint64(len(p.Consumers.All))):])
+}
+
+// Next is the link to the next consumers, or "".
+func (p *consumersPage) Next() string {
+	if next := p.From + rowsMax; next < uint64(len(p.Consumers.All)) {
+		return link("consumers", "from", next)
+	}
+	return ""
 }

@@ -1,16 +1,25 @@
 package console
 
 import (
+	"context"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"sierradb/client"
+	"sierradb/core/access"
+	"sierradb/internal/health"
 )
 
-func TestClusterShowsAReaderThatKeepsReconnecting(t *testing.T) {
-	s := newSite(t, "")
+func TestConsumers_WorstFirstWithTheirEvents(t *testing.T) {
+	s := newSite(t, "app # read=order-*\nblind # admin=yes")
+	lacking := s.append(client.NewEvent{Stream: "order-1", Name: "<Poison>"})
 	s.append(client.NewEvent{Stream: "order-1", Name: "Paid"})
-	s.append(client.NewEvent{Stream: "order-2", Name: "Paid"})
+	s.do("EGROUP", "CREATE", "a-quiet", "PREFIX", "secret-")
+	s.do("EGROUP", "CREATE", "billing", "PREFIX", "order-")
+	s.park("billing")
 	read := func(name string) *client.Client {
 		db, err := client.New(client.Options{Addr: "local:0", Dial: s.dial, User: "admin", Password: "secret", Name: name})
 		check(t, err)
@@ -20,10 +29,111 @@ func TestClusterShowsAReaderThatKeepsReconnecting(t *testing.T) {
 	}
 	defer read("sales:probe").Close()
 	for range 1000 { // the node hears of a closed connection a little later
-		check(t, read("sales").Close())
-		if strings.Contains(s.get("cluster", 200), "keeps reconnecting") {
+		check(t, read("<sales>").Close())
+		if strings.Contains(s.get("consumers", 200), "keeps reconnecting") {
 			break
 		}
 	}
-	s.get("cluster", 200, "sales", "2 events", "keeps reconnecting", "!probe")
+	page := s.get("consumers", 200, "2 events", "It lacks", "First parked", "&lt;Poison&gt;", "version=0", "!probe",
+		"not connected", "!incomplete")
+	got := found(page, `<th scope="row">(?:<b>|<a [^>]*>)<bdi dir="ltr">([^<]*)`)
+	if want := []string{"<sales>", "billing", "a-quiet"}; !slices.Equal(got, want) {
+		t.Errorf("the consumers are %q, want %q", got, want)
+	}
+	s.get("/", 200, "&lt;sales&gt;", "1 parked", "!a-quiet", "!Nothing needs")
+	for _, path := range []string{"/", "/consumers"} {
+		s.as("app").get(path, 200, "billing", "admin=yes", "!sales", "!a-quiet")
+		s.as("blind").get(path, 200, "event?id="+lacking, "!Poison", "!billing")
+	}
+}
+
+func TestConsumers_AGroupThatIsBehindNamesItsEvent(t *testing.T) {
+	s := newSite(t, "app # read=order-*")
+	for _, name := range []string{"Placed", "Paid", "Paid"} {
+		s.append(client.NewEvent{Stream: "order-1", Name: name})
+	}
+	v := s.as("app").visit()
+	for i, filter := range [][]any{{"EVENTS", "Paid"}, {"EVENTS", "Paid", "OR", "TAG", "gift"}} {
+		s.do(append([]any{"EGROUP", "CREATE", i, "PREFIX", "order-"}, filter...)...)
+		g := groupOf(s.do("EGROUP", "STATE", i))
+		g.Behind = groupWaitMax
+		g.findFirst(t.Context(), v)
+		if g.first == nil || g.first.Version != 1 {
+			t.Errorf("with the filter %v, the group lacks %+v", filter, g.first)
+		}
+	}
+}
+
+// visit returns one of the site's user.
+func (s site) visit() *visit {
+	v := &visit{users: func() *access.Users { return s.node.Policy().Users }}
+	v.options = client.Options{Addr: "local:0", Name: clientName, User: s.user, Password: "secret"}
+	v.options.Dial = v.counting(s.dial)
+	s.t.Cleanup(v.disconnect)
+	return v
+}
+
+// A slow node must not make a list of groups look shorter, or healthier, than it is.
+func TestGroups_SayWhichStatesTheyLack(t *testing.T) {
+	s := newSite(t, "")
+	for i := range 6 {
+		s.do("EGROUP", "CREATE", fmt.Sprint("g", i))
+	}
+	s.append(client.NewEvent{Stream: "order-1", Name: "Placed"})
+	s.park("g5")
+	v, p := s.visit(), new(groupsPage)
+	for unread := 5; unread >= 0; unread-- {
+		check(t, v.turn(t.Context(), func(ctx context.Context) error {
+			v.events = turnEvents // the turn is spent after one group
+			return p.load(ctx, v)
+		}))
+		page, err := frame{Name: "groups", Page: p}.execute("content")
+		check(t, err)
+		says := strings.Contains(string(page), fmt.Sprintf("The state of %d of 6 groups", unread))
+		if len(found(string(page), `name=(g\d)`)) != 6 || says != (unread > 0) {
+			t.Fatalf("with %d states to read, the page is\n%s", unread, page)
+		}
+	}
+	if p.States.List[5].Parked != 1 {
+		t.Errorf("the last group is %+v", p.States.List[5])
+	}
+}
+
+func TestConsumers_NeverLookWellWithoutProof(t *testing.T) {
+	for want, l := range map[string]consumerList{
+		"Node 2 is silent.":              {gaps: []string{"node 2 is silent"}},
+		"readers are not known: late":    {readersPart: part{Trouble: "late"}},
+		"groups is not known: no leader": {groupsPart: part{Trouble: "no leader"}},
+		"1 of 1 group has not been read": {groups: groupStates{List: []group{{Name: "g", IsUnread: true}}}},
+	} {
+		l.rank()
+		l.noteLacks()
+		overview := &overviewPage{Verdict: health.Verdict{Grade: health.Healthy}, Consumers: l}
+		for name, p := range map[string]page{"overview": overview, "consumers": &consumersPage{Consumers: l}} {
+			html, err := frame{Name: name, Page: p}.execute("content")
+			check(t, err)
+			got := string(html)
+			if !strings.Contains(got, want) || strings.Contains(got, "Nothing needs") || strings.Contains(got, "caught up") {
+				t.Errorf("%s should say %q:\n%s", name, want, got)
+			}
+		}
+	}
+}
+
+func TestGroup_IsReadAgainWhenTimeAloneChangesIt(t *testing.T) {
+	for _, c := range []struct {
+		state client.GroupState
+		want  bool
+	}{
+		{client.GroupState{}, false},
+		{client.GroupState{Lag: 1, Pending: 1}, true},
+		{client.GroupState{Lag: 1, Behind: groupWaitMax - time.Second}, true},
+		{client.GroupState{Lag: 1, Behind: groupWaitMax}, false},
+		{client.GroupState{Due: time.Second}, true},
+		{client.GroupState{Lag: 1, Due: 24 * time.Hour}, false},
+	} {
+		if g := (group{GroupState: c.state, readAt: time.Now().Add(-time.Minute)}); g.mayHaveChanged() != c.want {
+			t.Errorf("%+v may have changed in a minute: want %v", c.state, c.want)
+		}
+	}
 }

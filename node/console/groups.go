@@ -27,6 +27,12 @@ type group struct {
 	Consumers     []groupConsumer // those with the most events
 	ConsumerCount int
 	Trouble       string // why there is no state
+	IsUnread      bool   // its state has not been read
+
+	position string // up to which it has handled all events
+	first    *row   // see findFirst
+	round    int    // of groupStates, in which its state was read
+	readAt   time.Time
 }
 
 type groupConsumer struct {
@@ -44,7 +50,7 @@ func groupOf(reply client.Value) group {
 	g := group{
 		Name: field(reply, "group").Text(), Prefix: field(reply, "prefix").Text(),
 		Timeout: millis("timeout_ms"), Tries: field(reply, "tries").Int,
-		Delay: millis("after_ms"),
+		Delay: millis("after_ms"), position: textOf(reply, "position"),
 		GroupState: client.GroupState{
 			Lag: number("lag"), Behind: millis("lag_ms"), Pending: number("pending"), Delayed: number("delayed"),
 			Parked: number("parked"), Missed: number("missed"), Due: millis("due_ms"), FullBuckets: number("full_buckets"),
@@ -96,7 +102,7 @@ func (g *group) setConsumers(list client.Value) {
 type groupsPage struct {
 	After  string
 	Limits access.Streams
-	Groups []group
+	States groupStates
 	Next   string
 }
 
@@ -108,35 +114,13 @@ func (p *groupsPage) load(ctx context.Context, v *visit) error {
 	if _, err := v.rights(); err != nil {
 		return err
 	}
-	list, err := v.db.Do(ctx, "EGROUP", "LIST")
-	if err != nil {
-		return err
-	}
+	hasMore, err := p.States.load(ctx, v, p.After, rowsMax)
 	p.Limits = v.limits()
-	p.Groups = nil
 	p.Next = ""
-	for _, item := range list.Elems {
-		g := groupOf(item)
-		if g.Name <= p.After {
-			continue
-		}
-		if n := len(p.Groups); n == rowsMax || n > 0 && v.spent() {
-			p.Next = link("groups", "after", p.Groups[n-1].Name)
-			break
-		}
-		switch state, err := v.db.Do(ctx, "EGROUP", "STATE", g.Name); {
-		case err == nil:
-			g = groupOf(state)
-		case codeOf(err) == "NOTFOUND": // it was dropped meanwhile
-			continue
-		case codeOf(err) == "READERR": // corruption stops only the groups that come to it
-			g.Trouble = err.Error()
-		default: // each group needs all buckets, so the others would fail, too
-			return err
-		}
-		p.Groups = append(p.Groups, g)
+	if list := p.States.List; hasMore && len(list) > 0 {
+		p.Next = link("groups", "after", list[len(list)-1].Name)
 	}
-	return nil
+	return err
 }
 
 // A groupRow is an event that a group has parked, leased or delayed.
@@ -162,6 +146,7 @@ type groupPage struct {
 
 	Group           group
 	Pending, Parked groupList
+	Terminal        terminal
 	Unavailable     string // why the store can't list pending events and idle consumers
 }
 
@@ -208,6 +193,7 @@ func (p *groupPage) load(ctx context.Context, v *visit) error {
 		return err
 	}
 	p.Group = g
+	p.Terminal = terminalFor(ctx, v)
 	return nil
 }
 
@@ -231,7 +217,11 @@ func (l *groupList) refresh(ctx context.Context, v *visit, subcommand, name stri
 	if !changed && time.Since(l.readAt) < rowsFresh {
 		return nil
 	}
-	reply, err := v.db.Do(ctx, "EGROUP", subcommand, name, "FROM", l.From, "COUNT", rowsMax)
+	return l.read(ctx, v, subcommand, name, rowsMax)
+}
+
+func (l *groupList) read(ctx context.Context, v *visit, subcommand, name string, limit int) error {
+	reply, err := v.db.Do(ctx, "EGROUP", subcommand, name, "FROM", l.From, "COUNT", limit)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,8 @@ type latestPage struct {
 	Cut     *source // the first one that is not watched
 	Reading bool    // the round goes on in the next turn
 
+	limit           int          // of Rows
+	sampleSize      int          // how many of its last events each source gives at first
 	readAt          time.Time    // when all of Rows were as they are
 	fresh           []row        // events that were read, and have yet to be merged into Rows
 	rests           []sourceRest // of this round
@@ -30,9 +32,6 @@ type latestPage struct {
 // freshMax is how many events a latestPage reads before it merges them into its rows.
 const freshMax = 1000
 
-// sampleSize is how many of its last events each source gives at first. Few sources can have that many among the rows.
-const sampleSize = 4
-
 // A sourceRest stands for the new events of a source that have not been read.
 type sourceRest struct {
 	source source // its Length ends with them
@@ -41,7 +40,12 @@ type sourceRest struct {
 }
 
 func parseLatest(q *query) page {
-	return &latestPage{Prefix: q.name("prefix"), lengths: make(map[source]uint64)}
+	return new(newLatest(q.name("prefix"), rowsMax, 4))
+}
+
+// newLatest takes a sampleSize of so many events that few sources can have them all among the rows.
+func newLatest(prefix string, limit, sampleSize int) latestPage {
+	return latestPage{Prefix: prefix, limit: limit, sampleSize: sampleSize, lengths: make(map[source]uint64)}
 }
 
 func (p *latestPage) Title() string { return "Latest events" }
@@ -72,7 +76,7 @@ func (p *latestPage) load(ctx context.Context, v *visit) error {
 			p.Cut = &s
 			break
 		}
-		if err := p.read(ctx, v, s, p.before[p.next], sampleSize); err != nil {
+		if err := p.read(ctx, v, s, p.before[p.next], p.sampleSize); err != nil {
 			return err
 		}
 		p.lengths[p.next] = s.Length
@@ -127,7 +131,7 @@ func (p *latestPage) readRests(ctx context.Context, v *visit) error {
 		}
 		rest := p.rests[0]
 		p.rests = p.rests[1:]
-		if err := p.read(ctx, v, rest.source, rest.from, rowsMax); err != nil {
+		if err := p.read(ctx, v, rest.source, rest.from, p.limit); err != nil {
 			p.rests = append(p.rests, rest)
 			return err
 		}
@@ -136,11 +140,11 @@ func (p *latestPage) readRests(ctx context.Context, v *visit) error {
 }
 
 // read reads the last events of a source, at most limit.
-func (p *latestPage) read(ctx context.Context, v *visit, s source, from, limit uint64) error {
+func (p *latestPage) read(ctx context.Context, v *visit, s source, from uint64, limit int) error {
 	if s.Length <= from {
 		return nil
 	}
-	o := client.ScanOptions{Before: s.Length, Limit: int(min(s.Length-from, limit)), Backwards: true}
+	o := client.ScanOptions{Before: s.Length, Limit: int(min(s.Length-from, uint64(limit))), Backwards: true}
 	rest := sourceRest{source: s, from: from}
 	_, err := v.scan(ctx, s, o, func(e *client.Event, at uint64) bool {
 		rest.source.Length, rest.oldest = at, rowOf(e)
@@ -167,7 +171,7 @@ func (p *latestPage) mergeFresh(ctx context.Context, v *visit) error {
 		return err
 	}
 	slices.Reverse(rows)
-	p.Rows, p.fresh = slices.Clone(rows[:min(len(rows), rowsMax)]), nil
+	p.Rows, p.fresh = slices.Clone(rows[:min(len(rows), p.limit)]), nil
 	for _, tooOld := range rows[len(p.Rows):] {
 		p.rests = slices.DeleteFunc(p.rests, func(r sourceRest) bool {
 			return r.oldest.Version == tooOld.Version && r.oldest.Stream == tooOld.Stream

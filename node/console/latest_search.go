@@ -74,7 +74,7 @@ func (p *latestPage) beginSearches(ctx context.Context, v *visit, prefixes []str
 // search reads one page of the search whose turn it is.
 func (p *latestPage) search(ctx context.Context, v *visit) error {
 	s := p.searches[p.searched]
-	words := []any{"EPSCAN", s.partition, "+", s.seen, "COUNT", rowsMax - s.found}
+	words := []any{"EPSCAN", s.partition, "+", s.seen, "COUNT", p.limit - s.found}
 	if s.start != nil {
 		words[2], words[3] = s.start, "-"
 	}
@@ -93,13 +93,12 @@ func (p *latestPage) search(ctx context.Context, v *visit) error {
 		if err != nil {
 			return err
 		}
-		v.events++
-		v.size += len(e.Payload) + len(field(value, "metadata").Str)
+		v.count(&e)
 		s.found++
 		p.fresh = append(p.fresh, rowOf(&e))
 	}
 	more, _ := field(reply, "has_more").Bool()
-	if next := field(reply, "next_start").Int; more && next >= s.seen && s.found < rowsMax {
+	if next := field(reply, "next_start").Int; more && next >= s.seen && s.found < p.limit {
 		s.start = next
 	} else {
 		*s = lastSearch{partition: s.partition, prefixes: s.prefixes, seen: s.end}
@@ -117,6 +116,6 @@ func listedEvent(v client.Value) (client.Event, error) {
 	return client.Event{
 		Stream: field(v, "stream_id").Text(), PartitionKey: key, Version: uint64(field(v, "stream_version").Int),
 		Name: field(v, "event_name").Text(), Time: time.UnixMilli(field(v, "timestamp").Int),
-		Payload: field(v, "payload").Str,
+		Payload: field(v, "payload").Str, Metadata: field(v, "metadata").Str,
 	}, err
 }

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"slices"
 	"strconv"
 	"testing"
@@ -51,12 +52,12 @@ func TestLatest_SearchInTurns(t *testing.T) {
 	}
 	defer v.disconnect()
 	p := parseLatest(parseQuery("prefix=order-")).(*latestPage)
-	check(t, v.turn(t.Context(), p))
+	check(t, v.turn(t.Context(), func(ctx context.Context) error { return p.load(ctx, v) }))
 	for turns := 1; p.Reading; turns++ {
 		if turns > len(p.searches) {
 			t.Fatalf("%d searches are not done after %d turns", len(p.searches), turns)
 		}
-		check(t, v.turn(t.Context(), p))
+		check(t, v.turn(t.Context(), func(ctx context.Context) error { return p.load(ctx, v) }))
 	}
 	if len(p.Rows) != 2 || p.Rows[0].Name != "Paid" {
 		t.Errorf("got %+v", p.Rows)

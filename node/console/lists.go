@@ -43,6 +43,8 @@ type streamsPage struct {
 	Next    string
 }
 
+var streamsParameters = []string{"prefix", "after", "key"}
+
 func parseStreams(q *query) page {
 	return &streamsPage{Prefix: q.name("prefix"), After: stream{q.name("after"), q.uuid("key")}}
 }
@@ -58,7 +60,7 @@ func (p *streamsPage) load(ctx context.Context, v *visit) (err error) {
 	if len(p.Streams) > rowsMax {
 		p.Streams = p.Streams[:rowsMax]
 		last := p.Streams[rowsMax-1].Stream
-		p.Next = link("./", "prefix", p.Prefix, "after", last.ID, "key", last.PartitionKey)
+		p.Next = link("streams", "prefix", p.Prefix, "after", last.ID, "key", last.PartitionKey)
 	}
 	return err
 }

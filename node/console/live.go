@@ -32,6 +32,12 @@ func restAfter(took time.Duration, isSame bool) time.Duration {
 	return rest
 }
 
+// A pacedPage keeps its own budget, and so says how long it rests.
+type pacedPage interface{ rest() time.Duration }
+
+// A chartedPage has counters after each load, from which the browser draws charts.
+type chartedPage interface{ sample() []byte }
+
 // follow sends the content of a page whenever it has changed, until the browser leaves or its user loses the right.
 // Each message replaces the last, so nothing piles up for a slow browser, and one that reconnects needs no position.
 func (e *endpoint) follow(w http.ResponseWriter, r *http.Request, v *visit, f frame) {
@@ -58,6 +64,12 @@ func (e *endpoint) follow(w http.ResponseWriter, r *http.Request, v *visit, f fr
 		content, err := e.render(r.Context(), v, f, "content")
 		isSame := err == nil && bytes.Equal(content, shown)
 		rest := restAfter(time.Since(began), isSame)
+		if p, ok := f.Page.(pacedPage); ok {
+			rest = p.rest()
+		}
+		if p, ok := f.Page.(chartedPage); ok && err == nil && p.sample() != nil {
+			send("sample", string(p.sample())) // the next message fails, too, if the browser is gone
+		}
 		switch {
 		case err != nil && failureOf(err).Status < http.StatusInternalServerError:
 			send("ended", html.EscapeString(plain(err.Error())))

@@ -88,6 +88,7 @@ func (o *ordering[R]) ask(ctx context.Context, v *visit) error {
 	}
 	for len(o.pending) > 1 && c.read < orderBytes {
 		words, window := o.subscription()
+		v.allEvents += uint64(window)
 		id, err := c.do(words...)
 		if err == nil {
 			err = o.receive(ctx, v, c, window)

@@ -56,9 +56,10 @@ func TestLatest_ReadsFewEventsOfOlderSources(t *testing.T) {
 		_, err := s.db.AppendAll(t.Context(), slices.Repeat([]client.NewEvent{e}, rowsMax)...)
 		check(t, err)
 	}
-	p := &latestPage{Prefix: "order-", Reading: true, lengths: make(map[source]uint64)}
+	p := new(newLatest("order-", rowsMax, 4))
+	p.Reading = true
 	v := &visit{
-		db: s.db, readable: access.Streams{access.AllStreams},
+		db: s.db, users: func() *access.Users { return s.node.Policy().Users },
 		options: client.Options{Dial: s.dial, User: "admin", Password: "secret"},
 	}
 	for p.Reading { // a visit without a beginning is spent after each event

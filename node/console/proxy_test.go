@@ -74,7 +74,7 @@ func TestBelowPath(t *testing.T) {
 		visit(s, path, status)
 	}
 	visit(s.as(""), "/", 200)
-	const pages = "stream latest search event related groups group cluster login static/pages.js"
+	const pages = "streams stream latest search event related consumers groups group cluster login static/pages.js"
 	for page := range strings.FieldsSeq(pages) {
 		if !seen["/tools/events/"+page] {
 			t.Errorf("no link leads to %s", page)

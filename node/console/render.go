@@ -25,12 +25,14 @@ type frame struct {
 var templates = sync.OnceValue(func() map[string]*template.Template {
 	funcs := template.FuncMap{
 		"text": text, "plain": plain, "link": link, "number": number, "count": count, "span": span,
-		"size": size[int], "size64": size[int64],
+		"sentence": sentence, "size": size[int], "size64": size[int64],
 	}
 	all := make(map[string]*template.Template)
-	for name := range strings.FieldsSeq("streams stream latest search event related groups group cluster failure") {
+	const names = "overview streams stream latest search event related consumers groups group cluster failure"
+	for name := range strings.FieldsSeq(names) {
 		t := template.New(name).Funcs(funcs)
-		all[name] = template.Must(t.ParseFS(files, "templates/layout.html", "templates/"+name+".html"))
+		own := "templates/" + name + ".html"
+		all[name] = template.Must(t.ParseFS(files, "templates/layout.html", "templates/consumer.html", own))
 	}
 	return all
 })
@@ -93,6 +95,11 @@ func count(n any, noun string) string {
 		return s + " " + noun + "s"
 	}
 	return "1 " + noun
+}
+
+// sentence makes one of a clause that begins with an ASCII letter.
+func sentence(clause string) string {
+	return strings.ToUpper(clause[:1]) + strings.TrimSuffix(clause[1:], ".") + "."
 }
 
 func size[N int | int64](n N) string {

@@ -24,6 +24,8 @@ import (
 
 func TestMain(m *testing.M) {
 	loadMax, turnTime, rowsFresh = time.Hour, time.Hour, 0
+	partMax, glanceRest = time.Hour, 10*time.Millisecond
+	workRest, readersRest = 0, 0
 	m.Run()
 }
 

@@ -6,9 +6,11 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"net"
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -26,10 +28,42 @@ type visit struct {
 	options  client.Options
 	users    func() *access.Users
 	db       *client.Client // nil while it is not connected
-	readable access.Streams // nil until rights has asked
+	login    access.Login   // zero until user has asked
+	readable access.Streams // of that login
 
 	began        time.Time
 	events, size int
+
+	allEvents uint64       // that it has read in all turns
+	requests  atomic.Int64 // that it has sent
+}
+
+// counting returns a Dial whose connections count the requests of the visit.
+func (v *visit) counting(dial Dial) Dial {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return countingConn{conn, &v.requests}, nil
+	}
+}
+
+type countingConn struct {
+	net.Conn
+	writes *atomic.Int64
+}
+
+func (c countingConn) Write(p []byte) (int, error) {
+	c.writes.Add(1)
+	return c.Conn.Write(p)
+}
+
+// count notes an event that was read.
+func (v *visit) count(e *client.Event) {
+	v.events++
+	v.allEvents++
+	v.size += len(e.Payload) + len(e.Metadata)
 }
 
 // A page that has reached one of these, or turnTime, shows what it has, with a way to go on.
@@ -41,8 +75,9 @@ const (
 // keptMax is how many bytes of events a connection may read in a turn, and still be kept for the next.
 const keptMax = 256 << 10
 
-// turn loads a page. The buffers of large replies, and a reply that is still on its way, go with their connection.
-func (v *visit) turn(ctx context.Context, p page) (err error) {
+// turn loads a page, or a part of it. The buffers of large replies, and a reply that is still on its way, go with their
+// connection.
+func (v *visit) turn(ctx context.Context, load func(context.Context) error) (err error) {
 	if v.db == nil {
 		if v.db, err = client.New(v.options); err != nil {
 			return err
@@ -52,7 +87,7 @@ func (v *visit) turn(ctx context.Context, p page) (err error) {
 	v.began = time.Now()
 	v.events = 0
 	v.size = 0
-	if err = p.load(ctx, v); err != nil || v.size > keptMax {
+	if err = load(ctx); err != nil || v.size > keptMax {
 		v.disconnect()
 	}
 	return err
@@ -71,21 +106,33 @@ func (v *visit) spent() bool {
 
 var keyText = regexp.MustCompile(`stream "(?:[^"\\]|\\.)*" lives under partition key ([-0-9a-f]{36})`)
 
+// user returns who is visiting. It fails once that user has lost a right, so that a live page ends, and does not just
+// show less.
+func (v *visit) user() (*access.User, error) {
+	if v.login.User == nil {
+		v.login = v.users().Login(cmp.Or(v.options.User, access.DefaultName), v.options.Password)
+		if v.login.User == nil {
+			return nil, errNoLogin
+		}
+		v.readable = v.login.User.Read
+	}
+	if _, holds := v.users().Renew(v.login); !holds {
+		return nil, &client.Error{Code: "NOPERM", Text: "this user has lost a right or the password: load the page again"}
+	}
+	return v.login.User, nil
+}
+
 // rights returns the streams that the user may read. They only tell the console what to ask for: the node checks each
 // request.
 func (v *visit) rights() (access.Streams, error) {
-	if v.readable != nil { // so a live page ends when it loses one, and does not just show less
-		return v.readable, nil
-	}
-	switch u := v.users().Login(cmp.Or(v.options.User, access.DefaultName), v.options.Password).User; {
-	case u == nil:
-		return nil, errNoLogin
+	u, err := v.user()
+	switch {
+	case err != nil:
+		return nil, err
 	case len(u.Read) == 0:
 		return nil, &client.Error{Code: "NOPERM", Text: "this user may read no stream, but may look at the cluster"}
-	default:
-		v.readable = u.Read
-		return u.Read, nil
 	}
+	return u.Read, nil
 }
 
 // limits returns the rights that were asked for, unless they are for everything.
@@ -212,6 +259,11 @@ func field(v client.Value, name string) client.Value {
 	return f
 }
 
+func textOf(v client.Value, name string) string {
+	f := field(v, name)
+	return f.Text()
+}
+
 // sources returns what holds the events that the user may read of the streams with a prefix, beginning with from:
 // partitions if those are all events, and otherwise streams.
 func (v *visit) sources(ctx context.Context, prefix string, from source) iter.Seq2[source, error] {
@@ -278,8 +330,7 @@ func (v *visit) scan(
 		if err != nil {
 			return false, err
 		}
-		v.events++
-		v.size += len(e.Payload) + len(e.Metadata)
+		v.count(&e)
 		number := e.Version
 		if s.Stream.ID == "" {
 			number = e.Sequence

@@ -20,6 +20,8 @@ import (
 // Metrics counts what a node does, as its node.Meter. All else is asked for with each scrape.
 type Metrics struct {
 	registry *prometheus.Registry
+	commands *prometheus.Registry // has only duration and errors, which the console asks for often
+	events   eventCount
 	duration *prometheus.HistogramVec
 	errors   *prometheus.CounterVec
 	sync     prometheus.Histogram
@@ -51,6 +53,7 @@ var durations = []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .0
 func NewMetrics(version string) *Metrics {
 	m := &Metrics{
 		registry: prometheus.NewRegistry(),
+		commands: prometheus.NewRegistry(),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: prefix + "command_duration_seconds", Help: "Time from the start of a command to its reply, BLOCK included.",
 			Buckets: durations,
@@ -90,6 +93,7 @@ func NewMetrics(version string) *Metrics {
 	m.registry.MustRegister(m.duration, m.errors, m.sync, m.expiries, m.trimmed, m.leaders, m.repairs, m.lost, build,
 		m.messages, m.bytes, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	m.commands.MustRegister(m.duration, m.errors)
 	return m
 }
 
@@ -148,7 +152,7 @@ func (m *Metrics) Sent(messages []actor.Send) {
 const scrapesMax = 8
 
 func (m *Metrics) handler(node func() Node) http.Handler {
-	events, running := new(eventCount), make(chan struct{}, scrapesMax)
+	running := make(chan struct{}, scrapesMax)
 	lastLags := new(atomic.Pointer[lags])
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		select {
@@ -160,7 +164,7 @@ func (m *Metrics) handler(node func() Node) http.Handler {
 		}
 		state := prometheus.NewRegistry() // for this request, since not every user sees every group
 		user := userOf(r, node().Policy().Users)
-		state.MustRegister(&stateCollector{node: node, events: events, lastLags: lastLags, user: user})
+		state.MustRegister(&stateCollector{node: node, events: &m.events, lastLags: lastLags, user: user})
 		promhttp.HandlerFor(prometheus.Gatherers{m.registry, state}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 	})
 }

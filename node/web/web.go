@@ -60,10 +60,11 @@ func Serve(ln *tcp.Local, metrics *Metrics, pages http.Handler, log *slog.Logger
 		mux.HandleFunc(method+" /readyz", s.ready)
 	}
 	mux.HandleFunc("OPTIONS /{$}", s.ready)
-	mux.Handle("GET /metrics", s.guard(metrics.handler(func() Node { return *s.node.Load() })))
+	node := func() Node { return *s.node.Load() }
+	mux.Handle("GET /metrics", s.guard(metrics.handler(node)))
 	profiles := &profiler{users: func() *access.Users { return (*s.node.Load()).Policy().Users }}
 	mux.Handle("GET /debug/pprof/{kind...}", showErrors(s.guard(s.checkHost(profiles))))
-	mux.Handle("GET /", s.guard(s.checkHost(pages)))
+	mux.Handle("GET /", s.guard(s.checkHost(metrics.withActivity(node, pages))))
 	s.http = http.Server{
 		Handler: restrict(mux), ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 		ReadHeaderTimeout: requestMax, WriteTimeout: answerMax, IdleTimeout: idleMax, MaxHeaderBytes: headerMax,

@@ -1,4 +1,6 @@
-// Keeps a page live, and adds keys. Everything else works without this script.
+// Keeps a page live, and adds keys and buttons to copy. All else but the charts works without scripts.
+import { addSample } from './charts.js';
+
 const [content, state, pause, trouble] = ['content', 'state', 'pause', 'trouble']
   .map((id) => document.getElementById(id));
 const rowLinks = () => [...content.querySelectorAll('tbody tr')].flatMap((row) => row.querySelector('a') ?? []);
@@ -15,13 +17,15 @@ function say(word, html = '') {
   state.classList.toggle('live', word === 'Live');
 }
 
-// Nothing moves while somebody clicks, selects text, or walks through the rows by keyboard.
+// Nothing moves while somebody clicks, selects text, has opened a row, or walks through the rows by keyboard.
 function update() {
   const selection = getSelection();
   const selecting = !selection.isCollapsed && content.contains(selection.anchorNode);
-  if (pending && (selecting || content.querySelector(':focus-visible, :active'))) return say('Held');
+  if (pending && (selecting || content.querySelector(':focus-visible, :active, details[open]'))) return say('Held');
   if (pending) {
     const known = new Set(rowLinks().map((link) => link.href));
+    const charts = content.querySelector('#charts');
+    if (charts) pending.querySelector('#charts')?.replaceWith(charts);
     content.replaceChildren(...pending.childNodes);
     for (const link of rowLinks()) if (!known.has(link.href)) link.closest('tr').classList.add('new');
     pending = null;
@@ -42,6 +46,7 @@ function connect() {
     if (pending.isEqualNode(content)) pending = null;
     update();
   });
+  source.addEventListener('sample', ({ data }) => addSample(JSON.parse(data)));
   source.addEventListener('same', update);
   source.addEventListener('trouble', ({ data }) => say('Waiting', data));
   source.addEventListener('ended', ({ data }) => {
@@ -67,6 +72,21 @@ if (pause) {
   document.addEventListener('visibilitychange', connect);
   connect();
 }
+
+// Without TLS, browsers offer no clipboard, but they still copy a selection.
+async function copy(button) {
+  const command = button.parentElement.querySelector('code');
+  getSelection().selectAllChildren(command);
+  const isCopied = await navigator.clipboard?.writeText(command.textContent).then(() => true, () => false)
+    || document.execCommand('copy');
+  if (!isCopied) return; // the command stays selected
+  getSelection().removeAllRanges();
+  button.textContent = 'Copied';
+  setTimeout(() => { button.textContent = 'Copy'; }, 2000);
+}
+
+document.documentElement.classList.add('scripted');
+content.addEventListener('click', ({ target }) => target.matches('.command button') && copy(target));
 
 function step(by) {
   const links = rowLinks();

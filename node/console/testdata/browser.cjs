@@ -1,50 +1,9 @@
-// Uses the pages of three nodes in Chromium. .ci/pages runs it, in a folder that has the server.
+// Uses the pages of streams, events and groups of three nodes in Chromium. .ci/pages runs it.
 const assert = require('node:assert/strict');
-const { spawn, execFileSync } = require('node:child_process');
-const { createHash, randomUUID } = require('node:crypto');
 const events = require('node:events');
-const fs = require('node:fs');
-const net = require('node:net');
-const axe = require('axe-core');
-const { chromium } = require('playwright-core');
-const { createClient } = require('redis');
-
-const dir = fs.mkdtempSync('cluster-');
-const password = randomUUID();
-const nodes = [];
-const faults = [];
-process.on('exit', () => {
-  for (const node of nodes) node.kill('SIGKILL');
-  fs.rmSync(dir, { recursive: true, maxRetries: 10 });
-});
-
-const hostile = [
-  '<script>alert(1)</script>', '"><img src=x onerror=alert(1)>', 'invoice-\u202egpj.exe', 'a\rid: 0\n\ndata: b', '..',
-  ' ', 'a/../b?c=d&e#f%2F+;', 'שלום-12', 'W'.repeat(255), `z${'\u0301'.repeat(100)}`, '{{.}}',
-];
-
-function writeUsers(rightsOfApp) {
-  const hash = createHash('sha256').update(password).digest('hex');
-  const rights = { admin: 'read=* write=* admin=yes', app: rightsOfApp, shop: 'read={shop}*,rates' };
-  fs.writeFileSync(`${dir}/users`, Object.entries(rights).map(([name, its]) => `${name} #${hash} ${its}\n`).join(''));
-}
-
-async function startCluster() {
-  const probe = net.createServer().listen(0, '127.0.0.1');
-  await events.once(probe, 'listening');
-  const address = `127.0.0.1:${probe.address().port}`;
-  await events.once(probe.close(), 'close');
-  writeUsers('read=order-*');
-  fs.writeFileSync(`${dir}/secret`, password, { mode: 0o600 });
-  fs.writeFileSync(`${dir}/config.toml`, `cluster.name = "${dir.toLowerCase()}"\n`);
-  for (const i of [0, 1, 2]) {
-    const flags = `--config ${dir}/config.toml --dir ${dir}/${i} --node-index ${i} --node-count 3 --users ${dir}/users
-      --secret-file ${dir}/secret --cluster-address 127.0.0.1:0 --client-address ${i ? '127.0.0.1:0' : address}`;
-    nodes.push(spawn('./sierradb', flags.split(/\s+/), { stdio: [0, 1, fs.openSync(`node${i}.log`, 'w')] }));
-  }
-  execFileSync('./sierradb', `status ${address} --wait 1m --user admin --password-file ${dir}/secret`.split(' '));
-  return address;
-}
+const {
+  click, connect, hostile, isInert, loads, look, openPage, press, run, sees, startCluster, state, writeUsers,
+} = require('./harness.cjs');
 
 async function fill(append) {
   for (const name of hostile) await append(name, name, Buffer.from(`${name}\r\xff`, 'latin1'), { $causationId: name });
@@ -60,35 +19,11 @@ async function fill(append) {
   }
 }
 
-// look checks a page as it is on a desk by day and on a phone by night.
-async function look(page, name, fullPage = false) {
-  await page.waitForLoadState();
-  await page.evaluate(axe.source);
-  for (const [colorScheme, width] of [['dark', 360], ['light', 1100]]) {
-    await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
-    await page.setViewportSize({ width, height: 720 });
-    await page.screenshot({ path: `${name}-${colorScheme}.png`, caret: 'initial', fullPage });
-    const { violations } = await page.evaluate('axe.run({ preload: false })');
-    faults.push(...violations.map((v) => `${name}, ${colorScheme}: ${v.id}: ${v.nodes[0].html}`));
-    if (await page.evaluate('document.documentElement.scrollWidth') > width) faults.push(`${name}: too wide`);
-    const isLive = await page.locator('#state.live').count();
-    if (isLive && (await page.locator('header').boundingBox()).height > 60) faults.push(`${name}: the header wraps`);
-  }
-}
-
-const sees = (page, text) => page.getByText(text).first().waitFor();
-const state = (page, word) => page.locator('#state', { hasText: word }).waitFor();
-const loads = (page, act) => Promise.all([page.waitForEvent('load'), act()]);
-const click = (page, name) => loads(page, () => page.getByRole('link', { name }).first().click());
-const press = (page, key) => loads(page, () => page.keyboard.press(key));
-
-async function isInert(page) {
-  assert.equal(await page.locator('main :is(script, img)').count(), 0);
-  assert.doesNotMatch(await page.locator('html').textContent(), /[\u202e\r\ufffd]/);
-}
-
 async function hostileNames(page, append) {
   await page.goto('/');
+  await isInert(page);
+  await look(page, 'overview-hostile', true);
+  await click(page, 'Streams');
   await look(page, 'streams');
   for (const name of hostile) {
     await page.goto(`/?prefix=${encodeURIComponent(name)}`);
@@ -211,11 +146,13 @@ async function groups(page, db, append) {
   for (let n = 0; n < 51; n++) await park(hostile[1], 'REASON', `${hostile[n % hostile.length]} (${n})`);
   await page.goto('/groups');
   await look(page, 'groups');
+  await page.goto('/consumers');
+  await isInert(page);
+  await look(page, 'consumers-hostile', true);
   for (const name of [...hostile.map(short), all]) {
     await page.goto('/groups');
     const indexOf = (links, name) => links.findIndex((link) => new URL(link.href).searchParams.get('name') === name);
-    let at; // on a slow machine, the list has several pages
-    while ((at = await page.locator('tbody a').evaluateAll(indexOf, name)) < 0) await click(page, 'Next');
+    const at = await page.locator('tbody a').evaluateAll(indexOf, name);
     await loads(page, () => page.locator('tbody a').nth(at).click());
     await state(page, 'Live');
     assert.equal(new URL(page.url()).searchParams.get('name'), name);
@@ -257,21 +194,12 @@ async function fewRights(page) {
 }
 
 async function main() {
-  const address = await startCluster();
-  const db = await createClient({ url: `redis://admin:${password}@${address}`, RESP: 3, name: 'invoicing' }).connect();
+  const nodes = await startCluster(Array(3).fill('./sierradb'));
+  const db = await connect(nodes[0], 'invoicing');
+  const open = (username, options) => openPage(nodes[0], username, options);
   const append = (stream, name, payload, metadata = {}) => db.sendCommand(['EAPPEND', stream, name,
     'PAYLOAD', Buffer.isBuffer(payload) ? payload : JSON.stringify(payload), 'METADATA', JSON.stringify(metadata)]);
   await fill(append);
-  const args = ['--disable-gpu', '--disable-quic', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'];
-  const browser = await chromium.launch({ executablePath: process.env.CHROMIUM, args });
-  const open = async (username, options) => {
-    const httpCredentials = { username, password };
-    const page = await browser.newPage({ baseURL: `http://${address}`, httpCredentials, ...options });
-    page.on('pageerror', (error) => faults.push(error.message));
-    page.on('dialog', () => assert.fail('the data of an event ran as a script'));
-    page.on('console', (line) => /Content Security/.test(line.text()) && faults.push(line.text()));
-    return page;
-  };
   const page = await open('admin');
   await hostileNames(page, append);
   await keyboard(page, append);
@@ -283,17 +211,17 @@ async function main() {
 
   const plain = await open('admin', { javaScriptEnabled: false });
   await plain.goto('/');
+  await sees(plain, 'The charts need JavaScript');
+  await click(plain, 'All streams');
   for (const name of ['prices', 'Oldest', 'PriceChanged']) await click(plain, name);
   await sees(plain, 'Version 49');
 
   await page.goto('/cluster');
   await look(page, 'cluster-healthy');
-  await db.sendCommand(['EPREAD', '*', 'FROM', '0', 'COUNT', '10']);
   nodes[2].kill();
   await events.once(nodes[2], 'exit');
   await append('prices', 'PriceChanged', {});
   await page.locator('tbody tr').first().filter({ hasText: /node 2.*transaction/s }).waitFor();
-  await sees(page, 'invoicing');
   await look(page, 'cluster');
 
   db.destroy();
@@ -309,11 +237,6 @@ async function main() {
   nodes[0].kill();
   assert.deepEqual(await events.once(nodes[0], 'exit'), [0, null]);
   await state(page, 'Offline');
-  await browser.close();
-  assert.deepEqual(faults, []);
 }
 
-main().then(() => process.exit(0), (error) => {
-  console.error(error, faults);
-  process.exit(1);
-});
+run(main);

@@ -1,0 +1,109 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"sierradb/client"
+	"sierradb/node/internal/activity"
+)
+
+func TestOverview_KeepsTheAddressesOfTheStreams(t *testing.T) {
+	s := newSite(t, "")
+	s.append(client.NewEvent{Stream: "order-1", Name: "Placed"})
+	s.append(client.NewEvent{Stream: "order-2", Name: "Placed"})
+	s.get("/", 200, "<h1>Overview", "Placed", "prefix=order-")
+	s.get("/?prefix=order-2", 200, "<h1>Streams", "stream=order-2", "!stream=order-1")
+	s.get("/?after=order-1&key="+uuid.Max.String(), 200, "<h1>Streams", "stream=order-2", "!stream=order-1")
+}
+
+// The simulator shows that ECLUSTER STATE and READERS wake no bucket.
+func TestOverview_AsksNoBucketWhileNoLogChanges(t *testing.T) {
+	s := newSite(t, "")
+	id := s.append(client.NewEvent{Stream: "order-1", Name: "Secret"})
+	s.append(client.NewEvent{Stream: "order-1", Name: "Paid"})
+	s.do("EGROUP", "CREATE", "billing", "PREFIX", "cart-")
+	var sample activity.Sample
+	ctx := activity.With(t.Context(), activity.Request{
+		Sample: func(context.Context) (activity.Sample, error) { return sample, nil },
+	})
+	v, p := s.visit(), parseOverview(nil).(*overviewPage)
+	load := func() (requests int64) {
+		before := v.requests.Load()
+		check(t, v.turn(ctx, func(ctx context.Context) error { return p.load(ctx, v) }))
+		return v.requests.Load() - before
+	}
+	for p.Latest.reads < 2 || p.Verdict.Grade != "healthy" { // until all buckets have leaders
+		load()
+	}
+	for range 3 {
+		if requests := load(); requests != 2 {
+			t.Errorf("an idle overview has sent %d requests", requests)
+		}
+	}
+	s.do("EERASE", id)
+	sample.Revision++
+	load()
+	if rows := p.Latest.Rows; len(rows) != 2 || rows[0].Name != "Paid" || !rows[1].IsErased {
+		t.Errorf("after an erasure, the latest events are %+v", rows)
+	}
+}
+
+func TestCategories_SkipLargeOnesAndSayWhereTheyEnd(t *testing.T) {
+	s := newSite(t, "app # read=order-1*")
+	add := func(format string, n int) {
+		words := []any{"EMAPPEND", uuid.UUID{1}}
+		for i := range n {
+			words = append(words, fmt.Sprintf(format, i), "E")
+		}
+		s.do(words...)
+	}
+	list := func(s site) (l categoryList, requests int64) {
+		v := s.visit()
+		check(t, v.turn(t.Context(), func(ctx context.Context) error {
+			_, err := l.load(ctx, v)
+			return err
+		}))
+		return l, v.requests.Load()
+	}
+	add("cart-%d", 2000)
+	add("order-%d", countedMax)
+	s.append(client.NewEvent{Stream: "{shop}sale-1", Name: "E"})
+	add("prices%d", 2)
+	want := []category{{"cart-", countedMax + 1}, {"order-", countedMax}, {"{shop}", 1}, {"", 2}}
+	if l, requests := list(s); !slices.Equal(l.Rows, want) || l.Cut != "" || requests > 8 {
+		t.Errorf("%d requests have found %+v", requests, l)
+	}
+	if l, _ := list(s.as("app")); !slices.Equal(l.Rows, []category{{"order-", 11}}) {
+		t.Errorf("a tenant has the categories %+v", l.Rows)
+	}
+	add("d%04d-own", 2000)
+	l, requests := list(s)
+	if len(l.Rows) != categoriesMax || !strings.Contains(l.Cut, "after=d0018-own") || requests > 8 {
+		t.Errorf("%d requests have found %+v", requests, l)
+	}
+	add("a%d", (listingsMax+1)*(countedMax+1))
+	if l, _ := list(s); len(l.Rows) != 1 || l.Cut == "" {
+		t.Errorf("among streams without a category, it has found %+v", l)
+	}
+}
+
+func TestTerminal_QuotesItsWords(t *testing.T) {
+	for name, want := range map[string]string{
+		"billing":       "EGROUP|billing|",
+		"{shop} mail":   "EGROUP|{shop} mail|",
+		"a'; $(b) `c`!": `--quoted-input|EGROUP|"a\x27\x3b \x24\x28b\x29 \x60c\x60\x21"|`,
+		"\r\n\x1b\\\"ü": `--quoted-input|EGROUP|"\x0d\x0a\x1b\x5c\x22\xc3\xbc"|`,
+	} {
+		line := terminal{"printf", "'%s|'"}.Command("EGROUP", name)
+		if got, err := exec.Command("sh", "-c", line).Output(); err != nil || string(got) != want {
+			t.Errorf("%s prints %s, %v, want %s", line, got, err, want)
+		}
+	}
+}

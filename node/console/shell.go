@@ -1,0 +1,69 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"regexp"
+	"strings"
+
+	"sierradb/core/access"
+	"sierradb/internal/base/shell"
+	"sierradb/node/internal/activity"
+)
+
+// The console changes nothing, so it offers commands to paste into a shell.
+
+// A terminal is the beginning of a command line that reaches this node as the visitor.
+type terminal []string
+
+// plainWord matches what is safe in any shell once [shell.Word] has quoted it.
+var plainWord = regexp.MustCompile(`^[\w.:@/+,{} -]+$`)
+
+func terminalFor(ctx context.Context, v *visit) terminal {
+	request, words := activity.From(ctx), terminal{"redis-cli"}
+	host, port, err := net.SplitHostPort(request.Address)
+	if err != nil || !plainWord.MatchString(host+port) {
+		host, port = "HOST", "9090"
+	}
+	words = append(words, "-h", shell.Word(host), "-p", shell.Word(port))
+	if request.IsEncrypted {
+		words = append(words, "--tls")
+	}
+	if v.users() != access.Everybody && v.options.Password != "" {
+		words = append(words, "--user", shell.Word(v.options.User), "--askpass")
+	}
+	return words
+}
+
+// Command returns the line that sends a command. A name may have control characters, which a terminal would obey, and
+// quotes, which shells treat differently. Such a line has only escapes in their place, and redis-cli decodes them.
+func (t terminal) Command(words ...string) string {
+	line := strings.Join(t, " ")
+	isPlain := true
+	for _, word := range words {
+		isPlain = isPlain && plainWord.MatchString(word)
+	}
+	if !isPlain {
+		line += " --quoted-input"
+	}
+	for _, word := range words {
+		if !isPlain && (!plainWord.MatchString(word) || strings.Contains(word, " ")) {
+			word = escaped(word)
+		}
+		line += " " + shell.Word(word)
+	}
+	return line
+}
+
+func escaped(word string) string {
+	var out strings.Builder
+	for i := range len(word) {
+		if plainWord.MatchString(word[i : i+1]) {
+			out.WriteByte(word[i])
+		} else {
+			fmt.Fprintf(&out, `\x%02x`, word[i])
+		}
+	}
+	return `"` + out.String() + `"`
+}

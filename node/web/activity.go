@@ -1,0 +1,88 @@
+package web
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"sierradb/core/access"
+	"sierradb/core/event"
+	"sierradb/node/internal/activity"
+)
+
+// appendCommands are those whose time is that of an append.
+var appendCommands = []string{"EAPPEND", "EMAPPEND", "ETAPPEND"}
+
+// withActivity lets the pages draw charts from the metrics.
+func (m *Metrics) withActivity(node func() Node, pages http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		request := activity.Request{
+			IsEncrypted: connOf(r).Encrypted(),
+			Sample: func(ctx context.Context) (activity.Sample, error) {
+				return m.sample(ctx, node(), userOf(r, node().Policy().Users))
+			},
+		}
+		if !isForwarded(r) {
+			request.Address = r.Host
+		}
+		pages.ServeHTTP(w, r.WithContext(activity.With(r.Context(), request)))
+	})
+}
+
+func (m *Metrics) sample(ctx context.Context, n Node, viewer *access.User) (activity.Sample, error) {
+	cluster, _, err := n.State(ctx)
+	if err != nil {
+		return activity.Sample{}, err
+	}
+	s := activity.Sample{
+		At: time.Now().UnixMilli(), Events: m.events.total(cluster), Errors: make(map[string]uint64),
+		AppendBounds: durations, AppendCounts: make([]uint64, len(durations)+1), IsReadOfUser: !viewer.SeesUser(""),
+	}
+	s.Revision = s.Events + lastEntries(cluster)
+	if metered, ok := n.(meteredNode); ok {
+		for _, u := range metered.Usage() {
+			if viewer.SeesUser(u.User) {
+				s.Read += u.Read
+			}
+		}
+	}
+	return s, m.addCommands(&s)
+}
+
+// lastEntries sums up how long the logs of all buckets are.
+func lastEntries(c *event.Cluster) (sum uint64) {
+	for b := range c.Leaders {
+		var last uint64
+		for i := range c.Nodes {
+			if buckets := c.Nodes[i].Buckets; buckets != nil {
+				last = max(last, buckets[b].LastIndex)
+			}
+		}
+		sum += last
+	}
+	return sum
+}
+
+// addCommands fills in the errors and the times of appends.
+func (m *Metrics) addCommands(s *activity.Sample) error {
+	families, err := m.commands.Gather()
+	for _, family := range families {
+		for _, series := range family.GetMetric() {
+			labels := make(map[string]string)
+			for _, pair := range series.GetLabel() {
+				labels[pair.GetName()] = pair.GetValue()
+			}
+			times := series.GetHistogram()
+			if times == nil {
+				s.Errors[labels["code"]] += uint64(series.GetCounter().GetValue())
+			} else if slices.Contains(appendCommands, labels["command"]) {
+				for i, bucket := range times.GetBucket() {
+					s.AppendCounts[i] += bucket.GetCumulativeCount()
+				}
+				s.AppendCounts[len(durations)] += times.GetSampleCount()
+			}
+		}
+	}
+	return err
+}
