@@ -37,9 +37,9 @@ Flags:
       --accept-loss   go on although the database may lack acknowledged events
 
 A directory that has a database, as after a restore or a split, needs one of
-these flags. With --ends, the database must have every event of the old nodes,
-among which must be a majority of the voters of each bucket. Events that were
-never acknowledged count, too, but deletions don't.
+these flags. With --ends, the database must have every event, deletion,
+retention policy and group of the old nodes, among which must be a majority of
+the voters of each bucket. What was never acknowledged counts, too.
 
 The command refuses if the client address is in use, if a node answers at an
 address of cluster.join, or if backup.to can't be listed or has the archive of
@@ -160,12 +160,12 @@ func (r *creation) checkEvents() (id core.Identity, isNew bool, err error) {
 	if !datadir.HasStore(dir) {
 		return id, true, nil
 	}
-	id, own, err := readEnds(dir)
+	fs, id, own, err := readEnds(dir)
 	switch {
 	case err != nil:
 		return id, false, fmt.Errorf("%s: %w", dir, err)
 	case r.in.ends != "":
-		return id, false, r.compareEnds(own)
+		return id, false, r.compareEnds(fs, id, own)
 	case r.in.acceptLoss:
 		return id, false, nil
 	case own.HasEvents() || id.RestoredAt() > 0 || datadir.LockedLastBy(dir) != "":
@@ -176,24 +176,25 @@ func (r *creation) checkEvents() (id core.Identity, isNew bool, err error) {
 	return id, true, nil
 }
 
-func readEnds(dir string) (id core.Identity, d ends.Directory, err error) {
+// readEnds also returns the files of a directory, with what its journal holds.
+func readEnds(dir string) (_ vfs.FS, id core.Identity, d ends.Directory, _ error) {
 	fs, err := vfs.OpenOS(dir)
 	if err != nil {
-		return id, d, err
+		return nil, id, d, err
 	}
 	if id, _, err = core.ReadIdentity(fs); err != nil {
-		return id, d, err
+		return nil, id, d, err
 	}
 	left, err := core.ReadJournal(fs, nil)
 	if err != nil {
-		return id, d, err
+		return nil, id, d, err
 	}
 	d, err = ends.Read(left.Files, id)
-	return id, d, err
+	return left.Files, id, d, err
 }
 
 // compareEnds compares the directory with the file of --ends. With --accept-loss, a difference is only a warning.
-func (r *creation) compareEnds(own ends.Directory) error {
+func (r *creation) compareEnds(fs vfs.FS, id core.Identity, own ends.Directory) error {
 	text, err := r.readEndsFile()
 	if err != nil {
 		return fmt.Errorf("--ends: %w", err)
@@ -203,6 +204,9 @@ func (r *creation) compareEnds(own ends.Directory) error {
 		return fmt.Errorf("--ends %s: %w", r.in.ends, err)
 	}
 	err = ends.Compare(own, old)
+	if err == nil {
+		err = ends.CompareChanges(fs, id, own, old)
+	}
 	if err != nil && r.in.acceptLoss {
 		r.log.Warn("--accept-loss goes on despite this: " + err.Error())
 		return nil

@@ -7,10 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/event"
 	"sierradb/internal/porttest"
 	"sierradb/node"
+	"sierradb/node/tcp"
 )
 
 // wantRun runs the program, and wants an exit code and a text in its output.
@@ -114,5 +116,63 @@ func TestCreateCluster_GuardsARestore(t *testing.T) {
 	for _, buckets := range []string{"4", "8", "3"} { // a plain restore, a split, and neither
 		wantRun(t, cmdline.ExitOK, "", "restore", "--set", "bucket.count="+buckets, "old", buckets)
 		wantRun(t, cmdline.ExitOK, "is node 0", "create-cluster", "--dir", buckets, "--ends", "ends")
+	}
+}
+
+func TestCreateCluster_GuardsChangesThatAreNoEvents(t *testing.T) {
+	for _, c := range []struct {
+		command []string
+		want    string
+	}{
+		{[]string{"ETRIM", "s", "MAXLEN", "0", "ERASE"}, "lacks a deletion"},
+		{[]string{"ETRIM", "s", "MAXLEN", "1"}, "lacks a deletion"},
+		{[]string{"EKEEP", "PREFIX", "log-", "MAXLEN", "9"}, "lacks a deletion"},
+		{[]string{"EGROUP", "CREATE", "late", "PREFIX", "x-"}, "lacks a deletion"},
+		{[]string{"PING"}, "is node 0"}, // the log only gets the entry of a new term
+	} {
+		t.Run(strings.Join(c.command, " "), func(t *testing.T) {
+			inCluster(t)
+			appendTo(t, "old", 2)
+			counts := []string{"4", "8"} // a plain restore and a split
+			for _, buckets := range counts {
+				wantRun(t, cmdline.ExitOK, "", "restore", "--set", "bucket.count="+buckets, "old", "before-"+buckets)
+			}
+			sendTo(t, "old", c.command...)
+			save(t, "ends", wantRun(t, cmdline.ExitOK, "", "stats", "--ends", "--dir", "old").stdout)
+			code := cmdline.ExitError
+			if c.command[0] == "PING" {
+				code = cmdline.ExitOK
+			}
+			for _, buckets := range counts {
+				wantRun(t, code, c.want, "create-cluster", "--dir", "before-"+buckets, "--ends", "ends")
+				wantRun(t, cmdline.ExitOK, "", "restore", "--set", "bucket.count="+buckets, "old", buckets)
+				wantRun(t, cmdline.ExitOK, "is node 0", "create-cluster", "--dir", buckets, "--ends", "ends")
+			}
+		})
+	}
+}
+
+// sendTo sends a command to a single server.
+func sendTo(t *testing.T, dir string, command ...string) {
+	t.Helper()
+	db, err := node.Open(dir, node.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	ln := tcp.NewLocal()
+	server := tcp.Serve(db, ln, tcp.Options{})
+	defer server.Shutdown(t.Context())
+	c, err := client.New(client.Options{Addr: "local:0", Dial: ln.Dial})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	var args []any
+	for _, word := range command {
+		args = append(args, word)
+	}
+	if _, err := c.Do(t.Context(), args...); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -13,6 +13,9 @@ import (
 	"sierradb/internal/base/split"
 )
 
+const repeatAdvice = "Start the old cluster without its writers, wait until 'sierradb status' shows a later point of " +
+	"the archive, and repeat the restore into an empty directory; or restore from the old directories"
+
 // Compare returns an error unless the ends of the old nodes prove that the restored directory has all their events.
 func Compare(restored Directory, old []Directory) error {
 	// A restore to a number of buckets that is no split draws an unrelated cluster id.
@@ -20,18 +23,14 @@ func Compare(restored Directory, old []Directory) error {
 	if !isRelated || restored.Partitions != old[0].Partitions {
 		return fmt.Errorf("the ends are of cluster %s, from which this database was not restored", old[0].Cluster)
 	}
-	want, err := nextSequences(old)
+	best, err := bestReplicas(old)
 	if err != nil {
 		return err
 	}
-	has := make(map[event.PartitionID]event.Sequence)
-	for _, r := range restored.Replicas {
-		maps.Copy(has, r.Next)
-	}
+	want := nextSequences(best)
+	has := nextSequences(restored.Replicas)
 	if missing := excess(want, has); missing > 0 {
-		return fmt.Errorf("the database lacks %s of the old nodes. Start the old cluster without its writers, wait "+
-			"until 'sierradb status' shows a later point of the archive, and repeat the restore into an empty directory; "+
-			"or restore from the old directories", cmdline.Plural(missing, "event"))
+		return fmt.Errorf("the database lacks %s of the old nodes. %s", cmdline.Plural(missing, "event"), repeatAdvice)
 	}
 	if surplus := excess(has, want); surplus > 0 {
 		return errors.New("the database has " + cmdline.Plural(surplus, "event") + " that the ends don't show, so they " +
@@ -48,8 +47,16 @@ func excess(a, b map[event.PartitionID]event.Sequence) (events uint64) {
 	return events
 }
 
-// nextSequences returns the sequences of the best log of each bucket, or an error if a better log may be missing.
-func nextSequences(old []Directory) (map[event.PartitionID]event.Sequence, error) {
+func nextSequences(replicas []Replica) map[event.PartitionID]event.Sequence {
+	next := make(map[event.PartitionID]event.Sequence)
+	for _, r := range replicas {
+		maps.Copy(next, r.Next)
+	}
+	return next
+}
+
+// bestReplicas returns the best log of each bucket, or an error if a better log may be missing.
+func bestReplicas(old []Directory) ([]Replica, error) {
 	best := make([]Replica, old[0].Buckets)
 	present := make([][]uint32, len(best)) // by bucket: the nodes that have reported a replica
 	for _, d := range old {
@@ -61,7 +68,6 @@ func nextSequences(old []Directory) (map[event.PartitionID]event.Sequence, error
 			present[r.Bucket] = append(present[r.Bucket], d.Node)
 		}
 	}
-	next := make(map[event.PartitionID]event.Sequence)
 	for b, r := range best {
 		if len(present[b]) == 0 {
 			return nil, fmt.Errorf("the ends show no replica of bucket %d: add those of the other old nodes", b)
@@ -72,9 +78,8 @@ func nextSequences(old []Directory) (map[event.PartitionID]event.Sequence, error
 					"later events: add the ends of node %s", len(voters), b, placement.List(absent))
 			}
 		}
-		maps.Copy(next, r.Next)
 	}
-	return next, nil
+	return best, nil
 }
 
 func absentVoters(voters, present []uint32) (absent []int) {

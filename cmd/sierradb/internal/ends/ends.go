@@ -1,4 +1,4 @@
-// Package ends proves that a restored database has every event that the old cluster has acknowledged.
+// Package ends proves that a restored database has every event and deletion that the old cluster has acknowledged.
 //
 // "sierradb stats --ends" prints where the logs of each stopped node end, and "sierradb create-cluster --ends" compares
 // these lines with the restored database. Each acknowledged event is on a majority of its bucket's voters. So among any
@@ -38,6 +38,8 @@ type Replica struct {
 	Voters [][]uint32     `json:"voters"` // see [replica.VoterSets]
 	// Next has the sequence of the next event of each partition that has events.
 	Next map[event.PartitionID]event.Sequence `json:"next_sequences"`
+	// LastChange is the last entry that a client may have caused.
+	LastChange uint64 `json:"last_change"`
 }
 
 // Read returns the ends of a directory that no server uses. fs must show what its journal holds.
@@ -78,6 +80,10 @@ func readReplica(fs vfs.FS, id core.Identity, b event.BucketID) (*Replica, error
 		if next > 0 {
 			r.Next[event.PartitionID(p)] = next
 		}
+	}
+	r.LastChange, err = inspect.FindLast(fs, id, b, func(ev *event.Event) bool { return isOfClient(ev, id.Partitions) })
+	if err != nil {
+		return nil, err
 	}
 	r.Voters, err = replica.VoterSets(id.Members(), o.Changes, o.Commit, id.RestoredAt())
 	return r, err
