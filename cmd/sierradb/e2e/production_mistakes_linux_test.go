@@ -56,6 +56,13 @@ func TestProductionInterruptions(t *testing.T) {
 	o.do("cancel_restore && on db1 test ! -e /var/lib/sierradb/2")
 	o.wantEvents(3)
 
+	// The other nodes have the new directory, and wait for the first one.
+	attempt(`[[ $1 = db1 && $2 = sh ]] && grep -q sierradb/2 node.toml`)
+	o.want("cancel_restore | tail -n 1", "the cluster runs in /var/lib/sierradb/1\n")
+	o.wantEvents(3)
+	o.wantFailure("retire db3", "index")
+	o.wantFailure("retire 7", "ECLUSTER lists its nodes")
+
 	// Once node.toml has the new directory, a repeat has other steps.
 	isDecided := false
 	for step := 1; ; step++ {
@@ -73,6 +80,7 @@ func TestProductionInterruptions(t *testing.T) {
 				o.want("for node in $nodes; do db -h $node ESVER "+stream+"; done", "0\n0\n0\n")
 			}
 			o.wantEvents(3)
+			o.wantFailure("echo /var/lib/sierradb/1 4 > .previous && cancel_restore", "too late")
 			t.Logf("%d attempts, and %d appends between them", attempts, len(acknowledged))
 			return
 		case !strings.HasSuffix(out, "interrupted\n"):

@@ -327,7 +327,8 @@ func TestScripts_Quote(t *testing.T) {
 	c.run(Request{Nodes: []Node{{Host: "fd00::1"}}, Settings: []Setting{
 		{"backup.to", literal}, {"network.client_address", `":9191"`},
 	}})
-	got := c.bash(`. ./ssh.sh; ssh() { echo "$1"; sh -c "$2"; }; on "$nodes" printf %s "$archive" "$addresses"`)
+	c.put("ssh", "#!/bin/sh\n"+`echo "$1"; sh -c "$2"`)
+	got := c.bash(`. ./ssh.sh; chmod +x ssh; PATH=.:$PATH; on "$nodes" printf %s "$archive" "$addresses"`)
 	if want := "root@fd00::1\n" + odd + "[fd00::1]:9191"; got != want {
 		t.Errorf("the machine gets %q, want %q", got, want)
 	}

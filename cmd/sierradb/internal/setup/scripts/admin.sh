@@ -12,13 +12,17 @@ archive={{quote .Archive}}
 # The tools, such as "sierradb status", take their login from these variables.
 export SIERRA_USER=admin SIERRA_PASSWORD_FILE="$cluster/admin.password" SIERRA_TLS_CA="$cluster/ca.crt"
 
-# db [-h NODE] COMMAND...: sends a command to the first node that runs, and fails if the node refuses it.
+# db [-h NODE] COMMAND...: sends a command to the first node that serves, and fails if the node refuses it.
 db() {
-	local address host
+	local address
 	for address in $any_address; do
-		if sierradb status --alive "$address" >/dev/null 2>&1; then break; fi
+		if sierradb status --alive "$address" >/dev/null 2>&1 && db_at "$address" PING >/dev/null 2>&1; then break; fi
 	done
-	host=${address%:*}
+	db_at "$address" "$@"
+}
+
+db_at() {
+	local host=${1%:*}
 	REDISCLI_AUTH=$(cat "$SIERRA_PASSWORD_FILE") redis-cli -e --tls --cacert "$SIERRA_TLS_CA" --user "$SIERRA_USER" \
-		-h "${host//[][]/}" -p "${address##*:}" "$@"
+		-h "${host//[][]/}" -p "${1##*:}" "${@:2}"
 }

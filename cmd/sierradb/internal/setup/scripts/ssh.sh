@@ -6,8 +6,11 @@
 # on NODE COMMAND...: runs a command as root. Only this function logs in, so change it for sudo or a jump host.
 on() {
 	local words=("${@:2}") quote="'\\''"
-	ssh "root@$1" "$(printf "'%s' " "${words[@]//\'/$quote}")"
+	interruptible ssh "root@$1" "$(printf "'%s' " "${words[@]//\'/$quote}")"
 }
+
+# interruptible PROGRAM...: lets Ctrl-C end the caller, too. ssh turns it into an exit code, which looks like an answer.
+interruptible() { sh -c 'trap "trap - INT && kill -INT $$" INT && "$@"' sh "$@"; }
 
 # each COMMAND...: runs a command on one node after the other.
 each() {
@@ -26,8 +29,9 @@ push() {
 	[ -e "$cluster/program" ] || use "$(type -P sierradb)" || return
 	local chosen=${*:-$nodes}
 	for node in $chosen; do
-		on "$node" sh -c 'cat > /usr/local/bin/sierradb.new' <"$cluster/program" &&
-			on "$node" sh <"$cluster/$node/install" || return
+		on "$node" sh -c 'cat > /usr/local/bin/sierradb.new' <"$cluster/program" ||
+			complain "nothing is installed from $node on. If that machine is off, name the others: push NODE..." || return
+		on "$node" sh <"$cluster/$node/install" || return
 	done
 }
 
@@ -87,13 +91,14 @@ roll() {
 # retire INDEX: drains the node with this index, waits for its replicas to move, and removes it from the cluster.
 retire() {
 	local reply
+	[[ ${1:-} =~ ^[0-9]+$ ]] || complain "name the index of a node, as 'sierradb status' shows it" || return
 	reply=$(db ECLUSTER) || complain "$reply" || return
-	if grep -q "^node ${1:?name the index of a node}:" <<<"$reply"; then
+	if grep -q "^node $1:" <<<"$reply"; then
 		reply=$(db ECLUSTER DRAIN "$1") || complain "$reply" || return
 		echo "node $1: moving its replicas"
 		healthy "$any_address" || return
-		reply=$(db ECLUSTER REMOVE "$1") || complain "$reply" || return
 	fi
+	reply=$(db ECLUSTER REMOVE "$1") || complain "$reply" || return
 	echo "the cluster has no node $1 now"
 }
 
@@ -116,10 +121,11 @@ current_archive() {
 	directory=$(state directory) && [ "$directory" ] && printf '%s\n' "${target%/}/$directory${archive#"$target"}"
 }
 
-# A restore may be interrupted anywhere, so three files keep its state:
+# A restore may be interrupted anywhere, so four files keep its state:
 #   OLDDIR/superseded   on each node, from before its stop: systemd does not start a server in this directory
 #   NEWDIR.unused       on the first node, until push installs NEWDIR: no server has run there, so it may be deleted
 #   .restoring-OLDDIR   here: the cluster has run before the restore, and has written the archive that this file names
+#   .previous           here, until the new cluster runs: the directory and the number of buckets before the restore
 # The change of dir in node.toml decides for the new directory. Before it, a repeat starts over, and proves again.
 restoring() { printf '%s\n' "$cluster/.restoring-${data_dir##*/}"; }
 
@@ -138,16 +144,19 @@ restore() {
 	done
 	if [ "$new" = "$data_dir" ]; then
 		grep -qsxF -- "$new $*" "$cluster/.restored" && on "${nodes%% *}" test -e "$new/store.state" </dev/null ||
-			complain "$new is the directory of the cluster, with $buckets buckets: name a new one" || return
+			complain "$new is the directory of the cluster, with $buckets buckets: name a new one." \
+				"To give up an interrupted restore, run cancel_restore." || return
 		echo "the cluster has been restored to $new already"
 	else
-		check_restore "$new" "$count" || return
+		check_restore "$new" "$count" && rm -f "$cluster/.previous" || return
 		make_new_cluster "$new" "$count" "$@" || { give_up_restore; return 1; }
 		printf '%s\n' "$new $*" >"$cluster/.restored" || return # only this very command counts as a repeat
+		printf '%s\n' "$data_dir $buckets" >"$cluster/.previous" || return
 		sierradb setup "$cluster" --set "dir=$new" --set "bucket.count=$count" || return
 	fi
 	rm -f "$cluster"/.restoring-*
 	push_first_last && start || complain "repeat the command to finish the restore" || return
+	rm -f "$cluster/.previous"
 	echo "the cluster runs in $new with $count buckets: start the writers once 'sierradb status' exits with 0"
 }
 
@@ -163,17 +172,17 @@ reach_all() {
 	done
 }
 
+# is_unused DIR: checks that no node has run in a directory.
+is_unused() { each sh -c 'test ! -e "$0/store.state" || test -e "$0.unused"' "$1"; }
+
 # check_restore NEWDIR BUCKETS: finds what it can before the outage.
 check_restore() {
-	local node before reply
+	local before reply
 	[ "${from:-}$archive" ] || complain "node.toml names no archive in backup.to" || return
 	[[ $2 =~ ^[1-9][0-9]*$ ]] && [ $(($2 % buckets)) = 0 ] && [ "$2" -le "$partitions" ] ||
 		complain "bucket.count must be a multiple of $buckets, up to partition.count, which is $partitions" || return
 	reach_all || return
-	for node in $nodes; do
-		on "$node" sh -c 'test ! -e "$0/store.state" || test -e "$0.unused"' "$1" </dev/null ||
-			complain "$node has a database in $1: name another directory" || return
-	done
+	is_unused "$1" || complain "a node has a database in $1: name another directory" || return
 	push || return
 	[ ! -e "$(restoring)" ] || return 0
 	if ! reply=$(db PING 2>&1); then
@@ -201,7 +210,8 @@ make_new_cluster() {
 	on "$first" sh -c '{ [ ! -e "$0" ] || rmdir "$0"; } && touch "$0.unused"' "$1" </dev/null || return
 	on "$first" sierradb-run restore "${@:3}" "${source:-$archive}" "$1" </dev/null ||
 		complain "to name one of several archives, put from=URL before the command" || return
-	on "$first" sierradb-run create-cluster --dir "$1" --set "bucket.count=$2" "${proof[@]}" <<<"$ends"
+	on "$first" sierradb-run create-cluster --dir "$1" --set "bucket.count=$2" "${proof[@]}" <<<"$ends" ||
+		complain "for --accept-loss, put accept_loss=yes before the command"
 }
 
 # discard_unused: ends the tools of an interrupted restore, and deletes what they have made.
@@ -222,9 +232,19 @@ give_up_restore() {
 	fi
 }
 
-# cancel_restore: gives up an interrupted restore, and starts the cluster in the directory of node.toml.
-# push comes first, because it refuses an outdated copy of the cluster's directory.
+# take_back_dir: puts the previous directory back into node.toml, if an unfinished restore has changed it.
+take_back_dir() {
+	local old count
+	[ -e "$cluster/.previous" ] && read -r old count <"$cluster/.previous" && [ "$old" != "$data_dir" ] || return 0
+	is_unused "$data_dir" ||
+		complain "it is too late to cancel, because $data_dir may have new events: repeat the restore to finish it." \
+			"The old directories stay." || return
+	each systemctl stop sierradb && sierradb setup "$cluster" --set "dir=$old" --set "bucket.count=$count" && refresh
+}
+
+# cancel_restore: gives up an interrupted restore, and starts the old cluster.
+# push comes before unlock, because it refuses an outdated copy of the cluster's directory.
 cancel_restore() {
-	refresh && reach_all && push_first_last && unlock && rm -f "$cluster"/.restoring-* && start &&
-		echo "the cluster runs in $data_dir"
+	refresh && reach_all && take_back_dir && push_first_last && unlock &&
+		rm -f "$cluster"/.restoring-* "$cluster/.previous" && start && echo "the cluster runs in $data_dir"
 }
