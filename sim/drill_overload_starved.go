@@ -15,7 +15,8 @@ import (
 const (
 	quotaPeriod = 100 * actor.Millisecond
 	quotaRuns   = quotaPeriod / 4
-	longTurn    = 700 * actor.Millisecond
+	// longTurn leaves starved followers the time for an election, and ends before Raft's own timeout.
+	longTurn = 950 * actor.Millisecond
 )
 
 // starve gives a machine such a quota, from now on for some time.
