@@ -55,13 +55,15 @@ type consumerList struct {
 	readersPart, groupsPart part
 	readers                 []health.Reader
 	gaps                    []string
+	up                      int             // how many nodes were up when the readers were listed
 	events                  map[string]*row // that readers lack, by id; nil for one that can't be read
 	groups                  groupStates
 }
 
 func (l *consumerList) refresh(ctx context.Context, v *visit, g *glance, user *access.User) error {
 	l.IsAdmin = user.Admin
-	if p := &l.readersPart; user.Admin && !time.Now().Before(p.nextAt) {
+	if p := &l.readersPart; user.Admin && (g.up != l.up || !time.Now().Before(p.nextAt)) {
+		l.up = g.up
 		began := time.Now()
 		if err := p.read(ctx, v, func(ctx context.Context) error { return l.loadReaders(ctx, v, g) }); err != nil {
 			return err

@@ -39,7 +39,10 @@ type overviewPage struct {
 }
 
 // A fault is something about the cluster that needs attention.
-type fault struct{ Subject, Tag, Text string }
+type fault struct {
+	Subject, Tag, Text string
+	Heard              time.Duration // how long ago a node that is down was last seen; 0: it was not
+}
 
 type latestPart struct {
 	part
@@ -104,49 +107,47 @@ func (p *overviewPage) judge(ctx context.Context, v *visit, g *glance) {
 	nodes := field(g.state, "nodes").Elems
 	p.Verdict = health.Judge(g.state, nil)
 	p.Self = int(field(g.state, "node").Int)
-	p.Nodes, p.Up = len(nodes), 0
+	p.Nodes, p.Up = len(nodes), g.up
 	p.Buckets, p.Led = g.buckets, g.buckets-g.leaderless
 	var faults []fault
 	for _, n := range nodes {
-		p.Up += oneIf(health.HasText(n, "state", "up"))
 		if what := health.NodeFaults(n); len(what) > 0 {
 			faults = append(faults, nodeFault(n, what))
 		}
 	}
 	if health.ArchiveFails(g.state) {
 		backup := field(g.state, "backup")
-		faults = append(faults, fault{"Archive", textOf(backup, "state"), textOf(backup, "error")})
+		faults = append(faults, fault{Subject: "Archive", Tag: textOf(backup, "state"), Text: textOf(backup, "error")})
 	}
 	for _, list := range []string{"stalled", "waiting"} {
 		for _, item := range field(g.state, list).Elems {
-			faults = append(faults, fault{"Cluster", list, item.Text()})
+			faults = append(faults, clusterFault(list, item.Text()))
 		}
 	}
 	if p.Verdict.Grade != health.Healthy {
 		for _, advice := range adviceOf(ctx, v) {
-			faults = append(faults, fault{"Cluster", "advice", advice})
+			faults = append(faults, clusterFault("advice", advice))
 		}
 	}
 	if len(faults) == 0 && p.Verdict.Grade != health.Healthy {
-		faults = append(faults, fault{"Cluster", p.Verdict.Grade, strings.Join(p.Verdict.Reasons, "; ")})
+		faults = append(faults, clusterFault(p.Verdict.Grade, strings.Join(p.Verdict.Reasons, "; ")))
 	}
 	p.Faults = slices.Clip(faults[:min(len(faults), overviewRows)])
 	p.MoreFaults = len(faults) - len(p.Faults)
 }
 
+func clusterFault(tag, text string) fault { return fault{Subject: "Cluster", Tag: tag, Text: text} }
+
 func nodeFault(n client.Value, what []string) fault {
 	f := fault{Subject: fmt.Sprint("Node ", field(n, "node").Int), Tag: textOf(n, "state")}
 	if f.Tag == "up" {
-		f.Text = "It is " + strings.Join(what, ", and ") + "."
+		f.Text = "a node " + strings.Join(what, ", and ")
 		f.Tag = "faulty"
 		return f
 	}
-	f.Text = "It has not been seen since this node started."
+	f.Text = textOf(n, "reason")
 	if f.Tag != "unheard" {
-		f.Text = "It was last seen " + span(time.Duration(field(n, "heard_ms").Int)*time.Millisecond) + " ago."
-	}
-	if reason := textOf(n, "reason"); reason != "" {
-		f.Text += " The cause: " + reason
+		f.Heard = time.Duration(field(n, "heard_ms").Int) * time.Millisecond
 	}
 	return f
 }

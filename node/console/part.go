@@ -31,6 +31,7 @@ const (
 // A glance is what such a page asks in each load. It wakes no bucket.
 type glance struct {
 	state      client.Value // the reply to ECLUSTER STATE
+	up         int          // nodes
 	buckets    int
 	leaderless int              // buckets
 	sample     *activity.Sample // nil if the server offers none
@@ -39,6 +40,9 @@ type glance struct {
 func glanceAt(ctx context.Context, v *visit) (g glance, err error) {
 	if g.state, err = v.db.Do(ctx, "ECLUSTER", "STATE"); err != nil {
 		return g, err
+	}
+	for _, n := range field(g.state, "nodes").Elems {
+		g.up += oneIf(health.HasText(n, "state", "up"))
 	}
 	buckets := field(g.state, "buckets").Elems
 	g.buckets = len(buckets)

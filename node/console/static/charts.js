@@ -86,18 +86,19 @@ function drawChart(id, { value, axis, least }) {
   const figure = document.getElementById(id);
   const svg = figure.querySelector('svg');
   const now = samples.at(-1).at;
-  const minutes = Math.ceil(Math.max(WINDOW_MIN, now - (points[0]?.at ?? now)) / 60_000);
+  const span = Math.max(WINDOW_MIN, now - (points[0]?.at ?? now));
   const top = roundUp(Math.max(least, ...points.flatMap((point) => point[id].values)));
   const left = 6.5 * Math.max(axis(top).length, axis(top / 2).length) + 6;
   const [right, roof, floor] = [svg.clientWidth - 3, 10, svg.clientHeight - 16];
-  const x = (at) => right - (right - left) * (now - at) / (minutes * 60_000);
+  const x = (at) => right - (right - left) * (now - at) / span;
   const y = (n) => floor - (floor - roof) * n / top;
 
   const parts = [0, top / 2, top].flatMap((n) => [
     element('path', { class: 'grid', d: `M${left} ${y(n)}H${right}` }),
     element('text', { x: left - 5, y: y(n) + 4, 'text-anchor': 'end' }, n ? axis(n) : '0'),
   ]);
-  parts.push(element('text', { x: left, y: floor + 14 }, `−${minutes} min`));
+  const ago = span < 120_000 ? `${Math.round(span / 1000)} s` : `${Math.round(span / 60_000)} min`;
+  parts.push(element('text', { x: left, y: floor + 14 }, `−${ago}`));
   for (const series of [0, 1]) {
     for (const run of runsOf(id, series)) {
       const d = `M${run.map(([at, n]) => `${x(at)} ${y(n)}`).join('L')}h0`;

@@ -9,6 +9,7 @@ let source = null;
 let paused = false;
 let pending = null;
 let retry = 0;
+let silence = 0;
 
 // Screen readers announce each change, so the same words are not written twice.
 function say(word, html = '') {
@@ -33,6 +34,15 @@ function update() {
   say('Live');
 }
 
+// A node sends something every 20 seconds at the latest. One that hangs, or is cut off, does not close the connection.
+function awaitMessage() {
+  clearTimeout(silence);
+  silence = setTimeout(() => {
+    if (source.readyState === EventSource.CLOSED) return;
+    say('Offline', 'The node does not answer, so this page may be out of date.');
+  }, 30_000);
+}
+
 // Hidden tabs let go of their connections, since a browser opens only six to a server.
 function connect() {
   source?.close();
@@ -40,6 +50,8 @@ function connect() {
   pause.textContent = paused ? 'Resume' : 'Pause';
   if (paused || document.hidden) return say('Paused');
   source = new EventSource(location.href);
+  awaitMessage();
+  for (const kind of ['content', 'same', 'trouble']) source.addEventListener(kind, awaitMessage);
   source.addEventListener('content', ({ data }) => {
     pending = content.cloneNode();
     pending.innerHTML = data;

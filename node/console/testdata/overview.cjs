@@ -107,7 +107,9 @@ async function sameAtAllNodes(nodes, lacking) {
     const page = await openPage(node, 'admin');
     await page.goto('/consumers');
     await page.locator('tbody tr').first().filter({ hasText: /sales.*stuck.*CustomerRenamed.*node 4/s }).waitFor();
-    for (const text of [/billing.*1 parked/s, /shop-mail.*1 parked/s, /search.*node 2/s]) await rowOf(page, text).waitFor();
+    for (const text of [/billing.*1 parked/s, /shop-mail.*1 parked/s, /search.*node 2/s]) {
+      await rowOf(page, text).waitFor();
+    }
     assert.equal(await page.locator('tbody tr').count(), 4);
     await sees(page, 'a reader that is not connected');
     if (node === nodes[0]) await look(page, 'consumers');
@@ -171,8 +173,8 @@ async function broken(page, nodes) {
   await look(page, 'consumers-outage');
   await click(page, 'Overview');
   await state(page, 'Live');
-  nodes[0].kill('SIGKILL');
-  await state(page, 'Offline');
+  nodes[0].kill('SIGSTOP');
+  await sees(page, 'so this page may be out of date');
   await page.locator('.verdict').waitFor({ state: 'hidden' });
   await look(page, 'overview-offline');
 }
@@ -220,11 +222,11 @@ async function main() {
   await busy(page);
   await sameAtAllNodes(nodes, lacking);
   await asTenant(nodes[3], 'tenant');
-  await replay(nodes[0], db);
+  await page.locator('#appends text', { hasText: /−(6[1-9]|[7-9]\d|1\d\d) s|min/ }).waitFor(); // the charts are full
   await agree(page, nodes[0], /^healthy$/);
-  await rowOf(page, 'exit 1').waitFor({ state: 'detached' });
   await look(page, 'overview', true);
-  await page.screenshot({ path: 'overview.png', fullPage: true, clip: { x: 0, y: 0, width: 1280, height: 1000 } });
+  await page.screenshot({ path: 'overview.png', fullPage: true }); // for docs/images
+  await replay(nodes[0], db);
   await Promise.all([applications[0](), applications[1](), applications[3]()]);
   await broken(page, nodes);
 }
