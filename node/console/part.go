@@ -17,7 +17,7 @@ import (
 // These are variables so that tests don't depend on the speed of their machine.
 var (
 	glanceRest = 2 * time.Second       // between two loads of such a page
-	workRest   = 60 * time.Millisecond // of a part, for each request to a bucket
+	workRest   = 80 * time.Millisecond // of a part, for each request to a bucket
 	partMax    = 3 * time.Second       // to read a part; ECLUSTER READERS may take 2.5 seconds
 )
 

@@ -34,7 +34,7 @@ type visit struct {
 	began        time.Time
 	events, size int
 
-	allEvents uint64       // that it has read in all turns
+	allEvents uint64       // that it has read in all turns; the node also counts each listed stream as one
 	requests  atomic.Int64 // that it has sent
 }
 
@@ -243,6 +243,7 @@ func (v *visit) matches(ctx context.Context, p access.Pattern, after stream, n i
 			return nil, err
 		}
 		for _, s := range field(reply, "streams").Elems {
+			v.allEvents++
 			after.ID = field(s, "stream_id").Text()
 			if after.PartitionKey, err = uuid.Parse(field(s, "partition_key").Text()); err != nil {
 				return nil, err
