@@ -81,6 +81,30 @@ func TestQueue_LargeAppendGetsATurnAmongHundredsOfPipelines(t *testing.T) {
 	}
 }
 
+// A client that has waited for a whole timeout is about to give up, so the work for it would probably be wasted.
+func TestQueue_SessionWithoutATurnForATimeoutGoesToTheEnd(t *testing.T) {
+	q := fullQueue()
+	offer := func(now actor.Instant, session uint32, events int) {
+		r := request(session, events)
+		r.Deadline = 3 * timeout // as if the bucket went on deciding
+		q.Offer(now, r)
+	}
+	passTurn := func(now actor.Instant) {
+		offer(now, 9, 1)
+		q.Next(now)
+	}
+	offer(0, 1, 10)
+	passTurn(0)
+	offer(timeout-ms, 2, 10)
+	passTurn(timeout - ms)
+	if expired := q.Tick(timeout); len(expired) > 0 {
+		t.Fatalf("%d appends expire", len(expired))
+	}
+	if first, second := q.Next(timeout).From, q.Next(timeout).From; first != sessionID(2) || second != sessionID(1) {
+		t.Errorf("%s comes first, and %s second", first, second)
+	}
+}
+
 // Beside a busier gateway, this one may admit so little that the pipelines are passed over, too.
 func TestQueue_LargeAppendGoesBeforePipelinesThatWerePassedOver(t *testing.T) {
 	q := fullQueue()

@@ -184,10 +184,17 @@ func (q *Queue) Withdraw(r *Request) bool {
 }
 
 // Tick removes and returns the appends whose deadline has passed. If the bucket is unavailable, the credits of the
-// others return, so that their sessions can go on with commands for other buckets.
+// others return, so that their sessions can go on with commands for other buckets. A session that has had no turn for a
+// whole timeout goes to the end of the queue.
 func (q *Queue) Tick(now actor.Instant) (expired []Request) {
 	isStalled := q.limit.isStalled(now)
 	for _, s := range slices.Clone(q.senders) {
+		// In a lasting overload, each client would else get its turn just before it gives up.
+		if now-s.since >= q.timeout && s.key.from.Role != actor.Caller {
+			s.since = now
+			s.due = q.dueOf(&s.waiting[0])
+			heap.Fix(&q.senders, s.index)
+		}
 		for len(s.waiting) > 0 && now >= q.deadlineOf(&s.waiting[0]) {
 			expired = append(expired, q.take(s))
 		}
