@@ -61,6 +61,14 @@ func (s *Store) open(dir string, o Options) (err error) {
 		o.Node.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	}
 	log := o.Node.Logger
+	var metrics *web.Metrics
+	if o.Addr != "" {
+		if o.Node.Meter != nil {
+			return errors.New("embedded: with Addr, the store keeps its own metrics: leave out Node.Meter, or Addr")
+		}
+		metrics = web.NewMetrics(node.Version)
+		o.Node.Meter = metrics
+	}
 	s.Node, err = node.Open(dir, o.Node)
 	if err != nil {
 		return err
@@ -69,7 +77,7 @@ func (s *Store) open(dir string, o Options) (err error) {
 	local := tcp.NewLocal()
 	s.serve(local, tcp.Options{Logger: log, Loops: tcp.NoLoops})
 	if o.Addr != "" {
-		if err := s.openPort(o.Addr, local, log); err != nil {
+		if err := s.openPort(o.Addr, local, metrics, log); err != nil {
 			return err
 		}
 	}
@@ -85,7 +93,7 @@ func (s *Store) open(dir string, o Options) (err error) {
 }
 
 // openPort serves commands and HTTP on addr. The console reads the store through local.
-func (s *Store) openPort(addr string, local *tcp.Local, log *slog.Logger) error {
+func (s *Store) openPort(addr string, local *tcp.Local, metrics *web.Metrics, log *slog.Logger) error {
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
 		return err
@@ -93,7 +101,7 @@ func (s *Store) openPort(addr string, local *tcp.Local, log *slog.Logger) error 
 	s.addr = listener.Addr().String()
 	browsers := tcp.NewLocal()
 	users := func() *access.Users { return s.Node.Policy().Users }
-	pages := web.Serve(browsers, web.NewMetrics(node.Version), console.New(local.Dial, users), log)
+	pages := web.Serve(browsers, metrics, console.New(local.Dial, users), log)
 	pages.Open(s.Node)
 	s.parts = append(s.parts, pages.Close)
 	s.serve(listener, tcp.Options{HTTP: browsers, Logger: log, Protect: true})

@@ -52,7 +52,11 @@ func TestOpen_ServesPort(t *testing.T) {
 	defer other.Close()
 	_, err = other.Append(t.Context(), client.NewEvent{Stream: "user-1", Name: "Welcomed"})
 	must(t, err)
-	for path, want := range map[string]string{"/stream?stream=user-1": "Welcomed", "/metrics": "sierradb_"} {
+	_, err = other.Do(t.Context(), "PING") // the append is counted by the time of the next reply
+	must(t, err)
+	for path, want := range map[string]string{
+		"/stream?stream=user-1": "Welcomed", "/metrics": "sierradb_command_duration_seconds_count",
+	} {
 		reply, err := http.Get("http://" + s.Addr() + path)
 		must(t, err)
 		page, err := io.ReadAll(reply.Body)
