@@ -16,7 +16,8 @@ import (
 // the index of the last entry that a client may have caused, which the source of the restore must have reached.
 
 // isOfClient reports whether a client may have caused a transaction that begins with an event. The server's own records
-// don't count, because it appends them until it stops. Nor does the progress of groups, whose jobs can run again.
+// don't count, because it appends them until it stops, but the trims of a retention policy look like those of a client.
+// The progress of groups does not count either, since their jobs can run again.
 func isOfClient(ev *event.Event, partitions int) bool {
 	if !event.IsOwn(ev.Partition, partitions) || ev.Stream == group.CatalogStream {
 		return true
