@@ -28,22 +28,35 @@ func TestConsumers_WorstFirstWithTheirEvents(t *testing.T) {
 		return db
 	}
 	defer read("sales:probe").Close()
-	for range 1000 { // the node hears of a closed connection a little later
-		check(t, read("<sales>").Close())
-		if strings.Contains(s.get("consumers", 200), "keeps reconnecting") {
-			break
+	// The node hears of a closed connection a little later, and a busy machine can make a list incomplete.
+	await := func(viewer site, path string, parts ...string) string {
+		t.Helper()
+		for end := time.Now().Add(2 * time.Minute); ; {
+			check(t, read("<sales>").Close())
+			page := viewer.get(path, 200)
+			wrong := slices.IndexFunc(append(parts, "!incomplete"), func(part string) bool {
+				text, not := strings.CutPrefix(part, "!")
+				return strings.Contains(page, text) == not
+			})
+			if wrong < 0 {
+				return page
+			}
+			if time.Now().After(end) {
+				t.Fatalf("%s: want a complete list with %q in\n%s", path, parts, page)
+			}
 		}
 	}
-	page := s.get("consumers", 200, "2 events", "It lacks", "First parked", "&lt;Poison&gt;", "version=0", "!probe",
-		"not connected", "!incomplete")
+	page := await(s, "consumers", "keeps reconnecting", "2 events", "It lacks", "First parked", "&lt;Poison&gt;",
+		"version=0", "!probe", "not connected")
 	got := found(page, `<th scope="row">(?:<b>|<a [^>]*>)<bdi dir="ltr">([^<]*)`)
 	if want := []string{"<sales>", "billing", "a-quiet"}; !slices.Equal(got, want) {
 		t.Errorf("the consumers are %q, want %q", got, want)
 	}
-	s.get("/", 200, "&lt;sales&gt;", "1 parked", "!a-quiet", "!Nothing needs")
+	await(s, "/", "&lt;sales&gt;", "1 parked", "!a-quiet", "!Nothing needs")
 	for _, path := range []string{"/", "/consumers"} {
 		s.as("app").get(path, 200, "billing", "admin=yes", "!sales", "!a-quiet")
-		s.as("blind").get(path, 200, "event?id="+lacking, "!Poison", "!billing")
+		await(s.as("blind"), path, "event?id="+lacking)
+		s.as("blind").get(path, 200, "!Poison", "!billing")
 	}
 }
 

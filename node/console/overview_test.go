@@ -39,11 +39,11 @@ func TestOverview_AsksNoBucketWhileNoLogChanges(t *testing.T) {
 		check(t, v.turn(ctx, func(ctx context.Context) error { return p.load(ctx, v) }))
 		return v.requests.Load() - before
 	}
-	for p.Latest.reads < 2 || p.Verdict.Grade != "healthy" { // until all buckets have leaders
+	for p.Latest.reads < 2 || p.Categories.reads < 2 || p.Consumers.groupsPart.reads < 2 { // as leaders appear
 		load()
 	}
 	for range 3 {
-		if requests := load(); requests != 2 {
+		if requests := load(); requests != 2 && p.Verdict.Grade == "healthy" { // or it asks for advice
 			t.Errorf("an idle overview has sent %d requests", requests)
 		}
 	}

@@ -27,15 +27,26 @@ func TestSample(t *testing.T) {
 		return got
 	}
 	admin, shop := users.Login("admin", "pw").User, users.Login("shop", "pw").User
+	// The state of a slow bucket is its last known one, and reads are booked after their reply.
+	await := func(what any, holds func(activity.Sample) bool) activity.Sample {
+		t.Helper()
+		for end := time.Now().Add(time.Minute); ; {
+			got := sample(admin)
+			if holds(got) {
+				return got
+			}
+			if time.Now().After(end) {
+				t.Fatalf("after %v, the sample is still %+v", what, got)
+			}
+		}
+	}
 	for _, command := range [][]any{{"EAPPEND", "a", "E"}, {"EAPPEND", "a", "E"}, {"ETRIM", "a", "MAXLEN", 1},
 		{"EGROUP", "CREATE", "g"}} {
 		before := sample(admin).Revision
 		if _, err := db.Do(t.Context(), command...); err != nil {
 			t.Fatal(err)
 		}
-		if sample(admin).Revision == before {
-			t.Errorf("%v has not changed the revision", command)
-		}
+		await(command, func(got activity.Sample) bool { return got.Revision != before })
 	}
 	if _, err := db.Do(t.Context(), "ESCAN", "a", "-", "+"); err != nil {
 		t.Fatal(err)
@@ -43,10 +54,7 @@ func TestSample(t *testing.T) {
 	m.Served(&event.Served{Command: "EAPPEND", Took: 2 * actor.Millisecond})
 	m.Served(&event.Served{Command: "EMAPPEND", Code: "WRONGVER", Took: 60 * actor.Second})
 	m.Served(&event.Served{Command: "ESCAN", Took: actor.Millisecond})
-	all := sample(admin)
-	for end := time.Now().Add(time.Minute); all.Read == 0 && time.Now().Before(end); { // it is booked after the reply
-		all = sample(admin)
-	}
+	all := await("a read", func(got activity.Sample) bool { return got.Read > 0 && got.Events >= 2 })
 	counts := all.AppendCounts
 	if all.Events != 2 || all.Read != 1 || all.IsReadOfUser || all.Errors["WRONGVER"] != 1 ||
 		counts[3] != 0 || counts[4] != 1 || counts[len(counts)-2] != 1 || counts[len(counts)-1] != 2 {

@@ -41,7 +41,8 @@ function status(node, ...flags) {
 
 // startCluster starts a node with each program, and returns the processes, each with its address.
 async function startCluster(programs, settings = '') {
-  const probes = programs.map(() => net.createServer().listen(0, '127.0.0.1'));
+  // Each node gets two ports. One that chose its own could take a port that is meant for another node.
+  const probes = [...programs, ...programs].map(() => net.createServer().listen(0, '127.0.0.1'));
   await Promise.all(probes.map((probe) => events.once(probe, 'listening')));
   const addresses = probes.map((probe) => `127.0.0.1:${probe.address().port}`);
   await Promise.all(probes.map((probe) => events.once(probe.close(), 'close')));
@@ -51,7 +52,8 @@ async function startCluster(programs, settings = '') {
   fs.writeFileSync(`${home}/config.toml`, `cluster.name = "${randomUUID()}"\n${settings}`);
   const nodes = programs.map((program, i) => {
     const flags = `--config ${home}/config.toml --dir ${home}/${i} --node-index ${i} --node-count ${programs.length}
-      --users ${dir}/users --secret-file ${dir}/secret --cluster-address 127.0.0.1:0 --client-address ${addresses[i]}`;
+      --users ${dir}/users --secret-file ${dir}/secret --client-address ${addresses[i]}
+      --cluster-address ${addresses[programs.length + i]}`;
     const node = spawn(program, flags.split(/\s+/), { stdio: [0, 1, fs.openSync(`node${i}.log`, 'w')] });
     return Object.assign(node, { address: addresses[i] });
   });

@@ -16,7 +16,9 @@ import (
 func TestCensus_MergesAnswersAndNamesWhatItLacks(t *testing.T) {
 	r, env := reporterOf(t, 5)
 	env.Peers = actor.Versions{wire.Version, wire.Version, wire.ListingReaders - 1, wire.Version, wire.Version}
-	receive := func(from uint64, body []byte) { r.Step(env, &actor.Event{Kind: actor.Received, Token: from, Body: body}) }
+	receive := func(from uint64, body []byte) {
+		r.Step(env, &actor.Event{Kind: actor.Received, Token: from, Body: body})
+	}
 	for node := range uint64(3) { // node 4 stays unheard
 		receive(node+1, encoded(&wire.Report{Life: 1, Number: 1, ID: uuid.UUID{byte(node + 1)}}))
 	}
