@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"testing"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -234,5 +235,20 @@ func TestHoldBack_IsBounded(t *testing.T) {
 	}
 	if len(r.disk.held) != heldMax {
 		t.Errorf("%d messages are held", len(r.disk.held))
+	}
+}
+
+// A leader whose disk hangs stays in a joint configuration. If it overlooked that the outgoing voter declines, it would
+// make all its offers to that voter.
+func TestMembership_OutgoingVoterDeclines(t *testing.T) {
+	c := newTestCluster(t)
+	c.elect(0)
+	leader, outgoing := c.nodes[0].replica, c.nodes[2].replica.ID()
+	conf := leader.group.conf
+	conf.VotersOutgoing = conf.Voters
+	conf.Voters = slices.DeleteFunc(slices.Clone(conf.Voters), func(id uint64) bool { return id == outgoing })
+	leader.stepDeclined(2)
+	if !leader.leadership.HasDeclined(outgoing) {
+		t.Error("the leader would offer the leadership to that voter again")
 	}
 }

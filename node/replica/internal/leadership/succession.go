@@ -238,6 +238,11 @@ func (p *Policy) Decline(member uint64, ticks int) {
 	}
 }
 
+// NoteDeclined notes that the replica on a node would not lead. It may be a voter that a joint change takes away.
+func (p *Policy) NoteDeclined(node uint32) {
+	p.succession.declined.extend(node, p.facts.Ticks()+DeclinedTicks)
+}
+
 // HasDeclined says whether a member is not asked to lead at present.
 func (p *Policy) HasDeclined(member uint64) bool {
 	node, _ := p.facts.NodeOf(member)
