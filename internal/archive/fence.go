@@ -17,6 +17,9 @@ import (
 // A server that finds the lease of another holder writes claims, which a running holder answers in the lease. Only such
 // an answer proves a rival, because any other change may be the late Put of a dead process. Without an answer, the
 // server takes the lease. If two servers hold it all the same, the older holder keeps it.
+//
+// A holder that can't answer under a retention lock looks dead while it is idle. So its lease is never taken: its new
+// points count as answers, and without them the server begins another history.
 type Fence struct {
 	o       *Options
 	history uint64  // as the log has it
@@ -28,10 +31,11 @@ type Fence struct {
 	claims register[claim]
 
 	state fenceState
-	lease Lease  // as it was last read
-	claim claim  // as it was last read or stored
-	write *Lease // what the next probe stores, if anything
-	err   error  // of the last probe
+	lease Lease      // as it was last read
+	claim claim      // as it was last read or stored
+	point *PointName // see probe
+	write *Lease     // what the next probe stores, if anything
+	err   error      // of the last probe
 
 	probes      uint64 // how many have begun
 	ended       uint64 // the number of the latest one that has ended
@@ -51,6 +55,7 @@ type Fence struct {
 	isLocked    bool // see NoteLock
 	isContested bool // see IsContested
 	isAnswered  bool // the last probe has found a sign of life of the other holder
+	hasMetOld   bool // another holder may take the lease back without a claim; see Lease.isOld
 
 	isEmpty bool   // see probe
 	release uint64 // the number of the probe that releases the lease, or 0
@@ -63,7 +68,7 @@ const (
 	claiming                   // another holder may be running
 	holding
 	fenced  // another holder has answered, so the directory is never written again
-	leaving // that holder has fallen silent, so another history has to begin
+	leaving // that holder has fallen silent, or can't answer, so another history has to begin
 )
 
 const (
@@ -155,14 +160,14 @@ func (f *Fence) isProbeDue(now actor.Instant) bool {
 func (f *Fence) newProbe(now actor.Instant) *probe {
 	p := &probe{
 		o: f.o, dir: f.dir, number: f.probes, leases: f.leases, claims: f.claims, lease: f.lease, claim: f.claim,
-		newLease: f.write, mayBeLocked: f.isLocked || f.marks < marksMax,
+		point: f.point, newLease: f.write, mayBeLocked: f.isLocked || f.marks < marksMax,
 	}
 	switch {
 	case f.write != nil:
 	case f.state == holding && f.marks < marksMax && f.release == 0:
 		p.mark = &claim{id: f.id}
 	case f.state == holding:
-		p.trustsLease = f.err == nil && now < f.leaseReadAt+f.o.checkEvery()/2
+		p.trustsLease = f.err == nil && !f.hasMetOld && now < f.leaseReadAt+f.o.checkEvery()/2
 	case f.state == claiming || f.state == fenced && f.lease.wait > 0:
 		f.claim = claim{id: f.id, serial: f.claim.serial + 1}
 		p.newClaim = new(f.claim)
@@ -225,7 +230,7 @@ func (f *Fence) Confirm(number uint64, time int64) {
 	if f.state == reading && p.newLease != nil && errors.Is(p.leaseErr, ErrRefused) { // the keys may only write
 		p.lease, p.leaseErr = *p.newLease, nil
 	}
-	f.leases, f.claims, f.claim = p.leases, p.claims, p.claim
+	f.leases, f.claims, f.claim, f.point = p.leases, p.claims, p.claim, p.point
 	f.isLocked = f.isLocked || p.isLocked
 	f.isEmpty = p.isEmpty
 	isMissing := p.isEmpty || errors.Is(p.leaseErr, vfs.ErrNotExist)
@@ -313,17 +318,23 @@ func (f *Fence) awaitAnswer(p *probe, time int64) {
 		p.lease = Lease{wait: f.o.answerWait(probeEvery)}
 	}
 	if !f.IsPaused() {
-		f.state, f.marks, f.isContested = claiming, 0, false
+		f.state, f.marks, f.isContested, f.point = claiming, 0, false, nil
 		f.write, f.isUrgent = nil, true
 	}
 	if p.lease.answered.id == f.id {
 		f.state = fenced
 	}
+	f.hasMetOld = p.lease.isOld
+	isMute := p.lease.isOld && f.isLocked
+	if isMute && p.hasNewPoint {
+		f.state = fenced
+	}
+	hasChanged := p.lease != f.lease || p.hasNewPoint
 	f.silence += f.o.probePeriod()
-	if p.lease != f.lease || p.newClaim == nil {
+	if hasChanged || p.newClaim == nil {
 		f.silence = -f.o.probePeriod() // the time counts from the next claim
 	}
-	f.isAnswered = p.lease != f.lease && p.newClaim != nil
+	f.isAnswered = hasChanged && p.newClaim != nil
 	f.lease = p.lease
 	wait := p.lease.wait
 	if f.state == fenced {
@@ -334,7 +345,7 @@ func (f *Fence) awaitAnswer(p *probe, time int64) {
 	}
 	switch {
 	case f.silence < wait:
-	case f.state == fenced:
+	case f.state == fenced || isMute:
 		f.state = leaving
 	default:
 		f.silence = 0 // if the Put fails, the answer may have failed as well
@@ -362,7 +373,7 @@ func (f *Fence) Status() FenceStatus {
 		s.Verdict = f.o.broken(f.err)
 	case f.state == reading && f.isEmpty:
 		s.Verdict = Verdict{Condition: event.ArchiveFilling, Flaw: f.o.TextOf(f.err)}
-	case f.err != nil || f.state == claiming:
+	case f.err != nil || f.state == claiming || f.state == leaving && !IsFenced(f.history):
 		s.Verdict = Verdict{Condition: event.ArchiveUnknown, Flaw: f.o.TextOf(f.err)}
 	case f.state >= fenced && f.lease.wait == 0:
 		s.Verdict = Verdict{Condition: event.ArchiveUnknown, Flaw: f.o.TextOf(errWasFenced)}

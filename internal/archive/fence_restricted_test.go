@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/internal/archive"
 )
 
@@ -50,6 +51,80 @@ func TestFence_LockBeginsBesideAHolder(t *testing.T) {
 	copied := c.start(usualInterval, 0)
 	c.pass(longTime)
 	c.wantFenced(copied)
+}
+
+// newMuteContest returns a contest under a retention lock, whose holder answers no claim.
+func newMuteContest(t *testing.T, isOld bool) *contest {
+	c, original := newRestrictedContest(t, usualInterval, restriction{isLocked: true})
+	original.isOff = true
+	if isOld {
+		must(t, archive.MakeLeaseOld(&c.target, contestedDir))
+	}
+	c.ship(usualInterval)
+	return c
+}
+
+// ship passes some time, with a point in each interval.
+func (c *contest) ship(d actor.Instant) {
+	for end := c.now + d; c.now < end; c.pass(usualInterval) {
+		name := archive.PointName{Entries: 1 + uint64(c.now)}
+		must(c.T, c.target.Put(archive.PointDirectory(contestedDir)+name.String(), nil))
+	}
+}
+
+func (c *contest) wantNewHistory(s *contender) {
+	c.Helper()
+	if next := s.fence.NextHistory(c.rand); next == 0 || archive.IsFenced(next) || s.hasHeld {
+		c.Fatalf("the server wants the history %x, and has held the lease: %t", next, s.hasHeld)
+	}
+}
+
+func TestFence_PointsOfAnOldHolderAreAnswers(t *testing.T) {
+	c := newMuteContest(t, true)
+	copied := c.start(usualInterval, 0)
+	c.ship(longTime)
+	c.wantFenced(copied)
+	c.pass(leavingMax)
+	c.wantNewHistory(copied)
+}
+
+// The server may be the upgraded holder, or the copy of an idle one.
+func TestFence_OldHolderKeepsALockedDirectory(t *testing.T) {
+	c := newMuteContest(t, true)
+	next := c.start(usualInterval, 0)
+	c.pass(takeoverMax)
+	c.wantNewHistory(next)
+	if status := next.fence.Status(); status.Condition != event.ArchiveUnknown {
+		t.Errorf("the server says %+v", status)
+	}
+}
+
+// The holder has not noticed the lock yet, or a node of 0.8.0 has become the leader again.
+func TestFence_PointsAreNoSilence(t *testing.T) {
+	c := newMuteContest(t, false)
+	next := c.start(usualInterval, 0)
+	c.ship(longTime)
+	if next.hasHeld {
+		t.Fatal("the server has taken the lease of a holder that ships")
+	}
+	c.pass(takeoverMax)
+	c.wantHolding(next)
+}
+
+func TestFence_OldHolderReturns(t *testing.T) {
+	c, original := newContest(t, usualInterval)
+	original.isOff = true
+	must(t, archive.MakeLeaseOld(&c.target, contestedDir))
+	lease, err := c.target.Get(archive.LeaseName(contestedDir))
+	must(t, err)
+	copied := c.start(usualInterval, 0)
+	c.pass(2 * takeoverMax)
+	c.wantHolding(copied)
+	must(t, c.target.Put(archive.LeaseName(contestedDir), lease))
+	c.pass(3 * actor.Second)
+	if copied.fence.IsHolding() {
+		t.Error("the copy has not noticed that its lease is gone")
+	}
 }
 
 // A holder reads its lease seldom, and so does not replace a lost one at once.

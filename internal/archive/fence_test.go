@@ -198,9 +198,7 @@ func TestFence_CopyLeavesOnceTheRivalIsSilent(t *testing.T) {
 
 	original.isOff = true
 	c.pass(leavingMax)
-	if next := copied.fence.NextHistory(c.rand); next == 0 || archive.IsFenced(next) || copied.hasHeld {
-		t.Errorf("the copy wants the history %x, and has held the lease: %t", next, copied.hasHeld)
-	}
+	c.wantNewHistory(copied)
 }
 
 func TestFence_Restarts(t *testing.T) {

@@ -59,6 +59,10 @@ type Lease struct {
 	answered claim         // the last one that the holder has read
 	wait     actor.Instant // the holder answers a claim within this time
 	timeout  actor.Instant // and so much later if its requests hang
+
+	// isOld marks a lease without the last field. Its holder knows no numbered names and stores no claim, so it can't
+	// answer under a retention lock, and takes its lease back unannounced.
+	isOld bool
 }
 
 func (l *Lease) layout(c *codec.Coder) {
@@ -69,6 +73,7 @@ func (l *Lease) layout(c *codec.Coder) {
 	codec.UpTo(c, uint64(3600*actor.Second), &l.wait)
 	codec.UpTo(c, uint64(3600*actor.Second), &l.timeout)
 	c.Bool(math.MaxUint64, &l.IsReleased)
+	codec.Set(c, &l.isOld, !c.Tag(1, !l.isOld))
 }
 
 // Holder returns who has written the lease.

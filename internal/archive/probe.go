@@ -16,11 +16,13 @@ type probe struct {
 	// trustsLease saves reading the lease unless the claim has changed, as it does whenever a server takes the lease.
 	trustsLease bool
 
-	// The lease and the claim begin as the fence knows them.
+	// The lease, the claim and the point begin as the fence knows them.
 	lease              Lease
 	claim              claim
-	leaseErr, claimErr error // the object is missing, corrupt or refused
-	isEmpty            bool  // the directory has neither a lease nor objects
+	point              *PointName // the last one of the directory; nil until a claim has been numbered
+	leaseErr, claimErr error      // the object is missing, corrupt or refused
+	isEmpty            bool       // the directory has neither a lease nor objects
+	hasNewPoint        bool
 	isMarked           bool
 	isLocked           bool // the target has refused to replace an object
 }
@@ -41,6 +43,23 @@ func (p *probe) run(store Store) (err error) {
 	if err == nil && p.mark != nil {
 		p.storeMark(store)
 	}
+	if err == nil && p.newClaim != nil && p.isLocked {
+		err = p.findNewPoint(store)
+	}
+	return err
+}
+
+// findNewPoint looks for the only sign of life of a holder that does not read numbered claims.
+func (p *probe) findNewPoint(store Store) error {
+	var last PointName
+	if p.point != nil {
+		last = *p.point
+	}
+	names, err := listAfter(store, PointDirectory(p.dir), last.String())
+	if points, _ := parsePoints(names); len(points) > 0 && points[len(points)-1].compare(last) > 0 {
+		last, p.hasNewPoint = points[len(points)-1], p.point != nil
+	}
+	p.point = &last
 	return err
 }
 

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,12 +30,14 @@ type targetView struct {
 	objects     *archivetest.Memory
 	restriction string
 	url         string
-	absent      sync.Map
-	changes     atomic.Int64 // other than claims
+
+	mu      sync.Mutex // a request is one step
+	absent  map[string]bool
+	changes []string // the names that were put or deleted, other than claims
 }
 
 func newTargetView(t *testing.T, objects *archivetest.Memory, restriction string) *targetView {
-	v := &targetView{objects: objects, restriction: restriction}
+	v := &targetView{objects: objects, restriction: restriction, absent: make(map[string]bool)}
 	server := httptest.NewServer(v)
 	t.Cleanup(server.Close)
 	v.url = s3URL(server.Listener.Addr().String(), "events")
@@ -50,17 +51,18 @@ func (v *targetView) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	name := strings.TrimPrefix(r.URL.Path, "/events/")
 	body, _ := io.ReadAll(r.Body)
+	v.mu.Lock()
+	defer v.mu.Unlock()
 	data, err := v.objects.Get(name)
-	_, wasAbsent := v.absent.Load(name)
 	if r.Method != http.MethodGet && !strings.HasPrefix(name, archive.ClaimName("")) {
-		v.changes.Add(1)
+		v.changes = append(v.changes, name)
 	}
 	switch {
 	case v.restriction == retentionLock && (r.Method == http.MethodDelete || r.Method == http.MethodPut && err == nil):
 		refuse(http.StatusForbidden, "AccessDenied")
 	case r.Method == http.MethodPut:
 		_ = v.objects.Put(name, body)
-		v.absent.Delete(name)
+		delete(v.absent, name)
 	case r.Method == http.MethodDelete:
 		_ = v.objects.Delete(name)
 		w.WriteHeader(http.StatusNoContent)
@@ -68,10 +70,8 @@ func (v *targetView) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		v.list(w, r.FormValue("prefix"))
 	case err != nil && v.restriction == deniesMissing:
 		refuse(http.StatusForbidden, "AccessDenied")
-	case err != nil || wasAbsent:
-		if v.restriction == cachesNames {
-			v.absent.Store(name, nil)
-		}
+	case err != nil || v.absent[name]:
+		v.absent[name] = v.restriction == cachesNames
 		refuse(http.StatusNotFound, "NoSuchKey")
 	default:
 		http.ServeContent(w, r, name, time.Now(), bytes.NewReader(data))
@@ -110,26 +110,87 @@ func awaitBackup(t *testing.T, s *server, what string, holds func(state, failure
 	})
 }
 
-// wantCopyFenced starts a release on a copy of a data directory. The original has to be running.
-func (v *targetView) wantCopyFenced(t *testing.T, release []string, snapshot string) {
+func copyOfData(t *testing.T, dir string) string {
 	t.Helper()
-	dir := filepath.Join(t.TempDir(), "data")
-	if err := os.CopyFS(dir, os.DirFS(snapshot)); err != nil {
+	copied := filepath.Join(t.TempDir(), "data")
+	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
 		t.Fatal(err)
 	}
+	return copied
+}
+
+// wantNoChange fails if this machine has put or deleted an object whose name contains a text.
+func (v *targetView) wantNoChange(t *testing.T, text string) {
+	t.Helper()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if slices.ContainsFunc(v.changes, func(name string) bool { return strings.Contains(name, text) }) {
+		t.Errorf("the copy has changed %q", v.changes)
+	}
+}
+
+// wantCopyFenced starts a release on a copy of a data directory. The original has to be running. meanwhile, if it is
+// not nil, is called again and again until the copy is fenced.
+func (v *targetView) wantCopyFenced(t *testing.T, release []string, snapshot string, meanwhile func()) {
+	t.Helper()
 	want := "this store ships nothing"
 	if release != nil && v.restriction == retentionLock { // 0.8.0 can't store a claim there
 		want = "it is read-only"
 	}
 	other := newTargetView(t, v.objects, v.restriction)
-	copied := other.launch(t, release, dir)
+	copied := other.launch(t, release, copyOfData(t, snapshot))
 	awaitBackup(t, copied, "the copy says "+want, func(_, failure string, _ time.Duration) bool {
+		if meanwhile != nil {
+			meanwhile()
+		}
 		return strings.Contains(failure, want)
 	})
 	copied.Kill()
-	if n := other.changes.Load(); n > 0 {
-		t.Errorf("the copy has sent %d changes", n)
+	other.wantNoChange(t, "")
+}
+
+// TestUpgrade_CopyOfALockedOriginal starts copies beside a server of 0.8.0, which can't answer under a retention lock.
+func TestUpgrade_CopyOfALockedOriginal(t *testing.T) {
+	old := buildRelease(t, firstFencedRelease)
+	target := newTargetView(t, new(archivetest.Memory), retentionLock)
+	// It ships only in its first run with this target, so the snapshot is from before that.
+	dir := filepath.Join(t.TempDir(), "data")
+	original := launchIn(t, old, freeAddr(t), dir, "--set", "bucket.count=1")
+	original.await(t)
+	tellNext(t, original, 0)
+	original.stop(t)
+	snapshot := copyOfData(t, dir)
+	original = target.launch(t, old, dir)
+	isOK := func(state, _ string, _ time.Duration) bool { return state == "ok" }
+	awaitBackup(t, original, "the original ships", isOK)
+	events := 1
+	target.wantCopyFenced(t, nil, snapshot, func() {
+		tellNext(t, original, events)
+		events++
+	})
+
+	// An idle original looks like one that has been upgraded, so the copy ships, but to another directory.
+	other := newTargetView(t, target.objects, retentionLock)
+	copied := other.launch(t, nil, copyOfData(t, dir))
+	tellNext(t, copied, events)
+	awaitBackup(t, copied, "the copy ships", isOK)
+	other.wantNoChange(t, firstHistory)
+}
+
+// firstHistory ends the name of the first archive of a store.
+const firstHistory = "-0000000000000000"
+
+// laterArchive returns the name of the second of two archives.
+func (v *targetView) laterArchive(t *testing.T) string {
+	t.Helper()
+	names, _ := v.objects.List("")
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return strings.HasPrefix(name, ".") || strings.Contains(name, firstHistory)
+	})
+	if len(names) != 1 {
+		t.Fatalf("the later archives are %q, expected one", names)
 	}
+	return strings.TrimSuffix(names[0], "/")
 }
 
 // TestUpgrade_RestrictedTargets takes an archive through an upgrade, a restart and a crash, and then starts copies.
@@ -147,7 +208,7 @@ const firstFencedRelease = "1cc41bb6"
 func upgradeOnTarget(t *testing.T, restriction, commit string) {
 	old := buildRelease(t, commit)
 	target := newTargetView(t, new(archivetest.Memory), restriction)
-	dir, snapshot := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "data")
+	dir := filepath.Join(t.TempDir(), "data")
 	events := 0
 	ship := func(release []string) *server {
 		s := target.launch(t, release, dir)
@@ -160,23 +221,27 @@ func upgradeOnTarget(t *testing.T, restriction, commit string) {
 		return s
 	}
 	ship(old).stop(t)
-	if err := os.CopyFS(snapshot, os.DirFS(dir)); err != nil {
-		t.Fatal(err)
-	}
-	if commit == firstFencedRelease && restriction == deniesMissing { // with the others, it answers no claim
+	snapshot := copyOfData(t, dir)
+	// The lock has a test of its own. With a cache of names, 0.8.0 fences no copy of any release.
+	if commit == firstFencedRelease && restriction == deniesMissing {
 		s := ship(old)
-		target.wantCopyFenced(t, nil, snapshot)
+		target.wantCopyFenced(t, nil, snapshot, nil)
 		s.stop(t)
 	}
 	ship(nil).stop(t)
+	source := target.url
+	if commit == firstFencedRelease && restriction == retentionLock { // the upgrade has begun another archive
+		snapshot = copyOfData(t, dir)
+		source = strings.Replace(source, "?", "/"+target.laterArchive(t)+"?", 1)
+	}
 	ship(nil).Kill()
 	s := ship(nil)
-	target.wantCopyFenced(t, nil, snapshot)
+	target.wantCopyFenced(t, nil, snapshot, nil)
 	if commit == firstFencedRelease {
-		target.wantCopyFenced(t, old, snapshot)
+		target.wantCopyFenced(t, old, snapshot, nil)
 	}
 	s.Kill()
 	restored := filepath.Join(t.TempDir(), "data")
-	wantToolIn(t, withKeys("writer", s3Secret), 0, "", "restore", target.url, restored)
+	wantToolIn(t, withKeys("writer", s3Secret), 0, "", "restore", source, restored)
 	tellNext(t, start(t, restored), events)
 }
