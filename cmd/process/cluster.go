@@ -127,21 +127,23 @@ func (c *Cluster) AtRest(nodes int) error {
 	return nil
 }
 
-// Balanced returns no error if each bucket has a leader, and no node leads two buckets more than another one.
+// Balanced returns no error if each bucket has a leader, and which leads at most one bucket more than each other node
+// that has the bucket. A cluster spreads its leaders no further, so nodes without a common bucket may differ more.
 func (c *Cluster) Balanced() error {
 	if err := c.Whole(len(c.Nodes)); err != nil {
 		return err
 	}
-	leads := make([]int, len(c.Nodes))
-	for i, n := range c.Nodes {
-		for _, b := range c.Buckets {
-			if b.Leader == n.Index {
-				leads[i]++
+	leads := map[int]int{}
+	for _, b := range c.Buckets {
+		leads[b.Leader]++
+	}
+	for i, b := range c.Buckets {
+		for _, k := range b.Replicas {
+			if leads[b.Leader] >= leads[k.Node]+2 {
+				return fmt.Errorf("node %d says that node %d leads %d buckets, and node %d only %d, though it has bucket %d too",
+					c.Node, b.Leader, leads[b.Leader], k.Node, leads[k.Node], i)
 			}
 		}
-	}
-	if slices.Max(leads)-slices.Min(leads) > 1 {
-		return fmt.Errorf("node %d says that the nodes lead %v buckets", c.Node, leads)
 	}
 	return nil
 }
