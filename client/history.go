@@ -51,7 +51,7 @@ func (c *Client) visitHistory(
 		return v.onEvent(*e)
 	}
 	for {
-		page, err := c.historyPage(ctx, s, next)
+		page, err := c.StreamPage(ctx, s.ID, ScanOptions{PartitionKey: s.PartitionKey, From: next})
 		if err != nil {
 			return 0, err
 		}
@@ -73,16 +73,6 @@ func (c *Client) visitHistory(
 			return next, err
 		}
 	}
-}
-
-// historyPage is [Client.StreamPage] from a version on, with a packed page if the node has those.
-func (c *Client) historyPage(ctx context.Context, s StreamID, from uint64) (Page, error) {
-	return readStream(c, s, func(ask asker) (Page, error) {
-		cmd := newCommand("ESCAN", s.ID)
-		cmd.packed = newCommand("EREAD", s.ID, "FROM").number(from).key(s.PartitionKey)
-		cmd.packed.word("COUNT").number(pageDefault).word("PACKED")
-		return c.page(ctx, ask, cmd, ScanOptions{From: from}, s.PartitionKey, versionOf)
-	})
 }
 
 func anchorOf(e *Event) anchor { return anchor{e.Version, e.ID.String()} }

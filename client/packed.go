@@ -64,19 +64,25 @@ func unpack(v Value) ([]Event, error) {
 
 // readPacked is the [replyReader] of a packed page whose events get memory of their own.
 func (p *Page) readPacked(_ *messageReader, reply []byte) bool {
-	v, _, err := resp3.Parse(reply)
-	if err != nil {
+	page, _, ok := detachedPage(reply)
+	if !ok || page.More && len(page.Events) == 0 {
 		return false
-	}
-	page, err := pageFrom(v)
-	if err != nil || page.More && len(page.Events) == 0 {
-		return false
-	}
-	for i := range page.Events {
-		page.Events[i].detach()
 	}
 	*p = page
 	return true
+}
+
+// detachedPage parses a packed page, and gives each event memory of its own. v is the reply, and shares its memory.
+func detachedPage(reply []byte) (_ Page, v Value, ok bool) {
+	v, _, err := resp3.Parse(reply)
+	if err != nil {
+		return Page{}, v, false
+	}
+	page, err := pageFrom(v)
+	for i := range page.Events {
+		page.Events[i].detach()
+	}
+	return page, v, err == nil
 }
 
 // A textReader splits a field in which each text ends with a zero byte.

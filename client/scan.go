@@ -66,18 +66,23 @@ func (c *Client) ScanPartition(ctx context.Context, p Partition, o ScanOptions) 
 // StreamPage returns the first page of the range that o selects of a stream.
 func (c *Client) StreamPage(ctx context.Context, stream string, o ScanOptions) (Page, error) {
 	return readStream(c, StreamID{ID: stream, PartitionKey: o.PartitionKey}, func(ask asker) (Page, error) {
-		return c.page(ctx, ask, newCommand("ESCAN", stream), o, o.PartitionKey, versionOf)
+		cmd := newCommand("ESCAN", stream)
+		cmd.packed = newCommand("EREAD", stream)
+		return c.page(ctx, ask, cmd, o, o.PartitionKey, versionOf)
 	})
 }
 
 // PartitionPage returns the first page of the range that o selects of a partition.
 func (c *Client) PartitionPage(ctx context.Context, p Partition, o ScanOptions) (Page, error) {
-	return c.page(ctx, c.askOwnNode, newCommand("EPSCAN", p.selector()), o, uuid.Nil, sequenceOf)
+	cmd := newCommand("EPSCAN", p.selector())
+	cmd.packed = newCommand("EPREAD", p.selector())
+	return c.page(ctx, c.askOwnNode, cmd, o, uuid.Nil, sequenceOf)
 }
 
 func versionOf(e *Event) uint64  { return e.Version }
 func sequenceOf(e *Event) uint64 { return e.Sequence }
 
+// page completes a scan, and the read that is its packed form, and sends one of them.
 func (c *Client) page(
 	ctx context.Context, ask asker, cmd *command, o ScanOptions, key uuid.UUID, position func(*Event) uint64,
 ) (Page, error) {
@@ -104,7 +109,10 @@ func (c *Client) page(
 	}
 	p := new(Page)
 	cmd.read = p.read
-	if cmd.packed != nil {
+	if o.Backwards || o.Before > 0 { // only a scan has a direction and an end
+		cmd.packed = nil
+	} else {
+		cmd.packed.word("FROM").number(o.From).key(key).word("COUNT").number(uint64(count)).word("PACKED")
 		cmd.packed.read = p.readPacked
 	}
 	v, err := ask(ctx, cmd.key(key).word("COUNT").number(uint64(count)))

@@ -42,16 +42,35 @@ func (c *Client) filteredPage(
 ) (_ Page, next uint64, _ error) {
 	cmd := newCommand("EPREAD", p.selector(), "FROM").number(from).words(filter)
 	cmd.seeksNewer = true
-	v, _, err := c.run(ctx, retryRead, cmd.word("COUNT").number(uint64(count)))
+	cmd.word("COUNT").number(uint64(count))
+	var direct struct { // the connection fills it, perhaps after ctx has ended
+		page Page
+		next uint64
+	}
+	cmd.packed = cmd.clone().word("PACKED")
+	cmd.packed.read = func(_ *messageReader, reply []byte) bool {
+		page, v, ok := detachedPage(reply)
+		direct.page, direct.next = page, sequenceAfter(v, page, from)
+		return ok
+	}
+	v, _, err := c.run(ctx, retryRead, cmd)
 	if err != nil {
 		return Page{}, 0, err
 	}
+	if v.Kind == 0 {
+		return direct.page, direct.next, nil
+	}
 	page, err := pageFrom(v)
-	if end, ok := v.Get("next_sequence"); ok {
-		return page, uint64(end.Int), err
+	return page, sequenceAfter(v, page, from), err
+}
+
+// sequenceAfter returns where a read goes on after the page of a reply. That page has begun at the sequence from.
+func sequenceAfter(reply Value, page Page, from uint64) uint64 {
+	if end, ok := reply.Get("next_sequence"); ok {
+		return uint64(end.Int)
 	}
 	if n := len(page.Events); n > 0 {
-		return page, page.Events[n-1].Sequence + 1, nil
+		return page.Events[n-1].Sequence + 1
 	}
-	return page, from, err
+	return from
 }
