@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -170,9 +171,24 @@ func (c *Client) appendAll(
 	if err != nil {
 		return nil, "", err
 	}
+	// The reply to an attempt that was given up may come at any time, so each reply gets memory of its own.
+	var latest atomic.Pointer[appendedReply]
+	count := len(events)
+	cmd.read = func(r *messageReader, reply []byte) bool {
+		a := &appendedReply{placed: make([]Appended, count)}
+		ok := r.readAppended(reply, a)
+		if ok {
+			latest.Store(a)
+		}
+		return ok
+	}
 	v, err := c.append(ctx, key, cmd, events)
 	if err != nil {
 		return nil, "", err
+	}
+	if v.Kind == 0 { // cmd.read has taken the reply
+		a := latest.Load()
+		return a.withStreamsOf(events), a.position, nil
 	}
 	placed, err := appendedFrom(v, key, events)
 	if err != nil {
@@ -180,6 +196,19 @@ func (c *Client) appendAll(
 	}
 	behind, _ := v.Get("position")
 	return placed, behind.Text(), nil
+}
+
+// An appendedReply is the reply to a transaction, without the streams of its events.
+type appendedReply struct {
+	placed   []Appended
+	position string
+}
+
+func (a *appendedReply) withStreamsOf(events []NewEvent) []Appended {
+	for i := range a.placed {
+		a.placed[i].Stream = events[i].Stream
+	}
+	return a.placed
 }
 
 // addEvents adds the events of a transaction to a command that ends with their key. It returns them with their ids.
@@ -190,6 +219,7 @@ func addEvents(cmd *command, key uuid.UUID, events []NewEvent) ([]NewEvent, erro
 	if slices.ContainsFunc(events, func(e NewEvent) bool { return e.ID == uuid.Nil }) {
 		events = slices.Clone(events)
 	}
+	cmd.body = slices.Grow(cmd.body, encodedSize(events))
 	for i := range events {
 		e := &events[i]
 		if e.PartitionKey != uuid.Nil && e.PartitionKey != key {
@@ -210,6 +240,19 @@ func addEvents(cmd *command, key uuid.UUID, events []NewEvent) ([]NewEvent, erro
 		}
 	}
 	return events, nil
+}
+
+// encodedSize estimates the bytes that events take in a command, so that its buffer does not have to grow in steps.
+func encodedSize(events []NewEvent) (size int) {
+	const perEvent, perTag = 160, 16 // for the id, keywords and lengths
+	for i := range events {
+		e := &events[i]
+		size += perEvent + len(e.Stream) + len(e.Name) + len(e.Payload) + len(e.Metadata)
+		for _, tag := range e.Tags {
+			size += perTag + len(tag)
+		}
+	}
+	return size
 }
 
 // appendedFrom parses the reply to EMAPPEND.

@@ -86,6 +86,7 @@ func (c *command) afterTick(tick uint64) *command {
 	other.n += option.n
 	other.takesTick = false
 	other.hasTick = true
+	other.read = nil // the tick is taken from a Value
 	return &other
 }
 

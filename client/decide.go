@@ -78,16 +78,11 @@ func (c *Client) AppendUnless(
 		cmd.takesTags, cmd.conditional = true, true
 		return cmd
 	}
-	cmd := begin("UNLESS")
 	if c.strictness == ignoreMistakes {
-		return c.appendAll(ctx, id, cmd, events)
+		return c.appendAll(ctx, id, begin("UNLESS"), events)
 	}
-	cmd.check = &conditionCheck{strict: begin("UNLESS", "STRICT"), refuses: c.strictness == refuseMistakes}
-	cmd.check.strict.takesTick = true
-	events, err = addEvents(cmd.check.strict, id, events) // both forms get the same ids
-	if err != nil {
-		return nil, "", err
-	}
+	cmd := begin("UNLESS", "STRICT")
+	cmd.check = &conditionCheck{refuses: c.strictness == refuseMistakes}
 	placed, position, err := c.appendAll(ctx, id, cmd, events)
 	if err == nil && cmd.check.verdict != "" {
 		c.warnOnce(cmd.check.verdict)

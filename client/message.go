@@ -78,10 +78,12 @@ func (r *messageReader) readPage(reply []byte, p *Page) bool {
 // read is the replyReader of a page.
 func (p *Page) read(r *messageReader, reply []byte) bool { return r.readPage(reply, p) }
 
-// readAppended parses the reply to EMAPPEND or ETAPPEND as readPage does. It sets all of placed but the streams.
-func (r *messageReader) readAppended(reply []byte, placed []Appended) bool {
+// readAppended parses the reply to EMAPPEND or ETAPPEND as readPage does. into.placed has an element for each event.
+func (r *messageReader) readAppended(reply []byte, into *appendedReply) bool {
 	r.b, r.failed = reply, false
-	key := r.uuid("%5\r\n+partition_key\r\n+")
+	placed := into.placed
+	fields := r.number("%")
+	key := r.uuid("+partition_key\r\n+")
 	partition := r.number("+partition_id\r\n:")
 	first := r.number("+first_partition_sequence\r\n:")
 	r.number("+last_partition_sequence\r\n:")
@@ -98,7 +100,8 @@ func (r *messageReader) readAppended(reply []byte, placed []Appended) bool {
 		a.Partition = PartitionID(partition)
 		a.Sequence = first + uint64(i)
 	}
-	return !r.failed && len(r.b) == 0
+	into.position, fields = r.position(fields)
+	return !r.failed && fields == 5 && len(r.b) == 0
 }
 
 // eventMin is less than the bytes that any event takes in a reply.

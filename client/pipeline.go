@@ -37,7 +37,7 @@ func (c *Client) PipelineAppends(ctx context.Context, transactions ...[]NewEvent
 	ctx, span := c.startCall(ctx, "append", "")
 	defer span.end(&firstErr)
 	// The connection fills these, perhaps after ctx has ended.
-	keys, placed := make([]uuid.UUID, len(transactions)), make([][]Appended, len(transactions))
+	keys, placed := make([]uuid.UUID, len(transactions)), make([]appendedReply, len(transactions))
 	var room []byte // sending copies a command, so the next one can have its memory
 	encode := func(i int) (*command, error) {
 		events := transactions[i]
@@ -47,8 +47,8 @@ func (c *Client) PipelineAppends(ctx context.Context, transactions ...[]NewEvent
 		key, word := keyOfFirst(events)
 		cmd := beginTransaction(room[:0], events).word(word)
 		_, err := addEvents(cmd, key, events)
-		keys[i], room, placed[i] = key, cmd.body, make([]Appended, len(events))
-		cmd.read = func(r *messageReader, reply []byte) bool { return r.readAppended(reply, placed[i]) }
+		keys[i], room, placed[i].placed = key, cmd.body, make([]Appended, len(events))
+		cmd.read = func(r *messageReader, reply []byte) bool { return r.readAppended(reply, &placed[i]) }
 		return cmd, err
 	}
 	c.pipeline(ctx, len(transactions), encode, func(i int, v Value, err error) {
@@ -58,10 +58,7 @@ func (c *Client) PipelineAppends(ctx context.Context, transactions ...[]NewEvent
 		case v.Kind != 0:
 			replies[i].Events, replies[i].Err = appendedFrom(v, keys[i], transactions[i])
 		default:
-			for j := range placed[i] {
-				placed[i][j].Stream = transactions[i][j].Stream
-			}
-			replies[i].Events = placed[i]
+			replies[i].Events = placed[i].withStreamsOf(transactions[i])
 		}
 		if firstErr == nil {
 			firstErr = replies[i].Err

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"strings"
 )
@@ -95,16 +96,16 @@ func (c *Client) logOnce(message, text string) {
 
 // A conditionCheck has the node check the condition of an append, with UNLESS STRICT.
 type conditionCheck struct {
-	strict  *command // the append with STRICT
-	refuses bool     // a verdict is the result of the append
-	verdict string   // of a node, if it has refused the condition
-	skipped bool     // an attempt was sent without STRICT
+	refuses bool   // a verdict is the result of the append
+	verdict string // of a node, if it has refused the condition
+	skipped bool   // an attempt was sent without STRICT
 }
 
-// do is [conn.do] for the append plain. It sends the strict form first, unless the node does not know that.
-func (k *conditionCheck) do(ctx context.Context, n *conn, plain *command) (v Value, sent bool, err error) {
+// do is [conn.do] for an append with STRICT. It sends the append without that word if the node does not know it, or
+// if the node's verdict is only a warning.
+func (k *conditionCheck) do(ctx context.Context, n *conn, strict *command) (v Value, sent bool, err error) {
 	if !n.lacksStrict.Load() {
-		v, sent, err = n.do(ctx, k.strict)
+		v, sent, err = n.do(ctx, strict)
 		if err != nil || !v.IsError() {
 			return v, sent, err
 		}
@@ -122,7 +123,15 @@ func (k *conditionCheck) do(ctx context.Context, n *conn, plain *command) (v Val
 		}
 	}
 	k.skipped = true
-	return n.do(ctx, plain)
+	return n.do(ctx, withoutStrict(strict))
+}
+
+// withoutStrict returns a copy of an append without its first STRICT, which precedes all words of the user.
+func withoutStrict(strict *command) *command {
+	plain := *strict
+	plain.body = bytes.Replace(strict.body, newCommand("STRICT").body, nil, 1)
+	plain.n--
+	return &plain
 }
 
 // refusedLate reports whether a node has refused an append that an older node may have stored before.
