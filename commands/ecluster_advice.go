@@ -108,7 +108,7 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 		}
 		if n := &c.Nodes[i]; n.Condition == event.Up && n.SlowSync > 0 {
 			say("the disk of node %d is slow or hangs: a sync has waited for %s in the last minute. Check that disk, and "+
-				"what else uses it", i, shortTime(n.SlowSync))
+				"what else uses it, unless that process or its machine was paused", i, shortTime(n.SlowSync))
 		}
 	}
 	if c.Archive != nil && c.Archive.Condition == event.ArchiveBroken {

@@ -168,8 +168,8 @@ func (c *statusCall) askStatus(db commandSender, digest string, last bool) (int,
 		}
 	}
 	// The lines are newer than the verdict, so it has to hold after them too.
-	if !c.json && !last && code == cmdline.ExitOK {
-		if state, err = c.askState(db); err != nil {
+	if !c.json && code == cmdline.ExitOK {
+		if state, err = askInTime(db, "ECLUSTER", "STATE"); err != nil {
 			return cmdline.ExitError, err
 		}
 		code, differences = c.judge(state, digest)

@@ -153,6 +153,16 @@ func TestStatus_WaitsOnIfTheStateChangesDuringItsReport(t *testing.T) {
 	}
 }
 
+func TestStatus_IsNotHealthyIfTheStateChangesDuringItsOnlyReport(t *testing.T) {
+	var out strings.Builder
+	c := statusCall{serverCall: serverCall{toolCall: &toolCall{meter: new(meter)}}, wait: time.Minute, all: true}
+	c.stdout = &cmdline.Output{To: &out}
+	server := replies{mapOf("settled", 1), listOf(valueOf("a line")), mapOf("settled", 0), listOf(), mapOf(), mapOf()}
+	if code, err := c.askStatus(&server, "", true); err != nil || code != cmdline.ExitCorruption {
+		t.Errorf("exit code %d, %v, output %q", code, err, out.String())
+	}
+}
+
 func TestStatus_FailsBesideAnotherWriterOfTheArchive(t *testing.T) {
 	f := func(backup client.Value, want int) {
 		t.Helper()
