@@ -203,7 +203,10 @@ def test_decision_costs_what_it_reads(recorder: SierraDBDCBRecorder, monkeypatch
 
     def counted(node: redis.Redis, connection: Any, name: str) -> Any:
         reply = parse(node, connection, name)
-        sent.append((name, len(reply[b"events"])))
+        if name == "EPREAD":
+            sent.append((name, len(reply[b"heads"]) // reply[b"head_size"]))
+        elif name != "HELLO":  # a connection asks once whether the node has packed pages
+            sent.append((name, len(reply[b"events"])))
         return reply
 
     monkeypatch.setattr(redis.Redis, "parse_response", counted)

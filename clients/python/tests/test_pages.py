@@ -11,7 +11,7 @@ import pytest
 import sierradb
 from awaited import Awaited
 from servers import Mock, Server, cluster, greeting, tool
-from sierradb import Event, New, SierraDB
+from sierradb import Event, New, Query, QueryItem, SierraDB
 
 KEY = "550e8400-e29b-41d4-a716-446655440000"
 either_client = pytest.mark.parametrize("client", [SierraDB, Awaited])
@@ -39,7 +39,9 @@ def test_both_forms_give_the_same_events(server: Server, client: Any) -> None:
         paged = [e for page in db.pages(until_end=True) for e in page.events]
         assert fields(paged) == fields(dataclasses.replace(e, position="", more=False) for e in followed)
         assert fields(db.read("a")) == fields(db.read_partition("{a}")) == fields(paged[1:4])
-        assert server.packed_reads == (0 if server.older else 4)
+        found = db.find("{a}", Query([QueryItem(tags=["b"])]), strict=False)
+        assert (fields(found.events), found.next_sequence) == (fields(paged[2:3]), paged[3].sequence + 1)
+        assert server.packed_reads == (0 if server.older else 5)
         assert fields(followed) == fields(Event(**vars(e)) for e in followed)
         assert pickle.loads(pickle.dumps(followed)) == followed
         forms.append(fields(followed))

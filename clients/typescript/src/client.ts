@@ -22,7 +22,7 @@ import { ModelState, probeName } from './model-state.js';
 import { Nodes } from './nodes.js';
 import { Once, type Correlating } from './once.js';
 import { checkCallback, checkFlag, checkNoMore, checkOptions } from './options.js';
-import { lazy, type Page } from './page.js';
+import { eventsOf, lazy, type Page, type Reply } from './page.js';
 import { checkStart } from './position.js';
 import { Projector, type Projection } from './projection.js';
 import type { Query } from './query.js';
@@ -228,9 +228,11 @@ export class SierraDB<E extends Events = Events> {
     checkHashTags(this.#mistakes, partition, filter, filter);
     checkUndefined(this.#mistakes, filter);
     for (let more = true; more && start < stop; ) {
-      const reply: Scanned = await this.#shared.ask(['EPREAD', partition, 'FROM', start, 'COUNT', Math.min(page, stop - start), ...narrowing(filter)]);
-      for (const e of reply.events) if (e.partition_sequence < stop) yield event(e);
-      start = reply.next_sequence ?? (reply.events.at(-1)?.partition_sequence ?? start) + 1;
+      const words = ['EPREAD', partition, 'FROM', start, 'COUNT', Math.min(page, stop - start), ...narrowing(filter)];
+      const reply = await this.#shared.askPageInOrder<Reply>(words);
+      const events = eventsOf(reply, true);
+      for (const e of events) if (e.sequence < stop) yield decoded(e);
+      start = reply.next_sequence ?? (events.at(-1)?.sequence ?? start) + 1;
       more = reply.has_more;
     }
   }
@@ -634,5 +636,5 @@ brand({ SierraDB });
 
 const closed = () => Object.assign(new Error('the client is closed'), { code: 'CLOSED' });
 
-type Scanned = { events: Stored[]; has_more: boolean; next_sequence?: number; first_version?: number };
+type Scanned = { events: Stored[]; has_more: boolean; first_version?: number };
 type StreamPage = { streams: { stream_id: Buffer; stream_version: number; partition_key: string; partition_id: number }[]; has_more: boolean };

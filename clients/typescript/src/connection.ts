@@ -150,8 +150,8 @@ export class Connection {
   }
 
   /** `askPage` for a read that later calls must not overtake. The first pages of a link are plain. */
-  askPageInOrder<Reply>(words: Word[]): Promise<Reply> {
-    return this.#ask({ words, events: [], packed: ['PACKED'], inOrder: true });
+  askPageInOrder<Reply>(words: Word[], { seeksNewer = false } = {}): Promise<Reply> {
+    return this.#ask({ words, events: [], packed: ['PACKED'], inOrder: true, seeksNewer });
   }
 
   async #ask<Reply>(request: Request): Promise<Reply> {

@@ -2,11 +2,12 @@ import { createHash } from 'node:crypto';
 import { Cache, inTurn, update, watchInitial, type Basis, type MatchingPage } from './cache.js';
 import type { Connection } from './connection.js';
 import { SierraError } from './errors.js';
-import { event, type Event, type Events, type New, type Stored } from './event.js';
+import { decoded, event, type Event, type Events, type New, type Stored } from './event.js';
 import { checkGuarded } from './guards.js';
 import type { Word } from './link.js';
 import { strictOf, type Mistakes, type Strictness } from './mistakes.js';
 import { checkCallback, checkOptions, kindOf, texts } from './options.js';
+import { eventsOf, type Reply } from './page.js';
 import { filterOf, hasPrefixOf, itemsOf, matches, type Query } from './query.js';
 import { checkFilter, checkHashTags, isInBraces } from './selection.js';
 import { checkNumbers, watch } from './state.js';
@@ -24,7 +25,6 @@ export type Decider<E extends Events = Events, Input = Event<E>[]> = (
   matching: Input,
 ) => New<E>[] | undefined | Promise<New<E>[] | undefined>;
 
-type Page = { events: Stored[]; has_more: boolean; next_sequence?: number };
 type BackwardPage = { events: Stored[]; has_more: boolean; next_sequence: number; next_start: number };
 
 const page = 1000; // events that are asked for at once
@@ -67,9 +67,9 @@ function searchOf(connection: Connection, key: string, query: Query, options: St
 }
 
 async function readPage<E extends Events>(connection: Connection, key: string, only: Word[], start: number): Promise<MatchingPage<E>> {
-  const reply: Page = await connection.askNewer(['EPREAD', key, 'FROM', start, ...only, 'COUNT', page]);
-  const next = reply.next_sequence ?? (reply.events.at(-1)?.partition_sequence ?? start - 1) + 1;
-  return { events: reply.events.map((e) => event<E>(e)), next, more: reply.has_more };
+  const reply = await connection.askPageInOrder<Reply>(['EPREAD', key, 'FROM', start, ...only, 'COUNT', page], { seeksNewer: true });
+  const events = eventsOf(reply, true).map((e) => decoded<E>(e));
+  return { events, next: reply.next_sequence ?? (events.at(-1)?.sequence ?? start - 1) + 1, more: reply.has_more };
 }
 
 async function findBackward<E extends Events>(

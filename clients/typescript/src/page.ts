@@ -11,7 +11,7 @@ export type Page<E extends Events = Events> = { events: Event<E>[]; position: st
 type Packed = { data: Buffer; head_size: number; heads: Buffer; texts: Buffer; tags: Buffer; positions?: Buffer };
 
 /** What EREAD and EPREAD return. */
-export type Reply = { has_more: boolean; position: Buffer; first_version?: number } & ({ events: Stored[] } | Packed);
+export type Reply = { has_more: boolean; position: Buffer; first_version?: number; next_sequence?: number } & ({ events: Stored[] } | Packed);
 
 /**
  * The events of a reply. If it is packed, their bytes are parts of one Buffer. With `copies` they are not, so a program that

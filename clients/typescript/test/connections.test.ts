@@ -129,7 +129,9 @@ test('a command that the first node does not know goes to the next', async (t) =
   await db().keep('log-', { maxLength: 2 });
   assert.equal((await db().policies()).length, 1);
   assert.equal(await db().append('{s}a', 'Sold', 1, { tags: ['seat'] }), 0);
-  assert.equal((await db().find('{s}', { items: [{ tags: ['seat'] }] })).events.length, 1);
+  const reader = db();
+  await reader.read('{s}a').next(); // the first read also sends HELLO, whose reply the wire would take for that of the search
+  assert.equal((await reader.find('{s}', { items: [{ tags: ['seat'] }] })).events.length, 1);
 });
 
 // node-redis serializes its options to look for a class with its commands, and builds a new class if they differ.

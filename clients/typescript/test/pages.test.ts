@@ -69,7 +69,10 @@ test('loads and reads are packed once the node has offered that', async (t) => {
     for (let n = 0; n < 2; n++) assert.deepEqual((await reader.load('a', history, options)).state, stored);
     assert.deepEqual(await list(reader.read('a', 1, options)), stored.slice(1));
     assert.deepEqual(await list(reader.read('a', 9, options)), []);
-    assert.equal(node.packedReads, node.older ? 0 : 3);
+    assert.deepEqual(await list(reader.readPartition(key, 1, 3)), stored.slice(1, 3));
+    const found = await reader.find(key, { items: [{ tags: ['Größe'] }] }, 1, { strict: false });
+    assert.deepEqual(found, { events: stored.slice(1, 2), nextSequence: 4 });
+    assert.equal(node.packedReads, node.older ? 0 : 5);
   }
 });
 

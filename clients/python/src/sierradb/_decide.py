@@ -14,6 +14,7 @@ from ._cache import Cache, Checkpoint
 from ._callbacks import refuse_unfinished
 from ._core import PAGE, Asked, Asking, Commands, Effects, Give, Steps
 from ._events import Appended, Event, New, SierraError, event, listed
+from ._pages import PACKED, events_of
 from ._query import Query, checked_filter, has_prefix_of, matches
 from ._state import CHANGED, SHARED, State, watch
 from ._strict import ConditionCheck, Strictness
@@ -238,8 +239,9 @@ def _filter(only: list[str]) -> list[str]:
 
 def _page(commands: Commands, key: str, only: list[str], start: int) -> Asked:
     """Gives the next matching events, the sequence after them, and whether there may be more."""
-    page = yield from commands.ask(["EPREAD", key, "FROM", start, *_filter(only), "COUNT", PAGE], seeks_newer=True)
-    events = [event(e) for e in page[b"events"]]
+    words = ["EPREAD", key, "FROM", start, *_filter(only), "COUNT", PAGE]
+    page = yield from commands.ask(words, seeks_newer=True, packed=PACKED)
+    events = events_of(page)
     return events, page.get(b"next_sequence", events[-1].sequence + 1 if events else start), bool(page[b"has_more"])
 
 
