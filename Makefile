@@ -93,7 +93,7 @@ lint: ## gofmt, go.mod, vet, staticcheck, detlint, and the types for macOS and W
 	$(GO) tool -modfile=tools.mod staticcheck ./...
 	$(GO) run ./cmd/detlint ./...
 	$(GO) run ./cmd/typecheck darwin/arm64 windows/amd64
-	staticcheck=$$($(GO) tool -modfile=tools.mod -n staticcheck) && for module in client/clientotel cmd/bench/cycle examples/go; do \
+	staticcheck=$$($(GO) tool -modfile=tools.mod -n staticcheck) && for module in client/clientotel cmd/bench/cycle cmd/bench/peers examples/go; do \
 		(cd $$module && $(GO) mod tidy -diff && $(GO) vet ./... && "$$staticcheck" ./...) || exit 1; \
 	done
 
