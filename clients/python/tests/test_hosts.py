@@ -8,7 +8,7 @@ import socket
 import sqlite3
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import asynccontextmanager, closing, contextmanager, nullcontext, suppress
+from contextlib import asynccontextmanager, closing, contextmanager, nullcontext
 from datetime import timedelta
 from functools import partial
 
@@ -95,30 +95,32 @@ def test_a_canceled_loop_ends_although_its_handler_raises(address, loop, tmp_pat
     asyncio.run(run())
 
 
-@pytest.mark.parametrize("loop", ["worker", "read model"])
-def test_a_canceled_loop_ends_although_its_handler_swallows_that(server, loop, tmp_path):
+def test_a_stop_right_after_the_start_ends_run(address, tmp_path):
     async def run():
-        stream, begun, calls = "swallowed", asyncio.Event(), []
+        async with sierradb.asyncio.SierraDB(address) as db:
+            model = db.read_model("m", partial(aiosqlite.connect, tmp_path / "m.db"), print, prefix="none-")
+            task = asyncio.create_task(model.run())
+            await asyncio.sleep(0)
+            await model.stop()
+            await asyncio.wait_for(task, 30)
 
-        async def handle(*arguments):
-            calls.append(arguments)
-            if len(calls) > 1:
-                await db.close()
-                return
-            await db.append(stream, "Later")
-            with suppress(asyncio.CancelledError):
-                begun.set()
-                await asyncio.Event().wait()
+    asyncio.run(run())
 
-        async with sierradb.asyncio.SierraDB(f"127.0.0.1:{server.port}") as db:
-            await db.append(stream, "First")
-            await db.create_group(stream, prefix=stream)
-            model = db.read_model("m", partial(aiosqlite.connect, tmp_path / "m.db"), handle, prefix=stream)
-            task = asyncio.create_task(db.work(stream, handle) if loop == "worker" else model.run())
-            await begun.wait()
-            task.cancel()
-            await asyncio.wait([task])
-            assert task.cancelled() and len(calls) == 1
+
+def test_handlers_run_in_the_task_of_their_caller(address, tmp_path):
+    async def run():
+        tasks = []
+
+        async def handle(*_):
+            tasks.append(asyncio.current_task())
+
+        async with sierradb.asyncio.SierraDB(address) as db:
+            await db.append("own-task", "A")
+            await db.create_group("own-task", prefix="own-task")
+            await db.work("own-task", handle, until_end=True)
+            model = db.read_model("m", partial(aiosqlite.connect, tmp_path / "m.db"), handle, prefix="own-task")
+            await model.catch_up()
+        assert tasks == [asyncio.current_task()] * 2
 
     asyncio.run(run())
 

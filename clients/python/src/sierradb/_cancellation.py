@@ -1,33 +1,10 @@
-"""Keeps a handler, or the clean-up of a driver, from hiding that its task is canceled."""
+"""Keeps the clean-up of a handler or a driver from hiding that its task is canceled."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 
 from ._strict import log
-
-
-async def in_own_task(loop: Callable[[Callable[[], None]], Awaitable[None]]) -> None:
-    """Runs a loop that calls handlers. The loop gets a function which raises the caller's cancellation, in case that a
-    handler has swallowed it. Only a task without handlers has a reliable count of cancellations, because a TaskGroup
-    before Python 3.13 and some libraries for timeouts leave that count raised."""
-    caller = asyncio.current_task()
-    before = caller.cancelling() if caller else 0
-
-    def raise_if_canceled() -> None:
-        if caller and caller.cancelling() > before:
-            raise asyncio.CancelledError
-
-    async def run() -> BaseException | None:
-        try:
-            await loop(raise_if_canceled)
-        except (KeyboardInterrupt, SystemExit) as e:  # these would leave the event loop without passing the caller
-            return e
-        return None
-
-    if interrupt := await asyncio.create_task(run(), name=caller.get_name() if caller else None):
-        raise interrupt
-    raise_if_canceled()
 
 
 @contextmanager

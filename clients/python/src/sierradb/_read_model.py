@@ -7,7 +7,6 @@ from collections.abc import Coroutine
 from concurrent.futures import Future
 from typing import Any, Self
 
-from ._cancellation import in_own_task
 from ._connections import finish
 from ._events import Duration, Key, seconds
 from ._model import Model, Wait
@@ -105,7 +104,7 @@ class AsyncReadModel(_Instance):
     _task: asyncio.Task[None] | None = None
 
     async def run(self) -> None:
-        await in_own_task(lambda raise_if_canceled: self._begin().run(raise_if_canceled))
+        await self._begin().run()
 
     def start(self) -> Self:
         self._task = asyncio.get_running_loop().create_task(self._begin_in_background(), name=self._model.name)
@@ -120,7 +119,7 @@ class AsyncReadModel(_Instance):
             await self._task
 
     async def catch_up(self) -> None:
-        await in_own_task(Runner(self._model, until_end=True).run)
+        await Runner(self._model, until_end=True).run()
 
     async def wait(
         self,

@@ -4,7 +4,6 @@ Both clients share these coroutines, as they share those of `_connections`.
 """
 
 import time
-from collections.abc import Callable
 
 from ._backlog import Backlog, page_of
 from ._checkpoints import RunCheckpoint
@@ -38,11 +37,9 @@ class Runner:
         self._at = ""  # the checkpoint, as this instance has last seen it
         self._failures = 0  # since the last progress
         self._logged: set[str] = set()  # the kinds of those failures
-        self._raise_if_canceled: Callable[[], None] = lambda: None
         self.stopping = False
 
-    async def run(self, raise_if_canceled: Callable[[], None] = lambda: None) -> None:
-        self._raise_if_canceled = raise_if_canceled
+    async def run(self) -> None:
         try:
             await self._take_turns()
         finally:
@@ -194,7 +191,6 @@ class Runner:
             await self._client.sleep(min(left, 0.25))
 
     def _has_ended(self) -> bool:
-        self._raise_if_canceled()
         return self.stopping or self._client.commands.closed
 
 

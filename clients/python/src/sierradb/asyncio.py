@@ -35,7 +35,7 @@ from . import (
 from ._aggregate import Aggregate, Loaded
 from ._cache import Cache
 from ._callbacks import refuse_deferred, refuse_unfinished
-from ._cancellation import in_own_task, keeping_cancellation
+from ._cancellation import keeping_cancellation
 from ._cause import cause_of
 from ._checkpoints import Checkpoint
 from ._cluster import Cluster
@@ -490,39 +490,34 @@ class SierraDB:
                         await asyncio.wait(tasks)
                     await run(worker.leave(fatal))
 
-        async def serve(raise_if_canceled: Callable[[], None]) -> None:
-            nonlocal fatal
-            beside, pinging = None, asyncio.create_task(ping())
-            try:
-                while (job := await _shielded(run(worker.take()), tasks)) is not None:
-                    beside = beside or asyncio.create_task(keep_alive())  # only now the worker knows how often
-                    result, error = None, None
-                    try:
-                        with keeping_cancellation(), self._commands.in_handler(), worker.handling(job) as handling:
-                            returned = handle(job)
-                            result = await returned if inspect.isawaitable(returned) else returned
-                            handling.take(result)
-                    except Exception as e:
-                        error = e
-                    refuse_unfinished("handle", result)
-                    await _shielded(run(worker.settle(error)), tasks)
-                    raise_if_canceled()
-            except BaseException as e:
-                task = asyncio.current_task()
-                fatal = _worker.is_fatal(e) and not (task and task.cancelling())
-                raise
-            finally:
-                ended.set()
-                worker.stopping = True
-                try:
-                    await leave()
-                finally:
-                    for task in filter(None, [*tasks, beside, pinging]):
-                        task.cancel()
-                    await own.close()
-
         tasks: set[asyncio.Task[Any]] = set()
-        await in_own_task(serve)
+        beside, pinging = None, asyncio.create_task(ping())
+        try:
+            while (job := await _shielded(run(worker.take()), tasks)) is not None:
+                beside = beside or asyncio.create_task(keep_alive())  # only now the worker knows how often it has to
+                result, error = None, None
+                try:
+                    with keeping_cancellation(), self._commands.in_handler(), worker.handling(job) as handling:
+                        returned = handle(job)
+                        result = await returned if inspect.isawaitable(returned) else returned
+                        handling.take(result)
+                except Exception as e:
+                    error = e
+                refuse_unfinished("handle", result)
+                await _shielded(run(worker.settle(error)), tasks)
+        except BaseException as e:
+            task = asyncio.current_task()
+            fatal = _worker.is_fatal(e) and not (task and task.cancelling())
+            raise
+        finally:
+            ended.set()
+            worker.stopping = True
+            try:
+                await leave()
+            finally:
+                for task in filter(None, [*tasks, beside, pinging]):
+                    task.cancel()
+                await own.close()
 
     async def group_position(self, group: str) -> str:
         at: str = await anext(self._drive(_groups.position(self._commands, group)))
