@@ -82,7 +82,7 @@ export function lackingFields(state: unknown, model: unknown): string[] {
   const [has, wanted] = [fieldsOf(state), fieldsOf(model)];
   if (!has || !wanted) return [];
   return Object.entries(wanted).flatMap(([key, part]) => {
-    if (key in has) return lackingFields(has[key], part).map((path) => `${key}.${path}`);
+    if (has[key] !== undefined) return lackingFields(has[key], part).map((path) => `${key}.${path}`);
     return part === undefined ? [] : [key];
   });
 }

@@ -199,6 +199,16 @@ test('with a server', async (suite) => {
     assert.deepEqual((await later.load('k', newer)).state, { last: {} });
   });
 
+  await suite.test('a field that evolve sets to undefined counts as removed', async (t) => {
+    const warnings = warningsOf(t);
+    let calls = 0;
+    const evolve = () => ({ n: ++calls, coupon: undefined });
+    const cart = new Aggregate<object>({ initial: { n: 0, coupon: null }, evolve, snapshot: { revision: 'cart-1', every: 1 } });
+    await db.commit([Paid.new('cart', { cents: 5 })]);
+    for (let i = 0; i < 4; i++) await db.decideStream('cart', () => [], { aggregate: cart });
+    assert.deepEqual([calls, warnings], [2, []]);
+  });
+
   await suite.test('a field that evolve removes costs one read of the stream, and no warning', async (t) => {
     const warnings = warningsOf(t);
     let calls = 0;
