@@ -3,6 +3,7 @@ package client
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"sierradb/client/internal/jsondata"
 )
@@ -22,7 +23,7 @@ type EventType[T any] struct {
 	Upcasters map[int]Upcaster[T]
 	// Tags, if not nil, returns those of a new event. Stored events keep the tags that they have.
 	Tags func(T) []string
-	// Unread names the stored fields, at any depth, that T leaves out on purpose. They get no warning.
+	// Unread names the stored fields, at any depth, that T or an upcaster leaves out on purpose, without a warning.
 	Unread []string
 }
 
@@ -34,8 +35,9 @@ var Forgotten = EventType[struct{}]{Name: ForgottenName}
 // erasure. errors.Unwrap returns the error of the decoder or the upcaster.
 var ErrUnreadable = errors.New("client: unreadable event")
 
-// An Upcaster reads the payload of another schema. [Upcast] makes one.
-type Upcaster[T any] func(payload []byte) (T, error)
+// An Upcaster reads the payload of another schema. It also returns the stored fields that it does not know, which get a
+// warning. [Upcast] makes one.
+type Upcaster[T any] func(payload []byte) (data T, unknown []string, err error)
 
 // Upcast returns the Upcaster for a schema whose data is Old. It panics if Old can't be the data of an event type.
 func Upcast[Old, T any](upcast func(Old) T) Upcaster[T] {
@@ -43,12 +45,15 @@ func Upcast[Old, T any](upcast func(Old) T) Upcaster[T] {
 	if err != nil {
 		panic(fmt.Errorf("client: an upcaster can't read its data: %w", err))
 	}
-	return func(payload []byte) (data T, _ error) {
-		old, _, err := codec.Decode(payload, nil)
+	return func(payload []byte) (data T, unknown []string, _ error) {
+		old, fields, err := codec.Decode(payload, nil)
 		if err != nil {
-			return data, err
+			return data, nil, err
 		}
-		return upcast(old), nil
+		for _, field := range fields {
+			unknown = append(unknown, string(field))
+		}
+		return upcast(old), unknown, nil
 	}
 }
 
@@ -96,7 +101,13 @@ func (t *EventType[T]) read(codec jsondata.Codec[T], e *Event) (data T, err erro
 			warnOfUnknown(t.Name, string(field))
 		}
 	case t.Upcasters[schema] != nil:
-		data, err = t.Upcasters[schema](e.Payload)
+		var unknown []string
+		data, unknown, err = t.Upcasters[schema](e.Payload)
+		for _, field := range unknown {
+			if !slices.Contains(t.Unread, field) {
+				warnOfUnknown(t.Name, field)
+			}
+		}
 	default:
 		return data, unreadable(e, fmt.Sprintf("has the unknown schema %d: add an upcaster", schema), nil)
 	}
@@ -107,7 +118,8 @@ func (t *EventType[T]) read(codec jsondata.Codec[T], e *Event) (data T, err erro
 	if missing, ok := errors.AsType[*jsondata.MissingError](err); ok {
 		why += ": " + missing.Error()
 	}
-	remedy := "correct the type, or raise its Schema and add an upcaster"
+	remedy := "correct the type, or raise its Schema and add an upcaster, which must keep a new field where stored " +
+		"events already have it"
 	if schema != t.schema() {
 		remedy = fmt.Sprintf("correct the upcaster of schema %d", schema)
 	}

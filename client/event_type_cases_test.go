@@ -183,12 +183,13 @@ func TestEventTypeCases_Unknown(t *testing.T) {
 		Note   *string            `json:"note"`
 	}
 	defer log.SetOutput(log.Writer())
-	runTypeCases(t, "unknown", func(t *testing.T, c typeCase) {
+	check := func(t *testing.T, c typeCase, offered client.EventType[offer]) {
 		var logged strings.Builder
 		log.SetOutput(&logged)
 		c.Type = uuid.NewString()
+		offered.Name, offered.Unread = c.Type, c.Unread
 		for range 2 {
-			_, err := client.EventType[offer]{Name: c.Type, Unread: c.Unread}.Read(c.event())
+			_, err := offered.Read(c.event())
 			noError(t, err)
 		}
 		var got []string
@@ -198,6 +199,11 @@ func TestEventTypeCases_Unknown(t *testing.T) {
 		if !slices.Equal(got, c.Warns) || strings.Contains(logged.String(), "secret") {
 			t.Errorf("want warnings of %q, got:\n%s", c.Warns, &logged)
 		}
+	}
+	upcasters := map[int]client.Upcaster[offer]{1: client.Upcast(func(old offer) offer { return old })}
+	runTypeCases(t, "unknown", func(t *testing.T, c typeCase) {
+		check(t, c, client.EventType[offer]{})
+		check(t, c, client.EventType[offer]{Schema: 2, Upcasters: upcasters})
 	})
 }
 

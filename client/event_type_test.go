@@ -251,6 +251,7 @@ func TestHandler_WarnsOfACaseThatItsGroupDoesNotSelect(t *testing.T) {
 		noError(t, db.Work(ctx, client.Worker{Group: name, Handle: handler.Handle, UntilEnd: true}))
 	}
 	wantLog(t, &log, "add Fee to its filter")
+	wantLog(t, &log, "don't come again")
 	if n := strings.Count(log.String(), "has a case"); n != 1 {
 		t.Errorf("the log has %d warnings, want 1:\n%s", n, &log)
 	}

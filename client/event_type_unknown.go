@@ -22,8 +22,9 @@ var unknownFields = struct {
 
 func warnOfUnknown(name, field string) {
 	if logged := noteUnknown(name, field); logged != "" {
-		slog.Warn("a stored event has a field that its type lacks, so results may be wrong: add the field to the type, or "+
-			"to its Unread. A writer must raise the schema for a field that changes a result", "type", name, "field", logged)
+		slog.Warn("a stored event has a field that its type or upcaster drops, so results may be wrong: read the field, "+
+			"change the revisions of its aggregates, and rebuild its read models. If it changes no result, add it to the "+
+			"type's Unread", "type", name, "field", logged)
 	}
 }
 

@@ -142,7 +142,8 @@ func (c *Client) checkCases(ctx context.Context, w *Worker) {
 	isSelected := func(name string) bool { return selected == nil || slices.Contains(selected, name) }
 	if skipped := slices.DeleteFunc(slices.Clone(names), isSelected); len(skipped) > 0 {
 		c.warn(fmt.Sprintf("the group %q skips events for which its worker has a case; add %s to its filter with "+
-			"UpdateGroupFilter", w.Group, strings.Join(skipped, ", ")))
+			"UpdateGroupFilter. Skipped events don't come again, so if some are stored, move those cases to a new group "+
+			"instead", w.Group, strings.Join(skipped, ", ")))
 	}
 }
 

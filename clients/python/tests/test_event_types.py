@@ -79,14 +79,50 @@ def test_read(case):
 
 
 @cases("unknown")
-@pytest.mark.parametrize("is_own", [False, True], ids=["dataclass", "own codec"])
-def test_unknown(case, is_own, caplog):
+@pytest.mark.parametrize("form", ["dataclass", "own codec", "upcaster"])
+def test_unknown(case, form, caplog):
     offer = record(lines=list[Payment], prices=dict[str, Payment], note=str | None)
-    offered = EventType("Offered", codec_of(offer) if is_own else offer, unread=case.get("unread", ()))
+    codec = codec_of(offer)
+    later = {"schema": 2, "upcasters": {1: codec.decode}} if form == "upcaster" else {}
+    offered = EventType("Offered", codec if form == "own codec" else offer, unread=case.get("unread", ()), **later)
     for payload in '{"lines":[{"cents":1}],"prices":{"secret":{"cents":2}}}', case["payload"], case["payload"]:
         offered.read(stored("Offered", {"payload": payload}))
     assert re.findall(r"has the field (\S+),", caplog.text) == case["warns"]
     assert "secret" not in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("upcast", "warns"),
+    [
+        (lambda old: {"cents": old["cents"], "fee": 0}, True),
+        (lambda old: old | {"fee": 0}, True),
+        (lambda old: {"fee": 0} | old, False),
+        (lambda old: {"cents": old["cents"] * 100, "fee": old.get("fee", 0) * 100}, False),
+        (lambda old: {"cents": old.pop("cents"), "is_high": old.get("fee") == 99}, False),
+    ],
+)
+def test_an_upcaster_that_drops_a_field_gets_a_warning(upcast, warns, caplog):
+    paid = EventType("Paid", Codec(dict, dict), schema=2, upcasters={1: upcast})
+    for fee in 0, 10:
+        paid.read(stored("Paid", {"payload": json.dumps({"cents": 100, "fee": fee})}))
+    assert re.findall(r"has the field (\S+),.*revisions.*rebuild", caplog.text) == ["fee"] * warns
+
+
+@pytest.mark.parametrize(
+    ("decode", "warns"),
+    [
+        (lambda v: v | {"lines": v["lines"][::-1]}, []),
+        (lambda v: {"lines": v["lines"], "charge": v["fee"]}, []),
+        (lambda v: v | {"lines": [{key.upper(): n for key, n in line.items()} for line in v["lines"]]}, []),
+        (lambda v: {"lines": v["lines"], "charge": 0}, ["fee"]),
+    ],
+    ids=["a set", "an alias", "keys in another form", "a new name without an alias"],
+)
+def test_a_field_that_a_codec_keeps_elsewhere_is_known(decode, warns, caplog):
+    split = EventType("Split", Codec(dict, decode))
+    for fee in 0, 10:
+        split.read(stored("Split", {"payload": json.dumps({"lines": [{"ann": 1}, {"bob": 2}], "fee": fee})}))
+    assert re.findall(r"has the field (\S+),", caplog.text) == warns
 
 
 def test_a_worker_needs_a_handler():

@@ -185,6 +185,27 @@ def test_a_worker_warns_of_a_case_that_its_group_does_not_select(db, stream, cap
     db.create_group(stream, prefix=stream, events=events)
     db.work(stream, Worker(on(Paid, print), on(Refunded, print)), until_end=True)
     assert ("has a case" in caplog.text, "add Refunded to its filter" in caplog.text) == (warns, warns)
+    assert ("don't come again" in caplog.text) == warns
+
+
+def test_a_snapshot_that_lacks_a_key_serves_only_a_trimmed_stream(db, stream, caplog):
+    db.commit([Paid.new(stream, Cents(5)), Paid.new(stream, Cents(5))])
+    counting = partial(Aggregate, revision="last-1", snapshot_every=1)
+    db.decide_stream(stream, lambda _: [], aggregate=counting({"last": {}}, lambda state, _: state))
+    newer = counting({"last": {"count": 0}}, lambda state, _: {"last": {"count": state["last"]["count"] + 1}})
+    assert db.load(stream, newer).state == {"last": {"count": 2}}
+    assert "a snapshot lacks a field" in caplog.text
+    db.trim(stream, keep=1)
+    assert db.load(stream, newer).state == {"last": {}}
+
+
+def test_a_key_that_evolve_removes_costs_one_read_of_the_stream(db, stream, caplog):
+    calls = []
+    closing = Aggregate({"open": True}, lambda _, e: calls.append(e) or {}, revision="closing-1", snapshot_every=1)
+    db.commit([Paid.new(stream, Cents(5))])
+    for _ in range(4):
+        db.decide_stream(stream, lambda _: [], aggregate=closing)
+    assert (len(calls), "lacks a field" in caplog.text) == (2, False)
 
 
 def test_a_codec_that_loses_a_part_of_the_state_is_refused():

@@ -6,6 +6,7 @@ import { FORGOTTEN } from './forget.js';
 import { checkCallback, checkOptions, kindOf, texts } from './options.js';
 import { isSchema, schemaIn } from './schema.js';
 import { UnknownFields } from './unknown-fields.js';
+import { UpcasterCheck } from './upcaster-check.js';
 
 /** A stored event whose `data` has the present schema of its type. */
 export type Typed<T> = Omit<Event, 'data'> & { data: T };
@@ -22,7 +23,7 @@ export type EventType<T> = {
 export type EventTypeOptions<T> = {
   /** The schema that the program writes, 1 by default. Raise it when stored data no longer fits the codec, or changes its meaning. */
   schema?: number | undefined;
-  /** By schema, the functions that turn its parsed JSON into the present data. To deploy the readers first, add one for the next schema. */
+  /** By schema, the functions that turn its parsed JSON into the present data. They must have no effects: further calls find the fields that they drop. */
   // eslint-disable-next-line @typescript-eslint/no-explicit-any -- the parameter of an upcaster may have the type of its schema
   upcasters?: Record<number, (json: any) => T> | undefined;
   /** The tags of a new event. Stored events keep those that they have. */
@@ -42,8 +43,8 @@ export function eventType<T>(name: string, codec: Codec<T>, options: EventTypeOp
   const { schema = 1, tags } = options;
   if (!isSchema(schema)) throw new TypeError(`the schema of ${name} must be a whole number from 1 on`);
   checkCallback('tags', tags);
-  const upcasters = upcastersOf<T>(name, schema, options.upcasters ?? {});
   const unknown = new UnknownFields(name, codec, texts('unread', options.unread));
+  const upcasters = upcastersOf<T>(name, schema, options.upcasters ?? {}, unknown);
   return {
     name,
     new(stream, data, more = {}) {
@@ -66,20 +67,25 @@ export function eventType<T>(name: string, codec: Codec<T>, options: EventTypeOp
         unknown.check(data, decoded);
         return decoded;
       } catch (cause) {
-        const remedy = upcast ? `let the upcaster of schema ${String(stored)} return exactly the present fields` : 'correct the codec, or raise the schema and add an upcaster';
+        const remedy = upcast ? `let the upcaster of schema ${String(stored)} return exactly the present fields`
+          : 'correct the codec, or raise the schema and add an upcaster, which must keep a new field where stored events already have it';
         throw new Unreadable(e, `has data that does not fit its type: ${remedy}`, cause);
       }
     },
   };
 }
 
-function upcastersOf<T>(name: string, own: number, given: Record<number, (json: unknown) => T>): Map<unknown, (json: unknown) => T> {
+function upcastersOf<T>(name: string, own: number, given: Record<number, (json: unknown) => T>, unknown: UnknownFields<T>): Map<unknown, (json: unknown) => T> {
   const upcasters = new Map<unknown, (json: unknown) => T>();
   for (const [key, upcast] of Object.entries(given)) {
     if (!isSchema(Number(key))) throw new TypeError(`the upcasters of ${name} must have schemas as their keys, as in { 1: (old) => ... }`);
     if (Number(key) === own) throw new TypeError(`${name} has an upcaster for its own schema ${own}: raise schema`);
     checkCallback(`the upcaster of schema ${key}`, upcast ?? false);
-    upcasters.set(Number(key), upcast);
+    const check = new UpcasterCheck(upcast);
+    upcasters.set(Number(key), (stored) => {
+      unknown.warn(check.dropped(stored));
+      return upcast(stored);
+    });
   }
   return upcasters;
 }

@@ -1,4 +1,5 @@
 /** Warns of stored fields that a codec drops, as when a newer instance has added or renamed one without a new schema. */
+import { isDeepStrictEqual } from 'node:util';
 import type { Codec } from './codec.js';
 
 const warningsMax = 10;
@@ -19,12 +20,17 @@ export class UnknownFields<T> {
 
   check(json: unknown, decoded: T): void {
     if (this.#warnings === warningsMax || this.#droppedIn(json, decoded, []).length === 0) return;
-    for (const field of this.#droppedIn(json, this.#encoded(decoded), [])) {
-      if (this.#settled.has(field) || this.#warnings === warningsMax) continue;
+    this.warn(this.#droppedIn(json, this.#encoded(decoded), []));
+  }
+
+  warn(keys: string[]): void {
+    for (const key of keys) {
+      const field = fieldName.test(key) ? key : '?';
+      if (this.#settled.has(key) || this.#settled.has(field) || this.#warnings === warningsMax) continue;
       this.#settled.add(field);
       this.#warnings++;
-      process.emitWarning(`a stored ${this.#type} has the field ${field}, which its type lacks, so results may be wrong: add the field to the ` +
-        'codec, or to the option unread. A writer must raise the schema for a field that changes a result', 'SierraDBWarning');
+      process.emitWarning(`a stored ${this.#type} has the field ${field}, which its type or upcaster drops, so results may be wrong: read the ` +
+        'field, change the revisions of its aggregates, and rebuild its read models. If it changes no result, add it to the option unread', 'SierraDBWarning');
     }
   }
 
@@ -40,19 +46,35 @@ export class UnknownFields<T> {
   #droppedIn(json: unknown, kept: unknown, found: string[]): string[] {
     if (json === kept || !hasParts(json) || !hasParts(kept)) return found;
     if (Array.isArray(json)) {
-      json.forEach((part, i) => this.#droppedIn(part, kept[i], found));
+      for (let i = 0; i < json.length; i++) {
+        const before = found.length;
+        this.#droppedIn(json[i], kept[i], found);
+        if (found.length > before && this.#isAmong(json[i], kept)) found.length = before;
+      }
       return found;
     }
     for (const key in json) {
       const keptPart = kept[key];
       if (keptPart !== undefined) {
         if (typeof keptPart === 'object') this.#droppedIn(json[key], keptPart, found);
-      } else if (!this.#settled.has(key) && json[key] !== null) {
-        found.push(fieldName.test(key) ? key : '?');
+      } else if (kept instanceof Map) {
+        this.#droppedIn(json[key], kept.get(key), found);
+      } else if (!this.#settled.has(key) && json[key] !== null && !hasMoved(json, key, kept)) {
+        found.push(key);
       }
     }
     return found;
   }
+
+  /** A codec may sort a list. */
+  #isAmong(json: unknown, kept: object): boolean {
+    return Object.values(kept).some((other) => hasParts(other) && this.#droppedIn(json, other, []).length === 0);
+  }
+}
+
+/** Whether a new field has the value of a stored one, as with an alias. */
+function hasMoved(json: Record<string, unknown>, key: string, kept: Record<string, unknown>): boolean {
+  return Object.keys(kept).some((other) => !(other in json) && isDeepStrictEqual(kept[other], json[key]));
 }
 
 const hasParts = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null;

@@ -112,7 +112,8 @@ async function checkCases({ ask, mistakes }: Client, group: string, names: strin
   const isSelected = (name: string) => items.length === 0 || items.some((item) => !item.names?.length || item.names.includes(name));
   const skipped = names.filter((name) => !isSelected(name));
   if (skipped.length === 0) return;
-  mistakes.warn(`the group "${group}" skips events for which its worker has a case; add ${skipped.join(', ')} to its filter with updateGroup`);
+  mistakes.warn(`the group "${group}" skips events for which its worker has a case; add ${skipped.join(', ')} to its filter with updateGroup. ` +
+    "Skipped events don't come again, so if some are stored, move those cases to a new group instead");
 }
 
 async function hasEnded(ask: Ask, group: string): Promise<boolean> {

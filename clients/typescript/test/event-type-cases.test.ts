@@ -80,10 +80,13 @@ test('unknown', (t) => {
   const warnings = warningsOf(t);
   const line = z.object({ cents: z.int() });
   for (const c of cases.unknown) {
-    const type = eventType('Offered', z.object({ lines: z.array(line), prices: z.record(z.string(), line), note: z.string().nullish() }), { unread: c.unread });
-    for (let i = 0; i < 2; i++) type.read(stored('Offered', c));
-    assert.doesNotMatch(warnings.join(), /secret/);
-    assert.deepEqual(warnings.splice(0).map((text) => /has the field (\S+),/.exec(text)?.[1]), c.warns, c.name);
+    const offer = z.object({ lines: z.array(line), prices: z.record(z.string(), line), note: z.string().nullish() });
+    for (const later of [{}, { schema: 2, upcasters: { 1: (old: unknown) => offer.parse(old) } }]) {
+      const type = eventType('Offered', offer, { unread: c.unread, ...later });
+      for (let i = 0; i < 2; i++) type.read(stored('Offered', c));
+      assert.doesNotMatch(warnings.join(), /secret/);
+      assert.deepEqual(warnings.splice(0).map((text) => /has the field (\S+),.*revisions.*rebuild/.exec(text)?.[1]), c.warns, c.name);
+    }
   }
 });
 

@@ -24,6 +24,32 @@ test('a field that a codec keeps in another form is known', (t) => {
   assert.deepEqual(warnings.map((text) => text.split(',')[0]), ['a stored Split has the field fee']);
 });
 
+test('a transform may make a Map, sort a list or rename a field', (t) => {
+  const warnings = warningsOf(t);
+  const shares = z.record(z.string(), z.int());
+  const codec = z.object({ shares, lines: z.array(shares), fee: z.int() })
+    .transform((old) => ({ shares: new Map(Object.entries(old.shares)), lines: old.lines.reverse(), charge: old.fee }));
+  const data = { shares: { ann: 1 }, lines: [{ ann: 1 }, { bob: 2 }], fee: 3, tax: 4 };
+  eventType('Split', codec).read(given({ stream: 's', name: 'Split', data })[0]!);
+  assert.deepEqual(warnings.map((text) => text.split(',')[0]), ['a stored Split has the field tax']);
+});
+
+test('an upcaster that drops a field gets a warning', (t) => {
+  const warnings = warningsOf(t);
+  const upcasters: [(old: { cents: number; fee?: number }) => object, number][] = [
+    [(old) => ({ cents: old.cents, fee: 0 }), 1],
+    [(old) => ({ ...old, fee: 0 }), 1],
+    [(old) => ({ fee: 0, ...old }), 0],
+    [(old) => ({ ...old, fee: (old.fee ?? 0) * 100 }), 0],
+    [(old) => ({ cents: old.cents, isHigh: old.fee === 99 }), 0],
+  ];
+  for (const [upcast, count] of upcasters) {
+    const type = eventType('Paid', json<object>(), { schema: 2, upcasters: { 1: upcast } });
+    for (const fee of [0, 10]) type.read(given({ stream: 's', name: 'Paid', data: { cents: 100, fee } })[0]!);
+    assert.equal(warnings.splice(0).length, count, String(upcast));
+  }
+});
+
 test('wrong declarations and data are refused', () => {
   const quoting = { decode: (): string => assert.fail('secret') };
   const mistakes: [() => unknown, RegExp][] = [

@@ -4,6 +4,7 @@ import copy
 import inspect
 import math
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Generic, NamedTuple, Self
 
 from ._callbacks import refuse_deferred, refuse_unfinished
@@ -13,9 +14,9 @@ from ._core import Asking, Commands
 from ._events import Event, IncompleteHistory, Key, SierraError, WrongVersion
 from ._forget import ERASED, FORGOTTEN
 from ._history import Anchor, visit
-from ._revisions import fingerprint, note_revision
+from ._revisions import RECENT, fingerprint, note_revision
 from ._snapshot import Snapshot, Snapshots
-from ._snapshot_state import payload_of
+from ._snapshot_state import lacking_fields, payload_of
 from ._state import SHARED, State, maker_of, watch
 from ._strict import check_flag
 
@@ -61,7 +62,8 @@ class Aggregate(Generic[State]):
             raise TypeError('revision must be a text that no other aggregate of the same streams has, as "balance-1"')
         if type(snapshot_every) is not int or snapshot_every < 1:
             raise TypeError("snapshot_every must be a number of events, such as 100")
-        self._fingerprint = fingerprint(payload_of(self._initial(), "initial", self._codec), evolve)
+        self._model = self._initial()  # which no load changes
+        self._fingerprint = fingerprint(payload_of(self._model, "initial", self._codec), evolve)
         if allow_deleted:  # a state that may lack deleted events must not reach an aggregate that refuses those
             self._revision = f"{revision}+allow-deleted"
 
@@ -132,6 +134,8 @@ def load(
         snapshots = Snapshots(commands, stream, key, aggregate._revision, aggregate._codec, ignored)
     version = None
     if snapshots and (snapshot := (yield from snapshots.read())) and snapshot.last.version <= until:
+        if isinstance(snapshot.state, dict):
+            snapshot = yield from _completed(commands, stream, key, aggregate, snapshot)
         fold = _Fold(aggregate, snapshot.state)
         version = yield from visit(commands, stream, key, fold.add, fold.miss, snapshot.last, until)
     if version is None:
@@ -146,3 +150,33 @@ def load(
     if decides and snapshots and fold.last and fold.count >= aggregate._every:
         yield from snapshots.write(Snapshot(fold.state, Anchor(fold.last.version, fold.last.id)))
     return Loaded(fold.state, version)
+
+
+def _completed(
+    commands: Commands, stream: str, key: Key, aggregate: Aggregate[State], snapshot: Snapshot
+) -> Asking[Snapshot]:
+    """Replaces a snapshot that lacks a field of the initial state by the state that its events give, unless some of
+    those are deleted. If that state lacks the field, too, `evolve` has removed it, and the client trusts such snapshots
+    from then on."""
+    removed, revision = commands.strictness.removed_fields, (aggregate._revision,)
+    lacking = lacking_fields(snapshot.state, aggregate._model, revision)
+    if lacking <= removed:
+        return snapshot
+
+    def refuse(what: str) -> None:
+        raise IncompleteHistory(what, "use the snapshot")
+
+    whole = _Fold(aggregate, aggregate._initial())
+    with suppress(IncompleteHistory):
+        yield from visit(commands, stream, key, whole.add, refuse, None, snapshot.last.version)
+        if len(removed) >= RECENT:
+            removed.clear()
+        removed |= lacking_fields(whole.state, aggregate._model, revision)
+        if whole.last:
+            snapshot = Snapshot(whole.state, Anchor(whole.last.version, whole.last.id))
+    if not lacking <= removed:
+        commands.strictness.doubt(
+            "a snapshot lacks a field of the initial state, so it is used only if earlier events are deleted; "
+            f'change the revision "{aggregate._revision}"'
+        )
+    return snapshot

@@ -3,12 +3,14 @@
 import json
 from codecs import BOM_UTF8
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from typing import Any, Generic
 
 from ._codec import Codec, Data, Misfit, codec_of
 from ._events import Event, Expected, Key, New, Time, Unreadable, json_text, scan, texts, value_of
 from ._forget import ERASED, FORGOTTEN
 from ._unknown_fields import UnknownFields
+from ._upcaster_check import UpcasterCheck
 
 _SCHEMA_LIMIT = 1 << 31
 
@@ -25,7 +27,8 @@ class EventType(Generic[Data]):
     `unread` has its name. A datetime is read in UTC.
 
     `schema` is the one that the program writes. `upcasters` has a function for each other schema that it reads, which
-    turns that JSON into the present type. `tags` gives the tags of a new event."""
+    turns that JSON into the present type. It must have no effects, because further calls find the fields that it drops.
+    `tags` gives the tags of a new event."""
 
     def __init__(
         self,
@@ -45,6 +48,7 @@ class EventType(Generic[Data]):
         self._has_own_codec = isinstance(data, Codec)
         self._schema = schema
         self._upcasters = dict(upcasters or {})
+        self._checks = {number: UpcasterCheck(partial(self._upcast, number)) for number in self._upcasters}
         self._tags = tags
         for number in schema, *self._upcasters:
             if type(number) is not int or not 0 < number < _SCHEMA_LIMIT:
@@ -114,16 +118,24 @@ class EventType(Generic[Data]):
             if value is None or end != len(text):  # the rare forms, such as white space, are left to the slower way
                 value = _json_of(e.payload)
             if schema != self._schema:
-                value = self._encode(self._upcasters[schema](value))  # so that the codec checks the result
+                self._unknown.warn(self._checks[schema].dropped(value))
+                value = self._upcast(schema, value)
             data = self._codec.decode(value)
             if self._has_own_codec:
                 self._unknown.compare(value, data, self._codec)
             return data
         except Exception as error:
-            remedy = "correct the codec, or raise the schema and add an upcaster"
+            remedy = (
+                "correct the codec, or raise the schema and add an upcaster, which must keep a new field where stored "
+                "events already have it"
+            )
             if schema != self._schema:
                 remedy = f"correct the upcaster of schema {schema}"
             raise unreadable(e, f"has data that does not fit its type: {remedy}") from error
+
+    def _upcast(self, schema: int, value: Any) -> Any:
+        """Returns JSON, so that the codec checks the result."""
+        return self._encode(self._upcasters[schema](value))
 
     def _encode(self, data: Data) -> Any:
         """The value that a reader's `json.loads` will give."""

@@ -96,10 +96,11 @@ class Snapshots:
         else:
             yield from check_new_snapshot(self._commands, self._source, self._revision)
             if self._other:
-                self._commands.strictness.doubt(
+                self._commands.strictness.warn_once(
                     "the last snapshots were of another revision; that is expected once for each stream after a new "
                     f"revision, and otherwise let retention keep {RECENT} snapshots: "
-                    f'"{self._stream}" had "{self._other}", and now has "{self._revision}"'
+                    f'"{self._stream}" had "{self._other}", and now has "{self._revision}"',
+                    "loads get slower without snapshots",
                 )
 
     def _snapshot_of(self, e: Event) -> Snapshot | None:

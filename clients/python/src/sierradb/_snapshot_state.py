@@ -37,6 +37,19 @@ def state_of(value: Any, codec: Codec[Any]) -> Any:
     return state
 
 
+def lacking_fields(state: Any, model: Any, keys: tuple[Any, ...]) -> set[tuple[Any, ...]]:
+    """The fields that a dict has, and that a state lacks although it has the dict around them. Each is the keys that
+    lead to it, after `keys`."""
+    lacking: set[tuple[Any, ...]] = set()
+    if isinstance(state, dict) and isinstance(model, dict):
+        for key, part in model.items():
+            if key not in state:
+                lacking.add((*keys, key))
+            elif isinstance(part, dict):
+                lacking |= lacking_fields(state[key], part, (*keys, key))
+    return lacking
+
+
 def check_unshared(state: Any) -> None:
     seen = set()
     parts = [state]

@@ -23,6 +23,7 @@ class Strictness:
         self._warned: dict[str, object] = {}  # by cause
         self.requests: dict[str, str] = {}  # the stream or key of recent requests, by the id of their first event
         self.revisions: dict[tuple[str, str], int] = {}  # the aggregates of recent loads, by stream and revision
+        self.removed_fields: set[tuple[Any, ...]] = set()  # revisions, with the keys of a field that evolve removes
         self.snapshot_kinds: set[tuple[str, str]] = set()  # those that were compared with the retention policies
         self.older: WeakSet[Any] = WeakSet()  # the connections to nodes that don't know UNLESS STRICT
 

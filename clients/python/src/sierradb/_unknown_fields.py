@@ -32,8 +32,9 @@ class UnknownFields:
             if name not in self._logged:
                 self._logged.add(name)
                 log.warning(
-                    "a stored %s has the field %s, which its type lacks, so results may be wrong: add the field to the "
-                    "type, or to its argument unread. A writer must raise the schema for a field that changes a result",
+                    "a stored %s has the field %s, which its type or upcaster drops, so results may be wrong: read "
+                    "the field, change the revisions of its aggregates, and rebuild its read models. If it changes no "
+                    "result, add it to the type's argument unread",
                     self._type,
                     name,
                 )
@@ -52,7 +53,11 @@ class UnknownFields:
             kept = json.loads(json_text(codec.encode(data)))
         except Exception:  # a program that only reads may have no encoder
             return
-        self.warn(list(_dropped(value, kept)))
+        for field, has_moved in _dropped([value], [kept]):
+            if has_moved:
+                self._shapes.discard(shape)  # the value may only happen to equal the default of another field
+            else:
+                self.warn([field])
 
 
 def _shape_of(value: Any) -> Hashable:
@@ -61,13 +66,33 @@ def _shape_of(value: Any) -> Hashable:
     return frozenset(map(_shape_of, value)) if type(value) is list else value is None
 
 
-def _dropped(value: Any, kept: Any) -> Iterator[str]:
-    if type(value) is list and type(kept) is list:
-        for part, kept_part in zip(value, kept, strict=False):
-            yield from _dropped(part, kept_part)
-    elif type(value) is dict and type(kept) is dict:
+def _dropped(stored: list[Any], kept: list[Any]) -> Iterator[tuple[str, bool]]:
+    """Compares all values at one place, because the order of a set may vary. It yields each stored field that is not
+    kept, and whether a new field has its value, as with an alias."""
+    fields, kept_fields = _fields_in(stored, {}), _fields_in(kept, {})
+    if not _has_object(kept):
+        return
+    moved = {_hashable(part) for key, parts in kept_fields.items() if key not in fields for part in parts}
+    for key, parts in fields.items():
+        if key in kept_fields:
+            yield from _dropped(parts, kept_fields[key])
+        elif values := {_hashable(part) for part in parts if part is not None}:
+            yield key, values <= moved
+
+
+def _fields_in(value: Any, fields: dict[str, list[Any]]) -> dict[str, list[Any]]:
+    if type(value) is list:
+        for part in value:
+            _fields_in(part, fields)
+    elif type(value) is dict:
         for key, part in value.items():
-            if key in kept:
-                yield from _dropped(part, kept[key])
-            elif part is not None:
-                yield key
+            fields.setdefault(key, []).append(part)
+    return fields
+
+
+def _has_object(value: Any) -> bool:
+    return type(value) is dict or (type(value) is list and any(map(_has_object, value)))
+
+
+def _hashable(value: Any) -> Hashable:
+    return (json.dumps(value, sort_keys=True),) if type(value) in (dict, list) else value

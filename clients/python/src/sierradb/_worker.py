@@ -151,7 +151,8 @@ class Worker:
                 if listed.name == self._group and skipped:
                     self._commands.strictness.doubt(
                         f'the group "{listed.name}" skips events for which its worker has a case; '
-                        f"add {', '.join(skipped)} to its filter with update_group"
+                        f"add {', '.join(skipped)} to its filter with update_group. Skipped events don't come again, "
+                        "so if some are stored, move those cases to a new group instead"
                     )
 
     def handling(self, taken: Job) -> Handling:

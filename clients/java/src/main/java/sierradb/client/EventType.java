@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.stream.Stream;
 
@@ -35,12 +36,13 @@ public final class EventType<T> {
     private final String name;
     private final Codec<T> codec; // null for the notice
     private final int schema;
-    private final Map<Integer, Function<String, T>> upcasters;
+    private final Map<Integer, BiFunction<UnknownFields, String, T>> upcasters;
     private final Function<T, List<String>> tags;
     private final UnknownFields unknown; // null for the notice
 
-    private EventType(String name, Codec<T> codec, int schema, Map<Integer, Function<String, T>> upcasters,
-            Function<T, List<String>> tags, UnknownFields unknown) {
+    private EventType(String name, Codec<T> codec, int schema,
+            Map<Integer, BiFunction<UnknownFields, String, T>> upcasters, Function<T, List<String>> tags,
+            UnknownFields unknown) {
         if (upcasters.containsKey(schema)) {
             throw new IllegalArgumentException(name + " has an upcaster for its own schema " + schema
                     + ": call schema with the present number before you add upcasters");
@@ -100,8 +102,8 @@ public final class EventType<T> {
     public <O> EventType<T> upcaster(int number, Codec<O> codecOfSchema, Function<? super O, ? extends T> convert) {
         Objects.requireNonNull(convert, "convert");
         checkStrictness(name + " for schema " + number, Objects.requireNonNull(codecOfSchema, "codecOfSchema"));
-        Map<Integer, Function<String, T>> all = new HashMap<>(upcasters);
-        if (all.put(checked(number), json -> convert.apply(codecOfSchema.decode(json))) != null) {
+        Map<Integer, BiFunction<UnknownFields, String, T>> all = new HashMap<>(upcasters);
+        if (all.put(checked(number), (fields, json) -> convert.apply(fields.decode(json, codecOfSchema))) != null) {
             throw new IllegalArgumentException(name + " has two upcasters for schema " + number + ": remove one");
         }
         return new EventType<>(name, codec, schema, all, tags, unknown);
@@ -176,22 +178,18 @@ public final class EventType<T> {
         }
         int stored = Schemas.in(e.metadata()).orElseThrow(
                 () -> new UnreadableException(e, "has a schema that is no whole number from 1 on", null));
-        Function<String, T> decoder = stored == schema ? this::decode : upcasters.get(stored);
-        if (decoder == null) {
+        if (stored != schema && !upcasters.containsKey(stored)) {
             throw new UnreadableException(e, "has the unknown schema " + stored + ": add an upcaster", null);
         }
         try {
-            return Objects.requireNonNull(decoder.apply(jsonIn(e.payload())), "the data is null");
+            String json = jsonIn(e.payload());
+            T data = stored == schema ? unknown.decode(json, codec) : upcasters.get(stored).apply(unknown, json);
+            return Objects.requireNonNull(data, "the data is null");
         } catch (RuntimeException cause) {
             throw new UnreadableException(e, "has data that does not fit schema " + stored + " of its type: correct "
-                    + "the codec, or raise the schema and add an upcaster", cause);
+                    + "the codec, or raise the schema and add an upcaster, which must keep a new field where stored "
+                    + "events already have it", cause);
         }
-    }
-
-    private T decode(String json) {
-        T data = codec.decode(json);
-        unknown.check(json, data, codec);
-        return data;
     }
 
     private static String jsonIn(byte[] payload) {

@@ -257,7 +257,8 @@ public final class Group {
         List<String> skipped = handler.names().stream().filter(type -> !selected.contains(type)).toList();
         if (!skipped.isEmpty()) {
             pool.mistakes().warn("the group \"" + name + "\" skips events for which its worker has a case; add "
-                    + String.join(", ", skipped) + " to its filter with updateFilter");
+                    + String.join(", ", skipped) + " to its filter with updateFilter. Skipped events don't come "
+                    + "again, so if some are stored, move those cases to a new group instead");
         }
     }
 

@@ -4,10 +4,14 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import com.google.gson.JsonArray;
 import com.google.gson.JsonElement;
+import com.google.gson.JsonNull;
 import com.google.gson.JsonObject;
 import java.lang.System.Logger.Level;
 import java.util.Collection;
+import java.util.HashMap;
 import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Pattern;
@@ -35,9 +39,15 @@ final class UnknownFields {
         return new UnknownFields(type, all);
     }
 
+    <T> T decode(String json, Codec<T> codec) {
+        T data = codec.decode(json);
+        check(json, data, codec);
+        return data;
+    }
+
     /** Only an encoding shows what a codec has kept, so this compares once for all texts with the same fields. */
-    <T> void check(String json, T data, Codec<T> codec) {
-        Long shape = shapeOf(json);
+    private <T> void check(String json, T data, Codec<T> codec) {
+        Long shape = shapeOf(json) + codec.hashCode(); // each schema has its own codec
         if (shapes.contains(shape)) {
             return;
         }
@@ -51,9 +61,13 @@ final class UnknownFields {
         } catch (IllegalArgumentException unable) { // a program that only reads may have no encoder
             return;
         }
-        if (kept != null && !kept.equals(json)) {
-            compare(Json.parse(json.getBytes(UTF_8)).orElse(null), Json.parse(kept.getBytes(UTF_8)).orElse(null));
+        if (kept != null && !kept.equals(json) && compare(parse(json), parse(kept))) {
+            shapes.remove(shape); // the value may only happen to equal the default of another field
         }
+    }
+
+    private static JsonElement parse(String json) {
+        return Json.parse(json.getBytes(UTF_8)).orElse(null);
     }
 
     /** Returns a hash of the keys, the nesting and the nulls in a text. */
@@ -89,27 +103,58 @@ final class UnknownFields {
         return json.length();
     }
 
-    private void compare(JsonElement stored, JsonElement kept) {
-        if (stored instanceof JsonArray list && kept instanceof JsonArray keptList) {
-            for (int i = 0; i < Math.min(list.size(), keptList.size()); i++) {
-                compare(list.get(i), keptList.get(i));
+    /**
+     * Compares all values at one place, because the order of a set may vary. A stored field counts as kept if a new
+     * field has its value, as with an alias. The result says whether there was such a field.
+     */
+    private boolean compare(JsonElement stored, JsonElement kept) {
+        Map<String, JsonArray> fields = new LinkedHashMap<>();
+        Map<String, JsonArray> keptFields = new HashMap<>();
+        if (!collect(stored, fields) || !collect(kept, keptFields)) {
+            return false;
+        }
+        Set<JsonElement> moved = new HashSet<>();
+        keptFields.forEach((key, values) -> {
+            if (!fields.containsKey(key)) {
+                values.forEach(moved::add);
             }
-        } else if (stored instanceof JsonObject fields && kept instanceof JsonObject keptFields) {
-            for (String key : fields.keySet()) {
-                if (keptFields.has(key)) {
-                    compare(fields.get(key), keptFields.get(key));
-                } else if (!fields.get(key).isJsonNull() && !unread.contains(key)) {
-                    warn(FIELD_NAME.matcher(key).matches() ? key : "?");
-                }
+        });
+        boolean hasMoved = false;
+        for (String key : fields.keySet()) {
+            Set<JsonElement> values = new HashSet<>();
+            fields.get(key).forEach(values::add);
+            values.remove(JsonNull.INSTANCE);
+            if (keptFields.containsKey(key)) {
+                hasMoved |= compare(fields.get(key), keptFields.get(key));
+            } else if (moved.containsAll(values)) {
+                hasMoved |= !values.isEmpty();
+            } else if (!unread.contains(key)) {
+                warn(FIELD_NAME.matcher(key).matches() ? key : "?");
             }
         }
+        return hasMoved;
+    }
+
+    /** Adds the values of an object, or of the objects in a list, by key. Returns whether there is an object. */
+    private static boolean collect(JsonElement value, Map<String, JsonArray> fields) {
+        if (value instanceof JsonObject object) {
+            object.keySet().forEach(key -> fields.computeIfAbsent(key, none -> new JsonArray()).add(object.get(key)));
+            return true;
+        }
+        boolean hasObject = false;
+        if (value instanceof JsonArray list) {
+            for (JsonElement part : list) {
+                hasObject |= collect(part, fields);
+            }
+        }
+        return hasObject;
     }
 
     private synchronized void warn(String field) {
         if (logged.size() < WARNINGS_MAX && logged.add(field)) {
-            SierraDB.LOG.log(Level.WARNING, "a stored " + type + " has the field " + field + ", which its type lacks, "
-                    + "so results may be wrong: add the field to the type, or pass it to EventType.unread. A writer "
-                    + "must raise the schema for a field that changes a result");
+            SierraDB.LOG.log(Level.WARNING, "a stored " + type + " has the field " + field + ", which its type or "
+                    + "upcaster drops, so results may be wrong: read the field, change the revisions of its "
+                    + "aggregates, and rebuild its read models. If it changes no result, pass it to EventType.unread");
         }
     }
 }

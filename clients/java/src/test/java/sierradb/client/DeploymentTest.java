@@ -10,10 +10,12 @@ import com.google.gson.Gson;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
 import org.h2.jdbcx.JdbcDataSource;
 import org.junit.jupiter.api.Test;
 
@@ -55,6 +57,38 @@ class DeploymentTest extends WithServer {
             assertTrue(warnings.texts().get(0).startsWith("a stored Deposited has the field note,"));
         }
         assertEquals(List.of("", "tea"), db.read(wallet).map(e -> noted.read(e).note().orElse("")).toList());
+    }
+
+    @Test
+    void anUpcasterThatDropsAFieldGetsAWarning() {
+        EventType<NotedDeposit> noted = EventType.of("Deposited", codecOf(NotedDeposit.class));
+        EventType<NotedDeposit> later = noted.schema(2)
+                .upcaster(1, codecOf(Deposit.class), old -> new NotedDeposit(old.amount(), Optional.empty()));
+        NewEvent tea = noted.of(wallet, new NotedDeposit(7, Optional.of("tea")));
+        assertEquals(List.of("note"), unknownFields(later, tea.inSchema(2), tea));
+        assertEquals(List.of(), unknownFields(later.unread("note"), tea));
+    }
+
+    @Test
+    void aFieldThatACodecKeepsElsewhereIsKnown() {
+        NewEvent[] events = {
+            NewEvent.of(wallet, "Split", "{\"lines\":[{\"ann\":1},{\"bob\":2}],\"fee\":0}"),
+            NewEvent.of(wallet, "Split", "{\"lines\":[{\"ann\":1},{\"bob\":2}],\"fee\":5}"),
+        };
+        Map<UnaryOperator<String>, List<String>> codecs = Map.of(
+                json -> json.replace("{\"ann\":1},{\"bob\":2}", "{\"bob\":2},{\"ann\":1}"), List.of(),
+                json -> json.replace("fee", "charge"), List.of(),
+                json -> json.replaceAll("fee\":.", "charge\":0"), List.of("fee"));
+        codecs.forEach((decode, fields) -> assertEquals(fields,
+                unknownFields(EventType.of("Split", Codec.<String>of(json -> json, decode::apply)), events)));
+    }
+
+    private static List<String> unknownFields(EventType<?> type, NewEvent... events) {
+        try (Warnings warnings = new Warnings()) {
+            Event.given(events).forEach(type::read);
+            return warnings.texts().stream()
+                    .map(text -> text.replaceAll(".* has the field (\\S+), .*revisions.*rebuild.*", "$1")).toList();
+        }
     }
 
     @Test
@@ -157,7 +191,7 @@ class DeploymentTest extends WithServer {
         Group group = db.group(wallet).create(GroupSettings.defaults().prefix(wallet).names(older.names()).tries(1));
         try (Warnings warnings = new Warnings()) {
             group.workUntilEnd(newer);
-            assertTrue(warnings.texts().get(0).endsWith("add Frozen to its filter with updateFilter"));
+            assertTrue(warnings.texts().get(0).contains("add Frozen to its filter with updateFilter. Skipped events"));
         }
         group.updateFilter(Query.all().names(newer.names()));
         db.append(deposit(5), freeze(), NewEvent.of(wallet, "Deposited", "{\"amount\":\"secret\"}"));
