@@ -107,14 +107,14 @@ def test_a_stop_right_after_the_start_ends_run(address, tmp_path):
     asyncio.run(run())
 
 
-def test_handlers_run_in_the_task_of_their_caller(address, tmp_path):
+def test_handlers_run_in_the_task_of_their_caller(server, tmp_path):
     async def run():
         tasks = []
 
         async def handle(*_):
             tasks.append(asyncio.current_task())
 
-        async with sierradb.asyncio.SierraDB(address) as db:
+        async with sierradb.asyncio.SierraDB(f"127.0.0.1:{server.port}") as db:
             await db.append("own-task", "A")
             await db.create_group("own-task", prefix="own-task")
             await db.work("own-task", handle, until_end=True)
