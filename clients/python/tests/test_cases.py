@@ -325,9 +325,8 @@ class Run:
         return self.tracing.spans
 
     def warnings(self) -> int:
-        return sum(
-            record.message.startswith(("a strict client would", "probably a mistake")) for record in self.log.records
-        )
+        headlines = "a strict client would", "probably a mistake", "loads get slower"
+        return sum(record.message.startswith(headlines) for record in self.log.records)
 
     def retain(self, max_age: int | None = None, **policy: Any) -> None:
         if max_age is not None:
