@@ -27,8 +27,10 @@ const (
 // The conditions of a consumer, from the best to the worst.
 const (
 	consumerWell = iota
+	consumerHasMissed
 	consumerUnknown
 	consumerParks
+	consumerMisses
 	consumerStuck
 )
 

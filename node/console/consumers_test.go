@@ -47,7 +47,7 @@ func TestConsumers_WorstFirstWithTheirEvents(t *testing.T) {
 		}
 	}
 	page := await(s, "consumers", "keeps reconnecting", "2 events", "It lacks", "First parked", "&lt;Poison&gt;",
-		"version=0", "!probe", "not connected")
+		"version=0", "!sales:probe", "not connected")
 	got := found(page, `<th scope="row">(?:<b>|<a [^>]*>)<bdi dir="ltr">([^<]*)`)
 	if want := []string{"<sales>", "billing", "a-quiet"}; !slices.Equal(got, want) {
 		t.Errorf("the consumers are %q, want %q", got, want)
@@ -149,4 +149,72 @@ func TestGroup_IsReadAgainWhenTimeAloneChangesIt(t *testing.T) {
 			t.Errorf("%+v may have changed in a minute: want %v", c.state, c.want)
 		}
 	}
+}
+
+func TestConsumers_GroupsThatHaveMissedEvents(t *testing.T) {
+	var l consumerList
+	// Each group is read twice.
+	add := func(name string, first, second client.GroupState) *group {
+		g := group{IsUnread: true}
+		g.update(group{Name: name, GroupState: first})
+		g.update(group{Name: name, GroupState: second})
+		l.groups.List = append(l.groups.List, g)
+		return &l.groups.List[len(l.groups.List)-1]
+	}
+	expect := func(name string, want []string, parts ...string) {
+		t.Helper()
+		l.rank()
+		pages := map[string]page{"overview": &overviewPage{Consumers: l}, "consumers": &consumersPage{Consumers: l}}
+		html, err := frame{Name: name, Page: pages[name]}.execute("content")
+		check(t, err)
+		got := string(html)
+		lacks := func(part string) bool { return !strings.Contains(got, part) }
+		rows := found(got, `<th scope="row"><a [^>]*><bdi dir="ltr">([^<]*)`)
+		if !slices.Equal(rows, want) || slices.ContainsFunc(parts, lacks) || !lacks("Nothing needs") {
+			t.Errorf("%s should have the rows %q, and %q:\n%s", name, want, parts, got)
+		}
+	}
+	add("well", client.GroupState{}, client.GroupState{Lag: 5})
+	add("earlier", client.GroupState{Missed: 99}, client.GroupState{Missed: 99})
+	expect("overview", nil, "name=earlier", "(99 missed)")
+
+	add("parks", client.GroupState{}, client.GroupState{Parked: 1})
+	g := add("misses", client.GroupState{Missed: 1}, client.GroupState{Missed: 7})
+	g.update(group{Name: g.Name, GroupState: g.GroupState})
+	expect("overview", []string{"misses", "parks"}, "7 missed", "count grew", "(99 missed)", "outside its filter")
+	expect("consumers", []string{"misses", "parks", "earlier", "well"}, "outside its filter")
+
+	g.missedAt = g.missedAt.Add(-missesShown)
+	expect("overview", []string{"parks"}, "(7 missed)")
+
+	for i := range 10 {
+		add(fmt.Sprint("g", i), client.GroupState{Missed: 1}, client.GroupState{Missed: 1})
+	}
+	expect("overview", []string{"parks"}, "12 groups", ">more</a>")
+}
+
+func TestConsumers_ListAReaderWithADefaultName(t *testing.T) {
+	s := newSite(t, "")
+	s.append(client.NewEvent{Stream: "order-1", Name: "Placed"})
+	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); { // a busy machine can make a list incomplete
+		s.do("EPREAD", "*", "FROM", "0")
+		if strings.Contains(s.get("consumers", 200, "<code>sierradb-</code>", "<code>:probe</code>"), ">sierradb-go<") {
+			return
+		}
+	}
+	t.Error("the page does not list sierradb-go")
+}
+
+func TestOverview_NoticesThatAGroupMissesEvents(t *testing.T) {
+	s := newSite(t, "")
+	s.do("EGROUP", "CREATE", "billing", "PREFIX", "order-")
+	await := s.live("/")
+	await("Nothing needs attention")
+	for range 3 {
+		s.append(client.NewEvent{Stream: "order-1", Name: "Placed"})
+	}
+	s.do("ETRIM", "order-1", "MAXLEN", 1)
+	s.do("EGREAD", "billing", "worker", "BLOCK", 60_000)
+	await("count grew")
+	s.live("/")("missed)") // a new page does not know when that was
 }

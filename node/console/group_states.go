@@ -8,8 +8,12 @@ import (
 	"sierradb/client"
 )
 
-// groupWaitMax is how long the oldest event of a group may wait until the group needs attention.
-const groupWaitMax = time.Minute
+const (
+	// groupWaitMax is how long the oldest event of a group may wait until the group needs attention.
+	groupWaitMax = time.Minute
+	// missesShown is how long a group needs attention after it has missed an event, as in the alert SierraGroupMisses.
+	missesShown = time.Hour
+)
 
 // groupStates reads the states of groups in rounds, since each needs all buckets. A round may take several turns.
 type groupStates struct {
@@ -65,7 +69,7 @@ func (s *groupStates) readStates(ctx context.Context, v *visit) error {
 		asked++
 		switch state, err := v.db.Do(ctx, "EGROUP", "STATE", g.Name); {
 		case err == nil:
-			*g = groupOf(state)
+			g.update(groupOf(state))
 		case codeOf(err) == "NOTFOUND": // it was dropped meanwhile
 			s.List = slices.Delete(s.List, i, i+1)
 			i--
@@ -82,6 +86,15 @@ func (s *groupStates) readStates(ctx context.Context, v *visit) error {
 	return nil
 }
 
+// update replaces the state of a group with a newer one.
+func (g *group) update(next group) {
+	next.missedAt = g.missedAt
+	if !g.IsUnread && g.Trouble == "" && next.Missed > g.Missed {
+		next.missedAt = time.Now()
+	}
+	*g = next
+}
+
 // Unread counts the groups of which only the settings are known.
 func (s *groupStates) Unread() (n int) {
 	for i := range s.List {
@@ -92,6 +105,10 @@ func (s *groupStates) Unread() (n int) {
 
 // IsBehind reports whether the oldest event of a group has waited for too long.
 func (g group) IsBehind() bool { return g.Lag > 0 && g.Behind >= groupWaitMax }
+
+// IsMissing reports whether a group has recently missed events. The count alone does not tell: nothing resets it, and
+// it includes the events that were trimmed before the group was created.
+func (g group) IsMissing() bool { return g.Missed > 0 && time.Since(g.missedAt) < missesShown }
 
 // mayHaveChanged reports whether the state of a group may be another by now, although no log has changed.
 func (g group) mayHaveChanged() bool {
@@ -106,8 +123,12 @@ func (g group) condition() int {
 		return consumerUnknown
 	case g.Trouble != "" || g.FullBuckets > 0 || g.IsBehind():
 		return consumerStuck
+	case g.IsMissing():
+		return consumerMisses
 	case g.Parked > 0:
 		return consumerParks
+	case g.Missed > 0:
+		return consumerHasMissed
 	}
 	return consumerWell
 }
@@ -115,7 +136,7 @@ func (g group) condition() int {
 // findFirst reads the event that holds a group up, or else its first parked event. The group's row is still of use
 // without it.
 func (g *group) findFirst(ctx context.Context, v *visit) {
-	if g.condition() == consumerParks {
+	if g.condition() != consumerStuck {
 		var parked groupList
 		if parked.read(ctx, v, "PARKED", g.Name, 1) == nil && len(parked.Rows) > 0 {
 			g.first = &parked.Rows[0].row

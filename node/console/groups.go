@@ -33,6 +33,7 @@ type group struct {
 	first    *row   // see findFirst
 	round    int    // of groupStates, in which its state was read
 	readAt   time.Time
+	missedAt time.Time // when the page last saw Missed grow
 }
 
 type groupConsumer struct {

@@ -35,6 +35,12 @@ func restAfter(took time.Duration, isSame bool) time.Duration {
 // A pacedPage keeps its own budget, and so says how long it rests.
 type pacedPage interface{ rest() time.Duration }
 
+// IsPaced reports whether the page is loaded at a steady pace, so that the browser can tell when an update is overdue.
+func (f frame) IsPaced() bool {
+	_, ok := f.Page.(pacedPage)
+	return ok
+}
+
 // A chartedPage has counters after each load, from which the browser draws charts.
 type chartedPage interface{ sample() []byte }
 
@@ -66,6 +72,8 @@ func (e *endpoint) follow(w http.ResponseWriter, r *http.Request, v *visit, f fr
 		rest := restAfter(time.Since(began), isSame)
 		if p, ok := f.Page.(pacedPage); ok {
 			rest = p.rest()
+			// On a busy node, what a load has read first is seconds old when the load ends.
+			send("age", fmt.Sprint(time.Since(began).Milliseconds()))
 		}
 		if p, ok := f.Page.(chartedPage); ok && err == nil && p.sample() != nil {
 			send("sample", string(p.sample())) // the next message fails, too, if the browser is gone

@@ -159,3 +159,13 @@ func (p *overviewPage) Troubled() []consumer {
 
 // MoreTroubled counts the others.
 func (p *overviewPage) MoreTroubled() int { return p.Consumers.Troubled - len(p.Troubled()) }
+
+// HaveMissed returns the groups whose only fault is that they have missed events at an unknown time.
+func (p *overviewPage) HaveMissed() (groups []*group) {
+	for _, c := range p.Consumers.All {
+		if c.condition == consumerHasMissed {
+			groups = append(groups, c.Group)
+		}
+	}
+	return groups
+}

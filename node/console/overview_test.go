@@ -3,10 +3,12 @@ package console
 import (
 	"context"
 	"fmt"
+	"net/http/httptest"
 	"os/exec"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -105,5 +107,55 @@ func TestTerminal_QuotesItsWords(t *testing.T) {
 		if got, err := exec.Command("sh", "-c", line).Output(); err != nil || string(got) != want {
 			t.Errorf("%s prints %s, %v, want %s", line, got, err, want)
 		}
+	}
+}
+
+func TestOverview_LinksAdminsToTheBusiestClients(t *testing.T) {
+	for _, isAdmin := range []bool{false, true} {
+		p := &overviewPage{HasCharts: true, Consumers: consumerList{IsAdmin: isAdmin}}
+		html, err := frame{Name: "overview", Page: p}.execute("content")
+		check(t, err)
+		if strings.Contains(string(html), `href="cluster#clients"`) != isAdmin {
+			t.Errorf("with admin=%v, the overview is\n%s", isAdmin, html)
+		}
+	}
+	newSite(t, "").get("cluster", 200, `id="clients"`)
+}
+
+// A slowPage is loaded once, which takes at least slowLoad.
+type slowPage struct {
+	consumersPage
+	leave func()
+}
+
+const slowLoad = 20 * time.Millisecond
+
+func (p *slowPage) load(ctx context.Context, v *visit) (err error) {
+	for began := time.Now(); err == nil && time.Since(began) < slowLoad; {
+		err = p.consumersPage.load(ctx, v)
+	}
+	return err
+}
+
+func (p *slowPage) rest() time.Duration {
+	p.leave()
+	return time.Hour
+}
+
+func TestPacedPages_SayHowOldEachLoadIs(t *testing.T) {
+	s := newSite(t, "")
+	s.get("/", 200, "data-paced")
+	s.get("consumers", 200, "data-paced")
+	s.get("streams", 200, "!data-paced") // it may rest for longer than a paced page is fresh
+
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
+	e := endpoint{turns: make(chan struct{}, 1), lives: make(chan struct{}, 1)}
+	w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/consumers", nil)
+	e.follow(w, r, s.visit(), frame{Name: "consumers", Page: &slowPage{leave: leave}})
+	var age int64
+	_, err := fmt.Sscanf(w.Body.String(), "event: age\ndata: %d\n\nevent: content", &age)
+	if err != nil || age < slowLoad.Milliseconds() {
+		t.Errorf("got the age %d, %v in\n%s", age, err, w.Body)
 	}
 }

@@ -8,10 +8,12 @@ const SMOOTHED_OVER = 2;
 let samples = []; // the last few, without a gap
 let points = []; // { at, isFirst, and for each chart its values and a note }
 let pointer = null; // the share of a chart's width at which the pointer is
+let isOld = false; // the last sample is not of now
 
 const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
 const amount = (n) => compact.format(n < 10 ? Math.round(n * 100) / 100 : n);
 const rate = (n) => `${amount(n)}/s`;
+const clock = (at) => `${new Date(at).toISOString().slice(11, 19)} UTC`;
 const time = (seconds) => (seconds < 1 ? `${amount(seconds * 1000)} ms` : `${amount(seconds)} s`);
 
 const charts = {
@@ -55,6 +57,12 @@ export function addSample(sample) {
   if (samples.length) points.push({ ...pointBetween(samples[0], sample), isFirst: samples.length === 1 });
   samples = [...samples, sample].slice(-SMOOTHED_OVER);
   points = points.filter(({ at }) => at <= sample.at && sample.at - at <= WINDOW_MAX);
+  draw();
+}
+
+export function setOld(isOldNow) {
+  if (isOld === isOldNow) return;
+  isOld = isOldNow;
   draw();
 }
 
@@ -108,11 +116,11 @@ function drawChart(id, { value, axis, least }) {
   }
 
   let shown = points.at(-1);
-  let label = 'now';
+  let label = isOld ? clock(now) : 'now';
   if (shown && pointer !== null) {
     const distance = (point) => Math.abs(x(point.at) - pointer * svg.clientWidth);
     shown = points.reduce((a, b) => (distance(b) < distance(a) ? b : a));
-    label = `${new Date(shown.at).toISOString().slice(11, 19)} UTC`;
+    label = clock(shown.at);
     parts.push(element('path', { class: 'cursor', d: `M${x(shown.at)} ${roof}V${floor}` }));
   }
   parts.push(element('text', { x: right, y: floor + 14, 'text-anchor': 'end' }, label));

@@ -1,21 +1,46 @@
 // Keeps a page live, and adds keys and buttons to copy. All else but the charts works without scripts.
-import { addSample } from './charts.js';
+import { addSample, setOld } from './charts.js';
 
 const [content, state, pause, trouble] = ['content', 'state', 'pause', 'trouble']
   .map((id) => document.getElementById(id));
 const rowLinks = () => [...content.querySelectorAll('tbody tr')].flatMap((row) => row.querySelector('a') ?? []);
+
+// A paced page is loaded every two seconds, also while the store is idle.
+const FRESH_MAX = 5000;
 
 let source = null;
 let paused = false;
 let pending = null;
 let retry = 0;
 let silence = 0;
+let said = '';
+let loadedAt = Date.now() - performance.now(); // when the node began its newest load
+let shownAt = loadedAt; // the same for the load that the page shows
 
-// Screen readers announce each change, so the same words are not written twice.
+function span(ms) {
+  const seconds = Math.floor(ms / 1000);
+  if (seconds < 120) return `${seconds} s`;
+  return seconds < 7200 ? `${Math.floor(seconds / 60)} min` : `${Math.floor(seconds / 3600)} h`;
+}
+
+// Screen readers announce each change, so the same words are not written twice, and a growing age is silent.
+function showState() {
+  const age = Date.now() - shownAt;
+  const isOld = 'paced' in state.dataset && said !== 'Ended' && age > FRESH_MAX;
+  const words = isOld ? [said !== 'Live' && said, `${span(age)} old`].filter(Boolean).join(', ') : said;
+  if (state.textContent !== words) {
+    state.ariaLive = isOld && state.classList.contains('old') ? 'off' : 'polite';
+    state.textContent = words;
+  }
+  state.classList.toggle('live', words === 'Live');
+  for (const element of [state, content]) element.classList.toggle('old', isOld);
+  setOld(isOld);
+}
+
 function say(word, html = '') {
-  if (state.textContent !== word) state.textContent = word;
+  said = word;
   if (trouble.dataset.said !== html) trouble.innerHTML = trouble.dataset.said = html;
-  state.classList.toggle('live', word === 'Live');
+  showState();
 }
 
 // Nothing moves while somebody clicks, selects text, has opened a row, or walks through the rows by keyboard.
@@ -31,6 +56,7 @@ function update() {
     for (const link of rowLinks()) if (!known.has(link.href)) link.closest('tr').classList.add('new');
     pending = null;
   }
+  shownAt = loadedAt;
   say('Live');
 }
 
@@ -58,6 +84,7 @@ function connect() {
     if (pending.isEqualNode(content)) pending = null;
     update();
   });
+  source.addEventListener('age', ({ data }) => { loadedAt = Date.now() - Number(data); });
   source.addEventListener('sample', ({ data }) => addSample(JSON.parse(data)));
   source.addEventListener('same', update);
   source.addEventListener('trouble', ({ data }) => say('Waiting', data));
@@ -82,6 +109,7 @@ if (pause) {
     connect();
   });
   document.addEventListener('visibilitychange', connect);
+  setInterval(showState, 1000);
   connect();
 }
 

@@ -82,6 +82,57 @@ async function empty(page, node) {
   await look(page, 'consumers-empty');
 }
 
+// ages plays the node's messages itself, under a clock that stands still, so the machine's speed does not matter.
+async function ages(node, path) {
+  const page = await openPage(node, 'admin');
+  await page.clock.install({ time: 0 });
+  await page.clock.pauseAt(3_600_000);
+  await page.addInitScript(() => {
+    window.EventSource = class extends EventTarget {
+      constructor() {
+        super();
+        window.source = this;
+      }
+
+      close() {}
+    };
+  });
+  await page.goto(path);
+  const answer = (age) => page.evaluate((age) => {
+    const sample = { at: Date.now() - age, events: 0, read: 0, errors: {}, bounds: [1], appends: [0, 0] };
+    for (const [kind, data] of [['age', `${age}`], ['sample', JSON.stringify(sample)], ['same', '']]) {
+      window.source.dispatchEvent(new MessageEvent(kind, { data }));
+    }
+  }, age);
+  const says = async (words) => {
+    const shown = await page.locator('#state').textContent();
+    assert.match(shown, words);
+    const isGrey = await page.locator('.verdict, #content').last().evaluate((element) => {
+      const style = getComputedStyle(element);
+      return style.getPropertyValue('--good') === style.getPropertyValue('--dim');
+    });
+    assert.equal(isGrey, shown !== 'Live');
+    if (path === '/') assert.equal(await page.locator('.chart text', { hasText: 'now' }).count(), isGrey ? 0 : 4);
+  };
+
+  for (let n = 0; n < 10; n++) { // an idle store
+    await answer(10);
+    await page.clock.runFor(2000);
+    await says(/^Live$/);
+  }
+  await page.clock.runFor(5000); // the node hangs
+  await says(/^[67] s old$/);
+  await page.clock.runFor(10_000);
+  await answer(9000); // a busy node has needed so long for a load
+  await says(/^9 s old$/);
+  await answer(10);
+  await says(/^Live$/);
+  await page.locator('#pause').dispatchEvent('click');
+  await page.clock.runFor(150_000);
+  await says(/^Paused, 2 min old$/);
+  await page.close();
+}
+
 async function busy(page) {
   await page.goto('/');
   for (const chart of ['appends', 'reads', 'errors', 'times']) {
@@ -175,6 +226,8 @@ async function broken(page, nodes) {
   await click(page, 'Overview');
   await state(page, 'Live');
   nodes[0].kill('SIGSTOP');
+  await state(page, / old$/);
+  await look(page, 'overview-old');
   await sees(page, 'so this page may be out of date');
   await page.locator('.verdict').waitFor({ state: 'hidden' });
   await look(page, 'overview-offline');
@@ -206,6 +259,7 @@ async function main() {
   await db.sendCommand(['ECLUSTER', 'UPGRADE']);
   const page = await openPage(nodes[0], 'admin');
   await empty(page, nodes[0]);
+  for (const path of ['/', '/consumers']) await ages(nodes[0], path);
 
   for (const [group, stream] of [['billing', 'invoice-'], ['shop-mail', '{shop}']]) {
     await db.sendCommand(['EGROUP', 'CREATE', group, 'PREFIX', stream]);
