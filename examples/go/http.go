@@ -47,6 +47,7 @@ var statuses = []struct {
 	{http.StatusServiceUnavailable, []error{
 		client.ErrUnknown, client.ErrBehind, client.ErrConnection, client.ErrUnavailable, client.ErrLoading,
 		client.ErrBusy, client.ErrTimeout, client.ErrNotLeader, client.ErrWrongVersion, client.ErrMatched,
+		client.ErrDatabase, client.ErrDiskFull, client.ErrReadOnly, client.ErrUnreadable,
 	}},
 }
 

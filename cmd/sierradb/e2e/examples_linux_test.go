@@ -45,6 +45,7 @@ func TestExamples(t *testing.T) {
 				db := newModelWriter(t, store.addr)
 				exampleReleasesUnpaidSeat(t, s, db)
 				exampleForgets(t, s, db)
+				exampleMeetsNewerEvent(t, s, db)
 				s.stop(t)
 				if language == "typescript" {
 					runDecisionOfREADME(t, p, db, store.addr)
@@ -248,4 +249,14 @@ func exampleForgets(t *testing.T, s exampleService, db *client.Client) {
 	s.want(t, http.StatusUnprocessableEntity, reservation(course, customer))
 	s.want(t, http.StatusCreated, earlier)
 	s.register(t, "Zenobia")
+}
+
+// exampleMeetsNewerEvent reads a course that has an event of a newer release, which another instance may understand.
+func exampleMeetsNewerEvent(t *testing.T, s exampleService, db *client.Client) {
+	course := s.create(t, post("/courses", `{"title": "Knots", "seats": 1, "cents": 0}`))
+	_, err := db.Append(t.Context(), client.NewEvent{Stream: "course-" + course, Name: "CourseRenamed"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.want(t, http.StatusServiceUnavailable, exampleRequest{line: "GET /courses/" + course})
 }

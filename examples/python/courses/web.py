@@ -20,6 +20,7 @@ from .decisions import ConflictError, NotFoundError, UnknownCustomerError
 BODY_MAX = 16 << 10
 # A later try of the same request may succeed, perhaps at an instance of a newer release.
 PASSING = {"BEHIND", "BUSY", "LOADING", "MATCHED", "NOTLEADER", "TIMEOUT", "UNAVAILABLE", "UNREADABLE", "WRONGVER"}
+PASSING |= {"DBOPFAILED", "DISKFULL", "READONLY"}  # these may need an operator first
 OUTAGES = (Unknown, redis.RedisError, sqlalchemy.exc.OperationalError, sqlalchemy.exc.TimeoutError)
 REFUSALS = {NotFoundError: 404, ConflictError: 409, UnknownCustomerError: 422}
 

@@ -25,14 +25,17 @@ export function createApp(): FastifyInstance {
   return app;
 }
 
-// These codes mean that SierraDB or PostgreSQL is out of reach, or can't serve now.
-const passing = /^(BEHIND|BUSY|UNAVAILABLE|LOADING|NOTLEADER|TIMEOUT|DBOPFAILED|DISKFULL|READONLY|E(CONN|TIMEDOUT|PIPE|HOST|NET|NOTFOUND)\w*|57P0.)$/;
+// A later try of the same request may succeed, perhaps at an instance of a newer release.
+const passing = /^(BEHIND|BUSY|DBOPFAILED|DISKFULL|LOADING|MATCHED|NOTLEADER|READONLY|TIMEOUT|UNAVAILABLE|UNREADABLE|WRONGVER)$/;
+// SierraDB or PostgreSQL is out of reach.
+const outage = /^(E(CONN|TIMEDOUT|PIPE|HOST|NET|NOTFOUND)\w*|57P0.)$/;
 
 function refusalOf(error: Error & { code?: string; statusCode?: number }): Refusal {
   if (error instanceof Refusal) return error;
   if (error.statusCode && error.statusCode < 500) return new Refusal(error.statusCode, error.message); // of Fastify
   if (error instanceof SierraError && error.code === 'IDCONFLICT') return new Refusal(422, 'the Idempotency-Key belongs to another request');
-  if (error instanceof Unknown || passing.test(error.code ?? '')) return new Refusal(503, 'the service is unavailable: repeat the request');
+  const { code = '' } = error;
+  if (error instanceof Unknown || passing.test(code) || outage.test(code)) return new Refusal(503, 'the service is unavailable: repeat the request');
   return new Refusal(500, 'the service has failed');
 }
 
