@@ -14,7 +14,8 @@ type worker struct {
 	handler client.Handler
 }
 
-func workers(db *client.Client, timeToPay time.Duration) []worker {
+// workers returns the workers of the service. stopping ends when the service begins to stop.
+func workers(stopping context.Context, db *client.Client, timeToPay time.Duration) []worker {
 	// The group delivers each reservation after the time to pay. Nothing cancels that: the decision looks at the state.
 	release := client.NewHandler(
 		client.On(seatReserved, func(ctx context.Context, job client.Job, e client.Typed[booking]) error {
@@ -24,8 +25,12 @@ func workers(db *client.Client, timeToPay time.Duration) []worker {
 		}))
 	// Forget takes seconds or minutes, and must be repeated until it succeeds, so it is a job.
 	erase := client.NewHandler(
-		client.On(customerLeft, func(ctx context.Context, _ client.Job, e client.Typed[struct{}]) error {
-			_, err := db.Forget(ctx, client.StreamID{ID: customerPrefix + strings.TrimPrefix(e.Stream, departurePrefix)})
+		client.On(customerLeft, func(_ context.Context, _ client.Job, e client.Typed[struct{}]) error {
+			customer := client.StreamID{ID: customerPrefix + strings.TrimPrefix(e.Stream, departurePrefix)}
+			_, err := db.Forget(stopping, customer)
+			if err != nil && stopping.Err() != nil {
+				return client.Later(time.Now()) // the job goes back to the group, and uses no try
+			}
 			return err
 		}))
 	return []worker{

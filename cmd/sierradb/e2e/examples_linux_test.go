@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
@@ -51,6 +52,7 @@ func TestExamples(t *testing.T) {
 					runDecisionOfREADME(t, p, db, store.addr)
 				}
 			})
+			t.Run("with a slow erasure", func(t *testing.T) { exampleStopsDuringErasure(t, p) })
 		})
 	}
 }
@@ -259,4 +261,30 @@ func exampleMeetsNewerEvent(t *testing.T, s exampleService, db *client.Client) {
 		t.Fatal(err)
 	}
 	s.want(t, http.StatusServiceUnavailable, exampleRequest{line: "GET /courses/" + course})
+}
+
+// exampleStopsDuringErasure stops the service while it waits for an archive whose proof takes hours.
+func exampleStopsDuringErasure(t *testing.T, p exampleProgram) {
+	store := start(t, "", "--set", "backup.to="+t.TempDir(), "--set", "backup.interval_ms=3600000")
+	s := p.serve(t, "SIERRADB="+store.addr, "SECRET="+uuid.NewString())
+	path := "/customers/" + s.register(t, "Ada")
+	s.want(t, http.StatusAccepted, exampleRequest{line: "DELETE " + path})
+	awaitModels(t, "the job has begun", func() bool {
+		reply, err := s.send(exampleRequest{line: "GET " + path})
+		return err == nil && reply.status == http.StatusNotFound
+	})
+	s.stop(t)
+
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	tries := 0
+	takeOver := func(_ context.Context, job client.Job) error {
+		tries = job.Tries
+		cancel()
+		return nil
+	}
+	err := newModelWriter(t, store.addr).Work(ctx, client.Worker{Group: "forget", Handle: takeOver})
+	if tries != 1 {
+		t.Errorf("the next worker gets the job in try %d (%v), want 1: a stop is no failure", tries, err)
+	}
 }

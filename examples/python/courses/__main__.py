@@ -21,7 +21,7 @@ from .local import local_secret, local_server
 from .routes import create_app
 from .workers import create_groups
 
-LAST_JOB = 5  # seconds for which the shutdown waits for a worker; its group delivers an unfinished job again
+LAST_JOB = 5  # seconds for which the shutdown waits for a worker; an unfinished job then counts as failed
 
 
 def serve(db: SierraDB, database: str, secret: str) -> bool:

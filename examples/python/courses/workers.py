@@ -1,5 +1,6 @@
 """The consumer groups, which all instances of the service share."""
 
+from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
 from sierradb import Job, SierraDB, Typed, Worker, on
@@ -17,7 +18,9 @@ def create_groups(db: SierraDB, time_to_pay: timedelta) -> dict[str, Worker]:
 
     def forget_customer(job: Job, e: Typed[Departure]) -> None:
         """It is a job because it takes seconds or minutes, and must be repeated until it succeeds."""
-        db.forget(CUSTOMER + e.stream.removeprefix(DEPARTURE))
+        # db.close() ends a call in another thread at once. The job then goes back to the group, and uses no try.
+        with ThreadPoolExecutor(1) as other:
+            other.submit(db.forget, CUSTOMER + e.stream.removeprefix(DEPARTURE)).result()
 
     release = Worker(on(SeatReserved, release_seat))
     forget = Worker(on(CustomerLeft, forget_customer))

@@ -1,4 +1,4 @@
-import { on, worker, type Duration, type SierraDB } from 'sierradb';
+import { Later, on, worker, type Duration, type SierraDB } from 'sierradb';
 import { courses, release } from './decisions.js';
 import { CustomerLeft, idOf, prefixes, SeatReserved } from './events.js';
 
@@ -8,7 +8,9 @@ export async function startWorkers(db: SierraDB, timeToPay: Duration, signal: Ab
   const releasing = worker(on(SeatReserved, (job, e) =>
     db.once(job).decideStream(e.stream, (course) => release(course, e.data.reservation), { aggregate: courses })));
   // The call takes seconds or minutes, and must be repeated until it succeeds, so it is a job.
-  const forgetting = worker(on(CustomerLeft, (_, e) => db.forget(prefixes.customer + idOf(e.stream), { signal })));
+  const forgetting = worker(on(CustomerLeft, (_, e) => db.forget(prefixes.customer + idOf(e.stream), { signal }).catch((error: unknown) => {
+    throw signal.aborted ? new Later(new Date()) : error; // at a stop, the job goes back to the group, and uses no try
+  })));
 
   await db.createGroup('release', { prefix: prefixes.course, events: releasing.names, after: timeToPay });
   await db.createGroup('forget', { prefix: prefixes.departure, events: forgetting.names });
