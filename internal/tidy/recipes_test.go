@@ -2,15 +2,17 @@ package tidy_test
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 )
 
-var typeScriptBlock = regexp.MustCompile("(?ms)^```ts\n(.*?)\n```$")
+// betweenQuotes matches the empty lines between two quotes in a block of code, or a line that marks an omission.
+var betweenQuotes = regexp.MustCompile(`\n\n+|\n *\.\.\.\n`)
 
-// TestTidy_RecipesQuoteTheExamples keeps the code of the guide equal to examples that other tests run.
-func TestTidy_RecipesQuoteTheExamples(t *testing.T) {
+// TestTidy_GuidesQuoteTheExamples keeps the code of the guides equal to examples that other tests run.
+func TestTidy_GuidesQuoteTheExamples(t *testing.T) {
 	read := func(name string) string {
 		text, err := os.ReadFile(name)
 		if err != nil {
@@ -18,19 +20,31 @@ func TestTidy_RecipesQuoteTheExamples(t *testing.T) {
 		}
 		return string(text)
 	}
-	const folder = "clients/typescript/examples/"
-	examples := read(folder+"recipes.ts") + read(folder+"saga.ts") + read(folder+"saga-main.ts")
-	for _, name := range []string{"events", "decisions", "routes", "workers"} {
-		examples += read("examples/typescript/src/" + name + ".ts")
-	}
-	blocks := typeScriptBlock.FindAllStringSubmatch(read("docs/guides/recipes.md"), -1)
-	if len(blocks) < 5 {
-		t.Fatalf("docs/guides/recipes.md has only %d blocks of TypeScript", len(blocks))
-	}
-	for _, block := range blocks {
-		for paragraph := range strings.SplitSeq(block[1], "\n\n") {
-			if !strings.Contains(examples, paragraph) {
-				t.Errorf("docs/guides/recipes.md has code that is in no example:\n%s", paragraph)
+	for _, guide := range []struct {
+		page, language string
+		blocksMin      int
+		sources        []string
+	}{
+		{"docs/guides/recipes.md", "ts", 5, []string{"clients/typescript/examples/*.ts", "examples/typescript/src/*.ts"}},
+		{"docs/guides/read-models.md", "python", 2, []string{"examples/python/courses/*.py"}},
+	} {
+		var examples strings.Builder
+		for _, pattern := range guide.sources {
+			names, _ := filepath.Glob(pattern) // it fails only for an invalid pattern
+			for _, name := range names {
+				examples.WriteString(read(name))
+			}
+		}
+		fenced := regexp.MustCompile("(?ms)^```" + guide.language + "\n(.*?)\n```$")
+		blocks := fenced.FindAllStringSubmatch(read(guide.page), -1)
+		if len(blocks) < guide.blocksMin {
+			t.Errorf("%s has only %d blocks of %s", guide.page, len(blocks), guide.language)
+		}
+		for _, block := range blocks {
+			for _, quote := range betweenQuotes.Split(block[1], -1) {
+				if !strings.Contains(examples.String(), quote) {
+					t.Errorf("%s has code that is in no example:\n%s", guide.page, quote)
+				}
 			}
 		}
 	}
