@@ -3,12 +3,12 @@
 package vfs
 
 import (
-	"cmp"
 	"errors"
 	"io"
 	"math"
 	"os"
 	"slices"
+	"strconv"
 	"sync"
 	"unsafe"
 
@@ -92,9 +92,41 @@ type directFile struct {
 	os *osFile
 }
 
-func (f directFile) ReadAt(p []byte, off int64) (n int, err error) {
+func (f directFile) ReadAt(p []byte, off int64) (int, error) {
+	n, err := f.os.readAligned(f.os.f, p, off)
+	if errors.Is(err, unix.EINVAL) && f.os.setDirect(false) == nil { // the file system takes the flag, but not the read
+		return f.os.readAligned(f.os.f, p, off)
+	}
+	return n, err
+}
+
+// ReadDirect is for [ReadDirect]. Some file systems take O_DIRECT and still read from the cache, such as ext4 with
+// data=journal. So it relies on statx, by which Linux 6.1 and later says that a file has direct I/O. The flag would
+// hold for all readers of a descriptor, so each call opens the file again, which also works after it has lost its name.
+func (f *osFile) ReadDirect(p []byte, off int64) (int, error) {
+	var direct *os.File
+	err := control(f.f, func(fd int) (err error) {
+		var s unix.Statx_t
+		if unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_DIOALIGN, &s) != nil || s.Mask&unix.STATX_DIOALIGN == 0 {
+			return errors.ErrUnsupported
+		}
+		if s.Dio_offset_align == 0 || max(s.Dio_offset_align, s.Dio_mem_align) > directAlign {
+			return errors.ErrUnsupported
+		}
+		direct, err = os.OpenFile("/proc/self/fd/"+strconv.Itoa(fd), os.O_RDONLY|unix.O_DIRECT, 0)
+		return err
+	})
+	if err != nil {
+		return 0, fail("read", f.name, err)
+	}
+	defer direct.Close()
+	return f.readAligned(direct, p, off)
+}
+
+// readAligned reads whole blocks through a descriptor of the file, as O_DIRECT demands.
+func (f *osFile) readAligned(from *os.File, p []byte, off int64) (n int, err error) {
 	if len(p) > 0 && off < 0 {
-		return 0, fail("read", f.os.name, errNegative)
+		return 0, fail("read", f.name, errNegative)
 	}
 	buffer := directBuffers.Get().(*[directMax]byte)
 	defer directBuffers.Put(buffer)
@@ -102,9 +134,14 @@ func (f directFile) ReadAt(p []byte, off int64) (n int, err error) {
 		at := off + int64(n)
 		skip := int(at % directAlign)
 		blocks := buffer[:min(directMax, (skip+len(p)-n+directAlign-1)/directAlign*directAlign)]
-		got, err := f.readBlocks(blocks, at-int64(skip))
+		var got int
+		// os.File.ReadAt would follow a short read with one that is not aligned.
+		err := control(from, func(fd int) (err error) {
+			got, err = unix.Pread(fd, blocks, at-int64(skip))
+			return err
+		})
 		if err != nil {
-			return n, fail("read", f.os.name, err)
+			return n, fail("read", f.name, err)
 		}
 		if got <= skip {
 			return n, io.EOF
@@ -112,16 +149,4 @@ func (f directFile) ReadAt(p []byte, off int64) (n int, err error) {
 		n += copy(p[n:], blocks[skip:got])
 	}
 	return n, nil
-}
-
-// readBlocks makes one system call. os.File.ReadAt would follow a short read with one that is not aligned.
-func (f directFile) readBlocks(blocks []byte, off int64) (n int, err error) {
-	read := func(fd int) (err error) {
-		n, err = unix.Pread(fd, blocks, off)
-		return err
-	}
-	if err = control(f.os.f, read); errors.Is(err, unix.EINVAL) { // the file system takes the flag, but not the read
-		err = cmp.Or(f.os.setDirect(false), control(f.os.f, read))
-	}
-	return n, err
 }

@@ -4,6 +4,7 @@ package vfs_test
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -91,5 +92,32 @@ func TestDirect_ReadsMappedPagesFromTheDisk(t *testing.T) {
 	}
 	if n := fromDisk(f); n < viewedSize {
 		t.Errorf("%d of %d bytes came from the disk", n, viewedSize)
+	}
+}
+
+func TestReadDirect_ReadsTheDiskAndKeepsTheCache(t *testing.T) {
+	f, path, content := viewed(t)
+	if _, err := vfs.ReadDirect(f, nil, 0); errors.Is(err, errors.ErrUnsupported) {
+		t.Skip("this system promises no direct reads in the temporary folder")
+	}
+	warm(t, f, 200_000)
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	var before, after unix.Rusage
+	unix.Getrusage(unix.RUSAGE_THREAD, &before)
+	got := make([]byte, len(content))
+	n, err := vfs.ReadDirect(f, got, 13)
+	unix.Getrusage(unix.RUSAGE_THREAD, &after)
+	if err != io.EOF || !bytes.Equal(got[:n], content[13:]) {
+		t.Fatalf("%d bytes and %v", n, err)
+	}
+	if !vfs.ReadCached(f, got[:100], 200_000) {
+		t.Error("a page has left the cache")
+	}
+	if fromDisk := int64(after.Inblock-before.Inblock) * 512; after.Inblock > 0 && fromDisk < viewedSize {
+		t.Errorf("%d of %d bytes came from the disk", fromDisk, viewedSize)
 	}
 }

@@ -200,13 +200,18 @@ func (ino *inode) truncate(size int64, seq uint64) {
 func (ino *inode) evict() {
 	for _, g := range ino.dropped {
 		p := make([]byte, g.to-g.from)
-		ino.disk.read(p, g.from)
-		for i := range ino.ops {
-			ino.ops[i].patch(p, g.from)
-		}
+		ino.readUncached(p, g.from)
 		ino.cache.write(p, g.from)
 	}
 	ino.dropped = nil
+}
+
+// readUncached fills p with what the medium and the unsynced operations hold from off on.
+func (ino *inode) readUncached(p []byte, off int64) {
+	ino.disk.read(p, off)
+	for i := range ino.ops {
+		ino.ops[i].patch(p, off)
+	}
 }
 
 // isDirty reports whether the two views of the file may differ.

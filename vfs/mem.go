@@ -22,6 +22,8 @@ type MemOptions struct {
 	// systems with a single journal do. Without it only SyncDir does, which is all that POSIX
 	// promises.
 	SyncNames bool
+	// Shortcuts gives the files [Gather] and [ReadDirect], as most file systems of Linux have them.
+	Shortcuts bool
 }
 
 // Mem is a disk in memory that knows which bytes and names would survive a power cut. The

@@ -193,3 +193,33 @@ func TestView_ClosedWhileOthersRead(t *testing.T) {
 	f.Close()
 	readers.Wait()
 }
+
+func TestGather_StopsBeforeARecordThatItCannotCopy(t *testing.T) {
+	f, path, _ := viewed(t)
+	var want []byte
+	offsets := []int64{200_000, 8, 100_000, 50_000}
+	for i, off := range offsets {
+		record := append([]byte{byte(21 + 8*i), 0, 0, 0}, bytes.Repeat([]byte{byte(i)}, 20+8*i)...)
+		if _, err := f.WriteAt(record, off); err != nil {
+			t.Fatal(err)
+		}
+		want = append(want, record...)
+	}
+	for _, off := range offsets[:3] {
+		warm(t, f, off)
+	}
+	check := func(why string, room, most, size int) {
+		t.Helper()
+		p := make([]byte, room)
+		if n := vfs.Gather(f, p, offsets, most); !bytes.Equal(p[:n], want[:size]) {
+			t.Errorf("before a record that %s: %x, want %x", why, p[:n], want[:size])
+		}
+	}
+	check("was never read", 1000, 100, 24+32+40)
+	check("is too long", 1000, 39, 24+32)
+	check("does not fit", 55, 100, 24)
+	if err := os.Truncate(path, 0); err != nil {
+		t.Fatal(err)
+	}
+	check("another handle has cut off", 1000, 100, 0)
+}

@@ -145,6 +145,18 @@ func (u *unopened) IsPacked() bool { return packed.Is(opened(u)) }
 
 func (u *unopened) ReadCached(p []byte, off int64) bool { return vfs.ReadCached(opened(u), p, off) }
 
+func (u *unopened) Gather(p []byte, offsets []int64, most int) int {
+	return vfs.Gather(opened(u), p, offsets, most)
+}
+
+func (u *unopened) ReadDirect(p []byte, off int64) (int, error) {
+	file, err := u.open()
+	if err != nil {
+		return 0, err
+	}
+	return vfs.ReadDirect(file, p, off)
+}
+
 func (u *unopened) ReadNow(p []byte, off int64) (int, error) {
 	if !u.isOpened.Load() {
 		return 0, vfs.ErrCold
