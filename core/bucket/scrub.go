@@ -82,6 +82,7 @@ func (b *Bucket) isScrubbable(i int) bool {
 func (b *Bucket) scrubSegment(i int, r *segment.Reader) *job.Job {
 	log := b.walk(nil)
 	log.files = []walked{b.segs[i].walkedBy(r)}
+	log.disk = new(vfs.DiskReader)
 	if i == b.appliedSeg {
 		log.files[0].end = b.appliedOff + 1 // the frames behind that one may be replaced
 	}

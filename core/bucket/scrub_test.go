@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core/bucket"
 	"sierradb/core/event"
+	"sierradb/vfs"
 )
 
 // scrubAll does a round of the scrub, and returns the files in which it has found corruption.
@@ -92,5 +93,45 @@ func TestScrub_LeavesOutWhatIsKnown(t *testing.T) {
 			t.Errorf("entry %d is reported, in %v", corrupt.entry, files)
 		}
 		must(t, b.Close())
+	}
+}
+
+func TestScrub_LeavesIntactFilesInTheCache(t *testing.T) {
+	plain, _, log := written(t, 40, 40, 300, true)
+	must(t, openIndexed(t, plain).Close())
+	fs := vfs.NewMem(vfs.MemOptions{Shortcuts: true})
+	must(t, fs.MkdirAll(dir))
+	for _, name := range slices.DeleteFunc(plain.Names(), func(name string) bool { return name[len(name)-1] == '/' }) {
+		data, err := plain.ReadFile(name)
+		must(t, err)
+		f, err := fs.Open(name, vfs.Write|vfs.Create)
+		must(t, err)
+		_, err = f.WriteAt(data, 0)
+		must(t, errors.Join(err, f.Sync(), f.Close()))
+	}
+	var evicted evictions
+	b := openIndexed(t, vfs.Inject(fs, &evicted))
+	evicted = nil
+	if files := scrubAll(t, b, 0); files != nil || evicted != nil {
+		t.Fatalf("corruption in %v, and evictions of %v", files, evicted)
+	}
+	corruptEntry(t, fs, log[0])
+	indexFile := indexFiles(t, fs)[0]
+	must(t, fs.FlipBit(indexFile, 20, 1))
+	want := []string{indexFile, seg1}
+	if files := scrubAll(t, b, 0); !slices.Equal(files, want) || !slices.Equal(slices.Compact(evicted), want) {
+		t.Errorf("corruption in %v, and evictions of %v; want %v for both", files, evicted, want)
+	}
+	must(t, b.Close())
+}
+
+// evictions notes the names of the files that are evicted.
+type evictions []string
+
+func (*evictions) Before(vfs.Op) vfs.Verdict { return vfs.Verdict{} }
+
+func (e *evictions) After(op vfs.Op) {
+	if op.Kind == vfs.OpEvict {
+		*e = append(*e, op.Name)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
+	"sierradb/vfs"
 )
 
 // walk reads frames of the log in order, from the medium, and finds out whether they are whole. Any goroutine can use
@@ -19,6 +20,7 @@ type walk struct {
 	// needs the index.
 	headless bool
 	behind   *index.Checkpoint // a frame of the first file, behind which the walk begins if it can be read; may be nil
+	disk     *vfs.DiskReader   // leaves the pages of a single segment in the cache; may be nil
 
 	scan    *segment.Scanner // of the first of files, nil until it is open
 	off     int64            // of the next frame
@@ -72,6 +74,7 @@ func (w *walk) next() (f segment.Frame, at index.Location, err error) {
 			f, err = w.read()
 		}
 		if errors.Is(err, event.ErrCorrupt) { // read it again, from the medium
+			w.disk = nil // the repair reads through the cache, and after a failed sync the journal keeps pages there
 			if err = w.open(); err == nil {
 				f, err = w.read()
 			}
@@ -91,16 +94,20 @@ func (w *walk) next() (f segment.Frame, at index.Location, err error) {
 	return f, at, io.EOF
 }
 
-// open reads the header of the first segment. Nothing of that stays in the page cache.
+// open reads the header of the first segment. Unless the walk has a DiskReader, nothing of that segment stays in the
+// page cache.
 func (w *walk) open() error {
 	s := &w.files[0]
-	if err := s.reader.Evict(); err != nil {
-		return err
+	if w.disk == nil {
+		if err := s.reader.Evict(); err != nil {
+			return err
+		}
 	}
 	scan, err := segment.NewScanner(s.reader, w.limit)
 	if err != nil {
 		return err
 	}
+	scan.Disk = w.disk
 	h, size, flaw, err := scan.Header()
 	if err != nil {
 		return err

@@ -3,6 +3,8 @@ package segment
 import (
 	"encoding/binary"
 	"fmt"
+
+	"sierradb/vfs"
 )
 
 // Lookahead is the most bytes that a Scanner or Cursor reads at once, unless a single frame is
@@ -12,6 +14,9 @@ const Lookahead = 256 << 10
 // Scanner reads a segment file from start to end in large pieces, for recovery and repair. It
 // buffers Lookahead bytes, or one frame if that is larger. Not safe for concurrent use.
 type Scanner struct {
+	// Disk, if it is set, makes the reads.
+	Disk *vfs.DiskReader
+
 	reader   *Reader
 	size     int64 // of the file in bytes
 	limit    int64 // size of the largest valid frame, without padding
@@ -46,7 +51,7 @@ func (s *Scanner) bytes(off int64, n, lookahead int) ([]byte, error) {
 			s.buf = make([]byte, want)
 		}
 		s.buf, s.bufStart = s.buf[:want], off
-		got, err := s.reader.read(s.buf, off)
+		got, err := s.read(s.buf, off)
 		s.buf = s.buf[:got]
 		if err != nil {
 			s.buf = s.buf[:0]
@@ -55,6 +60,13 @@ func (s *Scanner) bytes(off int64, n, lookahead int) ([]byte, error) {
 		n = min(n, got)
 	}
 	return s.buf[off-s.bufStart:][:n], nil
+}
+
+func (s *Scanner) read(p []byte, off int64) (int, error) {
+	if s.Disk != nil {
+		return s.reader.readBy(s.Disk.ReadAt, p, off)
+	}
+	return s.reader.read(p, off)
 }
 
 // headerLookahead is small, because a backup reads the header of every segment, and mostly nothing else.

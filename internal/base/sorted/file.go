@@ -193,7 +193,17 @@ type Check struct {
 	health  *health // of the open file
 	next    int64   // block
 	buf     []byte
+	disk    vfs.DiskReader
 }
+
+// checkedFile is the file of a Check, during one step.
+type checkedFile struct {
+	vfs.File
+	disk *vfs.DiskReader
+}
+
+func (f checkedFile) ReadAt(p []byte, off int64) (int, error) { return f.disk.ReadAt(f.File, p, off) }
+func (f checkedFile) Evict() error                            { return f.disk.Evict(f.File) }
 
 // CheckBytes is how many bytes a step of a Check reads.
 const CheckBytes = 32 * BlockSize
@@ -214,11 +224,8 @@ func (c *Check) Step() (done bool, err error) {
 	defer func() { err = errors.Join(err, h.Close()) }()
 	if c.buf == nil {
 		c.buf = make([]byte, CheckBytes)
-		if err := h.Evict(); err != nil {
-			return false, err
-		}
 	}
-	f := File{blocks: blockReader{file: h, name: c.path.Name, seed: c.path.Seed, health: c.health}}
+	f := File{blocks: blockReader{file: checkedFile{h, &c.disk}, name: c.path.Name, seed: c.path.Seed, health: c.health}}
 	if _, err := f.readFooter(); err != nil || f.blocks.seed != c.edition {
 		return err == nil, err
 	}
