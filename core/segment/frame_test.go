@@ -3,6 +3,7 @@ package segment
 import (
 	"bytes"
 	"slices"
+	"strconv"
 	"testing"
 
 	"sierradb/core/actor"
@@ -203,5 +204,19 @@ func TestDerives(t *testing.T) {
 		if got, want := c.keyOf(stream), route.KeyOf(stream); got != want {
 			t.Fatalf("cached key of %q is %s, want %s", stream, got, want)
 		}
+	}
+}
+
+func TestKeyCache_HalfFullKeepsNearlyAll(t *testing.T) {
+	const streams = 1000
+	c := NewKeyCache(2 * streams)
+	for i := range 3 * streams {
+		stream := "order-" + strconv.Itoa(i%streams)
+		if c.keyOf([]byte(stream)) != route.KeyOf(stream) {
+			t.Fatalf("%s has a wrong key", stream)
+		}
+	}
+	if c.misses > streams+streams/10 {
+		t.Errorf("%d misses in three passes over %d streams", c.misses, streams)
 	}
 }
