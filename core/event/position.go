@@ -26,7 +26,13 @@ type Place struct {
 
 // Compare orders places as they come in the log.
 func (p Place) Compare(o Place) int {
-	return cmp.Or(cmp.Compare(p.Segment, o.Segment), cmp.Compare(p.Offset, o.Offset), cmp.Compare(p.Item, o.Item))
+	switch { // a merge compares places several times for each event, and cmp.Or would compute all three results
+	case p.Segment != o.Segment:
+		return cmp.Compare(p.Segment, o.Segment)
+	case p.Offset != o.Offset:
+		return cmp.Compare(p.Offset, o.Offset)
+	}
+	return cmp.Compare(p.Item, o.Item)
 }
 
 // Skipping returns the position of a reader who leaves out what is corrupt in a bucket, up to a place of its log.

@@ -177,6 +177,7 @@ func (x *Index) remove(f *file) (err error) {
 func (x *Index) retire(f *file) error {
 	x.o.Names.removeFile(f)
 	clear(x.postings[:]) // or they would keep the file in memory
+	x.finder.open.file = nil
 	if !f.hasTermsFile() || f.records.Size() < x.shape.largeBytes {
 		return f.close()
 	}

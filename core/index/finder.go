@@ -16,6 +16,16 @@ type finder struct {
 	probes int // of filters, so far
 	key    []byte
 	one    [1]Location
+	open   openRun
+}
+
+// openRun is the run that was read last. The candidates of a search ascend, so the next one is often further on in it.
+type openRun struct {
+	file      *file
+	source    []byte
+	next, end uint64 // the numbers of the events that the decoder has left
+	locations []byte // the memory of the decoder
+	locationDecoder
 }
 
 // want sets what is looked for. key may be built in the memory of the one before.
@@ -30,19 +40,40 @@ func (r *finder) mayHave(f *sorted.File) bool {
 	return r.MayHave(f, &r.wanted)
 }
 
-// run finds the run of the wanted source that has event n, and appends its locations to dst, up to that of event last,
-// which is at least n. first is the number of the first one. It returns false if the file has no event of the source up
-// to n.
-func (r *finder) run(dst []Location, f *file, n, last uint64) (_ []Location, first uint64, ok bool, err error) {
-	count, first, ok, err := r.holding(f, n)
-	if err != nil || !ok {
-		return dst, 0, false, err
+// run appends to dst the locations of the events of the wanted source from number from to number to, as far as they
+// are in the run that has event n, which is among them. ok is false if the file has no event of the source up to n.
+// Otherwise dst gets nothing if the events of the file end before n.
+func (r *finder) run(dst []Location, f *file, from, n, to uint64) (_ []Location, ok bool, err error) {
+	o := &r.open
+	if o.file != f || from < o.next || n >= o.end || !bytes.Equal(o.source, r.wanted.Key) {
+		count, first, ok, err := r.holding(f, n)
+		if err != nil || !ok || n-first >= count {
+			return dst, ok, err
+		}
+		_, size := binary.Uvarint(r.Value)
+		o.file = f
+		o.source = append(o.source[:0], r.wanted.Key...)
+		o.next, o.end = first, first+count
+		o.locations = append(o.locations[:0], r.Value[size:]...)
+		o.locationDecoder = locationDecoder{rest: o.locations}
 	}
-	_, size := binary.Uvarint(r.Value)
-	if dst, _, err = decodeLocations(dst, r.Value[size:], min(count-1, last-first)+1); err != nil {
-		err = r.Corruption(err.Error())
+	from, to = max(from, o.next), min(to, o.end-1)
+	all, err := o.decode(dst, from-o.next, to-from+1)
+	o.next = to + 1
+	if err != nil {
+		o.file = nil
+		return dst, false, f.records.Corruption(err.Error())
 	}
-	return dst, first, err == nil, err
+	return all, true, nil
+}
+
+// lastRun appends to dst the locations of the last run of the wanted source. first is the number of the first one.
+func (r *finder) lastRun(dst []Location, f *file) (_ []Location, first uint64, err error) {
+	count, first, ok, err := r.holding(f, numberMax)
+	if ok {
+		dst, _, err = r.run(dst, f, first, first, first+count-1)
+	}
+	return dst, first, err
 }
 
 // holding finds the run that has event n of the wanted source, or else the last one before it.

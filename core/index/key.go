@@ -135,6 +135,45 @@ func appendLocations(dst []byte, list []Location) []byte {
 
 // decodeLocations appends n locations to dst, and returns the bytes behind them.
 func decodeLocations(dst []Location, b []byte, n uint64) (_ []Location, rest []byte, err error) {
+	d := locationDecoder{rest: b}
+	dst, err = d.decode(dst, 0, n)
+	return dst, d.rest, err
+}
+
+// locationDecoder reads what appendLocations has written.
+type locationDecoder struct {
+	rest []byte
+	last Location
+}
+
+// decode passes over some locations, and appends the next n to dst.
+func (d *locationDecoder) decode(dst []Location, skipped, n uint64) ([]Location, error) {
+	b, at := d.rest, d.last
+	for i := range skipped + n {
+		switch {
+		case len(b) < 2:
+			return dst, errRecord
+		case b[0] == 0 && b[1] < 0x80: // the first two cases are frames of the same segment, with one event each
+			at.Offset += int64(b[1]) * 8
+			at.Item = 0
+			b = b[2:]
+		case b[0] == 0 && len(b) > 2 && b[2] < 0x80:
+			at.Offset += (int64(b[1]&0x7f) | int64(b[2])<<7) * 8
+			at.Item = 0
+			b = b[3:]
+		default:
+			at, b = nextLocation(at, b)
+		}
+		if i >= skipped {
+			dst = append(dst, at)
+		}
+	}
+	d.rest, d.last = b, at
+	return dst, nil
+}
+
+// nextLocation decodes the location behind last, and returns the bytes behind it: nil if a number is cut off.
+func nextLocation(last Location, b []byte) (Location, []byte) {
 	number := func() (n uint64) {
 		if len(b) > 0 && b[0] < 0x80 { // as within a transaction
 			n, b = uint64(b[0]), b[1:]
@@ -147,20 +186,13 @@ func decodeLocations(dst []Location, b []byte, n uint64) (_ []Location, rest []b
 		b = nil
 		return 0
 	}
-	var last Location
-	for range n {
-		if len(b) < 2 {
-			return dst, nil, errRecord
-		}
-		further, offset := number(), number()
-		at := Location{Segment: last.Segment + int(further/2), Offset: int64(offset) * 8}
-		if further/2 == 0 {
-			at.Offset += last.Offset
-		}
-		if further%2 == 1 {
-			at.Item = uint16(number())
-		}
-		dst, last = append(dst, at), at
+	further, offset := number(), number()
+	at := Location{Segment: last.Segment + int(further/2), Offset: int64(offset) * 8}
+	if further/2 == 0 {
+		at.Offset += last.Offset
 	}
-	return dst, b, nil
+	if further%2 == 1 {
+		at.Item = uint16(number())
+	}
+	return at, b
 }

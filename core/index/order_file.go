@@ -38,7 +38,7 @@ func (x *Index) listStreams(dst []event.StreamEnd, f *file, l *listing) ([]event
 		var behind []byte // the stream behind which the list goes on, unless that is the next one
 		if more && bytes.HasPrefix(key, source) {
 			// The stream is long: go to its last record.
-			if last.at, last.first, _, err = r.run(last.at[:0], f, numberMax, numberMax); err != nil {
+			if last.at, last.first, err = r.lastRun(last.at[:0], f); err != nil {
 				break
 			}
 			behind = source

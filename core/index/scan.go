@@ -92,9 +92,9 @@ func (x *Index) run(
 		}
 	}
 	r, source := &x.finder, x.finder.wanted.Key
-	last := n
-	if !reverse {
-		last += limit - 1
+	from, to := n, n+limit-1
+	if reverse {
+		from, to = n-min(n, limit-1), n
 	}
 	i, step := len(x.files)-1, -1
 	if *file >= 0 { // they are not far away
@@ -112,26 +112,20 @@ func (x *Index) run(
 			continue // an older file has it
 		}
 		had := len(dst)
-		all, first, ok, err := r.run(dst, f, n, last)
+		all, ok, err := r.run(dst, f, from, n, to)
 		if err != nil {
 			return dst, err
 		}
-		if ok && n-first >= uint64(len(all)-had) { // its events end before n
-			if ok = false; step < 0 {
-				break
+		if len(all) > had {
+			*file = i
+			if reverse {
+				slices.Reverse(all[had:])
 			}
+			return all, nil
 		}
-		if !ok {
-			continue
+		if ok && step < 0 { // its events end before n
+			break
 		}
-		*file = i
-		at := had + int(n-first)
-		if reverse {
-			slices.Reverse(all[had : at+1])
-			return all[:min(at+1, had+int(limit))], nil
-		}
-		kept := copy(all[had:], all[at:])
-		return all[:had+min(kept, int(limit))], nil
 	}
 	return dst, nil
 }

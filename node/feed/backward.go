@@ -2,6 +2,7 @@ package feed
 
 import (
 	"errors"
+	"slices"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -26,7 +27,10 @@ func (f *Feed) LocateBackward(
 	had := len(dst)
 	sequences, lowest, err := f.log.CandidatesBefore(nil, p, filter, from, to+1, limit, &lookups)
 	if err == nil {
+		slices.Reverse(sequences)
 		dst, err = f.locateEach(dst, p, sequences)
+		slices.Reverse(sequences)
+		slices.Reverse(dst[had:])
 	}
 	if errors.Is(err, event.ErrCorrupt) {
 		f.corrupt(env, err)
@@ -36,31 +40,4 @@ func (f *Feed) LocateBackward(
 		return dst[:had], nil
 	}
 	return dst, append(sequences, lowest)
-}
-
-// locateEach appends to dst the positions of the events with some sequences, which descend.
-func (f *Feed) locateEach(dst []segment.Position, p event.PartitionID, sequences []uint64) ([]segment.Position, error) {
-	defer func() { clear(f.span[:cap(f.span)]) }()
-	var cold error
-	for len(sequences) > 0 {
-		n := 1
-		for n < len(sequences) && sequences[0]-sequences[n] < spanMax {
-			n++
-		}
-		first := sequences[n-1]
-		var err error
-		f.span, err = f.log.PartitionPositions(f.span[:0], p, first, sequences[0], spanMax, false)
-		if isCold(err) { // the other blocks are asked for at the same time
-			cold, sequences = err, sequences[n:]
-			continue
-		}
-		if err != nil {
-			return dst, err
-		}
-		for _, sequence := range sequences[:n] {
-			dst = append(dst, f.span[sequence-first])
-		}
-		sequences = sequences[n:]
-	}
-	return dst, cold
 }

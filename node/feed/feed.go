@@ -102,9 +102,8 @@ type Feed struct {
 	lookups         int   // in the index, that are left for the request or the commit that is being served
 	indexCorruption error // that a search has found, until corrupt is told
 
-	woken  []*Subscriber      // whose fetches the next Wake serves
-	span   []segment.Position // scratch of locateCandidates and locateEach
-	spares []*ahead           // for reuse
+	woken  []*Subscriber // whose fetches the next Wake serves
+	spares []*ahead      // for reuse
 }
 
 // New returns a Feed without subscribers. Of memory, in bytes, half is for the latest events and half for those that

@@ -1,8 +1,6 @@
 package feed
 
 import (
-	"container/heap"
-
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
@@ -175,7 +173,7 @@ func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
 				f.corrupt(env, q.Err)
 				break
 			}
-			heap.Fix(&sub.ready, 0)
+			sub.ready.fixFirst()
 			continue
 		}
 		ev, onlyEnds := f.goOn(sub)

@@ -1,11 +1,13 @@
 package feed
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
 	"sierradb/core/event"
 	"sierradb/core/index"
+	"sierradb/core/segment"
 )
 
 // A subscriber with a filter gets only the candidates that the index names, and is told how many events were skipped
@@ -47,8 +49,6 @@ const (
 	scannedAfterError = scannedEach * lookupsMax
 	// termsEach is how many terms of a filter are prepared in the time of one lookup.
 	termsEach = 8
-	// spanMax is how many sequences may lie between candidates that are located together.
-	spanMax = 128
 )
 
 // WithDeleted returns a filter that also lets the index name the deleted events, which have lost their names and
@@ -116,30 +116,17 @@ func (f *Feed) locateCandidates(sub *Subscriber, a *ahead, end uint64, limit int
 		found = append(found, last)
 		unwanted = next >= end
 	}
-	for rest := found; len(rest) > 0 && err == nil; {
-		first := rest[0]
-		n, _ := slices.BinarySearch(rest, first+spanMax)
-		f.span, err = f.positionsOf(f.span[:0], s.source(), first, rest[n-1], spanMax)
-		for i := 0; i < n && err == nil; i++ {
-			a.places = append(a.places, f.span[rest[i]-first])
-		}
-		if isCold(err) { // the other blocks are asked for at the same time
-			a.lost, err = err, nil
-		}
-		rest = rest[n:]
+	if err == nil {
+		a.places, err = f.locateEach(a.places, s.partition, found)
 	}
-	clear(f.span)
-	if a.lost != nil {
-		clear(a.places)
-		a.places = a.places[:0]
+	if isCold(err) {
+		a.lost = err
 		return true
 	}
 	if err != nil { // the events may be readable all the same
 		if errors.Is(err, event.ErrCorrupt) {
 			f.indexCorruption = err
 		}
-		clear(a.places)
-		a.places = a.places[:0]
 		s.scanTo = s.next + scannedAfterError
 		return false
 	}
@@ -147,4 +134,24 @@ func (f *Feed) locateCandidates(sub *Subscriber, a *ahead, end uint64, limit int
 	a.lookups = uint16(used)
 	a.lastUnwanted = unwanted
 	return true
+}
+
+// locateEach appends to dst the positions of the events with some sequences, which ascend. After an error, dst is as
+// it was.
+func (f *Feed) locateEach(dst []segment.Position, p event.PartitionID, sequences []uint64) ([]segment.Position, error) {
+	had := len(dst)
+	var failed error
+	for _, n := range sequences {
+		var err error
+		dst, err = f.log.PartitionPositions(dst, p, n, n, 1, false)
+		failed = cmp.Or(failed, err)
+		if err != nil && !isCold(err) { // after a cold block, the others are asked for at the same time
+			break
+		}
+	}
+	if failed != nil {
+		clear(dst[had:])
+		return dst[:had], failed
+	}
+	return dst, nil
 }
