@@ -101,7 +101,24 @@ func (m *merge) step() bool {
 			return true
 		}
 	}
-	return m.deliver(c, h) && m.r.refill(m.env, c)
+	return m.deliver(c, h) && m.moveOn(c)
+}
+
+// moveOn brings a cursor to its next event after a delivery. It returns false if the merge has to end. Within a fetch,
+// the cursor stays in the heap, and only gets a new rank.
+func (m *merge) moveOn(c *bucketCursor) bool {
+	remaining := c.remaining()
+	if remaining == 0 || c.needsFetch(m.r, remaining) {
+		c.unrank()
+		c.markDue()
+		return m.r.refill(m.env, c)
+	}
+	if err := m.look(c, false); err != nil {
+		c.unrank()
+		c.markDue()
+		return m.fail(c, err)
+	}
+	return true
 }
 
 // first returns the cursor whose next event has the lowest rank, and whether all cursors show their next event. It
@@ -237,8 +254,6 @@ func (m *merge) deliver(c *bucketCursor, h *reader) bool {
 	c.passEnds(m.r, m.env)
 	c.delivered++
 	c.last = max(c.last, deletion.MarkOf(behind))
-	c.unrank()
-	c.markDue()
 	h.ev = nil
 	return true
 }

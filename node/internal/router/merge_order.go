@@ -42,6 +42,9 @@ func (c *bucketCursor) setRank(rank segment.Rank) {
 	case !c.ranked:
 		c.rank, c.ranked = rank, true
 		heap.Push(&c.sub.ranked, c)
+	case c.rankedAt == 0:
+		c.rank = rank
+		c.sub.ranked.fixFirst()
 	case c.rank != rank:
 		c.rank = rank
 		heap.Fix(&c.sub.ranked, int(c.rankedAt))
@@ -70,6 +73,19 @@ func (h rankHeap) Less(i, j int) bool {
 func (h rankHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
 	h[i].rankedAt, h[j].rankedAt = int32(i), int32(j)
+}
+
+// fixFirst is heap.Fix for the first cursor. It runs for each event, and so makes no calls through an interface.
+func (h rankHeap) fixFirst() {
+	for parent, child := 0, 1; child < len(h); parent, child = child, 2*child+1 {
+		if child+1 < len(h) && h.Less(child+1, child) {
+			child++
+		}
+		if !h.Less(child, parent) {
+			return
+		}
+		h.Swap(parent, child)
+	}
 }
 
 // Push adds a cursor.
