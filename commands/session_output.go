@@ -45,6 +45,9 @@ func (s *Session) flushReplies() {
 		if out := &s.env.Out; len(out.Output) == 0 && len(reply) > zeroCopyMin {
 			out.Output, c.buf = reply, nil
 		} else {
+			if n := len(out.Output) + len(reply); n > cap(out.Output) && n > zeroCopyMin {
+				out.Output = append(s.env.Buffer(2*n), out.Output...) // append would leave garbage for each pipeline
+			}
 			out.Output = append(out.Output, reply...)
 		}
 		s.unsent += len(reply)
