@@ -2,6 +2,7 @@ package client
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,6 +28,7 @@ func unpack(v Value) ([]Event, error) {
 	}
 	texts, tags := textReader{rest: field("texts").Text()}, textReader{rest: field("tags").Text()}
 	positions := textReader{rest: field("positions").Text()}
+	allTags := make([]string, strings.Count(tags.rest, "\x00"))
 	hasPositions := positions.rest != ""
 	events, le := make([]Event, int64(len(heads))/size), binary.LittleEndian
 	for i := range events {
@@ -43,14 +45,21 @@ func unpack(v Value) ([]Event, error) {
 		e.Metadata = data[:start:start]
 		e.Payload = data[start:end:end]
 		data = data[end:]
-		e.ID = texts.uuid(texts.next())
-		e.PartitionKey, e.TransactionID = texts.uuid(texts.next()), e.ID
-		if transaction := texts.next(); transaction != "" {
-			e.TransactionID = texts.uuid(transaction)
+		texts.uuid(&e.ID)
+		texts.uuid(&e.PartitionKey)
+		if rest, isSame := strings.CutPrefix(texts.rest, "\x00"); isSame {
+			e.TransactionID, texts.rest = e.ID, rest
+		} else {
+			texts.uuid(&e.TransactionID)
 		}
 		e.Stream, e.Name = texts.next(), texts.next()
-		for n := le.Uint16(h[34:]); n > 0 && !tags.failed; n-- {
-			e.Tags = append(e.Tags, tags.next())
+		if n := int(le.Uint16(h[34:])); n > len(allTags) {
+			tags.failed = true
+		} else if n > 0 {
+			e.Tags, allTags = allTags[:n:n], allTags[n:]
+			for j := range e.Tags {
+				e.Tags[j] = tags.next()
+			}
 		}
 		if hasPositions {
 			e.Position = positions.next()
@@ -102,10 +111,38 @@ func (r *textReader) next() string {
 	return text
 }
 
-func (r *textReader) uuid(text string) uuid.UUID {
-	id, err := uuid.Parse(text)
-	r.failed = r.failed || err != nil
-	return id
+// uuid reads a UUID with hyphens. Each event has two, and uuid.Parse would take a fifth of a reader's time.
+func (r *textReader) uuid(id *uuid.UUID) {
+	const size = 36
+	s := r.rest
+	if len(s) <= size || s[size] != 0 || s[8] != '-' || s[13] != '-' || s[18] != '-' || s[23] != '-' {
+		r.failed = true
+		return
+	}
+	r.rest = s[size+1:]
+	le := binary.LittleEndian
+	halves := func(low, high int) uint64 {
+		return uint64(le.Uint32([]byte(s[low:low+4]))) | uint64(le.Uint32([]byte(s[high:high+4])))<<32
+	}
+	var wrong uint64
+	for i, digits := range [...]uint64{halves(0, 4), halves(9, 14), halves(19, 24), halves(28, 32)} {
+		four, flaws := fromHex(digits)
+		le.PutUint32(id[4*i:], four)
+		wrong |= flaws
+	}
+	r.failed = r.failed || wrong != 0
+}
+
+// fromHex returns the four bytes that eight digits in lower case stand for. In both numbers the first byte is the
+// lowest. flaws is not 0 if a digit is none.
+func fromHex(digits uint64) (four uint32, flaws uint64) {
+	const each = 0x0101010101010101
+	x := (digits&(0x0f*each) + 9*(digits>>6&each)) & (0x0f * each)
+	letters := (x + 6*each) >> 4 & each
+	flaws = digits ^ (x + '0'*each + letters*('a'-'9'-1))
+	x = (x<<4 | x>>8) & 0x00ff00ff00ff00ff
+	x = (x | x>>8) & 0x0000ffff0000ffff
+	return uint32(x | x>>16), flaws
 }
 
 func (r *textReader) isDone() bool { return !r.failed && r.rest == "" }
@@ -119,6 +156,7 @@ func (e *Event) detach() {
 	texts.WriteString(e.Name)
 	e.Stream, e.Name = texts.String()[:len(e.Stream)], texts.String()[len(e.Stream):]
 	e.Position = strings.Clone(e.Position)
+	e.Tags = slices.Clone(e.Tags)
 	for i, tag := range e.Tags {
 		e.Tags[i] = strings.Clone(tag)
 	}

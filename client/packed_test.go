@@ -72,3 +72,28 @@ func TestEvent_Detach(t *testing.T) {
 		}
 	}
 }
+
+func TestTextReader_EachByteInEachPlaceOfAUUID(t *testing.T) {
+	const valid = "0199c82c-c1b5-76ad-a1ec-ddd3f9fa738a\x00"
+	for at := range len(valid) {
+		for c := range 256 {
+			text := valid[:at] + string([]byte{byte(c)}) + valid[at+1:]
+			want, err := uuid.Parse(text[:36])
+			isValid := err == nil && want.String()+"\x00" == text
+			r := textReader{rest: text}
+			var got uuid.UUID
+			r.uuid(&got)
+			if r.isDone() != isValid || isValid && got != want {
+				t.Fatalf("%q is read as %s; accepted: %t", text, got, r.isDone())
+			}
+		}
+	}
+}
+
+func TestUnpack_TagsOfAnEventMayGrow(t *testing.T) {
+	events, _ := unpack(packedPage(nil))
+	_ = append(events[0].Tags, "x")
+	if !slices.Equal(events[1].Tags, []string{"b"}) {
+		t.Errorf("the next event has the tags %q", events[1].Tags)
+	}
+}
