@@ -24,16 +24,16 @@ type direct struct {
 // and with each of them all that shares its allocation.
 const sharedBytes = 32 << 10
 
-// commitsDirectly says whether the replica does without Raft. It decides that once, when Raft has no work under way.
+// decideOnDirect decides whether the replica does without Raft. That happens once, at the first append or read that
+// finds no work of Raft under way.
 //
 // A crash may have left the first map in the log alone. The node then adopts that map, and its planner may propose the
 // next one, which needs Raft.
-func (r *Replica) commitsDirectly(env *actor.Env) bool {
+func (r *Replica) decideOnDirect(env *actor.Env) {
 	if r.o.Closed && !r.direct.isDecided && r.group.single() && r.group.logged == nil && r.isRaftAtRest() {
 		r.direct.isDecided = true
 		r.direct.isOn = !env.Hooks.Buggify("replica/stay-with-raft")
 	}
-	return r.direct.isOn
 }
 
 // isRaftAtRest says whether this replica leads, has applied its whole log, and owes Raft no response.

@@ -93,3 +93,13 @@ func TestDirect_NotAfterALoggedMap(t *testing.T) {
 		}
 	}
 }
+
+func TestDirect_BeginsWithARead(t *testing.T) {
+	b := newBench(t, 1<<20)
+	b.r.o.Closed = true
+	l := &Lookup{Selection: event.Selection{Kind: event.LastSequence}}
+	b.turn(actor.Event{From: actor.ID{Role: actor.Session}, Kind: LookupRequest, Body: l})
+	if !b.r.direct.isOn || l.By != b.r || l.Err != nil {
+		t.Errorf("without Raft: %t; answered: %t, with the error %v", b.r.direct.isOn, l.By == b.r, l.Err)
+	}
+}
