@@ -23,6 +23,7 @@ func (s *Session) sendAppend(c *Call) {
 	note.WantsCredit = s.credits.Spend(s.env.Now, work)
 	if !note.WantsCredit {
 		c.req.refund = work
+		note.IsLight = s.reader.Buffered() == 0
 	}
 	s.flowStore.AppendWith(s.env, a, note)
 }

@@ -111,9 +111,9 @@ func (g *Gateway) admit(env *actor.Env) {
 // flushQueue sends credits, and asks for another turn if the answers of this one have made room.
 func (g *Gateway) flushQueue(env *actor.Env) {
 	if g.away {
-		g.queue.NoteBucket(g.relay.Term(), 0)
+		g.queue.NoteBucket(g.relay.Term(), 0, g.o.Table.IsStarved())
 	} else if g.replica != nil {
-		g.queue.NoteBucket(g.replica.Term(), g.replica.SyncTime())
+		g.queue.NoteBucket(g.replica.Term(), g.replica.SyncTime(), g.o.Table.IsStarved())
 	}
 	g.queue.Flush(env)
 	if !g.resumes && g.mayAdmit(env) {

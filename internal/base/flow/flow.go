@@ -62,13 +62,14 @@ func SizeOf(a *event.Append) int64 {
 // Note is what a sender tells the gateway about an append. It travels as the Token of the request's event.
 type Note struct {
 	WantsCredit bool          // the gateway has to return the credits of the append, exactly once
+	IsLight     bool          // the session has few appends open, and no further input
 	SenderBytes int           // of all commands that the session has not answered
 	Search      int           // the work that the session expects of the condition, and has paid credits for
 	Patience    actor.Instant // for how long the call of an embedding program waits at most; 0: unknown
 }
 
 const (
-	wantsCreditBit             = 1 << 63
+	wantsCreditBit, lightBit   = 1 << 63, 1 << 62
 	patienceShift, searchShift = 24, 48
 	fieldMax                   = 1<<24 - 1 // of SenderBytes, and of Patience in milliseconds
 )
@@ -79,6 +80,8 @@ func (n Note) Token() uint64 {
 	token := uint64(n.Search)<<searchShift | uint64(patience)<<patienceShift | uint64(min(n.SenderBytes, fieldMax))
 	if n.WantsCredit {
 		token |= wantsCreditBit
+	} else if n.IsLight {
+		token |= lightBit
 	}
 	return token
 }
@@ -87,8 +90,9 @@ func (n Note) Token() uint64 {
 func NoteOf(token uint64) Note {
 	return Note{
 		WantsCredit: token&wantsCreditBit != 0,
+		IsLight:     token&lightBit != 0,
 		SenderBytes: int(token & fieldMax),
-		Search:      int(token &^ wantsCreditBit >> searchShift),
+		Search:      int(token &^ (wantsCreditBit | lightBit) >> searchShift),
 		Patience:    actor.Instant(token>>patienceShift&fieldMax) * actor.Millisecond,
 	}
 }

@@ -249,7 +249,7 @@ func TestQueue_AdmitsFewConditionsOfUnknownCost(t *testing.T) {
 func TestCredits_SlowBucketAllowsMoreConditions(t *testing.T) {
 	for sync, want := range map[actor.Instant]int{ms: conditionsMin, 50 * ms: 200, 900 * ms: conditionsMax} {
 		q := NewQueue(1, 0, timeout)
-		q.NoteBucket(1, sync)
+		q.NoteBucket(1, sync, false)
 		var c Credits
 		open := 0
 		for ; c.AreLeft() && open <= conditionsMax; open++ {
@@ -387,7 +387,7 @@ func (m bucketModel) run(gateways int) (used float64, longest actor.Instant) {
 		if len(limits) < gateways && now%(1700*ms) == ms {
 			l := newLimit(4)
 			if gateways > 3 { // it has seen an append before the load; with fewer, its first latency includes a queue
-				l.admit(0, 1).Answer(m.delayAt(0), &event.Append{Err: m.err})
+				l.admit(0, 1, false).Answer(m.delayAt(0), &event.Append{Err: m.err})
 			}
 			limits = append(limits, l)
 		}
@@ -398,7 +398,7 @@ func (m bucketModel) run(gateways int) (used float64, longest actor.Instant) {
 			}
 			for l.hasRoom(now) {
 				free = max(free, now) + work*m.perUnit
-				opens = append(opens, open{l.admit(now, work), now, free + m.delayAt(now)})
+				opens = append(opens, open{l.admit(now, work, false), now, free + m.delayAt(now)})
 			}
 		}
 	}
@@ -430,9 +430,52 @@ func TestLimit_ElectionIsNoLatency(t *testing.T) {
 	const election = 4 * actor.Second
 	q, first := NewQueue(1, 0, timeout), request(1, 1)
 	q.Offer(0, first)
-	q.NoteBucket(2, 0)
+	q.NoteBucket(2, 0, false)
 	first.Ticket.Answer(election, first.Append)
 	if late := q.limit.lateAfter(); late > actor.Second {
 		t.Errorf("after an election, an append is late only after %d ms", late/ms)
+	}
+}
+
+func light(session uint32, events int) *Request {
+	r := request(session, events)
+	r.Note = NoteOf(Note{IsLight: true}.Token())
+	return r
+}
+
+func TestQueue_LightSendersHaveHeadroom(t *testing.T) {
+	q := fullQueue()
+	q.Offer(0, request(1, 1))
+	if q.Offer(0, light(1, 1)) || q.Offer(0, light(2, floorMin+1)) {
+		t.Fatal("an append behind one of its session, or a large one, is admitted")
+	}
+	var admitted []*Request
+	for r := light(3, 1); len(admitted) <= floorMax && q.Offer(0, r); r = light(uint32(3+len(admitted)), 1) {
+		admitted = append(admitted, r)
+	}
+	if len(admitted) != floorMax/4 {
+		t.Fatalf("%d light senders are admitted beyond the limit", len(admitted))
+	}
+	admitted[0].Ticket.Answer(ms, admitted[0].Append)
+	if !q.Offer(ms, light(1000, 1)) {
+		t.Error("an answer frees no headroom")
+	}
+	admitted[1].Ticket.Answer(ms, &event.Append{Err: event.ErrTimeout})
+	if q.Offer(ms, light(1001, 1)) {
+		t.Error("a timeout frees headroom")
+	}
+}
+
+func TestLimit_StarvedNodeLearnsNoLongerLatency(t *testing.T) {
+	lateAfter := func(isStarved bool) actor.Instant {
+		q, took := NewQueue(1, 0, timeout), ms
+		for now := actor.Instant(0); now < 20*actor.Second; now, took = now+took, 300*ms {
+			q.NoteBucket(1, 0, isStarved)
+			q.limit.admit(now, floorMax, false).Answer(now+took, new(event.Append))
+		}
+		return q.limit.lateAfter()
+	}
+	if starved, healthy := lateAfter(true), lateAfter(false); starved > 20*ms || healthy < 300*ms {
+		t.Errorf("an append is late after %d ms on a starved node, and %d ms on a healthy one", starved/ms, healthy/ms)
 	}
 }

@@ -24,7 +24,8 @@ const (
 
 // latency estimates how long an append takes that has nothing before it.
 type latency struct {
-	unloaded actor.Instant // 0: unknown
+	unloaded  actor.Instant // 0: unknown
+	isStarved bool          // the estimate does not rise, because waits for the processor are no slower link
 
 	// The present period.
 	since    actor.Instant
@@ -48,7 +49,7 @@ func (l *latency) note(now, took, sync actor.Instant, isLoaded bool) {
 	l.isLoaded = l.isLoaded || isLoaded
 	period := max(actor.Second, periodTimes*l.unloaded)
 	switch {
-	case l.isLoaded && l.least <= loadedTimes*l.lateAfter(sync): // the next period begins with this append
+	case l.isStarved || l.isLoaded && l.least <= loadedTimes*l.lateAfter(sync): // the next period begins with this append
 	case now-l.since < period || l.isLoaded && now-l.since < loadedPeriods*period:
 		return
 	default:

@@ -30,6 +30,7 @@ const (
 type limit struct {
 	floor    int
 	work     int // of the open appends
+	beyond   int // the part of that which light senders have in the headroom
 	timedOut int // the work of appends that have timed out, and that the leader may still have
 
 	open []admission // from the oldest open append on
@@ -50,6 +51,7 @@ type admission struct {
 	at       actor.Instant
 	work     int // 0 once the append is answered
 	inFlight int // the open work when the append was admitted, with its own
+	beyond   int // its part of limit.beyond
 }
 
 func newLimit(buckets int) *limit {
@@ -86,17 +88,27 @@ func (l *limit) hasRoom(now actor.Instant) bool {
 	return int64(taken) < most
 }
 
+// hasHeadroom says whether the append of a light sender may go beyond the limit, and need not wait for an answer first.
+func (l *limit) hasHeadroom(work int) bool {
+	return work <= floorMin && l.beyond < l.floor/4 && l.timedOut == 0
+}
+
 func (l *limit) isStalled(now actor.Instant) bool {
 	return l.work > 0 && now-max(l.open[0].at, l.decidedAt) > stalledAfter
 }
 
-func (l *limit) admit(now actor.Instant, work int) Ticket {
+func (l *limit) admit(now actor.Instant, work int, isBeyond bool) Ticket {
 	work = max(work, 1)
 	l.work += work
 	if cap(l.open) == 0 {
 		l.open = make([]admission, 0, floorMin) // or each append of a lone client would allocate
 	}
-	l.open = append(l.open, admission{at: now, work: work, inFlight: l.work})
+	a := admission{at: now, work: work, inFlight: l.work}
+	if isBeyond {
+		a.beyond = work
+		l.beyond += work
+	}
+	l.open = append(l.open, a)
 	return Ticket{l, l.head + uint64(len(l.open)-1)}
 }
 
@@ -114,6 +126,7 @@ func (t Ticket) Answer(now actor.Instant, a *event.Append) {
 	}
 	admitted, isOldest := l.open[t.number-l.head], t.number == l.head
 	l.work -= admitted.work
+	l.beyond -= admitted.beyond
 	l.open[t.number-l.head].work = 0
 	for len(l.open) > 0 && l.open[0].work == 0 {
 		l.open = l.open[1:]

@@ -71,9 +71,10 @@ func NewQueue(buckets int, scale Scale, timeout actor.Instant) *Queue {
 // Offer takes an append. It returns true if the append is admitted at once. Otherwise Next returns it later.
 func (q *Queue) Offer(now actor.Instant, r *Request) (isAdmitted bool) {
 	r.work = q.scale.WorkOf(&r.Append.Transaction) + r.Search
-	if q.IsEmpty() && q.HasRoom(now) {
+	hasTurn := q.IsEmpty() && q.HasRoom(now)
+	if hasTurn || r.IsLight && q.byKey[keyOf(r)] == nil && q.limit.hasHeadroom(r.weight()) {
 		q.debts.add(r)
-		r.Ticket = q.limit.admit(now, r.weight())
+		r.Ticket = q.limit.admit(now, r.weight(), !hasTurn)
 		return true
 	}
 	q.delayed++
@@ -96,15 +97,16 @@ func (q *Queue) Offer(now actor.Instant, r *Request) (isAdmitted bool) {
 
 func (q *Queue) dueOf(r *Request) uint64 { return q.served + uint64(r.work)*servedUnit }
 
-// NoteBucket takes the term of the bucket's leader, and the time of a sync on this node. Another leader may be further
-// away, so the latency is measured again.
-func (q *Queue) NoteBucket(term uint64, sync actor.Instant) {
+// NoteBucket takes the term of the bucket's leader, the time of a sync on this node, and whether the node is starved.
+// Another leader may be further away, so the latency is measured again.
+func (q *Queue) NoteBucket(term uint64, sync actor.Instant, isStarved bool) {
 	l := q.limit
 	l.sync = sync
 	if term != l.term {
 		l.term = term
 		l.stored, l.unstored = latency{}, latency{}
 	}
+	l.stored.isStarved = isStarved
 }
 
 // IsEmpty says whether no append waits.
@@ -134,7 +136,7 @@ func (q *Queue) Next(now actor.Instant) Request {
 	}
 	s.since = now
 	r := q.take(s)
-	r.Ticket = q.limit.admit(now, r.weight())
+	r.Ticket = q.limit.admit(now, r.weight(), false)
 	return r
 }
 

@@ -62,6 +62,7 @@ func (h *Heartbeats) probe(env *actor.Env) {
 
 func (h *Heartbeats) tellIfStarved(env *actor.Env) {
 	s := &h.starvation
+	h.table.isStarved.Store(env.Now < s.until)
 	if env.Now >= s.until {
 		return
 	}

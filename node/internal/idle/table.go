@@ -23,7 +23,8 @@ type Table struct {
 	rows  []sharedRow
 	ticks atomic.Int64 // of the node's Heartbeats
 
-	starvedUntil sync.Map // by node: the tick in which it has last said that it is starved, plus its grace
+	isStarved    atomic.Bool // this node
+	starvedUntil sync.Map    // by node: the tick in which it has last said that it is starved, plus its grace
 }
 
 type sharedRow struct {
@@ -202,6 +203,9 @@ func (t *Table) lastTick(b event.BucketID) (Row, actor.Instant) {
 func (t *Table) noteStarved(node uint32, graceTicks byte) {
 	t.starvedUntil.Store(node, t.ticks.Load()+int64(graceTicks))
 }
+
+// IsStarved says whether this node is short of processor time. The table may be nil.
+func (t *Table) IsStarved() bool { return t != nil && t.isStarved.Load() }
 
 // TicksSinceStarved returns how many ticks ago another node has last said that it is starved, less the grace that it
 // has asked for. The table may be nil.
