@@ -35,7 +35,7 @@ var files embed.FS
 // groups are the files, in the order of --mutants --list.
 var groups = []string{
 	"log", "index", "recovery", "raft", "replication", "placement", "formation", "session", "subscription",
-	"readers", "remote",
+	"readers", "runs", "remote",
 	"position", "order", "retry", "conditions", "memory", "deletion", "clock", "tools", "users", "groups", "journal",
 	"limits", "flow",
 	"loops", "power", "restore", "split", "archive", "histories", "erasure", "idle", "rebuild", "copies", "other",

@@ -59,6 +59,7 @@ type Knobs struct {
 	Sector           int
 	SyncMin, SyncMax actor.Instant
 	HollowReserve    bool          // the file of the reserve gets its length, but no blocks
+	Shortcuts        bool          // readers gather cached frames, and the scrub reads past the cache, as on Linux
 	ColdOneIn        int           // of so many reads one is cold while faults strike; 0: none
 	LoadMax          actor.Instant // the time for the cold reads of one load
 
@@ -271,11 +272,12 @@ func (p *Plan) AddJournal() {
 }
 
 // AddColdReads gives half of the plans cold reads, which every store has that is larger than its page cache. A profile
-// may have chosen them already, and the drill "overload" makes its own.
+// may have chosen them already, and the drill "overload" makes its own. Most plans also get the shortcuts of Linux.
 func (p *Plan) AddColdReads() {
 	r := actor.NewRand(actor.Mix(p.Seed) + 0xc01d)
 	if k := &p.Knobs; k.ColdOneIn == 0 && k.Drill != "overload" && r.Chance(1, 2) {
 		k.ColdOneIn = choose(r, 2, 2, 8)
 		k.LoadMax = 100 * actor.Microsecond
 	}
+	p.Knobs.Shortcuts = r.Chance(2, 3)
 }

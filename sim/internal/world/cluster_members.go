@@ -229,7 +229,10 @@ func (m *Machine) LoseDisk() {
 }
 
 // newDisk gives the machine an empty disk.
-func (m *Machine) newDisk() { m.takeDisk(vfs.NewMem(vfs.MemOptions{Sector: m.World.Knobs.Sector})) }
+func (m *Machine) newDisk() {
+	k := m.World.Knobs
+	m.takeDisk(vfs.NewMem(vfs.MemOptions{Sector: k.Sector, Shortcuts: k.Shortcuts}))
+}
 
 // takeDisk gives the machine another disk.
 func (m *Machine) takeDisk(files *vfs.Mem) {

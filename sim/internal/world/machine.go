@@ -156,7 +156,7 @@ func newMachine(w *World, index int) *Machine {
 			compacted:  make([]uint64, w.Knobs.Buckets),
 			refilledAt: make([]actor.Instant, w.Knobs.Buckets),
 		}}
-	m.Disk = m.diskOf(vfs.NewMem(vfs.MemOptions{Sector: w.Knobs.Sector, SyncNames: names}))
+	m.Disk = m.diskOf(vfs.NewMem(vfs.MemOptions{Sector: w.Knobs.Sector, SyncNames: names, Shortcuts: w.Knobs.Shortcuts}))
 	m.bootID = m.Disk.Boot()
 	for i, b := range w.Model.Buckets {
 		b.Nodes[index].Loss = m.Disk.Loss(i)
