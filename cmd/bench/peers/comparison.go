@@ -80,8 +80,7 @@ func (c *comparison) choose(ctx context.Context, dir string) error {
 		if err != nil {
 			return err
 		}
-		c.rival = umaContestant(program, filepath.Join(dir, "umadb"), addresses[1])
-		c.columns = append(c.columns, c.rival)
+		c.rivals = append(c.rivals, umaContestant(program, filepath.Join(dir, "umadb"), addresses[1]))
 	}
 	if slices.Contains(c.systems, "kafka") {
 		jars, err := installKafka(ctx, c.cache)
@@ -92,8 +91,9 @@ func (c *comparison) choose(ctx context.Context, dir string) error {
 		if err != nil {
 			return err
 		}
-		c.columns = append(c.columns, both...)
+		c.rivals = append(c.rivals, both...)
 	}
+	c.columns = append(c.columns, c.rivals...)
 	c.holders = slices.DeleteFunc(slices.Clone(c.columns), func(x *contestant) bool { return !catchersUp(x) })
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 // A table prints its lines at once, as Markdown.
 type table struct {
 	columns []*contestant
-	rival   *contestant // SierraDB's rates are divided by its rates; may be nil
+	rivals  []*contestant // SierraDB's rates are divided by theirs
 }
 
 func (t *table) head() {
@@ -18,8 +18,8 @@ func (t *table) head() {
 	for _, c := range t.columns {
 		titles = append(titles, c.name)
 	}
-	if t.rival != nil {
-		titles = append(titles, "SierraDB over "+t.rival.name)
+	for _, rival := range t.rivals {
+		titles = append(titles, "SierraDB over "+rival.name)
 	}
 	fmt.Printf("| %s |\n| ---%s |\n", strings.Join(titles, " | "), strings.Repeat(" | ---:", len(titles)-1))
 }
@@ -29,9 +29,8 @@ func (t *table) line(name string, text func(*contestant) string, ratios ...strin
 	for _, c := range t.columns {
 		cells = append(cells, text(c))
 	}
-	if t.rival != nil {
-		cells = append(cells, strings.Join(ratios, ", "))
-	}
+	cells = append(cells, ratios...)
+	cells = append(cells, make([]string, len(t.rivals)-len(ratios))...)
 	fmt.Printf("| %s |\n", strings.Join(cells, " | "))
 }
 
@@ -40,10 +39,14 @@ func (t *table) rates(name string, cells []*cell) {
 		return slices.IndexFunc(cells, func(x *cell) bool { return x.contestant == c })
 	}
 	var ratios []string
-	for _, x := range cells {
-		if i := find(t.rival); i >= 0 && x.isSierraDB() {
-			ratios = append(ratios, ratio(x.rates, cells[i].rates))
+	for _, rival := range t.rivals {
+		var over []string
+		for _, x := range cells {
+			if i := find(rival); i >= 0 && x.isSierraDB() {
+				over = append(over, ratio(x.rates, cells[i].rates))
+			}
 		}
+		ratios = append(ratios, strings.Join(over, ", "))
 	}
 	t.line(name, func(c *contestant) string {
 		i := find(c)
