@@ -35,6 +35,28 @@ var starvedScenes = []struct {
 			s.expectElections(before, 0, 0)
 		}
 	}},
+	{"a starved node learns no slower disk", []string{"starved-syncs-count"}, func(s *stage) {
+		const slow = 150 * actor.Millisecond
+		s.beginFailover(0)
+		leader := s.wakeLeader()
+		syncTimeAfterAppends := func() actor.Instant {
+			for range 5 {
+				s.wakeLeader()
+			}
+			return world.ReplicaAt(leader.Process, replica.ID(1)).SyncTime()
+		}
+		before := syncTimeAfterAppends()
+		starve(leader, 4*actor.Second)
+		leader.Process.Occupy(replica.ID(1), longTurn)
+		s.Pass(actor.Second)
+		leader.SyncsWait = slow
+		during := syncTimeAfterAppends()
+		s.Pass(7 * actor.Second)
+		after := syncTimeAfterAppends()
+		s.expect(during <= before && after >= slow, "a sync counts as %s, then as %s while starved, and as %s afterwards",
+			model.Seconds(before), model.Seconds(during), model.Seconds(after))
+		leader.SyncsWait = 0
+	}},
 	{"a replica hangs on a healthy node", []string{"always-starved"}, func(s *stage) {
 		s.beginFailover(0)
 		s.wakeLeader().Process.Occupy(replica.ID(1), 3*actor.Second)

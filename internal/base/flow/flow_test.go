@@ -460,6 +460,10 @@ func TestQueue_LightSendersHaveHeadroom(t *testing.T) {
 	if !q.Offer(ms, light(1000, 1)) {
 		t.Error("an answer frees no headroom")
 	}
+	admitted[2].Ticket.Answer(ms, admitted[2].Append)
+	if q.Offer(2*stalledAfter, light(1002, 1)) {
+		t.Error("an unavailable bucket has headroom")
+	}
 	admitted[1].Ticket.Answer(ms, &event.Append{Err: event.ErrTimeout})
 	if q.Offer(ms, light(1001, 1)) {
 		t.Error("a timeout frees headroom")

@@ -73,10 +73,11 @@ const syncBytes = 1 << 20
 // Begin notes that a sync of so many bytes begins.
 func (s *Syncs) Begin(now actor.Instant, bytes int64) { s.began, s.bytes = now, bytes }
 
-// End notes that it has ended.
-func (s *Syncs) End(now actor.Instant) {
+// End notes that it has ended. Its time counts as no longer than most, unless that is 0.
+func (s *Syncs) End(now, most actor.Instant) {
+	took := (now - s.began) / actor.Instant(1+s.bytes/syncBytes)
 	copy(s.last[1:], s.last[:])
-	s.last[0] = (now - s.began) / actor.Instant(1+s.bytes/syncBytes)
+	s.last[0] = min(took, cmp.Or(most, took))
 }
 
 // Time returns the shortest time of the last syncs, so that a single stall does not count.

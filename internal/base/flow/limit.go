@@ -89,8 +89,8 @@ func (l *limit) hasRoom(now actor.Instant) bool {
 }
 
 // hasHeadroom says whether the append of a light sender may go beyond the limit, and need not wait for an answer first.
-func (l *limit) hasHeadroom(work int) bool {
-	return work <= floorMin && l.beyond < l.floor/4 && l.timedOut == 0
+func (l *limit) hasHeadroom(now actor.Instant, work int) bool {
+	return work <= floorMin && l.beyond < l.floor/4 && l.timedOut == 0 && !l.isStalled(now)
 }
 
 func (l *limit) isStalled(now actor.Instant) bool {

@@ -72,7 +72,7 @@ func NewQueue(buckets int, scale Scale, timeout actor.Instant) *Queue {
 func (q *Queue) Offer(now actor.Instant, r *Request) (isAdmitted bool) {
 	r.work = q.scale.WorkOf(&r.Append.Transaction) + r.Search
 	hasTurn := q.IsEmpty() && q.HasRoom(now)
-	if hasTurn || r.IsLight && q.byKey[keyOf(r)] == nil && q.limit.hasHeadroom(r.weight()) {
+	if hasTurn || r.IsLight && q.byKey[keyOf(r)] == nil && q.limit.hasHeadroom(now, r.weight()) {
 		q.debts.add(r)
 		r.Ticket = q.limit.admit(now, r.weight(), !hasTurn)
 		return true
