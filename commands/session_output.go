@@ -29,6 +29,9 @@ func (s *Session) finish(c *Call) {
 // zeroCopyMin is the size in bytes from which a reply is handed to the runner without a copy.
 const zeroCopyMin = 4 << 10
 
+// lentOutputMax is the size up to which joined replies get a buffer of the runner, which may be twice as large.
+const lentOutputMax = 32 << 10
+
 // flushReplies sends complete replies in the order of their commands. It closes the connection after the last reply if
 // no more commands will come.
 func (s *Session) flushReplies() {
@@ -45,8 +48,8 @@ func (s *Session) flushReplies() {
 		if out := &s.env.Out; len(out.Output) == 0 && len(reply) > zeroCopyMin {
 			out.Output, c.buf = reply, nil
 		} else {
-			if n := len(out.Output) + len(reply); n > cap(out.Output) && n > zeroCopyMin {
-				out.Output = append(s.env.Buffer(2*n), out.Output...) // append would leave garbage for each pipeline
+			if n := len(out.Output) + len(reply); n > max(cap(out.Output), zeroCopyMin) && n <= lentOutputMax {
+				out.Output = append(s.env.Buffer(n), out.Output...) // append would leave garbage for each pipeline
 			}
 			out.Output = append(out.Output, reply...)
 		}
