@@ -143,10 +143,11 @@ func (f *osFile) readAligned(from *os.File, p []byte, off int64) (n int, err err
 		if err != nil {
 			return n, fail("read", f.name, err)
 		}
+		n += copy(p[n:], blocks[min(skip, got):got])
+		clear(blocks) // the pool must not keep what is erased later
 		if got <= skip {
 			return n, io.EOF
 		}
-		n += copy(p[n:], blocks[skip:got])
 	}
 	return n, nil
 }

@@ -61,28 +61,39 @@ func TestDirect_ReadsLikeTheSystem(t *testing.T) {
 	})
 }
 
-func TestDirect_ReadsMappedPagesFromTheDisk(t *testing.T) {
-	mapped, path, content := viewed(t)
+// fromDisk returns how many bytes the disk has given to a read.
+func fromDisk(read func()) int64 {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	fromDisk := func(f vfs.File) int64 {
-		var before, after unix.Rusage
-		unix.Getrusage(unix.RUSAGE_THREAD, &before)
-		if _, err := f.ReadAt(make([]byte, len(content)), 0); err != nil {
+	var before, after unix.Rusage
+	unix.Getrusage(unix.RUSAGE_THREAD, &before)
+	read()
+	unix.Getrusage(unix.RUSAGE_THREAD, &after)
+	return int64(after.Inblock-before.Inblock) * 512
+}
+
+func readAll(t *testing.T, f vfs.File) func() {
+	return func() {
+		if _, err := f.ReadAt(make([]byte, viewedSize), 0); err != nil {
 			t.Fatal(err)
 		}
-		unix.Getrusage(unix.RUSAGE_THREAD, &after)
-		return int64(after.Inblock-before.Inblock) * 512
 	}
-	if err := mapped.Sync(); err != nil {
+}
+
+// needCountedReads evicts a file of viewed, and reads it again.
+func needCountedReads(t *testing.T, f vfs.File) {
+	t.Helper()
+	if err := errors.Join(f.Sync(), f.Evict()); err != nil {
 		t.Fatal(err)
 	}
-	if err := mapped.Evict(); err != nil {
-		t.Fatal(err)
-	}
-	if fromDisk(mapped) < viewedSize {
+	if fromDisk(readAll(t, f)) < viewedSize {
 		t.Skip("the file system of the temporary folder counts no reads from a disk")
 	}
+}
+
+func TestDirect_ReadsMappedPagesFromTheDisk(t *testing.T) {
+	mapped, path, _ := viewed(t)
+	needCountedReads(t, mapped)
 	for off := int64(0); off < viewedSize; off += 4096 {
 		warm(t, mapped, off)
 	}
@@ -90,7 +101,7 @@ func TestDirect_ReadsMappedPagesFromTheDisk(t *testing.T) {
 	if err := f.Evict(); err != nil {
 		t.Fatal(err)
 	}
-	if n := fromDisk(f); n < viewedSize {
+	if n := fromDisk(readAll(t, f)); n < viewedSize {
 		t.Errorf("%d of %d bytes came from the disk", n, viewedSize)
 	}
 }
@@ -100,24 +111,21 @@ func TestReadDirect_ReadsTheDiskAndKeepsTheCache(t *testing.T) {
 	if _, err := vfs.ReadDirect(f, nil, 0); errors.Is(err, errors.ErrUnsupported) {
 		t.Skip("this system promises no direct reads in the temporary folder")
 	}
+	needCountedReads(t, f)
 	warm(t, f, 200_000)
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	var before, after unix.Rusage
-	unix.Getrusage(unix.RUSAGE_THREAD, &before)
 	got := make([]byte, len(content))
-	n, err := vfs.ReadDirect(f, got, 13)
-	unix.Getrusage(unix.RUSAGE_THREAD, &after)
-	if err != io.EOF || !bytes.Equal(got[:n], content[13:]) {
-		t.Fatalf("%d bytes and %v", n, err)
+	read := fromDisk(func() {
+		if n, err := vfs.ReadDirect(f, got, 13); err != io.EOF || !bytes.Equal(got[:n], content[13:]) {
+			t.Fatalf("%d bytes and %v", n, err)
+		}
+	})
+	if read < viewedSize {
+		t.Errorf("%d of %d bytes came from the disk", read, viewedSize)
 	}
 	if !vfs.ReadCached(f, got[:100], 200_000) {
 		t.Error("a page has left the cache")
-	}
-	if fromDisk := int64(after.Inblock-before.Inblock) * 512; after.Inblock > 0 && fromDisk < viewedSize {
-		t.Errorf("%d of %d bytes came from the disk", fromDisk, viewedSize)
 	}
 }

@@ -11,8 +11,7 @@ import (
 const (
 	// gatherBytes is the size of the buffer for gathered frames, which a session may keep.
 	gatherBytes = 16 << 10
-	// smallFrame is the size of the largest frame that is gathered, or decoded in one pass. It is below that of any frame
-	// with an outline.
+	// smallFrame is the size of the largest frame that is gathered, or decoded in one pass.
 	smallFrame = 4 << 10
 )
 
