@@ -72,10 +72,6 @@ type searchItem struct {
 	at           uint64 // it has no candidate below this
 	agreed       int    // how many clauses in a row have at
 	turn         int    // the clause that is asked next
-
-	// The last clause may be one category, behind tags: see trustsCategory.
-	hasTagsAndCategory bool
-	trust, unchecked   int
 }
 
 func (it *searchItem) agrees() bool { return it.agreed == it.count }
@@ -97,8 +93,6 @@ const (
 	probesEach = 16
 	// cursorsKept is for how many cursors an index keeps memory between two searches.
 	cursorsKept = 8
-	// trustMax is how many candidates in a row may go without a lookup of their category.
-	trustMax = 15
 )
 
 func (s *search) begin(x *Index, p event.PartitionID, f *event.Filter, from uint64, lookups *int) {
@@ -132,17 +126,13 @@ func (s *search) begin(x *Index, p event.PartitionID, f *event.Filter, from uint
 			}
 		}
 		// Each item needs cursors of its own, and their number has to stay within that of names and tags.
-		asksCategories := hasCategories && f.PrefixCount()*f.ItemCount() <= event.FilterTermsMax
-		if asksCategories {
+		if hasCategories && f.PrefixCount()*f.ItemCount() <= event.FilterTermsMax {
 			s.beginClause()
 			for j := range f.PrefixCount() {
 				s.addTerm(CategoryTerm, CategoryOf(f.PrefixAt(j)))
 			}
 		}
-		s.items = append(s.items, searchItem{
-			first: first, count: len(s.clauses) - first, at: from,
-			hasTagsAndCategory: len(item.Tags) > 0 && asksCategories && f.PrefixCount() == 1,
-		})
+		s.items = append(s.items, searchItem{first: first, count: len(s.clauses) - first, at: from})
 	}
 }
 
@@ -167,10 +157,6 @@ func (s *search) finish() {
 func (s *search) advance(it *searchItem) error {
 	for budget := *s.lookups; !it.agrees() && it.at < s.end && *s.lookups == budget; {
 		c, lowest := s.clauses[it.first+it.turn], s.end
-		asksCategory := it.hasTagsAndCategory && it.turn == it.count-1 && it.agreed == it.turn
-		if asksCategory && it.trustsCategory(&s.cursors[c.from], s.x.o.Small) {
-			lowest, asksCategory = it.at, false
-		}
 		for i := c.from; i < c.to && lowest > it.at; i++ {
 			n, err := s.seek(&s.cursors[i], it.at)
 			if err != nil {
@@ -178,36 +164,12 @@ func (s *search) advance(it *searchItem) error {
 			}
 			lowest = min(lowest, n)
 		}
-		if asksCategory {
-			it.noteCategory(lowest == it.at)
-		}
 		it.agreed, it.turn = it.agreed+1, (it.turn+1)%it.count
 		if lowest > it.at {
 			it.at, it.agreed = lowest, 1
 		}
 	}
 	return nil
-}
-
-// trustsCategory says whether an event that has all other terms of an item becomes a candidate without a lookup of its
-// category. The events of a rare tag lie so far apart that each would need one, and they usually have that category.
-// A wrong candidate costs its reader one read. Each confirmation doubles the number of such candidates, and a lookup
-// that finds another category ends the trust.
-func (it *searchItem) trustsCategory(c *cursor, isSmall bool) bool {
-	isAtHand := len(c.run) > 0 && c.run[len(c.run)-1] >= it.at && !isSmall // a small index has few runs
-	if isAtHand || it.unchecked == 0 {
-		return false
-	}
-	it.unchecked--
-	return true
-}
-
-func (it *searchItem) noteCategory(isConfirmed bool) {
-	it.trust = min(2*it.trust+1, trustMax)
-	if !isConfirmed {
-		it.trust = 0
-	}
-	it.unchecked = it.trust
 }
 
 // seek returns the first sequence of a posting list from one on, or s.end.

@@ -85,7 +85,7 @@ func (x *tagged) search(f *event.Filter) (found []uint64, lookups int) {
 }
 
 // TestCandidates_Exact: if the index has terms for all parts of a filter, the candidates are the events that match,
-// however the search is cut into pieces. Only an event with the tags of an item may lack the single prefix.
+// however the search is cut into pieces.
 func TestCandidates_Exact(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		some := func(what string, least int, all ...string) []string {
@@ -130,47 +130,10 @@ func TestCandidates_Exact(t *testing.T) {
 			}
 			from = next
 		}
-		got = slices.DeleteFunc(got, func(n uint64) bool { return x.lacksOnlyThePrefix(f, n) })
 		if !slices.Equal(got, want) {
 			t.Fatalf("%+v: got %v, want %v", f, got, want)
 		}
 	})
-}
-
-func (x *tagged) lacksOnlyThePrefix(f *event.Filter, sequence uint64) bool {
-	ev := &x.events[slices.IndexFunc(x.events, func(ev event.Event) bool {
-		return ev.Partition == 0 && uint64(ev.Sequence) == sequence
-	})]
-	for i := range f.ItemCount() {
-		item := f.ItemAt(i)
-		alone := event.Filter{Names: item.Names, Tags: item.Tags}
-		if len(item.Tags) > 0 && f.PrefixCount() == 1 && alone.Wants(ev) {
-			return !f.Wants(ev)
-		}
-	}
-	return false
-}
-
-func TestCandidates_RareTagSparesTheLookupsOfItsCategory(t *testing.T) {
-	const rare, apart = 64, 3 * runLength
-	x := newTagged(t, 0)
-	for i := range rare * apart {
-		switch i % apart {
-		case 0:
-			x.add(0, "s-", "N", "ours")
-		case 1:
-			x.add(0, "t-", "N", "theirs")
-		default:
-			x.add(0, "s-", "N")
-		}
-	}
-	found, lookups := x.search(&event.Filter{Prefix: "s-", Tags: []string{"ours"}})
-	if len(found) != rare || lookups > rare/4 {
-		t.Errorf("%d candidates after %d lookups", len(found), lookups)
-	}
-	if found, _ := x.search(&event.Filter{Prefix: "s-", Tags: []string{"theirs"}}); len(found) > 0 {
-		t.Errorf("the tag of another category has the candidates %v", found)
-	}
 }
 
 func TestPartition_SingleSequencesInAnyOrder(t *testing.T) {
@@ -189,6 +152,26 @@ func TestPartition_SingleSequencesInAnyOrder(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Otherwise a corrupt event of one category would fail the searches of another one.
+func TestCandidates_RareTagHasNoneOfAnotherCategory(t *testing.T) {
+	x := newTagged(t, 0)
+	var want []uint64
+	for i := range uint64(40 * 2 * runLength) {
+		switch {
+		case i%(2*runLength) > 0:
+			x.add(0, "s-", "N")
+		case i%(20*runLength) == 18*runLength:
+			x.add(0, "other-", "N", "rare")
+		default:
+			x.add(0, "s-", "N", "rare")
+			want = append(want, i)
+		}
+	}
+	if got, _ := x.search(&event.Filter{Prefix: "s-", Tags: []string{"rare"}}); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }
 
 func TestCandidates_BoundedWork(t *testing.T) {
