@@ -37,8 +37,8 @@ type quote struct {
 
 // The sections of performance.md that the README quotes.
 const (
+	peersHeading       = "Beside UmaDB and Kafka"
 	appendHeading      = "Append"
-	volumeHeading      = "On a network volume"
 	replicationHeading = "The cost of replication"
 	scaleHeading       = "More nodes"
 	readHeading        = "Reads"
@@ -52,22 +52,38 @@ const (
 	scaleRoutedRow = "the same with `RouteReads`"
 )
 
+// The labels of the table beside UmaDB and Kafka that the README quotes.
+const (
+	overUma         = "over UmaDB"
+	overKafka       = "over Kafka"
+	overSyncedKafka = "over Kafka with syncs"
+	transactionsRow = "transactions of 100 events, 16 writers: by stream / by tag"
+	loadsRow        = "loads of 20 events, 16 readers: by stream / by tag"
+	catchUpRow      = "a catch-up: of all events / of a name that 9 in 100 have"
+)
+
 // headlines are the rows of the README's table. Four buckets are the server's default.
 var headlines = []headline{
-	{"durable appends, 64 pipelining clients", "default", "%s events/s: %s of Redis, %s of PostgreSQL",
-		quotesOf(appendHeading, []string{pipelining.String(), "default"}, sierraColumn, overRedis, overPostgres)},
-	{"the same", "production", "%s events/s: %s of Redis",
-		quotesOf(appendHeading, []string{pipelining.String(), productionLabel}, sierraColumn, overRedis)},
-	{"the same", "three nodes on one machine", "%s events/s",
-		quotesOf(replicationHeading, []string{pipelining.String(), "4"}, replicationRates)},
-	{"durable appends, one client", "default", "%s events/s: %s of Redis, %s of PostgreSQL",
-		quotesOf(appendHeading, []string{oneClient.String(), "default"}, sierraColumn, overRedis, overPostgres)},
-	{"the same", "an emulated network volume", "%s events/s: %s of Redis, %s of PostgreSQL",
-		quotesOf(volumeHeading, []string{oneClient.String(), "4"}, sierraColumn, overRedis, overPostgres)},
-	{"reading streams, 16 clients", "default, cached", "%s events/s: %s of Redis",
-		quotesOf(readHeading, []string{scanRow + manyReaders.String()}, sierraColumn, overRedis)},
-	{"reading a stream of 100 events", "default, not cached", "%s ms: %s of PostgreSQL's time",
-		quotesOf(coldHeading, []string{coldRows[0].label}, sierraColumn, overPostgres)},
+	{"appends, 16 writers", "default", "%s events/s: %s of UmaDB; %s of Kafka, or %s if Kafka syncs",
+		quotesOf(peersHeading, []string{"appends, 16 writers"}, sierraColumn, overUma, overKafka, overSyncedKafka)},
+	{"transactions of 100 events, 16 writers", "default", "%s events/s: %s of UmaDB; %s of Kafka, or %s if Kafka syncs",
+		quotesOf(peersHeading, []string{transactionsRow}, sierraColumn, overUma, overKafka, overSyncedKafka)},
+	{"loading 20 events, 16 readers", "default, cached", "%s of UmaDB by stream, %s by tag", []quote{
+		{heading: peersHeading, labels: []string{loadsRow}, column: overUma},
+		{heading: peersHeading, labels: []string{loadsRow}, column: overUma, part: 1},
+	}},
+	{"reading all events", "default, cached", "%s events/s: %s of UmaDB, %s of Kafka",
+		quotesOf(peersHeading, []string{catchUpRow}, sierraColumn, overUma, overKafka)},
+	{"appends, one client", "default", "%s events/s: %s of PostgreSQL, %s of Redis",
+		quotesOf(appendHeading, []string{oneClient.String(), "default"}, sierraColumn, overPostgres, overRedis)},
+	{"appends, 64 pipelining clients", "default", "%s events/s: %s of PostgreSQL, %s of Redis",
+		quotesOf(appendHeading, []string{pipelining.String(), "default"}, sierraColumn, overPostgres, overRedis)},
+	{"the same", "production; three nodes on one machine", "%s events/s; %s events/s", slices.Concat(
+		quotesOf(appendHeading, []string{pipelining.String(), productionLabel}, sierraColumn),
+		quotesOf(replicationHeading, []string{pipelining.String(), "4"}, replicationRates))},
+	{"reading streams of 100 events", "default", "cached, %s of Redis; not cached, %s of PostgreSQL's time", slices.Concat(
+		quotesOf(readHeading, []string{scanRow + manyReaders.String()}, overRedis),
+		quotesOf(coldHeading, []string{coldRows[0].label}, overPostgres))},
 	{"12 nodes in place of 3", "32 buckets; a projection", "%s times the appends, %s times the routed reads",
 		[]quote{scalingOf(scaleAppendRow), scalingOf(scaleRoutedRow)}},
 }
