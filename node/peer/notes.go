@@ -133,9 +133,11 @@ func (t *Transport) formerNodesAt(address string, node uint32) (former []uint32)
 	return former
 }
 
-// changeNotesNow is changeNotes for a change that the next start must find. It waits for the sync.
+// changeNotesNow is changeNotes for a change that the next start must find. It waits for the sync, also if another
+// goroutine has made the same change and has not written it yet: the caller may end the process.
 func (t *Transport) changeNotesNow(change func(next *notes) bool) {
-	if t.changeNotes(func(_ uuid.UUID, next *notes) bool { return change(next) }) && !t.saveNotes() {
+	t.changeNotes(func(_ uuid.UUID, next *notes) bool { return change(next) })
+	if !t.saveNotes() {
 		t.wantNotesSaved()
 	}
 }
