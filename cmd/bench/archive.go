@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"sierradb/cmd/process"
+	"sierradb/internal/process"
 )
 
 // An archiving is the measurement of a table about the archive.

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sierradb/cmd/process"
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
+	"sierradb/internal/process"
 )
 
 // orderConns is how many connections append the orders.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"sierradb/cmd/bench/bulk"
-	"sierradb/cmd/process"
+	"sierradb/cmd/bench/internal/bulk"
+	"sierradb/internal/process"
 )
 
 // restoration measures how long a large store takes to get into its archive, and out of it.

@@ -7,8 +7,8 @@ import (
 	"os/exec"
 	"strings"
 
-	"sierradb/cmd/process"
 	"sierradb/core/actor"
+	"sierradb/internal/process"
 )
 
 // size compares the archive with the compressed export of the same events.

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"sierradb/cmd/process"
 	"sierradb/internal/archive"
+	"sierradb/internal/process"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sierradb/cmd/process"
+	"sierradb/internal/process"
 )
 
 const (

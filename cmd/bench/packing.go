@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"sierradb/cmd/process"
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/index"
+	"sierradb/internal/process"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"sierradb/cmd/process"
+	"sierradb/internal/process"
 )
 
 // cluster is the processes of one system.

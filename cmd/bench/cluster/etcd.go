@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"sierradb/cmd/process"
+	"sierradb/internal/process"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/etcdmain"

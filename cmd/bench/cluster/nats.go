@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"sierradb/cmd/process"
+	"sierradb/internal/process"
 
 	natsserver "github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"

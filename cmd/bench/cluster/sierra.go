@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
-	"sierradb/cmd/process"
 	"sierradb/commands/resp3"
+	"sierradb/internal/process"
 )
 
 func startSierra(count int) func(context.Context, *cluster) error {
