@@ -34,8 +34,8 @@ const format7Release = "9069af78"
 // unfencedRelease is version 0.7.0, the last one whose nodes do not refuse a copy.
 const unfencedRelease = "3a5444dd"
 
-// lastRelease is the latest commit whose program is in use: version 0.8.0.
-const lastRelease = "1cc41bb6"
+// lastRelease is the latest commit whose program is in use: version 0.9.0.
+const lastRelease = "539d97ad"
 
 // TestUpgrade upgrades a cluster of an old release node by node, takes nodes back before and after all are new, but
 // not once the cluster was changed, and appends and reads all the time.
@@ -330,6 +330,8 @@ func TestUpgrade_Format6Release(t *testing.T) {
 func TestUpgrade_Format7Release(t *testing.T) { upgradeInNewestFormat(t, format7Release) }
 
 func TestUpgrade_UnfencedRelease(t *testing.T) { upgradeInNewestFormat(t, unfencedRelease) }
+
+func TestUpgrade_FirstFencedRelease(t *testing.T) { upgradeInNewestFormat(t, firstFencedRelease) }
 
 func TestUpgrade_LastRelease(t *testing.T) { upgradeInNewestFormat(t, lastRelease) }
 
