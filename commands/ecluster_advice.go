@@ -14,128 +14,174 @@ import (
 // waitsLong is after which time clients that are not served are worth a word. An election is over by then.
 const waitsLong = 5 * actor.Second
 
+// advice is a list of lines that tell an operator what to do.
+type advice []string
+
+func (a *advice) add(format string, args ...any) {
+	*a = append(*a, "advice: "+fmt.Sprintf(format, args...))
+}
+
 // adviceLines say what to do about what the other lines show, the most urgent first.
-func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
-	say := func(format string, args ...any) { lines = append(lines, "advice: "+fmt.Sprintf(format, args...)) }
-	var down []int
-	var refused []int
-	for i := range c.Nodes {
-		if c.Nodes[i].Refused {
-			refused = append(refused, i)
-		} else if !c.Nodes[i].Gone && c.Nodes[i].Condition != event.Up && c.Map.State(i) != placement.Joining {
-			down = append(down, i)
+func adviceLines(c *event.Cluster, outlook *event.Outlook) []string {
+	return slices.Concat(strangerLines(c), quorumAdvice(c), replicaAdvice(c), drainedAdvice(c, outlook), downAdvice(c),
+		diskAdvice(c), archiveAdvice(c), fileAdvice(c), retentionAdvice(c))
+}
+
+// quorumAdvice is about buckets without a leader.
+func quorumAdvice(c *event.Cluster) (lines advice) {
+	lines = waitLines(c)
+	for node := range c.Nodes {
+		if n := &c.Nodes[node]; n.Refused {
+			lines.add("node %d is running, but can't connect with node %d: %s", node, c.Node, printable(n.Reason))
 		}
 	}
 	stuck := slices.ContainsFunc(c.Leaders, func(l event.Leadership) bool { return l.Leader < 0 && l.For >= waitsLong })
-	lines = waitLines(c)
 	quorumless, absent := quorumlessBuckets(c)
-	for _, node := range refused {
-		say("node %d is running, but can't connect with node %d: %s", node, c.Node, printable(c.Nodes[node].Reason))
-	}
 	switch orphans := orphanedBuckets(c); {
-	case len(lines) > 0:
+	case len(lines) > 0: // a bucket waits, or a node is refused, which explains why it has no leader
 	case len(orphans) > 0:
-		say("no node that is up has a replica of %s: start a node that has one. If all replicas are lost, restore a backup: "+
-			"see Backups of a cluster in docs/operating/backup-and-restore.md", numbered("bucket", orphans))
+		lines.add("no node that is up has a replica of %s: start a node that has one. If all replicas are lost, restore a "+
+			"backup: see Backups of a cluster in docs/operating/backup-and-restore.md", numbered("bucket", orphans))
 	case len(quorumless) > 0 && len(absent) > 0:
-		say("too few nodes are up for a quorum: start %s again. If one of them is running, this node is partitioned from "+
-			"it: ask that node. This node's log says if it is refused, as a copy with another secret is. Only if their "+
+		lines.add("too few nodes are up for a quorum: start %s again. If one of them is running, this node is partitioned "+
+			"from it: ask that node. This node's log says if it is refused, as a copy with another secret is. Only if their "+
 			"disks are permanently lost, ECLUSTER RECOVER %s resumes from the surviving replicas: see Most nodes are "+
 			"lost in docs/operating/backup-and-restore.md",
 			numbered("node", absent), strings.Trim(fmt.Sprint(absent), "[]"))
 	case len(quorumless) > 0:
-		say("the nodes of %s run, but too few of their replicas vote. If nodes were replaced at the same time, send "+
+		lines.add("the nodes of %s run, but too few of their replicas vote. If nodes were replaced at the same time, send "+
 			"ECLUSTER RECOVER without arguments: see Most nodes are lost in docs/operating/backup-and-restore.md",
 			numbered("bucket", quorumless))
 	case stuck:
-		say("some buckets have no leader, although a majority of their voters is up: the nodes may be overloaded, or may " +
-			"not reach each other. Read their logs, and see A slow store in docs/operating/troubleshooting.md")
+		lines.add("some buckets have no leader, although a majority of their voters is up: the nodes may be overloaded, " +
+			"or may not reach each other. Read their logs, and see A slow store in docs/operating/troubleshooting.md")
 	}
+	return lines
+}
+
+// replicaAdvice is about replicas that are corrupt, or differ from the others.
+func replicaAdvice(c *event.Cluster) (lines advice) {
 	for i := range c.Nodes {
 		if slices.ContainsFunc(c.Nodes[i].Buckets, func(b event.BucketState) bool { return b.Mending }) &&
 			c.Nodes[i].Condition == event.Up {
-			say("node %d is repairing corruption. If the repair does not finish, start any node that is down, read the "+
+			lines.add("node %d is repairing corruption. If the repair does not finish, start any node that is down, read the "+
 				"node's log, and see Corruption in docs/operating/failures.md", i)
 		}
 	}
 	const divergence = "see A replica has diverged in docs/operating/failures.md"
 	if nodes := nodesWithReplica(c, stateDiverged); len(nodes) > 0 {
-		say("the diverged replicas of %s serve no client: compare both histories before you replace a node; %s",
+		lines.add("the diverged replicas of %s serve no client: compare both histories before you replace a node; %s",
 			numbered("node", nodes), divergence)
 	}
 	if nodes := nodesWithReplica(c, stateDisputed); len(nodes) > 0 {
-		say("clients of %s may read different events: start and upgrade all voters, so that a majority can decide; %s",
+		lines.add("clients of %s may read different events: start and upgrade all voters, so that a majority can decide; %s",
 			numbered("node", nodes), divergence)
 	}
+	return lines
+}
+
+// drainedAdvice is about nodes that have no replicas left.
+func drainedAdvice(c *event.Cluster, outlook *event.Outlook) (lines advice) {
 	for _, node := range outlook.Drained {
 		if c.Nodes[node].HasSuccessor {
-			say("node %d has no replicas any more, and node %d runs at its address: remove it with ECLUSTER REMOVE %[1]d",
+			lines.add("node %d has no replicas any more, and node %d runs at its address: remove it with ECLUSTER REMOVE %[1]d",
 				node, c.Nodes[node].Successor)
 		} else if c.Map.State(node) == placement.Draining {
-			say("node %d is drained: move its clients to other nodes, and remove it with ECLUSTER REMOVE %[1]d", node)
+			lines.add("node %d is drained: move its clients to other nodes, and remove it with ECLUSTER REMOVE %[1]d", node)
 		} else {
-			say("the replicas of node %d were rebuilt on other nodes: start it again, or remove it with ECLUSTER REMOVE %[1]d",
-				node)
+			lines.add("the replicas of node %d were rebuilt on other nodes: start it again, or remove it with "+
+				"ECLUSTER REMOVE %[1]d", node)
 		}
 	}
-	for _, node := range down {
+	return lines
+}
+
+// downAdvice is about nodes that do not report.
+func downAdvice(c *event.Cluster) (lines advice) {
+	for node := range c.Nodes {
+		if n := &c.Nodes[node]; n.Refused || n.Gone || n.Condition == event.Up || c.Map.State(node) == placement.Joining {
+			continue
+		}
 		silent := c.Nodes[node].Silent
 		switch left := c.RepairAfter - silent; {
 		case ledBy(c, -1) > 0 || c.Map.State(node) != placement.Active || c.Map.Loads()[node] == 0:
 		case c.Nodes[node].HasSuccessor && c.Map.Count(placement.Active) > c.Map.Factor:
-			say("node %d runs at the address of node %d: if that machine has a new disk, send ECLUSTER DRAIN %[2]d, and "+
+			lines.add("node %d runs at the address of node %d: if that machine has a new disk, send ECLUSTER DRAIN %[2]d, and "+
 				"then ECLUSTER REMOVE %[2]d. Otherwise start node %[2]d again", c.Nodes[node].Successor, node)
 		case silent < waitsLong:
 		case isZoneDown(c, node) && len(c.Zones()) <= c.Map.Factor: // with more zones, the others take its replicas
-			say("no node of zone %s is up: start node %d again; if its disk is lost, add a new node in that zone, and then "+
-				"send ECLUSTER DRAIN %[2]d", c.Map.Zone(node), node)
+			lines.add("no node of zone %s is up: start node %d again; if its disk is lost, add a new node in that zone, and "+
+				"then send ECLUSTER DRAIN %[2]d", c.Map.Zone(node), node)
 		case c.Map.Count(placement.Active) <= c.Map.Factor:
-			say("start node %d again; if its disk is lost, add a new node, and then send ECLUSTER DRAIN %[1]d", node)
+			lines.add("start node %d again; if its disk is lost, add a new node, and then send ECLUSTER DRAIN %[1]d", node)
 		case left > 0:
-			say("start node %d again; otherwise its replicas are rebuilt on other nodes in %s, or at once after "+
+			lines.add("start node %d again; otherwise its replicas are rebuilt on other nodes in %s, or at once after "+
 				"ECLUSTER DRAIN %[1]d", node, shortTime(left))
 		}
 	}
 	for i := range c.Nodes {
 		if n := &c.Nodes[i]; c.Map.State(i) == placement.Joining && n.Condition != event.Up && n.Silent >= waitsLong {
-			say("node %d is joining, but does not report: read its log, or remove it with ECLUSTER REMOVE %[1]d", i)
+			lines.add("node %d is joining, but does not report: read its log, or remove it with ECLUSTER REMOVE %[1]d", i)
 		}
 	}
+	return lines
+}
+
+// diskAdvice is about disks that are full or slow.
+func diskAdvice(c *event.Cluster) (lines advice) {
 	for i := range c.Nodes {
 		if slices.ContainsFunc(c.Nodes[i].Buckets,
 			func(b event.BucketState) bool { return errors.Is(b.Err, event.ErrDiskFull) }) {
-			say("make room on the disk of node %d%s", i, orAddNodes(c))
+			lines.add("make room on the disk of node %d%s", i, orAddNodes(c))
 		}
 		if n := &c.Nodes[i]; n.Condition == event.Up && n.SlowSync > 0 {
-			say("the disk of node %d is slow or hangs: a sync has waited for %s in the last minute. Check that disk, and "+
+			lines.add("the disk of node %d is slow or hangs: a sync has waited for %s in the last minute. Check that disk, and "+
 				"what else uses it, unless that process or its machine was paused", i, shortTime(n.SlowSync))
 		}
 	}
-	if c.Archive != nil && c.Archive.Condition == event.ArchiveBroken {
-		say("the archive does not work, and can't be restored: %s", printable(c.Archive.Err))
-	} else if c.Archive != nil && c.Archive.Condition == event.ArchiveRival {
-		say("the archive has a rival: %s", printable(c.Archive.Err))
-	} else if c.Archive != nil && c.Archive.Err != "" {
-		say("the archive does not work, and may lack new events: %s", printable(c.Archive.Err))
+	return lines
+}
+
+// archiveAdvice is about an archive that fails.
+func archiveAdvice(c *event.Cluster) (lines advice) {
+	switch {
+	case c.Archive == nil:
+	case c.Archive.Condition == event.ArchiveBroken:
+		lines.add("the archive does not work, and can't be restored: %s", printable(c.Archive.Err))
+	case c.Archive.Condition == event.ArchiveRival:
+		lines.add("the archive has a rival: %s", printable(c.Archive.Err))
+	case c.Archive.Err != "":
+		lines.add("the archive does not work, and may lack new events: %s", printable(c.Archive.Err))
 	}
+	return lines
+}
+
+// fileAdvice is about the files of the nodes: users, certificates, and corrupt data without another replica.
+func fileAdvice(c *event.Cluster) (lines advice) {
 	for i := range c.Nodes {
 		if c.Nodes[i].UsersRejected {
-			say("node %d has rejected its users file and keeps its previous users, and it would not start with that file: "+
-				"correct the mistake that its log names", i)
+			lines.add("node %d has rejected its users file and keeps its previous users, and it would not start with that "+
+				"file: correct the mistake that its log names", i)
 		}
 		if c.Nodes[i].CertificateRejected {
-			say("node %d has rejected the certificate for clients in its files, and would not serve clients with it after a "+
-				"restart: correct the mistake that its log names before you restart that node", i)
+			lines.add("node %d has rejected the certificate for clients in its files, and would not serve clients with it "+
+				"after a restart: correct the mistake that its log names before you restart that node", i)
 		}
 	}
 	if c.UsersDiffer() {
-		say("the nodes have different users, and each node enforces its own: give all nodes the same file as auth.users")
+		lines.add("the nodes have different users, and each node enforces its own: give all nodes the same " +
+			"file as auth.users")
 	}
 	if factorOf(c) == 1 && c.Nodes[c.Node].Holes > 0 {
-		say("stored data is corrupt: the server's log names the file. Stop the server and run `sierradb repair`")
+		lines.add("stored data is corrupt: the server's log names the file. Stop the server and run `sierradb repair`")
 	}
+	return lines
+}
+
+// retentionAdvice is about what pauses or delays retention, which is mostly a wrong clock.
+func retentionAdvice(c *event.Cluster) (lines advice) {
 	if nodes := nodesWithKeepPaused(c); len(nodes) > 0 {
-		say("keep.paused is set on %s, so retention policies delete nothing in the buckets that are led there: review "+
+		lines.add("keep.paused is set on %s, so retention policies delete nothing in the buckets that are led there: review "+
 			"the policies with EKEEP LIST, then restart without the setting", numbered("node", nodes))
 	}
 	var paused [event.ClockBehind + 1][]int
@@ -144,35 +190,35 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 	}
 	for doubt := event.ClocksDisagree; doubt <= event.ClockBehind; doubt++ {
 		if len(paused[doubt]) > 0 {
-			say("retention by age is paused in %s, and so are groups with AFTER, because %s",
+			lines.add("retention by age is paused in %s, and so are groups with AFTER, because %s",
 				numbered("bucket", paused[doubt]), doubt.Explain())
 		}
 	}
 	if buckets, most := lateBuckets(c); len(buckets) > 0 {
-		say("groups with AFTER and retention by age are up to %s late in %s, because %s", shortTime(most),
+		lines.add("groups with AFTER and retention by age are up to %s late in %s, because %s", shortTime(most),
 			numbered("bucket", buckets), event.ClockBehind.Explain())
 	}
 	for i := range c.Nodes {
 		if ahead := c.Ahead(i); max(ahead, -ahead) > event.ClockOffMax {
-			say("the clocks of nodes %d and %d differ by %s: events get wrong timestamps. Synchronize the clocks with NTP",
+			lines.add("the clocks of nodes %d and %d differ by %s: events get wrong timestamps. Synchronize the clocks with NTP",
 				c.Node, i, shortTime(max(ahead, -ahead)))
 		}
 	}
-	return append(strangerLines(c), lines...)
+	return lines
 }
 
 // strangerLines are the advice about servers outside the cluster that clients may mistake for it.
-func strangerLines(c *event.Cluster) (lines []string) {
+func strangerLines(c *event.Cluster) (lines advice) {
 	if i := slices.IndexFunc(c.Nodes, func(n event.NodeState) bool { return n.CopyAt != "" }); i >= 0 {
-		lines = append(lines, fmt.Sprintf("advice: node %d has met a server at %s that runs another copy of this store. "+
+		lines.add("node %d has met a server at %s that runs another copy of this store. "+
 			"They refuse each other, and both may take appends. Find out which site has the newest events, stop the other "+
 			"one, and keep its directories: see A copy of a node in docs/operating/failures.md",
-			i, printable(c.Nodes[i].CopyAt)))
+			i, printable(c.Nodes[i].CopyAt))
 	}
 	if host := c.Nodes[c.Node].OtherStoreAt; host != "" {
-		lines = append(lines, fmt.Sprintf("advice: this server is alone, but a node of another store at %s calls it with "+
+		lines.add("this server is alone, but a node of another store at %s calls it with "+
 			"its secret. If this machine belongs to that cluster, it serves the wrong store: stop it, keep its directory "+
-			"for the events that it has acknowledged, and start it with --join and a new directory", printable(host)))
+			"for the events that it has acknowledged, and start it with --join and a new directory", printable(host))
 	}
 	return lines
 }
