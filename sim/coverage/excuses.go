@@ -82,7 +82,7 @@ var excuses = []Excuse{
 		Page:     "operating/troubleshooting.md",
 		Sentence: "A bucket with unrepaired corruption may be unable to record the pause. It then refuses appends"},
 	{Name: "rewind while a node is away", Property: "D11 liveness", Budget: 1.5, Strict: true,
-		Page:     "operating/upgrading.md",
+		Page:     "reference/exceptions.md",
 		Sentence: "refused until all nodes run a release that reads that format, and the leader has heard from each."},
 	{Name: "copy refilled after its sweep", Property: "D11 swept", Budget: 2.5, Strict: true, Skips: true,
 		Page: "operating/troubleshooting.md",
