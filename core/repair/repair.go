@@ -151,15 +151,9 @@ func newPlan(fs vfs.FS, o Options) *Plan {
 // bucket plans the repair of a bucket's log, and then of its raft.state. It walks the log again after each change,
 // until a walk changes nothing.
 func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
-	var source inspect.State
-	if p.o.From != nil {
-		err := inspect.CheckNotDiverged(p.o.From, b)
-		if err != nil {
-			return fmt.Errorf("bucket %d of the source: %w", b, err)
-		}
-		if source, err = inspect.ReadState(p.o.From, p.identity, b); err != nil {
-			return err
-		}
+	source, err := p.stateOfSource(b)
+	if err != nil {
+		return err
 	}
 	tried := make(map[place]bool)
 	actions, format := len(p.Actions), p.Format // to go back to if the repair starts again
@@ -196,61 +190,86 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 			continue
 		}
 		readable = nil // an accepted loss is not undone
-		if p.o.AcceptLoss {
-			if accepted, err := p.acceptLoss(b, log, r.left); err != nil {
-				return err
-			} else if accepted {
-				continue
-			}
-		}
-		if at, err := p.placeToCut(b, log, r.left); err != nil {
-			return err
-		} else if at != nil {
-			if err := p.cutReplica(b, log, at); err != nil {
-				return err
-			}
-			continue
-		}
-		r.unpackFrail()
-		p.Left = append(p.Left, r.left...)
-		if len(r.left) > 0 && !p.o.AcceptLoss && !p.hasPeers(log) {
-			p.Acceptable = true
-		}
-		if err := p.compareHistory(b, log, source.Commit); err != nil {
-			return err
-		}
-		if r.state == nil {
-			return nil
-		}
-		if p.hasPeers(log) {
-			r.state.Reason += "; it held the vote of a replica of several, so the repair needs the other nodes"
-			if !p.o.Peer {
-				r.state.Reason += ": start the node"
-			}
-			p.Left = append(p.Left, *r.state)
-			return nil
-		}
-		if last, _, _ := log.Last(); last == 0 && (p.o.From == nil || source.Commit > 0) {
-			// An empty bucket in place of a lost bucket would assign the lost sequences and versions again.
-			p.Left = append(p.Left, *r.state)
-			return nil
-		}
-		reserved, err := log.EndsInReserve()
+		isChanged, err := p.giveUpLost(b, log, r.left)
 		if err != nil {
 			return err
 		}
-		if last, _, _ := log.Last(); !reserved && !p.o.AcceptLoss {
-			r.state.Reason += fmt.Sprintf("; nothing shows whether entries after %d are lost, too", last)
-			p.Left = append(p.Left, *r.state)
-			p.Acceptable = true
-			return nil
+		if !isChanged {
+			return r.conclude(log, source.Commit)
 		}
-		if !reserved {
-			p.loseEnd(b, log)
+	}
+}
+
+// stateOfSource returns the source's raft.state of a bucket, which is zero if there is no source.
+func (p *Plan) stateOfSource(b event.BucketID) (inspect.State, error) {
+	if p.o.From == nil {
+		return inspect.State{}, nil
+	}
+	if err := inspect.CheckNotDiverged(p.o.From, b); err != nil {
+		return inspect.State{}, fmt.Errorf("bucket %d of the source: %w", b, err)
+	}
+	return inspect.ReadState(p.o.From, p.identity, b)
+}
+
+// giveUpLost lets a log go on without entries that can't be repaired, as far as the options allow that.
+func (p *Plan) giveUpLost(b event.BucketID, log *inspect.Log, left []inspect.Corruption) (isChanged bool, err error) {
+	if p.o.AcceptLoss {
+		if accepted, err := p.acceptLoss(b, log, left); err != nil || accepted {
+			return accepted, err
 		}
-		p.replaceState(b, log, r.state, reserved)
+	}
+	at, err := p.placeToCut(b, log, left)
+	if err != nil || at == nil {
+		return false, err
+	}
+	return true, p.cutReplica(b, log, at)
+}
+
+// conclude adds to the plan what the last walk of a log has left. commit is that of the source's raft.state.
+func (r *repairer) conclude(log *inspect.Log, commit uint64) error {
+	r.unpackFrail()
+	r.Left = append(r.Left, r.left...)
+	if len(r.left) > 0 && !r.o.AcceptLoss && !r.hasPeers(log) {
+		r.Acceptable = true
+	}
+	if err := r.compareHistory(r.bucket, log, commit); err != nil || r.state == nil {
+		return err
+	}
+	return r.repairState(r.bucket, log, r.state, commit)
+}
+
+// repairState plans the repair of a corrupt raft.state, or reports in p.Left why a new one would not be safe. commit is
+// that of the source's raft.state.
+func (p *Plan) repairState(b event.BucketID, log *inspect.Log, d *inspect.Corruption, commit uint64) error {
+	if p.hasPeers(log) {
+		d.Reason += "; it held the vote of a replica of several, so the repair needs the other nodes"
+		if !p.o.Peer {
+			d.Reason += ": start the node"
+		}
+		p.Left = append(p.Left, *d)
 		return nil
 	}
+	last, _, _ := log.Last()
+	if last == 0 && (p.o.From == nil || commit > 0) {
+		// An empty bucket in place of a lost bucket would assign the lost sequences and versions again.
+		p.Left = append(p.Left, *d)
+		return nil
+	}
+	reserved, err := log.EndsInReserve()
+	if err != nil {
+		return err
+	}
+	if !reserved && !p.o.AcceptLoss {
+		d.Reason += fmt.Sprintf("; nothing shows whether entries after %d are lost, too", last)
+		p.Left = append(p.Left, *d)
+		p.Acceptable = true
+		return nil
+	}
+	if !reserved {
+		p.loseEnd(b, log)
+	}
+	p.replaceState(b, log, d, reserved)
+	return nil
 }
 
 // indexFiles discards corrupt index files and saved deletions. The server rebuilds missing ones from the log.
