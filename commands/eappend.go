@@ -1,8 +1,6 @@
 package commands
 
 import (
-	"strconv"
-
 	"github.com/google/uuid"
 
 	"sierradb/core/event"
@@ -174,17 +172,7 @@ func (c *eappend) Done(call *Call) {
 	if call.Failed(c.req.Err) {
 		return
 	}
-	t, assigned := &c.req.Transaction, &c.req.Assigned[0]
-	call.appendedMap(6, c.wants)
-	// Keys are written together with the type bytes of their values, as in [Call.Event].
-	b := appendUUID(append(call.buf, "+event_id\r\n+"...), assigned.ID)
-	b = appendUUID(append(b, "\r\n+partition_key\r\n+"...), t.Key)
-	b = strconv.AppendUint(append(b, "\r\n+partition_id\r\n:"...), uint64(t.Partition), 10)
-	b = strconv.AppendUint(append(b, "\r\n+partition_sequence\r\n:"...), uint64(c.req.First), 10)
-	b = strconv.AppendUint(append(b, "\r\n+stream_version\r\n:"...), uint64(assigned.Version), 10)
-	b = strconv.AppendInt(append(b, "\r\n+timestamp\r\n:"...), assigned.Timestamp, 10)
-	call.buf = append(b, "\r\n"...)
-	call.endAppended(&c.req, c.wants)
+	call.appendedEvent(&c.req, c.wants)
 }
 
 // reset drops references to the client's input.

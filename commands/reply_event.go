@@ -14,6 +14,22 @@ import (
 // clients may contain line breaks.
 func (c *Call) Event(ev *event.Event) { c.buf = appendEvent(c.buf, c.proto, ev, nil) }
 
+// appendedEvent adds the reply to the append of one event. An added module gets the same bytes from [Call.Map],
+// [Call.Simple], [Call.UUID] and [Call.Uint]. This is the most frequent reply, so its keys are written as in
+// [Call.Event].
+func (c *Call) appendedEvent(a *event.Append, optional replyFields) {
+	t, assigned := &a.Transaction, &a.Assigned[0]
+	c.appendedMap(6, optional)
+	b := appendUUID(append(c.buf, "+event_id\r\n+"...), assigned.ID)
+	b = appendUUID(append(b, "\r\n+partition_key\r\n+"...), t.Key)
+	b = strconv.AppendUint(append(b, "\r\n+partition_id\r\n:"...), uint64(t.Partition), 10)
+	b = strconv.AppendUint(append(b, "\r\n+partition_sequence\r\n:"...), uint64(a.First), 10)
+	b = strconv.AppendUint(append(b, "\r\n+stream_version\r\n:"...), uint64(assigned.Version), 10)
+	b = strconv.AppendInt(append(b, "\r\n+timestamp\r\n:"...), assigned.Timestamp, 10)
+	c.buf = append(b, "\r\n"...)
+	c.endAppended(a, optional)
+}
+
 // appendEvent appends an event, with the position behind it unless that is nil.
 func appendEvent(b []byte, p resp3.Proto, ev *event.Event, behind []byte) []byte {
 	pairs := eventPairs(ev)
