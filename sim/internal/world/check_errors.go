@@ -60,9 +60,9 @@ func (w *World) checkCause(req *Request) *model.Violation {
 		return w.checkWrongFrom(req)
 	case code == "UNAVAILABLE" && w.tagsHadToWait(req):
 		return nil
-	case req.Pulled != nil && req.Pulled.Unknown && (code == "WRONGPOS" || code == "INVALIDARG") ||
-		code == "WRONGPOS" && (w.Model.SkipsAfterLoss() || m.failuresExplainRead(req) ||
-			m.wasCorrupt() && w.Excuse("position in a damaged log")):
+	case req.Pulled != nil && req.Pulled.Unknown && (code == "WRONGPOS" || code == "INVALIDARG"):
+		return nil
+	case code == "WRONGPOS" && w.positionMayBeLost(req):
 		return nil
 	case code == "READERR" && (req.NoExcuse || w.IsQuiet(req)) && m.excusesMovedPosition(req):
 		return nil
@@ -95,6 +95,16 @@ func (w *World) checkCause(req *Request) *model.Violation {
 	}
 	return model.Violated("I15 errors", "%s is answered %s, and nothing in the world explains it (failed operations %v, "+
 		"space short %v, halted %v)", req, req.Reply, m.failures, m.SpaceShort, m.IsHalted)
+}
+
+// positionMayBeLost says whether a fault explains why a node does not find a position that the store has given out.
+// The excuse comes last, so that it is counted only where nothing else explains the error.
+func (w *World) positionMayBeLost(req *Request) bool {
+	m := req.Conn.Machine
+	if w.Model.SkipsAfterLoss() || m.failuresExplainRead(req) {
+		return true
+	}
+	return m.wasCorrupt() && w.Excuse("position in a damaged log")
 }
 
 // failsUntilRepaired says whether a request has met corruption that its node had not found before, and is repairing
