@@ -15,38 +15,40 @@ import (
 // A reply is one RESP value. It may be built in several steps, in Run as well as in a Sink;
 // [Call.Fail] discards what was built so far.
 type Call struct {
-	s            *Session
-	seq          uint64 // number of the command on its connection, from 0
-	module       int    // or noModule
-	began        actor.Instant
-	user         *access.User // when the command began: an AUTH behind it may have changed the login since
-	code         Code         // of the reply, if that is an error
-	cmd          Command
-	proto        resp3.Proto // of the reply: a HELLO changes the replies to later commands only
+	s      *Session
+	seq    uint64 // The commands of a connection are numbered from 0.
+	module int    // This is the index of the command's module in the set, or noModule.
+	began  actor.Instant
+	// user was logged in when the command began. A later AUTH of the pipeline may have changed the login since.
+	user *access.User
+	code Code // This is the code of the reply, if the reply is an error.
+	cmd  Command
+	// proto is the protocol of the reply. A HELLO changes only the replies to later commands.
+	proto        resp3.Proto
 	state        callState
 	req          request
-	subscription *subscription // starts after the reply
-	protoAfter   resp3.Proto   // of the connection after this command
-	bytes        int           // of the command on the wire
-	countedEarly int           // the part of bytes that is for an append whose request has not been made yet
-	eventBytes   int           // see countEvents
+	subscription *subscription // The command has opened this subscription, which starts after the reply.
+	protoAfter   resp3.Proto   // The connection has this protocol after the command.
+	bytes        int           // The command's input, and what its append copies, take so much memory.
+	countedEarly int           // This part of bytes is for an append whose request has not been made yet.
+	eventBytes   int           // The parsed events of the command take so much memory. See countEvents.
 	buf          []byte
-	start        int // the reply is buf[start:]
+	start        int // The reply is buf[start:].
 
-	next     request      // that Run or Done has started, until it returns
-	task     *task.Task   // of a Func
-	requests int          // made so far
-	wrote    bool         // one of them has changed something, or may have
-	guarded  bool         // the module is not a built-in one: see session_guard.go
-	fault    *ModuleFault // of such a module
-	keyless  error        // why the append of a Func has got no partition key
+	next     request      // Run or Done has started this request, which is made when that method returns.
+	task     *task.Task   // A Func runs as this task.
+	requests int          // The command has made so many requests.
+	wrote    bool         // One of those requests has changed something, or may have.
+	guarded  bool         // The module is not a built-in one, so session_guard.go guards the session against it.
+	fault    *ModuleFault // A guarded module has panicked or broken a rule in this way.
+	keyless  error        // This says why the append of a Func has got no partition key.
 
-	// Of a request with a large answer, in bytes.
-	page     *Page // that the reply is, if it is one
-	reserved int   // memory for the reply
-	missing  int   // memory that it lacked and is worth waiting for, 0: none
-	least    int   // of missing, what it can't do without
-	short    bool  // it got less memory than it wanted, and ends there
+	// These fields serve a request with a large answer. The numbers are bytes.
+	page     *Page // This is nil unless the reply is a page.
+	reserved int   // So much memory is reserved for the reply.
+	missing  int   // The reply needs so much memory, which is worth waiting for. It is 0 if the reply lacks none.
+	least    int   // The reply can't do without this part of missing.
+	short    bool  // The reply has got less memory than it wanted, and ends where that is used up.
 }
 
 // noModule is the module of what is no known command.

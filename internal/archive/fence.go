@@ -22,43 +22,45 @@ import (
 // points count as answers, and without them the server begins another history.
 type Fence struct {
 	o       *Options
-	history uint64  // as the log has it
-	dir     string  // whose lease is wanted
-	cluster *Holder // what the nodes know of themselves; none until they have held a lease
-	id      uint64
+	history uint64  // This is the number of the history as the log has it.
+	dir     string  // The fence wants the lease of this directory of the archive.
+	cluster *Holder // The nodes know themselves as this holder. It is zero until they have held a lease.
+	id      uint64  // This random number tells the claims of this fence from those of others.
 
 	leases register[Lease]
 	claims register[claim]
 
 	state fenceState
-	lease Lease      // as it was last read
-	claim claim      // as it was last read or stored
-	point *PointName // see probe
-	write *Lease     // what the next probe stores, if anything
-	err   error      // of the last probe
+	lease Lease      // This is the lease as it was last read.
+	claim claim      // This is the claim as it was last read or stored.
+	point *PointName // This is the directory's last point. It is nil until a claim has been numbered.
+	write *Lease     // The next probe stores this lease, unless it is nil.
+	err   error      // The last probe has failed with this error.
 
-	probes      uint64 // how many have begun
-	ended       uint64 // the number of the latest one that has ended
+	probes      uint64 // So many probes have begun.
+	ended       uint64 // This is the highest number of a probe that has ended.
 	probedAt    actor.Instant
 	leaseReadAt actor.Instant
-	isUrgent    bool   // the next probe does not wait for its time
-	unconfirmed *probe // see Confirm
+	isUrgent    bool   // The next probe does not wait for its period.
+	unconfirmed *probe // This probe has ended, and waits for Confirm.
 
 	// silence counts a period for each claim that was stored and has changed nothing. The clock would also count an
 	// outage of the target, during which the holder can't answer.
 	silence actor.Instant
-	hasHung bool // a probe has, so those of the holder may still hang
+	// hasHung says that a probe has taken longer than an answer may. The holder's requests may still hang in the same
+	// way, so the fence waits longer before it takes the lease.
+	hasHung bool
 
 	// marks counts the claims that a new holder has stored itself. They make any other holder read the lease. They also
 	// keep NFS from remembering that there is no claim, and the second one shows whether the target replaces objects.
 	marks       int
-	isLocked    bool // see NoteLock
-	isContested bool // see IsContested
-	isAnswered  bool // the last probe has found a sign of life of the other holder
-	hasMetOld   bool // another holder may take the lease back without a claim; see Lease.isOld
+	isLocked    bool // The target may have a retention lock, under which each claim has a new name.
+	isContested bool // The holder has found the lease of another server, which may still be writing.
+	isAnswered  bool // The last probe has found a sign of life of the other holder.
+	hasMetOld   bool // The other holder may take the lease back without a claim. See Lease.isOld.
 
-	isEmpty bool   // see probe
-	release uint64 // the number of the probe that releases the lease, or 0
+	isEmpty bool   // The last probe has found neither a lease nor objects in the directory.
+	release uint64 // The probe with this number releases the lease. It is 0 until Release is called.
 }
 
 type fenceState int

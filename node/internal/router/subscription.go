@@ -18,55 +18,73 @@ import (
 // has some. Events of long ago and events that are committed right now come the same way.
 type subscription struct {
 	*event.Subscription
-	page     *page // of which this is the subscription; nil: it lasts
-	filter   *event.Filter
-	opening  *event.Query // answered once all buckets are subscribed to
-	unopened int32        // answers that it waits for before it begins
-	bytes    int32        // that it was admitted with
-	openErr  error        // why a bucket could not be
-	cursors  []bucketCursor
+	// page is the read that this subscription serves, and with which it ends. It is nil for a subscription that lasts.
+	page   *page
+	filter *event.Filter
+	// opening is the query that has asked for the subscription. It is answered once all buckets are subscribed to.
+	opening  *event.Query
+	unopened int32 // The subscription begins when so many more answers have come.
+	bytes    int32 // The subscription was admitted with this estimate of its memory.
+	// openErr is the first reason why the subscription can't begin: a wrong position, or the error of a bucket.
+	openErr error
+	cursors []bucketCursor
 	mergeOrder
 
-	beforeSplit *event.Position // where it begins, until that position is translated
+	// beforeSplit is a position from before a split of the store. The subscription begins there, once that position is
+	// translated.
+	beforeSplit *event.Position
 
-	fetchSize int32 // the largest page.fetchSize with which its cursors were kept
-	withheld  int32 // events that are here, and wait for the answer of another bucket
-	held      int32 // what its cursors count in router.fetched
-	holdingAt int32 // its place in router.holding, counted from 1; 0: it is not there
-	charged   bool  // the memory budget has admitted it; else its bytes count in router.subscribed
-	ended     bool
-	kept      bool // its page has ended, and its cursors wait for the next one
-	passes    bool // it has come upon trimmed events
-	untold    bool // its position has moved since the sink got an event or was told
-	passing   bool // it is in router.passing
+	fetchSize int32 // This is the largest page.fetchSize with which the cursors were kept.
+	withheld  int32 // So many events have arrived, but wait for the answer of another bucket.
+	held      int32 // The cursors together count so many bytes in Router.fetched.
+	holdingAt int32 // The subscription has this place in Router.holding, counted from 1, or 0 if it is not there.
+
+	charged bool // The memory budget has admitted bytes. Otherwise they count in Router.subscribed.
+	ended   bool // The sink is not called any more.
+	kept    bool // The page has ended, and the cursors wait for the next page. This implies ended.
+	passes  bool // The subscription has met a trimmed event, so its sink may get fewer events than a fetch has.
+	untold  bool // The position has moved since the sink last got an event or was told the position.
+	passing bool // The subscription is in Router.passing, and its sink will be told the position.
 }
 
 // bucketCursor is how far a subscription is in one bucket. While it catches up there are
 // two fetches: the replica fills one while the events of the other are delivered.
+//
+// The flags requested, reopening and dropped say what the cursor waits for. Only these combinations occur:
+//
+//	none                  It has events to deliver, needs none now, or waits for the bucket's first answer.
+//	requested             The replica has its fetch. Without a subscriber, it waits in Router.stalled instead.
+//	requested, reopening  It is subscribing to the bucket anew, and has no fetch. See reopen.go.
+//	dropped               It knows only the rank of its next event, and fetches the event when that rank is the lowest.
+//
+// The flag outdated implies requested, and excludes caughtUp. Both are false while the cursor has no subscriber. The
+// flags failed, wantsFrame and drained remember earlier answers, and go with any of the combinations.
 type bucketCursor struct {
-	sub        *subscription
-	sources    []int32 // those of the subscription that are in the bucket; nil: all of them
+	sub *subscription
+	// sources has the indexes of the subscription's sources that are in this bucket. It is nil if all of them are.
+	sources    []int32
 	subscriber *feed.Subscriber
-	asOf       feed.AsOf     // of the last answer
-	remote     *remoteCursor // nil unless another node has sent that answer
+	asOf       feed.AsOf     // The last answer showed this state of the bucket.
+	remote     *remoteCursor // This is nil unless another node has sent the last answer.
 
 	// At most one fetch is with the replica or has come back from it. While events of another
 	// one are being delivered, that is how the next ones are located in time.
-	fetch      *feed.Fetch // whose events are delivered; nil while the replica has it
-	ahead      *feed.Fetch // has arrived and comes next
-	spare      *feed.Fetch // for reuse; while requested is set, the one that the replica has
-	delivered  int32       // of the events of fetch
-	held       int32       // what it counts in router.fetched
-	limit      int32       // of the last fetch
-	bucket     event.BucketID
-	requested  bool // the replica has a fetch
-	caughtUp   bool // the bucket had no more events when it answered last
-	outdated   bool // the answer that is on its way may be older than the page, so it can't show that
-	reopening  bool // the bucket is subscribed to anew, see reopen.go
-	failed     bool // that has failed, with the error of fetch
-	dropped    bool // it has the rank of its next event, but has given up the event or got only a preview
-	wantsFrame bool // the last preview was not that of its next event
-	drained    bool // of a page: it has delivered all that the bucket had when the page began, or was woken
+	fetch     *feed.Fetch // Its events are being delivered. It is nil while the replica has it.
+	ahead     *feed.Fetch // It has arrived, and its events come next.
+	spare     *feed.Fetch // The replica has it while requested is set. Otherwise it is free for reuse.
+	delivered int32       // So many events of fetch are delivered.
+	held      int32       // The cursor counts so many bytes in Router.fetched.
+	limit     int32       // The last fetch could ask for so many events.
+	bucket    event.BucketID
+
+	requested  bool // An answer of the bucket is awaited, so no further fetch may be sent.
+	caughtUp   bool // The bucket had no more events when it last answered.
+	outdated   bool // The awaited answer may be older than the page, so it must not set caughtUp.
+	reopening  bool // The awaited answer is that to a new subscription to the bucket.
+	failed     bool // The last attempt to subscribe anew has failed, and fetch got its error.
+	dropped    bool // The cursor has given up its next event to save memory, or has got only a preview of it.
+	wantsFrame bool // The last preview was not that of the next event, so the next fetch asks for no preview.
+	drained    bool // The page has got all that the bucket had when the page began, or was last woken.
 
 	mergeState
 }
