@@ -13,11 +13,11 @@ import (
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/datadir"
-	"sierradb/cmd/sierradb/internal/ends"
 	"sierradb/cmd/sierradb/internal/textfile"
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/internal/archive"
+	"sierradb/internal/ends"
 	"sierradb/node"
 	"sierradb/node/peer"
 	"sierradb/vfs"
@@ -39,7 +39,8 @@ Flags:
 A directory that has a database, as after a restore or a split, needs one of
 these flags. With --ends, the database must have every event, deletion,
 retention policy and group of the old nodes, among which must be a majority of
-the voters of each bucket. What was never acknowledged counts, too.
+the voters of each bucket. What was never acknowledged counts, too. The new
+cluster keeps the old replication factor, unless replication.factor is set.
 
 The command refuses if the client address is in use, if a node answers at an
 address of cluster.join, or if backup.to can't be listed or has the archive of
@@ -52,6 +53,8 @@ type creation struct {
 	in    *invocation
 	log   *slog.Logger
 	stdin io.Reader
+
+	oldFactor int // the replication factor that the file of --ends reports, else 0
 }
 
 // createCluster runs that command, and returns the exit code.
@@ -203,6 +206,7 @@ func (r *creation) compareEnds(fs vfs.FS, id core.Identity, own ends.Directory) 
 	if err != nil {
 		return fmt.Errorf("--ends %s: %w", r.in.ends, err)
 	}
+	r.oldFactor = ends.Factor(old)
 	err = ends.Compare(own, old)
 	if err == nil {
 		err = ends.CompareChanges(fs, id, own, old)
@@ -228,11 +232,22 @@ func (r *creation) readEndsFile() ([]byte, error) {
 	return os.ReadFile(name)
 }
 
+// chooseFactor returns the replication factor of the new cluster. configured is 0 unless the setting is given.
+func (r *creation) chooseFactor(configured int) int {
+	if configured != 0 && r.oldFactor != 0 && configured != r.oldFactor {
+		r.log.Warn(fmt.Sprintf("the old cluster had the replication factor %d, but the new one gets %d from "+
+			"replication.factor (%s): once the nodes run, ECLUSTER FACTOR %[1]d changes it back",
+			r.oldFactor, configured, r.c.originOf("replication.factor")))
+	}
+	return cmp.Or(configured, r.oldFactor)
+}
+
 // storeMap opens or creates the database without any network, and gives it its first placement map.
 func (r *creation) storeMap(ctx context.Context, target node.ArchiveStore) error {
 	o := r.c.nodeOptions()
 	memory := r.c.divideMemory(machineMemory())
 	memory.apply(&o)
+	o.Factor = r.chooseFactor(o.Factor)
 	o.Logger = r.log
 	o.Archive = target
 	o.KeepPaused = true // the operator may want to review the policies of a restored store first

@@ -152,6 +152,30 @@ func TestCreateCluster_GuardsChangesThatAreNoEvents(t *testing.T) {
 	}
 }
 
+func TestCreateCluster_KeepsTheReplicationFactor(t *testing.T) {
+	inCluster(t)
+	wantRun(t, cmdline.ExitOK, "", "create-cluster", "--dir", "old", "--set", "replication.factor=5")
+	ends := wantRun(t, cmdline.ExitOK, `"replication_factor":5`, "stats", "--ends", "--dir", "old").stdout
+	save(t, "ends", ends)
+	save(t, "released", strings.Replace(ends, `"replication_factor":5`, `"unknown":5`, 1))
+	for dir, c := range map[string]struct {
+		flags           []string
+		factor, warning string
+	}{
+		"kept":    {[]string{"--ends", "ends"}, "5", ""},
+		"same":    {[]string{"--ends", "ends", "--set", "replication.factor=5"}, "5", ""},
+		"lowered": {[]string{"--ends", "ends", "--set", "replication.factor=3"}, "3", "ECLUSTER FACTOR 5"},
+		"unknown": {[]string{"--ends", "released"}, "3", ""},
+	} {
+		wantRun(t, cmdline.ExitOK, "", "restore", "old", dir)
+		got := wantRun(t, cmdline.ExitOK, c.warning, append([]string{"create-cluster", "--dir", dir}, c.flags...)...)
+		if c.warning == "" && strings.Contains(got.stderr, "factor") {
+			t.Errorf("%s: got the warning %q", dir, got.stderr)
+		}
+		wantRun(t, cmdline.ExitOK, `"replication_factor":`+c.factor, "stats", "--ends", "--dir", dir)
+	}
+}
+
 // sendTo sends a command to a single server.
 func sendTo(t *testing.T, dir string, command ...string) {
 	t.Helper()

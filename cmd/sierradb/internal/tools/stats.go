@@ -32,7 +32,8 @@ the last segment of each bucket and about 32 others.
 
 With --ends, stats prints only one line of JSON, which says where the logs of a
 stopped node end. With these lines of all old nodes, 'sierradb create-cluster'
-proves that a restored database has all their events.
+proves that a restored database has all their events, and keeps their
+replication factor.
 
 To list the streams of a running server, use ESTREAMS.
 `,

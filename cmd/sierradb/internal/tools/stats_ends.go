@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
-	"sierradb/cmd/sierradb/internal/ends"
 	"sierradb/core"
+	"sierradb/internal/ends"
 	"sierradb/vfs"
 )
 

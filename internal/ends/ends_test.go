@@ -75,3 +75,15 @@ func TestParse(t *testing.T) {
 		}
 	}
 }
+
+func TestFactor(t *testing.T) {
+	for want, old := range map[int][]Directory{
+		0: {{}, {}},
+		1: {{Factor: 3, Map: 7}, {Factor: 1, Map: 8}, {Factor: 5, Map: 2}, {}},
+		5: {{}, {Factor: 5}, {}},
+	} {
+		if got := Factor(old); got != want {
+			t.Errorf("got %d for %+v, want %d", got, old, want)
+		}
+	}
+}

@@ -28,6 +28,9 @@ type Directory struct {
 	Buckets    int       `json:"buckets"`
 	Partitions int       `json:"partitions"`
 	Replicas   []Replica `json:"replicas"` // only those that have caught up since they were made
+
+	Factor int    `json:"replication_factor,omitempty"`
+	Map    uint64 `json:"placement_map,omitempty"` // the number of the map that has this factor
 }
 
 // Replica says where one log ends.
@@ -57,7 +60,8 @@ func Read(fs vfs.FS, id core.Identity) (Directory, error) {
 			d.Replicas = append(d.Replicas, *r)
 		}
 	}
-	return d, nil
+	err := d.readFactor(fs, id)
+	return d, err
 }
 
 // readReplica returns nil if the directory has no replica of the bucket that proves anything.

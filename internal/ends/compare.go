@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 
-	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/internal/base/split"
@@ -30,13 +29,20 @@ func Compare(restored Directory, old []Directory) error {
 	want := nextSequences(best)
 	has := nextSequences(restored.Replicas)
 	if missing := excess(want, has); missing > 0 {
-		return fmt.Errorf("the database lacks %s of the old nodes. %s", cmdline.Plural(missing, "event"), repeatAdvice)
+		return fmt.Errorf("the database lacks %s of the old nodes. %s", eventsText(missing), repeatAdvice)
 	}
 	if surplus := excess(has, want); surplus > 0 {
-		return errors.New("the database has " + cmdline.Plural(surplus, "event") + " that the ends don't show, so they " +
+		return errors.New("the database has " + eventsText(surplus) + " that the ends don't show, so they " +
 			"are outdated or of other directories: stop all old nodes, and print the ends of each again")
 	}
 	return nil
+}
+
+func eventsText(count uint64) string {
+	if count == 1 {
+		return "1 event"
+	}
+	return fmt.Sprintf("%d events", count)
 }
 
 // excess returns how many events a has beyond those of b.
