@@ -26,10 +26,10 @@ var faultFacts = strings.Fields(`
 var mayAskFaultFacts = map[string]string{
 	"keeps a fact, or derives another one from it": `
 		New LoseFrom checkTick noteLost noteMisread noteCostly entriesLost injectStray takeDisk dropReplica restoreOlder
-		resumeRecovered noteCompaction checkRecovered entryAt repairLater
+		resumeRecovered noteCompaction checkRecovered entryAt repairLater Review
 		hasLostObject isHidden hasCorruptRangesFor corruptRangesFor HadCorruptRanges mayLack IsHurt IsCorrupt wasCorrupt`,
 	"chooses a request, a fault or what the operator does": `
-		drawSearchForLost corruptFrames MisplaceEntry repairByTool repairOnlyReplica`,
+		drawSearchForLost corruptFrames MisplaceEntry repairByTool repairOnlyReplica removeIndexes`,
 	"demands the report, the error or the repair that must follow corruption, and none without it": `
 		checkCorruptionReport checkCorruptRanges checkUnreadable checkVote checkSkip checkDeletionError
 		corruptionExplains faultExplains leaderHasCorruptRange corruptCompacted corruptUnread awaitRepaired
