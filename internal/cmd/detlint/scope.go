@@ -1,46 +1,43 @@
 package main
 
-import "strings"
+import (
+	"fmt"
+	"maps"
+	"os/exec"
+	"strings"
+)
 
-// deterministicRoots are the folders whose packages run in the simulator. An entry that ends in
-// "/..." stands for the folder and all below it.
-var deterministicRoots = []string{
-	"core/...",
-	"commands/...",
-	"internal/base/allowance",
-	"internal/archive",
-	"internal/base/bisect",
-	"internal/base/codec",
-	"internal/base/deferred",
-	"internal/base/feature",
-	"internal/base/flow",
-	"internal/base/guard",
-	"internal/base/job",
-	"internal/base/load",
-	"internal/base/reserve",
-	"internal/base/shares",
-	"internal/base/sorted",
-	"internal/base/task",
-	"internal/base/ticks",
-	"netsim/...",
-	"node",
-	"node/coordinator/...",
-	"node/feed/...",
-	"node/group/...",
-	"node/gateway/...",
-	"node/internal/await",
-	"node/internal/budget",
-	"node/internal/archiver/...",
-	"node/internal/idle/...",
-	"node/internal/router/...",
-	"node/internal/reporter",
-	"node/internal/timing",
-	"node/internal/upkeep",
-	"node/planner/...",
-	"node/remote/...",
-	"node/replica/...",
-	"node/wire/...",
-	"sim/...",
+const module = "sierradb/"
+
+// unchecked lists the packages that the simulator links, but that need not be deterministic, each with its reason.
+var unchecked = map[string]string{
+	"node/internal/logging": "writes the log of a real node; the simulator takes the facts of actors itself",
+	"node/internal/runner":  "runs actors on goroutines; the simulator has a scheduler of its own",
+	"node/loop":             "serves real sockets; the simulator's network is netsim",
+	"vfs":                   "has the files of the operating system, and a simulated disk that goroutines of tests share",
+	"vfs/packed":            "readers share decompressed blocks under locks; each would decompress the same",
+}
+
+// loadScope returns the folders of the packages that have to be deterministic: all that the simulator imports, except
+// the unchecked ones. So a new package of actors is checked without being listed anywhere.
+func loadScope() (map[string]bool, error) {
+	linked, err := linkedBySimulator()
+	maps.DeleteFunc(linked, func(folder string, _ bool) bool { return unchecked[folder] != "" })
+	return linked, err
+}
+
+func linkedBySimulator() (map[string]bool, error) {
+	out, err := exec.Command("go", "list", "-deps", module+"sim/...").Output()
+	if err != nil {
+		return nil, fmt.Errorf("go list -deps %ssim/...: %w", module, err)
+	}
+	linked := make(map[string]bool)
+	for path := range strings.FieldsSeq(string(out)) {
+		if folder, ok := strings.CutPrefix(path, module); ok {
+			linked[folder] = true
+		}
+	}
+	return linked, nil
 }
 
 // An exemption is one file of a deterministic package that need not be deterministic.
@@ -95,19 +92,9 @@ var exempt = []exemption{
 	{"node/db_server.go", "what a server needs of the embedding interface, called from its goroutines"},
 	{"node/join.go", "waits for a new cluster when a real node opens; the simulator's nodes are founded beforehand"},
 	{"node/admit.go", "a real node knocks, or answers one that does; the simulator asks the planner itself"},
+	{"internal/archive/archivefs/fs.go", "a real restore reads under a lock; that of the simulator has one reader"},
+	{"internal/archive/archivetest/memory.go", "tests share this object store under a lock; simulated jobs run in turn"},
 	{"node/open_error.go", "words the errors of node.Open, which the simulator does not call"},
-}
-
-// deterministic reports whether the package in the folder rel, a path from the root of the
-// module, has to be deterministic.
-func deterministic(rel string) bool {
-	for _, root := range deterministicRoots {
-		folder, below := strings.CutSuffix(root, "/...")
-		if rel == folder || below && strings.HasPrefix(rel, folder+"/") {
-			return true
-		}
-	}
-	return false
 }
 
 // exempted reports whether a file is exempt.
