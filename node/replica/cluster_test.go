@@ -203,7 +203,7 @@ func (c *cluster) turn(i int, events ...actor.Event) {
 		}
 		n.replica.Flush(n.env)
 		c.compare(n)
-		if broken := n.replica.broken(); broken != "" {
+		if broken := n.replica.Broken(); broken != "" {
 			c.fail("node %d: %s", i, broken)
 		}
 		events = nil

@@ -29,7 +29,7 @@ func appendThroughTrouble(t *testing.T, isClosed bool) *bench {
 			events = append(events, appending(a))
 		}
 		b.turn(events...)
-		if broken := b.r.broken(); broken != "" {
+		if broken := b.r.Broken(); broken != "" {
 			t.Fatal(broken)
 		}
 	}

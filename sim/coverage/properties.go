@@ -215,6 +215,7 @@ var properties = []Property{
 		"A node that reads through another one takes the replies of one read server only in a conversation."},
 	{"forwarding", "A replica sends each append to the leader in one message of a turn."},
 	{"identity", "The node keeps its identity from life to life."},
+	{"invariants", "After each turn, the fields of a replica and of its log keep what their comments promise."},
 	{"liveness", "A run comes to an end: actors do not keep each other busy for ever."},
 	{"one leader", "A term of a bucket is won at most once, also by the same node."},
 	{"packing", "Only a store of format 6 gets a segment that zstd has compressed, older segments get packed, " +

@@ -91,6 +91,7 @@ func (w *World) turnEnded(p *sched.Process, id actor.ID) {
 	}
 	t, evaluated := w.turnOfStep(), r.LastTurn()
 	w.Violate(w.checkTurn(id, t, evaluated))
+	w.Violate(w.machineOf(p).checkInvariants(id, r))
 	if w.WorkCosts {
 		events := t.requests + evaluated.Events + evaluated.Lookups/lookupsEachEvent + t.applied
 		p.Occupy(id, actor.Instant(events)*w.Knobs.EventCost+actor.Instant(t.waits)*w.Knobs.ReadCost)

@@ -7,10 +7,17 @@ import (
 	"sierradb/core/event"
 )
 
-// Broken returns which promise of the fields' comments does not hold, "" if all do.
+// Broken describes an invariant of the bucket's fields that does not hold, or returns "". It changes nothing. Tests and
+// the simulator call it.
 func (b *Bucket) Broken() string {
 	if b.failed != nil {
 		return ""
+	}
+	// A question refreshes the tree of tallies, which could hide a stale sum from the bucket's own next question.
+	unasked := b.tallies
+	defer func() { b.tallies = unasked }()
+	for i, level := range unasked.levels {
+		b.tallies.levels[i] = slices.Clone(level)
 	}
 	var sum tally
 	for i, s := range b.segs {
@@ -26,7 +33,7 @@ func (b *Bucket) Broken() string {
 	if b.clean > max(0, len(b.segs)-1) {
 		return "Unsynced begins behind the last segment"
 	}
-	for i, s := range append(b.segs[:len(b.segs):len(b.segs)], b.prepared...) {
+	for i, s := range slices.Concat(b.segs, b.prepared) {
 		if s.number != uint64(i)+1 {
 			return fmt.Sprintf("segment %d has number %d", i, s.number)
 		}
@@ -57,20 +64,8 @@ func (b *Bucket) Broken() string {
 	case b.applied > 0 && b.segmentOf(b.applied) != b.appliedSeg:
 		return fmt.Sprintf("entry %d is in segment %d, not %d", b.applied, b.segmentOf(b.applied), b.appliedSeg)
 	case len(b.corruptRanges) != len(b.indexCorruptRanges) || (b.suspects == nil) != (len(b.corruptRanges) == 0):
-		return fmt.Sprintf("%d holes, %d in the index, suspects %v", len(b.corruptRanges), len(b.indexCorruptRanges),
-			b.suspects)
+		return fmt.Sprintf("%d ranges are corrupt, %d in the index, and the suspects are %v", len(b.corruptRanges),
+			len(b.indexCorruptRanges), b.suspects)
 	}
 	return ""
-}
-
-// HideSegments makes a look at the first n segments panic, until show is called. A search of the tallies may look at
-// the two with which a range begins.
-func (b *Bucket) HideSegments(n int) (show func()) {
-	hidden := slices.Clone(b.segs[:n])
-	for i := range n {
-		if i%(1<<tallyBits) >= 2 {
-			b.segs[i] = nil
-		}
-	}
-	return func() { copy(b.segs, hidden) }
 }
