@@ -132,8 +132,9 @@ func (t Ticket) Answer(now actor.Instant, a *event.Append) {
 		l.open = l.open[1:]
 		l.head++
 	}
+	isStored := a.Err == nil && !a.Repeated
 	switch {
-	case a.Err == nil:
+	case isStored:
 		l.timedOut = 0
 		l.decidedAt = now
 	case errors.Is(a.Err, event.ErrTimeout):
@@ -141,13 +142,13 @@ func (t Ticket) Answer(now actor.Instant, a *event.Append) {
 		return
 	case errors.Is(a.Err, event.ErrUnavailable) || errors.Is(a.Err, event.ErrBusy):
 		return
-	case l.timedOut > 0: // a leader whose disk hangs still refuses wrong versions, so a refusal shows little
+	case l.timedOut > 0: // a leader whose disk hangs still answers retries and refuses wrong versions
 		l.timedOut = max(l.timedOut-admitted.work, 0)
 	case isOldest:
 		l.decidedAt = now
 	}
 	took := max(now-admitted.at, 1)
-	if a.Err == nil && !a.Repeated {
+	if isStored {
 		l.storeTime = took
 		l.stored.note(now, took, l.sync, admitted.inFlight >= l.floor)
 	} else {

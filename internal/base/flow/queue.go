@@ -56,7 +56,8 @@ type sender struct {
 	waiting  []Request     // never empty
 	credited int           // so many of the first ones are known to want no credits any more
 	due      uint64        // the value of Queue.served at which the first one would be done
-	since    actor.Instant // its arrival or its last turn
+	since    actor.Instant // its arrival, its last turn, or its last move to the end of the queue
+	lost     actor.Instant // how long it had waited for its turn at that move
 	index    int           // in the heap
 }
 
@@ -134,7 +135,7 @@ func (q *Queue) Next(now actor.Instant) Request {
 	if !q.wasPreferred {
 		q.served += uint64(s.waiting[0].work)*servedUnit/uint64(len(q.senders)) + 1
 	}
-	s.since = now
+	s.since, s.lost = now, 0
 	r := q.take(s)
 	r.Ticket = q.limit.admit(now, r.weight(), false)
 	return r
@@ -186,17 +187,11 @@ func (q *Queue) Withdraw(r *Request) bool {
 }
 
 // Tick removes and returns the appends whose deadline has passed. If the bucket is unavailable, the credits of the
-// others return, so that their sessions can go on with commands for other buckets. A session that has had no turn for a
-// whole timeout goes to the end of the queue.
+// others return, so that their sessions can go on with commands for other buckets.
 func (q *Queue) Tick(now actor.Instant) (expired []Request) {
 	isStalled := q.limit.isStalled(now)
 	for _, s := range slices.Clone(q.senders) {
-		// In a lasting overload, each client would else get its turn just before it gives up.
-		if now-s.since >= q.timeout && s.key.from.Role != actor.Caller {
-			s.since = now
-			s.due = q.dueOf(&s.waiting[0])
-			heap.Fix(&q.senders, s.index)
-		}
+		q.moveBackIfOverdue(now, s)
 		for len(s.waiting) > 0 && now >= q.deadlineOf(&s.waiting[0]) {
 			expired = append(expired, q.take(s))
 		}
@@ -206,6 +201,19 @@ func (q *Queue) Tick(now actor.Instant) (expired []Request) {
 	}
 	q.preferPassedOver(now)
 	return expired
+}
+
+// moveBackIfOverdue moves a session to the end of the queue when it has had no turn for one timeout, for two, for four
+// and so on. In a lasting overload, each client would else get its turn just before it gives up. The periods double, so
+// that one of them is long enough for the turn of any append.
+func (q *Queue) moveBackIfOverdue(now actor.Instant, s *sender) {
+	waited := now - s.since
+	if waited < max(q.timeout, s.lost) || s.key.from.Role == actor.Caller {
+		return
+	}
+	s.since, s.lost = now, s.lost+waited
+	s.due = q.dueOf(&s.waiting[0])
+	heap.Fix(&q.senders, s.index)
 }
 
 // preferPassedOver gives the next turn to a sender that has waited too long. That happens once in a tick, and never
