@@ -84,7 +84,7 @@ func TestTidy_PagesQuoteLogMessagesThatExist(t *testing.T) {
 	}
 	quoted := 0
 	for _, f := range files {
-		if path.Ext(f.name) != ".md" || within(f.name, "docs/decisions/...") { // those speak of their time
+		if path.Ext(f.name) != ".md" {
 			continue
 		}
 		quoted += len(quotedMessages(f.name, f.text))

@@ -55,7 +55,7 @@ func TestTidy_PagesNameCodeThatExists(t *testing.T) {
 	}
 	pages := 0
 	for _, f := range textFiles(t) {
-		if path.Ext(f.name) != ".md" || strings.HasPrefix(f.name, "docs/decisions/") { // those speak of their time
+		if path.Ext(f.name) != ".md" {
 			continue
 		}
 		pages++
