@@ -1,4 +1,4 @@
-# Three nodes or more, with users, for Kubernetes 1.28 or newer. docs/operating/install.md says how to install and update them.
+# Three nodes or more, with users, for Kubernetes 1.28 or newer. docs/operating/kubernetes.md says how to install and update them.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,4 @@
-# kubernetes.yaml with TLS for clients and an archive in S3. docs/operating/install.md says which Secrets it needs.
+# kubernetes.yaml with TLS for clients and an archive in S3. docs/operating/kubernetes.md says which Secrets it needs.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [kubernetes.yaml]

@@ -23,8 +23,8 @@ var versionPlaces = map[string]string{
 	"clients/axon/pom.xml":                 mavenVersion,
 	"clients/java/README.md":               mavenVersion,
 	"clients/axon/README.md":               mavenVersion,
-	"docs/guides/testing.md":               mavenVersion + `|sierradb[\w-]*-`,
-	"docs/operating/install.md":            `sierradb[\w-]*[-:]`,
+	"docs/operating/install.md":            mavenVersion + `|sierradb[\w-]*-`,
+	"docs/operating/kubernetes.md":         `sierradb:`,
 }
 
 const mavenVersion = `<artifactId>sierradb-\w+</artifactId>\s*<version>`

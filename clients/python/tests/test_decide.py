@@ -1,6 +1,7 @@
 """`decide` under trouble that the shared cases can't make, and the Python code of docs/guides/tags.md."""
 
 import re
+import runpy
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -17,26 +18,23 @@ TOO_LARGE = b"-TOOLARGE read first\r\n"
 def test_recipe(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
     """Its wire loses every third reply to an append."""
     page = (Path(__file__).parents[3] / "docs" / "guides" / "tags.md").read_text()
-    seats, histories = re.findall(r"```python\n(.*?)```\s*```text\n(.*?)```", page, re.DOTALL)
+    script, shown = re.findall(r"```python\n(from uuid.*?)```\s*```text\n(.*?)```", page, re.DOTALL)[0]
     names: dict[str, Any] = {}
-    for script, shown in histories, seats:
-        exec(script.replace("localhost:9090", server.url), names)
-        assert capsys.readouterr().out == shown
+    exec(script.replace("localhost:9090", server.url), names)
+    assert capsys.readouterr().out == shown
+    example = runpy.run_path(str(Path(__file__).parents[1] / "examples" / "guides.py"))
 
     def join(course: str, student: str) -> bool:
         try:
-            names["join"](course, student)
-        except names["Refused"]:
+            example["join"](names["db"], course, student)
+        except example["Refused"]:
             return False
         return True
 
-    courses = [f"c{n}" for n in range(8)]
-    for course in "popular", *courses:
-        names["define"](course, 5)
     with names["db"], ThreadPoolExecutor(8) as pool:
-        assert sum(pool.map(join, ["popular"] * 16, map(str, range(16)))) == 5
-        assert sum(pool.map(join, courses, ["eager"] * 8)) == 3
-        assert len(names["db"].find("{school}", Query([QueryItem(["Joined"], ["course:popular"])])).events) == 5
+        assert sum(pool.map(join, ["popular"] * 16, map(str, range(16)))) == 2
+        assert sum(pool.map(join, [f"c{n}" for n in range(8)], ["eager"] * 8)) == 3
+        assert len(names["db"].find("{school}", Query([QueryItem(["Joined"], ["course:popular"])])).events) == 2
 
 
 def test_gives_up_after_its_patience(server: Server) -> None:
