@@ -29,7 +29,7 @@ var replacedWords = []replacedWord{
 	{forms: forms("heal(s|ed|ing)?"), use: "repair", except: []string{"sim/...", "netsim", "cmd/chaos"}}, // ends faults
 	{forms: forms("sweep(s|er|ing)?|(un)?swept"), use: "compaction", except: []string{"cmd/simrun"}},     // of seeds
 	{forms: forms("forget(s|ting|ful)?|forgot(ten)?"), use: "delete, drop or amnesia", except: []string{
-		"client", "cmd/sierradb/e2e/..."}},
+		"client/...", "cmd/sierradb/e2e/..."}},
 	{forms: forms("dealers?"), use: "coordinator"},
 	{forms: forms("errands?"), use: "request"},
 	{forms: forms("(un)?stamp(s|ed|ing)?"), use: "commit time"},
