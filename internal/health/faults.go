@@ -90,7 +90,7 @@ func IsReplicaWhole(replica resp3.Value) bool { return replicaFault(replica) == 
 const (
 	replicaUnavailable = "with an unavailable replica"
 	replicaCorrupt     = "with a replica that is corrupt, is being repaired or differs"
-	replicaFailed      = "with a replica that can't write"
+	replicaFailed      = "with a replica that can't write to its disk"
 	replicaVoteless    = "with a replica that does not vote yet"
 	replicaSlow        = "with a replica that is far behind or keeps clients waiting"
 )

@@ -14,6 +14,7 @@ type Reader struct {
 	User, Name          string
 	IsStuck, Reconnects bool
 	Nodes               string // such as "nodes 0, 3"
+	At                  []int  // the same nodes
 	Connections         int
 	Lag                 uint64
 	Stalled             time.Duration
@@ -34,7 +35,7 @@ func ReadersIn(reply resp3.Value) (readers []Reader) {
 			nodes = append(nodes, int(node.Int))
 		}
 		readers = append(readers, Reader{
-			User: text("user"), Name: text("name"), EventID: text("event_id"), Nodes: nodeList(nodes),
+			User: text("user"), Name: text("name"), EventID: text("event_id"), Nodes: nodeList(nodes), At: nodes,
 			IsStuck: text("state") != "ok", Reconnects: text("state") == "reconnecting",
 			Connections: int(NumberIn(item, "connections")), Lag: uint64(NumberIn(item, "lag")),
 			Stalled: time.Duration(NumberIn(item, "stalled_ms")) * time.Millisecond,

@@ -65,26 +65,39 @@ func bucketsThatAwaitReplicas(state resp3.Value) (count int) {
 	return count
 }
 
-// faultsOf sums up what is wrong in a reply to ECLUSTER STATE. The other lines have the details.
+// faultsOf sums up what is wrong in a reply to ECLUSTER STATE, and on which nodes. The other lines have the details.
 func faultsOf(state resp3.Value) (faults []string) {
-	count := func(list, what string, isWell func(resp3.Value) bool) {
+	// count takes a function that returns whether an element has the fault, and the nodes that cause it.
+	count := func(list, what, where string, find func(resp3.Value) (bool, []int)) {
 		elements, _ := state.Get(list)
-		if faulty := slices.DeleteFunc(slices.Clone(elements.Elems), isWell); len(faulty) > 0 {
-			faults = append(faults, fmt.Sprintf("%d of %d %s %s", len(faulty), len(elements.Elems), list, what))
+		faulty, causes := 0, []int(nil)
+		for _, e := range elements.Elems {
+			if has, nodes := find(e); has {
+				faulty++
+				causes = append(causes, nodes...)
+			}
+		}
+		if faulty > 0 {
+			text := fmt.Sprintf("%d of %d %s %s", faulty, len(elements.Elems), list, what)
+			faults = append(faults, withNodes(text, where, state, causes))
 		}
 	}
-	count("buckets", "out of service for appends", func(b resp3.Value) bool { return HasText(b, "state", "ok") })
+	count("buckets", "out of service for appends", ", led by ", func(b resp3.Value) (bool, []int) {
+		return !HasText(b, "state", "ok"), leaderOf(b)
+	})
 	for _, fault := range nodeFaults {
-		count("nodes", fault.what, func(n resp3.Value) bool { return !fault.has(n) })
-	}
-	for _, fault := range []string{replicaUnavailable, replicaCorrupt, replicaFailed, replicaVoteless, replicaSlow} {
-		count("buckets", fault, func(b resp3.Value) bool {
-			return All(b, "replicas", func(r resp3.Value) bool { return replicaFault(r) != fault })
+		count("nodes", fault.what, ": ", func(n resp3.Value) (bool, []int) {
+			return fault.has(n), []int{int(NumberIn(n, "node"))}
 		})
 	}
-	count("buckets", "without a trusted clock", TrustsClock)
+	for _, fault := range []string{replicaUnavailable, replicaCorrupt, replicaFailed, replicaVoteless, replicaSlow} {
+		count("buckets", fault, ", on ", func(b resp3.Value) (bool, []int) { return replicasWith(state, b, fault) })
+	}
+	count("buckets", "without a trusted clock", ", led by ", func(b resp3.Value) (bool, []int) {
+		return !TrustsClock(b), leaderOf(b)
+	})
 	if IsStalled(state) {
-		faults = append(faults, "work is stalled")
+		faults = append(faults, withNodes("work is stalled", ", on ", state, stalledNodes(state)))
 	}
 	if ArchiveFails(state) {
 		faults = append(faults, "the archive fails, or is not known to be restorable")

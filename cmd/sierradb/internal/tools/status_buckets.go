@@ -25,6 +25,8 @@ var (
 	// lag. Any other remark, including one of a later release, keeps the line in the output.
 	plainBucketLine = regexp.MustCompile(`^bucket \d+: led by node \d+ for [^ ,;]+( \([^()]*\))?` +
 		`(, assigned to nodes? [\d, ]+)?(; node \d+ lacks \d+ entries, [^ ;]+ behind)*$`)
+	// failedDisk matches the remark that one disk causes in the lines of all its buckets, of which one is enough.
+	failedDisk = regexp.MustCompile(`; node \d+ is (read-only|full): `)
 )
 
 // A bucketCondition says how status shows a bucket.
@@ -81,11 +83,19 @@ func summarizeBuckets(lines []string, state client.Value) []string {
 	count("buckets that serve, but have an unavailable replica", numbers[bucketLacksReplica])
 	count("buckets that serve, but don't trust their clock", numbers[bucketLacksClock])
 	single := slices.Concat(numbers[bucketDown], numbers[bucketFaulty], numbers[bucketNotable])
-	shown := min(len(single), bucketLinesMax)
-	for _, number := range single[:shown] {
+	var more []int
+	shown, disks := 0, make(map[string]bool)
+	for _, number := range single {
+		failed := strings.Join(failedDisk.FindAllString(lineOf[number], -1), "")
+		if shown == bucketLinesMax || failed != "" && disks[failed] {
+			more = append(more, number)
+			continue
+		}
+		shown++
+		disks[failed] = true
 		summary = append(summary, lineOf[number])
 	}
-	count("more buckets that need attention, which --all prints", single[shown:])
+	count("more buckets that need attention, which --all prints", more)
 	return slices.Insert(others, place, summary...)
 }
 

@@ -62,6 +62,12 @@ func TestSummarizeBuckets_OneNodeDown(t *testing.T) {
 		"buckets that serve, but have an unavailable replica: 3 (bucket 0, 1, 2)")
 }
 
+func TestSummarizeBuckets_OneLineForAFailedDisk(t *testing.T) {
+	failed := shownBucket{"ok", "ok", "read_only", 0, ledText + "; node 1 is read-only: READONLY input/output error"}
+	wantSummary(t, slices.Repeat([]shownBucket{failed}, 3), "buckets that serve: 3 of 3", "bucket 0: "+failed.text,
+		"more buckets that need attention, which --all prints: 2 (bucket 1, 2)")
+}
+
 // The state and the line come from different replies, and a bucket serves only if both say so.
 func TestSummarizeBuckets_DoesNotServe(t *testing.T) {
 	f := func(state, text, cause string) {

@@ -27,7 +27,7 @@ func TestStatus_Verdict(t *testing.T) {
 		node := func(fields ...any) client.Value {
 			return mapOf("nodes", listOf(mapOf("state", "lost"), mapOf(append(fields, "state", "up")...)))
 		}
-		const down = "degraded: 1 of 2 nodes down or unreachable; 1 of 2 nodes "
+		const down = "degraded: 1 of 2 nodes down or unreachable: node 0; 1 of 2 nodes "
 		f(c, node("appends_wait_ms", 7000), down+"with clients that wait")
 		f(c, node("holes", 1), down+"with corruption")
 		f(c, node("certificate_rejected", 1), down+"with a rejected certificate")
@@ -53,4 +53,31 @@ func TestStatus_Verdict(t *testing.T) {
 	f(plain, growing(listOf(up, up, up), ok, ok, mapOf("state", "filling")), "not settled")
 	f(plain, growing(listOf(up, up, up, up), ok, ok, ok, mapOf("state", "filling")), "healthy")
 	f(&statusCall{users: "file"}, mapOf("nodes", listOf(mapOf("state", "up"))), "degraded: the users of node 0 differ")
+}
+
+func TestStatus_VerdictNamesTheNodeThatCausesIt(t *testing.T) {
+	node := func(index int, state, address string) client.Value {
+		return mapOf("node", index, "state", state, "address", address)
+	}
+	replica := func(index int, state string) client.Value { return mapOf("node", index, "state", state) }
+	f := func(second, bucket client.Value, want string, more ...any) {
+		t.Helper()
+		state := mapOf(append(more, "nodes", listOf(node(0, "up", "db1:9090"), second), "buckets", listOf(bucket))...)
+		if got := new(statusCall).verdict(state, ""); got != "verdict: degraded: "+want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	up, well := node(3, "up", "db2:9090"), mapOf("state", "ok")
+	f(up, mapOf("state", "ok", "leader", 0, "replicas", listOf(replica(0, "ok"), replica(3, "read_only"))),
+		"1 of 1 buckets with a replica that can't write to its disk, on node 3 (db2)")
+	f(up, mapOf("state", "full", "leader", 3), "1 of 1 buckets out of service for appends, led by node 3 (db2)")
+	f(up, mapOf("state", "ok", "leader", 3, "clock", "jumped"),
+		"1 of 1 buckets without a trusted clock, led by node 3 (db2)")
+	f(up, well, "work is stalled, on node 3 (db2)",
+		"stalled", listOf(valueOf("the compaction of buckets 1, 2 on node 3 has made no progress for a minute")))
+	leaderless := listOf(replica(0, "unavailable"), replica(3, "unavailable"))
+	f(node(3, "lost", "[::1]:9090"), mapOf("state", "unavailable", "leader", nil, "replicas", leaderless),
+		"1 of 1 buckets out of service for appends; 1 of 2 nodes down or unreachable: node 3 (::1); "+
+			"1 of 1 buckets with an unavailable replica, on node 3 (::1)")
+	f(node(3, "lost", "healthy-food:9090"), well, "1 of 2 nodes down or unreachable: node 3")
 }
