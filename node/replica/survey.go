@@ -67,7 +67,7 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 	s := event.BucketState{
 		Bucket: r.o.Bucket, Served: true, Voteless: !r.Votes(), Mending: isRepairing && r.halted == "",
 		QueueBytes: r.queuedBytes, IndexBytes: r.log.IndexBytes() + r.log.DeletionBytes(), Leadership: r.leadershipAt(now),
-		Bytes: r.log.Bytes(), LastTerm: end.term, LastIndex: end.index, Members: r.members(),
+		Bytes: r.log.Bytes(), LastTerm: end.term, LastIndex: end.index, Applied: r.log.Applied(), Members: r.members(),
 		Ordered: r.log.Upgraded(), Format6: r.log.Format() >= segment.Format6, Stored: r.log.StoredBytes(),
 		KeepPaused: r.o.KeepPaused, ScrubAge: r.upkeep.ScrubAge(now), OldIndexFiles: r.log.OldIndexFiles(),
 		DiffersAt: r.divergence.FirstEntry(), Diverged: r.divergence.HasDiverged(),

@@ -157,6 +157,9 @@ func (m *Report) laterFields(c *codec.Coder) {
 		line(c, &m.CopyAt)
 		codec.List(c, &m.Successions, 2, func(s *Succession) { codec.UpTo(c, placement.NodesMax-1, &s.Node, &s.By) })
 	}
+	if c.More(true) { // since version 12
+		codec.Each(m.Buckets, func(b *event.BucketState) { codec.Numbers(c, &b.Applied) })
+	}
 }
 
 func bucketState(c *codec.Coder, b *event.BucketState) {

@@ -35,12 +35,13 @@ import (
 //	10 handshakes refuse copies; reports name rejected users, archivers their lease; see LogPoints, OrderingReads
 //	11 verdicts name their sender's peers; reports name rejected certificates, copies of the store, and successions;
 //	   see ListingReaders
+//	12 reports name how far each log is applied
 //
 // So a later version adds a field at the end of a message, behind all others, and names in actor.Send.Basic how much of
 // it was there in version 1. If the message ends with a list of unknown length, a zero comes first, where the next item
 // would begin. Before a new kind of message is sent, or one whose old fields mean something else, ask
 // actor.Versions.Read.
-const Version = 11
+const Version = 12
 
 // Placing is the version that brought maps, and all that a node needs to serve a bucket without a replica of it.
 const Placing = 3

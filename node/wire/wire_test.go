@@ -176,7 +176,7 @@ func TestReport_Diverged(t *testing.T) {
 	sent := report
 	sent.Buckets = []event.BucketState{
 		{Bucket: 7, DiffersAt: 300, Diverged: true}, {Bucket: 8, DiffersAt: 2, Uncompared: true, OldIndexFiles: 300},
-		{Bucket: 9, CompactionStalled: true, CommitsAhead: 7_200_000},
+		{Bucket: 9, CompactionStalled: true, CommitsAhead: 7_200_000, Applied: 300},
 	}
 	got, err := Decode[Report](reportOf(&sent))
 	if err != nil || !reflect.DeepEqual(got.Buckets, sent.Buckets) {
@@ -201,7 +201,7 @@ func TestReport_Version11(t *testing.T) {
 	sent := report
 	sent.CertificateRejected, sent.CopyAt, sent.Successions = true, "::1", []Succession{{Node: 0, By: 3}}
 	b := reportOf(&sent)
-	if got := hex.EncodeToString(b); !strings.HasSuffix(got, reportVersion10+"01"+"033a3a31"+"010003") {
+	if got := hex.EncodeToString(b); !strings.HasSuffix(got, reportVersion10+"01"+"033a3a31"+"010003"+reportVersion12) {
 		t.Errorf("the report is %s", got)
 	}
 	if got, err := Decode[Report](b); err != nil || !reflect.DeepEqual(got, sent) {
@@ -222,7 +222,7 @@ func TestReport_Golden(t *testing.T) {
 	const want = reportVersion1 + reportVersion2 + "ac02" + "808080808020" + "0200c801" +
 		"01" + "8827" + "05" + "0d" + "ab02" + "02" + "0202" + "c80101" + "00" + "0000" + reportVersion4 +
 		reportVersion6 + reportStored + reportDisk + reportZone + reportVersion8 + reportVersion9 + reportVersion10 +
-		reportVersion11
+		reportVersion11 + reportVersion12
 	if got := hex.EncodeToString(reportOf(&report)); got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
@@ -243,6 +243,7 @@ const (
 
 	reportVersion10 = "00"
 	reportVersion11 = "00" + "00" + "00"
+	reportVersion12 = "00" + "00"
 )
 
 func TestReport_RoundTrip(t *testing.T) {
@@ -251,7 +252,8 @@ func TestReport_RoundTrip(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, report) {
 		t.Errorf("got  %+v, %v\nwant %+v", got, err, report)
 	}
-	tenth := len(b) - len(reportVersion11)/2
+	eleventh := len(b) - len(reportVersion12)/2
+	tenth := eleventh - len(reportVersion11)/2
 	ninth := tenth - len(reportVersion10)/2
 	eighth := ninth - len(reportVersion9)/2
 	seventh := eighth - len(reportVersion8)/2
@@ -259,7 +261,7 @@ func TestReport_RoundTrip(t *testing.T) {
 	second, fourth := basic+len(reportVersion2)/2, sixth-len(reportVersion6+reportStored)/2
 	ends := []int{
 		basic, second, fourth - len(reportVersion4)/2, fourth, sixth - len(reportStored)/2, sixth, seventh, eighth, ninth,
-		tenth,
+		tenth, eleventh,
 	}
 	for n := range len(b) {
 		if _, err := Decode[Report](b[:n]); err == nil && !slices.Contains(ends, n) {

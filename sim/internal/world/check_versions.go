@@ -116,7 +116,7 @@ func (w *World) IsFoundedInFormat7() bool { return w.foundingFormat() >= segment
 
 // formatRead has the newest format that the release of each version reads. It repeats wire.NewestFormat, so that a
 // mistake there is found.
-var formatRead = [wire.Version + 1]segment.StoreFormat{6: 5, 7: 6, 8: 7, 9: 7, 10: 7, 11: 7}
+var formatRead = [wire.Version + 1]segment.StoreFormat{6: 5, 7: 6, 8: 7, 9: 7, 10: 7, 11: 7, 12: 7}
 
 // checkFormat checks that an entry which needs format 6 says so, and that its format has passed the gate.
 func (w *World) checkFormat(f *event.Applied) *model.Violation {
