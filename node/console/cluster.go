@@ -59,6 +59,21 @@ func isSpare(r client.ClusterReplica) bool {
 	return r.State == "filling" || r.State == "standby" || r.State == "leaving"
 }
 
+// stateWord returns the word of "sierradb status" for a state. A node that is "lost" has lost only its connection.
+func stateWord(state string) string {
+	if state == "lost" {
+		return "unreachable"
+	}
+	return state
+}
+
+// lacksReplica reports whether a bucket has a faulty voter, or fewer voters than the replication factor.
+func lacksReplica(b client.ClusterBucket, factor int) bool {
+	voters := slices.DeleteFunc(slices.Clone(b.Replicas), isSpare)
+	isUnwell := func(r client.ClusterReplica) bool { return r.State != "ok" }
+	return len(voters) < factor || slices.ContainsFunc(voters, isUnwell)
+}
+
 func parseCluster(q *query) page { return &clusterPage{showsAll: q.oneOf("buckets", "all") != ""} }
 
 func (p *clusterPage) Title() string { return "Cluster" }
@@ -123,6 +138,11 @@ func (p *clusterPage) rank(c client.Cluster) {
 		}
 	}
 	slices.SortStableFunc(c.Buckets, func(a, b client.ClusterBucket) int { return slices.Compare(harm(b), harm(a)) })
+	for i, b := range c.Buckets {
+		if b.State == "ok" && lacksReplica(b, c.Factor) {
+			c.Buckets[i].State = "degraded"
+		}
+	}
 	shown := c.Buckets
 	if !p.showsAll {
 		shown = slices.DeleteFunc(slices.Clone(shown), func(b client.ClusterBucket) bool {
@@ -182,9 +202,7 @@ func harm(b client.ClusterBucket) []int {
 
 // isTroubled passes over a lag in a replica that works, which is usual under load and shows in the row of its node.
 func isTroubled(b client.ClusterBucket, severalZones bool) bool {
-	isUnwell := func(r client.ClusterReplica) bool { return !isSpare(r) && r.State != "ok" }
-	return b.State != "ok" || b.Leader < 0 || b.Move != nil || severalZones && b.ZoneAtRisk != "" ||
-		slices.ContainsFunc(b.Replicas, isUnwell)
+	return b.State != "ok" || b.Leader < 0 || b.Move != nil || severalZones && b.ZoneAtRisk != ""
 }
 
 func oneIf(b bool) int {

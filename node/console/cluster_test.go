@@ -27,3 +27,28 @@ func TestClusterSumsUpHealthyBuckets(t *testing.T) {
 		}
 	}
 }
+
+func TestCluster_ShowsNoBucketAsOKThatLacksAReplica(t *testing.T) {
+	f := func(want string, states ...string) {
+		t.Helper()
+		b := client.ClusterBucket{State: "ok"}
+		for _, state := range states {
+			b.Replicas = append(b.Replicas, client.ClusterReplica{State: state})
+		}
+		p := &clusterPage{showsAll: true}
+		nodes := []client.ClusterNode{{Index: 4, State: "lost", Address: "db5:9090"}}
+		p.rank(client.Cluster{Factor: 3, Nodes: nodes, Buckets: []client.ClusterBucket{b}})
+		page, err := frame{Name: "cluster", Page: p}.execute("content")
+		check(t, err)
+		for _, part := range []string{`bucket 0</th><td><span class="tag ` + want, ">db5<", ">unreachable<"} {
+			if !strings.Contains(string(page), part) {
+				t.Errorf("with the replicas %v, want %q in\n%s", states, part, page)
+			}
+		}
+	}
+	f(`good">ok`, "ok", "ok", "ok")
+	f(`good">ok`, "ok", "ok", "ok", "filling")
+	f(`bad">degraded`, "ok", "ok", "unavailable")
+	f(`bad">degraded`, "ok", "ok", "filling")
+	f(`bad">degraded`, "ok")
+}

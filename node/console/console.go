@@ -16,6 +16,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/core/access"
+	"sierradb/node/internal/activity"
 )
 
 //go:embed static templates
@@ -111,7 +112,8 @@ func (e *endpoint) serve(w http.ResponseWriter, r *http.Request) error {
 	}}
 	v.options.Dial = v.counting(e.dial)
 	defer v.disconnect()
-	f := frame{Name: e.name, User: userOf(r), Root: rootOf(r), Live: e.lives != nil, Page: p}
+	f := frameFor(r, e.name, p)
+	f.Live = e.lives != nil
 	if f.Live && r.Header.Get("Accept") == eventStream {
 		e.follow(w, r, v, f)
 		return nil
@@ -139,6 +141,10 @@ func (e *endpoint) render(ctx context.Context, v *visit, f frame, part string) (
 		return nil, err
 	}
 	return f.execute(part)
+}
+
+func frameFor(r *http.Request, name string, p page) frame {
+	return frame{Name: name, User: userOf(r), Cluster: activity.From(r.Context()).Cluster, Root: rootOf(r), Page: p}
 }
 
 // userOf returns who has logged in, or "".
@@ -207,7 +213,7 @@ func fail(w http.ResponseWriter, r *http.Request, err error) {
 	if f.Status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", `Basic realm="SierraDB", charset="UTF-8"`)
 	}
-	html, err := frame{Name: "failure", User: userOf(r), Root: rootOf(r), Page: f}.execute("layout")
+	html, err := frameFor(r, "failure", f).execute("layout")
 	if err != nil {
 		http.Error(w, f.Text, f.Status)
 		return

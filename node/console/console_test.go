@@ -257,12 +257,12 @@ func TestClusterShowsDemotion(t *testing.T) {
 func TestClusterShowsMoves(t *testing.T) {
 	p := new(clusterPage)
 	p.rank(client.Cluster{
-		Factor: 3, Waiting: []string{"disks are <full>"},
+		Factor: 1, Waiting: []string{"disks are <full>"},
 		Nodes: []client.ClusterNode{
 			{Index: 2, State: "up", Role: "draining", Copies: 2, Bytes: 5 << 30},
 			{Index: 7, State: "up", Role: "active", Copies: 1},
 		},
-		Buckets: []client.ClusterBucket{{State: "ok", Leader: 2}, {
+		Buckets: []client.ClusterBucket{{State: "ok", Leader: 2, Replicas: []client.ClusterReplica{{State: "ok"}}}, {
 			Bucket: 1, State: "ok", Leader: 2,
 			Replicas: []client.ClusterReplica{{Node: 2, State: "ok"}, {Node: 7, State: "filling", EntriesBehind: 900}},
 			Move:     &client.ClusterMove{From: 2, To: 7, Reason: "drain", Bytes: 4 << 30, BytesDone: 1 << 30},
@@ -273,7 +273,7 @@ func TestClusterShowsMoves(t *testing.T) {
 	check(t, err)
 	got := strings.Join(strings.Fields(regexp.MustCompile("<[^>]*>").ReplaceAllString(string(page), "")), " ")
 	for _, part := range []string{
-		"The replication factor is 3; not all replicas are in place yet", "Waiting: disks are &lt;full&gt;",
+		"The replication factor is 1; not all replicas are in place yet", "Waiting: disks are &lt;full&gt;",
 		"bucket 1 from node 2 to node 7, since node 2 is being drained 1.0 GiB of 4.0 GiB", "s draining",
 		"2 buckets, 5.0 GiB", "node 7, filling, 900 behind", "It does not work: &lt;b&gt;denied&lt;/b&gt;",
 		"may still be writing: &lt;old&gt;",

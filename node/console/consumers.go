@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"sierradb/client"
 	"sierradb/core/access"
 	"sierradb/core/event"
 	"sierradb/internal/health"
@@ -38,7 +39,8 @@ const (
 type consumer struct {
 	Group  *group // nil for a reader
 	Reader health.Reader
-	First  *row // the first event that it lacks, if that was read
+	First  *row   // the first event that it lacks, if that was read
+	Nodes  string // that serve a reader, with their hosts
 
 	condition int
 	lag       uint64
@@ -80,7 +82,7 @@ func (l *consumerList) refresh(ctx context.Context, v *visit, g *glance, user *a
 			return err
 		}
 	}
-	l.rank()
+	l.rank(g.state)
 	l.noteLacks()
 	return nil
 }
@@ -128,7 +130,9 @@ func (l *consumerList) loadGroups(ctx context.Context, v *visit) (bool, error) {
 	}
 	looked := 0
 	for i := range l.groups.List {
-		if g := &l.groups.List[i]; g.condition() >= consumerParks && g.Trouble == "" && looked < lookedUpMax {
+		g := &l.groups.List[i]
+		g.first = nil // it may have been erased
+		if g.condition() >= consumerParks && g.Trouble == "" && looked < lookedUpMax {
 			looked++
 			g.findFirst(ctx, v)
 		}
@@ -136,10 +140,10 @@ func (l *consumerList) loadGroups(ctx context.Context, v *visit) (bool, error) {
 	return l.groups.isComplete, nil
 }
 
-func (l *consumerList) rank() {
+func (l *consumerList) rank(state client.Value) {
 	l.All, l.Troubled = nil, 0
 	for _, r := range l.readers {
-		c := consumer{Reader: r, First: l.events[r.EventID], lag: r.Lag}
+		c := consumer{Reader: r, First: l.events[r.EventID], Nodes: health.NameNodes(state, r.At), lag: r.Lag}
 		if r.IsStuck {
 			c.condition = consumerStuck
 		}

@@ -119,7 +119,7 @@ func TestConsumers_NeverLookWellWithoutProof(t *testing.T) {
 		"groups is not known: no leader": {groupsPart: part{Trouble: "no leader"}},
 		"1 of 1 group has not been read": {groups: groupStates{List: []group{{Name: "g", IsUnread: true}}}},
 	} {
-		l.rank()
+		l.rank(client.Value{})
 		l.noteLacks()
 		overview := &overviewPage{Verdict: health.Verdict{Grade: health.Healthy}, Consumers: l}
 		for name, p := range map[string]page{"overview": overview, "consumers": &consumersPage{Consumers: l}} {
@@ -163,7 +163,7 @@ func TestConsumers_GroupsThatHaveMissedEvents(t *testing.T) {
 	}
 	expect := func(name string, want []string, parts ...string) {
 		t.Helper()
-		l.rank()
+		l.rank(client.Value{})
 		pages := map[string]page{"overview": &overviewPage{Consumers: l}, "consumers": &consumersPage{Consumers: l}}
 		html, err := frame{Name: name, Page: pages[name]}.execute("content")
 		check(t, err)

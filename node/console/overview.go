@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +25,10 @@ type overviewPage struct {
 	Buckets, Led           int
 	Events                 uint64
 	HasCharts, ReadsOfUser bool
+	SelfName               string // with its host
+	HasArchive             bool
+	ArchiveState           string
+	ArchiveAge             time.Duration
 	Faults                 []fault
 	MoreFaults             int
 
@@ -107,6 +110,10 @@ func (p *overviewPage) judge(ctx context.Context, v *visit, g *glance) {
 	nodes := field(g.state, "nodes").Elems
 	p.Verdict = health.Judge(g.state, nil)
 	p.Self = int(field(g.state, "node").Int)
+	p.SelfName = health.NameNodes(g.state, []int{p.Self})
+	backup, hasArchive := g.state.Get("backup")
+	p.HasArchive, p.ArchiveState = hasArchive, textOf(backup, "state")
+	p.ArchiveAge = time.Duration(field(backup, "age_ms").Int) * time.Millisecond
 	p.Nodes, p.Up = len(nodes), g.up
 	p.Buckets, p.Led = g.buckets, g.buckets-g.leaderless
 	var faults []fault
@@ -116,8 +123,7 @@ func (p *overviewPage) judge(ctx context.Context, v *visit, g *glance) {
 		}
 	}
 	if health.ArchiveFails(g.state) {
-		backup := field(g.state, "backup")
-		faults = append(faults, fault{Subject: "Archive", Tag: textOf(backup, "state"), Text: textOf(backup, "error")})
+		faults = append(faults, fault{Subject: "Archive", Tag: p.ArchiveState, Text: textOf(backup, "error")})
 	}
 	for _, list := range []string{"stalled", "waiting"} {
 		for _, item := range field(g.state, list).Elems {
@@ -139,7 +145,7 @@ func (p *overviewPage) judge(ctx context.Context, v *visit, g *glance) {
 func clusterFault(tag, text string) fault { return fault{Subject: "Cluster", Tag: tag, Text: text} }
 
 func nodeFault(n client.Value, what []string) fault {
-	f := fault{Subject: fmt.Sprint("Node ", field(n, "node").Int), Tag: textOf(n, "state")}
+	f := fault{Subject: "N" + health.NodeName(n)[1:], Tag: stateWord(textOf(n, "state"))}
 	if f.Tag == "up" {
 		f.Text = "a node " + strings.Join(what, ", and ")
 		f.Tag = "faulty"

@@ -96,6 +96,49 @@ func TestCategories_SkipLargeOnesAndSayWhereTheyEnd(t *testing.T) {
 	}
 }
 
+func TestCategories_AreNotMadeOfUUIDs(t *testing.T) {
+	s := newSite(t, "")
+	f := func(more int, want []category, isCut bool) {
+		t.Helper()
+		words := []any{"EMAPPEND", uuid.UUID{1}}
+		for range more {
+			words = append(words, uuid.NewString(), "E")
+		}
+		s.do(words...)
+		var l categoryList
+		v := s.visit()
+		check(t, v.turn(t.Context(), func(ctx context.Context) error {
+			_, err := l.load(ctx, v)
+			return err
+		}))
+		if !slices.Equal(l.Rows, want) || (l.Cut != "") != isCut {
+			t.Errorf("the categories are %+v, want %+v", l, want)
+		}
+	}
+	id := uuid.NewString()
+	for _, name := range []string{"order-" + id, "user:" + id, "{" + id + "}cart", id + "-copy", strings.ToUpper(id)} {
+		s.append(client.NewEvent{Stream: name, Name: "E"})
+	}
+	f(30, []category{{"order-", 1}, {"", 34}}, false)
+	f(listingsMax*(countedMax+1), []category{{"order-", 1}, {"", countedMax + 1}}, true)
+}
+
+func TestOverview_NamesTheClusterAndItsArchive(t *testing.T) {
+	f := func(p *overviewPage, want string) {
+		t.Helper()
+		html, err := frame{Name: "overview", Cluster: "<staging>", Page: p}.execute("layout")
+		check(t, err)
+		for _, part := range []string{want, "<title>Overview · &lt;staging&gt; · SierraDB", "&lt;staging&gt;</bdi>"} {
+			if !strings.Contains(string(html), part) {
+				t.Errorf("want %q in\n%s", part, html)
+			}
+		}
+	}
+	f(&overviewPage{HasArchive: true, ArchiveState: "ok", ArchiveAge: 3 * time.Minute}, "<dd>3\u00a0min <small>old")
+	f(&overviewPage{HasArchive: true, ArchiveState: "broken", ArchiveAge: time.Second}, "<dd>broken</dd>")
+	newSite(t, "").get("/", 200, "<dt>Archive</dt><dd>none")
+}
+
 func TestTerminal_QuotesItsWords(t *testing.T) {
 	for name, want := range map[string]string{
 		"billing":       "EGROUP|billing|",

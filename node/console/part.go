@@ -63,7 +63,7 @@ type part struct {
 	Trouble string // why the last read has failed, or was not tried
 
 	revision uint64 // of the last glance
-	// reads counts the complete reads at that revision. It takes two, since a log has an entry before that is committed.
+	// reads counts the complete reads at that revision. It takes two, since the first may have begun before the change.
 	reads          int
 	readAt, nextAt time.Time
 	restDue        time.Duration // for work that is done

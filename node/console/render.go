@@ -11,11 +11,14 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"sierradb/internal/health"
 )
 
 // A frame is a page with what stands around it.
 type frame struct {
 	Name, User string
+	Cluster    string // its name, or ""
 	Root       string // the relative address of the first page, beside which all others are
 	Live       bool
 	Page       page
@@ -25,7 +28,8 @@ type frame struct {
 var templates = sync.OnceValue(func() map[string]*template.Template {
 	funcs := template.FuncMap{
 		"text": text, "plain": plain, "link": link, "number": number, "count": count, "span": span,
-		"sentence": sentence, "size": size[int], "size64": size[int64],
+		"sentence": sentence, "stateWord": stateWord, "host": health.HostOf,
+		"size": size[int], "size64": size[int64],
 	}
 	all := make(map[string]*template.Template)
 	const names = "overview streams stream latest search event related consumers groups group cluster failure"

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -18,7 +19,7 @@ var appendCommands = []string{"EAPPEND", "EMAPPEND", "ETAPPEND"}
 func (m *Metrics) withActivity(node func() Node, pages http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		request := activity.Request{
-			IsEncrypted: connOf(r).Encrypted(),
+			Cluster: m.Cluster, IsEncrypted: connOf(r).Encrypted(),
 			Sample: func(ctx context.Context) (activity.Sample, error) {
 				return m.sample(ctx, node(), userOf(r, node().Policy().Users))
 			},
@@ -39,7 +40,7 @@ func (m *Metrics) sample(ctx context.Context, n Node, viewer *access.User) (acti
 		At: time.Now().UnixMilli(), Events: m.events.total(cluster), Errors: make(map[string]uint64),
 		AppendBounds: durations, AppendCounts: make([]uint64, len(durations)+1), IsReadOfUser: !viewer.SeesUser(""),
 	}
-	s.Revision = s.Events + lastEntries(cluster)
+	s.Revision = revisionOf(cluster)
 	if metered, ok := n.(meteredNode); ok {
 		for _, u := range metered.Usage() {
 			if viewer.SeesUser(u.User) {
@@ -50,16 +51,14 @@ func (m *Metrics) sample(ctx context.Context, n Node, viewer *access.User) (acti
 	return s, m.addCommands(&s)
 }
 
-// lastEntries sums up how long the logs of all buckets are.
-func lastEntries(c *event.Cluster) (sum uint64) {
-	for b := range c.Leaders {
-		var last uint64
-		for i := range c.Nodes {
-			if buckets := c.Nodes[i].Buckets; buckets != nil {
-				last = max(last, buckets[b].LastIndex)
-			}
+// revisionOf sums up how far all replicas have applied their logs. The end of a log would not do, since it moves before
+// the commit, but older nodes report nothing else.
+func revisionOf(c *event.Cluster) (sum uint64) {
+	for i := range c.Nodes {
+		for b := range c.Nodes[i].Buckets {
+			state := &c.Nodes[i].Buckets[b]
+			sum += cmp.Or(state.Applied, state.LastIndex)
 		}
-		sum += last
 	}
 	return sum
 }

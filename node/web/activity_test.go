@@ -11,6 +11,26 @@ import (
 	"sierradb/node/internal/activity"
 )
 
+func TestRevision_ChangesWhenAnErasureIsApplied(t *testing.T) {
+	f := func(what string, change func(*event.BucketState), others ...event.BucketState) {
+		t.Helper()
+		c := &event.Cluster{Leaders: make([]event.Leadership, 1)}
+		for _, b := range append(others, event.BucketState{LastIndex: 8, Applied: 7}) {
+			c.Nodes = append(c.Nodes, event.NodeState{Buckets: []event.BucketState{b}})
+		}
+		before := revisionOf(c)
+		change(&c.Nodes[len(others)].Buckets[0])
+		if revisionOf(c) == before {
+			t.Errorf("the revision stays %s", what)
+		}
+	}
+	apply := func(b *event.BucketState) { b.Applied++ }
+	f("after a slow sync", apply)
+	f("on a node without a replica", apply, event.BucketState{Absent: true})
+	f("beside the longer log of a dead node", apply, event.BucketState{LastIndex: 20, Applied: 20})
+	f("when the log of an older node grows", func(b *event.BucketState) { b.Applied, b.LastIndex = 0, 9 })
+}
+
 func TestSample(t *testing.T) {
 	s := newSite(t, "admin # read=* write=* admin=yes\nshop # read={shop}*\n")
 	db, err := client.New(client.Options{Addr: "local:0", Dial: s.ln.Dial, User: "admin", Password: "pw"})

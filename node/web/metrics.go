@@ -19,6 +19,9 @@ import (
 
 // Metrics counts what a node does, as its node.Meter. All else is asked for with each scrape.
 type Metrics struct {
+	// Cluster is the name that the console shows. It must be set before Serve.
+	Cluster string
+
 	registry *prometheus.Registry
 	commands *prometheus.Registry // has only duration and errors, which the console asks for often
 	events   eventCount

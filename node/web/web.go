@@ -173,7 +173,7 @@ func (s *Server) checkHost(next http.Handler) http.Handler {
 }
 
 func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
-	if why := s.notReady(r.Context()); why != "" {
+	if why := s.NotReady(r.Context()); why != "" {
 		http.Error(w, why, http.StatusServiceUnavailable)
 		return
 	}
@@ -183,7 +183,7 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 // AwaitReady returns once the node has caught up, or stop is closed. A busy follower always lacks the newest events, so
 // the first probe must not be the first look at it.
 func (s *Server) AwaitReady(stop <-chan struct{}) {
-	for tick := time.Tick(readyEvery); s.notReady(context.Background()) != ""; {
+	for tick := time.Tick(readyEvery); s.NotReady(context.Background()) != ""; {
 		select {
 		case <-stop:
 			return
@@ -197,9 +197,9 @@ const readyEvery = 250 * time.Millisecond
 // hangsAfter is how long a sync may wait before the node is not ready.
 const hangsAfter = 5 * time.Second
 
-// notReady says why the node is not ready, or "". It becomes ready when the next node may be stopped. From then on it
+// NotReady says why the node is not ready, or "". It becomes ready when the next node may be stopped. From then on it
 // stays so while any bucket has a leader: otherwise the trouble of one node would take all of them from their clients.
-func (s *Server) notReady(ctx context.Context) string {
+func (s *Server) NotReady(ctx context.Context) string {
 	n := s.node.Load()
 	switch {
 	case s.stopping.Load():

@@ -222,6 +222,8 @@ async function main() {
   await events.once(nodes[2], 'exit');
   await append('prices', 'PriceChanged', {});
   await page.locator('tbody tr').first().filter({ hasText: /node 2.*transaction/s }).waitFor();
+  await page.locator('tbody tr', { hasText: /bucket 0.*degraded/s }).waitFor();
+  await page.locator('header .cluster', { hasText: 'production' }).waitFor();
   await look(page, 'cluster');
 
   db.destroy();

@@ -49,7 +49,7 @@ async function startCluster(programs, settings = '') {
   writeUsers('read=order-*');
   const home = fs.mkdtempSync(`${dir}/nodes-`);
   fs.writeFileSync(`${dir}/secret`, password, { mode: 0o600 });
-  fs.writeFileSync(`${home}/config.toml`, `cluster.name = "${randomUUID()}"\n${settings}`);
+  fs.writeFileSync(`${home}/config.toml`, `cluster.name = "production-${randomUUID().slice(0, 6)}"\n${settings}`);
   const nodes = programs.map((program, i) => {
     const flags = `--config ${home}/config.toml --dir ${home}/${i} --node-index ${i} --node-count ${programs.length}
       --users ${dir}/users --secret-file ${dir}/secret --client-address ${addresses[i]}

@@ -210,14 +210,14 @@ async function replay(node, db) {
 
 async function broken(page, nodes) {
   nodes[5].kill('SIGKILL');
-  await agree(page, nodes[0], /^degraded: 1 of 6 nodes down/);
-  for (const text of [/Node 5.*lost/s, /sales.*stuck/s, /billing.*1 parked/s]) await rowOf(page, text).waitFor();
+  await agree(page, nodes[0], /^degraded: 1 of 6 nodes down or unreachable: node 5 \(/);
+  for (const text of [/Node 5 \(127.*unreachable/s, /sales.*stuck/s, /billing.*1 parked/s]) await rowOf(page, text).waitFor();
   await sees(page, 'The readers of node 5 are not known');
   await look(page, 'overview-broken', true);
   await asTenant(nodes[3], 'tenant-broken');
 
   for (const node of nodes.slice(1, 4)) node.kill('SIGKILL');
-  await sees(page, 'Newer events may be missing');
+  await sees(page, 'The latest events are not known');
   await sees(page, 'The state of the groups is not known');
   await look(page, 'overview-outage', true);
   await click(page, 'All consumers');

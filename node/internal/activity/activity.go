@@ -16,7 +16,7 @@ type Sample struct {
 	AppendCounts []uint64  `json:"appends"`
 
 	IsReadOfUser bool `json:"-"` // Read counts only the clients of the user who asks
-	// Revision changes with the log of any bucket: after an append, a deletion, or the progress of a group.
+	// Revision changes once a replica has applied an append, a deletion, or the progress of a group.
 	Revision uint64 `json:"-"`
 }
 
@@ -27,6 +27,7 @@ type Request struct {
 	// Address is where a client reaches this node from the browser's machine, or "" if a proxy hides that.
 	Address     string
 	IsEncrypted bool
+	Cluster     string // the name that tells this cluster from others, or ""
 }
 
 type key struct{}
