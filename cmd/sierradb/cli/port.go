@@ -74,6 +74,9 @@ func (p *port) Open(opened database) {
 	}()
 }
 
+// NotReady returns why /readyz fails, or "".
+func (p *port) NotReady(ctx context.Context) string { return p.web.NotReady(ctx) }
+
 // Stopping tells whoever sends clients here to send no more.
 func (p *port) Stopping() { p.web.Stopping() }
 
@@ -92,6 +95,7 @@ func (p *port) Shutdown(ctx context.Context) error {
 // newMetrics returns the metrics of a server, with those of its files.
 func newMetrics(c *config, k *credentials) *web.Metrics {
 	m := web.NewMetrics(node.Version)
+	m.Cluster = c.shownName()
 	m.Gauge("credentials_failing", "1 if the file of users or the certificate can't be used as it is.", func() float64 {
 		return oneIf(k.failing.Load())
 	})
@@ -108,6 +112,15 @@ func newMetrics(c *config, k *credentials) *web.Metrics {
 		return float64(free)
 	})
 	return m
+}
+
+// shownName returns the name by which the console tells this cluster from others. The default name can't do that.
+func (c *config) shownName() string {
+	if c.isSet("cluster.name") {
+		return c.Cluster.Name
+	}
+	host, _ := os.Hostname() // without one, the console shows no name
+	return host
 }
 
 func (p *port) addJournal(m *web.Metrics) {

@@ -41,6 +41,7 @@ type database interface {
 // server answers clients: see port.
 type server interface {
 	Open(db database)
+	NotReady(ctx context.Context) string
 	Stopping()
 	Shutdown(ctx context.Context) error
 }
@@ -55,6 +56,8 @@ type dependencies struct {
 	memory  int64                    // of the machine or its cgroup, in bytes; 0: unknown
 	drain   time.Duration            // see drainMax
 	notify  func(state string) error // tells systemd; nil if that does not listen
+	// watchdog is how often systemd wants a sign of life; 0: never.
+	watchdog time.Duration
 }
 
 // realDependencies returns the dependencies of the real program. It also keeps SIGPIPE from ending the process when
@@ -80,6 +83,8 @@ func realDependencies() dependencies {
 		memory: machineMemory(),
 		drain:  drainMax,
 		notify: systemdNotifier(),
+
+		watchdog: watchdogPeriod(),
 	}
 }
 
@@ -108,6 +113,9 @@ func serve(c *config, log *slog.Logger, m dependencies) int {
 	c.keepCounts()
 	s := &serverRun{c: c, log: log, deps: m, isCopy: make(chan error, 1)}
 	s.memory = c.divideMemory(m.memory)
+	running, exit := context.WithCancel(context.Background())
+	defer exit()
+	go s.answerWatchdog(running)
 	begin := time.Now()
 	log.Info("sierradb starts", "version", node.Version, "pid", os.Getpid(), "config", cmp.Or(c.File, "none"))
 	if runtime.GOOS == "windows" {
@@ -167,9 +175,11 @@ func serve(c *config, log *slog.Logger, m dependencies) int {
 	s.warnIfOpen(k.users)
 	s.srv.Open(s.db)
 	s.logReady(time.Since(begin))
-	s.notifyReady("ready for clients")
+	statuses := s.watchStatus(running)
 	for s.stopSignal == nil {
 		select {
+		case status := <-statuses:
+			s.notifyReady(status)
 		case sig := <-s.signals:
 			s.handleSignal(sig)
 		case err := <-s.isCopy:

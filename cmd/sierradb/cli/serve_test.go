@@ -45,6 +45,8 @@ type stage struct {
 	openAlone  bool          // opening waits for other nodes, which don't come
 	closeHold  chan struct{} // closing waits for it
 	files      uint64
+	notify     func(string) error
+	reasons    []string        // why the server is not ready at each call; the last one stays
 	times      []time.Duration // of the signals; those beyond come an hour apart
 	hour       time.Duration
 	log        bytes.Buffer // read it after the end
@@ -72,6 +74,12 @@ func (s *stage) Removed() <-chan struct{} { return s.removed }
 func (s *stage) Stopping()                {}
 func (s *stage) Report() node.Report      { return s.report }
 func (s *stage) HandOver(context.Context) { s.handedOver = !s.drained }
+
+func (s *stage) NotReady(context.Context) string {
+	why := s.reasons[0]
+	s.reasons = s.reasons[min(1, len(s.reasons)-1):]
+	return why
+}
 
 func (s *stage) Close() error {
 	<-s.closeHold
@@ -104,6 +112,7 @@ func (s *stage) start(t *testing.T, args ...string) {
 			return s
 		},
 		signals: func() <-chan os.Signal { return s.signals }, now: s.now, files: s.files, memory: 1 << 40, drain: patience,
+		notify: s.notify,
 	}
 	go func() { s.exit <- serve(c, s.logger(), m) }()
 }

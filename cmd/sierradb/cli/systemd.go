@@ -2,9 +2,11 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"os"
+	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/coreos/go-systemd/v22/journal"
@@ -32,6 +34,56 @@ func systemdNotifier() func(state string) error {
 // notifyReady says that the node has done all that it can do alone, so that "systemctl start" returns. If a start
 // waited for the other nodes, an operator who starts one after the other would wait for ever.
 func (s *serverRun) notifyReady(status string) { s.notify(daemon.SdNotifyReady + "\nSTATUS=" + status) }
+
+// statusEvery is how often the status for systemd is checked.
+const statusEvery = time.Second
+
+// watchStatus sends the status for systemd at once, and then whenever it changes. It agrees with /readyz. The caller
+// does the notifying, so that no status follows the one that says that the server stops.
+func (s *serverRun) watchStatus(ctx context.Context) <-chan string {
+	if s.deps.notify == nil {
+		return nil
+	}
+	statuses := make(chan string)
+	go func() {
+		for last, tick := "", time.Tick(statusEvery); ctx.Err() == nil; {
+			status := "ready for clients"
+			if why := s.srv.NotReady(ctx); why != "" {
+				status = "waiting: " + why
+			}
+			if status != last {
+				select {
+				case statuses <- status:
+					last = status
+				case <-ctx.Done():
+				}
+			}
+			select {
+			case <-tick:
+			case <-ctx.Done():
+			}
+		}
+	}()
+	return statuses
+}
+
+// watchdogPeriod returns the unit's WatchdogSec, or 0.
+func watchdogPeriod() time.Duration {
+	period, _ := daemon.SdWatchdogEnabled(false) // systemd sets no variable that can't be parsed
+	return period
+}
+
+// answerWatchdog says what /healthz says: that the process runs. A restart cures neither a lost quorum nor a hung disk.
+func (s *serverRun) answerWatchdog(ctx context.Context) {
+	for tick := time.Tick(s.deps.watchdog / 3); tick != nil; {
+		select {
+		case <-tick:
+			s.notify(daemon.SdNotifyWatchdog)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
 
 // notifyingOfWait makes a node with node.count ready once it listens, if it can't go on without the other nodes.
 func (s *serverRun) notifyingOfWait(connect node.Connect) node.Connect {

@@ -22,25 +22,40 @@ type systemdUnit struct {
 
 func launchUnit(t *testing.T, dir string, args ...string) *systemdUnit {
 	t.Helper()
+	return launchWatched(t, false, dir, args...)
+}
+
+func launchWatched(t *testing.T, isWatched bool, dir string, args ...string) *systemdUnit {
+	t.Helper()
 	name := "@sierradb-test-" + freeAddr(t)
 	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: name})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { socket.Close() })
-	return &systemdUnit{launchIn(t, []string{"env", "NOTIFY_SOCKET=" + name}, freeAddr(t), dir, args...), socket}
+	env := []string{"env", "NOTIFY_SOCKET=" + name}
+	if isWatched {
+		env = append(env, "WATCHDOG_USEC=3000000")
+	}
+	return &systemdUnit{launchIn(t, env, freeAddr(t), dir, args...), socket}
 }
 
 // awaitStatus waits until the server says that it is ready, with a status.
 func (s *systemdUnit) awaitStatus(t *testing.T, status string) {
 	t.Helper()
+	s.awaitMessage(t, "READY=1\nSTATUS="+status)
+}
+
+// awaitMessage waits for a notification that begins with a text.
+func (s *systemdUnit) awaitMessage(t *testing.T, text string) {
+	t.Helper()
 	s.socket.SetReadDeadline(time.Now().Add(patience))
 	for message := make([]byte, 256); ; {
 		n, err := s.socket.Read(message)
 		if err != nil {
-			t.Fatalf("no notification says %q: %v", status, err)
+			t.Fatalf("no notification says %q: %v", text, err)
 		}
-		if string(message[:n]) == "READY=1\nSTATUS="+status {
+		if strings.HasPrefix(string(message[:n]), text) {
 			return
 		}
 	}
@@ -118,8 +133,9 @@ func TestCreateCluster(t *testing.T) {
 
 func TestSystemd_NodeWithFixedIndexIsReadyAlone(t *testing.T) {
 	t.Parallel()
-	s := launchUnit(t, filepath.Join(t.TempDir(), "data"), "--node-count", "3")
+	s := launchWatched(t, true, filepath.Join(t.TempDir(), "data"), "--node-count", "3")
 	s.awaitStatus(t, "waiting for the other nodes")
+	s.awaitMessage(t, "WATCHDOG=1") // also while it waits, or systemd would kill it
 	s.stop(t)
 }
 
