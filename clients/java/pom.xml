@@ -39,6 +39,13 @@
       <version>${opentelemetry.version}</version>
       <optional>true</optional>
     </dependency>
+    <!-- Only Codecs needs it. -->
+    <dependency>
+      <groupId>tools.jackson.core</groupId>
+      <artifactId>jackson-databind</artifactId>
+      <version>3.0.4</version>
+      <optional>true</optional>
+    </dependency>
     <!-- Only SierraDBExtension needs it, so projects without JUnit don't get it. -->
     <dependency>
       <groupId>org.junit.jupiter</groupId>
@@ -56,12 +63,6 @@
       <groupId>io.opentelemetry</groupId>
       <artifactId>opentelemetry-sdk</artifactId>
       <version>${opentelemetry.version}</version>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>tools.jackson.core</groupId>
-      <artifactId>jackson-databind</artifactId>
-      <version>3.0.4</version>
       <scope>test</scope>
     </dependency>
     <dependency>

@@ -96,7 +96,9 @@ public final class Aggregate<S> {
         S first = initial.get();
         String json = settings.jsonOf(first);
         // A constant needs the copy, or all loads would share it.
-        boolean keepsInitial = first != sample && SharedParts.areSplit(first, fromJson.apply(json));
+        S copy = fromJson.apply(json);
+        boolean keepsInitial =
+                first != sample && (SharedParts.areSplit(first, copy) || Difference.between(first, copy).isPresent());
         return new Aggregate<>(keepsInitial ? initial : () -> fromJson.apply(json), evolve, settings, allowsDeleted,
                 version);
     }

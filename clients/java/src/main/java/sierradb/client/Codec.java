@@ -7,7 +7,8 @@ import java.util.Objects;
  *
  * <p>So that the clients of all languages read each other's events, write times in RFC 3339 with a zone, whole numbers
  * with all their digits, and decimals as strings. Ignore unknown fields, and <b>fail if a field is missing</b> that is
- * not optional. By default, JSON libraries make such a field null or 0. The README shows a codec with Jackson.
+ * not optional. By default, JSON libraries make such a field null or 0. For Jackson, use
+ * {@link sierradb.client.jackson.Codecs}.
  *
  * @param <T> the type of the values
  */
@@ -22,6 +23,16 @@ public final class Codec<T> {
     public interface Conversion<A, B> {
         /** Converts a value, and throws any exception if it can't. */
         B apply(A value) throws Exception;
+    }
+
+    /** An error of a conversion whose text quotes no data, so that the client may repeat it in its own errors. */
+    public static final class MisfitException extends IllegalArgumentException {
+        private static final long serialVersionUID = 1;
+
+        /** Takes a text that names the field, and the library's error, which may quote the data. */
+        public MisfitException(String text, Throwable cause) {
+            super(text, cause);
+        }
     }
 
     private final Conversion<T, String> toJson;
@@ -53,6 +64,8 @@ public final class Codec<T> {
     T decode(String json) {
         try {
             return fromJson.apply(json);
+        } catch (MisfitException e) {
+            throw new MisfitException("JSON does not fit its codec: " + e.getMessage(), e.getCause());
         } catch (Exception e) {
             throw new IllegalArgumentException("JSON does not fit its codec", e);
         }

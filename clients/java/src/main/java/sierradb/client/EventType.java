@@ -9,6 +9,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.BiFunction;
 import java.util.function.Function;
@@ -97,13 +98,14 @@ public final class EventType<T> {
      * first writes it.
      *
      * @param <O> the type of the data in that schema
-     * @param convert leads straight to the present type
+     * @param convert leads straight to the present type. It must have no effects, because a second call checks that
+     *     it gives the same result.
      */
     public <O> EventType<T> upcaster(int number, Codec<O> codecOfSchema, Function<? super O, ? extends T> convert) {
         Objects.requireNonNull(convert, "convert");
         checkStrictness(name + " for schema " + number, Objects.requireNonNull(codecOfSchema, "codecOfSchema"));
         Map<Integer, BiFunction<UnknownFields, String, T>> all = new HashMap<>(upcasters);
-        if (all.put(checked(number), (fields, json) -> convert.apply(fields.decode(json, codecOfSchema))) != null) {
+        if (all.put(checked(number), (fields, json) -> fields.decode(json, codecOfSchema, convert)) != null) {
             throw new IllegalArgumentException(name + " has two upcasters for schema " + number + ": remove one");
         }
         return new EventType<>(name, codec, schema, all, tags, unknown);
@@ -137,7 +139,8 @@ public final class EventType<T> {
     /**
      * Returns an event to append. It keeps its schema, whichever metadata it gets later.
      *
-     * @throws IllegalArgumentException if the data would not come back from the codec as it is
+     * @throws IllegalArgumentException if the data would not come back from the codec as it is. Transient fields do
+     *     not count, and a field that the {@code equals} of its class leaves out gets only a warning.
      */
     public NewEvent of(String stream, T data) {
         if (codec == null) {
@@ -156,12 +159,25 @@ public final class EventType<T> {
         }
         String json = jsonIn(payload);
         T copy = codec.decode(json);
+        Optional<String> field = Difference.between(data, copy);
         // If two copies differ, too, the class does not compare its values, and equals proves nothing.
         if (!Command.isUnicode(written) || (!data.equals(copy) && Objects.equals(copy, codec.decode(json)))) {
-            throw new IllegalArgumentException("the data of " + name + " does not come back from its codec as it is: "
-                    + "correct the codec, or give the field a type that JSON can hold");
+            throw new IllegalArgumentException(changeOf(field.orElse("the data")));
+        }
+        if (field.isPresent()) {
+            codec.encode(copy); // which fills the caches of getters, as it has done in the data
+            Optional<String> lost = Difference.despiteEquals(data, copy);
+            if (lost.isPresent()) {
+                throw new IllegalArgumentException(changeOf(lost.get()));
+            }
+            Difference.between(data, copy).ifPresent(place -> unknown.warnOnce(changeOf(place)));
         }
         return payload;
+    }
+
+    private String changeOf(String field) {
+        return field + " of a new " + name + " does not come back from its codec as it is: correct the codec, or give "
+                + "the field a type that JSON can hold. If the field is only a cache, declare it as transient";
     }
 
     /**
@@ -183,12 +199,14 @@ public final class EventType<T> {
         }
         try {
             String json = jsonIn(e.payload());
-            T data = stored == schema ? unknown.decode(json, codec) : upcasters.get(stored).apply(unknown, json);
+            T data = stored == schema ? unknown.decode(json, codec, same -> same)
+                    : upcasters.get(stored).apply(unknown, json);
             return Objects.requireNonNull(data, "the data is null");
         } catch (RuntimeException cause) {
-            throw new UnreadableException(e, "has data that does not fit schema " + stored + " of its type: correct "
-                    + "the codec, or raise the schema and add an upcaster, which must keep a new field where stored "
-                    + "events already have it", cause);
+            String detail = cause instanceof Codec.MisfitException ? " (" + cause.getMessage() + ")" : "";
+            throw new UnreadableException(e, "has data that does not fit schema " + stored + " of its type" + detail
+                    + ": correct the codec, or raise the schema and add an upcaster, which must keep a new field where "
+                    + "stored events already have it", cause);
         }
     }
 

@@ -79,7 +79,7 @@ public final class NewEvent {
     public NewEvent metadata(byte[] bytes) {
         Objects.requireNonNull(bytes, "metadata");
         NewEvent e = copy();
-        e.metadata = schema == 0 ? bytes : Schemas.put(schema, bytes);
+        e.metadata = schema == 0 ? bytes : Schemas.put(schema, bytes, name);
         return e;
     }
 
@@ -93,7 +93,7 @@ public final class NewEvent {
     NewEvent inSchema(int number) {
         NewEvent e = copy();
         e.schema = number;
-        e.metadata = Schemas.put(number, metadata);
+        e.metadata = Schemas.put(number, metadata, name);
         return e;
     }
 

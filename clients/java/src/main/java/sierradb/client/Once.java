@@ -97,10 +97,11 @@ public final class Once {
     }
 
     /**
-     * Appends all events or none. If a job comes again, its first events stand.
+     * Appends all events or none. If a job comes again, its first events stand. So do those of a request that comes
+     * again with the same {@link #withContent(byte[]) content}, if the user may read the first of them.
      *
-     * @throws SierraException {@code IDCONFLICT} if a request comes again with other events, because its id was
-     *     probably used for two requests, or if an event of another stream has one of the ids
+     * @throws SierraException {@code IDCONFLICT} if any other request comes again with other events, because its id
+     *     was probably used for two requests, or if an event of another stream has one of the ids
      */
     public Handled append(List<NewEvent> events) {
         String target = Spans.firstStream(events);
@@ -108,7 +109,7 @@ public final class Once {
             try {
                 return new Handled(Optional.of(new Append(events, strictness, effectsFor(target)).run(pool)), false);
             } catch (SierraException e) {
-                if (differsIn(e, "metadata") || (differsIn(e, "content") && cause.isJob())) {
+                if (differsIn(e, "metadata") || (differsIn(e, "content") && (cause.isJob() || checkContent(target)))) {
                     return Handled.REPEAT;
                 }
                 throw e;
@@ -220,7 +221,8 @@ public final class Once {
         }));
     }
 
-    private void checkContent(String target) {
+    /** Returns whether the stored hash proves that the request is a repeat. */
+    private boolean checkContent(String target) {
         String stored = content == null ? ""
                 : lookUp(id(), null).map(e -> Lineage.requestHashIn(e.metadata())).orElse("");
         if (!stored.isEmpty() && !stored.equals(hashFor(target))) {
@@ -228,6 +230,7 @@ public final class Once {
                     + "content, or for another stream or key: give each request an id of its own, and each of its "
                     + "transactions a step");
         }
+        return !stored.isEmpty();
     }
 
     /** The hash is empty without content. clients/cases/README.md specifies its bytes. */

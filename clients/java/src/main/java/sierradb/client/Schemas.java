@@ -13,6 +13,7 @@ import java.util.OptionalInt;
 final class Schemas {
     private static final String FIELD = "schema";
     private static final String BYTE_ORDER_MARK = new String("\uFEFF".getBytes(UTF_8), ISO_8859_1);
+    private static final Mistakes MISTAKES = new Mistakes(false); // an event is made without a client
 
     private Schemas() {
     }
@@ -33,9 +34,14 @@ final class Schemas {
     }
 
     /** Returns metadata that has a schema, whichever it had before. */
-    static byte[] put(int schema, byte[] metadata) {
-        if (in(metadata).equals(OptionalInt.of(schema))) {
+    static byte[] put(int schema, byte[] metadata, String name) {
+        OptionalInt stated = in(metadata);
+        if (stated.equals(OptionalInt.of(schema))) {
             return metadata;
+        }
+        if (stated.isEmpty()) {
+            MISTAKES.warn("the metadata of a new " + name + " loses its own field schema; event types keep their "
+                    + "schema there, so give the field another name");
         }
         Optional<JsonObject> given = metadata.length == 0 ? Optional.of(new JsonObject()) : Json.parseObject(metadata);
         JsonObject fields = given.orElseThrow(() -> new IllegalArgumentException("the metadata of an event with "

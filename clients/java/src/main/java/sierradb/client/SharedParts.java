@@ -14,6 +14,13 @@ import java.util.Set;
 
 /** Finds the mutable objects that a state holds twice, as far as reflection may read it. */
 final class SharedParts {
+    private static final ClassValue<List<Field>> FIELDS = new ClassValue<>() {
+        @Override
+        protected List<Field> computeValue(Class<?> type) {
+            return findFields(type);
+        }
+    };
+
     // The mutable objects so far, and the others on the way to the current one.
     private final Set<Object> seen = Collections.newSetFromMap(new IdentityHashMap<>());
     private int count;
@@ -72,9 +79,17 @@ final class SharedParts {
     }
 
     /** Classes of the JDK, such as String, count as values without fields. */
-    private static List<Field> fieldsOf(Class<?> type) {
+    static List<Field> fieldsOf(Class<?> type) {
+        return FIELDS.get(type);
+    }
+
+    static boolean isOfJdk(Class<?> type) {
+        return type.getClassLoader() == null || type.getClassLoader() == ClassLoader.getPlatformClassLoader();
+    }
+
+    private static List<Field> findFields(Class<?> type) {
         List<Field> fields = new ArrayList<>();
-        for (Class<?> owner = type; owner.getClassLoader() != null; owner = owner.getSuperclass()) {
+        for (Class<?> owner = type; !isOfJdk(owner); owner = owner.getSuperclass()) {
             fields.addAll(Arrays.asList(owner.getDeclaredFields()));
         }
         fields.removeIf(field -> field.isSynthetic()
@@ -83,7 +98,7 @@ final class SharedParts {
     }
 
     /** Returns null for a field that its module hides. */
-    private static Object read(Field field, Object owner) {
+    static Object read(Field field, Object owner) {
         try {
             return field.trySetAccessible() ? field.get(owner) : null;
         } catch (IllegalAccessException e) {

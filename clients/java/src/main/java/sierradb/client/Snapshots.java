@@ -128,7 +128,12 @@ final class Snapshots<S> {
         }
         try {
             String json = settings.jsonOf(state);
-            if (SharedParts.areSplit(state, settings.fromJson().apply(json))) {
+            S copy = settings.fromJson().apply(json);
+            Difference.between(state, copy).ifPresent(field -> {
+                throw new IllegalArgumentException(field + " of the state does not come back from JSON as it is: "
+                        + "correct the codec. If the field is only a cache, declare it as transient");
+            });
+            if (SharedParts.areSplit(state, copy)) {
                 throw new IllegalArgumentException("the state holds one object twice, and JSON would make two of it: "
                         + "keep an id or a copy in the second place, and change the revision");
             }

@@ -6,7 +6,10 @@ import com.google.gson.JsonArray;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonNull;
 import com.google.gson.JsonObject;
+import com.google.gson.JsonPrimitive;
 import java.lang.System.Logger.Level;
+import java.time.LocalDate;
+import java.time.ZoneOffset;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -14,12 +17,21 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import java.util.stream.StreamSupport;
 
-/** Warns of stored fields that a codec drops, as when a newer instance has added or renamed one without a schema. */
+/**
+ * Warns of stored fields that a codec drops, as when a newer instance has added or renamed one without a schema, and of
+ * values that a codec makes up or guesses.
+ */
 final class UnknownFields {
     private static final int WARNINGS_MAX = 10;
     private static final int SHAPES_MAX = 100;
+    private static final int REPEATS_MAX = 1000; // the keys of a map may give each text a shape of its own
     // A key of another form may be data, such as an address.
     private static final Pattern FIELD_NAME = Pattern.compile("[A-Za-z_]\\w{0,63}");
 
@@ -27,6 +39,7 @@ final class UnknownFields {
     private final Set<String> unread;
     private final Set<String> logged = new HashSet<>();
     private final Set<Long> shapes = ConcurrentHashMap.newKeySet(); // of the texts that were compared
+    private final AtomicInteger repeatedReads = new AtomicInteger();
 
     UnknownFields(String type, Set<String> unread) {
         this.type = type;
@@ -39,30 +52,34 @@ final class UnknownFields {
         return new UnknownFields(type, all);
     }
 
-    <T> T decode(String json, Codec<T> codec) {
-        T data = codec.decode(json);
-        check(json, data, codec);
-        return data;
-    }
-
-    /** Only an encoding shows what a codec has kept, so this compares once for all texts with the same fields. */
-    private <T> void check(String json, T data, Codec<T> codec) {
+    /** Only an encoding shows what a codec has kept, so this checks once for all texts with the same fields. */
+    <O, T> T decode(String json, Codec<O> codec, Function<? super O, ? extends T> convert) {
+        O stored = codec.decode(json);
         Long shape = shapeOf(json) + codec.hashCode(); // each schema has its own codec
         if (shapes.contains(shape)) {
-            return;
+            return convert.apply(stored);
         }
         if (shapes.size() >= SHAPES_MAX) {
             shapes.clear();
         }
-        shapes.add(shape);
-        String kept;
-        try {
-            kept = codec.encode(data);
-        } catch (IllegalArgumentException unable) { // a program that only reads may have no encoder
-            return;
+        String kept = encoded(stored, codec);
+        // A value that has moved may only happen to equal the default of another field.
+        boolean hasMoved = kept != null && !kept.equals(json) && compare(parse(json), parse(kept));
+        T data = convert.apply(stored);
+        if (repeatedReads.getAndUpdate(n -> Math.min(n + 1, REPEATS_MAX)) < REPEATS_MAX) {
+            Difference.despiteEquals(data, convert.apply(codec.decode(json))).ifPresent(this::warnOfVarying);
         }
-        if (kept != null && !kept.equals(json) && compare(parse(json), parse(kept))) {
-            shapes.remove(shape); // the value may only happen to equal the default of another field
+        if (!hasMoved) {
+            shapes.add(shape);
+        }
+        return data;
+    }
+
+    private static <T> String encoded(T data, Codec<T> codec) {
+        try {
+            return codec.encode(data);
+        } catch (IllegalArgumentException unable) { // a program that only reads may have no encoder
+            return null;
         }
     }
 
@@ -70,9 +87,10 @@ final class UnknownFields {
         return Json.parse(json.getBytes(UTF_8)).orElse(null);
     }
 
-    /** Returns a hash of the keys, the nesting and the nulls in a text. */
+    /** Returns a hash of the keys, the nesting, the nulls and the places of numbers in a text. */
     private static long shapeOf(String json) {
         long hash = 0;
+        long afterNumber = -1;
         int start = 0; // of the last string
         for (int i = 0; i < json.length(); i++) {
             char c = json.charAt(i);
@@ -85,6 +103,9 @@ final class UnknownFields {
                 }
             } else if (c == '{' || c == '}' || c == 'n') {
                 hash = hash * 1_000_003 + c;
+            } else if (c >= '0' && c <= '9') {
+                hash += hash == afterNumber ? 0 : 7919; // once for the digits of a number, or of a list of numbers
+                afterNumber = hash;
             }
         }
         return hash;
@@ -120,19 +141,53 @@ final class UnknownFields {
             }
         });
         boolean hasMoved = false;
+        if (keptFields.keySet().containsAll(fields.keySet())) { // otherwise a new field may be an alias
+            keptFields.keySet().stream().filter(key -> !fields.containsKey(key))
+                    .forEach(key -> checkDefault(key, keptFields.get(key).get(0)));
+        }
         for (String key : fields.keySet()) {
             Set<JsonElement> values = new HashSet<>();
             fields.get(key).forEach(values::add);
             values.remove(JsonNull.INSTANCE);
             if (keptFields.containsKey(key)) {
                 hasMoved |= compare(fields.get(key), keptFields.get(key));
+                if (has(fields.get(key), JsonPrimitive::isNumber) && has(keptFields.get(key), UnknownFields::isWord)
+                        && !has(keptFields.get(key), JsonPrimitive::isNumber)) {
+                    warn(key, "has a number in the field %s, whose meaning its codec guesses: store the name of an "
+                            + "enum and the text of a time, or declare the field as a number");
+                }
             } else if (moved.containsAll(values)) {
                 hasMoved |= !values.isEmpty();
-            } else if (!unread.contains(key)) {
-                warn(FIELD_NAME.matcher(key).matches() ? key : "?");
+            } else {
+                warn(key, "has the field %s, which its type or upcaster drops, so results may be wrong: read the "
+                        + "field, change the revisions of its aggregates, and rebuild its read models");
             }
         }
         return hasMoved;
+    }
+
+    /** Takes the value of a field that is not stored. Two reads can't show that it is the date of the read. */
+    private void checkDefault(String key, JsonElement value) {
+        String text = value.toString();
+        Stream<LocalDate> today = Stream.of(LocalDate.now(), LocalDate.now(ZoneOffset.UTC));
+        if (text.matches("0|0\\.0|false")) {
+            warn(key, "lacks the field %s, for which its codec makes up a value: let the codec fail, and add an "
+                    + "upcaster");
+        } else if (today.anyMatch(day -> text.contains(day.toString()))) {
+            warnOfVarying("data." + nameOf(key));
+        }
+    }
+
+    private static boolean has(JsonElement value, Predicate<JsonPrimitive> test) {
+        if (value instanceof JsonArray list) {
+            return StreamSupport.stream(list.spliterator(), false).anyMatch(part -> has(part, test));
+        }
+        return value instanceof JsonPrimitive part && test.test(part);
+    }
+
+    /** A decimal in a text keeps the meaning of a number. */
+    private static boolean isWord(JsonPrimitive value) {
+        return value.isString() && !value.getAsString().matches("-?[.\\d]+([eE][-+]?\\d+)?");
     }
 
     /** Adds the values of an object, or of the objects in a list, by key. Returns whether there is an object. */
@@ -150,11 +205,25 @@ final class UnknownFields {
         return hasObject;
     }
 
-    private synchronized void warn(String field) {
-        if (logged.size() < WARNINGS_MAX && logged.add(field)) {
-            SierraDB.LOG.log(Level.WARNING, "a stored " + type + " has the field " + field + ", which its type or "
-                    + "upcaster drops, so results may be wrong: read the field, change the revisions of its "
-                    + "aggregates, and rebuild its read models. If it changes no result, pass it to EventType.unread");
+    private static String nameOf(String key) {
+        return FIELD_NAME.matcher(key).matches() ? key : "?";
+    }
+
+    private void warn(String key, String fault) {
+        if (!unread.contains(key)) {
+            warnOnce("a stored " + type + " " + fault.formatted(nameOf(key))
+                    + ". If it changes no result, pass it to EventType.unread");
+        }
+    }
+
+    private void warnOfVarying(String field) {
+        warnOnce(field + " of a stored " + type + " seems to get a new value at each read, so loads and rebuilds "
+                + "differ: give it a constant default, or derive it from the stored fields in an upcaster");
+    }
+
+    synchronized void warnOnce(String text) {
+        if (logged.size() < WARNINGS_MAX && logged.add(text)) {
+            SierraDB.LOG.log(Level.WARNING, text);
         }
     }
 }

@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
-import static sierradb.examples.Codecs.codecOf;
+import static sierradb.client.jackson.Codecs.codecOf;
 
 import com.google.gson.Gson;
 import java.sql.Connection;

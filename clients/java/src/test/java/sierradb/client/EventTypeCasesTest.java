@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
-import static sierradb.examples.Codecs.codecOf;
+import static sierradb.client.jackson.Codecs.codecOf;
 
 import java.io.IOException;
 import java.math.BigDecimal;

@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
-import static sierradb.examples.Codecs.codecOf;
+import static sierradb.client.jackson.Codecs.codecOf;
 
 import com.google.gson.Gson;
 import java.io.IOException;
@@ -34,7 +34,7 @@ class EventTypeTest {
             import java.sql.Connection;
             import java.util.List;
             import sierradb.client.*;
-            import static sierradb.examples.Codecs.codecOf;
+            import static sierradb.client.jackson.Codecs.codecOf;
 
             class Mistaken {
                 record Seat(int row) {}

@@ -2,7 +2,7 @@ package sierradb.client;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
-import static sierradb.examples.Codecs.codecOf;
+import static sierradb.client.jackson.Codecs.codecOf;
 
 import java.nio.file.Path;
 import java.util.List;

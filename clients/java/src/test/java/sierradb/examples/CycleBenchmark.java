@@ -8,6 +8,7 @@ import sierradb.client.EventType;
 import sierradb.client.Evolver;
 import sierradb.client.NewEvent;
 import sierradb.client.SierraDB;
+import sierradb.client.jackson.Codecs;
 import tools.jackson.databind.json.JsonMapper;
 
 /**

@@ -1,7 +1,7 @@
 package sierradb.examples;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
-import static sierradb.examples.Codecs.codecOf;
+import static sierradb.client.jackson.Codecs.codecOf;
 
 import java.io.PrintStream;
 import java.security.GeneralSecurityException;

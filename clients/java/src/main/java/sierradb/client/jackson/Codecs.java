@@ -1,26 +1,38 @@
-package sierradb.examples;
+package sierradb.client.jackson;
 
 import com.fasterxml.jackson.annotation.JsonSetter;
 import com.fasterxml.jackson.annotation.Nulls;
 import java.math.BigDecimal;
 import java.time.Instant;
+import java.time.ZonedDateTime;
+import java.time.format.DateTimeFormatter;
+import java.util.Map;
 import java.util.function.Function;
+import java.util.stream.Collectors;
 import sierradb.client.Codec;
+import tools.jackson.core.JacksonException;
 import tools.jackson.core.JsonGenerator;
 import tools.jackson.core.JsonParser;
 import tools.jackson.databind.DeserializationContext;
 import tools.jackson.databind.DeserializationFeature;
 import tools.jackson.databind.MapperFeature;
+import tools.jackson.databind.ObjectReader;
 import tools.jackson.databind.SerializationContext;
 import tools.jackson.databind.ValueDeserializer;
 import tools.jackson.databind.ValueSerializer;
 import tools.jackson.databind.cfg.CoercionAction;
 import tools.jackson.databind.cfg.CoercionInputShape;
+import tools.jackson.databind.cfg.DateTimeFeature;
+import tools.jackson.databind.cfg.EnumFeature;
 import tools.jackson.databind.json.JsonMapper;
 import tools.jackson.databind.module.SimpleModule;
 import tools.jackson.databind.type.LogicalType;
 
-/** Codecs for records, with Jackson 3. Copy this class. A field may be missing or null only if it is an Optional. */
+/**
+ * Strict codecs for records and other classes, which honor Jackson's annotations. A field may be missing or null only
+ * if it is an {@code Optional}. An enum is stored by its name, and a time with its offset. A number is never read as an
+ * enum, a decimal, a time or a duration.
+ */
 public final class Codecs {
     private static final JsonMapper JSON = JsonMapper.builder()
             .enable(DeserializationFeature.FAIL_ON_NULL_CREATOR_PROPERTIES)
@@ -30,16 +42,38 @@ public final class Codecs {
                     .setCoercion(CoercionInputShape.Integer, CoercionAction.Fail)
                     .setCoercion(CoercionInputShape.Float, CoercionAction.Fail)
                     .setCoercion(CoercionInputShape.Boolean, CoercionAction.Fail))
+            .enable(EnumFeature.FAIL_ON_NUMBERS_FOR_ENUMS)
+            .disable(EnumFeature.READ_ENUMS_USING_TO_STRING, EnumFeature.WRITE_ENUMS_USING_TO_STRING)
+            .disable(DateTimeFeature.ADJUST_DATES_TO_CONTEXT_TIME_ZONE).defaultLeniency(false)
+            .addModule(StrictDeserializer.module())
             .addModule(asText(Instant.class, Instant::toString, Instant::parse))
+            .addModule(asText(ZonedDateTime.class, DateTimeFormatter.ISO_ZONED_DATE_TIME::format, ZonedDateTime::parse))
             .addModule(asText(BigDecimal.class, n -> n.scale() < 0 ? n.toString() : n.toPlainString(), BigDecimal::new))
             .build();
 
     private Codecs() {
     }
 
-    /** Returns the codec of a record. */
+    /**
+     * Returns the codec of a class.
+     *
+     * @param <T> the type of the values
+     */
     public static <T> Codec<T> codecOf(Class<T> type) {
-        return Codec.of(JSON.writerFor(type)::writeValueAsString, JSON.readerFor(type)::readValue);
+        ObjectReader reader = JSON.readerFor(type);
+        return Codec.of(JSON.writerFor(type)::writeValueAsString, json -> {
+            try {
+                return reader.readValue(json);
+            } catch (JacksonException e) {
+                String field = e.getPath().stream().map(Codecs::stepOf).collect(Collectors.joining());
+                throw new Codec.MisfitException("data" + field + " is missing, null or of another type", e);
+            }
+        });
+    }
+
+    /** The key of a map may be data, such as an address. */
+    private static String stepOf(JacksonException.Reference step) {
+        return step.from() instanceof Map || step.getPropertyName() == null ? "[]" : "." + step.getPropertyName();
     }
 
     /** A number would lose digits as a decimal, and has no unit as a time. */
@@ -55,6 +89,11 @@ public final class Codecs {
                     @Override
                     public T deserialize(JsonParser parser, DeserializationContext context) {
                         return parse.apply(context.readValue(parser, String.class));
+                    }
+
+                    @Override
+                    public Class<T> handledType() {
+                        return type;
                     }
                 });
     }

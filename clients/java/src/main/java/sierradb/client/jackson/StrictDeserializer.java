@@ -1,0 +1,91 @@
+package sierradb.client.jackson;
+
+import java.time.Year;
+import java.time.temporal.TemporalAccessor;
+import java.time.temporal.TemporalAmount;
+import java.util.Calendar;
+import java.util.Date;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import tools.jackson.core.JsonParser;
+import tools.jackson.databind.BeanDescription;
+import tools.jackson.databind.DeserializationConfig;
+import tools.jackson.databind.DeserializationContext;
+import tools.jackson.databind.ValueDeserializer;
+import tools.jackson.databind.deser.CreatorProperty;
+import tools.jackson.databind.deser.SettableBeanProperty;
+import tools.jackson.databind.deser.ValueDeserializerModifier;
+import tools.jackson.databind.deser.bean.BeanDeserializerBase;
+import tools.jackson.databind.deser.std.DelegatingDeserializer;
+import tools.jackson.databind.module.SimpleModule;
+import tools.jackson.databind.node.ObjectNode;
+
+/** Refuses what Jackson has no setting for: a number for a time, and a missing field of a class with setters. */
+final class StrictDeserializer extends DelegatingDeserializer {
+    private static final Pattern NUMBER = Pattern.compile("-?[.\\d]+([eE][-+]?\\d+)?");
+
+    private final boolean isTime;
+
+    private StrictDeserializer(ValueDeserializer<?> usual) {
+        super(usual);
+        isTime = !(usual instanceof BeanDeserializerBase);
+    }
+
+    static SimpleModule module() {
+        return new SimpleModule("strict").setDeserializerModifier(new ValueDeserializerModifier() {
+            @Override
+            public ValueDeserializer<?> modifyDeserializer(DeserializationConfig config, BeanDescription.Supplier type,
+                    ValueDeserializer<?> usual) {
+                return isTime(type.getBeanClass()) || hasSetters(usual) ? new StrictDeserializer(usual) : usual;
+            }
+        });
+    }
+
+    private static boolean isTime(Class<?> type) {
+        return type != Year.class && !type.isEnum() && Stream.of(TemporalAccessor.class, TemporalAmount.class,
+                Date.class, Calendar.class).anyMatch(kind -> kind.isAssignableFrom(type));
+    }
+
+    private static boolean hasSetters(ValueDeserializer<?> usual) {
+        if (usual instanceof BeanDeserializerBase bean && !bean.getValueInstantiator().canCreateUsingDelegate()) {
+            for (var fields = bean.properties(); fields.hasNext();) {
+                if (!(fields.next() instanceof CreatorProperty)) {
+                    return true;
+                }
+            }
+        }
+        return false;
+    }
+
+    @Override
+    protected ValueDeserializer<?> newDelegatingInstance(ValueDeserializer<?> usual) {
+        return new StrictDeserializer(usual);
+    }
+
+    @Override
+    public Object deserialize(JsonParser parser, DeserializationContext context) {
+        if (isTime && NUMBER.matcher(parser.getString()).matches()) {
+            return context.reportInputMismatch(this, "a number has no unit: expected a text");
+        }
+        if (parser.currentToken().isScalarValue() || !(getDelegatee() instanceof BeanDeserializerBase bean)) {
+            return super.deserialize(parser, context);
+        }
+        ObjectNode fields = context.readValue(parser, ObjectNode.class);
+        bean.properties().forEachRemaining(field -> require(field, fields, context));
+        try (JsonParser again = context.treeAsTokens(fields)) {
+            again.nextToken();
+            return super.deserialize(again, context);
+        }
+    }
+
+    private static void require(SettableBeanProperty field, ObjectNode fields, DeserializationContext context) {
+        if (fields.hasNonNull(field.getName()) || field.findAliases(context.getConfig()).stream()
+                .anyMatch(alias -> fields.hasNonNull(alias.getSimpleName()))) {
+            return;
+        }
+        if (!field.getType().getRawClass().getName().startsWith("java.util.Optional")) {
+            context.reportInputMismatch(field, "a field that is no Optional is missing or null");
+        }
+        fields.putNull(field.getName()); // so that the setter gets an empty Optional
+    }
+}

@@ -1,0 +1,151 @@
+package sierradb.client;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static sierradb.client.jackson.Codecs.codecOf;
+
+import com.fasterxml.jackson.annotation.JsonAlias;
+import com.fasterxml.jackson.annotation.JsonAutoDetect;
+import com.fasterxml.jackson.annotation.JsonSubTypes;
+import com.fasterxml.jackson.annotation.JsonTypeInfo;
+import java.time.DayOfWeek;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.LocalDate;
+import java.time.LocalDateTime;
+import java.time.LocalTime;
+import java.time.OffsetDateTime;
+import java.time.Period;
+import java.time.YearMonth;
+import java.time.ZonedDateTime;
+import java.util.Calendar;
+import java.util.Date;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.UUID;
+import org.junit.jupiter.api.Test;
+
+/** Reading is a function of the stored event: the client's codecs refuse a guess, and any other codec is warned of. */
+class CodecsTest extends WithServer {
+    @JsonTypeInfo(use = JsonTypeInfo.Id.NAME, property = "kind")
+    @JsonSubTypes(@JsonSubTypes.Type(value = Cash.class, name = "cash"))
+    interface Method {
+    }
+
+    @JsonAutoDetect(fieldVisibility = JsonAutoDetect.Visibility.ANY)
+    static final class Cash implements Method {
+        @JsonAlias("amount")
+        private long cents;
+        private Optional<UUID> receipt = Optional.of(UUID.randomUUID());
+    }
+
+    record Paid(Map<String, Method> methods) {
+    }
+
+    record Held(DayOfWeek day, Duration grace, List<OffsetDateTime> times) {
+    }
+
+    record Dated(Optional<LocalDate> day) {
+        Dated {
+            day = day.or(() -> Optional.of(LocalDate.now()));
+        }
+    }
+
+    /** Its equals leaves out a field that JSON leaves out, too. */
+    static final class Tally {
+        private long count;
+
+        @Override
+        public boolean equals(Object other) {
+            return other instanceof Tally;
+        }
+
+        @Override
+        public int hashCode() {
+            return 0;
+        }
+    }
+
+    @Test
+    void aNumberIsNoEnumTimeOrDuration() {
+        for (Class<?> type : List.of(DayOfWeek.class, Duration.class, Period.class, Instant.class, LocalDate.class,
+                LocalTime.class, LocalDateTime.class, OffsetDateTime.class, ZonedDateTime.class, YearMonth.class,
+                Date.class, Calendar.class, java.sql.Timestamp.class)) {
+            for (String json : List.of("1", "1.5", "\"1\"", "\"1700000000000\"")) {
+                assertThrows(IllegalArgumentException.class, () -> codecOf(type).decode(json), type + " " + json);
+            }
+        }
+    }
+
+    @Test
+    void aClassWithSettersNeedsItsFields() {
+        EventType<Paid> paid = EventType.of("Paid", codecOf(Paid.class));
+        Cash cash = (Cash) paid.read(stored("{'methods':{'a':{'kind':'cash','amount':5}}}")).methods().get("a");
+        assertEquals(5, cash.cents);
+        assertEquals(Optional.empty(), cash.receipt);
+        String text = assertThrows(UnreadableException.class,
+                () -> paid.read(stored("{'methods':{'secret':{'kind':'cash'}}}"))).getMessage();
+        assertTrue(text.contains("data.methods[].cents is missing"), text);
+    }
+
+    @Test
+    void anErrorNamesTheFieldThatIsNull() {
+        String text = assertThrows(IllegalArgumentException.class, () -> new Aggregate<>(() -> new Paid(null),
+                (state, e) -> state).snapshots("paid-1", 1, codecOf(Paid.class))).getMessage();
+        assertTrue(text.contains("data.methods is missing, null"), text);
+    }
+
+    @Test
+    void theCopiedCodecGetsWarnings() {
+        String right = "{'day':'MONDAY','grace':'PT1H','times':['2026-03-01T14:30:00Z']}";
+        EventType<Held> held = EventType.of("Paid", CopiedCodecs.codecOf(Held.class));
+        assertWarns(held, right);
+        assertWarns(held, right.replace("'MONDAY'", "1"), "a number in the field day,");
+        assertWarns(held, right.replace("'PT1H'", "5400"), "a number in the field grace,");
+        assertWarns(held, right.replace("'2026-03-01T14:30:00Z'", "17"), "a number in the field times,");
+        assertWarns(EventType.of("Paid", CopiedCodecs.codecOf(Paid.class)), "{'methods':{'secret':{'kind':'cash'}}}",
+                "lacks the field cents,", "data.methods[].receipt of a stored Paid seems to get a new value");
+    }
+
+    @Test
+    void aValueThatDependsOnTheReadGetsAWarning() {
+        EventType<UUID> upcast = EventType.of("Paid", codecOf(UUID.class)).schema(2)
+                .upcaster(1, codecOf(Long.class), old -> UUID.randomUUID());
+        assertWarns(upcast, "5", "a new value at each read");
+        assertWarns(EventType.of("Paid", codecOf(Dated.class)), "{}", "data.day of a stored Paid seems to get");
+    }
+
+    @Test
+    void aStateThatLosesAFieldGetsNoSnapshot() {
+        String stream = "tally-" + UUID.randomUUID();
+        Aggregate<Tally> tally = new Aggregate<>(Tally::new, (Tally state, Event e) -> {
+            state.count++;
+            return state;
+        }).snapshots("tally-1", 1, codecOf(Tally.class));
+        try (Warnings warnings = new Warnings(); SierraDB db = server().connect()) {
+            for (int i = 0; i < 3; i++) {
+                db.decideStream(stream, tally, state -> List.of(NewEvent.of(stream, "Counted")));
+            }
+            assertEquals(3, db.load(stream, tally).state().count);
+            assertTrue(warnings.texts().get(0).contains("data.count of the state does not come back"));
+        }
+    }
+
+    private static void assertWarns(EventType<?> type, String json, String... parts) {
+        try (Warnings warnings = new Warnings()) {
+            List.of(stored(json), stored(json)).forEach(type::read);
+            assertEquals(parts.length, warnings.texts().size(), warnings.texts().toString());
+            for (int i = 0; i < parts.length; i++) {
+                assertTrue(warnings.texts().get(i).contains(parts[i]), warnings.texts().get(i));
+                assertFalse(warnings.texts().get(i).contains("secret"));
+            }
+        }
+    }
+
+    private static Event stored(String json) {
+        return Event.given(NewEvent.of("s", "Paid", json.replace('\'', '"'))).get(0);
+    }
+}
