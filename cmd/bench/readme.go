@@ -14,15 +14,15 @@ import (
 
 const (
 	readmeCommand = "readme"
-	readmeSection = "summary" // the name in the README's markers
+	readmeSection = "summary" // the name in the markers of both pages
 )
 
-// A headline is a row of the README's table. It quotes cells of performance.md, so the two pages can't show different
-// measurements.
+// A headline states a result in a sentence or two. It quotes cells of performance.md, so no summary can differ from the
+// measurements. Each ratio is one of speeds, so more is always better.
 type headline struct {
-	workload, setup string
-	result          string // a format with a verb for each quote
-	quotes          []quote
+	topic  string
+	text   string // a format with a verb for each quote
+	quotes []quote
 }
 
 // A quote is a figure of performance.md.
@@ -33,9 +33,11 @@ type quote struct {
 	part    int // which figure of a cell that has several, as in "20 / 10"
 	// dividesFirst quotes the first figure of the cell, divided by that part.
 	dividesFirst bool
+	// isTime quotes the inverse of a ratio of times.
+	isTime bool
 }
 
-// The sections of performance.md that the README quotes.
+// The sections of performance.md that the headlines quote.
 const (
 	peersHeading       = "Beside UmaDB and Kafka"
 	appendHeading      = "Append"
@@ -43,16 +45,18 @@ const (
 	scaleHeading       = "More nodes"
 	readHeading        = "Reads"
 	coldHeading        = "Cold reads"
+	conditionsHeading  = "Filters and conditions"
+	volumeHeading      = "On a network volume"
 )
 
-// The labels of the table of more nodes that the README quotes.
+// The labels of the table of more nodes that the headlines quote.
 const (
 	busiestColumn  = "busiest node, µs"
 	scaleAppendRow = "an append"
 	scaleRoutedRow = "the same with `RouteReads`"
 )
 
-// The labels of the table beside UmaDB and Kafka that the README quotes.
+// The labels of the table beside UmaDB and Kafka that the headlines quote.
 const (
 	overUma         = "over UmaDB"
 	overKafka       = "over Kafka"
@@ -62,31 +66,45 @@ const (
 	catchUpRow      = "a catch-up: of all events / of a name that 9 in 100 have"
 )
 
-// headlines are the rows of the README's table. Four buckets are the server's default.
+// headlines are the results with which performance.md begins. The README has the first readmeHeadlines of them.
 var headlines = []headline{
-	{"appends, 16 writers", "default", "%s events/s: %s of UmaDB; %s of Kafka, or %s if Kafka syncs",
+	{"Appends", "With 16 writers, a node takes %s events a second. That is %s times as fast as UmaDB, and %s times as " +
+		"fast as Kafka, or %s times if Kafka syncs each append.",
 		quotesOf(peersHeading, []string{"appends, 16 writers"}, sierraColumn, overUma, overKafka, overSyncedKafka)},
-	{"transactions of 100 events, 16 writers", "default", "%s events/s: %s of UmaDB; %s of Kafka, or %s if Kafka syncs",
+	{"Large transactions", "With 100 events in each, a node takes %s events a second. That is %s times as fast as " +
+		"UmaDB, and %s times as fast as Kafka, or %s times if Kafka syncs.",
 		quotesOf(peersHeading, []string{transactionsRow}, sierraColumn, overUma, overKafka, overSyncedKafka)},
-	{"loading 20 events, 16 readers", "default, cached", "%s of UmaDB by stream, %s by tag", []quote{
+	{"Loads", "Loading 20 cached events is %s times as fast as with UmaDB by stream, and %s times by tag.", []quote{
 		{heading: peersHeading, labels: []string{loadsRow}, column: overUma},
 		{heading: peersHeading, labels: []string{loadsRow}, column: overUma, part: 1},
 	}},
-	{"reading all events", "default, cached", "%s events/s: %s of UmaDB, %s of Kafka",
+	{"Catching up", "A reader of the whole store gets %s cached events a second. That is %s times as fast as UmaDB, " +
+		"and %s times as fast as Kafka.",
 		quotesOf(peersHeading, []string{catchUpRow}, sierraColumn, overUma, overKafka)},
-	{"appends, one client", "default", "%s events/s: %s of PostgreSQL, %s of Redis",
+	{"Latency", "A single client appends %s events a second, %s times as fast as with PostgreSQL, and %s times as " +
+		"fast as with Redis.",
 		quotesOf(appendHeading, []string{oneClient.String(), "default"}, sierraColumn, overPostgres, overRedis)},
-	{"appends, 64 pipelining clients", "default", "%s events/s: %s of PostgreSQL, %s of Redis",
-		quotesOf(appendHeading, []string{pipelining.String(), "default"}, sierraColumn, overPostgres, overRedis)},
-	{"the same", "production; three nodes on one machine", "%s events/s; %s events/s", slices.Concat(
-		quotesOf(appendHeading, []string{pipelining.String(), productionLabel}, sierraColumn),
-		quotesOf(replicationHeading, []string{pipelining.String(), "4"}, replicationRates))},
-	{"reading streams of 100 events", "default", "cached, %s of Redis; not cached, %s of PostgreSQL's time", slices.Concat(
-		quotesOf(readHeading, []string{scanRow + manyReaders.String()}, overRedis),
-		quotesOf(coldHeading, []string{coldRows[0].label}, overPostgres))},
-	{"12 nodes in place of 3", "32 buckets; a projection", "%s times the appends, %s times the routed reads",
-		[]quote{scalingOf(scaleAppendRow), scalingOf(scaleRoutedRow)}},
+	{"Pipelines", "64 clients append %s events a second, %s times as fast as with PostgreSQL, and %s times as fast as " +
+		"with Redis. They reach %s with TLS, users, 32 buckets and an archive, and %s with three nodes on the one machine.",
+		slices.Concat(
+			quotesOf(appendHeading, []string{pipelining.String(), "default"}, sierraColumn, overPostgres, overRedis),
+			quotesOf(appendHeading, []string{pipelining.String(), productionLabel}, sierraColumn),
+			quotesOf(replicationHeading, []string{pipelining.String(), "4"}, replicationRates))},
+	{"Streams", "Reading 100 events of a stream is %s times as fast as with Redis from the cache, and %s times as fast " +
+		"as with PostgreSQL from the disk.", []quote{
+		{heading: readHeading, labels: []string{scanRow + manyReaders.String()}, column: overRedis},
+		{heading: coldHeading, labels: []string{coldRows[0].label}, column: overPostgres, isTime: true},
+	}},
+	{"More nodes", "By a projection from processor times, 12 nodes append %s times as fast as 3 nodes, and read streams " +
+		"%s times as fast.", []quote{scalingOf(scaleAppendRow), scalingOf(scaleRoutedRow)}},
+	{"Conditions", "64 clients make %s conditional appends a second, %s times as fast as with PostgreSQL.",
+		quotesOf(conditionsHeading, []string{"conditional appends, 64 connections"}, sierraColumn, overPostgres)},
+	{"A network volume", "On the emulated volume of a cloud, 64 clients without pipelines append %s events a second, " +
+		"%s times as fast as with PostgreSQL.",
+		quotesOf(volumeHeading, []string{"64 connections", "4"}, sierraColumn, overPostgres)},
 }
+
+const readmeHeadlines = 8
 
 func quotesOf(heading string, labels []string, columns ...string) (quotes []quote) {
 	for _, column := range columns {
@@ -99,12 +117,12 @@ func scalingOf(label string) quote {
 	return quote{heading: scaleHeading, labels: []string{label}, column: busiestColumn, part: 2, dividesFirst: true}
 }
 
-// runReadme copies the headline figures from performance.md to the README, and returns the exit status.
+// runReadme writes the headlines into performance.md and the README, and returns the exit status.
 func runReadme(args []string, stderr io.Writer) int {
 	flags := pflag.NewFlagSet("bench readme", pflag.ContinueOnError)
 	flags.SetOutput(stderr)
 	from := flags.String("from", "docs/reference/performance.md", "document with the measured tables")
-	out := flags.String("out", "README.md", "document whose table is replaced")
+	out := flags.String("out", "README.md", "document whose summary is replaced")
 	err := flags.Parse(args)
 	if errors.Is(err, pflag.ErrHelp) {
 		return 0
@@ -123,14 +141,13 @@ func runReadme(args []string, stderr io.Writer) int {
 	return 0
 }
 
-// writeReadme replaces the table in the file out. It leaves the file as it is if a figure is missing.
+// writeReadme replaces the summaries in both files. It leaves them as they are if a figure is missing.
 func writeReadme(from, out string) error {
 	page, err := os.ReadFile(from)
 	if err != nil {
 		return fmt.Errorf("--from: %w", err)
 	}
-	var b strings.Builder
-	b.WriteString("| workload | setup | result |\n| --- | --- | --- |\n")
+	var items []string
 	for _, h := range headlines {
 		var figures []any
 		for _, q := range h.quotes {
@@ -138,11 +155,22 @@ func writeReadme(from, out string) error {
 			if err != nil {
 				return fmt.Errorf("%s, section %q: %w; measure that table again with its default rows", from, q.heading, err)
 			}
-			figures = append(figures, figure(value))
+			figures = append(figures, rounded(value))
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", h.workload, h.setup, fmt.Sprintf(h.result, figures...))
+		items = append(items, wrap("- **"+h.topic+".** "+fmt.Sprintf(h.text, figures...))+"\n")
 	}
-	return writeSection(out, readmeSection, b.String())
+	if err := writeSection(out, readmeSection, strings.Join(items[:readmeHeadlines], "")); err != nil {
+		return err
+	}
+	return writeSection(from, readmeSection, strings.Join(items, ""))
+}
+
+// rounded formats a figure for a sentence, in which a ratio has only two digits.
+func rounded(v float64) string {
+	if v >= 1 && v < 10 {
+		return fmt.Sprintf("%.1f", v)
+	}
+	return figure(v)
 }
 
 // value returns the quoted number.
@@ -166,6 +194,8 @@ func (q quote) value(page string) (float64, error) {
 			return 0, fmt.Errorf("the row %q has %q in place of a figure", name, cells[column])
 		case q.dividesFirst:
 			return values[0] / values[q.part], nil
+		case q.isTime:
+			return 1 / values[q.part], nil
 		}
 		return values[q.part], nil
 	}

@@ -9,7 +9,7 @@ import (
 
 const emptyReadme = "intro\n<!-- bench:summary begin -->\nold\n<!-- bench:summary end -->\nrest\n"
 
-// runReadmeOn runs the readme command on copies of two documents, and returns what it left of the README.
+// runReadmeOn runs the readme command on copies of two documents, and returns what it left of both.
 func runReadmeOn(t *testing.T, page, readme string) (status int, written, stderr string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -21,7 +21,7 @@ func runReadmeOn(t *testing.T, page, readme string) (status int, written, stderr
 		}
 	}
 	status, _, stderr = runBench(t, readmeCommand, "--from", from, "--out", out)
-	return status, readText(t, out), stderr
+	return status, readText(t, from) + readText(t, out), stderr
 }
 
 func readText(t *testing.T, path string) string {
@@ -62,23 +62,24 @@ func TestQuote_Value(t *testing.T) {
 			t.Errorf("%+v gives %s, want %s", q, got, want)
 		}
 	}
-	f(quote{"Full", row, "rate", 0, false}, "1,200")
-	f(quote{"Full", row, "rate", 1, false}, "400")
-	f(quote{"Full", row, "rate", 1, true}, "3.00")
-	f(quote{"Full", row, "ratio", 0, false}, "0.84")
-	f(quote{"Full", row, "rate", 2, false}, "in place of a figure")
-	f(quote{"Full", row, "missing", 1, false}, "in place of a figure")
-	f(quote{"Full", row, "other", 0, false}, `no column "other"`)
-	f(quote{"Full", []string{"two", "4"}, "rate", 0, false}, `no row "two | 4"`)
-	f(quote{"Empty", row, "rate", 0, false}, "no table")
+	f(quote{"Full", row, "rate", 0, false, false}, "1,200")
+	f(quote{"Full", row, "rate", 1, false, false}, "400")
+	f(quote{"Full", row, "rate", 1, true, false}, "3.00")
+	f(quote{"Full", row, "ratio", 0, false, false}, "0.84")
+	f(quote{"Full", row, "ratio", 0, false, true}, "1.19")
+	f(quote{"Full", row, "rate", 2, false, false}, "in place of a figure")
+	f(quote{"Full", row, "missing", 1, false, false}, "in place of a figure")
+	f(quote{"Full", row, "other", 0, false, false}, `no column "other"`)
+	f(quote{"Full", []string{"two", "4"}, "rate", 0, false, false}, `no row "two | 4"`)
+	f(quote{"Empty", row, "rate", 0, false, false}, "no table")
 }
 
 func TestReadme_ErrLeavesTheFile(t *testing.T) {
 	one := func(page, readme, want string) {
 		t.Helper()
 		status, written, stderr := runReadmeOn(t, page, readme)
-		if status != 1 || !strings.Contains(stderr, want) || written != readme {
-			t.Errorf("status %d, %q, README %q, want 1, %q and no change", status, stderr, written, want)
+		if status != 1 || !strings.Contains(stderr, want) || written != page+readme {
+			t.Errorf("status %d, %q, documents %q, want 1, %q and no change", status, stderr, written, want)
 		}
 	}
 	good := readText(t, "../../docs/reference/performance.md")
@@ -88,11 +89,12 @@ func TestReadme_ErrLeavesTheFile(t *testing.T) {
 
 func TestReadme_AgreesWithPerformancePage(t *testing.T) {
 	readme := readText(t, "../../README.md")
-	status, written, stderr := runReadmeOn(t, readText(t, "../../docs/reference/performance.md"), readme)
+	page := readText(t, "../../docs/reference/performance.md")
+	status, written, stderr := runReadmeOn(t, page, readme)
 	if status != 0 {
 		t.Fatalf("status %d, errors\n%s", status, stderr)
 	}
-	if written != readme {
-		t.Error("the table in README.md differs from docs/reference/performance.md: run `go run ./cmd/bench readme`")
+	if written != page+readme {
+		t.Error("a summary differs from the tables of docs/reference/performance.md: run `go run ./cmd/bench readme`")
 	}
 }

@@ -69,17 +69,21 @@ func thousands(v float64) string {
 	return out
 }
 
-// wrap breaks a paragraph into lines of the manual's width.
+// wrap breaks a paragraph into lines of the manual's width. It indents the further lines of a list's item.
 func wrap(paragraph string) string {
 	const columnsMax = 120
+	separator := "\n"
+	if strings.HasPrefix(paragraph, "- ") {
+		separator = "\n  "
+	}
 	var lines []string
 	for word := range strings.FieldsSeq(paragraph) {
 		last := len(lines) - 1
-		if last >= 0 && utf8.RuneCountInString(lines[last]+word) < columnsMax {
+		if last >= 0 && utf8.RuneCountInString(lines[last]+word+separator) <= columnsMax {
 			lines[last] += " " + word
 		} else {
 			lines = append(lines, word)
 		}
 	}
-	return strings.Join(lines, "\n")
+	return strings.Join(lines, separator)
 }

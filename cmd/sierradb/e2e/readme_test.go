@@ -30,7 +30,7 @@ func TestREADME(t *testing.T) {
 			scripts = append(scripts, block[2])
 		}
 	}
-	if !slices.Equal(languages, []string{"sh", "sh", "text", "ts", "go", "console"}) ||
+	if !slices.Equal(languages, []string{"sh", "text", "sh", "ts", "console"}) ||
 		!slices.Equal(scripts, []string{"go run ./cmd/sierradb --client-address 127.0.0.1:9090\n", "make test\n"}) {
 		t.Errorf("the README has commands that no test runs: blocks of %v, with %q", languages, scripts)
 	}
@@ -58,27 +58,6 @@ func TestREADME(t *testing.T) {
 	if got, err := exec.CommandContext(ctx, binary(t), args...).CombinedOutput(); err != nil ||
 		!strings.Contains(string(got), "EmailVerified") {
 		t.Errorf("%s: %v\n%s\nwant both events", tail, err, got)
-	}
-}
-
-// TestREADME_Compiles wants the lines of the README's Go code to stand, in their order, in the example that is compiled
-// and run. The README leaves out some lines, and indents the others less.
-func TestREADME_Compiles(t *testing.T) {
-	text, err := os.ReadFile(readme)
-	if err != nil {
-		t.Fatal(err)
-	}
-	example, err := os.ReadFile("../../../examples/bank/withdraw.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	rest := string(example)
-	for line := range strings.Lines(fenced(t, string(text), "go")) {
-		var found bool
-		_, rest, found = strings.Cut(rest, "\t"+line)
-		if !found {
-			t.Fatalf("examples/bank/withdraw.go does not go on with the README's line %q", line)
-		}
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package shares says how a node divides limits.memory: into fixed parts, and a [Pool] for all that clients can
-// multiply. docs/reference/limits.md explains both to operators, and a test compares that page with this file.
+// multiply. docs/internals/memory.md explains both, and a test compares that page with this file.
 package shares
 
 // The fixed parts, as divisors of limits.memory: 8 is an eighth.

@@ -27,15 +27,18 @@ func size(bytes int) string {
 }
 
 func TestShares_MatchManual(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/limits.md")
-	if err != nil {
-		t.Fatal(err)
+	var text string
+	for _, name := range []string{"reference/limits.md", "internals/memory.md"} {
+		page, err := os.ReadFile("../../../docs/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text += strings.Join(strings.Fields(string(page)), " ")
 	}
-	text := strings.Join(strings.Fields(string(page)), " ")
 	want := func(format string, args ...any) {
 		t.Helper()
 		if phrase := fmt.Sprintf(format, args...); !strings.Contains(text, phrase) {
-			t.Errorf("limits.md does not say %q", phrase)
+			t.Errorf("neither limits.md nor memory.md says %q", phrase)
 		}
 	}
 	const (
@@ -78,6 +81,9 @@ func TestShares_MatchManual(t *testing.T) {
 		return needs.Buckets - 1
 	}
 	want("above %d buckets, or above %d with", fitting(shares.Needs{Buckets: 1}),
+		fitting(shares.Needs{Buckets: 1, HasArchive: true}))
+	want("the pool has %d MiB, or %d MiB with an archive", d.Pool>>20, archived.Pool>>20)
+	want("enough for %d buckets, or for %d with", fitting(shares.Needs{Buckets: 1}),
 		fitting(shares.Needs{Buckets: 1, HasArchive: true}))
 	want("| %s each, and %s for deletions |",
 		part(min(shares.Connections, shares.Subscriptions, shares.Groups/2)), part(shares.Deletions))
