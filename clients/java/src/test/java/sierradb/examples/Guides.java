@@ -1,6 +1,6 @@
 package sierradb.examples;
 
-import static sierradb.examples.Codecs.codecOf;
+import static sierradb.client.jackson.Codecs.codecOf;
 
 import java.io.IOException;
 import java.nio.file.Files;
