@@ -59,6 +59,12 @@ type savedDebt struct {
 
 func (b *Bucket) deletionsSeed() uint32 { return segment.Seed(b.opts.Salt, b.opts.Bucket, 0) }
 
+// State returns what the first records of the log add up to, without the trims and erasures that the tables have, and
+// how many records these are. The state is nil if it can't be decoded.
+func (s *SavedDeletions) State(partitions int) (_ *deletion.State, records uint64) {
+	return deletion.DecodeState(s.state, partitions), s.records
+}
+
 // Encode returns the file. seed is that of raft.state.
 func (s *SavedDeletions) Encode(seed uint32) []byte {
 	data := []byte(deletionsMagic)

@@ -30,7 +30,10 @@ func NewDeletions(id core.Identity) *Deletions {
 }
 
 // Take adds the records of an entry, if it has any.
-func (d *Deletions) Take(e *segment.Entry) error {
+func (d *Deletions) Take(e *segment.Entry) error { return d.takeAt(0, e) }
+
+// takeAt is Take for an entry at a mark. Unless that is 0, the records also correct the commit times.
+func (d *Deletions) takeAt(at deletion.Mark, e *segment.Entry) error {
 	if p, ok := e.Partition(); !ok || !event.IsOwn(p, d.partitions) {
 		return nil
 	}
@@ -42,6 +45,9 @@ func (d *Deletions) Take(e *segment.Entry) error {
 		if deletion.IsRecord(ev) && (!d.onlyErasures || deletion.Kind(ev.Name).Erases()) {
 			r := deletion.Decode(ev)
 			d.Apply(&r)
+			if at > 0 {
+				d.Correct(r.Kind, at, body.Stored)
+			}
 			d.inRound = r.Rule.Limits() || d.inRound && r.Kind != deletion.Applied
 		}
 	}

@@ -9,9 +9,9 @@ import (
 	"sierradb/vfs"
 )
 
-// FindLast returns the index of the last transaction of a log whose first event is wanted, or 0. It reads the segments
-// from the last one back to the one that has this transaction. Corruption in those is an error.
-func FindLast(fs vfs.FS, id core.Identity, b event.BucketID, isWanted func(*event.Event) bool) (uint64, error) {
+// FindLast returns the index of the last entry of a log whose frame is wanted, or 0. It reads whole segments, from the
+// last one back to the one that has this entry. Corruption in those is an error.
+func FindLast(fs vfs.FS, id core.Identity, b event.BucketID, isWanted func(*segment.Frame) bool) (uint64, error) {
 	number, err := SegmentOf(fs, id, b, math.MaxUint64)
 	finder := &lastFinder{isWanted: isWanted}
 	for ; number > 0 && finder.index == 0 && err == nil; number-- {
@@ -29,19 +29,15 @@ func FindLast(fs vfs.FS, id core.Identity, b event.BucketID, isWanted func(*even
 // lastFinder is the [Visitor] of FindLast.
 type lastFinder struct {
 	passer
-	isWanted func(*event.Event) bool
+	isWanted func(*segment.Frame) bool
 	index    uint64
 }
 
 func (*lastFinder) Corruption(c *Corruption) error { return &c.CorruptionError }
 
 func (l *lastFinder) Frame(_ int64, f *segment.Frame) error {
-	if _, isTransaction := f.Entry.Partition(); !isTransaction {
-		return nil
-	}
-	ev, err := firstEvent(&f.Entry)
-	if err == nil && l.isWanted(&ev) {
+	if l.isWanted(f) {
 		l.index = f.Entry.Index
 	}
-	return err
+	return nil
 }

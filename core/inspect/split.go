@@ -65,20 +65,28 @@ func (l *Log) findOwn(stream string, isLate func(segment.Header) bool) ([]place,
 }
 
 // readPayload returns the payload of the first event of a frame.
-func (l *Log) readPayload(at place) (_ []byte, err error) {
-	file, s, err := l.open(at.segment)
+func (l *Log) readPayload(at place) ([]byte, error) {
+	f, err := l.readFrame(at)
 	if err != nil {
 		return nil, err
+	}
+	ev, err := firstEvent(&f.Entry)
+	return ev.Payload, err
+}
+
+// readFrame returns the frame at a place. It shares no memory with the file.
+func (l *Log) readFrame(at place) (f segment.Frame, err error) {
+	file, s, err := l.open(at.segment)
+	if err != nil {
+		return f, err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
 	f, flaw, err := s.scan.Frame(at.off)
-	if err != nil {
-		return nil, err
-	} else if flaw != nil {
-		return nil, &event.CorruptionError{File: s.Name, Offset: at.off, Reason: flaw.Error()}
+	if err == nil && flaw != nil {
+		err = &event.CorruptionError{File: s.Name, Offset: at.off, Reason: flaw.Error()}
 	}
-	ev, err := firstEvent(&f.Entry)
-	return slices.Clone(ev.Payload), err
+	f.Entry.Data = slices.Clone(f.Entry.Data)
+	return f, err
 }
 
 func firstEvent(e *segment.Entry) (ev event.Event, _ error) {

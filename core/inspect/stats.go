@@ -23,9 +23,8 @@ func KeptStreams(
 		return 0, nil, err
 	}
 	defer func() { err = errors.Join(err, x.Close()) }()
-	t := tail{behind: x.Sealed().Entry, last: make(map[event.StreamKey]*tailStream), keys: log.keys,
-		deletions: NewDeletions(id)}
-	if err := errors.Join(t.readIndexed(x, log), log.Walk(&t)); err != nil {
+	t := newTail(x, log)
+	if err := errors.Join(t.readIndexed(x, log), log.Walk(t)); err != nil {
 		return 0, nil, err
 	}
 	events = x.Events() + t.events

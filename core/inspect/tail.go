@@ -22,6 +22,16 @@ type tail struct {
 	deletions  *Deletions
 	corruption []Corruption
 	keys       *segment.KeyCache
+
+	only         map[event.StreamKey]bool // the streams to collect; nil: all
+	firstOwn     deletion.Mark            // of the first collected entry of the system partition, else Never
+	savedRecords uint64                   // how many records the deletions had from the start
+	savedThrough deletion.Mark            // of the last of these
+}
+
+func newTail(x *index.Index, l *Log) *tail {
+	return &tail{behind: x.Sealed().Entry, last: make(map[event.StreamKey]*tailStream), keys: l.keys,
+		deletions: NewDeletions(l.identity), firstOwn: deletion.Never}
 }
 
 // A tailStream is a stream, with the log positions of its events that the index files lack.
@@ -36,7 +46,7 @@ func (t *tail) readIndexed(x *index.Index, l *Log) error {
 	if err != nil || x.NextSequence(own) == 0 {
 		return nil
 	}
-	records, err := x.Stream(nil, own, deletion.Stream, 0, math.MaxInt64, math.MaxInt, false)
+	records, err := x.Stream(nil, own, deletion.Stream, t.savedRecords, math.MaxInt64, math.MaxInt, false)
 	for len(records) > 0 && err == nil {
 		n := sort.Search(len(records), func(i int) bool { return records[i].Segment > records[0].Segment })
 		err = t.readRecords(l, records[:n])
@@ -66,7 +76,7 @@ func (t *tail) readRecords(l *Log, records []index.Location) (err error) {
 			return err
 		}
 		if flaw == nil {
-			flaw = t.deletions.Take(&frame.Entry)
+			flaw = t.deletions.takeAt(markAt(at), &frame.Entry)
 		}
 		if flaw != nil {
 			lost(at.Offset, flaw)
@@ -83,20 +93,30 @@ func (s *tailStream) first(x *index.Index, d *Deletions) (_ event.Version, err e
 	if first >= end || expired == 0 {
 		return event.Version(min(first, end)), nil
 	}
-	indexed := end - min(end, uint64(len(s.marks))) // versions of lost events may have been given again
 	n := sort.Search(int(end-first), func(i int) bool {
-		version := first + uint64(i)
-		if version >= indexed {
-			return s.marks[version-indexed] > expired
-		}
-		at, lookErr := x.Stream(nil, s.Partition, s.Stream, version, version, 1, false)
-		if len(at) == 0 { // the event is lost to corruption
-			err = errors.Join(err, lookErr)
-			return true
-		}
-		return deletion.MarkOf(event.Place{Segment: uint64(at[0].Segment) + 1, Offset: at[0].Offset}) > expired
+		at, lookErr := s.markOf(x, first+uint64(i))
+		err = errors.Join(err, lookErr)
+		return at > expired
 	})
 	return event.Version(first + uint64(n)), err
+}
+
+// markOf returns where an event of the stream stands, or Never if it is lost to corruption.
+func (s *tailStream) markOf(x *index.Index, version uint64) (deletion.Mark, error) {
+	end := uint64(s.Last) + 1
+	indexed := end - min(end, uint64(len(s.marks))) // versions of lost events may have been given again
+	if version >= indexed {
+		return s.marks[version-indexed], nil
+	}
+	at, err := x.Stream(nil, s.Partition, s.Stream, version, version, 1, false)
+	if len(at) == 0 {
+		return deletion.Never, err
+	}
+	return markAt(at[0]), nil
+}
+
+func markAt(l index.Location) deletion.Mark {
+	return deletion.MarkOf(event.Place{Segment: uint64(l.Segment) + 1, Offset: l.Offset})
 }
 
 // Segment implements [Visitor].
@@ -117,8 +137,13 @@ func (t *tail) Frame(off int64, f *segment.Frame) error {
 	if !ok || f.Entry.Index <= t.behind {
 		return nil
 	}
+	at := deletion.MarkOf(event.Place{Segment: t.segment, Offset: off})
 	if event.IsOwn(p, t.deletions.partitions) {
-		return t.deletions.Take(&f.Entry)
+		t.firstOwn = min(t.firstOwn, at)
+		if at <= t.savedThrough {
+			return nil
+		}
+		return t.deletions.takeAt(at, &f.Entry)
 	}
 	body, err := segment.DecodeBodyWith(f.Entry.Index, f.Entry.Data, t.keys)
 	if err != nil {
@@ -128,6 +153,9 @@ func (t *tail) Frame(off int64, f *segment.Frame) error {
 	for body.Next(&ev) {
 		t.events++
 		key := event.StreamKey{Key: ev.Key, ID: ev.Stream}
+		if t.only != nil && !t.only[key] {
+			continue
+		}
 		s := t.last[key]
 		if s == nil {
 			key.ID = strings.Clone(key.ID)
@@ -135,7 +163,7 @@ func (t *tail) Frame(off int64, f *segment.Frame) error {
 			t.last[key] = s
 		}
 		s.Last = ev.Version
-		s.marks = append(s.marks, deletion.MarkOf(event.Place{Segment: t.segment, Offset: off}))
+		s.marks = append(s.marks, at)
 	}
 	return nil
 }

@@ -1,73 +1,103 @@
 package ends
 
 import (
-	"fmt"
 	"slices"
 
 	"sierradb/core"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
+	"sierradb/core/segment"
 	"sierradb/node/group"
 	"sierradb/vfs"
 )
 
-// Deletions, retention policies and the settings of groups have no sequences that survive a split. So their proof is
-// the index of the last entry that a client may have caused, which the source of the restore must have reached.
+// A change is a log entry that a client would miss. A server appends other entries until it stops, so no archive has
+// them all. Both the proof of a restore and that of prune leave those out.
 
-// isOfClient reports whether a client may have caused a transaction that begins with an event. The server's own records
-// don't count, because it appends them until it stops, but the trims of a retention policy look like those of a client.
-// The progress of groups does not count either, since their jobs can run again.
-func isOfClient(ev *event.Event, partitions int) bool {
-	if !event.IsOwn(ev.Partition, partitions) || ev.Stream == group.CatalogStream {
+// An effect is what a log entry means to clients. The zero effect is that of an entry which is no change.
+type effect struct {
+	events  int  // of clients
+	isOther bool // the entry is another change, whatever the retention policies are
+	// trims make the entry a change, unless retention policies repeat them all.
+	trims []*inspect.Trim
+}
+
+// effectOf takes an entry that can't be decoded, and a record of an unknown kind, for a change. The progress of groups
+// is none, since their jobs can run again.
+func effectOf(e *segment.Entry, partitions int) effect {
+	if e.Kind == segment.Empty || e.Kind == segment.ConfChange {
+		return effect{}
+	}
+	body, err := segment.DecodeBody(e.Index, e.Data)
+	var ev event.Event
+	switch {
+	case err != nil || !body.Next(&ev):
+		return effect{isOther: true}
+	case !event.IsOwn(body.Partition, partitions):
+		return effect{events: body.Count}
+	case !deletion.IsRecord(&ev):
+		return effect{isOther: ev.Stream == group.CatalogStream}
+	}
+	record := deletion.Decode(&ev)
+	if record.Kind != deletion.Trim {
+		return effect{isOther: !slices.Contains(routineKinds, record.Kind)}
+	}
+	var trims []*inspect.Trim
+	for _, f := range record.Firsts {
+		if !event.IsOwn(f.Partition, partitions) {
+			trims = append(trims, &inspect.Trim{First: f, Stored: body.Stored})
+		}
+	}
+	return effect{trims: trims}
+}
+
+// routineKinds are the records that are no change. A server makes an expiry again from its retention policy, whose own
+// record is a change. The records of EDELETED only hasten the removal of what is deleted already.
+var routineKinds = []deletion.Kind{
+	deletion.Expire, deletion.Applied, deletion.Seal, deletion.Upgrade, deletion.History, deletion.Hold, deletion.Clock,
+	deletion.Hurry, deletion.Purge, deletion.PurgeErased,
+}
+
+// A logEntry names an entry, and with it all earlier ones, since checksums chain the frames.
+type logEntry struct {
+	index uint64
+	crc   uint32
+}
+
+// findLastChange returns the last change of a log, or the zero value. The trims behind the last other change are judged
+// by the end of the log: a store that has this other change has the same streams and retention policies.
+func findLastChange(fs vfs.FS, id core.Identity, b event.BucketID) (last logEntry, _ error) {
+	type trimRecord struct {
+		logEntry
+		trims []*inspect.Trim
+	}
+	var records []trimRecord
+	_, err := inspect.FindLast(fs, id, b, func(f *segment.Frame) bool {
+		entry, e := logEntry{f.Entry.Index, f.CRC}, effectOf(&f.Entry, id.Partitions)
+		if len(e.trims) > 0 {
+			records = append(records, trimRecord{entry, e.trims})
+		}
+		if e.events == 0 && !e.isOther {
+			return false
+		}
+		last = entry
 		return true
-	}
-	if !deletion.IsRecord(ev) {
-		return false
-	}
-	record := deletion.Decode(ev)
-	trimsClient := func(f deletion.First) bool { return !event.IsOwn(f.Partition, partitions) }
-	return record.Kind.Erases() || record.Kind.SetsRule() || slices.ContainsFunc(record.Firsts, trimsClient)
-}
-
-// CompareChanges returns an error if the restored directory in fs lacks a change that is no event. Call it after
-// [Compare]. It proves nothing of a restore to a number of buckets that is no split.
-func CompareChanges(fs vfs.FS, id core.Identity, restored Directory, old []Directory) error {
-	best, err := bestReplicas(old)
+	})
 	if err != nil {
-		return err
+		return last, err
 	}
-	for _, r := range best {
-		reached, isKnown, err := sourceEnd(fs, id, restored, &old[0], r.Bucket)
-		if err != nil {
-			return fmt.Errorf("bucket %d: %w", r.Bucket, err)
-		}
-		if isKnown && reached < r.LastChange {
-			return fmt.Errorf("the database lacks a deletion, or a change of a retention policy or a consumer group, "+
-				"that the old nodes have in bucket %d. %s", r.Bucket, repeatAdvice)
+	var trims []*inspect.Trim
+	for _, r := range records {
+		if r.index > last.index {
+			trims = append(trims, r.trims...)
 		}
 	}
-	return nil
-}
-
-// sourceEnd returns the last entry of an old bucket that a restore has taken.
-func sourceEnd(
-	fs vfs.FS, id core.Identity, restored Directory, old *Directory, b event.BucketID,
-) (index uint64, isKnown bool, _ error) {
-	if restored.Buckets == old.Buckets {
-		i := slices.IndexFunc(restored.Replicas, func(r Replica) bool { return r.Bucket == b })
-		if i < 0 {
-			return 0, true, nil
+	err = inspect.JudgeTrims(fs, id, b, trims)
+	for _, r := range records {
+		if r.index > last.index && slices.ContainsFunc(r.trims, func(t *inspect.Trim) bool { return !t.IsOfPolicy }) {
+			last = r.logEntry
 		}
-		return restored.Replicas[i].Index, true, nil
 	}
-	if restored.Buckets%old.Buckets != 0 {
-		return 0, false, nil
-	}
-	ancestor, outline, err := inspect.ReadOutline(fs, id, b, event.ClusterOf(old.Cluster))
-	if err != nil || ancestor.Buckets == 0 {
-		return 0, false, err
-	}
-	index, err = outline.LastIndex()
-	return index, true, err
+	return last, err
 }

@@ -15,27 +15,31 @@ import (
 const repeatAdvice = "Start the old cluster without its writers, wait until 'sierradb status' shows a later point of " +
 	"the archive, and repeat the restore into an empty directory; or restore from the old directories"
 
-// Compare returns an error unless the ends of the old nodes prove that the restored directory has all their events.
-func Compare(restored Directory, old []Directory) error {
+// ErrIncomplete says that the ends of too few old nodes are given.
+var ErrIncomplete = errors.New("the ends are incomplete")
+
+// compareEvents returns the best old log of each bucket, or an error unless the restored directory has just as many
+// events in each partition. Sequences survive every restore and split.
+func compareEvents(restored Directory, old []Directory) ([]Replica, error) {
 	// A restore to a number of buckets that is no split draws an unrelated cluster id.
 	isRelated := split.SameStore(restored.Cluster, old[0].Cluster) || restored.Buckets != old[0].Buckets
 	if !isRelated || restored.Partitions != old[0].Partitions {
-		return fmt.Errorf("the ends are of cluster %s, from which this database was not restored", old[0].Cluster)
+		return nil, fmt.Errorf("the ends are of cluster %s, from which this database was not restored", old[0].Cluster)
 	}
 	best, err := bestReplicas(old)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	want := nextSequences(best)
 	has := nextSequences(restored.Replicas)
 	if missing := excess(want, has); missing > 0 {
-		return fmt.Errorf("the database lacks %s of the old nodes. %s", eventsText(missing), repeatAdvice)
+		return nil, fmt.Errorf("the database lacks %s of the old nodes. %s", eventsText(missing), repeatAdvice)
 	}
 	if surplus := excess(has, want); surplus > 0 {
-		return errors.New("the database has " + eventsText(surplus) + " that the ends don't show, so they " +
-			"are outdated or of other directories: stop all old nodes, and print the ends of each again")
+		return nil, errors.New("the database has " + eventsText(surplus) + " that the ends don't show, so they are " +
+			"outdated or of other directories: stop all old nodes, and print the ends of each again")
 	}
-	return nil
+	return best, nil
 }
 
 func eventsText(count uint64) string {
@@ -76,12 +80,12 @@ func bestReplicas(old []Directory) ([]Replica, error) {
 	}
 	for b, r := range best {
 		if len(present[b]) == 0 {
-			return nil, fmt.Errorf("the ends show no replica of bucket %d: add those of the other old nodes", b)
+			return nil, fmt.Errorf("%w, with no replica of bucket %d: add those of the other old nodes", ErrIncomplete, b)
 		}
 		for _, voters := range r.Voters {
 			if absent := absentVoters(voters, present[b]); 2*len(absent) >= len(voters) {
-				return nil, fmt.Errorf("the ends show no majority of the %d voters of bucket %d, so the others may have "+
-					"later events: add the ends of node %s", len(voters), b, placement.List(absent))
+				return nil, fmt.Errorf("%w, with no majority of the %d voters of bucket %d, so the others may have "+
+					"later events: add the ends of node %s", ErrIncomplete, len(voters), b, placement.List(absent))
 			}
 		}
 	}

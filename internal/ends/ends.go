@@ -2,7 +2,8 @@
 //
 // "sierradb stats --ends" prints where the logs of each stopped node end, and "sierradb create-cluster --ends" compares
 // these lines with the restored database. Each acknowledged event is on a majority of its bucket's voters. So among any
-// majority of them, the log that Raft would elect has all such events. Sequences survive every restore and split.
+// majority of them, the log that Raft would elect has all such events. The restored database must have the
+// sequences of that log, and its last change. "sierradb prune" uses the same notion of a change: see [Lacking].
 package ends
 
 import (
@@ -41,8 +42,10 @@ type Replica struct {
 	Voters [][]uint32     `json:"voters"` // see [replica.VoterSets]
 	// Next has the sequence of the next event of each partition that has events.
 	Next map[event.PartitionID]event.Sequence `json:"next_sequences"`
-	// LastChange is the last entry that a client may have caused.
-	LastChange uint64 `json:"last_change"`
+	// LastChange is the last entry that a client would miss, and LastChangeCRC the checksum of its frame. Release 0.9.0
+	// prints no checksum, and takes the trims of retention policies for changes.
+	LastChange    uint64 `json:"last_change"`
+	LastChangeCRC uint32 `json:"last_change_crc,omitempty"`
 }
 
 // Read returns the ends of a directory that no server uses. fs must show what its journal holds.
@@ -85,10 +88,12 @@ func readReplica(fs vfs.FS, id core.Identity, b event.BucketID) (*Replica, error
 			r.Next[event.PartitionID(p)] = next
 		}
 	}
-	r.LastChange, err = inspect.FindLast(fs, id, b, func(ev *event.Event) bool { return isOfClient(ev, id.Partitions) })
+	last, err := findLastChange(fs, id, b)
 	if err != nil {
 		return nil, err
 	}
+	r.LastChange = last.index
+	r.LastChangeCRC = last.crc
 	r.Voters, err = replica.VoterSets(id.Members(), o.Changes, o.Commit, id.RestoredAt())
 	return r, err
 }

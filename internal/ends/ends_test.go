@@ -21,7 +21,7 @@ func dir(node uint32, term, index uint64, events event.Sequence, voters ...[]uin
 	return Directory{Cluster: cluster, Node: node, Buckets: 1, Partitions: 1, Replicas: []Replica{r}}
 }
 
-func TestCompare(t *testing.T) {
+func TestCompareEvents(t *testing.T) {
 	stranger, bare := dir(0, 1, 9, 9), dir(1, 0, 0, 0)
 	stranger.Cluster = uuid.UUID{9}
 	bare.Replicas = nil
@@ -43,7 +43,7 @@ func TestCompare(t *testing.T) {
 		"the voters of a short log":  {[]Directory{dir(0, 1, 2, 2, []uint32{0}), dir(5, 1, 9, 9)}, "no majority"},
 		"another store":              {[]Directory{stranger}, "was not restored"},
 	} {
-		err := Compare(dir(0, 7, 11, 9, []uint32{0}), c.old)
+		_, err := compareEvents(dir(0, 7, 11, 9, []uint32{0}), c.old)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}

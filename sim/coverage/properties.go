@@ -147,6 +147,7 @@ var properties = []Property{
 		"events take no appends."},
 	{"D6 last batches", "The commit index in raft.state of a single node covers all but its last two batches."},
 	{"D6 no false damage", "Damage is reported only where the world did some."},
+	{"D6 proof", "The proofs of a restore and of prune fail exactly if a change of a client is missing."},
 	{"D6 reads", "A read by id returns only what was in the log."},
 	{"D6 rebuild", "A node replaces an index file or a table of deletions in which it has met a bad sector."},
 	{"D6 repair", "A repair writes no byte that is not right."},

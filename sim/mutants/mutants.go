@@ -38,7 +38,8 @@ var groups = []string{
 	"readers", "runs", "remote",
 	"position", "order", "retry", "conditions", "memory", "deletion", "clock", "tools", "users", "groups", "journal",
 	"limits", "flow",
-	"loops", "power", "restore", "split", "archive", "histories", "erasure", "idle", "rebuild", "copies", "other",
+	"loops", "power", "restore", "split", "proofs", "archive", "histories", "erasure", "idle", "rebuild", "copies",
+	"other",
 }
 
 // Bug is a planted bug.

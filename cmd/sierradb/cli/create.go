@@ -207,9 +207,10 @@ func (r *creation) compareEnds(fs vfs.FS, id core.Identity, own ends.Directory) 
 		return fmt.Errorf("--ends %s: %w", r.in.ends, err)
 	}
 	r.oldFactor = ends.Factor(old)
-	err = ends.Compare(own, old)
-	if err == nil {
-		err = ends.CompareChanges(fs, id, own, old)
+	err = ends.Prove(fs, id, own, old)
+	if errors.Is(err, ends.ErrOnlyEvents) {
+		r.log.Warn(err.Error())
+		return nil
 	}
 	if err != nil && r.in.acceptLoss {
 		r.log.Warn("--accept-loss goes on despite this: " + err.Error())

@@ -3,6 +3,7 @@ package cli
 import (
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -115,7 +116,10 @@ func TestCreateCluster_GuardsARestore(t *testing.T) {
 
 	for _, buckets := range []string{"4", "8", "3"} { // a plain restore, a split, and neither
 		wantRun(t, cmdline.ExitOK, "", "restore", "--set", "bucket.count="+buckets, "old", buckets)
-		wantRun(t, cmdline.ExitOK, "is node 0", "create-cluster", "--dir", buckets, "--ends", "ends")
+		got := wantRun(t, cmdline.ExitOK, "is node 0", "create-cluster", "--dir", buckets, "--ends", "ends")
+		if strings.Contains(got.stderr, "prove only the events") != (buckets == "3") {
+			t.Errorf("%s buckets: got %+v", buckets, got)
+		}
 	}
 }
 
@@ -128,19 +132,24 @@ func TestCreateCluster_GuardsChangesThatAreNoEvents(t *testing.T) {
 		{[]string{"ETRIM", "s", "MAXLEN", "1"}, "lacks a deletion"},
 		{[]string{"EKEEP", "PREFIX", "log-", "MAXLEN", "9"}, "lacks a deletion"},
 		{[]string{"EGROUP", "CREATE", "late", "PREFIX", "x-"}, "lacks a deletion"},
-		{[]string{"PING"}, "is node 0"}, // the log only gets the entry of a new term
+		{[]string{"PING"}, "is node 0"},                      // the log only gets the entry of a new term
+		{[]string{"ETRIM", "s", "MAXLEN", "2"}, "is node 0"}, // the retention policy does the same
 	} {
 		t.Run(strings.Join(c.command, " "), func(t *testing.T) {
 			inCluster(t)
-			appendTo(t, "old", 2)
+			appendTo(t, "old", 3)
+			sendTo(t, "old", "EKEEP", "PREFIX", "s", "MAXLEN", "2")
 			counts := []string{"4", "8"} // a plain restore and a split
 			for _, buckets := range counts {
 				wantRun(t, cmdline.ExitOK, "", "restore", "--set", "bucket.count="+buckets, "old", "before-"+buckets)
+				for range 3 { // each start gives another entry the index of a missing one
+					sendTo(t, "before-"+buckets, "ESVER", "s")
+				}
 			}
 			sendTo(t, "old", c.command...)
 			save(t, "ends", wantRun(t, cmdline.ExitOK, "", "stats", "--ends", "--dir", "old").stdout)
 			code := cmdline.ExitError
-			if c.command[0] == "PING" {
+			if c.want == "is node 0" {
 				code = cmdline.ExitOK
 			}
 			for _, buckets := range counts {
@@ -150,6 +159,28 @@ func TestCreateCluster_GuardsChangesThatAreNoEvents(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The compaction of a deletion seals its segment. So the last change of a client is often not in the last segment.
+func TestCreateCluster_GuardsADeletionInAnEarlierSegment(t *testing.T) {
+	inCluster(t)
+	appendTo(t, "old", 2)
+	wantRun(t, cmdline.ExitOK, "", "restore", "old", "before")
+	withClient(t, "old", func(c *client.Client) error {
+		reply, err := c.Do(t.Context(), "ETRIM", "s", "MAXLEN", 0, "ERASE")
+		position, _ := reply.Get("position")
+		for isDone := false; err == nil && !isDone; {
+			var d client.Deletion
+			d, err = c.Deleted(t.Context(), position.Text(), true)
+			isDone = d.Done
+		}
+		return err
+	})
+	if second, _ := filepath.Glob("old/buckets/*/*2.seg"); len(second) == 0 {
+		t.Fatal("no segment was sealed")
+	}
+	save(t, "ends", wantRun(t, cmdline.ExitOK, "", "stats", "--ends", "--dir", "old").stdout)
+	wantRun(t, cmdline.ExitError, "lacks a deletion", "create-cluster", "--dir", "before", "--ends", "ends")
 }
 
 func TestCreateCluster_KeepsTheReplicationFactor(t *testing.T) {
@@ -179,7 +210,24 @@ func TestCreateCluster_KeepsTheReplicationFactor(t *testing.T) {
 // sendTo sends a command to a single server.
 func sendTo(t *testing.T, dir string, command ...string) {
 	t.Helper()
-	db, err := node.Open(dir, node.Options{})
+	var args []any
+	for _, word := range command {
+		args = append(args, word)
+	}
+	withClient(t, dir, func(c *client.Client) error {
+		_, err := c.Do(t.Context(), args...)
+		return err
+	})
+}
+
+// withClient runs a single server while use runs.
+func withClient(t *testing.T, dir string, use func(*client.Client) error) {
+	t.Helper()
+	_, id, err := readIdentity(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	db, err := node.Open(dir, node.Options{Buckets: id.Buckets})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -192,11 +240,7 @@ func sendTo(t *testing.T, dir string, command ...string) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	var args []any
-	for _, word := range command {
-		args = append(args, word)
-	}
-	if _, err := c.Do(t.Context(), args...); err != nil {
+	if err := use(c); err != nil {
 		t.Fatal(err)
 	}
 }

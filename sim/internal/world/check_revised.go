@@ -79,6 +79,8 @@ func (c *revisionCheck) check() {
 	if c.rand.Chance(1, 3) {
 		c.Violate(c.checkRebucket())
 		c.Violate(c.checkSplit())
+	} else if c.rand.Chance(1, 2) {
+		c.Violate(c.checkProofs())
 	}
 }
 

@@ -38,7 +38,8 @@ unless a server writes KEPT in that time, and none writes OLD.
 
 --accept-loss is needed if OLD has events, deletions or other changes of clients
 that KEPT lacks, or if a server of an older release, which gives no sign, may be
-running on OLD.
+running on OLD. The progress of groups is no such change, nor is a trim that
+KEPT or its retention policies repeat. To tell, prune may read whole buckets.
 
 OLD may have the content of deleted events that KEPT lacks. Undo such a deletion
 before you prune, since it is final afterwards.
@@ -274,6 +275,12 @@ func (c *pruneCall) findLacking(point *archive.Point, objects *oldObjects) (l la
 		if err := c.countLacking(&l, b, ends[b], objects.pieces[b]); err != nil {
 			return l, err
 		}
+	}
+	if l.isPartial {
+		return l, nil
+	}
+	if err := l.LeaveOutRepeated(c.kept.FS, c.kept.Identity); err != nil {
+		return l, c.kept.withName(err)
 	}
 	return l, nil
 }

@@ -6,23 +6,21 @@ import (
 	"fmt"
 	"slices"
 	"sort"
-	"strings"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
-	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
 	"sierradb/internal/archive"
+	"sierradb/internal/ends"
 	"sierradb/vfs"
 )
 
 // lacking is what the log entries are that only the old directory has. Each start of a server adds some, which no
 // client would miss.
 type lacking struct {
+	ends.Lacking
 	buckets   []int // that have any
-	events    int   // of clients
-	changes   int   // deletions, retention policies, and whatever else is not known to be harmless
 	isPartial bool  // some were not read
 	bytes     int64 // that were read
 }
@@ -30,11 +28,11 @@ type lacking struct {
 // lackingBytesMax bounds the reading, since the old directory may be ahead by a whole store.
 const lackingBytesMax = 256 << 20
 
-func (l *lacking) isLoss() bool { return l.events > 0 || l.changes > 0 || l.isPartial }
+func (l *lacking) isLoss() bool { return l.Events > 0 || l.Changes > 0 || l.isPartial }
 
 func (l *lacking) String() string {
-	counts := fmt.Sprintf("%s of clients, and %s", cmdline.Plural(l.events, "event"),
-		cmdline.Plural(l.changes, "deletion or other change", "deletions or other changes"))
+	counts := fmt.Sprintf("%s of clients, and %s", cmdline.Plural(l.Events, "event"),
+		cmdline.Plural(l.Changes, "deletion or other change", "deletions or other changes"))
 	if l.isPartial {
 		counts = "not all could be read; those that were read have " + counts
 	}
@@ -129,39 +127,8 @@ func (c *pruneCall) countPiece(l *lacking, kept keptLog, p archive.Piece, counte
 	for i := first; i < len(ends); i++ {
 		if !counted[ends[i]] {
 			counted[ends[i]] = true
-			l.count(entries[i], c.kept.Identity.Partitions)
+			l.Add(&entries[i], c.kept.Identity.Partitions)
 		}
 	}
 	return err
-}
-
-// isRoutine reports whether a server writes such a record on its own, so that no client would miss it. A server makes
-// an expiry again from its policy, whose own record is no routine.
-func isRoutine(r deletion.Record, partitions int) bool {
-	switch r.Kind {
-	case deletion.History, deletion.Seal, deletion.Upgrade, deletion.Applied, deletion.Hold, deletion.Clock,
-		deletion.Expire:
-		return true
-	case deletion.Trim:
-		return !slices.ContainsFunc(r.Firsts, func(f deletion.First) bool {
-			return !event.IsOwn(f.Partition, partitions) || !strings.HasPrefix(f.Stream.ID, event.LatestPrefix)
-		})
-	}
-	return false
-}
-
-func (l *lacking) count(e segment.Entry, partitions int) {
-	if e.Kind == segment.Empty || e.Kind == segment.ConfChange {
-		return
-	}
-	body, err := segment.DecodeBody(e.Index, e.Data)
-	var ev event.Event
-	switch {
-	case err != nil:
-		l.changes++
-	case int(body.Partition) < partitions:
-		l.events += max(body.Count, 1)
-	case body.Count != 1 || !body.Next(&ev) || !deletion.IsRecord(&ev) || !isRoutine(deletion.Decode(&ev), partitions):
-		l.changes++
-	}
 }

@@ -10,10 +10,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
-	"sierradb/core/deletion"
-	"sierradb/core/event"
 	"sierradb/internal/archive"
-	"sierradb/internal/base/progress"
 	"sierradb/node"
 )
 
@@ -124,26 +121,25 @@ func TestPrune_NumberedClaims(t *testing.T) {
 	}
 }
 
-func TestPrune_OwnTrimsAreNoLoss(t *testing.T) {
-	const partitions = 8
-	f := func(wantChanges int, kind deletion.Kind, firsts ...deletion.First) {
-		t.Helper()
-		record := deletion.Record{Kind: kind, Firsts: firsts}
-		if isRoutine(record, partitions) != (wantChanges == 0) {
-			t.Errorf("%+v does not count as %d changes", record, wantChanges)
-		}
+func TestPrune_RepeatedTrimsAreNoLoss(t *testing.T) {
+	old, kept := takeOver(t)
+	awaitPrune := func(text string) {
+		pollUntil(t, text, func() bool {
+			got := runTool("prune", "--keep", kept, old)
+			return strings.Contains(got.stdout+got.stderr, text)
+		})
 	}
-	first := func(partition event.PartitionID, stream string) deletion.First {
-		return deletion.First{Partition: partition, Stream: event.StreamKey{ID: stream}, Version: 1}
-	}
-	own := first(partitions, progress.Stream)
-	f(0, deletion.Trim, own)
-	f(0, deletion.Expire)
-	f(1, deletion.Trim, own, first(0, "order-1"))
-	f(1, deletion.Trim, first(0, progress.Stream))
-	f(1, deletion.Trim, first(partitions, "parked/mail/00000001"))
-	f(1, deletion.TrimErase, own)
-	f(1, deletion.Keep)
+	withArchive(t, "data", func(c *client.Client) {
+		ask(t, c, "ETRIM", "order-1", "MAXLEN", 10)
+		ask(t, c, "ETRIM", "order-1", "MAXLEN", 2)
+		awaitPrune("(0 events of clients, and 2 deletions or other changes)")
+	})
+	withArchive(t, "next", func(c *client.Client) {
+		ask(t, c, "EKEEP", "PREFIX", "order-", "MAXLEN", 5)
+		awaitPrune("(0 events of clients, and 1 deletion or other change)")
+		ask(t, c, "ETRIM", "order-1", "MAXLEN", 3) // the kept store has one more event
+		awaitPrune("nothing is deleted: with --yes")
+	})
 }
 
 // The names of a target with two archives are useless to the tools without the target before them.

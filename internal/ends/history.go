@@ -1,0 +1,73 @@
+package ends
+
+import (
+	"errors"
+	"fmt"
+
+	"sierradb/core"
+	"sierradb/core/event"
+	"sierradb/core/inspect"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+// ErrOnlyEvents says that a restored database has as many events as the old nodes, and that nothing else can be proved.
+var ErrOnlyEvents = errors.New("the ends prove only the events, because the restore has changed bucket.count without " +
+	"a split: deletions and retention policies that the source of the restore lacks are undone")
+
+// Prove returns an error unless the restored directory in fs has every change of the old nodes. restored are the ends
+// of that directory.
+func Prove(fs vfs.FS, id core.Identity, restored Directory, old []Directory) error {
+	best, err := compareEvents(restored, old)
+	if err != nil {
+		return err
+	}
+	for _, r := range best {
+		var has bool
+		if restored.Buckets == old[0].Buckets {
+			has, err = logHas(fs, id, &old[0], &r)
+		} else {
+			has, err = outlineHas(fs, id, &old[0], &r)
+		}
+		if err != nil {
+			return err
+		}
+		if !has {
+			return fmt.Errorf("the database lacks a deletion, or another change of a client, that the old nodes have in "+
+				"bucket %d. %s", r.Bucket, repeatAdvice)
+		}
+	}
+	return nil
+}
+
+// logHas reports whether a store with the same buckets has the last change of an old log.
+func logHas(fs vfs.FS, id core.Identity, old *Directory, r *Replica) (bool, error) {
+	if r.LastChange == 0 {
+		return true, nil
+	}
+	if r.LastChangeCRC != 0 {
+		crc, _, err := inspect.FrameCRC(fs, id, r.Bucket, r.LastChange)
+		return crc == r.LastChangeCRC, err
+	}
+	// Without a checksum, at least those entries don't count that the store has got since it was restored.
+	isRestored := id.Cluster != old.Cluster && id.RestoredAt() > 0
+	reached, err := inspect.FindLast(fs, id, r.Bucket, func(f *segment.Frame) bool {
+		return !isRestored || f.Entry.Term <= id.RestoredAt()
+	})
+	return reached >= r.LastChange, err
+}
+
+// outlineHas reports whether the source of a split had the last change of an old log.
+func outlineHas(fs vfs.FS, id core.Identity, old *Directory, r *Replica) (bool, error) {
+	ancestor, outline, err := inspect.ReadOutline(fs, id, r.Bucket, event.ClusterOf(old.Cluster))
+	switch {
+	case err != nil:
+		return false, err
+	case ancestor.Buckets == 0:
+		return false, ErrOnlyEvents
+	case r.LastChangeCRC != 0:
+		return outline.Has(r.LastChange, r.LastChangeCRC)
+	}
+	reached, err := outline.LastIndex()
+	return reached >= r.LastChange, err
+}
