@@ -132,7 +132,7 @@ func (c *ecluster) Done(call *Call) {
 	case q.Kind == event.AcceptLoss:
 		replyAccepted(call, q.Cluster)
 	case q.Deletion != nil:
-		tell(call, "ECLUSTER "+c.sub, "", clusterRecords[c.sub].what)
+		tell(call, q.Deletion, "ECLUSTER "+c.sub, "", clusterRecords[c.sub].what)
 		call.OK()
 	case q.Change == nil:
 		replyLines(call, clusterLines(q.Cluster))

@@ -149,10 +149,10 @@ func (c *edeleted) Done(call *Call) {
 func (c *edeleted) tellPurges(call *Call) {
 	archive, position := c.deletion.Archive, c.deletion.Position.String()
 	if archive.ErasedPurges > 0 {
-		tell(call, "EDELETED", "", "ERASED up to "+position)
+		tell(call, &c.deletion, "EDELETED", "", "ERASED up to "+position)
 	}
 	if archive.Purges > 0 {
-		tell(call, "EDELETED", "", "BACKUP up to "+position)
+		tell(call, &c.deletion, "EDELETED", "", "BACKUP up to "+position)
 		call.Env().Hooks.Observe(&event.MadeFinal{Position: position})
 	}
 }

@@ -45,7 +45,7 @@ func (c *eerase) Done(call *Call) {
 	switch {
 	case call.Failed(c.req.Err):
 	case c.deletion.WasTrimmed:
-		tell(call, "EERASE", c.deletion.Stream, fmt.Sprintf("version %d, which is trimmed", c.deletion.Version))
+		tell(call, &c.deletion, "EERASE", c.deletion.Stream, fmt.Sprintf("version %d, which is trimmed", c.deletion.Version))
 		call.Fail(Errorf(NotFound, "event %s is trimmed; it is now erased, too, so no restore brings its content back",
 			c.req.ID))
 	case !c.req.Found && c.req.MayReach != nil:
@@ -54,7 +54,7 @@ func (c *eerase) Done(call *Call) {
 	case !c.req.Found:
 		call.Fail(Errorf(NotFound, "there is no event %s, or it is trimmed", c.req.ID))
 	default:
-		tell(call, "EERASE", c.deletion.Stream, fmt.Sprintf("version %d", c.deletion.Version))
+		tell(call, &c.deletion, "EERASE", c.deletion.Stream, fmt.Sprintf("version %d", c.deletion.Version))
 		call.Map(3)
 		call.Simple("stream_id")
 		call.BulkString(c.deletion.Stream)

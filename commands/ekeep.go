@@ -188,7 +188,7 @@ func logRule(call *Call, d *event.Deletion) {
 	if d.Rule.Exact {
 		what = "STREAM " + what
 	}
-	tell(call, "EKEEP", d.Rule.Prefix, what)
+	tell(call, d, "EKEEP", d.Rule.Prefix, what)
 	if d.PrefixIsStream {
 		call.Env().Hooks.Observe(&event.PrefixIsStream{Rule: d.Rule})
 	}

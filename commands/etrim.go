@@ -62,9 +62,9 @@ func (c *deleting) init(kind event.DeletionKind) {
 
 func (c *deleting) Run(call *Call) { call.Query(&c.req) }
 
-// tell lets the node's log say who has deleted what.
-func tell(call *Call, command, stream, what string) {
-	fact := event.DeletionRecorded{Command: command, Stream: stream, What: what}
+// tell lets the node's log say who has deleted what, and when that was committed.
+func tell(call *Call, d *event.Deletion, command, stream, what string) {
+	fact := event.DeletionRecorded{Command: command, Stream: stream, What: what, Committed: d.Committed}
 	if u := call.s.login.User; u != nil { // it may have been removed meanwhile
 		fact.User = u.Name
 	}
@@ -116,7 +116,7 @@ func (c *etrim) Done(call *Call) {
 		if c.deletion.Erase {
 			what += ", " + c.describeErasure()
 		}
-		tell(call, "ETRIM", c.req.Stream.ID, what)
+		tell(call, &c.deletion, "ETRIM", c.req.Stream.ID, what)
 		call.Env().Hooks.Observe(&event.StreamTrimmed{Events: c.deletion.Trimmed})
 		call.Map(3)
 		call.Simple("first_version")

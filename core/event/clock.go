@@ -56,4 +56,6 @@ type Expired struct {
 	Bucket BucketID
 	Rule   Rule
 	Before int64
+
+	Committed int64 // the commit time of the expiry
 }

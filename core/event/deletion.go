@@ -55,6 +55,9 @@ type Deletion struct {
 	Archive        *ArchivedDeletions // of ProveCompacted; nil: the node has no backup.to
 	// MissedBy has the groups whose events the Rule of SetRule or TryRule deletes before their AFTER has passed.
 	MissedBy []*Group
+	// Committed is the earliest commit time of the records that the request has appended, in milliseconds since 1970, or
+	// 0 if there are none. A leader of a release before 0.10.0 gives the time at which the record was sent to it.
+	Committed int64
 }
 
 // ArchivedDeletions says whether the archive has lost the content of some deletions.

@@ -273,6 +273,7 @@ type Forgotten struct {
 	User, Command string
 	Stream        string // or the prefix of a policy
 	What          string
+	Committed     int64 // see [Deletion.Committed]
 }
 
 // MadeFinal reports that a user has sent EDELETED with BACKUP, after which no restore undoes the trims and expiries
@@ -300,6 +301,7 @@ type RuleApplied struct {
 	Bucket          BucketID
 	Rule            Rule
 	Streams, Events uint64
+	Committed       int64 // the commit time of the first of these trims
 }
 
 // Compacted reports that the content of deleted events of clients has left a segment of this node.

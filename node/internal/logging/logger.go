@@ -138,7 +138,8 @@ func (j *EventLogger) Observe(fact any) {
 		j.log.Info("connection killed", "id", f.Client.ID, "user", f.Client.User, "remote", f.Client.Address,
 			"by_user", f.By.User, "by_remote", f.By.Address)
 	case *event.DeletionRecorded:
-		j.log.Info("deletion", "command", f.Command, "stream", strings.Clone(f.Stream), "what", f.What, "user", f.User)
+		j.log.Info("deletion", "command", f.Command, "stream", strings.Clone(f.Stream), "what", f.What, "user", f.User,
+			committedAt(f.Committed))
 	case *event.MadeFinal:
 		j.log.Warn("EDELETED with BACKUP has made all trims up to the position final, also those of a wrong retention "+
 			"policy: to remove only erased events from the archive, send ERASED instead", "position", f.Position)

@@ -92,6 +92,8 @@ func TestEventLogger_Retention(t *testing.T) {
 	}
 	one := event.Rule{Prefix: "cart-1", MaxLength: 2, Exact: true}
 	f("stream=cart-1 max_age_ms=0 max_length=2 streams=1 events=5", &event.RuleApplied{Rule: one, Streams: 1, Events: 5})
+	f("user=ada committed=2023-11-14T22:13:20.007Z\n", &event.DeletionRecorded{User: "ada", Committed: 1_700_000_000_007})
+	f("user=ada\n", &event.DeletionRecorded{User: "ada"})
 	f("overrules=[cart-1]", &event.Overruled{Rule: event.Rule{Prefix: "cart-", MaxLength: 1}, Narrower: []event.Rule{one}})
 	f("compactions=1 events=7", &event.Compacted{Segment: 3, Events: 7})
 	f("format=5", &event.FormatRaised{Format: 5})

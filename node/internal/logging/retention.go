@@ -45,7 +45,7 @@ func (j *EventLogger) retention(fact any) {
 		}
 	case *event.Expired:
 		j.summaries.add(routine{"events expire", f.Rule}, f.Bucket,
-			slog.Time("stored_before", time.UnixMilli(f.Before).UTC()))
+			slog.Time("stored_before", time.UnixMilli(f.Before).UTC()), committedAt(f.Committed))
 		if m, ok := j.meter.(optional.ExpiryMeter); ok {
 			m.Expired()
 		}
@@ -54,7 +54,7 @@ func (j *EventLogger) retention(fact any) {
 	case *event.RuleApplied:
 		j.countTrimmed(f.Events)
 		j.summaries.add(routine{"a retention policy has trimmed events", f.Rule}, f.Bucket,
-			slog.Uint64("streams", f.Streams), slog.Uint64("events", f.Events))
+			slog.Uint64("streams", f.Streams), slog.Uint64("events", f.Events), committedAt(f.Committed))
 	case *event.PrefixIsStream:
 		j.log.Warn("the prefix of a retention policy is the id of a stream, and also limits all longer ids: "+
 			"for that stream alone, remove the policy and use EKEEP STREAM", "prefix", f.Rule.Prefix)
@@ -75,6 +75,17 @@ func (j *EventLogger) retention(fact any) {
 			"prefix", f.Rule.Prefix, "max_age_ms", f.Rule.MaxAge, "max_length", f.Rule.MaxLength,
 			"overrules", narrower, "policies", len(f.Narrower))
 	}
+}
+
+// committedKey names the time that "sierradb restore --undo-since" needs. The time of the line itself is too late.
+const committedKey = "committed"
+
+// committedAt returns the field of a commit time. For 0 it returns the empty field, which handlers leave out.
+func committedAt(millis int64) slog.Attr {
+	if millis == 0 {
+		return slog.Attr{}
+	}
+	return slog.Time(committedKey, time.UnixMilli(millis).UTC())
 }
 
 func (j *EventLogger) countTrimmed(events uint64) {

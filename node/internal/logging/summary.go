@@ -34,7 +34,8 @@ type summaries struct {
 	recent map[routine]*routineWork // has a routine while a timer is set for it
 }
 
-// add counts an occurrence. Of its figures, those of the kind Uint64 are summed, and the others keep their last value.
+// add counts an occurrence. Of its figures, those of the kind Uint64 are summed, the commit time is the earliest, and
+// the others keep their last value.
 func (s *summaries) add(r routine, bucket event.BucketID, figures ...slog.Attr) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,6 +52,10 @@ func (s *summaries) add(r routine, bucket event.BucketID, figures ...slog.Attr) 
 	for i, total := range work.totals {
 		if total.Value.Kind() == slog.KindUint64 {
 			figures[i].Value = slog.Uint64Value(total.Value.Uint64() + figures[i].Value.Uint64())
+		}
+		areCommitTimes := total.Key == committedKey && figures[i].Key == committedKey
+		if areCommitTimes && total.Value.Time().Before(figures[i].Value.Time()) {
+			figures[i] = total
 		}
 	}
 	work.totals = figures

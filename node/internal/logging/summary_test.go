@@ -61,3 +61,16 @@ func TestEventLogger_SumsUpRoutineWork(t *testing.T) {
 		want(2*summaryEvery, "events=8")
 	})
 }
+
+func TestSummaries_KeepTheEarliestCommitTime(t *testing.T) {
+	var log strings.Builder
+	j := New(slog.New(slog.NewTextHandler(&log, nil)), nil, 0)
+	for _, committed := range []int64{1, 4, 3, 5} { // the first one gets a line at once
+		j.Observe(&event.RuleApplied{Rule: event.Rule{MaxLength: 1}, Committed: committed})
+		j.Observe(&event.Expired{Rule: event.Rule{MaxAge: 1}, Committed: committed})
+	}
+	j.Flush()
+	if got := log.String(); strings.Count(got, "committed=1970-01-01T00:00:00.003Z") != 2 {
+		t.Errorf("the log has %s", got)
+	}
+}

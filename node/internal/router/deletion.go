@@ -165,6 +165,9 @@ func (f *deleting) recorded(env *actor.Env, a *event.Append) {
 		f.warnOfGroups(env)
 	}
 	f.Deletion.Place = a.Place
+	if committed := a.Assigned[0].Timestamp; f.appended == 1 || committed < f.Deletion.Committed {
+		f.Deletion.Committed = committed
+	}
 }
 
 // ofOlderNode rewords event.ErrInvalid for a request that is valid: only a node of an older release takes such a

@@ -78,6 +78,9 @@ func (e *Evaluator) addEntry(env *actor.Env, a *event.Append, index uint64, mark
 	a.First = e.uncommitted.assignSequences(t.Partition, len(t.Events), e.log.NextSequence(t.Partition))
 	ends, data := len(b.ends), len(b.data)
 	commitTime := e.nextCommitTime(env, t)
+	if e.recordKind(t) != "" { // so the answer tells its sender, on any node, from when on an undo covers the record
+		a.Assigned[0].Timestamp = min(commitTime.Stored, event.TimestampMax)
+	}
 	b.data = slices.Grow(b.data, segment.BodyMax(t)+frameRoom) // at once: growing in steps leaves copies behind
 	b.add(commitTime.AppendBody(b.data, t, a.First, a.Assigned, index, e.log.Applied()))
 	if err := e.replica.Reserve(env, len(b.ends), int64(len(b.data)), e.recordKind(t) != ""); err != nil {

@@ -277,6 +277,9 @@ func (m *model) expectVersions(a entry) (Verdict, *event.Append) {
 	default:
 		a.stored = max(a.stored, m.time.Earliest)
 	}
+	if isRecord(a) {
+		result.Assigned[0].Timestamp = a.stored
+	}
 	m.accepted = append(m.accepted, a)
 	return Verdict{Outcome: Await, Index: uint64(len(m.accepted))}, &result
 }

@@ -296,7 +296,12 @@ func (e *Enforcer) NoteProposed(env *actor.Env, a *event.Append, term, index uin
 	switch t := &a.Transaction; deletion.Kind(t.Events[0].Name) {
 	case deletion.Expire:
 		if a == e.sent {
+			e.expiry.Committed = a.Assigned[0].Timestamp
 			env.Hooks.Observe(e.expiry)
+		}
+	case deletion.Trim:
+		if a == e.sent {
+			e.trimming.Committed = a.Assigned[0].Timestamp
 		}
 	case deletion.Keep, deletion.KeepStream:
 		e.enter(term)
