@@ -54,7 +54,8 @@ type creation struct {
 	log   *slog.Logger
 	stdin io.Reader
 
-	oldFactor int // the replication factor that the file of --ends reports, else 0
+	oldFactor int  // the replication factor that the file of --ends reports, else 0
+	isProved  bool // by that file
 }
 
 // createCluster runs that command, and returns the exit code.
@@ -74,6 +75,9 @@ func createCluster(c *config, in *invocation, stdin io.Reader, stdout, stderr io
 	if err != nil {
 		fmt.Fprintf(stderr, "sierradb create-cluster: %v%s\n", err, datadir.AccessAdvice(c.Dir, err))
 		return cmdline.ExitError
+	}
+	if r.isProved {
+		fmt.Fprintln(stdout, "the database has every event and deletion of the old nodes")
 	}
 	fmt.Fprintln(stdout, result)
 	return cmdline.ExitOK
@@ -208,6 +212,7 @@ func (r *creation) compareEnds(fs vfs.FS, id core.Identity, own ends.Directory) 
 	}
 	r.oldFactor = ends.Factor(old)
 	err = ends.Prove(fs, id, own, old)
+	r.isProved = err == nil
 	if errors.Is(err, ends.ErrOnlyEvents) {
 		r.log.Warn(err.Error())
 		return nil

@@ -143,7 +143,7 @@ func TestDelete_Backups(t *testing.T) {
 
 	wantTool(t, 0, "the backup has no deletions", "restore", older, path("undone"))
 	wantSecretIn(t, path("undone"), position, firstSegment)
-	wantTool(t, 0, "deletions that were made after 20", "restore", again, path("same"))
+	wantTool(t, 0, "deletions that were made since 20", "restore", again, path("same"))
 	wantTool(t, 0, "copied", "restore", "--set", "bucket.count=3", uncompacted, path("wider"))
 	for _, dir := range []string{path("same"), path("wider")} {
 		restored := dial(t, start(t, dir).addr)

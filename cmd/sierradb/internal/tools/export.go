@@ -172,7 +172,7 @@ func (c *exportCall) run() (int, error) {
 		c.warnf("--since goes by timestamps, and leaves out %s stored after exported ones: for increments without "+
 			"gaps, use --rows", cmdline.Plural(late, "event"))
 	}
-	c.warnOfGaps(found, out.total)
+	c.warnOfGaps(found, found.countUnseen(ctx, db, out.total))
 	return cmdline.ExitOK, nil
 }
 
@@ -204,9 +204,8 @@ func (c *exportCall) findGaps(pages iter.Seq2[client.Page, error]) (gapList, err
 	return found.gaps, nil
 }
 
-// warnOfGaps names the streams that lack events. total is how many events the store had at the start, with deleted
-// ones, or 0 if that is not known.
-func (c *exportCall) warnOfGaps(found *gapFinder, total int64) {
+// warnOfGaps names the streams that lack events. unseen is the result of [gapFinder.countUnseen].
+func (c *exportCall) warnOfGaps(found *gapFinder, unseen int64) {
 	switch {
 	case found.gaps.IsZero():
 	case c.hasWholeStreams():
@@ -215,9 +214,10 @@ func (c *exportCall) warnOfGaps(found *gapFinder, total int64) {
 		c.warnf("the filter or a deletion leaves gaps in at least %s: in a store without the other events, %s",
 			found.gaps, wrongState)
 	}
-	if unseen := total - found.versions; unseen > 0 {
+	if unseen > 0 {
 		c.warnf("the export can't name the streams that are deleted entirely, which had at least %s: after an import, "+
-			"these streams are new, and an aggregate loads its initial state", cmdline.Plural(int(unseen), "event"))
+			"these streams are new, so unless they had only snapshots, an aggregate loads its initial state",
+			cmdline.Plural(int(unseen), "event"))
 	}
 }
 
@@ -291,7 +291,7 @@ func wholeTransactions(events iter.Seq2[*client.Event, error], buckets int) iter
 }
 
 // countEvents returns how many events the store has, with deleted ones, as far as that can be told.
-func countEvents(ctx context.Context, db *client.Client) (n int64) {
+func countEvents(ctx context.Context, db *client.Client) int64 {
 	node, err := db.Hello(ctx)
 	if err != nil {
 		return 0
@@ -300,12 +300,7 @@ func countEvents(ctx context.Context, db *client.Client) (n int64) {
 	for p := range node.Partitions {
 		commands = append(commands, []any{"EPSEQ", p})
 	}
-	for _, r := range db.Pipeline(ctx, commands...) {
-		if r.Err == nil && !r.Value.IsNull() {
-			n += r.Value.Int + 1
-		}
-	}
-	return n
+	return sumOfNextNumbers(db.Pipeline(ctx, commands...))
 }
 
 // An exportWriter writes the lines of events.

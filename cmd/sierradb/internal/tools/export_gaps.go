@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"context"
 	"fmt"
 	"hash/maphash"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/core/route"
 )
 
 // An import renumbers the events of a stream, so its target does not show that some are missing, and an aggregate
@@ -66,8 +68,12 @@ func newGapFinder() *gapFinder {
 	return &gapFinder{seed: maphash.MakeSeed(), next: make(map[uint64]uint64), index: make(map[uint64]int)}
 }
 
+func (f *gapFinder) hash(stream string, key uuid.UUID) uint64 {
+	return maphash.Comparable(f.seed, client.StreamID{ID: stream, PartitionKey: key})
+}
+
 func (f *gapFinder) take(e *client.Event) {
-	stream := maphash.Comparable(f.seed, client.StreamID{ID: e.Stream, PartitionKey: e.PartitionKey})
+	stream := f.hash(e.Stream, e.PartitionKey)
 	next := f.next[stream]
 	f.next[stream] = e.Version + 1
 	f.versions += int64(e.Version + 1 - next)
@@ -86,6 +92,37 @@ func (f *gapFinder) take(e *client.Event) {
 	} else if i < listedGapsMax {
 		f.gaps.Streams = append(f.gaps.Streams, found)
 	}
+}
+
+// countUnseen returns how many events the streams that no read shows have had at least. total is how many events the
+// store had at the start, with deleted ones, or 0 if that is not known. The snapshots of streams with gaps don't count,
+// since a client deletes them all when it erases or forgets.
+func (f *gapFinder) countUnseen(ctx context.Context, db *client.Client, total int64) int64 {
+	unseen := total - f.versions
+	if unseen <= 0 {
+		return 0
+	}
+	var commands [][]any
+	for _, s := range f.gaps.Streams {
+		id := "snapshot-" + s.Stream
+		if route.TagOf(s.Stream) == s.Stream {
+			id = "snapshot-{" + s.Stream + "}"
+		}
+		if _, isSeen := f.next[f.hash(id, s.Key)]; !isSeen {
+			commands = append(commands, []any{"ESVER", id, "PARTITION_KEY", s.Key.String()})
+		}
+	}
+	return unseen - sumOfNextNumbers(db.Pipeline(ctx, commands...))
+}
+
+// sumOfNextNumbers counts the events that some replies to ESVER or EPSEQ stand for. It passes over errors.
+func sumOfNextNumbers(replies []client.Reply) (events int64) {
+	for _, r := range replies {
+		if r.Err == nil && !r.Value.IsNull() {
+			events += r.Value.Int + 1
+		}
+	}
+	return events
 }
 
 // isSnapshot reports whether an event is the snapshot of an aggregate, which does not depend on the events before it.

@@ -97,6 +97,27 @@ func TestExport_GapsThatOnlyWarn(t *testing.T) {
 	f("deleted entirely, which had at least 3 events")
 }
 
+func TestExport_ErasedSnapshotsAreNoStream(t *testing.T) {
+	t.Chdir(t.TempDir())
+	withOptions(t, "data", node.Options{}, func(addr string, _ *node.DB, c *client.Client) {
+		for _, stream := range []string{"guest-1", "{hotel}-guest-2", "guest-3"} {
+			ask(t, c, "EAPPEND", stream, "Registered")
+			ask(t, c, "EAPPEND", stream, "Forgotten")
+			ask(t, c, "ETRIM", stream, "MAXLEN", 1, "ERASE")
+			_, err := c.EraseSnapshots(t.Context(), client.StreamID{ID: stream})
+			must(t, err)
+		}
+		ask(t, c, "EAPPEND", "snapshot-{guest-3}", "Snapshot")
+		if got := runTool("export", "-a", addr); !strings.Contains(got.stderr, "3 streams") ||
+			strings.Contains(got.stderr, "deleted entirely") {
+			t.Errorf("got the warnings %q", got.stderr)
+		}
+		ask(t, c, "EAPPEND", "cart-1", "Filled")
+		ask(t, c, "ETRIM", "cart-1", "MAXLEN", 0)
+		wantStderr(t, cmdline.ExitOK, "deleted entirely, which had at least 1 event:", "export", "-a", addr)
+	})
+}
+
 func TestGapFinder_CountsMoreStreamsThanItLists(t *testing.T) {
 	found := newGapFinder()
 	for _, version := range []uint64{1, 3, 4} {

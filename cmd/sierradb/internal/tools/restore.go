@@ -417,7 +417,7 @@ func undoneDeletions(p *backup.Plan, endsAtTime bool) (notes []string) {
 		fallthrough
 	default:
 		notes = append(notes, fmt.Sprintf("if the source is older than the store's last state, deletions that were made "+
-			"after %s may be undone: repeat them", timeText(since)))
+			"since %s may be undone: repeat them", timeText(since)))
 	}
 	for _, scope := range p.LeftRules {
 		notes = append(notes, fmt.Sprintf("the retention policy for %s is not restored, since only some "+

@@ -28,7 +28,8 @@ func (c *restoreCall) describeArchives() (asJSON []jsonArchive, notes []string) 
 				"other buckets may be missing")
 		}
 		if c.until == nil {
-			notes = append(notes, "deletions since the time of the point may be undone: repeat them before clients connect")
+			notes = append(notes, "if the store took deletions after this point, they are missing: repeat them before "+
+				"clients connect, unless 'create-cluster --ends' proves that there were none")
 		}
 		notes = append(notes, j.Missing...)
 	}
