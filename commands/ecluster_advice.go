@@ -216,9 +216,11 @@ func strangerLines(c *event.Cluster) (lines advice) {
 			i, printable(c.Nodes[i].CopyAt))
 	}
 	if host := c.Nodes[c.Node].OtherStoreAt; host != "" {
-		lines.add("this server is alone, but a node of another store at %s calls it with "+
-			"its secret. If this machine belongs to that cluster, it serves the wrong store: stop it, keep its directory "+
-			"for the events that it has acknowledged, and start it with --join and a new directory", printable(host))
+		// Cluster ids can't tell the two cases apart: a drill's id is related, and that of another bucket.count is not.
+		lines.add("this server is alone, but a node of another store at %s calls it with its secret. If this server was "+
+			"restored to replace that cluster, keep it running, and stop the old machine at %[1]s. Only if that cluster is "+
+			"still in use does this server have the wrong store: then stop it, keep its directory for the events that it "+
+			"has acknowledged, and start it with --join and a new directory", printable(host))
 	}
 	return lines
 }

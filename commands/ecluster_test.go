@@ -223,3 +223,13 @@ func TestReplicaState_LeaderThatHasStartedAnew(t *testing.T) {
 	f(stateUnavailable, event.BucketState{Served: true, Err: event.ErrUnavailable, Voteless: true})
 	f(stateVoteless, event.BucketState{Served: true, Voteless: true})
 }
+
+// The first node of a restored cluster is alone, too, when an old machine boots beside it.
+func TestECluster_RestoredNodeIsToldToStopTheOldMachine(t *testing.T) {
+	got := strings.Join(strangerLines(&event.Cluster{Nodes: []event.NodeState{{OtherStoreAt: "db2"}}}), "\n")
+	restored, otherwise, _ := strings.Cut(got, "Only if that cluster is still in use")
+	if !strings.Contains(restored, "keep it running, and stop the old machine at db2") ||
+		strings.Contains(restored, "--join") || !strings.Contains(otherwise, "--join") {
+		t.Errorf("got %q", got)
+	}
+}
