@@ -2,13 +2,158 @@ package router
 
 import (
 	"cmp"
+	"errors"
 	"strings"
 	"testing"
 
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/placement"
+	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
+	"sierradb/node/replica"
 )
+
+// A nodeReport is all that decides whether node 1 is done with the deletions of bucket 0.
+type nodeReport struct {
+	mark, swept                                    deletion.Mark
+	isDown, isAbsent, isVoter, isUnasked, hasError bool
+}
+
+func (r nodeReport) leftOn() string {
+	leader := event.BucketState{Members: []placement.Member{{Node: 0, Role: placement.Voter}}}
+	state, p := event.BucketState{Swept: uint64(r.swept), Absent: r.isAbsent}, proof{mark: r.mark}
+	node := event.NodeState{Condition: event.Up}
+	if r.isDown {
+		node.Condition = event.Stopped
+	}
+	if r.isVoter {
+		leader.Members = append(leader.Members, placement.Member{Node: 1, Role: placement.Voter})
+	}
+	if r.isUnasked {
+		p.err = event.ErrTimeout
+	}
+	if r.hasError {
+		state.Err = event.ErrReadOnly
+	}
+	node.Buckets = []event.BucketState{state}
+	return p.leftOn(&event.Cluster{
+		Map: placement.Everywhere(1, 1, 1), Leaders: []event.Leadership{{Leader: 0}},
+		Nodes: []event.NodeState{{Condition: event.Up, Buckets: []event.BucketState{leader}}, node},
+	}, 1, 0)
+}
+
+// want returns a part of the reason why the node is not done. A report of no replica proves nothing if the node may
+// have got one since: while it was down, or because the leader counts on it.
+func (r nodeReport) want() string {
+	isProven := r.swept >= r.mark && !(r.isAbsent && (r.isDown || r.isVoter))
+	switch {
+	case r.mark == 0:
+		return ""
+	case r.mark == deletion.Never:
+		return "still being applied"
+	case isProven && r.isUnasked:
+		return "can't be compared"
+	case isProven:
+		return ""
+	case r.isDown:
+		return "start it, or remove it"
+	case r.hasError && r.swept == 0:
+		return event.ErrReadOnly.Error()
+	}
+	return "has not reported that position"
+}
+
+func TestProof_EachReportOfANode(t *testing.T) {
+	marks := []deletion.Mark{0, 8, 9, deletion.Never}
+	for n := range 16 << 5 {
+		has := func(bit int) bool { return n>>4>>bit&1 == 1 }
+		r := nodeReport{marks[n%4], marks[n/4%4], has(0), has(1), has(2), has(3), has(4)}
+		if got, want := r.leftOn(), r.want(); !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%+v: what is left is %q, want %q", r, got, want)
+		}
+	}
+}
+
+// Only a bucket that has found the position in its log may lower the mark that the nodes must have reached.
+func TestProof_EachAnswerOfABucket(t *testing.T) {
+	const asked, format = 9, 7
+	f := func(l replica.Lookup, want proof, wantErr error) {
+		t.Helper()
+		p := proof{deleting: &deleting{Query: new(event.Query), format: format}, mark: asked}
+		p.take(&actor.Env{Hooks: actor.NoHooks{}}, &l)
+		want.deleting = p.deleting
+		if p != want || !errors.Is(p.Err, wantErr) || p.format != cmp.Or(l.Format, format) {
+			t.Errorf("the proof is %+v with %v and format %d, want %+v with %v", p, p.Err, p.format, want, wantErr)
+		}
+	}
+	answer := func(found bool, hurried uint64, err error) (l replica.Lookup) {
+		l.Found, l.First, l.Last, l.Err = found, 7, hurried, err
+		l.Purged, l.Erased = 3, 4
+		if err == nil {
+			l.Format = format - 1
+		}
+		return l
+	}
+	f(answer(true, asked-1, nil), proof{mark: 7, purged: 3, erased: 4}, nil)
+	f(answer(true, asked, nil), proof{mark: 7, purged: 3, erased: 4, hurried: true}, nil)
+	f(answer(false, 0, nil), proof{purged: 3, erased: 4}, nil)
+	f(answer(false, 0, event.ErrTimeout), proof{mark: asked, purged: 3, erased: 4, err: event.ErrTimeout}, nil)
+	f(answer(false, 0, event.ErrWrongPosition), proof{mark: asked, purged: 3, erased: 4}, event.ErrWrongPosition)
+}
+
+// TestProof_AppendsOnlyTheRecordsThatAreNeeded has one node, and one bucket whose deletions end at mark 9.
+func TestProof_AppendsOnlyTheRecordsThatAreNeeded(t *testing.T) {
+	f := func(d event.Deletion, p proof, swept uint64, want string, wantErr error) {
+		t.Helper()
+		env := &actor.Env{Hooks: actor.NoHooks{}, Rand: actor.NewRand(1)}
+		q := &deleting{Query: &event.Query{Deletion: &d}, format: segment.FormatNewest}
+		p.deleting, p.mark = q, cmp.Or(p.mark, 9)
+		q.proofs = []proof{p}
+		oldest := func(actor.Versions) (n feature.Node) { return n }
+		New(&Options{Buckets: 1, Partitions: 1, OldestNode: oldest}).prove(env, q, &event.Cluster{
+			Nodes:   []event.NodeState{{Gone: true}, {Condition: event.Up, Buckets: []event.BucketState{{Swept: swept}}}},
+			Archive: &event.ArchiveState{Condition: event.ArchiveOK, Proofs: []event.ArchiveProof{{}}},
+		})
+		var kinds []string
+		for _, tell := range env.Out.Tells {
+			kinds = append(kinds, tell.Ev.Body.(*event.Append).Transaction.Events[0].Name)
+		}
+		got := strings.Join(kinds, " ")
+		purges := d.Archive.Purges + d.Archive.ErasedPurges
+		if got != want || !errors.Is(q.Err, wantErr) || purges != strings.Count(got, "purge") {
+			t.Errorf("the records are %q with %v and %+v, want %q with %v", got, q.Err, d.Archive, want, wantErr)
+		}
+		if len(d.Nodes) != 1 || d.Nodes[0].Node != 1 || (d.Archive.ErasedLeft != "") != d.PurgeErased {
+			t.Errorf("the reply has the nodes %+v, and the archive %+v", d.Nodes, d.Archive)
+		}
+	}
+	hurry, purge := event.Deletion{Hurry: true}, event.Deletion{Purge: true}
+	purgeErased := event.Deletion{PurgeErased: true}
+	f(event.Deletion{}, proof{}, 8, "", nil)
+	f(hurry, proof{}, 8, "hurry", nil)
+	f(hurry, proof{}, 9, "", nil)
+	f(hurry, proof{hurried: true}, 8, "", nil)
+	f(hurry, proof{err: event.ErrTimeout}, 8, "", event.ErrTimeout)
+	f(purge, proof{purged: 8}, 8, "hurry purge", nil)
+	f(purge, proof{purged: 9}, 9, "", nil)
+	f(purge, proof{mark: deletion.Never, hurried: true}, 9, "", nil)
+	f(purge, proof{err: event.ErrTimeout, hurried: true}, 9, "", event.ErrTimeout)
+	f(purgeErased, proof{erased: 8}, 8, "purgeerased", nil)
+	f(purgeErased, proof{erased: 9}, 8, "", nil)
+}
+
+func TestSpanText(t *testing.T) {
+	for seconds, want := range map[actor.Instant]string{
+		1: "1 s", 119: "119 s", 120: "2 minutes", 121: "3 minutes", 7199: "120 minutes", 7200: "2 hours",
+		48*3600 - 1: "48 hours", 48 * 3600: "2 days",
+	} {
+		if got := spanText(seconds * actor.Second); got != want {
+			t.Errorf("%d seconds are %q, want %q", seconds, got, want)
+		}
+	}
+}
 
 // A segment that is misfiled in one bucket may be a segment of the bucket with the deletion.
 func TestProof_MisfiledInAnotherBucket(t *testing.T) {
