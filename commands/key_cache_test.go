@@ -11,8 +11,8 @@ import (
 
 func TestKeyCache_ChangesNoKey(t *testing.T) {
 	c := new(keyCache)
-	var tags []string
-	for n := range 2 * cachedTagMax { // each begins with the one before
+	tags := []string{"user-bb933bf21b74", "user-c6844c95a1a6"} // these have the same length and checksum
+	for n := range 2 * cachedTagMax {                          // each begins with the one before
 		tags = append(tags, strings.Repeat("x", n))
 	}
 	for n := range 3 * len(c) { // so many that they replace each other

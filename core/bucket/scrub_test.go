@@ -2,13 +2,18 @@ package bucket_test
 
 import (
 	"errors"
+	"path"
 	"slices"
 	"strings"
 	"testing"
 
+	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
+	"sierradb/core/index"
+	"sierradb/core/journal"
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 // scrubAll does a round of the scrub, and returns the files in which it has found corruption.
@@ -123,6 +128,81 @@ func TestScrub_LeavesIntactFilesInTheCache(t *testing.T) {
 		t.Errorf("corruption in %v, and evictions of %v; want %v for both", files, evicted, want)
 	}
 	must(t, b.Close())
+}
+
+// decayingDisk has lost one bit of a file, while the page cache still has the right bytes.
+type decayingDisk struct {
+	vfs.FS
+	name string
+	at   int64
+}
+
+type decayingFile struct {
+	vfs.File
+	disk      *decayingDisk
+	name      string
+	isEvicted bool // since the bit was lost
+}
+
+func (d *decayingDisk) Open(name string, flag vfs.Flag) (vfs.File, error) {
+	f, err := d.FS.Open(name, flag)
+	if err != nil {
+		return nil, err
+	}
+	return &decayingFile{File: f, disk: d, name: name}, nil
+}
+
+func (f *decayingFile) Evict() error {
+	f.isEvicted = f.name == f.disk.name
+	return nil
+}
+
+func (f *decayingFile) ReadAt(p []byte, off int64) (int, error) {
+	if f.isEvicted {
+		return f.ReadDirect(p, off)
+	}
+	return f.File.ReadAt(p, off)
+}
+
+func (f *decayingFile) ReadUnlocked(p []byte, off int64) (int, error) { return f.ReadDirect(p, off) }
+
+func (f *decayingFile) ReadDirect(p []byte, off int64) (int, error) {
+	n, err := f.File.ReadAt(p, off)
+	if at := f.disk.at - off; f.name == f.disk.name && at >= 0 && at < int64(n) {
+		p[at] ^= 1
+	}
+	return n, err
+}
+
+// Each layer between the scrub and the disk has to pass on a direct read: the pool, the journal, a segment that the
+// start has not opened, and a packed file with its cache of blocks.
+func TestScrub_ReadsEachKindOfFileFromTheDisk(t *testing.T) {
+	f, o := newListedLog(t, 3)
+	o.PlainSegments, o.Blocks = 3, new(packed.Cache)
+	f.reopenWith(f.fs, o)
+	f.packAll()
+	must(t, f.Finish())
+	if formats := f.formats(); formats[0] == 0 || formats[len(formats)-2] != 0 {
+		t.Fatalf("the segments have the formats %v, want packed and plain ones", formats)
+	}
+	for _, name := range f.fs.Names() {
+		if path.Ext(name) != ".seg" && path.Ext(name) != index.Ext {
+			continue
+		}
+		disk := &decayingDisk{FS: f.fs}
+		f.reopenWith(journal.New(vfs.NewPool(disk, 100), 0, 0, journal.SizeMin, actor.NoHooks{}, nil), o)
+		must(t, f.readFirst())
+		if files := scrubAll(t, f.Bucket, 0); files != nil {
+			t.Fatalf("corruption in the intact files %v", files)
+		}
+		data, err := f.fs.ReadFile(name)
+		must(t, err)
+		disk.name, disk.at = name, int64(min(len(data)/2, 300))
+		if files := scrubAll(t, f.Bucket, 0); !slices.Equal(files, []string{name}) {
+			t.Errorf("the disk has lost a bit of %s, and the scrub finds corruption in %v", name, files)
+		}
+		disk.name = ""
+	}
 }
 
 // evictions notes the names of the files that are evicted.

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"bytes"
+	"hash/crc32"
 	"slices"
 	"strconv"
 	"testing"
@@ -204,6 +205,29 @@ func TestDerives(t *testing.T) {
 		if got, want := c.keyOf(stream), route.KeyOf(stream); got != want {
 			t.Fatalf("cached key of %q is %s, want %s", stream, got, want)
 		}
+	}
+}
+
+// Among 100,000 random ids, two usually have the same checksum. The cache also grows here.
+func TestKeyCache_StreamsWithOneChecksumKeepTheirKeys(t *testing.T) {
+	a, b := []byte("user-bb933bf21b74"), []byte("user-c6844c95a1a6")
+	if crc32.Checksum(a, castagnoli) != crc32.Checksum(b, castagnoli) {
+		t.Fatal("the checksums differ")
+	}
+	const most = 64
+	c := NewGrowingKeyCache(2, most)
+	for i := range 30 * most {
+		for _, stream := range [][]byte{a, b, a, strconv.AppendInt(nil, int64(i), 10)} {
+			if got, want := c.keyOf(stream), route.KeyOf(stream); got != want {
+				t.Fatalf("the key of %s is %s, want %s", stream, got, want)
+			}
+		}
+		if i == 0 && len(c.entries) > 2 {
+			t.Fatal("the cache grows after a few misses")
+		}
+	}
+	if len(c.entries) != most {
+		t.Errorf("the cache has %d entries, want %d", len(c.entries), most)
 	}
 }
 
