@@ -37,16 +37,16 @@ func inCluster(t *testing.T) {
 	`)
 }
 
-// appendTo appends events to a single server.
+// appendTo appends events to a single server. Each fills a segment, because real stores have many.
 func appendTo(t *testing.T, dir string, events int) {
 	t.Helper()
-	db, err := node.Open(dir, node.Options{})
+	db, err := node.Open(dir, node.Options{SegmentSize: 4 << 10})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer db.Close()
 	for range events {
-		one := event.Transaction{Events: []event.NewEvent{{Stream: "s", Name: "E"}}}
+		one := event.Transaction{Events: []event.NewEvent{{Stream: "s", Name: "E", Payload: make([]byte, 3000)}}}
 		if _, err := db.Append(t.Context(), one); err != nil {
 			t.Fatal(err)
 		}

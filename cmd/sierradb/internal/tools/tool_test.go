@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -141,6 +142,7 @@ func TestStatus(t *testing.T) {
 	for tries := 0; got.code == cmdline.ExitCorruption && tries < 1000; tries++ { // it may have no leader yet
 		got = runTool("status", "-a", addr)
 	}
+	got.stdout = regexp.MustCompile(`busy client: .*\n`).ReplaceAllString(got.stdout, "") // those tries may count as work
 	if got.code != cmdline.ExitOK || !strings.HasPrefix(got.stdout, "nodes up: 1 of 1, buckets with a leader: 4 of 4, ") ||
 		strings.Count(got.stdout, "\n") != 4 || !strings.Contains(got.stdout, "iB free") ||
 		!strings.HasSuffix(got.stdout, "\nhealthy buckets: 4 of 4\nverdict: healthy\n") {
