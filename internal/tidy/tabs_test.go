@@ -10,7 +10,7 @@ import (
 
 var (
 	tabsSection = regexp.MustCompile(`(?s)<!-- tabs -->\n(.*?)<!-- end -->`)
-	// tabsShape is what docs/site/stage.py turns into tabs.
+	// tabsShape is what deploy/site/stage.py turns into tabs.
 	tabsShape = regexp.MustCompile(`(?s)^` + tab("TypeScript", "ts") + tab("Python", "python") + tab("Go", "go") +
 		tab("Java", "java") + `\n$`)
 	indentation = regexp.MustCompile(`(?m)^[ \t]+`)
