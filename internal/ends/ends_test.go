@@ -25,6 +25,8 @@ func TestCompareEvents(t *testing.T) {
 	stranger, bare := dir(0, 1, 9, 9), dir(1, 0, 0, 0)
 	stranger.Cluster = uuid.UUID{9}
 	bare.Replicas = nil
+	wider := dir(0, 1, 9, 9, []uint32{0})
+	wider.Partitions = 2
 	moving := [][]uint32{{0, 1, 3}, {0, 1, 2}}
 	for name, c := range map[string]struct {
 		old  []Directory
@@ -41,6 +43,8 @@ func TestCompareEvents(t *testing.T) {
 		"no replica":                 {[]Directory{bare}, "no replica of bucket 0"},
 		"only the new voters":        {[]Directory{dir(0, 1, 9, 9, moving...), dir(3, 1, 9, 9, moving...)}, "no majority"},
 		"the voters of a short log":  {[]Directory{dir(0, 1, 2, 2, []uint32{0}), dir(5, 1, 9, 9)}, "no majority"},
+		"half of the voters":         {[]Directory{dir(0, 1, 9, 9, []uint32{0, 1})}, "no majority"},
+		"other partitions":           {[]Directory{wider}, "was not restored"},
 		"another store":              {[]Directory{stranger}, "was not restored"},
 	} {
 		_, err := compareEvents(dir(0, 7, 11, 9, []uint32{0}), c.old)
@@ -58,15 +62,29 @@ func TestParse(t *testing.T) {
 	first, second, stranger, outside := line(dir(0, 1, 1, 1)), line(dir(1, 1, 1, 1)), dir(1, 1, 1, 1), dir(1, 1, 1, 1)
 	stranger.Cluster = uuid.UUID{9}
 	outside.Replicas[0].Bucket = 1
+	with := func(old, new string) string { return strings.Replace(second, old, new, 1) }
+	counts := `"buckets":1,"partitions":1`
+	if _, err := Parse([]byte(with(counts, `"buckets":1,"partitions":65536`))); err != nil {
+		t.Error(err)
+	}
+	for _, text := range []string{
+		with(cluster.String(), uuid.Nil.String()), with(`[[0,1,2]]`, `[]`), with(counts, `"buckets":2,"partitions":1`),
+		with(counts, `"buckets":1,"partitions":65537`), `{"cluster_id":"` + cluster.String() + `"}`,
+	} {
+		if _, err := Parse([]byte(text)); err == nil {
+			t.Errorf("%s is accepted", text)
+		}
+	}
 	if got, err := Parse([]byte(first + "\n" + second)); err != nil || len(got) != 2 || got[1].Replicas[0].Next[0] != 1 {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	for text, want := range map[string]string{
-		" \n":                  "it is empty",
-		first + second[:40]:    "line 2 is not a whole line",
-		"Welcome\n" + first:    "line 1 is not a whole line",
-		`{"events":3}`:         "line 1 is not a whole line",
-		line(outside):          "line 1 is not a whole line",
+		" \n":               "it is empty",
+		first + second[:40]: "line 2 is not a whole line",
+		"Welcome\n" + first: "line 1 is not a whole line",
+		`{"events":3}`:      "line 1 is not a whole line",
+		line(outside):       "line 1 is not a whole line",
+		first + with(counts, `"buckets":2,"partitions":2`): "different clusters",
 		first + first:          "both of node 0",
 		first + line(stranger): "different clusters",
 	} {

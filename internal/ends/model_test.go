@@ -226,11 +226,11 @@ func (s *script) step(n int) {
 	s.name, s.events, s.isOther, s.trims = fmt.Sprint("step ", n), 0, false, nil
 	switch b, kind := event.BucketID(s.rand.Intn(buckets)), s.rand.Intn(10); {
 	case n == 0: // the store is empty
-	case n == 1:
-		for range 15 {
+	case n == 1 || n == 3: // events without commit times, and with them
+		for range 12 {
 			s.append(pick(s.rand, streams...))
 		}
-	case n < 4:
+	case n < 5:
 		s.setRule()
 		s.isOther = true
 	case kind < 3:
@@ -425,6 +425,92 @@ func TestProve_EndsOfTheDirectoryItself(t *testing.T) {
 	}
 	must(t, once.prove(own), restore(t, once.fs, buckets, 1).prove(own), restore(t, once.fs, 2*buckets, 1).prove(own))
 	must(t, readStore(t, s.now().fs).prove(withoutChecksums(once.ends)))
+}
+
+// A deposed leader has another event in the place of an acknowledged one.
+func TestProve_OtherEventWithTheSameSequence(t *testing.T) {
+	var stores []store
+	for _, name := range []string{"Acknowledged", "Other"} {
+		s := newScript(t, 1)
+		s.step(1)
+		_, err := s.store.AppendEvent(event.NewEvent{Stream: "a", Name: name})
+		must(t, err)
+		stores = append(stores, readStore(t, s.now().fs))
+	}
+	for _, count := range []int{buckets, 2 * buckets} {
+		if restore(t, stores[1].fs, count, 0).prove(stores[0].ends) == nil {
+			t.Errorf("the restore to %d buckets is proved", count)
+		}
+	}
+}
+
+// lacksTrim reports whether a store misses a trim of the stream "a".
+func lacksTrim(t *testing.T, kept *vfs.Mem, version int) bool {
+	t.Helper()
+	id, _, err := core.ReadIdentity(kept)
+	l := Lacking{Changes: 1, records: [][]*inspect.Trim{{{First: firstOf("a", version)}}}}
+	must(t, err, l.LeaveOutRepeated(kept, id))
+	return l.Changes > 0
+}
+
+// withPolicy returns a store whose bucket has a policy in an early segment, and three events in the stream "a".
+func withPolicy(t *testing.T, length uint64) (_ *script, policy event.Place) {
+	s := newScript(t, 1)
+	policy, err := s.store.Delete(bucketOf("a"), *deletion.RuleRecord(event.Rule{Prefix: "a", MaxLength: length}))
+	must(t, err)
+	for i := range 3 {
+		must(t, s.store.AppendOwn(bucketOf("a"), fmt.Sprint("latest/", i), make([]byte, 3000)))
+		s.append("a")
+	}
+	s.record(bucketOf("a"), deletion.Record{Kind: deletion.Erase})
+	must(t, s.store.WriteIndex())
+	return s, policy
+}
+
+func TestLacking_SnapshotAndCorruption(t *testing.T) {
+	s, policy := withPolicy(t, 2)
+	name := inspect.SegmentPath(bucketOf("a"), policy.Segment)
+	plain := s.now().fs
+	if lacksTrim(t, plain, 1) || !lacksTrim(t, plain, 2) || !lacksTrim(t, plain, 4) {
+		t.Error("the policy does not decide")
+	}
+	if !lacksTrim(t, newScript(t, 1).now().fs, 1) {
+		t.Error("a store without the stream has the trim")
+	}
+
+	must(t, s.store.SaveDeletions())
+	saved := s.now().fs
+	must(t, saved.FlipBit(name, policy.Offset+40, 0))
+	if lacksTrim(t, saved, 1) {
+		t.Error("the records are read in spite of the snapshot")
+	}
+
+	other, _ := withPolicy(t, 1)
+	must(t, other.store.SaveDeletions())
+	snapshot := core.BucketDir(bucketOf("a")) + "/deletions"
+	foreign, err := other.store.FS.ReadFile(snapshot)
+	must(t, err, vfs.WriteFile(plain, snapshot, foreign))
+	if !lacksTrim(t, plain, 2) {
+		t.Error("the snapshot of another history counts")
+	}
+
+	s, _ = withPolicy(t, 2)
+	removal, err := s.store.Delete(bucketOf("a"), *deletion.RuleRecord(event.Rule{Prefix: "a"}))
+	must(t, err, s.store.WriteIndex())
+	corrupt := s.now().fs
+	must(t, corrupt.FlipBit(inspect.SegmentPath(bucketOf("a"), removal.Segment), removal.Offset+40, 0))
+	if !lacksTrim(t, corrupt, 1) {
+		t.Error("a policy counts whose removal is corrupt")
+	}
+}
+
+func TestLacking_ChangeOfMembers(t *testing.T) {
+	var l Lacking
+	l.Add(&segment.Entry{Kind: segment.ConfChange, Data: []byte("a map")}, partitions)
+	l.Add(&segment.Entry{Kind: segment.Transaction, Data: []byte("no body")}, partitions)
+	if l.Changes != 1 {
+		t.Errorf("got %d changes, want only the entry that can't be decoded", l.Changes)
+	}
 }
 
 func TestProve_OnlyEventsWithoutASplit(t *testing.T) {
