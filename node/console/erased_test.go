@@ -108,5 +108,8 @@ func TestOverview_HidesEventsThatItCannotReadAgain(t *testing.T) {
 		if strings.Contains(string(html), "Secret") != (leaderless == 0) {
 			t.Errorf("with %d buckets without a leader, the overview is\n%s", leaderless, html)
 		}
+		if leaderless == 0 {
+			p.Latest.nextAt = time.Now().Add(time.Hour) // an election ends this rest
+		}
 	}
 }

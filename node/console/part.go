@@ -85,6 +85,7 @@ func (p *part) refresh(ctx context.Context, v *visit, g *glance, weight int, loa
 	case g.leaderless > 0:
 		p.Trouble = "no leader is known for " + count(g.leaderless, "bucket")
 		p.reads = 0
+		p.nextAt = time.Time{} // or this trouble would be shown for the whole rest, also after the election
 		return nil
 	case p.reads >= 2 || time.Now().Before(p.nextAt):
 		return nil
