@@ -26,30 +26,25 @@ var Client = Module{
 			{Name: "argument", Type: "string", Optional: true, Multiple: true, About: "arguments of the subcommand"},
 		},
 		Notes: []string{
-			"LIST returns a line for each connection to this node, with id, addr, name, age and idle (both in seconds), sub " +
-				"(its subscriptions) and user. A consumer also has lag: the events that its subscriptions have not delivered, " +
-				"those that it has not acknowledged if it uses WINDOW or EACK, and those from its last page of EREAD or EPREAD " +
-				"on. The page before that counts, too, if it had has_more. TYPE PUBSUB selects the connections with " +
-				"subscriptions, NORMAL the others, and MASTER or REPLICA none.",
-			"CONSUMERS returns a line for each consumer of this node, with id, addr, name, user, idle, lag, stalled (the " +
-				"seconds for which it has confirmed none of the events that it was sent) and state. That is connected, or " +
-				"reconnecting for the closed connection of a [stuck reader](../operating/monitoring.md#stuck-readers).",
-			"In LIST, work is the connection's [work](../operating/security.md#limit-a-user) in a second, on average over " +
-				"the last 5 to 10 seconds. Its totals are tot-work, tot-cmds, tot-appended and tot-read (events), tot-net-in " +
-				"and tot-net-out (bytes), and tot-delay-ms (waits for its user's rate).",
-			"INFO returns the line of this connection, without lag and work but with the other fields that Redis libraries " +
-				"expect. " +
-				"Five fields count bytes: qbuf is unparsed input, argv-mem is unanswered commands, obl is unsent output, " +
-				"omem is obl plus the replies that wait for earlier replies, and tot-mem is the total. oll is the number of " +
-				"earlier unanswered commands. psub and qbuf-free are always 0.",
-			"KEEP-SUBSCRIPTIONS applies to the connection's new [subscriptions](#subscriptions).",
+			"ID returns the number of this connection on its node.",
+			"INFO describes this connection, with the fields that Redis libraries expect.",
+			"LIST describes each connection to this node. TYPE PUBSUB selects the connections with subscriptions, NORMAL " +
+				"the others, and MASTER or REPLICA none.",
+			"CONSUMERS describes each connection to this node that subscribes or reads from positions, and each [stuck " +
+				"reader](../operating/monitoring.md#stuck-readers) that keeps reconnecting.",
 			"KILL closes the connections to this node that match all given filters, but never the calling connection. " +
 				"Their appends in flight may still be stored.",
-			"NO-EVICT and NO-TOUCH have no effect, and every command gets a reply. Names must be printable ASCII without " +
-				"spaces.",
+			"GETNAME returns the name of this connection, or null.",
+			"SETNAME names this connection. A name must be printable ASCII without spaces.",
+			"SETINFO records the name or the version of the client library, under the rules for names.",
+			"KEEP-SUBSCRIPTIONS ON lets the connection's new [subscriptions](#subscriptions) wait for an unavailable " +
+				"bucket.",
+			"NO-EVICT is accepted for Redis libraries, and has no effect.",
+			"NO-TOUCH is accepted for Redis libraries, and has no effect.",
+			"REPLY ON has no effect, since every command gets a reply.",
 		},
 		Returns: "ID: a number. INFO, LIST and CONSUMERS: text. KILL with ID, ADDR or USER: how many were closed. GETNAME: " +
-			"the name, or null. All others: OK.",
+			"the name, or null. All others: OK. docs/reference/commands.md has the fields.",
 		Examples: []string{"CLIENT SETNAME projector", "CLIENT GETNAME", "CLIENT LIST", "CLIENT KILL USER app"},
 		Errors:   []Code{Syntax, InvalidArg, Err},
 		History: []Change{

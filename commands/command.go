@@ -15,6 +15,12 @@ var CommandList = Module{
 			{Name: "command", Type: "string", Optional: true, Multiple: true,
 				About: "names of commands, in any case; all commands by default"},
 		},
+		Notes: []string{
+			"COUNT returns the number of commands.",
+			"LIST returns the names of all commands.",
+			"INFO returns the arity and the flags of commands, as COMMAND without a subcommand does for all.",
+			"DOCS returns the summary, the arguments and the history of commands.",
+		},
 		Returns: "The same as Redis: an array for each command; for COUNT a number, for LIST the names, " +
 			"for DOCS a map from names to maps.",
 		Examples: []string{"COMMAND COUNT", "COMMAND DOCS EAPPEND"},

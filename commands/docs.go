@@ -28,13 +28,13 @@ func Markdown(set *Set) string {
 }
 
 // markdownHead explains the notation, and how replies look to a client.
-const markdownHead = `<!-- Printed by "go test ./commands -run TestDocs -update" from the commands' Specs. -->
+const markdownHead = `<!-- Printed by "make golden PKG=./commands" from the Specs and commands/testdata/replies.md.in. -->
 # Commands
 
 Command names and keywords are case-insensitive. Options may come in any order, each at most once. A UUID may be written
 with hyphens, as 32 digits, in braces or as a URN. Numbers are decimal.
 
-A command needs only a login, unless it says otherwise. **Since** names the first
+A command needs only a login, unless it says otherwise. [COMMAND DOCS](#command) names the first
 [version](../operating/upgrading.md#versions) that has a command or an option. An older store may need
 [a newer format](../operating/upgrading.md#disk-formats) for it.
 
@@ -52,13 +52,15 @@ The names in a map come in the order given below. Payload and metadata are retur
 event has none. Run redis-cli with -3 and --json to see maps as such. Without --json, it writes both null and the empty
 string to a pipe as an empty line.
 
-The appends of a **pipeline** are separate transactions. A pipeline must not begin with [MULTI](#multi), which some
-libraries add by default. If a client writes a whole pipeline before it reads, keep it below 10,000 commands and its
-replies below 1 MB. Otherwise the server stops reading commands, and both sides block until a timeout.
-An append can be stored behind one that was refused, as with BUSY, so repeating only the failed ones changes their
-order. Where the order matters, give each append its EXPECTED_VERSION.
-Of two pipelined reads of one stream or partition, the later never shows an older state, on any node. EGETs among
-themselves, reads with BLOCK and pushes are exempt. EGETs and other reads wait for each other, so send them in groups.
+## Pipelines
+
+- The appends of a pipeline are separate transactions. Don't begin it with [MULTI](#multi), as some libraries do.
+- If a client writes a whole pipeline before it reads, keep it below 10,000 commands and its replies below 1 MB.
+  Otherwise the server stops reading commands, and both sides block until a timeout.
+- An append can be stored behind one that was refused, as with BUSY, so repeating only the failed ones changes their
+  order. Where the order matters, give each append its EXPECTED_VERSION.
+- Of two pipelined reads of one stream or partition, the later never shows an older state, on any node. EGETs among
+  themselves, reads with BLOCK and pushes are exempt. EGETs and other reads wait for each other, so send them in groups.
 
 ## What several commands share
 
@@ -118,8 +120,8 @@ func ownArgs(args []Arg) (own []Arg) {
 	return own
 }
 
-// ownTexts returns the notes and the description of the reply without what the shared parts say. The description ends
-// with links to those parts.
+// ownTexts returns the notes and the description of the reply without what the shared parts say. The last note links
+// to those parts.
 func (s *Spec) ownTexts() (notes []string, returns string) {
 	notes = slices.Clone(s.Notes)
 	returns = s.Returns
@@ -139,7 +141,7 @@ func (s *Spec) ownTexts() (notes []string, returns string) {
 		returns = "The id of the subscription."
 	}
 	if len(links) > 0 {
-		returns += " See " + strings.Join(links, ", ") + "."
+		notes = append(notes, "See also "+strings.Join(links, ", ")+".")
 	}
 	return notes, returns
 }
@@ -147,21 +149,22 @@ func (s *Spec) ownTexts() (notes []string, returns string) {
 func (s *Spec) markdown(b *strings.Builder) {
 	fmt.Fprintf(b, "### %s\n\n%s\n\n", s.Name, wrap(s.Summary))
 	if s.Usage != "" {
-		fmt.Fprintf(b, "    %s\n\n", s.usageLine())
+		fmt.Fprintf(b, "```text\n%s\n```\n\n", wrapUsage(s.usageLine()))
 	}
 	markdownArgs(b, ownArgs(s.Args))
 	notes, returns := s.ownTexts()
 	for _, note := range notes {
 		b.WriteString(wrap(note) + "\n\n")
 	}
-	if s.Since != firstVersion { // .ci/compat reads these paragraphs
-		fmt.Fprintf(b, "**Since %s.**\n\n", s.Since)
+	if outcome := markdownNeeds(s) + markdownErrors(s.Errors); outcome != "" {
+		b.WriteString(wrap(strings.TrimSpace(outcome)) + "\n\n")
 	}
-	for _, c := range s.History {
-		b.WriteString(wrap("**Since "+c.Version+":** "+c.What) + "\n\n")
+	if len(s.Examples) > 0 && s.Usage != "" {
+		fmt.Fprintf(b, "**Examples:**\n\n```text\n%s\n```\n\n", strings.Join(s.Examples, "\n"))
 	}
-	outcome := "**Returns:** " + returns + markdownNeeds(s) + markdownErrors(s.Errors)
-	b.WriteString(wrap(outcome) + markdownExamples(s) + "\n\n")
+	if returns != "" {
+		b.WriteString(wrap("**Returns:** "+returns) + "\n\n")
+	}
 }
 
 // markdownNeeds names the rights that a command or its subcommands need, unless a login is enough.
@@ -181,7 +184,7 @@ func markdownNeeds(s *Spec) string {
 	if len(needs) == 0 {
 		return ""
 	}
-	return " **Needs:** " + strings.Join(needs, "; ") + "."
+	return "**Needs:** " + strings.Join(needs, "; ") + "."
 }
 
 // anyErrors are the codes that the reference does not repeat for each command.
@@ -212,15 +215,18 @@ func joinCodes(codes []Code) string {
 	return strings.Join(names, ", ")
 }
 
-// markdownExamples continues a paragraph with a line of examples, or with a block if they are too long for a line.
-func markdownExamples(s *Spec) string {
-	if len(s.Examples) == 0 || s.Usage == "" {
-		return ""
+// wrapUsage breaks a usage line before optional arguments, so that it needs no scrolling.
+func wrapUsage(line string) string {
+	const width = 88
+	parts := strings.Split(line, " [")
+	text := parts[0]
+	for _, part := range parts[1:] {
+		if len(text)-strings.LastIndex(text, "\n")+len(part) >= width {
+			text += "\n   "
+		}
+		text += " [" + part
 	}
-	if line := "**Example:** `" + strings.Join(s.Examples, "` or `") + "`"; len(line) <= markdownWidth {
-		return "\n" + line
-	}
-	return "\n\n    " + strings.Join(s.Examples, "\n    ")
+	return text
 }
 
 const markdownWidth = 118
@@ -271,7 +277,7 @@ func markdownArgItems(b *strings.Builder, args []Arg, indent string) {
 		}
 		line := fmt.Sprintf("%s- `%s`: %s", indent, label, about)
 		b.WriteString(wrap(line) + "\n")
-		markdownArgItems(b, a.Args, indent+"  ")
+		markdownArgItems(b, a.Args, indent+"    ")
 	}
 }
 

@@ -7,22 +7,6 @@ import (
 	"testing"
 )
 
-func TestDocs_Commands(t *testing.T) {
-	const path = "../docs/reference/commands.md"
-	got := Markdown(Builtin())
-	if *update {
-		if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	diffLines(t, path, got, string(want))
-}
-
 // The test reads the source, because no single reply has all fields.
 func TestDocs_ClusterState(t *testing.T) {
 	read := func(path string) string {

@@ -29,42 +29,36 @@ var ECluster = Module{
 				About: "index of a node; after FACTOR, the replication factor: 1, 3 or 5"},
 		},
 		Notes: []string{
-			"Without a subcommand, ECLUSTER describes the cluster as text. This is the view of the node that " +
-				"answers, and may be a second old.",
-			"DRAIN moves all replicas off the given nodes, and UNDRAIN cancels that. REMOVE permanently removes drained " +
-				"nodes, whose processes exit. FACTOR sets the replication factor. DEMOTE takes the leadership from the given " +
-				"nodes [for maintenance](../operating/cluster.md#maintenance), and UNDEMOTE gives it back. These subcommands " +
-				"reply before any replica or leader has moved, and are safe to repeat.",
-			"ACCEPT-LOSS resumes the buckets that [wait for an absent " +
-				"node](../operating/failures.md#a-bucket-waits-for-a-node), without the events and deletions that " +
-				"only that node has. It acts only on the node that receives it.",
-			"RECOVER removes [permanently lost nodes](../operating/backup-and-restore.md#most-nodes-are-lost), and " +
-				"needs all others to be up. Each bucket that loses its quorum resumes from its most complete " +
-				"replica, so acknowledged events may be lost and deletions undone. Without arguments, RECOVER " +
-				"restarts buckets in which a majority of the nodes was replaced at the same time.",
-			"UPGRADE [raises the store format](../operating/upgrading.md#ecluster-upgrade), which closes the way " +
-				"back to older releases.",
-			"ACCEPT-CLOCK and REWIND [declare that the clock is " +
-				"correct](../operating/troubleshooting.md#wrong-clocks), so retention then deletes the events that " +
-				"are too old by it. Both are safe to repeat, and fail with UNAVAILABLE unless the clocks of a " +
-				"majority of each bucket's voters agree.",
-			"CLIENTS lists up to five clients of each node that is up, the busiest first. A client is all connections to a " +
-				"`node` with the same `user`, `name` and `host`, of which the last two may be null. `connections` counts the " +
-				"open ones. [`work`](../operating/security.md#limit-a-user) and the events `appended` and `read` are for one " +
-				"second, on average over the last 5 to 10. `limited_by` is `connections` if a login of its user was refused " +
-				"in that time, `rate` if the client was delayed, `connections,rate` for both, or null. A client " +
-				"qualifies if it is limited, from a work of 10, or from 100 connections.",
-			"READERS asks each node for its [readers](../operating/monitoring.md#stuck-readers), and returns `readers`, the " +
-				"worst first. A reader is all connections with the same `user` and `name`, which may be null. It has its " +
-				"`nodes`, its open `connections`, and their worst `lag` and `stalled_ms`. Its `state` is ok, or for a reader " +
-				"with a name of its own, stalled (for 10 seconds or more) or reconnecting. `event_id` names the first event " +
-				"that it has not confirmed, or is null. " +
-				"`gaps` has a `node` and a `cause` for each thing that the list lacks: the node is down, is older than 0.9.0, " +
-				"is late by 2.5 seconds, has cut its list at 100 readers, or has left a bucket unmeasured in its lags.",
+			"Without a subcommand, ECLUSTER describes the cluster as text. This is the view of the node that answers, and " +
+				"may be a second old.",
+			"The subcommands from DRAIN to FACTOR reply before any replica or leader has moved, and are safe to repeat.",
 			"STATE returns [the state of the nodes, buckets, replicas and archive](cluster-state.md) for programs.",
+			"DRAIN moves all replicas off the given nodes.",
+			"UNDRAIN cancels a DRAIN.",
+			"REMOVE permanently removes drained nodes, whose processes exit.",
+			"DEMOTE takes the leadership from the given nodes [for maintenance](../operating/cluster.md#maintenance).",
+			"UNDEMOTE lets demoted nodes lead again.",
+			"FACTOR sets the replication factor, which is 1, 3 or 5.",
+			"ACCEPT-LOSS resumes the buckets that [wait for an absent " +
+				"node](../operating/failures.md#a-bucket-waits-for-a-node), without the events and deletions that only that " +
+				"node has. It acts only on the node that receives it.",
+			"RECOVER removes [permanently lost nodes](../operating/backup-and-restore.md#most-nodes-are-lost), and needs " +
+				"all others to be up. Each bucket that loses its quorum resumes from its most complete replica, so " +
+				"acknowledged events may be lost and deletions undone. Without arguments, RECOVER restarts buckets in which a " +
+				"majority of the nodes was replaced at the same time.",
+			"UPGRADE [raises the store format](../operating/upgrading.md#ecluster-upgrade), which closes the way back to " +
+				"older releases.",
+			"ACCEPT-CLOCK [declares that the clock is correct](../operating/troubleshooting.md#wrong-clocks), so retention " +
+				"then deletes the events that are too old by it. It is safe to repeat, and fails with UNAVAILABLE unless the " +
+				"clocks of a majority of each bucket's voters agree.",
+			"REWIND sets commit times that are ahead back to the present clock. All that is said of ACCEPT-CLOCK applies.",
+			"CLIENTS lists up to five clients of each node that is up, the busiest first. A client qualifies if it is " +
+				"limited, has a work of 10 or more, or has 100 connections or more.",
+			"READERS asks each node for its [readers](../operating/monitoring.md#stuck-readers), and lists the worst " +
+				"first.",
 		},
 		Returns: "Lines of text, also for ACCEPT-LOSS and RECOVER. STATE and READERS: a map. CLIENTS: a list of maps. " +
-			"All others: OK.",
+			"All others: OK. docs/reference/commands.md has the fields.",
 		History: []Change{
 			{"0.5.0", "Added DEMOTE and UNDEMOTE."},
 			{"0.6.0", "UPGRADE goes up to format 7. Added state and warnings to backup in the reply of STATE."},

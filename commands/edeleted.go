@@ -36,11 +36,8 @@ var EDeleted = Module{
 			"ERASED and BACKUP need backup.to, and BACKUP needs `delete=*` or `admin=yes`. Send them with each poll: ERASED " +
 				"does nothing while new events don't reach the archive, and BACKUP while a new retention policy is being applied.",
 		},
-		Returns: "A map with done, true if all nodes are done, and nodes, each with node (its index), done and reason " +
-			"(what remains to be done, or null). only_buckets lists the checked buckets if the position does not cover all. " +
-			"With backup.to, backup_done and backup_reason say the same of the archive, and with ERASED, erased_done and " +
-			"erased_reason of the erasures alone. backup_versions is true if the S3 bucket keeps old versions of objects, " +
-			"which neither covers.",
+		Returns: "A map with done, which is true if all nodes are done, and with what remains to be done. " +
+			"docs/reference/commands.md has the fields.",
 		Examples: []string{"EDELETED AgAAAAAGASQAAAAJ NOW"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, recordErrors),
 		History: []Change{

@@ -54,39 +54,32 @@ var EGroup = Module{
 				About: "REPLAY, DISCARD: as returned by PARKED. RETRY: as returned by PENDING. At most 10000"},
 		},
 		Notes: []string{
-			"CREATE does nothing if the [group](../guides/consumer-groups.md) exists with the same filter, AFTER, TIMEOUT and " +
-				"TRIES, regardless of FROM, so every worker may send it at startup. With other settings it fails with INVALIDARG.",
-			"UPDATE changes the settings that it names. The group keeps its progress, and leases keep their deadlines. " +
-				"EVENTS, TAG and OR together replace all names and tags. AFTER and the prefixes can't change: leave the prefixes " +
-				"out, or repeat all. The new filter selects the events that are stored after the reply, and either filter may " +
-				"select earlier, unfinished ones. After the error TIMEOUT, repeat the command.",
 			"Every command for a group needs the right to read each of its prefixes, and " +
-				"[`groups=`](../operating/security.md#users) may restrict it further. LIST omits the groups that the user may " +
-				"not use.",
-			"LIST returns a map for each group, with `group`, `prefix`, `events` (null for all), `timeout_ms` and `tries`. A " +
-				"group with TAG, OR or several prefixes also has `filter`, the words of its whole filter; `prefix` and `events` " +
-				"then show only the first prefix and item. STATE adds `lag`, `lag_ms`, `pending`, `delayed`, `parked`, `missed` " +
-				"and `position`, which [the guide explains](../guides/consumer-groups.md#watch-a-group), and `consumers`: a map " +
-				"with `consumer` and `pending` for each consumer that holds events.",
-			"A [group with AFTER](../guides/consumer-groups.md#timeouts) also has `after_ms`. Its `lag_ms` counts " +
-				"from the time at which an event was due. While it waits for an event, STATE has `due_ms`, and " +
-				"`lag` leaves out all later events. STATE of any group has `full_buckets` while delayed events " +
-				"take all its room in some buckets.",
-			"CONSUMERS returns a map with `consumer`, `pending` and `idle_ms` (the time since its last request) for each " +
-				"consumer that holds events, or has sent a request in the last 30 seconds over a connection that is still open. " +
-				"A waiting EGREAD counts as a request every 2 seconds.",
-			"PENDING and PARKED return a map with `has_more`, `next` and `events`. Each event has its `receipt`, its `tries`, " +
-				"and the `cause` (failed, timeout or disconnected) and `reason` of its last failure, which may be null. A page " +
-				"may have fewer events than COUNT.",
-			"PENDING lists the first event of each leased or delayed stream, also with its `state` (leased or delayed), its " +
-				"`consumer` or null, and `due_ms`, the time until its lease or delay ends. The pages of a busy group may skip or " +
-				"repeat events. The `next` of PARKED stays valid while events are replayed or discarded.",
-			"RETRY ends delays, and the events keep their tries. REPLAY redelivers parked events with fresh tries, by default " +
-				"all. DISCARD removes events from the parked list, but not from the store. Each returns the number of events " +
-				"that it has affected. ERR means that one bucket has reached a [limit](limits.md#consumer-groups), although the " +
-				"others may have done their part.",
+				"[`groups=`](../operating/security.md#users) may restrict it further.",
+			"CREATE creates a [consumer group](../guides/consumer-groups.md). If the group exists with the same filter, " +
+				"AFTER, TIMEOUT and TRIES, the command does nothing, regardless of FROM. So every worker may send it at " +
+				"startup. With other settings, it fails with INVALIDARG.",
+			"UPDATE changes the settings that it names. The group keeps its progress, and leases keep their deadlines. " +
+				"After the error TIMEOUT, repeat the command.",
+			"UPDATE with EVENTS, TAG or OR replaces all names and tags. The new filter selects the events that are stored " +
+				"after the reply, and either filter may select earlier, unfinished ones. AFTER and the prefixes can't change: " +
+				"leave the prefixes out, or repeat all.",
+			"LIST lists the groups that the user may use, with their settings.",
+			"STATE returns the settings of a group, and [how far it has got](../guides/consumer-groups.md#watch-a-group).",
+			"CONSUMERS lists each consumer that holds events, or has sent a request in the last 30 seconds over a " +
+				"connection that is still open. A waiting EGREAD counts as a request every 2 seconds.",
+			"PENDING lists the first event of each leased or delayed stream. The pages of a busy group may skip or repeat " +
+				"events.",
+			"RETRY ends the delays of events, which keep their tries.",
+			"PARKED lists the parked events. Its `next` stays valid while events are replayed or discarded.",
+			"REPLAY delivers parked events again with fresh tries, by default all of them.",
+			"DISCARD removes events from the parked list, but not from the store.",
+			"DROP deletes a group with its progress, but no event.",
+			"If RETRY, REPLAY or DISCARD gets ERR, one bucket has reached a [limit](limits.md#consumer-groups), although " +
+				"the others may have done their part.",
 		},
-		Returns: "CREATE, UPDATE and DROP: OK. The others: see above.",
+		Returns: "CREATE, UPDATE and DROP: OK. RETRY, REPLAY and DISCARD: a number of events. All others: maps. " +
+			"docs/reference/commands.md has the fields.",
 		Examples: []string{
 			"EGROUP CREATE billing PREFIX order- EVENTS OrderPlaced TIMEOUT 30000 TRIES 5",
 			"EGROUP UPDATE billing TIMEOUT 60000", "EGROUP LIST",

@@ -49,14 +49,8 @@ var EKeep = Module{
 				"stay readable until then. Age counts from the [commit time](../guides/deletion-and-retention.md#commit-times), " +
 				"and MAXAGE pauses while [the clock is in doubt](../operating/troubleshooting.md#wrong-clocks).",
 		},
-		Returns: "OK. LIST returns a map for each policy, with prefix and stream (one of them is null), max_age and " +
-			"max_length (null if not set), complete, which says whether all buckets have the policy, and overruled_by, the " +
-			"prefixes of up to ten policies. DRYRUN returns a map with streams and events, which count what would be deleted; " +
-			"matched, the number of streams to which the policy applies; examples, up to ten of their ids, first those that " +
-			"would lose events; overrules, the prefixes and stream ids of the policies that it would overrule; overruled_by, " +
-			"as in LIST, whose policies delete more than the counts say; complete, which is false if the count has " +
-			"stopped after 5 seconds, if a bucket has lost events to corruption, or if the groups can't be read; and " +
-			"missed_by, the groups of EGROUP LIST whose events would expire before their AFTER has passed.",
+		Returns: "OK. LIST: a map for each policy. DRYRUN: a map that says what the policy would delete. " +
+			"docs/reference/commands.md has the fields.",
 		Examples: []string{
 			"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000 DRYRUN",
 			"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000 STRICT", "EKEEP STREAM cart-1 MAXLEN 100", "EKEEP LIST",

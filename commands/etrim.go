@@ -43,8 +43,8 @@ var ETrim = Module{
 
 const noteDeleted = "No read that starts after the reply to ETRIM or EERASE returns the data. Compaction removes it " +
 	"from the files later, and EDELETED with the returned position [reports when it " +
-	"has](../guides/deletion-and-retention.md). Both commands are safe to repeat after TIMEOUT. A store's first " +
-	"deletion needs all nodes."
+	"has](../guides/deletion-and-retention.md). Both commands are safe to repeat after TIMEOUT. Like an append, " +
+	"a deletion needs only a quorum. A store of format 1 or 2 needs all nodes for its first deletion."
 
 // recordErrors are those of a command that reads, and then appends to the own partition of a bucket.
 var recordErrors = inTableOrder([]Code{Busy, DiskFull, ReadOnly, Timeout}, readErrors)

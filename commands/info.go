@@ -25,23 +25,10 @@ var InfoText = Module{
 				About: "names of sections, in any case; all, default and everything stand for all sections"},
 		},
 		Notes: []string{
-			"Each line is name:value, and an unknown section is empty.",
-			"sierradb_mode is standalone, or cluster if there are several nodes. uptime_in_seconds, " +
-				"connected_clients, total_connections_received, blocked_clients and total_commands_processed " +
-				"describe this node, as in Redis. redis_version, redis_mode, role and cluster_enabled are there " +
-				"only for Redis clients.",
-			"In Store, copies is the number of replicas on this node, and events counts only theirs. Each bucket is ok, full " +
-				"(no appends), read_only, damaged or unavailable, and one that is not ok has a line with the reason. holes " +
-				"counts the corrupt ranges found since the start, partitions_damaged the partitions that refuse appends because " +
-				"they may have lost events, and buckets_mending the buckets under repair, whose state stays ok. A bucket that " +
-				"does not answer within half a second is shown as it last was, and state_age_ms is then the age of that state.",
-			"Memory shows the [memory budget](limits.md#memory). used_memory is the bytes that the Go runtime " +
-				"holds.",
-			"Replication has nodes, nodes_up, buckets_led (by this node) and buckets_without_leader. entries_behind and " +
-				"seconds_behind are the lag of the slowest voting replica, or -1 if no bucket has a leader. caught_up is 1 if " +
-				"this node votes in every bucket whose quorum includes it, and has all that the other nodes had a moment ago.",
+			"Each line is name:value, and an unknown section is empty. The sections are server, clients, persistence, " +
+				"replication, cluster, keyspace, store, memory and stats.",
 		},
-		Returns:  "Text.",
+		Returns:  "Text. docs/reference/commands.md has the fields.",
 		Examples: []string{"INFO", "INFO server"},
 		Errors:   []Code{InvalidArg},
 	},

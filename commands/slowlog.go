@@ -31,6 +31,10 @@ var SlowLog = Module{
 				"A full log drops the oldest entry of the user who has the most.",
 			"In place of the arguments, an entry has the first stream, the partition or the group, and a remark with the " +
 				"user and the number of appended events. It never has payloads, metadata, tags or passwords.",
+			"GET returns the entries, the newest first.",
+			"LEN counts the entries.",
+			"RESET empties the log.",
+			"HELP returns the usage.",
 		},
 		Returns: "GET: entries as in Redis, the newest first. Each is a list of an id, the Unix time in seconds, the " +
 			"duration in microseconds, the command as a list, the client's address and its name. LEN: their number. " +
