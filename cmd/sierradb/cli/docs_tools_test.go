@@ -2,16 +2,17 @@ package cli
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
-
-	"sierradb/cmd/sierradb/internal/tools"
 )
 
 const toolsHead = `<!-- Printed by "go test ./cmd/sierradb/cli -update" from the help of the tools. -->
 # Tools
 
 The tools are subcommands of the server's binary, and ` + "`sierradb help TOOL`" + ` prints the same texts.
-[config.md](config.md) has the flags of the server itself.
+[config.md](config.md) has the flags of the server itself, and ` + "`sierradb config`" + `, which prints and checks its
+settings. ` + "`sierradb version`" + ` prints the release.
 
 The tools that connect to a server also take their login from the variables that their flags name, as in
 [the setup for production](../operating/production.md#set-up). A flag wins over its variable, and either
@@ -23,11 +24,21 @@ flag for TLS wins over both variables for TLS. ` + "`status --alive`" + ` ignore
 const exitCodes = `Exit codes: 0 on success, 1 after an error, 2 for an invalid command line, 3 if
 data is corrupt.`
 
+// toolNames returns all tools in the order of the program's help, so that the page can't lack one.
+func toolNames() (names []string) {
+	for _, match := range regexp.MustCompile(`(?m)^  sierradb ([a-z][a-z-]*)`).FindAllStringSubmatch(helpHead, -1) {
+		names = append(names, match[1])
+	}
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+		return name == "config" || name == "help" || name == "version" // the head of the page has these
+	})
+}
+
 // toolsPage returns docs/reference/tools.md.
 func toolsPage() string {
 	var index, sections strings.Builder
-	for _, name := range append([]string{"setup"}, tools.Names()...) {
-		help := strings.TrimSpace(runWith(nil, name, "--help").stdout)
+	for _, name := range toolNames() {
+		help := strings.TrimSpace(runWith(nil, "help", name).stdout)
 		summary, _, _ := strings.Cut(strings.ReplaceAll(help, "\n", " "), ". ")
 		fmt.Fprintf(&index, "| [`%s`](#%[1]s) | %s. |\n", name, summary)
 		fmt.Fprintf(&sections, "\n## %s\n", name)
