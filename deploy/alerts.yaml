@@ -1,4 +1,5 @@
-# "What to watch" in docs/operating/monitoring.md says what to do about each of these.
+# The summary of an alert says what has happened, and its description what to do. "make golden PKG=./cmd/sierradb/cli"
+# prints docs/reference/alerts.md from this file.
 groups:
   - name: sierradb
     rules:
@@ -8,6 +9,9 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} gives no metrics"
+          description: >-
+            If /readyz of that node answers, check the password and the TLS settings of Prometheus. Otherwise read the
+            node's log, and start it again.
 
       # A node that is cut off knows no leader while the others serve, so all have to say so.
       - alert: SierraNoLeader
@@ -16,6 +20,9 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "Buckets have no leader, and take no requests"
+          description: >-
+            Start the nodes that sierradb status shows as down. Only if their disks are lost for good, recover the
+            cluster. See "Most nodes are lost" in docs/operating/backup-and-restore.md.
 
       - alert: SierraBucketsWaiting
         expr: sierradb_buckets_waiting > 0
@@ -24,8 +31,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} may have lost acknowledged events, and its buckets wait for a node that is down"
           description: >-
-            sierradb status names that node: start it. If it won't come back, ECLUSTER ACCEPT-LOSS on
-            {{ $labels.instance }} goes on without it.
+            Start the node that is down, which sierradb status names. Only if it will never come back, send ECLUSTER
+            ACCEPT-LOSS to the waiting node, which gives up the events that only the absent node has. See "A bucket
+            waits for a node" in docs/operating/failures.md.
 
       - alert: SierraLogsDiffer
         expr: sierradb_log_differs_at_entry > 0
@@ -35,6 +43,9 @@ groups:
           summary: >-
             The log of bucket {{ $labels.bucket }} on {{ $labels.instance }} differs from that of another node,
             from entry {{ $value | printf "%.0f" }} on
+          description: >-
+            Start all nodes, and compare both histories before you replace a node. See "A replica has diverged" in
+            docs/operating/failures.md.
 
       # A copy that is refused at its start does not last a minute.
       - alert: SierraCopyRunning
@@ -43,6 +54,9 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "Another site runs a copy of this store, and both may take appends: sierradb status names a host"
+          description: >-
+            Find out which site has the newest events. Stop all nodes of the other site, and keep their directories.
+            See "Two sites run one store" in docs/operating/failures.md.
 
       - alert: SierraWrongStore
         expr: sierradb_other_store_calling > 0
@@ -50,6 +64,10 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} serves a store of its own at the address of a cluster's node"
+          description: >-
+            If this server was restored to replace the cluster that calls it, keep it running, and stop the old
+            machine that sierradb status names. Only if that cluster is still in use, stop this server, keep its
+            directory, and let the machine join with a new one. See "Replace a node" in docs/operating/failures.md.
 
       # A node that is cut off misses all others, so the majority decides. A node without replicas endangers no bucket.
       - alert: SierraNodeGone
@@ -60,6 +78,9 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "Node {{ $labels.node }} is unreachable: do not stop another node"
+          description: >-
+            Start the node again, or replace it if its disk is lost. Stop no other node meanwhile. See "Replace a
+            node" in docs/operating/failures.md.
 
       - alert: SierraNodeUnused
         expr: max by (job, node, role) (sierradb_node_role{role=~"joining|drained"}) > 0
@@ -67,6 +88,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Node {{ $labels.node }} has been {{ $labels.role }} for an hour, and has no replicas"
+          description: >-
+            If the node is joining, start it or read its log. If it is drained or not needed, remove it with ECLUSTER
+            REMOVE. See "Remove a node" in docs/operating/cluster.md.
 
       # A node that is cut off finds no place for any replica, so all have to say so.
       - alert: SierraMovesHeld
@@ -75,6 +99,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Replica moves are blocked"
+          description: >-
+            Run sierradb status. Its lines that begin with "waiting:" say what each move needs, such as a node or disk
+            space.
 
       # A restart puts buckets at risk too, but ends sooner.
       - alert: SierraZoneRisk
@@ -83,6 +110,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The loss of one zone would stop buckets"
+          description: >-
+            Follow the advice of sierradb status, such as to add a node in another zone. With only two zones, this
+            alert always fires. See "Zones" in docs/operating/cluster.md.
 
       - alert: SierraMoveStuck
         expr: >-
@@ -92,6 +122,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "A new replica on {{ $labels.instance }} does not catch up"
+          description: >-
+            Check the disk and the network of that node, and read its log. See "Stalled moves and erasures" in
+            docs/operating/troubleshooting.md.
 
       - alert: SierraUnserved
         expr: sierradb_unserved_seconds > 10
@@ -99,6 +132,9 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "Requests wait on {{ $labels.instance }}"
+          description: >-
+            Run sierradb status with the address of that node. It names the buckets for which clients wait, and
+            usually the cause. See "A slow store" in docs/operating/troubleshooting.md.
 
       - alert: SierraReplicaBehind
         expr: max by (job, node) (sierradb_replica_behind_seconds) > 30
@@ -106,6 +142,8 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Node {{ $labels.node }} does not keep up"
+          description: >-
+            Check the disk and the network of that node. Stop no other node until it has caught up.
 
       - alert: SierraNoVote
         expr: sierradb_buckets_voteless > 0
@@ -113,6 +151,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} is not voting: do not stop another node"
+          description: >-
+            Stop no other node. Check with sierradb status that this one is catching up, and start any node that is
+            down, which it may be waiting for.
 
       - alert: SierraEventsLost
         expr: sierradb_holes + sierradb_partitions_damaged > 0
@@ -120,6 +161,9 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "Events are corrupt on {{ $labels.instance }}, and were not repaired"
+          description: >-
+            Start all nodes that are down, since one may have the only intact replica. Otherwise repair the node from
+            the archive or a backup. See "Corrupt events" in docs/operating/troubleshooting.md.
 
       - alert: SierraBucketFailed
         expr: sierradb_buckets{state!="ok"} > 0
@@ -127,6 +171,12 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "Buckets of {{ $labels.instance }} are {{ $labels.state }}"
+          description: >-
+            Read the log of that node. If its buckets are full, make room on the disk. If they are read_only, check
+            the disk, and restart the node unless the log says that a file was deleted. If they are damaged, repair
+            them. If they are unavailable, follow the advice of sierradb status. See "DISKFULL" in
+            docs/operating/troubleshooting.md. See "READONLY" in docs/operating/troubleshooting.md. See "Corrupt
+            events" in docs/operating/troubleshooting.md.
 
       - alert: SierraDiskSlow
         expr: histogram_quantile(0.99, rate(sierradb_sync_duration_seconds_bucket[5m])) > 0.1
@@ -134,6 +184,8 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The disk of {{ $labels.instance }} is slow"
+          description: >-
+            Look for other programs that use the disk, and for a limit on its operations in a second (IOPS).
 
       # Reads are left out, because their duration includes BLOCK. A delay by a user's rate does not count.
       - alert: SierraAppendsSlow
@@ -144,6 +196,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Appends are slow on {{ $labels.instance }}: sierradb status shows an admin the busiest clients"
+          description: >-
+            Run sierradb status as an admin, and limit the client that asks for too much. If none stands out, check
+            the disks. See "A slow store" in docs/operating/troubleshooting.md.
 
       # A sync that never ends is in no histogram.
       - alert: SierraDiskHangs
@@ -152,6 +207,9 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "A sync hangs on {{ $labels.instance }}"
+          description: >-
+            Check the disk and the kernel's log of that machine. The other nodes of a cluster take over its buckets
+            meanwhile.
 
       # Restarts and moves change leaders too, but restarts end sooner.
       - alert: SierraLeadersChange
@@ -162,6 +220,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Leaders have kept changing for an hour"
+          description: >-
+            Run sierradb status --all, which has the reason of each bucket's last change. Usually a machine or the
+            network is overloaded. See "The log of a cluster" in docs/operating/monitoring.md.
 
       # A repair at the start is over before the first scrape, so the counter shows no increase.
       - alert: SierraCorruptionRepaired
@@ -171,6 +232,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} has repaired corruption: check its disk"
+          description: >-
+            Check the disk and the kernel's log. If this alert comes again, replace the node's disk. See "Corruption"
+            in docs/operating/failures.md.
 
       # For the default of scrub.days, which is 30.
       - alert: SierraScrubOverdue
@@ -179,6 +243,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} has not checked all of its files for 45 days"
+          description: >-
+            Look for read errors in the node's log. If the node has more than 10 TB, or scrub.days is above 30, raise
+            the threshold of this alert.
 
       # Replicas that move here fill the disk faster than appends will.
       - alert: SierraDiskFilling
@@ -189,6 +256,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full within three days"
+          description: >-
+            Enlarge the disks, add nodes, or delete events that you no longer need. See "DISKFULL" in
+            docs/operating/troubleshooting.md.
 
       - alert: SierraDiskLow
         expr: sierradb_disk_free_bytes < 2 ^ 30
@@ -196,6 +266,9 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "Less than 1 GiB is free on {{ $labels.instance }}"
+          description: >-
+            Enlarge the disk now. Never delete files from the data directory. See "DISKFULL" in
+            docs/operating/troubleshooting.md.
 
       # A read model that is being rebuilt is far behind, too, but gets nearer.
       - alert: SierraConsumerBehind
@@ -207,6 +280,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "A consumer of {{ $labels.user }} is behind, and does not catch up"
+          description: >-
+            Find the reader on the console's page Consumers, or with CLIENT CONSUMERS. Read the log of its program,
+            and restart that. See "Stuck readers" in docs/operating/monitoring.md.
 
       # The range bridges the pauses of a program that is restarted again and again.
       - alert: SierraConsumerStuck
@@ -214,6 +290,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The reader {{ $labels.name }} of {{ $labels.user }} gets events, and does not get past them"
+          description: >-
+            Run sierradb status as an admin, which names the first event that the reader lacks. Look for that event in
+            the reader's log, and fix its handler. See "Stuck readers" in docs/operating/monitoring.md.
 
       # A node that is cut off hears nothing of the archive, so all have to say so.
       - alert: SierraBackupFailing
@@ -222,6 +301,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The archive does not work: sierradb status says why"
+          description: >-
+            Remove the cause that sierradb status names. New events have no backup until then. See "The archive fails"
+            in docs/operating/troubleshooting.md.
 
       # A working archive is up to two intervals old.
       - alert: SierraBackupOld
@@ -232,6 +314,9 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "The archive is more than 15 minutes behind: a lost site would lose the events since then"
+          description: >-
+            If sierradb status shows an error of the archive, remove its cause. Otherwise the upload is slower than
+            the appends, and needs more bandwidth. See "The archive fails" in docs/operating/troubleshooting.md.
 
       - alert: SierraBackupBroken
         expr: max by (job) (sierradb_backup_state{state="broken"}) > 0
@@ -239,6 +324,9 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "The archive can't be restored: sierradb status says why"
+          description: >-
+            Take a directory backup now, with sierradb backup. Then remove the cause that sierradb status names. See
+            "The archive fails" in docs/operating/troubleshooting.md.
 
       - alert: SierraBackupRival
         expr: max by (job) (sierradb_backup_state{state="rival"}) > 0
@@ -246,6 +334,9 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "Another server runs a copy of this store, and both take appends: sierradb status names its archive"
+          description: >-
+            Find out which site your clients must use, and stop the other one. See "Several archives in one target" in
+            docs/operating/backup-and-restore.md.
 
       - alert: SierraBackupUnknown
         expr: min by (job) (sierradb_backup_state{state="unknown"}) > 0
@@ -253,6 +344,9 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "No node knows whether the archive can be restored: sierradb status says why"
+          description: >-
+            Check that the nodes can list and read the target of backup.to, and remove the cause that sierradb status
+            names. See "State and warnings" in docs/operating/backup-and-restore.md.
 
       - alert: SierraBackupFilling
         expr: max by (job) (sierradb_backup_state{state="filling"}) > 0
@@ -260,6 +354,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The archive is being filled, and can't be restored yet"
+          description: >-
+            Wait, and keep your other backups until the archive has its first point. sierradb status shows how much is
+            uploaded.
 
       - alert: SierraBackupStuck
         expr: >-
@@ -270,6 +367,9 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "The archive can't be restored yet, and has made no progress in 15 minutes"
+          description: >-
+            Remove the cause that sierradb status names, and keep your other backups. See "The archive fails" in
+            docs/operating/troubleshooting.md.
 
       # Versioning is a choice, so its warning would never end.
       - alert: SierraBackupWarning
@@ -278,6 +378,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The archive has the warning {{ $labels.kind }}: sierradb status says why"
+          description: >-
+            Remove the cause that sierradb status names. Uploads and restores still work. See "State and warnings" in
+            docs/operating/backup-and-restore.md.
 
       - alert: SierraBackupOff
         expr: >-
@@ -287,6 +390,8 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The store had an archive, and now no node has backup.to"
+          description: >-
+            Set backup.to on all nodes again, unless you meant to remove it.
 
       # The comparison covers more than a day, so that a nightly job raises no alert after its first run.
       - alert: SierraMassTrim
@@ -297,6 +402,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Far more events were trimmed than usual: if that is a mistake, undo it while a backup has them"
+          description: >-
+            The log of the nodes says who has trimmed what. If that was a mistake, remove the retention policy or stop
+            the program, and undo the deletion. See "A wrong deletion" in docs/operating/backup-and-restore.md.
 
       - alert: SierraDeletedEventsStay
         expr: sierradb_buckets_unswept > 0
@@ -304,6 +412,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Deleted events stay in the files of {{ $labels.instance }}: EDELETED says why"
+          description: >-
+            Send EDELETED with the latest position, and follow the reason that it gives for that node. See "A deletion
+            is not done" in docs/operating/troubleshooting.md.
 
       - alert: SierraDeletionsNearLimit
         expr: sierradb_deletions_memory_bytes > 0.8 * (sierradb_deletions_memory_limit_bytes > 0)
@@ -311,6 +422,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} will soon trim no further streams: raise limits.memory"
+          description: >-
+            Free disk space on that node, or set limits.memory to six times the metric
+            sierradb_deletions_memory_bytes. See "Deletions" in docs/reference/limits.md.
 
       - alert: SierraRetentionPaused
         expr: sierradb_buckets_retention_paused > 0
@@ -318,6 +432,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "No event expires on {{ $labels.instance }} (clock: {{ $labels.clock }}): sierradb status says what to do"
+          description: >-
+            Correct the clocks of all nodes first. Then follow the advice of sierradb status. See "Wrong clocks" in
+            docs/operating/troubleshooting.md.
 
       - alert: SierraCommitTimesAhead
         expr: sierradb_commit_time_ahead_seconds > 5
@@ -325,6 +442,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Timeouts and expiry are late on {{ $labels.instance }}: if its clock is right, send ECLUSTER REWIND"
+          description: >-
+            Compare the node's clock with the true time. Only if the clock is right, send ECLUSTER REWIND. See "Wrong
+            clocks" in docs/operating/troubleshooting.md.
 
       - alert: SierraGroupBehind
         expr: >-
@@ -335,6 +455,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Group {{ $labels.group }} is behind, and does not catch up"
+          description: >-
+            Check with EGROUP CONSUMERS that the group has workers, and with EGROUP PENDING whether one of them hangs.
+            Otherwise add workers. See "Watch a group" in docs/guides/consumer-groups.md.
 
       - alert: SierraGroupFull
         expr: max by (job, group) (sierradb_group_full_buckets) > 0
@@ -342,6 +465,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Group {{ $labels.group }} is full of delayed events, and delivers no others"
+          description: >-
+            End the delays with EGROUP RETRY. For timeouts, use a group with AFTER in place of delays. See "Come again
+            later" in docs/guides/consumer-groups.md.
 
       - alert: SierraGroupParks
         expr: max by (job, group) (sierradb_group_parked_events) > 0
@@ -349,12 +475,18 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Group {{ $labels.group }} has parked events"
+          description: >-
+            Read the reasons with EGROUP PARKED, fix the worker, and send EGROUP REPLAY. See "Parked events" in
+            docs/guides/consumer-groups.md.
 
       - alert: SierraGroupMisses
         expr: delta(max by (job, group) (sierradb_group_missed_events)[1h:1m]) > 0
         labels: {severity: ticket}
         annotations:
           summary: "Events were deleted before group {{ $labels.group }} had handled them"
+          description: >-
+            Add workers to the group, or let the retention policy keep events for longer. See "Watch a group" in
+            docs/guides/consumer-groups.md.
 
       - alert: SierraCertificateExpires
         expr: sierradb_certificate_expiry_timestamp_seconds - time() < 14 * 86400
@@ -362,6 +494,9 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The certificate of {{ $labels.instance }} has less than 14 days left"
+          description: >-
+            Renew the certificate for clients, which the node reloads without a restart. Check the certificates
+            between the nodes, too, since no alert covers them. See "TLS" in docs/operating/security.md.
 
       - alert: SierraCredentialsFailing
         expr: sierradb_credentials_failing > 0
@@ -369,6 +504,9 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} cannot use its file of users or its certificate"
+          description: >-
+            Correct the mistake that the node's log names. Do that before you restart the node, which goes on with the
+            previous file only until then.
 
       - alert: SierraJournalFailed
         expr: sierradb_journal_failed > 0
@@ -376,6 +514,8 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The buckets of {{ $labels.instance }} run without their journal"
+          description: >-
+            Remove the cause that the node's log names, and restart the node. Appends are slower until then.
 
       - alert: SierraUsersDiffer
         expr: max by (job) (sierradb_users_differ) > 0
@@ -383,3 +523,5 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The nodes have different users, so a revoked password may still work"
+          description: >-
+            Give all nodes the same users file. See "Change and revoke" in docs/operating/security.md.

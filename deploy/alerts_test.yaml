@@ -1,4 +1,5 @@
-# Run by "promtool test rules". Series have a value for each minute.
+# Run by ".ci/run lint", on the rules without their descriptions, which are fixed texts.
+# Series have a value for each minute.
 rule_files: [alerts.yaml]
 evaluation_interval: 30s
 
@@ -43,9 +44,6 @@ tests:
           - exp_labels: {severity: page, job: sierradb, instance: b}
             exp_annotations:
               summary: "b may have lost acknowledged events, and its buckets wait for a node that is down"
-              description: >-
-                sierradb status names that node: start it. If it won't come back, ECLUSTER ACCEPT-LOSS on
-                b goes on without it.
 
   - name: the first entry that differs is named
     interval: 1m

@@ -68,7 +68,7 @@ func NewMetrics(version string) *Metrics {
 			Name: prefix + "sync_duration_seconds", Help: "Time that the disk took to make writes durable.", Buckets: durations,
 		}),
 		expiries: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: prefix + "expiries_total", Help: "Times that a rule has let events expire in a bucket that this node led.",
+			Name: prefix + "expiries_total", Help: "Times that a policy has trimmed events in a bucket that this node led.",
 		}),
 		trimmed: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: prefix + "trimmed_events_total", Help: "Events that ETRIM and retention policies have trimmed via this node.",

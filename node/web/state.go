@@ -57,7 +57,7 @@ func (sc *stateCollector) Collect(out chan<- prometheus.Metric) {
 		s.users(n.Usage(), sc.user)
 	}
 	s.gauge("state_age_seconds", "Age of the oldest state here, if a bucket is slow to answer.", stateAge(cluster))
-	s.gauge("open_connections", "Connections of clients.", float64(cluster.Clients))
+	s.gauge("open_connections", "Open connections of clients.", float64(cluster.Clients))
 	s.counter("connections_total", "Connections of clients since the start.", float64(cluster.Connections))
 	s.gauge("memory_lent_bytes", "Memory that is reserved for clients.", float64(memory.Lent))
 	s.gauge("memory_budget_bytes", "Memory that may be reserved for clients.", float64(memory.Budget))
@@ -122,7 +122,7 @@ func (s scrape) buckets(c *event.Cluster) {
 	}
 	s.gauge("copies", "Replicas on this node.", replicas)
 	s.gauge("copies_bytes", "Bytes on disk of the replicas on this node.", bytes)
-	s.gauge("queue_bytes", "Appends that wait for the disk.", queued)
+	s.gauge("queue_bytes", "Bytes of appends that wait for the disk.", queued)
 	s.counter("appends_delayed_total", "Appends that flow control has made wait for their turn.", delayed)
 	s.gauge("partitions_damaged", "Partitions that take no appends here, because events may be lost.", corrupt)
 	s.gauge("holes", "Corrupt ranges that were found in the logs of this node.", float64(c.Nodes[c.Node].Holes))
@@ -179,7 +179,7 @@ func (s scrape) groups(all []event.GroupReport, user *access.User) {
 			continue
 		}
 		s.gaugeBy("group", g.Name, "group_lag_events", "Events that a group has neither done nor parked.", float64(g.Lag))
-		s.gaugeBy("group", g.Name, "group_lag_seconds", "Age of the oldest of those events.",
+		s.gaugeBy("group", g.Name, "group_lag_seconds", "Age of the oldest event that a group has not handled.",
 			float64(g.LagMillis(time.Now().UnixMilli()))/1000)
 		s.gaugeBy("group", g.Name, "group_pending_events", "Events that the consumers of a group have.", float64(g.Pending))
 		s.gaugeBy("group", g.Name, "group_parked_events", "Events that a group has parked.", float64(g.Parked))

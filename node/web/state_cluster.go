@@ -16,9 +16,9 @@ func (s scrape) nodes(c *event.Cluster, outlook *event.Outlook) {
 			continue
 		}
 		node := strconv.Itoa(i)
-		s.gaugeBy("node", node, "node_up", "1 if this node hears that one.", one(c.Nodes[i].Condition == event.Up))
+		s.gaugeBy("node", node, "node_up", "1 if this node hears the other.", one(c.Nodes[i].Condition == event.Up))
 		s.gaugeWith([]string{"node", "role"}, []string{node, c.Role(i, outlook)},
-			"node_role", "Always 1: what that node is to the cluster.", 1)
+			"node_role", "Always 1; a label has the role.", 1)
 	}
 	s.gauge("buckets_at_zone_risk", "Buckets that the loss of one zone would stop.", float64(len(c.BucketsAtZoneRisk())))
 	worst := make(map[int]event.Follower)
@@ -68,7 +68,7 @@ func (s scrape) moves(c *event.Cluster, outlook *event.Outlook) {
 		s.gaugeBy("reason", why.String(), "moves", "Replicas that are moving to this node.", n)
 	}
 	s.gauge("move_remaining_bytes", "Bytes left of the replicas that are moving to this node.", float64(remaining))
-	s.gauge("moves_held", "Reasons why replica moves are blocked.", float64(len(outlook.Waiting)))
+	s.gauge("moves_held", "Number of reasons why replica moves are blocked.", float64(len(outlook.Waiting)))
 	s.gauge("settled", "1 if no replica in the cluster moves, or is about to.", one(outlook.Settled))
 }
 

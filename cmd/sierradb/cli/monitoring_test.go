@@ -11,7 +11,6 @@ import (
 	"os"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	"sierradb/core/event"
@@ -104,22 +103,15 @@ func TestMonitoring_Metrics(t *testing.T) {
 			}
 		}
 	}
-	_, table, _ := strings.Cut(repositoryFile(t, "docs/operating/monitoring.md"), "| metric |")
-	table, _, _ = strings.Cut(table, "\n\n")
-	got, want := namesIn(t, table, "`([a-z_]+)[`{]"), namesIn(t, scrape, `^# TYPE sierradb_(\w+)`)
-	if !slices.Equal(got, want) {
-		t.Errorf("the table in docs/operating/monitoring.md has\n%v\nand the server\n%v", got, want)
-	}
+	golden(t, "../../../docs/reference/metrics.md", metricsPage(t, scrape))
 }
 
-// TestMonitoring_Alerts wants a test and advice for each alert.
+// TestMonitoring_Alerts wants a test and a remedy for each alert.
 func TestMonitoring_Alerts(t *testing.T) {
-	want := namesIn(t, repositoryFile(t, "deploy/alerts.yaml"), `alert: (\w+)`)
-	for file, pattern := range map[string]string{
-		"deploy/alerts_test.yaml": `alertname: (\w+)`, "docs/operating/monitoring.md": `^\| \**(Sierra\w+)`,
-	} {
-		if got := namesIn(t, repositoryFile(t, file), pattern); !slices.Equal(got, want) {
-			t.Errorf("%s has the alerts\n%v\nwant\n%v", file, got, want)
-		}
+	rules := repositoryFile(t, "deploy/alerts.yaml")
+	want := namesIn(t, rules, `alert: (\w+)`)
+	if got := namesIn(t, repositoryFile(t, "deploy/alerts_test.yaml"), `alertname: (\w+)`); !slices.Equal(got, want) {
+		t.Errorf("deploy/alerts_test.yaml has the alerts\n%v\nwant\n%v", got, want)
 	}
+	golden(t, "../../../docs/reference/alerts.md", alertsPage(t, rules))
 }
