@@ -52,6 +52,9 @@ func (e *NewEvent) storedMetadata() ([]byte, error) {
 		return nil, invalidArg("the metadata of %s can't hold the schema %d: give the event a positive schema, and "+
 			"metadata that is a JSON object, or none", e.Name, e.Schema)
 	}
+	if e.Schema != 0 && jsondata.SchemaOf(e.Metadata) == 0 {
+		warnOfType(e.Name, "schema", lostSchema)
+	}
 	return metadata, e.err
 }
 

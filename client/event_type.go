@@ -36,7 +36,7 @@ var Forgotten = EventType[struct{}]{Name: ForgottenName}
 var ErrUnreadable = errors.New("client: unreadable event")
 
 // An Upcaster reads the payload of another schema. It also returns the stored fields that it does not know, which get a
-// warning. [Upcast] makes one.
+// warning. [Upcast] makes one. It must have no effects, because a second call checks that it gives the same result.
 type Upcaster[T any] func(payload []byte) (data T, unknown []string, err error)
 
 // Upcast returns the Upcaster for a schema whose data is Old. It panics if Old can't be the data of an event type.
@@ -58,7 +58,8 @@ func Upcast[Old, T any](upcast func(Old) T) Upcaster[T] {
 }
 
 // New returns an event to append, whose other fields may then be set. If the data can't be stored as it is, the append
-// fails with [ErrInvalidArg], and stores nothing.
+// fails with [ErrInvalidArg], and stores nothing. A change that you may intend gets one warning instead: a value in a
+// field with the tag "-", or one that a type with its own decoder does not restore.
 func (t EventType[T]) New(stream string, data T) NewEvent {
 	codec, err := t.codec()
 	e := NewEvent{Stream: stream, Name: t.Name, Schema: t.schema(), err: err}
@@ -68,10 +69,17 @@ func (t EventType[T]) New(stream string, data T) NewEvent {
 	if e.err != nil {
 		return e
 	}
-	payload, err := codec.Encode(data)
+	payload, doubt, err := codec.Encode(data)
+	if doubt != nil {
+		warnOfType(t.Name, "data"+doubt.Path, changedData)
+	}
 	if err != nil {
-		refusal := invalidArg("the data of %s would not come back from JSON: look for nil, NaN, a text that is not "+
-			"UTF-8, two fields of one name, or a type that can't decode what it encodes", t.Name)
+		path := ""
+		if loss, ok := errors.AsType[*jsondata.Difference](err); ok {
+			path = loss.Path
+		}
+		refusal := invalidArg("the data%s of %s would not come back from JSON: look for nil, NaN, a text that is not "+
+			"UTF-8, two fields of one name, or a type that can't decode what it encodes", path, t.Name)
 		e.err = &dataError{kind: refusal, text: refusal.Error(), cause: err}
 	}
 	e.Payload = payload
@@ -112,6 +120,9 @@ func (t *EventType[T]) read(codec jsondata.Codec[T], e *Event) (data T, err erro
 		return data, unreadable(e, fmt.Sprintf("has the unknown schema %d: add an upcaster", schema), nil)
 	}
 	if err == nil {
+		if schema != t.schema() || codec.HasDecoder() {
+			t.checkRead(codec, schema, e.Payload, data)
+		}
 		return data, nil
 	}
 	why := "has data that does not fit its type"

@@ -72,8 +72,9 @@ func (o *Once) WithStrict(strict bool) *Once {
 // ID returns the id of the transaction's first event.
 func (o *Once) ID() uuid.UUID { return o.cause.idOf(o.step, 0) }
 
-// Commit is [Client.Commit]. If a job comes again, its first events stand. If a request comes again with other events,
-// the error is [ErrIDConflict], because its id was probably used for two requests.
+// Commit is [Client.Commit]. If a job comes again, its first events stand. So do those of a request that comes again
+// with the same [Once.WithContent], if the user may read the first of them. If any other request comes again with other
+// events, the error is [ErrIDConflict], because its id was probably used for two requests.
 func (o *Once) Commit(ctx context.Context, events ...NewEvent) (_ Outcome, err error) {
 	target := firstStreamOf(events)
 	ctx, span := o.c.startCall(ctx, "append", target)
@@ -86,6 +87,11 @@ func (o *Once) Commit(ctx context.Context, events ...NewEvent) (_ Outcome, err e
 		outcome, err := outcomeOf(o.c.Commit(ctx, effects...))
 		if differsIn(err, "metadata") || differsIn(err, "content") && o.cause.isJob() {
 			return Outcome{Repeated: true}, nil
+		}
+		if differsIn(err, "content") {
+			if isRepeat, failure := o.checkContent(ctx, target); isRepeat || failure != nil {
+				return Outcome{Repeated: isRepeat}, failure
+			}
 		}
 		return outcome, err
 	})

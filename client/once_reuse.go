@@ -31,12 +31,12 @@ func (o *Once) hashFor(target string) string {
 
 // checkingReuse runs a call, and notices if its id is that of another request.
 func (o *Once) checkingReuse(ctx context.Context, target string, call func() (Outcome, error)) (Outcome, error) {
-	if err := o.checkContent(ctx, target); err != nil {
+	if _, err := o.checkContent(ctx, target); err != nil {
 		return Outcome{}, err
 	}
 	outcome, err := call()
 	if outcome.Repeated { // the other request may have come after the first check
-		if err := o.checkContent(ctx, target); err != nil {
+		if _, err := o.checkContent(ctx, target); err != nil {
 			return Outcome{}, err
 		}
 	}
@@ -49,17 +49,19 @@ func (o *Once) checkingReuse(ctx context.Context, target string, call func() (Ou
 	return outcome, err
 }
 
-func (o *Once) checkContent(ctx context.Context, target string) error {
+// checkContent reports whether the stored hash proves that the request is a repeat.
+func (o *Once) checkContent(ctx context.Context, target string) (isRepeat bool, _ error) {
 	if o.content == nil {
-		return nil
+		return false, nil
 	}
 	e, _, err := o.c.Get(ctx, o.ID())
 	if err != nil && !errors.Is(err, ErrNoPerm) { // a user who may read only some streams gets that in place of null
-		return err
+		return false, err
 	}
-	if stored := objectOf(e.Metadata).text(requestHashField); stored != "" && stored != o.hashFor(target) {
-		return &Error{Code: "IDCONFLICT", Text: "the id of this request was used with other content, or for another " +
-			"stream or key: give each request an id of its own, and each of its transactions a Step"}
+	stored := objectOf(e.Metadata).text(requestHashField)
+	if stored != "" && stored != o.hashFor(target) {
+		return false, &Error{Code: "IDCONFLICT", Text: "the id of this request was used with other content, or for " +
+			"another stream or key: give each request an id of its own, and each of its transactions a Step"}
 	}
-	return nil
+	return stored != "", nil
 }

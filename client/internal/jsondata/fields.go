@@ -17,15 +17,16 @@ func HasAllFields(text, other []byte) bool {
 	return len(paths) == before
 }
 
-// pathsIn gives the elements of a list one path, because the order of a set may vary.
-func pathsIn(text []byte) map[string]bool {
-	paths, s := make(map[string]bool), scanner{text: text}
+// pathsIn has the text of each value without parts. It gives the elements of a list one path, because the order
+// of a set may vary.
+func pathsIn(text []byte) map[string][]byte {
+	paths, s := make(map[string][]byte), scanner{text: text}
 	var visit func(path string)
 	visit = func(path string) {
-		paths[path] = true
+		paths[path] = nil
 		first := s.peek()
 		if first != '{' && first != '[' {
-			s.value()
+			paths[path] = s.value()
 			return
 		}
 		s.enter()

@@ -32,24 +32,34 @@ var (
 )
 
 // Encode returns JSON that Decode accepts. A nil slice or map becomes an empty one, because other languages would
-// take null for a missing value.
-func (c Codec[T]) Encode(data T) ([]byte, error) {
-	payload, err := json.Marshal(&data)
+// take null for a missing value. If the data would not come back as it is, the error is a *Difference. One that the
+// program may intend is returned as a doubt, beside the JSON.
+func (c Codec[T]) Encode(data T) (payload []byte, doubt *Difference, _ error) {
+	return c.shape.encode(reflect.ValueOf(&data))
+}
+
+func (s *shape) encode(pointer reflect.Value) ([]byte, *Difference, error) {
+	payload, err := json.Marshal(pointer.Interface())
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if hasReplacedBytes(payload) {
-		return nil, errNoUTF8
+		return nil, nil, errNoUTF8
 	}
-	if string(payload) == "null" && c.shape.empty == "" {
-		return nil, errNull
+	if string(payload) == "null" && s.empty == "" {
+		return nil, nil, errNull
 	}
-	if err := unmarshal(payload, new(T)); err != nil {
-		return nil, err
+	decoded := reflect.New(pointer.Type().Elem())
+	if err := unmarshal(payload, decoded.Interface()); err != nil {
+		return nil, nil, err
 	}
-	found, err := c.shape.check(payload, nil)
+	found, err := s.check(payload, nil)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
+	}
+	difference := new(comparison).compare(pointer.Elem(), decoded.Elem())
+	if difference != nil && difference.isLoss {
+		return nil, nil, difference
 	}
 	var filled []byte
 	copied := 0
@@ -57,7 +67,7 @@ func (c Codec[T]) Encode(data T) ([]byte, error) {
 		filled = append(append(filled, payload[copied:n.at]...), n.empty...)
 		copied = n.at + len("null")
 	}
-	return append(filled, payload[copied:]...), nil
+	return append(filled, payload[copied:]...), difference, nil
 }
 
 // hasReplacedBytes finds the escape that encoding/json writes for invalid bytes. It writes a real U+FFFD as it is.
@@ -77,23 +87,28 @@ func hasReplacedBytes(payload []byte) bool {
 // Decode refuses data that lacks a required field. It takes an empty payload and null for {}. It also returns the names
 // of the unknown fields that are neither null nor in unread. They may share the payload's memory.
 func (c Codec[T]) Decode(payload []byte, unread []string) (zero T, unknown [][]byte, _ error) {
-	if len(payload) == 0 || string(payload) == "null" {
-		payload = []byte("{}")
-	}
 	data := new(T)
-	quick := checker{scanner: scanner{text: payload}, unread: unread}
-	if utf8.Valid(payload) && json.Valid(payload) && quick.decode(c.shape, reflect.ValueOf(data).Elem()) {
-		return *data, quick.unknown, nil
-	}
-	*data = zero
-	if err := unmarshal(payload, data); err != nil {
-		return zero, nil, err
-	}
-	found, err := c.shape.check(payload, unread)
+	unknown, err := c.shape.decode(payload, unread, reflect.ValueOf(data))
 	if err != nil {
 		return zero, nil, err
 	}
-	return *data, found.unknown, nil
+	return *data, unknown, nil
+}
+
+func (s *shape) decode(payload []byte, unread []string, pointer reflect.Value) (unknown [][]byte, _ error) {
+	if len(payload) == 0 || string(payload) == "null" {
+		payload = []byte("{}")
+	}
+	quick := checker{scanner: scanner{text: payload}, unread: unread}
+	if utf8.Valid(payload) && json.Valid(payload) && quick.decode(s, pointer.Elem()) {
+		return quick.unknown, nil
+	}
+	pointer.Elem().SetZero()
+	if err := unmarshal(payload, pointer.Interface()); err != nil {
+		return nil, err
+	}
+	found, err := s.check(payload, unread)
+	return found.unknown, err
 }
 
 func unmarshal(payload []byte, data any) error {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 )
 
 // A shape is what the JSON of a type must have, and encoding/json does not check.
@@ -19,6 +20,7 @@ type shape struct {
 	element    *shape       // of the other three kinds, and what a pointer leads to
 	length     int          // of an array
 	isPlain    bool         // see the function isPlain
+	hasDecoder bool         // see Codec.HasDecoder; it is set only in the shape of the whole type
 	isPointer  bool
 	isOptional bool   // null stands for a value of the type, so a field may also be missing
 	empty      string // what replaces the null that encoding/json writes for a nil slice or map
@@ -42,7 +44,13 @@ func shapeFor(t reflect.Type) (*shape, error) {
 	known, ok := shapes.Load(t)
 	if !ok {
 		var result shapeResult
-		result.shape, result.err = shapeBuilder{}.shapeOf(t)
+		parts := shapeBuilder{}
+		result.shape, result.err = parts.shapeOf(t)
+		for part := range parts {
+			if part.Kind() == reflect.Struct && part != reflect.TypeFor[time.Time]() && decodesItself(part) {
+				result.shape.hasDecoder = true
+			}
+		}
 		known, _ = shapes.LoadOrStore(t, &result)
 	}
 	result := known.(*shapeResult)

@@ -50,7 +50,7 @@ export function roundTrip<T>(codec: Codec<T>, value: T, name: string): { encoded
 }
 
 /** The way to the first part in which two values differ. JSON leaves out a field that is undefined, and the sign of -0. */
-function differenceOf(a: unknown, b: unknown): string | undefined {
+export function differenceOf(a: unknown, b: unknown): string | undefined {
   if (a === b) return undefined;
   if (!isContainer(a) || !isContainer(b) || Array.isArray(a) !== Array.isArray(b)) return isDeepStrictEqual(a, b) ? undefined : '';
   for (const key of Object.keys({ ...a, ...b })) {

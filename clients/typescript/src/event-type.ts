@@ -4,6 +4,7 @@ import { Unreadable } from './errors.js';
 import type { Event, New, Options } from './event.js';
 import { FORGOTTEN } from './forget.js';
 import { checkCallback, checkOptions, kindOf, texts } from './options.js';
+import { Reread } from './reread.js';
 import { isSchema, schemaIn } from './schema.js';
 import { UnknownFields } from './unknown-fields.js';
 import { UpcasterCheck } from './upcaster-check.js';
@@ -45,6 +46,7 @@ export function eventType<T>(name: string, codec: Codec<T>, options: EventTypeOp
   checkCallback('tags', tags);
   const unknown = new UnknownFields(name, codec, texts('unread', options.unread));
   const upcasters = upcastersOf<T>(name, schema, options.upcasters ?? {}, unknown);
+  const reread = new Reread(codec, unknown);
   return {
     name,
     new(stream, data, more = {}) {
@@ -62,9 +64,10 @@ export function eventType<T>(name: string, codec: Codec<T>, options: EventTypeOp
       if (Buffer.isBuffer(data)) throw new Unreadable(e, 'has a payload that is no JSON');
       try {
         // An upcaster that reads a missing field gives NaN or undefined, and only the codec notices that.
-        if (upcast) return roundTrip(codec, upcast(data), 'the result of the upcaster').decoded;
-        const decoded = codec.decode(data);
-        unknown.check(data, decoded);
+        const decode = (json: unknown) => (upcast ? roundTrip(codec, upcast(json), 'the result of the upcaster').decoded : codec.decode(json));
+        const decoded = decode(data);
+        if (!upcast) unknown.check(data, decoded);
+        reread.check(e.payload, data, decoded, decode, upcast && stored);
         return decoded;
       } catch (cause) {
         const remedy = upcast ? `let the upcaster of schema ${String(stored)} return exactly the present fields`

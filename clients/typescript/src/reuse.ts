@@ -12,15 +12,18 @@ const recent = 1000; // requests that a client remembers at most
 export const hashOf = (id: string, target: string, content: Buffer | undefined): string | undefined =>
   content && createHash('sha256').update(`${id} ${target}\0`).update(content).digest('hex').slice(0, 32);
 
-export async function checkContent(connection: Connection, id: string, requestHash: string): Promise<void> {
+/** Returns whether the stored hash proves that the request is a repeat. */
+export async function checkContent(connection: Connection, id: string, requestHash: string): Promise<boolean> {
   const stored = await connection.ask<Stored | null>(['EGET', id]).catch((e: unknown) => {
     if (e instanceof SierraError && e.code === 'NOPERM') return null; // a user who may read only some streams gets that in place of null
     throw e;
   });
-  if (stored && (requestHashIn(stored.metadata) ?? requestHash) !== requestHash) {
+  const storedHash = stored && requestHashIn(stored.metadata);
+  if ((storedHash ?? requestHash) !== requestHash) {
     throw new SierraError('IDCONFLICT the id of this request was used with other content, or for another stream or key: ' +
       'give each request an id of its own, and each of its transactions a step');
   }
+  return storedHash === requestHash;
 }
 
 export function noteTarget(mistakes: Mistakes, id: string, target: string, how: Strictness): void {

@@ -4,6 +4,9 @@ import { bytesOf, fieldsOf, valueOf } from './values.js';
 
 export const isSchema = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 1;
 
+const warnedMax = 100;
+const warned = new Set<string>(); // names of events
+
 const byteOrderMark = Buffer.from('\uFEFF');
 
 /** What the decoded metadata of an event gives as its schema. With a byte order mark, it has stayed bytes. */
@@ -23,5 +26,10 @@ export function withSchemaInMetadata(e: New, at: string): New {
   if (schemaIn(metadata) === schema) return rest;
   const fields = fieldsOf(metadata ?? {});
   if (!fields) throw new TypeError(`${at}metadata must be a JSON object, because it has to hold the schema of ${e.name}`);
+  if (!isSchema(schemaIn(metadata)) && warned.size < warnedMax && !warned.has(e.name)) {
+    warned.add(e.name);
+    process.emitWarning(`the metadata of a new ${e.name} loses its own field schema; event types keep their schema there, so give the field another name`,
+      'SierraDBWarning');
+  }
   return { ...rest, metadata: { ...fields, schema: schema === 1 ? undefined : schema } };
 }

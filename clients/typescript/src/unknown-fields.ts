@@ -3,14 +3,16 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Codec } from './codec.js';
 
 const warningsMax = 10;
-const fieldName = /^[A-Za-z_]\w{0,63}$/; // a key of another form may be data, such as an address
+
+/** A key of another form than a name may be data, such as an address. */
+export const nameOf = (key: string): string => (/^[A-Za-z_]\w{0,63}$/.test(key) ? key : '?');
 
 /** Each event type has one. */
 export class UnknownFields<T> {
   readonly #type: string;
   readonly #codec: Codec<T>;
   readonly #settled: Set<string>; // the fields that are unread or logged
-  #warnings = 0;
+  readonly #logged = new Set<string>();
 
   constructor(type: string, codec: Codec<T>, unread: string[]) {
     this.#type = type;
@@ -19,19 +21,23 @@ export class UnknownFields<T> {
   }
 
   check(json: unknown, decoded: T): void {
-    if (this.#warnings === warningsMax || this.#droppedIn(json, decoded, []).length === 0) return;
+    if (this.#logged.size === warningsMax || this.#droppedIn(json, decoded, []).length === 0) return;
     this.warn(this.#droppedIn(json, this.#encoded(decoded), []));
   }
 
   warn(keys: string[]): void {
     for (const key of keys) {
-      const field = fieldName.test(key) ? key : '?';
-      if (this.#settled.has(key) || this.#settled.has(field) || this.#warnings === warningsMax) continue;
-      this.#settled.add(field);
-      this.#warnings++;
-      process.emitWarning(`a stored ${this.#type} has the field ${field}, which its type or upcaster drops, so results may be wrong: read the ` +
-        'field, change the revisions of its aggregates, and rebuild its read models. If it changes no result, add it to the option unread', 'SierraDBWarning');
+      if (this.#settled.has(key) || this.#settled.has(nameOf(key)) || this.#logged.size === warningsMax) continue;
+      this.#settled.add(nameOf(key));
+      this.once(`has the field ${nameOf(key)}, which its type or upcaster drops, so results may be wrong: read the field, change the ` +
+        'revisions of its aggregates, and rebuild its read models. If it changes no result, add it to the option unread');
     }
+  }
+
+  once(fault: string): void {
+    if (this.#logged.size === warningsMax || this.#logged.has(fault)) return;
+    this.#logged.add(fault);
+    process.emitWarning(`a stored ${this.#type} ${fault}`, 'SierraDBWarning');
   }
 
   /** A codec may keep a field under another name, or in a Map. One with a transform of zod can't encode. */
@@ -77,4 +83,4 @@ function hasMoved(json: Record<string, unknown>, key: string, kept: Record<strin
   return Object.keys(kept).some((other) => !(other in json) && isDeepStrictEqual(kept[other], json[key]));
 }
 
-const hasParts = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null;
+export const hasParts = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null;

@@ -50,6 +50,33 @@ test('an upcaster that drops a field gets a warning', (t) => {
   }
 });
 
+test('data that depends on more than the stored event gets a warning', (t) => {
+  const warnings = warningsOf(t);
+  const read = (extra: z.ZodType, stored?: unknown) => {
+    const type = eventType('Paid', z.object({ lines: z.array(z.object({ extra })) }));
+    for (let i = 0; i < 2; i++) type.read(given({ stream: 's', name: 'Paid', data: { lines: [{ extra: stored }] } })[0]!);
+    return warnings.splice(0).join('\n');
+  };
+  const varies = /^a stored Paid seems to get a new value in the field extra at each read.*$/;
+  assert.match(read(z.string().default(randomUUID)), varies);
+  assert.match(read(z.date().default(() => new Date())), varies);
+  assert.match(read(z.number().default(Date.now)), varies);
+  assert.match(read(z.coerce.date(), 1700000000), /^a stored Paid has a number in the field extra, whose meaning its codec guesses.*$/);
+  assert.equal(read(z.array(z.string()).default(() => ['none'])), '');
+  assert.equal(read(z.codec(z.int(), z.date(), { decode: (n) => new Date(n), encode: (d) => d.getTime() }), Date.now()), '');
+
+  const upcasters = { 1: (old: { id?: string }) => Object.assign(old, { id: old.id ?? randomUUID() }) };
+  const type = eventType('Paid', z.object({ id: z.string() }), { schema: 2, upcasters });
+  for (const data of [{ id: 'a' }, {}]) type.read(given({ stream: 's', name: 'Paid', data })[0]!);
+  assert.match(warnings.join(), /new value in the field id/);
+});
+
+test("the application's own schema gets a warning", (t) => {
+  const warnings = warningsOf(t);
+  for (const schema of [3, 'secret', 'secret']) given(Paid.new('s', { cents: 1 }, { metadata: { schema } }));
+  assert.deepEqual(warnings.map((text) => text.split(';')[0]), ['the metadata of a new Paid loses its own field schema']);
+});
+
 test('wrong declarations and data are refused', () => {
   const quoting = { decode: (): string => assert.fail('secret') };
   const mistakes: [() => unknown, RegExp][] = [

@@ -9,11 +9,12 @@ from typing import Generic, NamedTuple, Self
 
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._cases import Evolver
-from ._codec import Codec, codec_of
+from ._codec import Codec, Form
 from ._core import Asking, Commands
 from ._events import Event, IncompleteHistory, Key, SierraError, WrongVersion
 from ._forget import ERASED, FORGOTTEN
 from ._history import Anchor, visit
+from ._pydantic import codec_for
 from ._revisions import RECENT, fingerprint, note_revision
 from ._snapshot import Snapshot, Snapshots
 from ._snapshot_state import lacking_fields, payload_of
@@ -28,9 +29,11 @@ class Aggregate(Generic[State]):
     only if `initial` is None.
 
     A decision that has read `snapshot_every` events since the last snapshot writes a new one, so the state must then
-    be JSON, or have a `snapshot_codec`: its dataclass, or a `Codec`. A snapshot that does not fit that is ignored. Only
-    snapshots with the same `revision` are used. Give it the name of the aggregate and a number, such as "balance-1",
-    and raise the number whenever `initial`, `evolve` or an upcaster changes.
+    be JSON, or have a `snapshot_codec`: its dataclass or model of pydantic, or a `Codec`. A snapshot that does not fit
+    that is ignored. A state that would not come back as it is, with the zones of its times, gets no snapshot; a
+    dataclass keeps fixed offsets with `keep_offsets`. Only snapshots with the same `revision` are used. Give it the
+    name of the aggregate and a number, such as "balance-1", and raise the number whenever `initial`, `evolve` or an
+    upcaster changes.
 
     With `allow_deleted`, a load passes over trimmed and erased events, in place of raising `IncompleteHistory`."""
 
@@ -42,6 +45,7 @@ class Aggregate(Generic[State]):
         revision: str | None = None,
         snapshot_every: int | None = None,
         snapshot_codec: type[State] | Codec[State] | None = None,
+        keep_offsets: bool | None = None,
         allow_deleted: bool = False,
     ) -> None:
         if inspect.isroutine(initial):
@@ -55,7 +59,7 @@ class Aggregate(Generic[State]):
         self._every = snapshot_every or 0
         self._allow_deleted = allow_deleted
         self._version: int | None = None  # of `at`
-        self._codec = None if snapshot_codec is None else codec_of(snapshot_codec)
+        self._codec = None if snapshot_codec is None else codec_for(snapshot_codec, Form(keep_offsets=keep_offsets))
         if revision is None and snapshot_every is None and snapshot_codec is None:
             return
         if not isinstance(revision, str) or not revision:

@@ -3,6 +3,7 @@
 import inspect
 import math
 import re
+from base64 import b64decode, b64encode
 from collections.abc import Callable
 from dataclasses import MISSING, Field, dataclass, fields, is_dataclass
 from datetime import UTC, date, datetime
@@ -24,8 +25,7 @@ _UUID = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
 @dataclass(frozen=True)
 class Codec(Generic[Data]):
     """`encode` turns data into what `json.dumps` takes. `decode` turns the result of `json.loads` into data, and raises
-    an error if that does not fit. For a model of pydantic, it is
-    `Codec(lambda order: order.model_dump(mode="json"), Order.model_validate)`."""
+    an error if that does not fit. A dataclass or a model of pydantic needs no codec."""
 
     encode: Callable[[Data], Any]
     decode: Callable[[Any], Data]
@@ -35,18 +35,33 @@ class Misfit(TypeError):
     """Its text names fields and types, but no value, so a group may store it."""
 
 
-def codec_of(kind: Any, on_unknown: OnUnknown = lambda _: [], outer: tuple[type, ...] = ()) -> Codec[Any]:
-    """It raises TypeError for a type that it does not know, so that a program fails at its start. `on_unknown` gets
-    the stored fields that a dataclass lacks, unless they are null. `outer` has the dataclasses that contain the
-    type."""
+@dataclass
+class Form:
+    """How the dataclasses of one event type or state are stored, and who hears of what they lose."""
+
+    camel_case: bool = False
+    keep_offsets: bool | None = None  # None and False mean UTC
+    on_unknown: OnUnknown = lambda _: []  # gets the stored fields that a dataclass lacks, unless they are null
+    on_offset: Callable[[str], None] = lambda _: None  # gets a field whose time is moved to UTC
+    has_code: bool = False  # whether a class computes values while it is decoded, which may differ between two reads
+
+
+def codec_of(kind: Any, form: Form | None = None, outer: tuple[type, ...] = (), name: str = "") -> Codec[Any]:
+    """It raises TypeError for a type that it does not know, so that a program fails at its start. `outer` has the
+    dataclasses that contain the type, and `name` is its field in the last of them."""
+    form = form or Form()
     if isinstance(kind, Codec):
+        form.has_code = True
         return kind
     kind = getattr(kind, "__value__", kind)  # of a `type` statement
     origin, arguments = get_origin(kind), get_args(kind)
+    inner = partial(codec_of, form=form, outer=outer, name=name)
     if isinstance(kind, NewType):
-        return codec_of(kind.__supertype__, on_unknown, outer)
+        return inner(kind.__supertype__)
     if kind in _PLAIN:
         return Codec(lambda v: v, lambda v: _only(v, kind))
+    if kind is datetime:
+        return _time(form, name)
     if kind in _SCALARS:
         return _SCALARS[kind]
     if isinstance(kind, type) and issubclass(kind, Enum):
@@ -54,18 +69,19 @@ def codec_of(kind: Any, on_unknown: OnUnknown = lambda _: [], outer: tuple[type,
     if origin is Literal and all(type(choice) in _PLAIN for choice in arguments):
         return Codec(lambda v: v, lambda v: _one_of(v, arguments))
     if origin in (Union, UnionType) and len(arguments) == 2 and NoneType in arguments:
-        return _optional(codec_of(next(part for part in arguments if part is not NoneType), on_unknown, outer))
+        return _optional(inner(next(part for part in arguments if part is not NoneType)))
     if (origin in (list, set, frozenset) and arguments) or (origin is tuple and arguments[1:] == (...,)):
-        return _collection(origin, codec_of(arguments[0], on_unknown, outer))
+        return _collection(origin, inner(arguments[0]))
     if origin is dict and arguments[:1] == (str,):
-        return _dictionary(codec_of(arguments[1], on_unknown, outer))
+        return _dictionary(inner(arguments[1]))
     if isinstance(kind, type) and is_dataclass(kind) and kind not in outer and all(f.init for f in fields(kind)):
-        return _record(kind, on_unknown, outer)
+        return _record(kind, form, outer)
     place = f" in {outer[-1].__name__}" if outer else ""
     raise TypeError(
-        f"{kind!r}{place} needs a Codec, such as one made with pydantic. The client itself stores str, int, float, "
-        "bool, Decimal, UUID, date, datetime, Enum and Literal; of these, X | None, list[X], set[X], frozenset[X], "
-        "tuple[X, ...] and dict[str, X]; and dataclasses that neither contain themselves nor have init=False"
+        f"{kind!r}{place} needs a Codec, or a model of pydantic around it. The client itself stores str, int, float, "
+        "bool, bytes, Decimal, UUID, date, datetime, Enum and Literal; of these, X | None, list[X], set[X], "
+        "frozenset[X], tuple[X, ...] and dict[str, X]; and dataclasses that neither contain themselves nor have "
+        "init=False"
     )
 
 
@@ -99,10 +115,23 @@ def _finite(value: Any) -> float:
     return number
 
 
-def _utc(time: datetime) -> datetime:
-    if time.utcoffset() is None:
-        raise Misfit("the datetime has no time zone, as that of datetime.now(UTC) has")
-    return time.astimezone(UTC)
+def _time(form: Form, name: str) -> Codec[datetime]:
+    def checked(time: datetime) -> datetime:
+        offset = time.utcoffset()
+        if offset is None:
+            raise Misfit("the datetime has no time zone, as that of datetime.now(UTC) has")
+        if form.keep_offsets:
+            if offset.total_seconds() % 60:
+                raise Misfit("the offset of the datetime has seconds, which other languages can't read")
+            return time
+        if offset and form.keep_offsets is None:
+            form.on_offset(name)
+        return time.astimezone(UTC)
+
+    return Codec(
+        lambda v: checked(_instance(v, datetime)).isoformat().replace("+00:00", "Z"),
+        lambda v: checked(datetime.fromisoformat(v)),
+    )
 
 
 def _day_text(day: Any) -> str:
@@ -111,16 +140,12 @@ def _day_text(day: Any) -> str:
     return date.isoformat(_instance(day, date))
 
 
-def _time_text(time: Any) -> str:
-    return _utc(_instance(time, datetime)).isoformat().replace("+00:00", "Z")
-
-
 _SCALARS: dict[type, Codec[Any]] = {
     float: Codec(_finite, _finite),
     Decimal: Codec(lambda v: f"{_instance(v, Decimal):f}", lambda v: Decimal(_matching(v, _DECIMAL, "a decimal"))),
     UUID: Codec(lambda v: str(_instance(v, UUID)), lambda v: UUID(_matching(v, _UUID, "a UUID"))),
     date: Codec(_day_text, date.fromisoformat),
-    datetime: Codec(_time_text, lambda v: _utc(datetime.fromisoformat(v))),
+    bytes: Codec(lambda v: b64encode(_instance(v, bytes)).decode(), lambda v: b64decode(_only(v, str), validate=True)),
 }
 
 
@@ -150,16 +175,20 @@ def _dictionary(part: Codec[Any]) -> Codec[Any]:
     return Codec(encode, decode)
 
 
-def _record(kind: type, on_unknown: OnUnknown, outer: tuple[type, ...]) -> Codec[Any]:
+def _record(kind: type, form: Form, outer: tuple[type, ...]) -> Codec[Any]:
     hints = get_type_hints(kind)
-    parts = {field.name: codec_of(hints[field.name], on_unknown, (*outer, kind)) for field in fields(kind)}
+    parts = {field.name: codec_of(hints[field.name], form, (*outer, kind), field.name) for field in fields(kind)}
+    keys = {name: _camel_case(name) if form.camel_case else name for name in parts}
+    if len(set(keys.values())) < len(keys):
+        raise TypeError(f"two fields of {kind.__name__} have the same name in camel case: rename one")
+    form.has_code |= hasattr(kind, "__post_init__") or any(map(_may_vary, fields(kind)))
     readers = []
     for field in fields(kind):
         hint = hints[field.name]
         plain = hint if hint in _PLAIN else None
-        readers.append((field.name, plain, parts[field.name].decode, partial(_missing, field, hint)))
+        readers.append((keys[field.name], plain, parts[field.name].decode, partial(_missing, field, hint)))
     is_positional = _is_positional(kind, list(parts))
-    settled = set(parts)
+    settled = set(keys.values())
     are_settled = settled.issuperset
 
     def encode(value: Any) -> dict[str, Any]:
@@ -167,7 +196,7 @@ def _record(kind: type, on_unknown: OnUnknown, outer: tuple[type, ...]) -> Codec
         encoded = {}
         try:
             for name, part in parts.items():
-                encoded[name] = part.encode(getattr(value, name))
+                encoded[keys[name]] = part.encode(getattr(value, name))
         except Misfit as e:
             raise Misfit(f"{name}: {e}") from None
         return encoded
@@ -185,10 +214,20 @@ def _record(kind: type, on_unknown: OnUnknown, outer: tuple[type, ...]) -> Codec
         except Misfit as e:
             raise Misfit(f"{name}: {e}") from None
         if not are_settled(value):
-            settled.update(on_unknown([key for key, item in value.items() if key not in settled and item is not None]))
+            unknown = [key for key, item in value.items() if key not in settled and item is not None]
+            settled.update(form.on_unknown(unknown))
         return kind(*items) if is_positional else kind(**dict(zip(parts, items, strict=True)))
 
     return Codec(encode, decode)
+
+
+def _camel_case(name: str) -> str:
+    return re.sub(r"(?<=[^_])_+(.)", lambda found: found[1].upper(), name.rstrip("_"))
+
+
+def _may_vary(field: Field[Any]) -> bool:
+    """A date as a default may be that of the program's start."""
+    return field.default_factory not in (MISSING, list, dict, set, frozenset) or isinstance(field.default, date)
 
 
 def _is_positional(kind: type, names: list[str]) -> bool:

@@ -2,17 +2,21 @@
 
 import json
 from codecs import BOM_UTF8
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any, Generic
 
-from ._codec import Codec, Data, Misfit, codec_of
-from ._events import Event, Expected, Key, New, Time, Unreadable, json_text, scan, texts, value_of
+from ._codec import Codec, Data, Form, Misfit
+from ._difference import Times, difference
+from ._events import Event, Expected, Key, New, Time, Unreadable, is_schema, json_text, scan, texts, value_of
 from ._forget import ERASED, FORGOTTEN
-from ._unknown_fields import UnknownFields
+from ._pydantic import codec_for, dump, is_model
+from ._unknown_fields import Change, UnknownFields, changes, name_of, shape_of
 from ._upcaster_check import UpcasterCheck
 
-_SCHEMA_LIMIT = 1 << 31
+_SHAPES_MAX = 100
+_VARIES = "seems to get a new value at each read: give it a constant default, or derive it from the stored fields"
 
 
 class Typed(Event, Generic[Data]):
@@ -22,9 +26,12 @@ class Typed(Event, Generic[Data]):
 
 
 class EventType(Generic[Data]):
-    """Declares the events of one name. `data` is a dataclass, or a `Codec` for any other type. A missing field is
-    an error unless it has a default or may be None. A stored field that the type lacks gets one warning, unless
-    `unread` has its name. A datetime is read in UTC.
+    """Declares the events of one name. `data` is a dataclass, a model of pydantic, or a `Codec` for any other type.
+    A missing field is an error unless it has a default or, in a dataclass, may be None. A stored field that the type
+    lacks gets one warning, unless `unread` has its name.
+
+    A dataclass stores and reads a datetime with its offset if `keep_offsets` is True, and otherwise in UTC. If you
+    leave that argument out, a lost offset gets a warning. With `camel_case`, it stores `unit_price` as `unitPrice`.
 
     `schema` is the one that the program writes. `upcasters` has a function for each other schema that it reads, which
     turns that JSON into the present type. It must have no effects, because further calls find the fields that it drops.
@@ -39,19 +46,27 @@ class EventType(Generic[Data]):
         upcasters: Mapping[int, Callable[[Any], Data]] | None = None,
         tags: Callable[[Data], Sequence[str]] | None = None,
         unread: Sequence[str] = (),
+        keep_offsets: bool | None = None,
+        camel_case: bool = False,
     ) -> None:
         if not isinstance(name, str) or name in ("", ERASED):
             raise TypeError(f'an event type needs a name, as in EventType("Paid", Payment): got {name!r}')
         self.name = name
         self._unknown = UnknownFields(name, texts("unread", unread))
-        self._codec: Codec[Data] = codec_of(data, self._unknown.warn)
-        self._has_own_codec = isinstance(data, Codec)
+        form = Form(camel_case, keep_offsets, self._unknown.warn, self._warn_of_offset)
+        self._codec: Codec[Data] = codec_for(data, form)
+        self._has_code = form.has_code
+        # The codec of a dataclass itself reports the offsets that it drops.
+        self._times: Times = "offset" if isinstance(data, Codec) or is_model(data) else "instant"
+        self._refuses = is_model(data)  # the other codecs are older than these checks, so they only warn
+        self._shapes: set[Hashable] = set()  # of the stored JSON that `_check` has passed
+        self._has_many_shapes = False  # as when the keys of a dict are data
         self._schema = schema
         self._upcasters = dict(upcasters or {})
         self._checks = {number: UpcasterCheck(partial(self._upcast, number)) for number in self._upcasters}
         self._tags = tags
         for number in schema, *self._upcasters:
-            if type(number) is not int or not 0 < number < _SCHEMA_LIMIT:
+            if type(number) is not int or not is_schema(number):
                 raise TypeError(f"the schemas of {name} must be whole numbers from 1 on, got {number!r}")
         if schema in self._upcasters:
             raise TypeError(f"{name} has an upcaster for its own schema {schema}: give the type a higher schema")
@@ -71,10 +86,10 @@ class EventType(Generic[Data]):
         partition_key: Key = None,
     ) -> New:
         """An event to append, with `tags` after those of the type. It raises TypeError for data that `read` would
-        refuse."""
+        refuse. Data that would come back changed gets a warning, or a TypeError if it is a model of pydantic."""
         try:
             value = self._encode(data)
-            self._codec.decode(value)
+            self._check_copy(data, self._codec.decode(value))
             if value is None and self.name != FORGOTTEN:
                 raise Misfit("the data is None, which a reader takes for {}")
         except Exception as error:
@@ -103,8 +118,8 @@ class EventType(Generic[Data]):
         schema = e.metadata.get("schema") if type(e.metadata) is dict else None
         if schema is None:
             schema = 1
-        elif type(schema) in (int, float) and 0 < schema < _SCHEMA_LIMIT and schema % 1 == 0:
-            schema = int(schema)  # JavaScript can't tell 2.0 from 2
+        elif is_schema(schema):
+            schema = int(schema)
         else:
             raise unreadable(e, "has a schema that is no small whole number from 1 on")
         if schema != self._schema and schema not in self._upcasters:
@@ -117,12 +132,14 @@ class EventType(Generic[Data]):
         try:
             if value is None or end != len(text):  # the rare forms, such as white space, are left to the slower way
                 value = _json_of(e.payload)
+            if schema == self._schema and not self._has_code:
+                return self._codec.decode(value)
+            shape = schema, shape_of(value)
             if schema != self._schema:
                 self._unknown.warn(self._checks[schema].dropped(value))
-                value = self._upcast(schema, value)
-            data = self._codec.decode(value)
-            if self._has_own_codec:
-                self._unknown.compare(value, data, self._codec)
+            data = self._decode(schema, value)
+            if shape not in self._shapes:
+                self._check(e.payload, schema, shape, data)
             return data
         except Exception as error:
             remedy = (
@@ -131,7 +148,65 @@ class EventType(Generic[Data]):
             )
             if schema != self._schema:
                 remedy = f"correct the upcaster of schema {schema}"
-            raise unreadable(e, f"has data that does not fit its type: {remedy}") from error
+            detail = f" ({error})" if isinstance(error, Misfit) else ""
+            raise unreadable(e, f"has data that does not fit its type{detail}: {remedy}") from error
+
+    def _decode(self, schema: int, value: Any) -> Data:
+        if schema == self._schema:
+            return self._codec.decode(value)
+        data = self._upcasters[schema](value)
+        copy = self._codec.decode(self._encode(data))
+        self._check_copy(data, copy)
+        return copy
+
+    def _check_copy(self, data: Data, copy: Data) -> None:
+        if (field := difference(data, copy, self._times)) is not None:
+            self._object(field, "does not come back from its codec as it is: correct the type or the codec")
+
+    def _check(self, payload: bytes, schema: int, shape: Hashable, data: Data) -> None:
+        """Finds what a read has dropped, guessed or made up. That takes an encoding and a second read, so it is done
+        once for all JSON with the same shape."""
+        value = _json_of(payload)  # a codec or an upcaster may have changed the first one
+        kept = None
+        found: list[tuple[str, Change]] = []
+        with suppress(Exception):  # a program that only reads may have no encoder
+            kept = self._encode(data)
+            found = list(changes([value], [kept]))
+        if found and self._refuses:  # the line in the README of 0.9.0 has stored no aliases
+            found = min(found, list(changes([value], [dump(data, by_alias=False)])), key=len)
+        may_vary = not self._has_many_shapes or kept != value
+        if may_vary and (field := difference(data, self._decode(schema, value))) is not None:
+            self._object(field, _VARIES)
+        for key, change in found:
+            if change is Change.DATED:  # a constant may have today's date, too, so this is no reason to refuse
+                self._warn(f".{name_of(key)}", _VARIES)
+            elif schema != self._schema:
+                continue  # to convert fields is the job of an upcaster
+            elif change is Change.DROPPED:
+                self._unknown.warn([key])
+            elif change is Change.GUESSED or (change is Change.CONVERTED and self._refuses):
+                self._object(f".{name_of(key)}", "is stored with another type, so its meaning would be a guess")
+        if len(self._shapes) >= _SHAPES_MAX:
+            self._shapes.clear()
+            self._has_many_shapes = True
+        # A value that has moved may only happen to equal the default of another field.
+        if schema != self._schema or all(change is not Change.MOVED for _, change in found):
+            self._shapes.add(shape)
+
+    def _object(self, field: str, fault: str) -> None:
+        if self._refuses:
+            raise Misfit(f"data{field} {fault}")
+        self._warn(field, fault)
+
+    def _warn(self, field: str, fault: str) -> None:
+        self._unknown.log_once(field + fault, f"in the event type {self.name}, data{field} {fault}")
+
+    def _warn_of_offset(self, field: str) -> None:
+        self._unknown.log_once(
+            "an offset",
+            f"the event type {self.name} moves the time in {field or 'its data'} to UTC, which can change its day: "
+            "give the type keep_offsets=True, or keep_offsets=False if you want UTC",
+        )
 
     def _upcast(self, schema: int, value: Any) -> Any:
         """Returns JSON, so that the codec checks the result."""

@@ -2,6 +2,7 @@
 
 import json
 import json.scanner
+import logging
 import re
 import uuid
 from collections.abc import Iterable, Iterator, Sequence
@@ -9,7 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import Any, TypeAlias
 
 from . import _extreme_json
@@ -219,10 +220,27 @@ def metadata_of(event: New) -> Any:
         if event.schema == 1:
             return stored
         raise SierraError(f"INVALIDARG the metadata of {event.name} must be a JSON object, because it gets the schema")
+    stated = own.get("schema")
+    if stated is not None and not is_schema(stated):
+        _warn_of_own_schema(event.name)
     members = [member for key, member in _members(stored.decode()) if key != "schema"]
     if event.schema != 1:
         members.append(f'"schema":{event.schema}')
     return ("{" + ",".join(members) + "}").encode()
+
+
+def is_schema(value: Any) -> bool:
+    """JavaScript can't tell 2.0 from 2."""
+    return type(value) in (int, float) and 0 < value < 1 << 31 and value % 1 == 0
+
+
+@lru_cache(100)  # so that it warns once for each name
+def _warn_of_own_schema(name: str) -> None:
+    logging.getLogger("sierradb").warning(
+        "the metadata of a new %s loses its own field schema; event types keep their schema there, so give the field "
+        "another name",
+        name,
+    )
 
 
 def _members(text: str) -> Iterator[tuple[str, str]]:

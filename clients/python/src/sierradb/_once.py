@@ -123,8 +123,9 @@ class View(Generic[Committed, Decided, Returned]):
         return type(self)(self._commands, self._options, self._run, self._cause, self._step, raw)
 
     def commit(self, events: Sequence[New], *, strict: bool | None = None) -> Committed:
-        """Appends all events or none. If a job comes again, its first events stand. If a request comes again with other
-        events, the call fails with IDCONFLICT, because its id was probably used for two requests."""
+        """Appends all events or none. If a job comes again, its first events stand. So do those of a request that comes
+        again with the same `with_content`, if the user may read the first of them. If any other request comes again
+        with other events, the call fails with IDCONFLICT, because its id was probably used for two requests."""
         holding = self._holding(Call(self._cause, self._step), "append", first_stream(events))
         committed: Committed = self._run(self._commit(events, _strictly(strict)), holding=holding)
         return committed
@@ -239,6 +240,9 @@ class View(Generic[Committed, Decided, Returned]):
             return Handled((yield from self._commands.transaction(events, ["WITHPOSITION"], strict, effects=effects)))
         except SierraError as e:
             if _difference(e) == "metadata" or (_difference(e) == "content" and self._cause.group):
+                return Handled(None)
+            request_hash = _reuse.hash_of(self.id, events[0].stream, self._content)
+            if _difference(e) == "content" and (yield from _reuse.check_content(self._commands, self.id, request_hash)):
                 return Handled(None)
             raise
 

@@ -12,7 +12,7 @@ from ._history import Anchor
 from ._notice import append_notice
 from ._selection import partition_key_of
 from ._snapshot_expiry import check_new_snapshot, snapshots_of
-from ._snapshot_state import check_unshared, payload_of, state_of
+from ._snapshot_state import check_unchanged, check_unshared, payload_of, state_of
 
 STREAM_MAX = 255  # bytes of a stream id
 NAME = "Snapshot"
@@ -86,6 +86,8 @@ class Snapshots:
         )
         try:
             payload = payload_of(snapshot.state, "state", self._codec)
+            if self._codec:
+                check_unchanged(snapshot.state, payload, self._codec)
             check_unshared(snapshot.state)
             new = named(New(self._stream, NAME, payload, self._version, metadata.encode()))
             yield from self._commands.ask(["EAPPEND", *words(new), *self._key], [new])

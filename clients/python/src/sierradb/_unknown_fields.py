@@ -1,17 +1,29 @@
-"""Warns of stored fields that a type lacks, as when a newer instance has added or renamed one without a new schema."""
+"""Warns of stored fields that a type lacks, as when a newer instance has added or renamed one without a new schema, and
+of values that a codec makes up or guesses."""
 
 import json
 import re
+import time
 from collections.abc import Hashable, Iterable, Iterator
+from datetime import UTC, date, datetime
+from enum import Enum, auto
 from typing import Any
 
-from ._codec import Codec
-from ._events import json_text
 from ._strict import log
 
 _WARNINGS_MAX = 10
-_SHAPES_MAX = 100
 _FIELD_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]{0,63}")  # a key of another form may be data, such as an address
+_WORD = re.compile(r'[\[ ]"(?!-?[.\d]+([eE][-+]?\d+)?")')  # a text that is no decimal
+
+
+class Change(Enum):
+    """What has become of a field between the stored JSON and the data."""
+
+    DROPPED = auto()
+    MOVED = auto()  # a new field has its value, as with an alias
+    CONVERTED = auto()  # it has another type of JSON
+    GUESSED = auto()  # a number has become a name, a time or a duration
+    DATED = auto()  # it was not stored, and has got the present time
 
 
 class UnknownFields:
@@ -21,63 +33,69 @@ class UnknownFields:
         self._type = event_type
         self._unread = frozenset(unread)
         self._logged: set[str] = set()
-        self._shapes: set[Hashable] = set()  # of the values that `compare` has seen
 
     def warn(self, fields: list[str]) -> list[str]:
         """Returns those of the fields that are unread or logged, which are a limited number in all."""
         for field in fields:
-            if field in self._unread or len(self._logged) >= _WARNINGS_MAX:
-                continue
-            name = field if _FIELD_NAME.fullmatch(field) else "?"
-            if name not in self._logged:
-                self._logged.add(name)
-                log.warning(
-                    "a stored %s has the field %s, which its type or upcaster drops, so results may be wrong: read "
-                    "the field, change the revisions of its aggregates, and rebuild its read models. If it changes no "
-                    "result, add it to the type's argument unread",
-                    self._type,
-                    name,
+            if field not in self._unread:
+                self.log_once(
+                    name_of(field),
+                    f"a stored {self._type} has the field {name_of(field)}, which its type or upcaster drops, so "
+                    "results may be wrong: read the field, change the revisions of its aggregates, and rebuild its "
+                    "read models. If it changes no result, add it to the type's argument unread",
                 )
         return [field for field in fields if field in self._unread or field in self._logged]
 
-    def compare(self, value: Any, data: Any, codec: Codec[Any]) -> None:
-        """Finds the fields that a program's own codec has dropped. That takes an encoding, so it is done once for all
-        values with the same fields."""
-        shape = _shape_of(value)
-        if shape in self._shapes:
-            return
-        if len(self._shapes) >= _SHAPES_MAX:
-            self._shapes.clear()
-        self._shapes.add(shape)
-        try:
-            kept = json.loads(json_text(codec.encode(data)))
-        except Exception:  # a program that only reads may have no encoder
-            return
-        for field, has_moved in _dropped([value], [kept]):
-            if has_moved:
-                self._shapes.discard(shape)  # the value may only happen to equal the default of another field
-            else:
-                self.warn([field])
+    def log_once(self, cause: str, text: str) -> None:
+        if len(self._logged) < _WARNINGS_MAX and cause not in self._logged:
+            self._logged.add(cause)
+            log.warning("%s", text)
 
 
-def _shape_of(value: Any) -> Hashable:
+def name_of(key: str) -> str:
+    return key if _FIELD_NAME.fullmatch(key) else "?"
+
+
+def shape_of(value: Any) -> Hashable:
+    """It is the same for all JSON with the same fields and types."""
     if type(value) is dict:
-        return tuple([key if type(part) is str else (key, _shape_of(part)) for key, part in value.items()])
-    return frozenset(map(_shape_of, value)) if type(value) is list else value is None
+        return tuple([key if type(part) is str else (key, shape_of(part)) for key, part in value.items()])
+    return frozenset(map(shape_of, value)) if type(value) is list else type(value)
 
 
-def _dropped(stored: list[Any], kept: list[Any]) -> Iterator[tuple[str, bool]]:
-    """Compares all values at one place, because the order of a set may vary. It yields each stored field that is not
-    kept, and whether a new field has its value, as with an alias."""
+def changes(stored: list[Any], kept: list[Any]) -> Iterator[tuple[str, Change]]:
+    """Compares stored JSON with the encoding of its data, and yields the fields that differ. It takes all values at one
+    place together, because the order of a set may vary."""
     fields, kept_fields = _fields_in(stored, {}), _fields_in(kept, {})
     if not _has_object(kept):
         return
-    moved = {_hashable(part) for key, parts in kept_fields.items() if key not in fields for part in parts}
+    added = {_hashable(part) for key, parts in kept_fields.items() if key not in fields for part in parts}
     for key, parts in fields.items():
         if key in kept_fields:
-            yield from _dropped(parts, kept_fields[key])
+            yield from changes(parts, kept_fields[key])
+            if lost := _kinds_in(parts) - _kinds_in(kept_fields[key]):
+                is_guess = lost == {"number"} and _WORD.search(json.dumps(kept_fields[key]))
+                yield key, Change.GUESSED if is_guess else Change.CONVERTED
         elif values := {_hashable(part) for part in parts if part is not None}:
-            yield key, values <= moved
+            yield key, Change.MOVED if values <= added else Change.DROPPED
+    for key, parts in kept_fields.items():
+        if not any(fields.get(key, ())) and _is_present(parts[0], stored):
+            yield key, Change.DATED
+
+
+def _kinds_in(value: Any) -> set[str]:
+    if type(value) is list:
+        return set().union(*map(_kinds_in, value))
+    return set() if value is None else {"number" if type(value) in (int, float) else type(value).__name__}
+
+
+def _is_present(value: Any, stored: Any) -> bool:
+    """Whether a value has the time or the date of this call, which two reads in a row can't show."""
+    if type(value) in (int, float):
+        is_now = any(time.time() - 60 < value // unit <= time.time() for unit in (1, 1000))
+        return is_now and str(value) not in str(stored)
+    days = str(date.today()), str(datetime.now(UTC).date())
+    return any(day in str(value) for day in days) and not any(day in str(stored) for day in days)
 
 
 def _fields_in(value: Any, fields: dict[str, list[Any]]) -> dict[str, list[Any]]:

@@ -1,0 +1,95 @@
+package client_test
+
+import (
+	"encoding/json"
+	"log"
+	"math/big"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"sierradb/client"
+)
+
+// A receipt has defaults, and links its parts to itself.
+type receipt struct {
+	Cents int        `json:"cents"`
+	ID    uuid.UUID  `json:"id"`
+	Day   string     `json:"day"`
+	Self  *receipt   `json:"-"`
+	At    *time.Time `json:"at"`
+}
+
+func (r *receipt) UnmarshalJSON(text []byte) error {
+	type plain receipt
+	*r = receipt{ID: uuid.New(), Day: time.Now().Format(time.DateOnly), Self: r}
+	return json.Unmarshal(text, (*plain)(r))
+}
+
+// wantWarning calls a function twice with a new name of events. It expects one warning with a text, or none for "".
+func wantWarning(t *testing.T, want string, call func(name string) error) {
+	t.Helper()
+	var logged strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&logged)
+	name := uuid.NewString()
+	noError(t, call(name))
+	noError(t, call(name))
+	got := logged.String()
+	if strings.Count(got, name) != min(len(want), 1) || !strings.Contains(got, want) || strings.Contains(got, "secret") {
+		t.Errorf("want the warning %q, got:\n%s", want, got)
+	}
+}
+
+func making[T any](data T) func(string) error {
+	return func(name string) error { return client.EventType[T]{Name: name}.New("s", data).Err() }
+}
+
+func TestEventType_NewNamesTheFieldThatChanges(t *testing.T) {
+	type order struct {
+		ID string `json:"id"`
+		member
+		Cache string `json:"-"`
+	}
+	wantError(t, newOf(order{member: member{uuid.New()}}).Err(), client.ErrInvalidArg, "the data.member.ID of N")
+	wantWarning(t, "", making(order{ID: "7"}))
+	wantWarning(t, "field=data.Cache", making(order{Cache: "secret"}))
+	wantWarning(t, "", making(timing{time.Now().In(time.FixedZone("EDT", -4*3600))}))
+	wantWarning(t, "", making(map[string]*big.Rat{"a": new(big.Rat), "b": big.NewRat(4, 2)}))
+	wantWarning(t, "", making(struct{ Raw json.RawMessage }{[]byte(`{ "a": "<" }`)}))
+	linked := new(receipt)
+	linked.Self = linked
+	wantWarning(t, "", making(linked))
+}
+
+func TestEventType_ReadWarnsOfMadeUpValues(t *testing.T) {
+	reading := func(payload string, kind client.EventType[receipt]) func(string) error {
+		return func(name string) error {
+			kind.Name = name
+			_, err := kind.Read(client.Event{Name: name, Payload: []byte(payload)})
+			return err
+		}
+	}
+	const id, day = `"id":"550e8400-e29b-41d4-a716-446655440000"`, `"day":"secret"`
+	var plain client.EventType[receipt]
+	wantWarning(t, "", reading(`{"cents":0,`+id+`,`+day+`}`, plain))
+	wantWarning(t, "field=data.ID", reading(`{"cents":5,`+day+`}`, plain))
+	wantWarning(t, "a new value at each read", reading(`{"cents":5,`+id+`}`, plain))
+	wantWarning(t, "field=cents", reading(`{`+id+`,`+day+`}`, plain))
+	wantWarning(t, "", reading(`{`+id+`,`+day+`}`, client.EventType[receipt]{Unread: []string{"cents"}}))
+	upcast := client.Upcast(func(old payment) receipt { return receipt{Cents: old.Cents, ID: uuid.New()} })
+	later := client.EventType[receipt]{Schema: 2, Upcasters: map[int]client.Upcaster[receipt]{1: upcast}}
+	wantWarning(t, "field=data.ID", reading(`{"cents":5}`, later))
+}
+
+func TestEventType_WarnsOfTheApplicationsOwnSchema(t *testing.T) {
+	for metadata, want := range map[string]string{`{"schema":3}`: "", `{"schema":"secret"}`: "its own field schema"} {
+		wantWarning(t, want, func(name string) error {
+			e := client.EventType[payment]{Name: name}.New("s", payment{})
+			e.Metadata = []byte(metadata)
+			return e.Err()
+		})
+	}
+}

@@ -1,0 +1,197 @@
+package jsondata
+
+import (
+	"bytes"
+	"encoding/json"
+	"reflect"
+	"time"
+)
+
+// A Difference is a part of some data that its copy lacks. Its path quotes nothing but the type's own names.
+type Difference struct {
+	Path string
+	// isLoss is false if the program may intend the difference: the field has the tag "-", or its type has its own
+	// decoder, or only the offset of a time has changed.
+	isLoss bool
+}
+
+func (d *Difference) Error() string {
+	return "data" + d.Path + " does not come back from JSON as it is"
+}
+
+// A comparison has the pointers and maps that it has followed, because a decoder may link a value to its parent.
+type comparison struct{ seen map[visit]bool }
+
+type visit struct {
+	a, b uintptr
+	of   reflect.Type
+}
+
+// compare returns a loss if there is one, and otherwise any difference, or nil. Both values must be addressable.
+func (c *comparison) compare(a, b reflect.Value) *Difference {
+	switch a.Type() {
+	case reflect.TypeFor[time.Time]():
+		return compareTimes(*pointerTo(a).Interface().(*time.Time), *pointerTo(b).Interface().(*time.Time))
+	case reflect.TypeFor[json.RawMessage](): // JSON changes only its spelling, if it stores it at all
+		return lossUnless(b.Len() > 0 || a.Len() == 0 || string(a.Bytes()) == "null")
+	case reflect.TypeFor[json.Number]():
+		return lossUnless(b.Len() > 0 || a.Len() == 0)
+	}
+	d := c.compareParts(a, b)
+	if d != nil && decodesItself(a.Type()) {
+		if saysEqual(pointerTo(a), pointerTo(b)) {
+			return nil
+		}
+		if b.IsZero() && !comesBackZero(a) { // JSON has not stored the value at all
+			return &Difference{isLoss: true}
+		}
+		d.isLoss = false
+	}
+	return d
+}
+
+func (c *comparison) compareParts(a, b reflect.Value) (found *Difference) {
+	switch a.Kind() {
+	case reflect.Struct:
+		for i := range a.NumField() {
+			if d := c.compareField(a, b, i); d != nil {
+				found = worse(found, d, "."+a.Type().Field(i).Name)
+			}
+		}
+		return found
+	case reflect.Slice, reflect.Array:
+		if a.Len() != b.Len() {
+			return &Difference{isLoss: true}
+		}
+		if a.Kind() == reflect.Slice && a.Type().Elem().Kind() == reflect.Uint8 && bytes.Equal(a.Bytes(), b.Bytes()) {
+			return nil
+		}
+		for i := range a.Len() {
+			found = worse(found, c.compare(a.Index(i), b.Index(i)), "[]")
+		}
+		return found
+	case reflect.Map:
+		return c.compareMaps(pointerTo(a).Elem(), pointerTo(b).Elem())
+	case reflect.Pointer, reflect.Interface:
+		return c.compareTargets(pointerTo(a).Elem(), pointerTo(b).Elem())
+	case reflect.Func:
+		return lossUnless(a.IsNil() == b.IsNil())
+	}
+	return lossUnless(a.Equal(b))
+}
+
+// compareField does not look into a field with the tag "-", which may lead to memory that other goroutines change.
+func (c *comparison) compareField(a, b reflect.Value, i int) *Difference {
+	if a.Type().Field(i).Tag.Get("json") != "-" {
+		return c.compare(a.Field(i), b.Field(i))
+	}
+	if a.Field(i).IsZero() || !b.Field(i).IsZero() { // a decoder has restored the field
+		return nil
+	}
+	return new(Difference)
+}
+
+func (c *comparison) compareMaps(a, b reflect.Value) (found *Difference) {
+	if a.Len() != b.Len() || a.Len() == 0 || !c.isNew(a, b) {
+		return lossUnless(a.Len() == b.Len())
+	}
+	for key, value := range a.Seq2() {
+		if other := b.MapIndex(key); other.IsValid() {
+			found = worse(found, c.compare(addressable(value), addressable(other)), "[]")
+		} else {
+			found = worse(found, &Difference{isLoss: !decodesItself(key.Type())}, "[]")
+		}
+	}
+	return found
+}
+
+func (c *comparison) compareTargets(a, b reflect.Value) *Difference {
+	switch {
+	case a.IsNil() && b.IsNil():
+		return nil
+	case a.IsNil():
+		return new(Difference) // an encoder has filled in a default
+	case b.IsNil():
+		return &Difference{isLoss: hasContent(a)}
+	case a.Elem().Type() != b.Elem().Type():
+		return &Difference{isLoss: true}
+	case a.Kind() == reflect.Pointer && !c.isNew(a, b):
+		return nil
+	}
+	return c.compare(addressable(a.Elem()), addressable(b.Elem()))
+}
+
+// hasContent is false for the pointers that JSON can't tell from nil: one to null, and an embedded one whose fields are
+// all left out.
+func hasContent(pointer reflect.Value) bool {
+	text, err := json.Marshal(pointer.Interface())
+	return err == nil && string(text) != "null" && string(text) != "{}"
+}
+
+func (c *comparison) isNew(a, b reflect.Value) bool {
+	if c.seen == nil {
+		c.seen = make(map[visit]bool)
+	}
+	v := visit{a.Pointer(), b.Pointer(), a.Type()}
+	isNew := !c.seen[v]
+	c.seen[v] = true
+	return isNew
+}
+
+func compareTimes(a, b time.Time) *Difference {
+	_, offset := a.Zone()
+	_, other := b.Zone()
+	if a.Equal(b) && offset == other {
+		return nil
+	}
+	return &Difference{isLoss: !a.Equal(b)}
+}
+
+// saysEqual asks the method Equal or Cmp of two pointers, since a type such as a decimal has several forms of a value.
+func saysEqual(a, b reflect.Value) bool {
+	for name, yes := range map[string]any{"Equal": true, "Cmp": 0} {
+		method := a.MethodByName(name)
+		for _, other := range []reflect.Value{b, b.Elem()} {
+			if method.IsValid() && method.Type() == reflect.FuncOf(
+				[]reflect.Type{other.Type()}, []reflect.Type{reflect.TypeOf(yes)}, false) {
+				return method.Call([]reflect.Value{other})[0].Interface() == yes
+			}
+		}
+	}
+	return false
+}
+
+func comesBackZero(v reflect.Value) bool {
+	decoded := reflect.New(v.Type())
+	text, err := json.Marshal(pointerTo(v).Interface())
+	return err == nil && json.Unmarshal(text, decoded.Interface()) == nil && decoded.Elem().IsZero()
+}
+
+// worse takes a further difference, and the step of the path that leads to it.
+func worse(found, d *Difference, step string) *Difference {
+	if d == nil || found != nil && (found.isLoss || !d.isLoss) {
+		return found
+	}
+	return &Difference{step + d.Path, d.isLoss}
+}
+
+func lossUnless(isSame bool) *Difference {
+	if isSame {
+		return nil
+	}
+	return &Difference{isLoss: true}
+}
+
+// pointerTo also gives access to an unexported field.
+func pointerTo(v reflect.Value) reflect.Value {
+	return reflect.NewAt(v.Type(), v.Addr().UnsafePointer())
+}
+
+func addressable(v reflect.Value) reflect.Value {
+	if v.CanAddr() {
+		return v
+	}
+	place := reflect.New(v.Type()).Elem()
+	place.Set(v)
+	return place
+}

@@ -1,0 +1,250 @@
+"""Draws types, and a value of each. That value comes back equal, or is refused or warned of. Older events are read
+alike each time, or are refused or warned of."""
+
+import random
+from dataclasses import dataclass, field, fields, is_dataclass, make_dataclass
+from datetime import UTC, date, datetime, timedelta, timezone
+from decimal import Decimal
+from enum import Enum
+from functools import cached_property
+from time import time
+from typing import Annotated, Any, NamedTuple
+from uuid import UUID, uuid4
+from zoneinfo import ZoneInfo
+
+import pytest
+from pydantic import BaseModel, Field, PlainSerializer, SecretStr, create_model, model_validator
+
+from sierradb import Aggregate, Codec, EventType, New, Unreadable
+from sierradb.testing import given
+
+LATE = datetime(2026, 3, 31, 23, 30, tzinfo=timezone(timedelta(hours=-4)))
+
+
+class Room(Enum):
+    SINGLE = 1
+
+
+class Drawn(NamedTuple):
+    hint: Any
+    value: Any
+    is_sound: bool = True  # it has nothing that JSON would lose
+
+
+LEAVES = [
+    Drawn(int, 2**62 + 1),
+    Drawn(str, "secret"),
+    Drawn(float, 0.1),
+    Drawn(bytes, b"secret"),
+    Drawn(Decimal, Decimal("12.30")),
+    Drawn(Room, Room.SINGLE),
+    Drawn(UUID, UUID(int=7)),
+    Drawn(date, date(2026, 3, 31)),
+    Drawn(datetime, LATE),
+    Drawn(datetime, datetime(2026, 10, 25, 2, 30, fold=1, tzinfo=ZoneInfo("Europe/Berlin"))),
+    Drawn(frozenset[str], frozenset(["a", "secret"])),
+]
+MODEL_LEAVES = [
+    Drawn(timedelta, timedelta(minutes=90)),
+    Drawn(SecretStr, SecretStr("secret"), False),
+    Drawn(Annotated[float, PlainSerializer(round)], 2.5, False),
+    Drawn(Annotated[datetime, PlainSerializer(lambda at: at.astimezone(UTC))], LATE, False),
+]
+
+
+def draw(chance, draw_class, depth):
+    if depth == 0 or chance.random() < 0.5:
+        return chance.choice(LEAVES + MODEL_LEAVES * (draw_class is draw_model))
+    hint, value, is_sound = draw_class(chance, depth - 1) if chance.random() < 0.6 else draw(chance, draw_class, 0)
+    forms = [(hint, value), (hint | None, value), (list[hint], [value]), (dict[str, hint], {"secret": value})]
+    return Drawn(*chance.choice(forms), is_sound)
+
+
+def draw_model(chance, depth):
+    a, b = draw(chance, draw_model, depth), draw(chance, draw_model, depth)
+    marks = [{}, {}, {"alias": "bB"}, {"alias": "bB"}, {"serialization_alias": "bB"}, {"exclude": True}]
+    mark = chance.choice(marks)
+    base = create_model("Base", a=(a.hint, ...))
+    model = create_model("Model", __base__=base, b_b=(b.hint | None, Field(None, **mark)))
+    is_declared = chance.random() < 0.85  # or else a field has the base class
+    value = model.model_construct(a=a.value, b_b=b.value)
+    return Drawn(model if is_declared else base, value, a.is_sound and b.is_sound and is_declared and mark in marks[:4])
+
+
+def draw_dataclass(chance, depth):
+    a, b = draw(chance, draw_dataclass, depth), draw(chance, draw_dataclass, depth)
+    options = {"eq": chance.random() < 0.7, "slots": chance.random() < 0.3}
+    base = make_dataclass("Base", [("a", a.hint)], **options)
+    adds_tax = chance.random() < 0.15
+    code = {"__post_init__": lambda self: setattr(self, "cents", self.cents + 200)} if adds_tax else {}
+    own = [("b_b", b.hint), ("cents", int, field(default=1000, compare=chance.random() < 0.5))]
+    kind = make_dataclass("Record", own, bases=(base,), namespace=code, **options)
+    is_declared = chance.random() < 0.85
+    is_sound = a.is_sound and b.is_sound and is_declared and not adds_tax
+    return Drawn(kind if is_declared else base, kind(a.value, b.value), is_sound)
+
+
+def shown(value):
+    """All that a value has, without the client's own comparison."""
+    if isinstance(value, BaseModel):
+        return shown(dict(value))
+    if is_dataclass(value):
+        return {f.name: shown(getattr(value, f.name)) for f in fields(value)}
+    if isinstance(value, dict):
+        return {key: shown(part) for key, part in value.items()}
+    if isinstance(value, list):
+        return list(map(shown, value))
+    return value.isoformat() if isinstance(value, datetime) else value
+
+
+def copied(model):
+    """The line that the README of 0.9.0 has given."""
+    return Codec(lambda m: m.model_dump(mode="json", warnings=False), model.model_validate)
+
+
+FORMS = {
+    "model": (draw_model, lambda kind: EventType("Drawn", kind), True),
+    "copied line": (draw_model, lambda kind: EventType("Drawn", copied(kind)), False),
+    "dataclass": (draw_dataclass, lambda kind: EventType("Drawn", kind, keep_offsets=True, camel_case=True), True),
+    "dataclass in UTC": (draw_dataclass, lambda kind: EventType("Drawn", kind), False),
+}
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_each_value_comes_back_or_gets_an_objection(form, caplog):
+    draw_class, declare, keeps_sound_values = FORMS[form]
+    objections = 0
+    for seed in range(120):
+        kind, value, is_sound = draw_class(random.Random(seed), 2)
+        drawn = declare(kind)
+        caplog.clear()
+        try:
+            (e,) = given(drawn.new("s", value))
+            objection = caplog.text
+        except TypeError as refusal:
+            e, objection = None, str(refusal)
+        assert "secret" not in objection.replace("_secret_value", ""), seed
+        assert not (objection and is_sound and keeps_sound_values), seed
+        assert not (e and objection and form == "model"), seed
+        objections += bool(objection)
+        if not objection:
+            assert shown(drawn.read(e)) == shown(value), seed
+        if e and is_sound and form == "copied line":
+            caplog.clear()
+            assert shown(EventType("Drawn", kind).read(e)) == shown(value), seed
+        assert not caplog.text or objection, seed
+    assert 20 < objections < 110
+
+
+def stored(data):
+    return given(New("s", "Paid", data))[0]
+
+
+def paid(form, hint, **default):
+    if form == "dataclass":
+        return EventType("Paid", make_dataclass("Paid", [("cents", int), ("extra", hint, field(**default))]))
+    model = create_model("Paid", cents=(int, ...), extra=(hint, Field(**default)))
+    return EventType("Paid", model if form == "model" else copied(model))
+
+
+def outcome(event_type, data, caplog):
+    caplog.clear()
+    try:
+        for _ in range(2):
+            event_type.read(stored(data))
+    except Unreadable as e:
+        assert "extra" in str(e) and "secret" not in str(e)
+        with pytest.raises(Unreadable):
+            event_type.read(stored(data))
+        return "refused"
+    assert len(caplog.records) <= 1
+    return "warned" if "data.extra" in caplog.text else caplog.text or "read"
+
+
+@pytest.mark.parametrize("form", ["dataclass", "model", "copied line"])
+def test_a_default_must_not_vary(form, caplog):
+    def read(hint, **default):
+        return outcome(paid(form, hint, **default), {"cents": 5}, caplog)
+
+    assert read(UUID, default_factory=uuid4) == ("refused" if form == "model" else "warned")
+    assert read(date, default_factory=date.today) in ("warned", "refused")
+    assert read(int, default_factory=lambda: int(time())) in ("warned", "refused")
+    assert read(datetime, default=datetime.now(UTC)) == "warned"
+    assert read(list[str], default_factory=lambda: ["none"]) == read(date, default=date(2020, 1, 1)) == "read"
+
+
+@pytest.mark.parametrize("hint", [datetime, timedelta, list[datetime], date])
+def test_a_number_is_no_time(hint, caplog):
+    data = {"cents": 5, "extra": [86400] if hint == list[datetime] else 86400}
+    assert outcome(paid("model", hint), data, caplog) == "refused"
+    assert outcome(paid("copied line", hint), data, caplog) == "warned"
+
+
+@pytest.mark.parametrize(("hint", "value"), [(int, "5"), (int, True), (Decimal, 12.3), (bool, 1), (int, "secret")])
+def test_a_model_is_strict(hint, value, caplog):
+    assert outcome(paid("model", hint), {"cents": 5, "extra": value}, caplog) == "refused"
+
+
+def test_a_model_may_have_validators_and_caches():
+    class Stay(BaseModel, strict=True):
+        since: datetime
+
+        @model_validator(mode="before")
+        @classmethod
+        def same(cls, value):
+            return value
+
+        @cached_property
+        def day(self):
+            return self.since.day
+
+    stay, stayed = Stay(since=LATE), EventType("Stayed", Stay)
+    assert stay.day == stayed.read(given(stayed.new("s", stay))[0]).day == 31
+
+
+@dataclass
+class Receipt:
+    extra: UUID | None = None
+
+
+def test_an_upcaster_must_not_vary(caplog):
+    upcasters = {1: lambda old: Receipt(UUID(old["id"]) if "id" in old else uuid4())}
+    receipts = EventType("Paid", Receipt, schema=2, upcasters=upcasters)
+    assert outcome(receipts, {"id": str(uuid4())}, caplog) == "read"
+    assert outcome(receipts, {}, caplog) == "warned"
+
+
+@dataclass
+class Stay:
+    since: datetime | None = None
+
+
+@pytest.mark.parametrize(("keeps", "day", "warnings"), [(None, 1, 1), (False, 1, 0), (True, 31, 0)])
+def test_offsets(keeps, day, warnings, caplog):
+    written = EventType("Paid", Stay, keep_offsets=keeps).new("s", Stay(LATE))
+    assert datetime.fromisoformat(written.data["since"]).day == day
+    assert EventType("Paid", Stay, keep_offsets=keeps).read(stored({"since": LATE.isoformat()})).since.day == day
+    assert caplog.text.count("moves the time in since to UTC") == len(caplog.records) == 2 * warnings
+
+
+@pytest.mark.parametrize(
+    ("zone", "keeps", "has_snapshot"),
+    [(UTC, None, True), (LATE.tzinfo, None, False), (LATE.tzinfo, True, True), (ZoneInfo("Asia/Tokyo"), True, False)],
+)
+def test_a_snapshot_keeps_the_zone(db, zone, keeps, has_snapshot, caplog):
+    stream, since = f"stay-{uuid4()}", LATE.astimezone(zone)
+    options = {"revision": "stay-1", "snapshot_every": 1, "snapshot_codec": Stay, "keep_offsets": keeps}
+    stay = Aggregate(Stay(), lambda *_: Stay(since), **options)
+    db.append(stream, "Arrived")
+    db.decide_stream(stream, lambda _: [], aggregate=stay)
+    assert repr(db.load(stream, stay).state.since) == repr(since)
+    assert (db.version(f"snapshot-{{{stream}}}") is not None) == has_snapshot
+    assert ("state.since does not come back" in caplog.text) != has_snapshot
+
+
+def test_the_applications_own_schema_gets_a_warning(caplog):
+    tenant = EventType("TenantNoted", Stay)
+    given(tenant.new("s", Stay(), metadata={"schema": 2}))
+    assert not caplog.text
+    given(*[tenant.new("s", Stay(), metadata={"schema": "secret"})] * 2)
+    assert caplog.text.count("loses its own field schema") == 1 and "secret" not in caplog.text
