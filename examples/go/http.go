@@ -1,14 +1,14 @@
 package main
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
-	"strconv"
+	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -31,6 +31,9 @@ var (
 	errNoVersion = errors.New("send the course's ETag as If-Match")
 	errStale     = errors.New("If-Match is not the course's present ETag")
 )
+
+// The standard for Idempotency-Key puts it in quotes, and many callers leave them out.
+var inQuotes = regexp.MustCompile(`^"(.*)"$`)
 
 // statuses lists the errors that the caller may read, and those after which it should repeat the request.
 var statuses = []struct {
@@ -106,13 +109,23 @@ func readRequest(w http.ResponseWriter, raw *http.Request) (*request, error) {
 	}
 	r := &request{Request: raw, replyHeader: w.Header(), body: body}
 	r.require(err == nil, "the body is incomplete")
+	r.require(isUnicode(body), "the body must be UTF-8, without lone surrogates")
 	var ok bool
 	if r.id, ok = parseID(raw.PathValue("id")); !ok && raw.PathValue("id") != "" {
 		return nil, errBadPath
 	}
-	r.key, _ = parseID(raw.Header.Get("Idempotency-Key"))
+	r.key, _ = parseID(inQuotes.ReplaceAllString(raw.Header.Get("Idempotency-Key"), "$1"))
 	r.require(raw.Method != http.MethodPost || r.key != uuid.Nil, "the header Idempotency-Key must be a new UUID")
 	return r, r.invalid
+}
+
+// escapes matches a surrogate pair, the start of a lone surrogate as its group, or any other escape of JSON.
+var escapes = regexp.MustCompile(`(?i)\\ud[89ab]..\\ud[c-f]|(\\ud[89a-f])|\\.`)
+
+// isUnicode is false for a body in which encoding/json would replace characters without an error.
+func isUnicode(body []byte) bool {
+	isLone := func(match [][]byte) bool { return match[1] != nil }
+	return utf8.Valid(body) && !slices.ContainsFunc(escapes.FindAllSubmatch(body, -1), isLone)
 }
 
 func parseID(text string) (uuid.UUID, bool) {
@@ -154,14 +167,13 @@ func (r *request) uuid(name string) uuid.UUID {
 	return id
 }
 
-// version returns the one in the ETag of If-Match.
-func (r *request) version() uint64 {
-	tag := r.Header.Get("If-Match")
-	version, _ := strconv.ParseUint(strings.Trim(tag, `"`), 10, 64)
-	if tag == "" {
-		r.invalid = cmp.Or(r.invalid, errNoVersion)
-	} else if tag != fmt.Sprintf(`"%d"`, version) {
-		r.invalid = cmp.Or(r.invalid, errStale)
+// ifMatch returns the ETags of that header. It accepts weak ones, because a proxy that compresses makes them weak.
+func (r *request) ifMatch() (tags []string) {
+	for tag := range strings.SplitSeq(strings.Join(r.Header.Values("If-Match"), ","), ",") {
+		tags = append(tags, strings.TrimPrefix(strings.TrimSpace(tag), "W/"))
 	}
-	return version
+	if r.Header.Get("If-Match") == "" && r.invalid == nil {
+		r.invalid = errNoVersion
+	}
+	return tags
 }

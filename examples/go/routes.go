@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -78,15 +79,25 @@ func (s *service) showCourse(r *request) (any, error) {
 }
 
 func (s *service) resizeCourse(r *request) (any, error) {
-	seats, version := r.number("seats", 1, seatsMax), r.version()
+	seats, tags := r.number("seats", 1, seatsMax), r.ifMatch()
 	if r.invalid != nil {
 		return nil, r.invalid
 	}
-	decide := func(c course) ([]client.NewEvent, error) { return c.resize(seats) }
-	_, err := client.DecideAggregate(r.Context(), s.db, courseStream(r.id), courses.At(version), decide)
-	if wrong, ok := errors.AsType[*client.VersionError](err); ok && wrong.Empty {
+	present, err := client.Load(r.Context(), s.db, courseStream(r.id), courses)
+	aggregate := courses
+	switch {
+	case err != nil:
+		return nil, err
+	case !present.Found:
 		return nil, errNoCourse
-	} else if ok {
+	case slices.Contains(tags, fmt.Sprintf(`"%d"`, present.Version)):
+		aggregate = courses.At(present.Version)
+	case !slices.Contains(tags, "*"):
+		return nil, errStale
+	}
+	decide := func(c course) ([]client.NewEvent, error) { return c.resize(seats) }
+	_, err = client.DecideAggregate(r.Context(), s.db, courseStream(r.id), aggregate, decide)
+	if errors.Is(err, client.ErrWrongVersion) {
 		return nil, errStale
 	}
 	return nil, err

@@ -88,6 +88,8 @@ func exampleRefusesInput(t *testing.T, s exampleService) {
 		`{"title": "", "seats": 1, "cents": 0}`,
 		`{"title": 7, "seats": 1, "cents": 0}`,
 		`{"title": "a\u0000", "seats": 1, "cents": 0}`,
+		`{"title": "a\ud83c", "seats": 1, "cents": 0}`,
+		`{"title": "K` + "\xf6" + `ln", "seats": 1, "cents": 0}`,
 		`{"title": "` + strings.Repeat("é", 201) + `", "seats": 1, "cents": 0}`,
 		`{"title": "a", "seats": 0, "cents": 0}`,
 		`{"title": "a", "seats": 1.5, "cents": 0}`,
@@ -141,6 +143,11 @@ func exampleSellsSeats(t *testing.T, s exampleService) exampleRequest {
 	opening := post("/courses", `{"title": "Knots <b>'; ✓", "seats": 1, "cents": 1500}`)
 	opening.key = strings.ToUpper(opening.key)
 	course := s.create(t, opening)
+	quoted := opening
+	quoted.key = `"` + opening.key + `"`
+	if reply := s.want(t, http.StatusCreated, quoted); !strings.Contains(reply.body, course) {
+		t.Errorf("with its key in quotes, the repeat is answered %s, want the id %s", reply.body, course)
+	}
 	reused := opening
 	reused.body = `{"title": "Other", "seats": 1, "cents": 1500}`
 	s.want(t, http.StatusUnprocessableEntity, reused)
@@ -165,6 +172,10 @@ func exampleSellsSeats(t *testing.T, s exampleService) exampleRequest {
 	s.want(t, http.StatusPreconditionFailed, resize(3, empty.etag))
 	s.want(t, http.StatusPreconditionFailed, resize(3, `"99"`))
 	s.want(t, http.StatusPreconditionFailed, resize(3, "soon"))
+	s.want(t, http.StatusNoContent, resize(4, "*"))
+	s.want(t, http.StatusNoContent, resize(5, "W/"+etag()))
+	s.want(t, http.StatusNoContent, resize(6, `"99", `+etag()))
+	s.want(t, http.StatusNotFound, exampleRequest{line: "PATCH /courses/" + ada, body: `{"seats": 1}`, ifMatch: "*"})
 	s.want(t, http.StatusNoContent, resize(3, etag()))
 	s.want(t, http.StatusConflict, reservation(course, ada))
 	s.create(t, reservation(course, bob))

@@ -1,7 +1,6 @@
 """The routes. FastAPI runs each in a thread, so they use the blocking client."""
 
 import hmac
-import re
 from contextlib import suppress
 from dataclasses import asdict
 from datetime import UTC, datetime
@@ -9,6 +8,7 @@ from typing import Annotated, Any
 from uuid import UUID
 
 from fastapi import Depends, FastAPI, Header, HTTPException, Request, Response
+from pydantic import BeforeValidator
 from sqlalchemy import Engine, select
 from sqlalchemy.orm import Session
 
@@ -17,9 +17,9 @@ from sierradb import Once, Query, QueryItem, ReadModel, SierraDB, WrongVersion
 from .catalog import CourseRow, CustomerRow
 from .decisions import NotFoundError, courses, register, registered
 from .events import COURSE, CUSTOMER, CUSTOMERS, DEPARTURE, Booking, Contact, CustomerLeft, Departure, Offer
-from .web import Body, CourseInput, CustomerInput, Id, ReservationInput, SizeInput, answer_errors
+from .web import Body, CourseInput, CustomerInput, Id, ReservationInput, SizeInput, answer_errors, parse_key
 
-Key = Annotated[Id, Header(alias="Idempotency-Key")]
+Key = Annotated[UUID, BeforeValidator(parse_key), Header(alias="Idempotency-Key")]
 
 
 def create_app(db: SierraDB, model: ReadModel, engine: Engine, secret: bytes) -> FastAPI:
@@ -64,17 +64,21 @@ def create_app(db: SierraDB, model: ReadModel, engine: Engine, secret: bytes) ->
         }
 
     @app.patch("/courses/{id}", status_code=204)
-    def resize_course(id: Id, body: Body, if_match: Annotated[str | None, Header()] = None) -> None:
+    def resize_course(id: Id, body: Body, if_match: Annotated[list[str] | None, Header()] = None) -> None:
         seats = SizeInput.model_validate_json(body).seats
         if if_match is None:
             raise HTTPException(428, "send the ETag of the course as If-Match")
-        if not (etag := re.fullmatch(r'"([0-9]{1,15})"', if_match)):
-            raise HTTPException(412, "If-Match is no ETag of a course")
+        version = db.load(f"{COURSE}{id}", courses).version
+        if version is None:
+            raise NotFoundError("there is no such course")
+        # A proxy that compresses makes an ETag weak.
+        etags = [etag.strip().removeprefix("W/") for etag in ",".join(if_match).split(",")]
+        if f'"{version}"' not in etags and "*" not in etags:
+            raise HTTPException(412, "the course has changed")
+        aggregate = courses if "*" in etags else courses.at(version)
         try:
-            db.decide_stream(f"{COURSE}{id}", lambda course: course.resize(seats), aggregate=courses.at(int(etag[1])))
-        except WrongVersion as wrong:
-            if wrong.current is None:
-                raise NotFoundError("there is no such course") from None
+            db.decide_stream(f"{COURSE}{id}", lambda course: course.resize(seats), aggregate=aggregate)
+        except WrongVersion:
             raise HTTPException(412, "the course has changed") from None
 
     @app.post("/courses/{id}/reservations", status_code=201)

@@ -31,6 +31,11 @@ def parse_id(text: Any) -> UUID:
     return UUID(text)
 
 
+def parse_key(text: str) -> UUID:
+    """The standard puts an Idempotency-Key in quotes, and many callers leave them out."""
+    return parse_id(re.sub(r'^"(.*)"$', r"\1", text))
+
+
 Id = Annotated[UUID, BeforeValidator(parse_id)]
 Text = Annotated[str, Field(min_length=1, max_length=200, pattern=r"^[^\x00]*$")]  # PostgreSQL refuses NUL
 
@@ -60,6 +65,10 @@ async def read_body(request: Request) -> bytes:
         body += part
         if len(body) > BODY_MAX:
             raise HTTPException(413, f"the body has more than {BODY_MAX} bytes")
+    try:
+        body.decode()
+    except UnicodeDecodeError:
+        raise HTTPException(400, "the body must be UTF-8") from None
     return body
 
 

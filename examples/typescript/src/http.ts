@@ -15,7 +15,7 @@ export function createApp(): FastifyInstance {
   const app = Fastify({ bodyLimit: 16 * 1024, requestTimeout: 30_000, frameworkErrors: (_error, _request, reply) => notFound(reply) });
   // A repeat of a request is recognized by its bytes, so the routes get those.
   app.removeAllContentTypeParsers();
-  app.addContentTypeParser('*', { parseAs: 'buffer' }, (_, body, done) => done(null, body));
+  app.addContentTypeParser('*', { parseAs: 'buffer' }, (_, body: Buffer, done) => done(isUtf8(body) ? null : new Refusal(400, 'the body must be UTF-8'), body));
   app.setNotFoundHandler((_, reply) => notFound(reply));
   app.setErrorHandler((error: Error, _, reply) => {
     const { status, message } = refusalOf(error);
@@ -42,17 +42,16 @@ function refusalOf(error: Error & { code?: string; statusCode?: number }): Refus
 export const bytesOf = (request: FastifyRequest): Buffer => (Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0));
 
 export function bodyOf<T>(request: FastifyRequest, schema: z.ZodType<T>): T {
-  const bytes = bytesOf(request);
-  if (!isUtf8(bytes)) throw new Refusal(400, 'the body must be UTF-8');
   try {
-    return schema.parse(JSON.parse(bytes.toString()));
+    return schema.parse(JSON.parse(bytesOf(request).toString()));
   } catch (error) {
     throw new Refusal(400, error instanceof z.ZodError ? z.prettifyError(error) : 'the body must be JSON');
   }
 }
 
+/** The standard puts the key in quotes, and many callers leave them out. */
 export function keyOf(request: FastifyRequest): string {
-  const { data: key } = uuid.safeParse(request.headers['idempotency-key']);
+  const { data: key } = uuid.safeParse(String(request.headers['idempotency-key']).replace(/^"(.*)"$/, '$1'));
   if (!key) throw new Refusal(400, 'the header Idempotency-Key must be a UUID');
   return key;
 }
@@ -63,9 +62,9 @@ export function idIn(request: FastifyRequest, parameter: string): string {
   return id;
 }
 
-export function versionOf(request: FastifyRequest): number {
-  const etag = request.headers['if-match'];
-  if (etag === undefined) throw new Refusal(428, 'the header If-Match must have the ETag of the course');
-  if (!/^"(0|[1-9]\d{0,14})"$/.test(etag)) throw new Refusal(412, 'the header If-Match is no ETag of this service');
-  return Number(etag.slice(1, -1));
+/** The ETags of If-Match. It accepts weak ones, because a proxy that compresses makes them weak. */
+export function etagsOf(request: FastifyRequest): string[] {
+  const etags = request.headers['if-match'];
+  if (etags === undefined) throw new Refusal(428, 'the header If-Match must have the ETag of the course');
+  return etags.split(',').map((etag) => etag.trim().replace(/^W\//, ''));
 }

@@ -5,7 +5,7 @@ import { z } from 'zod';
 import type { Catalog } from './catalog.js';
 import { courses, noCourse, open, pay, Refusal, register, registered, reserve, resize } from './decisions.js';
 import { CustomerLeft, customersKey, prefixes } from './events.js';
-import { bodyOf, bytesOf, idIn, keyOf, text, uuid, versionOf } from './http.js';
+import { bodyOf, bytesOf, etagsOf, idIn, keyOf, text, uuid } from './http.js';
 
 const seats = z.int().min(1).max(10_000);
 const bodies = {
@@ -16,6 +16,7 @@ const bodies = {
 };
 
 const noCustomer = () => new Refusal(404, 'there is no such customer');
+const stale = () => new Refusal(412, 'the course has changed: get it again');
 
 /** Drops the error of an event that must be the first of its stream: an earlier request has stored it. */
 function unlessStored(error: unknown): void {
@@ -48,12 +49,15 @@ export function addRoutes(app: FastifyInstance, db: SierraDB, catalog: Catalog, 
   });
 
   app.patch('/courses/:id', async (request, reply) => {
-    const [id, { seats }, version] = [idIn(request, 'id'), bodyOf(request, bodies.size), versionOf(request)];
+    const [id, { seats }, etags] = [idIn(request, 'id'), bodyOf(request, bodies.size), etagsOf(request)];
+    const { version } = await db.load(prefixes.course + id, courses);
+    if (version === undefined) throw noCourse();
+    if (!etags.includes(`"${version}"`) && !etags.includes('*')) throw stale();
+    const aggregate = etags.includes('*') ? courses : courses.at(version);
     try {
-      await db.decideStream(prefixes.course + id, (course) => resize(course, seats), { aggregate: courses.at(version) });
+      await db.decideStream(prefixes.course + id, (course) => resize(course, seats), { aggregate });
     } catch (error) {
-      if (!(error instanceof WrongVersion)) throw error;
-      throw error.current === undefined ? noCourse() : new Refusal(412, 'the course has changed: get it again');
+      throw error instanceof WrongVersion ? stale() : error;
     }
     return reply.code(204).send();
   });
