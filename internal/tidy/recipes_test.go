@@ -25,7 +25,9 @@ func TestTidy_GuidesQuoteTheExamples(t *testing.T) {
 		blocksMin      int
 		sources        []string
 	}{
-		{"docs/guides/recipes.md", "ts", 5, []string{"clients/typescript/examples/*.ts", "examples/typescript/src/*.ts"}},
+		{"docs/guides/aggregates.md", "ts", 3, []string{"clients/typescript/examples/*.ts"}},
+		{"docs/guides/once.md", "ts", 1, []string{"examples/typescript/src/*.ts"}},
+		{"docs/guides/recipes.md", "ts", 3, []string{"clients/typescript/examples/*.ts"}},
 		{"docs/guides/read-models.md", "python", 2, []string{"examples/python/courses/*.py"}},
 	} {
 		var examples strings.Builder

@@ -1,4 +1,4 @@
-// Command recipes runs the recipes of docs/guides/recipes.md that need a client. Give it an empty store:
+// Command recipes runs the code of aggregates.md and recipes.md in docs/guides. Give it an empty store:
 //
 //	recipes -address 127.0.0.1:9090
 package main

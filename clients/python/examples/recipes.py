@@ -1,4 +1,4 @@
-"""The recipes of docs/guides/recipes.md that need a client. Run it on an empty store: recipes.py localhost:9090"""
+"""The code of aggregates.md and recipes.md in docs/guides. Run it on an empty store: recipes.py localhost:9090"""
 
 import hmac
 import sys

@@ -21,7 +21,7 @@ import sierradb.client.NewEvent;
 import sierradb.client.Query;
 import sierradb.client.SierraDB;
 
-/** The recipes of docs/guides/recipes.md that need a client. */
+/** The code of aggregates.md and recipes.md in docs/guides. */
 public final class Recipes {
     private static final byte[] SECRET = "a secret of the application".getBytes(UTF_8);
     private static final EventType<Move> MOVED = EventType.of("Moved", codecOf(Move.class));
