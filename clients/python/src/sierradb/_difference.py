@@ -24,7 +24,7 @@ def difference(value: Any, copy: Any, times: Times = "offset", way: tuple[int, .
         return None if _time_of(value, times) == _time_of(copy, times) else ""
     way += (id(value),)
     if (fields := _fields_of(value)) is not None:
-        other = _fields_of(copy) if isinstance(value, type(copy)) else None
+        other = _fields_of(copy) if type(value) is type(copy) else None
         if other is None:
             return None if _is_equal(value, copy) else ""
         for name in fields | other:

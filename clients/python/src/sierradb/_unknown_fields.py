@@ -73,7 +73,8 @@ def changes(stored: list[Any], kept: list[Any]) -> Iterator[tuple[str, Change]]:
     for key, parts in fields.items():
         if key in kept_fields:
             yield from changes(parts, kept_fields[key])
-            if lost := _kinds_in(parts) - _kinds_in(kept_fields[key]):
+            kinds = _kinds_in(kept_fields[key])
+            if kinds and (lost := _kinds_in(parts) - kinds):
                 is_guess = lost == {"number"} and _WORD.search(json.dumps(kept_fields[key]))
                 yield key, Change.GUESSED if is_guess else Change.CONVERTED
         elif values := {_hashable(part) for part in parts if part is not None}:

@@ -73,7 +73,8 @@ final class Difference {
             return unless(a.equals(b) || (hasOnlyText && textOf(a).equals(textOf(b))));
         }
         List<Field> fields = SharedParts.fieldsOf(a.getClass());
-        if (!b.getClass().isInstance(a) || !fields.equals(SharedParts.fieldsOf(b.getClass()))) {
+        boolean isMereSubclass = b.getClass().isInstance(a) && fields.equals(SharedParts.fieldsOf(b.getClass()));
+        if (a.getClass() != b.getClass() && !(trustsEquals && isMereSubclass)) {
             return Optional.of("");
         }
         for (Field field : fields) {

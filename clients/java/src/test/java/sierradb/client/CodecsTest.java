@@ -48,6 +48,11 @@ class CodecsTest extends WithServer {
     record Held(DayOfWeek day, Duration grace, List<OffsetDateTime> times) {
     }
 
+    enum Room {
+        @JsonAlias("Double room")
+        DOUBLE
+    }
+
     record Dated(Optional<LocalDate> day) {
         Dated {
             day = day.or(() -> Optional.of(LocalDate.now()));
@@ -78,6 +83,11 @@ class CodecsTest extends WithServer {
                 assertThrows(IllegalArgumentException.class, () -> codecOf(type).decode(json), type + " " + json);
             }
         }
+    }
+
+    @Test
+    void anAliasReadsTheLabelThatTheCopiedCodecHasStored() {
+        assertEquals(Room.DOUBLE, codecOf(Room.class).decode("\"Double room\""));
     }
 
     @Test

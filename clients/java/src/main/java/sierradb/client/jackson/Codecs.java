@@ -6,6 +6,7 @@ import java.math.BigDecimal;
 import java.time.Instant;
 import java.time.ZonedDateTime;
 import java.time.format.DateTimeFormatter;
+import java.util.Base64;
 import java.util.Map;
 import java.util.function.Function;
 import java.util.stream.Collectors;
@@ -47,6 +48,8 @@ public final class Codecs {
             .disable(DateTimeFeature.ADJUST_DATES_TO_CONTEXT_TIME_ZONE).defaultLeniency(false)
             .addModule(StrictDeserializer.module())
             .addModule(asText(Instant.class, Instant::toString, Instant::parse))
+            // Jackson shares one empty array among all results, so EventType would trust the equals of their records.
+            .addModule(asText(byte[].class, Base64.getEncoder()::encodeToString, Base64.getDecoder()::decode))
             .addModule(asText(ZonedDateTime.class, DateTimeFormatter.ISO_ZONED_DATE_TIME::format, ZonedDateTime::parse))
             .addModule(asText(BigDecimal.class, n -> n.scale() < 0 ? n.toString() : n.toPlainString(), BigDecimal::new))
             .build();
