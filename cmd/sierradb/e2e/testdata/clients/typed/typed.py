@@ -32,7 +32,9 @@ def upcast(old: dict[str, Any]) -> Payment:
 
 
 Greeted = EventType("Paid", Greeting)
-Paid = EventType("Paid", Payment, schema=2, upcasters={1: upcast}, tags=lambda p: [f"payment:{p.id}"])
+Paid = EventType(
+    "Paid", Payment, schema=2, upcasters={1: upcast}, tags=lambda p: [f"payment:{p.id}"], keep_offsets=True
+)
 
 
 def add_line(text: str, e: Typed[Payment]) -> str:
