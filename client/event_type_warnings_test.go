@@ -28,6 +28,13 @@ func (r *receipt) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, (*plain)(r))
 }
 
+// inSeconds only encodes itself, and rounds on purpose.
+type inSeconds struct{ At time.Time }
+
+func (s inSeconds) MarshalJSON() ([]byte, error) {
+	return json.Marshal(map[string]string{"At": s.At.Format(time.RFC3339)})
+}
+
 // wantWarning calls a function twice with a new name of events. It expects one warning with a text, or none for "".
 func wantWarning(t *testing.T, want string, call func(name string) error) {
 	t.Helper()
@@ -59,6 +66,7 @@ func TestEventType_NewNamesTheFieldThatChanges(t *testing.T) {
 	wantWarning(t, "", making(timing{time.Now().In(time.FixedZone("EDT", -4*3600))}))
 	wantWarning(t, "", making(map[string]*big.Rat{"a": new(big.Rat), "b": big.NewRat(4, 2)}))
 	wantWarning(t, "", making(struct{ Raw json.RawMessage }{[]byte(`{ "a": "<" }`)}))
+	wantWarning(t, "field=data.At", making(inSeconds{time.Unix(1, 5)}))
 	linked := new(receipt)
 	linked.Self = linked
 	wantWarning(t, "", making(linked))

@@ -10,8 +10,8 @@ import (
 // A Difference is a part of some data that its copy lacks. Its path quotes nothing but the type's own names.
 type Difference struct {
 	Path string
-	// isLoss is false if the program may intend the difference: the field has the tag "-", or its type has its own
-	// decoder, or only the offset of a time has changed.
+	// isLoss is false if the program may intend the difference: the field has the tag "-", its type has its own
+	// decoder, or an encoder has rounded a time, moved it to another zone, or replaced a zero with a default.
 	isLoss bool
 }
 
@@ -61,7 +61,7 @@ func (c *comparison) compareParts(a, b reflect.Value) (found *Difference) {
 		return found
 	case reflect.Slice, reflect.Array:
 		if a.Len() != b.Len() {
-			return &Difference{isLoss: true}
+			return &Difference{isLoss: a.Len() > 0}
 		}
 		if a.Kind() == reflect.Slice && a.Type().Elem().Kind() == reflect.Uint8 && bytes.Equal(a.Bytes(), b.Bytes()) {
 			return nil
@@ -77,7 +77,10 @@ func (c *comparison) compareParts(a, b reflect.Value) (found *Difference) {
 	case reflect.Func:
 		return lossUnless(a.IsNil() == b.IsNil())
 	}
-	return lossUnless(a.Equal(b))
+	if a.Equal(b) {
+		return nil
+	}
+	return &Difference{isLoss: !a.IsZero()}
 }
 
 // compareField does not look into a field with the tag "-", which may lead to memory that other goroutines change.
@@ -92,8 +95,11 @@ func (c *comparison) compareField(a, b reflect.Value, i int) *Difference {
 }
 
 func (c *comparison) compareMaps(a, b reflect.Value) (found *Difference) {
-	if a.Len() != b.Len() || a.Len() == 0 || !c.isNew(a, b) {
-		return lossUnless(a.Len() == b.Len())
+	if a.Len() != b.Len() {
+		return &Difference{isLoss: a.Len() > 0}
+	}
+	if a.Len() == 0 || !c.isNew(a, b) {
+		return nil
 	}
 	for key, value := range a.Seq2() {
 		if other := b.MapIndex(key); other.IsValid() {
@@ -144,7 +150,7 @@ func compareTimes(a, b time.Time) *Difference {
 	if a.Equal(b) && offset == other {
 		return nil
 	}
-	return &Difference{isLoss: !a.Equal(b)}
+	return &Difference{isLoss: b.IsZero()}
 }
 
 // saysEqual asks the method Equal or Cmp of two pointers, since a type such as a decimal has several forms of a value.

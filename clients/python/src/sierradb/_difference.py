@@ -73,7 +73,8 @@ def _pairs_of(value: Any, copy: Any) -> list[tuple[Any, Any]] | None:
 
 def _fields_of(value: Any) -> dict[str, Any] | None:
     """The attributes of an object of the application."""
-    layout = _layout_of(type(value))
+    kind: type = type(value)
+    layout = _layout_of(kind)
     if layout is None:
         return None
     slots, caches = layout

@@ -60,7 +60,7 @@ def shape_of(value: Any) -> Hashable:
     """It is the same for all JSON with the same fields and types."""
     if type(value) is dict:
         return tuple([key if type(part) is str else (key, shape_of(part)) for key, part in value.items()])
-    return frozenset(map(shape_of, value)) if type(value) is list else type(value)
+    return frozenset(map(shape_of, value)) if type(value) is list else type(value).__name__
 
 
 def changes(stored: list[Any], kept: list[Any]) -> Iterator[tuple[str, Change]]:
