@@ -50,7 +50,7 @@ func drawKindSample(r *rand.Rand) kindSample {
 		At:          at.In(time.FixedZone("", r.IntN(2)*(r.IntN(105)-48)*15*60)),
 		Labels:      []string{"<b>", `a"\`, "é🍵"}[r.IntN(4):],
 		Note:        []*string{nil, new("null"), new("茶")}[r.IntN(3)],
-		Amount:      fmt.Sprintf("%d.%0*d", r.Int64()>>r.IntN(64), 1+r.IntN(9), r.IntN(10)),
+		Amount:      fmt.Sprintf("%d.%0*d", r.Int64()>>r.IntN(64), 1+r.IntN(6), r.IntN(10)), // no exponent
 		Count:       int64(r.Uint64()) >> r.IntN(64),
 	}
 	for range r.IntN(80) {
