@@ -222,7 +222,7 @@ def metadata_of(event: New) -> Any:
         raise SierraError(f"INVALIDARG the metadata of {event.name} must be a JSON object, because it gets the schema")
     stated = own.get("schema")
     if stated is not None and not is_schema(stated):
-        _warn_of_own_schema(event.name)
+        _warn_of_own_schema(event.name, event.schema)
     members = [member for key, member in _members(stored.decode()) if key != "schema"]
     if event.schema != 1:
         members.append(f'"schema":{event.schema}')
@@ -234,12 +234,13 @@ def is_schema(value: Any) -> bool:
     return type(value) in (int, float) and 0 < value < 1 << 31 and value % 1 == 0
 
 
-@lru_cache(100)  # so that it warns once for each name
-def _warn_of_own_schema(name: str) -> None:
+@lru_cache(100)  # so that it warns once for each type
+def _warn_of_own_schema(name: str, schema: int) -> None:
     logging.getLogger("sierradb").warning(
-        "the metadata of a new %s loses its own field schema; event types keep their schema there, so give the field "
-        "another name",
+        "the metadata of a new %s loses its own field schema; event types keep their schema, here %d, in that field, "
+        "so give yours another name",
         name,
+        schema,
     )
 
 
