@@ -3,11 +3,18 @@ package coverage_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"sierradb/sim/coverage"
 )
+
+// losses are the excuses for lost events, which a reader of the task pages must not miss.
+var losses = []string{
+	"last batches lost", "loss accepted", "damage beyond repair", "numbers reused after a loss",
+	"events in a corrupt range", "object lost in the archive",
+}
 
 // TestExcuses_StandInTheManual: an excuse for what the manual does not allow would hide a bug.
 func TestExcuses_StandInTheManual(t *testing.T) {
@@ -26,6 +33,11 @@ func TestExcuses_StandInTheManual(t *testing.T) {
 		text := strings.Join(strings.Fields(string(page)), " ")
 		if err != nil || len(e.Sentence) < 40 || !strings.Contains(text, e.Sentence) {
 			t.Errorf("%s: %s does not say %q: %v", e.Name, e.Page, e.Sentence, err)
+		}
+		isReference := strings.HasPrefix(e.Page, "reference/") || strings.HasPrefix(e.Page, "internals/")
+		if isReference == slices.Contains(losses, e.Name) {
+			t.Errorf("%s quotes %s: only a loss of events belongs on a task page, and others in reference/exceptions.md",
+				e.Name, e.Page)
 		}
 		if coverage.Meaning(e.Property) == "" {
 			t.Errorf("%s: no property is called %q", e.Name, e.Property)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -12,7 +11,7 @@ import (
 	"sierradb/client"
 )
 
-// A splitDrill is an application that runs while an operator follows the manual's drill. It has a read model in each
+// A splitDrill is an application that runs while an operator follows the manual's steps. It has a read model in each
 // client, and a worker. None of them is restarted.
 type splitDrill struct {
 	*modelFaults
@@ -38,18 +37,49 @@ func runSplitDrill(t *testing.T, programs modelPrograms, pg *postgresServer) {
 	}
 	ports := make(pagePorts)
 	d.addresses = ports.replace(t, "127.0.0.1:9090,127.0.0.1:9091,127.0.0.1:9092")
-	followPageWith(t, "../../../docs/operating/more-buckets.md", ports, func(script string) {
-		switch {
-		case strings.Contains(script, "settle 3"):
-			d.before()
-		case strings.Contains(script, "settle 6"):
-			d.after()
-		}
-	})
-	if !d.isAfter {
-		t.Error("the page has not reached six nodes")
+	needPrograms(t, "bash", "jq")
+	sh := startShell(t)
+	do := func(script string) string { return sh.run(t, ports.replace(t, script)+"\n") }
+	steps := readSteps(t, readPage(t, operatingFolder+"more-buckets.md"))
+	if len(steps) != 3 {
+		t.Fatalf("the page has %d steps with commands, and the test knows 3", len(steps))
 	}
+	do(splitRehearsal)
+	d.before()
+	do("OLD_ARCHIVE=$(archive); kill $(jobs -p); wait; sed -i s/=4$/=32/ node.toml")
+	steps[0].wantIn(t, sh.run(t, steps[0].script))
+	sh.run(t, steps[1].script)
+	do("for node in 0 1 2 3 4 5; do serve new $node; done; settle 6; NEW_ARCHIVE=$(archive)")
+	if got := do(`db EREAD cart-1 FROM "$position" | jq -c '[.events[].event_name]'`); got != `["Ordered"]`+"\n" {
+		t.Errorf("the position from before the split leads to %s", got)
+	}
+	d.after()
+	steps[2].wantIn(t, sh.run(t, steps[2].script))
 }
+
+// splitRehearsal starts the cluster that the page splits: three nodes with 4 buckets, and an archive in a directory.
+const splitRehearsal = `ports=(9090 9091 9092 9093 9094 9095)
+peers=(7100 7101 7102 7103 7104 7105)
+cat > node.toml <<END
+network.cluster_address="127.0.0.1:7100"
+cluster.join="127.0.0.1:7100"
+cluster.secret_file="cluster.secret"
+backup.to="offsite"
+bucket.count=4
+END
+serve() {
+  sierradb --config node.toml --dir "$1-$2" --client-address "127.0.0.1:${ports[$2]}" \
+    --cluster-address "127.0.0.1:${peers[$2]}" 2>> "$1-$2.log" &
+}
+status() { sierradb status --address 127.0.0.1:9090 "$@" 2>&1; }
+settle() { until status --wait 1h | grep -q "nodes up: $1 of $1" && status > /dev/null; do sleep 0.5; done; }
+db() { redis-cli -3 --json -p 9090 "$@"; }
+archive() { db ECLUSTER STATE | jq -r .backup.location; }
+mkdir offsite && sierradb password cluster.secret && sierradb create-cluster --config node.toml --dir old-0 || exit
+for node in 0 1 2; do serve old $node; done
+settle 3
+position=$(db EAPPEND cart-1 Filled WITHPOSITION | jq -r .position)
+db EAPPEND cart-1 Ordered`
 
 func (d *splitDrill) before() {
 	d.db = newModelWriter(d.T, d.addresses)
