@@ -10,8 +10,8 @@ import (
 
 const operatingFolder = "../../../docs/operating/"
 
-// TestFailuresPage starts the cluster with fixed indexes, and replaces one of its nodes. Only the addresses differ from
-// the pages, and the nodes get a secret and fixed ports for each other.
+// TestFailuresPage starts the cluster with fixed indexes, replaces one of its nodes, and restores their backups. Only
+// the addresses and paths differ from the pages, and the nodes get a secret and fixed ports for each other.
 func TestFailuresPage(t *testing.T) {
 	heavy.Skip(t)
 	needPrograms(t, "bash")
@@ -33,6 +33,10 @@ export SIERRADB_CLUSTER_SECRET_FILE=cluster.secret SIERRADB_CLUSTER_JOIN=`+join+
 	if !strings.Contains(got, "nodes up: 3 of 3") || !strings.HasSuffix(got, "\n0\n") {
 		t.Errorf("the new node says\n%s", got)
 	}
+
+	restore := stepWith(t, readSteps(t, readPage(t, operatingFolder+"backup-and-restore.md")), "/backup/db1").script
+	sh.run(t, "n=0; for dir in node0 node1 new; do sierradb backup --dir $dir db$((++n)); done\n")
+	sh.run(t, "NEW=restored; "+strings.ReplaceAll(restore, "/backup/", ""))
 }
 
 // TestTroubleshootingPage records the page's profile, but for one second, and without the prompt for the password.

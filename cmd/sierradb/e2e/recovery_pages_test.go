@@ -39,6 +39,7 @@ func TestRecoveryPage(t *testing.T) {
 	r := &rehearsal{T: t, sh: startShell(t), ports: make(pagePorts)}
 	r.left = readSteps(t, r.ports.replace(t, pages))
 	r.take("aws s3api") // only Amazon's own client could run it
+	r.take("backup/db1") // TestFailuresPage has a cluster for it
 	r.do(rehearsalSetup)
 	r.do(strings.TrimSpace(r.take("--set 'backup.to").script) + " 2> server.log & await")
 	r.follow("OLD=1")
@@ -62,8 +63,6 @@ func TestRecoveryPage(t *testing.T) {
 	r.follow("prune")
 
 	r.follow("sierradb backup")
-	r.do("for n in 1 2 3; do cp -a backup/sierradb backup/db$n; done; NEW=6")
-	r.follow("backup/db1")
 	r.do(`stop; segment=$(grep -rlF Packed 4 | head -1) && offset=$(grep -aboF Packed "$segment" | head -1 | cut -d: -f1)
 printf XXXXXX | dd of="$segment" bs=1 seek="$offset" conv=notrunc status=none && ! sierradb verify --dir 4`)
 	r.follow("sierradb repair")
