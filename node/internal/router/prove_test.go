@@ -17,13 +17,13 @@ import (
 
 // A nodeReport is all that decides whether node 1 is done with the deletions of bucket 0.
 type nodeReport struct {
-	mark, swept                                    deletion.Mark
+	mark, compacted                                deletion.Mark
 	isDown, isAbsent, isVoter, isUnasked, hasError bool
 }
 
 func (r nodeReport) leftOn() string {
 	leader := event.BucketState{Members: []placement.Member{{Node: 0, Role: placement.Voter}}}
-	state, p := event.BucketState{Swept: uint64(r.swept), Absent: r.isAbsent}, proof{mark: r.mark}
+	state, p := event.BucketState{Swept: uint64(r.compacted), Absent: r.isAbsent}, proof{mark: r.mark}
 	node := event.NodeState{Condition: event.Up}
 	if r.isDown {
 		node.Condition = event.Stopped
@@ -47,7 +47,7 @@ func (r nodeReport) leftOn() string {
 // want returns a part of the reason why the node is not done. A report of no replica proves nothing if the node may
 // have got one since: while it was down, or because the leader counts on it.
 func (r nodeReport) want() string {
-	isProven := r.swept >= r.mark && !(r.isAbsent && (r.isDown || r.isVoter))
+	isProven := r.compacted >= r.mark && !(r.isAbsent && (r.isDown || r.isVoter))
 	switch {
 	case r.mark == 0:
 		return ""
@@ -59,7 +59,7 @@ func (r nodeReport) want() string {
 		return ""
 	case r.isDown:
 		return "start it, or remove it"
-	case r.hasError && r.swept == 0:
+	case r.hasError && r.compacted == 0:
 		return event.ErrReadOnly.Error()
 	}
 	return "has not reported that position"
@@ -105,7 +105,7 @@ func TestProof_EachAnswerOfABucket(t *testing.T) {
 
 // TestProof_AppendsOnlyTheRecordsThatAreNeeded has one node, and one bucket whose deletions end at mark 9.
 func TestProof_AppendsOnlyTheRecordsThatAreNeeded(t *testing.T) {
-	f := func(d event.Deletion, p proof, swept uint64, want string, wantErr error) {
+	f := func(d event.Deletion, p proof, compacted uint64, want string, wantErr error) {
 		t.Helper()
 		env := &actor.Env{Hooks: actor.NoHooks{}, Rand: actor.NewRand(1)}
 		q := &deleting{Query: &event.Query{Deletion: &d}, format: segment.FormatNewest}
@@ -113,7 +113,7 @@ func TestProof_AppendsOnlyTheRecordsThatAreNeeded(t *testing.T) {
 		q.proofs = []proof{p}
 		oldest := func(actor.Versions) (n feature.Node) { return n }
 		New(&Options{Buckets: 1, Partitions: 1, OldestNode: oldest}).prove(env, q, &event.Cluster{
-			Nodes:   []event.NodeState{{Gone: true}, {Condition: event.Up, Buckets: []event.BucketState{{Swept: swept}}}},
+			Nodes:   []event.NodeState{{Gone: true}, {Condition: event.Up, Buckets: []event.BucketState{{Swept: compacted}}}},
 			Archive: &event.ArchiveState{Condition: event.ArchiveOK, Proofs: []event.ArchiveProof{{}}},
 		})
 		var kinds []string
