@@ -52,7 +52,7 @@ var argBlock = Arg{
 
 const noteBlock = "With BLOCK, a read that finds no event waits for one, and returns an empty list when the time is " +
 	"up or the node shuts down. Later replies on the connection wait too, but EACK takes effect and pushes continue. " +
-	"Use a separate connection, with a [timeout](../guides/clients.md#redis-libraries) above BLOCK."
+	"Use a separate connection, with a [timeout](../guides/redis-libraries.md) above BLOCK."
 
 type eread struct{ pullCommand }
 

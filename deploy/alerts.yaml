@@ -336,7 +336,7 @@ groups:
           summary: "Another server runs a copy of this store, and both take appends: sierradb status names its archive"
           description: >-
             Find out which site your clients must use, and stop the other one. See "Several archives in one target" in
-            docs/operating/backup-and-restore.md.
+            docs/operating/archive.md.
 
       - alert: SierraBackupUnknown
         expr: min by (job) (sierradb_backup_state{state="unknown"}) > 0
@@ -346,7 +346,7 @@ groups:
           summary: "No node knows whether the archive can be restored: sierradb status says why"
           description: >-
             Check that the nodes can list and read the target of backup.to, and remove the cause that sierradb status
-            names. See "State and warnings" in docs/operating/backup-and-restore.md.
+            names. See "State and warnings" in docs/operating/archive.md.
 
       - alert: SierraBackupFilling
         expr: max by (job) (sierradb_backup_state{state="filling"}) > 0
@@ -380,7 +380,7 @@ groups:
           summary: "The archive has the warning {{ $labels.kind }}: sierradb status says why"
           description: >-
             Remove the cause that sierradb status names. Uploads and restores still work. See "State and warnings" in
-            docs/operating/backup-and-restore.md.
+            docs/operating/archive.md.
 
       - alert: SierraBackupOff
         expr: >-
