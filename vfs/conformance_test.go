@@ -18,7 +18,7 @@ func openOS(t *testing.T) vfs.FS {
 func TestConformance(t *testing.T) {
 	t.Run("os", func(t *testing.T) { vfstest.Test(t, openOS) })
 	t.Run("direct os", func(t *testing.T) {
-		vfstest.Test(t, func(t *testing.T) vfs.FS { return vfs.Direct(openOS(t)) })
+		vfstest.Test(t, func(t *testing.T) vfs.FS { return vfs.Direct(openOS(t), func(string, int64) {}) })
 	})
 	t.Run("mem", func(t *testing.T) {
 		vfstest.Test(t, func(*testing.T) vfs.FS { return vfs.NewMem(vfs.MemOptions{}) })

@@ -15,24 +15,36 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Direct returns the files of [OpenOS] such that those which are opened with [Read] are read from the disk.
-// [File.Evict] is not enough for that beside another process, since Linux keeps the pages that any process has mapped.
-// So a file that still has cached pages after an eviction is read with direct I/O; the others keep the system's
-// read-ahead, which makes them twice as fast. Direct reads see all earlier writes: Linux first writes the dirty pages.
+// Direct returns the files of [OpenOS] such that those which are opened with [Read] are read from the disk, also beside
+// a process that writes them. An eviction is no way to do that: Linux keeps the pages that any process has mapped, and
+// a write to an evicted page has to read that page first. So a file with cached pages is read as by [ReadUnlocked],
+// and [File.Evict] leaves it alone. The other files keep the system's read-ahead, which makes them twice as fast.
+// Direct reads see all earlier writes: Linux first writes the dirty pages.
 //
-// Where the file system has no direct I/O, the pages that stay are read from the cache. On other systems than Linux,
+// Where the system promises no direct I/O, a file is evicted when it is opened. onCached is called for each read that
+// has to use the cache, because direct I/O is refused or the size of the file has changed. On other systems than Linux,
 // Direct changes nothing.
-func Direct(fs FS) FS { return directFS{fs} }
+func Direct(fs FS, onCached func(name string, off int64)) FS { return directFS{fs, onCached} }
 
-type directFS struct{ FS }
+type directFS struct {
+	FS
+	onCached func(name string, off int64)
+}
 
 func (d directFS) Open(name string, flag Flag) (File, error) {
 	f, err := d.FS.Open(name, flag)
 	file, ok := f.(*osFile)
-	if !ok || file.writable || file.Evict() == nil && file.isUncached() || file.setDirect(true) != nil {
+	if !ok || file.writable {
 		return f, err
 	}
-	return directFile{file, file}, nil
+	if !file.hasDirectIO() || !hasAsyncIO() {
+		_ = file.Evict() // isUncached shows the result
+	}
+	size, err := file.Size()
+	if err != nil || file.isUncached() {
+		return f, nil
+	}
+	return directFile{file, file, size, d.onCached}, nil
 }
 
 // isUncached reports whether it is certain that the page cache has no page of the file.
@@ -57,21 +69,6 @@ func (f *osFile) isUncached() bool {
 	return err == nil && !slices.ContainsFunc(cached, func(page byte) bool { return page&1 != 0 })
 }
 
-func (f *osFile) setDirect(on bool) error {
-	return control(f.f, func(fd int) error {
-		flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
-		if err != nil {
-			return err
-		}
-		flags &^= unix.O_DIRECT
-		if on {
-			flags |= unix.O_DIRECT
-		}
-		_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, flags)
-		return err
-	})
-}
-
 const (
 	// directAlign is the alignment of the offset, length and memory of a direct read. It is a multiple of the sector size
 	// of all common devices.
@@ -86,48 +83,74 @@ var directBuffers = sync.Pool{New: func() any {
 	return (*[directMax]byte)(b[skip:])
 }}
 
-// directFile is a file with O_DIRECT. It embeds the interface, so that [ReadCached] finds no mapping to copy from.
+// directFile is a file of [Direct]. It embeds the interface, so that [ReadCached] finds no mapping to copy from.
 type directFile struct {
 	File
-	os *osFile
+	os       *osFile
+	size     int64 // when it was opened
+	onCached func(name string, off int64)
 }
 
 func (f directFile) ReadAt(p []byte, off int64) (int, error) {
-	n, err := f.os.readAligned(f.os.f, p, off)
-	if errors.Is(err, unix.EINVAL) && f.os.setDirect(false) == nil { // the file system takes the flag, but not the read
-		return f.os.readAligned(f.os.f, p, off)
+	if size, err := f.Size(); err == nil && size == f.size {
+		n, err := f.os.readAligned(preadAsync, p, off)
+		if !errors.Is(err, unix.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
+			return n, err
+		}
+	}
+	n, err := f.File.ReadAt(p, off)
+	if n > 0 {
+		f.onCached(f.os.name, off)
 	}
 	return n, err
 }
 
-// ReadDirect is for [ReadDirect]. Some file systems take O_DIRECT and still read from the cache, such as ext4 with
-// data=journal. So it relies on statx, by which Linux 6.1 and later says that a file has direct I/O. The flag would
-// hold for all readers of a descriptor, so each call opens the file again, which also works after it has lost its name.
-func (f *osFile) ReadDirect(p []byte, off int64) (int, error) {
-	var direct *os.File
-	err := control(f.f, func(fd int) (err error) {
-		var s unix.Statx_t
-		if unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_DIOALIGN, &s) != nil || s.Mask&unix.STATX_DIOALIGN == 0 {
-			return errors.ErrUnsupported
-		}
-		if s.Dio_offset_align == 0 || max(s.Dio_offset_align, s.Dio_mem_align) > directAlign {
-			return errors.ErrUnsupported
-		}
-		direct, err = os.OpenFile("/proc/self/fd/"+strconv.Itoa(fd), os.O_RDONLY|unix.O_DIRECT, 0)
-		return err
-	})
-	if err != nil {
-		return 0, fail("read", f.name, err)
-	}
-	defer direct.Close()
-	return f.readAligned(direct, p, off)
+// Evict only checks that the file is open.
+func (f directFile) Evict() error {
+	_, err := f.Size()
+	return err
 }
 
-// readAligned reads whole blocks through a descriptor of the file, as O_DIRECT demands.
-func (f *osFile) readAligned(from *os.File, p []byte, off int64) (n int, err error) {
+// hasDirectIO reports whether statx promises direct I/O, as it can from Linux 6.1 on. Some file systems take O_DIRECT
+// and still read from the cache, such as ext4 with data=journal.
+func (f *osFile) hasDirectIO() bool {
+	var s unix.Statx_t
+	err := control(f.f, func(fd int) error { return unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_DIOALIGN, &s) })
+	return err == nil && s.Mask&unix.STATX_DIOALIGN != 0 &&
+		s.Dio_offset_align > 0 && max(s.Dio_offset_align, s.Dio_mem_align) <= directAlign
+}
+
+// ReadDirect is for [ReadDirect].
+func (f *osFile) ReadDirect(p []byte, off int64) (int, error) {
+	if !f.hasDirectIO() {
+		return 0, fail("read", f.name, errors.ErrUnsupported)
+	}
+	return f.readAligned(unix.Pread, p, off)
+}
+
+// ReadUnlocked is for [ReadUnlocked].
+func (f *osFile) ReadUnlocked(p []byte, off int64) (int, error) {
+	if !f.hasDirectIO() {
+		return 0, fail("read", f.name, errors.ErrUnsupported)
+	}
+	return f.readAligned(preadAsync, p, off)
+}
+
+// readAligned reads whole blocks, as O_DIRECT demands. That flag would hold for all readers of a descriptor, so each
+// call opens the file again, which also works after it has lost its name.
+func (f *osFile) readAligned(pread func(int, []byte, int64) (int, error), p []byte, off int64) (n int, err error) {
 	if len(p) > 0 && off < 0 {
 		return 0, fail("read", f.name, errNegative)
 	}
+	var from *os.File
+	err = control(f.f, func(fd int) (err error) {
+		from, err = os.OpenFile("/proc/self/fd/"+strconv.Itoa(fd), os.O_RDONLY|unix.O_DIRECT, 0)
+		return err
+	})
+	if err != nil {
+		return 0, fail("read", f.name, errors.ErrUnsupported)
+	}
+	defer from.Close()
 	buffer := directBuffers.Get().(*[directMax]byte)
 	defer directBuffers.Put(buffer)
 	for n < len(p) {
@@ -137,7 +160,7 @@ func (f *osFile) readAligned(from *os.File, p []byte, off int64) (n int, err err
 		var got int
 		// os.File.ReadAt would follow a short read with one that is not aligned.
 		err := control(from, func(fd int) (err error) {
-			got, err = unix.Pread(fd, blocks, at-int64(skip))
+			got, err = pread(fd, blocks, at-int64(skip))
 			return err
 		})
 		if err != nil {

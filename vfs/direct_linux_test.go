@@ -24,7 +24,7 @@ func openDirect(t *testing.T, path string) vfs.File {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := vfs.Direct(fs).Open(filepath.Base(path), vfs.Read)
+	f, err := vfs.Direct(fs, func(string, int64) {}).Open(filepath.Base(path), vfs.Read)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,11 +106,68 @@ func TestDirect_ReadsMappedPagesFromTheDisk(t *testing.T) {
 	}
 }
 
-func TestReadDirect_ReadsTheDiskAndKeepsTheCache(t *testing.T) {
-	f, path, content := viewed(t)
-	if _, err := vfs.ReadDirect(f, nil, 0); errors.Is(err, errors.ErrUnsupported) {
+func needUnlockedReads(t *testing.T, f vfs.File) {
+	t.Helper()
+	if _, err := vfs.ReadUnlocked(f, make([]byte, 1), 0); errors.Is(err, errors.ErrUnsupported) {
 		t.Skip("this system promises no direct reads in the temporary folder")
 	}
+}
+
+// A write to a part of an evicted page would have to read that page.
+func TestDirect_LeavesTheCacheToTheWriter(t *testing.T) {
+	written, path, _ := viewed(t)
+	needUnlockedReads(t, written)
+	needCountedReads(t, written)
+	if err := openDirect(t, path).Evict(); err != nil {
+		t.Fatal(err)
+	}
+	read := fromDisk(func() {
+		for off := int64(0); off < viewedSize; off += 4096 {
+			if _, err := written.WriteAt([]byte("x"), off); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+	if read >= viewedSize/2 {
+		t.Errorf("the writes have read %d bytes from the disk", read)
+	}
+}
+
+func TestDirect_NamesTheBytesOfAGrowingFileThatComeFromTheCache(t *testing.T) {
+	written, path, content := viewed(t)
+	needUnlockedReads(t, written)
+	fs, err := vfs.OpenOS(filepath.Dir(path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var cached []int64
+	f, err := vfs.Direct(fs, func(_ string, off int64) { cached = append(cached, off) }).Open("f", vfs.Read)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	for _, off := range []int64{10, 20} {
+		got := make([]byte, 100)
+		if _, err := f.ReadAt(got, off); err != nil || !bytes.Equal(got, content[off:][:100]) {
+			t.Fatalf("at %d: %v and %v", off, got, err)
+		}
+		if err := written.Preallocate(2 * viewedSize); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(cached) != 1 || cached[0] != 20 {
+		t.Errorf("the reads at %v come from the cache, want that at 20", cached)
+	}
+}
+
+func TestReadDirect_ReadsTheDiskAndKeepsTheCache(t *testing.T) {
+	t.Run("locked", func(t *testing.T) { testDirectRead(t, vfs.ReadDirect) })
+	t.Run("unlocked", func(t *testing.T) { testDirectRead(t, vfs.ReadUnlocked) })
+}
+
+func testDirectRead(t *testing.T, readDirect func(vfs.File, []byte, int64) (int, error)) {
+	f, path, content := viewed(t)
+	needUnlockedReads(t, f)
 	needCountedReads(t, f)
 	warm(t, f, 200_000)
 	if err := os.Remove(path); err != nil {
@@ -118,7 +175,7 @@ func TestReadDirect_ReadsTheDiskAndKeepsTheCache(t *testing.T) {
 	}
 	got := make([]byte, len(content))
 	read := fromDisk(func() {
-		if n, err := vfs.ReadDirect(f, got, 13); err != io.EOF || !bytes.Equal(got[:n], content[13:]) {
+		if n, err := readDirect(f, got, 13); err != io.EOF || !bytes.Equal(got[:n], content[13:]) {
 			t.Fatalf("%d bytes and %v", n, err)
 		}
 	})

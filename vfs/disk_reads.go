@@ -1,13 +1,14 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"io"
 )
 
 // ReadDirect is [File.ReadAt] from the disk, past the page cache, which keeps all its pages. It sees all earlier
 // writes, except those that a failed sync has lost. It returns [errors.ErrUnsupported] unless the system promises that,
-// also for a read of no bytes.
+// also for a read of no bytes. Each write to the file waits until the read has ended.
 func ReadDirect(f File, p []byte, off int64) (int, error) {
 	if d, ok := f.(interface {
 		ReadDirect([]byte, int64) (int, error)
@@ -17,15 +18,33 @@ func ReadDirect(f File, p []byte, off int64) (int, error) {
 	return 0, errors.ErrUnsupported
 }
 
+// ReadUnlocked is [ReadDirect] for a file that is being written: no write waits for it. Only [File.Preallocate] and
+// [File.Truncate] do.
+func ReadUnlocked(f File, p []byte, off int64) (int, error) {
+	if d, ok := f.(interface {
+		ReadUnlocked([]byte, int64) (int, error)
+	}); ok {
+		return d.ReadUnlocked(p, off)
+	}
+	return 0, errors.ErrUnsupported
+}
+
 // A DiskReader reads one file from the disk, for a check of what is stored there. It uses [ReadDirect], so that the
 // readers of that file keep their cached pages. From the first failure on, it reads through the cache, after an
 // eviction. The zero value is ready.
-type DiskReader struct{ hasEvicted bool }
+type DiskReader struct {
+	// IsWritten says that the file is being written. It is then read with [ReadUnlocked], and from the cache once its size
+	// has changed, so that no further change has to wait.
+	IsWritten bool
+
+	size       int64 // at the first read, if IsWritten
+	hasEvicted bool
+}
 
 // ReadAt reads as [File.ReadAt] does.
 func (d *DiskReader) ReadAt(f File, p []byte, off int64) (int, error) {
 	if !d.hasEvicted {
-		if n, err := ReadDirect(f, p, off); err == nil || err == io.EOF {
+		if n, err := d.readPastCache(f, p, off); err == nil || err == io.EOF {
 			return n, err
 		}
 		if err := d.Evict(f); err != nil {
@@ -35,6 +54,18 @@ func (d *DiskReader) ReadAt(f File, p []byte, off int64) (int, error) {
 	return f.ReadAt(p, off)
 }
 
+func (d *DiskReader) readPastCache(f File, p []byte, off int64) (int, error) {
+	if !d.IsWritten {
+		return ReadDirect(f, p, off)
+	}
+	size, err := f.Size()
+	d.size = cmp.Or(d.size, size)
+	if err == nil && size != d.size {
+		return f.ReadAt(p, off)
+	}
+	return ReadUnlocked(f, p, off)
+}
+
 // Evict evicts the file, and lets all later reads go through the cache.
 func (d *DiskReader) Evict(f File) error {
 	err := f.Evict()
@@ -42,14 +73,24 @@ func (d *DiskReader) Evict(f File) error {
 	return err
 }
 
+// fileRead is [ReadDirect] or [ReadUnlocked].
+type fileRead func(f File, p []byte, off int64) (int, error)
+
 // ReadDirect is for [ReadDirect].
-func (f *poolFile) ReadDirect(p []byte, off int64) (int, error) {
+func (f *poolFile) ReadDirect(p []byte, off int64) (int, error) { return f.readBy(ReadDirect, p, off) }
+
+// ReadUnlocked is for [ReadUnlocked].
+func (f *poolFile) ReadUnlocked(p []byte, off int64) (int, error) {
+	return f.readBy(ReadUnlocked, p, off)
+}
+
+func (f *poolFile) readBy(read fileRead, p []byte, off int64) (int, error) {
 	file, err := f.use("read")
 	if err != nil {
 		return 0, err
 	}
 	defer f.release()
-	return ReadDirect(file, p, off)
+	return read(file, p, off)
 }
 
 // ReadDirect is for [ReadDirect], if the disk has [MemOptions.Shortcuts].
@@ -68,11 +109,24 @@ func (f *memFile) ReadDirect(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// ReadDirect is an ordinary read for the injector, and no operation if the file does not support it.
+// ReadUnlocked is for [ReadUnlocked]. A read in memory takes no time, so only an [Injector] knows of the lock.
+func (f *memFile) ReadUnlocked(p []byte, off int64) (int, error) { return f.ReadDirect(p, off) }
+
+// ReadDirect is for [ReadDirect].
 func (f *faultFile) ReadDirect(p []byte, off int64) (int, error) {
-	if _, err := ReadDirect(f.file, nil, 0); err != nil || len(p) == 0 {
+	return f.readBy(ReadDirect, true, p, off)
+}
+
+// ReadUnlocked is for [ReadUnlocked].
+func (f *faultFile) ReadUnlocked(p []byte, off int64) (int, error) {
+	return f.readBy(ReadUnlocked, false, p, off)
+}
+
+// readBy is a read for the injector, and no operation if the file does not support it.
+func (f *faultFile) readBy(read fileRead, locks bool, p []byte, off int64) (int, error) {
+	if _, err := read(f.file, nil, 0); err != nil || len(p) == 0 {
 		return 0, err
 	}
-	read := func(p []byte, off int64) (int, error) { return ReadDirect(f.file, p, off) }
-	return f.transfer(Op{Kind: OpRead, Name: f.name, Offset: off, Size: len(p)}, p, read)
+	op := Op{Kind: OpRead, Name: f.name, Offset: off, Size: len(p), Locks: locks}
+	return f.transfer(op, p, func(p []byte, off int64) (int, error) { return read(f.file, p, off) })
 }

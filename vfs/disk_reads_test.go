@@ -1,6 +1,8 @@
 package vfs_test
 
 import (
+	"errors"
+	"slices"
 	"testing"
 
 	"sierradb/vfs"
@@ -42,5 +44,50 @@ func TestDiskReader_ReadsTheDiskAndEvictsOnlyIfItMust(t *testing.T) {
 				t.Errorf("it reads %q, and leaves %q in the cache", stored, cached)
 			}
 		})
+	}
+}
+
+// reads notes whether each read takes the lock of its file.
+type reads struct{ locks []bool }
+
+func (*reads) Before(vfs.Op) vfs.Verdict { return vfs.Verdict{} }
+
+func (r *reads) After(op vfs.Op) {
+	if op.Kind == vfs.OpRead {
+		r.locks = append(r.locks, op.Locks)
+	}
+}
+
+func TestDiskReader_HoldsUpNoWriterOfItsFile(t *testing.T) {
+	var seen reads
+	disk := vfs.NewMem(vfs.MemOptions{Shortcuts: true})
+	f, err := vfs.NewPool(vfs.Inject(disk, &seen), 8).Open("f", vfs.Write|vfs.Create)
+	if err != nil {
+		t.Fatal(err)
+	}
+	write := func(text string) error {
+		_, err := f.WriteAt([]byte(text), 0)
+		return err
+	}
+	if errors.Join(write("old"), f.Sync(), write("new")) != nil || disk.BeginSync([]vfs.File{f}, nil).Fail(true) == nil {
+		t.Fatal("the disk does not differ from the cache")
+	}
+	want := func(d *vfs.DiskReader, text string) {
+		t.Helper()
+		got := make([]byte, 3)
+		if _, err := d.ReadAt(f, got, 0); err != nil || string(got) != text {
+			t.Errorf("it reads %q and %v, want %q", got, err, text)
+		}
+	}
+	written := &vfs.DiskReader{IsWritten: true}
+	want(new(vfs.DiskReader), "old")
+	want(written, "old")
+	want(written, "old")
+	if err := f.Preallocate(4096); err != nil {
+		t.Fatal(err)
+	}
+	want(written, "new")
+	if !slices.Equal(seen.locks, []bool{true, false, false, false}) {
+		t.Errorf("the reads take the lock: %v", seen.locks)
 	}
 }

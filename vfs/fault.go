@@ -52,6 +52,7 @@ type Op struct {
 	Size   int    // of a read or write, in bytes
 	Flag   Flag   // of an open
 	NoWait bool   // of a read: it is a [ReadNow], which a verdict may fail with ErrCold
+	Locks  bool   // of a read: it is a [ReadDirect], for which the writes to its file would wait
 }
 
 func (o Op) String() string {

@@ -30,7 +30,7 @@ func evict(f *os.File) error {
 }
 
 // Direct returns fs: only Linux can be told to read a cached file from the disk.
-func Direct(fs FS) FS { return fs }
+func Direct(fs FS, _ func(name string, off int64)) FS { return fs }
 
 func isDeleted(f *os.File) (bool, error) { return isUnlinked(f) }
 

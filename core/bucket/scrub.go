@@ -85,6 +85,7 @@ func (b *Bucket) scrubSegment(i int, r *segment.Reader) *job.Job {
 	log.disk = new(vfs.DiskReader)
 	if i == b.appliedSeg {
 		log.files[0].end = b.appliedOff + 1 // the frames behind that one may be replaced
+		log.disk.IsWritten = b.segs[i].packedBytes == 0
 	}
 	fs, name := b.fs, b.segs[i].name()
 	t := b.tallyOf(i)

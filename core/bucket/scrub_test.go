@@ -101,9 +101,8 @@ func TestScrub_LeavesOutWhatIsKnown(t *testing.T) {
 	}
 }
 
-func TestScrub_LeavesIntactFilesInTheCache(t *testing.T) {
-	plain, _, log := written(t, 40, 40, 300, true)
-	must(t, openIndexed(t, plain).Close())
+// withShortcuts copies the files to a disk that has direct reads.
+func withShortcuts(t *testing.T, plain *vfs.Mem) *vfs.Mem {
 	fs := vfs.NewMem(vfs.MemOptions{Shortcuts: true})
 	must(t, fs.MkdirAll(dir))
 	for _, name := range slices.DeleteFunc(plain.Names(), func(name string) bool { return name[len(name)-1] == '/' }) {
@@ -114,6 +113,13 @@ func TestScrub_LeavesIntactFilesInTheCache(t *testing.T) {
 		_, err = f.WriteAt(data, 0)
 		must(t, errors.Join(err, f.Sync(), f.Close()))
 	}
+	return fs
+}
+
+func TestScrub_LeavesIntactFilesInTheCache(t *testing.T) {
+	plain, _, log := written(t, 40, 40, 300, true)
+	must(t, openIndexed(t, plain).Close())
+	fs := withShortcuts(t, plain)
 	var evicted evictions
 	b := openIndexed(t, vfs.Inject(fs, &evicted))
 	evicted = nil
@@ -121,9 +127,10 @@ func TestScrub_LeavesIntactFilesInTheCache(t *testing.T) {
 		t.Fatalf("corruption in %v, and evictions of %v", files, evicted)
 	}
 	corruptEntry(t, fs, log[0])
+	corruptEntry(t, fs, log[39])
 	indexFile := indexFiles(t, fs)[0]
 	must(t, fs.FlipBit(indexFile, 20, 1))
-	want := []string{indexFile, seg1}
+	want := []string{indexFile, seg1, dir + "/" + segmentName(int(b.End().Segment))}
 	if files := scrubAll(t, b, 0); !slices.Equal(files, want) || !slices.Equal(slices.Compact(evicted), want) {
 		t.Errorf("corruption in %v, and evictions of %v; want %v for both", files, evicted, want)
 	}
@@ -213,5 +220,37 @@ func (*evictions) Before(vfs.Op) vfs.Verdict { return vfs.Verdict{} }
 func (e *evictions) After(op vfs.Op) {
 	if op.Kind == vfs.OpEvict {
 		*e = append(*e, op.Name)
+	}
+}
+
+// The cache has the frames of the last segment, but a failed sync has kept them from the disk.
+func TestScrub_ReadsTheLastSegmentFromTheDiskWithoutItsLock(t *testing.T) {
+	fs, _, log := written(t, 3, 3, 300, true)
+	fs = withShortcuts(t, fs)
+	var locked lockedFiles
+	b := openIndexed(t, vfs.Inject(fs, &locked))
+	whole, err := fs.ReadFile(seg1)
+	must(t, err)
+	corruptEntry(t, fs, log[1])
+	f, err := fs.Open(seg1, vfs.Write)
+	must(t, err)
+	_, err = f.WriteAt(whole, 0)
+	must(t, err)
+	if fs.BeginSync([]vfs.File{f}, nil).Fail(true) == nil {
+		t.Fatal("the sync does not fail")
+	}
+	if files := scrubAll(t, b, 0); !slices.Equal(files, []string{seg1}) || slices.Contains(locked, seg1) {
+		t.Errorf("corruption in %v, and locks of %v", files, locked)
+	}
+}
+
+// lockedFiles notes the names of the files whose lock a read takes.
+type lockedFiles []string
+
+func (*lockedFiles) Before(vfs.Op) vfs.Verdict { return vfs.Verdict{} }
+
+func (l *lockedFiles) After(op vfs.Op) {
+	if op.Locks {
+		*l = append(*l, op.Name)
 	}
 }

@@ -208,6 +208,7 @@ var properties = []Property{
 	{"S29 true time", "While a minority of clocks is wrong, no stamp is ahead and no event expires early."},
 	{"S30 no sync in a step", "No step of an actor that clients wait for waits for a sync."},
 	{"S31 bounded turn", "One turn of a replica has a bounded number of reads, and of events to evaluate or apply."},
+	{"S32 appends", "No write to the last segment of a bucket waits for the lock that a direct read holds."},
 	{"S32 lookups", "No lookup or fetch lets its replica wait for the index, and those of a turn keep to their budget."},
 	{"S33 connections", "A user can have as many connections to a node as its limit says, and no more."},
 	{"S33 rate", "A rate bounds the appends, reads and pushes of its user on a node, and delays nobody for longer."},

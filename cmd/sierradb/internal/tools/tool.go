@@ -22,6 +22,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
+	"sierradb/core/journal"
 	"sierradb/vfs"
 )
 
@@ -67,7 +68,7 @@ type toolCall struct {
 	stderr            io.Writer
 	cluster           uuid.UUID              // whose archive is meant if a target has several; zero if that is not known
 	journalCorruption *event.CorruptionError // of a store that was read
-	direct            bool                   // stores are read past the page cache
+	onCached          func(string, int64)    // if it is set, stores are read past the page cache: see vfs.Direct
 	meter             *meter
 	archives          []*openedArchive
 }
@@ -259,14 +260,30 @@ func openDir(dir string) (vfs.FS, error) {
 	return vfs.OpenOS(dir)
 }
 
+// directStates reads the journal and the state files past the page cache. Their readers would otherwise evict them, and
+// the next write of a running server would have to wait until its page is read again.
+type directStates struct {
+	vfs.FS
+	direct vfs.FS
+}
+
+func (d directStates) Open(name string, flag vfs.Flag) (vfs.File, error) {
+	if name == journal.Name || strings.HasSuffix(name, ".state") {
+		return d.direct.Open(name, flag)
+	}
+	return d.FS.Open(name, flag)
+}
+
 // openStore returns the identity of a store and its files, for reading.
 func (c *toolCall) openStore(dir string) (vfs.FS, core.Identity, error) {
 	fs, err := openDir(dir)
 	if err != nil {
 		return nil, core.Identity{}, err
 	}
-	if c.direct {
-		fs = vfs.Direct(fs)
+	if c.onCached != nil {
+		fs = vfs.Direct(fs, c.onCached)
+	} else {
+		fs = directStates{fs, vfs.Direct(fs, func(string, int64) {})}
 	}
 	if text := cmp.Or(datadir.OnlyAnArchive(dir), datadir.Unfinished(dir)); text != "" {
 		return nil, core.Identity{}, errors.New(text)

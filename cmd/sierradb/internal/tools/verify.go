@@ -3,6 +3,7 @@ package tools
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -14,6 +15,7 @@ import (
 	"sierradb/core/inspect"
 	"sierradb/internal/archive/archivefs"
 	"sierradb/internal/base/split"
+	"sierradb/vfs"
 )
 
 var verifyTool = tool{
@@ -50,8 +52,9 @@ for an archive, which keeps other deleted events for an undo.
 // verifyCall is one run of verify.
 type verifyCall struct {
 	dirCall
-	deleted, erased string // positions
-	audit           *audit // nil unless the directory is an archive
+	deleted, erased string   // positions
+	audit           *audit   // nil unless the directory is an archive
+	cached          []string // the files that warnOfCachedBytes has named
 }
 
 func (c *verifyCall) defineFlags(fs *pflag.FlagSet) {
@@ -122,152 +125,204 @@ type verifiedBucket struct {
 	FirstTickBack uint64 `json:"first_descending_entry,omitempty"`
 }
 
+// findings is what a run of verify has found so far.
+type findings struct {
+	verified
+	corruption []inspect.Corruption
+	remnants   []inspect.Remnant
+	has        holdings
+}
+
+func (f *findings) addCorruption(file, reason string) {
+	found := event.CorruptionError{File: file, Reason: reason}
+	f.corruption = append(f.corruption, inspect.Corruption{CorruptionError: found})
+}
+
 func (c *verifyCall) run() (int, error) {
 	position, _ := c.sought()
-	c.direct = true
+	c.onCached = c.warnOfCachedBytes
 	fs, id, err := c.openStoreOrArchive(c.dir, archivefs.Options{AcceptMissing: true})
 	if err != nil {
 		return 0, err
 	}
-	verifyBucket, describe := inspect.Search.Verify, describeCorruption
 	if len(c.archives) > 0 {
 		c.audit = newAudit(c.archives[0], position != "", c.erased != "")
-		verifyBucket, describe = c.audit.verifyBucket, describeObject
 	}
 	upTo, err := c.deletedUpTo(id)
 	if err != nil {
 		return 0, err
 	}
-	total, err := inspect.Size(fs, id)
-	if err != nil {
+	found := &findings{verified: verified{Lost: []jsonLost{}}}
+	if err := c.verifyStore(fs, id, &upTo, found); err != nil {
 		return 0, storeError(c.dir, err)
-	}
-	c.meter.expect(total)
-	result := verified{Lost: []jsonLost{}}
-	var corruption []inspect.Corruption
-	if _, warnings, err := core.ReadIdentity(fs); err != nil {
-		return 0, storeError(c.dir, err)
-	} else if len(warnings) > 0 {
-		corruption = append(corruption, inspect.Corruption{
-			CorruptionError: event.CorruptionError{File: "store.state", Reason: "one of two copies is corrupt"},
-		})
-	}
-	if c.journalCorruption != nil {
-		corruption = append(corruption, inspect.Corruption{CorruptionError: *c.journalCorruption})
-	}
-	ofPlaced, err := inspect.VerifyPlaced(fs, id)
-	if err != nil {
-		return 0, storeError(c.dir, err)
-	}
-	corruption = append(corruption, harmless(ofPlaced)...)
-	var has holdings
-	var remnants []inspect.Remnant
-	var events, tombstones uint64
-	var bytes int64
-	for b := range id.Buckets {
-		search := inspect.Search{UpTo: upTo.Place(event.BucketID(b)), OnlyErasures: c.erased != ""}
-		r, left, err := verifyBucket(search, fs, id, event.BucketID(b), c.meter.add)
-		if err != nil {
-			return 0, storeError(c.dir, err)
-		}
-		corruption, remnants = append(corruption, r.Corruption...), append(remnants, left...)
-		if err := inspect.CheckNotDiverged(fs, event.BucketID(b)); errors.Is(err, bucket.ErrDiverged) {
-			diverged := event.CorruptionError{File: core.BucketDir(r.Bucket), Reason: err.Error()}
-			corruption = append(corruption, inspect.Corruption{CorruptionError: diverged})
-		} else if err != nil {
-			return 0, storeError(c.dir, err)
-		}
-		for _, name := range r.Frail {
-			d := inspect.FrailCorruption(name)
-			d.Reason += "; nothing is lost, and repair fixes it"
-			corruption = append(corruption, inspect.Corruption{CorruptionError: d})
-		}
-		ofIndex, err := inspect.VerifyIndex(fs, id, event.BucketID(b))
-		if err != nil {
-			return 0, storeError(c.dir, err)
-		}
-		corruption, has = append(corruption, harmless(ofIndex)...), append(has, r.Holding)
-		for _, l := range r.Lost {
-			if event.IsOwn(l.Partition, id.Partitions) {
-				corruption = append(corruption, inspect.Corruption{CorruptionError: event.CorruptionError{
-					File:   core.BucketDir(r.Bucket),
-					Reason: "deletions or the progress of consumer groups are among the corrupt entries",
-				}})
-			} else {
-				result.Lost = append(result.Lost, jsonLost(l))
-			}
-		}
-		events = events + r.Events
-		tombstones = tombstones + r.Tombstones
-		bytes = bytes + r.Bytes
-		result.Buckets = append(result.Buckets, verifiedBucket{
-			r.Bucket, r.Holding.String(), r.Segments, r.Entries, r.Events, r.Bytes, r.Tombstones, r.TicksBack, r.FirstTickBack,
-		})
 	}
 	if c.audit != nil {
-		ofPoints, left, err := c.audit.finish()
-		if err != nil {
+		if err := c.finishAudit(found); err != nil {
 			return 0, err
 		}
-		corruption, remnants = append(corruption, ofPoints...), append(remnants, left...)
-		if doubt := c.audit.versionsDoubt; doubt != nil {
-			c.warnf("if the bucket has ever had versioning, its old versions are not checked: %v", doubt)
-		}
-		if expiry := c.audit.store.Expiry(); expiry != "" {
-			c.warnf("%s", expiry)
-		}
-		result.Archive = new(c.audit.asJSON())
 	}
 	if position != "" {
 		aside, err := inspect.SetAside(fs)
 		if err != nil {
 			return 0, storeError(c.dir, err)
 		}
-		result.Deleted, result.OnlyBuckets = []jsonRemnant{}, upTo.OnlyBuckets(id.Buckets)
-		for _, r := range append(remnants, aside...) {
-			result.Deleted = append(result.Deleted, jsonRemnant(r))
+		found.Deleted, found.OnlyBuckets = []jsonRemnant{}, upTo.OnlyBuckets(id.Buckets)
+		for _, r := range append(found.remnants, aside...) {
+			found.Deleted = append(found.Deleted, jsonRemnant(r))
 		}
 	}
-	code := corruptionUnless(len(corruption)+len(result.Deleted) == 0)
+	code := corruptionUnless(len(found.corruption)+len(found.Deleted) == 0)
 	if c.json {
-		result.Corruption = corruptionAsJSON(corruption)
-		return code, c.printJSON(result)
+		found.Corruption = corruptionAsJSON(found.corruption)
+		return code, c.printJSON(found.verified)
 	}
-	for i := range corruption {
-		c.printf("%s", describe(&corruption[i]))
+	c.printFindings(found)
+	return code, nil
+}
+
+// warnOfCachedBytes warns once for each file of which some bytes can't be read from the disk.
+func (c *verifyCall) warnOfCachedBytes(name string, off int64) {
+	if !slices.Contains(c.cached, name) {
+		c.cached = append(c.cached, name)
+		c.warnf("%s is checked only in the page cache from offset %d on, because it is growing or the system has no "+
+			"direct I/O: verify again while the server is idle or stopped", name, off)
 	}
-	for _, l := range result.Lost {
+}
+
+// verifyStore reads the files of the store itself, and then those of each bucket.
+func (c *verifyCall) verifyStore(fs vfs.FS, id core.Identity, upTo *event.Position, found *findings) error {
+	total, err := inspect.Size(fs, id)
+	if err != nil {
+		return err
+	}
+	c.meter.expect(total)
+	if _, warnings, err := core.ReadIdentity(fs); err != nil {
+		return err
+	} else if len(warnings) > 0 {
+		found.addCorruption("store.state", "one of two copies is corrupt")
+	}
+	if c.journalCorruption != nil {
+		found.corruption = append(found.corruption, inspect.Corruption{CorruptionError: *c.journalCorruption})
+	}
+	ofPlaced, err := inspect.VerifyPlaced(fs, id)
+	if err != nil {
+		return err
+	}
+	found.corruption = append(found.corruption, harmless(ofPlaced)...)
+	for b := range id.Buckets {
+		if err := c.verifyBucket(fs, id, event.BucketID(b), upTo, found); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *verifyCall) verifyBucket(
+	fs vfs.FS, id core.Identity, b event.BucketID, upTo *event.Position, found *findings,
+) error {
+	verifyLog := inspect.Search.Verify
+	if c.audit != nil {
+		verifyLog = c.audit.verifyBucket
+	}
+	r, left, err := verifyLog(inspect.Search{UpTo: upTo.Place(b), OnlyErasures: c.erased != ""}, fs, id, b, c.meter.add)
+	if err != nil {
+		return err
+	}
+	found.corruption, found.remnants = append(found.corruption, r.Corruption...), append(found.remnants, left...)
+	if err := inspect.CheckNotDiverged(fs, b); errors.Is(err, bucket.ErrDiverged) {
+		found.addCorruption(core.BucketDir(r.Bucket), err.Error())
+	} else if err != nil {
+		return err
+	}
+	for _, name := range r.Frail {
+		frail := inspect.FrailCorruption(name)
+		found.addCorruption(frail.File, frail.Reason+"; nothing is lost, and repair fixes it")
+	}
+	ofIndex, err := inspect.VerifyIndex(fs, id, b)
+	if err != nil {
+		return err
+	}
+	found.corruption, found.has = append(found.corruption, harmless(ofIndex)...), append(found.has, r.Holding)
+	for _, l := range r.Lost {
+		if event.IsOwn(l.Partition, id.Partitions) {
+			found.addCorruption(core.BucketDir(r.Bucket),
+				"deletions or the progress of consumer groups are among the corrupt entries")
+		} else {
+			found.Lost = append(found.Lost, jsonLost(l))
+		}
+	}
+	found.Buckets = append(found.Buckets, verifiedBucket{
+		r.Bucket, r.Holding.String(), r.Segments, r.Entries, r.Events, r.Bytes, r.Tombstones, r.TicksBack, r.FirstTickBack,
+	})
+	return nil
+}
+
+// finishAudit checks what an archive has besides the logs.
+func (c *verifyCall) finishAudit(found *findings) error {
+	ofPoints, left, err := c.audit.finish()
+	if err != nil {
+		return err
+	}
+	found.corruption, found.remnants = append(found.corruption, ofPoints...), append(found.remnants, left...)
+	if doubt := c.audit.versionsDoubt; doubt != nil {
+		c.warnf("if the bucket has ever had versioning, its old versions are not checked: %v", doubt)
+	}
+	if expiry := c.audit.store.Expiry(); expiry != "" {
+		c.warnf("%s", expiry)
+	}
+	found.Archive = new(c.audit.asJSON())
+	return nil
+}
+
+func (c *verifyCall) printFindings(found *findings) {
+	describe := describeCorruption
+	if c.audit != nil {
+		describe = describeObject
+	}
+	for i := range found.corruption {
+		c.printf("%s", describe(&found.corruption[i]))
+	}
+	for _, l := range found.Lost {
 		if l.First == l.Last {
 			c.printf("partition %d: event %d is corrupt", l.Partition, l.First)
 		} else {
 			c.printf("partition %d: events %d to %d are corrupt", l.Partition, l.First, l.Last)
 		}
 	}
-	for _, b := range result.Buckets {
+	for _, b := range found.Buckets {
 		if b.TicksBack > 0 {
 			c.printf("bucket %d: ticks descend at %s, first at entry %d: no event is lost, but readers may get some before "+
 				"their causes in other buckets", b.Bucket, cmdline.Plural(b.TicksBack, "place"), b.FirstTickBack)
 		}
 	}
-	c.printHoldings(has)
+	c.printHoldings(found.has)
 	if c.audit != nil {
-		c.printArchive(corruption)
+		c.printArchive(found.corruption)
 	}
-	found := "no corruption"
-	if len(corruption) > 0 {
-		found = cmdline.Plural(len(corruption), "corrupt range")
-	}
-	counted := cmdline.Plural(events, "event")
-	if tombstones > 0 {
-		counted += fmt.Sprintf(" (%d deleted and compacted)", tombstones)
-	}
-	c.printf("%s, %s, %s: %s", has.count(), counted, bytesText(bytes), found)
-	c.printRemnants(result.Deleted, len(corruption) > 0)
-	if result.OnlyBuckets != nil {
+	c.printf("%s", found.summary())
+	c.printRemnants(found.Deleted, len(found.corruption) > 0)
+	if found.OnlyBuckets != nil {
 		c.printf("the position covers only buckets %v: for all deletions, give that of EPREAD * FROM LATEST COUNT 0",
-			result.OnlyBuckets)
+			found.OnlyBuckets)
 	}
-	return code, nil
+}
+
+func (f *findings) summary() string {
+	var all verifiedBucket
+	for _, b := range f.Buckets {
+		all.Events += b.Events
+		all.Tombstones += b.Tombstones
+		all.Bytes += b.Bytes
+	}
+	counted := cmdline.Plural(all.Events, "event")
+	if all.Tombstones > 0 {
+		counted += fmt.Sprintf(" (%d deleted and compacted)", all.Tombstones)
+	}
+	verdict := "no corruption"
+	if len(f.corruption) > 0 {
+		verdict = cmdline.Plural(len(f.corruption), "corrupt range")
+	}
+	return fmt.Sprintf("%s, %s, %s: %s", f.has.count(), counted, bytesText(all.Bytes), verdict)
 }
 
 // deletedUpTo returns the position of --deleted or --erased; without one, that before all events.
