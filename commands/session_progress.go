@@ -17,6 +17,8 @@ const (
 	pullExpiry = 60 * actor.Second
 	// sentIDsMax is how many ids of its last events a subscription remembers.
 	sentIDsMax = 128
+	// ringsMax is how many subscriptions of a connection remember ids. Those would double the size of each of thousands.
+	ringsMax = 16
 )
 
 // pageProgress is how far a client is that reads pages from positions.
@@ -132,13 +134,14 @@ func hashOf(p *event.Position) uint64 {
 // it finds the next one among the last that were sent.
 type sentIDs struct {
 	oldest uuid.UUID
-	last   []uuid.UUID // a ring, by the count of the events sent before; nil for a connection without a name
+	last   []uuid.UUID // a ring, by the count of the events sent before; nil without a name, or without memory for it
 }
 
 // notePush is called before an event counts as sent.
 func (u *subscription) notePush(ev *event.Event) {
-	if u.sent == 0 && u.window > 1 && u.s.conn.Name != "" {
+	if u.sent == 0 && u.window > 1 && u.s.conn.Name != "" && u.index < ringsMax {
 		u.sentIDs.last = make([]uuid.UUID, min(u.window, sentIDsMax))
+		u.charge(len(u.sentIDs.last)*len(uuid.Nil), func() { u.sentIDs.last = nil })
 	}
 	if ring := u.sentIDs.last; ring != nil {
 		ring[u.sent%uint64(len(ring))] = ev.ID

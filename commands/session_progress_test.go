@@ -58,3 +58,21 @@ func TestProgress_KnowsTheOldestUnconfirmedEvent(t *testing.T) {
 		}
 	}
 }
+
+func TestSubscription_JoinedRunsNeverKeepTheWindowClosed(t *testing.T) {
+	const events = 100
+	for cursor := range uint64(3 * events) {
+		u := &subscription{s: &Session{env: new(actor.Env)}, single: true, window: events}
+		u.request.Next = []uint64{0}
+		for ; u.sent < events; u.sent++ {
+			u.request.Next[0] = 3 * u.sent
+			u.noteCursor()
+		}
+		u.joinRuns(runsFree)
+		u.ack(cursor)
+		exact := cursor/3 + 1
+		if u.acked < exact || u.acked > exact && (exact < runsFree-1 || exact == events) || cap(u.runs) > runsFree {
+			t.Fatalf("cursor %d acknowledges %d events of %d, with %d runs", cursor, u.acked, exact, cap(u.runs))
+		}
+	}
+}

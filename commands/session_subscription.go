@@ -9,6 +9,7 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/optional"
 )
 
 // subscription is what ESUB and EPSUB start: it sends events to the client as pushes. It
@@ -31,6 +32,7 @@ type subscription struct {
 
 	epoch      uint64 // subscriptions.epoch when the command was run
 	index      int    // in subscriptions.list
+	runsPaid   int32  // for so many runs beyond runsFree the store has been charged
 	single     bool   // the cursor is the event's version or sequence; otherwise it counts events
 	windowFull bool   // paused until the client acknowledges events
 	blocked    bool   // in subscriptions.blocked
@@ -79,10 +81,37 @@ func (u *subscription) noteCursor() {
 		u.runs = u.runs[1:]
 	}
 	u.runs = append(u.runs, run{u.cursor(), u.sent})
+	if paid, more := u.runsPaid, int32(cap(u.runs)-runsFree)-u.runsPaid; more > 0 {
+		u.runsPaid += more
+		u.charge(int(more)*runBytes, func() {
+			u.runsPaid = max(u.runsPaid-more, 0)
+			u.joinRuns(runsFree + int(min(paid, u.runsPaid)))
+		})
+	}
 }
 
-// runsMax is how many runs are kept without a window. With one, that bounds them.
-const runsMax = 64
+// joinRuns makes do with n runs, by joining those before the last one. An acknowledgement among the joined ones may
+// then count for later events, too. So the window may open early, but never stays closed.
+func (u *subscription) joinRuns(n int) {
+	runs := make([]run, min(n, len(u.runs)), n)
+	copy(runs, u.runs)
+	runs[len(runs)-1] = u.runs[len(u.runs)-1]
+	u.runs = runs
+}
+
+// charge counts memory that the subscription has allocated since it was opened. If there is none left, free is called.
+func (u *subscription) charge(bytes int, free func()) {
+	if store, ok := u.s.store.(optional.Store); ok {
+		store.Charge(u.s.env, &u.request, bytes, free)
+	}
+}
+
+const (
+	// runsMax is how many runs are kept without a window. With one, that bounds them.
+	runsMax = 64
+	// runsFree is how many are in the price of a subscription, and runBytes the size of each.
+	runsFree, runBytes = 16, 16
+)
 
 // Room implements [event.SubscriptionSink].
 func (u *subscription) Room() int {

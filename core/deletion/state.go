@@ -25,8 +25,9 @@ type State struct {
 	archival   Archival
 }
 
-// degree is small, since each record copies the nodes on its path that a snapshot has.
-const degree = 16
+// degree is small, since each record copies the nodes on its path that a snapshot has. With 16, the slice of a node
+// would double once more for its last item, and ascending erasures would take twice the memory that they count.
+const degree = 18
 
 // NewState returns that of a bucket without records, in a store with so many partitions.
 func NewState(partitions int) *State {

@@ -24,6 +24,9 @@ type Store interface {
 	// CheckAnswers has the store call accepts before a query uses an answer of a bucket, with the index up to which the
 	// log was applied, or 0 if that is unknown. If accepts refuses the first answer, the query ends without any event.
 	CheckAnswers(accepts func(q *event.Query, applied uint64) bool)
+	// Charge counts bytes that the sink of an open subscription has allocated, until that subscription ends. If they
+	// exceed the memory for subscriptions, the store calls free in a later step, and the sink has to give them up.
+	Charge(env *actor.Env, s *event.Subscription, bytes int, free func())
 }
 
 // ReadTurn is what the turn of a real node has beyond actor.ReadTurn.

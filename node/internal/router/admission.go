@@ -25,7 +25,7 @@ const (
 	checkBytes = 600
 )
 
-// sizeOf estimates the memory that a subscription takes.
+// sizeOf estimates the memory that a subscription takes when it opens. Its sink adds more with [Router.Charge].
 func (r *Router) sizeOf(env *actor.Env, sub *subscription) int32 {
 	buckets := min(len(sub.Sources), r.o.Buckets)
 	n := subscriptionBytes + cursorBytes*buckets + sub.filter.Bytes()
@@ -75,12 +75,47 @@ func (r *Router) admitted(env *actor.Env, sub *subscription, refused error) *eve
 	return q
 }
 
+// growth is memory that the sink of a subscription has allocated, and that the memory budget has not admitted yet.
+type growth struct {
+	sub   *subscription
+	bytes int32
+	free  func()
+}
+
+// Charge implements optional.Store.
+func (r *Router) Charge(env *actor.Env, s *event.Subscription, bytes int, free func()) {
+	switch g := (&growth{s.Owner.(*subscription), int32(bytes), free}); {
+	case !r.o.HasBudget:
+	case !g.sub.charged && r.subscribed+g.bytes <= subscribedFree:
+		g.sub.bytes += g.bytes
+		r.subscribed += g.bytes
+	default:
+		env.Tell(event.MemoryBudget, actor.Event{Kind: AdmitRequest, Token: uint64(bytes), Body: g})
+	}
+}
+
+// admitted takes the answer of the memory budget.
+func (g *growth) admitted(env *actor.Env, refused error) {
+	switch {
+	case refused != nil:
+		g.free()
+	case g.sub.ended:
+		env.Tell(event.MemoryBudget, actor.Event{Kind: AdmitEnded, Token: uint64(g.bytes)})
+	default:
+		g.sub.grown += g.bytes
+	}
+}
+
 // discharge gives back what a subscription was admitted with.
 func (r *Router) discharge(env *actor.Env, sub *subscription) {
+	admitted := sub.grown
 	if sub.charged {
-		env.Tell(event.MemoryBudget, actor.Event{Kind: AdmitEnded, Token: uint64(sub.bytes)})
+		admitted += sub.bytes
 	} else {
 		r.subscribed -= sub.bytes
 	}
-	sub.bytes, sub.charged = 0, false
+	if admitted > 0 {
+		env.Tell(event.MemoryBudget, actor.Event{Kind: AdmitEnded, Token: uint64(admitted)})
+	}
+	sub.bytes, sub.grown, sub.charged = 0, 0, false
 }

@@ -11,7 +11,7 @@ const (
 	ClientsReply   actor.Kind = 69 // the same query, answered
 	MemoryRequest  actor.Kind = 71 // to the memory budget; Body is a *MemorySurvey, which returns under the same kind
 
-	AdmitRequest actor.Kind = 76 // to the memory budget: a new subscription needs Token bytes
+	AdmitRequest actor.Kind = 76 // to the memory budget: a subscription needs Token bytes, or so many more
 	AdmitReply   actor.Kind = 77 // with the Body of the request, and with Err if the subscription is refused
 	AdmitEnded   actor.Kind = 78 // to the memory budget: a subscription of Token bytes has ended
 

@@ -250,6 +250,10 @@ func (r *Router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 	case coordinator.AskReply, coordinator.CatalogReply, groupDone:
 		return r.deliverToGroup(env, ev)
 	case AdmitReply:
+		if g, ok := ev.Body.(*growth); ok {
+			g.admitted(env, ev.Err)
+			return nil
+		}
 		return r.admitted(env, ev.Body.(*subscription), ev.Err)
 	case AllowanceRequest:
 		r.allowanceGranted(env)

@@ -39,12 +39,13 @@ type subscription struct {
 	held      int32 // The cursors together count so many bytes in Router.fetched.
 	holdingAt int32 // The subscription has this place in Router.holding, counted from 1, or 0 if it is not there.
 
-	charged bool // The memory budget has admitted bytes. Otherwise they count in Router.subscribed.
-	ended   bool // The sink is not called any more.
-	kept    bool // The page has ended, and the cursors wait for the next page. This implies ended.
-	passes  bool // The subscription has met a trimmed event, so its sink may get fewer events than a fetch has.
-	untold  bool // The position has moved since the sink last got an event or was told the position.
-	passing bool // The subscription is in Router.passing, and its sink will be told the position.
+	grown   int32 // The memory budget has admitted so many further bytes for the sink.
+	charged bool  // The memory budget has admitted bytes. Otherwise they count in Router.subscribed.
+	ended   bool  // The sink is not called any more.
+	kept    bool  // The page has ended, and the cursors wait for the next page. This implies ended.
+	passes  bool  // The subscription has met a trimmed event, so its sink may get fewer events than a fetch has.
+	untold  bool  // The position has moved since the sink last got an event or was told the position.
+	passing bool  // The subscription is in Router.passing, and its sink will be told the position.
 }
 
 // bucketCursor is how far a subscription is in one bucket. While it catches up there are
