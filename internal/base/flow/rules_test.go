@@ -24,10 +24,12 @@ func TestWork_CountsEventsAndAllTheirBytes(t *testing.T) {
 	a := &event.Append{Transaction: event.Transaction{Events: []event.NewEvent{ev, ev}}}
 	wantEqual(t, "work", Scale(0).WorkOf(&a.Transaction), 2+6)
 	wantEqual(t, "scaled work", Scale(10).WorkOf(&a.Transaction), 20+6)
-	wantEqual(t, "size", SizeOf(a), int64(128+a.Transaction.Unless.Bytes()+2*(1+2+3072+4+64)))
+	wantEqual(t, "size", SizeOf(a), int64(128+2*(1+2+3072+4+64)))
 	r := Request{Append: a, Note: Note{Search: 5}, work: 13}
 	wantEqual(t, "weight", r.weight(), 13)
+	plain := SizeOf(a)
 	a.Transaction.Unless = new(event.AppendCondition)
+	wantEqual(t, "size with a condition", SizeOf(a), plain+int64(a.Transaction.Unless.Bytes()))
 	wantEqual(t, "weight with a condition", r.weight(), 8+conditionWork)
 }
 
@@ -301,4 +303,13 @@ func TestQueue_HeadroomTakesAnAppendOfTheLeastFloor(t *testing.T) {
 	q := NewQueue(1, 0, timeout)
 	q.Offer(0, light(1, 1))
 	wantEqual(t, "headroom of an append that has room", q.limit.beyond, 0)
+}
+
+func TestLimit_StallsASecondAfterTheLastDecision(t *testing.T) {
+	l := newLimit(1)
+	l.admit(timeout, 1, false)
+	wantEqual(t, "after an admission", l.isStalled(timeout+stalledAfter), false)
+	l.admit(timeout, 1, false).Answer(2*timeout, new(event.Append))
+	wantEqual(t, "in time", l.isStalled(2*timeout+stalledAfter), false)
+	wantEqual(t, "too late", l.isStalled(2*timeout+stalledAfter+1), true)
 }
