@@ -349,7 +349,7 @@ func (b *Bucket) firstBehind(
 
 // firstBelow returns the first version of a stream that is kept, or limit if none below that is.
 func (b *Bucket) firstBelow(p event.PartitionID, key event.StreamKey, limit event.Version) (event.Version, error) {
-	state := b.deletions.state
+	state := b.deletionsInUse()
 	first, err := state.TryFirst(b.attempt, p, key)
 	first = min(first, limit)
 	if through := state.Expired(key.ID); err == nil && through > 0 && !event.IsOwn(p, b.opts.Partitions) {

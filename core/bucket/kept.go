@@ -19,7 +19,7 @@ import (
 // FirstVersion returns the first version of a stream that is kept, or next, which is that of its next event. It may
 // be lower with an error, and beside a corrupt range, which hides whether an event has expired.
 func (b *Bucket) FirstVersion(p event.PartitionID, key event.StreamKey, next event.Version) (event.Version, error) {
-	if !b.deletions.state.Any() {
+	if !b.deletionsInUse().Any() {
 		return 0, nil
 	}
 	first, err := b.firstBelow(p, key, next)
@@ -37,14 +37,13 @@ func (b *Bucket) FirstBehind(
 
 // gone returns what tells the index which streams have no event left, or nil if all have.
 func (b *Bucket) gone() index.Gone {
-	state := b.deletions.state
+	state := b.deletionsInUse()
 	if !state.Any() || !b.IsWhole() {
 		return nil
 	}
 	firsts := make(map[event.StreamEnd]event.Version) // each part of the index asks for the same streams
 	return func(s *event.StreamEnd, last index.Location) bool {
-		at := deletion.MarkOf(event.Place{Segment: uint64(last.Segment) + 1, Offset: last.Offset})
-		if at <= state.Expired(s.Stream.ID) {
+		if markOfLocation(last) <= state.Expired(s.Stream.ID) {
 			return true
 		}
 		stream := event.StreamEnd{Stream: s.Stream, Partition: s.Partition}

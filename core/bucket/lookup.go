@@ -3,6 +3,7 @@ package bucket
 import (
 	"github.com/google/uuid"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
@@ -90,6 +91,9 @@ func (b *Bucket) SortStreams(n int) bool { return b.index.SortStreams(n) }
 func (b *Bucket) Streams(
 	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int,
 ) ([]event.StreamEnd, error) {
+	if b.moment.Deletions != nil && b.moment.End != deletion.MarkOf(b.End()) {
+		return b.streamsAtMoment(dst, prefix, after, limit)
+	}
 	return b.index.KeptStreams(dst, prefix, after, limit, b.gone())
 }
 

@@ -99,6 +99,7 @@ type Index struct {
 	ahead    lookahead
 	ordinals []uint32 // reused by lookups, as are listed and search
 	listed   run
+	moment   deletion.Mark // see UseMoment
 	search   search
 }
 

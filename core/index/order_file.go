@@ -3,6 +3,7 @@ package index
 import (
 	"bytes"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 )
 
@@ -69,10 +70,13 @@ func (x *Index) listStreams(dst []event.StreamEnd, f *file, l *listing) ([]event
 	return dst, err
 }
 
+// UseMoment keeps lists from skipping the streams that were deleted behind a mark, until it is called with 0.
+func (x *Index) UseMoment(end deletion.Mark) { x.moment = end }
+
 // endOfGone returns the key of the last stream in the run of streams without events that has a stream, or nil if the
 // terms file knows no such run.
 func (x *Index) endOfGone(f *file, source []byte) ([]byte, error) {
-	if !f.canBePurged() {
+	if !f.canBePurged() || x.moment != 0 && deletion.MarkOf(f.learned) > x.moment {
 		return nil, nil
 	}
 	r := &x.finder

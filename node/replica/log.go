@@ -54,6 +54,10 @@ type indexLog interface {
 	LookAhead(t *event.Transaction, beginsTurn bool) bool
 	// UseAttempt lets all lookups read through an attempt, until it is called with nil.
 	UseAttempt(a *vfs.Attempt)
+	// Moment returns the applied state. UseMoment lets Streams and FirstVersion answer as at such a moment, until it is
+	// called with the zero Moment. A stream that had no event yet is then listed with event.NoVersion.
+	Moment() deletion.Moment
+	UseMoment(m deletion.Moment)
 	// Transaction reads the whole transaction that an event at pos belongs to;
 	// for telling a retry from a conflict.
 	Transaction(pos segment.Position) (segment.Stored, error)

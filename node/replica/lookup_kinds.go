@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/node/replica/internal/retention"
 )
@@ -28,7 +29,7 @@ type (
 )
 
 // Between nodes, a dry run and its answer travel in the fields that other kinds of lookups have. Only the following
-// functions know in which.
+// functions know in which. The deletions of its moment stay on their node.
 
 // DryRunLookup returns the lookup for a dry run. Its answer is read with [Lookup.Excess].
 func DryRunLookup(owner any, d DryRun) *Lookup {
@@ -36,12 +37,14 @@ func DryRunLookup(owner any, d DryRun) *Lookup {
 		Kind: CountExcess, Prefix: d.Prefix, Stream: d.After, Limit: d.Limit, To: d.MaxLength, Reverse: d.MayEndEarly,
 	}}
 	l.Since = d.Before
+	l.From, l.deletions = uint64(d.At.End), d.At.Deletions
 	return l
 }
 
 func (l *Lookup) dryRun() DryRun {
 	return DryRun{
 		Prefix: l.Prefix, After: l.Stream, Limit: l.Limit, MayEndEarly: l.Reverse, MaxLength: l.To, Before: l.Since,
+		At: deletion.Moment{End: deletion.Mark(l.From), Deletions: l.deletions},
 	}
 }
 
@@ -49,6 +52,7 @@ func (l *Lookup) setExcess(x Excess, err error) {
 	l.Streams = x.Streams
 	l.Next = x.Losses
 	l.Found = x.IsWhole
+	l.First, l.deletions = uint64(x.At.End), x.At.Deletions
 	if x.HasEndedEarly {
 		l.Last = 1
 	}
@@ -57,7 +61,10 @@ func (l *Lookup) setExcess(x Excess, err error) {
 
 // Excess returns the answer to a lookup of DryRunLookup.
 func (l *Lookup) Excess() Excess {
-	return Excess{Streams: l.Streams, Losses: l.Next, IsWhole: l.Found, HasEndedEarly: l.Last > 0 && len(l.Streams) > 0}
+	return Excess{
+		Streams: l.Streams, Losses: l.Next, IsWhole: l.Found, HasEndedEarly: l.Last > 0 && len(l.Streams) > 0,
+		At: deletion.Moment{End: deletion.Mark(l.First), Deletions: l.deletions},
+	}
 }
 
 // Visit is called in a step of the bucket's leader, once that has applied all that was committed when the lookup was

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/node/feed"
 	"sierradb/node/replica/internal/retention"
@@ -11,7 +12,7 @@ import (
 
 // A listing, a dry run and a subscription may concern thousands of streams, each of which takes a search in the index.
 // Such a lookup is made in steps, each within the budget of a turn, and is postponed between them (rule S32). Entries
-// are applied meanwhile, so each stream is looked at completely within one step.
+// are applied meanwhile, so each stream is looked at completely within one step, and as it was at the first step.
 
 const (
 	// StepStreamsMax is the most streams that one step looks at.
@@ -26,6 +27,8 @@ type lookupProgress struct {
 	done     int // streams in the answer, or sources of the subscriber
 	last     int // of those, how many the last step has added
 	reads    int // of all steps
+
+	moment deletion.Moment // for which a listing or a dry run holds
 
 	subscriber *feed.Subscriber // has only the sources that are done
 	end        event.Place      // of the log when the subscriber was made
@@ -50,6 +53,22 @@ func (r *Replica) noteStep(p *lookupProgress, streams, readsBefore int) {
 	r.postponed.spent += max(reads, streams)
 }
 
+// chooseMoment sets the moment for the next step of a listing or of a dry run. earlier is that of the dry run's earlier
+// answers, or zero. If the deletions of the moment can't be read any more, the lookup begins again.
+func (p *lookupProgress) chooseMoment(now, earlier deletion.Moment) {
+	if p.done > 0 && p.moment.IsReadableAt(now) {
+		return
+	}
+	*p = lookupProgress{moment: now}
+	if earlier.End == 0 {
+		return
+	}
+	p.moment.End = earlier.End
+	if earlier.IsReadableAt(now) {
+		p.moment.Deletions = earlier.Deletions
+	}
+}
+
 // listStreams takes a step of a listing or of a dry run. A listing is a dry run without a policy.
 func (r *Replica) listStreams(env *actor.Env, l *Lookup) {
 	p := &l.progress
@@ -57,13 +76,19 @@ func (r *Replica) listStreams(env *actor.Env, l *Lookup) {
 	if l.Kind == CountExcess {
 		d = l.dryRun()
 	}
+	p.chooseMoment(r.log.Moment(), d.At)
 	l.Streams = l.Streams[:p.done]
 	if p.done > 0 {
 		d.After = l.Streams[p.done-1].Stream
 	}
 	d.Limit = min(l.Limit-p.done, p.stepSize(env))
+	if p.done < firstStepStreams && env.Hooks.BuggifyFor("replica/slow-listing", uint64(p.moment.End)) {
+		d.Limit, r.postponed.spent = min(d.Limit, 1), TurnLookupReads
+	}
 	readsBefore := r.log.IndexReads()
+	r.log.UseMoment(p.moment)
 	x, err := d.Count(r.log, TurnLookupReads)
+	r.log.UseMoment(deletion.Moment{})
 	r.turn.evaluated.StepStreams = max(r.turn.evaluated.StepStreams, len(x.Streams))
 	if !r.postponed.isWarm() {
 		return
@@ -76,6 +101,7 @@ func (r *Replica) listStreams(env *actor.Env, l *Lookup) {
 	l.Streams, l.Err = append(l.Streams, x.Streams...), err
 	if l.Kind == CountExcess {
 		x.Streams, x.Losses = l.Streams, append(l.Next[:had:had], x.Losses...)
+		x.At = p.moment
 		l.setExcess(x, err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/node/feed"
 	"sierradb/node/replica/internal/retention"
@@ -179,4 +180,25 @@ func TestLookup_PausedSubscriptionThatIsRefusedLeavesNoSubscriber(t *testing.T) 
 	if l.Err == nil || b.r.HasSubscriber(asker) {
 		t.Errorf("the lookup has the error %v, and its subscriber is left: %t", l.Err, b.r.HasSubscriber(asker))
 	}
+}
+
+func TestLookupProgress_ChoosesTheMoment(t *testing.T) {
+	at := func(end deletion.Mark, tables ...*deletion.Table) deletion.Moment {
+		return deletion.Moment{End: end, Deletions: deletion.NewSet(nil, tables...)}
+	}
+	now, open, merged, none := at(9), at(5), at(5, new(deletion.Table)), deletion.Moment{}
+	f := func(what string, p lookupProgress, earlier deletion.Moment, want lookupProgress) {
+		t.Helper()
+		p.chooseMoment(now, earlier)
+		if p != want {
+			t.Errorf("%s: got %+v, want %+v", what, p, want)
+		}
+	}
+	laterTrims := lookupProgress{moment: deletion.Moment{End: 5, Deletions: now.Deletions}}
+	f("a first step", lookupProgress{moment: open}, none, lookupProgress{moment: now})
+	f("a later step", lookupProgress{done: 3, moment: open}, none, lookupProgress{done: 3, moment: open})
+	f("a step after a merge", lookupProgress{done: 3, moment: merged}, none, lookupProgress{moment: now})
+	f("a later lookup", lookupProgress{}, open, lookupProgress{moment: open})
+	f("a lookup after a merge", lookupProgress{}, merged, laterTrims)
+	f("a lookup from another node", lookupProgress{}, deletion.Moment{End: 5}, laterTrims)
 }

@@ -94,6 +94,7 @@ var properties = []Property{
 	{"D15 waits", "A leader compacts or packs deleted events only in segments that are shipped, unless that is due."},
 	{"D16 divergence", "Only a replica whose log differs reports so, with the first different entry, and it serves " +
 		"nobody."},
+	{"D2 listings", "ESTREAMS and a dry run of EKEEP are true for one moment of each bucket."},
 	{"D2 whole", "A transaction is one entry of the log: all of its events, and no other."},
 	{"D3 cut for good", "The journal has nothing that was cut from a segment, so that no redo brings it back."},
 	{"D3 gapless", "Entries, sequences of a partition and versions of a stream are numbered without a gap."},

@@ -146,6 +146,17 @@ var profiles = []Profile{
 		Within:  4 * actor.Second,
 	},
 	{
+		Name: "listings", Meaning: "listings and dry runs take many turns, between which appends and trims are applied",
+		Shares: Shares{Single: 1, Cluster: 1, Spread: 1},
+		Knobs: "ColdOneIn=2|8 LoadMax=2ms AppendTimeout=10s Ordered=true SweepAfter=200ms DeletionMemory=0 Buckets=1|2 " +
+			"Streams=30 Tags=0 PayloadMax=40 Clients=5 Depth=1|4 ThinkMax=0s|1ms Workers=0 ChunkMax=0 TellMax=200us|2ms " +
+			"SyncMin=100us SyncMax=1ms " +
+			"Sites=bucket/early-seal,index/small-shapes,replica/slow-listing,router/dry-run-few-streams",
+		Weights: "EAPPEND=120 EMAPPEND=120 ESTREAMS=60 EKEEP=30 ETRIM=10",
+		Faults:  []string{"connection-loss", "remote-reads"},
+		Within:  3 * actor.Second,
+	},
+	{
 		Name: "cold", Meaning: "reads of the index and the log are cold, and feeds apply the filters of waiting readers",
 		Shares: Shares{Single: 1, Cluster: 1, Spread: 1},
 		Knobs: "ColdOneIn=1|2|8 LoadMax=100us|2ms AppendTimeout=10s Ordered=true SweepAfter=0s|200ms DeletionMemory=0 " +

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/internal/base/feature"
 	"sierradb/node/internal/await"
@@ -57,9 +58,9 @@ func (r *Router) tryRule(k *await.Task, f *deleting) error {
 			ask.Limit = len(x.Streams)
 		}
 		if run.count(x) && (len(x.Streams) == l.Limit || x.HasEndedEarly) {
-			ask.After = x.Streams[len(x.Streams)-1].Stream
+			ask.After, ask.At = x.Streams[len(x.Streams)-1].Stream, x.At
 		} else {
-			ask.After = event.StreamKey{}
+			ask.After, ask.At = event.StreamKey{}, deletion.Moment{}
 			b++
 		}
 	}

@@ -82,3 +82,18 @@ func TestDryRun_GoesOnBehindAnAnswerThatHasEndedEarly(t *testing.T) {
 		}
 	}
 }
+
+func TestDryRun_KeepsTheMomentOfEachBucket(t *testing.T) {
+	r, env := New(&Options{Buckets: 2}), &actor.Env{Hooks: actor.NoHooks{}}
+	q := &event.Query{Deletion: &event.Deletion{Kind: event.TryRule, Rule: event.Rule{MaxLength: 1}}}
+	await.Go(env, func(k *await.Task) { q.Err = r.tryRule(k, &deleting{Query: q}) })
+	asked := func() *replica.Lookup { return env.Out.Tells[len(env.Out.Tells)-1].Ev.Body.(*replica.Lookup) }
+	for _, step := range []struct{ endedEarly, want uint64 }{{1, 77}, {0, 0}} {
+		l := asked()
+		l.Streams, l.Next, l.Last, l.First = make([]event.StreamEnd, 1), []uint64{0}, step.endedEarly, 77
+		r.deliver(env, &actor.Event{Kind: replica.LookupReply, Body: l})
+		if got := asked().From; got != step.want {
+			t.Errorf("the next lookup is for the moment %d, want %d", got, step.want)
+		}
+	}
+}

@@ -244,6 +244,11 @@ func compareDryRun(w *world.World, req *world.Request) *model.Violation {
 	if events < least || events > most || streams > min(events, world.Field64(&req.Reply, "matched")) {
 		return model.Violated("D11 dry run", "%s is answered %s, expected %d to %d events", req, &req.Reply, least, most)
 	}
+	if rule.MaxAge == 0 && rule.MaxLength > 0 && world.FieldBool(&req.Reply, "complete") {
+		if v := checkCountedMoment(w, req, rule, counts{world.Field64(&req.Reply, "matched"), events}); v != nil {
+			return v
+		}
+	}
 	return checkOverruledBy(w, req)
 }
 

@@ -96,6 +96,7 @@ func checkStreams(w *world.World, req *world.Request) *model.Violation {
 	}
 	iv := req.StepRange(w.Model)
 	next, following := 0, false
+	versions, inRange := make(map[event.StreamKey]event.Version), make(map[event.StreamKey]bool)
 	for _, name := range slices.SortedFunc(maps.Keys(w.Model.Streams), compareStreams) {
 		if !strings.HasPrefix(name.ID, s.Prefix) || compareStreams(name, s.Stream) <= 0 {
 			continue
@@ -109,6 +110,7 @@ func checkStreams(w *world.World, req *world.Request) *model.Violation {
 		}
 		shown := next < len(got) && world.WantField(req, &got[next], "stream_id", world.BulkValue(name.ID)) == nil &&
 			world.WantField(req, &got[next], "partition_key", world.SimpleValue(name.Key.String())) == nil
+		inRange[name] = next < len(got) || !more
 		switch {
 		case shown:
 			if v := world.WantMap(req, &got[next], 4); v != nil {
@@ -126,10 +128,11 @@ func checkStreams(w *world.World, req *world.Request) *model.Violation {
 			if r := records[last]; req.HorizonOf(r.Partition).Sees(r.Trimmed) {
 				return model.Violated("D11 deleted", "%s shows %v, whose events up to version %d are trimmed", req, name, last)
 			}
+			versions[name] = event.Version(last)
 			next++
 		case next == len(got) && more:
 			following = following || most > 0
-		case most > 0 && records[max(1, lengths[0])-1].Trimmed.Happened():
+		case most > 0 && (lengths[0] == 0 || records[lengths[0]-1].Trimmed.Happened()):
 			following = true // it has taken the place of one that would tell whether there are more
 		case lengths[0] > 0 && !isExcused():
 			return model.Violated("D3 streams", "%s lacks stream %v, which had %d events; it has %d others before",
@@ -145,5 +148,9 @@ func checkStreams(w *world.World, req *world.Request) *model.Violation {
 	case more && len(got) == 0 && s.Limit > 0:
 		return model.Violated("D3 streams", "%s returns no stream, but there are some", req)
 	}
-	return nil
+	v := checkListedMoment(w, req, versions, func(s event.StreamKey) bool { return inRange[s] })
+	if v != nil && w.Model.SkipsAfterLoss() {
+		return nil
+	}
+	return unlessHidden(w, req, v)
 }

@@ -20,6 +20,8 @@ type DryRun struct {
 	// Before is a time in milliseconds: a stream loses the events that were stored before it. It is no age, so that the
 	// replica needs no opinion on the clock. With 0, no event is too old.
 	Before int64
+
+	At deletion.Moment // of the bucket's earlier answers to the same dry run; zero for the first
 }
 
 // Excess is the answer to a [DryRun].
@@ -29,6 +31,8 @@ type Excess struct {
 	IsWhole bool              // the log has no corrupt range, beside which the numbers may be too low
 
 	HasEndedEarly bool // further streams follow, although these are fewer than the limit
+
+	At deletion.Moment // for which the answer holds; zero if an older release has given it
 }
 
 // Count answers the dry run, and ends early after readsMax reads. It goes on behind a stream with an error, so that the
@@ -52,6 +56,9 @@ func (d DryRun) Count(log Streams, readsMax int) (x Excess, err error) {
 	for i, s := range x.Streams {
 		if i > 0 && log.IndexReads() >= readsEnd {
 			return Excess{Streams: x.Streams[:i], Losses: x.Losses[:i], IsWhole: x.IsWhole, HasEndedEarly: true}, err
+		}
+		if s.Last == event.NoVersion {
+			continue
 		}
 		first, failed := log.FirstVersion(s.Partition, s.Stream, s.Last+1)
 		err = cmp.Or(err, failed)
