@@ -15,7 +15,7 @@ import (
 // The stores of a run are far smaller than any page cache. So chance decides which reads are cold, also for bytes that
 // were read a moment ago. In every run, the reads of lookups and fetches are checked against rule S32.
 
-// coldDisk is what a machine knows of the reads that must not wait.
+// coldDisk is what a machine knows of the reads that must not wait, or hold up others.
 type coldDisk struct {
 	tried map[fileOffset]bool // the blocks of sorted files that somebody has tried to read without waiting
 
@@ -23,6 +23,8 @@ type coldDisk struct {
 	attempt        uint64 // of that replica
 	spent          int    // the weight of such reads in that step
 	spentByAttempt int
+
+	lockedUntil map[string]actor.Instant // by file: see checkFileLock
 }
 
 type fileOffset struct {

@@ -18,15 +18,15 @@ func (m *Machine) checkFileLock(op vfs.Op) *model.Violation {
 	now := m.World.Sched.Now()
 	switch {
 	case op.Locks:
-		if m.lockedUntil == nil {
-			m.lockedUntil = make(map[string]actor.Instant)
+		if m.cold.lockedUntil == nil {
+			m.cold.lockedUntil = make(map[string]actor.Instant)
 		}
-		m.lockedUntil[op.Name] = now + lockTime
+		m.cold.lockedUntil[op.Name] = now + lockTime
 	case op.Kind == vfs.OpRemove || op.Kind == vfs.OpRename || m.Booting: // a later segment may be gone
-		clear(m.lockedUntil)
+		clear(m.cold.lockedUntil)
 	case op.Kind == vfs.OpWrite:
 		m.World.Checked("S32 appends")
-		if left := m.lockedUntil[op.Name] - now; left > 0 && m.isLastSegment(op.Name) {
+		if left := m.cold.lockedUntil[op.Name] - now; left > 0 && m.isLastSegment(op.Name) {
 			return model.Violated("S32 appends", "%v of node %d waits %s for a direct read", op, m.Index, model.Seconds(left))
 		}
 	}
