@@ -158,8 +158,8 @@ func (h Handler) Handle(ctx context.Context, job Job) error {
 }
 
 // NewProjection takes cases from [On] and [Ignore], and selects their types in the streams with some prefixes. It needs
-// a case for [Forgotten], so that no personal data stays in the tables by oversight. A new handler changes the filter,
-// so the read model stops, and its error says how to go on. A loop over [Client.Follow] can use Query and Apply.
+// a case for [Forgotten], so that no personal data stays in the tables by oversight. Unless you set Exhaustive, a new
+// handler changes the filter, and stops the read model. A loop over [Client.Follow] can use Query and Apply.
 func NewProjection[Tx any](prefixes []string, cases ...Case[Tx]) Projection[Tx] {
 	t := tableOf(cases)
 	if _, hasCase := t.byName[ForgottenName]; !hasCase {
@@ -169,11 +169,16 @@ func NewProjection[Tx any](prefixes []string, cases ...Case[Tx]) Projection[Tx] 
 		_, err := t.run(ctx, tx, &e)
 		return err
 	}
-	// The notice has an item of its own, as in the filter of any read model. So a checkpoint stays valid when its read
-	// model adopts event types, and in all languages.
-	query := Query{Prefixes: prefixes, Items: []QueryItem{{Names: []string{ForgottenName}}}}
-	if names := slices.DeleteFunc(t.names(), func(name string) bool { return name == ForgottenName }); len(names) > 0 {
-		query.Items = slices.Insert(query.Items, 0, QueryItem{Names: names})
+	query := Query{Prefixes: prefixes, Items: t.items()}
+	return Projection[Tx]{Query: query, Apply: apply, OnForgotten: apply, cases: &t.caseSummary}
+}
+
+// items returns those of a projection's query. The notice has an item of its own, as in the filter of any read model.
+// So a checkpoint stays valid when its read model adopts event types, and in all languages.
+func (s *caseSummary) items() []QueryItem {
+	items := []QueryItem{{Names: []string{ForgottenName}}}
+	if names := without(s.handled, []string{ForgottenName}); len(names) > 0 {
+		items = slices.Insert(items, 0, QueryItem{Names: names})
 	}
-	return Projection[Tx]{Query: query, Apply: apply, OnForgotten: apply, cases: t.identity}
+	return items
 }

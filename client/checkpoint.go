@@ -14,7 +14,7 @@ import (
 // checked instead.
 var (
 	readModelName  = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,64}$`)
-	storedPosition = regexp.MustCompile(`^(A[A-Za-z0-9_-]+)?$`)
+	storedPosition = regexp.MustCompile(`^((types [0-9a-f,]* )?A[A-Za-z0-9_-]+)?$`)
 
 	missingTable = regexp.MustCompile(`no such table|sierradb_checkpoints\W+does(n't| not) exist`)
 )

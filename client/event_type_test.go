@@ -311,8 +311,8 @@ func TestNewProjection_NamesTheTypeThatChangesItsFilter(t *testing.T) {
 		withNotes := client.On(noted, addTyped)
 		billed := client.EventType[bill]{Name: "Billed"}
 		withBills := client.On(billed, addTyped)
-		t.wantError(catchUp(withNotes), client.ErrInvalidArg, "gained Noted, and its checkpoint may have passed")
-		t.wantError(catchUp(withNotes, withBills), client.ErrInvalidArg, "gained Billed, Noted, and its checkpoint may")
+		t.wantError(catchUp(withNotes), client.ErrInvalidArg, "gained Noted, and its checkpoint has passed the event")
+		t.wantError(catchUp(withNotes, withBills), client.ErrInvalidArg, "gained Billed, Noted, and its checkpoint has")
 
 		_, err = t.db.Append(t.Context(), billed.New("s", bill{}))
 		t.ok(err)

@@ -18,7 +18,11 @@ const (
 	Latest = "LATEST" // behind all events that are there when the loop begins
 )
 
-const sinceBegins = "TIME "
+const (
+	sinceBegins = "TIME "
+	// typesBegin begins the checkpoint of an exhaustive read model. Hashes, a space and the position follow.
+	typesBegin = "types "
+)
 
 // Since returns the position before the events that were stored at a time or later. Events without a commit time go
 // by their timestamps: if clients set some that do not ascend, it is one of the places where they pass that time.
@@ -35,6 +39,8 @@ func Reached(reader, wanted string) (bool, error) {
 	if reader == Start {
 		return false, nil
 	}
+	_, reader, _ = splitCheckpoint(reader)
+	_, wanted, _ = splitCheckpoint(wanted)
 	reached, err := event.Reached(reader, wanted)
 	switch {
 	case errors.Is(err, event.ErrWrongPosition):
@@ -48,21 +54,49 @@ func Reached(reader, wanted string) (bool, error) {
 // Refilter returns a position that a reader or a new group with any filter can continue from. The events before it stay
 // behind it, even if the new filter matches them. It asks no node.
 func Refilter(position string) (string, error) {
+	_, position, _ = splitCheckpoint(position)
 	if isOpen(position) {
 		return position, nil
 	}
 	if _, err := Reached(position, position); err != nil {
 		return "", err
 	}
-	// In the position of a reader, an odd number at selectionAt says that the digest of a filter follows that number.
-	const ofReader, selectionAt, digestLen = 1, 5, 4
-	b, _ := base64.RawURLEncoding.DecodeString(position)
-	if len(b) <= selectionAt || b[0] != ofReader || b[selectionAt]&1 == 0 {
+	if digestOf(position) == "" {
 		return position, nil
 	}
-	b[selectionAt]--
+	return withDigest(position, ""), nil
+}
+
+// In the position of a reader, an odd number at selectionAt says that the digest of a filter follows that number.
+const ofReader, selectionAt, digestLen = 1, 5, 4
+
+// digestOf returns the digest of the filter that a valid position is for, or nothing.
+func digestOf(position string) string {
+	b, _ := base64.RawURLEncoding.DecodeString(position)
+	if len(b) <= selectionAt || b[0] != ofReader || b[selectionAt]&1 == 0 {
+		return ""
+	}
 	_, n := binary.Uvarint(b[selectionAt:])
-	return base64.RawURLEncoding.EncodeToString(slices.Delete(b, selectionAt+n, selectionAt+n+digestLen)), nil
+	return string(b[selectionAt+n:][:digestLen])
+}
+
+// withDigest returns the valid position of a reader as the filter with a digest takes it.
+func withDigest(position, digest string) string {
+	b, _ := base64.RawURLEncoding.DecodeString(position)
+	_, n := binary.Uvarint(b[selectionAt:])
+	b[selectionAt] = b[selectionAt]&^1 | byte(len(digest)/digestLen)
+	at := selectionAt + n
+	return base64.RawURLEncoding.EncodeToString(slices.Replace(b, at, at+len(digestOf(position)), []byte(digest)...))
+}
+
+// splitCheckpoint returns the hashes of the types that a checkpoint lists, if it has that form, and its position.
+func splitCheckpoint(stored string) (hashes []string, position string, isListed bool) {
+	rest, isListed := strings.CutPrefix(stored, typesBegin)
+	if !isListed {
+		return nil, stored, false
+	}
+	list, position, _ := strings.Cut(rest, " ")
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' }), position, true
 }
 
 // positionIn returns the position that a page of EPREAD has.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"runtime/debug"
@@ -22,18 +23,48 @@ type Projection[Tx any] struct {
 	OnForgotten func(ctx context.Context, tx Tx, notice Event) error
 	// Erased also passes on the erased events of those streams.
 	Erased bool
+	// Exhaustive lets a result of [NewProjection] read all events of its prefixes, and stop with [ErrStuck] at a type
+	// without a case. In return, it keeps its tables when it gains a case for a new type, and old and new instances can
+	// run side by side.
+	Exhaustive bool
 	// IdleTimeout is how long PostgreSQL lets the transaction be idle, as that of a frozen instance is, 10 s.
 	IdleTimeout time.Duration
 	// NoCreateTable leaves the table sierradb_checkpoints to the application's migrations. A run then can't take a
 	// dropped table for a new read model, and apply all events again.
 	NoCreateTable bool
 
-	cases string // the identity of those of NewProjection, whose results all have the same Apply
+	cases *caseSummary // of NewProjection, whose results all have the same Apply
 }
 
 // handler returns a text that tells the handlers of two projections apart.
 func (p *Projection[Tx]) handler() string {
-	return codeIdentity(p.Apply) + codeIdentity(p.ApplyBatch) + p.cases
+	return codeIdentity(p.Apply) + codeIdentity(p.ApplyBatch) + cmp.Or(p.cases, &caseSummary{}).identity
+}
+
+// Batched lets a result of [NewProjection] change rows in memory, so that a batch takes a few statements. load returns
+// the rows, which each case gets in place of the transaction, and save stores them.
+func Batched[Tx, Rows any](
+	p Projection[Rows],
+	load func(ctx context.Context, tx Tx, events []Event) (Rows, error),
+	save func(ctx context.Context, tx Tx, rows Rows) error,
+) Projection[Tx] {
+	if p.cases == nil || p.Apply == nil {
+		panic(invalidArg("Batched takes a result of NewProjection"))
+	}
+	applyBatch := func(ctx context.Context, tx Tx, events []Event) error {
+		rows, err := load(ctx, tx, events)
+		for i := 0; i < len(events) && err == nil; i++ {
+			err = p.Apply(ctx, rows, events[i])
+		}
+		if err != nil {
+			return err
+		}
+		return save(ctx, tx, rows)
+	}
+	return Projection[Tx]{
+		Query: p.Query, ApplyBatch: applyBatch, Erased: p.Erased, Exhaustive: p.Exhaustive, IdleTimeout: p.IdleTimeout,
+		NoCreateTable: p.NoCreateTable, cases: p.cases,
+	}
 }
 
 // filter returns the query for the node. A checkpoint is valid with one filter only, so the filter has the notice even
@@ -51,6 +82,9 @@ func (p *Projection[Tx]) filter() Query {
 
 // selects reports whether a handler gets an event that has passed the filter.
 func (p *Projection[Tx]) selects(e *Event) bool {
+	if p.Exhaustive && e.Name != ForgottenName && slices.Contains(p.cases.ignored, e.Name) {
+		return false
+	}
 	switch e.Name {
 	case ForgottenName:
 		return p.OnForgotten != nil || p.Query.matches(NewEvent{Stream: e.Stream, Name: e.Name, Tags: e.Tags})

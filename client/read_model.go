@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"sync/atomic"
 	"time"
 )
@@ -24,12 +25,15 @@ var (
 type ReadModel struct {
 	c       *Client
 	name    string
-	query   Query // as the program has given it
-	filter  Query // the query with the notices
-	what    Selection
+	names   []string  // that the query selects, sorted and without the notice
+	filter  Query     // the query with the notices
+	what    Selection // that filter, or only its prefixes if the model is exhaustive
 	selects func(*Event) bool
 	apply   func(ctx context.Context, c *Client, tx any, events []Event) (last *Event, err error)
 	handler string // the identity of its code
+
+	isExhaustive bool
+	memo         filterMemo
 
 	row         atomic.Pointer[checkpointRow] // as the last run has resolved it
 	failure     atomic.Pointer[string]        // of the last try in this process
@@ -47,16 +51,21 @@ func NewReadModel[Tx any](c *Client, name string, in Database[Tx], p Projection[
 		return nil, fmt.Errorf("%w a read model needs a database from SQL or Pgx", ErrInvalidArg)
 	case (p.Apply == nil) == (p.ApplyBatch == nil):
 		return nil, fmt.Errorf("%w a read model takes either Apply or ApplyBatch", ErrInvalidArg)
+	case p.Exhaustive && (p.cases == nil || !reflect.DeepEqual(p.Query.Items, p.cases.items())):
+		return nil, invalidArg("Exhaustive needs the Query and the handler of NewProjection, which knows the event types")
 	case idle < time.Millisecond || idle > 24*time.Hour:
 		return nil, fmt.Errorf("%w IdleTimeout must be between a millisecond and a day, got %v", ErrInvalidArg, idle)
 	}
 	what := All().Query(p.filter())
+	if p.Exhaustive {
+		what = All().Query(Query{Prefixes: p.Query.Prefixes})
+	}
 	if err := what.check(c); err != nil {
 		return nil, err
 	}
 	m := &ReadModel{
-		c: c, name: name, query: p.Query, filter: p.filter(), what: what, selects: p.selects, apply: p.apply,
-		handler: p.handler(),
+		c: c, name: name, filter: p.filter(), what: what, selects: p.selects, apply: p.apply, handler: p.handler(),
+		names: sortedSet(without(p.Query.names(), []string{ForgottenName})), isExhaustive: p.Exhaustive,
 	}
 	m.row.Store(&checkpointRow{
 		db: in.db, name: name, idleTimeout: idle, creates: !p.NoCreateTable, table: checkpointsTable,
@@ -98,14 +107,18 @@ func (m *ReadModel) Lag(ctx context.Context) (time.Duration, error) {
 	return max(time.Since(b.first.Time), time.Millisecond), nil
 }
 
-// position returns the checkpoint, or [Start] if its row or its table is missing.
+// position checks the checkpoint and returns its position, or [Start] if its row or its table is missing.
 func (m *ReadModel) position(ctx context.Context) (string, error) {
 	began := time.Now()
 	stored, err := m.row.Load().read(ctx)
 	if err != nil && ctx.Err() != nil && time.Since(began) >= longestPoll {
 		err = fmt.Errorf("%w: %w", errDatabaseLate, err)
 	}
-	return stored.position, err
+	if err != nil {
+		return "", err
+	}
+	at, err := m.check(ctx, stored.position)
+	return at.position, err
 }
 
 // named returns a view of the client whose new connections have another name.

@@ -18,6 +18,8 @@ const (
 // A modelBacklog is the events that existed at one moment, and that a read model may still lack. It may be copied.
 type modelBacklog struct {
 	m       *ReadModel
+	what    *Selection    // nil: that of the model
+	until   string        // a position without a filter, which a node translates after a split; empty: the end
 	key     Partition     // of the only partition that counts; nil: all count
 	ends    []event.Place // by bucket
 	isExact bool          // each end is that of a selected event, which the checkpoint reaches unless it is deleted
@@ -54,9 +56,9 @@ func (m *ReadModel) measure(ctx context.Context, key Partition) (modelBacklog, e
 	return b, nil
 }
 
-// readEnds takes the present end of each bucket.
+// readEnds takes the present end of each bucket, or its place in until.
 func (b *modelBacklog) readEnds(ctx context.Context) error {
-	v, err := b.m.probe(ctx, newCommand("EPREAD", b.selector(), "FROM", Latest, "COUNT", "0"))
+	v, err := b.m.probe(ctx, newCommand("EPREAD", b.selector(), "FROM", cmp.Or(b.until, Latest), "COUNT", "0"))
 	if err != nil {
 		return err
 	}
@@ -129,7 +131,8 @@ func (b *modelBacklog) mayEndBefore(position string) bool {
 
 // read returns a page and the places of its position.
 func (b *modelBacklog) read(ctx context.Context, selector, at string, count uint64) (Page, []event.Place, error) {
-	cmd := b.m.what.filter(newCommand("EPREAD", selector, "FROM", cmp.Or(at, "0"))).word("COUNT").number(count)
+	what := cmp.Or(b.what, &b.m.what)
+	cmd := what.filter(newCommand("EPREAD", selector, "FROM", cmp.Or(at, "0"))).word("COUNT").number(count)
 	if at == Start || b.ends != nil {
 		// BLOCK bounds the time for passing over trimmed events, but an empty page then asks each bucket twice.
 		cmd.word("BLOCK").number(1)

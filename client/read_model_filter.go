@@ -2,57 +2,187 @@ package client
 
 import (
 	"context"
-	"fmt"
+	"crypto/sha256"
+	"encoding/hex"
+	"maps"
 	"slices"
 	"strings"
+	"sync"
 )
 
-// checkFilter returns an error with the remedies if a checkpoint is that of another filter.
-func (m *ReadModel) checkFilter(ctx context.Context, checkpoint string) error {
-	unfiltered, _ := Refilter(checkpoint)
-	if unfiltered == Start || m.fits(ctx, m.filter, checkpoint) || !m.fits(ctx, m.filter, unfiltered) {
-		return nil
-	}
-	added := m.addedNames(ctx, checkpoint)
-	if added == nil {
-		return invalidArg("the read model %s has another filter than its checkpoint: rebuild it under a new name", m.name)
-	}
-	change := fmt.Sprintf("the filter of the read model %s has gained %s", m.name, strings.Join(added, ", "))
-	if m.mayHavePassed(ctx, added, unfiltered) {
-		return invalidArg("%s, and its checkpoint may have passed such events: rebuild it under a new name", change)
-	}
-	// The statement changes nothing once an old instance has moved the checkpoint, perhaps past such an event.
-	return invalidArg("%s, and its checkpoint has passed no such event. To keep its tables, stop its old instances, and "+
-		"run: UPDATE %s SET position = '%s' WHERE name = '%s' AND position = '%s'",
-		change, checkpointsTable, unfiltered, m.name, checkpoint)
+// The checkpoint of an exhaustive read model lists the types of which it has skipped no event. Any other has only a
+// digest of its filter, so the client asks a node which smaller filter would fit. docs/decisions/0323 has the rules.
+
+const (
+	subsetsMax = 200 // enough for one of 200 names, two of 19, or all of 7
+	rebuild    = "rebuild it under a new name"
+)
+
+// A checked is a checkpoint from which this instance may go on.
+type checked struct {
+	stored   string
+	position string   // as the filter of the model takes it
+	types    []string // hashes
+	digest   string   // of a filter with names, while an exhaustive model keeps that form
 }
 
-// addedNames returns the one or two names without which the filter fits a checkpoint, or nil.
-func (m *ReadModel) addedNames(ctx context.Context, checkpoint string) []string {
-	const triesMax = 200
-	names := slices.DeleteFunc(m.query.names(), func(name string) bool { return name == ForgottenName })
-	var tries [][]string
-	for _, name := range names {
-		tries = append(tries, []string{name})
+// A filterMemo has what the checks of a read model have found out.
+type filterMemo struct {
+	gained   sync.Map // by checkpointForm, the result of findGained
+	searched sync.Map // by a list of names, a position before which they have no event
+}
+
+type checkpointForm struct {
+	isListed bool
+	digest   string
+}
+
+// check returns an error with the remedy unless the model may go on from a checkpoint.
+func (m *ReadModel) check(ctx context.Context, stored string) (checked, error) {
+	listed, position, isListed := splitCheckpoint(stored)
+	if isListed && !m.isExhaustive {
+		return checked{}, m.refusal("has the checkpoint of an exhaustive model: set that option again, or " + rebuild)
 	}
-	for i := 0; i < len(names) && len(tries) < triesMax; i++ {
-		for _, other := range names[i+1:] {
-			tries = append(tries, []string{names[i], other})
+	plain, err := Refilter(position)
+	if err != nil {
+		return checked{}, err
+	}
+	form := checkpointForm{isListed, digestOf(position)}
+	known, isKnown := m.memo.gained.Load(form)
+	if !isKnown {
+		if known, err = m.findGained(ctx, position, form); err != nil {
+			return checked{}, err
+		}
+		m.memo.gained.Store(form, known)
+	}
+	gained := known.([]string)
+	if gained == nil {
+		return checked{}, m.refusal("has a filter that has changed since its checkpoint was stored: " + rebuild)
+	}
+	if isListed {
+		gained = slices.DeleteFunc(slices.Clone(m.names), func(n string) bool { return slices.Contains(listed, hashOf(n)) })
+	}
+	if len(gained) > 0 {
+		if err := m.checkGained(ctx, gained, position, plain); err != nil {
+			return checked{}, err
 		}
 	}
-	for _, added := range tries[:min(len(tries), triesMax)] {
-		if m.fits(ctx, withoutNames(m.filter, added), checkpoint) {
-			return added
+	if isListed || !m.isExhaustive || form.digest == "" {
+		return checked{stored: stored, position: position, types: listed}, nil
+	}
+	return checked{stored, plain, hashesOf(without(m.names, gained)), form.digest}, nil
+}
+
+// after returns the checkpoint after a batch.
+func (m *ReadModel) after(before checked, events []Event, position string) checked {
+	if !m.isExhaustive {
+		return checked{stored: position, position: position}
+	}
+	names := map[string]bool{}
+	for i := range events {
+		names[events[i].Name] = true
+	}
+	handled, met := hashesOf(m.names), hashesOf(slices.Collect(maps.Keys(names)))
+	isHandled := func(hash string) bool { return slices.Contains(handled, hash) }
+	if before.digest != "" && !slices.ContainsFunc(without(met, before.types), isHandled) {
+		// A release without the option can still go on from this form.
+		return checked{withDigest(position, before.digest), position, before.types, before.digest}
+	}
+	// A type that only other instances handle stays until this one skips it.
+	types := sortedSet(append(without(before.types, met), handled...))
+	return checked{stored: typesBegin + strings.Join(types, ",") + " " + position, position: position, types: types}
+}
+
+func (m *ReadModel) checkGained(ctx context.Context, gained []string, position, plain string) error {
+	list := strings.Join(gained, ", ")
+	change := "has gained " + list + ", and its checkpoint has passed "
+	if start, _ := m.memo.searched.LoadOrStore(list, Start); start != plain {
+		e, err := m.firstEvent(ctx, gained, start.(string), plain)
+		if err != nil {
+			return err
+		}
+		if e != nil {
+			return m.refusal(change + describeEvent(e) + ": " + rebuild)
+		}
+		m.memo.searched.Store(list, plain)
+	}
+	if m.isExhaustive {
+		return nil
+	}
+	// The statement changes nothing once an old instance has moved the checkpoint, perhaps past such an event.
+	row := checkpointRow{name: m.name, table: checkpointsTable}
+	return m.refusal(change + "no such event. To keep its tables, make it exhaustive, or stop its old instances, and " +
+		"run: " + row.replace(position, plain))
+}
+
+// findGained returns the names without which the filter fits a position. The result is nil only if none are found.
+func (m *ReadModel) findGained(ctx context.Context, position string, form checkpointForm) ([]string, error) {
+	if form.digest == "" {
+		return []string{}, nil
+	}
+	if form.isListed {
+		return m.firstFitting(ctx, Query{Prefixes: m.filter.Prefixes}, position, [][]string{{}})
+	}
+	if gained, err := m.firstFitting(ctx, m.filter, position, [][]string{{}}); gained != nil || err != nil {
+		return gained, err
+	}
+	unused := m.names // only a name without an earlier event can be gained without a rebuild
+	for len(unused) > 0 {
+		e, err := m.firstEvent(ctx, unused, Start, withDigest(position, ""))
+		if err != nil {
+			return nil, err
+		}
+		if e == nil {
+			break
+		}
+		unused = without(unused, []string{e.Name})
+	}
+	return m.firstFitting(ctx, m.filter, position, append(subsetsOf(unused), subsetsOf(m.names)...))
+}
+
+// firstFitting returns the first list of names without which a filter can continue from a position, or nil.
+func (m *ReadModel) firstFitting(ctx context.Context, q Query, position string, tries [][]string) ([]string, error) {
+	for _, names := range tries {
+		what := All().Query(withoutNames(q, names))
+		_, err := m.probe(ctx, what.filter(newCommand("EPREAD", "*", "FROM", position)).word("COUNT").number(0))
+		if err == nil || !strings.Contains(err.Error(), "another PREFIX, EVENTS or TAG") {
+			return names, err
 		}
 	}
-	return nil
+	return nil, nil
+}
+
+func (m *ReadModel) firstEvent(ctx context.Context, names []string, start, end string) (*Event, error) {
+	only := All().Query(Query{Prefixes: m.filter.Prefixes, Items: []QueryItem{{Names: names}}})
+	b := modelBacklog{m: m, what: &only, until: end}
+	if err := b.readEnds(ctx); err != nil {
+		return nil, err
+	}
+	err := b.search(ctx, start, m.selects)
+	return b.first, err
+}
+
+func (m *ReadModel) refusal(text string) error {
+	return invalidArg("the read model %s %s", m.name, text)
+}
+
+// subsetsOf returns the smallest subsets of some sorted names.
+func subsetsOf(names []string) [][]string {
+	subsets := [][]string{{""}} // no event has this name, which sorts first
+	for i := 0; i < len(subsets) && len(subsets) <= subsetsMax; i++ {
+		for _, name := range names {
+			if name > subsets[i][len(subsets[i])-1] {
+				subsets = append(subsets, append(without(subsets[i], []string{""}), name))
+			}
+		}
+	}
+	return subsets[1:min(len(subsets), subsetsMax+1)]
 }
 
 func withoutNames(q Query, names []string) Query {
 	smaller := Query{Prefixes: q.Prefixes}
 	for _, item := range q.Items {
-		left := slices.DeleteFunc(slices.Clone(item.Names), func(name string) bool { return slices.Contains(names, name) })
-		if len(left) > 0 || len(item.Names) == 0 {
+		if left := without(item.Names, names); len(left) > 0 || len(item.Names) == 0 {
 			item.Names = left
 			smaller.Items = append(smaller.Items, item)
 		}
@@ -60,22 +190,20 @@ func withoutNames(q Query, names []string) Query {
 	return smaller
 }
 
-// mayHavePassed is false only if one page has all events with some names, and each of them follows a position.
-func (m *ReadModel) mayHavePassed(ctx context.Context, names []string, position string) bool {
-	what := All().Query(Query{Prefixes: m.query.Prefixes, Items: []QueryItem{{Names: names}}})
-	all, err := m.readPage(ctx, what.filter(newCommand("EPREAD", "*", "FROM", "0", "COUNT", "1000", "BLOCK", "1")))
-	if err != nil || all.More {
-		return true
-	}
-	ahead, err := m.readPage(ctx, what.filter(newCommand("EPREAD", "*", "FROM", position, "COUNT", "1000", "BLOCK", "1")))
-	return err != nil || slices.ContainsFunc(all.Events, func(e Event) bool {
-		return !slices.ContainsFunc(ahead.Events, func(later Event) bool { return later.ID == e.ID })
-	})
+func without(list, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(list), func(s string) bool { return slices.Contains(others, s) })
 }
 
-// fits asks a node whether a filter can continue from a position, which has only a digest of its own filter.
-func (m *ReadModel) fits(ctx context.Context, filter Query, position string) bool {
-	what := All().Query(filter)
-	_, err := m.probe(ctx, what.filter(newCommand("EPREAD", "*", "FROM", position)).word("COUNT").number(0))
-	return err == nil
+func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
+
+func hashOf(name string) string {
+	sum := sha256.Sum256([]byte(name))
+	return hex.EncodeToString(sum[:4])
+}
+
+func hashesOf(names []string) (hashes []string) {
+	for _, name := range names {
+		hashes = append(hashes, hashOf(name))
+	}
+	return hashes
 }

@@ -33,7 +33,7 @@ type modelRunner struct {
 	*ReadModel
 	checkpoint *runCheckpoint // nil until the first load
 	goal       *modelBacklog  // nil: the runner does not end when it has caught up
-	at         string         // the checkpoint, as this instance has last seen it
+	at         checked        // the checkpoint, as this instance has last seen it
 	failures   int            // since the last progress
 }
 
@@ -65,9 +65,6 @@ func (r *modelRunner) takeTurn(ctx context.Context) error {
 	if err == nil || errors.Is(err, errCaughtUp) {
 		return err
 	}
-	if codeOf(err) == "INVALIDARG" {
-		err = cmp.Or(r.checkFilter(ctx, r.at), err)
-	}
 	return r.backOff(ctx, err)
 }
 
@@ -78,7 +75,11 @@ func (r *modelRunner) follow(ctx context.Context, ask asker) (err error) {
 		}
 		r.row.Store(&r.checkpoint.checkpointRow)
 	}
-	if r.at, err = r.checkpoint.load(ctx); err != nil {
+	stored, err := r.checkpoint.load(ctx)
+	if err != nil {
+		return err
+	}
+	if r.at, err = r.check(ctx, stored); err != nil {
 		return err
 	}
 	from := puller{c: r.c, ask: ask, what: &r.what, positions: true}
@@ -87,7 +88,7 @@ func (r *modelRunner) follow(ctx context.Context, ask asker) (err error) {
 	}
 	var events []Event // between pages, those of a transaction that may go on
 	for {
-		for page, err := range from.pages(ctx, cmp.Or(r.at, "0")) {
+		for page, err := range from.pages(ctx, cmp.Or(r.at.position, "0")) {
 			if err != nil {
 				return err
 			}
@@ -108,8 +109,8 @@ func (r *modelRunner) follow(ctx context.Context, ask asker) (err error) {
 				return err
 			}
 			events = slices.Delete(events, 0, cut)
-			if page.More && r.goal != nil && r.goal.mayEndBefore(r.at) {
-				if err := r.checkGoal(ctx, r.at); err != nil {
+			if page.More && r.goal != nil && r.goal.mayEndBefore(r.at.position) {
+				if err := r.checkGoal(ctx, r.at.stored); err != nil {
 					return err
 				}
 			}
@@ -121,8 +122,9 @@ func (r *modelRunner) follow(ctx context.Context, ask asker) (err error) {
 }
 
 // commit applies whole transactions. It halves a batch that fails, down to one transaction.
-func (r *modelRunner) commit(ctx context.Context, events []Event, to string) error {
-	last, err := r.try(ctx, events, to)
+func (r *modelRunner) commit(ctx context.Context, events []Event, position string) error {
+	to := r.after(r.at, events, position)
+	last, err := r.try(ctx, events, to.stored)
 	if err == nil || errors.Is(err, errOvertaken) {
 		r.at = to
 		r.failures = 0
@@ -149,12 +151,12 @@ func (r *modelRunner) commit(ctx context.Context, events []Event, to string) err
 	if err := r.commit(ctx, events[:cut], events[cut-1].Position); err != nil {
 		return err
 	}
-	return r.commit(ctx, events[cut:], to)
+	return r.commit(ctx, events[cut:], position)
 }
 
 // try applies events in one transaction. last is nil unless a handler was called.
 func (r *modelRunner) try(ctx context.Context, events []Event, to string) (last *Event, err error) {
-	if to == r.at {
+	if to == r.at.stored {
 		return nil, r.confirm(ctx) // the database may have lost commits, in a failover or a restore
 	}
 	writes, watched := &r.checkpoint.writes, 0
@@ -163,7 +165,7 @@ func (r *modelRunner) try(ctx context.Context, events []Event, to string) (last 
 			watched++
 		}
 	}
-	won, err := r.checkpoint.swap(ctx, r.at, to, func(tx sqlTransaction) error {
+	won, err := r.checkpoint.swap(ctx, r.at.stored, to, func(tx sqlTransaction) error {
 		return writes.watch(ctx, tx, watched, func() (err error) {
 			last, err = r.apply(ctx, r.c, tx.handle, events)
 			return err
@@ -180,13 +182,13 @@ func (r *modelRunner) try(ctx context.Context, events []Event, to string) (last 
 
 // logBeginning reports a first batch that is wrong for tables with older rows.
 func (r *modelRunner) logBeginning(to string) {
-	hasFilter := func(position string) bool {
-		plain, _ := Refilter(position)
-		return plain != position
+	hasFilter := func(stored string) bool {
+		_, position, _ := splitCheckpoint(stored)
+		return digestOf(position) != ""
 	}
-	if r.at == Start {
+	if r.at.stored == Start {
 		r.c.log().Warn("a read model has no checkpoint, and starts from the first event", "name", r.name)
-	} else if !hasFilter(r.at) && hasFilter(to) {
+	} else if !hasFilter(r.at.stored) && hasFilter(to) {
 		r.c.log().Warn("a read model continues with a new filter, and keeps the rows of earlier events", "name", r.name)
 	}
 }
@@ -194,7 +196,7 @@ func (r *modelRunner) logBeginning(to string) {
 // confirm returns an error unless the checkpoint is where this instance has last seen it.
 func (r *modelRunner) confirm(ctx context.Context) error {
 	at, err := r.checkpoint.load(ctx)
-	if err == nil && at != r.at {
+	if err == nil && at != r.at.stored {
 		return errOvertaken
 	}
 	return err
@@ -202,13 +204,13 @@ func (r *modelRunner) confirm(ctx context.Context) error {
 
 // standBy waits while another instance moves the checkpoint.
 func (r *modelRunner) standBy(ctx context.Context) error {
-	for looks := 0; ; looks++ {
+	for seen, looks := r.at.stored, 0; ; looks++ {
 		at, err := r.checkpoint.load(ctx)
 		if err == nil && r.goal != nil {
 			err = r.checkGoal(ctx, at)
 		}
-		if at != r.at {
-			r.at = at
+		if at != seen {
+			seen = at
 			looks = 0
 		}
 		if err != nil || looks > standbyLooks {
@@ -223,8 +225,12 @@ func (r *modelRunner) standBy(ctx context.Context) error {
 }
 
 // checkGoal returns errCaughtUp if no event of the goal lies behind a checkpoint.
-func (r *modelRunner) checkGoal(ctx context.Context, at string) error {
-	if err := r.goal.search(ctx, at, r.selects); err != nil || r.goal.first != nil {
+func (r *modelRunner) checkGoal(ctx context.Context, stored string) error {
+	at, err := r.check(ctx, stored)
+	if err != nil {
+		return err
+	}
+	if err := r.goal.search(ctx, at.position, r.selects); err != nil || r.goal.first != nil {
 		return err
 	}
 	return errCaughtUp

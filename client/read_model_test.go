@@ -24,13 +24,15 @@ func ExampleNewReadModel() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	sales, err := client.NewReadModel(db, "sales", client.SQL(pool), client.NewProjection([]string{"bus-"},
+	cases := client.NewProjection([]string{"bus-"},
 		client.On(SeatTaken, func(ctx context.Context, tx *sql.Tx, e client.Typed[Seat]) error {
 			_, err := tx.ExecContext(ctx, "INSERT INTO sales VALUES ($1, $2)", e.Stream, e.Data.Row)
 			return err
 		}),
 		client.Ignore[*sql.Tx](client.Forgotten), // or delete the stream's rows
-	))
+	)
+	cases.Exhaustive = true
+	sales, err := client.NewReadModel(db, "sales", client.SQL(pool), cases)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -119,7 +119,7 @@ def test_a_read_model_names_its_added_types(db, stream):
         db.read_model("m", lambda: nullcontext(sql), lambda *_: None, prefix=stream, events=["Paid"]).catch_up()
         db.commit([New(stream, "Noted"), Paid.new(stream, Cents(5))])
         catch_up(Paid)  # the same names are the same filter
-        with pytest.raises(SierraError, match=r"^INVALIDARG .* gained Noted, Refunded, .* may have passed .* rebuild"):
+        with pytest.raises(SierraError, match=r"^INVALIDARG .* gained Noted, Refunded, .* passed the event .* rebuild"):
             catch_up(Paid, Refunded, Noted)
         with pytest.raises(SierraError, match="has changed since"):
             catch_up(Refunded)

@@ -6,13 +6,16 @@ import { placesOf } from './position.js';
 
 const pageSize = 100;
 
+export const described = (e: Undecoded): string => `the event ${e.id} (${e.name}, version ${e.version} of ${e.stream})`;
+
 /** The events that existed at one moment, and that a read model may still lack. */
 export class Backlog {
   ends: bigint[] = []; // by bucket
   isExact = false; // each end is that of a selected event, which the checkpoint reaches unless it is deleted
   first: Undecoded | undefined; // the first that was missing at the last search
 
-  constructor(readonly model: ModelState, readonly partitions = '*') {}
+  /** `until` may be a position without a filter, which a node translates after a split of the buckets. */
+  constructor(readonly model: ModelState, readonly partitions = '*', readonly node = model.probes, readonly filter = model.projector.filter, readonly until: string = LATEST) {}
 
   copy(): Backlog {
     return Object.assign(new Backlog(this.model), this);
@@ -20,8 +23,8 @@ export class Backlog {
 
   /** Finds what the model lacks now. Unless that is more than a page, it asks each bucket once. */
   async measure(): Promise<this> {
-    const { position } = await this.model.checkpoint.read();
-    const page = await this.model.read(this.model.probes, this.partitions, position, 'COUNT', pageSize);
+    const position = await this.model.position();
+    const page = await this.model.read(this.node, this.partitions, position, ...this.filter, 'COUNT', pageSize);
     if (page.more) {
       await this.readEnds();
       await this.search(position);
@@ -36,9 +39,9 @@ export class Backlog {
     return this;
   }
 
-  /** Takes the present end of each bucket. */
+  /** Takes the present end of each bucket, or its place in `until`. */
   async readEnds(): Promise<this> {
-    const reply = await this.model.probes.ask<Reply>(['EPREAD', this.partitions, 'FROM', LATEST, 'COUNT', 0]);
+    const reply = await this.node.ask<Reply>(['EPREAD', this.partitions, 'FROM', this.until, 'COUNT', 0]);
     this.ends = placesOf(reply.position.toString());
     this.isExact = false;
     return this;
@@ -49,10 +52,9 @@ export class Backlog {
    * appends can't prolong the search.
    */
   async search(checkpoint: string, counts = this.model.projector.selects): Promise<Undecoded | undefined> {
-    const { probes } = this.model;
     let unread: number[] | undefined; // partitions
     for (let at = checkpoint, count = 1; ; count = pageSize) {
-      const page = await this.model.read(probes, unread?.join() ?? this.partitions, at, 'COUNT', count);
+      const page = await this.model.read(this.node, unread?.join() ?? this.partitions, at, ...this.filter, 'COUNT', count);
       const places = placesOf(page.position);
       // After a split of the buckets, the new ends cover all that the old ones did.
       if (places.length !== this.ends.length) return (await this.readEnds()).search(checkpoint, counts);
@@ -63,7 +65,7 @@ export class Backlog {
         return missing;
       }
       if (this.partitions !== '*') continue;
-      unread ??= [...Array((await probes.ask<{ num_partitions: number }>(['HELLO'])).num_partitions).keys()];
+      unread ??= [...Array((await this.node.ask<{ num_partitions: number }>(['HELLO'])).num_partitions).keys()];
       unread = unread.filter((partition) => places[this.#bucketOf(partition)]! < this.ends[this.#bucketOf(partition)]!);
     }
   }

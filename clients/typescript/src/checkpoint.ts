@@ -50,7 +50,7 @@ export class Checkpoint {
 
   checked(position: string): string {
     if (position.startsWith(applying)) throw this.inconsistent();
-    if (!/^(A[\w-]+)?$/.test(position)) throw new SierraError(`INVALIDARG the checkpoint of the read model ${this.name} is no position: "${position}"`);
+    if (!/^((types [0-9a-f,]* )?A[\w-]+)?$/.test(position)) throw new SierraError(`INVALIDARG the checkpoint of the read model ${this.name} is no position: "${position}"`);
     return position;
   }
 

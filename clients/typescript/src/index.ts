@@ -26,7 +26,7 @@ export { Later, Park } from './outcome.js';
 export type { Page } from './page.js';
 export type { Projection } from './projection.js';
 export type { ReadModel, Waiting } from './read-model.js';
-export { evolver, ignore, on, projection, worker, type Case, type Named } from './readers.js';
+export { batched, evolver, ignore, on, projection, worker, type Case, type Named } from './readers.js';
 export type { Query, QueryItem } from './query.js';
 export type { DryRun, Limits, Policy, Retention, Rule, Target } from './retention.js';
 export type { Filter, Selected } from './selection.js';

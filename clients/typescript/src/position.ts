@@ -4,6 +4,7 @@ import { looksLikeSeconds, milliseconds } from './event.js';
 import type { Mistakes } from './mistakes.js';
 
 export const SINCE = 'time '; // before the milliseconds
+export const TYPES = 'types '; // begins the checkpoint of an exhaustive read model; hashes, a space and the position follow
 
 /** The position before the events that were stored at a time or later. It goes by their `time`. */
 export const since = (time: Date | number): string => SINCE + Math.max(0, milliseconds(time));
@@ -22,7 +23,7 @@ export function checkStart(mistakes: Mistakes, position: unknown): void {
  */
 export function reached(reader: string | undefined, wanted: string): boolean {
   if (!reader) return false;
-  const [have, want] = [parse(reader), parse(wanted)];
+  const [have, want] = [parse(splitCheckpoint(reader).position), parse(splitCheckpoint(wanted).position)];
   const ofReaders = have.partition === undefined && want.partition === undefined;
   if (have.store !== want.store || (ofReaders && have.places.length !== want.places.length)) throw new SierraError('WRONGPOS the positions are of two stores');
   if (have.partition !== undefined) return have.partition === want.partition && have.places[0]! >= want.places[0]!;
@@ -35,18 +36,36 @@ export function reached(reader: string | undefined, wanted: string): boolean {
  * the new filter matches them. No server is asked.
  */
 export function refilter(position: string | undefined): string {
-  if (!position?.startsWith('A')) return position ?? '';
-  parse(position);
-  return unfiltered(position);
+  const plain = splitCheckpoint(position ?? '').position;
+  if (!plain.startsWith('A')) return plain;
+  parse(plain);
+  return unfiltered(plain);
 }
 
 /** The position of a filtered read, as a read of the same partitions without the filter takes it. */
-export function unfiltered(position: string): string {
+export const unfiltered = (position: string): string => (digestOf(position) ? withDigest(position, '') : position);
+
+/** The digest of the filter that a position is for, in hex, or nothing. */
+export function digestOf(position: string): string {
   const b = Buffer.from(position, 'base64url');
-  if (b[0] !== ofReader || !(b[5]! & 1)) return position;
-  const digest = 6 + b.subarray(5).findIndex((byte) => byte < 128);
-  b[5]!--;
-  return Buffer.concat([b.subarray(0, digest), b.subarray(digest + 4)]).toString('base64url');
+  return b[0] === ofReader && b[5]! & 1 ? b.toString('hex', digestAt(b), digestAt(b) + 4) : '';
+}
+
+/** The position of a reader, as the filter with a digest takes it. */
+export function withDigest(position: string, digest: string): string {
+  const b = Buffer.from(position, 'base64url');
+  const tail = b.subarray(digestAt(b) + 4 * (b[5]! & 1));
+  b[5] = (b[5]! & ~1) | (digest ? 1 : 0);
+  return Buffer.concat([b.subarray(0, digestAt(b)), Buffer.from(digest, 'hex'), tail]).toString('base64url');
+}
+
+const digestAt = (b: Buffer): number => 6 + b.subarray(5).findIndex((byte) => byte < 128);
+
+/** The hashes of the types that a checkpoint lists, if it has that form, and its position. */
+export function splitCheckpoint(stored: string): { listed?: string[]; position: string } {
+  if (typeof stored !== 'string' || !stored.startsWith(TYPES)) return { position: stored };
+  const [, hashes, position = ''] = stored.split(' ');
+  return { listed: hashes ? hashes.split(',') : [], position };
 }
 
 /** How far a reader has come in each bucket. */

@@ -9,6 +9,7 @@ import type { Mistakes } from './mistakes.js';
 import { checkCallback, checkFlag, checkOptions } from './options.js';
 import { lazy } from './page.js';
 import { filterOf, itemsOf, matches, type Query } from './query.js';
+import { ignoredBy } from './readers.js';
 import { checkFilter, checkUndefined, narrowing, type Filter } from './selection.js';
 
 /**
@@ -26,6 +27,11 @@ export type Projection<Sql, E extends Events = Events> = Filter & {
   onForgotten?(this: void, sql: Sql, notice: Event): unknown;
   /** Also passes on the erased events of those streams. */
   erased?: boolean | undefined;
+  /**
+   * Lets a result of `projection` read all events of its prefixes, and be STUCK at a type without a case. In return, it keeps its
+   * tables when it gains a case for a new type, and old and new instances can run side by side.
+   */
+  exhaustive?: boolean | undefined;
   /** How long PostgreSQL lets the transaction be idle, as that of a frozen instance is: 10 seconds by default. */
   idleTimeout?: Duration | undefined;
   /**
@@ -40,21 +46,24 @@ const isOfSnapshots = (id: string): boolean => id.startsWith('snapshot-');
 
 export class Projector {
   readonly filter: Word[];
-  /** The names that the program has selected. */
+  /** The names that the program has selected, sorted. */
   readonly names: string[];
+  readonly isExhaustive: boolean;
+  readonly #ignored: Set<string>;
   readonly #mistakes: Mistakes;
   readonly #given: Projection<unknown>;
   readonly #query: Query;
   readonly #snapshots: boolean;
 
   constructor(mistakes: Mistakes, given: Projection<unknown>, blocks: boolean) {
-    checkOptions(true, 'readModel', given, [...handlers, 'prefix', 'events', 'query', 'erased', 'idleTimeout', 'createTable', 'strict']);
+    checkOptions(true, 'readModel', given, [...handlers, 'prefix', 'events', 'query', 'erased', 'exhaustive', 'idleTimeout', 'createTable', 'strict']);
     if (!given.apply === !given.applyBatch) throw new TypeError('a read model takes either apply or applyBatch');
     for (const name of handlers) {
       checkCallback(name, given[name]);
       if (blocks && types.isAsyncFunction(given[name])) throw new TypeError(mustBlock);
     }
     checkFlag('erased', given.erased);
+    checkFlag('exhaustive', given.exhaustive);
     narrowing(given);
     checkFilter(mistakes, given, given);
     checkUndefined(mistakes, given);
@@ -63,8 +72,10 @@ export class Projector {
     this.#given = given;
     this.#query = query;
     this.#snapshots = [query.prefixes ?? []].flat().some(isOfSnapshots);
-    this.filter = this.filterWithout([]);
-    this.names = [...new Set(itemsOf(query).flatMap((item) => item.names))].filter((name) => name !== FORGOTTEN);
+    this.isExhaustive = Boolean(given.exhaustive);
+    this.#ignored = new Set(given.exhaustive ? ignoredBy(given.apply ?? given.applyBatch, query) : []);
+    this.filter = given.exhaustive ? filterOf({ prefixes: query.prefixes }) : this.filterWithout([]);
+    this.names = [...new Set(itemsOf(query).flatMap((item) => item.names))].filter((name) => name !== FORGOTTEN).sort();
   }
 
   /** The filter for all events with some names in the model's streams. */
@@ -72,7 +83,7 @@ export class Projector {
     return filterOf({ ...this.#query, items: [{ names }] });
   }
 
-  /** The filter that the model would have without some names. */
+  /** The filter that the query would have without some names. */
   filterWithout(left: string[]): Word[] {
     const given = itemsOf(this.#query);
     const items = given
@@ -96,7 +107,7 @@ export class Projector {
   /** Whether a handler gets an event that has passed the filter. */
   readonly selects = (e: Undecoded): boolean => {
     if (e.name === FORGOTTEN) return Boolean(this.#given.onForgotten) || matches(this.#query, e);
-    if (e.name === ERASED && !this.#given.erased) return false;
+    if (this.#ignored.has(e.name) || (e.name === ERASED && !this.#given.erased)) return false;
     return this.#snapshots || !isOfSnapshots(e.stream) || ![ERASED, 'Snapshot', 'Reset'].includes(e.name);
   };
 

@@ -1,9 +1,9 @@
-import { Backlog } from './backlog.js';
+import { Backlog, described } from './backlog.js';
 import { millisecondsOf, type Duration } from './duration.js';
 import { SierraError } from './errors.js';
 import { keyed, type Keyed, type Undecoded } from './event.js';
 import { ERASED } from './forget.js';
-import { described, type ModelState } from './model-state.js';
+import type { ModelState } from './model-state.js';
 import { checkOptions } from './options.js';
 import { poolRemedy } from './pool-watch.js';
 import { Runner } from './runner.js';
@@ -81,7 +81,7 @@ export class ReadModel {
       backlog = await this.#measure(options);
       for (let pause = 2; backlog.first && !isLate; pause = Math.min(2 * pause, longestPoll)) {
         await this.#model.probes.pause(pause);
-        const { position } = await this.#model.checkpoint.read();
+        const position = await this.#model.position();
         if (backlog.isReachedBy(position)) return;
         // With exact ends, only a long wait asks a node again: the events may be deleted.
         if (!backlog.isExact || pause > longestPoll / 2) await backlog.search(position);
@@ -100,7 +100,7 @@ export class ReadModel {
   async lag(): Promise<number> {
     const model = this.#model;
     const backlog = await new Backlog(model).readEnds();
-    const missing = await backlog.search((await model.checkpoint.read()).position, (e) => e.name !== ERASED && model.projector.selects(e));
+    const missing = await backlog.search(await model.position(), (e) => e.name !== ERASED && model.projector.selects(e));
     return missing ? Math.max(Date.now() - missing.time.getTime(), 1) : 0;
   }
 

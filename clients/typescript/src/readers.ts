@@ -1,5 +1,7 @@
 /** Turns cases, which say what a reader does with each event type, into the callbacks and filters that the client's calls take. */
+import { isDeepStrictEqual } from 'node:util';
 import { fingerprint, ignoredNames } from './aggregate.js';
+import { isThenable } from './database.js';
 import { Unreadable } from './errors.js';
 import type { EventType, Typed } from './event-type.js';
 import type { Event } from './event.js';
@@ -67,7 +69,40 @@ export function projection<Sql>(
   // With the notice as an item of its own, this is the filter of a model that lists the same names, whose checkpoint stays valid.
   const lists = [table.names.filter((name) => name !== FORGOTTEN), [FORGOTTEN]];
   const items = lists.filter((names) => names.length > 0).map((names) => ({ names }));
+  Object.assign(apply, { [origin]: { items, ignored: table.ignored } });
   return { query: { prefixes: streams, items }, apply, onForgotten: apply };
+}
+
+/**
+ * Lets a result of `projection` change rows in memory, so that a batch takes a few statements. `load` gives the rows, which each case
+ * gets in place of the transaction, and `save` stores them. Only these two may be asynchronous.
+ */
+export function batched<Sql, Rows>(
+  cases: { query: Query; apply: (rows: Rows, e: Event) => unknown },
+  load: (sql: Sql, events: Event[]) => Rows | PromiseLike<Rows>,
+  save: (sql: Sql, rows: Rows) => unknown,
+): { query: Query; applyBatch: (sql: Sql, events: Event[]) => unknown } {
+  for (const [name, given] of Object.entries({ 'the apply of a projection': cases.apply, load, save })) checkCallback(name, given ?? false);
+  const applyBatch = (sql: Sql, events: Event[]) => {
+    const finish = (rows: Rows) => {
+      for (const e of events) {
+        if (isThenable(cases.apply(rows, e))) throw new TypeError(`the case for ${e.name} is asynchronous, but a batched projection does not await its cases`);
+      }
+      return save(sql, rows);
+    };
+    const rows = load(sql, events);
+    return isThenable(rows) ? Promise.resolve(rows).then(finish) : finish(rows);
+  };
+  return { query: cases.query, applyBatch: Object.assign(applyBatch, cases.apply) };
+}
+
+const origin = Symbol.for('sierradb.projection');
+
+/** The types that the handler of an exhaustive read model ignores. */
+export function ignoredBy(handler: unknown, query: Query): string[] {
+  const found = (handler as { [origin]?: { items: unknown; ignored: string[] } })[origin];
+  if (found && isDeepStrictEqual(found.items, query.items)) return found.ignored;
+  throw new TypeError('exhaustive needs the query and the handler of projection(...), which knows the event types');
 }
 
 /** The cases of one reader, by name. */

@@ -1,13 +1,14 @@
 /** One instance of a read model. docs/decisions/0277 explains the algorithm. */
-import type { Backlog } from './backlog.js';
+import { described, type Backlog } from './backlog.js';
+import type { Checked } from './changed-filter.js';
 import { RunCheckpoint } from './checkpoint.js';
 import type { Connection } from './connection.js';
 import { mustBlock } from './database.js';
 import { SierraError } from './errors.js';
 import type { Undecoded } from './event.js';
 import { FailureLog, textOf } from './failure-log.js';
-import { described, type ModelState } from './model-state.js';
-import { unfiltered } from './position.js';
+import type { ModelState } from './model-state.js';
+import { digestOf, splitCheckpoint } from './position.js';
 
 const block = 1000; // less than a standby waits, since a read that skips events moves the checkpoint only then
 const [lookEvery, looksMax] = [500, 3]; // a standby takes over once the checkpoint has stood still for so many looks
@@ -20,7 +21,7 @@ export class Runner {
   readonly #goal: Backlog | undefined;
   readonly #log: FailureLog;
   #own: Connection | undefined;
-  #at = ''; // the checkpoint, as this instance has last seen it
+  #at: Checked = { stored: '', position: '', types: [] }; // the checkpoint, as this instance has last seen it
   #failures = 0; // since the last progress
   #stopping = false;
 
@@ -63,11 +64,11 @@ export class Runner {
   }
 
   async #follow(own: Connection): Promise<boolean> {
-    this.#at = await this.#checkpoint.load();
-    let position = this.#at;
+    this.#at = await this.#model.filterCheck.check(await this.#checkpoint.load(), own); // which `stop` closes
+    let { position } = this.#at;
     let held: Undecoded[] = []; // the events of a transaction that may go on in the next page
     for (;;) {
-      const page = await this.#model.read(own, '*', position, 'COUNT', 1000, 'BLOCK', this.#goal ? 1 : block);
+      const page = await this.#model.read(own, '*', position, ...this.#model.projector.filter, 'COUNT', 1000, 'BLOCK', this.#goal ? 1 : block);
       const events = held.concat(page.events);
       position = page.position;
       held = page.more ? events.splice(startOfTransaction(events, events.length - 1)) : [];
@@ -76,21 +77,22 @@ export class Runner {
       this.#checkpoint.writes.report(this.#model.checkpoint.name);
       if (!won) return false;
       if (this.#goal && !page.more) return true;
-      if (this.#goal?.mayEndBefore(position) && !(await this.#goal.search(this.#at))) return true;
+      if (this.#goal?.mayEndBefore(position) && !(await this.#goal.search(this.#at.position))) return true;
     }
   }
 
   /** Returns false if the checkpoint was elsewhere. It halves a batch that fails, down to one transaction. */
-  async #commit(events: Undecoded[], to: string): Promise<boolean> {
-    const { checkpoint, projector } = this.#model;
+  async #commit(events: Undecoded[], position: string): Promise<boolean> {
+    const { checkpoint, filterCheck, projector } = this.#model;
+    const [at, to] = [this.#at.stored, filterCheck.after(this.#at, events, position)];
     const progress: { last?: Undecoded } = {};
     const { writes } = this.#checkpoint;
     const watched = writes.isActive ? events.filter(projector.selects).length : 0;
     try {
-      const won = to === this.#at
-        ? (await this.#checkpoint.load()) === to // the database may have lost commits, in a failover or a restore
-        : await this.#checkpoint.swap(this.#at, to, (sql) => projector.apply(sql, events, progress), watched);
-      if (won) this.#logBeginning(to);
+      const won = to.stored === at
+        ? (await this.#checkpoint.load()) === at // the database may have lost commits, in a failover or a restore
+        : await this.#checkpoint.swap(at, to.stored, (sql) => projector.apply(sql, events, progress), watched);
+      if (won) this.#logBeginning(at, to.stored);
       this.#at = to;
       this.#failures = 0;
       this.#model.failure = undefined;
@@ -99,29 +101,29 @@ export class Runner {
       if (e instanceof SierraError && e.message.endsWith(mustBlock)) throw e; // each try would write outside its transaction
       if (e instanceof SierraError && e.code === 'INCONSISTENT') throw e;
       if (progress.last) writes.hasRetried = true;
-      if ((await this.#checkpoint.load()) !== this.#at) return false; // a conflict, or a commit whose reply was lost
+      if ((await this.#checkpoint.load()) !== at) return false; // a conflict, or a commit whose reply was lost
       if (!progress.last) throw e;
       const cut = startOfTransaction(events, events.length >> 1) || startOfTransaction(events, events.length - 1);
-      if (cut > 0) return (await this.#commit(events.slice(0, cut), events[cut - 1]!.position)) && this.#commit(events.slice(cut), to);
+      if (cut > 0) return (await this.#commit(events.slice(0, cut), events[cut - 1]!.position)) && this.#commit(events.slice(cut), position);
       throw Object.assign(new SierraError(`STUCK the read model ${checkpoint.name} can't apply the transaction of ${described(progress.last)}: ${String(e)}`), { cause: e });
     }
   }
 
   /** Reports a first batch that is wrong for tables with older rows. */
-  #logBeginning(to: string): void {
+  #logBeginning(at: string, to: string): void {
     const log = (text: string) => process.emitWarning(`the read model ${this.#model.checkpoint.name} ${text}`, 'SierraDBWarning');
-    if (!this.#at) log('has no checkpoint, and starts from the first event');
-    else if (unfiltered(this.#at) === this.#at && unfiltered(to) !== to) log('continues with a new filter, and keeps the rows of earlier events');
+    if (!at) log('has no checkpoint, and starts from the first event');
+    else if (!hasFilter(at) && hasFilter(to)) log('continues with a new filter, and keeps the rows of earlier events');
   }
 
   /** Waits while another instance moves the checkpoint, and says whether that one has reached the goal. */
   async #standBy(): Promise<boolean> {
-    for (let looks = 0; !this.#hasEnded(); looks++) {
+    for (let seen = this.#at.stored, looks = 0; !this.#hasEnded(); looks++) {
       const at = await this.#checkpoint.load();
-      if (this.#goal && !(await this.#goal.search(at))) return true;
-      if (at !== this.#at) looks = 0;
+      if (this.#goal && !(await this.#goal.search((await this.#model.filterCheck.check(at)).position))) return true;
+      if (at !== seen) looks = 0;
       if (looks > looksMax) break;
-      this.#at = at;
+      seen = at;
       if (looks === looksMax) await this.#checkpoint.awaitLock(at); // the other instance may only be slow
       else await this.#model.probes.pause(lookEvery);
     }
@@ -138,6 +140,8 @@ export class Runner {
     return Math.min(50 * 2 ** this.#failures, 2000);
   }
 }
+
+const hasFilter = (stored: string): boolean => digestOf(splitCheckpoint(stored).position) !== '';
 
 function startOfTransaction(events: Undecoded[], i: number): number {
   while (i > 0 && events[i - 1]!.transaction === events[i]!.transaction) i--;

@@ -190,7 +190,7 @@ test('with a server', async (suite) => {
     await db.commit([Noted.new('j', {}), Paid.new('j', { cents: 1 })]);
     await older.catchUp();
     assert.equal(file.run(statement).changes, 0);
-    await assert.rejects(newer.catchUp(), /has gained Billed, Noted, and its checkpoint may have passed such events: rebuild/);
+    await assert.rejects(newer.catchUp(), /has gained Billed, Noted, and its checkpoint has passed the event .*: rebuild/);
   });
 
   await suite.test('decide by tags, on events and on a cache', async () => {

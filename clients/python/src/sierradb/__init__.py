@@ -34,7 +34,7 @@ from . import (
 from ._aggregate import Aggregate, Loaded
 from ._cache import Cache
 from ._callbacks import refuse_deferred, refuse_unfinished
-from ._cases import Case, Evolver, Worker, ignore, on, projection
+from ._cases import Case, Evolver, Worker, batched, ignore, on, projection
 from ._cause import cause_of
 from ._checkpoints import Checkpoint
 from ._cluster import Cluster, ClusterBucket, ClusterMove, ClusterNode, ClusterReplica
@@ -136,6 +136,7 @@ __all__ = [
     "Unreadable",
     "Worker",
     "WrongVersion",
+    "batched",
     "id_from",
     "ignore",
     "on",
@@ -457,6 +458,7 @@ class SierraDB:
         events: Iterable[str] | None = None,
         query: Query | None = None,
         erased: bool = False,
+        exhaustive: bool = False,
         idle_timeout: Duration = 10,
         create_table: bool = True,
         strict: bool | None = None,
@@ -471,10 +473,13 @@ class SierraDB:
         Erased events are left out without `erased`, and snapshots unless a prefix begins with "snapshot-".
         PostgreSQL ends a transaction that is idle for `idle_timeout`, as that of a frozen instance is.
 
+        An `exhaustive` projection reads all events of its prefixes, and is STUCK at a type without a case. In return,
+        it keeps its tables when it gains a case for a new type, and old and new instances can run side by side.
+
         `create_table=False` leaves the table sierradb_checkpoints to the application's migrations. A run then can't
         take a dropped table for a new read model, and apply all events again."""
         query = query_of(self._commands.strictness, prefix, events, query, strict)
-        projection = Projection(query, apply, apply_batch, on_forgotten, erased, awaits=False)
+        projection = Projection(query, apply, apply_batch, on_forgotten, erased, exhaustive, awaits=False)
         checkpoint = Checkpoint(name, connect, idle_timeout, create_table, awaits=False)
         return ReadModel(_model.Model(self._for_models, checkpoint, projection))
 

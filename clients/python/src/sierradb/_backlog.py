@@ -28,6 +28,7 @@ class Backlog:
     filter: list[str]
     counts: Callable[[Event], bool]
     partitions: str = "*"
+    until: str = LATEST  # or a position without a filter, which a node translates after a split of the buckets
     ends: list[tuple[int, int, int]] = field(default_factory=list)  # by bucket
     is_exact: bool = False  # each end is that of an event, which the checkpoint reaches unless it is deleted
     first: Event | None = None  # the first that was missing at the last search
@@ -47,7 +48,7 @@ class Backlog:
             self.ends[bucket] = places_of(last.position)[bucket]
 
     async def read_ends(self) -> None:
-        reply = await self.ask(["EPREAD", self.partitions, "FROM", LATEST, "COUNT", 0], ())
+        reply = await self.ask(["EPREAD", self.partitions, "FROM", self.until, "COUNT", 0], ())
         self.ends = places_of(reply[b"position"].decode())
         self.is_exact = False
 
@@ -92,6 +93,10 @@ class Backlog:
 
 def page_of(reply: dict[bytes, Any]) -> Page:
     return Page(events_of(reply, positions=True), reply[b"position"].decode(), reply[b"has_more"])
+
+
+def described(e: Event) -> str:
+    return f"the event {e.id} ({e.name}, version {e.version} of {e.stream})"
 
 
 class SharedProbe:

@@ -1,10 +1,11 @@
 """Handlers by event type. They become the callbacks and the filters that the calls of the clients take."""
 
+import inspect
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, TypedDict, TypeVar
 
-from ._callbacks import refuse_deferred
+from ._callbacks import refuse_deferred, refuse_unfinished
 from ._codec import Data
 from ._event_types import EventType, Typed, unreadable
 from ._events import Event, event_with
@@ -129,6 +130,7 @@ class _Skipped:
 
 
 _SKIPPED = _Skipped()
+_ORIGIN = "_sierradb_cases"  # the attribute of a handler that has its cases and their query
 
 
 class ProjectionArguments(TypedDict):
@@ -156,4 +158,45 @@ def projection(prefixes: Sequence[str], *cases: Case[Any, object]) -> Projection
     # The runner adds the same item for the notice, so this is the filter of a model with these names in any client.
     names = [name for name in table._handled if name != FORGOTTEN]
     query = Query([*([QueryItem(names)] if names else []), QueryItem([FORGOTTEN])], prefixes)
+    vars(apply)[_ORIGIN] = table, query
     return {"query": query, "apply": apply, "on_forgotten": apply}
+
+
+class BatchArguments(TypedDict):
+    query: Query
+    apply_batch: Callable[[Any, list[Event]], Any]
+
+
+def batched(
+    cases: ProjectionArguments, load: Callable[[Any, list[Event]], Any], save: Callable[[Any, Any], object]
+) -> BatchArguments:
+    """Lets a projection change rows in memory, so that a batch takes a few statements. `load(connection, events)`
+    returns the rows, which each case gets in place of the connection, and `save(connection, rows)` stores them.
+    For asyncio, define these two with `async def`, and the cases without."""
+    refuse_deferred("load", load, awaits=True)
+    refuse_deferred("save", save, awaits=True)
+    apply = cases["apply"]
+
+    def finish(connection: Any, rows: Any, events: list[Event]) -> Any:
+        for e in events:
+            if (result := apply(rows, e)) is not None:
+                refuse_unfinished("a case of a batched projection", result)
+        return save(connection, rows)
+
+    async def finish_later(connection: Any, loading: Any, events: list[Event]) -> Any:
+        return await finish(connection, await loading, events)
+
+    def apply_batch(connection: Any, events: list[Event]) -> Any:
+        rows = load(connection, events)
+        return (finish_later if inspect.isawaitable(rows) else finish)(connection, rows, events)
+
+    vars(apply_batch).update(vars(apply))
+    return {"query": cases["query"], "apply_batch": apply_batch}
+
+
+def cases_of(handler: object, query: Query) -> Cases:
+    """The cases behind the handler of an exhaustive read model."""
+    table, selected = getattr(handler, _ORIGIN, (None, query))
+    if not isinstance(table, Cases) or selected.items != query.items:
+        raise TypeError("exhaustive needs the query and the handler of projection(...), which knows the event types")
+    return table

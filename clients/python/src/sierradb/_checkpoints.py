@@ -85,7 +85,7 @@ class Checkpoint:
     def checked(self, position: str) -> str:
         if position.startswith(_APPLYING):
             raise self.inconsistent()
-        if not re.fullmatch(r"(A[A-Za-z0-9_-]+)?", position):
+        if not re.fullmatch(r"((types [0-9a-f,]* )?A[A-Za-z0-9_-]+)?", position):
             raise SierraError(f"INVALIDARG the checkpoint of the read model {self.name} is no position: {position!r}")
         return position
 

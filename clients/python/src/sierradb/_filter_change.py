@@ -1,83 +1,121 @@
-"""Explains why a checkpoint does not fit the filter of its read model.
+"""Checks that a checkpoint has passed no event which a read model wants. docs/decisions/0323 has the rules.
 
-A position has only a digest of its filter, so the client asks a node which smaller filter would fit.
+The checkpoint of an exhaustive model lists the types of which it has skipped no event. Any other has only a digest of
+its filter, so the client asks a node which smaller filter would fit.
 """
 
+import hashlib
+from dataclasses import dataclass
 from itertools import chain, combinations, islice
 
-import redis
-
-from ._backlog import page_of
-from ._events import SierraError
-from ._forget import FORGOTTEN
-from ._model import Model
-from ._pages import PACKED_WITH_POSITIONS, Page
-from ._positions import unfiltered
+from ._backlog import Ask, Backlog, described
+from ._events import Event, SierraError
+from ._positions import TYPES, digest_of, refilter, split_checkpoint, with_digest
+from ._projection import Projection
 from ._query import Query, QueryItem, filter_of
 
-_TRIES = 200  # enough for one of 200 names, two of 19, or three of 10
+_TRIES = 200  # enough for one of 200 names, two of 19, or all of 7
+_REBUILD = "rebuild it under a new name"
 
 
-async def explain_change(model: Model, checkpoint: str, error: SierraError) -> SierraError:
-    """Returns an error with the remedies if `error` is about another filter, and else `error`."""
-    if "REFILTER" not in str(error):
-        return error
-    explained = SierraError(f"INVALIDARG the filter of the read model {model.name} {await _change(model, checkpoint)}")
-    explained.__cause__ = error
-    return explained
+@dataclass(frozen=True)
+class Checked:
+    """A checkpoint from which this instance may go on."""
+
+    stored: str = ""
+    position: str = ""  # as the filter of the model takes it
+    types: frozenset[str] = frozenset()  # hashes
+    digest: bytes = b""  # of a filter with names, while an exhaustive model keeps that form
 
 
-async def _change(model: Model, checkpoint: str) -> str:
-    added = await _added_names(model, checkpoint)
-    if not added:
-        return "has changed since its checkpoint was stored: rebuild it under a new name"
-    change, converted = f"has gained {', '.join(added)}, and its checkpoint", unfiltered(checkpoint)
-    if await _may_have_passed(model, added, converted):
-        return f"{change} may have passed such events: rebuild it under a new name"
-    # The statement changes nothing once an old instance has moved the checkpoint, perhaps past such an event.
-    return (
-        f"{change} has passed no such event. To keep its tables, stop its old instances, and run: UPDATE "
-        f"sierradb_checkpoints SET position = '{converted}' WHERE name = '{model.name}' AND position = '{checkpoint}'"
-    )
+class FilterCheck:
+    def __init__(self, name: str, projection: Projection) -> None:
+        self._name, self._projection = name, projection
+        self._hashes = {name: _hash(name) for name in projection.names}
+        self._gained: dict[tuple[bool, bytes], tuple[str, ...] | None] = {}  # by the form and digest of a checkpoint
+        self._searched: dict[tuple[str, ...], str] = {}  # a position before which some names have no event
 
+    async def check(self, stored: str, ask: Ask) -> Checked:
+        """Raises INVALIDARG with the remedy unless the model may go on from a checkpoint."""
+        listed, position = split_checkpoint(stored)
+        is_exhaustive, digest = self._projection.is_exhaustive, digest_of(position)
+        if listed is not None and not is_exhaustive:
+            raise self._refusal(f"has the checkpoint of an exhaustive model: set that option again, or {_REBUILD}")
+        key = listed is not None, digest
+        if key not in self._gained:
+            self._gained[key] = await self._find_gained(position, listed is not None, ask) if digest else ()
+        gained = self._gained[key]
+        if gained is None:
+            raise self._refusal(f"has a filter that has changed since its checkpoint was stored: {_REBUILD}")
+        if listed is not None:
+            gained = tuple(name for name, hashed in self._hashes.items() if hashed not in listed)
+        if gained:
+            await self._check_gained(gained, position, ask)
+        if listed is not None or not (is_exhaustive and digest):
+            return Checked(stored, position, frozenset(listed or ()))
+        types = frozenset(hashed for name, hashed in self._hashes.items() if name not in gained)
+        return Checked(stored, refilter(position), types, digest)
 
-async def _may_have_passed(model: Model, names: tuple[str, ...], position: str) -> bool:
-    """It is False only if one page has all events with some names, and each of them follows a position."""
-    only = filter_of(Query([QueryItem(names)], model.projection.query.prefixes))
+    def after(self, before: Checked, events: list[Event], position: str) -> Checked:
+        """The checkpoint after a batch."""
+        if not self._projection.is_exhaustive:
+            return Checked(position, position)
+        handled, met = frozenset(self._hashes.values()), set(map(_hash, {e.name for e in events}))
+        if before.digest and met & handled <= before.types:  # so that a release without the option can still go on
+            return Checked(with_digest(position, before.digest), position, before.types, before.digest)
+        types = (before.types - met) | handled  # a type that only other instances handle stays until this one skips it
+        return Checked(f"{TYPES}{','.join(sorted(types))} {position}", position, types)
 
-    async def read(start: str) -> Page:
-        words = ["EPREAD", "*", "FROM", start, *only, "COUNT", 1000, "BLOCK", 1]
-        return page_of(await model.probe(words, PACKED_WITH_POSITIONS))
-
-    try:
-        stored = await read("0")
-        return stored.more or not {e.id for e in stored.events} <= {e.id for e in (await read(position)).events}
-    except (SierraError, redis.RedisError):
-        return True
-
-
-async def _added_names(model: Model, checkpoint: str) -> tuple[str, ...]:
-    query = model.projection.query
-    names = sorted({name for item in query.items for name in item.names} - {FORGOTTEN})
-    subsets = chain.from_iterable(combinations(names, size) for size in range(1, len(names) + 1))
-    for added in islice(subsets, _TRIES):
-        smaller = _without(query, added)
-        try:
-            await model.probe(
-                ["EPREAD", "*", "FROM", checkpoint, *model.projection.filter_for(smaller), "COUNT", 0], ()
+    async def _check_gained(self, gained: tuple[str, ...], position: str, ask: Ask) -> None:
+        change, plain = f"has gained {', '.join(gained)}, and its checkpoint has passed", refilter(position)
+        start = self._searched.get(gained, "")
+        if start != plain and (e := await self._first_event(gained, start, plain, ask)):
+            raise self._refusal(f"{change} {described(e)}: {_REBUILD}")
+        self._searched[gained] = plain
+        if not self._projection.is_exhaustive:
+            # The statement changes nothing once an old instance has moved the checkpoint, perhaps past such an event.
+            raise self._refusal(
+                f"{change} no such event. To keep its tables, make it exhaustive, or stop its old instances, and run: "
+                f"UPDATE sierradb_checkpoints SET position = '{plain}' WHERE name = '{self._name}' AND position = "
+                f"'{position}'"
             )
-        except (SierraError, redis.RedisError) as e:
-            if "REFILTER" not in str(e):
-                break
-        else:
-            return added
-    return ()
+
+    async def _find_gained(self, position: str, is_listed: bool, ask: Ask) -> tuple[str, ...] | None:
+        """The names without which the filter fits a position, or None."""
+        projection = self._projection
+        if await _fits(projection.filter if is_listed else projection.filter_without(()), position, ask):
+            return ()
+        if is_listed:
+            return None
+        unused = projection.names  # only a name without an earlier event can be gained without a rebuild
+        while unused and (e := await self._first_event(unused, "", refilter(position), ask)):
+            unused = tuple(name for name in unused if name != e.name)
+        for names in unused, projection.names:
+            subsets = chain.from_iterable(combinations(names, size) for size in range(1, len(names) + 1))
+            for gained in islice(subsets, _TRIES):
+                if await _fits(projection.filter_without(gained), position, ask):
+                    return gained
+        return None
+
+    async def _first_event(self, names: tuple[str, ...], start: str, end: str, ask: Ask) -> Event | None:
+        only = filter_of(Query([QueryItem(names)], self._projection.query.prefixes))
+        backlog = Backlog(ask, only, self._projection.selects, until=end)
+        await backlog.read_ends()
+        return await backlog.search(start)
+
+    def _refusal(self, text: str) -> SierraError:
+        return SierraError(f"INVALIDARG the read model {self._name} {text}")
 
 
-def _without(query: Query, names: tuple[str, ...]) -> Query:
-    items = []
-    for item in query.items:
-        left = [name for name in item.names if name not in names]
-        if left or not item.names:
-            items.append(QueryItem(left, item.tags))
-    return Query(items or [QueryItem([FORGOTTEN])], query.prefixes)  # without items, it would select all events
+async def _fits(only: list[str], position: str, ask: Ask) -> bool:
+    try:
+        await ask(["EPREAD", "*", "FROM", position, *only, "COUNT", 0], ())
+    except SierraError as e:
+        if "another PREFIX, EVENTS or TAG" not in str(e):
+            raise
+        return False
+    return True
+
+
+def _hash(name: str) -> str:
+    return hashlib.sha256(name.encode(errors="surrogateescape")).hexdigest()[:8]

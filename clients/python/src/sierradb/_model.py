@@ -13,11 +13,12 @@ from contextvars import copy_context
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ._backlog import Backlog, SharedProbe
+from ._backlog import Backlog, SharedProbe, described
 from ._checkpoints import Checkpoint
 from ._connections import Connections, finish
 from ._core import Asked, Commands
 from ._events import Event, Key, SierraError, keyed
+from ._filter_change import FilterCheck
 from ._forget import ERASED
 from ._projection import Projection
 from ._selection import partition_key_of
@@ -66,12 +67,14 @@ class Model:
     def __init__(self, client: Client, checkpoint: Checkpoint, projection: Projection) -> None:
         self.client, self.checkpoint, self.projection = client, checkpoint, projection
         self.name = checkpoint.name
+        self.filter_check = FilterCheck(self.name, projection)
         self.failure: Exception | None = None  # of the last try in this process
         self.latest_probe: SharedProbe | None = None
 
     async def lag(self) -> float:
         backlog = await self.backlog(lambda e: e.name != ERASED and self.projection.selects(e))
-        missing = await backlog.search(await self.checkpoint.position())
+        checked = await self.filter_check.check(await self.checkpoint.position(), self.probe)
+        missing = await backlog.search(checked.position)
         return max(time.time() - missing.time, 0.001) if missing else 0.0
 
     async def backlog(self, counts: Callable[[Event], bool]) -> Backlog:
@@ -164,6 +167,9 @@ class Wait:
         return probe.result
 
     async def _position(self) -> str:
+        return (await self._model.filter_check.check(await self._stored(), self._ask)).position
+
+    async def _stored(self) -> str:
         """An empty pool must not hold the caller beyond its timeout, since the runner may need its connection."""
         checkpoint = self._model.checkpoint
         self._is_borrowing = True
@@ -221,7 +227,3 @@ def _in_thread(work: Coroutine[Any, Any, Any]) -> concurrent.futures.Future[Any]
 
     threading.Thread(target=copy_context().run, args=[run], name=_PROBES, daemon=True).start()
     return result
-
-
-def described(e: Event) -> str:
-    return f"the event {e.id} ({e.name}, version {e.version} of {e.stream})"

@@ -8,6 +8,7 @@ from ._events import SierraError, Time, milliseconds
 from ._strict import Strictness
 
 SINCE = "time "  # before the milliseconds
+TYPES = "types "  # begins the checkpoint of an exhaustive read model; hashes, a space and the position follow
 _APPENDED = 2  # the first byte of the position of an append; 1 is that of a reader
 _without_client = Strictness(False)  # so that each process warns once
 
@@ -33,7 +34,7 @@ def reached(reader: str | bytes | None, wanted: str | bytes) -> bool:
     stored, `wanted` that of `commit`. No server is asked."""
     if not reader:
         return False
-    have, want = _parse(reader), _parse(wanted)
+    have, want = _parse(_position_in(reader)), _parse(_position_in(wanted))
     of_readers = have.partition is None and want.partition is None
     if have.store != want.store or (of_readers and len(have.places) != len(want.places)):
         raise SierraError("WRONGPOS the positions are of two stores")
@@ -47,23 +48,48 @@ def reached(reader: str | bytes | None, wanted: str | bytes) -> bool:
 def refilter(position: str | bytes | None) -> str:
     """A position from which a reader or a new group with any filter can continue. The events before it stay behind it,
     even if the new filter matches them. No server is asked."""
-    text = position.decode() if isinstance(position, bytes) else position or ""
-    if text.startswith("A"):
-        _parse(text)
+    _, text = split_checkpoint(position.decode() if isinstance(position, bytes) else position or "")
     return unfiltered(text)
 
 
 def unfiltered(position: str) -> str:
     """The position of a filtered read, as a read of the same partitions without the filter takes it."""
-    if not position.startswith("A"):
-        return position
+    return with_digest(position, b"") if digest_of(position) else position
+
+
+def digest_of(position: str) -> bytes:
+    """The digest of the filter that a position is for, or nothing."""
+    if not position.startswith("A") or _parse(position).partition is not None:
+        return b""
+    return _around_digest(position)[1]
+
+
+def with_digest(position: str, digest: bytes) -> str:
+    """The position of a reader, as the filter with a digest takes it."""
+    head, _, tail = _around_digest(position)
+    head[5] = head[5] & ~1 | bool(digest)
+    return base64.urlsafe_b64encode(head + digest + tail).decode().rstrip("=")
+
+
+def _around_digest(position: str) -> tuple[bytearray, bytes, bytes]:
     b = base64.urlsafe_b64decode(position + "==")
-    if b[0] == _APPENDED or not b[5] & 1:
-        return position
     rest = deque(b[5:])
-    _number(rest)
-    digest = len(b) - len(rest)
-    return base64.urlsafe_b64encode(b[:5] + bytes([b[5] - 1]) + b[6:digest] + b[digest + 4 :]).decode().rstrip("=")
+    size = 4 * (_number(rest) & 1)
+    at = len(b) - len(rest)
+    return bytearray(b[:at]), b[at : at + size], b[at + size :]
+
+
+def split_checkpoint(stored: str) -> tuple[list[str] | None, str]:
+    """The hashes of the types that a checkpoint lists, if it has that form, and its position."""
+    if not stored.startswith(TYPES):
+        return None, stored
+    hashes, _, position = stored.removeprefix(TYPES).partition(" ")
+    return hashes.split(",") if hashes else [], position
+
+
+def _position_in(stored: str | bytes) -> str | bytes:
+    text = stored.decode(errors="replace") if isinstance(stored, bytes) else stored
+    return split_checkpoint(text)[1] if isinstance(text, str) else text
 
 
 def places_of(position: str) -> list[tuple[int, int, int]]:

@@ -6,10 +6,11 @@ from itertools import groupby
 from typing import Any, TypeAlias
 
 from ._callbacks import refuse_deferred, refuse_unfinished
+from ._cases import cases_of
 from ._events import Event, New, event_with, texts, value_of
 from ._forget import ERASED, FORGOTTEN
 from ._query import Query, QueryItem, filter_of, matches, narrowing
-from ._strict import Strictness
+from ._strict import Strictness, check_flag
 
 Apply: TypeAlias = Callable[[Any, Event], object]
 ApplyBatch: TypeAlias = Callable[[Any, list[Event]], object]
@@ -34,6 +35,7 @@ class Projection:
         apply_batch: ApplyBatch | None,
         on_forgotten: Apply | None,
         erased: bool,
+        exhaustive: bool,
         awaits: bool,
     ) -> None:
         if (apply is None) == (apply_batch is None):
@@ -46,17 +48,27 @@ class Projection:
         self._erased = erased
         self.awaits = awaits
         self._snapshots = any(prefix.startswith(_SNAPSHOTS) for prefix in query.prefixes)
-        self.filter = self.filter_for(query)
+        self.names = tuple(sorted({name for item in query.items for name in item.names} - {FORGOTTEN}))
+        self.is_exhaustive = bool(check_flag("exhaustive", exhaustive))
+        self._ignored = frozenset(cases_of(self.handler, query)._ignored if exhaustive else ()) - {FORGOTTEN}
+        self._special = _SPECIAL | self._ignored
+        self.filter = filter_of(Query([], query.prefixes)) if exhaustive else self.filter_without(())
 
-    def filter_for(self, query: Query) -> list[str]:
-        """A checkpoint is valid with one filter only, so the filter has the notice even before a handler wants it."""
+    def filter_without(self, names: tuple[str, ...]) -> list[str]:
+        """The filter of the query, if it lacked some names. A checkpoint is valid with one filter only, so the filter
+        has the notice even before a handler wants it."""
+        items = []
+        for item in self.query.items:
+            left = [name for name in item.names if name not in names]
+            if left or not item.names:
+                items.append(QueryItem(left, item.tags))
         notices = QueryItem([FORGOTTEN, ERASED] if self._erased else [FORGOTTEN])
-        return filter_of(Query([*query.items, notices], query.prefixes) if query.items else query)
+        return filter_of(Query([*items, notices], self.query.prefixes) if self.query.items else self.query)
 
     def selects(self, e: Event) -> bool:
         """Whether a handler gets an event that has passed the filter."""
-        if e.name not in _SPECIAL:
-            return True
+        if e.name not in _SPECIAL or e.name in self._ignored:
+            return e.name not in self._ignored
         if e.name == FORGOTTEN:
             return self._on_forgotten is not None or matches(self.query, New(e.stream, e.name, tags=e.tags))
         return (self._snapshots or not e.stream.startswith(_SNAPSHOTS)) and (self._erased or e.name != ERASED)
@@ -64,7 +76,7 @@ class Projection:
     def calls(self, events: list[Event], strictness: Strictness) -> Iterable[tuple[Any, Iterable[Any]]]:
         """The handlers for some events in their order, each with the arguments of its calls."""
         runs: Iterable[tuple[bool, Iterable[Event]]] = [(False, events)] if events else []
-        if not _SPECIAL.isdisjoint([e.name for e in events]):
+        if not self._special.isdisjoint([e.name for e in events]):
             has_callback = self._on_forgotten is not None
             runs = groupby(filter(self.selects, events), lambda e: has_callback and e.name == FORGOTTEN)
         for is_notice, run in runs:

@@ -4,17 +4,18 @@ Both clients share these coroutines, as they share those of `_connections`.
 """
 
 import time
+from functools import partial
 
-from ._backlog import Backlog, page_of
+from ._backlog import Backlog, described, page_of
 from ._checkpoints import RunCheckpoint
 from ._connections import Connections
 from ._core import PAGE, is_outage
 from ._events import Closed, Event, SierraError
-from ._filter_change import explain_change
+from ._filter_change import Checked
 from ._forks import ForkGuard
-from ._model import Model, described
+from ._model import Model
 from ._pages import PACKED_WITH_POSITIONS
-from ._positions import unfiltered
+from ._positions import digest_of, split_checkpoint
 from ._projection import Work
 from ._strict import log
 
@@ -34,7 +35,7 @@ class Runner:
         self._forks = ForkGuard(model.name)
         self._checkpoint = RunCheckpoint(model.checkpoint, self._forks)
         self._until_end = until_end
-        self._at = ""  # the checkpoint, as this instance has last seen it
+        self._at = Checked()  # the checkpoint, as this instance has last seen it
         self._failures = 0  # since the last progress
         self._logged: set[str] = set()  # the kinds of those failures
         self.stopping = False
@@ -77,7 +78,8 @@ class Runner:
 
     async def _follow(self, own: Connections, goal: Backlog | None) -> bool:
         """Applies events until another instance is faster. It returns True once the model has reached the goal."""
-        self._at = position = await self._checkpoint.load()
+        self._at = await self._check(await self._checkpoint.load())
+        position = self._at.position
         held: list[Event] = []  # the events of a transaction that may go on in the next page
         only = self._model.projection.filter
         block, patience = (1, None) if self._until_end else (_BLOCK, 1.0)
@@ -96,25 +98,30 @@ class Runner:
             self._checkpoint.writes.report(self._model.name)
             if not won:
                 return False
-            if goal and (not page.more or (goal.may_end_before(position) and not await goal.search(self._at))):
+            if goal and (not page.more or (goal.may_end_before(position) and not await goal.search(self._at.position))):
                 return True
         return False
 
-    async def _commit(self, events: list[Event], to: str) -> bool:
+    async def _check(self, stored: str) -> Checked:
+        patience = None if self._until_end else 1.0  # so that an outage does not hold up `stop`
+        return await self._model.filter_check.check(stored, partial(self._model.probe, patience=patience))
+
+    async def _commit(self, events: list[Event], position: str) -> bool:
         """Returns False if the checkpoint was elsewhere. It halves a batch that fails, down to one transaction."""
+        at, to = self._at.stored, self._model.filter_check.after(self._at, events, position)
         work = Work(self._model.projection, events, self._strictness)
         writes = self._checkpoint.writes
         watched = sum(map(self._model.projection.selects, events)) if writes.is_active else 0
         try:
-            if to == self._at:  # the database may have lost commits, in a failover or a restore
-                won = await self._checkpoint.load() == to
+            if to.stored == at:  # the database may have lost commits, in a failover or a restore
+                won = await self._checkpoint.load() == at
             else:
-                won = await self._checkpoint.swap(self._at, to, work, watched)
+                won = await self._checkpoint.swap(at, to.stored, work, watched)
         except Exception as e:
             if isinstance(e, SierraError) and e.code == "INCONSISTENT":
                 raise
             writes.has_retried |= work.event is not None
-            if await self._checkpoint.load() != self._at:  # a conflict, or a commit whose reply was lost
+            if await self._checkpoint.load() != at:  # a conflict, or a commit whose reply was lost
                 return False
             if work.event is None:
                 raise
@@ -124,18 +131,19 @@ class Runner:
                 raise SierraError(f"STUCK {where}: {type(e).__name__}: {e}") from e
         else:
             if won:
-                self._log_beginning(to)
+                self._log_beginning(at, to.stored)
             self._at, self._failures, self._model.failure = to, 0, None
             self._logged.clear()
             return won
-        return await self._commit(events[:cut], events[cut - 1].position) and await self._commit(events[cut:], to)
+        first, rest = events[:cut], events[cut:]
+        return await self._commit(first, first[-1].position) and await self._commit(rest, position)
 
-    def _log_beginning(self, to: str) -> None:
+    def _log_beginning(self, at: str, to: str) -> None:
         """Reports a first batch that is wrong for tables with older rows."""
         name = self._model.name
-        if not self._at:
+        if not at:
             log.warning("the read model %s has no checkpoint, and starts from the first event", name)
-        elif unfiltered(self._at) == self._at and unfiltered(to) != to:
+        elif not digest_of(split_checkpoint(at)[1]) and digest_of(split_checkpoint(to)[1]):
             log.warning("the read model %s continues with a new filter, and keeps the rows of earlier events", name)
 
     async def _stand_by(self, goal: Backlog | None) -> bool:
@@ -143,7 +151,7 @@ class Runner:
         looks, seen = 0, None
         while not self._has_ended():
             at = await self._checkpoint.load()
-            if goal and not await goal.search(at):
+            if goal and not await goal.search((await self._check(at)).position):
                 return True
             looks, seen = looks + 1 if at == seen else 0, at
             if looks > _LOOKS:
@@ -157,8 +165,6 @@ class Runner:
     async def _back_off(self, error: Exception) -> None:
         if isinstance(error, Closed):
             return
-        if isinstance(error, SierraError) and error.code == "INVALIDARG":
-            error = await explain_change(self._model, self._at, error)
         self._model.failure = error
         self._failures += 1
         if self._failures == _TRIES_UNTIL_END:  # a model that stays stuck completes no batch

@@ -313,12 +313,13 @@ class SierraDB:
         events: Iterable[str] | None = None,
         query: Query | None = None,
         erased: bool = False,
+        exhaustive: bool = False,
         idle_timeout: Duration = 10,
         create_table: bool = True,
         strict: bool | None = None,
     ) -> ReadModel:
         query = query_of(self._commands.strictness, prefix, events, query, strict)
-        projection = Projection(query, apply, apply_batch, on_forgotten, erased, awaits=True)
+        projection = Projection(query, apply, apply_batch, on_forgotten, erased, exhaustive, awaits=True)
         checkpoint = Checkpoint(name, connect, idle_timeout, create_table, awaits=True)
         return ReadModel(_model.Model(self._for_models, checkpoint, projection))
 

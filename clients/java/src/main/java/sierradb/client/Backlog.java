@@ -22,6 +22,7 @@ final class Backlog {
     private final Predicate<Event> counts;
     private final Duration patience;
     private String partitions = ALL;
+    private Position until = Position.LATEST;
     private List<Places.Place> ends; // by bucket
     private boolean exact;
     private volatile Event first;
@@ -80,9 +81,16 @@ final class Backlog {
         first = missing.isEmpty() ? null : missing.get(0);
     }
 
-    /** Takes the present end of each bucket. */
+    /** Returns a backlog of other events, up to a position without a filter, which a node translates after a split. */
+    Backlog until(Position end, Query only, Predicate<Event> wanted) {
+        Backlog other = new Backlog(probes, only, wanted, patience);
+        other.until = end;
+        return other.readEnds();
+    }
+
+    /** Takes the present end of each bucket, or its place in the position of {@link #until}. */
     Backlog readEnds() {
-        Reply end = ask(new Command("EPREAD", partitions, "FROM", "LATEST", "COUNT", 0));
+        Reply end = ask(new Command("EPREAD", partitions, "FROM", until, "COUNT", 0));
         ends = placesOf(end.get("position").position());
         exact = false;
         return this;
@@ -147,7 +155,7 @@ final class Backlog {
         return ask(new Command("EPREAD", selector, "FROM", from, filter.words(), "COUNT", count).packed(true));
     }
 
-    private Reply ask(Command command) {
+    Reply ask(Command command) {
         return new Call(probes, command, Call.Kind.REPEATABLE).runWithin(patience);
     }
 

@@ -27,7 +27,7 @@ final class Checkpoint {
     private volatile String resolvedTable = TABLE; // by the last run
 
     /** Without a table, tableId is null. PostgreSQL gives a later table of the same name another one. */
-    record Stored(Position position, String tableId) {
+    record Stored(String position, String tableId) {
     }
 
     Checkpoint(String name, DataSource database) {
@@ -65,8 +65,8 @@ final class Checkpoint {
         resolvedTable = table;
     }
 
-    /** Returns the stored position, or {@link Position#START} if its row or its table is missing. */
-    Position position() throws SQLException {
+    /** Returns the stored position, or the empty text if its row or its table is missing. */
+    String position() throws SQLException {
         return read(resolvedTable).position();
     }
 
@@ -86,7 +86,7 @@ final class Checkpoint {
             return new Stored(checked(parts[1]), parts[0]);
         } catch (SQLException e) {
             if (MISSING_TABLE.matcher(e.getSQLState() + " " + e.getMessage()).find()) {
-                return new Stored(Position.START, null);
+                return new Stored("", null);
             }
             throw e;
         }
@@ -97,15 +97,15 @@ final class Checkpoint {
                 .formatted(name, OTHER_CASE, table, name);
     }
 
-    Position checked(String position) {
+    String checked(String position) {
         if (position.startsWith(APPLYING)) {
             throw inconsistent();
         }
-        if (!position.matches("(A[\\w-]+)?")) {
+        if (!position.matches("((types [0-9a-f,]* )?A[\\w-]+)?")) {
             throw SierraException.invalid(
                     "the checkpoint of the read model " + name + " is no position: \"" + position + "\"");
         }
-        return Position.parse(position);
+        return position;
     }
 
     SierraException inconsistent() {

@@ -31,20 +31,22 @@ final class ModelRunner {
     private final WriteCheck writes = new WriteCheck();
     private final RunCheckpoint checkpoint;
     private final Projection projection;
+    private final FilterChange filter;
     private final AtomicReference<String> failure;
     private final Backlog goal; // null if the runner does not end when it has caught up
     private final CountDownLatch stopping = new CountDownLatch(1);
     private volatile Pool own;
-    private Position at; // the checkpoint, as this instance has last seen it
+    private FilterChange.Checked at; // the checkpoint, as this instance has last seen it
     private Event last; // that a handler has got in the current try
     private int failures; // since the last progress
     private boolean inOutage; // the last try has not reached the database
 
-    ModelRunner(Pool pool, Checkpoint checkpoint, Projection projection, AtomicReference<String> failure,
-            Backlog goal) {
+    ModelRunner(Pool pool, Checkpoint checkpoint, Projection projection, FilterChange filter,
+            AtomicReference<String> failure, Backlog goal) {
         this.pool = pool;
         this.checkpoint = new RunCheckpoint(checkpoint, projection, writes);
         this.projection = projection;
+        this.filter = filter;
         this.failure = failure;
         this.goal = goal;
     }
@@ -81,12 +83,12 @@ final class ModelRunner {
 
     /** Applies events until another instance is faster, and returns whether it has reached the goal. */
     private boolean follow() throws Exception {
-        at = checkpoint.load();
+        at = filter.check(checkpoint.load(), new Backlog(own, projection.filter(), e -> true, own.patience()));
         Selection selection = Selection.all().matching(projection.filter()).withEventPositions();
-        Pages pages = new Pages(own, goal == null ? selection : selection.untilEnd(), at, Pages::abort);
+        Pages pages = new Pages(own, goal == null ? selection : selection.untilEnd(), at.position(), Pages::abort);
         List<Event> events = new ArrayList<>(); // between pages, those of a transaction that may go on
         while (!isStopping()) {
-            Page page = read(pages);
+            Page page = pages.read(true);
             if (page == null) {
                 return goal != null;
             }
@@ -102,31 +104,26 @@ final class ModelRunner {
                 return false;
             }
             batch.clear();
-            if (goal != null && goal.mayEndBefore(at) && goal.search(at).isEmpty()) {
+            if (goal != null && goal.mayEndBefore(at.position()) && goal.search(at.position()).isEmpty()) {
                 return true;
             }
         }
         return false;
     }
 
-    private Page read(Pages pages) {
-        try {
-            return pages.read(true);
-        } catch (SierraException e) {
-            throw FilterChange.explain(e, own, checkpoint.name(), projection, at);
-        }
-    }
-
     /** Returns false if the checkpoint was elsewhere. It halves a batch that fails, down to one transaction. */
-    private boolean commit(List<Event> events, Position to) throws Exception {
+    private boolean commit(List<Event> events, Position position) throws Exception {
+        String from = at.stored();
+        FilterChange.Checked to = filter.after(at, events, position);
         last = null;
         long watched = writes.isActive() ? events.stream().filter(projection::selects).count() : 0;
         Handler<Connection> work = sql -> projection.apply(sql, events, pool.mistakes(), e -> last = e);
         try {
             // An idle instance looks, too: the database may have lost commits, in a failover or a restore.
-            boolean won = to.equals(at) ? checkpoint.load().equals(at) : checkpoint.swap(at, to, watched, work);
+            boolean won = to.stored().equals(from) ? checkpoint.load().equals(from)
+                    : checkpoint.swap(from, to.stored(), watched, work);
             if (won) {
-                logBeginning(to);
+                logBeginning(Position.parse(from), Position.parse(to.stored()));
             }
             at = to;
             failures = 0;
@@ -140,7 +137,7 @@ final class ModelRunner {
             if (last != null) {
                 writes.noteRetry();
             }
-            if (!checkpoint.load().equals(at)) { // a conflict, or a commit whose reply was lost
+            if (!checkpoint.load().equals(from)) { // a conflict, or a commit whose reply was lost
                 return false;
             }
             if (last == null) {
@@ -153,16 +150,16 @@ final class ModelRunner {
                         + " can't apply the transaction of " + describe(last) + ": " + withDatabaseError(e), e);
             }
             List<Event> first = events.subList(0, cut);
-            return commit(first, endOf(first)) && commit(events.subList(cut, events.size()), to);
+            return commit(first, endOf(first)) && commit(events.subList(cut, events.size()), position);
         }
     }
 
     /** Reports a first batch that is wrong for tables with older rows. */
-    private void logBeginning(Position to) {
+    private void logBeginning(Position from, Position to) {
         String model = "the read model " + checkpoint.name();
-        if (!at.isExact()) {
+        if (!from.isExact()) {
             SierraDB.LOG.log(Level.WARNING, model + " has no checkpoint, and starts from the first event");
-        } else if (at.refilter().equals(at) && !to.refilter().equals(to)) {
+        } else if (from.digest().isEmpty() && !to.digest().isEmpty()) {
             SierraDB.LOG.log(Level.WARNING,
                     model + " continues with a new filter, and keeps the rows of earlier events");
         }
@@ -171,11 +168,11 @@ final class ModelRunner {
     /** Waits while another instance moves the checkpoint, and returns whether that one has reached the goal. */
     private boolean standBy() throws Exception {
         own.close(); // the node would report an idle connection as a stuck reader
-        Position seen = null;
+        String seen = null;
         int looks = 0;
         while (!isStopping()) {
-            Position now = checkpoint.load();
-            if (goal != null && goal.search(now).isEmpty()) {
+            String now = checkpoint.load();
+            if (goal != null && goal.search(filter.check(now, goal).position()).isEmpty()) {
                 return true;
             }
             looks = now.equals(seen) ? looks + 1 : 0;

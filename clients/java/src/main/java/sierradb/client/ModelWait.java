@@ -15,14 +15,16 @@ final class ModelWait implements Callable<Boolean> {
     private static final long SHARE_MAX_MILLIS = 1000;
 
     private final Checkpoint checkpoint;
+    private final FilterChange filter;
     private final AtomicReference<CompletableFuture<Backlog>> latestProbe; // gives null if it has failed or is late
     private final Backlog backlog;
     private final StreamId stream; // null: all
     private volatile Deadline deadline;
 
-    ModelWait(Checkpoint checkpoint, AtomicReference<CompletableFuture<Backlog>> latestProbe, Backlog backlog,
-            StreamId stream, Duration timeout) {
+    ModelWait(Checkpoint checkpoint, FilterChange filter, AtomicReference<CompletableFuture<Backlog>> latestProbe,
+            Backlog backlog, StreamId stream, Duration timeout) {
         this.checkpoint = checkpoint;
+        this.filter = filter;
         this.latestProbe = latestProbe;
         this.backlog = backlog;
         this.stream = stream;
@@ -32,7 +34,7 @@ final class ModelWait implements Callable<Boolean> {
     @Override
     public Boolean call() throws SQLException, InterruptedException {
         if (stream != null && backlog.narrowTo(stream)) {
-            backlog.measure(checkpoint.position());
+            backlog.measure(position());
         } else {
             measureShared();
         }
@@ -41,7 +43,7 @@ final class ModelWait implements Callable<Boolean> {
                 return false;
             }
             TimeUnit.NANOSECONDS.sleep(Math.min(TimeUnit.MILLISECONDS.toNanos(pause), deadline.nanosLeft()));
-            Position at = checkpoint.position();
+            Position at = position();
             if (backlog.isReachedBy(at)) {
                 break;
             }
@@ -51,6 +53,10 @@ final class ModelWait implements Callable<Boolean> {
             }
         }
         return true;
+    }
+
+    private Position position() throws SQLException {
+        return filter.check(checkpoint.position(), backlog).position();
     }
 
     Optional<Event> missing() {
@@ -74,7 +80,7 @@ final class ModelWait implements Callable<Boolean> {
         }
         own.completeOnTimeout(null, SHARE_MAX_MILLIS, TimeUnit.MILLISECONDS);
         try {
-            backlog.measure(checkpoint.position());
+            backlog.measure(position());
             own.complete(backlog.copy());
         } finally {
             own.complete(null);

@@ -5,6 +5,7 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.Comparator;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.stream.IntStream;
@@ -71,18 +72,28 @@ record Places(int store, OptionalLong partition, List<Place> places) {
 
     /** Returns a position without the digest of its filter. The reader must then leave out the same events itself. */
     static String unfiltered(String text) {
+        return digestOf(text).isEmpty() ? text : withDigest(text, "");
+    }
+
+    /** Returns the digest of the filter that a position is for, in hex, or nothing. */
+    static String digestOf(String text) {
         if (of(text).partition.isPresent()) {
-            return text;
+            return "";
         }
+        ByteBuffer b = ByteBuffer.wrap(Base64.getUrlDecoder().decode(text)).position(SELECTION_AT);
+        return (varint(b) & 1) == 0 ? "" : HexFormat.of().toHexDigits(b.getInt());
+    }
+
+    /** Returns the position of a reader as the filter with a digest takes it. */
+    static String withDigest(String text, String digest) {
         byte[] bytes = Base64.getUrlDecoder().decode(text);
         ByteBuffer rest = ByteBuffer.wrap(bytes).position(SELECTION_AT);
-        if ((varint(rest) & 1) == 0) {
-            return text;
-        }
-        bytes[SELECTION_AT] &= ~1;
-        ByteBuffer shorter = ByteBuffer.allocate(bytes.length - Integer.BYTES).put(bytes, 0, rest.position());
-        shorter.put(rest.position(rest.position() + Integer.BYTES));
-        return Base64.getUrlEncoder().withoutPadding().encodeToString(shorter.array());
+        int before = (int) (varint(rest) & 1) * Integer.BYTES;
+        byte[] wanted = HexFormat.of().parseHex(digest);
+        bytes[SELECTION_AT] = (byte) (bytes[SELECTION_AT] & ~1 | wanted.length / Integer.BYTES);
+        ByteBuffer changed = ByteBuffer.allocate(bytes.length - before + wanted.length).put(bytes, 0, rest.position());
+        changed.put(wanted).put(rest.position(rest.position() + before));
+        return Base64.getUrlEncoder().withoutPadding().encodeToString(changed.array());
     }
 
     static SierraException malformed(String text) {

@@ -18,7 +18,10 @@ public final class Position {
     /** After all events that exist when it is used. */
     public static final Position LATEST = new Position("latest");
 
-    private static final Pattern FORMS = Pattern.compile("0|latest|time \\d+|A[\\w-]+");
+    // This begins the checkpoint of an exhaustive read model. Hashes, a space and the position follow.
+    static final String TYPES = "types ";
+
+    private static final Pattern FORMS = Pattern.compile("0|latest|time \\d+|(types [0-9a-f,]* )?A[\\w-]+");
     private static final long POLL_MAX_MILLIS = 50;
 
     private final String text;
@@ -35,7 +38,7 @@ public final class Position {
         if (!FORMS.matcher(text.strip()).matches()) {
             throw Places.malformed(text);
         }
-        return new Position(text.strip());
+        return new Position(text.strip().replaceFirst("^types \\S* ", ""));
     }
 
     /** Returns the position before the first event that was stored at a time or later. */
@@ -72,6 +75,11 @@ public final class Position {
      */
     public Position refilter() {
         return isExact() ? new Position(Places.unfiltered(text)) : this;
+    }
+
+    /** Returns the digest of the filter that this position is for, in hex, or nothing. */
+    String digest() {
+        return isExact() ? Places.digestOf(text) : "";
     }
 
     /** Returns whether a node has returned this position. */

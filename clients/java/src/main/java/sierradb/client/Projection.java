@@ -19,7 +19,9 @@ public final class Projection {
     private final Query query;
     private final Apply<Event> each; // null if there is a handler for batches
     private final Apply<List<Event>> batch;
+    private final Projector<?> projector; // null without event types
     private Apply<Event> onForgotten;
+    private boolean exhaustive;
     private boolean erased;
     private boolean lenient;
     private boolean createsTable = true;
@@ -36,10 +38,22 @@ public final class Projection {
         void apply(Connection sql, T item) throws Exception;
     }
 
-    private Projection(Query query, Apply<Event> each, Apply<List<Event>> batch) {
+    /**
+     * Loads the rows that a batch of events may change.
+     *
+     * @param <R> the rows
+     */
+    @FunctionalInterface
+    public interface Load<R> {
+        /** Returns the rows. It must not commit, roll back or close the connection. */
+        R load(Connection sql, List<Event> events) throws Exception;
+    }
+
+    private Projection(Query query, Apply<Event> each, Apply<List<Event>> batch, Projector<?> projector) {
         this.query = Objects.requireNonNull(query, "query");
         this.each = each;
         this.batch = batch;
+        this.projector = projector;
     }
 
     /**
@@ -48,7 +62,7 @@ public final class Projection {
      * @throws IllegalStateException if the projector has no case for {@link EventType#FORGOTTEN}
      */
     public static Projection of(Projector<Connection> projector) {
-        return new Projection(projector.query(), new ByType(projector), null);
+        return new Projection(projector.query(), new ByType(projector), null, projector);
     }
 
     /** Two projections of one projector have equal handlers, so they may run under one name. */
@@ -61,12 +75,50 @@ public final class Projection {
 
     /** Passes each event that matches a query to a handler. */
     public static Projection of(Query query, Apply<Event> handler) {
-        return new Projection(query, Objects.requireNonNull(handler, "handler"), null);
+        return new Projection(query, Objects.requireNonNull(handler, "handler"), null, null);
     }
 
     /** Passes the events that match a query to a handler, many at once. */
     public static Projection ofBatches(Query query, Apply<List<Event>> handler) {
-        return new Projection(query, null, Objects.requireNonNull(handler, "handler"));
+        return new Projection(query, null, Objects.requireNonNull(handler, "handler"), null);
+    }
+
+    /**
+     * Lets a projector change rows in memory, so that a batch takes a few statements. {@code load} returns the rows,
+     * which the handler of each type gets, and {@code save} stores them.
+     *
+     * @param <R> the rows
+     * @throws IllegalStateException if the projector has no case for {@link EventType#FORGOTTEN}
+     */
+    public static <R> Projection batched(Projector<R> projector, Load<R> load, Apply<R> save) {
+        Objects.requireNonNull(load, "load");
+        Objects.requireNonNull(save, "save");
+        return new Projection(projector.query(), null, new Batched<>(projector, load, save), projector);
+    }
+
+    private record Batched<R>(Projector<R> projector, Load<R> load, Apply<R> save) implements Apply<List<Event>> {
+        @Override
+        public void apply(Connection sql, List<Event> events) throws Exception {
+            R rows = load.load(sql, List.copyOf(events));
+            for (Event e : events) {
+                projector.apply(rows, e);
+            }
+            save.apply(sql, rows);
+        }
+    }
+
+    /**
+     * Reads all events of the projector's prefixes, and is {@link ReadModel#STUCK} at a type without a case. In return,
+     * the read model keeps its tables when it gains a case for a new type, and old and new instances can run side by
+     * side.
+     *
+     * @throws IllegalStateException if this projection has no {@link Projector}
+     */
+    public Projection exhaustive() {
+        if (projector == null) {
+            throw new IllegalStateException("exhaustive needs a Projector, which knows the event types");
+        }
+        return with(p -> p.exhaustive = true);
     }
 
     /** Sets the handler that gets the notice of {@code forget} for each stream with the prefixes of the query. */
@@ -101,7 +153,8 @@ public final class Projection {
     }
 
     private Projection with(Consumer<Projection> change) {
-        Projection p = new Projection(query, each, batch);
+        Projection p = new Projection(query, each, batch, projector);
+        p.exhaustive = exhaustive;
         p.onForgotten = onForgotten;
         p.erased = erased;
         p.lenient = lenient;
@@ -119,6 +172,10 @@ public final class Projection {
         return createsTable;
     }
 
+    boolean isExhaustive() {
+        return exhaustive;
+    }
+
     Object handler() {
         return each == null ? batch : each;
     }
@@ -132,7 +189,7 @@ public final class Projection {
 
     /** A checkpoint is valid with one filter only, so the filter has the notice even before a handler wants it. */
     Query filter() {
-        return withNotices(query);
+        return exhaustive ? new Query(query.prefixes(), List.of()) : withNotices(query);
     }
 
     private Query withNotices(Query selected) {
@@ -145,17 +202,20 @@ public final class Projection {
 
     /** Returns the names that a new case may have added to the filter. */
     List<String> typeNames() {
-        return each instanceof ByType typed ? typed.projector().typeNames() : List.of();
+        return projector == null ? List.of() : projector.typeNames();
     }
 
-    /** Returns the filter as it was before some of the {@link #typeNames} were added. */
+    /** Returns the filter of the query as it was before some of the {@link #typeNames} were added. */
     Query filterWithout(List<String> added) {
         List<String> earlier = typeNames().stream().filter(name -> !added.contains(name)).toList();
-        return withNotices(((ByType) each).projector().queryFor(earlier));
+        return withNotices(projector == null ? query : projector.queryFor(earlier));
     }
 
     /** Returns whether a handler gets an event that has passed the filter. */
     boolean selects(Event e) {
+        if (exhaustive && projector.ignores(e.name()) && !e.name().equals(Event.FORGOTTEN)) {
+            return false;
+        }
         return switch (e.name()) {
             case Event.FORGOTTEN -> onForgotten != null || query.matches(e.stream(), e.name(), e.tags());
             case Event.ERASED -> erased && wantsStreamOf(e);

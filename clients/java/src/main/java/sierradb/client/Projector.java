@@ -3,6 +3,7 @@ package sierradb.client;
 import com.google.errorprone.annotations.CheckReturnValue;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 
 /**
  * Changes a read model with a handler for each {@link EventType}. Pass it to {@link Projection#of(Projector)}, or use
@@ -39,8 +40,8 @@ public final class Projector<C> {
     }
 
     /**
-     * Adds the handler of a type. That changes the filter, so a read model with a checkpoint stops, and its error says
-     * how to go on.
+     * Adds the handler of a type. That changes the filter, and so stops a read model with a checkpoint, unless that is
+     * {@link Projection#exhaustive}.
      *
      * @param <T> the type of the data
      */
@@ -66,6 +67,10 @@ public final class Projector<C> {
 
     List<String> typeNames() {
         return cases.names().stream().filter(name -> !name.equals(Event.FORGOTTEN)).toList();
+    }
+
+    boolean ignores(String name) {
+        return Optional.empty().equals(cases.byName().get(name));
     }
 
     /** The notice has an item of its own, as in any read model, so that the checkpoints of all clients fit. */

@@ -45,6 +45,7 @@ public final class ReadModel implements AutoCloseable {
     private final Consumer<Loop> starter;
     private final Checkpoint checkpoint;
     private final Projection projection;
+    private final FilterChange filter;
     private final AtomicReference<String> failure = new AtomicReference<>(); // of the last try in this process
     private final AtomicReference<CompletableFuture<Backlog>> latestProbe =
             new AtomicReference<>(CompletableFuture.completedFuture(null));
@@ -56,6 +57,7 @@ public final class ReadModel implements AutoCloseable {
         this.starter = starter;
         this.checkpoint = checkpoint;
         this.projection = projection;
+        filter = new FilterChange(checkpoint.name(), projection);
     }
 
     /**
@@ -113,7 +115,7 @@ public final class ReadModel implements AutoCloseable {
         long left = Deadline.after(timeout).nanosLeft();
         Duration limit = left > 0 ? LAST_LOOK.plusNanos(left) : ONLY_LOOK;
         Backlog backlog = backlog(projection::selects, limit.plus(ONLY_LOOK)); // so that BEHIND comes first
-        ModelWait wait = new ModelWait(checkpoint, latestProbe, backlog, stream, timeout);
+        ModelWait wait = new ModelWait(checkpoint, filter, latestProbe, backlog, stream, timeout);
         try {
             if (!result(PROBING.submit(wait), Deadline.after(limit))) {
                 throw behind(wait);
@@ -154,7 +156,8 @@ public final class ReadModel implements AutoCloseable {
 
     /** Returns how long ago the time of the first missing event is, or zero. It works while no instance runs. */
     public Duration lag() throws SQLException {
-        return backlog(e -> !e.isErased() && projection.selects(e), probes.patience()).readEnds().search(position())
+        Backlog backlog = backlog(e -> !e.isErased() && projection.selects(e), probes.patience()).readEnds();
+        return backlog.search(filter.check(position(), backlog).position())
                 .map(e -> Duration.ofMillis(Math.max(Duration.between(e.time(), Instant.now()).toMillis(), 1)))
                 .orElse(Duration.ZERO);
     }
@@ -169,8 +172,8 @@ public final class ReadModel implements AutoCloseable {
         }
     }
 
-    private Position position() throws SQLException {
-        Future<Position> position = PROBING.submit(checkpoint::position);
+    private String position() throws SQLException {
+        Future<String> position = PROBING.submit(checkpoint::position);
         try {
             return position.get();
         } catch (ExecutionException e) {
@@ -198,7 +201,7 @@ public final class ReadModel implements AutoCloseable {
 
     private Loop launch(Backlog goal) {
         probes.mistakes().checkModelName(checkpoint.name(), projection.handler());
-        ModelRunner runner = new ModelRunner(probes, checkpoint, projection, failure, goal);
+        ModelRunner runner = new ModelRunner(probes, checkpoint, projection, filter, failure, goal);
         Loop thread = new Loop("sierradb-read-model-" + checkpoint.name(), runner::run, runner::stop);
         starter.accept(thread);
         return thread;

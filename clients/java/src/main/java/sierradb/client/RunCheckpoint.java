@@ -21,7 +21,7 @@ final class RunCheckpoint {
     private final WriteCheck writes;
     private String table; // null until the first load
     private String tableId; // null while the table is lost
-    private Position last = Position.START;
+    private String last = "";
 
     RunCheckpoint(Checkpoint row, Projection projection, WriteCheck writes) {
         this.row = row;
@@ -33,15 +33,15 @@ final class RunCheckpoint {
         return row.name();
     }
 
-    /** Returns the stored position, or {@link Position#START} for a read model that is new or was reset. */
-    Position load() throws SQLException {
+    /** Returns the stored position, or the empty text for a read model that is new or was reset. */
+    String load() throws SQLException {
         if (table == null) {
             table = open();
             row.resolve(table);
         }
         Checkpoint.Stored stored = row.read(table);
         boolean sameTable = tableId != null && tableId.equals(stored.tableId());
-        if (!sameTable && !stored.position().isExact() && last.isExact()) {
+        if (!sameTable && stored.position().isEmpty() && !last.isEmpty()) {
             tableId = null;
             throw new SierraException(ReadModel.NOCHECKPOINT, "the table " + table + " was dropped, so the read model "
                     + name() + " applies nothing until its row is back: the last position that this instance has seen "
@@ -88,16 +88,15 @@ final class RunCheckpoint {
      *
      * @param watched the number of events for the {@link WriteCheck}, or 0 if that has ended
      */
-    boolean swap(Position from, Position to, long watched, Handler<Connection> work) throws Exception {
-        String old = from.isExact() ? from.toString() : "";
-        String mark = Checkpoint.APPLYING + old;
+    boolean swap(String from, String to, long watched, Handler<Connection> work) throws Exception {
+        String mark = Checkpoint.APPLYING + from;
         boolean ended = false;
         try (SqlSession session = row.borrow()) {
             session.begin();
             String identity = !session.isPostgres() ? mark
                     : session.text(TRANSACTION + IDLE_LIMIT.formatted(projection.idleTimeout().toMillis()));
-            if (session.execute(replace(old, mark)) != 1) {
-                if (from.isExact()) {
+            if (session.execute(replace(from, mark)) != 1) {
+                if (!from.isEmpty()) {
                     return false;
                 }
                 session.execute(insert(mark));
@@ -132,11 +131,11 @@ final class RunCheckpoint {
         }
     }
 
-    private void finish(SqlSession session, String mark, Position to) throws SQLException {
+    private void finish(SqlSession session, String mark, String to) throws SQLException {
         if (!session.isPostgres()) { // this fails after a handler's commit, and the next load then finds the mark
             session.execute("RELEASE SAVEPOINT sierradb");
         }
-        if (session.execute(replace(mark, row.checked(to.toString()).toString())) != 1) {
+        if (session.execute(replace(mark, row.checked(to))) != 1) {
             throw new IllegalStateException("the handler has changed the checkpoint");
         }
         session.commit();
@@ -158,9 +157,9 @@ final class RunCheckpoint {
     }
 
     /** Waits for the transaction of another instance. Only {@link #load} tells what has come of it. */
-    void awaitLock(Position at) throws Exception {
+    void awaitLock(String at) throws Exception {
         try {
-            if (at.isExact()) {
+            if (!at.isEmpty()) {
                 swap(at, at, 0, sql -> { });
             }
         } catch (SQLException e) {

@@ -233,7 +233,7 @@ class DeploymentTest extends WithServer {
         ReadModel late = db.readModel("late", tables,
                 Projection.of(idle.on(DEPOSITED, (sql, e) -> { }).on(FROZEN, (sql, e) -> { })));
         text = assertThrows(SierraException.class, late::catchUp).getMessage();
-        assertTrue(text.endsWith("may have passed such events: rebuild it under a new name"), text);
+        assertTrue(text.matches(".* has passed the event .*: rebuild it under a new name"), text);
 
         db.forget(StreamId.of(wallet), Servers.LONG);
         newer.catchUp();
