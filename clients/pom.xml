@@ -10,4 +10,12 @@
     <module>java</module>
     <module>axon</module>
   </modules>
+  <profiles>
+    <profile>
+      <id>example</id>
+      <modules>
+        <module>../examples/java</module>
+      </modules>
+    </profile>
+  </profiles>
 </project>

@@ -37,6 +37,7 @@ var projection = client.NewProjection([]string{coursePrefix, customersKey},
 	client.On(client.Forgotten, func(ctx context.Context, tx *sql.Tx, e client.Typed[struct{}]) error {
 		return exec(ctx, tx, "DELETE FROM customers WHERE id = $1", e.Stream)
 	}),
+	client.Ignore[*sql.Tx](seatPaid),
 )
 
 // exec runs a statement whose $1 is the id of a stream, without its prefix.

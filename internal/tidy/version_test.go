@@ -21,6 +21,7 @@ var versionPlaces = map[string]string{
 	"clients/emmett/package.json":          `"version": "`,
 	"clients/java/pom.xml":                 mavenVersion,
 	"clients/axon/pom.xml":                 mavenVersion,
+	"examples/java/pom.xml":                mavenVersion,
 	"clients/java/README.md":               mavenVersion,
 	"clients/axon/README.md":               mavenVersion,
 	"docs/operating/install.md":            mavenVersion + `|sierradb[\w-]*-`,

@@ -33,7 +33,7 @@ const (
 // A school is one instance of the example in each language, on one cluster and one PostgreSQL, with its callers.
 type school struct {
 	*testing.T
-	instances [3]atomic.Pointer[exampleService]
+	instances [4]atomic.Pointer[exampleService]
 	answered  atomic.Int64
 
 	mu      sync.Mutex

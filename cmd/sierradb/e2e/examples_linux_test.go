@@ -21,8 +21,10 @@ func TestExamples(t *testing.T) {
 			clientTool(t, "PYTHON")
 			t.Parallel()
 			p := buildExample(t, language)
-			if said, err := p.command(t, p.unitTests).CombinedOutput(); err != nil {
-				t.Errorf("%v: %v\n%s", p.unitTests, err, said)
+			if p.unitTests != nil {
+				if said, err := p.command(t, p.unitTests).CombinedOutput(); err != nil {
+					t.Errorf("%v: %v\n%s", p.unitTests, err, said)
+				}
 			}
 			t.Run("with its own store", func(t *testing.T) {
 				data := "DATA=" + t.TempDir()
@@ -272,6 +274,9 @@ func exampleMeetsNewerEvent(t *testing.T, s exampleService, db *client.Client) {
 		t.Fatal(err)
 	}
 	s.want(t, http.StatusServiceUnavailable, exampleRequest{line: "GET /courses/" + course})
+	awaitModels(t, "the read model refuses to skip the event", func() bool {
+		return strings.Contains(s.log.String()+s.stdout.String(), "STUCK the read model catalog")
+	})
 }
 
 // exampleStopsDuringErasure stops the service while it waits for an archive whose proof takes hours.

@@ -29,7 +29,8 @@ def serve(db: SierraDB, database: str, secret: str) -> bool:
     engine = open_engine(database, size=10)
     create_tables(engine)
     # With a pool of its own, no number of requests can keep the model from its work.
-    model = db.read_model("catalog", sessionmaker(open_engine(database, size=3)), **catalog)
+    own = sessionmaker(open_engine(database, size=3))
+    model = db.read_model("catalog", own, exhaustive=True, **catalog)
     workers = create_groups(db, timedelta(seconds=float(os.environ.get("PAYMENT_SECONDS") or 600)))
     listener = socket.create_server(("127.0.0.1", int(os.environ.get("PORT") or 8080)))
     server = uvicorn.Server(uvicorn.Config(create_app(db, model, engine, secret.encode()), log_level="warning"))

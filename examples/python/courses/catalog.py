@@ -3,7 +3,7 @@
 from sqlalchemy import Engine, Text, create_engine, delete, event, text
 from sqlalchemy.orm import DeclarativeBase, Mapped, MappedAsDataclass, Session, mapped_column
 
-from sierradb import Event, Forgotten, Typed, on, projection
+from sierradb import Event, Forgotten, Typed, ignore, on, projection
 
 from .events import (
     COURSE,
@@ -15,6 +15,7 @@ from .events import (
     CustomerRegistered,
     Offer,
     Seat,
+    SeatPaid,
     SeatReleased,
     SeatReserved,
     Size,
@@ -77,6 +78,7 @@ catalog = projection(
     on(SeatReleased, free_seat),
     on(CustomerRegistered, add_customer),
     on(Forgotten, remove_customer),
+    ignore(SeatPaid),
 )
 
 

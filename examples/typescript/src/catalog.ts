@@ -2,8 +2,8 @@
 import { eq, sql } from 'drizzle-orm';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { integer, pgTable, text } from 'drizzle-orm/pg-core';
-import { Forgotten, on, projection, type ReadModel, type SierraDB } from 'sierradb';
-import { CourseOpened, CourseResized, CustomerRegistered, customersKey, idOf, prefixes, SeatReleased, SeatReserved } from './events.js';
+import { Forgotten, ignore, on, projection, type ReadModel, type SierraDB } from 'sierradb';
+import { CourseOpened, CourseResized, CustomerRegistered, customersKey, idOf, prefixes, SeatPaid, SeatReleased, SeatReserved } from './events.js';
 import type { Storage } from './storage.js';
 
 export const migrations = [
@@ -22,14 +22,16 @@ export type Catalog = { model: ReadModel; courses(): Promise<unknown[]>; custome
 
 export function catalogOf<Tx>(db: SierraDB, { database, run, rows }: Storage<Tx>): Catalog {
   // The runner passes on each event once, in the transaction that moves the checkpoint.
-  const model = db.readModel('catalog', database, projection<Tx>([prefixes.course, customersKey],
+  const cases = projection<Tx>([prefixes.course, customersKey],
     on(CourseOpened, (tx, e) => run(tx, builder.insert(courses).values({ id: idOf(e.stream), ...e.data, taken: 0 }))),
     on(CourseResized, (tx, e) => run(tx, builder.update(courses).set(e.data).where(isCourseOf(e)))),
     on(SeatReserved, (tx, e) => run(tx, take(e, 1))),
     on(SeatReleased, (tx, e) => run(tx, take(e, -1))),
     on(CustomerRegistered, (tx, e) => run(tx, builder.insert(customers).values({ id: idOf(e.stream), ...e.data }))),
     on(Forgotten, (tx, e) => run(tx, builder.delete(customers).where(eq(customers.id, idOf(e.stream))))),
-  ));
+    ignore(SeatPaid),
+  );
+  const model = db.readModel('catalog', database, { exhaustive: true, ...cases });
   // Each query first waits for the model, so that a caller sees its own writes.
   return {
     model,
