@@ -28,13 +28,14 @@ func TestTidy_GuidesQuoteTheExamples(t *testing.T) {
 		{"docs/guides/aggregates.md", "ts", 3, []string{"clients/typescript/examples/*.ts"}},
 		{"docs/guides/once.md", "ts", 1, []string{"examples/typescript/src/*.ts"}},
 		{"docs/guides/recipes.md", "ts", 3, []string{"clients/typescript/examples/*.ts"}},
-		{"docs/guides/read-models.md", "python", 2, []string{"examples/python/courses/*.py"}},
+		{"docs/guides/read-models.md", "python", 3, []string{"examples/python/courses/*.py", "clients/python/*/orders.py"}},
+		{"docs/guides/changes.md", "python", 8, []string{"clients/python/examples/changes.py"}},
 	} {
 		var examples strings.Builder
 		for _, pattern := range guide.sources {
 			names, _ := filepath.Glob(pattern) // it fails only for an invalid pattern
 			for _, name := range names {
-				examples.WriteString(read(name))
+				examples.WriteString(indentation.ReplaceAllString(read(name), ""))
 			}
 		}
 		fenced := regexp.MustCompile("(?ms)^```" + guide.language + "\n(.*?)\n```$")
@@ -44,7 +45,7 @@ func TestTidy_GuidesQuoteTheExamples(t *testing.T) {
 		}
 		for _, block := range blocks {
 			for _, quote := range betweenQuotes.Split(block[1], -1) {
-				if !strings.Contains(examples.String(), quote) {
+				if !strings.Contains(examples.String(), indentation.ReplaceAllString(quote, "")) {
 					t.Errorf("%s has code that is in no example:\n%s", guide.page, quote)
 				}
 			}

@@ -16,7 +16,7 @@ import (
 var (
 	rebuildEvents  = flag.Int("rebuild", 0, "measure the rebuild of a read model with so many events")
 	rebuildHandler = flag.String("rebuild-handler", "batch", "batch inserts a row for each event, count for each batch")
-	rebuildRounds  = flag.Int("rebuild-rounds", 1, "report the best of so many rounds")
+	rebuildRounds  = flag.Int("rebuild-rounds", 1, "measure so many rounds")
 )
 
 // TestReadModels_Rebuild compares the runner with a hand-written loop over pages, and one instance with two.

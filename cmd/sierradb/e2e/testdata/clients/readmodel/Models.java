@@ -8,13 +8,14 @@ import java.util.*;
 import java.util.concurrent.ExecutionException;
 import javax.sql.DataSource;
 import sierradb.client.*;
+import sierradb.examples.Orders;
 
 /** Runs read models for the tests. clients/cases/README.md has the contract. */
 public final class Models {
     record Request(@com.google.gson.annotations.SerializedName("do") String action, String address, String database,
             String model, String prefix, String handler, String stream, String sql, UUID key, List<String> names,
             List<String> tags, List<String> streams, boolean migrated, boolean erased, boolean notices, boolean stray,
-            long millis) {
+            long millis, List<String> cases, List<String> ignored, boolean exhaustive) {
     }
 
     private static final Set<String> FAILED = new HashSet<>();
@@ -43,7 +44,8 @@ public final class Models {
         switch (r.action) {
             case "connect" -> db = SierraDB.connect(r.address, Options.defaults().strict(true));
             case "close" -> db.close();
-            case "define" -> models.put(r.model, db.readModel(r.model, databaseOf(r), projectionOf(r)));
+            case "define" -> models.put(r.model, r.model.equals("orders") ? defineOrders(r)
+                    : db.readModel(r.model, databaseOf(r), projectionOf(r)));
             case "start" -> model.start();
             case "stop" -> model.close();
             case "run" -> model.start().done().get();
@@ -99,11 +101,50 @@ public final class Models {
         };
         Projection p = r.handler == null ? Projection.of(query, (sql, e) -> handler.apply(sql, List.of(e)))
                 : Projection.ofBatches(query, handler);
+        if (r.cases != null && r.handler == null) {
+            p = Projection.of(projectorOf(r, (sql, e) -> handler.apply(sql, List.of(e.event()))));
+        } else if (r.cases != null) {
+            p = Projection.<List<Event>>batched(projectorOf(r, (rows, e) -> rows.add(e.event())),
+                    (sql, events) -> new ArrayList<>(), handler);
+        }
+        p = r.exhaustive ? p.exhaustive() : p;
         if (r.notices) {
             String delete = "DELETE FROM %s WHERE stream = '%s'";
             p = p.onForgotten((sql, e) -> execute(sql, delete.formatted(r.model, e.stream())));
         }
         return (r.erased ? p.withErased() : p).createTable(!r.migrated).idleTimeout(Duration.ofMillis(r.millis));
+    }
+
+    private static <C> Projector<C> projectorOf(Request r, TypedHandler<C, String> handler) {
+        Codec<String> text = Codec.of(json -> json, json -> json);
+        Projector<C> projector = Projector.<C>of(r.prefix).ignore(EventType.FORGOTTEN);
+        for (String name : Objects.requireNonNullElse(r.ignored, List.<String>of())) {
+            projector = projector.ignore(EventType.of(name, text));
+        }
+        for (String name : r.cases) {
+            projector = projector.on(EventType.of(name, text), handler);
+        }
+        return projector;
+    }
+
+    private ReadModel defineOrders(Request r) {
+        if (r.handler.equals("orders")) {
+            return Orders.define(db, databaseOf(r));
+        }
+        String insert = "INSERT INTO orders VALUES (?, ?, 0)";
+        String update = "UPDATE orders SET cents = cents + ? WHERE id = ?";
+        return db.readModel("orders", databaseOf(r), Projection.of(Projector.<Connection>of("order-")
+                .on(Orders.PLACED, (sql, e) -> update(sql, insert, e.event().stream(), e.data().customer()))
+                .on(Orders.ITEM_ADDED, (sql, e) -> update(sql, update, e.data().cents(), e.event().stream()))
+                .ignore(Orders.VIEWED, EventType.FORGOTTEN)).exhaustive());
+    }
+
+    private static void update(Connection sql, String text, Object first, Object second) throws SQLException {
+        try (var statement = sql.prepareStatement(text)) {
+            statement.setObject(1, first);
+            statement.setObject(2, second);
+            statement.executeUpdate();
+        }
     }
 
     private static void apply(Request r, Connection sql, List<Event> events) throws SQLException {

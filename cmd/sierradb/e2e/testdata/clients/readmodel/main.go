@@ -17,13 +17,14 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"sierradb/client"
+	"sierradb/client/examples/orders"
 )
 
 type request struct {
 	Do, Address, Database, Model, Prefix, Handler, Stream, SQL string
 	Key                                                        uuid.UUID
-	Names, Tags, Streams                                       []string
-	Erased, Notices, Migrated, Stray                           bool
+	Names, Tags, Streams, Cases, Ignored                       []string
+	Erased, Notices, Migrated, Stray, Exhaustive               bool
 	Millis                                                     time.Duration
 
 	hasFailed bool
@@ -74,6 +75,10 @@ func (r *request) serve() (result any, err error) {
 	case "close":
 		err = db.Close()
 	case "define":
+		if r.Model == "orders" {
+			models[r.Model], err = r.defineOrders()
+			return nil, err
+		}
 		if usesPgx {
 			return nil, define(r, client.Pgx(r.pools().pgx))
 		}
@@ -155,8 +160,54 @@ func define[Tx any](r *request, in client.Database[Tx]) (err error) {
 			return execute(tx, fmt.Sprintf("DELETE FROM %s WHERE stream = '%s'", r.Model, e.Stream))
 		}
 	}
+	if r.Cases != nil {
+		p = typed[Tx](r)
+	}
+	p.Exhaustive = r.Exhaustive
 	models[r.Model], err = client.NewReadModel(db, r.Model, in, p)
 	return err
+}
+
+func typed[Tx any](r *request) client.Projection[Tx] {
+	if r.Handler == "" {
+		return projectionOf(r, func(tx Tx, e client.Event) error { return r.apply(tx, []client.Event{e}) })
+	}
+	collect := func(rows *[]client.Event, e client.Event) error {
+		*rows = append(*rows, e)
+		return nil
+	}
+	return client.Batched(projectionOf(r, collect),
+		func(context.Context, Tx, []client.Event) (*[]client.Event, error) { return new([]client.Event), nil },
+		func(_ context.Context, tx Tx, rows *[]client.Event) error { return r.apply(tx, *rows) })
+}
+
+func projectionOf[C any](r *request, handle func(C, client.Event) error) client.Projection[C] {
+	cases := []client.Case[C]{client.Ignore[C](client.Forgotten)}
+	for _, name := range r.Ignored {
+		cases = append(cases, client.Ignore[C](client.EventType[struct{}]{Name: name}))
+	}
+	for _, name := range r.Cases {
+		cases = append(cases, client.On(client.EventType[struct{}]{Name: name},
+			func(_ context.Context, c C, e client.Typed[struct{}]) error { return handle(c, e.Event) }))
+	}
+	return client.NewProjection([]string{r.Prefix}, cases...)
+}
+
+func (r *request) defineOrders() (*client.ReadModel, error) {
+	if r.Handler == "orders" {
+		return orders.New(db, r.pools().sql)
+	}
+	p := client.NewProjection([]string{"order-"}, client.Ignore[*sql.Tx](orders.Viewed, client.Forgotten),
+		client.On(orders.Placed, func(_ context.Context, tx *sql.Tx, e client.Typed[orders.Placement]) error {
+			_, err := tx.Exec("INSERT INTO orders VALUES ($1, $2, 0)", e.Stream, e.Data.Customer)
+			return err
+		}),
+		client.On(orders.ItemAdded, func(_ context.Context, tx *sql.Tx, e client.Typed[orders.Item]) error {
+			_, err := tx.Exec("UPDATE orders SET cents = cents + $1 WHERE id = $2", e.Data.Cents, e.Stream)
+			return err
+		}))
+	p.Exhaustive = true
+	return client.NewReadModel(db, "orders", client.SQL(r.pools().sql), p)
 }
 
 func (r *request) apply(tx any, events []client.Event) error {

@@ -2,7 +2,7 @@
 const { createInterface } = require('node:readline');
 
 const [driver, folder] = process.argv.slice(2);
-const { SierraDB, postgres, sqlite } = require(folder);
+const { SierraDB, batched, eventType, Forgotten, ignore, json, on, postgres, projection, sqlite } = require(folder);
 const blocks = driver === 'sqlite';
 const [databases, models] = [new Map(), new Map()];
 let db;
@@ -42,12 +42,36 @@ async function applyAsync(r, sql, events) {
   await insert(r, sql, events);
 }
 
+function typed(r, applyBatch) {
+  const typeOf = (name) => eventType(name, json());
+  const handle = r.handler ? (rows, e) => rows.push(e) : (sql, e) => applyBatch(sql, [e]);
+  const cases = projection([r.prefix], ignore(Forgotten, ...(r.ignored ?? []).map(typeOf)), ...r.cases.map((name) => on(typeOf(name), handle)));
+  return r.handler ? batched(cases, () => (blocks ? [] : Promise.resolve([])), applyBatch) : cases;
+}
+
+function defineOrders(r, database) {
+  const { orders, ItemAdded, Placed, Viewed } = require(`${folder}/dist/examples/orders.js`);
+  if (r.handler === 'orders') return orders(db, database);
+  const run = (sql, name, text, ...values) => sql.query({ name, text, values }); // a prepared statement, as in the other drivers
+  return db.readModel('orders', database, {
+    exhaustive: true,
+    ...projection(['order-'], ignore(Viewed, Forgotten),
+      on(Placed, (sql, e) => run(sql, 'insert', 'INSERT INTO orders VALUES ($1, $2, 0)', e.stream, e.data.customer)),
+      on(ItemAdded, (sql, e) => run(sql, 'update', 'UPDATE orders SET cents = cents + $1 WHERE id = $2', e.data.cents, e.stream))),
+  });
+}
+
 function define(r, database) {
+  if (r.model === 'orders') return void models.set(r.model, defineOrders(r, postgres(database)));
   const applyBatch = (sql, events) => (blocks ? applyBlocking : applyAsync)(r, r.stray ? database : sql, events);
-  models.set(r.model, db.readModel(r.model, (blocks ? sqlite : postgres)(database), {
+  const untyped = {
     ...(r.handler ? { applyBatch } : { apply: (sql, e) => applyBatch(sql, [e]) }),
     ...(r.notices && { onForgotten: (sql, e) => execute(sql, `DELETE FROM ${r.model} WHERE stream = '${e.stream}'`) }),
     ...(r.tags ? { query: { prefixes: [r.prefix], items: [{ tags: r.tags }] } } : r.prefix && { prefix: r.prefix, events: r.names }),
+  };
+  models.set(r.model, db.readModel(r.model, (blocks ? sqlite : postgres)(database), {
+    ...(r.cases ? typed(r, applyBatch) : untyped),
+    exhaustive: r.exhaustive,
     erased: r.erased,
     createTable: !r.migrated,
     idleTimeout: { milliseconds: r.millis },

@@ -7,8 +7,10 @@ import os
 import sys
 from collections.abc import Iterator
 from contextlib import AsyncExitStack, nullcontext, suppress
+from dataclasses import make_dataclass
 from functools import partial
 from importlib import import_module
+from pathlib import Path
 from typing import Any
 
 import sierradb
@@ -73,7 +75,37 @@ async def stray_async(r: Request, connect: Any, _: Any, events: list[sierradb.Ev
         await apply_async(r, other, events)
 
 
+def typed(r: Request, apply: Any) -> Any:
+    def type_of(name: str) -> Any:
+        return sierradb.EventType(name, make_dataclass("Empty", []))
+
+    async def load_later(*_: Any) -> list[sierradb.Event]:
+        return []
+
+    handle = list.append if "handler" in r else lambda sql, e: apply(sql, [e])
+    ignored = sierradb.ignore(sierradb.Forgotten, *map(type_of, r.get("ignored", [])))
+    cases = sierradb.projection([r["prefix"]], ignored, *[sierradb.on(type_of(name), handle) for name in r["cases"]])
+    return sierradb.batched(cases, load_later if AWAITS else lambda *_: [], apply) if "handler" in r else cases
+
+
+def define_orders(db: Any, r: Request, connect: Any) -> Any:
+    sys.path.append(str(Path(__file__).parents[6] / "clients/python/examples"))
+    orders, on = import_module("orders"), sierradb.on
+    if r["handler"] == "orders":
+        return orders.orders(db, connect)
+    insert, update = "INSERT INTO orders VALUES (%s, %s, 0)", "UPDATE orders SET cents = cents + %s WHERE id = %s"
+    cases = sierradb.projection(
+        ["order-"],
+        on(orders.Placed, lambda sql, e: sql.execute(insert, [e.stream, e.data.customer])),
+        on(orders.ItemAdded, lambda sql, e: sql.execute(update, [e.data.cents, e.stream])),
+        sierradb.ignore(orders.Viewed, sierradb.Forgotten),
+    )
+    return db.read_model("orders", connect, exhaustive=True, **cases)
+
+
 def define(db: Any, r: Request, connect: Any) -> Any:
+    if r["model"] == "orders":
+        return define_orders(db, r, connect)
     apply = partial(apply_async if AWAITS else apply_blocking, r)
     if "stray" in r:
         apply = partial(stray_async if AWAITS else stray_blocking, r, connect)
@@ -84,6 +116,10 @@ def define(db: Any, r: Request, connect: Any) -> Any:
         options["query"] = sierradb.Query([sierradb.QueryItem(tags=r["tags"])], [r["prefix"]])
     else:
         options |= {"prefix": r.get("prefix", ""), "events": r.get("names")}
+    if "cases" in r:
+        options = typed(r, apply)
+    if "exhaustive" in r:  # an earlier release of the client runs this program, too
+        options["exhaustive"] = True
     options["create_table"] = "migrated" not in r
     return db.read_model(r["model"], connect, erased="erased" in r, idle_timeout=r["millis"] / 1000, **options)
 

@@ -1,12 +1,14 @@
 import com.sun.net.httpserver.HttpServer;
 import java.net.InetSocketAddress;
 import java.net.URI;
+import java.sql.Connection;
 import java.time.Duration;
 import java.util.concurrent.Executors;
 import javax.sql.DataSource;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.*;
 import sierradb.client.*;
+import sierradb.client.jackson.Codecs;
 
 /** Runs the class Sales, which the test appends from the manual. With an address, it also serves requests. */
 class Shop {

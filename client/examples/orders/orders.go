@@ -1,0 +1,95 @@
+// Package orders has a read model with one row for each order, in PostgreSQL with the driver of pgx.
+// docs/guides/read-models.md explains it.
+package orders
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"sierradb/client"
+)
+
+// A Placement begins an order.
+type Placement struct {
+	Customer string `json:"customer"`
+}
+
+// An Item is a line of an order.
+type Item struct {
+	Cents int `json:"cents"`
+}
+
+// The event types of an order.
+var (
+	Placed    = client.EventType[Placement]{Name: "Placed"}
+	ItemAdded = client.EventType[Item]{Name: "ItemAdded"}
+	Viewed    = client.EventType[struct{}]{Name: "Viewed"}
+)
+
+type order struct {
+	ID       string `json:"id"`
+	Customer string `json:"customer"`
+	Cents    int    `json:"cents"`
+}
+
+type rows map[string]*order
+
+var cases = client.NewProjection([]string{"order-"},
+	client.On(Placed, func(_ context.Context, r rows, e client.Typed[Placement]) error {
+		r[e.Stream] = &order{ID: e.Stream, Customer: e.Data.Customer}
+		return nil
+	}),
+	client.On(ItemAdded, func(_ context.Context, r rows, e client.Typed[Item]) error {
+		if o := r[e.Stream]; o != nil {
+			o.Cents += e.Data.Cents
+		}
+		return nil
+	}),
+	client.On(client.Forgotten, func(_ context.Context, r rows, e client.Typed[struct{}]) error {
+		delete(r, e.Stream)
+		return nil
+	}),
+	client.Ignore[rows](Viewed),
+)
+
+func load(ctx context.Context, tx *sql.Tx, events []client.Event) (rows, error) {
+	var ids []string
+	for _, e := range events {
+		ids = append(ids, e.Stream)
+	}
+	const take = "DELETE FROM orders WHERE id = ANY($1) RETURNING id, customer, cents"
+	found, err := tx.QueryContext(ctx, take, ids)
+	if err != nil {
+		return nil, err
+	}
+	defer found.Close()
+	r := rows{}
+	for found.Next() {
+		var o order
+		if err := found.Scan(&o.ID, &o.Customer, &o.Cents); err != nil {
+			return nil, err
+		}
+		r[o.ID] = &o
+	}
+	return r, found.Err()
+}
+
+func save(ctx context.Context, tx *sql.Tx, r rows) error {
+	list, err := json.Marshal(slices.AppendSeq([]*order{}, maps.Values(r)))
+	if err != nil {
+		return err
+	}
+	const put = "INSERT INTO orders SELECT * FROM json_populate_recordset(NULL::orders, $1)"
+	_, err = tx.ExecContext(ctx, put, string(list))
+	return err
+}
+
+// New defines the read model.
+func New(db *client.Client, pool *sql.DB) (*client.ReadModel, error) {
+	p := client.Batched(cases, load, save)
+	p.Exhaustive = true
+	return client.NewReadModel(db, "orders", client.SQL(pool), p)
+}

@@ -1,0 +1,68 @@
+"""A read model with one row for each order, in PostgreSQL with psycopg. docs/guides/read-models.md explains it."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from json import dumps
+from typing import Any
+
+from sierradb import Event, EventType, Forgotten, ReadModel, SierraDB, Typed, batched, ignore, on, projection
+
+
+@dataclass
+class Placement:
+    customer: str
+
+
+@dataclass
+class Item:
+    cents: int
+
+
+@dataclass
+class View:
+    pass
+
+
+Placed = EventType("Placed", Placement)
+ItemAdded = EventType("ItemAdded", Item)
+Viewed = EventType("Viewed", View)
+
+
+@dataclass
+class Order:
+    id: str
+    customer: str
+    cents: int
+
+
+def place(rows: dict[str, Order], e: Typed[Placement]) -> None:
+    rows[e.stream] = Order(e.stream, e.data.customer, 0)
+
+
+def add_item(rows: dict[str, Order], e: Typed[Item]) -> None:
+    if order := rows.get(e.stream):
+        order.cents += e.data.cents
+
+
+cases = projection(
+    ["order-"],
+    on(Placed, place),
+    on(ItemAdded, add_item),
+    on(Forgotten, lambda rows, e: rows.pop(e.stream, None)),
+    ignore(Viewed),
+)
+
+
+def load(sql: Any, events: list[Event]) -> dict[str, Order]:
+    take = "DELETE FROM orders WHERE id = ANY(%s) RETURNING id, customer, cents"
+    found = sql.execute(take, [[e.stream for e in events]])
+    return {row[0]: Order(*row) for row in found}
+
+
+def save(sql: Any, rows: dict[str, Order]) -> None:
+    put = "INSERT INTO orders SELECT * FROM json_populate_recordset(NULL::orders, %s)"
+    sql.execute(put, [dumps([vars(row) for row in rows.values()])])
+
+
+def orders(db: SierraDB, connect: Callable[[], Any]) -> ReadModel:
+    return db.read_model("orders", connect, exhaustive=True, **batched(cases, load, save))

@@ -1,0 +1,263 @@
+"""The procedures of docs/guides/changes.md, with the code of examples/changes.py, beside writers."""
+
+import os
+import random
+import re
+import runpy
+import sqlite3
+import subprocess
+import threading
+from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
+from dataclasses import astuple
+from itertools import count, pairwise
+from pathlib import Path
+from types import SimpleNamespace
+from uuid import uuid4
+
+import pytest
+
+from servers import BINARY, Server, tool, wait_for
+from sierradb import Aggregate, EventType, Forgotten, SierraDB, SierraError, Unreadable, ignore, on, projection
+
+ROOT = Path(__file__).parents[3]
+guide = SimpleNamespace(**runpy.run_path(str(ROOT / "clients/python/examples/changes.py")))
+
+
+@pytest.fixture
+def store(server):
+    with SierraDB(f"127.0.0.1:{server.port}", strict=True) as db:
+        yield db
+
+
+@contextmanager
+def writing(step):
+    """Repeats a step in a thread. It yields a function that waits for some more steps."""
+    stop, done = threading.Event(), []
+
+    def write():
+        while not stop.is_set():
+            done.append(step())
+
+    def await_steps(more=10):
+        goal = len(done) + more
+        wait_for(lambda: len(done) >= goal or writer.done())
+
+    with ThreadPoolExecutor(1) as pool:
+        writer = pool.submit(write)
+        try:
+            await_steps()
+            yield await_steps
+        finally:
+            stop.set()
+        writer.result()
+
+
+def run_block(word, folder, **variables):
+    blocks = re.findall(r"(?s)```sh\n(.*?)```", (ROOT / "docs/guides/changes.md").read_text())
+    [script] = [block for block in blocks if word in block]
+    program = f'sierradb() {{ command "{BINARY}" "$@"; }}\n'
+    subprocess.run(["bash", "-ec", program + script], cwd=folder, env=os.environ | variables, check=True)
+
+
+@pytest.mark.parametrize(
+    "releases",
+    [
+        [(guide.Billed, guide.Bill(5, "")), (guide.BilledWithNote, guide.BillWithNote(5, "", "late"))],
+        [(guide.BilledFirst, guide.Bill(5, "")), (guide.BilledSecond, guide.BillInCents(5, ""))],
+        [
+            (EventType("Billed", guide.BillInCents), guide.BillInCents(5, "1")),
+            (guide.BilledWithOptionalFax, guide.BillWithOptionalFax(5, "1")),
+            (guide.BilledWithoutFax, guide.BillWithoutFax(5)),
+        ],
+    ],
+    ids=["add", "rename", "remove"],
+)
+def test_neighbouring_releases_read_each_others_fields(store, releases):
+    for (old, old_data), (new, new_data) in pairwise(releases):
+        stream = f"bill-{uuid4()}"
+        with writing(lambda old=old, data=old_data, stream=stream: store.commit([old.new(stream, data)])) as steps:
+            store.commit([new.new(stream, new_data)])
+            steps()
+        assert {astuple(reader.read(e))[0] for e in store.read(stream) for reader in (old, new)} == {5}
+
+
+def test_a_rename_needs_its_first_release(store):
+    store.commit([guide.BilledSecond.new("bill-1", guide.BillInCents(5, ""))])
+    with pytest.raises(Unreadable):
+        guide.Billed.read(next(store.read("bill-1")))
+
+
+def test_a_type_is_split_without_new_tables(store, server, tmp_path):
+    def connect():
+        return sqlite3.connect(tmp_path / "model.db", timeout=60)
+
+    def row():
+        with closing(connect()) as sql:
+            return sql.execute("SELECT nights, cents FROM bookings").fetchone()
+
+    with closing(connect()) as sql:
+        sql.executescript("CREATE TABLE bookings AS SELECT 'booking-1' AS id, 0 AS nights, 0 AS cents")
+    before, numbers = projection(["booking-"], on(guide.Changed, guide.set_both), ignore(Forgotten)), count(1)
+    by_name = store.read_model("bookings", connect, **before)
+    old = store.read_model("bookings", connect, exhaustive=True, **before)
+    with (
+        SierraDB(f"127.0.0.1:{server.port}", strict=True) as other,
+        writing(lambda: store.commit([guide.Changed.new("booking-1", guide.Terms(next(numbers), 20050))])) as steps,
+    ):
+        new = other.read_model("bookings", connect, exhaustive=True, **guide.bookings)
+        for model in by_name, old, by_name, old, new, old:  # each deployment is rolled back once
+            steps()
+            model.catch_up()
+    store.commit(
+        [guide.Extended.new("booking-1", guide.Nights(3)), guide.Repriced.new("booking-1", guide.Price(99900))]
+    )
+    with pytest.raises(SierraError, match=r"^STUCK .*Extended.*has no case"):
+        old.catch_up()
+    with SierraDB(f"127.0.0.1:{server.port}", strict=True) as other:
+        other.read_model("bookings", connect, exhaustive=True, **guide.bookings).catch_up()
+    old.wait()
+    assert row() == (3, 99900)
+
+
+class Hotel:
+    """One writer. It books random rooms, and cancels bookings of any writer."""
+
+    def __init__(self, db, prefix, book, cancelled, after_cancel=lambda db, stream: None):
+        self.db, self.prefix, self.book, self.cancelled, self.after_cancel = db, prefix, book, cancelled, after_cancel
+
+    def step(self):
+        if random.random() < 0.5:
+            self.book(self.db, f"{self.prefix}{uuid4()}", guide.Stay(random.randrange(30)))
+        elif streams := list(self.db.streams(self.prefix)):
+            self.cancel(random.choice(streams).id)
+
+    def cancel(self, stream):
+        def decision(events):
+            is_open = all(e.name != "Cancelled" for e in events)
+            return [self.cancelled.new(stream, guide.Booked.read(events[0]))] if is_open else []
+
+        self.db.decide_stream(stream, decision)
+        self.after_cancel(self.db, stream)
+
+
+def book_without_rule(db, stream, stay):
+    db.commit([EventType("Booked", guide.Stay).new(stream, stay)])
+
+
+def doubles(db, prefix):
+    """Replays the store, and gives the stream of each booking, and whether its room was taken."""
+    holders = defaultdict(set)
+    for e in db.follow(prefix=prefix, events=["Booked", "Cancelled"], until_end=True):
+        if e.name == "Booked":
+            yield e.stream, bool(holders[e.data["room"]])
+            holders[e.data["room"]].add(e.stream)
+        else:
+            holders[e.data["room"]].discard(e.stream)
+
+
+@pytest.mark.parametrize("has_hash_tag", [True, False])
+def test_a_late_rule_allows_no_double_booking_after_its_backfill(store, has_hash_tag):
+    prefix = "{hotel}booking-" if has_hash_tag else "booking-"
+    old = Hotel(store, prefix, book_without_rule, EventType("Cancelled", guide.Stay))
+    new, backfill = Hotel(store, prefix, guide.book, guide.Cancelled), guide.backfill
+    if not has_hash_tag:
+        new = Hotel(store, prefix, guide.book_by_claim, guide.Cancelled, guide.copy_claim)
+        backfill = guide.backfill_claims
+
+    def books(writer, room, id=""):
+        return writer.book(store, f"{prefix}{id or uuid4()}", guide.Stay(room))
+
+    with writing(new.step) as steps, writing(new.step) as other_steps:
+        with writing(old.step) as old_steps:
+            old_steps(60)
+        backfill(store)
+        steps(1)  # a booking that was decided before the end of the backfill
+        other_steps(1)
+        earlier = {stream.id for stream in store.streams(prefix)}
+        wait_for(lambda: sum(s.id not in earlier for s in store.streams(prefix)) >= 15)
+    later = [is_double for stream, is_double in doubles(store, prefix) if stream not in earlier]
+    assert len(later) >= 15
+    assert not any(later)
+
+    books(old, 100, "a")
+    assert books(new, 100, "b"), "the rule has holes until the backfill"
+    books(old, 101)
+    books(new, 102, "c")
+    old.cancel(f"{prefix}c")  # as after a rollback
+    backfill(store)
+    assert [books(new, room) for room in (101, 102)] == [False, True]
+    new.cancel(f"{prefix}b")
+    assert not books(new, 100), "an old duplicate holds the room"
+    new.cancel(f"{prefix}a")
+    assert books(new, 100)
+
+
+def test_a_wrong_event_is_replaced(store, tmp_path):
+    def connect():
+        return sqlite3.connect(tmp_path / "model.db")
+
+    with closing(connect()) as sql:
+        sql.executescript("CREATE TABLE bookings AS SELECT 'booking-7' AS id, 0 AS nights, 0 AS cents")
+    model = store.read_model("bookings", connect, exhaustive=True, **guide.bookings)
+    with writing(lambda: store.commit([guide.Repriced.new("booking-1", guide.Price(1))])):
+        store.append("booking-7", "Repriced", {"cents": "9.99"})
+        with pytest.raises(Unreadable):
+            guide.price_of(store, "booking-7")
+        with pytest.raises(SierraError, match=r"^STUCK .*booking-7"):
+            model.catch_up()
+        wrong = next(store.read("booking-7"))
+        for _ in range(2):
+            guide.replace_event(store, wrong, guide.Repriced.new("booking-7", guide.Price(999)))
+        model.catch_up()
+    assert (guide.price_of(store, "booking-7"), store.version("booking-7")) == (999, 1)
+    with closing(connect()) as sql:
+        assert sql.execute("SELECT cents FROM bookings").fetchone() == (999,)
+
+
+def test_a_category_is_renamed(store, server, tmp_path):
+    numbers, aggregate = count(2**62), Aggregate(0, guide.price, revision="price-1", snapshot_every=2)
+
+    def reprice():
+        stream = f"booking-{random.randrange(5)}"
+        store.decide_stream(
+            stream, lambda _: [guide.Repriced.new(stream, guide.Price(next(numbers)))], aggregate=aggregate
+        )
+
+    def content(db, prefix):
+        return {s.id.removeprefix(prefix): [(e.id, e.payload) for e in db.read(s.id)] for s in db.streams(prefix)}
+
+    store.append("guest-1", "Noted", {"stream": "booking-1"})
+    target = Server(tmp_path / "new")
+    try:
+        addresses = {"OLD": f"127.0.0.1:{server.port}", "NEW": f"127.0.0.1:{target.port}"}
+        with writing(reprice) as steps:
+            steps(20)
+            run_block("import", tmp_path, **addresses)
+            steps()
+        run_block("import", tmp_path, **addresses)
+        with SierraDB(addresses["NEW"], strict=True) as renamed:
+            assert content(renamed, "reservation-") == content(store, "booking-")
+            assert content(renamed, "guest-") == content(store, "guest-")
+            assert list(store.streams("snapshot-"))
+            assert not [*renamed.streams("booking-"), *renamed.streams("snapshot-")]
+    finally:
+        target.kill()
+
+
+def test_a_copy_has_the_personal_data_and_the_groups(store, server, tmp_path):
+    store.append("guest-1", "Registered", {"name": "Ada"})
+    store.create_group("mails", prefix="guest-")
+    with writing(lambda: store.append("booking-1", "Noted")):
+        tool("backup", "--dir", server.dir, tmp_path / "backup")
+        run_block("restore", tmp_path, BACKUP=str(tmp_path / "backup"))
+    store.forget("guest-1")
+    laptop = Server(tmp_path / "laptop")
+    try:
+        with SierraDB(f"127.0.0.1:{laptop.port}", strict=True) as copy:
+            jobs = []
+            copy.work("mails", lambda job: jobs.append(job.data), until_end=True)
+            assert jobs == [{"name": "Ada"}]
+    finally:
+        laptop.kill()

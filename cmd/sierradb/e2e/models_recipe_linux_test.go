@@ -1,0 +1,119 @@
+package e2e
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"sierradb/client"
+)
+
+// recipeDrivers are those of the recipe for one row for each stream, which docs/guides/read-models.md prints.
+var recipeDrivers = []string{"go_sql", "python_psycopg", "typescript_pg", "java_jdbc"}
+
+// A recipeRun has a store with orders, and a database for their table.
+type recipeRun struct {
+	*testing.T
+	database, address string
+	db                *client.Client
+	orders            int
+}
+
+const itemsPerOrder = 4
+
+// newRecipeRun stores the events in passes over all orders. So a batch changes as many rows as it can.
+func newRecipeRun(t *testing.T, pg *postgresServer, orders int) *recipeRun {
+	r := &recipeRun{T: t, database: pg.url("postgres"), address: start(t, "").addr, orders: orders}
+	r.db = newModelWriter(t, r.address)
+	for pass := range 1 + itemsPerOrder {
+		var events []client.NewEvent
+		for i := range orders {
+			e := client.NewEvent{Stream: orderStream(i), Name: "ItemAdded", Payload: fmt.Appendf(nil, `{"cents":%d}`, pass)}
+			if pass == 0 {
+				e.Name, e.Payload = "Placed", fmt.Appendf(nil, `{"customer":"Zoë \"%d\" O'Neil"}`, i)
+			}
+			events = append(events, e)
+		}
+		for transaction := range slices.Chunk(events, 100) {
+			r.append(transaction...)
+		}
+	}
+	return r
+}
+
+func orderStream(i int) string { return fmt.Sprintf("order-{%d}%d", i/100, i) }
+
+func (r *recipeRun) append(events ...client.NewEvent) {
+	if _, err := r.db.AppendAll(r.Context(), events...); err != nil {
+		r.Fatal(err)
+	}
+}
+
+// rebuild returns how long a handler of the program takes to fill a new table.
+func (r *recipeRun) rebuild(p *modelProgram, handler string) time.Duration {
+	r.Helper()
+	for _, statement := range []string{
+		"DROP TABLE IF EXISTS orders, sierradb_checkpoints",
+		fenced(r.T, readPage(r.T, "../../../docs/guides/read-models.md"), "sql"),
+	} {
+		p.must(r.T, modelRequest{Do: "execute", Database: r.database, SQL: statement})
+	}
+	p.must(r.T, modelRequest{Do: "define", Database: r.database, Model: "orders", Handler: handler})
+	began := time.Now()
+	p.must(r.T, modelRequest{Do: "catch_up", Model: "orders"})
+	took := time.Since(began)
+	r.wantOrders(p, r.orders)
+	return took
+}
+
+func (r *recipeRun) wantOrders(p *modelProgram, want int) {
+	r.Helper()
+	const query = `SELECT count(*) || ' ' || count(*) FILTER (WHERE cents = 1 + 2 + 3 + 4
+		AND customer = 'Zoë "' || split_part(id, '}', 2) || '" O''Neil') FROM orders`
+	if got := p.must(r.T, modelRequest{Do: "query", Database: r.database, SQL: query}); got != fmt.Sprint(want, want) {
+		r.Fatalf("%s: the rows and the right ones are %s, want %d", p.driver, got, want)
+	}
+}
+
+func runModelRecipe(t *testing.T, programs modelPrograms, pg *postgresServer) {
+	r := newRecipeRun(t, pg, 300)
+	r.append(client.NewEvent{Stream: orderStream(0), Name: "Viewed", Payload: []byte("{}")})
+	for i, driver := range recipeDrivers {
+		p := programs.start(t, driver)
+		p.must(t, modelRequest{Do: "connect", Address: r.address})
+		r.rebuild(p, "orders_each")
+		r.rebuild(p, "orders") // from the second driver on, with the notices of forgotten orders
+		p.must(t, modelRequest{Do: "forget", Stream: orderStream(i)})
+		r.orders--
+		p.must(t, modelRequest{Do: "catch_up", Model: "orders"})
+		r.wantOrders(p, r.orders)
+		p.Kill()
+	}
+}
+
+// TestReadModels_Recipe compares the recipe with a statement for each event, by turns and after a first round.
+func TestReadModels_Recipe(t *testing.T) {
+	if *rebuildEvents == 0 {
+		t.Skip("this measurement needs -rebuild 20000 -rebuild-rounds 5")
+	}
+	programs, r := buildModelPrograms(t), newRecipeRun(t, startPostgres(t), *rebuildEvents/(1+itemsPerOrder))
+	isForShortRuns := func(flag string) bool { return strings.HasPrefix(flag, "-XX:TieredStopAtLevel") }
+	programs["java_jdbc"] = slices.DeleteFunc(programs["java_jdbc"], isForShortRuns)
+	for _, driver := range recipeDrivers {
+		p := programs.start(t, driver)
+		p.must(t, modelRequest{Do: "connect", Address: r.address})
+		var each, batched, ratios []float64
+		for range 1 + *rebuildRounds {
+			slow, fast := r.rebuild(p, "orders_each").Seconds(), r.rebuild(p, "orders").Seconds()
+			each = append(each, float64(*rebuildEvents)/slow)
+			batched = append(batched, float64(*rebuildEvents)/fast)
+			ratios = append(ratios, slow/fast)
+		}
+		p.Kill()
+		median := func(rounds []float64) float64 { return slices.Sorted(slices.Values(rounds[1:]))[*rebuildRounds/2] }
+		t.Logf("%s: the recipe is %.1f times as fast (%.1f to %.1f), with %.0f events a second in place of %.0f",
+			driver, median(ratios), slices.Min(ratios[1:]), slices.Max(ratios[1:]), median(batched), median(each))
+	}
+}
