@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -175,6 +176,10 @@ func isThisMachine(address string) bool {
 	return strings.EqualFold(host, "localhost") || strings.EqualFold(host, own) || ip != nil && ip.IsLoopback()
 }
 
+// hostVariable has the name by which clients reach this machine. "sierradb setup" sets it to a name that the node's
+// certificate has. It lacks envPrefix for the same reason as joinVariable.
+const hostVariable = "SIERRA_NODE_HOST"
+
 // clientAddress returns where clients of other machines connect, for other nodes to tell. If the
 // server listens on all interfaces, that is the name of the machine.
 func clientAddress(listening net.Addr) string {
@@ -182,8 +187,9 @@ func clientAddress(listening net.Addr) string {
 	if !ok || !tcp.IP.IsUnspecified() {
 		return listening.String()
 	}
-	host, err := os.Hostname()
-	if err != nil {
+	own, _ := os.Hostname()
+	host := cmp.Or(os.Getenv(hostVariable), own)
+	if host == "" {
 		return "" // nobody can be told
 	}
 	return net.JoinHostPort(host, strconv.Itoa(tcp.Port))

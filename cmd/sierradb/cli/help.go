@@ -20,6 +20,7 @@ Usage:
   sierradb export --framed           print all events as JSON Lines
   sierradb status                    print the state of a cluster
   sierradb setup DIR NODE...         write the secrets and scripts of a cluster
+  sierradb cluster VERB              install, upgrade or restore that cluster
   sierradb password FILE             generate a password, and print its hash
   sierradb verify --dir DIR          check a database for corruption
   sierradb stats --dir DIR           count the events and streams of a database
@@ -87,6 +88,8 @@ func help(set *commands.Set, topic []string, stdout, stderr io.Writer) int {
 	switch topic[0] {
 	case "setup":
 		return runSetup([]string{"--help"}, stdout, stderr)
+	case "cluster":
+		return runCluster([]string{"--help"}, nil, stdout, stderr)
 	case "config":
 		return helpConfig(topic[1:], stdout, stderr)
 	case "commands", "command":

@@ -47,7 +47,7 @@ func Main(o Options) {
 }
 
 // subcommands are the words that may follow the program's name.
-var subcommands = append([]string{"config", "create-cluster", "help", "replace-node", "setup", "version"},
+var subcommands = append([]string{"cluster", "config", "create-cluster", "help", "replace-node", "setup", "version"},
 	tools.Names()...)
 
 func isTool(name string) bool { return slices.Contains(tools.Names(), name) }
@@ -62,6 +62,9 @@ func run(o Options, args, env []string, stdout, stderr io.Writer) int {
 	}
 	if len(args) > 0 && args[0] == "setup" {
 		return runSetup(args[1:], stdout, stderr)
+	}
+	if len(args) > 0 && args[0] == "cluster" {
+		return runCluster(args[1:], os.Stdin, stdout, stderr)
 	}
 	in, err := parseArgs(args)
 	if err != nil {
@@ -79,7 +82,7 @@ func run(o Options, args, env []string, stdout, stderr io.Writer) int {
 		return cmdline.ExitOK
 	case command == "help":
 		return help(o.Commands, rest, stdout, stderr)
-	case isTool(command) || command == "setup":
+	case isTool(command) || command == "setup" || command == "cluster":
 		return badUsage(stderr, fmt.Sprintf("write %s first, and its flags after it", command))
 	case len(rest) > 0:
 		return badUsage(stderr, fmt.Sprintf("unexpected argument %q", rest[0]))

@@ -43,11 +43,16 @@ These files follow from the others:
   NODE/install     installs the node; it has the files that node.toml names in
                    /etc/sierradb, from NODE/ or from DIR
   admin.sh         logs the tools and redis-cli in
-  ssh.sh           the shell functions that work on the machines
+  ssh.sh           shell functions for 'sierradb cluster', as in 0.9.0
+  .revisions       the history by which the nodes refuse an outdated copy
   prometheus.yaml, alerts.yaml, dashboard.json
 
 If you edit ssh.sh or a file for monitoring, it stays, and a newer version gets
 the suffix .new. docs/operating/production.md shows all procedures.
+
+setup refuses a certificate that ca.crt does not trust, a line of archive.env
+that systemd and bash read differently, and a name that Java refuses for TLS.
+It only warns of such a file or name if that is unchanged since its last run.
 `
 
 // setupCall is the command line of "sierradb setup".

@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -99,6 +98,13 @@ const editor = `edit() {
 }
 EDITOR=edit patience=2m`
 
+// answers stands in for the operator who confirms each question. The test's own logins are those of root.
+const answers = `sierradb() {
+  [ "$1" != cluster ] || set -- cluster --yes --patience 2m "${@:2}"
+  command sierradb "$@"
+}
+`
+
 // TestProductionPage runs each command of docs/operating/production.md twice, and those of other pages for that
 // cluster, on a network with only IPv6. Nothing in the pages is replaced. The procedures mostly wait, so two clusters
 // share them.
@@ -118,14 +124,16 @@ func TestProductionPage(t *testing.T) {
 			if o == nil {
 				return
 			}
-			o.do(editor + "\nmkdir ~/release && cp \"$(command -v sierradb)\" ~/release")
+			o.do(answers + editor + "\nmkdir ~/release && cp \"$(type -P sierradb)\" ~/release")
 			o.wantAgain(setUp, "db1: unchanged\ndb2: unchanged\ndb3: unchanged\n")
+			o.do(". ./ssh.sh")
 			o.wantEvents(3)
 			before(o)
 			for _, step := range steps {
 				o.followPage(step)
 			}
 			if hasSystemd() {
+				o.want("sierradb cluster on db1 printenv SUDO_USER", "deploy")
 				after(o)
 				o.do("each journalctl > ../journal && ! grep -F -e YOUR_SECRET -f cluster.secret -f admin.password ../journal")
 			}
@@ -137,9 +145,12 @@ func TestProductionPage(t *testing.T) {
 	}, func(o *operator) {
 		o.changeSecret()
 		o.rollMistakes()
+		o.archiveInDirectory()
 	})
 	f("archive", steps[firstRestore:], (*operator).wantGuards, func(o *operator) {
 		o.restoreBesideWriter()
+		o.interruptTool()
+		o.missRestore()
 		o.loseSite()
 	})
 }
@@ -167,6 +178,14 @@ func (o *operator) followPage(step pageStep) {
 		o.wantEvents(4)
 	case has("retire"):
 		o.twice(step)
+		o.want("on db4 systemctl is-active sierradb || true", "inactive")
+		o.wantEvents(3)
+	case has("clean"):
+		o.wantFailure("sierradb cluster clean /var/lib/sierradb/2", "the cluster runs in")
+		o.wantFailure("command "+strings.TrimSpace(step.script), "deleted for good on db1, db2, db3")
+		o.do("each test -e /var/lib/sierradb/1/store.state")
+		o.twice(step)
+		o.do("each test ! -e /var/lib/sierradb/1")
 		o.wantEvents(3)
 	case has("drill"):
 		o.wantEvents(3)
@@ -177,21 +196,33 @@ func (o *operator) followPage(step pageStep) {
 		o.wantEvents(3)
 		o.want("sierradb status db3 --wait 1m", "healthy buckets: 64 of 64")
 	case has("restore"):
-		o.wantFailure("restore /var/lib/sierradb/2 --set bucket.count=6", "must be a multiple")
-		o.do(interrupt + `interrupt_when '[[ $data_dir = */2 && $1 = db3 ]]' ` + step.script)
-		o.wantFailure("start", "db1 is not ready to run in /var/lib/sierradb/2")
-		o.wantFailure("on db1 systemctl start sierradb", "Assertion failed")
-		o.twice(step)
-		o.wantEvents(3)
-		o.wantFailure("restore /var/lib/sierradb/2 --set bucket.count=64", "name a new one")
-		o.wantFailure("restore /var/lib/sierradb/2 --undo-since 1h --undo-prefix order-", "name a new one")
-		o.wantFailure("(cp -a . ../outdated && cd ../outdated && sed -i s,sierradb/2,sierradb/1, node.toml && "+
-			". ./ssh.sh && cancel_restore)", "nothing has been installed")
-		o.do("each test -e /var/lib/sierradb/1/superseded")
-		o.wantFailure("restore /var/lib/sierradb/1", "has a database in /var/lib/sierradb/1")
+		o.restore(step)
 	default:
 		o.t.Fatalf("the test does not know what this must achieve:\n%s", step.script)
 	}
+}
+
+// restore interrupts a restore twice. A copy of the directory cancels the first one, and finishes the second.
+func (o *operator) restore(step pageStep) {
+	command := strings.TrimSpace(step.script)
+	o.do(interrupt + "db ECLUSTER FACTOR 5 && rm -rf ../copy && cp -a . ../copy")
+	o.wantFailure(command+" --set bucket.count=6", "must be a multiple")
+	o.wantFailure(command+" --from /var/lib/sierradb/none", "This run has stopped no node")
+
+	o.want(`interrupt_at "*'create-cluster'*" `+command, "interrupted")
+	o.wantFailure("start", "is unfinished")
+	o.wantFailure("on db1 systemctl start sierradb", "Assertion failed")
+	o.do("sierradb cluster -C ../copy cancel && on db1 test ! -e /var/lib/sierradb/2 && settle")
+	o.wantEvents(3)
+
+	o.want(`interrupt_at "*'enable'*" `+command, "interrupted")
+	o.wantFailure("cancel_restore", "too late")
+	o.do(command + " -C ../copy")
+	o.twice(step)
+	o.wantEvents(3)
+	o.want("db ECLUSTER", "replication factor: 5")
+	o.wantFailure("restore /var/lib/sierradb/2 --set bucket.count=64", "name a new one")
+	o.wantFailure("restore /var/lib/sierradb/1", "has files in /var/lib/sierradb/1")
 }
 
 // wantRefusals checks that the cluster needs the page's login, and that a refusal shows in the exit code.
@@ -211,8 +242,9 @@ func (o *operator) wantGuards() {
 		o.t.Helper()
 		o.wantFailure("(rm -rf ../copy && cp -r . ../copy && cd ../copy && . ./ssh.sh && "+commands+" && push db2)", says)
 	}
-	mistake("sierradb setup . --set dir=/var/lib/sierradb/9", "the server runs in /var/lib/sierradb/1")
-	mistake("sierradb setup . --set bucket.count=16", "the server would not start")
+	const byHand = " && on db2 sh < db2/install"
+	mistake("sierradb setup . --set dir=/var/lib/sierradb/9"+byHand, "the server runs in /var/lib/sierradb/1")
+	mistake("sierradb setup . --set bucket.count=16"+byHand, "the server would not start")
 	mistake("sierradb setup . --set cluster.old_secret_file=/etc/sierradb/none", "the server would not start")
 	mistake("rm cluster.secret && sierradb password cluster.secret", "cluster.secret differs")
 	mistake("use /bin/true", "is no build of sierradb")
@@ -235,9 +267,11 @@ func (o *operator) renew(step pageStep) {
 	o.do("kill $!")
 	o.do(`openssl req -x509 -key db2/node.key -CA ca.crt -CAkey ca.key -days 1 -subj /CN=db2 ` +
 		`-addext basicConstraints=critical,CA:FALSE -addext subjectAltName=DNS:db2 -out db2/node.crt`)
-	o.do(`echo "audit $(sierradb password audit.password) read=*" >> users`)
+	o.do(`cp -a . ../outdated && echo "audit $(sierradb password audit.password) read=*" >> users`)
 	o.twice(step)
 	o.want("SIERRA_USER=audit SIERRA_PASSWORD_FILE=audit.password db -h db3 PING", "PONG")
+	o.wantFailure("sierradb cluster -C ../outdated push", "These differ: db2/node.crt, users.")
+	o.wantFailure("on db1 sh < ../outdated/db1/install", "These differ: db2/node.crt users.")
 	o.do("openssl x509 -in db2/node.crt -checkend 30000000")
 	o.awaitCertificates()
 }
@@ -261,7 +295,7 @@ func (o *operator) changeAuthority() {
 }
 
 func (o *operator) replaceDisk(step pageStep) {
-	o.do("on db1 systemctl stop sierradb && on db1 umount /var/lib/sierradb && push db1")
+	o.do("on db1 systemctl stop sierradb && on db1 umount /var/lib/sierradb && sierradb cluster push db1")
 	o.wantFailure("on db1 systemctl restart sierradb", "Assertion failed")
 	o.mountDisk(o.t, "db1")
 	o.wantFailure("on db1 sierradb-run create-cluster", "of a cluster runs at")
@@ -270,11 +304,14 @@ func (o *operator) replaceDisk(step pageStep) {
 }
 
 // restoreBesideWriter has a writer that runs, and then one that begins after the check. Whether that restore succeeds
-// or goes back, no event may be missing.
+// or goes back, no event may be missing. A repeat does not look for writers.
 func (o *operator) restoreBesideWriter() {
-	o.do("db -h db3 -r -1 -i 0.002 EAPPEND busy Written > ../acknowledged 2> /dev/null &")
+	o.do("touch ../busy; while [ -e ../busy ]; do db -h db3 EAPPEND busy Written; done > ../acknowledged &")
 	o.wantFailure("restore /var/lib/sierradb/4", "stop the writers")
-	o.t.Log(o.do("(last_sequences() { :; }; restore /var/lib/sierradb/4) || settle"))
+	o.do("rm ../busy; wait $!")
+	o.do(`interrupt_at "*'lock'*" sierradb cluster restore /var/lib/sierradb/4`)
+	o.do("db -h db3 -r -1 -i 0.002 EAPPEND busy Written >> ../acknowledged 2> /dev/null &")
+	o.t.Log(o.do("restore /var/lib/sierradb/4 || settle"))
 	o.do("wait $! || true")
 	acknowledged, _ := strconv.Atoi(strings.TrimSpace(o.do("grep -cx stream_version ../acknowledged")))
 	last, err := strconv.Atoi(strings.TrimSpace(o.do("db ESVER busy")))
@@ -300,50 +337,9 @@ func (o *operator) loseSite() {
 		o.mountDisk(o.t, machine)
 	}
 	o.wantFailure("push && on db1 sierradb-run create-cluster", "sierradb create-cluster: ")
-	o.wantFailure("restore /var/lib/sierradb/1", "all nodes are stopped")
-	o.wantFailure("accept_loss=yes restore /var/lib/sierradb/1", "put from=URL")
+	o.wantFailure("restore /var/lib/sierradb/1", "after a lost site, add --no-proof")
+	o.wantFailure("accept_loss=yes restore /var/lib/sierradb/1", "add --from URL")
 	o.twice(pageStep{script: `push && from=$last accept_loss=yes restore /var/lib/sierradb/1`})
-	o.wantEvents(3)
-}
-
-// TestProductionUpgrade follows the page of a release in which the operator has made the directory by hand. It then
-// upgrades that cluster with today's page, and rolls it back.
-func TestProductionUpgrade(t *testing.T) {
-	old := os.Getenv(handMadeVariable)
-	if old == "" {
-		t.Skip(".ci/systemd runs this test")
-	}
-	o := becomeOperator(t, 4)
-	if o == nil {
-		return
-	}
-	o.do(fmt.Sprintf("new=$(command -v sierradb) old=%q/sierradb path=$PATH; cd %[1]q; PATH=$PWD:$PATH", old))
-	for _, step := range readSteps(t, readPage(t, filepath.Join(old, "docs/operating/production.md"))) {
-		if step.script == "sierradb status db1\n" {
-			break
-		}
-		o.follow(t, step)
-	}
-	o.do(`ssh root@db2 'echo "node.zone = \"eu-1b\"" >> /etc/sierradb/sierradb.toml'`)
-	o.wantEvents(3)
-
-	o.do("PATH=$path patience=2m; sha256sum ca.* cluster.secret users *.password */node.* > ../sums; mkdir ~/release")
-	o.twice(pageStep{script: "sierradb setup ~/production && . ./ssh.sh"})
-	upgrade := stepWith(t, section(t, "production.md", "Upgrade, roll back, or change settings"), "roll")
-	for _, program := range []struct{ path, unitType string }{{"$new", "notify"}, {"$old", "exec"}, {"$new", "notify"}} {
-		o.do("cp " + program.path + " ~/release/sierradb")
-		o.twice(upgrade)
-		o.want("push", "db1: unchanged\ndb2: unchanged\ndb3: unchanged\n")
-		o.do(`each sh -c 'cmp /proc/$(systemctl show -P MainPID sierradb)/exe /usr/local/bin/sierradb'`)
-		o.do("on db3 cmp - /usr/local/bin/sierradb < " + program.path)
-		o.want("each systemctl show -P Type sierradb", strings.Repeat(program.unitType+"\n", 3))
-		o.want("on db2 sierradb-run config | grep ^node.zone", `"eu-1b"`)
-		o.wantEvents(3)
-	}
-	o.do("sha256sum --check --quiet ../sums")
-	o.do("sierradb setup . db1=eu-1a db3=eu-1c && push && roll")
-	o.replaceDisk(section(t, "production.md", "Replace a dead disk")[0])
-	o.twice(section(t, "production.md", "Split")[0])
 	o.wantEvents(3)
 }
 

@@ -1,98 +1,20 @@
 package e2e
 
-import (
-	"fmt"
-	"os"
-	"strings"
-	"testing"
-)
+import "strings"
 
-// interrupt defines a function that runs a command of ssh.sh, and kills it before the first login or change of
-// node.toml for which a condition holds. It then prints "interrupted".
-const interrupt = `interrupt_when() {
-  rm -f ../interrupted
-  (
-    condition=$1 victim=$BASHPID
-    check() { if eval "$condition"; then touch ../interrupted; kill -KILL $victim $BASHPID; fi; }
-    eval "real_$(declare -f on)"
-    on() { check "$@"; real_on "$@"; }
-    sierradb() { [[ $* != *--set* ]] || check "$@"; command sierradb "$@"; }
-    "${@:2}"
-  )
-  [ ! -e ../interrupted ] || echo interrupted
+// interrupt defines a function that runs "sierradb cluster", and kills it in place of the first login whose command
+// line matches a pattern. It then prints "interrupted". The package cluster enumerates such faults on fake machines.
+const interrupt = `interrupt_at() {
+  local login='login() { case $2 in '$1') echo interrupted >&2; kill -KILL $PPID ;; *) ssh "$@" ;; esac; }; login'
+  SIERRA_SSH=$login "${@:2}" || true
 }
 `
-
-// TestProductionInterruptions interrupts a split before each of its steps. After each, the operator starts what can be
-// started, and clients append where they can. No acknowledged event may be missing in the end.
-func TestProductionInterruptions(t *testing.T) {
-	if os.Getenv("SIERRADB_E2E_LONG")+os.Getenv(machinesVariable) == "" {
-		t.Skip(".ci/systemd runs this test")
-	}
-	o := becomeOperator(t, 6)
-	if o == nil {
-		return
-	}
-	o.do(editor + "\n" + interrupt + section(t, "production.md", "Set up")[0].script)
-	o.wantEvents(3)
-	var acknowledged []string
-	attempts := 0
-	attempt := func(condition string) (out string) {
-		attempts++
-		out = o.do(": > ../steps; interrupt_when '" + condition + "' restore /var/lib/sierradb/2 --set bucket.count=8")
-		o.do("for node in $nodes; do on $node systemctl start sierradb || true; done")
-		for _, node := range []string{"db1", "db2", "db3"} {
-			stream := fmt.Sprint("late-", attempts, "-", node)
-			appended := o.do(fmt.Sprintf("timeout 3 bash -c '. ./admin.sh; db -h %s EAPPEND %s Late' || true", node, stream))
-			if strings.Contains(appended, "stream_version") {
-				acknowledged = append(acknowledged, stream)
-			}
-		}
-		return out
-	}
-
-	attempt(`[[ $1 = setup ]]`)
-	o.wantFailure("start", "cancel_restore")
-	o.do("cancel_restore && on db1 test ! -e /var/lib/sierradb/2")
-	o.wantEvents(3)
-
-	// The other nodes have the new directory, and wait for the first one.
-	attempt(`[[ $1 = db1 && $2 = sh ]] && grep -q sierradb/2 node.toml`)
-	o.want("cancel_restore | tail -n 1", "the cluster runs in /var/lib/sierradb/1\n")
-	o.wantEvents(3)
-	o.wantFailure("retire db3", "index")
-	o.wantFailure("retire 7", "ECLUSTER lists its nodes")
-
-	// Once node.toml has the new directory, a repeat has other steps.
-	isDecided := false
-	for step := 1; ; step++ {
-		out := attempt(fmt.Sprintf("echo >> ../steps; [ $(wc -l < ../steps) -ge %d ]", step))
-		switch {
-		case attempts > 100:
-			t.Fatalf("the restore never ends:\n%s", out)
-		case strings.Contains(out, "the old cluster runs again"): // the archive has lacked a late event
-			step--
-		case !isDecided && strings.Contains(o.do("cat node.toml"), "/var/lib/sierradb/2"):
-			isDecided = true
-			step = 0
-		case strings.Contains(out, "start the writers"):
-			for _, stream := range acknowledged {
-				o.want("for node in $nodes; do db -h $node ESVER "+stream+"; done", "0\n0\n0\n")
-			}
-			o.wantEvents(3)
-			o.wantFailure("echo /var/lib/sierradb/1 4 > .previous && cancel_restore", "too late")
-			t.Logf("%d attempts, and %d appends between them", attempts, len(acknowledged))
-			return
-		case !strings.HasSuffix(out, "interrupted\n"):
-			t.Fatalf("the restore has failed by itself:\n%s", out)
-		}
-	}
-}
 
 // rollMistakes rolls wrong settings in as far as they get, and then the right ones.
 func (o *operator) rollMistakes() {
 	o.do("cp node.toml ../right.toml")
-	o.wantFailure("sierradb setup . --set network.client_address=127.0.0.1:9090 && push && patience=1s roll", "waiting")
+	o.do("sierradb setup . --set network.client_address=127.0.0.1:9090 && push")
+	o.wantFailure("patience=1s roll", "after waiting for 1s")
 	o.do("sierradb setup . --set network.client_address=:6380 && push && roll")
 	o.do("cp ../right.toml node.toml && push && roll")
 	o.wantEvents(3)
@@ -103,5 +25,36 @@ func (o *operator) rollMistakes() {
 		o.t.Fatalf("a roll with a wrong endpoint prints\n%s", out)
 	}
 	o.do("cp ../right.toml node.toml && push && roll")
+	o.wantEvents(3)
+}
+
+// archiveInDirectory needs the sandbox of a real systemd. The machines share no directory, so only one node is asked.
+func (o *operator) archiveInDirectory() {
+	const archive = "'/srv/the archive'"
+	o.do("on db1 install -d -o sierradb " + archive + " && sierradb setup . --set backup.to=" + archive + " && push db1")
+	o.do(`on db1 systemctl restart sierradb`)
+	o.do(`on db1 sh -c 'nsenter -t $(systemctl show -P MainPID sierradb) -m touch "$0/written"' ` + archive)
+}
+
+// interruptTool leaves a tool that waits for its input, which only systemd can stop. A restore must end it.
+func (o *operator) interruptTool() {
+	const units = "on db1 systemctl list-units --no-legend 'sierradb-run-*'"
+	o.do("on db1 mkfifo -m 644 /run/never && { on db1 sierradb-run config --config /run/never > /dev/null 2>&1 & }")
+	o.await(o.t, units, func(list string) bool { return strings.Contains(list, "running") })
+	o.do(`interrupt_at "*'stats'*" sierradb cluster restore /var/lib/sierradb/5; wait $! || true`)
+	if left := o.do(units); left != "" {
+		o.t.Fatalf("the tool still runs: %s", left)
+	}
+	o.do("cancel_restore")
+	o.wantEvents(3)
+}
+
+// missRestore keeps db3 off during a restore, and then starts it in its old directory.
+func (o *operator) missRestore() {
+	o.do("on db3 systemctl stop sierradb && sierradb setup . --set cluster.join=db1,db2")
+	o.do("sierradb cluster restore /var/lib/sierradb/5 && on db3 systemctl start sierradb")
+	o.wantFailure("sierradb setup . db3 && sierradb cluster push", "run 'sierradb cluster push db3'")
+	o.do(commandsWith(o.t, "production.md", "push db3"))
+	o.do("sierradb cluster clean /var/lib/sierradb/4 && each test ! -e /var/lib/sierradb/4")
 	o.wantEvents(3)
 }

@@ -275,7 +275,11 @@ func (r *run) renewCertificate(a *authority, host string, names []string) error 
 	if err != nil {
 		return fmt.Errorf("%s: %w", r.path(name), err)
 	}
-	r.write(name, encodeCertificate(der))
+	chain := encodeCertificate(der)
+	if !isRoot(a.certificate) { // a client may trust only the root
+		chain = append(chain, encodeCertificate(a.certificate.Raw)...)
+	}
+	r.write(name, chain)
 	return nil
 }
 

@@ -101,7 +101,7 @@ func (d *directory) commit() (written []string, err error) {
 		if err := writeFile(d.path(c.name), c.content, c.isNew); err != nil {
 			return written, err
 		}
-		if c.name != offeredFile {
+		if !strings.HasPrefix(c.name, ".") {
 			written = append(written, c.name)
 		}
 	}

@@ -59,6 +59,7 @@ const (
 	defaultClusterPort = 7100
 	defaultClientPort  = "9090"
 	defaultBuckets     = "4"
+	defaultFactor      = "3"
 	defaultInterval    = "5s"
 	defaultPartitions  = "32"
 )
@@ -111,7 +112,8 @@ func (r *run) addNodes(hosts []string) (join string, err error) {
 }
 
 // ownNames matches the files that a directory has or may get.
-var ownNames = regexp.MustCompile(`^(users|names|program|ca\.key|(admin|ssh)\.sh|.*\.(crt|env|json|password|secret|toml|yaml))$`)
+var ownNames = regexp.MustCompile(
+	`^(users|names|program|ca\.key|(admin|ssh|ssh-0\.9\.0)\.sh|.*\.(crt|env|json|password|secret|toml|yaml))$`)
 
 // portOf returns the port of a host:port or a multiaddr.
 func portOf(address, otherwise string) string {

@@ -2,7 +2,6 @@ package setup
 
 import (
 	"bytes"
-	"cmp"
 	_ "embed"
 	"encoding/base64"
 	"fmt"
@@ -31,8 +30,8 @@ var (
 	runScript string
 )
 
-// quote makes one word of a text for a shell.
-func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+// Quote makes one word of a text for a shell.
+func Quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 // base64Lines carries any bytes through a here-document, whose end no such line can imitate.
 func base64Lines(content []byte) string {
@@ -44,7 +43,7 @@ func base64Lines(content []byte) string {
 }
 
 func render(text string, values any) ([]byte, error) {
-	t, err := template.New("").Funcs(template.FuncMap{"quote": quote, "base64": base64Lines}).Parse(text)
+	t, err := template.New("").Funcs(template.FuncMap{"quote": Quote, "base64": base64Lines}).Parse(text)
 	if err != nil {
 		return nil, err
 	}
@@ -67,14 +66,21 @@ func (r *run) writeScripts() error {
 		return err
 	}
 	list := "targets: [" + strings.Join(targets, ", ") + "]"
+	earlier := r.read("ssh.sh")
 	r.offer(map[string]string{
 		"ssh.sh":          sshScript,
 		"prometheus.yaml": targetList.ReplaceAllLiteralString(deploy.Prometheus, list),
 		"alerts.yaml":     deploy.Alerts,
 		"dashboard.json":  deploy.Dashboard,
 	})
+	if bytes.Contains(earlier, []byte("make_new_cluster()")) && r.text("ssh.sh") == sshScript {
+		r.changes = slices.Insert(r.changes, 0, change{name: EarlierScript, content: earlier})
+	}
 	return nil
 }
+
+// EarlierScript keeps the ssh.sh of 0.9.0, which alone can finish or cancel a restore that it has begun.
+const EarlierScript = "ssh-0.9.0.sh"
 
 var targetList = regexp.MustCompile(`targets: \[.*\]`)
 
@@ -106,15 +112,16 @@ func (r *run) writeAdmin(addresses []string) error {
 			anyAddress = append(anyAddress, net.JoinHostPort(host, port))
 		}
 	}
-	interval, err := time.ParseDuration(cmp.Or(r.settings["backup.interval_ms"], defaultInterval))
+	settings := r.cluster().Settings
+	interval, err := time.ParseDuration(settings["backup.interval_ms"])
 	if err != nil {
 		return err
 	}
 	script, err := render(adminTemplate, map[string]string{
 		"Interval":   fmt.Sprint(interval.Milliseconds()),
 		"AnyAddress": strings.Join(anyAddress, " "),
-		"Buckets":    cmp.Or(r.settings["bucket.count"], defaultBuckets),
-		"Partitions": cmp.Or(r.settings["partition.count"], defaultPartitions),
+		"Buckets":    settings["bucket.count"],
+		"Partitions": settings["partition.count"],
 		"Nodes":      strings.Join(r.nodes, " "),
 		"Addresses":  strings.Join(addresses, " "),
 		"Dir":        r.settings["dir"],
@@ -137,11 +144,29 @@ type packedFile struct {
 	Content []byte
 }
 
+// sourceOf returns where the directory has a file for a node, or would have it.
+func (r *run) sourceOf(host string, f namedFile) string {
+	if own := path.Join(host, f.Name); r.has(own) {
+		return own
+	}
+	return f.Name
+}
+
+// writablePath returns the value of ReadWritePaths for an archive in a directory, or "".
+func (r *run) writablePath() string {
+	to := r.settings["backup.to"]
+	if !path.IsAbs(to) {
+		return ""
+	}
+	return strconv.Quote("-" + strings.ReplaceAll(path.Clean(to), "%", "%%"))
+}
+
 func (r *run) writeInstall(host string) error {
 	files := []packedFile{
 		{"own/sierradb.toml", []byte(r.text(settingsFile))},
 		{"own/sierradb.service", []byte(deploy.Unit)},
 		{"own/sierradb-run", []byte(runScript)},
+		{"own/revisions", []byte(r.revisions.String())},
 	}
 	if name := path.Join(host, "sierradb.toml"); r.has(name) {
 		files = append(files, packedFile{"earlier/sierradb.toml", r.read(name)})
@@ -158,18 +183,14 @@ func (r *run) writeInstall(host string) error {
 		if f.Name == authorityKey {
 			return fmt.Errorf("%s: %s names %s, which no node may have", r.path(settingsFile), f.Key, authorityKey)
 		}
-		source := path.Join(host, f.Name)
-		if !r.has(source) {
-			source = f.Name
-		}
-		if r.has(source) { // else the operator puts it on the machine
+		if source := r.sourceOf(host, f); r.has(source) { // else the operator puts it on the machine
 			r.protect(source)
 			files = append(files, packedFile{"etc/" + f.Name, r.read(source)})
 			checked = append(checked, namedFile{f.Key, "etc/" + f.Name})
 		}
 	}
 	part, err := render(nodeTemplate, map[string]any{
-		"Node": host, "Dir": r.settings["dir"], "Files": files, "Checked": checked,
+		"Node": host, "Dir": r.settings["dir"], "Writable": r.writablePath(), "Files": files, "Checked": checked,
 	})
 	if err != nil {
 		return err

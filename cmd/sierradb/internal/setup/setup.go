@@ -25,7 +25,12 @@ type Request struct {
 	Nodes    []Node
 	Names    []string // further hosts by which clients reach the nodes
 	Settings []Setting
+	Program  []byte // replaces the program of the nodes, unless it is nil
 	Now      time.Time
+
+	// Installed has the revisions of some nodes. The run refuses a copy that is older, unless Force is set.
+	Installed map[string]Revisions
+	Force     bool
 
 	// ReadSettings checks a configuration file as the server does, and returns the values that it sets, by key.
 	ReadSettings func(name string, text []byte) (map[string]string, error)
@@ -33,8 +38,9 @@ type Request struct {
 
 // A Report says what a run has done.
 type Report struct {
-	Nodes    []string // all of the cluster
-	Written  []string // relative to the directory
+	Cluster
+	Files    Checksums // of what the nodes get
+	Written  []string  // relative to the directory
 	Warnings []string
 }
 
@@ -46,14 +52,18 @@ type run struct {
 	isInUse  bool
 	settings map[string]string
 	nodes    []string
+
+	program   string    // its checksum
+	before    Checksums // see noteFiles
+	revisions Revisions
 }
 
 // Run brings a directory up to date. It writes nothing unless it has found no fault.
 func Run(request Request) (Report, error) {
 	r := &run{Request: request, directory: &directory{root: request.Dir}}
 	for _, step := range []func() error{
-		r.inspect, r.createAuthority, r.updateSettings, r.createSecrets, r.updateZones, r.updateCertificates,
-		r.writeScripts,
+		r.inspect, r.createAuthority, r.updateSettings, r.createSecrets, r.checkNames, r.noteFiles, r.updateZones,
+		r.updateCertificates, r.updateRevisions, r.findFaults, r.writeScripts,
 	} {
 		err := step()
 		if r.readErr != nil { // the step has taken that file for a missing one
@@ -64,7 +74,7 @@ func Run(request Request) (Report, error) {
 		}
 	}
 	written, err := r.commit()
-	return Report{Nodes: r.nodes, Written: written, Warnings: r.warnings}, err
+	return Report{Cluster: r.cluster(), Files: r.revisions.Files, Written: written, Warnings: r.warnings}, err
 }
 
 // inspect refuses a directory that has another purpose, or that has lost its settings.
@@ -73,7 +83,7 @@ func (r *run) inspect() error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	r.isInUse = len(r.nodeFolders()) > 0
+	r.isInUse = len(r.nodeFolders()) > 0 || r.has(settingsFile) && r.has(offeredFile)
 	if r.isInUse && !r.has(settingsFile) {
 		return r.lost(settingsFile)
 	}
@@ -105,6 +115,8 @@ const (
 	secretFile = "cluster.secret"
 	usersFile  = "users"
 	keysFile   = "archive.env"
+
+	ignoredFile = ".gitignore"
 )
 
 // firstUsers are the users of a new cluster.
@@ -114,9 +126,22 @@ var firstUsers = []struct{ name, rights string }{
 	{"monitor", ""},
 }
 
-const firstKeys = `# The keys for an archive in S3, without quotes.
+const firstKeys = `# The keys for an archive in S3. Put a value into single quotes if it has blanks or signs such as $.
 AWS_ACCESS_KEY_ID=
 AWS_SECRET_ACCESS_KEY=
+`
+
+// firstIgnored also has the revisions. With them, a clone that has older secrets would pass for a current copy.
+const firstIgnored = `# Git does not get the secrets, so it has no full copy of this directory.
+*.key
+*.password
+*.secret
+/archive.env
+/*/install
+/program
+/drill
+/.checked
+/.revisions
 `
 
 func (r *run) createSecrets() error {
@@ -138,6 +163,9 @@ func (r *run) createSecrets() error {
 	}
 	if !r.has(keysFile) {
 		r.create(keysFile, []byte(firstKeys))
+	}
+	if !r.has(ignoredFile) {
+		r.create(ignoredFile, []byte(firstIgnored))
 	}
 	return r.checkSecrets()
 }

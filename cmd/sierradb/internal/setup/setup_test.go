@@ -65,7 +65,25 @@ func (c *cluster) run(r Request) Report {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	c.wantSettled()
 	return report
+}
+
+// wantSettled looks after each run, because push installs what one run has written: each certificate has its names, and
+// a further run changes nothing.
+func (c *cluster) wantSettled() {
+	c.t.Helper()
+	files := c.files()
+	report, err := c.try(Request{})
+	c.must(err)
+	if !maps.Equal(files, c.files()) {
+		c.t.Fatalf("a further run has written %q", report.Written)
+	}
+	for _, node := range report.Nodes {
+		if files["ca.key"] != "" && len(report.Warnings) == 0 {
+			c.wantValid(node, files["ca.crt"], strings.Fields(files["names"])...)
+		}
+	}
 }
 
 func (c *cluster) wantWritten(r Request, names string) Report {
@@ -216,6 +234,7 @@ func TestRun_Refusals(t *testing.T) {
 	f("cluster.secret is empty", func(c *cluster) { c.put("cluster.secret", "\n") })
 	f("users:1", func(c *cluster) { c.put("users", "app reed=*\n") })
 	f("archive.env:2: expected NAME=VALUE", func(c *cluster) { c.put("archive.env", "A=1\nexport B=2\n") })
+	f("cluster.secret is missing", func(c *cluster) { c.bash("rm -r cluster.secret db1 db2") })
 	f("is no zone", func(c *cluster) { c.put("db1/zone", "$(reboot)\n") })
 	f("the authority has ended", func(c *cluster) { c.now = c.now.Add(authorityLife + day) })
 	f("which no node may have", func(c *cluster) {
@@ -249,6 +268,14 @@ func TestRun_Renews(t *testing.T) {
 	if report := c.wantWritten(Request{}, ""); len(report.Warnings) != 3 {
 		t.Errorf("without ca.key, the warnings about certificates that end are %q", report.Warnings)
 	}
+}
+
+func TestRun_RenewalKeepsEachName(t *testing.T) {
+	c := emptyCluster(t)
+	c.run(Request{Nodes: []Node{{Host: "192.0.2.1"}}, Names: []string{"db.example.com", "fd00::9"}})
+	c.now = c.now.Add(300 * day)
+	c.wantWritten(Request{}, "192.0.2.1/node.crt 192.0.2.1/install")
+	c.wantValid("192.0.2.1", c.read("ca.crt"), "db.example.com", "fd00::9")
 }
 
 func TestRun_ChangesTheAuthority(t *testing.T) {

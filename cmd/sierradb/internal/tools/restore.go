@@ -47,7 +47,8 @@ the restore is an undo or ends earlier. Earlier events of other buckets may then
 be missing.
 If a restore from an archive is interrupted, the same command resumes it.
 --compact shrinks full segments, but the new database can't undo earlier
-deletions.
+deletions. --check writes nothing and reads no log, so it finds neither a wrong
+EVENT_ID nor a corrupt object.
 
 TIME needs a zone, as in 2026-03-01T14:30:00Z, or is milliseconds since 1970.
 --until and --before drop all later events, trims and retention policies.
@@ -84,6 +85,7 @@ type restoreCall struct {
 	buckets    int // --set bucket.count
 	acceptLoss bool
 	compact    bool
+	checks     bool // --check
 	revisionFlags
 
 	restored []*openedArchive // the archives among the sources, without those of --undo-from
@@ -94,6 +96,7 @@ func (c *restoreCall) defineFlags(fs *pflag.FlagSet) {
 	fs.Var(bucketsFlag{&c.buckets}, "set", "bucket.count=N gives the new database N buckets")
 	fs.BoolVar(&c.acceptLoss, "accept-loss", false, "restore even if no backup has some buckets or deleted events")
 	fs.BoolVar(&c.compact, "compact", false, "leave out the deleted events that the archive still has")
+	fs.BoolVar(&c.checks, "check", false, "only check the command line, the sources and the free space")
 	c.revisionFlags.define(fs)
 }
 
@@ -154,6 +157,9 @@ func (c *restoreCall) run() (int, error) {
 	}
 	if err := checkNewDir(to); err != nil {
 		return 0, err
+	}
+	if c.checks {
+		return c.checkSources(from, to)
 	}
 	var p *backup.Plan
 	var buckets []backup.Bucket

@@ -26,3 +26,12 @@ db_at() {
 	REDISCLI_AUTH=$(cat "$SIERRA_PASSWORD_FILE") redis-cli -e --tls --cacert "$SIERRA_TLS_CA" --user "$SIERRA_USER" \
 		-h "${host//[][]/}" -p "${1##*:}" "${@:2}"
 }
+
+# state FIELD: prints a field of ECLUSTER STATE.
+state() { db ECLUSTER STATE | sed -n "/^$1\$/{n;p;}"; }
+
+# current_archive: prints the URL of the archive that the running cluster writes, since the target may have several.
+current_archive() {
+	local directory target=${archive%%\?*}
+	directory=$(state directory) && [ "$directory" ] && printf '%s\n' "${target%/}/$directory${archive#"$target"}"
+}

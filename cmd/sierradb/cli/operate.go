@@ -1,0 +1,274 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"sierradb/cmd/sierradb/internal/cluster"
+	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/cmd/sierradb/internal/objectstore"
+	"sierradb/cmd/sierradb/internal/setup"
+	"sierradb/cmd/sierradb/internal/tools"
+)
+
+const clusterAbout = `Install, start, upgrade and restore the machines of a cluster. It works on the
+directory that 'sierradb setup' has made, and logs in to the machines with ssh.
+After an interruption, repeat the command from any current copy of the
+directory. docs/operating/production.md shows all procedures.
+
+Usage:
+  sierradb cluster [-C DIR] VERB [flags]
+
+Verbs:
+  push [NODE...]       install the files and the program; restarts nothing
+  start                start all nodes, now and at each boot
+  roll                 restart one node at a time
+  status [flags]       run 'sierradb status' as the admin
+  retire NODE|INDEX    move the replicas off a node, and remove it
+  restore NEWDIR       stop the cluster, and start it on its restored archive
+  cancel               give up an unfinished restore
+  clean OLDDIR         delete the directories that a restore has replaced
+  on NODE COMMAND...   run a command as root on a machine
+`
+
+const clusterNotes = `
+restore also takes the flags of 'sierradb restore', such as --undo-since or
+--set bucket.count=64. It keeps the replication factor. Its proof compares the
+result with the old directories, so a lost site, --before and --until need
+--no-proof.
+
+The user, the port and a jump host come from ~/.ssh/config. A user other than
+root needs sudo without a password. The variable SIERRA_SSH replaces ssh, as in
+SIERRA_SSH='ssh -l root'. All verbs but push, cancel and on also need the client
+port of the nodes.
+
+All verbs but status and on first run 'sierradb setup'. They take dir and the
+counts from the nodes, because only a restore changes them. They refuse a copy
+of the directory if the nodes have got newer files from another copy.
+`
+
+var clusterVerbs = []string{"push", "start", "roll", "status", "retire", "restore", "cancel", "clean", "on"}
+
+// clusterCall is the command line of "sierradb cluster".
+type clusterCall struct {
+	system   cluster.System
+	operator cluster.Operator
+	help     bool
+	program  string
+	restore  cluster.Restore
+}
+
+// flags returns those that all verbs share, and those of one verb. For "", it returns all.
+func (c *clusterCall) flags(verb string) *pflag.FlagSet {
+	fs := pflag.NewFlagSet("sierradb cluster", pflag.ContinueOnError)
+	fs.SetOutput(io.Discard)
+	fs.Usage = func() {}
+	fs.SortFlags = false
+	fs.StringVarP(&c.system.Directory.Dir, "directory", "C", c.system.Directory.Dir,
+		"the cluster's directory `DIR`, if it is not the current one")
+	fs.BoolVar(&c.system.Yes, "yes", c.system.Yes, "stop and delete without asking")
+	fs.BoolVar(&c.operator.Force, "force", c.operator.Force, "go on with an outdated copy of the directory")
+	fs.DurationVar(&c.operator.Patience, "patience", c.operator.Patience, "wait this `TIME` for a healthy cluster")
+	if verb == "" || verb == "push" {
+		fs.StringVar(&c.program, "program", c.program, "push: install this `FILE` as sierradb from now on")
+	}
+	if verb == "" || verb == "restore" {
+		fs.StringVar(&c.restore.From, "from", c.restore.From, "restore: the `URL` of one of several archives")
+		fs.BoolVar(&c.restore.NoProof, "no-proof", c.restore.NoProof, "restore: go on although events may be lost")
+	}
+	fs.BoolVarP(&c.help, "help", "h", c.help, "print this help and exit")
+	return fs
+}
+
+// runCluster is the subcommand "cluster".
+func runCluster(args []string, stdin *os.File, stdout, stderr io.Writer) int {
+	c := &clusterCall{system: cluster.System{Stdin: stdin, Stdout: stdout, Stderr: stderr}}
+	c.operator = cluster.Operator{World: &c.system, Patience: time.Hour, Out: stdout, ReadSettings: readSettings}
+	run, err := c.parse(args)
+	if c.help {
+		fmt.Fprint(stdout, clusterAbout, "\nFlags:\n", c.flags("").FlagUsagesWrapped(cmdline.Columns), clusterNotes)
+		return cmdline.ExitOK
+	}
+	if err != nil {
+		fmt.Fprintf(stderr, "sierradb cluster: %s\nRun 'sierradb cluster --help' for usage.\n", cmdline.HideKeys(err.Error()))
+		return cmdline.ExitUsage
+	}
+	if err = c.readDirectory(); err == nil {
+		err = run()
+	}
+	if code, ok := errors.AsType[exitCode](err); ok {
+		return int(code)
+	}
+	if err != nil {
+		fmt.Fprintln(stderr, "sierradb cluster:", err)
+		return cmdline.ExitError
+	}
+	return cmdline.ExitOK
+}
+
+// An exitCode is the outcome of a verb that runs another program, which has printed its own errors.
+type exitCode int
+
+func (c exitCode) Error() string { return fmt.Sprint("exit code ", int(c)) }
+
+func (c *clusterCall) readDirectory() error {
+	dir, err := cmdline.MeantPath(cmp.Or(c.system.Directory.Dir, "."))
+	if err == nil {
+		dir, err = filepath.Abs(dir)
+	}
+	if err != nil {
+		return err
+	}
+	c.operator.Dir = dir
+	c.system.Directory = setup.Request{Dir: dir, ReadSettings: readSettings}
+	c.operator.Cluster, err = setup.Read(c.system.Directory)
+	c.system.Settings = c.operator.Cluster.Settings
+	return err
+}
+
+// parse returns the function that runs the verb.
+func (c *clusterCall) parse(args []string) (run func() error, _ error) {
+	fs := c.flags("cluster")
+	fs.SetInterspersed(false)
+	if err := fs.Parse(args); err != nil {
+		return nil, err
+	}
+	verb := fs.Arg(0)
+	if !slices.Contains(clusterVerbs, verb) {
+		return nil, fmt.Errorf("expected one of the verbs %s%s", strings.Join(clusterVerbs, ", "),
+			cmdline.DidYouMean(cmdline.Nearest(verb, clusterVerbs)))
+	}
+	args = fs.Args()[1:]
+	switch verb {
+	case "status":
+		return func() error { return c.status(args) }, nil
+	case "restore":
+		return func() error { return c.operator.Restore(c.restore) }, c.parseRestore(args)
+	}
+	fs = c.flags(verb)
+	fs.SetInterspersed(verb != "on")
+	if err := cmdline.ParseFlags(fs, args); err != nil {
+		return nil, err
+	}
+	args = fs.Args()
+	switch {
+	case verb == "push":
+		return func() error { return c.push(args) }, nil
+	case verb == "on" && len(args) > 1:
+		return func() error { return c.on(strings.ToLower(args[0]), args[1:]) }, nil
+	case verb == "retire" && len(args) == 1:
+		return func() error { return c.operator.Retire(strings.ToLower(args[0])) }, nil
+	case verb == "clean" && len(args) == 1 && strings.HasPrefix(args[0], "/"):
+		return func() error { return c.operator.Clean(remotePath(args[0])) }, nil
+	}
+	plain := map[string]func() error{"start": c.operator.Start, "roll": c.operator.Roll, "cancel": c.operator.Cancel}
+	if plain[verb] != nil && len(args) == 0 {
+		return plain[verb], nil
+	}
+	return nil, fmt.Errorf("%s takes %s", verb, cmp.Or(map[string]string{
+		"on": "a machine and a command", "retire": "one machine, or the index of one node",
+		"clean": "one directory of the machines, such as /var/lib/sierradb/1",
+	}[verb], "no arguments"))
+}
+
+// remotePath returns a path of the machines in its shortest form.
+func remotePath(typed string) string { return filepath.ToSlash(filepath.Clean(typed)) }
+
+var newDirectory = regexp.MustCompile(`^/var/lib/sierradb/[[:alnum:]][\w-]*$`)
+
+// parseRestore reads the flags of "sierradb restore" with that tool's own parser, so that no mistake costs an outage.
+func (c *clusterCall) parseRestore(args []string) error {
+	r := &c.restore
+	fs := c.flags("restore")
+	own, check := tools.RestoreFlags()
+	own.VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			fs.AddFlag(f)
+		}
+	})
+	if err := cmdline.ParseFlags(fs, args); err != nil {
+		return err
+	}
+	// This second pass sets nothing, and can't fail. It spells each flag in one way, by which a repeat is recognized.
+	positional := fs.Args()
+	_ = fs.ParseAll(args, func(f *pflag.Flag, value string) error {
+		if own.Lookup(f.Name) != nil {
+			r.Flags = append(r.Flags, "--"+f.Name+"="+value)
+		}
+		return nil
+	})
+	var err error
+	if r.Buckets, err = check(); err != nil {
+		return err
+	}
+	if len(positional) == 1 {
+		r.Dir = remotePath(positional[0])
+	}
+	older, _ := own.GetStringArray("undo-from")
+	switch {
+	case !newDirectory.MatchString(r.Dir):
+		return errors.New("restore takes one new directory of the machines, such as /var/lib/sierradb/2")
+	case (own.Changed("before") || own.Changed("until")) && !r.NoProof:
+		return errors.New("--before and --until drop events, so the proof would fail: add --no-proof")
+	case fs.Changed("from") && r.From == "":
+		return errors.New("--from is empty: is a variable not set?")
+	}
+	for _, source := range append(older, r.From) {
+		if _, err := objectstore.Parse(source); err != nil && source != "" { // the plan and the log of sudo get the URL
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *clusterCall) push(typed []string) (err error) {
+	var program []byte
+	if c.program != "" {
+		if c.program, err = cmdline.MeantPath(c.program); err == nil {
+			program, err = os.ReadFile(c.program)
+		}
+		if err != nil {
+			return fmt.Errorf("--program: %w", err)
+		}
+	}
+	return c.operator.Push(strings.Fields(strings.ToLower(strings.Join(typed, " "))), program)
+}
+
+func (c *clusterCall) status(args []string) error {
+	var addresses []string
+	for _, port := range c.operator.Cluster.ClientPorts {
+		for _, host := range c.operator.Cluster.Nodes {
+			addresses = append(addresses, net.JoinHostPort(host, port))
+		}
+	}
+	args = slices.Concat([]string{"status", "--address=" + strings.Join(addresses, ",")}, c.system.LoginFlags(), args)
+	return exitCode(tools.Run(args, c.system.Stdout, c.system.Stderr))
+}
+
+func (c *clusterCall) on(host string, command []string) error {
+	if !slices.Contains(c.operator.Cluster.Known, host) {
+		return fmt.Errorf("%s is no machine of %s, which has %s", host, c.operator.Dir,
+			strings.Join(c.operator.Cluster.Nodes, ", "))
+	}
+	cmd := cluster.Command(host, command...)
+	cmd.Stdin = c.system.Stdin
+	cmd.Stdout = c.system.Stdout
+	cmd.Stderr = c.system.Stderr
+	err := cmd.Run()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() > 0 {
+		return exitCode(exit.ExitCode())
+	}
+	return err
+}

@@ -1,0 +1,45 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Clean deletes a directory that a finished restore has replaced, on all machines that have it.
+func (o *Operator) Clean(dir string) error {
+	if err := o.prepare(allHosts, dir); err != nil {
+		return err
+	}
+	if err := o.checkMachines(); err != nil {
+		return err
+	}
+	holders := o.machinesWith(func(m *machine) bool { return slices.Contains(m.used, dir) })
+	switch {
+	case dir == o.dir():
+		return fmt.Errorf("the cluster runs in %s, so it stays", dir)
+	case isInside(o.dir(), dir) || isInside(o.Cluster.Settings["backup.to"], dir):
+		return fmt.Errorf("%s also has the directory of the cluster or its archive: delete the other files by hand", dir)
+	case len(holders) == 0:
+		o.printf("no machine has files in %s", dir)
+		return nil
+	}
+	for _, m := range holders {
+		if !slices.Contains(m.locked, dir) {
+			return fmt.Errorf("no restore has replaced %s on %s, so it stays on all machines", dir, m.host)
+		}
+	}
+	for _, m := range o.machines {
+		if err := o.checkSettled(m, o.Cluster.ClientPorts); err != nil {
+			return fmt.Errorf("%s stays until all nodes can be asked, and find the cluster healthy: %w", dir, err)
+		}
+	}
+	err := o.confirm("The cluster runs in %s. The old directory %s is deleted for good on %s.", o.dir(), dir,
+		hostsOf(holders))
+	if err == nil {
+		err = o.doAll(holders, "delete", dir)
+	}
+	if err == nil {
+		o.printf("%s is deleted", dir)
+	}
+	return err
+}

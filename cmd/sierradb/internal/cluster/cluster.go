@@ -1,0 +1,261 @@
+// Package cluster has the procedures of "sierradb cluster", which install, start, upgrade and restore the machines of a
+// directory that "sierradb setup" has made.
+//
+// Each procedure first looks at the machines, and checks all that it can before it changes one. It may be interrupted
+// anywhere, and is then repeated from any current copy of the directory, because all its state is on the machines: see
+// [plan]. The procedures touch the world only through [World], so the tests enumerate their faults on fake machines.
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"sierradb/cmd/sierradb/internal/setup"
+)
+
+// A World is all that the procedures touch.
+type World interface {
+	// Run runs an operation of operations.sh on a machine, and returns its output. After an error other than errRefused,
+	// the operation may have happened, or may still happen.
+	Run(host, operation, token string, args []string, input []byte) (string, error)
+
+	// State, Events and Change send commands to the client port of a node. Events counts the events of the store.
+	State(address string) (State, error)
+	Events(address string, partitions int) (int64, error)
+	Change(address, subcommand string, index int) error
+
+	// Setup runs "sierradb setup" on the directory. ReadFile reads a file there, and OwnProgram reads this program.
+	Setup(setup.Request) (setup.Report, error)
+	ReadFile(name string) ([]byte, error)
+	OwnProgram() ([]byte, error)
+
+	// Confirm returns nil if the operator agrees to what was printed.
+	Confirm() error
+}
+
+// errRefused is returned when an operation has ended with a failure, which it has printed.
+var errRefused = errors.New("has failed")
+
+// An Operator runs one procedure.
+type Operator struct {
+	World
+	Dir      string // for messages
+	Cluster  setup.Cluster
+	Patience time.Duration // limits each wait for the cluster
+	Force    bool          // accepts an outdated copy of the directory
+	Out      io.Writer
+
+	// ReadSettings is that of [setup.Request].
+	ReadSettings func(name string, text []byte) (map[string]string, error)
+
+	machines []*machine       // those of the cluster that have answered
+	silent   map[string]error // the others, by host
+	plan     plan             // the latest one on the machines
+	program  []byte           // for the next run of setup
+	files    setup.Checksums  // of what the nodes get
+}
+
+func (o *Operator) printf(format string, args ...any) { fmt.Fprintf(o.Out, format+"\n", args...) }
+
+// confirm names the cluster and its machines, says what will happen, and asks.
+func (o *Operator) confirm(format string, args ...any) error {
+	o.printf("This concerns the cluster of %s, on %s.", o.Dir, strings.Join(o.Cluster.Nodes, ", "))
+	o.printf(format, args...)
+	return o.Confirm()
+}
+
+// dir returns the directory in which the nodes run, once prepare has returned.
+func (o *Operator) dir() string { return o.Cluster.Settings["dir"] }
+
+func (o *Operator) count(key string) int {
+	n, _ := strconv.Atoi(o.Cluster.Settings[key]) // the reader of the settings has checked it
+	return n
+}
+
+// prepare looks at all machines, and brings the directory up to date. It changes no machine. It refuses if a machine
+// for which isNeeded holds does not answer.
+func (o *Operator) prepare(isNeeded func(host string) bool, paths ...string) error {
+	o.printf("cluster %s: %s", o.Dir, strings.Join(o.Cluster.Nodes, " "))
+	o.silent = make(map[string]error)
+	for _, host := range o.Cluster.Nodes {
+		m, err := o.look(host, paths)
+		switch {
+		case err == nil:
+			o.machines = append(o.machines, m)
+		case isNeeded(host):
+			return fmt.Errorf("%w. Nothing has been changed. Repeat the command once that machine works. If it is lost, keep "+
+				"it off, and take it out of cluster.join in node.toml. To install only on the others, name them after push", err)
+		default:
+			o.silent[host] = err
+			o.printf("%v, so it is passed over", err)
+		}
+	}
+	for _, m := range o.machines {
+		if m.plan.isAfter(o.plan) {
+			o.plan = m.plan
+		}
+	}
+	if err := o.refuseEarlierScript(); err != nil {
+		return err
+	}
+	restored, err := o.restoredSettings()
+	if err != nil {
+		return err
+	}
+	return o.update(restored)
+}
+
+func allHosts(string) bool { return true }
+func noHost(string) bool   { return false }
+
+// refuseEarlierScript finds the marks of a restore that has no plan, because the ssh.sh of 0.9.0 has begun it.
+func (o *Operator) refuseEarlierScript() error {
+	for _, m := range o.machines {
+		isUnexplained := !o.plan.isOpen() && !m.plan.isOpen() && (o.plan.Stage == none || m.dir == o.plan.dir())
+		if !m.isLocked() || !isUnexplained {
+			continue
+		}
+		if _, err := o.Setup(setup.Request{}); err != nil { // it keeps that script under its new name
+			return err
+		}
+		return fmt.Errorf("%s is locked by a restore that the script of 0.9.0 has begun. In the copy of the directory "+
+			"where it began, load %s into bash, or ssh.sh if you have edited that. Then repeat that restore, or run "+
+			"cancel_restore", m.host, setup.EarlierScript)
+	}
+	return nil
+}
+
+// restoredSettings returns the settings that only a restore changes, as the nodes have them.
+func (o *Operator) restoredSettings() (map[string]string, error) {
+	if o.plan.Stage == decided {
+		return o.plan.settings(), nil
+	}
+	dir := o.findDir()
+	i := slices.IndexFunc(o.machines, func(m *machine) bool { return m.dir == dir && m.hasStore() && m.settings != "" })
+	switch {
+	case dir == "":
+		return nil, nil
+	case i < 0:
+		return map[string]string{"dir": dir}, nil
+	}
+	has, err := o.ReadSettings("the settings of "+o.machines[i].host, []byte(o.machines[i].settings))
+	maps.DeleteFunc(has, func(key, _ string) bool {
+		// A copy that knows of the last restore may have its own factor, as after ECLUSTER FACTOR.
+		isFactor := key == "replication.factor" && dir != o.dir()
+		return key != "dir" && key != "bucket.count" && key != "partition.count" && !isFactor
+	})
+	return has, err
+}
+
+// findDir returns the directory in which the cluster runs, or "" if it has never run. A machine that has missed a
+// restore has another one.
+func (o *Operator) findDir() string {
+	if slices.ContainsFunc(o.machines, func(m *machine) bool { return m.dir == o.plan.dir() }) {
+		return o.plan.dir()
+	}
+	// The script of 0.9.0 leaves no plan. So this takes the directory of most machines, unless it has been replaced.
+	votes := make(map[string]int)
+	stores := o.machinesWith(func(m *machine) bool { return m.hasStore() && m.settings != "" })
+	for _, m := range stores {
+		votes[m.dir]++
+		for _, replaced := range m.locked {
+			votes[replaced] -= len(o.machines)
+		}
+	}
+	best := ""
+	for _, m := range stores {
+		if best == "" || votes[m.dir] > votes[best] || votes[m.dir] == votes[best] && m.dir == o.dir() {
+			best = m.dir
+		}
+	}
+	return best
+}
+
+// update runs setup with some settings, and refuses an outdated copy of the directory.
+func (o *Operator) update(settings map[string]string) error {
+	request := setup.Request{Program: o.program, Installed: make(map[string]setup.Revisions)}
+	for _, m := range o.machines {
+		request.Installed[m.host] = m.revisions
+	}
+	var notes []string
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		literal := settings[key]
+		if literal == o.Cluster.Settings[key] {
+			continue
+		}
+		if _, err := strconv.Atoi(literal); err != nil {
+			literal = strconv.Quote(literal)
+		}
+		request.Settings = append(request.Settings, setup.Setting{Key: key, Literal: literal})
+		notes = append(notes, key+" = "+literal)
+	}
+	report, err := o.Setup(request)
+	if outdated, ok := errors.AsType[*setup.OutdatedError](err); ok {
+		if !o.Force {
+			return fmt.Errorf("%w. Replace this copy with the current one. If that is lost, --force installs this one. If the "+
+				"machine has left another cluster, delete its /etc/sierradb", err)
+		}
+		if err := o.confirm("%v. --force makes this copy the current one.%s", outdated, o.describeUsers()); err != nil {
+			return err
+		}
+		request.Force = true
+		report, err = o.Setup(request)
+	}
+	if err != nil {
+		return err
+	}
+	if len(notes) > 0 {
+		o.printf("node.toml now follows the cluster: %s", strings.Join(notes, ", "))
+	}
+	o.Cluster = report.Cluster
+	o.files = report.Files
+	return nil
+}
+
+// describeUsers returns a sentence about the users whose line some node lacks, or "".
+func (o *Operator) describeUsers() string {
+	var names []string
+	for line := range strings.Lines(o.Cluster.Users) {
+		words := strings.Fields(line)
+		isLacking := func(m *machine) bool {
+			isSame := func(other string) bool { return slices.Equal(strings.Fields(other), words) }
+			return m.users != "" && !slices.ContainsFunc(strings.Split(m.users, "\n"), isSame)
+		}
+		if len(words) > 0 && words[0][0] != '#' && slices.ContainsFunc(o.machines, isLacking) {
+			names = append(names, words[0])
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return " These users are added or brought back, or get other passwords or rights: " + strings.Join(names, ", ") + "."
+}
+
+// checkMachines refuses an unfinished restore, and a machine that can't run in the cluster's directory.
+func (o *Operator) checkMachines() error {
+	if o.plan.isOpen() {
+		return o.plan.unfinished()
+	}
+	for _, m := range o.machines {
+		switch {
+		case m.dir == "":
+			return fmt.Errorf("%s has no server yet: run 'sierradb cluster push'", m.host)
+		case m.dir != o.dir():
+			return o.otherDir(m)
+		case m.isLocked():
+			return fmt.Errorf("%s is still locked by a restore that was cancelled: run 'sierradb cluster cancel'", m.host)
+		}
+	}
+	return nil
+}
+
+func (o *Operator) otherDir(m *machine) error {
+	return fmt.Errorf("%s has the directory %s, but the cluster has %s, so it has probably missed a restore: run "+
+		"'sierradb cluster push %[1]s'", m.host, m.dir, o.dir())
+}

@@ -1,0 +1,97 @@
+package cluster
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sierradb/cmd/sierradb/internal/setup"
+)
+
+// A machine is what the operation look has found, with the changes of this run to its plan and its directory.
+type machine struct {
+	host      string
+	isRunning bool   // as systemd says, which includes a start and a stop
+	dir       string // of the server, or "" before the first push
+	settings  string // the node.toml that it has got
+	users     string
+	revisions setup.Revisions
+	plan      plan
+
+	stores, locked, used []string // the directories that have a database, the mark superseded, or anything
+}
+
+func (m *machine) hasStore() bool { return slices.Contains(m.stores, m.dir) }
+func (m *machine) isLocked() bool { return slices.Contains(m.locked, m.dir) }
+
+func (o *Operator) machinesWith(holds func(*machine) bool) []*machine {
+	return slices.DeleteFunc(slices.Clone(o.machines), func(m *machine) bool { return !holds(m) })
+}
+
+func hostsOf(machines []*machine) string {
+	var hosts []string
+	for _, m := range machines {
+		hosts = append(hosts, m.host)
+	}
+	return strings.Join(hosts, ", ")
+}
+
+// call runs an operation, which the machine refuses if its plan has changed since this run has seen or written it.
+func (o *Operator) call(m *machine, input []byte, operation string, args ...string) (string, error) {
+	output, err := o.Run(m.host, operation, m.plan.token(), args, input)
+	if err != nil {
+		if operation == "tool" || operation == "service" {
+			operation = args[0]
+		}
+		return output, fmt.Errorf("%s: %s %w", m.host, operation, err)
+	}
+	return output, nil
+}
+
+// do is call without input and output.
+func (o *Operator) do(m *machine, operation string, args ...string) error {
+	_, err := o.call(m, nil, operation, args...)
+	return err
+}
+
+// doAll runs an operation on one machine after the other, up to the first error.
+func (o *Operator) doAll(machines []*machine, operation string, args ...string) error {
+	for _, m := range machines {
+		if err := o.do(m, operation, args...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (o *Operator) look(host string, paths []string) (*machine, error) {
+	m := &machine{host: host}
+	output, err := o.call(m, nil, "look", paths...)
+	if err != nil {
+		return nil, err
+	}
+	lines := make(map[string][]string)
+	for line := range strings.SplitSeq(output, "\n") {
+		key, value, _ := strings.Cut(line, " ")
+		lines[key] = append(lines[key], value)
+	}
+	file := func(name string) string {
+		content, _ := base64.StdEncoding.DecodeString(strings.Join(lines[name], ""))
+		return string(content)
+	}
+	m.isRunning = !slices.Contains([]string{"inactive", "failed", "unknown"}, strings.Join(lines["state"], ""))
+	m.dir = strings.Join(lines["dir"], "")
+	m.stores, m.locked, m.used = lines["store"], lines["locked"], lines["used"]
+	m.settings = file("sierradb.toml")
+	m.users = file("users")
+	m.revisions = setup.ParseRevisions(file("revisions"))
+	if text := file("restore"); text != "" {
+		_, fields, _ := strings.Cut(text, "\n{")
+		if err := json.Unmarshal([]byte("{"+fields), &m.plan); err != nil {
+			return nil, fmt.Errorf("%s: /etc/sierradb/.installed/restore can't be read: %w", host, err)
+		}
+	}
+	return m, nil
+}

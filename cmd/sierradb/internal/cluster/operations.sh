@@ -1,0 +1,116 @@
+#!/bin/sh
+# The operations of "sierradb cluster" on one machine: OPERATION TOKEN ARGUMENT... Each call sends this script, because
+# the machine may have an older program, or none.
+#
+# TOKEN is the first line of the plan that the caller has seen here, or empty. No change is made once that line differs,
+# so a run that has written its own plan has ended all earlier runs, also their calls that arrive late.
+PATH=$PATH:/usr/local/bin:/usr/sbin:/sbin
+
+etc=/etc/sierradb
+installed=$etc/.installed
+disk=/var/lib/sierradb
+program=/usr/local/bin/sierradb
+locks=/run/sierradb-cluster
+
+fail() { printf '%s\n' "$*" >&2 && exit 1; }
+
+# service ARGUMENT...: nothing that systemctl starts may inherit a lock.
+service() { systemctl "$@" 7>&- 8>&-; }
+
+# current prints the directory of the server. A machine that was installed by hand uses the disk itself.
+current() { cat "$installed/dir" 2>/dev/null || { [ ! -e "$etc/sierradb.toml" ] || echo "$disk"; }; }
+
+has_checksum() { [ -e "$1" ] && [ "$(sha256sum <"$1")" = "$2  -" ]; }
+
+do_look() { # PATH...: further directories to describe
+	state=$(service is-active sierradb) || [ "$state" ] || fail "systemd does not answer"
+	echo "state $state"
+	echo "dir $(current)"
+	for path in "$(current)" "$disk"/* "$@"; do
+		[ ! -e "$path/store.state" ] || echo "store $path"
+		[ ! -e "$path/superseded" ] || echo "locked $path"
+		[ -z "$(ls -A "$path" 2>/dev/null)" ] || echo "used $path"
+	done
+	for file in "$installed/sierradb.toml" "$installed/revisions" "$installed/restore" "$etc/users"; do
+		[ ! -e "$file" ] || echo "${file##*/} $(base64 -w 0 "$file")"
+	done
+}
+
+do_help() { "$program" help restore && "$program" help stats; }
+
+do_download() { cat "$program"; }
+
+do_upload() { # CHECKSUM
+	cat >"$program.upload"
+	has_checksum "$program.upload" "$1" || fail "the program has not arrived whole"
+	mv "$program.upload" "$program.new"
+}
+
+do_install() { # CHECKSUM of the program; the script install is on standard input
+	if has_checksum "$program" "$1"; then
+		rm -f "$program.new"
+	elif ! has_checksum "$program.new" "$1"; then
+		cat >/dev/null
+		echo "needs the program"
+		return
+	fi
+	SIERRA_HAS_LOCK=yes sh
+}
+
+do_service() { service "$@" sierradb; }
+
+do_note() { # LINE... of the new plan
+	[ -d "$installed" ] || mkdir -m 700 "$installed"
+	printf '%s\n' "$@" >"$installed/restore.part"
+	sync "$installed/restore.part"
+	mv "$installed/restore.part" "$installed/restore"
+	sync "$installed"
+}
+
+# The unit asserts that the directory has no such file, so the server stays stopped also after a reboot.
+do_lock() { # DIR
+	[ -d "$1" ] || install -d -m 700 -o sierradb -g sierradb "$1"
+	touch "$1/superseded"
+	sync "$1"
+	service stop sierradb
+}
+
+do_unlock() { rm -f "$1/superseded" && { [ ! -d "$1" ] || sync "$1"; }; } # DIR
+
+# A tool may run for hours, so it holds only the lock for which discard waits.
+do_tool() {
+	flock -s 7
+	exec 8>&-
+	sierradb-run "$@"
+}
+
+do_discard() { # DIR of an unfinished restore
+	[ "$1" != "$(current)" ] && [ ! -e "$1/superseded" ] || fail "a server may have used $1, so it stays"
+	service stop 'sierradb-run-*.service'
+	until flock -w 1 7; do service stop 'sierradb-run-*.service'; done
+	[ ! -d "$1" ] || find "$1/" -mindepth 1 -delete
+	rmdir "$1" 2>/dev/null || true # it may be missing, or a mount point
+}
+
+# The mark goes last, so that a repeat is accepted.
+do_delete() { # DIR that a restore has replaced
+	case $(current)/ in "$1"/*) fail "the server uses $1" ;; esac
+	[ -e "$1/superseded" ] || fail "no restore has replaced $1"
+	rm -f "$1/store.state"
+	find "$1" -xdev -mindepth 1 ! -path "$1/superseded" -delete
+	rm "$1/superseded"
+	rmdir "$1"
+}
+
+echo "begin of the operation"
+(
+	set -eu
+	operation=$1 token=$2
+	shift 2
+	exec 7>"$locks-tools.lock" 8>"$locks.lock"
+	flock -w 300 8 || fail "another operation has been running for five minutes: see 'systemctl list-jobs'"
+	[ "$operation" = look ] || [ "$token" = "$(head -n 1 "$installed/restore" 2>/dev/null)" ] ||
+		fail "another run of restore or cancel has taken over: let that one finish"
+	"do_$operation" "$@"
+)
+printf '\nend of the operation: %s\n' $?

@@ -1,0 +1,111 @@
+package cluster
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"sierradb/cmd/sierradb/internal/setup"
+)
+
+// standIns are the commands of a machine that need root. A file says whether the server runs.
+const standIns = `
+id() { echo 0; }
+install() { mkdir "$8"; }
+sync() { :; }
+systemctl() {
+	case "$*" in
+	is-active*) cat ROOT/state ;;
+	"stop sierradb") echo inactive >ROOT/state ;;
+	enable*) [ ! -e "$(current)/superseded" ] && echo active >ROOT/state ;;
+	esac
+}
+`
+
+// TestOperations runs the real operations.sh below a temporary directory, and a fake machine beside it. Both must give
+// the same answers.
+func TestOperations(t *testing.T) {
+	root := t.TempDir()
+	inRoot := strings.NewReplacer("=/etc/", "="+root+"/etc/", "=/var/", "="+root+"/var/", "=/usr/", "="+root+"/usr/",
+		"=/run/", "="+root+"/", "ROOT", root)
+	original := operations
+	operations = []byte(inRoot.Replace(standIns + string(operations)))
+	t.Cleanup(func() { operations = original })
+	for name, content := range map[string]string{
+		"state": "active", "etc/sierradb/.installed/dir": root + dir1, "usr/local/bin/sierradb": "old",
+		dir1 + "/store.state": "", dir2 + "/store.state": "", dir3 + "/buckets/0": "", "bin/id": "#!/bin/sh\necho 0",
+	} {
+		os.MkdirAll(filepath.Dir(filepath.Join(root, name)), 0o700)
+		if err := os.WriteFile(filepath.Join(root, name), []byte(content), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv(loginVariable, `login() { echo Welcome; PATH=`+root+`/bin:$PATH sh -c "$2"; }; login`)
+	real := &Operator{World: &System{Stderr: io.Discard}}
+	fake := &Operator{World: &fakeCopy{fakeSite: &fakeSite{machines: []*fakeMachine{{
+		host: "db1", isRunning: true, program: "old", files: installation{Settings: map[string]string{"dir": dir1}},
+		dirs: map[string]*fakeDir{dir1: {store: new(fakeStore)}, dir2: {store: new(fakeStore)}, dir3: {hasRest: true}},
+	}}}}}
+	describe := func(o *Operator, output string, err error) string {
+		m, lookErr := o.look("db1", nil)
+		if lookErr != nil {
+			t.Fatal(lookErr)
+		}
+		for _, list := range []*[]string{&m.stores, &m.locked, &m.used} {
+			*list = slices.Compact(slices.Sorted(slices.Values(*list)))
+		}
+		return strings.ReplaceAll(fmt.Sprint(output, err, m.isRunning, m.dir, m.plan, m.stores, m.locked, m.used), root, "")
+	}
+	token := ""
+	f := func(succeeds bool, input, operation string, args ...string) {
+		t.Helper()
+		output, err := fake.Run("db1", operation, token, args, []byte(input))
+		want := describe(fake, output, err)
+		if strings.HasPrefix(strings.Join(args, ""), "/") {
+			args[0] = root + args[0]
+		}
+		output, err = real.Run("db1", operation, token, args, []byte(input))
+		if got := describe(real, output, err); got != want || (err == nil) != succeeds {
+			t.Fatalf("after %s %q, the script has\n%s\nand the fake has\n%s", operation, args, got, want)
+		}
+	}
+	f(true, "", "download")
+	f(true, "{}", "install", setup.Checksum([]byte("new")))
+	f(true, "new", "upload", setup.Checksum([]byte("new")))
+	f(false, "", "delete", dir1)
+	f(false, "", "delete", dir2)
+	f(false, "", "discard", dir1)
+	f(true, "", "note", "first", dir1, `{"stage":1,"flags":["it's"]}`)
+	f(false, "", "note", "second", dir1, `{"stage":2}`)
+	f(false, "", "lock", dir1)
+	token = "first"
+	f(true, "", "lock", dir1)
+	f(false, "", "service", "enable")
+	f(false, "", "delete", dir1)
+	f(false, "", "delete", "/var/lib/sierradb")
+	f(true, "", "unlock", dir1)
+	f(true, "", "service", "enable")
+	f(true, "", "discard", dir3)
+	f(true, "", "discard", dir3)
+	f(true, "", "lock", dir3)
+	f(true, "", "lock", dir2)
+	f(false, "", "discard", dir2)
+	f(true, "", "delete", dir2)
+	f(true, "", "unlock", dir2)
+
+	_, err := real.Run("db1", "upload", token, []string{setup.Checksum([]byte("new"))}, []byte("ne"))
+	if err != errRefused {
+		t.Errorf("half an upload ends with %v", err)
+	}
+	cutShort := `login() { sh -c "$2" | head -n 2; }; PATH=` + root + "/bin:$PATH; login"
+	for _, login := range []string{"true", "false", cutShort} {
+		t.Setenv(loginVariable, login)
+		if _, err := real.Run("db1", "look", "", nil, nil); err == nil || err == errRefused {
+			t.Errorf("with %q in place of ssh, the outcome is %v, but is not known", login, err)
+		}
+	}
+}

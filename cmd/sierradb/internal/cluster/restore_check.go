@@ -1,0 +1,145 @@
+package cluster
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// planRestore checks all that can be checked before the outage, asks, and pushes. It stops no node.
+func (o *Operator) planRestore(r Restore) (plan, error) {
+	var earlier plan // that of an interrupted run
+	if o.plan.Stage == begun {
+		earlier = o.plan
+	}
+	if err := o.checkDirectories(r, earlier); err != nil {
+		return plan{}, err
+	}
+	state, err := o.askRunning(o.machines)
+	if err != nil {
+		return plan{}, err
+	}
+	running := o.machinesWith(func(m *machine) bool { return m.isRunning })
+	p := o.newRun(plan{
+		Old: o.dir(), New: r.Dir, Flags: r.Flags, NoProof: r.NoProof,
+		Source:     cmp.Or(r.From, earlier.Source, state.Archive, o.Cluster.Settings["backup.to"]),
+		Factor:     cmp.Or(state.Factor, earlier.Factor),
+		WasRunning: earlier.WasRunning || len(running) > 0,
+	})
+	switch {
+	case p.Source == "":
+		return p, errors.New("node.toml names no archive in backup.to: name one with --from")
+	case state.upCount() > len(running) && earlier.Stage == none:
+		return p, fmt.Errorf("%d nodes are up, but only %d of the machines in cluster.join run one, so the old cluster "+
+			"could go on: add the others to cluster.join, or retire them", state.upCount(), len(running))
+	}
+	if err := o.confirmRestore(p, earlier); err != nil {
+		return p, err
+	}
+	if err := o.install(o.machines); err != nil {
+		return p, err
+	}
+	if err := o.checkSource(p, r); err != nil {
+		return p, fmt.Errorf("%w. This run has stopped no node", err)
+	}
+	// After an interruption, the nodes that run may have no quorum. The proof does not depend on this check.
+	if len(state.Members) > 0 && !r.NoProof && earlier.Stage == none {
+		if err := o.checkWriters(running, state); err != nil {
+			return p, fmt.Errorf("%w. This run has stopped no node. --no-proof goes on without the last events", err)
+		}
+	}
+	return p, nil
+}
+
+func (o *Operator) checkDirectories(r Restore, earlier plan) error {
+	if r.Dir == o.dir() {
+		return fmt.Errorf("%s is the directory of the cluster: name a new one", r.Dir)
+	}
+	for _, m := range o.machines {
+		switch {
+		case m.dir != "" && m.dir != o.dir():
+			return o.otherDir(m)
+		case m.isLocked() && earlier.Stage == none:
+			return o.checkMachines()
+		case slices.Contains(m.used, r.Dir) && !m.plan.mayDiscard(r.Dir), slices.Contains(m.locked, r.Dir):
+			return fmt.Errorf("%s has files in %s: name another directory", m.host, r.Dir)
+		}
+	}
+	if isInside(o.Cluster.Settings["backup.to"], r.Dir) || isInside(r.From, r.Dir) {
+		return fmt.Errorf("the archive is in %s: name another directory", r.Dir)
+	}
+	if !r.NoProof && !slices.ContainsFunc(o.machines, (*machine).hasStore) {
+		return fmt.Errorf("no machine has a database in %s, so nothing can prove that the archive has all events: after a "+
+			"lost site, add --no-proof", o.dir())
+	}
+	return nil
+}
+
+// isInside reports whether a path is a directory, or lies in it.
+func isInside(path, dir string) bool { return strings.HasPrefix(path+"/", dir+"/") }
+
+func (o *Operator) confirmRestore(p, earlier plan) error {
+	text := "If the result lacks an event or a deletion, the old cluster goes on."
+	if p.NoProof {
+		text = "With --no-proof, all that the result lacks is LOST."
+	}
+	if earlier.Stage == begun {
+		text += " This starts the unfinished restore again, and ends any run that still works on it."
+	}
+	if !slices.ContainsFunc(o.machines, (*machine).hasStore) {
+		text += " The nodes get the users and settings of this copy of the directory, so see that it is current."
+	}
+	return o.confirm("All nodes are stopped in %s, and start in %s with what %s has. %s", p.Old, p.New,
+		strings.Join(append([]string{p.Source}, p.Flags...), " "), text)
+}
+
+// checkSource lets the first node read the archive with the keys of the service.
+func (o *Operator) checkSource(p plan, r Restore) error {
+	first := o.machines[0]
+	help, err := o.call(first, nil, "help")
+	switch {
+	case err != nil:
+		return err
+	case !strings.Contains(help, "--ends"):
+		return errors.New("a restore needs 0.9.0 or later on the nodes: run 'sierradb cluster push --program FILE'")
+	}
+	counts := struct{ Buckets, Partitions int }{o.count("bucket.count"), o.count("partition.count")}
+	if strings.Contains(help, "--check") { // 0.9.0 lacks it
+		// The new directory itself may have what an interrupted run has left.
+		args := slices.Concat([]string{"restore", "--check", "--json"}, p.Flags, []string{p.Source, p.New + ".check"})
+		output, err := o.call(first, nil, "tool", args...)
+		if errors.Is(err, errRefused) && p.Source == o.Cluster.Settings["backup.to"] {
+			return fmt.Errorf("%w. To name one of several archives, add --from URL", err)
+		}
+		if err == nil {
+			err = json.Unmarshal([]byte(output), &counts)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if r.Buckets%max(counts.Buckets, 1) != 0 || r.Buckets > counts.Partitions {
+		return fmt.Errorf("bucket.count must be a multiple of %d, up to partition.count, which is %d", counts.Buckets,
+			counts.Partitions)
+	}
+	return nil
+}
+
+// checkWriters sees that nobody appends while the archive gets a new point, since the proof would fail otherwise.
+func (o *Operator) checkWriters(running []*machine, state State) error {
+	before, err := o.Events(state.Address, o.count("partition.count"))
+	if err == nil {
+		err = o.awaitPoint(running, func(State) bool { return true })
+	}
+	if err != nil {
+		return err
+	}
+	after, err := o.Events(state.Address, o.count("partition.count"))
+	if err == nil && after != before {
+		return errors.New("events are still being appended: stop the writers")
+	}
+	return err
+}

@@ -1,0 +1,90 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+
+	"sierradb/client"
+)
+
+// Start starts the nodes that don't run, now and at each boot, and waits until all find the cluster settled.
+func (o *Operator) Start() error {
+	if err := o.prepare(allHosts); err != nil {
+		return err
+	}
+	if err := o.checkMachines(); err != nil {
+		return err
+	}
+	if _, err := o.askRunning(o.machines); err != nil {
+		return err
+	}
+	if err := o.start(o.machines); err != nil {
+		return err
+	}
+	return o.awaitSettled(o.Cluster.ClientPorts, o.machines...)
+}
+
+func (o *Operator) start(machines []*machine) error {
+	return o.doAll(machines, "service", "enable", "--quiet", "--now")
+}
+
+// Roll restarts one node at a time, each only while the cluster is settled. An archive that works must keep working.
+func (o *Operator) Roll() error {
+	if err := o.prepare(allHosts); err != nil {
+		return err
+	}
+	if err := o.checkMachines(); err != nil {
+		return err
+	}
+	if stopped := o.machinesWith(func(m *machine) bool { return !m.isRunning }); len(stopped) > 0 {
+		return fmt.Errorf("the server does not run on %s: run 'sierradb cluster start'", hostsOf(stopped))
+	}
+	before, err := o.askRunning(o.machines)
+	if err != nil {
+		return err
+	}
+	guardsArchive := before.ArchiveWorks && o.Cluster.Settings["backup.to"] != ""
+	for _, m := range o.machines {
+		if err := o.await(o.Patience, o.checkRollable); err != nil {
+			return err
+		}
+		o.printf("%s: restarting", m.host)
+		if err := o.do(m, "service", "restart"); err != nil {
+			return err
+		}
+		if err := o.awaitSettled(o.Cluster.ClientPorts[:1], m); err != nil {
+			return err
+		}
+		if !guardsArchive {
+			continue
+		}
+		if err := o.awaitPoint([]*machine{m}, func(s State) bool { return s.ArchiveWorks }); err != nil {
+			return fmt.Errorf("the archive fails since the restart of %s: %w. Correct the settings, and repeat push and roll. "+
+				"If you are moving the archive, just repeat roll", m.host, err)
+		}
+	}
+	return nil
+}
+
+// checkRollable asks all nodes, since one may not yet have noticed that another is down. Of a node that can't be asked,
+// it is enough that it runs, because the roll may be about to correct its address.
+func (o *Operator) checkRollable() error {
+	var failures []error
+	for _, m := range o.machines {
+		err := o.checkSettled(m, o.Cluster.ClientPorts)
+		if err == nil {
+			continue
+		}
+		if errors.Is(err, errUnsettled) || errors.Is(err, client.ErrLoading) {
+			return err
+		}
+		if now, lookErr := o.look(m.host, nil); lookErr != nil || !now.isRunning {
+			return err
+		}
+		failures = append(failures, err)
+	}
+	if len(failures) < len(o.machines) {
+		return nil
+	}
+	return failures[0]
+}

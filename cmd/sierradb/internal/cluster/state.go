@@ -1,0 +1,142 @@
+package cluster
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"sierradb/client"
+)
+
+// State is what the procedures need of a reply to ECLUSTER STATE.
+type State struct {
+	Address string // at which the node was asked
+	Self    int    // the index of that node
+	Members []Member
+	Factor  int
+
+	IsSettled bool   // as for "sierradb status --wait"
+	Verdict   string // for messages
+
+	HasArchive   bool
+	Archive      string // its location; "" while unknown, and before 0.9.0
+	ArchiveWorks bool
+	ArchiveAge   time.Duration
+}
+
+// A Member is a node as the cluster knows it.
+type Member struct {
+	Index    int
+	ID       string
+	Host     string // at which clients reach it
+	IsUp     bool
+	IsActive bool // it is not being drained
+}
+
+func (s State) member(is func(Member) bool) (Member, bool) {
+	if i := slices.IndexFunc(s.Members, is); i >= 0 {
+		return s.Members[i], true
+	}
+	return Member{}, false
+}
+
+func (s State) upCount() int {
+	return len(slices.DeleteFunc(slices.Clone(s.Members), func(n Member) bool { return !n.IsUp }))
+}
+
+// askEvery is the pause between two questions while a procedure waits.
+const askEvery = 250 * time.Millisecond
+
+// ask returns the state as the first of some machines tells it that answers at one of some ports.
+func (o *Operator) ask(machines []*machine, ports []string) (State, error) {
+	var failure error
+	for _, port := range ports {
+		for _, m := range machines {
+			address := net.JoinHostPort(m.host, port)
+			state, err := o.State(address)
+			if err == nil {
+				state.Address = address
+				return state, nil
+			}
+			if failure == nil || errors.Is(err, client.ErrLoading) {
+				failure = fmt.Errorf("%s: %w", address, err)
+			}
+		}
+	}
+	return State{}, cmp.Or(failure, errors.New("no node runs"))
+}
+
+// askRunning refuses if nodes run and none can be asked. Its state has no members if no node serves yet.
+func (o *Operator) askRunning(machines []*machine) (state State, err error) {
+	machines = slices.DeleteFunc(slices.Clone(machines), func(m *machine) bool { return !m.isRunning })
+	if len(machines) == 0 {
+		return State{}, nil
+	}
+	for range 8 { // a node that systemd has just started needs a moment
+		if state, err = o.ask(machines, o.Cluster.ClientPorts); err == nil || errors.Is(err, client.ErrLoading) {
+			return state, nil
+		}
+		time.Sleep(askEvery)
+	}
+	return state, fmt.Errorf("the server runs on %s, but can't be asked: %w. Nothing has been changed. This command "+
+		"needs the client port and admin.password. If the servers are broken, see their logs, or stop each with "+
+		"'sierradb cluster on NODE systemctl stop sierradb'", hostsOf(machines), err)
+}
+
+// await calls check until it returns nil, for at most some time.
+func (o *Operator) await(limit time.Duration, check func() error) error {
+	began := time.Now()
+	for hasTold := false; ; time.Sleep(askEvery) {
+		err := check()
+		switch waited := time.Since(began); {
+		case err == nil:
+			return nil
+		case waited >= limit:
+			return fmt.Errorf("after waiting for %v: %w", limit, err)
+		case waited > 15*time.Second && !hasTold:
+			o.printf("waiting up to %v: %v", limit, err)
+			hasTold = true
+		}
+	}
+}
+
+var errUnsettled = errors.New("does not find the cluster healthy")
+
+// checkSettled returns nil if a machine finds the cluster settled.
+func (o *Operator) checkSettled(m *machine, ports []string) error {
+	state, err := o.ask([]*machine{m}, ports)
+	if err == nil && !state.IsSettled {
+		return fmt.Errorf("%s %w: %s", m.host, errUnsettled, state.Verdict)
+	}
+	return err
+}
+
+// awaitSettled waits until each machine finds the cluster settled. A node knows only of those that have joined.
+func (o *Operator) awaitSettled(ports []string, machines ...*machine) error {
+	for _, m := range machines {
+		if err := o.await(o.Patience, func() error { return o.checkSettled(m, ports) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitPoint waits until the archive works, and has all that was acknowledged before the call.
+func (o *Operator) awaitPoint(machines []*machine, isEnough func(State) bool) error {
+	interval, err := time.ParseDuration(o.Cluster.Settings["backup.interval_ms"])
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	return o.await(2*interval+time.Minute, func() error {
+		waited := time.Since(began)
+		state, err := o.ask(machines, o.Cluster.ClientPorts)
+		if err == nil && (state.ArchiveAge >= waited || !state.HasArchive || !isEnough(state)) {
+			return fmt.Errorf("the archive has no new point, or does not work (%s)", state.Verdict)
+		}
+		return err
+	})
+}

@@ -1,0 +1,129 @@
+package cluster
+
+import (
+	"bufio"
+	"bytes"
+	_ "embed"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"sierradb/cmd/sierradb/internal/setup"
+)
+
+// System is the real [World]: the directory on this machine, ssh, the client port and the terminal.
+type System struct {
+	Directory setup.Request // has only the fields that all runs of setup share
+	Settings  map[string]string
+	Yes       bool // the answer to all questions
+
+	Stdin          *os.File
+	Stdout, Stderr io.Writer
+
+	warned []string
+}
+
+var _ World = (*System)(nil)
+
+//go:embed operations.sh
+var operations []byte
+
+// loginVariable has a shell command that replaces ssh. It gets the host and one command line.
+const loginVariable = "SIERRA_SSH"
+
+// asRoot begins each command line. It suits any login shell, and finds the programs also if sudo resets the path.
+var asRoot = []string{
+	"sh", "-c", `[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"`, "sh",
+	"sh", "-c", `PATH=$PATH:/usr/local/bin; exec "$@"`, "sh",
+}
+
+// Command returns the command that runs some words as root on a machine.
+func Command(host string, words ...string) *exec.Cmd {
+	var quoted []string
+	for _, word := range slices.Concat(asRoot, words) {
+		quoted = append(quoted, setup.Quote(word))
+	}
+	line := strings.Join(quoted, " ")
+	if login := os.Getenv(loginVariable); login != "" {
+		return exec.Command("sh", "-c", login+` "$@"`, "sh", host, line)
+	}
+	return exec.Command("ssh", "-o", "ConnectTimeout=20", "-o", "ServerAliveInterval=15", "-o", "RequestTTY=no",
+		host, line)
+}
+
+// readScript runs the first line of its input. The script is no argument, because sudo logs those.
+const readScript = `read -r script && eval "$(echo "$script" | base64 -d)"`
+
+// Run implements [World]. Only the closing line of the script tells the outcome, since an exit code may be that of ssh.
+func (s *System) Run(host, operation, token string, args []string, input []byte) (string, error) {
+	cmd := Command(host, append([]string{"sh", "-c", readScript, "sh", operation, token}, args...)...)
+	script := base64.StdEncoding.EncodeToString(operations) + "\n"
+	cmd.Stdin = io.MultiReader(strings.NewReader(script), bytes.NewReader(input))
+	cmd.Stderr = s.Stderr
+	printed, err := cmd.Output()
+	_, output, hasBegun := strings.Cut(string(printed), "begin of the operation\n") // a login may print something
+	const closing = "\nend of the operation: "
+	end := strings.LastIndex(output, closing)
+	switch {
+	case !hasBegun:
+		return "", fmt.Errorf("has got no answer from ssh and 'sudo -n' (%v)", err)
+	case end < 0 || err != nil:
+		return "", fmt.Errorf("has lost its connection (%v)", err)
+	case !strings.HasPrefix(output[end:], closing+"0\n"):
+		return output[:end], errRefused
+	}
+	return output[:end], nil
+}
+
+// Setup implements [World].
+func (s *System) Setup(r setup.Request) (setup.Report, error) {
+	r.Dir = s.Directory.Dir
+	r.ReadSettings = s.Directory.ReadSettings
+	r.Now = time.Now()
+	report, err := setup.Run(r)
+	for _, warning := range report.Warnings {
+		if !slices.Contains(s.warned, warning) {
+			s.warned = append(s.warned, warning)
+			fmt.Fprintln(s.Stderr, "sierradb cluster: warning:", warning)
+		}
+	}
+	return report, err
+}
+
+// ReadFile implements [World].
+func (s *System) ReadFile(name string) ([]byte, error) { return os.ReadFile(s.path(name)) }
+
+func (s *System) path(name string) string { return filepath.Join(s.Directory.Dir, name) }
+
+// OwnProgram implements [World].
+func (s *System) OwnProgram() ([]byte, error) {
+	name, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	return os.ReadFile(name)
+}
+
+// Confirm implements [World]. It reads only from a terminal, because other input may be the rest of a script.
+func (s *System) Confirm() error {
+	if s.Yes {
+		return nil
+	}
+	if info, err := s.Stdin.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 {
+		fmt.Fprint(s.Stdout, "Type yes to go on: ")
+		answer, err := bufio.NewReader(s.Stdin).ReadString('\n')
+		if err != nil {
+			fmt.Fprintln(s.Stdout)
+		} else if strings.EqualFold(strings.TrimSpace(answer), "yes") {
+			return nil
+		}
+	}
+	return errors.New("this was not confirmed, so it is not done: answer yes, or in a script, add --yes")
+}

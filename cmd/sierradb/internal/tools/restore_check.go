@@ -1,0 +1,64 @@
+package tools
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"github.com/spf13/pflag"
+
+	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/core"
+	"sierradb/core/inspect"
+	"sierradb/internal/archive/archivefs"
+	"sierradb/vfs"
+)
+
+// What can be checked of a restore while the cluster still serves.
+
+// RestoreFlags returns the flags that say what a restore does, and a function that checks them once they are parsed.
+// That function returns the value of bucket.count, or 0.
+func RestoreFlags() (_ *pflag.FlagSet, check func() (buckets int, err error)) {
+	c := new(restoreCall)
+	fs := pflag.NewFlagSet("sierradb restore", pflag.ContinueOnError)
+	c.defineFlags(fs)
+	fs.Lookup("check").Hidden = true
+	return fs, func() (int, error) { return c.buckets, c.checkFlags(fs) }
+}
+
+// checkSources is --check. It prints the counts of the first source.
+func (c *restoreCall) checkSources(from []string, to string) (int, error) {
+	var first core.Identity
+	var size int64
+	for i, name := range from {
+		fs, id, err := c.openStoreOrArchive(name, archivefs.Options{AcceptMissing: c.acceptLoss})
+		if err == nil && i == 0 {
+			first = id
+			size, err = inspect.StoredSize(fs, id)
+		}
+		if err != nil {
+			return 0, c.advice(err)
+		}
+	}
+	c.cluster = first.Cluster
+	for _, name := range c.older {
+		if _, _, err := c.openStoreOrArchive(name, anyFrames); err != nil {
+			return 0, err
+		}
+	}
+	if c.buckets > first.Partitions {
+		return 0, fmt.Errorf("bucket.count can be at most %d, which is the partition.count of %s", first.Partitions, from[0])
+	}
+	if missing := missingDirs(to); len(missing) > 0 {
+		to = filepath.Dir(missing[0])
+	}
+	if free, err := vfs.FreeSpace(to); err == nil && uint64(size) > uint64(free) {
+		c.warnf("the logs have %s before compression, and the disk has %s free: if the restore runs out of space, %s",
+			bytesText(size), bytesText(int64(free)), c.spaceAdvice())
+	}
+	if c.json {
+		return cmdline.ExitOK, c.printJSON(map[string]int{"buckets": first.Buckets, "partitions": first.Partitions})
+	}
+	c.printf("%s can be read, and has %s and %s", from[0], cmdline.Plural(first.Buckets, "bucket"),
+		cmdline.Plural(first.Partitions, "partition"))
+	return cmdline.ExitOK, nil
+}
