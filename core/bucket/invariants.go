@@ -37,7 +37,12 @@ func (b *Bucket) Broken() string {
 		if s.number != uint64(i)+1 {
 			return fmt.Sprintf("segment %d has number %d", i, s.number)
 		}
-		if i < len(b.segs)-1 && (s.length != s.end || s.stale) {
+		if i >= len(b.segs)-1 {
+			continue
+		}
+		// An append that replaces entries reserves its space first, and may then have to wait before it cuts the log.
+		mayBeReplaced := b.segs[i+1].base > b.applied+1
+		if s.stale || s.length != s.end && !mayBeReplaced {
 			return fmt.Sprintf("segment %d is not the last, and has %d bytes with frames up to %d", s.number, s.length, s.end)
 		}
 	}
