@@ -11,6 +11,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/feature"
 	"sierradb/node/group"
 	"sierradb/sim/mutants"
 )
@@ -142,7 +143,7 @@ func (w *world) save(t *rapid.T, record bool) {
 	}
 }
 
-func (w *world) changeLeader(t *rapid.T) {
+func (w *world) changeLeader(t rapid.TB) {
 	for _, r := range w.receipts {
 		r.until = 0
 	}
@@ -219,7 +220,7 @@ func (w *world) actions() map[string]func(*rapid.T) {
 		"replay": func(*rapid.T) { w.g.Replay() },
 		"unpark": w.unpark,
 		"shed":   func(*rapid.T) { w.g.Shed() },
-		"leader": w.changeLeader,
+		"leader": func(t *rapid.T) { w.changeLeader(t) },
 	}
 }
 
@@ -514,5 +515,151 @@ func TestDecode(t *testing.T) {
 	// Older releases store no more than this of a parked event.
 	if got, err := group.DecodeParked([]byte{1, 2, 3}); err != nil || got.Tries != 3 || got.Cause != 0 || got.Reason != 0 {
 		t.Errorf("the record of an older release: %+v, %v", got, err)
+	}
+}
+
+// Events of one transaction come with one read, so they count once against the bytes of a reply.
+func TestDeal_CountsBytes(t *testing.T) {
+	f := func(first event.Sequence, demand group.Demand, want int) {
+		t.Helper()
+		w := offered(9, 5, "aaaaaaaaaaaa")
+		for s := first; s < first+6; s++ {
+			w.g.Offer(group.Event{Event: &w.log[s], Place: placeOf(s), Size: 10})
+		}
+		demand.Count = 9
+		if dealt, _ := w.g.Deal(demand, 0); len(dealt) != want {
+			t.Errorf("from event %d on, %+v gets %d events, want %d", first, demand, len(dealt), want)
+		}
+	}
+	f(0, group.Demand{Bytes: 9}, 0)
+	f(0, group.Demand{Bytes: 9, First: true}, 1)
+	f(0, group.Demand{Bytes: 10}, 2)
+	f(0, group.Demand{Bytes: 29}, 4)
+	f(5, group.Demand{Bytes: 29}, 3)
+}
+
+// The age of a stream counts from the end of a wait that its consumer has asked for.
+func TestState_Age(t *testing.T) {
+	w := offered(9, 5, "aa")
+	w.log[0].Timestamp, w.log[1].Timestamp = 100, 200
+	f := func(now actor.Instant, oldest, age int64) {
+		t.Helper()
+		w.g.Expire(now)
+		s := w.g.State(now, func(_ event.Place, stored int64) int64 { return 1000 - stored })
+		if s.Oldest != oldest || s.Age != age {
+			t.Errorf("at %d, the oldest event is of %d and has the age %d, want %d and %d", now, s.Oldest, s.Age, oldest, age)
+		}
+	}
+	first := w.next(t, 1, 0)[0].Receipt
+	f(1, 100, 900)
+	w.g.Postpone(first, 5*milli)
+	f(4*milli, 0, 0)
+	f(5*milli, 100, 1)
+	f(12*milli, 100, 7)
+}
+
+// A stream leaves in the log only the events that it can read again without a loss.
+func TestGroup_ShedKeepsWhatTheLogLacks(t *testing.T) {
+	f := func(what string, change func(*world, []event.Dealt), kept int, later ...event.Sequence) {
+		t.Helper()
+		for _, resumes := range []bool{false, true} {
+			w := offered(9, 9, "aaaaa")
+			dealt := w.next(t, 4, 0, 1, 2, 3)
+			w.g.Fail(dealt[0].Receipt, 5*milli, false, "")
+			change(w, dealt)
+			if resumes {
+				w.saved = w.g.Progress(0, 0).Encode()
+				w.changeLeader(t)
+			}
+			w.g.Shed()
+			if w.g.Len() != kept || w.g.Room() != w.o.Window-kept-count(!resumes || kept < len(later)) {
+				t.Errorf("%s: %d events stay, with room for %d; want %d", what, w.g.Len(), w.g.Room(), kept)
+			}
+			w.saved = w.g.Progress(0, 0).Encode()
+			w.changeLeader(t)
+			w.now = actor.Second
+			for _, s := range later {
+				w.g.Ack(w.next(t, 1, s)[0].Receipt, w.now)
+			}
+			w.next(t, 1, 4)
+		}
+	}
+	f("nothing", func(*world, []event.Dealt) {}, 1, 0, 1, 2, 3)
+	f("a gap", func(w *world, d []event.Dealt) { w.g.Ack(d[2].Receipt, 0) }, 2, 0, 1, 3)
+	f("a delay", func(w *world, d []event.Dealt) { w.g.Fail(d[2].Receipt, 9*milli, false, "") }, 3, 0, 1, 2, 3)
+
+	w := offered(9, 9, "aaaa")
+	w.next(t, 2, 0, 1)
+	w.g.Shed()
+	if w.g.Len() != 2 {
+		t.Errorf("%d events stay, want those that the consumer holds", w.g.Len())
+	}
+}
+
+func TestGroup_CountsTrimmedEventsOfItsPrefixes(t *testing.T) {
+	w := offered(9, 5, "abcab")
+	w.g.Refilter(event.Filter{Prefix: "a", OtherPrefixes: []string{"b"}, Names: []string{"Wanted"}}, 3)
+	for i := range 3 {
+		w.log[i].Fate = event.Trimmed
+	}
+	w.log[4].Name = "Wanted"
+	w.next(t, 9, 4)
+	w.g.Skip(10)
+	ahead := w.g.State(0, nil).Missed
+	for range 2 {
+		w.g.Advance(event.Place{Segment: 2})
+	}
+	if p := w.g.Progress(0, 0); ahead != 12 || p.Missed != 12 || p.Revision != 3 {
+		t.Errorf("the state counts %d missed events, and the progress is %+v; want 12, and revision 3", ahead, p)
+	}
+}
+
+// A progress names each run of removed events, so their number is limited.
+func TestUnpark_LimitsTheRuns(t *testing.T) {
+	w := offered(8, 1, "aaaaaaa")
+	for s := range event.Sequence(7) {
+		w.g.Fail(w.next(t, 1, s)[0].Receipt, 0, true, "")
+	}
+	w.g.Stored(w.g.Progress(0, 0))
+	w.g.Recorded(7)
+	for _, c := range []struct {
+		number uint64
+		want   bool
+	}{{2, true}, {4, true}, {6, false}, {0, true}, {3, true}, {6, true}} {
+		if got := w.g.Unpark(c.number); got != c.want || w.g.IsParked(c.number) == c.want {
+			t.Errorf("Unpark(%d) = %t, and the event is parked: %t", c.number, got, w.g.IsParked(c.number))
+		}
+	}
+}
+
+func TestDecodeProgress_RefusesNumbersOutOfOrder(t *testing.T) {
+	for _, p := range []group.Progress{
+		{Recorded: 1, Replayed: 2, ReplayTo: 2, Parking: make([]group.Parked, 1)},
+		{Recorded: 2, Replayed: 2, ReplayTo: 1},
+		{Recorded: 2, ReplayTo: 3},
+		{Recorded: 3, Replayed: 1, ReplayTo: 1, Removed: []group.Span{{From: 2, To: 4}}},
+		{Recorded: 3, Replayed: 1, ReplayTo: 1, Removed: []group.Span{{From: 4, To: 4}}},
+	} {
+		if _, err := group.DecodeProgress(p.Encode()); err == nil {
+			t.Errorf("%+v is decoded", p)
+		}
+	}
+}
+
+func TestCatalog_FeaturesAndLostGroups(t *testing.T) {
+	groups := []*event.Group{{ID: 1, Name: "a"}, {ID: 2, Name: "b", After: actor.Second}, {ID: 3, Name: "c", Revision: 1}}
+	for i, want := range []feature.Feature{{}, feature.GroupAfter, feature.Refilter} {
+		if got := group.FeatureOf(groups[i]); got != want {
+			t.Errorf("group %s needs %+v, want %+v", groups[i].Name, got, want)
+		}
+	}
+	isLost := func(id uint32, stream string) bool { return id == 1 && stream == group.ProgressStream(groups[0]) }
+	catalog, dropped, err := group.WithoutLost(group.EncodeCatalog(groups), isLost)
+	kept, _ := group.DecodeCatalog(catalog)
+	if err != nil || !slices.Equal(dropped, []string{"a"}) || !reflect.DeepEqual(kept, groups[1:]) {
+		t.Errorf("the groups %+v are kept, and %v dropped: %v", kept, dropped, err)
+	}
+	if _, err := group.DecodeCatalog(append(group.EncodeCatalog(groups[:1]), 1, 0)); err == nil {
+		t.Error("the extension of a group that does not exist is decoded")
 	}
 }
