@@ -1,6 +1,7 @@
 package deletion
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -21,9 +22,11 @@ var (
 )
 
 func drawRecord(t *rapid.T) (r Record) {
-	r.Kind = rapid.SampledFrom([]Kind{Trim, Erase, Expire, Keep, Seal}).Draw(t, "kind")
+	r.Kind = rapid.SampledFrom([]Kind{
+		Trim, TrimErase, Erase, Expire, Expire, Keep, KeepStream, Seal, Purge, PurgeErased, History,
+	}).Draw(t, "kind")
 	switch r.Kind {
-	case Trim:
+	case Trim, TrimErase:
 		for range rapid.IntRange(1, 2).Draw(t, "streams") {
 			r.Firsts = append(r.Firsts, First{anyPartition.Draw(t, "partition"), event.StreamKey{ID: anyID.Draw(t, "id")},
 				event.Version(anyNumber.Draw(t, "version"))})
@@ -32,8 +35,15 @@ func drawRecord(t *rapid.T) (r Record) {
 		r.Event = Numbered{anyPartition.Draw(t, "partition"), event.Sequence(anyNumber.Draw(t, "sequence"))}
 	case Expire:
 		r.Expiry = Expiry{anyPrefix.Draw(t, "prefix"), MarkOf(event.Place{Segment: anyNumber.Draw(t, "segment")})}
-	case Keep:
+	case Keep, KeepStream:
 		r.Rule = event.Rule{Prefix: anyPrefix.Draw(t, "prefix"), MaxLength: anyNumber.Draw(t, "length")}
+		r.Rule.Exact = r.Kind == KeepStream
+	case Purge:
+		r.Archival.Purged = Mark(anyNumber.Draw(t, "mark"))
+	case PurgeErased:
+		r.Archival.Erased = Mark(anyNumber.Draw(t, "mark"))
+	case History:
+		r.Archival.History = anyNumber.Draw(t, "history")
 	}
 	return r
 }
@@ -57,30 +67,112 @@ func fateBy(records []Record, ev *event.Event, at event.Place) (fate event.Fate)
 	return fate
 }
 
+// summary is what a state says beside the fates.
+type summary struct {
+	archival Archival
+	rules    []event.Rule
+	bytes    int64
+	length   int
+}
+
+func summaryOf(s *State) summary {
+	return summary{s.Archival(), append([]event.Rule{}, s.Rules()...), s.Bytes(), s.Len()}
+}
+
+// summaryBy adds up records. An expiry takes memory only while no other one covers it.
+func summaryBy(records []Record) summary {
+	sum := summary{rules: []event.Rule{}}
+	trimmed, erased, expiries := map[First]bool{}, map[Numbered]bool{}, map[Expiry]bool{}
+	for _, r := range records {
+		for _, f := range r.Firsts {
+			if stream := (First{f.Partition, f.Stream, 0}); f.Version > 0 && !trimmed[stream] {
+				trimmed[stream] = true
+				sum.bytes += TrimBytes + int64(len(f.Stream.ID))
+			}
+		}
+		sum.archival.Purged = max(sum.archival.Purged, r.Archival.Purged)
+		sum.archival.Erased = max(sum.archival.Erased, r.Archival.Erased)
+		switch r.Kind {
+		case Erase:
+			erased[r.Event] = true
+		case Expire:
+			expiries[r.Expiry] = true
+		case History:
+			sum.archival.History = r.Archival.History
+		case Keep, KeepStream:
+			sum.rules = slices.DeleteFunc(sum.rules, func(o event.Rule) bool { return o.CompareScope(r.Rule) == 0 })
+			if r.Rule.MaxLength > 0 {
+				sum.rules = append(sum.rules, r.Rule)
+			}
+		}
+	}
+	slices.SortFunc(sum.rules, event.Rule.CompareScope)
+	sum.bytes += EraseBytes * int64(len(erased))
+	sum.length = len(trimmed) + len(erased)
+	for e := range expiries {
+		covers := func(o Expiry) bool { return o != e && strings.HasPrefix(e.Prefix, o.Prefix) && o.Through >= e.Through }
+		if e.Through > 0 && !slices.ContainsFunc(slices.Collect(maps.Keys(expiries)), covers) {
+			sum.length++
+		}
+	}
+	return sum
+}
+
+// checkFates asks a state for every event that the drawn records could concern.
+func checkFates(t *rapid.T, s *State, records []Record) {
+	for _, id := range []string{"a", "b", "aa", "ab", "ba", "bb"} {
+		for n := range (partitions + 1) * 5 {
+			ev := event.Event{
+				Stream: id, Partition: event.PartitionID(n / 5), Version: event.Version(n % 5), Sequence: event.Sequence(n % 5),
+			}
+			at := event.Place{Segment: uint64(1 + n%5)}
+			if got, want := s.Fate(&ev, at), fateBy(records, &ev, at); got != want {
+				t.Fatalf("after %d records, %+v has the fate %d, want %d", len(records), ev, got, want)
+			}
+		}
+	}
+}
+
 // A snapshot says what its records say, whatever comes after them, and so does its encoding.
 func TestState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, snapshots := NewState(partitions), []*State{}
-		records := rapid.SliceOfN(rapid.Custom(drawRecord), 1, 12).Draw(t, "records")
+		var current Current
+		records := rapid.SliceOfN(rapid.Custom(drawRecord), 8, 20).Draw(t, "records")
 		for _, r := range records {
 			stored := r.Transaction(partitions).Events[0]
 			got := Decode(&event.Event{Name: stored.Name, Payload: stored.Payload})
 			if !reflect.DeepEqual(got, r) {
 				t.Fatalf("decoded %+v from %+v", got, r)
 			}
+			cut := event.Event{Name: stored.Name, Payload: stored.Payload[:max(len(stored.Payload)-1, 0)]}
+			if r.Kind != Seal && Decode(&cut).Kind != "" {
+				t.Fatalf("%+v is decoded although it is cut short", r)
+			}
+			before, grows := s.Bytes(), current.Grows(&got)
 			s.Apply(&got)
 			snapshots = append(snapshots, s.Snapshot())
+			current.Set(NewSet(s).Snapshot())
+			if r.Kind.SetsRule() && !reflect.DeepEqual(*RuleRecord(r.Rule), r) {
+				t.Fatalf("the record of %+v is %+v", r.Rule, RuleRecord(r.Rule))
+			}
+			if grows != (s.Bytes() > before) || current.Any() != (s.Len() > 0) {
+				t.Fatalf("%+v: Grows returns %t for %d more bytes, and Any %t", r, grows, s.Bytes()-before, current.Any())
+			}
+			if r.Kind.Trims() != (r.Firsts != nil) || r.Kind.SetsRule() != strings.HasPrefix(string(r.Kind), "keep") ||
+				r.Kind.Erases() != strings.HasSuffix(string(r.Kind), "erase") {
+				t.Fatalf("the kind %s has wrong properties", r.Kind)
+			}
 		}
-		ev := event.Event{Stream: anyID.Draw(t, "id"), Partition: anyPartition.Draw(t, "partition"),
-			Version: event.Version(anyNumber.Draw(t, "version")), Sequence: event.Sequence(anyNumber.Draw(t, "sequence"))}
-		at := event.Place{Segment: 1 + anyNumber.Draw(t, "segment")}
 		for i, snapshot := range snapshots {
 			encoded := snapshot.Append(nil)
-			decoded, want := DecodeState(encoded, partitions), fateBy(records[:i+1], &ev, at)
-			if snapshot.Fate(&ev, at) != want || decoded.Fate(&ev, at) != want || len(decoded.Rules()) != len(snapshot.Rules()) {
-				t.Fatalf("after %d records: fates %d and %d, want %d", i+1, snapshot.Fate(&ev, at), decoded.Fate(&ev, at), want)
+			for _, s := range []*State{snapshot, DecodeState(encoded, partitions)} {
+				checkFates(t, s, records[:i+1])
+				if got, want := summaryOf(s), summaryBy(records[:i+1]); !reflect.DeepEqual(got, want) {
+					t.Fatalf("after %d records, the state is %+v, want %+v", i+1, got, want)
+				}
 			}
-			if DecodeState(encoded[:len(encoded)-1], partitions) != nil {
+			if cut := DecodeState(encoded[:len(encoded)-1], partitions); cut != nil && snapshot.Archival().Erased == 0 {
 				t.Fatal("a state that is cut short was decoded")
 			}
 		}

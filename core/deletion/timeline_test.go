@@ -13,7 +13,8 @@ func TestTimeline_Model(t *testing.T) {
 		s := NewState(1)
 		var storedTimes, want []int64
 		stored, held := int64(1000), false
-		for _, kind := range rapid.SliceOf(rapid.SampledFrom([]Kind{"", "", Hold, Clock, Accept, Rewind})).Draw(t, "log") {
+		kinds := rapid.SampledFrom([]Kind{"", "", Hold, Clock, Accept, Rewind})
+		for _, kind := range rapid.SliceOfN(kinds, 20, 40).Draw(t, "log") {
 			stored += rapid.Int64Range(0, 5).Draw(t, "step")
 			if kind == Rewind {
 				stored -= rapid.Int64Range(0, 9).Draw(t, "back")
