@@ -222,3 +222,36 @@ func TestAmnesia_FailedSyncKeepsEvidence(t *testing.T) {
 		f("a slot is damaged", "amnesia", func(e *ending) { e.corruptSlots(slot) })
 	}
 }
+
+// The store notes a loss of its journal in a bucket that is not open. The note must survive a power cut.
+func TestNoteAmnesia(t *testing.T) {
+	seed := segment.Seed(salt, options.Bucket, 0)
+	f := func(o bucket.Options, evidence bucket.Evidence, corruptSlots []int64, want segment.State) {
+		t.Helper()
+		e := &ending{t: t, fs: vfs.NewMem(vfs.MemOptions{})}
+		e.b, e.log = follower(t, e.fs, 1, 4, 4)
+		e.confirm()
+		e.fs.Kill()
+		e.corruptSlots(corruptSlots...)
+		must(t, bucket.NoteAmnesia(e.fs, dir, seed, o.Marks, evidence))
+		e.cutPower()
+		data, err := e.fs.ReadFile(state)
+		must(t, err)
+		for _, slot := range segment.DecodeSlots(seed, data) {
+			st := slot.State
+			if (st.Amnesia > 0) != (want.Amnesia > 0) || st.Lost != want.Lost || st.Precaution != want.Precaution {
+				t.Errorf("evidence %d with the corrupt slots %v: the state is %+v, want %+v", evidence, corruptSlots, st, want)
+			}
+		}
+		if _, err := e.fs.ReadFile(dir + "/" + bucket.SuspectName); (err == nil) != want.Lost {
+			t.Errorf("evidence %d: the index files are suspected: %t", evidence, err == nil)
+		}
+	}
+	f(ofThree(), bucket.Lost, nil, segment.State{})
+	f(rebooted(), bucket.NoEvidence, nil, segment.State{Amnesia: 1, Precaution: true})
+	f(rebooted(), bucket.Torn, nil, segment.State{Amnesia: 1})
+	f(rebooted(), bucket.Lost, nil, segment.State{Amnesia: 1, Lost: true})
+	f(ofThree(), bucket.NoEvidence, []int64{0}, segment.State{Amnesia: 1})
+	f(rebooted(), bucket.Lost, []int64{0, 1}, segment.State{})
+	must(t, bucket.NoteAmnesia(vfs.NewMem(vfs.MemOptions{}), dir, seed, bucket.Marks{}, bucket.Lost))
+}

@@ -157,3 +157,30 @@ func secondCorruptRange(t *testing.T, seed uint64, accept bool) (found bool) {
 	must(t, b.Close())
 	return true
 }
+
+// Of the frames that can't be read, only those are given up that the operator has named, also at the end of a segment.
+func TestIsGivenUp(t *testing.T) {
+	for first := uint64(1); first < 12; first++ {
+		fs, _, log := written(t, 20, 20, 300, true)
+		runs := segment.Accepted{{First: first, Last: first + 1}}
+		accepted := segment.EncodeAccepted(segment.Seed(salt, options.Bucket, 0), runs)
+		must(t, vfs.WriteFile(fs, dir+"/"+bucket.AcceptedName, accepted))
+		b := openIndexed(t, fs)
+		positions := make(map[uint64]segment.Position)
+		for _, entry := range []uint64{first, first + 1, first + 3} {
+			ev := events(log[entry-1])[0]
+			at, _, err := b.Find(ev.ID, ev.Partition, false)
+			must(t, err)
+			positions[entry] = at
+		}
+		for entry := range positions {
+			corruptEntry(t, fs, log[entry-1])
+		}
+		for entry, at := range positions {
+			if got := b.IsGivenUp(at); got != (entry <= first+1) {
+				t.Errorf("entries %d and %d are given up, and entry %d is taken for one of them: %t", first, first+1, entry, got)
+			}
+		}
+		must(t, b.Close())
+	}
+}

@@ -108,6 +108,9 @@ func (m *model) exchange(t *rapid.T, i int) {
 	m.content[i] = make([]byte, modelLength)
 	if oneOf(t, false, true) {
 		check(m.j.Remove(names[i]))
+		if slices.Contains(m.disk.Names(), names[i]) {
+			t.Fatalf("%s is not removed", names[i])
+		}
 	} else {
 		check(vfs.WriteFile(m.j, names[i], nil))
 	}
@@ -319,6 +322,41 @@ func TestDrain_Fails(t *testing.T) {
 		}
 		if want := []bool{false, isRepeated, false}; !slices.Equal(redos, want) {
 			t.Errorf("after %v, a failed barrier and two others ask for a drain: %v, want %v", cause, redos, want)
+		}
+	}
+}
+
+// Each generation has the whole file, and no more. After a drain, no change of a segment needs another one, unless it
+// has to wipe the journal.
+func TestDrain_GivesAllRoomBack(t *testing.T) {
+	r := newRig(t)
+	first := r.j.room
+	for _, wipes := range []bool{false, true} {
+		r.fill()
+		check(r.j.drain(wipes))
+		if r.j.room != first || start+first+batchHead != SizeMin {
+			t.Errorf("the journal has room for %d bytes, and had %d", r.j.room, first)
+		}
+		if r.j.DrainFor(names[0], 0) != nil || (r.j.DrainFor(names[0], wholeFile) == nil) != wipes {
+			t.Errorf("after a drain that wipes: %t, a change needs the wrong drain", wipes)
+		}
+	}
+}
+
+// A journal that somebody has cut at any byte is reported, and has the batches that end before the cut.
+func TestRead_EndsAtEachByte(t *testing.T) {
+	r := newRig(t)
+	r.commit(0, "123456") // so that the batch has no padding
+	file := must(r.disk.ReadFile(Name))
+	for size := range r.j.at + batchHead + 1 {
+		if size%slotSize > slotUsed && size < start {
+			continue
+		}
+		c := decode(slices.Clip(file[:size]), testSeed, testID)
+		hasSlot := size >= slotUsed
+		if c.Corruption == nil || (c.generation == 1) != hasSlot || (len(c.writes) == 1) != (size >= r.j.at) ||
+			c.Torn != (hasSlot && size < r.j.at+batchHead) {
+			t.Fatalf("the batch ends at %d, and the file at %d: %+v", r.j.at, size, c)
 		}
 	}
 }
