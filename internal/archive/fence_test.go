@@ -2,6 +2,7 @@ package archive_test
 
 import (
 	"errors"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -323,5 +324,34 @@ func TestFence_ErrorOfAFullTargetLasts(t *testing.T) {
 		if status := s.fence.Status(); status.Condition != event.ArchiveFilling || status.Flaw == "" {
 			t.Fatalf("the server says %+v", status)
 		}
+	}
+}
+
+// What a fence knows overrules the point writer, so that no status says "ok" beside another server.
+func TestFenceStatus_AddTo(t *testing.T) {
+	f := func(s archive.FenceStatus, history uint64, want archive.Ask) {
+		t.Helper()
+		got := archive.Ask{History: history, Flaw: "earlier", Ships: true}
+		got.State = event.ArchiveState{Condition: event.ArchiveOK, Directory: "a"}
+		s.AddTo(&got)
+		want.History = history
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("%+v gives %+v, want %+v", s, got, want)
+		}
+	}
+	verdict := func(c event.ArchiveCondition) archive.FenceStatus {
+		return archive.FenceStatus{Verdict: archive.Verdict{Condition: c, Flaw: "why"}, IsPaused: true, Warning: "w"}
+	}
+	holder := archive.Holder{ID: 1}
+	f(archive.FenceStatus{Holder: holder, Warning: "w"}, 1, archive.Ask{
+		Holder: holder, Flaw: "earlier", Ships: true, State: event.ArchiveState{
+			Condition: event.ArchiveOK, Directory: "a", Warnings: map[event.ArchiveWarning]string{event.ArchiveUpkeep: "w"},
+		},
+	})
+	f(verdict(event.ArchiveBroken), 1, archive.Ask{
+		IsPaused: true, Flaw: "why", State: event.ArchiveState{Condition: event.ArchiveBroken, Err: "why", Directory: "a"},
+	})
+	for history, c := range map[uint64]event.ArchiveCondition{1: event.ArchiveRival, 2: event.ArchiveUnknown} {
+		f(verdict(c), history, archive.Ask{IsPaused: true, State: event.ArchiveState{Condition: c, Err: "why"}})
 	}
 }

@@ -30,6 +30,7 @@ func TestDeleting_Refused(t *testing.T) {
 		env.Out.Tells[refusing].Ev.Body.(*event.Append).Err = refusal
 		var q *event.Query
 		for _, tell := range env.Out.Tells {
+			tell.Ev.Body.(*event.Append).Assigned = make([]event.Assigned, 1)
 			_, done := r.Deliver(env, &actor.Event{Kind: event.AppendReply, Body: tell.Ev.Body})
 			q = cmp.Or(q, done)
 		}

@@ -144,6 +144,23 @@ func TestProof_AppendsOnlyTheRecordsThatAreNeeded(t *testing.T) {
 	f(purgeErased, proof{erased: 9}, 8, "", nil)
 }
 
+// A purge that the store can't do is refused before any record is appended.
+func TestProof_RefusesAPurge(t *testing.T) {
+	oldest := func(actor.Versions) (n feature.Node) { return n }
+	for _, d := range []event.Deletion{{Purge: true}, {PurgeErased: true}} {
+		for archive, want := range map[*event.ArchiveState]error{
+			nil: event.ErrInvalid, {Condition: event.ArchiveOK, Proofs: []event.ArchiveProof{{}}}: event.ErrUnavailable,
+		} {
+			f := &deleting{Query: &event.Query{Deletion: &d}, format: 5}
+			f.proofs = []proof{{mark: 9, deleting: f}}
+			New(&Options{OldestNode: oldest}).prove(new(actor.Env), f, &event.Cluster{Archive: archive})
+			if !errors.Is(f.Err, want) || f.sent > 0 || archive != nil && d.Archive.Left == "" {
+				t.Errorf("%+v gets %v, want %v", d, f.Err, want)
+			}
+		}
+	}
+}
+
 func TestSpanText(t *testing.T) {
 	for seconds, want := range map[actor.Instant]string{
 		1: "1 s", 119: "119 s", 120: "2 minutes", 121: "3 minutes", 7199: "120 minutes", 7200: "2 hours",
@@ -181,9 +198,10 @@ func TestProof_CountsTheBucketsThatAreLeft(t *testing.T) {
 // The router has no queue here, so an append of the record would panic.
 func TestProof_ErasedWaitsForTheArchive(t *testing.T) {
 	for want, state := range map[string]event.ArchiveState{
-		"archive is filling": {Condition: event.ArchiveFilling},
-		"archive is unknown": {Condition: event.ArchiveUnknown},
-		"not work: timeout":  {Condition: event.ArchiveOK, Err: "timeout"},
+		"archive is filling":                       {Condition: event.ArchiveFilling},
+		"archive is unknown":                       {Condition: event.ArchiveUnknown},
+		"archive is " + string(event.ArchiveRival): {Condition: event.ArchiveRival},
+		"not work: timeout":                        {Condition: event.ArchiveOK, Err: "timeout"},
 	} {
 		state.Proofs = []event.ArchiveProof{{}}
 		f := &deleting{Query: &event.Query{Deletion: &event.Deletion{PurgeErased: true}}}
