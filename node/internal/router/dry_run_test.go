@@ -89,8 +89,8 @@ func TestDryRun_KeepsTheMomentOfEachBucket(t *testing.T) {
 	await.Go(env, func(k *await.Task) { q.Err = r.tryRule(k, &deleting{Query: q}) })
 	asked := func() *replica.Lookup { return env.Out.Tells[len(env.Out.Tells)-1].Ev.Body.(*replica.Lookup) }
 	for _, step := range []struct{ endedEarly, want uint64 }{{1, 77}, {0, 0}} {
-		l := asked()
-		l.Streams, l.Next, l.Last, l.First = make([]event.StreamEnd, 1), []uint64{0}, step.endedEarly, 77
+		l, n := asked(), step.endedEarly // an answer without streams ends its bucket
+		l.Streams, l.Next, l.Last, l.First = make([]event.StreamEnd, n), make([]uint64, n), n, 77
 		r.deliver(env, &actor.Event{Kind: replica.LookupReply, Body: l})
 		if got := asked().From; got != step.want {
 			t.Errorf("the next lookup is for the moment %d, want %d", got, step.want)
