@@ -5,6 +5,8 @@ package main
 
 import (
 	"context"
+	"crypto/hmac"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -160,6 +162,35 @@ func forget(ctx context.Context, db *client.Client) error {
 	return nil
 }
 
+const secret = "a secret of the application"
+
+func place(ctx context.Context, db *client.Client, request uuid.UUID, email string) (string, error) {
+	stream := "order-" + request.String()
+	content := hmac.New(sha256.New, []byte(secret))
+	content.Write([]byte("POST /orders " + email))
+	once := db.OnceForRequest(request).WithContent(content.Sum(nil))
+	_, err := once.Commit(ctx, placed.New(stream, order{email}))
+	return stream, err
+}
+
+func placeTwice(ctx context.Context, db *client.Client) error {
+	request := uuid.New()
+	if _, err := place(ctx, db, request, "bob@example.com"); err != nil {
+		return err
+	}
+	stream, err := place(ctx, db, request, "bob@example.com")
+	if err != nil {
+		return err
+	}
+	for e, err := range db.ScanStream(ctx, stream, client.ScanOptions{}) {
+		if err != nil {
+			return err
+		}
+		fmt.Println(e.Version, e.Name)
+	}
+	return nil
+}
+
 func main() {
 	if len(os.Args) != 2 {
 		log.Fatal("usage: guides URL")
@@ -169,7 +200,8 @@ func main() {
 		log.Fatal(err)
 	}
 	defer db.Close()
-	for _, step := range []func(context.Context, *client.Client) error{follow, work, joinPottery, register, forget} {
+	steps := []func(context.Context, *client.Client) error{follow, work, joinPottery, register, forget, placeTwice}
+	for _, step := range steps {
 		if err := step(context.Background(), db); err != nil {
 			log.Fatal(err)
 		}

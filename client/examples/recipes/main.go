@@ -20,10 +20,13 @@ import (
 
 const secret = "a secret of the application"
 
+type movement struct {
+	Amount int `json:"amount"`
+}
+
+var moved = client.EventType[movement]{Name: "Moved"}
+
 type (
-	movement struct {
-		Amount int `json:"amount"`
-	}
 	name struct {
 		First string `json:"first"`
 		Last  string `json:"last"`
@@ -34,7 +37,6 @@ type (
 )
 
 var (
-	moved        = client.EventType[movement]{Name: "Moved"}
 	contactGiven = client.EventType[contact]{Name: "ContactGiven"}
 	registered   = client.EventType[name]{Name: "Registered", Schema: 2, Upcasters: map[int]client.Upcaster[name]{
 		1: client.Upcast(func(old struct{ Name string }) name {

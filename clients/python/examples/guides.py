@@ -1,8 +1,10 @@
 """The listings of docs/guides. Run it on an empty store, beside ca.crt and app.password: guides.py rediss://db1:9090"""
 
+import hmac
 import sys
 from dataclasses import dataclass
 from pathlib import Path
+from uuid import UUID, uuid4
 
 from sierradb import Event, EventType, Job, New, Query, QueryItem, SierraDB, Typed, Worker, on
 
@@ -83,6 +85,23 @@ def forget(db: SierraDB) -> None:
         print(e.version, e.name)
 
 
+SECRET = b"a secret of the application"
+
+
+def place(db: SierraDB, request: UUID, email: str) -> str:
+    order = f"order-{request}"
+    content = hmac.digest(SECRET, f"POST /orders {email}".encode(), "sha256")
+    db.once(request).with_content(content).commit([Placed.new(order, Order(email))])
+    return order
+
+
+def place_twice(db: SierraDB) -> None:
+    request = uuid4()
+    place(db, request, "bob@example.com")
+    for e in db.read(place(db, request, "bob@example.com")):
+        print(e.version, e.name)
+
+
 def main(db: SierraDB) -> None:
     follow(db)
     work(db)
@@ -94,6 +113,7 @@ def main(db: SierraDB) -> None:
             print(student, "is refused:", why)
     db.append("customer-7", "Registered", {"name": "Alice"})
     forget(db)
+    place_twice(db)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,5 @@
 /** The listings of docs/guides. Run it on an empty store, beside ca.crt and app.password: node guides.js rediss://db1:9090 */
+import { createHmac, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { eventType, on, SierraDB, worker } from 'sierradb';
 import { z } from 'zod';
@@ -73,12 +74,29 @@ async function forget(db: SierraDB): Promise<void> {
   for await (const e of db.read('customer-7')) console.log(e.version, e.name);
 }
 
+const secret = 'a secret of the application';
+
+async function place(db: SierraDB, request: string, email: string): Promise<string> {
+  const order = `order-${request.toLowerCase()}`;
+  const content = createHmac('sha256', secret).update(`POST /orders ${email}`).digest();
+  await db.once(request).withContent(content).commit([Placed.new(order, { email })]);
+  return order;
+}
+
+async function placeTwice(db: SierraDB): Promise<void> {
+  const request = randomUUID();
+  await place(db, request, 'bob@example.com');
+  const order = await place(db, request, 'bob@example.com');
+  for await (const e of db.read(order)) console.log(e.version, e.name);
+}
+
 async function main(db: SierraDB): Promise<void> {
   await follow(db);
   await work(db);
   for (const student of ['ann', 'bob', 'ann', 'cy']) await joinPottery(db, student);
   await db.append('customer-7', 'Registered', { name: 'Alice' });
   await forget(db);
+  await placeTwice(db);
 }
 
 const client = connect(process.argv[2] ?? 'rediss://localhost:9090');

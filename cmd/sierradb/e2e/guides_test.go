@@ -13,14 +13,14 @@ import (
 
 const guidesFolder = "../../../docs/guides/"
 
-var outputOfTabs = regexp.MustCompile("(?s)<!-- end -->\n[^`]*```text\n(.*?)```")
+var outputOfTabs = regexp.MustCompile("(?s)<!-- end -->\n.*?```text\n(.*?)```")
 
 // TestGuides runs the program from which the guides quote their tabs, in each language, over TLS and with the rights
 // that the guides name. It must print what the pages show after the tabs.
 func TestGuides(t *testing.T) {
 	python := clientTool(t, "PYTHON")
 	var want strings.Builder
-	for _, page := range []string{"clients.md", "consumer-groups.md", "tags.md", "deletion-and-retention.md"} {
+	for _, page := range []string{"clients.md", "consumer-groups.md", "tags.md", "deletion-and-retention.md", "once.md"} {
 		shown := outputOfTabs.FindStringSubmatch(readPage(t, guidesFolder+page))
 		if shown == nil {
 			t.Fatalf("%s shows no output after its tabs", page)

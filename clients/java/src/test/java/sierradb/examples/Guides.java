@@ -1,13 +1,17 @@
 package sierradb.examples;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static sierradb.client.jackson.Codecs.codecOf;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.GeneralSecurityException;
 import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
+import javax.crypto.Mac;
+import javax.crypto.spec.SecretKeySpec;
 import sierradb.client.Event;
 import sierradb.client.EventType;
 import sierradb.client.GroupSettings;
@@ -33,6 +37,8 @@ public final class Guides {
 
     static final EventType<Seat> JOINED = EventType.of("Joined", codecOf(Seat.class))
             .tags(seat -> List.of("course:" + seat.course(), "student:" + seat.student()));
+
+    private static final byte[] SECRET = "a secret of the application".getBytes(UTF_8);
 
     private Guides() {
     }
@@ -95,8 +101,23 @@ public final class Guides {
         db.read("customer-7").forEach(e -> System.out.println(e.version() + " " + e.name()));
     }
 
+    static String place(SierraDB db, UUID request, String email) throws GeneralSecurityException {
+        String order = "order-" + request;
+        Mac mac = Mac.getInstance("HmacSHA256");
+        mac.init(new SecretKeySpec(SECRET, "HmacSHA256"));
+        byte[] content = mac.doFinal(("POST /orders " + email).getBytes(UTF_8));
+        db.once(request).withContent(content).append(PLACED.of(order, new Order(email)));
+        return order;
+    }
+
+    static void placeTwice(SierraDB db) throws GeneralSecurityException {
+        UUID request = UUID.randomUUID();
+        place(db, request, "bob@example.com");
+        db.read(place(db, request, "bob@example.com")).forEach(e -> System.out.println(e.version() + " " + e.name()));
+    }
+
     /** Runs all listings on the empty store at a URL. The working directory must have ca.crt and app.password. */
-    public static void main(String[] args) throws IOException, InterruptedException {
+    public static void main(String[] args) throws IOException, InterruptedException, GeneralSecurityException {
         try (SierraDB db = connect(args[0])) {
             follow(db);
             work(db);
@@ -110,6 +131,7 @@ public final class Guides {
             }
             db.append(NewEvent.of("customer-7", "Registered", "{\"name\":\"Alice\"}"));
             forget(db);
+            placeTwice(db);
         }
     }
 }
