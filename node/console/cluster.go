@@ -138,8 +138,12 @@ func (p *clusterPage) rank(c client.Cluster) {
 		}
 	}
 	slices.SortStableFunc(c.Buckets, func(a, b client.ClusterBucket) int { return slices.Compare(harm(b), harm(a)) })
+	wanted := c.Factor
+	if len(c.Nodes) == 1 && len(c.Waiting) == 0 { // a node that has always been alone waits for no other
+		wanted = 1
+	}
 	for i, b := range c.Buckets {
-		if b.State == "ok" && lacksReplica(b, c.Factor) {
+		if b.State == "ok" && lacksReplica(b, wanted) {
 			c.Buckets[i].State = "degraded"
 		}
 	}

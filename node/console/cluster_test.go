@@ -36,7 +36,7 @@ func TestCluster_ShowsNoBucketAsOKThatLacksAReplica(t *testing.T) {
 			b.Replicas = append(b.Replicas, client.ClusterReplica{State: state})
 		}
 		p := &clusterPage{showsAll: true}
-		nodes := []client.ClusterNode{{Index: 4, State: "lost", Address: "db5:9090"}}
+		nodes := []client.ClusterNode{{Index: 4, State: "lost", Address: "db5:9090"}, {State: "up"}}
 		p.rank(client.Cluster{Factor: 3, Nodes: nodes, Buckets: []client.ClusterBucket{b}})
 		page, err := frame{Name: "cluster", Page: p}.execute("content")
 		check(t, err)
@@ -51,4 +51,20 @@ func TestCluster_ShowsNoBucketAsOKThatLacksAReplica(t *testing.T) {
 	f(`bad">degraded`, "ok", "ok", "unavailable")
 	f(`bad">degraded`, "ok", "ok", "filling")
 	f(`bad">degraded`, "ok")
+}
+
+// After create-cluster, a single server has the default replication factor, and "sierradb status" calls it healthy.
+func TestCluster_OneNodeIsDegradedOnlyIfItWaitsForOthers(t *testing.T) {
+	for want, waiting := range map[string][]string{
+		"ok": nil, "degraded": {"the replication factor is 3, but one node is left: add nodes"},
+	} {
+		p := &clusterPage{showsAll: true}
+		p.rank(client.Cluster{
+			Factor: 3, Waiting: waiting, Nodes: []client.ClusterNode{{State: "up"}},
+			Buckets: []client.ClusterBucket{{State: "ok", Replicas: []client.ClusterReplica{{State: "ok"}}}},
+		})
+		if got := p.Buckets[0].State; got != want {
+			t.Errorf("waiting for %q, the bucket is %s, want %s", waiting, got, want)
+		}
+	}
 }
