@@ -48,8 +48,30 @@ type Replica struct {
 	LastChangeCRC uint32 `json:"last_change_crc,omitempty"`
 }
 
+// isExact reports whether the last change is named by its checksum.
+func (r *Replica) isExact() bool { return r.LastChangeCRC != 0 }
+
 // Read returns the ends of a directory that no server uses. fs must show what its journal holds.
 func Read(fs vfs.FS, id core.Identity) (Directory, error) {
+	d, err := ReadRestored(fs, id)
+	if err != nil {
+		return d, err
+	}
+	for i := range d.Replicas {
+		r := &d.Replicas[i]
+		last, err := findLastChange(fs, id, r.Bucket)
+		if err != nil {
+			return d, fmt.Errorf("bucket %d: %w", r.Bucket, err)
+		}
+		r.LastChange = last.index
+		r.LastChangeCRC = last.crc
+	}
+	return d, nil
+}
+
+// ReadRestored is [Read] without the last changes, which [Prove] needs only of the old nodes. A restored directory may
+// have no index yet, so the search for them could read all its logs once more, in the middle of an outage.
+func ReadRestored(fs vfs.FS, id core.Identity) (Directory, error) {
 	d := Directory{
 		Cluster: id.Cluster, Node: uint32(id.Index()), Buckets: id.Buckets, Partitions: id.Partitions,
 		Replicas: []Replica{},
@@ -88,12 +110,6 @@ func readReplica(fs vfs.FS, id core.Identity, b event.BucketID) (*Replica, error
 			r.Next[event.PartitionID(p)] = next
 		}
 	}
-	last, err := findLastChange(fs, id, b)
-	if err != nil {
-		return nil, err
-	}
-	r.LastChange = last.index
-	r.LastChangeCRC = last.crc
 	r.Voters, err = replica.VoterSets(id.Members(), o.Changes, o.Commit, id.RestoredAt())
 	return r, err
 }

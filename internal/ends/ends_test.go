@@ -54,6 +54,23 @@ func TestCompareEvents(t *testing.T) {
 	}
 }
 
+// Release 0.9.0 prints no checksum, and takes the trim of a retention policy for the last change.
+func TestBestReplicas_EndsOfTwoReleases(t *testing.T) {
+	older, newer := dir(0, 1, 9, 5), dir(1, 1, 9, 5)
+	older.Replicas[0].LastChange = 9
+	newer.Replicas[0].LastChange = 7
+	newer.Replicas[0].LastChangeCRC = 1234
+	for _, old := range [][]Directory{{older, newer}, {newer, older}} {
+		if best, err := bestReplicas(old); err != nil || best[0].LastChange != 7 {
+			t.Errorf("with node %d first: got %+v, %v", old[0].Node, best, err)
+		}
+	}
+	older.Replicas[0].Index++
+	if best, err := bestReplicas([]Directory{older, newer}); err != nil || best[0].LastChange != 9 {
+		t.Errorf("the longer log does not count: got %+v, %v", best, err)
+	}
+}
+
 func TestParse(t *testing.T) {
 	line := func(d Directory) string {
 		text, _ := json.Marshal(d)

@@ -15,8 +15,8 @@ import (
 var ErrOnlyEvents = errors.New("the ends prove only the events, because the restore has changed bucket.count without " +
 	"a split: deletions and retention policies that the source of the restore lacks are undone")
 
-// Prove returns an error unless the restored directory in fs has every change of the old nodes. restored are the ends
-// of that directory.
+// Prove returns an error unless the restored directory in fs has every change of the old nodes. restored is the result
+// of [ReadRestored] for that directory.
 func Prove(fs vfs.FS, id core.Identity, restored Directory, old []Directory) error {
 	best, err := compareEvents(restored, old)
 	if err != nil {
@@ -33,11 +33,20 @@ func Prove(fs vfs.FS, id core.Identity, restored Directory, old []Directory) err
 			return err
 		}
 		if !has {
-			return fmt.Errorf("the database lacks a deletion, or another change of a client, that the old nodes have in "+
-				"bucket %d. %s", r.Bucket, repeatAdvice)
+			return lackingChangeError(&r)
 		}
 	}
 	return nil
+}
+
+func lackingChangeError(r *Replica) error {
+	advice := repeatAdvice
+	if !r.isExact() {
+		advice = "But release 0.9.0 has printed these ends, and it also counts the trims of retention policies: print " +
+			"them again with this release, and repeat this command. If it still fails, follow the advice that it gives then"
+	}
+	return fmt.Errorf("the database lacks a deletion, or another change of a client, that the old nodes have in "+
+		"bucket %d. %s", r.Bucket, advice)
 }
 
 // logHas reports whether a store with the same buckets has the last change of an old log.

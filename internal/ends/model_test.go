@@ -427,6 +427,22 @@ func TestProve_EndsOfTheDirectoryItself(t *testing.T) {
 	must(t, readStore(t, s.now().fs).prove(withoutChecksums(once.ends)))
 }
 
+// Release 0.9.0 takes the trim of a retention policy for a change. A further restore would lack such a trim again.
+func TestProve_AdvisesToPrintOlderEndsAgain(t *testing.T) {
+	s := newScript(t, 1)
+	s.step(1)
+	restored := restore(t, s.now().fs, buckets, 0)
+	s.record(0, deletion.Record{Kind: deletion.Erase})
+	old := readStore(t, s.now().fs).ends
+	for want, err := range map[string]error{
+		repeatAdvice: restored.prove(old), "print them again with this release": restored.prove(withoutChecksums(old)),
+	} {
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
 // A deposed leader has another event in the place of an acknowledged one.
 func TestProve_OtherEventWithTheSameSequence(t *testing.T) {
 	var stores []store
@@ -533,6 +549,38 @@ func TestRead_Corruption(t *testing.T) {
 	must(t, err, old.fs.FlipBit(inspect.SegmentPath(1, numbers[0]), 300, 0))
 	if _, err := Read(old.fs, old.id); !errors.Is(err, event.ErrCorrupt) || !strings.Contains(err.Error(), "bucket 1") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// openCounter counts how often each file is opened.
+type openCounter struct {
+	vfs.FS
+	opened map[string]int
+}
+
+func (c openCounter) Open(name string, flag vfs.Flag) (vfs.File, error) {
+	c.opened[name]++
+	return c.FS.Open(name, flag)
+}
+
+// A restore of an archive has no index, and with a retention policy its logs usually end with trims.
+func TestReadRestored_TrimsCostNoFurtherReads(t *testing.T) {
+	s, b := newScript(t, 1), bucketOf("a")
+	s.record(b, *deletion.RuleRecord(event.Rule{Prefix: "a", MaxLength: 2}))
+	for range 30 {
+		s.append("a")
+	}
+	countOpens := func() int {
+		old := readStore(t, s.now().fs)
+		fs := openCounter{old.fs, make(map[string]int)}
+		restored, err := ReadRestored(fs, old.id)
+		must(t, err, Prove(fs, old.id, restored, []Directory{old.ends}))
+		return fs.opened[inspect.SegmentPath(b, 2)]
+	}
+	without := countOpens()
+	s.record(b, deletion.Record{Kind: deletion.Trim, Firsts: []deletion.First{firstOf("a", 28)}})
+	if with := countOpens(); with != without || with == 0 {
+		t.Errorf("an early segment is opened %d times with a trim, and %d times without", with, without)
 	}
 }
 

@@ -196,7 +196,7 @@ func readEnds(dir string) (_ vfs.FS, id core.Identity, d ends.Directory, _ error
 	if err != nil {
 		return nil, id, d, err
 	}
-	d, err = ends.Read(left.Files, id)
+	d, err = ends.ReadRestored(left.Files, id)
 	return left.Files, id, d, err
 }
 
