@@ -3,6 +3,7 @@ package ends
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"sierradb/core"
 	"sierradb/core/event"
@@ -37,6 +38,13 @@ func Prove(fs vfs.FS, id core.Identity, restored Directory, old []Directory) err
 		}
 	}
 	return nil
+}
+
+// AreExact reports whether [Prove] compares histories with these ends. With those of release 0.9.0 it compares indexes,
+// which the entries of another history can satisfy. old is a result of [Parse].
+func AreExact(old []Directory) bool {
+	best, err := bestReplicas(old)
+	return err == nil && !slices.ContainsFunc(best, func(r Replica) bool { return r.LastChange > 0 && !r.isExact() })
 }
 
 func lackingChangeError(r *Replica) error {

@@ -212,7 +212,11 @@ func (r *creation) compareEnds(fs vfs.FS, id core.Identity, own ends.Directory) 
 	}
 	r.oldFactor = ends.Factor(old)
 	err = ends.Prove(fs, id, own, old)
-	r.isProved = err == nil
+	r.isProved = err == nil && ends.AreExact(old)
+	if err == nil && !r.isProved {
+		r.log.Warn("release 0.9.0 has printed the ends, so they can't show that the last deletions are missing if the " +
+			"source of the restore was a restored store or a former leader: for an exact proof, print ends with this release")
+	}
 	if errors.Is(err, ends.ErrOnlyEvents) {
 		r.log.Warn(err.Error())
 		return nil

@@ -124,6 +124,27 @@ func TestCreateCluster_GuardsARestore(t *testing.T) {
 	}
 }
 
+// The ends of release 0.9.0 have no checksum. They are accepted, but a missing erasure can pass them.
+func TestCreateCluster_ClaimsNoExactProofFromOlderEnds(t *testing.T) {
+	inCluster(t)
+	appendTo(t, "old", 2)
+	wantRun(t, cmdline.ExitOK, "", "restore", "old", "started")
+	sendTo(t, "old", "ETRIM", "s", "MAXLEN", "0", "ERASE")
+	for range 5 {
+		sendTo(t, "started", "ESVER", "s")
+	}
+	wantRun(t, cmdline.ExitOK, "", "restore", "started", "new")
+	ends := wantRun(t, cmdline.ExitOK, "last_change_crc", "stats", "--ends", "--dir", "old").stdout
+	save(t, "ends", ends)
+	save(t, "released", strings.ReplaceAll(ends, "last_change_crc", "unknown"))
+
+	wantRun(t, cmdline.ExitError, "lacks a deletion", "create-cluster", "--dir", "new", "--ends", "ends")
+	got := wantRun(t, cmdline.ExitOK, "is node 0", "create-cluster", "--dir", "new", "--ends", "released")
+	if strings.Contains(got.stdout, "has every event") || !strings.Contains(got.stderr, "for an exact proof") {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestCreateCluster_GuardsChangesThatAreNoEvents(t *testing.T) {
 	for _, c := range []struct {
 		command []string
