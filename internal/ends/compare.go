@@ -51,7 +51,7 @@ func eventsText(count uint64) string {
 
 // excess returns how many events a has beyond those of b.
 func excess(a, b map[event.PartitionID]event.Sequence) (events uint64) {
-	for p, next := range a {
+	for p, next := range a { //det:ok a sum has no order
 		events += uint64(next - min(next, b[p]))
 	}
 	return events
