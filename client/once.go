@@ -73,8 +73,8 @@ func (o *Once) WithStrict(strict bool) *Once {
 func (o *Once) ID() uuid.UUID { return o.cause.idOf(o.step, 0) }
 
 // Commit is [Client.Commit]. If a job comes again, its first events stand. So do those of a request that comes again
-// with the same [Once.WithContent], if the user may read the first of them. If any other request comes again with other
-// events, the error is [ErrIDConflict], because its id was probably used for two requests.
+// with the same [Once.WithContent], if the first keeps its name and is readable. If any other request comes again with
+// other events, the error is [ErrIDConflict], because its id was probably used for two requests.
 func (o *Once) Commit(ctx context.Context, events ...NewEvent) (_ Outcome, err error) {
 	target := firstStreamOf(events)
 	ctx, span := o.c.startCall(ctx, "append", target)
@@ -89,8 +89,8 @@ func (o *Once) Commit(ctx context.Context, events ...NewEvent) (_ Outcome, err e
 			return Outcome{Repeated: true}, nil
 		}
 		if differsIn(err, "content") {
-			if isRepeat, failure := o.checkContent(ctx, target); isRepeat || failure != nil {
-				return Outcome{Repeated: isRepeat}, failure
+			if name, failure := o.checkContent(ctx, target); name == events[0].Name || failure != nil {
+				return Outcome{Repeated: failure == nil}, failure
 			}
 		}
 		return outcome, err

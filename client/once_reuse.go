@@ -49,19 +49,22 @@ func (o *Once) checkingReuse(ctx context.Context, target string, call func() (Ou
 	return outcome, err
 }
 
-// checkContent reports whether the stored hash proves that the request is a repeat.
-func (o *Once) checkContent(ctx context.Context, target string) (isRepeat bool, _ error) {
+// checkContent returns the name of the first event if its stored hash proves that the request has come before.
+func (o *Once) checkContent(ctx context.Context, target string) (name string, _ error) {
 	if o.content == nil {
-		return false, nil
+		return "", nil
 	}
 	e, _, err := o.c.Get(ctx, o.ID())
 	if err != nil && !errors.Is(err, ErrNoPerm) { // a user who may read only some streams gets that in place of null
-		return false, err
+		return "", err
 	}
 	stored := objectOf(e.Metadata).text(requestHashField)
-	if stored != "" && stored != o.hashFor(target) {
-		return false, &Error{Code: "IDCONFLICT", Text: "the id of this request was used with other content, or for " +
+	if stored == "" {
+		return "", nil
+	}
+	if stored != o.hashFor(target) {
+		return "", &Error{Code: "IDCONFLICT", Text: "the id of this request was used with other content, or for " +
 			"another stream or key: give each request an id of its own, and each of its transactions a Step"}
 	}
-	return stored != "", nil
+	return e.Name, nil
 }

@@ -83,7 +83,7 @@ export class Once<E extends Events = Events> {
 
   /**
    * Appends all events or none. If a job comes again, its first events stand. So do those of a request that comes again with the
-   * same `withContent`, if the user may read the first of them. If any other request comes again with other events, the
+   * same `withContent`, if the first keeps its name and is readable. If any other request comes again with other events, the
    * call fails with IDCONFLICT, because its id was probably used for two requests.
    */
   async commit(events: New<E>[], ...more: never[]): Promise<Handled> {
@@ -96,7 +96,8 @@ export class Once<E extends Events = Events> {
         const difference = differenceOf(e);
         if (difference === 'metadata' || (difference === 'content' && this.#cause.isJob)) return { repeated: true };
         const requestHash = hashOf(this.id, call.target, this.#content);
-        if (difference === 'content' && requestHash && (await checkContent(this.#client.connection, this.id, requestHash))) return { repeated: true };
+        const storedName = difference === 'content' && requestHash && (await checkContent(this.#client.connection, this.id, requestHash));
+        if (storedName && storedName === events[0]?.name) return { repeated: true };
         throw e;
       }
     });

@@ -12,8 +12,8 @@ const recent = 1000; // requests that a client remembers at most
 export const hashOf = (id: string, target: string, content: Buffer | undefined): string | undefined =>
   content && createHash('sha256').update(`${id} ${target}\0`).update(content).digest('hex').slice(0, 32);
 
-/** Returns whether the stored hash proves that the request is a repeat. */
-export async function checkContent(connection: Connection, id: string, requestHash: string): Promise<boolean> {
+/** Returns the name of the first event if its stored hash proves that the request has come before. */
+export async function checkContent(connection: Connection, id: string, requestHash: string): Promise<string | undefined> {
   const stored = await connection.ask<Stored | null>(['EGET', id]).catch((e: unknown) => {
     if (e instanceof SierraError && e.code === 'NOPERM') return null; // a user who may read only some streams gets that in place of null
     throw e;
@@ -23,7 +23,7 @@ export async function checkContent(connection: Connection, id: string, requestHa
     throw new SierraError('IDCONFLICT the id of this request was used with other content, or for another stream or key: ' +
       'give each request an id of its own, and each of its transactions a step');
   }
-  return storedHash === requestHash;
+  return storedHash === requestHash ? stored?.event_name.toString() : undefined;
 }
 
 export function noteTarget(mistakes: Mistakes, id: string, target: string, how: Strictness): void {

@@ -124,8 +124,8 @@ class View(Generic[Committed, Decided, Returned]):
 
     def commit(self, events: Sequence[New], *, strict: bool | None = None) -> Committed:
         """Appends all events or none. If a job comes again, its first events stand. So do those of a request that comes
-        again with the same `with_content`, if the user may read the first of them. If any other request comes again
-        with other events, the call fails with IDCONFLICT, because its id was probably used for two requests."""
+        again with the same `with_content`, if the first keeps its name and is readable. Any other request that comes
+        again with other events fails with IDCONFLICT, because its id was probably used for two requests."""
         holding = self._holding(Call(self._cause, self._step), "append", first_stream(events))
         committed: Committed = self._run(self._commit(events, _strictly(strict)), holding=holding)
         return committed
@@ -241,9 +241,10 @@ class View(Generic[Committed, Decided, Returned]):
         except SierraError as e:
             if _difference(e) == "metadata" or (_difference(e) == "content" and self._cause.group):
                 return Handled(None)
-            request_hash = _reuse.hash_of(self.id, events[0].stream, self._content)
-            if _difference(e) == "content" and (yield from _reuse.check_content(self._commands, self.id, request_hash)):
-                return Handled(None)
+            if _difference(e) == "content":
+                request_hash = _reuse.hash_of(self.id, events[0].stream, self._content)
+                if (yield from _reuse.check_content(self._commands, self.id, request_hash)) == events[0].name:
+                    return Handled(None)
             raise
 
     def _effects(self, target: str, strict: bool, events: list[New]) -> list[New]:

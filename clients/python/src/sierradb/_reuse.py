@@ -24,23 +24,23 @@ def hash_of(id: str, target: str, content: bytes | None) -> str:
     return "" if content is None else hashlib.sha256(f"{id} {target}\0".encode() + content).hexdigest()[:32]
 
 
-def check_content(commands: Commands, id: str, request_hash: str) -> Asking[bool]:
-    """Returns whether the stored hash proves that the request is a repeat."""
+def check_content(commands: Commands, id: str, request_hash: str) -> Asking[str | None]:
+    """Returns the name of the first event if its stored hash proves that the request has come before."""
     if not request_hash:
-        return False
+        return None
     try:
         stored = yield from commands.ask(["EGET", id])
     except SierraError as e:
         if e.code != "NOPERM":  # a user who may read only some streams gets that in place of null
             raise
-        return False
+        return None
     stored_hash = request_hash_in(stored[b"metadata"]) if stored else ""
     if stored_hash not in ("", request_hash):
         raise SierraError(
             "IDCONFLICT the id of this request was used with other content, or for another stream or key: give each "
             "request an id of its own, and each of its transactions a step"
         )
-    return stored_hash == request_hash
+    return stored[b"event_name"].decode(errors="replace") if stored_hash else None
 
 
 def note_target(strictness: Strictness, id: str, target: str, strict: bool) -> None:

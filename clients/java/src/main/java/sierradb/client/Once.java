@@ -98,7 +98,7 @@ public final class Once {
 
     /**
      * Appends all events or none. If a job comes again, its first events stand. So do those of a request that comes
-     * again with the same {@link #withContent(byte[]) content}, if the user may read the first of them.
+     * again with the same {@link #withContent(byte[]) content}, if the first keeps its name and is readable.
      *
      * @throws SierraException {@code IDCONFLICT} if any other request comes again with other events, because its id
      *     was probably used for two requests, or if an event of another stream has one of the ids
@@ -109,7 +109,8 @@ public final class Once {
             try {
                 return new Handled(Optional.of(new Append(events, strictness, effectsFor(target)).run(pool)), false);
             } catch (SierraException e) {
-                if (differsIn(e, "metadata") || (differsIn(e, "content") && (cause.isJob() || checkContent(target)))) {
+                if (differsIn(e, "metadata") || (differsIn(e, "content")
+                        && (cause.isJob() || checkContent(target).equals(events.get(0).name())))) {
                     return Handled.REPEAT;
                 }
                 throw e;
@@ -221,16 +222,16 @@ public final class Once {
         }));
     }
 
-    /** Returns whether the stored hash proves that the request is a repeat. */
-    private boolean checkContent(String target) {
-        String stored = content == null ? ""
-                : lookUp(id(), null).map(e -> Lineage.requestHashIn(e.metadata())).orElse("");
+    /** Returns the name of the first event if its stored hash proves that the request has come before, or else "". */
+    private String checkContent(String target) {
+        Optional<Event> first = content == null ? Optional.empty() : lookUp(id(), null);
+        String stored = first.map(e -> Lineage.requestHashIn(e.metadata())).orElse("");
         if (!stored.isEmpty() && !stored.equals(hashFor(target))) {
             throw new SierraException(SierraException.IDCONFLICT, "the id of this request was used with other "
                     + "content, or for another stream or key: give each request an id of its own, and each of its "
                     + "transactions a step");
         }
-        return !stored.isEmpty();
+        return stored.isEmpty() ? "" : first.get().name();
     }
 
     /** The hash is empty without content. clients/cases/README.md specifies its bytes. */
