@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	typeWarningsMax = 10   // for each name of events
-	checkedReadsMax = 1000 // likewise, since the keys of a map may give each payload other names
+	typeWarningsMax = 10   // for each name of events, and each text
+	checkedReadsMax = 1000 // for each name, since the keys of a map may give each payload other names
 )
 
 const (
@@ -36,9 +36,9 @@ var fieldName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,63}$`)
 // that.
 var typeNotes = struct {
 	sync.Mutex
-	logged  map[string][][2]string // a field and a text
+	logged  map[[2]string][]string // fields, by name and text
 	checked map[string]map[checkedRead]bool
-}{logged: make(map[string][][2]string), checked: make(map[string]map[checkedRead]bool)}
+}{logged: make(map[[2]string][]string), checked: make(map[string]map[checkedRead]bool)}
 
 type checkedRead struct {
 	codec  any
@@ -58,10 +58,10 @@ func shownField(field string) string {
 // warnOfType logs a text once for each field.
 func warnOfType(name, field, text string) {
 	typeNotes.Lock()
-	logged := typeNotes.logged[name]
-	isNew := len(logged) < typeWarningsMax && !slices.Contains(logged, [2]string{field, text})
+	logged := typeNotes.logged[[2]string{name, text}]
+	isNew := len(logged) < typeWarningsMax && !slices.Contains(logged, field)
 	if isNew {
-		typeNotes.logged[name] = append(logged, [2]string{field, text})
+		typeNotes.logged[[2]string{name, text}] = append(logged, field)
 	}
 	typeNotes.Unlock()
 	if isNew {

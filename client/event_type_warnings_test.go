@@ -2,9 +2,11 @@ package client_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"log"
 	"math/big"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -70,6 +72,72 @@ func TestEventType_NewNamesTheFieldThatChanges(t *testing.T) {
 	linked := new(receipt)
 	linked.Self = linked
 	wantWarning(t, "", making(linked))
+}
+
+// These types only encode themselves.
+type (
+	inCents   float64
+	lowerCase string
+	asterisks string
+	login     struct {
+		User  string
+		Token string `json:",omitempty"`
+	}
+)
+
+func (n inCents) MarshalJSON() ([]byte, error)   { return fmt.Appendf(nil, "%.2f", float64(n)), nil }
+func (s lowerCase) MarshalText() ([]byte, error) { return []byte(strings.ToLower(string(s))), nil }
+func (asterisks) MarshalText() ([]byte, error)   { return []byte("***"), nil }
+func (l login) MarshalJSON() ([]byte, error)     { return json.Marshal(map[string]string{"User": l.User}) }
+
+// The Equal of a bigAmount panics for the zero value, which is stored as 0.
+type bigAmount struct{ n *big.Int }
+
+func (bigAmount) MarshalJSON() ([]byte, error) { return []byte("0"), nil }
+func (a bigAmount) Equal(b bigAmount) bool     { return a.n.Cmp(b.n) == 0 }
+
+func (a *bigAmount) UnmarshalJSON(text []byte) error {
+	a.n = new(big.Int)
+	return a.n.UnmarshalJSON(text)
+}
+
+// A sharedCounts changes as soon as it is unlocked, as if by another goroutine.
+type sharedCounts struct {
+	mu     sync.Mutex
+	counts map[string]int
+}
+
+func (s *sharedCounts) MarshalJSON() ([]byte, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer func() { s.counts = map[string]int{"a": 1} }()
+	return json.Marshal(s.counts)
+}
+
+func (s *sharedCounts) UnmarshalJSON(text []byte) error { return json.Unmarshal(text, &s.counts) }
+
+func TestEventType_NewTakesWhatAnEncoderIntends(t *testing.T) {
+	wantWarning(t, "field=data.Net", making(struct{ Net inCents }{1.0 / 3}))
+	wantWarning(t, "field=data[]", making([]lowerCase{"Ann@example.com"}))
+	wantWarning(t, "field=data.Token", making(login{"ann", "secret"}))
+	wantWarning(t, "field=data.n", making(bigAmount{}))
+	wantWarning(t, "", making(&sharedCounts{counts: map[string]int{}}))
+	wantError(t, newOf(struct{ To asterisks }{"secret"}).Err(), client.ErrInvalidArg, "the data.To of N")
+}
+
+func TestEventType_UnknownFieldsHideNoChange(t *testing.T) {
+	kind := client.EventType[login]{Name: uuid.NewString()}
+	for i := range 10 {
+		_, err := kind.Read(client.Event{Name: kind.Name, Payload: fmt.Appendf(nil, `{"User":"","new%d":1}`, i)})
+		noError(t, err)
+	}
+	var logged strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&logged)
+	noError(t, kind.New("s", login{"ann", "secret"}).Err())
+	if !strings.Contains(logged.String(), "field=data.Token") {
+		t.Errorf("got the warnings %q", &logged)
+	}
 }
 
 func TestEventType_ReadWarnsOfMadeUpValues(t *testing.T) {

@@ -4,14 +4,15 @@ import (
 	"bytes"
 	"encoding/json"
 	"reflect"
+	"sync"
 	"time"
 )
 
 // A Difference is a part of some data that its copy lacks. Its path quotes nothing but the type's own names.
 type Difference struct {
 	Path string
-	// isLoss is false if the program may intend the difference: the field has the tag "-", its type has its own
-	// decoder, or an encoder has rounded a time, moved it to another zone, or replaced a zero with a default.
+	// isLoss is false if the program may intend the difference: the field has the tag "-", or its type has its own
+	// encoder or decoder.
 	isLoss bool
 }
 
@@ -38,21 +39,24 @@ func (c *comparison) compare(a, b reflect.Value) *Difference {
 		return lossUnless(b.Len() > 0 || a.Len() == 0)
 	}
 	d := c.compareParts(a, b)
-	if d != nil && decodesItself(a.Type()) {
-		if saysEqual(pointerTo(a), pointerTo(b)) {
-			return nil
-		}
-		if b.IsZero() && !comesBackZero(a) { // JSON has not stored the value at all
-			return &Difference{isLoss: true}
-		}
-		d.isLoss = false
+	if d == nil || !decodesItself(a.Type()) && !encodesItself(a.Type()) {
+		return d
 	}
-	return d
+	if saysEqual(pointerTo(a), pointerTo(b)) {
+		return nil
+	}
+	if b.IsZero() && !comesBackZero(a) || isMask(b) { // JSON has not stored the value at all
+		return &Difference{isLoss: true}
+	}
+	return &Difference{Path: d.Path}
 }
 
 func (c *comparison) compareParts(a, b reflect.Value) (found *Difference) {
 	switch a.Kind() {
 	case reflect.Struct:
+		if hasLock(a) && encodesItself(a.Type()) { // only its own methods may read it
+			return nil
+		}
 		for i := range a.NumField() {
 			if d := c.compareField(a, b, i); d != nil {
 				found = worse(found, d, "."+a.Type().Field(i).Name)
@@ -139,7 +143,7 @@ func (c *comparison) isNew(a, b reflect.Value) bool {
 		c.seen = make(map[visit]bool)
 	}
 	v := visit{a.Pointer(), b.Pointer(), a.Type()}
-	isNew := !c.seen[v]
+	isNew := v.a != v.b && !c.seen[v] // other goroutines may change a table that both values share
 	c.seen[v] = true
 	return isNew
 }
@@ -155,8 +159,8 @@ func compareTimes(a, b time.Time) *Difference {
 
 // saysEqual asks the method Equal or Cmp of two pointers, since a type such as a decimal has several forms of a value.
 func saysEqual(a, b reflect.Value) bool {
-	for name, yes := range map[string]any{"Equal": true, "Cmp": 0} {
-		method := a.MethodByName(name)
+	defer func() { _ = recover() }() // such a method may not expect a zero value, whose pointers are nil
+	for yes, method := range map[any]reflect.Value{true: a.MethodByName("Equal"), 0: a.MethodByName("Cmp")} {
 		for _, other := range []reflect.Value{b, b.Elem()} {
 			if method.IsValid() && method.Type() == reflect.FuncOf(
 				[]reflect.Type{other.Type()}, []reflect.Type{reflect.TypeOf(yes)}, false) {
@@ -171,6 +175,26 @@ func comesBackZero(v reflect.Value) bool {
 	decoded := reflect.New(v.Type())
 	text, err := json.Marshal(pointerTo(v).Interface())
 	return err == nil && json.Unmarshal(text, decoded.Interface()) == nil && decoded.Elem().IsZero()
+}
+
+// isMask reports whether a decoded text is what its type also writes for the empty text, such as "***".
+func isMask(v reflect.Value) bool {
+	if v.Kind() != reflect.String || v.IsZero() || decodesItself(v.Type()) {
+		return false
+	}
+	var mask string
+	text, err := json.Marshal(reflect.New(v.Type()).Interface())
+	return err == nil && json.Unmarshal(text, &mask) == nil && mask == v.String()
+}
+
+func hasLock(record reflect.Value) bool {
+	for i := range record.NumField() {
+		t := withoutPointer(record.Field(i).Type())
+		if t == reflect.TypeFor[sync.Mutex]() || t == reflect.TypeFor[sync.RWMutex]() {
+			return true
+		}
+	}
+	return false
 }
 
 // worse takes a further difference, and the step of the path that leads to it.

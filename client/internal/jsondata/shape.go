@@ -103,6 +103,12 @@ func decodesItself(t reflect.Type) bool {
 		pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
+func encodesItself(t reflect.Type) bool {
+	pointer := reflect.PointerTo(t)
+	return pointer.Implements(reflect.TypeFor[json.Marshaler]()) ||
+		pointer.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+}
+
 // checkEmbedding refuses a struct that gets its methods for JSON from one of several fields, such as a time.Time.
 func checkEmbedding(t reflect.Type) error {
 	if t.Kind() != reflect.Struct || t.NumField() == 1 {

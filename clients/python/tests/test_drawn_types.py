@@ -7,6 +7,7 @@ from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
 from functools import cached_property
+from threading import Lock
 from time import time
 from typing import Annotated, Any, NamedTuple
 from uuid import UUID, uuid4
@@ -185,6 +186,25 @@ def test_a_model_is_strict(hint, value, caplog):
     assert outcome(paid("model", hint), {"cents": 5, "extra": value}, caplog) == "refused"
 
 
+def test_a_number_in_a_text_is_no_time(caplog):
+    for form, wanted in ("model", "refused"), ("copied line", "warned"):
+        times = paid(form, datetime)
+        assert outcome(times, {"cents": 5, "extra": LATE.isoformat()}, caplog) == "read"
+        assert outcome(times, {"cents": 5, "extra": "1700000000"}, caplog) == wanted
+
+
+def test_a_model_reads_a_default_of_another_type_that_it_has_stored():
+    class Order(BaseModel):
+        discount: Decimal = 0
+        _note: str = ""
+
+    order, ordered = Order(), EventType("Ordered", Order)
+    assert ordered.read(given(ordered.new("s", order))[0]).discount == 0
+    order._note = "secret"
+    with pytest.raises(TypeError, match=r"data\._note does not come back"):
+        ordered.new("s", order)
+
+
 def test_a_model_may_have_validators_and_caches():
     class Stay(BaseModel, strict=True):
         since: datetime
@@ -248,3 +268,54 @@ def test_the_applications_own_schema_gets_a_warning(caplog):
     assert not caplog.text
     given(*[tenant.new("s", Stay(), metadata={"schema": "secret"})] * 2)
     assert caplog.text.count("loses its own field schema") == 1 and "secret" not in caplog.text
+
+
+class Member:
+    def __init__(self):
+        self.friends, self.lock, self.on_leave = [], Lock(), self.leave
+
+    def leave(self):
+        self.friends.clear()
+
+
+@pytest.mark.parametrize(("size", "friends", "kind"), [(20, 20, list), (20, 20, set), (2000, 1, list)])
+def test_objects_may_know_each_other(size, friends, kind, caplog):
+    def club(size):
+        members = [Member() for _ in range(size)]
+        for i, member in enumerate(members):
+            member.friends = kind(members[(i + n + 1) % size] for n in range(friends))
+        return members
+
+    founded = EventType("Founded", Codec(len, club))
+    assert len(founded.read(given(founded.new("s", club(size)))[0])) == size
+    assert not caplog.text
+
+
+def test_a_loss_gets_its_warning_behind_a_mask_and_after_other_warnings(caplog):
+    class Masked(str):
+        def __repr__(self):
+            return "***"
+
+    noted = EventType("Paid", Codec(lambda text: {"text": repr(text)}, lambda value: Masked(value["text"])))
+    noted.read(stored({"text": "", **{f"new{n}": n for n in range(10)}}))
+    noted.new("s", Masked("secret"))
+    assert "data does not come back" in caplog.text
+
+
+@pytest.mark.parametrize("schema", [1, 2])
+def test_the_keys_of_a_dict_do_not_slow_down_all_reads(schema):
+    @dataclass
+    class Stock:
+        counts: dict[str, int]
+
+        def __post_init__(self):
+            assert self.counts
+
+    counted = EventType("Paid", Stock, schema=schema, upcasters={3 - schema: lambda old: Stock(old["counts"])})
+    encodings = []
+    encode = counted._encode
+    counted._encode = lambda data: encodings.append(data) or encode(data)
+    for n in range(1100):
+        encodings.clear()
+        assert counted.read(stored({"counts": {f"item{n}": 1}})).counts == {f"item{n}": 1}
+    assert len(encodings) == schema - 1

@@ -1,7 +1,9 @@
 """Compares a value with its copy field by field, because == may be missing, or may leave out fields and zones."""
 
+import re
 import sys
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import is_dataclass
 from datetime import UTC, datetime
 from functools import cached_property, lru_cache
@@ -9,43 +11,62 @@ from types import MemberDescriptorType
 from typing import Any, Literal
 
 Times = Literal["instant", "offset", "zone"]
+_Seen = dict[tuple[int, int], tuple[str | None, Any, Any]]  # it holds the objects, so that their ids stay unique
 
+_ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+")
 _SCALARS = (str, int, float, bool, type(None))
 
 
-def difference(value: Any, copy: Any, times: Times = "offset", way: tuple[int, ...] = ()) -> str | None:
+def difference(value: Any, copy: Any, times: Times = "offset") -> str | None:
     """The way to the first part that differs, such as ".lines[].cents", which quotes no value and no key. `times` says
     what two times must have in common: the instant, also the offset, or also the rules of the zone."""
-    if value is copy or id(value) in way:
+    try:
+        return _find(value, copy, times, {})
+    except Exception:  # a long chain of objects, or a lazy attribute, proves no difference
+        return None
+
+
+def _find(value: Any, copy: Any, times: Times, seen: _Seen) -> str | None:
+    if value is copy:
         return None
     if type(value) in _SCALARS:
         return None if _is_equal(value, copy) else ""
     if isinstance(value, datetime) and isinstance(copy, datetime):
         return None if _time_of(value, times) == _time_of(copy, times) else ""
-    way += (id(value),)
+    pair = id(value), id(copy)
+    if pair not in seen:  # many ways may lead to one object
+        seen[pair] = None, value, copy
+        seen[pair] = _find_in_parts(value, copy, times, seen), value, copy
+    return seen[pair][0]
+
+
+def _find_in_parts(value: Any, copy: Any, times: Times, seen: _Seen) -> str | None:
     if (fields := _fields_of(value)) is not None:
         other = _fields_of(copy) if type(value) is type(copy) else None
         if other is None:
             return None if _is_equal(value, copy) else ""
         for name in fields | other:
-            found = difference(fields.get(name), other.get(name), times, way)
+            found = _find(fields.get(name), other.get(name), times, seen)
             if found is not None and name != "__orig_class__":  # which a call such as Box[int](5) leaves
                 return f".{name}{found}"
         return None
-    pairs = _pairs_of(value, copy)
+    pairs = _pairs_of(value, copy, times, seen)
     if pairs is None:
         return None if _is_equal(value, copy) else ""
     for part, other_part in pairs:
-        if (found := difference(part, other_part, times, way)) is not None:
+        if (found := _find(part, other_part, times, seen)) is not None:
             return f"[]{found}"
     return None
 
 
 def _is_equal(value: Any, copy: Any) -> bool:
-    try:
-        return bool(value == copy) or (type(value) is type(copy) and repr(value) == repr(copy))
-    except Exception:  # the arrays of NumPy have no truth value
-        return repr(value) == repr(copy)
+    """NaN, an array of NumPy, a lock and a method are compared by their texts. The text of a secret is a mask."""
+    with suppress(Exception):
+        if value == copy:
+            return True
+    if type(value) is not type(copy) or isinstance(value, str | bytes):
+        return False
+    return _ADDRESS.sub("", repr(value)) == _ADDRESS.sub("", repr(copy))
 
 
 def _time_of(time: datetime, times: Times) -> tuple[Any, ...]:
@@ -56,7 +77,7 @@ def _time_of(time: datetime, times: Times) -> tuple[Any, ...]:
     return time.date(), time.time(), time.utcoffset(), time.tzinfo if has_rules else None
 
 
-def _pairs_of(value: Any, copy: Any) -> list[tuple[Any, Any]] | None:
+def _pairs_of(value: Any, copy: Any, times: Times, seen: _Seen) -> list[tuple[Any, Any]] | None:
     """The elements that belong together, if two collections are alike."""
     if isinstance(value, list | tuple) and isinstance(copy, list | tuple) and len(value) == len(copy):
         return list(zip(value, copy, strict=True))
@@ -65,7 +86,7 @@ def _pairs_of(value: Any, copy: Any) -> list[tuple[Any, Any]] | None:
         return [pair for key in value for pair in ((key, keys[key]), (value[key], copy[key]))]
     if isinstance(value, set | frozenset) and isinstance(copy, set | frozenset) and len(value) == len(copy):
         if value != copy:  # their elements may be equal only to themselves
-            return [(a, next((b for b in copy if difference(a, b) is None), None)) for a in value]
+            return [(a, next((b for b in copy if _find(a, b, times, seen) is None), None)) for a in value]
         elements = {part: part for part in copy}
         return [(part, elements[part]) for part in value]
     return None
@@ -81,6 +102,7 @@ def _fields_of(value: Any) -> dict[str, Any] | None:
     fields: dict[str, Any] = getattr(value, "__dict__", {})
     if slots or caches:
         fields = {name: getattr(value, name, None) for name in (*fields, *slots) if name not in caches}
+        fields |= fields.pop("__pydantic_private__", None) or {}
     return fields or None
 
 

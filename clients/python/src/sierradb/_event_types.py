@@ -16,6 +16,7 @@ from ._unknown_fields import Change, UnknownFields, changes, name_of, shape_of
 from ._upcaster_check import UpcasterCheck
 
 _SHAPES_MAX = 100
+_CHECKS_MAX = 1000  # of the reads of a dataclass or an upcaster, since the keys of a dict may give each its own shape
 _VARIES = "seems to get a new value at each read: give it a constant default, or derive it from the stored fields"
 
 
@@ -53,6 +54,7 @@ class EventType(Generic[Data]):
             raise TypeError(f'an event type needs a name, as in EventType("Paid", Payment): got {name!r}')
         self.name = name
         self._unknown = UnknownFields(name, texts("unread", unread))
+        self._changes = UnknownFields(name, ())  # unknown fields must not use up the limit of these warnings
         form = Form(camel_case, keep_offsets, self._unknown.warn, self._warn_of_offset)
         self._codec: Codec[Data] = codec_for(data, form)
         self._has_code = form.has_code
@@ -60,7 +62,8 @@ class EventType(Generic[Data]):
         self._times: Times = "offset" if isinstance(data, Codec) or is_model(data) else "instant"
         self._refuses = is_model(data)  # the other codecs are older than these checks, so they only warn
         self._shapes: set[Hashable] = set()  # of the stored JSON that `_check` has passed
-        self._has_many_shapes = False  # as when the keys of a dict are data
+        self._has_own_codec = isinstance(data, Codec)
+        self._checked = 0
         self._schema = schema
         self._upcasters = dict(upcasters or {})
         self._checks = {number: UpcasterCheck(partial(self._upcast, number)) for number in self._upcasters}
@@ -89,7 +92,10 @@ class EventType(Generic[Data]):
         refuse. Data that would come back changed gets a warning, or a TypeError if it is a model of pydantic."""
         try:
             value = self._encode(data)
-            self._check_copy(data, self._codec.decode(value))
+            copy = self._codec.decode(value)
+            self._check_copy(data, copy)
+            if self._refuses:  # pydantic validates no default, so a Decimal may be 0, which `read` refuses as a number
+                value = self._encode(copy)
             if value is None and self.name != FORGOTTEN:
                 raise Misfit("the data is None, which a reader takes for {}")
         except Exception as error:
@@ -132,11 +138,14 @@ class EventType(Generic[Data]):
         try:
             if value is None or end != len(text):  # the rare forms, such as white space, are left to the slower way
                 value = _json_of(e.payload)
-            if schema == self._schema and not self._has_code:
+            is_checked = self._checked < _CHECKS_MAX or self._refuses
+            if schema == self._schema and not (self._has_own_codec or (self._has_code and is_checked)):
                 return self._codec.decode(value)
             shape = schema, shape_of(value)
             if schema != self._schema:
                 self._unknown.warn(self._checks[schema].dropped(value))
+                if not self._refuses and (shape in self._shapes or not is_checked):
+                    return self._codec.decode(self._upcast(schema, value))
             data = self._decode(schema, value)
             if shape not in self._shapes:
                 self._check(e.payload, schema, shape, data)
@@ -167,15 +176,16 @@ class EventType(Generic[Data]):
         """Finds what a read has dropped, guessed or made up. That takes an encoding and a second read, so it is done
         once for all JSON with the same shape."""
         value = _json_of(payload)  # a codec or an upcaster may have changed the first one
-        kept = None
+        self._checked += 1
+        is_doubted = True
         found: list[tuple[str, Change]] = []
         with suppress(Exception):  # a program that only reads may have no encoder
             kept = self._encode(data)
-            found = list(changes([value], [kept]))
+            is_doubted = kept != value or self._checked < _SHAPES_MAX
+            found = list(changes([value], [kept])) if is_doubted or self._refuses else []
         if found and self._refuses:  # the line in the README of 0.9.0 has stored no aliases
             found = min(found, list(changes([value], [dump(data, by_alias=False)])), key=len)
-        may_vary = not self._has_many_shapes or kept != value
-        if may_vary and (field := difference(data, self._decode(schema, value))) is not None:
+        if is_doubted and (field := difference(data, self._decode(schema, value))) is not None:
             self._object(field, _VARIES)
         for key, change in found:
             if change is Change.DATED:  # a constant may have today's date, too, so this is no reason to refuse
@@ -188,7 +198,6 @@ class EventType(Generic[Data]):
                 self._object(f".{name_of(key)}", "is stored with another type, so its meaning would be a guess")
         if len(self._shapes) >= _SHAPES_MAX:
             self._shapes.clear()
-            self._has_many_shapes = True
         # A value that has moved may only happen to equal the default of another field.
         if schema != self._schema or all(change is not Change.MOVED for _, change in found):
             self._shapes.add(shape)
@@ -199,10 +208,10 @@ class EventType(Generic[Data]):
         self._warn(field, fault)
 
     def _warn(self, field: str, fault: str) -> None:
-        self._unknown.log_once(field + fault, f"in the event type {self.name}, data{field} {fault}")
+        self._changes.log_once(field + fault, f"in the event type {self.name}, data{field} {fault}")
 
     def _warn_of_offset(self, field: str) -> None:
-        self._unknown.log_once(
+        self._changes.log_once(
             "an offset",
             f"the event type {self.name} moves the time in {field or 'its data'} to UTC, which can change its day: "
             "give the type keep_offsets=True, or keep_offsets=False if you want UTC",

@@ -14,6 +14,8 @@ from ._strict import log
 _WARNINGS_MAX = 10
 _FIELD_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]{0,63}")  # a key of another form may be data, such as an address
 _WORD = re.compile(r'[\[ ]"(?!-?[.\d]+([eE][-+]?\d+)?")')  # a text that is no decimal
+_DIGITS = re.compile(r"[0-9]+$")
+_DAY = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 
 
 class Change(Enum):
@@ -59,7 +61,9 @@ def name_of(key: str) -> str:
 def shape_of(value: Any) -> Hashable:
     """It is the same for all JSON with the same fields and types."""
     if type(value) is dict:
-        return tuple([key if type(part) is str else (key, shape_of(part)) for key, part in value.items()])
+        return tuple([k if type(v) is str and not v.isdigit() else (k, shape_of(v)) for k, v in value.items()])
+    if type(value) is str:
+        return value.isdigit()
     return frozenset(map(shape_of, value)) if type(value) is list else type(value).__name__
 
 
@@ -77,6 +81,8 @@ def changes(stored: list[Any], kept: list[Any]) -> Iterator[tuple[str, Change]]:
             if kinds and (lost := _kinds_in(parts) - kinds):
                 is_guess = lost == {"number"} and _WORD.search(json.dumps(kept_fields[key]))
                 yield key, Change.GUESSED if is_guess else Change.CONVERTED
+            elif _count(_DIGITS, parts) > _count(_DIGITS, kept_fields[key]) and _count(_DAY, kept_fields[key]):
+                yield key, Change.GUESSED
         elif values := {_hashable(part) for part in parts if part is not None}:
             yield key, Change.MOVED if values <= added else Change.DROPPED
     for key, parts in kept_fields.items():
@@ -88,6 +94,13 @@ def _kinds_in(value: Any) -> set[str]:
     if type(value) is list:
         return set().union(*map(_kinds_in, value))
     return set() if value is None else {"number" if type(value) in (int, float) else type(value).__name__}
+
+
+def _count(form: re.Pattern[str], value: Any) -> int:
+    """How many texts in a value or in its lists have a form."""
+    if type(value) is list:
+        return sum(_count(form, part) for part in value)
+    return type(value) is str and form.match(value) is not None
 
 
 def _is_present(value: Any, stored: Any) -> bool:

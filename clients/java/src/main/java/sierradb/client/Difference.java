@@ -4,86 +4,90 @@ import java.lang.reflect.Array;
 import java.lang.reflect.Field;
 import java.util.Arrays;
 import java.util.Collection;
-import java.util.Collections;
 import java.util.HashMap;
 import java.util.IdentityHashMap;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
+import java.util.function.Consumer;
 import java.util.stream.IntStream;
 
 /** Compares a value with its copy field by field, because equals may be missing, or may leave out fields. */
 final class Difference {
-    private final boolean trustsEquals;
-    private final Set<Object> way = Collections.newSetFromMap(new IdentityHashMap<>(4)); // a value may have cycles
+    private final Map<Object, Object> seen = new IdentityHashMap<>(4); // many ways may lead to one object
 
-    private Difference(boolean trustsEquals) {
-        this.trustsEquals = trustsEquals;
+    private Difference() {
     }
 
     /** Returns the first field that differs, as in {@code data.lines[].cents}. It quotes no value and no key. */
     static Optional<String> between(Object value, Object copy) {
-        return new Difference(false).find(value, copy);
-    }
-
-    /** Passes over the parts that are equal by their own equals, whose other fields may be caches. */
-    static Optional<String> despiteEquals(Object value, Object copy) {
-        return new Difference(true).find(value, copy);
-    }
-
-    private Optional<String> find(Object value, Object copy) {
         try {
-            return in(value, copy).map(field -> "data" + field);
-        } catch (RuntimeException unable) { // as a lazy collection throws; that proves no difference
+            return new Difference().in(value, copy).map(field -> "data" + field);
+        } catch (RuntimeException | StackOverflowError unable) { // a lazy collection, or a long chain of objects
             return Optional.empty();
         }
+    }
+
+    /** To encode the copy fills the caches of its getters, as it has done in the value. */
+    static <T> Optional<String> afterEncoding(T value, T copy, Consumer<T> encode) {
+        if (between(value, copy).isEmpty()) {
+            return Optional.empty();
+        }
+        encode.accept(copy);
+        return between(value, copy);
     }
 
     private Optional<String> in(Object a, Object b) {
-        if (a == null || b == null || a instanceof Enum || a instanceof String) {
-            return unless(a == null ? b == null : a.equals(b));
-        }
-        if (a == b || (trustsEquals && a.equals(b)) || !way.add(a)) {
-            return Optional.empty();
-        }
-        Optional<String> found = inParts(a, b);
-        way.remove(a);
-        return found;
-    }
-
-    private Optional<String> inParts(Object a, Object b) {
-        if (a instanceof Optional<?> one && b instanceof Optional<?> other) {
+        if (a == b || a == null || b == null || a instanceof Enum || a instanceof String) {
+            return unless(Objects.equals(a, b));
+        } else if (a instanceof Optional<?> one && b instanceof Optional<?> other) {
             return in(one.orElse(null), other.orElse(null));
         } else if (a instanceof Map<?, ?> one && b instanceof Map<?, ?> other) {
-            return inAnyOrder(one.entrySet(), other.entrySet());
+            return inAnyOrder(one.entrySet(), other.entrySet()).or(() -> inAddedFields(a, b));
         } else if (a instanceof Map.Entry<?, ?> one && b instanceof Map.Entry<?, ?> other) {
             return in(one.getKey(), other.getKey()).or(() -> in(one.getValue(), other.getValue()));
         } else if (a instanceof Collection<?> one && b instanceof Collection<?> other) {
-            return a instanceof List ? inOrder(one, other) : inAnyOrder(one, other);
+            return (a instanceof List ? inOrder(one, other) : inAnyOrder(one, other)).or(() -> inAddedFields(a, b));
         } else if (a instanceof byte[] one && b instanceof byte[] other) {
             return unless(Arrays.equals(one, other));
         } else if (a.getClass().isArray() && b.getClass().isArray()) {
             return inOrder(elementsOf(a), elementsOf(b));
         }
         if (SharedParts.isOfJdk(a.getClass())) {
-            // AtomicLong and StringBuilder have no equals, and a Long in a field of the type Object becomes an Integer.
-            boolean hasOnlyText = (a instanceof Number && trustsEquals) || a.hashCode() == System.identityHashCode(a);
-            return unless(a.equals(b) || (hasOnlyText && textOf(a).equals(textOf(b))));
+            // AtomicLong and StringBuilder have no equals.
+            return unless(a.equals(b) || (a.hashCode() == System.identityHashCode(a) && textOf(a).equals(textOf(b))));
         }
-        List<Field> fields = SharedParts.fieldsOf(a.getClass());
-        boolean isMereSubclass = b.getClass().isInstance(a) && fields.equals(SharedParts.fieldsOf(b.getClass()));
-        if (a.getClass() != b.getClass() && !(trustsEquals && isMereSubclass)) {
+        return inFields(a, b);
+    }
+
+    /** A subclass of ArrayList or the like has data in its fields. A library's collection has only its layout there. */
+    private Optional<String> inAddedFields(Object a, Object b) {
+        Class<?> base = a.getClass().getSuperclass();
+        boolean isSubclass = SharedParts.isOfJdk(base) && Cloneable.class.isAssignableFrom(base);
+        return isSubclass && !SharedParts.fieldsOf(a.getClass()).isEmpty() ? inFields(a, b) : Optional.empty();
+    }
+
+    private Optional<String> inFields(Object a, Object b) {
+        if (a.getClass() != b.getClass()) {
             return Optional.of("");
+        } else if (seen.put(a, b) == b) {
+            return Optional.empty();
         }
-        for (Field field : fields) {
-            Optional<String> found = in(SharedParts.read(field, a), SharedParts.read(field, b));
-            if (found.isPresent()) {
+        for (Field field : SharedParts.fieldsOf(a.getClass())) {
+            Object part = SharedParts.read(field, a);
+            Optional<String> found = in(part, SharedParts.read(field, b));
+            if (found.isPresent() && !isCachedHashCode(part, a, b)) {
+                seen.remove(a);
                 return Optional.of("." + field.getName() + found.get());
             }
         }
         return Optional.empty();
+    }
+
+    private static boolean isCachedHashCode(Object part, Object a, Object b) {
+        return part instanceof Integer hash && hash == a.hashCode() && hash == b.hashCode();
     }
 
     private Optional<String> inOrder(Collection<?> a, Collection<?> b) {

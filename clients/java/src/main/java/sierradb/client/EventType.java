@@ -9,7 +9,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Optional;
 import java.util.Set;
 import java.util.function.BiFunction;
 import java.util.function.Function;
@@ -139,8 +138,8 @@ public final class EventType<T> {
     /**
      * Returns an event to append. It keeps its schema, whichever metadata it gets later.
      *
-     * @throws IllegalArgumentException if the data would not come back from the codec as it is. Transient fields do
-     *     not count, and a field that the {@code equals} of its class leaves out gets only a warning.
+     * @throws IllegalArgumentException if the data would not come back equal from the codec. A change that no
+     *     {@code equals} shows may be that of a cache, so it gets a warning, unless its field is transient.
      */
     public NewEvent of(String stream, T data) {
         if (codec == null) {
@@ -159,19 +158,11 @@ public final class EventType<T> {
         }
         String json = jsonIn(payload);
         T copy = codec.decode(json);
-        Optional<String> field = Difference.between(data, copy);
         // If two copies differ, too, the class does not compare its values, and equals proves nothing.
         if (!Command.isUnicode(written) || (!data.equals(copy) && Objects.equals(copy, codec.decode(json)))) {
-            throw new IllegalArgumentException(changeOf(field.orElse("the data")));
+            throw new IllegalArgumentException(changeOf(Difference.between(data, copy).orElse("the data")));
         }
-        if (field.isPresent()) {
-            codec.encode(copy); // which fills the caches of getters, as it has done in the data
-            Optional<String> lost = Difference.despiteEquals(data, copy);
-            if (lost.isPresent()) {
-                throw new IllegalArgumentException(changeOf(lost.get()));
-            }
-            Difference.between(data, copy).ifPresent(place -> unknown.warnOnce(changeOf(place)));
-        }
+        Difference.afterEncoding(data, copy, codec::encode).map(this::changeOf).ifPresent(unknown::warnOfLoss);
         return payload;
     }
 

@@ -129,7 +129,7 @@ final class Snapshots<S> {
         try {
             String json = settings.jsonOf(state);
             S copy = settings.fromJson().apply(json);
-            Difference.between(state, copy).ifPresent(field -> {
+            Difference.afterEncoding(state, copy, settings.toJson()::apply).ifPresent(field -> {
                 throw new IllegalArgumentException(field + " of the state does not come back from JSON as it is: "
                         + "correct the codec. If the field is only a cache, declare it as transient");
             });

@@ -38,6 +38,7 @@ final class UnknownFields {
     private final String type;
     private final Set<String> unread;
     private final Set<String> logged = new HashSet<>();
+    private final Set<String> losses = new HashSet<>(); // the warnings of reads must not use up their limit
     private final Set<Long> shapes = ConcurrentHashMap.newKeySet(); // of the texts that were compared
     private final AtomicInteger repeatedReads = new AtomicInteger();
 
@@ -67,7 +68,9 @@ final class UnknownFields {
         boolean hasMoved = kept != null && !kept.equals(json) && compare(parse(json), parse(kept));
         T data = convert.apply(stored);
         if (repeatedReads.getAndUpdate(n -> Math.min(n + 1, REPEATS_MAX)) < REPEATS_MAX) {
-            Difference.despiteEquals(data, convert.apply(codec.decode(json))).ifPresent(this::warnOfVarying);
+            O again = codec.decode(json);
+            encoded(again, codec); // which fills the caches of its getters, too
+            Difference.between(data, convert.apply(again)).ifPresent(this::warnOfVarying);
         }
         if (!hasMoved) {
             shapes.add(shape);
@@ -211,18 +214,22 @@ final class UnknownFields {
 
     private void warn(String key, String fault) {
         if (!unread.contains(key)) {
-            warnOnce("a stored " + type + " " + fault.formatted(nameOf(key))
+            warnOnce(logged, "a stored " + type + " " + fault.formatted(nameOf(key))
                     + ". If it changes no result, pass it to EventType.unread");
         }
     }
 
     private void warnOfVarying(String field) {
-        warnOnce(field + " of a stored " + type + " seems to get a new value at each read, so loads and rebuilds "
-                + "differ: give it a constant default, or derive it from the stored fields in an upcaster");
+        warnOnce(logged, field + " of a stored " + type + " seems to get a new value at each read, so loads and "
+                + "rebuilds differ: give it a constant default, or derive it from the stored fields in an upcaster");
     }
 
-    synchronized void warnOnce(String text) {
-        if (logged.size() < WARNINGS_MAX && logged.add(text)) {
+    void warnOfLoss(String text) {
+        warnOnce(losses, text);
+    }
+
+    private synchronized void warnOnce(Set<String> earlier, String text) {
+        if (earlier.size() < WARNINGS_MAX && earlier.add(text)) {
             SierraDB.LOG.log(Level.WARNING, text);
         }
     }

@@ -8,6 +8,9 @@ import static sierradb.client.jackson.Codecs.codecOf;
 
 import com.fasterxml.jackson.annotation.JsonAlias;
 import com.fasterxml.jackson.annotation.JsonAutoDetect;
+import com.fasterxml.jackson.annotation.JsonBackReference;
+import com.fasterxml.jackson.annotation.JsonManagedReference;
+import com.fasterxml.jackson.annotation.JsonProperty;
 import com.fasterxml.jackson.annotation.JsonSubTypes;
 import com.fasterxml.jackson.annotation.JsonTypeInfo;
 import java.time.DayOfWeek;
@@ -20,6 +23,7 @@ import java.time.OffsetDateTime;
 import java.time.Period;
 import java.time.YearMonth;
 import java.time.ZonedDateTime;
+import java.util.ArrayList;
 import java.util.Calendar;
 import java.util.Date;
 import java.util.List;
@@ -72,6 +76,134 @@ class CodecsTest extends WithServer {
         public int hashCode() {
             return 0;
         }
+    }
+
+    /** It has no equals. */
+    static final class Price {
+        @JsonProperty
+        private long cents = 500;
+        private String label;
+
+        String label() {
+            label = label == null ? cents + " cents" : label;
+            return label;
+        }
+    }
+
+    /** Its getter and its hashCode fill caches. */
+    static final class Basket {
+        @JsonProperty
+        private long items;
+        private Long total;
+        private int hash;
+
+        @JsonProperty(access = JsonProperty.Access.READ_ONLY)
+        public long getTotal() {
+            total = total == null ? items * 5 : total;
+            return total;
+        }
+
+        static Basket of(long items) {
+            Basket basket = new Basket();
+            basket.items = items;
+            assertEquals(items + 31, basket.hashCode());
+            return basket;
+        }
+
+        @Override
+        public boolean equals(Object other) {
+            return other instanceof Basket basket && items == basket.items;
+        }
+
+        @Override
+        public int hashCode() {
+            hash = hash == 0 ? Long.hashCode(items) + 31 : hash;
+            return hash;
+        }
+    }
+
+    /** Each of its members knows all others. */
+    record Club(List<Club> members) {
+        static Club of(int size) {
+            List<Club> members = new ArrayList<>();
+            while (members.size() < size) {
+                members.add(new Club(members));
+            }
+            return new Club(members);
+        }
+
+        @Override
+        public boolean equals(Object other) {
+            return other instanceof Club club && members.size() == club.members.size();
+        }
+
+        @Override
+        public int hashCode() {
+            return members.size();
+        }
+    }
+
+    static final class Cart extends ArrayList<String> {
+        private static final long serialVersionUID = 1;
+
+        private String coupon;
+    }
+
+    static final class Part {
+        @JsonManagedReference
+        private List<Part> parts = new ArrayList<>();
+        @JsonBackReference
+        private Part whole;
+    }
+
+    @Test
+    void aListMayLoseItsOwnFieldsAndAPartMayKnowItsWhole() {
+        Part whole = new Part();
+        whole.parts.add(new Part());
+        whole.parts.get(0).whole = whole;
+        Cart cart = new Cart();
+        cart.coupon = "secret";
+        try (Warnings warnings = new Warnings()) {
+            assertFalse(EventType.of("Built", codecOf(Part.class)).of("s", whole).text().contains("whole"));
+            assertEquals("[]", EventType.of("Filled", codecOf(Cart.class)).of("s", cart).text());
+            assertEquals(1, warnings.texts().size());
+            assertTrue(warnings.texts().get(0).startsWith("data.coupon of a new Filled"));
+        }
+    }
+
+    @Test
+    void aCacheGetsAtMostOneWarning() {
+        Price price = new Price();
+        assertEquals("500 cents", price.label());
+        EventType<Price> priced = EventType.of("Paid", CopiedCodecs.codecOf(Price.class));
+        for (int i = 0; i < 10; i++) { // each gets a warning
+            priced.read(stored("{'cents':1,'new" + i + "':1}"));
+        }
+        try (Warnings warnings = new Warnings()) {
+            assertEquals(priced.of("s", price).text(), priced.of("s", price).text());
+            assertEquals(1, warnings.texts().size());
+            assertTrue(warnings.texts().get(0).startsWith("data.label of a new Paid"));
+        }
+    }
+
+    @Test
+    void aStateWithCachesKeepsItsSnapshots() {
+        String stream = "basket-" + UUID.randomUUID();
+        Aggregate<Basket> basket = new Aggregate<>(Basket::new, (Basket state, Event e) -> Basket.of(state.items + 1))
+                .snapshots("basket-1", 1, codecOf(Basket.class));
+        try (Warnings warnings = new Warnings(); SierraDB db = server().connect()) {
+            for (int i = 0; i < 3; i++) {
+                db.decideStream(stream, basket, state -> List.of(NewEvent.of(stream, "Added")));
+            }
+            assertTrue(db.version("snapshot-{" + stream + "}").isPresent(), warnings.texts().toString());
+        }
+    }
+
+    @Test
+    void objectsMayKnowEachOther() {
+        Codec<Club> bySize = Codec.of(club -> "" + club.members().size(), json -> Club.of(Integer.parseInt(json)));
+        assertEquals("30", EventType.of("Founded", bySize).of("s", Club.of(30)).text());
+        assertEquals("20000", EventType.of("Founded", bySize).of("s", Club.of(20_000)).text());
     }
 
     @Test

@@ -1,5 +1,6 @@
 package sierradb.client.jackson;
 
+import com.fasterxml.jackson.annotation.JsonBackReference;
 import java.time.Year;
 import java.time.temporal.TemporalAccessor;
 import java.time.temporal.TemporalAmount;
@@ -79,7 +80,8 @@ final class StrictDeserializer extends DelegatingDeserializer {
     }
 
     private static void require(SettableBeanProperty field, ObjectNode fields, DeserializationContext context) {
-        if (fields.hasNonNull(field.getName()) || field.findAliases(context.getConfig()).stream()
+        boolean isLink = field.getMember() != null && field.getMember().hasAnnotation(JsonBackReference.class);
+        if (isLink || fields.hasNonNull(field.getName()) || field.findAliases(context.getConfig()).stream()
                 .anyMatch(alias -> fields.hasNonNull(alias.getSimpleName()))) {
             return;
         }
