@@ -98,6 +98,7 @@ func runCluster(args []string, stdin *os.File, stdout, stderr io.Writer) int {
 	c.operator = cluster.Operator{World: &c.system, Patience: time.Hour, Out: stdout, ReadSettings: readSettings}
 	run, err := c.parse(args)
 	if c.help {
+		c.help = false // it would be shown as the default
 		fmt.Fprint(stdout, clusterAbout, "\nFlags:\n", c.flags("").FlagUsagesWrapped(cmdline.Columns), clusterNotes)
 		return cmdline.ExitOK
 	}
@@ -142,7 +143,7 @@ func (c *clusterCall) readDirectory() error {
 func (c *clusterCall) parse(args []string) (run func() error, _ error) {
 	fs := c.flags("cluster")
 	fs.SetInterspersed(false)
-	if err := fs.Parse(args); err != nil {
+	if err := cmp.Or(fs.Parse(args), refuseEmpty(fs)); err != nil {
 		return nil, err
 	}
 	verb := fs.Arg(0)
@@ -159,7 +160,7 @@ func (c *clusterCall) parse(args []string) (run func() error, _ error) {
 	}
 	fs = c.flags(verb)
 	fs.SetInterspersed(verb != "on")
-	if err := cmdline.ParseFlags(fs, args); err != nil {
+	if err := cmp.Or(cmdline.ParseFlags(fs, args), refuseEmpty(fs)); err != nil {
 		return nil, err
 	}
 	args = fs.Args()
@@ -183,6 +184,16 @@ func (c *clusterCall) parse(args []string) (run func() error, _ error) {
 	}[verb], "no arguments"))
 }
 
+// refuseEmpty keeps a variable that is not set from choosing another cluster, program or archive than was meant.
+func refuseEmpty(fs *pflag.FlagSet) error {
+	for _, name := range []string{"directory", "program", "from"} {
+		if fs.Changed(name) && fs.Lookup(name).Value.String() == "" {
+			return fmt.Errorf("--%s is empty: is a variable not set?", name)
+		}
+	}
+	return nil
+}
+
 // remotePath returns a path of the machines in its shortest form.
 func remotePath(typed string) string { return filepath.ToSlash(filepath.Clean(typed)) }
 
@@ -198,7 +209,7 @@ func (c *clusterCall) parseRestore(args []string) error {
 			fs.AddFlag(f)
 		}
 	})
-	if err := cmdline.ParseFlags(fs, args); err != nil {
+	if err := cmp.Or(cmdline.ParseFlags(fs, args), refuseEmpty(fs)); err != nil {
 		return err
 	}
 	// This second pass sets nothing, and can't fail. It spells each flag in one way, by which a repeat is recognized.
@@ -222,8 +233,6 @@ func (c *clusterCall) parseRestore(args []string) error {
 		return errors.New("restore takes one new directory of the machines, such as /var/lib/sierradb/2")
 	case (own.Changed("before") || own.Changed("until")) && !r.NoProof:
 		return errors.New("--before and --until drop events, so the proof would fail: add --no-proof")
-	case fs.Changed("from") && r.From == "":
-		return errors.New("--from is empty: is a variable not set?")
 	}
 	for _, source := range append(older, r.From) {
 		if _, err := objectstore.Parse(source); err != nil && source != "" { // the plan and the log of sudo get the URL

@@ -108,7 +108,17 @@ func (o *Operator) prepare(isNeeded func(host string) bool, paths ...string) err
 	if err != nil {
 		return err
 	}
-	return o.update(restored)
+	if err := o.update(restored); err != nil {
+		return err
+	}
+	for _, m := range o.machines {
+		// After a lost site, the new directory may have got a name that the old machines have used too.
+		if isNeeded(m.host) && m.plan.Run < o.plan.Run && m.plan.dir() == o.dir() && o.plan.New == o.dir() {
+			return fmt.Errorf("%s has used %s for an earlier cluster. To let it join this one, stop its server, empty its "+
+				"disk, delete its /etc/sierradb, and push", m.host, o.dir())
+		}
+	}
+	return nil
 }
 
 func allHosts(string) bool { return true }
@@ -198,8 +208,7 @@ func (o *Operator) update(settings map[string]string) error {
 	report, err := o.Setup(request)
 	if outdated, ok := errors.AsType[*setup.OutdatedError](err); ok {
 		if !o.Force {
-			return fmt.Errorf("%w. Replace this copy with the current one. If that is lost, --force installs this one. If the "+
-				"machine has left another cluster, delete its /etc/sierradb", err)
+			return fmt.Errorf("%w. Replace this copy with the current one. If that is lost, --force installs this one", err)
 		}
 		if err := o.confirm("%v. --force makes this copy the current one.%s", outdated, o.describeUsers()); err != nil {
 			return err

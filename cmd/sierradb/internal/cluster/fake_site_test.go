@@ -172,6 +172,7 @@ type fakeCopy struct {
 	*fakeSite
 	installation
 	program string
+	secret  string
 	known   []string
 	refuses bool // to confirm
 }
@@ -259,6 +260,7 @@ func (d *fakeCopy) Change(address, subcommand string, index int) error {
 func (d *fakeCopy) checksums() setup.Checksums {
 	sums := setup.Checksums{
 		"node.toml": setup.Checksum([]byte(d.Settings["cluster.join"])), "users": setup.Checksum([]byte(d.Users)),
+		"cluster.secret": setup.Checksum([]byte(d.secret)),
 	}
 	if d.program != "" {
 		sums[setup.ProgramFile] = setup.Checksum([]byte(d.program))

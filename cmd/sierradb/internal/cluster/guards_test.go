@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // inVirtualTime runs a story on a cluster of three nodes, and reports its violations.
@@ -147,6 +148,9 @@ func TestRefusalsBeforeTheOutage(t *testing.T) {
 	f("no restore has replaced", clean(dir2), func(d *fakeCopy) { d.machine("db3").at(dir2).hasRest = true })
 	f("is unfinished", clean(dir1), func(d *fakeCopy) { d.interruptAt("db1 tool create-cluster", split) })
 	f("too late to cancel", clean(dir1), func(d *fakeCopy) { d.interruptAt("db1 service", split) })
+	f("too late to cancel it", restore(Restore{Dir: dir2, From: "s3://other"}), func(d *fakeCopy) {
+		d.interruptAt("db1 service", restore(Restore{Dir: dir2}))
+	})
 	afterSplit := func(change func(d *fakeCopy)) func(*fakeCopy) {
 		return func(d *fakeCopy) {
 			d.must(split)
@@ -157,6 +161,16 @@ func TestRefusalsBeforeTheOutage(t *testing.T) {
 	f("until all nodes can be asked", clean(dir1), afterSplit(func(d *fakeCopy) { d.isUnaskable = true }))
 	f("not confirmed", clean(dir1), afterSplit(func(d *fakeCopy) { d.refuses = true }))
 	f("name a new one", restore(Restore{Dir: dir2}), afterSplit(nothing))
+}
+
+func TestRestore_WarnsOfTooFewMachines(t *testing.T) {
+	inVirtualTime(t, "db3 is dead", func(d *fakeCopy) {
+		d.machine("db3").isDead = true
+		d.leaveOut("db3")
+		d.refuses = true
+		d.wantRefusal(split, "not confirmed")
+		d.wantOutput("The replication factor 5 needs more machines than 2")
+	})
 }
 
 func TestRepairsNeedOnlySSH(t *testing.T) {
@@ -228,5 +242,80 @@ func TestMissedRestoreOfEarlierScript(t *testing.T) {
 		old.wantRefusal(push(), "db1 has the directory "+dir1)
 		old.must(push("db1"), start, clean(dir1))
 		old.checkHealthy()
+	})
+}
+
+// add puts machines into cluster.join, and makes those that the site lacks.
+func (d *fakeCopy) add(hosts ...string) {
+	for _, host := range hosts {
+		if !slices.Contains(d.known, host) {
+			d.machines = append(d.machines, &fakeMachine{host: host, dirs: make(map[string]*fakeDir)})
+			d.known = append(d.known, host)
+		}
+		d.Settings["cluster.join"] += "," + host
+	}
+}
+
+func TestMachineOfAnotherCluster(t *testing.T) {
+	for _, release := range []string{"0.9.0", "new"} {
+		inVirtualTime(t, release, func(d *fakeCopy) {
+			staging := newFakeCluster("db4")
+			staging.secret = "staging"
+			staging.must(push())
+			foreign := staging.machine("db4").files
+			if release == "0.9.0" {
+				foreign.Revisions.IDs = nil
+			}
+			d.must(split)
+			d.add("db4")
+			d.machine("db4").files = foreign
+			d.machine("db4").own().store = new(fakeStore)
+			for _, v := range []verb{push(), push("db4"), start, roll, retire("db4"), restore(Restore{Dir: dir3})} {
+				d.wantRefusal(forced(v), "db4 seems to belong to another cluster")
+			}
+			d.leaveOut("db4")
+			d.must(push(), roll)
+		})
+	}
+	inVirtualTime(t, "a copy from before a new secret is only outdated", func(d *fakeCopy) {
+		old := d.clone()
+		d.secret = "new"
+		d.must(push())
+		old.wantRefusal(push(), "These differ: cluster.secret")
+	})
+}
+
+// TestMachineOfALostSite brings back a machine that has seen more restores than the new site.
+func TestMachineOfALostSite(t *testing.T) {
+	loseSite := func(d *fakeCopy, dir string) {
+		d.must(split)
+		old := d.clone()
+		d.must(restore(Restore{Dir: dir3}))
+		for _, m := range d.machines {
+			m.isDead = true
+		}
+		<-time.After(time.Hour)
+		d.Settings = old.Settings
+		d.add("db5", "db6", "db7")
+		d.Settings["cluster.join"] = "db5,db6,db7"
+		d.mayLose = true
+		d.must(restore(Restore{Dir: dir, From: d.archiveOf(d.current), NoProof: true}))
+		d.machine("db1").isDead = false
+		d.add("db1")
+	}
+	inVirtualTime(t, "in another directory", func(d *fakeCopy) {
+		loseSite(d, "/var/lib/sierradb/4")
+		d.wantRefusal(start, "run 'sierradb cluster push db1'")
+		d.must(push("db1"), start)
+		d.checkHealthy()
+	})
+	inVirtualTime(t, "in a directory of the same name", func(d *fakeCopy) {
+		loseSite(d, dir3)
+		for _, v := range []verb{push(), push("db1"), start, roll} {
+			d.wantRefusal(v, "db1 has used "+dir3+" for an earlier cluster")
+		}
+		*d.machine("db1") = fakeMachine{host: "db1", dirs: make(map[string]*fakeDir)}
+		d.must(push("db1"), start)
+		d.checkHealthy()
 	})
 }

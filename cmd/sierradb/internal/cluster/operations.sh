@@ -34,6 +34,9 @@ do_look() { # PATH...: further directories to describe
 	for file in "$installed/sierradb.toml" "$installed/revisions" "$installed/restore" "$etc/users"; do
 		[ ! -e "$file" ] || echo "${file##*/} $(base64 -w 0 "$file")"
 	done
+	# A machine that 0.9.0 has installed has no revisions, so only its secret tells to which cluster it belongs.
+	[ -e "$installed/revisions" ] || [ ! -e "$etc/cluster.secret" ] ||
+		echo "revisions $(sha256sum <"$etc/cluster.secret" | sed 's/ .*/ cluster.secret/; s/^/file /' | base64 -w 0)"
 }
 
 do_help() { "$program" help restore && "$program" help stats; }
@@ -97,9 +100,9 @@ do_delete() { # DIR that a restore has replaced
 	case $(current)/ in "$1"/*) fail "the server uses $1" ;; esac
 	[ -e "$1/superseded" ] || fail "no restore has replaced $1"
 	rm -f "$1/store.state"
-	find "$1" -xdev -mindepth 1 ! -path "$1/superseded" -delete
+	(cd "$1" && find . -xdev -mindepth 1 ! -path ./superseded -delete)
 	rm "$1/superseded"
-	rmdir "$1"
+	rmdir "$1" 2>/dev/null || true # it may be a link, or a mount point
 }
 
 echo "begin of the operation"

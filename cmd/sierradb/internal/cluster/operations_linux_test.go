@@ -97,7 +97,23 @@ func TestOperations(t *testing.T) {
 	f(true, "", "delete", dir2)
 	f(true, "", "unlock", dir2)
 
-	_, err := real.Run("db1", "upload", token, []string{setup.Checksum([]byte("new"))}, []byte("ne"))
+	// An old directory may be a link to another disk.
+	moved := filepath.Join(root, "moved")
+	os.MkdirAll(filepath.Join(moved, "buckets"), 0o700)
+	os.WriteFile(filepath.Join(moved, "superseded"), nil, 0o600)
+	os.Symlink(moved, root+dir2)
+	_, err := real.Run("db1", "delete", token, []string{root + dir2}, nil)
+	if left, _ := os.ReadDir(moved); err != nil || len(left) > 0 {
+		t.Errorf("deleting through a link ends with %v, and leaves %v", err, left)
+	}
+
+	os.WriteFile(root+"/etc/sierradb/cluster.secret", []byte("secret\n"), 0o600)
+	if m, err := real.look("db1", nil); err != nil ||
+		m.revisions.Files["cluster.secret"] != setup.Checksum([]byte("secret\n")) {
+		t.Errorf("a machine without revisions does not show whose it is: %+v, %v", m, err)
+	}
+
+	_, err = real.Run("db1", "upload", token, []string{setup.Checksum([]byte("new"))}, []byte("ne"))
 	if err != errRefused {
 		t.Errorf("half an upload ends with %v", err)
 	}

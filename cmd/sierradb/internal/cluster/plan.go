@@ -30,7 +30,7 @@ const (
 // A plan is the state of the last restore. Each machine has it in a file, whose first line is its token. A run replaces
 // a plan only if that is still the one which it has seen, and writes to all machines before it acts on the new stage.
 type plan struct {
-	Run   int    `json:"run"` // counts each time that a restore begins or a cancel takes it over
+	Run   int64  `json:"run"` // grows each time that a restore begins or a cancel takes it over
 	ID    string `json:"id"`  // tells apart two runs with the same number
 	Stage stage  `json:"stage"`
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"sierradb/internal/base/shell"
 	"sierradb/internal/ends"
@@ -27,7 +28,7 @@ func (o *Operator) Restore(r Restore) error {
 	if err := o.prepare(allHosts); err != nil {
 		return err
 	}
-	isRepeat := r.Dir == o.plan.New && slices.Equal(r.Flags, o.plan.Flags)
+	isRepeat := r.Dir == o.plan.New && slices.Equal(r.Flags, o.plan.Flags) && (r.From == "" || r.From == o.plan.Source)
 	switch {
 	case isRepeat && o.plan.Stage == finished && r.Dir == o.dir():
 		o.printf("the cluster has been restored to %s already: to restore it again, name a new directory", r.Dir)
@@ -64,7 +65,8 @@ func (o *Operator) makeNewCluster(p plan) (plan, error) {
 	if err := o.note(p, o.machines...); err != nil {
 		return p, err
 	}
-	o.printf("stopping %s", hostsOf(o.machines))
+	o.printf("stopping %s: if this command is interrupted, repeat it, or run 'sierradb cluster cancel'",
+		hostsOf(o.machines))
 	if err := o.doAll(o.machines, "lock", p.Old); err != nil {
 		return p, err
 	}
@@ -178,9 +180,10 @@ func (o *Operator) switchDirectory(p plan) error {
 	return o.start(slices.Concat(first, others))
 }
 
-// newRun returns the plan with which this run takes over.
+// newRun returns the plan with which this run takes over. Its number follows the clock, so that it is also later than
+// the plans of a lost site, whose machines this run can't see but may come back.
 func (o *Operator) newRun(p plan) plan {
-	p.Run = o.plan.Run + 1
+	p.Run = max(o.plan.Run+1, time.Now().Unix())
 	p.ID = rand.Text()
 	p.Stage = begun
 	return p

@@ -86,6 +86,10 @@ func (o *Operator) confirmRestore(p, earlier plan) error {
 	if p.NoProof {
 		text = "With --no-proof, all that the result lacks is LOST."
 	}
+	if factor := cmp.Or(p.Factor, o.count("replication.factor")); len(o.machines) < factor {
+		text += fmt.Sprintf(" The replication factor %d needs more machines than %d: until you add them, events have fewer "+
+			"copies, and a new one may be on one disk only.", factor, len(o.machines))
+	}
 	if earlier.Stage == begun {
 		text += " This starts the unfinished restore again, and ends any run that still works on it."
 	}

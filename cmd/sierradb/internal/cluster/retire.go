@@ -73,7 +73,9 @@ func (o *Operator) retireMachine(host string, leaving []*machine, state State, s
 	if len(leaving) > 0 {
 		effect += " Its server is disabled."
 	}
-	if err := o.confirm("%s %s The machine leaves cluster.join.", host, effect); err != nil {
+	err = o.confirm("%s %s The machine leaves cluster.join, and the others get the files of this directory.", host,
+		effect)
+	if err != nil {
 		return err
 	}
 	if isMember {

@@ -85,13 +85,18 @@ func (e *OutdatedError) Error() string {
 }
 
 // Next returns the revisions of a directory whose files a run changes from before to after. It takes over the revisions
-// of each node that has the same files, or with force, of all nodes. Its only error is an [*OutdatedError].
+// of each node that has the same files, or with force, of all nodes. It refuses an older copy with an [*OutdatedError].
 func (r Revisions) Next(before, after Checksums, nodes map[string]Revisions, force bool) (Revisions, error) {
 	hosts := slices.Sorted(maps.Keys(nodes))
 	isKnown := func(n Revisions) bool { return len(n.IDs) == 0 || slices.Contains(r.IDs, n.last()) }
 	own := []Checksums{r.Files, before, after}
 	for _, host := range hosts {
 		n := nodes[host]
+		if r.isForeign(n, after) {
+			return r, fmt.Errorf("%s seems to belong to another cluster, since its %s/%s differs from that of this "+
+				"directory: take it out of cluster.join in node.toml. If it has left the other cluster, empty its disk, and "+
+				"delete its %[2]s. If it does belong to this one, copy that file here", host, machineFolder, secretFile)
+		}
 		isSame := func(files Checksums) bool { return len(files) > 0 && len(files.Differences(n.Files)) == 0 }
 		if !isKnown(n) && (force || slices.ContainsFunc(own, isSame)) {
 			others := slices.DeleteFunc(slices.Clone(r.IDs), func(id string) bool { return slices.Contains(n.IDs, id) })
@@ -109,6 +114,14 @@ func (r Revisions) Next(before, after Checksums, nodes map[string]Revisions, for
 	// Two copies that make the same change get the same id.
 	id := Checksum([]byte(Revisions{[]string{r.last()}, after}.String()))[:20]
 	return Revisions{append(slices.Clone(r.IDs), id), after}, nil
+}
+
+// isForeign reports whether a node shares neither a revision nor its secret with a directory that has some files. While
+// the secret is being changed, the directory has that of the node under another name.
+func (r Revisions) isForeign(node Revisions, files Checksums) bool {
+	secret := node.Files[secretFile]
+	return secret != "" && files[secretFile] != "" && !slices.Contains(slices.Collect(maps.Values(files)), secret) &&
+		!slices.ContainsFunc(node.IDs, func(id string) bool { return slices.Contains(r.IDs, id) })
 }
 
 // restoredKeys are the settings that a restore changes. They are no part of a revision, since a copy of the directory
