@@ -96,7 +96,7 @@ func (m *ReadModel) Lag(ctx context.Context) (time.Duration, error) {
 	if err := b.readEnds(ctx); err != nil {
 		return 0, err
 	}
-	at, err := m.position(ctx)
+	at, err := m.position(ctx, b.selector())
 	if err != nil {
 		return 0, err
 	}
@@ -108,7 +108,7 @@ func (m *ReadModel) Lag(ctx context.Context) (time.Duration, error) {
 }
 
 // position checks the checkpoint and returns its position, or [Start] if its row or its table is missing.
-func (m *ReadModel) position(ctx context.Context) (string, error) {
+func (m *ReadModel) position(ctx context.Context, selector string) (string, error) {
 	began := time.Now()
 	stored, err := m.row.Load().read(ctx)
 	if err != nil && ctx.Err() != nil && time.Since(began) >= longestPoll {
@@ -117,7 +117,7 @@ func (m *ReadModel) position(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	at, err := m.check(ctx, stored.position)
+	at, err := m.check(ctx, selector, stored.position)
 	return at.position, err
 }
 

@@ -29,7 +29,7 @@ type modelBacklog struct {
 // measure finds what the model lacks now. Unless that is more than a page, it asks each bucket once.
 func (m *ReadModel) measure(ctx context.Context, key Partition) (modelBacklog, error) {
 	b := modelBacklog{m: m, key: key}
-	at, err := m.position(ctx)
+	at, err := m.position(ctx, b.selector())
 	if err != nil {
 		return b, err
 	}

@@ -14,7 +14,7 @@ import (
 // digest of its filter, so the client asks a node which smaller filter would fit. docs/decisions/0323 has the rules.
 
 const (
-	subsetsMax = 200 // enough for one of 200 names, two of 19, or all of 7
+	subsetsMax = 300 // enough for one of 300 names, two of 24, three of 12, or all of 8
 	rebuild    = "rebuild it under a new name"
 )
 
@@ -37,8 +37,9 @@ type checkpointForm struct {
 	digest   string
 }
 
-// check returns an error with the remedy unless the model may go on from a checkpoint.
-func (m *ReadModel) check(ctx context.Context, stored string) (checked, error) {
+// check returns an error with the remedy unless the model may go on from a checkpoint. It tries filters on the
+// partitions of selector, since a wait for one stream must not need the other buckets.
+func (m *ReadModel) check(ctx context.Context, selector, stored string) (checked, error) {
 	listed, position, isListed := splitCheckpoint(stored)
 	if isListed && !m.isExhaustive {
 		return checked{}, m.refusal("has the checkpoint of an exhaustive model: set that option again, or " + rebuild)
@@ -50,7 +51,7 @@ func (m *ReadModel) check(ctx context.Context, stored string) (checked, error) {
 	form := checkpointForm{isListed, digestOf(position)}
 	known, isKnown := m.memo.gained.Load(form)
 	if !isKnown {
-		if known, err = m.findGained(ctx, position, form); err != nil {
+		if known, err = m.findGained(ctx, selector, position, form); err != nil {
 			return checked{}, err
 		}
 		m.memo.gained.Store(form, known)
@@ -116,14 +117,14 @@ func (m *ReadModel) checkGained(ctx context.Context, gained []string, position, 
 }
 
 // findGained returns the names without which the filter fits a position. The result is nil only if none are found.
-func (m *ReadModel) findGained(ctx context.Context, position string, form checkpointForm) ([]string, error) {
+func (m *ReadModel) findGained(ctx context.Context, selector, position string, form checkpointForm) ([]string, error) {
 	if form.digest == "" {
 		return []string{}, nil
 	}
 	if form.isListed {
-		return m.firstFitting(ctx, Query{Prefixes: m.filter.Prefixes}, position, [][]string{{}})
+		return m.firstFitting(ctx, Query{Prefixes: m.filter.Prefixes}, selector, position, [][]string{{}})
 	}
-	if gained, err := m.firstFitting(ctx, m.filter, position, [][]string{{}}); gained != nil || err != nil {
+	if gained, err := m.firstFitting(ctx, m.filter, selector, position, [][]string{{}}); gained != nil || err != nil {
 		return gained, err
 	}
 	unused := m.names // only a name without an earlier event can be gained without a rebuild
@@ -137,14 +138,16 @@ func (m *ReadModel) findGained(ctx context.Context, position string, form checkp
 		}
 		unused = without(unused, []string{e.Name})
 	}
-	return m.firstFitting(ctx, m.filter, position, append(subsetsOf(unused), subsetsOf(m.names)...))
+	return m.firstFitting(ctx, m.filter, selector, position, append(subsetsOf(unused), subsetsOf(m.names)...))
 }
 
 // firstFitting returns the first list of names without which a filter can continue from a position, or nil.
-func (m *ReadModel) firstFitting(ctx context.Context, q Query, position string, tries [][]string) ([]string, error) {
+func (m *ReadModel) firstFitting(
+	ctx context.Context, q Query, selector, position string, tries [][]string,
+) ([]string, error) {
 	for _, names := range tries {
 		what := All().Query(withoutNames(q, names))
-		_, err := m.probe(ctx, what.filter(newCommand("EPREAD", "*", "FROM", position)).word("COUNT").number(0))
+		_, err := m.probe(ctx, what.filter(newCommand("EPREAD", selector, "FROM", position)).word("COUNT").number(0))
 		if err == nil || !strings.Contains(err.Error(), "another PREFIX, EVENTS or TAG") {
 			return names, err
 		}

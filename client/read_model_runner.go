@@ -79,7 +79,7 @@ func (r *modelRunner) follow(ctx context.Context, ask asker) (err error) {
 	if err != nil {
 		return err
 	}
-	if r.at, err = r.check(ctx, stored); err != nil {
+	if r.at, err = r.check(ctx, "*", stored); err != nil {
 		return err
 	}
 	from := puller{c: r.c, ask: ask, what: &r.what, positions: true}
@@ -226,7 +226,7 @@ func (r *modelRunner) standBy(ctx context.Context) error {
 
 // checkGoal returns errCaughtUp if no event of the goal lies behind a checkpoint.
 func (r *modelRunner) checkGoal(ctx context.Context, stored string) error {
-	at, err := r.check(ctx, stored)
+	at, err := r.check(ctx, "*", stored)
 	if err != nil {
 		return err
 	}

@@ -83,7 +83,7 @@ func (b *modelBacklog) await(ctx context.Context, onProgress func()) error {
 		if err := b.m.c.wait(ctx, pause); err != nil {
 			return err
 		}
-		at, err := b.m.position(ctx)
+		at, err := b.m.position(ctx, b.selector())
 		if err != nil || b.isReachedBy(at) {
 			return err
 		}

@@ -23,7 +23,7 @@ export class Backlog {
 
   /** Finds what the model lacks now. Unless that is more than a page, it asks each bucket once. */
   async measure(): Promise<this> {
-    const position = await this.model.position();
+    const position = await this.model.position(this.partitions);
     const page = await this.model.read(this.node, this.partitions, position, ...this.filter, 'COUNT', pageSize);
     if (page.more) {
       await this.readEnds();

@@ -13,7 +13,7 @@ import type { Word } from './link.js';
 import type { ModelState } from './model-state.js';
 import { digestOf, refilter, splitCheckpoint, TYPES, withDigest } from './position.js';
 
-const triesMax = 200; // enough for one of 200 names, two of 19, or all of 7
+const triesMax = 300; // enough for one of 300 names, two of 24, three of 12, or all of 8
 const rebuild = 'rebuild it under a new name';
 
 /**
@@ -34,13 +34,13 @@ export class FilterCheck {
   }
 
   /** Throws INVALIDARG with the remedy unless the model may go on from a checkpoint. */
-  async check(stored: string, node = this.#model.probes): Promise<Checked> {
+  async check(stored: string, node = this.#model.probes, partitions = '*'): Promise<Checked> {
     const { isExhaustive, names } = this.#model.projector;
     const { listed, position } = splitCheckpoint(stored);
     if (listed && !isExhaustive) throw this.#refusal(`has the checkpoint of an exhaustive model: set that option again, or ${rebuild}`);
     const [plain, digest] = [refilter(position), digestOf(position)];
     const form = listed ? TYPES + digest : digest;
-    if (!this.#gained.has(form)) this.#gained.set(form, digest ? await this.#findGained(node, position, Boolean(listed)) : []);
+    if (!this.#gained.has(form)) this.#gained.set(form, digest ? await this.#findGained(node, partitions, position, Boolean(listed)) : []);
     const found = this.#gained.get(form);
     if (!found) throw this.#refusal(`has a filter that has changed since its checkpoint was stored: ${rebuild}`);
     const gained = listed ? names.filter((name) => !listed.includes(hashOf(name))) : found;
@@ -77,9 +77,9 @@ export class FilterCheck {
   }
 
   /** The names without which the filter fits a position. */
-  async #findGained(node: Connection, position: string, isListed: boolean): Promise<string[] | undefined> {
+  async #findGained(node: Connection, partitions: string, position: string, isListed: boolean): Promise<string[] | undefined> {
     const { projector } = this.#model;
-    if (await this.#fits(node, isListed ? projector.filter : projector.filterWithout([]), position)) return [];
+    if (await this.#fits(node, partitions, isListed ? projector.filter : projector.filterWithout([]), position)) return [];
     if (isListed) return undefined;
     let unused = projector.names; // only a name without an earlier event can be gained without a rebuild
     while (unused.length > 0) {
@@ -88,14 +88,15 @@ export class FilterCheck {
       unused = unused.filter((name) => name !== e.name);
     }
     for (const gained of [...subsetsOf(unused), ...subsetsOf(projector.names)]) {
-      if (await this.#fits(node, projector.filterWithout(gained), position)) return gained;
+      if (await this.#fits(node, partitions, projector.filterWithout(gained), position)) return gained;
     }
     return undefined;
   }
 
-  async #fits(node: Connection, filter: Word[], position: string): Promise<boolean> {
+  /** It asks only for the caller's partitions, since a wait for one stream must not need the other buckets. */
+  async #fits(node: Connection, partitions: string, filter: Word[], position: string): Promise<boolean> {
     try {
-      await node.ask(['EPREAD', '*', 'FROM', position, ...filter, 'COUNT', 0]);
+      await node.ask(['EPREAD', partitions, 'FROM', position, ...filter, 'COUNT', 0]);
       return true;
     } catch (e) {
       if (e instanceof SierraError && e.message.includes('another PREFIX, EVENTS or TAG')) return false;

@@ -24,8 +24,8 @@ export class ModelState {
   ) {}
 
   /** Loads and checks the checkpoint. */
-  async position(): Promise<string> {
-    return (await this.filterCheck.check((await this.checkpoint.read()).position)).position;
+  async position(partitions = '*'): Promise<string> {
+    return (await this.filterCheck.check((await this.checkpoint.read()).position, this.probes, partitions)).position;
   }
 
   async read(from: Connection, partitions: string, at: string, ...options: Word[]): Promise<{ events: Undecoded[]; position: string; more: boolean }> {

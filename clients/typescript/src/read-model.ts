@@ -81,7 +81,7 @@ export class ReadModel {
       backlog = await this.#measure(options);
       for (let pause = 2; backlog.first && !isLate; pause = Math.min(2 * pause, longestPoll)) {
         await this.#model.probes.pause(pause);
-        const position = await this.#model.position();
+        const position = await this.#model.position(backlog.partitions);
         if (backlog.isReachedBy(position)) return;
         // With exact ends, only a long wait asks a node again: the events may be deleted.
         if (!backlog.isExact || pause > longestPoll / 2) await backlog.search(position);

@@ -14,7 +14,7 @@ from ._positions import TYPES, digest_of, refilter, split_checkpoint, with_diges
 from ._projection import Projection
 from ._query import Query, QueryItem, filter_of
 
-_TRIES = 200  # enough for one of 200 names, two of 19, or all of 7
+_TRIES = 300  # enough for one of 300 names, two of 24, three of 12, or all of 8
 _REBUILD = "rebuild it under a new name"
 
 
@@ -35,7 +35,7 @@ class FilterCheck:
         self._gained: dict[tuple[bool, bytes], tuple[str, ...] | None] = {}  # by the form and digest of a checkpoint
         self._searched: dict[tuple[str, ...], str] = {}  # a position before which some names have no event
 
-    async def check(self, stored: str, ask: Ask) -> Checked:
+    async def check(self, stored: str, ask: Ask, partitions: str = "*") -> Checked:
         """Raises INVALIDARG with the remedy unless the model may go on from a checkpoint."""
         listed, position = split_checkpoint(stored)
         is_exhaustive, digest = self._projection.is_exhaustive, digest_of(position)
@@ -43,7 +43,7 @@ class FilterCheck:
             raise self._refusal(f"has the checkpoint of an exhaustive model: set that option again, or {_REBUILD}")
         key = listed is not None, digest
         if key not in self._gained:
-            self._gained[key] = await self._find_gained(position, listed is not None, ask) if digest else ()
+            self._gained[key] = await self._find_gained(position, listed is not None, ask, partitions) if digest else ()
         gained = self._gained[key]
         if gained is None:
             raise self._refusal(f"has a filter that has changed since its checkpoint was stored: {_REBUILD}")
@@ -80,10 +80,10 @@ class FilterCheck:
                 f"'{position}'"
             )
 
-    async def _find_gained(self, position: str, is_listed: bool, ask: Ask) -> tuple[str, ...] | None:
+    async def _find_gained(self, position: str, is_listed: bool, ask: Ask, partitions: str) -> tuple[str, ...] | None:
         """The names without which the filter fits a position, or None."""
         projection = self._projection
-        if await _fits(projection.filter if is_listed else projection.filter_without(()), position, ask):
+        if await _fits(projection.filter if is_listed else projection.filter_without(()), position, ask, partitions):
             return ()
         if is_listed:
             return None
@@ -93,7 +93,7 @@ class FilterCheck:
         for names in unused, projection.names:
             subsets = chain.from_iterable(combinations(names, size) for size in range(1, len(names) + 1))
             for gained in islice(subsets, _TRIES):
-                if await _fits(projection.filter_without(gained), position, ask):
+                if await _fits(projection.filter_without(gained), position, ask, partitions):
                     return gained
         return None
 
@@ -107,9 +107,10 @@ class FilterCheck:
         return SierraError(f"INVALIDARG the read model {self._name} {text}")
 
 
-async def _fits(only: list[str], position: str, ask: Ask) -> bool:
+async def _fits(only: list[str], position: str, ask: Ask, partitions: str) -> bool:
+    """It asks only for the caller's partitions, since a wait for one stream must not need the other buckets."""
     try:
-        await ask(["EPREAD", "*", "FROM", position, *only, "COUNT", 0], ())
+        await ask(["EPREAD", partitions, "FROM", position, *only, "COUNT", 0], ())
     except SierraError as e:
         if "another PREFIX, EVENTS or TAG" not in str(e):
             raise

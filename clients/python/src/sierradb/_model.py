@@ -167,7 +167,8 @@ class Wait:
         return probe.result
 
     async def _position(self) -> str:
-        return (await self._model.filter_check.check(await self._stored(), self._ask)).position
+        checked = await self._model.filter_check.check(await self._stored(), self._ask, self._backlog.partitions)
+        return checked.position
 
     async def _stored(self) -> str:
         """An empty pool must not hold the caller beyond its timeout, since the runner may need its connection."""

@@ -117,6 +117,19 @@ final class Backlog {
         }
     }
 
+    /** Returns whether a filter can go on from a position. A wait for one stream must not ask the other buckets. */
+    boolean fits(Query other, Position from) {
+        try {
+            ask(new Command("EPREAD", partitions, "FROM", from.words(), other.words(), "COUNT", 0));
+            return true;
+        } catch (SierraException e) {
+            if (!e.getMessage().contains("another PREFIX, EVENTS or TAG")) {
+                throw e;
+            }
+            return false;
+        }
+    }
+
     /** Returns the first event that was missing at the last search. */
     Optional<Event> first() {
         return Optional.ofNullable(first);
@@ -155,7 +168,7 @@ final class Backlog {
         return ask(new Command("EPREAD", selector, "FROM", from, filter.words(), "COUNT", count).packed(true));
     }
 
-    Reply ask(Command command) {
+    private Reply ask(Command command) {
         return new Call(probes, command, Call.Kind.REPEATABLE).runWithin(patience);
     }
 

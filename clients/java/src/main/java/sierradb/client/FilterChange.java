@@ -44,7 +44,7 @@ final class FilterChange {
     /**
      * Throws INVALIDARG with the remedy unless the model may go on from a checkpoint.
      *
-     * @param via has the connections and the patience of the caller
+     * @param via has the connections, the partitions and the patience of the caller
      */
     Checked check(String stored, Backlog via) {
         boolean listed = stored.startsWith(Position.TYPES);
@@ -107,7 +107,7 @@ final class FilterChange {
 
     /** Returns the names without which the filter fits a position. */
     private Optional<List<String>> findGained(Position position, boolean listed, Backlog via) {
-        if (fits(listed ? projection.filter() : projection.filterWithout(List.of()), position, via)) {
+        if (via.fits(listed ? projection.filter() : projection.filterWithout(List.of()), position)) {
             return Optional.of(List.of());
         }
         List<String> names = listed ? List.of() : projection.typeNames();
@@ -120,24 +120,12 @@ final class FilterChange {
             unused.remove(first.get().name());
         }
         return Stream.concat(subsetsOf(unused), subsetsOf(names))
-                .filter(gained -> fits(projection.filterWithout(gained), position, via)).findFirst();
+                .filter(gained -> via.fits(projection.filterWithout(gained), position)).findFirst();
     }
 
     private Optional<Event> firstEvent(List<String> names, Position start, Position end, Backlog via) {
         Query only = new Query(projection.filter().prefixes(), List.of()).names(names);
         return via.until(end, only, projection::selects).search(start);
-    }
-
-    private static boolean fits(Query filter, Position from, Backlog via) {
-        try {
-            via.ask(new Command("EPREAD", "*", "FROM", from.words(), filter.words(), "COUNT", 0));
-            return true;
-        } catch (SierraException e) {
-            if (!e.getMessage().contains("another PREFIX, EVENTS or TAG")) {
-                throw e;
-            }
-            return false;
-        }
     }
 
     private SierraException refusal(String text) {
