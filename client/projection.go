@@ -46,7 +46,7 @@ func (p *Projection[Tx]) handler() string {
 func Batched[Tx, Rows any](
 	p Projection[Rows],
 	load func(ctx context.Context, tx Tx, events []Event) (Rows, error),
-	save func(ctx context.Context, tx Tx, rows Rows) error,
+	save func(ctx context.Context, tx Tx, rows Rows, events []Event) error,
 ) Projection[Tx] {
 	if p.cases == nil || p.Apply == nil {
 		panic(invalidArg("Batched takes a result of NewProjection"))
@@ -54,12 +54,16 @@ func Batched[Tx, Rows any](
 	applyBatch := func(ctx context.Context, tx Tx, events []Event) error {
 		rows, err := load(ctx, tx, events)
 		for i := 0; i < len(events) && err == nil; i++ {
-			err = p.Apply(ctx, rows, events[i])
+			apply := p.Apply
+			if events[i].Name == ForgottenName && p.OnForgotten != nil {
+				apply = p.OnForgotten
+			}
+			err = apply(ctx, rows, events[i])
 		}
 		if err != nil {
 			return err
 		}
-		return save(ctx, tx, rows)
+		return save(ctx, tx, rows, events)
 	}
 	return Projection[Tx]{
 		Query: p.Query, ApplyBatch: applyBatch, Erased: p.Erased, Exhaustive: p.Exhaustive, IdleTimeout: p.IdleTimeout,

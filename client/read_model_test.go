@@ -75,6 +75,23 @@ func TestForget_StrictVersioning(t *testing.T) {
 	}
 }
 
+func TestBatched_KeepsOnForgotten(t *testing.T) {
+	type rows = map[string]bool
+	p := client.NewProjection([]string{"bus-"}, client.Ignore[rows](client.Forgotten))
+	p.OnForgotten = func(_ context.Context, r rows, notice client.Event) error {
+		delete(r, notice.Stream)
+		return nil
+	}
+	table := rows{"bus-1": true}
+	batched := client.Batched(p,
+		func(context.Context, *sql.Tx, []client.Event) (rows, error) { return table, nil },
+		func(context.Context, *sql.Tx, rows, []client.Event) error { return nil })
+	err := batched.ApplyBatch(t.Context(), nil, []client.Event{{Stream: "bus-1", Name: client.ForgottenName}})
+	if err != nil || len(table) != 0 {
+		t.Errorf("ApplyBatch() = %v, and leaves the rows %v; want none", err, table)
+	}
+}
+
 func TestNewReadModel_ErrInvalidArg(t *testing.T) {
 	type projection = client.Projection[*sql.Tx]
 	db, in := clienttest.NewStrict(t), client.SQL(new(sql.DB))

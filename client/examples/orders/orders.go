@@ -60,8 +60,8 @@ func load(ctx context.Context, tx *sql.Tx, events []client.Event) (rows, error) 
 	for _, e := range events {
 		ids = append(ids, e.Stream)
 	}
-	const take = "DELETE FROM orders WHERE id = ANY($1) RETURNING id, customer, cents"
-	found, err := tx.QueryContext(ctx, take, ids)
+	const get = "SELECT id, customer, cents FROM orders WHERE id = ANY($1)"
+	found, err := tx.QueryContext(ctx, get, ids)
 	if err != nil {
 		return nil, err
 	}
@@ -77,13 +77,23 @@ func load(ctx context.Context, tx *sql.Tx, events []client.Event) (rows, error) 
 	return r, found.Err()
 }
 
-func save(ctx context.Context, tx *sql.Tx, r rows) error {
+func save(ctx context.Context, tx *sql.Tx, r rows, events []client.Event) error {
+	var gone []string
+	for _, e := range events {
+		if r[e.Stream] == nil {
+			gone = append(gone, e.Stream)
+		}
+	}
 	list, err := json.Marshal(slices.AppendSeq([]*order{}, maps.Values(r)))
 	if err != nil {
 		return err
 	}
-	const put = "INSERT INTO orders SELECT * FROM json_populate_recordset(NULL::orders, $1)"
-	_, err = tx.ExecContext(ctx, put, string(list))
+	const put = `
+		WITH gone AS (DELETE FROM orders WHERE id = ANY($1))
+		INSERT INTO orders (id, customer, cents)
+		SELECT id, customer, cents FROM json_populate_recordset(NULL::orders, $2)
+		ON CONFLICT (id) DO UPDATE SET customer = excluded.customer, cents = excluded.cents`
+	_, err = tx.ExecContext(ctx, put, gone, string(list))
 	return err
 }
 

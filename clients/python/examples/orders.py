@@ -54,14 +54,19 @@ cases = projection(
 
 
 def load(sql: Any, events: list[Event]) -> dict[str, Order]:
-    take = "DELETE FROM orders WHERE id = ANY(%s) RETURNING id, customer, cents"
-    found = sql.execute(take, [[e.stream for e in events]])
+    get = "SELECT id, customer, cents FROM orders WHERE id = ANY(%s)"
+    found = sql.execute(get, [[e.stream for e in events]])
     return {row[0]: Order(*row) for row in found}
 
 
-def save(sql: Any, rows: dict[str, Order]) -> None:
-    put = "INSERT INTO orders SELECT * FROM json_populate_recordset(NULL::orders, %s)"
-    sql.execute(put, [dumps([vars(row) for row in rows.values()])])
+def save(sql: Any, rows: dict[str, Order], events: list[Event]) -> None:
+    put = """
+        WITH gone AS (DELETE FROM orders WHERE id = ANY(%s))
+        INSERT INTO orders (id, customer, cents)
+        SELECT id, customer, cents FROM json_populate_recordset(NULL::orders, %s)
+        ON CONFLICT (id) DO UPDATE SET customer = excluded.customer, cents = excluded.cents"""
+    gone = [e.stream for e in events if e.stream not in rows]
+    sql.execute(put, [gone, dumps([vars(row) for row in rows.values()])])
 
 
 def orders(db: SierraDB, connect: Callable[[], Any]) -> ReadModel:

@@ -23,14 +23,19 @@ const cases = projection<Map<string, Order>>(['order-'],
 );
 
 async function load(sql: Sql, events: Event[]) {
-  const take = 'DELETE FROM orders WHERE id = ANY($1) RETURNING id, customer, cents';
-  const { rows } = await sql.query<Order>(take, [events.map((e) => e.stream)]);
+  const get = 'SELECT id, customer, cents FROM orders WHERE id = ANY($1)';
+  const { rows } = await sql.query<Order>(get, [events.map((e) => e.stream)]);
   return new Map(rows.map((row) => [row.id, row]));
 }
 
-async function save(sql: Sql, rows: Map<string, Order>) {
-  const put = 'INSERT INTO orders SELECT * FROM json_populate_recordset(NULL::orders, $1)';
-  await sql.query(put, [JSON.stringify([...rows.values()])]);
+async function save(sql: Sql, rows: Map<string, Order>, events: Event[]) {
+  const put = `
+    WITH gone AS (DELETE FROM orders WHERE id = ANY($1))
+    INSERT INTO orders (id, customer, cents)
+    SELECT id, customer, cents FROM json_populate_recordset(NULL::orders, $2)
+    ON CONFLICT (id) DO UPDATE SET customer = excluded.customer, cents = excluded.cents`;
+  const gone = events.map((e) => e.stream).filter((id) => !rows.has(id));
+  await sql.query(put, [gone, JSON.stringify([...rows.values()])]);
 }
 
 export const orders = (db: SierraDB, database: Database<Sql>) =>

@@ -80,7 +80,7 @@ export function projection<Sql>(
 export function batched<Sql, Rows>(
   cases: { query: Query; apply: (rows: Rows, e: Event) => unknown },
   load: (sql: Sql, events: Event[]) => Rows | PromiseLike<Rows>,
-  save: (sql: Sql, rows: Rows) => unknown,
+  save: (sql: Sql, rows: Rows, events: Event[]) => unknown,
 ): { query: Query; applyBatch: (sql: Sql, events: Event[]) => unknown } {
   for (const [name, given] of Object.entries({ 'the apply of a projection': cases.apply, load, save })) checkCallback(name, given ?? false);
   const applyBatch = (sql: Sql, events: Event[]) => {
@@ -88,7 +88,7 @@ export function batched<Sql, Rows>(
       for (const e of events) {
         if (isThenable(cases.apply(rows, e))) throw new TypeError(`the case for ${e.name} is asynchronous, but a batched projection does not await its cases`);
       }
-      return save(sql, rows);
+      return save(sql, rows, events);
     };
     const rows = load(sql, events);
     return isThenable(rows) ? Promise.resolve(rows).then(finish) : finish(rows);

@@ -89,8 +89,29 @@ func runModelRecipe(t *testing.T, programs modelPrograms, pg *postgresServer) {
 		r.orders--
 		p.must(t, modelRequest{Do: "catch_up", Model: "orders"})
 		r.wantOrders(p, r.orders)
+		r.addColumn(p)
 		p.Kill()
 	}
+}
+
+// addColumn migrates the table as a newer release would, and lets the old one change a row and add one.
+func (r *recipeRun) addColumn(p *modelProgram) {
+	r.Helper()
+	for _, statement := range []string{
+		"ALTER TABLE orders ADD note TEXT NOT NULL DEFAULT 'kept'",
+		"ALTER TABLE orders ALTER note SET DEFAULT 'default'",
+	} {
+		p.must(r.T, modelRequest{Do: "execute", Database: r.database, SQL: statement})
+	}
+	changed, added := orderStream(99), "order-of-"+p.driver
+	r.append(client.NewEvent{Stream: changed, Name: "ItemAdded", Payload: []byte(`{"cents":0}`)})
+	r.append(client.NewEvent{Stream: added, Name: "Placed", Payload: []byte(`{"customer":"Ada"}`)})
+	p.must(r.T, modelRequest{Do: "catch_up", Model: "orders"})
+	query := fmt.Sprintf("SELECT string_agg(note, ' ' ORDER BY id) FROM orders WHERE id IN ('%s', '%s')", added, changed)
+	if got := p.must(r.T, modelRequest{Do: "query", Database: r.database, SQL: query}); got != "default kept" {
+		r.Fatalf("%s: the new column has %q in the added and the changed row, want \"default kept\"", p.driver, got)
+	}
+	p.must(r.T, modelRequest{Do: "forget", Stream: added}) // so that a rebuild has no such row
 }
 
 // TestReadModels_Recipe compares the recipe with a statement for each event, by turns and after a first round.

@@ -168,11 +168,11 @@ class BatchArguments(TypedDict):
 
 
 def batched(
-    cases: ProjectionArguments, load: Callable[[Any, list[Event]], Any], save: Callable[[Any, Any], object]
+    cases: ProjectionArguments, load: Callable[[Any, list[Event]], Any], save: Callable[[Any, Any, list[Event]], object]
 ) -> BatchArguments:
     """Lets a projection change rows in memory, so that a batch takes a few statements. `load(connection, events)`
-    returns the rows, which each case gets in place of the connection, and `save(connection, rows)` stores them.
-    For asyncio, define these two with `async def`, and the cases without."""
+    returns the rows, which each case gets in place of the connection, and `save(connection, rows, events)` stores
+    them. For asyncio, define these two with `async def`, and the cases without."""
     refuse_deferred("load", load, awaits=True)
     refuse_deferred("save", save, awaits=True)
     apply = cases["apply"]
@@ -181,7 +181,7 @@ def batched(
         for e in events:
             if (result := apply(rows, e)) is not None:
                 refuse_unfinished("a case of a batched projection", result)
-        return save(connection, rows)
+        return save(connection, rows, events)
 
     async def finish_later(connection: Any, loading: Any, events: list[Event]) -> Any:
         return await finish(connection, await loading, events)

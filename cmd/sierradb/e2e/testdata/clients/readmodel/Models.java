@@ -105,7 +105,7 @@ public final class Models {
             p = Projection.of(projectorOf(r, (sql, e) -> handler.apply(sql, List.of(e.event()))));
         } else if (r.cases != null) {
             p = Projection.<List<Event>>batched(projectorOf(r, (rows, e) -> rows.add(e.event())),
-                    (sql, events) -> new ArrayList<>(), handler);
+                    (sql, events) -> new ArrayList<>(), (sql, rows, events) -> handler.apply(sql, rows));
         }
         p = r.exhaustive ? p.exhaustive() : p;
         if (r.notices) {

@@ -178,7 +178,9 @@ func typed[Tx any](r *request) client.Projection[Tx] {
 	}
 	return client.Batched(projectionOf(r, collect),
 		func(context.Context, Tx, []client.Event) (*[]client.Event, error) { return new([]client.Event), nil },
-		func(_ context.Context, tx Tx, rows *[]client.Event) error { return r.apply(tx, *rows) })
+		func(_ context.Context, tx Tx, rows *[]client.Event, _ []client.Event) error {
+			return r.apply(tx, *rows)
+		})
 }
 
 func projectionOf[C any](r *request, handle func(C, client.Event) error) client.Projection[C] {

@@ -46,7 +46,7 @@ function typed(r, applyBatch) {
   const typeOf = (name) => eventType(name, json());
   const handle = r.handler ? (rows, e) => rows.push(e) : (sql, e) => applyBatch(sql, [e]);
   const cases = projection([r.prefix], ignore(Forgotten, ...(r.ignored ?? []).map(typeOf)), ...r.cases.map((name) => on(typeOf(name), handle)));
-  return r.handler ? batched(cases, () => (blocks ? [] : Promise.resolve([])), applyBatch) : cases;
+  return r.handler ? batched(cases, () => (blocks ? [] : Promise.resolve([])), (sql, rows) => applyBatch(sql, rows)) : cases;
 }
 
 function defineOrders(r, database) {

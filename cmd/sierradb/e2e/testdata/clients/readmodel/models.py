@@ -82,10 +82,13 @@ def typed(r: Request, apply: Any) -> Any:
     async def load_later(*_: Any) -> list[sierradb.Event]:
         return []
 
+    def save(sql: Any, rows: list[sierradb.Event], _: Any) -> Any:
+        return apply(sql, rows)
+
     handle = list.append if "handler" in r else lambda sql, e: apply(sql, [e])
     ignored = sierradb.ignore(sierradb.Forgotten, *map(type_of, r.get("ignored", [])))
     cases = sierradb.projection([r["prefix"]], ignored, *[sierradb.on(type_of(name), handle) for name in r["cases"]])
-    return sierradb.batched(cases, load_later if AWAITS else lambda *_: [], apply) if "handler" in r else cases
+    return sierradb.batched(cases, load_later if AWAITS else lambda *_: [], save) if "handler" in r else cases
 
 
 def define_orders(db: Any, r: Request, connect: Any) -> Any:

@@ -49,6 +49,17 @@ public final class Projection {
         R load(Connection sql, List<Event> events) throws Exception;
     }
 
+    /**
+     * Stores the rows after a batch of events.
+     *
+     * @param <R> the rows
+     */
+    @FunctionalInterface
+    public interface Save<R> {
+        /** Changes the tables. It must not commit, roll back or close the connection. */
+        void save(Connection sql, R rows, List<Event> events) throws Exception;
+    }
+
     private Projection(Query query, Apply<Event> each, Apply<List<Event>> batch, Projector<?> projector) {
         this.query = Objects.requireNonNull(query, "query");
         this.each = each;
@@ -90,20 +101,20 @@ public final class Projection {
      * @param <R> the rows
      * @throws IllegalStateException if the projector has no case for {@link EventType#FORGOTTEN}
      */
-    public static <R> Projection batched(Projector<R> projector, Load<R> load, Apply<R> save) {
+    public static <R> Projection batched(Projector<R> projector, Load<R> load, Save<R> save) {
         Objects.requireNonNull(load, "load");
         Objects.requireNonNull(save, "save");
         return new Projection(projector.query(), null, new Batched<>(projector, load, save), projector);
     }
 
-    private record Batched<R>(Projector<R> projector, Load<R> load, Apply<R> save) implements Apply<List<Event>> {
+    private record Batched<R>(Projector<R> projector, Load<R> load, Save<R> save) implements Apply<List<Event>> {
         @Override
         public void apply(Connection sql, List<Event> events) throws Exception {
             R rows = load.load(sql, List.copyOf(events));
             for (Event e : events) {
                 projector.apply(rows, e);
             }
-            save.apply(sql, rows);
+            save.save(sql, rows, events);
         }
     }
 

@@ -54,8 +54,8 @@ public final class Orders {
             .ignore(VIEWED);
 
     static Map<String, Order> load(Connection sql, List<Event> events) throws SQLException {
-        String take = "DELETE FROM orders WHERE id = ANY(?) RETURNING id, customer, cents";
-        try (var statement = sql.prepareStatement(take)) {
+        String get = "SELECT id, customer, cents FROM orders WHERE id = ANY(?)";
+        try (var statement = sql.prepareStatement(get)) {
             statement.setObject(1, events.stream().map(Event::stream).toArray(String[]::new));
             Map<String, Order> rows = new HashMap<>();
             for (var found = statement.executeQuery(); found.next();) {
@@ -66,10 +66,16 @@ public final class Orders {
         }
     }
 
-    static void save(Connection sql, Map<String, Order> rows) throws SQLException {
-        String put = "INSERT INTO orders SELECT * FROM json_populate_recordset(NULL::orders, ?::json)";
+    static void save(Connection sql, Map<String, Order> rows, List<Event> events) throws SQLException {
+        String put = """
+                WITH gone AS (DELETE FROM orders WHERE id = ANY(?))
+                INSERT INTO orders (id, customer, cents)
+                SELECT id, customer, cents FROM json_populate_recordset(NULL::orders, ?::json)
+                ON CONFLICT (id) DO UPDATE SET customer = excluded.customer, cents = excluded.cents""";
+        var gone = events.stream().map(Event::stream).filter(id -> !rows.containsKey(id));
         try (var statement = sql.prepareStatement(put)) {
-            statement.setString(1, JsonMapper.shared().writeValueAsString(rows.values()));
+            statement.setObject(1, gone.toArray(String[]::new));
+            statement.setString(2, JsonMapper.shared().writeValueAsString(rows.values()));
             statement.executeUpdate();
         }
     }
