@@ -38,10 +38,11 @@ verify also reports ticks that descend in a log, as they may after corruption.
 No event is lost by that, and the exit code stays the same, but readers may get
 those events before their causes in other buckets.
 
---deleted takes the position from a reply to ETRIM or EERASE. It lists the files
-that still contain, or may contain, events that were deleted up to that
-position, and exits with code 3 if there are any. A backup that is older than
-the position also gets exit code 3.
+--deleted takes a position. That of EPREAD * FROM LATEST COUNT 0 covers all
+deletions so far, and that of a reply to ETRIM or EERASE only its bucket. The
+flag lists the files that still contain, or may contain, events that were
+deleted up to that position, and exits with code 3 if there are any. A backup
+that is older than the position also gets exit code 3.
 
 --erased does the same only for EERASE and for ETRIM with ERASE. It is the proof
 for an archive, which keeps other deleted events for an undo.
