@@ -14,7 +14,20 @@ from zoneinfo import ZoneInfo
 import pytest
 from mypy import api
 
-from sierradb import Codec, EventType, Evolver, Forgotten, New, SierraError, Unreadable, Worker, ignore, on, projection
+from sierradb import (
+    Codec,
+    EventType,
+    Evolver,
+    Forgotten,
+    New,
+    SierraError,
+    Unreadable,
+    Worker,
+    batched,
+    ignore,
+    on,
+    projection,
+)
 from sierradb._codec import codec_of
 from sierradb.testing import given
 
@@ -310,3 +323,13 @@ def test_mypy_refuses_the_typical_mistakes(tmp_path):
         ["--strict", "--cache-dir", str(tmp_path), str(Path(__file__).with_name("mistakes.py"))]
     )
     assert status == 0, report + errors
+
+
+def test_batched_keeps_a_replaced_handler_of_forgotten_streams():
+    cases = projection([], on(Paid, lambda rows, e: rows.append("paid")), ignore(Forgotten))
+    cases["on_forgotten"] = lambda rows, e: rows.append("forgotten")
+    saved = []
+    apply_batch = batched(cases, lambda *_: [], lambda _, rows, events: saved.extend(rows))["apply_batch"]
+    [paid] = given(Paid.new("s", Payment(1)))
+    apply_batch(None, [paid, replace(paid, name=Forgotten.name)])
+    assert saved == ["paid", "forgotten"]

@@ -78,7 +78,7 @@ export function projection<Sql>(
  * gets in place of the transaction, and `save` stores them. Only these two may be asynchronous.
  */
 export function batched<Sql, Rows>(
-  cases: { query: Query; apply: (rows: Rows, e: Event) => unknown },
+  cases: { query: Query; apply: (rows: Rows, e: Event) => unknown; onForgotten?: (rows: Rows, e: Event) => unknown },
   load: (sql: Sql, events: Event[]) => Rows | PromiseLike<Rows>,
   save: (sql: Sql, rows: Rows, events: Event[]) => unknown,
 ): { query: Query; applyBatch: (sql: Sql, events: Event[]) => unknown } {
@@ -86,7 +86,8 @@ export function batched<Sql, Rows>(
   const applyBatch = (sql: Sql, events: Event[]) => {
     const finish = (rows: Rows) => {
       for (const e of events) {
-        if (isThenable(cases.apply(rows, e))) throw new TypeError(`the case for ${e.name} is asynchronous, but a batched projection does not await its cases`);
+        const handler = (e.name === FORGOTTEN ? cases.onForgotten : undefined) ?? cases.apply;
+        if (isThenable(handler(rows, e))) throw new TypeError(`the case for ${e.name} is asynchronous, but a batched projection does not await its cases`);
       }
       return save(sql, rows, events);
     };

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { Database } from 'node-sqlite3-wasm';
-import { Aggregate, Cache, eventType, evolver, Forgotten, ignore, json, on, projection, SierraDB, sqlite, Unreadable, worker } from 'sierradb';
+import { Aggregate, batched, Cache, eventType, evolver, Forgotten, ignore, json, on, projection, SierraDB, sqlite, Unreadable, worker } from 'sierradb';
 import type { Case } from 'sierradb';
 import { given } from 'sierradb/testing';
 import { z } from 'zod';
@@ -22,6 +22,14 @@ test('a field that a codec keeps in another form is known', (t) => {
   });
   eventType('Split', renaming).read(given({ stream: 's', name: 'Split', data: { by_name: { ann: 1 }, fee: 2 } })[0]!);
   assert.deepEqual(warnings.map((text) => text.split(',')[0]), ['a stored Split has the field fee']);
+});
+
+test('a batched projection keeps a replaced handler of forgotten streams', () => {
+  const cases = projection<string[]>([], on(Noted, (rows) => { rows.push('noted'); }), ignore(Forgotten));
+  const saved: string[] = [];
+  const { applyBatch } = batched({ ...cases, onForgotten: (rows) => rows.push('forgotten') }, (): string[] => [], (_, rows) => saved.push(...rows));
+  applyBatch(undefined, given({ stream: 's', name: 'Noted', data: {} }, { stream: 's', name: Forgotten.name }));
+  assert.deepEqual(saved, ['noted', 'forgotten']);
 });
 
 test('a transform may make a Map, sort a list or rename a field', (t) => {

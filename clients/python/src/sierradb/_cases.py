@@ -176,10 +176,12 @@ def batched(
     refuse_deferred("load", load, awaits=True)
     refuse_deferred("save", save, awaits=True)
     apply = cases["apply"]
+    on_forgotten = cases.get("on_forgotten") or apply
 
     def finish(connection: Any, rows: Any, events: list[Event]) -> Any:
         for e in events:
-            if (result := apply(rows, e)) is not None:
+            handler = on_forgotten if e.name == FORGOTTEN else apply
+            if (result := handler(rows, e)) is not None:
                 refuse_unfinished("a case of a batched projection", result)
         return save(connection, rows, events)
 
