@@ -137,7 +137,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "aged", Meaning: "index files have many levels and deep trees, and are purged while clients delete and list",
-		Shares: Shares{Single: 3, Cluster: 2},
+		Shares: Shares{Single: 2, Cluster: 1},
 		Knobs: "Ordered=true SweepAfter=200ms KeepEvery=1s DeletionMemory=0 Buckets=1|2 Streams=30|100 Skew=0 Tags=5|20 " +
 			"PayloadMax=40 Depth=4|16 ThinkMax=100ms Workers=0 " +
 			"SegmentSize=4096|5000 Sites=bucket/early-seal,index/small-shapes,indexer/small-steps,bucket/save-inventory",
@@ -239,7 +239,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "moves", Meaning: "replicas move back and forth between zones, slowly, and nodes stop or are demoted",
-		Shares: Shares{Spread: 17},
+		Shares: Shares{Spread: 16},
 		Knobs: "Buckets=4|4|4|4|4|4|4|16 Zones=|abc|aab Ordered=true NoTransfers=false|false|false|true " +
 			"SweepAfter=0s Workers=0|0|2 Sites=indexer/slow-transfer",
 		Faults: []string{
