@@ -176,7 +176,7 @@ def batched(
     refuse_deferred("load", load, awaits=True)
     refuse_deferred("save", save, awaits=True)
     apply = cases["apply"]
-    on_forgotten = cases.get("on_forgotten") or apply
+    on_forgotten = cases.get("on_forgotten", apply)
 
     def finish(connection: Any, rows: Any, events: list[Event]) -> Any:
         for e in events:
