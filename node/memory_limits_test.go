@@ -110,11 +110,20 @@ func TestMemory_SubscriptionsDoNotGrowBeyondTheirLimit(t *testing.T) {
 	db := openWithPool(t, limit)
 	c, writer := connect(t, db), connect(t, db)
 	before := liveHeap(db)
+	const events = 10
+	subscriptions := -1 // the last one is refused
 	for isFull := false; !isFull; isFull = c.reply().IsError() {
 		c.send("EPSUB", "{a}", "FROM", "LATEST", "PREFIX", "{a}0", "WINDOW", "1000")
+		subscriptions++
 	}
 	for range 7 {
-		writer.do(slices.Concat([]string{"EMAPPEND", "{a}"}, slices.Repeat([]string{"{a}0", "E", "{a}1", "E"}, 10))...)
+		writer.do(slices.Concat([]string{"EMAPPEND", "{a}"}, slices.Repeat([]string{"{a}0", "E", "{a}1", "E"}, events))...)
+		// The node may pause between deliveries, and events that came later would count in this test's own buffer.
+		for left := subscriptions * events; left > 0; {
+			if c.next().Elems[0].Text() == "message" {
+				left--
+			}
+		}
 		c.dropPushes()
 	}
 	wantHeap(t, liveHeap(db)-before, limit)
