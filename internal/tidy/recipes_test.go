@@ -26,6 +26,7 @@ func TestTidy_GuidesQuoteTheExamples(t *testing.T) {
 		sources        []string
 	}{
 		{"docs/guides/aggregates.md", "ts", 3, []string{"clients/typescript/examples/*.ts"}},
+		{"docs/guides/once.md", "ts", 2, []string{"clients/typescript/examples/*.ts"}},
 		{"docs/guides/recipes.md", "ts", 3, []string{"clients/typescript/examples/*.ts"}},
 		{"docs/guides/read-models.md", "python", 3, []string{"examples/python/courses/*.py", "clients/python/*/orders.py"}},
 		{"docs/guides/changes.md", "python", 8, []string{"clients/python/examples/changes.py"}},
