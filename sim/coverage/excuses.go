@@ -141,7 +141,7 @@ var excuses = []Excuse{
 		Sentence: "the command finishes with a warning that the buckets end at different moments"},
 	{Name: "object lost in the archive", Property: "D15 restorable", Budget: 10, Strict: true, Skips: true,
 		Page:     "operating/backup-and-restore.md",
-		Sentence: "**A missing or corrupt object** makes `restore` fail, and name it."},
+		Sentence: "**A missing or corrupt object** in the archive makes `restore` fail."},
 	{Name: "hundreds of pages", Property: "D8 liveness", Budget: 0.5, Strict: true, Optional: true,
 		Page:     "reference/commands.md",
 		Sentence: "COUNT has no upper limit, but a page ends before it would exceed reply.max_bytes."},
