@@ -13,7 +13,7 @@ import (
 // losses are the excuses for lost events, which a reader of the task pages must not miss.
 var losses = []string{
 	"last batches lost", "loss accepted", "damage beyond repair", "numbers reused after a loss",
-	"events in a corrupt range", "object lost in the archive",
+	"events in a corrupt range", "object lost in the archive", "hole wider than its damage",
 }
 
 // TestExcuses_StandInTheManual: an excuse for what the manual does not allow would hide a bug.
@@ -34,8 +34,8 @@ func TestExcuses_StandInTheManual(t *testing.T) {
 		if err != nil || len(e.Sentence) < 40 || !strings.Contains(text, e.Sentence) {
 			t.Errorf("%s: %s does not say %q: %v", e.Name, e.Page, e.Sentence, err)
 		}
-		isReference := strings.HasPrefix(e.Page, "reference/") || strings.HasPrefix(e.Page, "internals/")
-		if isReference == slices.Contains(losses, e.Name) {
+		isLoss := slices.Contains(losses, e.Name)
+		if isLoss && !strings.HasPrefix(e.Page, "operating/") || !isLoss && e.Page != "reference/exceptions.md" {
 			t.Errorf("%s quotes %s: only a loss of events belongs on a task page, and others in reference/exceptions.md",
 				e.Name, e.Page)
 		}
