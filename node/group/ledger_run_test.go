@@ -121,6 +121,9 @@ func (r *ledgerRun) deal() {
 	var dealt []event.Dealt
 	var alone bool
 	r.changes(func() { dealt, alone = r.g.Deal(demand, r.now) })
+	if len(dealt) > 0 && len(r.receipts) > 0 {
+		r.want("the lease is that of the last deal", dealt[0].Lease == r.receipts[len(r.receipts)-1].Lease, false)
+	}
 	hasReplayed := false
 	for _, d := range dealt {
 		s := r.streamOf(d.Sequence)
@@ -168,7 +171,9 @@ func (r *ledgerRun) answer() {
 			if c.isCurrent && !c.ackedLate {
 				c.notBefore, c.isSuspect, c.stream.waitEnd = later, false, later
 			}
-			fallthrough
+			if c.isCurrent {
+				c.stream.takeBack(c.index, c.index)
+			}
 		case 8:
 			r.g.Return(receipt)
 			if c.isCurrent {
