@@ -28,7 +28,6 @@ func (r *Router) admitPurge(env *actor.Env, f *deleting, c *event.Cluster, purge
 // proveArchived appends the purge records that are asked for and that the buckets lack, and says what is left.
 func (r *Router) proveArchived(env *actor.Env, f *deleting, c *event.Cluster) {
 	d := f.Deletion
-	d.Archive = nil
 	if c.Archive == nil {
 		return
 	}
