@@ -313,3 +313,13 @@ func TestLimit_StallsASecondAfterTheLastDecision(t *testing.T) {
 	wantEqual(t, "in time", l.isStalled(2*timeout+stalledAfter), false)
 	wantEqual(t, "too late", l.isStalled(2*timeout+stalledAfter+1), true)
 }
+
+// The memory limit no longer counts an append that has left the queue.
+func TestQueue_KeepsNoAppendThatHasHadItsTurn(t *testing.T) {
+	q := fullQueue()
+	q.Offer(0, request(1, 1))
+	q.Offer(0, request(1, 1))
+	waiting := q.senders[0].waiting
+	q.Next(0)
+	wantEqual(t, "the first place", waiting[0], Request{})
+}
