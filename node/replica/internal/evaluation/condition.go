@@ -152,8 +152,7 @@ func (e *Evaluator) candidateMatches(p event.PartitionID, f *event.Filter, seque
 	} else if len(found) == 0 {
 		return false, fmt.Errorf("%w: the index names sequence %d, and does not have it", event.ErrCorrupt, sequence)
 	}
-	s.cursor.Plan(nil)
-	defer s.cursor.Plan(nil) // it gives up the memory of a large frame
+	defer s.cursor.Plan(nil) // it drops what the cursor has read, and gives up the memory of a large frame
 	var ev event.Event
 	if err := s.cursor.Event(found[0], &ev); errors.Is(err, event.ErrCorrupt) && e.log.IsGivenUp(found[0]) {
 		s.lookups -= givenUpLookups

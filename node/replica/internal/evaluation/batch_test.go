@@ -1,0 +1,132 @@
+package evaluation
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/event"
+	"sierradb/core/segment"
+)
+
+// Undo takes back one batch, and nothing of the batch before it, which is not applied yet.
+func TestUndo_LeavesEarlierBatches(t *testing.T) {
+	l := newLeader(t, segment.FormatNewest)
+	kept := l.events(1)
+	l.propose(kept)
+	undone := l.events(2, func(t *event.Transaction) { t.Events[0].Name = "Undone" })
+	l.e.Begin(1)
+	l.e.Evaluate(l.env, undone)
+	l.e.Undo()
+	l.e.End(0)
+	if v := l.propose(&event.Append{Transaction: kept.Transaction}); v.Outcome != Await || v.Index != 1 {
+		t.Errorf("a retry of the earlier append gets %+v", v)
+	}
+	unless("Undone", 0)(&undone.Transaction)
+	if v := l.propose(undone); v.Outcome != Await || v.Index != 2 || undone.First != 1 || undone.Assigned[0].Version != 1 {
+		t.Errorf("the append that was taken back gets %+v, and is %+v", v, undone)
+	}
+}
+
+// A leadership may end in the middle of a batch.
+func TestReset_LeavesNothingToUndo(t *testing.T) {
+	for _, givenID := range []bool{false, true} {
+		l := newLeader(t, segment.FormatNewest)
+		l.e.Begin(0)
+		l.e.Evaluate(l.env, l.events(1, inStream(0, "a")))
+		l.e.Evaluate(l.env, l.events(1, inStream(0, "a"), func(t *event.Transaction) { t.Events[0].GivenID = givenID }))
+		l.e.Reset()
+		l.e.Undo()
+		if !l.e.IsReset() {
+			t.Errorf("the evaluator keeps %+v", l.e.uncommitted)
+		}
+	}
+	for n := range 8 {
+		e, _ := newEvaluator(false)
+		if n&1 > 0 {
+			e.uncommitted.streams[streamRef{}] = uncommittedVersion{}
+		}
+		if n&2 > 0 {
+			e.uncommitted.ids[idRef{}] = 1
+		}
+		e.uncommitted.sequences = make([]event.Sequence, n/4)
+		if e.IsReset() != (n == 0) {
+			t.Errorf("%+v counts as reset: %t", e.uncommitted, e.IsReset())
+		}
+	}
+}
+
+func TestEnd_ReleasesOnlyALargeBuffer(t *testing.T) {
+	l := newLeader(t, segment.FormatNewest)
+	l.e.Begin(0)
+	l.e.Evaluate(l.env, l.events(1))
+	data, _ := l.e.Entries()
+	if spare := cap(data) - len(data); spare < frameRoom {
+		t.Errorf("the buffer leaves the log %d bytes for its frames", spare)
+	}
+	for _, keep := range []int{cap(data), cap(data) - 1} {
+		isReleased := l.e.End(int64(keep))
+		if left, _ := l.e.Entries(); isReleased != (keep < cap(data)) || isReleased != (left == nil) {
+			t.Errorf("with a limit of %d, %d of %d bytes are left; released: %t", keep, cap(left), cap(data), isReleased)
+		}
+	}
+}
+
+func hasOnlyZeros[T comparable](list []T) bool {
+	return !slices.ContainsFunc(list[:cap(list)], func(v T) bool { return v != *new(T) })
+}
+
+// The names of streams and events refer to the input of clients, which the memory limit no longer counts afterwards.
+func TestEvaluator_KeepsNoInputOfClients(t *testing.T) {
+	l := newLeader(t, segment.FormatNewest)
+	u := &l.e.uncommitted
+	refused := l.events(3, func(t *event.Transaction) {
+		t.Events[0].Stream, t.Events[1].Stream, t.Events[2].Expected = "a", "b", event.At(9)
+	})
+	l.e.Begin(0)
+	v := l.e.Evaluate(l.env, refused)
+	if !errors.Is(v.Err, event.ErrWrongVersion) || len(u.versionUndo) > 0 || !hasOnlyZeros(u.versionUndo) {
+		t.Errorf("after %+v, the evaluator keeps %+v", v, u.versionUndo[:cap(u.versionUndo)])
+	}
+	l.propose(l.events(1), l.events(4))
+	u.dropUpTo(1)
+	if !hasOnlyZeros(u.versionUndo) || u.events.list[0] != (proposedEvent{}) {
+		t.Errorf("after an entry is applied, the evaluator keeps %+v", u)
+	}
+}
+
+func TestProposedEvents_KeepOnlyAShortList(t *testing.T) {
+	for _, room := range []int{proposedKeep, proposedKeep + 1} {
+		q := proposedEvents{list: make([]proposedEvent, 0, room)}
+		q.add(claimOf("a", 2), 1)
+		q.add(claimOf("b", 1), 2)
+		q.dropUpTo(1)
+		if len(q.all()) != 1 || len(q.list) != 1 {
+			t.Errorf("after the first entry, the list is %+v", q.list)
+		}
+		for name, want := range map[string]int{"Made": 1, "Other": 0} {
+			if got := q.candidates(&event.Filter{Names: []string{name}}); len(got) != want {
+				t.Errorf("the name %s has %d candidates", name, len(got))
+			}
+		}
+		q.dropUpTo(2)
+		if isKept := cap(q.list) > 0; isKept != (room == proposedKeep) {
+			t.Errorf("an empty list with room for %d events is kept: %t", room, isKept)
+		}
+	}
+}
+
+// A client may choose an id that the server has given to an earlier event.
+func TestDropApplied_KeepsTheIDOfALaterEntry(t *testing.T) {
+	l := newLeader(t, segment.FormatNewest)
+	withID := func(isGiven bool) func(*event.Transaction) {
+		return func(t *event.Transaction) { t.Events[0].ID, t.Events[0].GivenID = uuid.UUID{9}, isGiven }
+	}
+	l.propose(l.events(1, withID(false)), l.events(1, withID(true)))
+	l.e.uncommitted.dropUpTo(1)
+	if v := l.propose(l.events(1, withID(true))); v.Outcome != Await || v.Index != 2 {
+		t.Errorf("the retry gets %+v", v)
+	}
+}

@@ -1,0 +1,183 @@
+package evaluation
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
+	"sierradb/node/replica/internal/timekeeping"
+	"sierradb/vfs"
+)
+
+// A client's event is no record, whatever its stream and its name are.
+func TestRecordKind_OnlyInTheOwnDeletionStream(t *testing.T) {
+	for _, p := range []event.PartitionID{0, leaderOwn} {
+		for _, stream := range []string{deletion.Stream.ID, "s"} {
+			txn := event.Transaction{Partition: p, Events: []event.NewEvent{{Stream: stream, Name: string(deletion.Erase)}}}
+			if got := RecordKind(&txn, leaderOwn); (got != "") != (p == leaderOwn && stream != "s") {
+				t.Errorf("stream %q of partition %d has a record of the kind %q", stream, p, got)
+			}
+		}
+	}
+}
+
+// The clock goes back while the first entry is not applied yet.
+func TestCommitTime_AscendsOverProposedEntries(t *testing.T) {
+	l := newLeader(t, segment.FormatNewest)
+	l.propose(l.record(deletion.Record{Kind: deletion.Hurry}), l.events(1, func(t *event.Transaction) { t.Tick = 7 }))
+	l.time = timekeeping.Time{Earliest: today - day, Latest: today - day}
+	l.commit(l.events(1))
+	if l.Stored() != today+5 || l.LastTick() != 8 {
+		t.Errorf("the last entry has the commit time %d and the tick %d", l.Stored(), l.LastTick())
+	}
+}
+
+// The record that ends a hold gives its time to all that was held, so that must not be too early.
+func TestCommitTime_IsTheLatestAtTheEndOfAHold(t *testing.T) {
+	l := newLeader(t, segment.FormatNewest)
+	l.time.Doubt = event.ClockJumped
+	l.propose(l.record(deletion.Record{Kind: deletion.Hurry}))
+	l.commit(l.record(deletion.Record{Kind: deletion.Accept}))
+	if l.timeSet != l.time.Latest {
+		t.Errorf("the time is set to %d, want %d", l.timeSet, l.time.Latest)
+	}
+}
+
+func TestCommitTime_HasOnlyWhatTheFormatAllows(t *testing.T) {
+	l := newLeader(t, 2)
+	l.reads = 6
+	l.e.Begin(0)
+	if got := l.e.nextCommitTime(l.env, &l.events(1).Transaction); got != (segment.CommitTime{}) {
+		t.Errorf("an old store gets %+v", got)
+	}
+	l.e.uncommitted.assignSequences(leaderOwn, 1, 0)
+	upgrade := l.record(deletion.Record{Kind: deletion.Upgrade})
+	if got := l.e.nextCommitTime(l.env, &upgrade.Transaction); got.Format != l.reads {
+		t.Errorf("an upgrade gets %+v", got)
+	}
+}
+
+// With noise that repeats, a checksum would confirm guesses of erased content.
+func TestNoise_NeverRepeats(t *testing.T) {
+	var n noise
+	env, seen := &actor.Env{Rand: actor.NewRand(1)}, make(map[uint32]bool)
+	for range 100 {
+		seen[n.next(env)] = true
+	}
+	if len(seen) != 100 {
+		t.Errorf("100 transactions get %d different numbers", len(seen))
+	}
+}
+
+// A recoveringLog fails to read the first version that it is asked for.
+type recoveringLog struct {
+	*leader
+	hasFailed bool
+}
+
+func (l *recoveringLog) NextVersion(p event.PartitionID, key event.StreamKey) (event.Version, error) {
+	if !l.hasFailed {
+		l.hasFailed = true
+		return 0, vfs.ErrIO
+	}
+	return l.leader.NextVersion(p, key)
+}
+
+func TestHold_NeedsNoExpectedVersion(t *testing.T) {
+	l := newLeader(t, segment.FormatNewest)
+	l.commit(l.record(deletion.Record{Kind: deletion.Hurry}))
+	l.time.Doubt, l.e.log = event.ClocksDisagree, &recoveringLog{leader: l}
+	if v := l.propose(l.events(1)); v.Outcome != Await || v.Hold != 2 {
+		t.Errorf("the verdict is %+v", v)
+	}
+}
+
+type countingClock struct {
+	actor.Clock
+	last int64
+}
+
+func (c *countingClock) Next(actor.Instant) int64 {
+	c.last++
+	return c.last
+}
+
+func TestTickOf_GivesATickOnce(t *testing.T) {
+	env, txn := &actor.Env{Clock: &countingClock{last: 6}}, oneEvent()
+	if first, again := TickOf(env, txn), TickOf(env, txn); first != 7 || again != 7 {
+		t.Errorf("the ticks are %d and %d", first, again)
+	}
+}
+
+type notedMarks struct {
+	actor.NoHooks
+	names []string
+}
+
+func (m *notedMarks) Sometimes(name string) { m.names = append(m.names, name) }
+
+// The simulator excuses a refusal by its mark, so a mark without a refusal would hide a fault.
+func TestCheckFeature_MarksOnlyItsRefusals(t *testing.T) {
+	for f, want := range map[feature.Feature][]string{
+		feature.OwnEvents: {"replica: format 3 has to wait"}, feature.Tags: {"replica: tags have to wait"},
+		feature.Rewind: nil,
+	} {
+		marks := new(notedMarks)
+		env := &actor.Env{Hooks: marks}
+		if err := CheckFeature(env, f, feature.Node{Reads: segment.FormatNewest}); err != nil || marks.names != nil {
+			t.Errorf("%s beside a new node: %v, with the marks %q", f.Name, err, marks.names)
+		}
+		if err := CheckFeature(env, f, feature.Node{}); err == nil || !slices.Equal(marks.names, want) {
+			t.Errorf("%s beside an old node: %v, with the marks %q", f.Name, err, marks.names)
+		}
+	}
+}
+
+// A node that has not been met yet counts as old, and must not stop what the store has already.
+func TestGate_AdmitsWhatTheStoreHas(t *testing.T) {
+	l := newLeader(t, feature.Tags.Format)
+	if v := l.propose(l.events(1, unless("Made", 0))); v.Outcome != Await {
+		t.Errorf("the verdict is %+v", v)
+	}
+}
+
+func TestAdmitDeletion_NamesALimitThatSuffices(t *testing.T) {
+	l := newLeader(t, segment.FormatNewest)
+	l.commit(l.events(1))
+	l.memory.SetLimit(100)
+	l.memory.Add(1 << 20)
+	v := l.propose(l.record(deletion.Record{Kind: deletion.Erase}))
+	var advised int64
+	_, advice, _ := strings.Cut(fmt.Sprint(v.Err), "well above ")
+	if _, err := fmt.Sscanf(advice, "%d MiB", &advised); err != nil || advised<<20 < l.memory.Needs() {
+		t.Errorf("the deletions need %d bytes, and the error is %v", l.memory.Needs(), v.Err)
+	}
+}
+
+// Only the stream of the event with the known id decides whether the conflict is one of streams.
+func TestCheckRetry_OfAPartOfATransaction(t *testing.T) {
+	l := newLeader(t, segment.FormatNewest)
+	first := l.events(3, inStream(0, "other"))
+	l.commit(first)
+	retry := &event.Append{Transaction: first.Transaction}
+	retry.Transaction.Events = first.Transaction.Events[:1]
+	conflict, _ := errors.AsType[*event.IDConflictError](l.propose(retry).Err)
+	if conflict == nil || conflict.Differs != event.OtherContent || len(retry.Assigned) > 1 {
+		t.Errorf("the conflict is %+v, and the append has %d results", conflict, len(retry.Assigned))
+	}
+}
+
+func TestRecordAppend_HasTheTimeOfTheLog(t *testing.T) {
+	l, hurry := newLeader(t, segment.FormatNewest), deletion.Record{Kind: deletion.Hurry}
+	l.commit(l.record(hurry))
+	if got := l.record(hurry).Transaction.Events[0].Timestamp; got != l.time.Latest {
+		t.Errorf("the timestamp is %d, want %d", got, l.time.Latest)
+	}
+}
