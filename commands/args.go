@@ -29,6 +29,9 @@ type Args struct {
 	afterTick  int64  // the value of AFTER_TICK, which the session waits for
 	err        *Error
 
+	wordsMax     int  // limits.arguments, which also applies to the words of packed events
+	hasBinaryIDs bool // the words are those of packed events
+
 	// The last answer of defaultKeyOf, which outlasts a command.
 	lastTag []byte
 	lastKey uuid.UUID

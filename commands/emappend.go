@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/event"
+	"sierradb/core/varint"
 	"sierradb/internal/base/guard"
 )
 
@@ -36,6 +37,7 @@ var EMAppend = Module{
 				"only belong to the first event.",
 			"**Tags and conditions need ETAPPEND.** With a UUID as the key, `TAG x` is read as a further event x in the " +
 				"stream TAG, and the node only logs a warning.",
+			notePackedAppend,
 			noteRetry,
 			noteAppended,
 			noteAfterTick,
@@ -47,7 +49,7 @@ var EMAppend = Module{
 			`EMAPPEND 550e8400-e29b-41d4-a716-446655440000 stream1 EventA PAYLOAD '{"data":"value1"}' stream2 EventB PAYLOAD '{"data":"value2"}'`,
 		},
 		Errors:  inTableOrder([]Code{Syntax, InvalidArg}, appendErrors),
-		History: []Change{{"0.2.0", "Added WITHPOSITION."}, {"0.5.0", "Added AFTER_TICK."}},
+		History: []Change{{"0.2.0", "Added WITHPOSITION."}, {"0.5.0", "Added AFTER_TICK."}, addedPacked},
 	},
 	New: func() Command { return new(emappend) },
 }
@@ -66,6 +68,7 @@ type emappend struct {
 	ids         []uuid.UUID // given by the client; used during Parse only
 	wants       replyFields
 	strict      bool // the condition has STRICT
+	packed      bool // see emappend_packed.go
 }
 
 var emappendOptions = Keywords{"EVENT_ID", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA", "PARTITION_KEY"}
@@ -94,14 +97,24 @@ func (c *emappend) Parse(a *Args) error {
 	if c.tagged {
 		unless, c.strict = a.condition()
 		c.readWanted(a)
+	}
+	c.packed = a.Word(packedAppendWord) != ""
+	if c.tagged {
 		a.NextGroup()
 		a.expectKey(unless != nil)
 	}
 	c.req.Transaction = event.Transaction{Key: a.PartitionKey(), Unless: unless}
+	var rest varint.Reader
+	if c.packed {
+		var count int
+		rest, count = a.packedEvents(c.tagged)
+		c.events, c.ids = slices.Grow(c.events, count), slices.Grow(c.ids, count)
+	}
 	for first := true; first || a.More(); first = false {
 		if len(c.events) == event.EventsMax {
 			return Errorf(TooLarge, "a transaction has at most %d events", event.EventsMax)
 		}
+		a.unpackNext(&rest)
 		a.NextGroup()
 		c.refuseKeyword(a, first)
 		ev := event.NewEvent{Stream: a.Stream(), Name: a.Name()}
@@ -197,6 +210,18 @@ func (c *emappend) Done(call *Call) {
 	call.Simple("last_partition_sequence")
 	call.Uint(uint64(c.req.First) + uint64(len(t.Events)) - 1)
 	call.Simple("events")
+	if c.packed {
+		call.Bulk(packedResults(c.req.Assigned[:len(t.Events)]))
+	} else {
+		c.listResults(call)
+	}
+	call.endAppended(&c.req, c.wants)
+}
+
+func (c *emappend) listResults(call *Call) {
+	const resultSize = 160 // about what an event with a short stream id takes in the reply
+	t := &c.req.Transaction
+	call.buf = slices.Grow(call.buf, len(t.Events)*resultSize)
 	call.Array(len(t.Events))
 	for i := range t.Events {
 		assigned := &c.req.Assigned[i]
@@ -210,7 +235,6 @@ func (c *emappend) Done(call *Call) {
 		call.Simple("timestamp")
 		call.Int(assigned.Timestamp)
 	}
-	call.endAppended(&c.req, c.wants)
 }
 
 // keepEvents is the largest transaction whose memory is kept for reuse.

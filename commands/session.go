@@ -337,6 +337,7 @@ func (s *Session) parseAndRun(c *Call, args [][]byte) {
 	}
 	cmd := s.newCommand(c.module)
 	s.args.reset(c.spec(), args, s.partitions)
+	s.args.wordsMax = s.reader.Limits().Args
 	if err := cmd.Parse(&s.args); err != nil {
 		// Don't reuse the command: it may hold references to large arguments.
 		c.Fail(err)

@@ -52,6 +52,9 @@ func (a *Args) UUID(name string) uuid.UUID {
 	if !ok {
 		return uuid.Nil
 	}
+	if a.hasBinaryIDs && len(w) == len(uuid.Nil) {
+		return uuid.UUID(w)
+	}
 	id, ok := parseUUID(w)
 	if !ok {
 		a.invalid(name, "a UUID", w)

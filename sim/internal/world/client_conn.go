@@ -143,7 +143,7 @@ func (cn *Conn) Send(req *Request) {
 		raw = inlineRequest(req.Args)
 		w.Counters.Add("requests in a line", 1)
 	default:
-		raw = encodeRequest(req.Args)
+		raw = encodeRequest(cn.wireArgs(req))
 	}
 	cn.out = append(cn.out, raw...)
 	cn.wrote += len(raw)

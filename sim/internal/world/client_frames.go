@@ -297,9 +297,12 @@ func (req *Request) Form() pageForm {
 	return listOfMaps
 }
 
-// unpack replaces a packed page by the reply that it stands for.
+// unpack replaces a packed reply by the reply that it stands for.
 func (f *frame) unpack() *model.Violation {
 	req := f.replyTo
+	if req.packed != nil && !f.value.IsError() {
+		return f.unpackResults()
+	}
 	if req.Form() == listOfMaps || f.value.IsError() {
 		return nil
 	}

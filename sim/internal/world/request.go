@@ -26,6 +26,7 @@ type Request struct {
 	Append       *model.Append    // of an append
 	Unless       *model.Condition // of an append; nil: it has none
 	WithPosition bool             // of an append: its reply has one
+	packed       []packedEvent    // of an append that is sent packed
 	lag          clockLag         // of an append or ETICK: that of its node when it was sent
 	Selection    event.Selection  // of a read
 	Deletion     *model.Deletion
