@@ -41,21 +41,20 @@ type NewEvent struct {
 }
 
 // Err returns the error with which an append would refuse the event's data or its Schema, or nil.
-func (e NewEvent) Err() error {
-	_, err := e.storedMetadata()
-	return err
-}
+func (e NewEvent) Err() error { return e.storeSchema() }
 
-func (e *NewEvent) storedMetadata() ([]byte, error) {
+// storeSchema gives the event the metadata that is to be stored.
+func (e *NewEvent) storeSchema() error {
 	metadata, ok := jsondata.WithSchema(e.Metadata, e.Schema)
 	if !ok {
-		return nil, invalidArg("the metadata of %s can't hold the schema %d: give the event a positive schema, and "+
+		return invalidArg("the metadata of %s can't hold the schema %d: give the event a positive schema, and "+
 			"metadata that is a JSON object, or none", e.Name, e.Schema)
 	}
 	if e.Schema != 0 && jsondata.SchemaOf(e.Metadata) == 0 {
 		warnOfType(e.Name, "schema", lostSchema)
 	}
-	return metadata, e.err
+	e.Metadata = metadata
+	return e.err
 }
 
 // Appended describes an event that was appended.
@@ -81,10 +80,11 @@ func (c *Client) Append(ctx context.Context, e NewEvent) (Appended, error) {
 		key = route.HomeOf(e.Stream)
 	}
 	e.ID = idOr(e.ID, key)
-	cmd := newCommand("EAPPEND", e.Stream, e.Name).key(e.PartitionKey)
-	if err := e.options(cmd); err != nil {
+	if err := e.storeSchema(); err != nil {
 		return Appended{}, err
 	}
+	cmd := newCommand("EAPPEND", e.Stream, e.Name).key(e.PartitionKey)
+	e.options(cmd)
 	v, err := c.append(ctx, key, cmd, []NewEvent{e})
 	if err != nil {
 		return Appended{}, err
@@ -109,7 +109,7 @@ func (c *Client) Append(ctx context.Context, e NewEvent) (Appended, error) {
 // ids have the same part in braces, as order-{9} and invoice-{9}, or are equal to that.
 func (c *Client) AppendAll(ctx context.Context, events ...NewEvent) ([]Appended, error) {
 	key, word := defaultKeyOfFirst(events)
-	placed, _, err := c.appendAll(ctx, key, newTransaction(events).word(word), events)
+	placed, _, err := c.appendAll(ctx, key, word, newTransaction(events), events)
 	return placed, err
 }
 
@@ -135,7 +135,7 @@ func keyOfFirst(events []NewEvent) (key uuid.UUID, word string) {
 // of an older version.
 func (c *Client) Commit(ctx context.Context, events ...NewEvent) (_ []Appended, position string, _ error) {
 	key, word := keyOfFirst(events)
-	return c.appendAll(ctx, key, newTransaction(events).word("WITHPOSITION").word(word), events)
+	return c.appendAll(ctx, key, word, newTransaction(events).word("WITHPOSITION"), events)
 }
 
 // AppendTransaction appends events to streams of the partition of key: either all of them or
@@ -149,31 +149,28 @@ func (c *Client) AppendTransaction(ctx context.Context, key uuid.UUID, events ..
 			Text: "a transaction with the nil UUID as partition key: expected one that the events' streams have in common",
 		}
 	}
-	placed, _, err := c.appendAll(ctx, key, newTransaction(events).word(key.String()), events)
+	placed, _, err := c.appendAll(ctx, key, key.String(), newTransaction(events), events)
 	return placed, err
 }
 
 // newTransaction begins the command that appends events. Without tags it is EMAPPEND, which older nodes know too.
-func newTransaction(events []NewEvent) *command { return beginTransaction(nil, events) }
-
-// beginTransaction is newTransaction for a command that is appended to room.
-func beginTransaction(room []byte, events []NewEvent) *command {
+func newTransaction(events []NewEvent) *command {
 	cmd := newCommand()
-	cmd.body, cmd.takesTags = room, slices.ContainsFunc(events, func(e NewEvent) bool { return len(e.Tags) > 0 })
+	cmd.takesTags = slices.ContainsFunc(events, func(e NewEvent) bool { return len(e.Tags) > 0 })
 	if cmd.takesTags {
 		return cmd.word("ETAPPEND")
 	}
 	return cmd.word("EMAPPEND")
 }
 
-// appendAll appends events under a key, which cmd ends with.
+// appendAll appends events under a key, which word names. cmd has the words before the key.
 func (c *Client) appendAll(
-	ctx context.Context, key uuid.UUID, cmd *command, events []NewEvent,
+	ctx context.Context, key uuid.UUID, word string, cmd *command, events []NewEvent,
 ) (_ []Appended, position string, _ error) {
-	events, err := addEvents(cmd, key, events)
-	if err != nil {
+	if err := cmd.setEvents(key, word, events); err != nil {
 		return nil, "", err
 	}
+	events = cmd.events
 	// The reply to an attempt that was given up may come at any time, so each reply gets memory of its own.
 	var latest atomic.Pointer[appendedReply]
 	count := len(events)
@@ -214,35 +211,39 @@ func (a *appendedReply) withStreamsOf(events []NewEvent) []Appended {
 	return a.placed
 }
 
-// addEvents adds the events of a transaction to a command that ends with their key. It returns them with their ids.
-func addEvents(cmd *command, key uuid.UUID, events []NewEvent) ([]NewEvent, error) {
+// setEvents checks the events of a transaction, and gives them to the command with their ids and final metadata. The
+// connection that sends the command encodes them, since the form depends on its node.
+func (c *command) setEvents(key uuid.UUID, word string, events []NewEvent) error {
 	if len(events) == 0 {
-		return nil, &Error{Code: "INVALIDARG", Text: "a transaction without events"}
+		return &Error{Code: "INVALIDARG", Text: "a transaction without events"}
 	}
-	if slices.ContainsFunc(events, func(e NewEvent) bool { return e.ID == uuid.Nil }) {
+	if slices.ContainsFunc(events, func(e NewEvent) bool { return e.ID == uuid.Nil || e.Schema != 0 || e.err != nil }) {
 		events = slices.Clone(events)
 	}
-	cmd.body = slices.Grow(cmd.body, encodedSize(events))
+	c.keyWord, c.events = word, events
 	for i := range events {
 		e := &events[i]
 		if e.PartitionKey != uuid.Nil && e.PartitionKey != key {
-			return nil, &Error{
+			return &Error{
 				Code: "INVALIDARG", Text: fmt.Sprintf("event %d has a partition key of its own, %s", i, e.PartitionKey),
 			}
 		}
-		if i > 0 && (isAppendOption(e.Stream) || cmd.takesTags && strings.EqualFold(e.Stream, "TAG")) {
-			return nil, &Error{
+		if i > 0 && (isAppendOption(e.Stream) || c.takesTags && strings.EqualFold(e.Stream, "TAG")) {
+			return &Error{
 				Code: "INVALIDARG", Text: fmt.Sprintf("stream %q can only be that of a transaction's first event", e.Stream),
 			}
 		}
 		if e.ID == uuid.Nil {
 			e.ID = idOr(e.ID, key)
 		}
-		if err := e.options(cmd.word(e.Stream).word(e.Name)); err != nil {
-			return nil, err
+		if e.Schema == 0 && e.err == nil { // the events may be the caller's, which must not be written to
+			continue
+		}
+		if err := e.storeSchema(); err != nil {
+			return err
 		}
 	}
-	return events, nil
+	return nil
 }
 
 // encodedSize estimates the bytes that events take in a command, so that its buffer does not have to grow in steps.
@@ -264,24 +265,31 @@ func appendedFrom(v Value, key uuid.UUID, events []NewEvent) ([]Appended, error)
 	partition := r.count("partition_id")
 	first := r.count("first_partition_sequence")
 	list := r.get("events")
-	if len(list.Elems) != len(events) {
+	isPacked := len(list.Str) == packedResultSize*len(events)
+	if !isPacked && len(list.Elems) != len(events) {
 		r.fail("an entry for each event")
 	}
 	if r.err != nil {
 		return nil, r.err
 	}
 	placed := make([]Appended, len(events))
-	for i, elem := range list.Elems {
-		of := fieldReader{v: elem}
-		placed[i] = Appended{
-			ID:           of.uuid("event_id"),
+	for i := range placed {
+		a := &placed[i]
+		*a = Appended{
+			ID:           events[i].ID,
 			Stream:       events[i].Stream,
 			PartitionKey: key,
 			Partition:    PartitionID(partition),
 			Sequence:     first + uint64(i),
-			Version:      of.count("stream_version"),
-			Time:         of.time("timestamp"),
 		}
+		if isPacked {
+			row := list.Str[packedResultSize*i:]
+			a.Version = binary.LittleEndian.Uint64(row)
+			a.Time = time.UnixMilli(int64(binary.LittleEndian.Uint64(row[8:]))).UTC()
+			continue
+		}
+		of := fieldReader{v: list.Elems[i]}
+		a.ID, a.Version, a.Time = of.uuid("event_id"), of.count("stream_version"), of.time("timestamp")
 		if of.err != nil {
 			return nil, of.err
 		}
@@ -298,11 +306,7 @@ func isAppendOption(word string) bool {
 }
 
 // options adds the arguments after an event's stream and name.
-func (e *NewEvent) options(cmd *command) error {
-	metadata, err := e.storedMetadata()
-	if err != nil {
-		return err
-	}
+func (e *NewEvent) options(cmd *command) {
 	cmd.word("EVENT_ID").word(e.ID.String())
 	if e.Expected != Any {
 		cmd.word("EXPECTED_VERSION").word(e.Expected.String())
@@ -313,13 +317,12 @@ func (e *NewEvent) options(cmd *command) error {
 	if len(e.Payload) > 0 {
 		cmd.word("PAYLOAD").bytes(e.Payload)
 	}
-	if len(metadata) > 0 {
-		cmd.word("METADATA").bytes(metadata)
+	if len(e.Metadata) > 0 {
+		cmd.word("METADATA").bytes(e.Metadata)
 	}
 	for _, tag := range e.Tags {
 		cmd.word("TAG").word(tag)
 	}
-	return nil
 }
 
 // append sends an append. It returns an [*UnknownError] if the outcome is unknown.

@@ -21,6 +21,10 @@ type command struct {
 
 	packed *command // is sent in place of this command to a node that has packed pages; nil: there is none
 
+	// Of a transaction, whose body ends before the key: see withEvents.
+	keyWord string
+	events  []NewEvent
+
 	takesTags   bool // the command is ETAPPEND
 	conditional bool // the command has UNLESS
 	seeksNewer  bool // if a node does not know the command, the other nodes are asked

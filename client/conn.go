@@ -38,6 +38,8 @@ type conn struct {
 	pooled  atomic.Bool   // its failures make the client leave the node
 
 	lacksStrict atomic.Bool // the node does not know UNLESS STRICT
+	takesPacked atomic.Bool // the node has said that it takes packed transactions
+	packingAsk  sync.Once
 
 	mu          sync.Mutex // guards the fields below
 	out         []byte     // commands to be written
@@ -118,6 +120,17 @@ func (n *conn) ask(ctx context.Context, cmd *command) (Value, error) {
 func (n *conn) begin(ctx context.Context, cmd *command) (chan result, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
+	}
+	if cmd.events != nil {
+		suits := cmd.suitsPacking(&n.node)
+		if suits {
+			defer n.packingAsk.Do(n.askForPacking)
+		}
+		room := encodingRooms.Get().(*encodingRoom)
+		cmd = cmd.withEvents(room, suits && n.takesPacked.Load())
+		if cap(room.body) <= keptMax {
+			defer encodingRooms.Put(room)
+		}
 	}
 	if err := cmd.fits(&n.node); err != nil {
 		return nil, err

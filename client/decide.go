@@ -74,16 +74,16 @@ func (c *Client) AppendUnless(
 		return nil, "", err
 	}
 	begin := func(unless ...string) *command {
-		cmd := newCommand("ETAPPEND", "WITHPOSITION").words(unless).words(filter).word("FROM").number(from).word(key)
+		cmd := newCommand("ETAPPEND", "WITHPOSITION").words(unless).words(filter).word("FROM").number(from)
 		cmd.takesTags, cmd.conditional = true, true
 		return cmd
 	}
 	if c.strictness == ignoreMistakes {
-		return c.appendAll(ctx, id, begin("UNLESS"), events)
+		return c.appendAll(ctx, id, key, begin("UNLESS"), events)
 	}
 	cmd := begin("UNLESS", "STRICT")
 	cmd.check = &conditionCheck{refuses: c.strictness == refuseMistakes}
-	placed, position, err := c.appendAll(ctx, id, cmd, events)
+	placed, position, err := c.appendAll(ctx, id, key, cmd, events)
 	if err == nil && cmd.check.verdict != "" {
 		c.warnOnce(cmd.check.verdict)
 	}

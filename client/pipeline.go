@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"slices"
 
 	"github.com/google/uuid"
 )
@@ -38,17 +39,20 @@ func (c *Client) PipelineAppends(ctx context.Context, transactions ...[]NewEvent
 	defer span.end(&firstErr)
 	// The connection fills these, perhaps after ctx has ended.
 	keys, placed := make([]uuid.UUID, len(transactions)), make([]appendedReply, len(transactions))
-	var room []byte // sending copies a command, so the next one can have its memory
+	transactions = slices.Clone(transactions)
 	encode := func(i int) (*command, error) {
 		events := transactions[i]
 		if err := c.checkEvents(events); err != nil {
 			return nil, err
 		}
 		key, word := keyOfFirst(events)
-		cmd := beginTransaction(room[:0], events).word(word)
-		_, err := addEvents(cmd, key, events)
-		keys[i], room, placed[i].placed = key, cmd.body, make([]Appended, len(events))
-		cmd.read = func(r *messageReader, reply []byte) bool { return r.readAppended(reply, &placed[i]) }
+		cmd := newTransaction(events)
+		err := cmd.setEvents(key, word, events)
+		keys[i], transactions[i] = key, cmd.events
+		cmd.read = func(r *messageReader, reply []byte) bool {
+			placed[i].placed = make([]Appended, len(events))
+			return r.readAppended(reply, &placed[i])
+		}
 		return cmd, err
 	}
 	c.pipeline(ctx, len(transactions), encode, func(i int, v Value, err error) {

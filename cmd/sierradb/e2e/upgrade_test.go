@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"sierradb/client"
+	"sierradb/core/route"
 	"sierradb/node"
 )
 
@@ -465,23 +466,41 @@ func startAppends(t *testing.T, c *cluster) *appends {
 	t.Cleanup(l.stop)
 	for i := range appenders {
 		l.running.Go(func() {
-			for n := 0; ctx.Err() == nil; n++ {
+			size := 1
+			if i == 0 {
+				size = 4 // such a transaction is packed for the nodes that know that form
+			}
+			for n := 0; ctx.Err() == nil; n += size {
 				began := time.Now()
-				// The client repeats what has failed, for 30 seconds.
-				a, err := db.Append(context.Background(), client.NewEvent{
-					Stream: fmt.Sprint(appendsPrefix, i), Name: "Appended", Payload: fmt.Append(nil, n),
-				})
+				a, err := appendNumbered(db, fmt.Sprint(appendsPrefix, i), n, size)
 				if err != nil || a.Version != uint64(n) {
 					t.Errorf("event %d of stream %d is appended as version %d: %v", n, i, a.Version, err)
 					return
 				}
 				l.mu.Lock()
-				l.slow, l.counts[i] = max(l.slow, time.Since(began)), n+1
+				l.slow, l.counts[i] = max(l.slow, time.Since(began)), n+size
 				l.mu.Unlock()
 			}
 		})
 	}
 	return l
+}
+
+// appendNumbered appends events whose payloads count from first, and returns the result of the first one. The client
+// repeats what has failed, for 30 seconds.
+func appendNumbered(db *client.Client, stream string, first, count int) (client.Appended, error) {
+	events := make([]client.NewEvent, count)
+	for i := range events {
+		events[i] = client.NewEvent{Stream: stream, Name: "Appended", Payload: fmt.Append(nil, first+i)}
+	}
+	if count == 1 {
+		return db.Append(context.Background(), events[0])
+	}
+	placed, err := db.AppendTransaction(context.Background(), route.HomeOf(stream), events...)
+	if err != nil {
+		return client.Appended{}, err
+	}
+	return placed[0], nil
 }
 
 // longest returns how long the longest request since the last call took.
