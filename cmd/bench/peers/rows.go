@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/google/uuid"
 )
 
 // An operation is repeated by one worker. It checks its reply.
@@ -46,6 +48,8 @@ func writeRows(d *dataset) []row {
 	return []row{
 		cycleRow(d, 1, len(d.courses)/8), cycleRow(d, 16, len(d.courses)/25),
 		appendRow(1, 1), appendRow(1, 16), appendRow(1, 64), separate, appendRow(100, 1), appendRow(100, 16),
+		variedAppendRow(100, 16, ", random ids", func(r *record, _ int) { r.id = uuid.New() }),
+		variedAppendRow(100, 16, ", 10 streams", func(r *record, i int) { r.part = 1 + i%10 }),
 	}
 }
 
@@ -61,8 +65,12 @@ func (c *contestant) freshEntity() entity {
 
 // appendRow has each writer append to an entity of its own, until that has 10 events or more.
 func appendRow(batch, writers int) row {
+	return variedAppendRow(batch, writers, "", func(*record, int) {})
+}
+
+func variedAppendRow(batch, writers int, title string, vary func(r *record, i int)) row {
 	return row{
-		name: fmt.Sprintf("append %d x%d", batch, writers), workers: writers, units: batch, suits: anyone,
+		name: fmt.Sprintf("append %d x%d%s", batch, writers, title), workers: writers, units: batch, suits: anyone,
 		worker: func(c *contestant, s store, _ int) operation {
 			e, at := c.freshEntity(), mark{}
 			records := make([]record, batch)
@@ -72,6 +80,7 @@ func appendRow(batch, writers int) row {
 				}
 				for i := range records {
 					records[i] = e.record(at.count+i, "Changed")
+					vary(&records[i], i)
 				}
 				at, err = s.add(ctx, records, at)
 				return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"sierradb/client"
 )
@@ -46,7 +47,11 @@ type sierraStore struct {
 func (s *sierraStore) close() { s.db.Close() }
 
 func taggedEvent(r record) client.NewEvent {
-	return client.NewEvent{Stream: r.entity.key + r.entity.id, Name: r.name, Tags: r.tags, Payload: r.payload}
+	stream := r.entity.key + r.entity.id
+	if r.part > 0 {
+		stream = r.entity.key + "{" + r.entity.id + "}" + strconv.Itoa(r.part)
+	}
+	return client.NewEvent{Stream: stream, Name: r.name, ID: r.id, Tags: r.tags, Payload: r.payload}
 }
 
 func tagQuery(e entity) client.Query {
@@ -90,8 +95,9 @@ func (s *sierraStore) add(ctx context.Context, records []record, after mark) (ma
 		return after, err
 	}
 	count := after.count + len(records)
-	if len(placed) != len(records) || placed[len(placed)-1].Version != uint64(count-1) {
-		return after, fmt.Errorf("an append up to version %d has the reply %v", count-1, placed)
+	streams := max(records[len(records)-1].part, 1)
+	if len(placed) != len(records) || placed[len(placed)-1].Version != uint64(count/streams-1) {
+		return after, fmt.Errorf("an append up to event %d has the reply %v", count-1, placed)
 	}
 	return mark{count: count, position: placed[len(placed)-1].Sequence}, nil
 }
