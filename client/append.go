@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -170,45 +169,16 @@ func (c *Client) appendAll(
 	if err := cmd.setEvents(key, word, events); err != nil {
 		return nil, "", err
 	}
-	events = cmd.events
-	// The reply to an attempt that was given up may come at any time, so each reply gets memory of its own.
-	var latest atomic.Pointer[appendedReply]
-	count := len(events)
-	cmd.read = func(r *messageReader, reply []byte) bool {
-		a := &appendedReply{placed: make([]Appended, count)}
-		ok := r.readAppended(reply, a)
-		if ok {
-			latest.Store(a)
-		}
-		return ok
-	}
-	v, err := c.append(ctx, key, cmd, events)
+	v, err := c.append(ctx, key, cmd, cmd.events)
 	if err != nil {
 		return nil, "", err
 	}
-	if v.Kind == 0 { // cmd.read has taken the reply
-		a := latest.Load()
-		return a.withStreamsOf(events), a.position, nil
-	}
-	placed, err := appendedFrom(v, key, events)
+	placed, err := appendedFrom(v, key, cmd.events)
 	if err != nil {
-		return nil, "", &UnknownError{IDs: idsOf(events), Attempts: 1, Err: err}
+		return nil, "", &UnknownError{IDs: idsOf(cmd.events), Attempts: 1, Err: err}
 	}
 	behind, _ := v.Get("position")
 	return placed, behind.Text(), nil
-}
-
-// An appendedReply is the reply to a transaction, without the streams of its events.
-type appendedReply struct {
-	placed   []Appended
-	position string
-}
-
-func (a *appendedReply) withStreamsOf(events []NewEvent) []Appended {
-	for i := range a.placed {
-		a.placed[i].Stream = events[i].Stream
-	}
-	return a.placed
 }
 
 // setEvents checks the events of a transaction, and gives them to the command with their ids and final metadata. The
@@ -259,7 +229,7 @@ func encodedSize(events []NewEvent) (size int) {
 	return size
 }
 
-// appendedFrom parses the reply to EMAPPEND.
+// appendedFrom parses the reply to a transaction, in either form.
 func appendedFrom(v Value, key uuid.UUID, events []NewEvent) ([]Appended, error) {
 	r := fieldReader{v: v}
 	partition := r.count("partition_id")

@@ -11,7 +11,7 @@ import (
 
 // docs/reference/packed-pages.md defines the packed form of a transaction.
 const (
-	packedEventsMin  = 4 // for fewer events, that form gains nothing
+	packedEventsMin  = 4 // outside a pipeline, fewer events gain nothing beside their round trip
 	packedTagsMax    = 255
 	packedResultSize = 16
 )
@@ -25,8 +25,8 @@ var encodingRooms = sync.Pool{New: func() any { return new(encodingRoom) }}
 // the form never decides whether a node refuses it.
 func (c *command) suitsPacking(n *Node) bool {
 	size := encodedSize(c.events)
-	return len(c.events) >= packedEventsMin && n.PackedPages && size <= n.ArgumentMax &&
-		len(c.body)+2*size <= n.CommandMax &&
+	return (len(c.events) >= packedEventsMin || c.isPipelined) && n.PackedPages && size <= n.ArgumentMax &&
+		len(c.body)+3*size <= n.CommandMax &&
 		!slices.ContainsFunc(c.events, func(e NewEvent) bool { return len(e.Tags) > packedTagsMax })
 }
 
@@ -49,7 +49,6 @@ func (c *command) withEvents(room *encodingRoom, isPacked bool) *command {
 	if isPacked {
 		room.events = packEvents(room.events[:0], c.events)
 		whole.word("PACKED").word(c.keyWord).bytes(room.events)
-		whole.read = nil
 	} else {
 		whole.word(c.keyWord)
 		for i := range c.events {

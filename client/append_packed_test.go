@@ -128,7 +128,7 @@ func TestPackedAppends_GiveTheResultsOfPlainOnes(t *testing.T) {
 	}
 	for _, usesTicks := range []bool{false, true} {
 		packed, newer := run(false, usesTicks)
-		if newer.packed.Load() != 15 || newer.questions.Load() != 1 {
+		if newer.packed.Load() != 16 || newer.questions.Load() != 1 {
 			t.Errorf("a node got %d packed appends and %d questions", newer.packed.Load(), newer.questions.Load())
 		}
 		if !slices.Equal(packed, plain) {

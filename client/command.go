@@ -22,8 +22,9 @@ type command struct {
 	packed *command // is sent in place of this command to a node that has packed pages; nil: there is none
 
 	// Of a transaction, whose body ends before the key: see withEvents.
-	keyWord string
-	events  []NewEvent
+	keyWord     string
+	events      []NewEvent
+	isPipelined bool
 
 	takesTags   bool // the command is ETAPPEND
 	conditional bool // the command has UNLESS

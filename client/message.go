@@ -78,32 +78,6 @@ func (r *messageReader) readPage(reply []byte, p *Page) bool {
 // read is the replyReader of a page.
 func (p *Page) read(r *messageReader, reply []byte) bool { return r.readPage(reply, p) }
 
-// readAppended parses the reply to EMAPPEND or ETAPPEND as readPage does. into.placed has an element for each event.
-func (r *messageReader) readAppended(reply []byte, into *appendedReply) bool {
-	r.b, r.failed = reply, false
-	placed := into.placed
-	fields := r.number("%")
-	key := r.uuid("+partition_key\r\n+")
-	partition := r.number("+partition_id\r\n:")
-	first := r.number("+first_partition_sequence\r\n:")
-	r.number("+last_partition_sequence\r\n:")
-	if r.number("+events\r\n*") != uint64(len(placed)) {
-		return false
-	}
-	for i := range placed {
-		a := &placed[i]
-		a.ID = r.uuid("%4\r\n+event_id\r\n+")
-		r.bulk("+stream_id\r\n$")
-		a.Version = r.number("+stream_version\r\n:")
-		a.Time = time.UnixMilli(int64(r.number("+timestamp\r\n:"))).UTC()
-		a.PartitionKey = key
-		a.Partition = PartitionID(partition)
-		a.Sequence = first + uint64(i)
-	}
-	into.position, fields = r.position(fields)
-	return !r.failed && fields == 5 && len(r.b) == 0
-}
-
 // eventMin is less than the bytes that any event takes in a reply.
 const eventMin = 256
 

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"slices"
 
 	"github.com/google/uuid"
 )
@@ -37,9 +36,7 @@ func (c *Client) PipelineAppends(ctx context.Context, transactions ...[]NewEvent
 	var firstErr error
 	ctx, span := c.startCall(ctx, "append", "")
 	defer span.end(&firstErr)
-	// The connection fills these, perhaps after ctx has ended.
-	keys, placed := make([]uuid.UUID, len(transactions)), make([]appendedReply, len(transactions))
-	transactions = slices.Clone(transactions)
+	keys, sent := make([]uuid.UUID, len(transactions)), make([][]NewEvent, len(transactions))
 	encode := func(i int) (*command, error) {
 		events := transactions[i]
 		if err := c.checkEvents(events); err != nil {
@@ -48,21 +45,14 @@ func (c *Client) PipelineAppends(ctx context.Context, transactions ...[]NewEvent
 		key, word := keyOfFirst(events)
 		cmd := newTransaction(events)
 		err := cmd.setEvents(key, word, events)
-		keys[i], transactions[i] = key, cmd.events
-		cmd.read = func(r *messageReader, reply []byte) bool {
-			placed[i].placed = make([]Appended, len(events))
-			return r.readAppended(reply, &placed[i])
-		}
+		cmd.isPipelined = true
+		keys[i], sent[i] = key, cmd.events
 		return cmd, err
 	}
 	c.pipeline(ctx, len(transactions), encode, func(i int, v Value, err error) {
-		switch {
-		case err != nil:
-			replies[i].Err = err
-		case v.Kind != 0:
-			replies[i].Events, replies[i].Err = appendedFrom(v, keys[i], transactions[i])
-		default:
-			replies[i].Events = placed[i].withStreamsOf(transactions[i])
+		replies[i].Err = err
+		if err == nil {
+			replies[i].Events, replies[i].Err = appendedFrom(v, keys[i], sent[i])
 		}
 		if firstErr == nil {
 			firstErr = replies[i].Err
