@@ -126,10 +126,10 @@ func (e *Evaluator) validate(t *event.Transaction) error {
 // refusal, or 0 if there is none.
 func (e *Evaluator) assignVersions(env *actor.Env, a *event.Append, index uint64) (dependsOn uint64, refusal error) {
 	t := &a.Transaction
-	a.Assigned = a.Assigned[:0]
+	a.Assigned = slices.Grow(a.Assigned[:0], len(t.Events))
 	mark := len(e.uncommitted.versionUndo)
-	for i := range t.Events {
-		ev := &t.Events[i]
+	for len(a.Assigned) < len(t.Events) {
+		ev := &t.Events[len(a.Assigned)]
 		key := event.StreamKey{Key: t.Key, ID: ev.Stream}
 		ref := streamRef{t.Partition, key}
 		stream, ok := e.uncommitted.streams[ref]
@@ -153,8 +153,22 @@ func (e *Evaluator) assignVersions(env *actor.Env, a *event.Append, index uint64
 			}
 			return stream.index, err
 		}
-		a.Assigned = append(a.Assigned, event.Assigned{ID: ev.ID, Version: stream.next, Timestamp: ev.Timestamp})
-		e.uncommitted.advance(versionChange{ref, stream, ok}, index)
+		e.uncommitted.advance(versionChange{ref, stream, ok}, assignRun(a, stream.next), index)
 	}
 	return 0, nil
+}
+
+// assignRun gives a version to the first event that has none. It goes on for as long as the events are of the same
+// stream and expect the versions that they get, and returns the stream's next version.
+func assignRun(a *event.Append, next event.Version) event.Version {
+	events := a.Transaction.Events[len(a.Assigned):]
+	for i := range events {
+		ev := &events[i]
+		if i > 0 && (ev.Stream != events[0].Stream || !ev.Expected.Holds(next)) {
+			break
+		}
+		a.Assigned = append(a.Assigned, event.Assigned{ID: ev.ID, Version: next, Timestamp: ev.Timestamp})
+		next++
+	}
+	return next
 }

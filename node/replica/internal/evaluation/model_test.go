@@ -140,17 +140,40 @@ func (m *model) draw(t *rapid.T) event.Transaction {
 		return txn
 	}
 	txn := event.Transaction{ID: uuid.UUID{1, byte(len(m.sent)), byte(len(m.sent) >> 8)}, Tick: 1}
-	for i := range one[byte](t, 1, 2) {
+	next := m.nextVersions()
+	for i := range one[byte](t, 1, 2, 2, 5) {
 		ev := event.NewEvent{ID: txn.ID, GivenID: true, GivenTime: true, Stream: one(t, "a", "b"), Name: one(t, "A", "B")}
-		ev.ID[15] = i
-		ev.Expected = one(t, event.Expected{}, event.Expected{}, event.Expected{Kind: event.Empty}, event.At(0), event.At(1))
+		ev.ID[15] = one(t, 10+i, 10+i, 10+i, 9-i, 10) // ascending, descending or the same
+		ev.Expected = one(t, event.Expected{}, event.Expected{}, event.At(max(1, next[ev.Stream])-1),
+			one(t, event.Expected{}, event.Expected{Kind: event.Empty}, event.At(0), event.At(1)))
+		next[ev.Stream]++
 		txn.Events = append(txn.Events, ev)
 	}
 	if name := one(t, "", "", "", "B", "B", event.ErasedName); name != "" {
 		txn.Unless = &event.AppendCondition{Filter: event.Filter{Names: []string{name}}}
 	}
-	m.sent = append(m.sent, txn)
+	if !hasIDTwice(&txn) {
+		m.sent = append(m.sent, txn)
+	}
 	return txn
+}
+
+func (m *model) nextVersions() map[string]event.Version {
+	next := map[string]event.Version{}
+	for _, a := range m.accepted {
+		for _, ev := range a.Transaction.Events {
+			next[ev.Stream]++
+		}
+	}
+	return next
+}
+
+func hasIDTwice(txn *event.Transaction) bool {
+	ids := map[uuid.UUID]bool{}
+	for _, ev := range txn.Events {
+		ids[ev.ID] = true
+	}
+	return len(ids) < len(txn.Events)
 }
 
 func (m *model) evaluate(t *rapid.T, a entry) {
@@ -169,6 +192,9 @@ func (m *model) expect(a entry) (Verdict, *event.Append) {
 	m.isStalled = m.isStalled && m.isDeleting()
 	if m.isStalled {
 		return Verdict{Outcome: Stall}, nil
+	}
+	if hasIDTwice(&a.Transaction) {
+		return answer(event.ErrInvalid), nil
 	}
 	if v, first := m.expectRetry(&a.Transaction); v.Outcome != Undecided {
 		return v, first

@@ -48,7 +48,7 @@ type uncommittedVersion struct {
 	index uint64
 }
 
-// versionChange is how to undo what an event did to its stream.
+// versionChange is how to undo what a run of events did to its stream.
 type versionChange struct {
 	ref streamRef
 	old uncommittedVersion
@@ -69,10 +69,10 @@ func (t *uncommitted) reset() {
 	t.keepBatch()
 }
 
-// advance notes that a stream has one more event once the entry at index is committed.
-func (t *uncommitted) advance(c versionChange, index uint64) {
+// advance notes the next version that a stream has once the entry at index is committed.
+func (t *uncommitted) advance(c versionChange, next event.Version, index uint64) {
 	t.versionUndo = append(t.versionUndo, c)
-	t.streams[c.ref] = uncommittedVersion{c.old.next + 1, index}
+	t.streams[c.ref] = uncommittedVersion{next, index}
 	t.mostStreams = max(t.mostStreams, len(t.streams))
 }
 

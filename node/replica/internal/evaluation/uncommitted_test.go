@@ -42,7 +42,7 @@ func addUncommitted(u *uncommitted, index uint64, streams string) {
 		a.Transaction.Events = append(a.Transaction.Events, ev)
 		ref := streamRef{stream: event.StreamKey{ID: ev.Stream}}
 		old, had := u.streams[ref]
-		u.advance(versionChange{ref, old, had}, index)
+		u.advance(versionChange{ref, old, had}, old.next+1, index)
 		u.ids[idRef{id: ev.ID}] = index
 	}
 	u.events.add(&a, index)
