@@ -19,7 +19,7 @@ const (
 	turnReads = 256
 	// probesEachRead is how many probes of cached filters count as one read.
 	probesEachRead = 256
-	// smallProbes is the most that the events of a transaction, times the files, may be without a lookup ahead.
+	// smallProbes is the most filters that a transaction may probe without a lookup ahead.
 	smallProbes = 64
 )
 
@@ -70,11 +70,11 @@ func (x *Index) LookAhead(t *event.Transaction, beginsTurn bool) bool {
 	}
 	if a.of != t || t == nil || a.id != t.ID {
 		*a = lookahead{turnEnd: a.turnEnd}
-		if t == nil || len(t.Events)*len(x.files) <= x.shape.smallProbes {
-			return x.Cost() < a.turnEnd
-		}
 		if x.Cost() >= a.turnEnd {
 			return false
+		}
+		if t == nil || x.planProbes(t) <= x.shape.smallProbes {
+			return true
 		}
 		if first := &t.Events[0]; first.GivenID {
 			// The leader comes no further than to an id that is known, as in a retry, or that can't be looked up.

@@ -33,6 +33,7 @@ type file struct {
 	hopeless   bool // it could not be rebuilt, since the log is corrupt
 	lacksSpace bool // see LacksSpace
 	debt       Debt
+	gap        idGap
 	// passedGone counts the streams without events that lists have walked over, and that a purge would let them skip.
 	passedGone uint64
 }

@@ -98,7 +98,7 @@ func (r *finder) holding(f *file, n uint64) (count, first uint64, ok bool, err e
 func (r *finder) find(
 	f *file, p event.PartitionID, any bool,
 ) (at Location, partition event.PartitionID, ok bool, err error) {
-	if !r.mayHave(f.records) {
+	if f.gap.has(firstHalf(r.wanted.Key[1:])) || !r.mayHave(f.records) {
 		return at, 0, false, nil
 	}
 	id, least := r.wanted.Key, p

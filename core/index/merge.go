@@ -16,6 +16,7 @@ type shape struct {
 	largeBytes  int64  // the least size of a file that a job closes
 	turnReads   int
 	smallProbes int
+	gapEach     int
 }
 
 const (
@@ -28,9 +29,9 @@ const (
 var (
 	usualShape = shape{
 		fanIn: fanIn, window: 1 << 27, goneRun: 16, goneWalk: 1024, largeBytes: 64 << 20,
-		turnReads: turnReads, smallProbes: smallProbes,
+		turnReads: turnReads, smallProbes: smallProbes, gapEach: gapEach,
 	}
-	smallShape = shape{fanIn: 2, window: 16, goneRun: 2, goneWalk: 1, turnReads: 2, smallProbes: 1}
+	smallShape = shape{fanIn: 2, window: 16, goneRun: 2, goneWalk: 1, turnReads: 2, smallProbes: 1, gapEach: 1}
 )
 
 const (
