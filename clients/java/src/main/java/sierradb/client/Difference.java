@@ -1,6 +1,5 @@
 package sierradb.client;
 
-import java.lang.reflect.Array;
 import java.lang.reflect.Field;
 import java.util.Arrays;
 import java.util.Collection;
@@ -12,7 +11,6 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Consumer;
-import java.util.stream.IntStream;
 
 /** Compares a value with its copy field by field, because equals may be missing, or may leave out fields. */
 final class Difference {
@@ -50,10 +48,10 @@ final class Difference {
             return in(one.getKey(), other.getKey()).or(() -> in(one.getValue(), other.getValue()));
         } else if (a instanceof Collection<?> one && b instanceof Collection<?> other) {
             return (a instanceof List ? inOrder(one, other) : inAnyOrder(one, other)).or(() -> inAddedFields(a, b));
-        } else if (a instanceof byte[] one && b instanceof byte[] other) {
-            return unless(Arrays.equals(one, other));
-        } else if (a.getClass().isArray() && b.getClass().isArray()) {
-            return inOrder(elementsOf(a), elementsOf(b));
+        } else if (a instanceof Object[] one && b instanceof Object[] other) {
+            return inOrder(Arrays.asList(one), Arrays.asList(other));
+        } else if (a.getClass().isArray()) {
+            return unless(Objects.deepEquals(a, b));
         }
         if (SharedParts.isOfJdk(a.getClass())) {
             // AtomicLong and StringBuilder have no equals.
@@ -118,10 +116,6 @@ final class Difference {
 
     private static Object keyOf(Object part) {
         return part instanceof Map.Entry<?, ?> entry ? entry.getKey() : part;
-    }
-
-    private static List<Object> elementsOf(Object array) {
-        return IntStream.range(0, Array.getLength(array)).mapToObj(i -> Array.get(array, i)).toList();
     }
 
     private static Optional<String> unless(boolean isSame) {

@@ -12,8 +12,10 @@ import java.util.stream.IntStream;
 
 /**
  * A decoded position. That of an append has a partition and one place, and that of a reader a place for each bucket.
+ *
+ * @param digest of the filter that the position is for, in hex, or empty
  */
-record Places(int store, OptionalLong partition, List<Place> places) {
+record Places(int store, OptionalLong partition, String digest, List<Place> places) {
     private static final int READER = 1;
     private static final int APPEND = 2;
     private static final int SELECTION_AT = 5;
@@ -35,15 +37,13 @@ record Places(int store, OptionalLong partition, List<Place> places) {
             int kind = b.get();
             int store = b.getInt();
             OptionalLong partition = kind == APPEND ? OptionalLong.of(varint(b)) : OptionalLong.empty();
-            if (kind == READER) {
-                skipSelection(b);
-            }
+            String digest = kind == READER ? digestInSelection(b) : "";
             List<Place> places = new ArrayList<>();
             do {
                 places.add(place(b));
             } while (b.hasRemaining());
             if (kind == READER || (kind == APPEND && places.size() == 1)) {
-                return new Places(store, partition, places);
+                return new Places(store, partition, digest, places);
             }
         } catch (IllegalArgumentException | BufferUnderflowException e) {
             throw malformed(text);
@@ -70,20 +70,6 @@ record Places(int store, OptionalLong partition, List<Place> places) {
         return store != other.store && store >>> Short.SIZE == other.store >>> Short.SIZE;
     }
 
-    /** Returns a position without the digest of its filter. The reader must then leave out the same events itself. */
-    static String unfiltered(String text) {
-        return digestOf(text).isEmpty() ? text : withDigest(text, "");
-    }
-
-    /** Returns the digest of the filter that a position is for, in hex, or nothing. */
-    static String digestOf(String text) {
-        if (of(text).partition.isPresent()) {
-            return "";
-        }
-        ByteBuffer b = ByteBuffer.wrap(Base64.getUrlDecoder().decode(text)).position(SELECTION_AT);
-        return (varint(b) & 1) == 0 ? "" : HexFormat.of().toHexDigits(b.getInt());
-    }
-
     /** Returns the position of a reader as the filter with a digest takes it. */
     static String withDigest(String text, String digest) {
         byte[] bytes = Base64.getUrlDecoder().decode(text);
@@ -100,14 +86,13 @@ record Places(int store, OptionalLong partition, List<Place> places) {
         return SierraException.invalid("expected a position that the server has returned, got \"" + text + "\"");
     }
 
-    private static void skipSelection(ByteBuffer b) {
+    private static String digestInSelection(ByteBuffer b) {
         long header = varint(b);
-        if ((header & 1) != 0) {
-            b.getInt(); // the digest of the filter
-        }
+        String digest = (header & 1) == 0 ? "" : HexFormat.of().toHexDigits(b.getInt());
         for (long i = 0; i <= header >>> 1; i++) {
             varint(b); // the partitions, and one more number that has no effect
         }
+        return digest;
     }
 
     private static Place place(ByteBuffer b) {

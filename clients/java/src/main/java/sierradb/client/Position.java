@@ -74,12 +74,12 @@ public final class Position {
      * the new filter matches them. No node is asked.
      */
     public Position refilter() {
-        return isExact() ? new Position(Places.unfiltered(text)) : this;
+        return digest().isEmpty() ? this : new Position(Places.withDigest(text, ""));
     }
 
     /** Returns the digest of the filter that this position is for, in hex, or nothing. */
     String digest() {
-        return isExact() ? Places.digestOf(text) : "";
+        return isExact() ? Places.of(text).digest() : "";
     }
 
     /** Returns whether a node has returned this position. */

@@ -2,7 +2,6 @@ package sierradb.client;
 
 import java.lang.reflect.Field;
 import java.lang.reflect.Modifier;
-import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.Collections;
@@ -11,13 +10,17 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /** Finds the mutable objects that a state holds twice, as far as reflection may read it. */
 final class SharedParts {
+    private static final int NO_DATA = Modifier.STATIC | Modifier.TRANSIENT;
     private static final ClassValue<List<Field>> FIELDS = new ClassValue<>() {
         @Override
         protected List<Field> computeValue(Class<?> type) {
-            return findFields(type);
+            return Stream.<Class<?>>iterate(type, owner -> !isOfJdk(owner), Class::getSuperclass)
+                    .flatMap(owner -> Stream.of(owner.getDeclaredFields()))
+                    .filter(field -> !field.isSynthetic() && (field.getModifiers() & NO_DATA) == 0).toList();
         }
     };
 
@@ -85,16 +88,6 @@ final class SharedParts {
 
     static boolean isOfJdk(Class<?> type) {
         return type.getClassLoader() == null || type.getClassLoader() == ClassLoader.getPlatformClassLoader();
-    }
-
-    private static List<Field> findFields(Class<?> type) {
-        List<Field> fields = new ArrayList<>();
-        for (Class<?> owner = type; !isOfJdk(owner); owner = owner.getSuperclass()) {
-            fields.addAll(Arrays.asList(owner.getDeclaredFields()));
-        }
-        fields.removeIf(field -> field.isSynthetic()
-                || (field.getModifiers() & (Modifier.STATIC | Modifier.TRANSIENT)) != 0);
-        return fields;
     }
 
     /** Returns null for a field that its module hides. */

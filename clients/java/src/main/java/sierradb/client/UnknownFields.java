@@ -11,9 +11,9 @@ import java.lang.System.Logger.Level;
 import java.time.LocalDate;
 import java.time.ZoneOffset;
 import java.util.Collection;
-import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -132,22 +132,18 @@ final class UnknownFields {
      * field has its value, as with an alias. The result says whether there was such a field.
      */
     private boolean compare(JsonElement stored, JsonElement kept) {
-        Map<String, JsonArray> fields = new LinkedHashMap<>();
-        Map<String, JsonArray> keptFields = new HashMap<>();
-        if (!collect(stored, fields) || !collect(kept, keptFields)) {
+        if (objectsIn(kept).findAny().isEmpty() || objectsIn(stored).findAny().isEmpty()) {
             return false;
         }
-        Set<JsonElement> moved = new HashSet<>();
-        keptFields.forEach((key, values) -> {
-            if (!fields.containsKey(key)) {
-                values.forEach(moved::add);
-            }
-        });
-        boolean hasMoved = false;
+        Map<String, JsonArray> fields = fieldsIn(stored);
+        Map<String, JsonArray> keptFields = fieldsIn(kept);
+        List<String> added = keptFields.keySet().stream().filter(key -> !fields.containsKey(key)).toList();
         if (keptFields.keySet().containsAll(fields.keySet())) { // otherwise a new field may be an alias
-            keptFields.keySet().stream().filter(key -> !fields.containsKey(key))
-                    .forEach(key -> checkDefault(key, keptFields.get(key).get(0)));
+            added.forEach(key -> checkDefault(key, keptFields.get(key).get(0)));
         }
+        Set<JsonElement> moved = new HashSet<>();
+        added.forEach(key -> keptFields.get(key).forEach(moved::add));
+        boolean hasMoved = false;
         for (String key : fields.keySet()) {
             Set<JsonElement> values = new HashSet<>();
             fields.get(key).forEach(values::add);
@@ -182,10 +178,7 @@ final class UnknownFields {
     }
 
     private static boolean has(JsonElement value, Predicate<JsonPrimitive> test) {
-        if (value instanceof JsonArray list) {
-            return StreamSupport.stream(list.spliterator(), false).anyMatch(part -> has(part, test));
-        }
-        return value instanceof JsonPrimitive part && test.test(part);
+        return elementsIn(value).anyMatch(element -> element instanceof JsonPrimitive part && test.test(part));
     }
 
     /** A decimal in a text keeps the meaning of a number. */
@@ -193,19 +186,23 @@ final class UnknownFields {
         return value.isString() && !value.getAsString().matches("-?[.\\d]+([eE][-+]?\\d+)?");
     }
 
-    /** Adds the values of an object, or of the objects in a list, by key. Returns whether there is an object. */
-    private static boolean collect(JsonElement value, Map<String, JsonArray> fields) {
-        if (value instanceof JsonObject object) {
-            object.keySet().forEach(key -> fields.computeIfAbsent(key, none -> new JsonArray()).add(object.get(key)));
-            return true;
-        }
-        boolean hasObject = false;
-        if (value instanceof JsonArray list) {
-            for (JsonElement part : list) {
-                hasObject |= collect(part, fields);
-            }
-        }
-        return hasObject;
+    /** Returns the values of an object, or of the objects in a list, by key. */
+    private static Map<String, JsonArray> fieldsIn(JsonElement value) {
+        Map<String, JsonArray> fields = new LinkedHashMap<>();
+        objectsIn(value).flatMap(object -> object.entrySet().stream())
+                .forEach(field -> fields.computeIfAbsent(field.getKey(), key -> new JsonArray()).add(field.getValue()));
+        return fields;
+    }
+
+    private static Stream<JsonObject> objectsIn(JsonElement value) {
+        return elementsIn(value).filter(JsonElement::isJsonObject).map(JsonElement::getAsJsonObject);
+    }
+
+    /** Returns the elements of a list and of the lists in it, or else the value itself. */
+    private static Stream<JsonElement> elementsIn(JsonElement value) {
+        return value instanceof JsonArray list
+                ? StreamSupport.stream(list.spliterator(), false).flatMap(UnknownFields::elementsIn)
+                : Stream.ofNullable(value);
     }
 
     private static String nameOf(String key) {

@@ -12,21 +12,19 @@ import java.util.function.Function;
 import java.util.stream.Collectors;
 import sierradb.client.Codec;
 import tools.jackson.core.JacksonException;
-import tools.jackson.core.JsonGenerator;
 import tools.jackson.core.JsonParser;
 import tools.jackson.databind.DeserializationContext;
 import tools.jackson.databind.DeserializationFeature;
 import tools.jackson.databind.MapperFeature;
 import tools.jackson.databind.ObjectReader;
-import tools.jackson.databind.SerializationContext;
-import tools.jackson.databind.ValueDeserializer;
-import tools.jackson.databind.ValueSerializer;
 import tools.jackson.databind.cfg.CoercionAction;
 import tools.jackson.databind.cfg.CoercionInputShape;
 import tools.jackson.databind.cfg.DateTimeFeature;
 import tools.jackson.databind.cfg.EnumFeature;
+import tools.jackson.databind.deser.std.StdDeserializer;
 import tools.jackson.databind.json.JsonMapper;
 import tools.jackson.databind.module.SimpleModule;
+import tools.jackson.databind.ser.std.ToStringSerializerBase;
 import tools.jackson.databind.type.LogicalType;
 
 /**
@@ -82,21 +80,16 @@ public final class Codecs {
     /** A number would lose digits as a decimal, and has no unit as a time. */
     private static <T> SimpleModule asText(Class<T> type, Function<T, String> print, Function<String, T> parse) {
         return new SimpleModule(type.getName())
-                .addSerializer(type, new ValueSerializer<T>() {
+                .addSerializer(type, new ToStringSerializerBase(type) {
                     @Override
-                    public void serialize(T value, JsonGenerator out, SerializationContext context) {
-                        out.writeString(print.apply(value));
+                    public String valueToString(Object value) {
+                        return print.apply(type.cast(value));
                     }
                 })
-                .addDeserializer(type, new ValueDeserializer<>() {
+                .addDeserializer(type, new StdDeserializer<T>(type) {
                     @Override
                     public T deserialize(JsonParser parser, DeserializationContext context) {
                         return parse.apply(context.readValue(parser, String.class));
-                    }
-
-                    @Override
-                    public Class<T> handledType() {
-                        return type;
                     }
                 });
     }

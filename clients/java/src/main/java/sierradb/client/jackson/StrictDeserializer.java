@@ -25,11 +25,8 @@ import tools.jackson.databind.node.ObjectNode;
 final class StrictDeserializer extends DelegatingDeserializer {
     private static final Pattern NUMBER = Pattern.compile("-?[.\\d]+([eE][-+]?\\d+)?");
 
-    private final boolean isTime;
-
     private StrictDeserializer(ValueDeserializer<?> usual) {
         super(usual);
-        isTime = !(usual instanceof BeanDeserializerBase);
     }
 
     static SimpleModule module() {
@@ -65,10 +62,12 @@ final class StrictDeserializer extends DelegatingDeserializer {
 
     @Override
     public Object deserialize(JsonParser parser, DeserializationContext context) {
-        if (isTime && NUMBER.matcher(parser.getString()).matches()) {
-            return context.reportInputMismatch(this, "a number has no unit: expected a text");
+        if (!(getDelegatee() instanceof BeanDeserializerBase bean)) { // so this is a time
+            return NUMBER.matcher(parser.getString()).matches()
+                    ? context.reportInputMismatch(this, "a number has no unit: expected a text")
+                    : super.deserialize(parser, context);
         }
-        if (parser.currentToken().isScalarValue() || !(getDelegatee() instanceof BeanDeserializerBase bean)) {
+        if (parser.currentToken().isScalarValue()) {
             return super.deserialize(parser, context);
         }
         ObjectNode fields = context.readValue(parser, ObjectNode.class);
