@@ -41,21 +41,17 @@ def _find(value: Any, copy: Any, times: Times, seen: _Seen) -> str | None:
 
 
 def _find_in_parts(value: Any, copy: Any, times: Times, seen: _Seen) -> str | None:
-    if (fields := _fields_of(value)) is not None:
-        other = _fields_of(copy) if type(value) is type(copy) else None
-        if other is None:
-            return None if _is_equal(value, copy) else ""
-        for name in fields | other:
-            found = _find(fields.get(name), other.get(name), times, seen)
-            if found is not None and name != "__orig_class__":  # which a call such as Box[int](5) leaves
-                return f".{name}{found}"
-        return None
-    pairs = _pairs_of(value, copy, times, seen)
-    if pairs is None:
+    fields = _fields_of(value)
+    if fields and type(value) is type(copy) and (other := _fields_of(copy)):
+        # A call such as Box[int](5) leaves __orig_class__.
+        parts = [(f".{name}", fields.get(name), other.get(name)) for name in fields | other if name != "__orig_class__"]
+    elif not fields and (pairs := _pairs_of(value, copy, times, seen)) is not None:
+        parts = [("[]", *pair) for pair in pairs]
+    else:
         return None if _is_equal(value, copy) else ""
-    for part, other_part in pairs:
+    for step, part, other_part in parts:
         if (found := _find(part, other_part, times, seen)) is not None:
-            return f"[]{found}"
+            return step + found
     return None
 
 

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple, TypeAlias
 from ._core import LATEST, PAGE, WAIT, Asked, Commands, Give, GiveEach, Steps
 from ._events import Closed, SierraError, event
 from ._pages import PACKED, PACKED_WITH_POSITIONS, Page, events_of
-from ._positions import SINCE, check_since, unfiltered
+from ._positions import SINCE, check_since, refilter
 from ._selection import Selection
 
 OnLost: TypeAlias = Callable[[dict[int, int]], object]
@@ -76,7 +76,7 @@ def pages(
                     continue
                 if not (e.code == "SYNTAX" and what.streams and only):
                     raise
-                place, only = unfiltered(place), []  # an older node takes only one prefix
+                place, only = refilter(place), []  # an older node takes only one prefix
                 continue
             page = _by_sequence(reply, place, positions) if numbered else _by_position(reply, what, positions)
             # A program that goes by the `more` of pages has to learn that the loop has caught up.

@@ -34,7 +34,7 @@ def reached(reader: str | bytes | None, wanted: str | bytes) -> bool:
     stored, `wanted` that of `commit`. No server is asked."""
     if not reader:
         return False
-    have, want = _parse(_position_in(reader)), _parse(_position_in(wanted))
+    have, want = _parse(reader), _parse(wanted)
     of_readers = have.partition is None and want.partition is None
     if have.store != want.store or (of_readers and len(have.places) != len(want.places)):
         raise SierraError("WRONGPOS the positions are of two stores")
@@ -49,34 +49,23 @@ def refilter(position: str | bytes | None) -> str:
     """A position from which a reader or a new group with any filter can continue. The events before it stay behind it,
     even if the new filter matches them. No server is asked."""
     _, text = split_checkpoint(position.decode() if isinstance(position, bytes) else position or "")
-    return unfiltered(text)
-
-
-def unfiltered(position: str) -> str:
-    """The position of a filtered read, as a read of the same partitions without the filter takes it."""
-    return with_digest(position, b"") if digest_of(position) else position
+    return with_digest(text, b"") if digest_of(text) else text
 
 
 def digest_of(position: str) -> bytes:
     """The digest of the filter that a position is for, or nothing."""
-    if not position.startswith("A") or _parse(position).partition is not None:
-        return b""
-    return _around_digest(position)[1]
+    return _parse(position).digest if position.startswith("A") else b""
 
 
 def with_digest(position: str, digest: bytes) -> str:
     """The position of a reader, as the filter with a digest takes it."""
-    head, _, tail = _around_digest(position)
-    head[5] = head[5] & ~1 | bool(digest)
-    return base64.urlsafe_b64encode(head + digest + tail).decode().rstrip("=")
-
-
-def _around_digest(position: str) -> tuple[bytearray, bytes, bytes]:
-    b = base64.urlsafe_b64decode(position + "==")
+    b = bytearray(base64.urlsafe_b64decode(position + "=="))
     rest = deque(b[5:])
     size = 4 * (_number(rest) & 1)
     at = len(b) - len(rest)
-    return bytearray(b[:at]), b[at : at + size], b[at + size :]
+    b[at : at + size] = digest
+    b[5] = b[5] & ~1 | bool(digest)
+    return base64.urlsafe_b64encode(b).decode().rstrip("=")
 
 
 def split_checkpoint(stored: str) -> tuple[list[str] | None, str]:
@@ -87,11 +76,6 @@ def split_checkpoint(stored: str) -> tuple[list[str] | None, str]:
     return hashes.split(",") if hashes else [], position
 
 
-def _position_in(stored: str | bytes) -> str | bytes:
-    text = stored.decode(errors="replace") if isinstance(stored, bytes) else stored
-    return split_checkpoint(text)[1] if isinstance(text, str) else text
-
-
 def places_of(position: str) -> list[tuple[int, int, int]]:
     """How far a reader has come in each bucket."""
     return _parse(position).places
@@ -100,6 +84,7 @@ def places_of(position: str) -> list[tuple[int, int, int]]:
 class _Position(NamedTuple):
     store: bytes
     partition: int | None  # of an append, which has only the place of that
+    digest: bytes  # of the filter of a reader, if it has one
     places: list[tuple[int, int, int]]  # segment, offset and item in the log of each bucket
 
 
@@ -107,31 +92,32 @@ def _parse(text: str | bytes) -> _Position:
     if not isinstance(text, str | bytes | bytearray):
         raise TypeError(f"expected a position, got {text!r}: append returns a version, and only commit has a position")
     try:
-        b = base64.urlsafe_b64decode((text.encode() if isinstance(text, str) else text) + b"==")
+        _, position = split_checkpoint(text if isinstance(text, str) else text.decode())
+        b = base64.urlsafe_b64decode(position.encode() + b"==")
         rest = deque(b[5:])
-        partition = None
+        partition, digest = None, b""
         if b[0] == _APPENDED:
             partition = _number(rest)
         elif b[0] == 1:
-            _skip_selection(rest)
+            digest = _digest_in_selection(rest)
         else:
             raise ValueError(b[0])
         places = []
         while rest:
             places.append(_place(rest))
         if places:
-            return _Position(b[1:5], partition, places)
+            return _Position(b[1:5], partition, digest, places)
     except (ValueError, IndexError):
         pass  # the same is wrong with it
     raise SierraError(f"INVALIDARG expected a position that the server has returned, got {text!r}")
 
 
-def _skip_selection(b: deque[int]) -> None:
+def _digest_in_selection(b: deque[int]) -> bytes:
     partitions, narrowed = divmod(_number(b), 2)
-    for _ in range(4 * narrowed):
-        b.popleft()
+    digest = bytes(b.popleft() for _ in range(4 * narrowed))
     for _ in range(partitions + 1):  # and whose turn it is
         _number(b)
+    return digest
 
 
 def _place(b: deque[int]) -> tuple[int, int, int]:

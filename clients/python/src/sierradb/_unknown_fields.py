@@ -70,8 +70,8 @@ def shape_of(value: Any) -> Hashable:
 def changes(stored: list[Any], kept: list[Any]) -> Iterator[tuple[str, Change]]:
     """Compares stored JSON with the encoding of its data, and yields the fields that differ. It takes all values at one
     place together, because the order of a set may vary."""
-    fields, kept_fields = _fields_in(stored, {}), _fields_in(kept, {})
-    if not _has_object(kept):
+    fields, kept_fields = _fields_in(stored), _fields_in(kept)
+    if "dict" not in _kinds_in(kept):
         return
     added = {_hashable(part) for key, parts in kept_fields.items() if key not in fields for part in parts}
     for key, parts in fields.items():
@@ -90,17 +90,18 @@ def changes(stored: list[Any], kept: list[Any]) -> Iterator[tuple[str, Change]]:
             yield key, Change.DATED
 
 
-def _kinds_in(value: Any) -> set[str]:
-    if type(value) is list:
-        return set().union(*map(_kinds_in, value))
-    return set() if value is None else {"number" if type(value) in (int, float) else type(value).__name__}
+def _elements_in(value: Any) -> list[Any]:
+    """The elements of a list and of the lists in it, or else the value itself."""
+    return [element for part in value for element in _elements_in(part)] if type(value) is list else [value]
 
 
-def _count(form: re.Pattern[str], value: Any) -> int:
-    """How many texts in a value or in its lists have a form."""
-    if type(value) is list:
-        return sum(_count(form, part) for part in value)
-    return type(value) is str and form.match(value) is not None
+def _kinds_in(values: list[Any]) -> set[str]:
+    return {"number" if type(v) in (int, float) else type(v).__name__ for v in _elements_in(values) if v is not None}
+
+
+def _count(form: re.Pattern[str], values: list[Any]) -> int:
+    """How many texts have a form."""
+    return sum(type(v) is str and form.match(v) is not None for v in _elements_in(values))
 
 
 def _is_present(value: Any, stored: Any) -> bool:
@@ -112,18 +113,13 @@ def _is_present(value: Any, stored: Any) -> bool:
     return any(day in str(value) for day in days) and not any(day in str(stored) for day in days)
 
 
-def _fields_in(value: Any, fields: dict[str, list[Any]]) -> dict[str, list[Any]]:
-    if type(value) is list:
-        for part in value:
-            _fields_in(part, fields)
-    elif type(value) is dict:
-        for key, part in value.items():
-            fields.setdefault(key, []).append(part)
+def _fields_in(values: list[Any]) -> dict[str, list[Any]]:
+    fields: dict[str, list[Any]] = {}
+    for value in _elements_in(values):
+        if type(value) is dict:
+            for key, part in value.items():
+                fields.setdefault(key, []).append(part)
     return fields
-
-
-def _has_object(value: Any) -> bool:
-    return type(value) is dict or (type(value) is list and any(map(_has_object, value)))
 
 
 def _hashable(value: Any) -> Hashable:
