@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -33,7 +34,8 @@ type ReadModel struct {
 	handler string // the identity of its code
 
 	isExhaustive bool
-	memo         filterMemo
+	gained       sync.Map // by checkpointForm, the result of findGained
+	searched     sync.Map // by a list of names, a position before which they have no event
 
 	row         atomic.Pointer[checkpointRow] // as the last run has resolved it
 	failure     atomic.Pointer[string]        // of the last try in this process

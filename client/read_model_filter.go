@@ -3,11 +3,10 @@ package client
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/hex"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 )
 
 // The checkpoint of an exhaustive read model lists the types of which it has skipped no event. Any other has only a
@@ -24,12 +23,6 @@ type checked struct {
 	position string   // as the filter of the model takes it
 	types    []string // hashes
 	digest   string   // of a filter with names, while an exhaustive model keeps that form
-}
-
-// A filterMemo has what the checks of a read model have found out.
-type filterMemo struct {
-	gained   sync.Map // by checkpointForm, the result of findGained
-	searched sync.Map // by a list of names, a position before which they have no event
 }
 
 type checkpointForm struct {
@@ -49,12 +42,12 @@ func (m *ReadModel) check(ctx context.Context, selector, stored string) (checked
 		return checked{}, err
 	}
 	form := checkpointForm{isListed, digestOf(position)}
-	known, isKnown := m.memo.gained.Load(form)
+	known, isKnown := m.gained.Load(form)
 	if !isKnown {
 		if known, err = m.findGained(ctx, selector, position, form); err != nil {
 			return checked{}, err
 		}
-		m.memo.gained.Store(form, known)
+		m.gained.Store(form, known)
 	}
 	gained := known.([]string)
 	if gained == nil {
@@ -97,7 +90,7 @@ func (m *ReadModel) after(before checked, events []Event, position string) check
 func (m *ReadModel) checkGained(ctx context.Context, gained []string, position, plain string) error {
 	list := strings.Join(gained, ", ")
 	change := "has gained " + list + ", and its checkpoint has passed "
-	if start, _ := m.memo.searched.LoadOrStore(list, Start); start != plain {
+	if start, _ := m.searched.LoadOrStore(list, Start); start != plain {
 		e, err := m.firstEvent(ctx, gained, start.(string), plain)
 		if err != nil {
 			return err
@@ -105,7 +98,7 @@ func (m *ReadModel) checkGained(ctx context.Context, gained []string, position, 
 		if e != nil {
 			return m.refusal(change + describeEvent(e) + ": " + rebuild)
 		}
-		m.memo.searched.Store(list, plain)
+		m.searched.Store(list, plain)
 	}
 	if m.isExhaustive {
 		return nil
@@ -199,10 +192,7 @@ func without(list, others []string) []string {
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
 
-func hashOf(name string) string {
-	sum := sha256.Sum256([]byte(name))
-	return hex.EncodeToString(sum[:4])
-}
+func hashOf(name string) string { return fmt.Sprintf("%.4x", sha256.Sum256([]byte(name))) }
 
 func hashesOf(names []string) (hashes []string) {
 	for _, name := range names {
