@@ -24,16 +24,24 @@ func NumberIn(v resp3.Value, field string) int64 {
 	return got.Int
 }
 
-// IsStalled reports whether a move or a compaction is due, and makes no progress.
-func IsStalled(state resp3.Value) bool {
-	stalled, _ := state.Get("stalled")
-	return len(stalled.Elems) > 0
+// TextIn returns a field of a map, or "".
+func TextIn(v resp3.Value, field string) string {
+	got, _ := v.Get(field)
+	return got.Text()
 }
+
+// ListIn returns the elements of a field of a map, or none.
+func ListIn(v resp3.Value, field string) []resp3.Value {
+	got, _ := v.Get(field)
+	return got.Elems
+}
+
+// IsStalled reports whether a move or a compaction is due, and makes no progress.
+func IsStalled(state resp3.Value) bool { return len(ListIn(state, "stalled")) > 0 }
 
 // All reports whether something is true of each element of a list.
 func All(v resp3.Value, list string, well func(resp3.Value) bool) bool {
-	elements, _ := v.Get(list)
-	return !slices.ContainsFunc(elements.Elems, func(e resp3.Value) bool { return !well(e) })
+	return !slices.ContainsFunc(ListIn(v, list), func(e resp3.Value) bool { return !well(e) })
 }
 
 // IsRecent reports whether all replicas have what was committed a moment ago, and are where they should be. Older
@@ -43,8 +51,7 @@ func IsRecent(state resp3.Value) bool {
 	return (!said || settled.Int == 1) && All(state, "buckets", func(b resp3.Value) bool {
 		return All(b, "replicas", func(r resp3.Value) bool {
 			entries, _ := r.Get("entries_behind")
-			behind, _ := r.Get("behind_ms")
-			return !entries.IsNull() && (entries.Int == 0 || time.Duration(behind.Int)*time.Millisecond < BehindMax)
+			return !entries.IsNull() && (entries.Int == 0 || NumberIn(r, "behind_ms") < BehindMax.Milliseconds())
 		})
 	})
 }
@@ -97,8 +104,7 @@ const (
 
 // replicaFault returns "" for a replica that works and has all events. A replica that no majority counts on may lag.
 func replicaFault(replica resp3.Value) string {
-	state, _ := replica.Get("state")
-	switch state.Text() {
+	switch TextIn(replica, "state") {
 	case "filling", "leaving", "standby":
 		return ""
 	case "damaged", "mending", "diverged", "disputed":
@@ -125,10 +131,7 @@ func ServesClients(v resp3.Value) bool {
 }
 
 // HasText reports whether a field of a map is a given text. A field that is missing or null is "".
-func HasText(v resp3.Value, field, want string) bool {
-	got, _ := v.Get(field)
-	return got.Text() == want
-}
+func HasText(v resp3.Value, field, want string) bool { return TextIn(v, field) == want }
 
 // ArchiveFails reports whether the node has an archive that does not work, or may not be restorable.
 func ArchiveFails(state resp3.Value) bool {
@@ -140,8 +143,7 @@ func ArchiveFails(state resp3.Value) bool {
 func ArchiveOf(state resp3.Value) (_ event.ArchiveCondition, hasError bool) {
 	backup, _ := state.Get("backup")
 	failure, said := backup.Get("error")
-	condition, _ := backup.Get("state")
-	return event.ArchiveCondition(condition.Text()), said && !failure.IsNull()
+	return event.ArchiveCondition(TextIn(backup, "state")), said && !failure.IsNull()
 }
 
 // TrustsClock reports whether the leader of a bucket knows the time. Older nodes don't say that.
@@ -151,10 +153,7 @@ func TrustsClock(bucket resp3.Value) bool {
 }
 
 // IsDrained reports whether nothing counts on a node any more, so that it need not be up.
-func IsDrained(node resp3.Value) bool {
-	role, _ := node.Get("role")
-	return role.Text() == "drained"
-}
+func IsDrained(node resp3.Value) bool { return HasText(node, "role", "drained") }
 
 // hasCorruptRanges reports whether a node says that it has found corruption. It only knows that of itself.
 func hasCorruptRanges(node resp3.Value) bool {

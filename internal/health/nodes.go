@@ -25,9 +25,8 @@ func HostOf(address string) string {
 // NodeName returns a text such as "node 2 (db3)" for a node in a reply to ECLUSTER STATE.
 func NodeName(node resp3.Value) string {
 	name := fmt.Sprint("node ", NumberIn(node, "node"))
-	address, _ := node.Get("address")
 	// Scripts search a verdict for the word "healthy".
-	if host := HostOf(address.Text()); host != "" && !strings.Contains(host, Healthy) {
+	if host := HostOf(TextIn(node, "address")); host != "" && !strings.Contains(host, Healthy) {
 		name += " (" + host + ")"
 	}
 	return name
@@ -58,8 +57,7 @@ func withNodes(text, where string, state resp3.Value, indexes []int) string {
 }
 
 func nodeIn(state resp3.Value, index int) (node resp3.Value, isKnown bool) {
-	nodes, _ := state.Get("nodes")
-	for _, n := range nodes.Elems {
+	for _, n := range ListIn(state, "nodes") {
 		if NumberIn(n, "node") == int64(index) {
 			return n, true
 		}
@@ -78,8 +76,7 @@ func leaderOf(bucket resp3.Value) []int {
 // replicasWith reports whether a bucket has a replica with a fault, and on which nodes the cause is. Without a leader
 // all replicas are unavailable, which is not the fault of the nodes that are up.
 func replicasWith(state, bucket resp3.Value, fault string) (has bool, nodes []int) {
-	replicas, _ := bucket.Get("replicas")
-	for _, r := range replicas.Elems {
+	for _, r := range ListIn(bucket, "replicas") {
 		if replicaFault(r) != fault {
 			continue
 		}
@@ -97,8 +94,7 @@ var stalledCompaction = regexp.MustCompile(`^the compaction of .*? on node (\d+)
 
 // stalledNodes returns the nodes whose compaction is stalled. The reply names them only in its texts.
 func stalledNodes(state resp3.Value) (nodes []int) {
-	stalled, _ := state.Get("stalled")
-	for _, text := range stalled.Elems {
+	for _, text := range ListIn(state, "stalled") {
 		if match := stalledCompaction.FindStringSubmatch(text.Text()); match != nil {
 			index, _ := strconv.Atoi(match[1])
 			nodes = append(nodes, index)

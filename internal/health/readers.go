@@ -23,20 +23,15 @@ type Reader struct {
 
 // ReadersIn returns the readers of a reply to ECLUSTER READERS, the worst first.
 func ReadersIn(reply resp3.Value) (readers []Reader) {
-	list, _ := reply.Get("readers")
-	for _, item := range list.Elems {
-		text := func(name string) string {
-			v, _ := item.Get(name)
-			return v.Text()
-		}
+	for _, item := range ListIn(reply, "readers") {
 		var nodes []int
-		at, _ := item.Get("nodes")
-		for _, node := range at.Elems {
+		for _, node := range ListIn(item, "nodes") {
 			nodes = append(nodes, int(node.Int))
 		}
 		readers = append(readers, Reader{
-			User: text("user"), Name: text("name"), EventID: text("event_id"), Nodes: nodeList(nodes), At: nodes,
-			IsStuck: text("state") != "ok", Reconnects: text("state") == "reconnecting",
+			User: TextIn(item, "user"), Name: TextIn(item, "name"), EventID: TextIn(item, "event_id"),
+			Nodes: nodeList(nodes), At: nodes,
+			IsStuck: !HasText(item, "state", "ok"), Reconnects: HasText(item, "state", "reconnecting"),
 			Connections: int(NumberIn(item, "connections")), Lag: uint64(NumberIn(item, "lag")),
 			Stalled: time.Duration(NumberIn(item, "stalled_ms")) * time.Millisecond,
 		})
@@ -58,10 +53,9 @@ var gapTexts = []struct {
 
 // ReaderGaps says what a reply to ECLUSTER READERS lacks, in one clause for each cause.
 func ReaderGaps(reply resp3.Value) (clauses []string) {
-	gaps, _ := reply.Get("gaps")
 	for _, known := range gapTexts {
 		var nodes []int
-		for _, gap := range gaps.Elems {
+		for _, gap := range ListIn(reply, "gaps") {
 			if HasText(gap, "cause", string(known.cause)) {
 				nodes = append(nodes, int(NumberIn(gap, "node")))
 			}

@@ -52,13 +52,10 @@ func bucketsThatAwaitReplicas(state resp3.Value) (count int) {
 	if settled, said := state.Get("settled"); !said || settled.Int == 1 {
 		return 0
 	}
-	factor, _ := state.Get("factor")
-	nodes, _ := state.Get("nodes")
-	buckets, _ := state.Get("buckets")
-	for _, bucket := range buckets.Elems {
-		replicas, _ := bucket.Get("replicas")
+	wanted := min(int(NumberIn(state, "factor")), len(ListIn(state, "nodes")))
+	for _, bucket := range ListIn(state, "buckets") {
 		isFilling := func(replica resp3.Value) bool { return HasText(replica, "state", "filling") }
-		if len(slices.DeleteFunc(slices.Clone(replicas.Elems), isFilling)) < min(int(factor.Int), len(nodes.Elems)) {
+		if len(slices.DeleteFunc(slices.Clone(ListIn(bucket, "replicas")), isFilling)) < wanted {
 			count++
 		}
 	}

@@ -26,14 +26,8 @@ func (p *clusterPage) loadBusiest(ctx context.Context, v *visit) {
 }
 
 func busyClientOf(row client.Value) busyClient {
-	word := func(name string) string {
-		v, _ := row.Get(name)
-		return string(v.Str)
-	}
-	figure := func(name string) int {
-		v, _ := row.Get(name)
-		return int(v.Int)
-	}
+	word := func(name string) string { return field(row, name).Text() }
+	figure := func(name string) int { return int(field(row, name).Int) }
 	return busyClient{
 		User: word("user"), Name: word("name"), Host: word("host"), LimitedBy: word("limited_by"), Node: figure("node"),
 		Connections: figure("connections"), Work: figure("work"), Appended: figure("appended"), Read: figure("read"),

@@ -95,10 +95,6 @@ func (s *System) State(address string) (State, error) {
 		return State{}, err
 	}
 	reply := replies[0]
-	text := func(v client.Value, field string) string {
-		got, _ := v.Get(field)
-		return got.Text()
-	}
 	archive, hasArchive := reply.Get("backup")
 	state := State{
 		Self:         int(health.NumberIn(reply, "node")),
@@ -106,18 +102,18 @@ func (s *System) State(address string) (State, error) {
 		IsSettled:    health.IsWhole(reply) && health.IsRecent(reply),
 		Verdict:      health.Judge(reply, nil).String(),
 		HasArchive:   hasArchive,
-		Archive:      text(archive, "location"),
+		Archive:      health.TextIn(archive, "location"),
 		ArchiveWorks: hasArchive && !health.ArchiveFails(reply),
 		ArchiveAge:   time.Duration(health.NumberIn(archive, "age_ms")) * time.Millisecond,
 	}
 	if !state.IsSettled && health.IsWhole(reply) {
 		state.Verdict = "replicas are moving or catching up"
 	}
-	nodes, _ := reply.Get("nodes")
-	for _, n := range nodes.Elems {
+	for _, n := range health.ListIn(reply, "nodes") {
 		state.Members = append(state.Members, Member{
-			Index: int(health.NumberIn(n, "node")), ID: text(n, "node_id"), Host: health.HostOf(text(n, "address")),
-			IsUp: text(n, "state") == "up", IsActive: text(n, "role") == "active",
+			Index: int(health.NumberIn(n, "node")), ID: health.TextIn(n, "node_id"),
+			Host: health.HostOf(health.TextIn(n, "address")),
+			IsUp: health.HasText(n, "state", "up"), IsActive: health.HasText(n, "role", "active"),
 		})
 	}
 	return state, nil

@@ -245,19 +245,15 @@ func askInTime(db commandSender, command ...any) (client.Value, error) {
 // usersDifferences names the nodes that may have other users than a file with this digest, or, without a file, than
 // the node that was asked.
 func usersDifferences(state client.Value, file, digest string) (lines []string) {
-	field := func(v client.Value, name string) *client.Value {
-		got, _ := v.Get(name)
-		return &got
-	}
-	nodes, model := field(state, "nodes").Elems, "the file "+file
+	nodes, model := health.ListIn(state, "nodes"), "the file "+file
 	for _, n := range nodes {
-		if index := field(n, "node").Int; file == "" && index == field(state, "node").Int {
-			model, digest = fmt.Sprintf("node %d", index), field(n, "users").Text()
+		if index := health.NumberIn(n, "node"); file == "" && index == health.NumberIn(state, "node") {
+			model, digest = fmt.Sprintf("node %d", index), health.TextIn(n, "users")
 		}
 	}
 	for _, n := range nodes {
-		index, up := field(n, "node").Int, field(n, "state").Text() == "up"
-		if up && field(n, "users").Text() != digest {
+		index, up := health.NumberIn(n, "node"), health.HasText(n, "state", "up")
+		if up && !health.HasText(n, "users", digest) {
 			lines = append(lines, fmt.Sprintf("the users of node %d differ from those of %s", index, model))
 		} else if !up && digest != "" && !health.IsDrained(n) {
 			lines = append(lines, fmt.Sprintf("node %d is not up, so its users are not known", index))

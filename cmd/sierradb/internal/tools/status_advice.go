@@ -13,8 +13,7 @@ import (
 
 // workingNodes returns the nodes that are meant to take a share of the work.
 func workingNodes(state client.Value) []client.Value {
-	nodes, _ := state.Get("nodes")
-	return slices.DeleteFunc(slices.Clone(nodes.Elems), func(n client.Value) bool {
+	return slices.DeleteFunc(slices.Clone(health.ListIn(state, "nodes")), func(n client.Value) bool {
 		return !health.HasText(n, "state", "up") || !health.HasText(n, "role", "active") || health.NumberIn(n, "demoted") == 1
 	})
 }
