@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -55,10 +54,7 @@ var commandFlags = []struct{ name, command string }{
 
 // flags defines all flags, in the order in which the help shows them.
 func (in *invocation) flags() *pflag.FlagSet {
-	fs := pflag.NewFlagSet("sierradb", pflag.ContinueOnError)
-	fs.SetOutput(io.Discard)
-	fs.Usage = func() {}
-	fs.SortFlags = false
+	fs := cmdline.NewFlagSet("sierradb")
 	fs.StringVarP(&in.file, "config", "c",
 		"", "read settings from a TOML `FILE` (default ./"+defaultFile+", if it exists)")
 	for i := range keys {

@@ -18,7 +18,6 @@ import (
 	"log/slog"
 	"os"
 	"slices"
-	"strings"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/hugepages"
@@ -180,6 +179,5 @@ func load(in *invocation, env []string) (*config, []problem) {
 
 // badUsage reports an invalid command line.
 func badUsage(stderr io.Writer, text string) int {
-	fmt.Fprintf(stderr, "sierradb: %s\nRun 'sierradb --help' for usage.\n", cmdline.HideKeys(strings.TrimSpace(text)))
-	return cmdline.ExitUsage
+	return cmdline.BadUsage(stderr, "sierradb", text)
 }

@@ -72,10 +72,7 @@ type clusterCall struct {
 
 // flags returns those that all verbs share, and those of one verb. For "", it returns all.
 func (c *clusterCall) flags(verb string) *pflag.FlagSet {
-	fs := pflag.NewFlagSet("sierradb cluster", pflag.ContinueOnError)
-	fs.SetOutput(io.Discard)
-	fs.Usage = func() {}
-	fs.SortFlags = false
+	fs := cmdline.NewFlagSet("sierradb cluster")
 	fs.StringVarP(&c.system.Directory.Dir, "directory", "C", c.system.Directory.Dir,
 		"the cluster's directory `DIR`, if it is not the current one")
 	fs.BoolVar(&c.system.Yes, "yes", c.system.Yes, "stop and delete without asking")
@@ -103,8 +100,7 @@ func runCluster(args []string, stdin *os.File, stdout, stderr io.Writer) int {
 		return cmdline.ExitOK
 	}
 	if err != nil {
-		fmt.Fprintf(stderr, "sierradb cluster: %s\nRun 'sierradb cluster --help' for usage.\n", cmdline.HideKeys(err.Error()))
-		return cmdline.ExitUsage
+		return cmdline.BadUsage(stderr, "sierradb cluster", err.Error())
 	}
 	if err = c.readDirectory(); err == nil {
 		err = run()

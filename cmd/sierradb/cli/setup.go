@@ -62,10 +62,7 @@ type setupCall struct {
 }
 
 func (c *setupCall) flags() *pflag.FlagSet {
-	fs := pflag.NewFlagSet("sierradb setup", pflag.ContinueOnError)
-	fs.SetOutput(io.Discard)
-	fs.Usage = func() {}
-	fs.SortFlags = false
+	fs := cmdline.NewFlagSet("sierradb setup")
 	fs.Var(setFlag{&c.invocation}, "set", "write a setting to node.toml; may be repeated")
 	fs.StringSliceVar(&c.names, "name", nil,
 		"add a `HOST` to all certificates, such as that of a load balancer; may be repeated")
@@ -87,8 +84,7 @@ func runSetup(args []string, stdout, stderr io.Writer) int {
 		request, err = c.request(fs.Args())
 	}
 	if err != nil {
-		fmt.Fprintf(stderr, "sierradb setup: %s\nRun 'sierradb setup --help' for usage.\n", cmdline.HideKeys(err.Error()))
-		return cmdline.ExitUsage
+		return cmdline.BadUsage(stderr, "sierradb setup", err.Error())
 	}
 	report, err := setup.Run(request)
 	for _, warning := range report.Warnings {

@@ -7,10 +7,7 @@ import (
 
 // Clean deletes a directory that a finished restore has replaced, on all machines that have it.
 func (o *Operator) Clean(dir string) error {
-	if err := o.prepare(allHosts, dir); err != nil {
-		return err
-	}
-	if err := o.checkMachines(); err != nil {
+	if err := o.prepareAll(dir); err != nil {
 		return err
 	}
 	holders := o.machinesWith(func(m *machine) bool { return slices.Contains(m.used, dir) })

@@ -121,6 +121,14 @@ func (o *Operator) prepare(isNeeded func(host string) bool, paths ...string) err
 	return nil
 }
 
+// prepareAll is prepare for the procedures that need all machines, each ready to run in the cluster's directory.
+func (o *Operator) prepareAll(paths ...string) error {
+	if err := o.prepare(allHosts, paths...); err != nil {
+		return err
+	}
+	return o.checkMachines()
+}
+
 func allHosts(string) bool { return true }
 func noHost(string) bool   { return false }
 

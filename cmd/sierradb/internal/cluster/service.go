@@ -9,10 +9,7 @@ import (
 
 // Start starts the nodes that don't run, now and at each boot, and waits until all find the cluster settled.
 func (o *Operator) Start() error {
-	if err := o.prepare(allHosts); err != nil {
-		return err
-	}
-	if err := o.checkMachines(); err != nil {
+	if err := o.prepareAll(); err != nil {
 		return err
 	}
 	if _, err := o.askRunning(o.machines); err != nil {
@@ -30,10 +27,7 @@ func (o *Operator) start(machines []*machine) error {
 
 // Roll restarts one node at a time, each only while the cluster is settled. An archive that works must keep working.
 func (o *Operator) Roll() error {
-	if err := o.prepare(allHosts); err != nil {
-		return err
-	}
-	if err := o.checkMachines(); err != nil {
+	if err := o.prepareAll(); err != nil {
 		return err
 	}
 	if stopped := o.machinesWith(func(m *machine) bool { return !m.isRunning }); len(stopped) > 0 {

@@ -3,6 +3,7 @@ package cmdline
 import (
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 
@@ -10,6 +11,21 @@ import (
 
 	"sierradb/commands"
 )
+
+// NewFlagSet returns a set that prints nothing by itself, and keeps its flags in the order of their definition.
+func NewFlagSet(command string) *pflag.FlagSet {
+	fs := pflag.NewFlagSet(command, pflag.ContinueOnError)
+	fs.SetOutput(io.Discard)
+	fs.Usage = func() {}
+	fs.SortFlags = false
+	return fs
+}
+
+// BadUsage reports an invalid command line of a command such as "sierradb tail", and returns the exit code.
+func BadUsage(stderr io.Writer, command, text string) int {
+	fmt.Fprintf(stderr, "%s: %s\nRun '%[1]s --help' for usage.\n", command, HideKeys(strings.TrimSpace(text)))
+	return ExitUsage
+}
 
 // ParseFlags parses args. Its errors say what may be meant. The value of a flag --set must be a [Setter].
 func ParseFlags(fs *pflag.FlagSet, args []string) error {

@@ -3,7 +3,6 @@ package setup
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
@@ -81,7 +80,7 @@ func (d *directory) offer(files map[string]string) {
 	earlier := strings.Split(d.text(offeredFile), "\n")
 	var record strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		line := func(content []byte) string { return fmt.Sprintf("%x  %s", sha256.Sum256(content), name) }
+		line := func(content []byte) string { return Checksum(content) + "  " + name }
 		old, content := d.read(name), []byte(files[name])
 		switch {
 		case old == nil || bytes.Equal(old, content) || slices.Contains(earlier, line(old)):

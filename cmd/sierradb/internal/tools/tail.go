@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
@@ -69,10 +68,7 @@ type tailOptions struct {
 }
 
 func (f *tailOptions) flags() *pflag.FlagSet {
-	fs := pflag.NewFlagSet("sierradb tail", pflag.ContinueOnError)
-	fs.SetOutput(io.Discard)
-	fs.Usage = func() {}
-	fs.SortFlags = false
+	fs := cmdline.NewFlagSet("sierradb tail")
 	fs.StringVarP(&f.address, "address", "a",
 		"127.0.0.1:9090", "`HOST:PORT` of a node, or a comma-separated list of nodes")
 	fs.StringVarP(&f.from, "from", "f",
@@ -250,8 +246,7 @@ func tailFailed(stderr io.Writer, err error) int {
 }
 
 func badTailUsage(stderr io.Writer, err error) int {
-	fmt.Fprintf(stderr, "sierradb tail: %s\nRun 'sierradb tail --help' for usage.\n", strings.TrimSpace(err.Error()))
-	return cmdline.ExitUsage
+	return cmdline.BadUsage(stderr, "sierradb tail", err.Error())
 }
 
 // lastEventsMax is how long tail waits after a signal for a reader of its last events.

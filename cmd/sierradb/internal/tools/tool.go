@@ -120,10 +120,7 @@ data is corrupt.
 `
 
 func (t *tool) flagSet(c *toolCall, r toolRun) (fs *pflag.FlagSet, help *bool) {
-	fs = pflag.NewFlagSet("sierradb "+t.name, pflag.ContinueOnError)
-	fs.SetOutput(io.Discard)
-	fs.Usage = func() {}
-	fs.SortFlags = false
+	fs = cmdline.NewFlagSet("sierradb " + t.name)
 	r.defineFlags(fs)
 	fs.BoolVarP(&c.json, "json", "j", false, "print the result as JSON")
 	help = fs.BoolP("help", "h", false, "print this help and exit")
@@ -208,9 +205,7 @@ func (c *toolCall) paths(r toolRun) []*string {
 }
 
 func (t *tool) badUsage(stderr io.Writer, err error) int {
-	fmt.Fprintf(stderr, "sierradb %s: %s\nRun 'sierradb %s --help' for usage.\n",
-		t.name, cmdline.HideKeys(strings.TrimSpace(err.Error())), t.name)
-	return cmdline.ExitUsage
+	return cmdline.BadUsage(stderr, "sierradb "+t.name, err.Error())
 }
 
 // corruptionUnless returns the exit code of a tool that has done its work.
