@@ -25,9 +25,11 @@ type World interface {
 	// the operation may have happened, or may still happen.
 	Run(host, operation, token string, args []string, input []byte) (string, error)
 
-	// State, Events and Change send commands to the client port of a node. Events counts the events of the store.
+	// These methods send commands to the client port of a node. Events counts the events of the store. Lacks reports
+	// whether the node answers that no event has an id.
 	State(address string) (State, error)
 	Events(address string, partitions int) (int64, error)
+	Lacks(address, id string) bool
 	Change(address, subcommand string, index int) error
 
 	// Setup runs "sierradb setup" on the directory. ReadFile reads a file there, and OwnProgram reads this program.

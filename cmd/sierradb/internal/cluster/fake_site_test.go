@@ -245,6 +245,13 @@ func (d *fakeCopy) Events(address string, _ int) (events int64, _ error) {
 	return events, err
 }
 
+// Lacks knows the one event storedID.
+func (d *fakeCopy) Lacks(address, id string) bool {
+	return d.send(address, "EGET", func(*fakeMachine, *fakeStore) error { return nil }) == nil && id != storedID
+}
+
+const storedID = "550e8400-e29b-41d4-a716-446655440000"
+
 func (d *fakeCopy) Change(address, subcommand string, index int) error {
 	return d.send(address, subcommand, func(_ *fakeMachine, s *fakeStore) error {
 		if index >= len(s.members) || !d.hasQuorum(s) || subcommand == "REMOVE" && !s.members[index].isDrained {

@@ -163,6 +163,30 @@ func TestRefusalsBeforeTheOutage(t *testing.T) {
 	f("name a new one", restore(Restore{Dir: dir2}), afterSplit(nothing))
 }
 
+func TestRestore_BeforeAnEvent(t *testing.T) {
+	const otherID = "550e8400-e29b-41d4-a716-446655440001"
+	before := func(id, from string) verb {
+		return restore(Restore{Dir: dir2, From: from, Flags: []string{"--before=" + id}, NoProof: true})
+	}
+	inVirtualTime(t, "a wrong id costs no outage", func(d *fakeCopy) {
+		d.wantRefusal(before(otherID, ""), "the cluster has no event with the id "+otherID)
+		d.must(before(" "+storedID, ""))
+	})
+	inVirtualTime(t, "only the archive has a deleted event", func(d *fakeCopy) {
+		d.wantRefusal(before(otherID, ""), "--from "+d.archiveOf(d.current))
+		d.must(before(otherID, d.archiveOf(d.current)))
+	})
+	inVirtualTime(t, "a cluster that can't search is restored", func(d *fakeCopy) {
+		d.intercept = func(c call, do func(bool) error) error {
+			if c.operation == "EGET" {
+				return errSilent
+			}
+			return do(false)
+		}
+		d.must(before(otherID, ""))
+	})
+}
+
 func TestRestore_WarnsOfTooFewMachines(t *testing.T) {
 	inVirtualTime(t, "db3 is dead", func(d *fakeCopy) {
 		d.machine("db3").isDead = true

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"sierradb/internal/base/shell"
 )
 
 // planRestore checks all that can be checked before the outage, asks, and pushes. It stops no node.
@@ -35,6 +37,9 @@ func (o *Operator) planRestore(r Restore) (plan, error) {
 	case state.upCount() > len(running) && earlier.Stage == none:
 		return p, fmt.Errorf("%d nodes are up, but only %d of the machines in cluster.join run one, so the old cluster "+
 			"could go on: add the others to cluster.join, or retire them", state.upCount(), len(running))
+	}
+	if err := o.checkBefore(p, r, state); err != nil {
+		return p, err
 	}
 	if err := o.confirmRestore(p, earlier); err != nil {
 		return p, err
@@ -74,6 +79,19 @@ func (o *Operator) checkDirectories(r Restore, earlier plan) error {
 	if !r.NoProof && !slices.ContainsFunc(o.machines, (*machine).hasStore) {
 		return fmt.Errorf("no machine has a database in %s, so nothing can prove that the archive has all events: after a "+
 			"lost site, add --no-proof", o.dir())
+	}
+	return nil
+}
+
+// checkBefore asks the running cluster for the event of --before, because a search of the archive would take about as
+// long as the restore. An archive that the operator names may have events which the cluster lacks.
+func (o *Operator) checkBefore(p plan, r Restore, state State) error {
+	for _, flag := range r.Flags {
+		id, isBefore := strings.CutPrefix(flag, "--before=")
+		if isBefore && r.From == "" && len(state.Members) > 0 && o.Lacks(state.Address, strings.TrimSpace(id)) {
+			return fmt.Errorf("the cluster has no event with the id %s, so this run has stopped no node. Correct --before. If "+
+				"that event has been deleted, add --from %s, which skips this check", id, shell.Word(p.Source))
+		}
 	}
 	return nil
 }

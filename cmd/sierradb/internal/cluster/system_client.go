@@ -88,6 +88,12 @@ func (s *System) Events(address string, partitions int) (events int64, _ error) 
 	return events, err
 }
 
+// Lacks implements [World]. An error proves nothing, and must not hold up the restore of a corrupt store.
+func (s *System) Lacks(address, id string) bool {
+	replies, err := s.send(address, []any{"EGET", id})
+	return err == nil && replies[0].IsNull()
+}
+
 // State implements [World].
 func (s *System) State(address string) (State, error) {
 	replies, err := s.send(address, []any{"ECLUSTER", "STATE"})
