@@ -104,7 +104,10 @@ func downAdvice(c *event.Cluster) (lines advice) {
 		}
 		silent := c.Nodes[node].Silent
 		switch left := c.RepairAfter - silent; {
-		case ledBy(c, -1) > 0 || c.Map.State(node) != placement.Active || c.Map.Loads()[node] == 0:
+		case ledBy(c, -1) > 0:
+		case !c.Map.Known() && silent >= waitsLong: // the nodes have fixed indexes, and none can be drained
+			lines.add("start node %d again; if its disk is lost, see Replace a node in docs/operating/failures.md", node)
+		case c.Map.State(node) != placement.Active || c.Map.Loads()[node] == 0:
 		case c.Nodes[node].HasSuccessor && c.Map.Count(placement.Active) > c.Map.Factor:
 			lines.add("node %d runs at the address of node %d: if that machine has a new disk, send ECLUSTER DRAIN %[2]d, and "+
 				"then ECLUSTER REMOVE %[2]d. Otherwise start node %[2]d again", c.Nodes[node].Successor, node)

@@ -157,6 +157,10 @@ func TestECluster_AdviceCanBeFollowed(t *testing.T) {
 	f(lose, "start node 4 again; if its disk is lost, add a new node, and then send ECLUSTER DRAIN 4")
 	f(func(c *event.Cluster) {
 		lose(c)
+		c.Map = nil
+	}, "start node 4 again; if its disk is lost, see Replace a node in docs/operating/failures.md")
+	f(func(c *event.Cluster) {
+		lose(c)
 		c.Nodes[4].Refused, c.Nodes[4].Reason = true, "the secrets differ"
 	}, "node 4 is running, but can't connect with node 0: the secrets differ")
 	f(func(c *event.Cluster) {
