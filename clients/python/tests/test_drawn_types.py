@@ -205,6 +205,17 @@ def test_a_model_reads_a_default_of_another_type_that_it_has_stored():
         ordered.new("s", order)
 
 
+def test_a_tuple_does_not_become_a_list_in_silence(caplog):
+    model = create_model("Paid", extra=(Any, ...))
+    for extra in [1, 2], ():
+        EventType("Paid", model).new("s", model(extra=extra))
+    with pytest.raises(TypeError, match=r"data\.extra\[\] does not come back"):
+        EventType("Paid", model).new("s", model(extra={"size": (1, 2)}))
+    assert not caplog.records
+    EventType("Paid", copied(model)).new("s", model(extra=(1, 2)))
+    assert "data.extra does not come back" in caplog.text
+
+
 def test_a_model_may_have_validators_and_caches():
     class Stay(BaseModel, strict=True):
         since: datetime
