@@ -145,8 +145,8 @@ func (r *modelRunner) commit(ctx context.Context, events []Event, position strin
 	}
 	cut := cmp.Or(startOfTransaction(events, len(events)/2), startOfTransaction(events, len(events)-1))
 	if cut == 0 {
-		return fmt.Errorf("%w the read model %s can't apply the transaction of %s: %w",
-			ErrStuck, r.name, describeEvent(last), err)
+		return fmt.Errorf("%w the read model %s can't apply the transaction of %s: %w. Correct the handler, or "+
+			"correct the event as docs/guides/changes.md shows", ErrStuck, r.name, describeEvent(last), err)
 	}
 	if err := r.commit(ctx, events[:cut], events[cut-1].Position); err != nil {
 		return err

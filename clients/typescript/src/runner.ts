@@ -105,7 +105,9 @@ export class Runner {
       if (!progress.last) throw e;
       const cut = startOfTransaction(events, events.length >> 1) || startOfTransaction(events, events.length - 1);
       if (cut > 0) return (await this.#commit(events.slice(0, cut), events[cut - 1]!.position)) && this.#commit(events.slice(cut), position);
-      throw Object.assign(new SierraError(`STUCK the read model ${checkpoint.name} can't apply the transaction of ${described(progress.last)}: ${String(e)}`), { cause: e });
+      const where = `the read model ${checkpoint.name} can't apply the transaction of ${described(progress.last)}`;
+      const remedy = 'Correct the handler, or correct the event as docs/guides/changes.md shows';
+      throw Object.assign(new SierraError(`STUCK ${where}: ${String(e)}. ${remedy}`), { cause: e });
     }
   }
 

@@ -128,7 +128,8 @@ class Runner:
             cut = _start_of_transaction(events, len(events) // 2) or _start_of_transaction(events, len(events) - 1)
             if cut == 0:
                 where = f"the read model {self._model.name} can't apply the transaction of {described(work.event)}"
-                raise SierraError(f"STUCK {where}: {type(e).__name__}: {e}") from e
+                remedy = "Correct the handler, or correct the event as docs/guides/changes.md shows"
+                raise SierraError(f"STUCK {where}: {type(e).__name__}: {e}. {remedy}") from e
         else:
             if won:
                 self._log_beginning(at, to.stored)

@@ -147,7 +147,8 @@ final class ModelRunner {
             int cut = middle > 0 ? middle : startOfTransaction(events, events.size() - 1);
             if (cut == 0) {
                 throw new SierraException(ReadModel.STUCK, "the read model " + checkpoint.name()
-                        + " can't apply the transaction of " + describe(last) + ": " + withDatabaseError(e), e);
+                        + " can't apply the transaction of " + describe(last) + ": " + withDatabaseError(e)
+                        + ". Correct the handler, or correct the event as docs/guides/changes.md shows", e);
             }
             List<Event> first = events.subList(0, cut);
             return commit(first, endOf(first)) && commit(events.subList(cut, events.size()), position);
