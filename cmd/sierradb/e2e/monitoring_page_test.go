@@ -12,7 +12,9 @@ import (
 
 func TestRunningPage(t *testing.T) {
 	heavy.Skip(t)
-	followPage(t, "../../../docs/operating/running.md")
+	followPage(t, operatingFolder+"running.md")
+	settings := fenced(t, readPage(t, operatingFolder+"running.md"), "toml")
+	startShell(t).run(t, "cat > sierradb.toml <<'END'\n"+settings+"END\nsierradb config --check --config sierradb.toml\n")
 }
 
 // The page looks at a cluster whose node 2 has stopped.

@@ -49,3 +49,23 @@ func TestTroubleshootingPage(t *testing.T) {
 	script = strings.NewReplacer("db1:9090", s.host, "-u admin", "-u 'admin:"+password+"'", "=10", "=1").Replace(script)
 	sh.run(t, "cd '"+filepath.Dir(s.ca)+"' && export no_proxy=localhost\n"+script+"gzip --test < cpu.pprof\n")
 }
+
+// TestArchive_LifecycleRule sets the lifecycle rule of archive.md with Amazon's client, on a local S3 server.
+func TestArchive_LifecycleRule(t *testing.T) {
+	heavy.Skip(t)
+	needPrograms(t, "bash", "aws")
+	t.Parallel()
+	weed, sh := startSeaweed(t), startShell(t)
+	sh.run(t, `unset "${!AWS_@}"
+export AWS_ACCESS_KEY_ID=writer AWS_SECRET_ACCESS_KEY=`+s3Secret+` AWS_DEFAULT_REGION=here no_proxy=127.0.0.1
+export AWS_EC2_METADATA_DISABLED=true AWS_CONFIG_FILE=/dev/null AWS_SHARED_CREDENTIALS_FILE=/dev/null
+aws() { command aws --endpoint-url http://`+weed.addr+` "$@"; }
+`)
+	script := stepWith(t, readSteps(t, readPage(t, operatingFolder+"archive.md")), "aws s3api").script
+	sh.run(t, strings.NewReplacer("BUCKET", "events", "PREFIX", "production").Replace(script))
+	const query = "'Rules[].[Filter.Prefix, NoncurrentVersionExpiration.NoncurrentDays, Expiration.Days]'"
+	got := sh.run(t, "aws s3api get-bucket-lifecycle-configuration --bucket events --output text --query "+query+"\n")
+	if want := "production/\t7\tNone\n"; got != want {
+		t.Errorf("the prefix and the days of old versions and of current objects are %q, want %q", got, want)
+	}
+}

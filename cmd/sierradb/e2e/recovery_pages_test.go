@@ -38,7 +38,7 @@ func TestRecoveryPage(t *testing.T) {
 		"/backup/", "backup/", "export AWS", "# export AWS").Replace(pages)
 	r := &rehearsal{T: t, sh: startShell(t), ports: make(pagePorts)}
 	r.left = readSteps(t, r.ports.replace(t, pages))
-	r.take("aws s3api")  // only Amazon's own client could run it
+	r.take("aws s3api")  // TestArchive_LifecycleRule has an S3 server for it
 	r.take("backup/db1") // TestFailuresPage has a cluster for it
 	r.do(rehearsalSetup)
 	r.do(strings.TrimSpace(r.take("--set 'backup.to").script) + " 2> server.log & await")
