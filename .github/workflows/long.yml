@@ -46,3 +46,15 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
       - run: git config --global --add safe.directory "$PWD"
       - run: .ci/long ${{ matrix.part }}
+
+  containers:
+    runs-on: ubuntu-24.04 # has Docker, kind and kubectl
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [docker, kubernetes]
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/tools
+      - run: .ci/containers ${{ matrix.part }}
