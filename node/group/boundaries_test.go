@@ -162,6 +162,12 @@ func TestRefill_IsQueuedOnce(t *testing.T) {
 	dealt, _ := w.g.Deal(group.Demand{Count: 1, Bytes: 9}, 0)
 	w.g.Ack(dealt[0].Receipt, 0)
 	wantEqual(t, "the refills", w.g.Refills(), 1)
+	w.g.Refill(w.event(2))
+	_, isHungry := w.g.Hungry()
+	dealt, _ = w.g.Deal(group.Demand{Count: 1, Bytes: 9}, 0)
+	w.g.Ack(dealt[0].Receipt, 0)
+	next, _ := w.g.Hungry()
+	wantEqual(t, "with an event in memory, and after it", []any{isHungry, next.From}, []any{false, event.Version(3)})
 }
 
 func TestRefill_StopsAtAFullWindow(t *testing.T) {

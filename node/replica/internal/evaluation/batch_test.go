@@ -7,6 +7,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 )
@@ -128,5 +130,60 @@ func TestDropApplied_KeepsTheIDOfALaterEntry(t *testing.T) {
 	l.e.uncommitted.dropUpTo(1)
 	if v := l.propose(l.events(1, withID(true))); v.Outcome != Await || v.Index != 2 {
 		t.Errorf("the retry gets %+v", v)
+	}
+}
+
+// A batch that is taken back or lost leaves no trace: not of its hold, nor of its events.
+func TestBatch_IsDroppedWhole(t *testing.T) {
+	for how, drop := range map[string]func(*Evaluator){"Undo": (*Evaluator).Undo, "Reset": (*Evaluator).Reset} {
+		l := newLeader(t, segment.FormatNewest)
+		l.time.Doubt = event.ClocksDisagree
+		hurry := deletion.Record{Kind: deletion.Hurry}
+		l.e.Begin(0)
+		var holds []uint64
+		for _, a := range []*event.Append{l.events(1), l.events(1, inStream(leaderOwn, "s")), l.events(1)} {
+			holds = append(holds, l.e.Evaluate(l.env, a).Hold)
+		}
+		if !slices.Equal(holds, []uint64{0, 2, 0}) {
+			t.Errorf("the holds are %v, want one before the first commit time", holds)
+		}
+		drop(l.e)
+		l.e.End(0)
+		wrong := l.events(1, unless("Made", 0), func(t *event.Transaction) { t.Events[0].Expected = event.At(0) })
+		if v := l.propose(wrong); !errors.Is(v.Err, event.ErrWrongVersion) || v.Index != 0 {
+			t.Errorf("after %s, an append that expects the event gets %+v", how, v)
+		}
+		if v := l.propose(l.record(hurry)); v.Hold != 1 || len(l.e.uncommitted.streams) != 1 {
+			t.Errorf("after %s, a record gets %+v, beside the streams %v", how, v, l.e.uncommitted.streams)
+		}
+	}
+}
+
+type fullDisk struct{ *leader }
+
+func (fullDisk) Reserve(*actor.Env, int, int64, bool) error { return event.ErrDiskFull }
+
+func TestBatch_GoesOnBehindAnAppendWithoutSpace(t *testing.T) {
+	l := newLeader(t, segment.FormatNewest)
+	l.e.Begin(0)
+	l.e.replica = fullDisk{l}
+	refused := l.e.Evaluate(l.env, l.events(2))
+	l.e.replica = l
+	a := l.events(1)
+	v := l.e.Evaluate(l.env, a)
+	if refused.Outcome != NoSpace || v.Index != 1 || a.First != 0 || a.Assigned[0].Version != 0 {
+		t.Errorf("behind %+v, the append gets %+v and is %+v", refused, v, a)
+	}
+}
+
+// A refusal depends on the last earlier entry of its stream, and not on the refused transaction (contract D4).
+func TestBatch_RefusalNamesAnEarlierEntry(t *testing.T) {
+	l := newLeader(t, segment.FormatNewest)
+	l.propose(l.events(1), l.events(1, inStream(0, "other")))
+	for count := 2; count <= 3; count++ {
+		a := l.events(count, inStream(0, "other"), func(t *event.Transaction) { t.Events[count-1].Expected = event.At(9) })
+		if v := l.propose(a); v.Outcome != Refuse || v.Index != 1 {
+			t.Errorf("with %d events, the verdict is %+v", count, v)
+		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/uuid"
+
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
@@ -179,5 +181,16 @@ func TestRecordAppend_HasTheTimeOfTheLog(t *testing.T) {
 	l.commit(l.record(hurry))
 	if got := l.record(hurry).Transaction.Events[0].Timestamp; got != l.time.Latest {
 		t.Errorf("the timestamp is %d, want %d", got, l.time.Latest)
+	}
+}
+
+// The answer to a record has its commit time, from which on an undo covers it. A client's event keeps its timestamp.
+func TestAddEntry_GivesARecordItsCommitTime(t *testing.T) {
+	l := newLeader(t, segment.FormatNewest)
+	record, ofClient := l.record(deletion.Record{Kind: deletion.Hurry}), l.events(1)
+	l.commit(record, ofClient)
+	got := record.Assigned[0]
+	if got.Timestamp != l.Stored() || got.ID == uuid.Nil || ofClient.Assigned[0].Timestamp > 0 {
+		t.Errorf("the record gets %+v, and the event %+v", got, ofClient.Assigned[0])
 	}
 }

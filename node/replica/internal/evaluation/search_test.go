@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 )
@@ -100,5 +101,25 @@ func TestCondition_CountsBytesAndComparisons(t *testing.T) {
 		if !errors.Is(err, want) || e.search.spent != ConditionLookups {
 			t.Errorf("%d uncommitted events: %v after %d lookups", events, err, e.search.spent)
 		}
+	}
+}
+
+// A condition waits for a record that could change its verdict, and later appends wait behind it (contract D14).
+func TestCondition_WaitsForADeletion(t *testing.T) {
+	for name, want := range map[string]Outcome{"Made": Stall, event.ErasedName: Stall, "Other": Await} {
+		l := newLeader(t, segment.FormatNewest)
+		l.commit(l.events(1))
+		l.propose(l.record(deletion.Record{Kind: deletion.Erase}))
+		first, later := l.propose(l.events(1, unless(name, 0))), l.propose(l.events(1))
+		l.commit()
+		if first.Outcome != want || later.Outcome != want || l.e.IsStalled() {
+			t.Errorf("%s: the verdicts are %+v and %+v; stalled in the end: %t", name, first, later, l.e.IsStalled())
+		}
+		if l.e.isDeleting() {
+			t.Errorf("%s: the record is applied, and still counts", name)
+		}
+	}
+	if e, _ := newEvaluator(false); e.isDeleting() {
+		t.Error("an empty log waits for a record")
 	}
 }
