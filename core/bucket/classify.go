@@ -13,7 +13,7 @@ import (
 // bytes are corrupt.
 func (r *recovery) classifyEnd() (corrupt bool, err error) {
 	next := r.b.lastIndex + 1
-	r.misfiled = nil
+	r.misfiled, r.dirtyEnd, r.bytesLater = nil, 0, false // what followed an earlier X may be part of the log by now
 	if r.commitIndex < next {
 		err = r.findCommitIndex()
 	}

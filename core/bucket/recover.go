@@ -60,7 +60,7 @@ type logEnd struct {
 func (b *Bucket) recover(from indexSource) error {
 	r := &recovery{b: b, from: from}
 	for _, step := range []func() error{
-		r.listSegments, r.loadState, r.openIndex, r.skipIndexed, r.readLog, r.checkState, r.recheck, r.noteAmnesia,
+		r.listSegments, r.loadState, r.openIndex, r.skipIndexed, r.readLog, r.recheck, r.checkState, r.noteAmnesia,
 		r.keepProof, r.unpackCut, r.truncate, r.syncAll,
 	} {
 		err := step()

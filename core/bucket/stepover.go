@@ -222,6 +222,9 @@ func (r *recovery) skipToSegment(number uint64) (over bool, err error) {
 		if h.Base > b.lastIndex+1 {
 			// The previous file may be truncated or gone, and readers may hold positions in its missing part.
 			r.lose(h.Base-1, h.PrevCRC, h.PrevTerm, size+b.opts.SegmentSize)
+			if b.terms[len(b.terms)-1].term < h.PrevTerm { // no frame shows that term if the next one is lost, too
+				b.terms = append(b.terms, termRun{h.Base - 1, h.PrevTerm})
+			}
 		}
 		if !b.sequencesContinue(h.NextSequences, false) {
 			return false, errors.Join(corrupt(s.name(), 0, "the segment's table of sequences does not continue the log"),
