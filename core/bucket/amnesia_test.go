@@ -1,6 +1,8 @@
 package bucket_test
 
 import (
+	"bytes"
+	"errors"
 	"testing"
 
 	"sierradb/core/actor"
@@ -254,4 +256,42 @@ func TestNoteAmnesia(t *testing.T) {
 	f(ofThree(), bucket.NoEvidence, []int64{0}, segment.State{Amnesia: 1})
 	f(rebooted(), bucket.Lost, []int64{0, 1}, segment.State{})
 	must(t, bucket.NoteAmnesia(vfs.NewMem(vfs.MemOptions{}), dir, seed, bucket.Marks{}, bucket.Lost))
+}
+
+// The journal is removed once NoteAmnesia has returned. So a failure or a bad read must be reported, and a note that
+// is in the page cache only must be durable even if nothing is added to it.
+func TestNoteAmnesia_EachOperationFails(t *testing.T) {
+	note := func(o bucket.Options, faults ...vfs.Injector) (disk *vfs.Mem, ops opLog, err error) {
+		disk = vfs.NewMem(vfs.MemOptions{})
+		b, _ := follower(t, disk, 1, 4)
+		must(t, b.NoteSynced())
+		disk.Kill()
+		fs := vfs.Inject(disk, vfs.All(append(faults, &ops)...))
+		err = bucket.NoteAmnesia(fs, dir, stateSeed, o.Marks, bucket.Torn)
+		return disk, ops, err
+	}
+	for _, o := range []bucket.Options{ofThree(), rebooted()} {
+		disk, ops, err := note(o)
+		must(t, err)
+		if !bytes.Equal(healthy(disk.Durable(state)), healthy(disk.ReadFile(state))) {
+			t.Errorf("with the marks %+v, raft.state is not synced", o.Marks)
+		}
+		for n, op := range ops {
+			if _, _, err := note(o, vfs.On().Nth(n+1, vfs.Verdict{Err: vfs.ErrIO})); !errors.Is(err, vfs.ErrIO) {
+				t.Errorf("%v fails: %v", op, err)
+			}
+		}
+		if _, _, err := note(o, vfs.On(vfs.OpRead).Nth(1, vfs.Verdict{Shift: 1 << 20})); err == nil {
+			t.Error("a read that shows no slot is believed")
+		}
+	}
+}
+
+// A batch note would make the next start take a single voter for one of several.
+func TestNoteSynced_OnlyWithOtherVoters(t *testing.T) {
+	fs, _, _ := written(t, 2, 2, 50, true)
+	b, before := open(t, fs), fs.Image()
+	if err := b.NoteSynced(); err != nil || fs.Image() != before {
+		t.Errorf("raft.state has changed, or the note fails: %v", err)
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/segment"
@@ -42,6 +43,9 @@ func newStage(t *testing.T, c scene) *stage {
 	files := maps.Clone(s.sketch.files)
 	for _, name := range c.others {
 		files[dir+"/"+name] = []byte("garbage")
+	}
+	if c.accepted != nil {
+		files[dir+"/"+bucket.AcceptedName] = segment.EncodeAccepted(stateSeed, c.accepted)
 	}
 	if !c.noState {
 		files[state] = s.encodeState()
@@ -150,7 +154,7 @@ func (s *stage) checkEntries(b *bucket.Bucket) {
 	for i := uint64(1); i <= b.LastIndex(); i++ {
 		isLost := slices.ContainsFunc(b.CorruptRanges(), func(r event.CorruptRange) bool {
 			return r.First <= i && i <= r.Last
-		})
+		}) || s.accepted.Has(i, i)
 		if e, err := b.Entry(i); isLost != (err != nil) || !isLost && !equal(e, s.sketch.entries[i]) {
 			s.Errorf("%s: entry %d is %+v: %v", s.what, i, e, err)
 		}
@@ -185,7 +189,7 @@ func detailsOf(b *bucket.Bucket, disk *vfs.Mem) []string {
 			"size", b.Bytes(), "sequence", uint64(b.NextSequence(1)), "term", st.Term, "vote", st.Vote, "commit", st.Commit),
 		"report: " + nonZero("segments", r.Segments, "entries", r.Entries, "events", r.Events, "bytes", r.Bytes, "cut", r.Cut,
 			"removed", r.Removed, "derived", r.Derived, "rebuilt", r.StateRebuilt, "unmarked", b.WasUnmarked(),
-			"misfiled", bucket.NamesMisfiled(left)),
+			"misfiled", bucket.NamesMisfiled(left), "diverged", b.Divergence().Entry, "indexed", r.IndexedTo),
 	}
 	for _, c := range r.Holes {
 		lines = append(lines, fmt.Sprintf("corrupt: %s at %d: %s", c.File, c.Offset, c.Reason),
@@ -214,16 +218,39 @@ func nonZero(pairs ...any) string {
 	return strings.Join(parts, ", ")
 }
 
+// marks notes what a start tells the simulator's coverage and the log.
+type marks struct {
+	actor.NoHooks
+	list []string
+}
+
+func (m *marks) Sometimes(mark string) {
+	mark = strings.TrimPrefix(mark, "recovery: ")
+	if !slices.Contains(m.list, mark) {
+		m.list = append(m.list, mark)
+	}
+}
+
+func (m *marks) Observe(fact any) {
+	if _, ok := fact.(*event.Reading); ok {
+		m.list = append(m.list, "progress")
+	}
+}
+
 // TestRecover_Scenes shows what a start decides, and in which order it changes the disk.
 func TestRecover_Scenes(t *testing.T) {
 	var text strings.Builder
 	for _, c := range scenes {
 		s := newStage(t, c)
+		var told marks
+		s.o.Hooks = &told
 		got := s.start(s.disk, s.o)
 		if got.err != nil {
 			got.details = []string{got.err.Error()}
 		}
-		lines := append([]string{got.log}, got.details...)
+		reads := slices.DeleteFunc(slices.Clone(got.ops), func(op vfs.Op) bool { return op.Kind != vfs.OpRead })
+		summary := append([]string{got.log, fmt.Sprint(len(reads), " reads")}, told.list...)
+		lines := append([]string{strings.Join(summary, "; ")}, got.details...)
 		for changes := range slices.Chunk(got.ops.changes(), 5) {
 			lines = append(lines, "disk: "+strings.Join(changes, ", "))
 		}
@@ -307,7 +334,7 @@ func TestRecover_ScenesWithEachBadRead(t *testing.T) {
 			}
 			disk := s.disk.Clone()
 			got := s.start(disk, s.o, vfs.On().Nth(n+1, vfs.Verdict{Shift: 1 << 20}))
-			isExcused := c.readsOnce && op.Name == seg2 && op.Offset == 0
+			isExcused := c.readsOnce && op.Name == seg2 && op.Offset == 0 || path.Base(op.Name) == bucket.AcceptedName
 			if !errors.Is(got.err, event.ErrUnavailable) && got.log != want.log && !isExcused {
 				t.Errorf("%s: operation %d, %v, is wrong, and the start finds %q: %v", c.what, n+1, op, got.log, got.err)
 			}
@@ -315,5 +342,34 @@ func TestRecover_ScenesWithEachBadRead(t *testing.T) {
 				s.wantSameLog(disk, want, op)
 			}
 		}
+	}
+}
+
+// Index files can't say that events are lost, so a log gets them only if stepping over corruption has cost no entry.
+func TestRecover_IndexFilesOnlyForAWholeLog(t *testing.T) {
+	for log, isWhole := range map[string]bool{"1 |x |# 2 3": true, "1 #2 3": false} {
+		s := newStage(t, scene{log: log, commit: 3})
+		s.o.TableEvents = 1000
+		b, err := bucket.Open(s.disk, dir, s.o)
+		must(t, err)
+		must(t, errors.Join(b.Finish(), b.Close()))
+		if files := indexFiles(t, s.disk); (len(files) > 0) != isWhole {
+			t.Errorf("%s has the index files %v", log, files)
+		}
+	}
+}
+
+// The entries for Raft must outlive the buffer into which they were read.
+func TestRecover_UncommittedEntriesBeyondOneRead(t *testing.T) {
+	fs, o := vfs.NewMem(vfs.MemOptions{}), options
+	o.SegmentSize = 4 * segment.Lookahead
+	b, err := bucket.Open(fs, dir, o)
+	must(t, err)
+	log := newScript(1, nil).batch(1, 20, segment.Lookahead/8)
+	must(t, errors.Join(b.SaveState(segment.State{Term: 1}, true), b.Append(log), b.Close()))
+	b, err = bucket.Open(fs, dir, o)
+	must(t, err)
+	if !slices.EqualFunc(b.Unapplied(), log, equal) {
+		t.Error("the entries have changed")
 	}
 }

@@ -17,8 +17,9 @@ type scene struct {
 	slots   func(older, newer *segment.State)
 	noState bool // raft.state is missing
 
-	others  []string // files with garbage
-	options func(*bucket.Options)
+	others   []string // files with garbage
+	accepted segment.Accepted
+	options  func(*bucket.Options)
 
 	// hasOptionalWork says that the start does more than recover the log, and goes on if that fails.
 	hasOptionalWork bool
@@ -50,6 +51,8 @@ func withMark(mark uint64) func(older, newer *segment.State) {
 
 func syncedBefore(entry uint64) segment.Batch { return segment.Batch{First: entry} }
 
+const indexBeyond = "0000000001-0000000009.idx"
+
 var wholeScenes = []scene{
 	{what: "a new bucket", noState: true, options: func(o *bucket.Options) { o.Existing = false }},
 	{what: "a new replica", noState: true, options: func(o *bucket.Options) { o.Existing, o.Voters = false, 3 }},
@@ -58,6 +61,9 @@ var wholeScenes = []scene{
 	{what: "reserved space stays", log: "1 2 0", commit: 2},
 	{what: "frames name commits", log: "1e 2 3c1 4c2 5e"},
 	{what: "the events of the own partition do not count", log: "1 2o 3", commit: 3, hasOptionalWork: true},
+	{what: "a change of members has no events, and names no commit", log: "1m 2mc1 3", commit: 1},
+	{what: "the directory names a divergence", log: "1", others: []string{"diverged-1"}},
+	{what: "an index file reaches beyond the log", log: "1", others: []string{indexBeyond}, hasOptionalWork: true},
 	{what: "a frame fills its segment", log: "1 2f | 3"},
 	{what: "only the last segment keeps reserved space", log: "1 0 | 2 | 3 | 4 0", commit: 4},
 	{what: "an old segment is synced unless the next one is committed", log: "1 | 2 | 3 | 4 | 5", commit: 2},
@@ -77,6 +83,9 @@ var tornScenes = []scene{
 	{what: "later frames alone prove nothing", log: "1 #2 3c1 | 4c1 | 5c1", commit: 1},
 	{what: "the first frame is torn", log: "#1 2"},
 	{what: "the first frame of a segment is torn", log: "1 | #2 3"},
+	{what: "the first frame of a segment is a later one", log: "1 | -2 3"},
+	{what: "a commit index that only a frame names stays unsaved", log: "1 2c1 ?"},
+	{what: "a change of members is no witness", log: "1 #2 3mc2", commit: 1},
 	{what: "a header is torn", log: "1 |# 2", commit: 1},
 	{what: "a segment without frames", log: "1 |", commit: 1},
 	{what: "a segment behind a gap", log: "1 |- 2 | 3", commit: 1},
@@ -106,6 +115,7 @@ var corruptScenes = []scene{
 	{what: "the first entry", log: "#1 2t2", commit: 2, slots: withTerm(2)},
 	{what: "the only entry", log: "#1", commit: 1},
 	{what: "the last entry", log: "1 #2 0", commit: 2},
+	{what: "a loss is accepted", log: "1 #2 3 #4 5", commit: 5, accepted: segment.Accepted{{First: 2, Last: 2}}},
 	{what: "two ranges", log: "1 #2 3 !4..5 6", commit: 6},
 	{what: "a lost entry may be uncommitted", log: "1 !2..3 4", commit: 2},
 	{what: "the end of a segment", log: "1 #2 | 3", commit: 2},
@@ -121,6 +131,8 @@ var corruptScenes = []scene{
 	{what: "the first segment is missing", log: "|- 1 | 2", commit: 2},
 	{what: "corruption before a missing segment", log: "1 #2 |- 3 | 4", commit: 4},
 	{what: "corruption before a corrupt header", log: "1 #2 |# 3 4", commit: 4},
+	{what: "the ends of two segments", log: "1 #2 | 3 #4 | 5", commit: 5},
+	{what: "a corrupt header is smaller than the next one would be", log: "1 #2 3 #4 |# 5 6", commit: 6},
 	{what: "the last segment is missing", log: "1 |- 2", commit: 2},
 	{what: "a header skips no entry, but has later sequences", log: "1 #2 |b 3", commit: 3, readsOnce: true},
 	{what: "a header repeats an entry", log: "1 |b #2 3", commit: 3, readsOnce: true},
@@ -204,6 +216,7 @@ var replicaScenes = []scene{
 	{what: "both slots of a replica are corrupt", slots: withTerm(0), options: threeVoters},
 	{what: "a replica has a lower term", log: "1 2c1t2 0", options: threeVoters},
 	{what: "a synced entry may be uncommitted", log: "1 #2 3", commit: 1, batch: syncedBefore(3), options: threeVoters},
+	{what: "the same in a new segment", log: "1 | #2 3", commit: 1, batch: syncedBefore(3), options: threeVoters},
 	{what: "a replica steps over", log: "1 #2 3", commit: 2, batch: syncedBefore(4), options: threeVoters},
 	{what: "a replica has nothing torn behind corruption", log: "1 #2 3 | 4c2 | 5 0", batch: syncedBefore(6),
 		options: threeVoters, readsOnce: true},

@@ -20,7 +20,7 @@ import (
 //
 //	3      entry 3, a transaction of one event, which takes 96 bytes; 3..5 is three of them
 //	3e     an empty entry, which takes 32 bytes
-//	3m     a change of members
+//	3m     a change of members, whose data looks like a transaction
 //	3f     a transaction that is so large that it ends exactly with its segment; 3F is eight bytes larger
 //	3h     a transaction of 88 bytes, like a header
 //	3o     a transaction of the bucket's own partition
@@ -149,7 +149,7 @@ func (s *sketch) entry(index uint64, kind string, commit, term uint64) segment.E
 		return e
 	case "m":
 		e.Kind = segment.ConfChange
-		return e
+		txn.Partition = 2
 	case "f", "F":
 		size = segment.SizeMin - segment.HeaderSize - (len(s.files[s.name()]) - s.start) + 8*strings.Count(kind, "F")
 	case "h":
