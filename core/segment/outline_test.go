@@ -252,3 +252,20 @@ func TestResizeDropsOnlyTheOutlinesThatDoNotFit(t *testing.T) {
 		}
 	}
 }
+
+// An outline keeps nothing of its frame alive, and its blocks count.
+func TestOutlinesGiveAllMemoryBack(t *testing.T) {
+	s := newOutlinedWith(t, 100)
+	e, frame, _ := s.ReadFrame(0, nil)
+	body, _ := DecodeBody(e.Index, e.Data)
+	coarse, fine := newOutline(frame, &body, 0, len(frame)), newOutline(frame, &body, 0, 1)
+	if fine.head.data != nil || cap(fine.blocks) != body.Count+2 || fine.bytes() < coarse.bytes()+12*(body.Count-1) {
+		t.Errorf("an outline with room for %d blocks takes %d bytes", cap(fine.blocks), fine.bytes())
+	}
+	c := s.Outlines
+	c.add(s.frameID(8, frame), 0, frame, &body)
+	c.Resize(0)
+	if set := c.medium; set.bytes != 0 || len(set.order)+len(set.byFrame) > 0 {
+		t.Errorf("the empty cache is %+v", set)
+	}
+}

@@ -2,7 +2,9 @@ package segment
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"sierradb/vfs"
@@ -56,4 +58,71 @@ func resumeIn(t *testing.T, log []byte, seed uint32) (Frame, int64, error) {
 		t.Fatal(err)
 	}
 	return scan.Resume(0, 5, 1, 0, func(int64, uint64) bool { return true })
+}
+
+// laidOut returns a file whose words are entries of term 1, as far as they have no "+" behind them, which are of term
+// 2. Each frame continues that of the entry before it, unless it has a "'". "0" stands for zeros and "?" for garbage,
+// of the same size as a frame. prev is the checksum of entry 4.
+func laidOut(words []string) (log []byte, prev uint32) {
+	frames := map[string][]byte{"0": make([]byte, FrameMin), "?": bytes.Repeat([]byte{255}, FrameMin)}
+	var crc uint32
+	for index := uint64(4); index < 2*runMax; index++ {
+		name := fmt.Sprint(index)
+		e := Entry{Kind: Empty, Term: 1, Index: index}
+		frames[name+"'"], _ = AppendFrame(nil, logSeed, crc+1, e)
+		if slices.Contains(words, name+"+") {
+			name += "+"
+			e.Term++
+		}
+		frames[name], crc = AppendFrame(nil, logSeed, crc, e)
+	}
+	for _, word := range words {
+		log = append(log, frames[word]...)
+	}
+	return log, FrameCRC(frames["4"])
+}
+
+// Entry 5 should stand at the beginning of each file. The log goes on at the frame in brackets.
+func TestResume_Layouts(t *testing.T) {
+	run := func(first, count, step int) string { return strings.Trim(fmt.Sprint(every(step, first, count)), "[]") }
+	for _, layout := range []string{
+		"? [6] 7", "? 4 [6]", "? [5] 6", "0 0 0",
+		// Of two runs in the wrong order, the later one is the misplaced one only if its own place is blank.
+		"? 8 [6] 7", "? ? 8 9 [6] 7", "? 0 [8] 6", "? 0 ? [8] 6", "? 0 0 [9] 6 7", "? 0 ? 0 9 [6] 7", "0 ? 8 [6]",
+		"? 0 9 6 [7']", "? 0 0 [8] 6 7", "? 0 0 [8] 6 7 ? 9'", "? 0 0 [9] 6 7 ? 10", "? 0 ? 9 6 [7'] 8",
+		"? 0 ? 8 [6] 7 8 9'", "? 8 9 [6] 7 8 9", "? [6] 7 6 7", "? 7 [5]", "? [7] 4",
+		"? ? ? 8 0 [6]", "? 0 0 [8] 6 7 8",
+		// The frame that continues the first run shows where that run belongs.
+		"? 0 0 8 [6] 7 ? 9", "? 0 0 8 9+ [6] 7 ? ? 10+", "? 0 0 [8] 9+ 6 7 ? ? 10",
+		// A run that a later term continues is right wherever it stands.
+		"0 0 8 [5] 6+", "? [5] 6+ 5", "0 0 [8] 5' 6+", "0 0 [8] 5 6",
+		// No single write is longer than runMax frames.
+		"? [8] " + run(9, runMax, 1) + " 6", "? 8 " + run(9, runMax-1, 1) + " [6]",
+		"? [8] ? " + run(10, runMax, 1) + " 6", "? 8 ? " + run(10, runMax-1, 1) + " [6]",
+		"? 9 ? " + run(11, runMax-1, 1) + " 7 ? 11 [6]",
+	} {
+		words := strings.Fields(layout)
+		want := max(slices.IndexFunc(words, func(w string) bool { return w[0] == '[' }), 0)
+		words[want] = strings.Trim(words[want], "[]")
+		log, prev := laidOut(words)
+		if _, at, err := scannerOn(t, log, 0).Resume(0, 5, 1, prev, anywhere); at != int64(want)*FrameMin || err != nil {
+			t.Errorf("%.40s: the log goes on at word %d: %v", layout, at/FrameMin, err)
+		}
+	}
+}
+
+// The head of a corrupt frame leads past a frame within it, but only to the frame that continues the corrupt one.
+func TestResume_FollowsTheHead(t *testing.T) {
+	for next, isFollowed := range map[string]bool{"6": true, "6'": false, "7": false, "?": false} {
+		log, prev := laidOut([]string{"5", "0", "0", "9", next})
+		log[0] = 4 * FrameMin
+		want := int64(3 * FrameMin)
+		if isFollowed {
+			want += FrameMin
+		}
+		isLikely := func(_ int64, index uint64) bool { return index > 5 }
+		if _, at, err := scannerOn(t, log, 0).Resume(0, 5, 1, prev, isLikely); at != want || err != nil {
+			t.Errorf("with %s behind the corrupt frame, the log goes on at %d, want %d: %v", next, at, want, err)
+		}
+	}
 }
