@@ -159,6 +159,9 @@ func TestState(t *testing.T) {
 			if grows != (s.Bytes() > before) || current.Any() != (s.Len() > 0) {
 				t.Fatalf("%+v: Grows returns %t for %d more bytes, and Any %t", r, grows, s.Bytes()-before, current.Any())
 			}
+			if hasAny := len(s.expiries) != 0; s.HasExpiries() != hasAny {
+				t.Fatalf("HasExpiries returns %t with the expiries %v", !hasAny, s.expiries)
+			}
 			if r.Kind.Trims() != (r.Firsts != nil) || r.Kind.SetsRule() != strings.HasPrefix(string(r.Kind), "keep") ||
 				r.Kind.Erases() != strings.HasSuffix(string(r.Kind), "erase") {
 				t.Fatalf("the kind %s has wrong properties", r.Kind)
