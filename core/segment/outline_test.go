@@ -269,3 +269,15 @@ func TestOutlinesGiveAllMemoryBack(t *testing.T) {
 		t.Errorf("the empty cache is %+v", set)
 	}
 }
+
+// A frame of two blocks is cheap enough to read as a whole, and so is one of a quarter block even for one event.
+func TestOutlinesBeginAboveTheirSizes(t *testing.T) {
+	for size, want := range map[int64][2]bool{
+		blockBytes / 4: {}, blockBytes/4 + FrameAlign: {true, false},
+		2 * blockBytes: {true, false}, 2*blockBytes + FrameAlign: {false, true},
+	} {
+		if c := NewOutlines(SizeMax); [2]bool{c.isMedium(size), c.isLarge(size)} != want {
+			t.Errorf("a frame of %d bytes is medium: %t, and large: %t", size, c.isMedium(size), c.isLarge(size))
+		}
+	}
+}
