@@ -187,3 +187,14 @@ func TestBatch_RefusalNamesAnEarlierEntry(t *testing.T) {
 		}
 	}
 }
+
+// An append whose entry was lost is evaluated again, and its stream may have grown meanwhile.
+func TestEvaluate_ReplacesAnEarlierResult(t *testing.T) {
+	l := newLeader(t, segment.FormatNewest)
+	l.commit(l.events(1))
+	a := l.events(1)
+	a.Assigned = []event.Assigned{{ID: a.Transaction.Events[0].ID}}
+	if v := l.propose(a); len(a.Assigned) != 1 || a.Assigned[0].Version != 1 {
+		t.Errorf("the append gets %+v with %+v", v, a.Assigned)
+	}
+}
