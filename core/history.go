@@ -39,11 +39,10 @@ func (id Identity) Restored(node uuid.UUID, restoredAt uint64, isRevised bool) I
 	source := id.Cluster
 	id.Node = node
 	copy(id.Cluster[revisionAt:], node[revisionAt:])
-	id.Cluster[markAt] = id.Cluster[markAt]&^revisedMark | restoredMark
 	if isRevised {
 		id.Cluster[markAt] |= revisedMark
-	} else if revisionOf(source) != "" {
-		copy(id.Cluster[revisionAt:], revisionOf(source))
+	} else {
+		id.Cluster = InheritRevision(id.Cluster, source)
 	}
 	binary.BigEndian.PutUint16(id.Cluster[termAt:], uint16(min(id.RestoredAt()/bucket.CutTerms, math.MaxUint16)))
 	binary.BigEndian.PutUint16(id.Cluster[parentAt:], uint16(parent))
@@ -53,10 +52,21 @@ func (id Identity) Restored(node uuid.UUID, restoredAt uint64, isRevised bool) I
 	return id.Alone(restoredAt)
 }
 
+// InheritRevision returns a random cluster id with the revision of its source, or with the mark that it has none.
+func InheritRevision(random, source uuid.UUID) uuid.UUID {
+	random[markAt] = random[markAt]&^revisedMark | restoredMark
+	copy(random[revisionAt:], RevisionOf(source))
+	return random
+}
+
+// HasRevisionMark reports whether a restore or a split has noted a revision, or the lack of one, in a cluster id. The
+// splits of releases before 0.10.0 have not.
+func HasRevisionMark(cluster uuid.UUID) bool { return cluster[markAt]&restoredMark != 0 }
+
 // SameRevision reports whether the same deletions are undone in two directories of a store. If not, a frame may have
 // the same checksum in both, and yet another meaning.
 func (id Identity) SameRevision(other Identity) bool {
-	return revisionOf(id.Cluster) == revisionOf(other.Cluster)
+	return RevisionOf(id.Cluster) == RevisionOf(other.Cluster)
 }
 
 // Histories returns the history that the store's positions name, and that of the store from which it was restored.
@@ -67,7 +77,7 @@ func (s *Store) Histories() (own, parent event.History) {
 
 // hasDescent reports whether [Identity.Restored] has made a cluster id.
 func hasDescent(cluster uuid.UUID, restoredAt uint64) bool {
-	return restoredAt > 0 && cluster[markAt]&restoredMark != 0
+	return restoredAt > 0 && HasRevisionMark(cluster)
 }
 
 // parentRestoredAt returns [bucket.Options.ParentRestoredAt].
@@ -89,8 +99,8 @@ func drawnHistory(cluster uuid.UUID) event.History {
 	return 1 + event.History(binary.BigEndian.Uint16(cluster[historyAt:]))%(event.UnknownHistory-1)
 }
 
-// revisionOf returns the bytes that the last restore with an undo has drawn, or "" if there was none.
-func revisionOf(cluster uuid.UUID) string {
+// RevisionOf returns the bytes that the last restore with an undo has drawn, or "" if there was none.
+func RevisionOf(cluster uuid.UUID) string {
 	if cluster[markAt]&revisedMark != revisedMark {
 		return ""
 	}

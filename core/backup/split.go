@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
@@ -114,7 +115,7 @@ func (s *splitter) run(surveyed func(int64)) error {
 	was := s.plan.Identity
 	s.marker.Ancestors = append(s.marker.Ancestors,
 		split.Ancestor{Cluster: event.ClusterOf(was.Cluster), Buckets: was.Buckets, Salt: was.Salt})
-	s.id.Cluster = s.marker.NewCluster(was.Cluster, s.id.Cluster)
+	s.id.Cluster = core.InheritRevision(s.marker.NewCluster(was.Cluster, s.id.Cluster), was.Cluster)
 	if err := s.readCatalog(); err != nil {
 		return err
 	}

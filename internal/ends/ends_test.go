@@ -1,12 +1,14 @@
 package ends
 
 import (
+	"errors"
 	"encoding/json"
 	"strings"
 	"testing"
 
 	"github.com/google/uuid"
 
+	"sierradb/core"
 	"sierradb/core/event"
 )
 
@@ -120,5 +122,21 @@ func TestFactor(t *testing.T) {
 		if got := Factor(old); got != want {
 			t.Errorf("got %d for %+v, want %d", got, old, want)
 		}
+	}
+}
+
+func TestCompareUndos(t *testing.T) {
+	fresh := core.Identity{Cluster: uuid.MustParse("00000000-0000-4000-8000-000000000000")}
+	undone := fresh.Restored(uuid.UUID{7: 1}, 1<<16, true)
+	undoneAgain := undone.Restored(uuid.UUID{7: 2}, 2<<16, true)
+	old := &Directory{Cluster: undone.Cluster, Buckets: 4}
+	if err := compareUndos(&Directory{Cluster: undoneAgain.Cluster, Buckets: 4}, old); !errors.Is(err, ErrUndone) {
+		t.Errorf("a second undo: %v", err)
+	}
+	if err := compareUndos(&Directory{Cluster: fresh.Cluster, Buckets: 8}, old); err != nil {
+		t.Errorf("a split by release 0.9.0: %v", err)
+	}
+	if err := compareUndos(&Directory{Cluster: fresh.Cluster, Buckets: 4}, old); err == nil || errors.Is(err, ErrUndone) {
+		t.Errorf("the directory from before the undo: %v", err)
 	}
 }

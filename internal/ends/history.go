@@ -16,6 +16,12 @@ import (
 var ErrOnlyEvents = errors.New("the ends prove only the events, because the restore has changed bucket.count without " +
 	"a split: deletions and retention policies that the source of the restore lacks are undone")
 
+// ErrUndone says that a restored database has all entries of the old nodes, but that an undo has changed some of them.
+var ErrUndone = errors.New("the ends prove the events and erasures, but not the trims and retention policies, because " +
+	"a restore with --undo-since, --until or --before has made the database or its source. So events that the old nodes " +
+	"have trimmed may be back. Repeat the right deletions among those that this restore has listed as undone. If you " +
+	"have meant no undo, restore again from the old nodes' own archive or directories")
+
 // Prove returns an error unless the restored directory in fs has every change of the old nodes. restored is the result
 // of [ReadRestored] for that directory.
 func Prove(fs vfs.FS, id core.Identity, restored Directory, old []Directory) error {
@@ -37,7 +43,21 @@ func Prove(fs vfs.FS, id core.Identity, restored Directory, old []Directory) err
 			return lackingChangeError(&r)
 		}
 	}
-	return nil
+	return compareUndos(&restored, &old[0])
+}
+
+// compareUndos compares the revisions of two stores, since an undo changes no checksum.
+func compareUndos(restored, old *Directory) error {
+	switch revision := core.RevisionOf(restored.Cluster); {
+	case revision == core.RevisionOf(old.Cluster):
+		return nil
+	case revision != "":
+		return ErrUndone
+	case restored.Buckets != old.Buckets && !core.HasRevisionMark(restored.Cluster):
+		return nil // an older release has made the split, and has dropped the revision
+	}
+	return errors.New("the database lacks an undo that the old nodes have had, so it lacks the events which that has " +
+		"brought back. Its source is from before the undo: restore from the old nodes' own archive or directories")
 }
 
 // AreExact reports whether [Prove] compares histories with these ends. With those of release 0.9.0 it compares indexes,

@@ -217,7 +217,7 @@ func (r *creation) compareEnds(fs vfs.FS, id core.Identity, own ends.Directory) 
 		r.log.Warn("release 0.9.0 has printed the ends, so they can't show that the last deletions are missing if the " +
 			"source of the restore was a restored store or a former leader: for an exact proof, print ends with this release")
 	}
-	if errors.Is(err, ends.ErrOnlyEvents) {
+	if errors.Is(err, ends.ErrOnlyEvents) || errors.Is(err, ends.ErrUndone) {
 		r.log.Warn(err.Error())
 		return nil
 	}

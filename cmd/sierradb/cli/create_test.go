@@ -5,8 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
@@ -143,6 +145,34 @@ func TestCreateCluster_ClaimsNoExactProofFromOlderEnds(t *testing.T) {
 	if strings.Contains(got.stdout, "has every event") || !strings.Contains(got.stderr, "for an exact proof") {
 		t.Errorf("got %+v", got)
 	}
+}
+
+// An undo changes no checksum. It must pass the proof, which must not claim the deletions then.
+func TestCreateCluster_NoticesAnUndo(t *testing.T) {
+	inCluster(t)
+	appendTo(t, "trimmed", 3)
+	since := strconv.FormatInt(time.Now().UnixMilli()-1000, 10)
+	sendTo(t, "trimmed", "ETRIM", "s", "MAXLEN", "1")
+	wantRun(t, cmdline.ExitOK, "events that are back: 2", "restore", "--undo-since", since, "--undo-prefix", "s",
+		"trimmed", "undone")
+	for _, dir := range []string{"trimmed", "undone"} {
+		save(t, dir+".ends", wantRun(t, cmdline.ExitOK, "", "stats", "--ends", "--dir", dir).stdout)
+	}
+	const proved = "has every event and deletion"
+	f := func(source, old string, code int, want string) {
+		t.Helper()
+		for _, buckets := range []string{"4", "8"} { // a plain restore and a split
+			dir := source + old + buckets
+			wantRun(t, cmdline.ExitOK, "", "restore", "--set", "bucket.count="+buckets, source, dir)
+			got := wantRun(t, code, want, "create-cluster", "--dir", dir, "--ends", old+".ends")
+			if want != proved && strings.Contains(got.stdout, proved) {
+				t.Errorf("%s: got %+v", dir, got)
+			}
+		}
+	}
+	f("undone", "undone", cmdline.ExitOK, proved)
+	f("undone", "trimmed", cmdline.ExitOK, "not the trims and retention policies")
+	f("trimmed", "undone", cmdline.ExitError, "lacks an undo")
 }
 
 func TestCreateCluster_GuardsChangesThatAreNoEvents(t *testing.T) {
