@@ -40,8 +40,9 @@ func (r *Router) listed(env *actor.Env, q *activeQuery) bool {
 		return cmp.Or(cmp.Compare(a.Stream.ID, b.Stream.ID), bytes.Compare(a.Stream.Key[:], b.Stream.Key[:]))
 	})
 	all = all[:min(len(all), asked)] // behind these, a bucket may have streams that it has not named
-	for _, s := range all {
-		if s.Last == event.NoVersion {
+	for i, s := range all {
+		// The last stream of a full list only shows that there are more, even if streams without events leave room for it.
+		if s.Last == event.NoVersion || i == asked-1 && q.Limit > 0 {
 			continue
 		}
 		ev := event.Event{Stream: s.Stream.ID, Key: s.Stream.Key, Partition: s.Partition, Version: s.Last}
@@ -56,9 +57,12 @@ func (r *Router) listed(env *actor.Env, q *activeQuery) bool {
 		q.More = more
 		return true
 	}
-	// None of them has an event left, and an empty page could not say where to go on.
+	// An empty page could not say where to go on. The next list is of a later moment, so it skips streams only if it must.
 	s := q.Selection
-	s.Stream, s.Limit = all[asked-1].Stream, q.piece+1
+	s.Limit = q.piece + 1
+	if asked == s.Limit {
+		s.Stream = all[asked-2].Stream
+	}
 	r.askBuckets(env, q, s)
 	return false
 }

@@ -95,7 +95,7 @@ func checkStreams(w *world.World, req *world.Request) *model.Violation {
 		return model.Violated("D3 streams", "%s returns %d streams", req, len(got))
 	}
 	iv := req.StepRange(w.Model)
-	next, following, wasCreated := 0, false, false
+	next, following := 0, false
 	versions, inRange := make(map[event.StreamKey]event.Version), make(map[event.StreamKey]bool)
 	for _, name := range slices.SortedFunc(maps.Keys(w.Model.Streams), compareStreams) {
 		if !strings.HasPrefix(name.ID, s.Prefix) || compareStreams(name, s.Stream) <= 0 {
@@ -132,11 +132,7 @@ func checkStreams(w *world.World, req *world.Request) *model.Violation {
 			next++
 		case next == len(got) && more:
 			following = following || most > 0
-		case most > 0 && records[max(1, lengths[0])-1].Trimmed.Happened():
-			following = true // it has taken the place of one that would tell whether there are more
-		case most > 0 && lengths[0] == 0:
-			wasCreated = true // during the call, so it may have taken such a place, too
-		case lengths[0] > 0 && !isExcused():
+		case lengths[0] > 0 && !records[lengths[0]-1].Trimmed.Happened() && !isExcused():
 			return model.Violated("D3 streams", "%s lacks stream %v, which had %d events; it has %d others before",
 				req, name, lengths[0], next)
 		}
@@ -145,7 +141,7 @@ func checkStreams(w *world.World, req *world.Request) *model.Violation {
 	case next < len(got):
 		return model.Violated("D3 streams", "%s shows a stream that there never was, or in the wrong place: %s",
 			req, got[next].String())
-	case more && !following && !(wasCreated && w.Excuse("more beside a new stream")):
+	case more && !following:
 		return model.Violated("D3 streams", "%s says that there are more than %d streams", req, len(got))
 	case more && len(got) == 0 && s.Limit > 0:
 		return model.Violated("D3 streams", "%s returns no stream, but there are some", req)
