@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -21,7 +22,7 @@ import (
 // and [File.Evict] leaves it alone. The other files keep the system's read-ahead, which makes them twice as fast.
 // Direct reads see all earlier writes: Linux first writes the dirty pages.
 //
-// Where the system promises no direct I/O, a file is evicted when it is opened. onCached is called for each read that
+// Where the system promises no direct I/O, a file is really evicted, also by Open. onCached is called for each read that
 // has to use the cache, because direct I/O is refused or the size of the file has changed. On other systems than Linux,
 // Direct changes nothing.
 func Direct(fs FS, onCached func(name string, off int64)) FS { return directFS{fs, onCached} }
@@ -37,14 +38,12 @@ func (d directFS) Open(name string, flag Flag) (File, error) {
 	if !ok || file.writable {
 		return f, err
 	}
-	if !file.hasDirectIO() || !hasAsyncIO() {
-		_ = file.Evict() // isUncached shows the result
-	}
-	size, err := file.Size()
-	if err != nil || file.isUncached() {
+	direct := &directFile{File: file, os: file, onCached: d.onCached}
+	if direct.size, err = file.Size(); err != nil {
 		return f, nil
 	}
-	return directFile{file, file, size, d.onCached}, nil
+	_ = direct.Evict() // isUncached shows the result
+	return direct, nil
 }
 
 // isUncached reports whether it is certain that the page cache has no page of the file.
@@ -86,12 +85,16 @@ var directBuffers = sync.Pool{New: func() any {
 // directFile is a file of [Direct]. It embeds the interface, so that [ReadCached] finds no mapping to copy from.
 type directFile struct {
 	File
-	os       *osFile
-	size     int64 // when it was opened
-	onCached func(name string, off int64)
+	os         *osFile
+	size       int64 // when it was opened
+	onCached   func(name string, off int64)
+	isUncached atomic.Bool // at the last Evict, so that ordinary reads come from the disk
 }
 
-func (f directFile) ReadAt(p []byte, off int64) (int, error) {
+func (f *directFile) ReadAt(p []byte, off int64) (int, error) {
+	if f.isUncached.Load() {
+		return f.File.ReadAt(p, off)
+	}
 	if size, err := f.Size(); err == nil && size == f.size {
 		n, err := f.os.readAligned(preadAsync, p, off)
 		if !errors.Is(err, unix.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
@@ -105,9 +108,13 @@ func (f directFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// Evict only checks that the file is open.
-func (f directFile) Evict() error {
+// Evict lets the next reads come from the disk. A writer may have got pages since the file was opened without any.
+func (f *directFile) Evict() error {
 	_, err := f.Size()
+	if err == nil && (!f.os.hasDirectIO() || !hasAsyncIO()) {
+		err = f.File.Evict()
+	}
+	f.isUncached.Store(f.os.isUncached())
 	return err
 }
 

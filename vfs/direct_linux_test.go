@@ -133,6 +133,27 @@ func TestDirect_LeavesTheCacheToTheWriter(t *testing.T) {
 	}
 }
 
+// The system may have evicted all pages of an idle writer.
+func TestDirect_LeavesPagesThatWereCachedLater(t *testing.T) {
+	written, path, _ := viewed(t)
+	needUnlockedReads(t, written)
+	needCountedReads(t, written)
+	if err := written.Evict(); err != nil {
+		t.Fatal(err)
+	}
+	f := openDirect(t, path)
+	readAll(t, written)()
+	if err := f.Evict(); err != nil {
+		t.Fatal(err)
+	}
+	if n := fromDisk(readAll(t, written)); n >= viewedSize/2 {
+		t.Errorf("the writer has read %d bytes from the disk again", n)
+	}
+	if n := fromDisk(readAll(t, f)); n < viewedSize {
+		t.Errorf("%d of %d bytes came from the disk", n, viewedSize)
+	}
+}
+
 func TestDirect_NamesTheBytesOfAGrowingFileThatComeFromTheCache(t *testing.T) {
 	written, path, content := viewed(t)
 	needUnlockedReads(t, written)

@@ -137,6 +137,26 @@ func TestScrub_LeavesIntactFilesInTheCache(t *testing.T) {
 	must(t, b.Close())
 }
 
+// A write to a part of an evicted page would have to read that page.
+func TestRebuild_LeavesTheLastSegmentInTheCache(t *testing.T) {
+	plain, _, _ := written(t, 40, 40, 300, true)
+	must(t, openIndexed(t, plain).Close())
+	fs := withShortcuts(t, plain)
+	var evicted evictions
+	b := openIndexed(t, vfs.Inject(fs, &evicted))
+	evicted = nil
+	for _, name := range indexFiles(t, fs) {
+		b.Distrust(&event.CorruptionError{File: name})
+	}
+	_, err := doJobs(b)
+	must(t, err)
+	if last := dir + "/" + segmentName(int(b.End().Segment)); !slices.Contains(evicted, seg1) ||
+		slices.Contains(evicted, last) {
+		t.Errorf("the rebuild has evicted %v, and the last segment is %s", evicted, last)
+	}
+	must(t, b.Close())
+}
+
 // decayingDisk has lost one bit of a file, while the page cache still has the right bytes.
 type decayingDisk struct {
 	vfs.FS

@@ -34,10 +34,11 @@ type walked struct {
 	reader     *segment.Reader
 	start, end int64
 	base       uint64
+	isWritten  bool // an eviction would make the next append read a page
 }
 
 func (s *logFile) walkedBy(r *segment.Reader) walked {
-	return walked{int(s.number) - 1, r, s.start, s.end, s.base}
+	return walked{number: int(s.number) - 1, reader: r, start: s.start, end: s.end, base: s.base}
 }
 
 // walk returns a walk over some of the bucket's segments, from the start of the first to their present end.
@@ -54,6 +55,7 @@ func (b *Bucket) walk(segs []*logFile) walk {
 func (b *Bucket) walkBehind(before index.Checkpoint, last int) walk {
 	w := b.walk(b.segs[b.segmentOf(before.Entry+1) : last+1])
 	w.headless = true
+	w.files[len(w.files)-1].isWritten = last == b.appliedSeg && b.segs[last].packedBytes == 0
 	if w.files[0].base <= before.Entry {
 		w.behind = &before
 	}
@@ -65,6 +67,9 @@ func (b *Bucket) walkBehind(before index.Checkpoint, last int) walk {
 func (w *walk) next() (f segment.Frame, at index.Location, err error) {
 	for ; len(w.files) > 0; w.files, w.scan = w.files[1:], nil {
 		if w.scan == nil {
+			if w.files[0].isWritten {
+				w.disk = &vfs.DiskReader{IsWritten: true}
+			}
 			err = w.open()
 		}
 		if err == nil && w.off >= w.files[0].end {

@@ -130,7 +130,7 @@ func (c *repairCall) openFrom(fs vfs.FS) (vfs.FS, error) {
 	if err != nil {
 		return nil, err
 	}
-	left, err := core.ReadJournal(from, nil)
+	left, err := core.ReadJournal(vfs.Direct(from, func(string, int64) {}), nil) // a server may be writing these files
 	if err != nil {
 		return nil, storeError(c.from, err)
 	}
