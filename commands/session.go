@@ -236,7 +236,8 @@ func (s *Session) disconnect() {
 // runCommands runs the commands in the input, as far as the limits allow.
 func (s *Session) runCommands() {
 	incomplete, wants := false, false
-	for s.isWithinLimits() && s.credits.AreLeft() && !s.awaitsRate() && !incomplete && !wants {
+	hasRoom := func() bool { return s.isWithinLimits() || s.growCalls() && s.isWithinLimits() }
+	for hasRoom() && s.credits.AreLeft() && !s.awaitsRate() && !incomplete && !wants {
 		before := s.reader.Buffered()
 		words, ok, err := s.reader.Next()
 		switch {

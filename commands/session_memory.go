@@ -72,10 +72,10 @@ const (
 var leaves = [...]int64{forCommand: 0, forReply: 1, forPush: 2, forPipeline: 2}
 
 const (
-	// callsFree is how many commands in flight cost nothing beyond their bytes. callSize is what
-	// each further one takes, with its reply.
-	callsFree = 32
-	callSize  = 1 << 10
+	// callsFree is how many commands in flight are in the price of a connection. callSize is what each one takes beyond
+	// its bytes, with its reply and its request.
+	callsFree = 8
+	callSize  = 3 << 9
 	// lentKept is how much a session keeps of what it has borrowed while it is busy.
 	lentKept = 1 << 20
 	// idleAfter is how long nothing must happen before a session frees what it keeps for reuse.
@@ -192,9 +192,6 @@ func (s *Session) wantPipeline() {
 	if !s.limited || s.recalled || s.reader.Buffered() == 0 || s.loanFor != forNothing {
 		return
 	}
-	if s.outstanding() >= s.callsMax && s.callsMax < s.o.Inflight {
-		s.growCalls()
-	}
 	full := s.outstanding() >= s.callsMax && s.callsMax < s.o.Inflight
 	if s.env.Now >= s.refused && (full || s.bytes+s.eventBytes+s.heldBytes+s.unsent > s.room) {
 		want := max(2*s.held(), 4*s.o.FreeBytes)
@@ -205,15 +202,16 @@ func (s *Session) wantPipeline() {
 	}
 }
 
-// growCalls makes room for twice as many commands in flight, if there is memory for them.
-func (s *Session) growCalls() {
-	if s.outstanding() < s.callsMax || s.callsMax >= s.o.Inflight {
-		return
+// growCalls makes room for twice as many commands in flight, and reports whether that was needed and possible.
+func (s *Session) growCalls() bool {
+	more := s.callsMax * callSize
+	isNeeded := s.outstanding() >= s.callsMax && s.callsMax < s.o.Inflight && s.reader.Buffered() > 0
+	if !isNeeded || s.recalled || s.loanFor != forNothing || more > s.spareMemory() {
+		return false
 	}
-	if more := s.callsMax * callSize; more <= s.spareMemory() {
-		s.calls += more
-		s.setRoom()
-	}
+	s.calls += more
+	s.setRoom()
+	return true
 }
 
 // settle gives back what is lent and not needed. It is called while busy is set.

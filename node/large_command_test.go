@@ -14,6 +14,10 @@ import (
 // freed.
 func liveHeap(db *DB) int64 {
 	db.runner.Quiesce()
+	return collectedHeap()
+}
+
+func collectedHeap() int64 {
 	var m runtime.MemStats
 	runtime.GC()
 	runtime.GC()

@@ -1,24 +1,36 @@
 package node
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
+	"sierradb/commands"
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/base/shares"
 	"sierradb/node/coordinator"
+	"sierradb/node/gateway"
+	"sierradb/node/internal/mount"
+	"sierradb/node/replica"
+	"sierradb/vfs"
 )
 
 // Each test here fills a limit, and compares the live heap with what the node has counted (contract D7).
+// They run in virtual time, where a test can wait until all actors rest, and no timer frees memory meanwhile.
 
-// openWithPool returns a store whose pool has only so many bytes left. Its first partition has 200 events, of which
-// every second one belongs to the stream "{a}0".
-func openWithPool(t *testing.T, left int64) *DB {
-	db, err := Open(t.TempDir(), Options{Buckets: 8, Partitions: 8, Memory: shares.MemoryMin, JournalSize: -1})
+// openWithPool returns a store whose pool has only so many bytes left, beside the least memory budget, which may be 0
+// for the default. Its first partition has 200 events, of which every second one belongs to the stream "{a}0".
+func openWithPool(t *testing.T, left, budget int64) *DB {
+	db, err := Open(t.TempDir(), Options{
+		Buckets: 8, Partitions: 8, Memory: shares.MemoryMin, MemoryLentMin: budget, JournalSize: -1,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,6 +39,17 @@ func openWithPool(t *testing.T, left int64) *DB {
 	connect(t, db).do(slices.Concat([]string{"EMAPPEND", "{a}"}, both)...)
 	db.node.pool.Part(shares.Lasting, 0).Set(db.node.pool.Size() - left)
 	return db
+}
+
+// restingHeap returns the live heap once no actor has anything to do.
+func restingHeap() int64 {
+	synctest.Wait()
+	return collectedHeap()
+}
+
+// runInVirtualTime runs a subtest.
+func runInVirtualTime(t *testing.T, name string, test func(*testing.T)) {
+	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
 }
 
 // wantHeap demands that the heap has grown by at most a quarter more than a limit.
@@ -47,19 +70,18 @@ func (c *talker) reply() resp3.Value {
 	}
 }
 
-// dropPushes reads what the subscriptions have sent, and drops it from memory.
-func (c *talker) dropPushes() {
-	c.db.runner.Quiesce()
-	c.send("PING")
-	c.reply()
+// dropFrames waits for all that the node has to send, and drops it from memory.
+func (c *talker) dropFrames() {
+	synctest.Wait()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.frames = resp3.Decoder{}
 }
 
-func subscribed(db *DB) (bytes int64) {
-	db.runner.Quiesce()
-	db.runner.Inspect(event.MemoryBudget, func(a actor.Actor) { bytes = a.(*MemoryBudget).Lasting() })
+// counted returns one of the sums of the memory budget.
+func counted(db *DB, sum func(*MemoryBudget) int64) (bytes int64) {
+	synctest.Wait()
+	db.runner.Inspect(event.MemoryBudget, func(a actor.Actor) { bytes = sum(a.(*MemoryBudget)) })
 	return bytes
 }
 
@@ -79,12 +101,12 @@ func TestMemory_SubscriptionsKeepToTheirLimit(t *testing.T) {
 		"gaps":                 "EPSUB {a} FROM 0 PREFIX {a}0",
 		"gaps within a window": "EPSUB {a} FROM 0 PREFIX {a}0 WINDOW 1000",
 	} {
-		t.Run(name, func(t *testing.T) {
-			db := openWithPool(t, limit)
+		runInVirtualTime(t, name, func(t *testing.T) {
+			db := openWithPool(t, limit, 0)
 			c := connect(t, db)
 			c.do("CLIENT", "SETNAME", "reader")
-			before := liveHeap(db)
-			for isFull := false; !isFull; c.dropPushes() {
+			before := restingHeap()
+			for isFull := false; !isFull; c.dropFrames() {
 				for i := 0; i < 50 && !isFull; i++ {
 					c.send(strings.Fields(line)...)
 					v := c.reply()
@@ -94,10 +116,10 @@ func TestMemory_SubscriptionsKeepToTheirLimit(t *testing.T) {
 					}
 				}
 			}
-			wantHeap(t, liveHeap(db)-before, limit)
+			wantHeap(t, restingHeap()-before, limit)
 			c.send("RESET")
 			c.reply()
-			if left := subscribed(db); left != 0 {
+			if left := counted(db, (*MemoryBudget).Lasting); left != 0 {
 				t.Errorf("all subscriptions have ended, and %d bytes still count", left)
 			}
 		})
@@ -106,73 +128,229 @@ func TestMemory_SubscriptionsKeepToTheirLimit(t *testing.T) {
 
 // The subscriptions have filled their limit before their events come.
 func TestMemory_SubscriptionsDoNotGrowBeyondTheirLimit(t *testing.T) {
-	const limit = 3 << 20
-	db := openWithPool(t, limit)
-	c, writer := connect(t, db), connect(t, db)
-	before := liveHeap(db)
-	const events = 10
-	subscriptions := -1 // the last one is refused
-	for isFull := false; !isFull; isFull = c.reply().IsError() {
-		c.send("EPSUB", "{a}", "FROM", "LATEST", "PREFIX", "{a}0", "WINDOW", "1000")
-		subscriptions++
-	}
-	for range 7 {
-		writer.do(slices.Concat([]string{"EMAPPEND", "{a}"}, slices.Repeat([]string{"{a}0", "E", "{a}1", "E"}, events))...)
-		// The node may pause between deliveries, and events that came later would count in this test's own buffer.
-		for left := subscriptions * events; left > 0; {
-			if c.next().Elems[0].Text() == "message" {
-				left--
-			}
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 3 << 20
+		db := openWithPool(t, limit, 0)
+		c, writer := connect(t, db), connect(t, db)
+		before := restingHeap()
+		for isFull := false; !isFull; isFull = c.reply().IsError() {
+			c.send("EPSUB", "{a}", "FROM", "LATEST", "PREFIX", "{a}0", "WINDOW", "1000")
 		}
-		c.dropPushes()
-	}
-	wantHeap(t, liveHeap(db)-before, limit)
+		for range 7 {
+			writer.do(slices.Concat([]string{"EMAPPEND", "{a}"}, slices.Repeat([]string{"{a}0", "E", "{a}1", "E"}, 10))...)
+			c.dropFrames()
+		}
+		// The connection has borrowed for its pushes, whose requests have left the mailboxes longer.
+		wantHeap(t, restingHeap()-before, limit+counted(db, (*MemoryBudget).Sum))
+	})
 }
 
-// Each connection has all the subscriptions that are in its price, and has read a page behind a pipeline.
-func TestMemory_ConnectionsKeepToTheirPrice(t *testing.T) {
-	const connections, pipelineBytes = 100, 48 << 10
-	for reads, each := range map[int]int64{0: shares.ConnectionBytes, 32: shares.ConnectionBytes + pipelineBytes} {
-		db := openWithPool(t, 0)
-		before := liveHeap(db)
-		for range connections {
-			c := connect(t, db)
-			c.do("CLIENT", "SETNAME", "reader")
-			for isFull := false; !isFull; isFull = c.reply().IsError() {
-				c.send("ESUB", "{a}0", "FROM", "99", "WINDOW", "1000")
-			}
-			for range reads {
-				c.send("ESVER", "{a}0")
-			}
-			c.send("EPREAD", "*", "FROM", "0", "COUNT", "20")
-			for range reads + 1 {
-				c.reply()
-			}
-			c.dropPushes()
+// pipeline sends a command so many times at once, and reads the replies.
+func (c *talker) pipeline(times int, line string) {
+	c.db.Input(c.id, bytes.Repeat(resp3.AppendCommand(nil, strings.Fields(line)...), times))
+	for range times {
+		if v := c.reply(); v.IsError() {
+			c.t.Fatalf("%s: %s", line, v.Text())
 		}
-		wantHeap(t, liveHeap(db)-before, connections*each)
+	}
+	c.dropFrames()
+}
+
+var pipelinedCommands = []string{
+	"ESVER {a}0", "EAPPEND {b} E", "ESCAN {a}0 - + COUNT 5", "ESTREAMS", "EGET 00000000-0000-4000-8000-000000000001",
+}
+
+// Each connection has all the subscriptions that are in its price, has read a page, and can borrow nothing.
+func TestMemory_ConnectionsKeepToTheirPrice(t *testing.T) {
+	const connections = 50
+	for _, line := range pipelinedCommands {
+		runInVirtualTime(t, line, func(t *testing.T) {
+			db := openWithPool(t, 0, 1)
+			before := restingHeap()
+			for range connections {
+				c := connect(t, db)
+				c.do("CLIENT", "SETNAME", "reader")
+				for isFull := false; !isFull; isFull = c.reply().IsError() {
+					c.send("ESUB", "{a}0", "FROM", "99", "WINDOW", "1000")
+				}
+				c.pipeline(1, "EPREAD * FROM 0 COUNT 20")
+				c.pipeline(64, line)
+			}
+			wantHeap(t, restingHeap()-before, connections*shares.ConnectionBytes)
+		})
+	}
+}
+
+func TestMemory_PipelinesTakeWhatTheyBorrow(t *testing.T) {
+	const connections = 4
+	for _, line := range pipelinedCommands {
+		runInVirtualTime(t, line, func(t *testing.T) {
+			db := openWithPool(t, 0, 0)
+			before := restingHeap()
+			for range connections {
+				connect(t, db).pipeline(1024, line)
+			}
+			wantHeap(t, restingHeap()-before, connections*shares.ConnectionBytes+counted(db, (*MemoryBudget).Sum))
+		})
+	}
+}
+
+// stuckDisk lets no sync end between the calls of stick and of the function that it returns.
+type stuckDisk struct {
+	vfs.FS
+	until atomic.Pointer[chan struct{}]
+}
+
+func (d *stuckDisk) stick() (free func()) {
+	freed := make(chan struct{})
+	d.until.Store(&freed)
+	return func() { close(freed) }
+}
+
+func (d *stuckDisk) Open(name string, flag vfs.Flag) (vfs.File, error) {
+	f, err := d.FS.Open(name, flag)
+	if err != nil {
+		return nil, err
+	}
+	return &stuckFile{f, d}, nil
+}
+
+type stuckFile struct {
+	vfs.File
+	disk *stuckDisk
+}
+
+func (f *stuckFile) Sync() error {
+	if until := f.disk.until.Load(); until != nil {
+		<-*until
+	}
+	return f.File.Sync()
+}
+
+// The disk is stuck, and the clients fill its queue. Their sessions count the input and the parsed events.
+func TestMemory_QueuedAppendsKeepToTheirLimit(t *testing.T) {
+	const queue, parsedEventBytes = 1 << 20, 320
+	for _, events := range []int{1, 100, 1000} {
+		runInVirtualTime(t, fmt.Sprint(events, " events"), func(t *testing.T) {
+			dir := t.TempDir()
+			files, err := vfs.OpenOS(dir)
+			if err != nil {
+				t.Fatal(err)
+			}
+			disk := &stuckDisk{FS: files}
+			db, err := OpenContext(mount.With(t.Context(), disk), dir, Options{
+				Buckets: 1, Partitions: 1, Memory: shares.MemoryMin, QueueBytes: queue, JournalSize: -1,
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer db.Close()
+			var clients []*talker
+			for range 16 {
+				clients = append(clients, connect(t, db))
+			}
+			clients[0].do("EAPPEND", "{a}", "E")
+			defer disk.stick()()
+			before := restingHeap()
+			for _, c := range clients {
+				one := []string{"{a}", "E", "PAYLOAD", strings.Repeat("x", queue/5/events)}
+				c.send(slices.Concat([]string{"EMAPPEND", "{a}"}, slices.Repeat(one, events))...)
+			}
+			grown := restingHeap() - before
+			var queued, inSessions int64
+			db.runner.Inspect(replica.ID(0), func(a actor.Actor) { queued = a.(*gateway.Gateway).Replica().QueuedBytes() })
+			for _, c := range clients {
+				db.runner.Inspect(c.id, func(a actor.Actor) {
+					u := a.(*commands.Session).Usage()
+					inSessions += int64(u.Bytes + u.Open*events*parsedEventBytes)
+				})
+			}
+			if queued < queue/4 {
+				t.Errorf("only %d bytes are queued", queued)
+			}
+			wantHeap(t, grown, QueueCopies*queue+inSessions)
+		})
+	}
+}
+
+// stubborn is a client that reads nothing, and sends only as fast as its session takes the input.
+type stubborn struct {
+	consumed atomic.Int64
+	ended    <-chan struct{}
+}
+
+func (c *stubborn) Consumed(n int) { c.consumed.Add(int64(n)) }
+func (*stubborn) Hangup()          {}
+func (*stubborn) Abort()           {}
+func (*stubborn) Recall()          {}
+
+func (c *stubborn) Write([]byte) error {
+	<-c.ended
+	return io.ErrClosedPipe
+}
+
+func (c *stubborn) send(db *DB, id actor.ID, input []byte) {
+	var sent int64
+	for piece := range slices.Chunk(input, 16<<10) {
+		if c.consumed.Load() < sent {
+			return
+		}
+		go db.Input(id, slices.Clone(piece)) // it may run the session, and so wait in Write
+		sent += int64(len(piece))
+		synctest.Wait()
+	}
+}
+
+func TestMemory_CommandsAndRepliesKeepToTheBudget(t *testing.T) {
+	const connections, budget = 40, 8 << 20
+	large := strings.Repeat("x", 500<<10)
+	whole := resp3.AppendCommand(nil, "EAPPEND", "s", "E", "PAYLOAD", large)
+	for name, input := range map[string][]byte{
+		"incomplete commands": whole[:len(whole)-10],
+		"unread replies":      resp3.AppendCommand(nil, "ESCAN", "s", "-", "+"),
+	} {
+		runInVirtualTime(t, name, func(t *testing.T) {
+			db := openWithPool(t, 0, budget)
+			connect(t, db).do("EAPPEND", "s", "E", "PAYLOAD", large)
+			before := restingHeap()
+			for range connections {
+				c := &stubborn{ended: t.Context().Done()}
+				id, err := db.Connect(c)
+				if err != nil {
+					t.Fatal(err)
+				}
+				c.send(db, id, input)
+			}
+			grown := restingHeap() - before
+			if grown < budget/2 {
+				t.Errorf("the clients have taken only %d KiB", grown>>10)
+			}
+			wantHeap(t, grown, budget+connections*shares.ConnectionBytes)
+		})
 	}
 }
 
 func TestMemory_OpenEventsOfGroupsTakeWhatTheyCount(t *testing.T) {
-	db := openWithPool(t, 32<<20)
-	c := connect(t, db)
-	events := []string{"EMAPPEND", "{a}"}
-	for n := range 800 {
-		events = append(events, fmt.Sprintf("{a}%060d", n), "E")
-	}
-	c.do(events...)
-	before := liveHeap(db)
-	for n := range 10 {
-		c.do("EGROUP", "CREATE", fmt.Sprint("g", n), "FROM", "0", "TIMEOUT", "3600000")
-		for range 4 {
-			c.do("EGREAD", fmt.Sprint("g", n), "worker", "COUNT", "100", "BLOCK", "60000")
+	synctest.Test(t, func(t *testing.T) {
+		db := openWithPool(t, 32<<20, 0)
+		c := connect(t, db)
+		events := []string{"EMAPPEND", "{a}"}
+		for n := range 800 {
+			events = append(events, fmt.Sprintf("{a}%060d", n), "E")
 		}
-	}
-	c.dropPushes()
-	grown, counted := liveHeap(db)-before, int64(0)
-	for b := range event.BucketID(8) {
-		db.runner.Inspect(coordinator.ID(b), func(a actor.Actor) { counted += a.(*coordinator.Coordinator).EventMemory() })
-	}
-	wantHeap(t, grown, counted)
+		c.do(events...)
+		before := restingHeap()
+		for n := range 10 {
+			c.do("EGROUP", "CREATE", fmt.Sprint("g", n), "FROM", "0", "TIMEOUT", "3600000")
+			for range 4 {
+				c.do("EGREAD", fmt.Sprint("g", n), "worker", "COUNT", "100", "BLOCK", "60000")
+			}
+		}
+		c.dropFrames()
+		grown, open := restingHeap()-before, int64(0)
+		for b := range event.BucketID(8) {
+			db.runner.Inspect(coordinator.ID(b), func(a actor.Actor) { open += a.(*coordinator.Coordinator).EventMemory() })
+		}
+		wantHeap(t, grown, open)
+	})
 }

@@ -65,6 +65,9 @@ func (r *Router) startQuery(env *actor.Env, query *event.Query) {
 	r.sendLookup(env, &q.lookup, r.Bucket(q.lookup.Partition))
 }
 
+// searchesKept is about how many lookups of searches in all buckets fit into the price of a connection.
+const searchesKept = 8
+
 // newQuery and recycle reuse the memory of queries.
 func (r *Router) newQuery(query *event.Query) *activeQuery {
 	n := len(r.spareQueries)
@@ -83,6 +86,9 @@ func (r *Router) recycle(q *activeQuery) {
 	q.lookup.Release()
 	for _, l := range q.searches {
 		l.Release()
+	}
+	if (len(r.spareQueries)+1)*len(q.searches) > searchesKept {
+		q.searches = nil
 	}
 	r.endReading()
 	r.spareQueries = append(r.spareQueries, q)
