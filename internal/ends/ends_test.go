@@ -1,8 +1,8 @@
 package ends
 
 import (
-	"errors"
 	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 

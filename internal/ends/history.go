@@ -17,10 +17,10 @@ var ErrOnlyEvents = errors.New("the ends prove only the events, because the rest
 	"a split: deletions and retention policies that the source of the restore lacks are undone")
 
 // ErrUndone says that a restored database has all entries of the old nodes, but that an undo has changed some of them.
-var ErrUndone = errors.New("the ends prove the events and erasures, but not the trims and retention policies, because " +
-	"a restore with --undo-since, --until or --before has made the database or its source. So events that the old nodes " +
-	"have trimmed may be back. Repeat the right deletions among those that this restore has listed as undone. If you " +
-	"have meant no undo, restore again from the old nodes' own archive or directories")
+var ErrUndone = errors.New("the ends prove the events and erasures, but not the trims and retention policies, " +
+	"because a restore with --undo-since, --until or --before has made the database or its source. So events that " +
+	"the old nodes have trimmed may be back. Repeat the right deletions among those that this restore has listed as " +
+	"undone. If you have meant no undo, restore again from the old nodes' own archive or directories")
 
 // Prove returns an error unless the restored directory in fs has every change of the old nodes. restored is the result
 // of [ReadRestored] for that directory.
