@@ -18,13 +18,13 @@ import (
 
 // Direct returns the files of [OpenOS] such that those which are opened with [Read] are read from the disk, also beside
 // a process that writes them. An eviction is no way to do that: Linux keeps the pages that any process has mapped, and
-// a write to an evicted page has to read that page first. So a file with cached pages is read as by [ReadUnlocked],
-// and [File.Evict] leaves it alone. The other files keep the system's read-ahead, which makes them twice as fast.
+// a write to an evicted page has to read that page first. So cached pages are read as by [ReadUnlocked], and
+// [File.Evict] leaves them alone. The other pages keep the system's read-ahead, which makes them twice as fast.
 // Direct reads see all earlier writes: Linux first writes the dirty pages.
 //
-// Where the system promises no direct I/O, a file is really evicted, also by Open. onCached is called for each read that
-// has to use the cache, because direct I/O is refused or the size of the file has changed. On other systems than Linux,
-// Direct changes nothing.
+// Where the system promises no direct I/O, a file is really evicted, also by Open. onCached is called for each read
+// that has to use the cache, because direct I/O is refused or the size of the file has changed. On other systems than
+// Linux, Direct changes nothing.
 func Direct(fs FS, onCached func(name string, off int64)) FS { return directFS{fs, onCached} }
 
 type directFS struct {
@@ -42,15 +42,25 @@ func (d directFS) Open(name string, flag Flag) (File, error) {
 	if direct.size, err = file.Size(); err != nil {
 		return f, nil
 	}
-	_ = direct.Evict() // isUncached shows the result
+	_ = direct.Evict() // the pages that stay are read directly
 	return direct, nil
 }
 
-// isUncached reports whether it is certain that the page cache has no page of the file.
-func (f *osFile) isUncached() bool {
+// pageStates has a byte for each page of a file, whose lowest bit says that the page is cached.
+type pageStates []byte
+
+// areUncached reports whether it is certain that no page of a range is cached.
+func (s pageStates) areUncached(off int64, size int) bool {
+	page := int64(os.Getpagesize())
+	first, end := off/page, min((off+int64(size)+page-1)/page, int64(len(s)))
+	return off >= 0 && first < end && !slices.ContainsFunc(s[first:end], func(state byte) bool { return state&1 != 0 })
+}
+
+// pageStates returns nil if the system does not tell.
+func (f *osFile) pageStates() pageStates {
 	size, err := f.Size()
 	if err != nil || size == 0 || size > math.MaxInt {
-		return false
+		return nil
 	}
 	cached := make([]byte, size/int64(os.Getpagesize())+1)
 	err = control(f.f, func(fd int) error {
@@ -65,7 +75,10 @@ func (f *osFile) isUncached() bool {
 		}
 		return nil
 	})
-	return err == nil && !slices.ContainsFunc(cached, func(page byte) bool { return page&1 != 0 })
+	if err != nil {
+		return nil
+	}
+	return cached
 }
 
 const (
@@ -85,14 +98,14 @@ var directBuffers = sync.Pool{New: func() any {
 // directFile is a file of [Direct]. It embeds the interface, so that [ReadCached] finds no mapping to copy from.
 type directFile struct {
 	File
-	os         *osFile
-	size       int64 // when it was opened
-	onCached   func(name string, off int64)
-	isUncached atomic.Bool // at the last Evict, so that ordinary reads come from the disk
+	os       *osFile
+	size     int64 // when it was opened
+	onCached func(name string, off int64)
+	pages    atomic.Pointer[pageStates] // at the last Evict: an ordinary read gets the uncached ones from the disk
 }
 
 func (f *directFile) ReadAt(p []byte, off int64) (int, error) {
-	if f.isUncached.Load() {
+	if f.pages.Load().areUncached(off, len(p)) {
 		return f.File.ReadAt(p, off)
 	}
 	if size, err := f.Size(); err == nil && size == f.size {
@@ -108,13 +121,13 @@ func (f *directFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// Evict lets the next reads come from the disk. A writer may have got pages since the file was opened without any.
+// Evict lets the next reads come from the disk.
 func (f *directFile) Evict() error {
 	_, err := f.Size()
 	if err == nil && (!f.os.hasDirectIO() || !hasAsyncIO()) {
 		err = f.File.Evict()
 	}
-	f.isUncached.Store(f.os.isUncached())
+	f.pages.Store(new(f.os.pageStates()))
 	return err
 }
 

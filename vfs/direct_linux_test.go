@@ -154,6 +154,25 @@ func TestDirect_LeavesPagesThatWereCachedLater(t *testing.T) {
 	}
 }
 
+// A header that was read before must not cost the rest of the file its read-ahead, which only ordinary reads have.
+func TestDirect_ReadsUncachedPagesThroughTheCache(t *testing.T) {
+	written, path, content := viewed(t)
+	needUnlockedReads(t, written)
+	needCountedReads(t, written)
+	if err := written.Evict(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := written.WriteAt(content[:4096], 0); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := openDirect(t, path).ReadAt(make([]byte, viewedSize/2), viewedSize/2); err != nil {
+		t.Fatal(err)
+	}
+	if n := fromDisk(func() { written.ReadAt(make([]byte, viewedSize/2), viewedSize/2) }); n >= viewedSize/2 {
+		t.Errorf("the pages were read directly: %d bytes come from the disk again", n)
+	}
+}
+
 func TestDirect_NamesTheBytesOfAGrowingFileThatComeFromTheCache(t *testing.T) {
 	written, path, content := viewed(t)
 	needUnlockedReads(t, written)
