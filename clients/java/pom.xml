@@ -43,7 +43,7 @@
     <dependency>
       <groupId>tools.jackson.core</groupId>
       <artifactId>jackson-databind</artifactId>
-      <version>3.0.4</version>
+      <version>3.3.1</version>
       <optional>true</optional>
     </dependency>
     <!-- Only SierraDBExtension needs it, so projects without JUnit don't get it. -->

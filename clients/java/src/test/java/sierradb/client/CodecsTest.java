@@ -9,6 +9,7 @@ import static sierradb.client.jackson.Codecs.codecOf;
 import com.fasterxml.jackson.annotation.JsonAlias;
 import com.fasterxml.jackson.annotation.JsonAutoDetect;
 import com.fasterxml.jackson.annotation.JsonBackReference;
+import com.fasterxml.jackson.annotation.JsonFormat;
 import com.fasterxml.jackson.annotation.JsonManagedReference;
 import com.fasterxml.jackson.annotation.JsonProperty;
 import com.fasterxml.jackson.annotation.JsonSubTypes;
@@ -215,6 +216,30 @@ class CodecsTest extends WithServer {
                 assertThrows(IllegalArgumentException.class, () -> codecOf(type).decode(json), type + " " + json);
             }
         }
+    }
+
+    record Due(@JsonFormat(pattern = "dd.MM.yyyy") LocalDate day, @JsonFormat(pattern = "yyyyMMdd") List<Date> more) {
+    }
+
+    @Test
+    void aTimeIsReadByItsPattern() {
+        String json = "{\"day\":\"31.03.2026\",\"more\":[\"20260401\"]}";
+        Codec<Due> codec = codecOf(Due.class);
+        assertEquals(CopiedCodecs.codecOf(Due.class).decode(json), codec.decode(json));
+        assertEquals(json, codec.encode(codec.decode(json)));
+        assertThrows(IllegalArgumentException.class, () -> codec.decode(json.replace("\"20260401\"", "20260401")));
+    }
+
+    record Fee(long cents, @JsonProperty("paid") boolean isPaid) {
+    }
+
+    @Test
+    void aRecordNeedsItsPrimitiveFields() {
+        Map.of("cents", "{\"paid\":true}", "paid", "{\"cents\":5}").forEach((field, json) -> {
+            String text = assertThrows(IllegalArgumentException.class, () -> codecOf(Fee.class).decode(json))
+                    .getMessage();
+            assertTrue(text.contains("data." + field + " is missing"), text);
+        });
     }
 
     @Test

@@ -1,5 +1,6 @@
 package sierradb.client.jackson;
 
+import com.fasterxml.jackson.annotation.JsonFormat;
 import com.fasterxml.jackson.annotation.JsonSetter;
 import com.fasterxml.jackson.annotation.Nulls;
 import java.math.BigDecimal;
@@ -21,7 +22,11 @@ import tools.jackson.databind.cfg.CoercionAction;
 import tools.jackson.databind.cfg.CoercionInputShape;
 import tools.jackson.databind.cfg.DateTimeFeature;
 import tools.jackson.databind.cfg.EnumFeature;
+import tools.jackson.databind.cfg.MapperConfig;
 import tools.jackson.databind.deser.std.StdDeserializer;
+import tools.jackson.databind.introspect.Annotated;
+import tools.jackson.databind.introspect.AnnotatedMember;
+import tools.jackson.databind.introspect.JacksonAnnotationIntrospector;
 import tools.jackson.databind.json.JsonMapper;
 import tools.jackson.databind.module.SimpleModule;
 import tools.jackson.databind.ser.std.ToStringSerializerBase;
@@ -30,11 +35,13 @@ import tools.jackson.databind.type.LogicalType;
 /**
  * Strict codecs for records and other classes, which honor Jackson's annotations. A field may be missing or null only
  * if it is an {@code Optional}. An enum is stored by its name, and a time with its offset. A number is never read as an
- * enum, a decimal, a time or a duration.
+ * enum, a decimal, a time or a duration. {@code @JsonFormat} has no effect on an {@code Instant}, a
+ * {@code ZonedDateTime} or a {@code BigDecimal}.
  */
 public final class Codecs {
     private static final JsonMapper JSON = JsonMapper.builder()
             .enable(DeserializationFeature.FAIL_ON_NULL_CREATOR_PROPERTIES)
+            .annotationIntrospector(new Annotations())
             .changeDefaultNullHandling(usual -> JsonSetter.Value.forContentNulls(Nulls.FAIL))
             .disable(DeserializationFeature.ACCEPT_FLOAT_AS_INT).disable(MapperFeature.ALLOW_COERCION_OF_SCALARS)
             .withCoercionConfig(LogicalType.Textual, text -> text
@@ -51,6 +58,23 @@ public final class Codecs {
             .addModule(asText(ZonedDateTime.class, DateTimeFormatter.ISO_ZONED_DATE_TIME::format, ZonedDateTime::parse))
             .addModule(asText(BigDecimal.class, n -> n.scale() < 0 ? n.toString() : n.toPlainString(), BigDecimal::new))
             .build();
+
+    private static final class Annotations extends JacksonAnnotationIntrospector {
+        private static final long serialVersionUID = 1;
+
+        /** From 3.2 on, Jackson would pass 0 or false to a constructor for a field that is missing. */
+        @Override
+        public Boolean hasRequiredMarker(MapperConfig<?> config, AnnotatedMember member) {
+            return member.getRawType().isPrimitive() ? Boolean.TRUE : super.hasRequiredMarker(config, member);
+        }
+
+        /** A pattern that is not lenient reads no date with yyyy, because that lacks the era. */
+        @Override
+        public JsonFormat.Value findFormat(MapperConfig<?> config, Annotated member) {
+            JsonFormat.Value format = super.findFormat(config, member);
+            return format != null && format.hasPattern() && !format.hasLenient() ? format.withLenient(true) : format;
+        }
+    }
 
     private Codecs() {
     }

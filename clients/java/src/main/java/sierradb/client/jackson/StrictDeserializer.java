@@ -10,6 +10,7 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import tools.jackson.core.JsonParser;
 import tools.jackson.databind.BeanDescription;
+import tools.jackson.databind.BeanProperty;
 import tools.jackson.databind.DeserializationConfig;
 import tools.jackson.databind.DeserializationContext;
 import tools.jackson.databind.ValueDeserializer;
@@ -25,8 +26,11 @@ import tools.jackson.databind.node.ObjectNode;
 final class StrictDeserializer extends DelegatingDeserializer {
     private static final Pattern NUMBER = Pattern.compile("-?[.\\d]+([eE][-+]?\\d+)?");
 
-    private StrictDeserializer(ValueDeserializer<?> usual) {
+    private final boolean hasPattern; // which tells what a text of digits means, such as 31.03.2026
+
+    private StrictDeserializer(ValueDeserializer<?> usual, boolean hasPattern) {
         super(usual);
+        this.hasPattern = hasPattern;
     }
 
     static SimpleModule module() {
@@ -34,7 +38,7 @@ final class StrictDeserializer extends DelegatingDeserializer {
             @Override
             public ValueDeserializer<?> modifyDeserializer(DeserializationConfig config, BeanDescription.Supplier type,
                     ValueDeserializer<?> usual) {
-                return isTime(type.getBeanClass()) || hasSetters(usual) ? new StrictDeserializer(usual) : usual;
+                return isTime(type.getBeanClass()) || hasSetters(usual) ? new StrictDeserializer(usual, false) : usual;
             }
         });
     }
@@ -57,13 +61,21 @@ final class StrictDeserializer extends DelegatingDeserializer {
 
     @Override
     protected ValueDeserializer<?> newDelegatingInstance(ValueDeserializer<?> usual) {
-        return new StrictDeserializer(usual);
+        return new StrictDeserializer(usual, hasPattern);
+    }
+
+    @Override
+    public ValueDeserializer<?> createContextual(DeserializationContext context, BeanProperty field) {
+        ValueDeserializer<?> strict = super.createContextual(context, field);
+        return findFormatOverrides(context, field, handledType()).hasPattern()
+                ? new StrictDeserializer(strict.getDelegatee(), true) : strict;
     }
 
     @Override
     public Object deserialize(JsonParser parser, DeserializationContext context) {
         if (!(getDelegatee() instanceof BeanDeserializerBase bean)) { // so this is a time
-            return NUMBER.matcher(parser.getString()).matches()
+            boolean isFormatted = hasPattern && !parser.currentToken().isNumeric();
+            return !isFormatted && NUMBER.matcher(parser.getString()).matches()
                     ? context.reportInputMismatch(this, "a number has no unit: expected a text")
                     : super.deserialize(parser, context);
         }
