@@ -6,7 +6,6 @@ import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Objects;
 import org.springframework.core.env.Environment;
 
 /** The variables of the README. Without an address or a database, the service provides its own. */
@@ -30,9 +29,10 @@ record Settings(String address, String secret, Path data, String database, Durat
             pool.setJdbcUrl("jdbc:h2:" + data.resolve("catalog") + ";DB_CLOSE_ON_EXIT=FALSE");
             return pool;
         }
-        URI url = URI.create(database);
+        String authority = URI.create(database).getAuthority(); // getUserInfo is null for a host such as my_db
+        int at = authority.lastIndexOf('@');
         pool.setJdbcUrl("jdbc:postgresql://" + database.replaceFirst("^\\w+://([^/]*@)?", ""));
-        String[] login = Objects.requireNonNullElse(url.getUserInfo(), System.getProperty("user.name")).split(":", 2);
+        String[] login = (at < 0 ? System.getProperty("user.name") : authority.substring(0, at)).split(":", 2);
         pool.setUsername(login[0]);
         pool.setPassword(login.length > 1 ? login[1] : null);
         pool.addDataSourceProperty("logServerErrorDetail", "false"); // an error must not copy personal data into a log
