@@ -22,7 +22,7 @@ func (o *Operator) Start() error {
 }
 
 func (o *Operator) start(machines []*machine) error {
-	return o.doAll(machines, "service", "enable", "--quiet", "--now")
+	return o.doAll(machines, "service", "enable", "--now") // --quiet would also hide why a start has failed
 }
 
 // Roll restarts one node at a time, each only while the cluster is settled. An archive that works must keep working.
