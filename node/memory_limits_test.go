@@ -176,7 +176,11 @@ func TestMemory_ConnectionsKeepToTheirPrice(t *testing.T) {
 				c.pipeline(1, "EPREAD * FROM 0 COUNT 20")
 				c.pipeline(64, line)
 			}
-			wantHeap(t, restingHeap()-before, connections*shares.ConnectionBytes)
+			each := int64(shares.ConnectionBytes)
+			if strings.HasPrefix(line, "EGET") { // searches in all buckets lengthen the mailboxes, as the scheduler has it
+				each += 16 << 10
+			}
+			wantHeap(t, restingHeap()-before, connections*each)
 		})
 	}
 }
