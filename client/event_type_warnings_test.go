@@ -66,6 +66,9 @@ func TestEventType_NewNamesTheFieldThatChanges(t *testing.T) {
 	wantWarning(t, "", making(order{ID: "7"}))
 	wantWarning(t, "field=data.Cache", making(order{Cache: "secret"}))
 	wantWarning(t, "", making(timing{time.Now().In(time.FixedZone("EDT", -4*3600))}))
+	wantWarning(t, "", making(struct {
+		Until time.Time `json:",omitzero"`
+	}{time.Time{}.In(time.FixedZone("EDT", -4*3600))}))
 	wantWarning(t, "", making(map[string]*big.Rat{"a": new(big.Rat), "b": big.NewRat(4, 2)}))
 	wantWarning(t, "", making(struct{ Raw json.RawMessage }{[]byte(`{ "a": "<" }`)}))
 	wantWarning(t, "field=data.At", making(inSeconds{time.Unix(1, 5)}))

@@ -151,7 +151,7 @@ func (c *comparison) isNew(a, b reflect.Value) bool {
 func compareTimes(a, b time.Time) *Difference {
 	_, offset := a.Zone()
 	_, other := b.Zone()
-	if a.Equal(b) && offset == other {
+	if a.Equal(b) && (offset == other || a.IsZero()) { // omitzero leaves out the zero time of any zone
 		return nil
 	}
 	return &Difference{isLoss: b.IsZero()}
