@@ -2,6 +2,7 @@
 alike each time, or are refused or warned of."""
 
 import random
+from collections.abc import Sequence
 from dataclasses import dataclass, field, fields, is_dataclass, make_dataclass
 from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
@@ -205,15 +206,13 @@ def test_a_model_reads_a_default_of_another_type_that_it_has_stored():
         ordered.new("s", order)
 
 
-def test_a_tuple_does_not_become_a_list_in_silence(caplog):
-    model = create_model("Paid", extra=(Any, ...))
-    for extra in [1, 2], ():
-        EventType("Paid", model).new("s", model(extra=extra))
-    with pytest.raises(TypeError, match=r"data\.extra\[\] does not come back"):
-        EventType("Paid", model).new("s", model(extra={"size": (1, 2)}))
+def test_a_sequence_may_be_a_tuple(caplog):
+    model = create_model("Paid", extra=(Sequence[int], ...))
+    for form in model, copied(model):
+        paid = EventType("Paid", form, schema=2, upcasters={1: lambda old: model(extra=tuple(old["extra"]))})
+        for e in given(paid.new("s", model(extra=(1, 2))))[0], stored({"extra": [1, 2]}):
+            assert paid.read(e).extra == [1, 2]
     assert not caplog.records
-    EventType("Paid", copied(model)).new("s", model(extra=(1, 2)))
-    assert "data.extra does not come back" in caplog.text
 
 
 def test_a_model_may_have_validators_and_caches():
@@ -258,19 +257,33 @@ def test_offsets(keeps, day, warnings, caplog):
     assert caplog.text.count("moves the time in since to UTC") == len(caplog.records) == 2 * warnings
 
 
+@dataclass
+class CachingStay(Stay):
+    def __post_init__(self):
+        self._day = None
+
+    def arrive(self, since):
+        self.since, self._day = since, since.day
+        return self
+
+
 @pytest.mark.parametrize(
-    ("zone", "keeps", "has_snapshot"),
-    [(UTC, None, True), (LATE.tzinfo, None, False), (LATE.tzinfo, True, True), (ZoneInfo("Asia/Tokyo"), True, False)],
+    ("kind", "state", "changed"),
+    [
+        (Stay, Stay(LATE.astimezone(UTC)), None),
+        (Stay, Stay(LATE), None),
+        (Stay, Stay(LATE.astimezone(ZoneInfo("America/New_York"))), "state.since"),
+        (CachingStay, CachingStay().arrive(LATE), "state._day"),
+    ],
 )
-def test_a_snapshot_keeps_the_zone(db, zone, keeps, has_snapshot, caplog):
-    stream, since = f"stay-{uuid4()}", LATE.astimezone(zone)
-    options = {"revision": "stay-1", "snapshot_every": 1, "snapshot_codec": Stay, "keep_offsets": keeps}
-    stay = Aggregate(Stay(), lambda *_: Stay(since), **options)
-    db.append(stream, "Arrived")
-    db.decide_stream(stream, lambda _: [], aggregate=stay)
-    assert repr(db.load(stream, stay).state.since) == repr(since)
-    assert (db.version(f"snapshot-{{{stream}}}") is not None) == has_snapshot
-    assert ("state.since does not come back" in caplog.text) != has_snapshot
+def test_a_state_that_comes_back_equal_outlasts_a_trim(db, kind, state, changed, caplog):
+    stream = f"stay-{uuid4()}"
+    stay = Aggregate(kind(), lambda *_: state, revision=str(uuid4()), snapshot_every=1, snapshot_codec=kind)
+    for _ in range(3):
+        db.decide_stream(stream, lambda _: [New(stream, "Arrived")], aggregate=stay)
+    db.trim(stream, keep=2)
+    assert db.load(stream, stay.at(1)).state.since.isoformat() == state.since.isoformat()
+    assert f"{changed} does not come back" in caplog.text if changed else not caplog.text
 
 
 def test_the_applications_own_schema_gets_a_warning(caplog):

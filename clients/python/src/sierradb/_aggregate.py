@@ -30,8 +30,8 @@ class Aggregate(Generic[State]):
 
     A decision that has read `snapshot_every` events since the last snapshot writes a new one, so the state must then
     be JSON, or have a `snapshot_codec`: its dataclass or model of pydantic, or a `Codec`. A snapshot that does not fit
-    that is ignored. A state that would not come back as it is, with the zones of its times, gets no snapshot; a
-    dataclass keeps fixed offsets with `keep_offsets`. Only snapshots with the same `revision` are used. Give it the
+    that is ignored. A state that would not come back equal gets no snapshot. Any other change gets a warning, as for a
+    time with a `ZoneInfo`, which keeps only its offset. Only snapshots with the same `revision` are used. Give it the
     name of the aggregate and a number, such as "balance-1", and raise the number whenever `initial`, `evolve` or an
     upcaster changes.
 
@@ -45,7 +45,6 @@ class Aggregate(Generic[State]):
         revision: str | None = None,
         snapshot_every: int | None = None,
         snapshot_codec: type[State] | Codec[State] | None = None,
-        keep_offsets: bool | None = None,
         allow_deleted: bool = False,
     ) -> None:
         if inspect.isroutine(initial):
@@ -59,7 +58,7 @@ class Aggregate(Generic[State]):
         self._every = snapshot_every or 0
         self._allow_deleted = allow_deleted
         self._version: int | None = None  # of `at`
-        self._codec = None if snapshot_codec is None else codec_for(snapshot_codec, Form(keep_offsets=keep_offsets))
+        self._codec = None if snapshot_codec is None else codec_for(snapshot_codec, Form(keep_offsets=True))
         if revision is None and snapshot_every is None and snapshot_codec is None:
             return
         if not isinstance(revision, str) or not revision:

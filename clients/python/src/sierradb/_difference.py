@@ -76,8 +76,7 @@ def _time_of(time: datetime, times: Times) -> tuple[Any, ...]:
 def _pairs_of(value: Any, copy: Any, times: Times, seen: _Seen) -> list[tuple[Any, Any]] | None:
     """The elements that belong together, if two collections are alike."""
     if isinstance(value, list | tuple) and isinstance(copy, list | tuple) and len(value) == len(copy):
-        loses_tuple = isinstance(value, tuple) and isinstance(copy, list) and len(value) > 0  # () is a usual default
-        return None if loses_tuple else list(zip(value, copy, strict=True))
+        return list(zip(value, copy, strict=True))
     if isinstance(value, Mapping) and isinstance(copy, Mapping) and value.keys() == copy.keys():
         keys = {key: key for key in copy}
         return [pair for key in value for pair in ((key, keys[key]), (value[key], copy[key]))]

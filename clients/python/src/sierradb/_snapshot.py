@@ -1,18 +1,20 @@
 """The snapshots of aggregates. clients/cases/README.md specifies their bytes, which all clients share."""
 
+import json
 from typing import Any, NamedTuple
 
 import redis
 
 from ._codec import Codec
 from ._core import Asked, Asking, Commands
+from ._difference import difference
 from ._events import Closed, Event, Key, New, SierraError, Unknown, WrongVersion, event, keyed, named, quoted, words
 from ._forget import Trimmed, trim
 from ._history import Anchor
 from ._notice import append_notice
 from ._selection import partition_key_of
 from ._snapshot_expiry import check_new_snapshot, snapshots_of
-from ._snapshot_state import check_unchanged, check_unshared, payload_of, state_of
+from ._snapshot_state import check_unshared, payload_of, state_of
 
 STREAM_MAX = 255  # bytes of a stream id
 NAME = "Snapshot"
@@ -86,9 +88,8 @@ class Snapshots:
         )
         try:
             payload = payload_of(snapshot.state, "state", self._codec)
-            if self._codec:
-                check_unchanged(snapshot.state, payload, self._codec)
             check_unshared(snapshot.state)
+            self._warn_of_change(snapshot.state, payload)
             new = named(New(self._stream, NAME, payload, self._version, metadata.encode()))
             yield from self._commands.ask(["EAPPEND", *words(new), *self._key], [new])
         except (WrongVersion, Closed):
@@ -104,6 +105,15 @@ class Snapshots:
                     f'"{self._stream}" had "{self._other}", and now has "{self._revision}"',
                     "loads get slower without snapshots",
                 )
+
+    def _warn_of_change(self, state: Any, payload: bytes) -> None:
+        """A change that == does not show may be that of a cache, and a trimmed stream depends on its snapshots."""
+        if self._codec and (field := difference(state, self._codec.decode(json.loads(payload)), "zone")) is not None:
+            self._warn(
+                f"state{field} does not come back from its snapshot_codec as it is, so loads may be wrong",
+                "correct the codec, or give a time a fixed offset, and change the revision. If the field is only a "
+                "cache, declare it as a cached_property",
+            )
 
     def _snapshot_of(self, e: Event) -> Snapshot | None:
         fields = e.metadata if isinstance(e.metadata, dict) else {}

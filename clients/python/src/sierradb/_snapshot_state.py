@@ -5,7 +5,6 @@ from dataclasses import is_dataclass
 from typing import Any
 
 from ._codec import Codec, Misfit
-from ._difference import difference
 from ._events import compact, json_text
 from ._state import content_of
 
@@ -27,15 +26,6 @@ def payload_of(state: Any, what: str, codec: Codec[Any] | None) -> bytes:
         f"{what} does not come back from JSON as it is: with snapshots, a state consists of dict with str keys, list, "
         "str, int, float, bool and None, and has no subclass of them, or it has a snapshot_codec"
     )
-
-
-def check_unchanged(state: Any, payload: bytes, codec: Codec[Any]) -> None:
-    """It is stricter than `payload_of`, whose error stops a program at its start."""
-    if (field := difference(state, codec.decode(json.loads(payload)), "zone")) is not None:
-        raise TypeError(
-            f"state{field} does not come back from its snapshot_codec as it is. For a time, use UTC, or a fixed offset "
-            "and keep_offsets=True"
-        )
 
 
 def state_of(value: Any, codec: Codec[Any]) -> Any:

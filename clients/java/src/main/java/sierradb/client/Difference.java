@@ -30,10 +30,15 @@ final class Difference {
 
     /** To encode the copy fills the caches of its getters, as it has done in the value. */
     static <T> Optional<String> afterEncoding(T value, T copy, Consumer<T> encode) {
-        if (between(value, copy).isEmpty()) {
-            return Optional.empty();
+        Optional<String> found = between(value, copy);
+        if (found.isEmpty()) {
+            return found;
         }
-        encode.accept(copy);
+        try {
+            encode.accept(copy);
+        } catch (RuntimeException unable) { // a getter needs the field that the copy lacks
+            return found;
+        }
         return between(value, copy);
     }
 

@@ -129,14 +129,15 @@ final class Snapshots<S> {
         try {
             String json = settings.jsonOf(state);
             S copy = settings.fromJson().apply(json);
-            Difference.afterEncoding(state, copy, settings.toJson()::apply).ifPresent(field -> {
-                throw new IllegalArgumentException(field + " of the state does not come back from JSON as it is: "
-                        + "correct the codec. If the field is only a cache, declare it as transient");
-            });
             if (SharedParts.areSplit(state, copy)) {
                 throw new IllegalArgumentException("the state holds one object twice, and JSON would make two of it: "
                         + "keep an id or a copy in the second place, and change the revision");
             }
+            // A change that equals does not show may be that of a cache, and a trimmed stream depends on its snapshots.
+            Difference.afterEncoding(state, copy, settings.toJson()::apply).ifPresent(field -> pool.mistakes().warn(
+                    field + " of the state does not come back from JSON as it is, so loads may be wrong; \"" + source
+                    + "\": correct the codec, and change the revision. If the field is only a cache, declare it as "
+                    + "transient"));
             String names = String.join(",", ignored.stream().map(Json::quote).toList());
             String more = ignored.isEmpty() ? "" : ",\"ignored\":[" + names + "]";
             String metadata = "{\"stream\":" + Json.quote(source) + ",\"revision\":" + Json.quote(settings.revision())

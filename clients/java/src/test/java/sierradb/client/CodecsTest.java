@@ -79,6 +79,16 @@ class CodecsTest extends WithServer {
         }
     }
 
+    /** Its getter fails in a decoded copy. */
+    static final class Titled {
+        private List<String> catalog;
+
+        @JsonProperty(access = JsonProperty.Access.READ_ONLY)
+        public String getTitle() {
+            return catalog.get(0);
+        }
+    }
+
     /** It has no equals. */
     static final class Price {
         @JsonProperty
@@ -188,6 +198,17 @@ class CodecsTest extends WithServer {
     }
 
     @Test
+    void aCopyThatCannotBeEncodedGetsOnlyAWarning() {
+        Titled titled = new Titled();
+        titled.catalog = List.of("Tea");
+        try (Warnings warnings = new Warnings()) {
+            NewEvent e = EventType.of("Titled", CopiedCodecs.codecOf(Titled.class)).of("s", titled);
+            assertEquals("{\"title\":\"Tea\"}", e.text());
+            assertTrue(warnings.texts().get(0).startsWith("data.catalog of a new Titled"));
+        }
+    }
+
+    @Test
     void aStateWithCachesKeepsItsSnapshots() {
         String stream = "basket-" + UUID.randomUUID();
         Aggregate<Basket> basket = new Aggregate<>(Basket::new, (Basket state, Event e) -> Basket.of(state.items + 1))
@@ -286,7 +307,7 @@ class CodecsTest extends WithServer {
     }
 
     @Test
-    void aStateThatLosesAFieldGetsNoSnapshot() {
+    void aStateThatComesBackEqualOutlastsATrim() {
         String stream = "tally-" + UUID.randomUUID();
         Aggregate<Tally> tally = new Aggregate<>(Tally::new, (Tally state, Event e) -> {
             state.count++;
@@ -296,7 +317,8 @@ class CodecsTest extends WithServer {
             for (int i = 0; i < 3; i++) {
                 db.decideStream(stream, tally, state -> List.of(NewEvent.of(stream, "Counted")));
             }
-            assertEquals(3, db.load(stream, tally).state().count);
+            db.execute("ETRIM", stream, "MAXLEN", 2);
+            assertEquals(2, db.load(stream, tally).version().orElseThrow());
             assertTrue(warnings.texts().get(0).contains("data.count of the state does not come back"));
         }
     }
