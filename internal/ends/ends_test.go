@@ -125,6 +125,22 @@ func TestFactor(t *testing.T) {
 	}
 }
 
+// A single server that has grown by node.count has one founder, and no placement map.
+func TestReadFactor_OfAGrownServer(t *testing.T) {
+	alone := core.Identity{}.Alone(0)
+	f := func(want int, voters ...uint32) {
+		t.Helper()
+		d := Directory{Replicas: []Replica{{Voters: [][]uint32{{0}}}, {Voters: [][]uint32{{0}, voters}}}}
+		if err := d.readFactor(nil, alone); err != nil || d.Factor != want {
+			t.Errorf("with the voters %v: got %d, %v, want %d", voters, d.Factor, err, want)
+		}
+	}
+	f(0, 0)
+	f(3, 0, 1)
+	f(3, 0, 1, 1, 2)
+	f(5, 0, 1, 2, 3, 4)
+}
+
 func TestCompareUndos(t *testing.T) {
 	fresh := core.Identity{Cluster: uuid.MustParse("00000000-0000-4000-8000-000000000000")}
 	undone := fresh.Restored(uuid.UUID{7: 1}, 1<<16, true)

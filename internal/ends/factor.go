@@ -8,11 +8,18 @@ import (
 	"sierradb/vfs"
 )
 
-// readFactor sets the replication factor that a node knows. Without a placement map, each founder has every bucket.
+// readFactor sets the replication factor that a node knows. Without a placement map, each node has every bucket. Such a
+// cluster may have grown from one founder, so the voters of d.Replicas count, too.
 func (d *Directory) readFactor(fs vfs.FS, id core.Identity) error {
 	if !id.Placed {
-		if founders := len(id.Members()); founders > 1 {
-			d.Factor = founders
+		nodes := len(id.Members())
+		for _, r := range d.Replicas {
+			for _, voters := range r.Voters {
+				nodes = max(nodes, len(slices.Compact(slices.Clone(voters)))) // a replaced node may be there twice
+			}
+		}
+		if nodes > 1 {
+			d.Factor = nodes | 1 // with an even number, the last node is still joining
 		}
 		return nil
 	}
