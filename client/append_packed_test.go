@@ -150,6 +150,19 @@ func TestPackedAppends_AreRetriedInTheFormOfTheNextNode(t *testing.T) {
 	}
 }
 
+// A server may have a module of its own in place of one of the two commands.
+func TestPackedAppends_NeedBothCommands(t *testing.T) {
+	p := newPackingProxy(t, proxytest.Start(t, serve(t).addr, func(_ *proxytest.Conn, data []byte, _ bool) []byte {
+		return bytes.Replace(data, []byte("Added PACKED."), []byte("Added OTHERS."), 1)
+	}))
+	db := open(t, p.addr)
+	learnForm(t, db)
+	_, err := db.AppendAll(within(t), fourEvents("s")...)
+	if err != nil || p.packed.Load() != 0 {
+		t.Errorf("got %v after %d packed attempts", err, p.packed.Load())
+	}
+}
+
 func TestPackedAppends_ReturnTheIDsThatTheClientHasMade(t *testing.T) {
 	db, ctx := clienttest.New(t), within(t)
 	learnForm(t, db)

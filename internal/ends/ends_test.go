@@ -155,4 +155,8 @@ func TestCompareUndos(t *testing.T) {
 	if err := compareUndos(&Directory{Cluster: fresh.Cluster, Buckets: 4}, old); err == nil || errors.Is(err, ErrUndone) {
 		t.Errorf("the directory from before the undo: %v", err)
 	}
+	split := &Directory{Cluster: core.InheritRevision(uuid.UUID{7: 3}, fresh.Cluster), Buckets: 8}
+	if err := compareUndos(split, old); err == nil || errors.Is(err, ErrUndone) {
+		t.Errorf("a split of the directory from before the undo: %v", err)
+	}
 }

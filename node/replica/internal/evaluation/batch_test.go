@@ -198,3 +198,32 @@ func TestEvaluate_ReplacesAnEarlierResult(t *testing.T) {
 		t.Errorf("the append gets %+v with %+v", v, a.Assigned)
 	}
 }
+
+// Neighbouring events of a stream share one lookup, but each has its own expectation.
+func TestAssignVersions_ChecksEachEventOfARun(t *testing.T) {
+	for _, wrong := range []event.Expected{{Kind: event.Empty}, event.At(2)} {
+		for i := 1; i < 3; i++ {
+			l := newLeader(t, segment.FormatNewest)
+			v := l.propose(l.events(3, func(t *event.Transaction) { t.Events[i].Expected = wrong }))
+			if !errors.Is(v.Err, event.ErrWrongVersion) {
+				t.Errorf("event %d expects %s, and the verdict is %+v", i, wrong, v)
+			}
+		}
+	}
+}
+
+// The index lacks the ids of an entry until that entry is applied, however many batches and entries come in between.
+func TestRetry_FindsAnEntryBehindTheAppliedOnes(t *testing.T) {
+	l := newLeader(t, segment.FormatNewest)
+	first := l.events(2)
+	l.propose(l.events(1), first)
+	l.propose(l.events(1))
+	if err := errors.Join(l.Append(l.proposed[:1]), l.Apply(l.proposed[0])); err != nil {
+		t.Fatal(err)
+	}
+	l.proposed = l.proposed[1:]
+	l.e.DropApplied()
+	if v := l.propose(&event.Append{Transaction: first.Transaction}); v.Outcome != Await || v.Index != 2 {
+		t.Errorf("the verdict on a retry of entry 2 is %+v", v)
+	}
+}
