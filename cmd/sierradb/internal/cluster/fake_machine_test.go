@@ -190,7 +190,7 @@ func (w *fakeSite) tool(m *fakeMachine, c call, isHalf bool) (string, bool) {
 			s.events), true
 	case "restore":
 		source := w.archives[c.args[len(c.args)-2]]
-		if source == nil || *last != (fakeDir{}) {
+		if source == nil || *last != (fakeDir{}) || flags["--before"] == unknownID {
 			return "", false
 		}
 		if isCheck {

@@ -250,7 +250,12 @@ func (d *fakeCopy) Lacks(address, id string) bool {
 	return d.send(address, "EGET", func(*fakeMachine, *fakeStore) error { return nil }) == nil && id != storedID
 }
 
-const storedID = "550e8400-e29b-41d4-a716-446655440000"
+// The archives also have trimmedID, but not unknownID.
+const (
+	storedID  = "550e8400-e29b-41d4-a716-446655440000"
+	trimmedID = "550e8400-e29b-41d4-a716-446655440001"
+	unknownID = "550e8400-e29b-41d4-a716-446655440002"
+)
 
 func (d *fakeCopy) Change(address, subcommand string, index int) error {
 	return d.send(address, subcommand, func(_ *fakeMachine, s *fakeStore) error {

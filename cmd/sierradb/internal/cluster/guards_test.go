@@ -164,18 +164,21 @@ func TestRefusalsBeforeTheOutage(t *testing.T) {
 }
 
 func TestRestore_BeforeAnEvent(t *testing.T) {
-	const otherID = "550e8400-e29b-41d4-a716-446655440001"
-	before := func(id, from string) verb {
-		return restore(Restore{Dir: dir2, From: from, Flags: []string{"--before=" + id}, NoProof: true})
+	before := func(id string) verb {
+		return restore(Restore{Dir: dir2, Flags: []string{"--before=" + id}, NoProof: true})
 	}
 	inVirtualTime(t, "a wrong id costs no outage", func(d *fakeCopy) {
-		d.wantRefusal(before(otherID, ""), "the cluster has no event with the id "+otherID)
-		d.must(before(" "+storedID, ""))
+		d.wantRefusal(before(unknownID), "This run has stopped no node")
+		d.wantOutput("the cluster has no event with the id " + unknownID)
 	})
-	inVirtualTime(t, "only the archive has a deleted event", func(d *fakeCopy) {
-		d.wantRefusal(before(otherID, ""), "--from "+d.archiveOf(d.current))
-		d.must(before(otherID, d.archiveOf(d.current)))
+	inVirtualTime(t, "a right id costs no search", func(d *fakeCopy) {
+		d.must(before(" " + storedID))
+		for _, c := range d.calls {
+			isSearch := slices.Contains(c.args, "--check") && strings.Contains(fmt.Sprint(c.args), "--before")
+			d.check(!isSearch, "the archive is read twice")
+		}
 	})
+	inVirtualTime(t, "only the archive has a trimmed event", func(d *fakeCopy) { d.must(before(trimmedID)) })
 	inVirtualTime(t, "a cluster that can't search is restored", func(d *fakeCopy) {
 		d.intercept = func(c call, do func(bool) error) error {
 			if c.operation == "EGET" {
@@ -183,7 +186,7 @@ func TestRestore_BeforeAnEvent(t *testing.T) {
 			}
 			return do(false)
 		}
-		d.must(before(otherID, ""))
+		d.must(before(storedID))
 	})
 }
 

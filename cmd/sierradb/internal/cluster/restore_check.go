@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"sierradb/internal/base/shell"
 )
 
 // planRestore checks all that can be checked before the outage, asks, and pushes. It stops no node.
@@ -38,16 +36,13 @@ func (o *Operator) planRestore(r Restore) (plan, error) {
 		return p, fmt.Errorf("%d nodes are up, but only %d of the machines in cluster.join run one, so the old cluster "+
 			"could go on: add the others to cluster.join, or retire them", state.upCount(), len(running))
 	}
-	if err := o.checkBefore(p, r, state); err != nil {
-		return p, err
-	}
 	if err := o.confirmRestore(p, earlier); err != nil {
 		return p, err
 	}
 	if err := o.install(o.machines); err != nil {
 		return p, err
 	}
-	if err := o.checkSource(p, r); err != nil {
+	if err := o.checkSource(p, r, state); err != nil {
 		return p, fmt.Errorf("%w. This run has stopped no node", err)
 	}
 	// After an interruption, the nodes that run may have no quorum. The proof does not depend on this check.
@@ -83,17 +78,21 @@ func (o *Operator) checkDirectories(r Restore, earlier plan) error {
 	return nil
 }
 
-// checkBefore asks the running cluster for the event of --before, because a search of the archive would take about as
-// long as the restore. An archive that the operator names may have events which the cluster lacks.
-func (o *Operator) checkBefore(p plan, r Restore, state State) error {
-	for _, flag := range r.Flags {
-		id, isBefore := strings.CutPrefix(flag, "--before=")
-		if isBefore && r.From == "" && len(state.Members) > 0 && o.Lacks(state.Address, strings.TrimSpace(id)) {
-			return fmt.Errorf("the cluster has no event with the id %s, so this run has stopped no node. Correct --before. If "+
-				"that event has been deleted, add --from %s, which skips this check", id, shell.Word(p.Source))
-		}
+// flagsToCheck leaves out --before unless the running cluster lacks that event, because a search of the archive takes
+// about as long as the restore. The archive may still have an event that the cluster has deleted.
+func (o *Operator) flagsToCheck(p plan, state State) []string {
+	isBefore := func(flag string) bool { return strings.HasPrefix(flag, "--before=") }
+	i := slices.IndexFunc(p.Flags, isBefore)
+	if i < 0 {
+		return p.Flags
 	}
-	return nil
+	id := strings.TrimSpace(strings.TrimPrefix(p.Flags[i], "--before="))
+	if len(state.Members) > 0 && o.Lacks(state.Address, id) {
+		o.printf("the cluster has no event with the id %s, so the archive is searched for it", id)
+		return p.Flags
+	}
+	isOfMoment := func(flag string) bool { return isBefore(flag) || strings.HasPrefix(flag, "--undo-from=") }
+	return slices.DeleteFunc(slices.Clone(p.Flags), isOfMoment)
 }
 
 // isInside reports whether a path is a directory, or lies in it.
@@ -119,7 +118,7 @@ func (o *Operator) confirmRestore(p, earlier plan) error {
 }
 
 // checkSource lets the first node read the archive with the keys of the service.
-func (o *Operator) checkSource(p plan, r Restore) error {
+func (o *Operator) checkSource(p plan, r Restore, state State) error {
 	first := o.machines[0]
 	help, err := o.call(first, nil, "help")
 	switch {
@@ -131,7 +130,8 @@ func (o *Operator) checkSource(p plan, r Restore) error {
 	counts := struct{ Buckets, Partitions int }{o.count("bucket.count"), o.count("partition.count")}
 	if strings.Contains(help, "--check") { // 0.9.0 lacks it
 		// The new directory itself may have what an interrupted run has left.
-		args := slices.Concat([]string{"restore", "--check", "--json"}, p.Flags, []string{p.Source, p.New + ".check"})
+		paths := []string{p.Source, p.New + ".check"}
+		args := slices.Concat([]string{"restore", "--check", "--json"}, o.flagsToCheck(p, state), paths)
 		output, err := o.call(first, nil, "tool", args...)
 		if errors.Is(err, errRefused) && p.Source == o.Cluster.Settings["backup.to"] {
 			return fmt.Errorf("%w. To name one of several archives, add --from URL", err)

@@ -47,8 +47,8 @@ the restore is an undo or ends earlier. Earlier events of other buckets may then
 be missing.
 If a restore from an archive is interrupted, the same command resumes it.
 --compact shrinks full segments, but the new database can't undo earlier
-deletions. --check writes nothing and reads no log, so it finds neither a wrong
-EVENT_ID nor a corrupt object.
+deletions. --check writes nothing, and may miss corruption. It reads the logs
+only for --before, or for an --until outside the points of an archive.
 
 TIME needs a zone, as in 2026-03-01T14:30:00Z, or is milliseconds since 1970.
 --until and --before drop all later events, trims and retention policies.
@@ -228,10 +228,10 @@ func (c *restoreCall) planRestore(from []string) (*backup.Plan, error) {
 func (c *restoreCall) openSources(dirs []string, o archivefs.Options) (sources []backup.Source, err error) {
 	for _, dir := range dirs {
 		var fs vfs.FS
-		if isArchive(dir) {
+		if isArchive(dir) && !c.checks {
 			fs, err = c.openSpooled(dir, o)
 		} else {
-			fs, _, err = c.openStore(dir)
+			fs, _, err = c.openStoreOrArchive(dir, o)
 		}
 		if err != nil {
 			return nil, err

@@ -39,6 +39,7 @@ func (c *restoreCall) checkSources(from []string, to string) (int, error) {
 			return 0, c.advice(err)
 		}
 	}
+	needsSearch := c.until != nil && !c.isAmongPoints()
 	c.cluster = first.Cluster
 	for _, name := range c.older {
 		if _, _, err := c.openStoreOrArchive(name, anyFrames); err != nil {
@@ -47,6 +48,12 @@ func (c *restoreCall) checkSources(from []string, to string) (int, error) {
 	}
 	if c.buckets > first.Partitions {
 		return 0, fmt.Errorf("bucket.count can be at most %d, which is the partition.count of %s", first.Partitions, from[0])
+	}
+	if needsSearch {
+		c.archives = nil // the plan opens them again
+		if _, err := c.planRestore(from); err != nil {
+			return 0, err
+		}
 	}
 	if missing := missingDirs(to); len(missing) > 0 {
 		to = filepath.Dir(missing[0])
@@ -61,4 +68,14 @@ func (c *restoreCall) checkSources(from []string, to string) (int, error) {
 	c.printf("%s can be read, and has %s and %s", from[0], cmdline.Plural(first.Buckets, "bucket"),
 		cmdline.Plural(first.Partitions, "partition"))
 	return cmdline.ExitOK, nil
+}
+
+// isAmongPoints reports whether the time of --until lies between two points of the first archive among the sources.
+// Only a search finds any other moment, and that takes about as long as the restore.
+func (c *restoreCall) isAmongPoints() bool {
+	if c.until.Before != nil || len(c.archives) == 0 || len(c.archives[0].Points) == 0 {
+		return false
+	}
+	points := c.archives[0].Points
+	return points[0].Time <= c.until.Time && c.until.Time <= points[len(points)-1].Time
 }
