@@ -108,6 +108,14 @@ func TestRetire_AMachineThatHasLeftTheList(t *testing.T) {
 	})
 }
 
+func TestRetire_TheIndexOfAListedMachine(t *testing.T) {
+	inVirtualTime(t, "db3", func(d *fakeCopy) {
+		d.must(retire("2"))
+		d.wantOutput("run 'sierradb cluster retire db3'")
+		d.must(retire("db3"), roll)
+	})
+}
+
 func TestRefusalsBeforeTheOutage(t *testing.T) {
 	f := func(says string, v verb, change func(d *fakeCopy)) {
 		inVirtualTime(t, says, func(d *fakeCopy) {
@@ -253,6 +261,22 @@ func (d *fakeCopy) loseMachine(host string, at int) {
 	d.checkHealthy()
 }
 
+// TestLostDisks repeats the last restore long after it, when the cluster has a later archive.
+func TestLostDisks(t *testing.T) {
+	inVirtualTime(t, "all", func(d *fakeCopy) {
+		replaced := d.archiveOf(d.current)
+		d.must(restore(Restore{Dir: dir2}))
+		d.appendEvents()
+		for _, m := range d.machines {
+			m.isRunning = false
+			clear(m.dirs)
+		}
+		err := d.run(restore(Restore{Dir: dir2, NoProof: true}))
+		d.check(strings.Contains(fmt.Sprint(err), "another directory"), "the error is %v", err)
+		d.check(!strings.Contains(fmt.Sprint(err), replaced), "the advice loses all events since the last restore")
+	})
+}
+
 // TestMissedRestoreOfEarlierScript has no plan that tells which machine is right, and a copy that sides with the wrong
 // one.
 func TestMissedRestoreOfEarlierScript(t *testing.T) {
@@ -345,4 +369,18 @@ func TestMachineOfALostSite(t *testing.T) {
 		d.must(push("db1"), start)
 		d.checkHealthy()
 	})
+	for _, others := range [][]string{nil, {"db2", "db3"}} {
+		inVirtualTime(t, fmt.Sprint("restored by the script of 0.9.0, with ", others), func(d *fakeCopy) {
+			loseSite(d, dir3)
+			d.add(others...)
+			for _, host := range append(others, "db1") {
+				m := d.machine(host)
+				m.isDead = false
+				m.plan = ""
+			}
+			err := d.run(start)
+			d.violations = nil // the old nodes serve again by themselves
+			d.check(strings.Contains(fmt.Sprint(err), "serve different clusters"), "start ends with %v", err)
+		})
+	}
 }

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"sierradb/internal/base/shell"
 	"sierradb/internal/ends"
 )
 
@@ -143,9 +142,9 @@ func (o *Operator) finish() error {
 		return fmt.Errorf("%w; repeat: %s", err, p.command())
 	}
 	if !slices.ContainsFunc(o.machines, (*machine).hasStore) {
+		// The advice leaves out p.Source, because the cluster may have written a later archive since.
 		return fmt.Errorf("the restored store is on %s, which is no longer among the machines or has lost its disk. If it "+
-			"can't come back, keep it off. Then repeat the restore with another directory, and with --no-proof --from %s",
-			p.First, shell.Word(p.Source))
+			"can't come back, keep it off. Then repeat the restore with another directory, and with --no-proof", p.First)
 	}
 	if err := o.awaitSettled(o.Cluster.ClientPorts, o.machines...); err != nil {
 		return fmt.Errorf("the restore is finished, but the cluster is not healthy yet: %w", err)

@@ -43,7 +43,8 @@ func (o *Operator) Retire(name string) error {
 }
 
 func (o *Operator) retireIndex(index int, state State, staying []*machine) error {
-	if n, isMember := state.member(func(n Member) bool { return n.Index == index }); isMember {
+	n, isMember := state.member(func(n Member) bool { return n.Index == index })
+	if isMember {
 		condition := "is down"
 		if n.IsUp {
 			condition = "is up"
@@ -54,7 +55,11 @@ func (o *Operator) retireIndex(index int, state State, staying []*machine) error
 			return err
 		}
 	}
-	return o.remove(index, state, staying)
+	err := o.remove(index, state, staying)
+	if err == nil && n.IsUp && slices.Contains(o.Cluster.Nodes, n.Host) {
+		o.printf("%s is still in cluster.join, but its server can't start again: run 'sierradb cluster retire %[1]s'", n.Host)
+	}
+	return err
 }
 
 // retireMachine has no machine in leaving if that does not answer, or has left cluster.join.

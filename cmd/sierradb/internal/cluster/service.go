@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -18,7 +19,31 @@ func (o *Operator) Start() error {
 	if err := o.start(o.machines); err != nil {
 		return err
 	}
-	return o.awaitSettled(o.Cluster.ClientPorts, o.machines...)
+	return o.await(o.Patience, o.checkStarted)
+}
+
+// checkStarted returns nil if all machines find one and the same cluster settled. A machine of a lost site may have the
+// right directory and secret, and only its node then shows that it has another database.
+func (o *Operator) checkStarted() error {
+	var states []State
+	var failure error
+	for _, m := range o.machines {
+		state, err := o.ask([]*machine{m}, o.Cluster.ClientPorts)
+		states = append(states, state)
+		failure = cmp.Or(failure, err, state.checkSettled(m.host))
+	}
+	for i, state := range states {
+		for j, other := range states {
+			self, _ := other.member(func(n Member) bool { return n.Index == other.Self })
+			_, isKnown := state.member(func(n Member) bool { return n.ID == self.ID })
+			if state.IsSettled && self.ID != "" && !isKnown {
+				return fmt.Errorf("%s and %s serve different clusters. Find out which machines have the database of an earlier "+
+					"cluster, as after a lost site. Stop their servers, empty their disks, and repeat the command",
+					o.machines[i].host, o.machines[j].host)
+			}
+		}
+	}
+	return failure
 }
 
 func (o *Operator) start(machines []*machine) error {

@@ -108,10 +108,14 @@ var errUnsettled = errors.New("does not find the cluster healthy")
 // checkSettled returns nil if a machine finds the cluster settled.
 func (o *Operator) checkSettled(m *machine, ports []string) error {
 	state, err := o.ask([]*machine{m}, ports)
-	if err == nil && !state.IsSettled {
-		return fmt.Errorf("%s %w: %s", m.host, errUnsettled, state.Verdict)
+	return cmp.Or(err, state.checkSettled(m.host))
+}
+
+func (s State) checkSettled(host string) error {
+	if s.IsSettled {
+		return nil
 	}
-	return err
+	return fmt.Errorf("%s %w: %s", host, errUnsettled, s.Verdict)
 }
 
 // awaitSettled waits until each machine finds the cluster settled. A node knows only of those that have joined.
