@@ -23,6 +23,7 @@ from sierradb import (
     SierraError,
     Unreadable,
     Worker,
+    batched,
     ignore,
     on,
     projection,
@@ -105,6 +106,14 @@ def test_asyncio_takes_the_same_cases(address, stream, tmp_path):
 
     asyncio.run(run())
     assert seen == [Cents(5)] * 2
+
+
+def test_batched_cases_are_one_handler(db, stream, caplog):
+    one, other = (projection([stream], ignore(Forgotten)) for _ in range(2))
+    with closing(sqlite3.connect(":memory:")) as sql:
+        for cases in one, one, other:
+            db.read_model("b", lambda: nullcontext(sql), **batched(cases, lambda *_: {}, lambda *_: None)).catch_up()
+            assert ("two handlers" in caplog.text) == (cases is other)
 
 
 def test_a_read_model_names_its_added_types(db, stream):

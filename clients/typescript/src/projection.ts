@@ -9,7 +9,7 @@ import type { Mistakes } from './mistakes.js';
 import { checkCallback, checkFlag, checkOptions } from './options.js';
 import { lazy } from './page.js';
 import { filterOf, itemsOf, matches, type Query } from './query.js';
-import { ignoredBy } from './readers.js';
+import { identityOf, ignoredBy } from './readers.js';
 import { checkFilter, checkUndefined, narrowing, type Filter } from './selection.js';
 
 /**
@@ -97,7 +97,7 @@ export class Projector {
 
   /** Warns if the client has run another handler under a name. */
   checkName(name: string): void {
-    const handler = this.#given.apply ?? this.#given.applyBatch;
+    const handler = identityOf(this.#given.apply ?? this.#given.applyBatch);
     if ((this.#mistakes.modelHandlers.get(name) ?? handler) !== handler) {
       this.#mistakes.doubt(`two handlers run as the read model ${name}; in one database, each gets only a part of the events, so give each its own name`, this.#given);
     }

@@ -99,6 +99,9 @@ export function batched<Sql, Rows>(
 
 const origin = Symbol.for('sierradb.projection');
 
+/** Each call of `batched` makes a new handler for the same cases. */
+export const identityOf = (handler: unknown): unknown => (handler as { [origin]?: unknown })[origin] ?? handler;
+
 /** The types that the handler of an exhaustive read model ignores. */
 export function ignoredBy(handler: unknown, query: Query): string[] {
   const found = (handler as { [origin]?: { items: unknown; ignored: string[] } })[origin];

@@ -170,6 +170,16 @@ test('with a server', async (suite) => {
     assert.equal((await db.groupState('c')).parked, 0);
   });
 
+  await suite.test('batched cases are one handler', async (t) => {
+    const warnings = warningsOf(t);
+    const file = new Database();
+    const [one, other] = [projection(['batched-'], ignore(Forgotten)), projection(['batched-'], ignore(Forgotten))];
+    for (const cases of [one, one, other]) {
+      await db.readModel('batched', sqlite(file), batched(cases, () => ({}), () => {})).catchUp();
+      assert.equal(warnings.some((text) => text.includes('two handlers')), cases === other);
+    }
+  });
+
   await suite.test('only a new handler changes the filter of a read model, and the error names it', async (t) => {
     warningsOf(t);
     const file = new Database();

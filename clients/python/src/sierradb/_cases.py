@@ -196,6 +196,11 @@ def batched(
     return {"query": cases["query"], "apply_batch": apply_batch}
 
 
+def identity_of(handler: object) -> object:
+    """Each call of `batched` makes a new handler for the same cases."""
+    return getattr(handler, _ORIGIN, handler)
+
+
 def cases_of(handler: object, query: Query) -> Cases:
     """The cases behind the handler of an exhaustive read model."""
     table, selected = getattr(handler, _ORIGIN, (None, query))

@@ -7,6 +7,7 @@ import time
 from functools import partial
 
 from ._backlog import Backlog, described, page_of
+from ._cases import identity_of
 from ._checkpoints import RunCheckpoint
 from ._connections import Connections
 from ._core import PAGE, is_outage
@@ -69,7 +70,7 @@ class Runner:
             raise Closed
 
     def _check_name(self) -> None:
-        name, handler = self._model.name, self._model.projection.handler
+        name, handler = self._model.name, identity_of(self._model.projection.handler)
         if self._client.handlers.setdefault(name, handler) != handler:
             self._strictness.doubt(
                 f"two handlers run as the read model {name}; in one database, each gets only a part of the events, so "
