@@ -2,6 +2,7 @@
 
 import re
 import sys
+from collections import deque
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import is_dataclass
@@ -19,7 +20,8 @@ _SCALARS = (str, int, float, bool, type(None))
 
 def difference(value: Any, copy: Any, times: Times = "offset") -> str | None:
     """The way to the first part that differs, such as ".lines[].cents", which quotes no value and no key. `times` says
-    what two times must have in common: the instant, also the offset, or also the rules of the zone."""
+    what two times must have in common: the instant, also the offset, or also the rules of the zone. The last is
+    for a state, which later events change, so its collections must keep their rules, too."""
     try:
         return _find(value, copy, times, {})
     except Exception:  # a long chain of objects, or a lazy attribute, proves no difference
@@ -41,6 +43,8 @@ def _find(value: Any, copy: Any, times: Times, seen: _Seen) -> str | None:
 
 
 def _find_in_parts(value: Any, copy: Any, times: Times, seen: _Seen) -> str | None:
+    if times == "zone" and isinstance(value, dict | deque) and _rules_of(value) != _rules_of(copy):
+        return ""
     fields = _fields_of(value)
     if fields and type(value) is type(copy) and (other := _fields_of(copy)):
         # A call such as Box[int](5) leaves __orig_class__.
@@ -53,6 +57,13 @@ def _find_in_parts(value: Any, copy: Any, times: Times, seen: _Seen) -> str | No
         if (found := _find(part, other_part, times, seen)) is not None:
             return step + found
     return None
+
+
+def _rules_of(collection: Any) -> tuple[Any, ...]:
+    """What == leaves out: a Counter equals a dict, but its `update` adds. Two functions can't be compared."""
+    factory = getattr(collection, "default_factory", None)
+    default = factory if isinstance(factory, type) else callable(factory)
+    return type(collection), getattr(collection, "maxlen", None), default
 
 
 def _is_equal(value: Any, copy: Any) -> bool:

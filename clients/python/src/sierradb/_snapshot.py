@@ -114,6 +114,10 @@ class Snapshots:
                 "correct the codec, or give a time a fixed offset, and change the revision. If the field is only a "
                 "cache, declare it as a cached_property",
             )
+        try:
+            check_unshared(state, in_models=True)
+        except TypeError as e:
+            self._warn("loads from a snapshot may be wrong", e)
 
     def _snapshot_of(self, e: Event) -> Snapshot | None:
         fields = e.metadata if isinstance(e.metadata, dict) else {}

@@ -1,11 +1,13 @@
 """How the state of an aggregate becomes the payload of a snapshot, and back."""
 
 import json
+from collections.abc import Iterable
 from dataclasses import is_dataclass
 from typing import Any
 
 from ._codec import Codec, Misfit
 from ._events import compact, json_text
+from ._pydantic import is_model
 from ._state import content_of
 
 
@@ -50,22 +52,27 @@ def lacking_fields(state: Any, model: Any, keys: tuple[Any, ...]) -> set[tuple[A
     return lacking
 
 
-def check_unshared(state: Any) -> None:
+def check_unshared(state: Any, in_models: bool = False) -> None:
     seen = set()
     parts = [state]
     while parts:
         part = parts.pop()
-        is_record = is_dataclass(part) and not isinstance(part, type)
-        if isinstance(part, dict | list | set) or (is_record and not part.__dataclass_params__.frozen):
+        kind = type(part)
+        names: Iterable[str] = ()
+        is_mutable = isinstance(part, dict | list | set)
+        if in_models and is_model(kind) and hasattr(kind, "model_fields"):  # pydantic 1 may be behind a Codec
+            names, is_mutable = kind.model_fields, not kind.model_config.get("frozen")
+        elif is_dataclass(kind):
+            names, is_mutable = part.__dataclass_fields__, not part.__dataclass_params__.frozen
+        if is_mutable:
             if id(part) in seen:
                 raise TypeError(
                     "the state holds one object twice, and JSON would make two of it: keep an id or a copy in the "
                     "second place, and change the revision"
                 )
             seen.add(id(part))
-        if is_record:
-            parts.extend(getattr(part, name, None) for name in part.__dataclass_fields__)
-        elif isinstance(part, dict | list | tuple):
+        parts.extend(getattr(part, name, None) for name in names)
+        if isinstance(part, dict | list | tuple):
             parts.extend(part.values() if isinstance(part, dict) else part)
 
 
