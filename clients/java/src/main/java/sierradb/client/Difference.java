@@ -3,6 +3,7 @@ package sierradb.client;
 import java.lang.reflect.Field;
 import java.util.Arrays;
 import java.util.Collection;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.IdentityHashMap;
 import java.util.Iterator;
@@ -10,6 +11,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.PriorityQueue;
+import java.util.SortedMap;
+import java.util.SortedSet;
 import java.util.function.Consumer;
 
 /** Compares a value with its copy field by field, because equals may be missing, or may leave out fields. */
@@ -45,6 +49,8 @@ final class Difference {
     private Optional<String> in(Object a, Object b) {
         if (a == b || a == null || b == null || a instanceof Enum || a instanceof String) {
             return unless(Objects.equals(a, b));
+        } else if (hasOwnOrder(a) && !hasOwnOrder(b)) {
+            return Optional.of("");
         } else if (a instanceof Optional<?> one && b instanceof Optional<?> other) {
             return in(one.orElse(null), other.orElse(null));
         } else if (a instanceof Map<?, ?> one && b instanceof Map<?, ?> other) {
@@ -63,6 +69,14 @@ final class Difference {
             return unless(a.equals(b) || (a.hashCode() == System.identityHashCode(a) && textOf(a).equals(textOf(b))));
         }
         return inFields(a, b);
+    }
+
+    /** JSON has no comparator, so the copy of such a collection sorts and finds its elements in another way. */
+    private static boolean hasOwnOrder(Object value) {
+        Comparator<?> order = value instanceof SortedMap<?, ?> map ? map.comparator()
+                : value instanceof SortedSet<?> set ? set.comparator()
+                : value instanceof PriorityQueue<?> queue ? queue.comparator() : null;
+        return order != null && order != Comparator.naturalOrder();
     }
 
     /** A subclass of ArrayList or the like has data in its fields. A library's collection has only its layout there. */

@@ -26,10 +26,12 @@ import java.time.YearMonth;
 import java.time.ZonedDateTime;
 import java.util.ArrayList;
 import java.util.Calendar;
+import java.util.Comparator;
 import java.util.Date;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 import java.util.UUID;
 import org.junit.jupiter.api.Test;
 
@@ -218,6 +220,27 @@ class CodecsTest extends WithServer {
                 db.decideStream(stream, basket, state -> List.of(NewEvent.of(stream, "Added")));
             }
             assertTrue(db.version("snapshot-{" + stream + "}").isPresent(), warnings.texts().toString());
+        }
+    }
+
+    record Bids(TreeMap<Long, String> byPrice) {
+    }
+
+    @Test
+    void aStateThatLosesItsComparatorGetsAWarning() {
+        for (Comparator<Long> order : List.<Comparator<Long>>of(Comparator.naturalOrder(), Comparator.reverseOrder())) {
+            String stream = "bids-" + UUID.randomUUID();
+            Aggregate<Bids> bids = new Aggregate<>(() -> new Bids(new TreeMap<>(order)), (Bids state, Event e) -> {
+                state.byPrice().put(e.version(), "Ada");
+                return state;
+            }).snapshots("bids-1", 1, codecOf(Bids.class));
+            try (Warnings warnings = new Warnings(); SierraDB db = server().connect()) {
+                for (int i = 0; i < 3; i++) {
+                    db.decideStream(stream, bids, state -> List.of(NewEvent.of(stream, "Bid")));
+                }
+                String logged = warnings.texts().toString();
+                assertEquals(order.compare(1L, 2L) > 0, logged.contains("data.byPrice of the state"), logged);
+            }
         }
     }
 
