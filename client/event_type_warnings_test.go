@@ -172,3 +172,16 @@ func TestEventType_WarnsOfTheApplicationsOwnSchema(t *testing.T) {
 		})
 	}
 }
+
+// A fullTime stores all of its time.
+type fullTime time.Time
+
+func (s fullTime) MarshalJSON() ([]byte, error)     { return time.Time(s).MarshalJSON() }
+func (s *fullTime) UnmarshalJSON(text []byte) error { return (*time.Time)(s).UnmarshalJSON(text) }
+
+func TestEventType_NewComparesADefinedTimeAsATime(t *testing.T) {
+	inLMT := time.Now().In(time.FixedZone("LMT", 3208)) // JSON drops the seconds of an offset
+	wantWarning(t, "", making(struct{ At fullTime }{fullTime(time.Now())}))
+	wantWarning(t, "", making(struct{ At fullTime }{fullTime(time.Now().In(time.FixedZone("EDT", -4*3600)))}))
+	wantWarning(t, "field=data.At\n", making(struct{ At fullTime }{fullTime(inLMT)}))
+}

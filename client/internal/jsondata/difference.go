@@ -54,6 +54,9 @@ func (c *comparison) compare(a, b reflect.Value) *Difference {
 func (c *comparison) compareParts(a, b reflect.Value) (found *Difference) {
 	switch a.Kind() {
 	case reflect.Struct:
+		if a.CanConvert(reflect.TypeFor[time.Time]()) { // its fields have the monotonic clock, which JSON leaves out
+			return compareTimes(*(*time.Time)(a.Addr().UnsafePointer()), *(*time.Time)(b.Addr().UnsafePointer()))
+		}
 		if hasLock(a) && encodesItself(a.Type()) { // only its own methods may read it
 			return nil
 		}
