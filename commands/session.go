@@ -246,11 +246,7 @@ func (s *Session) runCommands() {
 		case err != nil:
 			s.closeWith(&Error{Err, err.Error()})
 		case ok:
-			if s.claimed > 0 {
-				s.commandReceived()
-			}
-			s.run(words, before-s.reader.Buffered())
-			s.at(s.tail - 1).protoAfter = s.conn.Proto
+			ok = s.run(words, before-s.reader.Buffered())
 		case s.reader.Wants() > 0:
 			wants = true
 			s.wantCommand()
@@ -311,8 +307,12 @@ func (s *Session) isWithinLimits() bool {
 		output <= s.o.OutputMax && output+s.bytes+s.eventBytes <= s.room
 }
 
-// run starts a command that took n bytes of input. words is valid until run returns.
-func (s *Session) run(words [][]byte, n int) {
+// run starts a command that took n bytes of input, or puts it back and returns false. words is valid until run returns.
+func (s *Session) run(words [][]byte, n int) bool {
+	claimed := s.claimed
+	if claimed > 0 {
+		s.commandReceived()
+	}
 	c := s.push(s, n)
 	s.meter.Pending.BytesIn += uint64(n)
 	s.recognise(words[0])
@@ -323,15 +323,23 @@ func (s *Session) run(words [][]byte, n int) {
 	if why := s.refusal(c.module, words); why != nil {
 		c.Fail(why)
 		s.finish(c)
-		return
+		c.protoAfter = s.conn.Proto
+		return true
 	}
 	c.guarded = module >= s.set.builtin
-	s.parseAndRun(c, words[1:])
+	needs := s.parseAndRun(c, words[1:], claimed)
 	s.args.words, s.args.keyOwner = nil, nil // each would keep all of a large command in memory
+	if needs > 0 {
+		s.putBack(c, needs, claimed)
+		return false
+	}
 	s.proceed(c)
+	c.protoAfter = s.conn.Proto
+	return true
 }
 
-func (s *Session) parseAndRun(c *Call, args [][]byte) {
+// parseAndRun returns 0, or how much memory the command needs before it can run.
+func (s *Session) parseAndRun(c *Call, args [][]byte, claimed int) (needs int) {
 	if c.guarded {
 		defer c.enterModule(false).LeaveModule()
 		defer c.contain()
@@ -342,13 +350,20 @@ func (s *Session) parseAndRun(c *Call, args [][]byte) {
 	if err := cmd.Parse(&s.args); err != nil {
 		// Don't reuse the command: it may hold references to large arguments.
 		c.Fail(err)
-		return
+		return 0
+	}
+	if m, is := cmd.(*emappend); is && s.limited {
+		size := eventsSize(&m.req.Transaction)
+		if c.bytes+size > s.commandFree()+claimed && size > s.spareMemory() {
+			return c.bytes + size
+		}
 	}
 	if s.isBehind(s.args.afterTick) {
 		cmd = &catchUp{Command: cmd, tick: s.args.afterTick}
 	}
 	c.cmd = cmd
 	cmd.Run(c)
+	return 0
 }
 
 // recognise finds out whether the client is redis-cli, by its first command other than AUTH. redis-cli asks for the

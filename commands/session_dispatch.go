@@ -206,6 +206,7 @@ func (s *Session) sendRequest(c *Call) {
 	}
 	if c.req.heavy() {
 		s.heavy++
+		s.reserveSearch(c)
 	}
 	c.req.order.noteSent()
 	s.store.Query(s.env, c.req.query)

@@ -40,9 +40,12 @@ func (s *Session) refund(r *request) {
 // the reply. For a small event, that is several times its input.
 const parsedSize = 320
 
-// countEvents counts the memory of the events of a command until it is answered. The first one is part of callSize.
+// eventsSize returns the memory of the parsed events of a transaction. The first one is part of callSize.
+func eventsSize(t *event.Transaction) int { return max(len(t.Events)-1, 0) * parsedSize }
+
+// countEvents counts the memory of the events of a command until it is answered.
 func (s *Session) countEvents(c *Call, t *event.Transaction) {
-	size := max(len(t.Events)-1, 0) * parsedSize
+	size := eventsSize(t)
 	s.eventBytes += size - c.eventBytes
 	c.eventBytes = size
 }

@@ -15,6 +15,8 @@ import (
 //
 //   - a command that is longer than half of FreeBytes, before it is received. Until then its input is not
 //     consumed, so that TCP holds the client back;
+//   - the parsed events of a transaction, if they make it longer than that and don't fit: see putBack;
+//   - the lookups of a search in all buckets, before it starts;
 //   - a reply or a push that does not fit, before it is sent. A page of several events doesn't wait
 //     for memory, but ends early if there is none;
 //   - more commands in flight, if there is memory; it goes on without, too.
@@ -184,6 +186,19 @@ func (s *Session) wantCommand() {
 func (s *Session) commandReceived() {
 	s.claimed = 0
 	s.reader.Allow(s.commandFree())
+	s.setRoom()
+}
+
+// putBack returns the newest command to the input, because its parsed events lack memory. They can take many times the
+// size of the input, so the session drops them while it waits, and parses the command again. Until then the command
+// counts as one that is being received, for which claimed bytes are borrowed already.
+func (s *Session) putBack(c *Call, needs, claimed int) {
+	s.env.Hooks.Sometimes("commands/events-wait-for-memory")
+	s.tail--
+	s.bytes -= c.bytes
+	s.meter.Pending.BytesIn -= uint64(c.bytes)
+	s.reader.PutBack(needs)
+	s.claimed = claimed
 	s.setRoom()
 }
 

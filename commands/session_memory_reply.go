@@ -107,13 +107,46 @@ func (s *Session) holdBack(c *Call) {
 	s.mayStartWaiting = true
 }
 
-// hasMemory reports whether a heavy request may start as far as memory for its reply goes. Only the
-// oldest command borrows for that: what the others hold leaves after its reply.
+// A search in all buckets has a lookup for each of them, which takes lookupSize with its places in the mailboxes. In a
+// listing, each bucket also names up to listedMax streams, of which each takes about listedSize.
+const lookupSize, listedMax, listedSize = 1 << 10, 1024, 128
+
+// searchSize returns how much memory a query takes if it searches all buckets, or 0 if it can't come to that. The
+// search has ended when the reply is made, so one reservation serves both.
+func (s *Session) searchSize(q *event.Query) int {
+	buckets := len(s.requests.reads)
+	switch {
+	case q.Kind == event.GetEvent && !q.InPartition:
+		return buckets * lookupSize
+	case q.Kind == event.ListStreams:
+		return buckets * (lookupSize + min(q.Limit, listedMax)*listedSize)
+	}
+	return 0
+}
+
+// reserveSearch sets aside what hasMemory has found for the search of a request that starts now.
+func (s *Session) reserveSearch(c *Call) {
+	if more := s.searchSize(c.req.query) - c.reserved; s.limited && more > 0 {
+		c.reserved += more
+		s.reserved += more
+		s.setRoom()
+	}
+}
+
+// hasMemory reports whether a heavy request may start as far as memory for its search and its reply goes. Only the
+// oldest command waits for a loan: what the others hold leaves after its reply.
 func (s *Session) hasMemory(c *Call) bool {
 	if c.missing == 0 && c.reserved == 0 && s.expectedReply > s.spareMemory() {
 		c.missing, c.least = s.expectedReply+s.expectedReply/8, 0
 	}
 	spare := s.spareMemory() + c.reserved
+	if search := s.searchSize(c.req.query); search > max(spare, c.reserved) {
+		c.missing, c.least = max(c.missing, search), max(c.least, search)
+		// Without this loan, a pipeline would search for one id at a time. settle would return a larger one at once.
+		if c.seq != s.head && search <= lentKept && !s.recalled && s.env.Now >= s.refused {
+			s.borrow(forPipeline, 0, search-spare)
+		}
+	}
 	switch {
 	case c.missing == 0:
 	case c.missing <= spare:

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -197,5 +198,78 @@ func TestSession_PushAsksAgainWhenGranted(t *testing.T) {
 	h.lend(h.loans[1].Least, true)
 	if len(h.frames()) != 1 {
 		t.Error("the event is not pushed with the second loan")
+	}
+}
+
+// A transaction waits for the memory of its events once, however it arrives, and even if others wait for that memory.
+// The commands around it keep their order.
+func TestSession_BorrowsForParsedEvents(t *testing.T) {
+	const events = 200
+	words := append([]string{"EMAPPEND", "{k}"}, slices.Repeat([]string{"k", "E"}, events)...)
+	for _, command := range []string{onWire(words...), "\r\n" + lines(strings.Join(words, " "))} {
+		for _, piece := range []int{1, 700, 1 << 20} {
+			for _, isRecalled := range []bool{false, true} {
+				h := newHarness(t, Builtin(), newFakeStore(), Options{Budget: true, FreeBytes: 1500})
+				input := lines("ECHO first") + command + lines("ECHO last")
+				answered := 0
+				for p := range slices.Chunk([]byte(input), piece) {
+					h.input(string(p))
+					for ; answered < len(h.loans) && answered < 20; answered++ {
+						h.lend(h.loans[answered].Least, isRecalled)
+					}
+				}
+				if len(h.store.pending) != 1 || h.s.lent < (events-1)*parsedSize {
+					t.Fatalf("%d appends are under way with %d borrowed bytes", len(h.store.pending), h.s.lent)
+				}
+				h.settle()
+				got := h.frames()
+				if len(got) != 3 || !strings.Contains(got[0], "first") || !strings.Contains(got[2], "last") {
+					t.Errorf("the replies are %.80q", got)
+				}
+				if h.consumed != len(input) || h.s.held() != 0 {
+					t.Errorf("%d of %d bytes are consumed, and %d still count", h.consumed, len(input), h.s.held())
+				}
+			}
+		}
+	}
+}
+
+// Only the first of a series of transactions costs a loan and a second parse.
+func TestSession_KeepsTheLoanForParsedEvents(t *testing.T) {
+	h := newHarness(t, Builtin(), newFakeStore(), Options{Budget: true})
+	command := lines("EMAPPEND {k}" + strings.Repeat(" k E", 1000))
+	h.input(command)
+	h.lend(h.loans[0].Least, false)
+	h.settle()
+	h.input(command)
+	if len(h.loans) != 1 || len(h.store.pending) != 1 {
+		t.Errorf("%d appends are under way after %d loans", len(h.store.pending), len(h.loans))
+	}
+}
+
+// Searches run side by side if the budget has memory for them, and else one after the other.
+func TestSession_BorrowsForSearches(t *testing.T) {
+	const searches = 6
+	for _, hasMemory := range []bool{true, false} {
+		h := newHarness(t, Builtin(), newFakeStore(), Options{Budget: true, FreeBytes: 600})
+		h.s.expectedReply = 5
+		h.input(strings.Repeat(lines("EGET 00000000-0000-4000-8000-000000000001"), searches))
+		most := 0
+		for answered := 0; answered < len(h.loans) || len(h.store.pending) > 0; {
+			switch {
+			case answered == len(h.loans):
+				most = max(most, len(h.store.pending))
+				h.answer(0)
+				continue
+			case hasMemory:
+				h.lend(h.loans[answered].Most, false)
+			default:
+				h.lend(h.loans[answered].Least, false)
+			}
+			answered++
+		}
+		if got := len(h.frames()); got != searches || hasMemory && most != searches || !hasMemory && most != 1 {
+			t.Errorf("with memory: %t; %d searches are answered, and %d ran at once", hasMemory, got, most)
+		}
 	}
 }

@@ -231,24 +231,123 @@ func (f *stuckFile) Sync() error {
 	return f.File.Sync()
 }
 
-// The disk is stuck, and the clients fill its queue. Their sessions count the input and the parsed events.
-func TestMemory_QueuedAppendsKeepToTheirLimit(t *testing.T) {
-	const queue, parsedEventBytes = 1 << 20, 320
-	for _, events := range []int{1, 100, 1000} {
-		runInVirtualTime(t, fmt.Sprint(events, " events"), func(t *testing.T) {
-			dir := t.TempDir()
-			files, err := vfs.OpenOS(dir)
-			if err != nil {
-				t.Fatal(err)
+func openOnStuckDisk(t *testing.T, o Options) (*DB, *stuckDisk) {
+	dir := t.TempDir()
+	files, err := vfs.OpenOS(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	disk := &stuckDisk{FS: files}
+	o.Memory, o.JournalSize = shares.MemoryMin, -1
+	db, err := OpenContext(mount.With(t.Context(), disk), dir, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { db.Close() })
+	return db, disk
+}
+
+// The disk is stuck, and each client sends a transaction whose input is in the price of its connection.
+func TestMemory_ParsedEventsKeepToTheBudget(t *testing.T) {
+	const connections, budget, events = 100, 2 << 20, 600
+	var packed []byte
+	for n := range events {
+		packed = fmt.Appendf(packed, "\x01a\x01E%016d\x00\x00\x00\x00\x00", n)
+	}
+	for name, words := range map[string][]string{
+		"plain":  slices.Concat([]string{"EMAPPEND", "{a}"}, slices.Repeat([]string{"a", "E"}, events)),
+		"packed": {"EMAPPEND", "PACKED", "{a}", string(packed)},
+	} {
+		runInVirtualTime(t, name, func(t *testing.T) {
+			db, disk := openOnStuckDisk(t, Options{Buckets: 1, Partitions: 1, MemoryLentMin: budget})
+			connect(t, db).do("EAPPEND", "{a}", "E")
+			db.node.pool.Part(shares.Lasting, 0).Set(db.node.pool.Size())
+			free := disk.stick()
+			before := restingHeap()
+			var clients []*talker
+			for range connections {
+				c := connect(t, db)
+				c.send(words...)
+				clients = append(clients, c)
 			}
-			disk := &stuckDisk{FS: files}
-			db, err := OpenContext(mount.With(t.Context(), disk), dir, Options{
-				Buckets: 1, Partitions: 1, Memory: shares.MemoryMin, QueueBytes: queue, JournalSize: -1,
+			wantHeap(t, restingHeap()-before, budget+connections*shares.ConnectionBytes)
+			free()
+			for _, c := range clients {
+				if v := c.reply(); v.IsError() {
+					t.Fatal(v.Text())
+				}
+			}
+		})
+	}
+}
+
+// stuckActor takes the place of an actor that has started, and hands it no event until a channel is closed.
+type stuckActor struct {
+	actor.Actor
+	until <-chan struct{}
+}
+
+func (a *stuckActor) Step(env *actor.Env, ev *actor.Event) {
+	<-a.until
+	if ev.Kind != actor.Start {
+		a.Actor.Step(env, ev)
+	}
+}
+
+// One bucket answers nothing, so all searches stay in flight.
+func TestMemory_SearchesKeepToTheBudget(t *testing.T) {
+	const connections, budget, buckets = 40, 1 << 20, 22
+	for line, depth := range map[string]int{"EGET 00000000-0000-4000-8000-000000000001": 16, "ESTREAMS": 2} {
+		runInVirtualTime(t, line, func(t *testing.T) {
+			db, err := Open(t.TempDir(), Options{
+				Buckets: buckets, Partitions: buckets, Memory: shares.MemoryMin, MemoryLentMin: budget, JournalSize: -1,
 			})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer db.Close()
+			writer := connect(t, db)
+			for n := range 60 {
+				words := []string{"EMAPPEND", fmt.Sprintf("{%d}", n)}
+				for stream := range 50 {
+					words = append(words, fmt.Sprintf("{%d}%040d", n, stream), "E")
+				}
+				writer.do(words...)
+			}
+			writer.pipeline(1, line)
+			db.node.pool.Part(shares.Lasting, 0).Set(db.node.pool.Size())
+			before := restingHeap()
+			var clients []*talker
+			for range connections {
+				c := connect(t, db)
+				c.pipeline(1, "ESCAN none - +") // until it has seen a reply, a session starts one search at a time
+				clients = append(clients, c)
+			}
+			freed := make(chan struct{})
+			stuck := &stuckActor{until: freed}
+			db.runner.Inspect(replica.ID(buckets-1), func(a actor.Actor) { stuck.Actor = a })
+			db.runner.Remove(replica.ID(buckets - 1))
+			db.runner.Add(replica.ID(buckets-1), stuck)
+			for _, c := range clients {
+				db.Input(c.id, bytes.Repeat(resp3.AppendCommand(nil, strings.Fields(line)...), depth))
+			}
+			wantHeap(t, restingHeap()-before, budget+connections*shares.ConnectionBytes)
+			close(freed)
+			for _, c := range slices.Repeat(clients, depth) {
+				if v := c.reply(); v.IsError() {
+					t.Fatal(v.Text())
+				}
+			}
+		})
+	}
+}
+
+// The disk is stuck, and the clients fill its queue. Their sessions count the input and the parsed events.
+func TestMemory_QueuedAppendsKeepToTheirLimit(t *testing.T) {
+	const queue, parsedEventBytes = 1 << 20, 320
+	for _, events := range []int{1, 100, 1000} {
+		runInVirtualTime(t, fmt.Sprint(events, " events"), func(t *testing.T) {
+			db, disk := openOnStuckDisk(t, Options{Buckets: 1, Partitions: 1, QueueBytes: queue})
 			var clients []*talker
 			for range 16 {
 				clients = append(clients, connect(t, db))

@@ -62,6 +62,7 @@ type Reader struct {
 	marks []mark // arguments that are complete
 
 	args [][]byte // the result of Next
+	last []byte   // b before that command was consumed
 }
 
 // mark locates an argument, b[from:to], or stands for one that has no bytes: then from is one
@@ -104,6 +105,15 @@ func (r *Reader) Allow(n int) { r.allowed, r.wants = n, 0 }
 // wait for Allow. What was fed and not returned in commands stays in the reader meanwhile.
 func (r *Reader) Wants() int { return r.wants }
 
+// PutBack undoes the call of Next that has just returned a command, because the caller needs n bytes of memory for it.
+// Wants returns n until Allow is called, and then Next returns the command again.
+func (r *Reader) PutBack(n int) {
+	r.buffered += len(r.last) - len(r.b)
+	r.b = r.last
+	r.wants = n
+	r.release()
+}
+
 // Feed adds input. The reader and the arguments that it returns keep references to p, so nobody
 // may write to p again. An argument keeps the whole allocation that p is part of in memory: a
 // short read into a large buffer is better copied first.
@@ -129,7 +139,7 @@ func (r *Reader) Buffered() int { return r.buffered }
 // later call returns the same error.
 func (r *Reader) Next() (args [][]byte, ok bool, err error) {
 	r.release()
-	if r.err == nil && r.buffered == 0 { // a session asks after each answer of its store
+	if r.err == nil && (r.buffered == 0 || r.wants > 0) { // a session asks after each answer of its store
 		return nil, false, nil
 	}
 	for r.err == nil {
@@ -156,6 +166,7 @@ func (r *Reader) release() {
 	}
 	clear(r.args)
 	r.args = r.args[:0]
+	r.last = nil
 }
 
 func (r *Reader) fail(e *ProtocolError) {
@@ -269,6 +280,9 @@ func (r *Reader) deliver() {
 
 // consume drops b[:pos], a complete command.
 func (r *Reader) consume() {
+	if len(r.args) > 0 {
+		r.last = r.b
+	}
 	r.buffered -= r.pos
 	r.b = r.b[r.pos:]
 	if len(r.b) == 0 {
