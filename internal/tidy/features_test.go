@@ -19,7 +19,7 @@ var (
 
 // formatRows returns the manual's table of the formats that features need.
 func formatRows() string {
-	table := "| format | features whose first use begins it | features that wait for it |\n| --- | --- | --- |\n"
+	table := "| format | features that raise the store to it | features that only need it |\n| --- | --- | --- |\n"
 	for format := range segment.FormatNewest + 1 {
 		byRaises := make(map[bool][]string)
 		for _, f := range feature.All {
