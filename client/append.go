@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -169,9 +170,15 @@ func (c *Client) appendAll(
 	if err := cmd.setEvents(key, word, events); err != nil {
 		return nil, "", err
 	}
+	// The reply to an attempt that was given up may come at any time, so each reply gets memory of its own.
+	var latest atomic.Pointer[appendedReply]
+	cmd.read = func(r *messageReader, reply []byte) bool { return r.readAppended(reply, len(events), &latest) }
 	v, err := c.append(ctx, key, cmd, cmd.events)
 	if err != nil {
 		return nil, "", err
+	}
+	if a := latest.Load(); v.Kind == 0 { // cmd.read has taken the reply
+		return a.placed, a.position, nil
 	}
 	placed, err := appendedFrom(v, key, cmd.events)
 	if err != nil {
@@ -227,6 +234,35 @@ func encodedSize(events []NewEvent) (size int) {
 		}
 	}
 	return size
+}
+
+// An appendedReply is the reply to a transaction.
+type appendedReply struct {
+	placed   []Appended
+	position string
+}
+
+// readAppended is the replyReader of the plain reply to a transaction of count events. It stores only a whole result,
+// and never writes to it again.
+func (r *messageReader) readAppended(reply []byte, count int, into *atomic.Pointer[appendedReply]) bool {
+	r.b, r.failed = reply, false
+	fields, key := r.number("%"), r.uuid("+partition_key\r\n+")
+	partition, first := r.number("+partition_id\r\n:"), r.number("+first_partition_sequence\r\n:")
+	r.number("+last_partition_sequence\r\n:")
+	listed := r.number("+events\r\n*")
+	placed := make([]Appended, count)
+	for i := range placed {
+		a := &placed[i]
+		a.ID, a.Stream = r.uuid("%4\r\n+event_id\r\n+"), string(r.bulk("+stream_id\r\n$"))
+		a.Version, a.Time = r.number("+stream_version\r\n:"), time.UnixMilli(int64(r.number("+timestamp\r\n:"))).UTC()
+		a.PartitionKey, a.Partition, a.Sequence = key, PartitionID(partition), first+uint64(i)
+	}
+	position, fields := r.position(fields)
+	if r.failed || fields != 5 || listed != uint64(count) || len(r.b) > 0 {
+		return false
+	}
+	into.Store(&appendedReply{placed, position})
+	return true
 }
 
 // appendedFrom parses the reply to a transaction, in either form.

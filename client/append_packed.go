@@ -43,12 +43,13 @@ func (n *conn) askForPacking() {
 }
 
 // withEvents returns the whole command of a transaction, which shares the memory of room.
-func (c *command) withEvents(room *encodingRoom, isPacked bool) *command {
+func (c *command) withEvents(room *encodingRoom, isPacked bool) command {
 	whole := *c
 	whole.body = append(slices.Grow(room.body[:0], encodedSize(c.events)), c.body...)
 	if isPacked {
 		room.events = packEvents(room.events[:0], c.events)
 		whole.word("PACKED").word(c.keyWord).bytes(room.events)
+		whole.read = nil
 	} else {
 		whole.word(c.keyWord)
 		for i := range c.events {
@@ -56,7 +57,7 @@ func (c *command) withEvents(room *encodingRoom, isPacked bool) *command {
 		}
 	}
 	room.body = whole.body
-	return &whole
+	return whole
 }
 
 func packEvents(b []byte, events []NewEvent) []byte {

@@ -127,7 +127,7 @@ func (n *conn) begin(ctx context.Context, cmd *command) (chan result, error) {
 			defer n.packingAsk.Do(n.askForPacking)
 		}
 		room := encodingRooms.Get().(*encodingRoom)
-		cmd = cmd.withEvents(room, suits && n.takesPacked.Load())
+		cmd = new(cmd.withEvents(room, suits && n.takesPacked.Load()))
 		if cap(room.body) <= keptMax {
 			defer encodingRooms.Put(room)
 		}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"reflect"
+	"sync/atomic"
 	"testing"
 
 	"github.com/google/uuid"
@@ -152,6 +153,64 @@ func TestMessageReader_Page(t *testing.T) {
 			return
 		}
 		if want, err := pageFrom(v); read && (err != nil || !reflect.DeepEqual(got, want)) {
+			t.Fatalf("%q was read as %+v, want %+v, %v", b, got, want, err)
+		}
+	})
+}
+
+// TestMessageReader_Appended: the reply to a transaction is the same whether it is read at once or by way of the
+// decoder.
+func TestMessageReader_Appended(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		events := make([]NewEvent, rapid.IntRange(1, 3).Draw(t, "events"))
+		positions := rapid.IntRange(0, 1).Draw(t, "positions")
+		b := resp3.AppendMap(nil, resp3.RESP3, 5+positions)
+		id := func(name string) { b = resp3.AppendSimple(resp3.AppendSimple(b, name), anID.Draw(t, name)) }
+		text := func(name string) { b = resp3.AppendBulk(resp3.AppendSimple(b, name), someText.Draw(t, name)) }
+		numbers := func(names ...string) {
+			for _, name := range names {
+				b = resp3.AppendInt(resp3.AppendSimple(b, name), aNumber.Draw(t, name))
+			}
+		}
+		id("partition_key")
+		numbers("partition_id", "first_partition_sequence", "last_partition_sequence")
+		b = resp3.AppendArray(resp3.AppendSimple(b, "events"), len(events))
+		for range events {
+			b = resp3.AppendMap(b, resp3.RESP3, 4)
+			id("event_id")
+			text("stream_id")
+			numbers("stream_version", "timestamp")
+		}
+		if positions > 0 {
+			text("position")
+		}
+		changed := rapid.Bool().Draw(t, "changed")
+		if changed {
+			b[rapid.IntRange(0, len(b)-1).Draw(t, "at")] ^= 1 << rapid.IntRange(0, 7).Draw(t, "bit")
+		}
+		var latest atomic.Pointer[appendedReply]
+		if !new(messageReader).readAppended(b, len(events), &latest) {
+			if !changed || latest.Load() != nil {
+				t.Fatalf("%q was left to the decoder, with the result %+v", b, latest.Load())
+			}
+			return
+		}
+		got := *latest.Load()
+		new(messageReader).readAppended(b, len(events), &latest)
+		if &latest.Load().placed[0] == &got.placed[0] {
+			t.Fatal("a late reply was written to the result of an earlier one")
+		}
+		v, size, err := resp3.Parse(b)
+		if err != nil || size != len(b) {
+			t.Fatalf("%q is no reply, and was read as %+v", b, got)
+		}
+		r := fieldReader{v: v}
+		for i, e := range r.get("events").Elems {
+			stream, _ := e.Get("stream_id")
+			events[i].Stream = stream.Text()
+		}
+		placed, err := appendedFrom(v, r.uuid("partition_key"), events)
+		if want := (appendedReply{placed, r.textIfAny("position")}); err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("%q was read as %+v, want %+v, %v", b, got, want, err)
 		}
 	})
