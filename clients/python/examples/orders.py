@@ -54,8 +54,8 @@ cases = projection(
 
 
 def load(sql: Any, events: list[Event]) -> dict[str, Order]:
-    get = "SELECT id, customer, cents FROM orders WHERE id = ANY(%s)"
-    found = sql.execute(get, [[e.stream for e in events]])
+    get = "SELECT id, customer, cents FROM orders WHERE id = ANY(%b)"  # %b: binary is faster
+    found = sql.execute(get, [[e.stream for e in events]]).fetchall()
     return {row[0]: Order(*row) for row in found}
 
 

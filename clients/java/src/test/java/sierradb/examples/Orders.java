@@ -14,7 +14,6 @@ import sierradb.client.Projection;
 import sierradb.client.Projector;
 import sierradb.client.ReadModel;
 import sierradb.client.SierraDB;
-import tools.jackson.databind.json.JsonMapper;
 
 /** A read model with one row for each order, in PostgreSQL. docs/guides/read-models.md explains it. */
 public final class Orders {
@@ -70,12 +69,14 @@ public final class Orders {
         String put = """
                 WITH gone AS (DELETE FROM orders WHERE id = ANY(?))
                 INSERT INTO orders (id, customer, cents)
-                SELECT id, customer, cents FROM json_populate_recordset(NULL::orders, ?::json)
+                SELECT * FROM unnest(?, ?, ?)
                 ON CONFLICT (id) DO UPDATE SET customer = excluded.customer, cents = excluded.cents""";
         var gone = events.stream().map(Event::stream).filter(id -> !rows.containsKey(id));
         try (var statement = sql.prepareStatement(put)) {
             statement.setObject(1, gone.toArray(String[]::new));
-            statement.setString(2, JsonMapper.shared().writeValueAsString(rows.values()));
+            statement.setObject(2, rows.values().stream().map(Order::id).toArray(String[]::new));
+            statement.setObject(3, rows.values().stream().map(Order::customer).toArray(String[]::new));
+            statement.setObject(4, rows.values().stream().mapToInt(Order::cents).toArray());
             statement.executeUpdate();
         }
     }
