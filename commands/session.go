@@ -87,6 +87,7 @@ func NewSession(set *Set, store Store, o Options) *Session {
 	s.flowStore, _ = store.(flow.Store)
 	if store, ok := store.(optional.Store); ok {
 		store.CheckAnswers(s.acceptsAnswer)
+		store.CheckSearches(s.allowsSearch, s.hasMissed)
 		s.ordersReads = true
 	}
 	s.conn.reset(&s.o)

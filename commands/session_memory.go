@@ -117,6 +117,9 @@ func (s *Session) held() int {
 // spareMemory returns how many more bytes the session may hold.
 func (s *Session) spareMemory() int { return s.o.FreeBytes + s.lent - s.held() }
 
+// excess returns how much of what is lent the session does not need.
+func (s *Session) excess() int { return s.lent - max(0, s.held()-s.o.FreeBytes) }
+
 // borrow asks for memory, unless a request is under way. With least the session waits until there
 // is so much; without it takes what there is.
 func (s *Session) borrow(why loanPurpose, least, most int) bool {
@@ -200,6 +203,11 @@ func (s *Session) putBack(c *Call, needs, claimed int) {
 	s.reader.PutBack(needs)
 	s.claimed = claimed
 	s.setRoom()
+	// The loan will cover all of the command. With memory to spare, the session would go on to the next transaction, and
+	// so extend its pipeline by loans that can't be refused.
+	if excess := s.excess(); excess > 0 {
+		s.repay(excess)
+	}
 }
 
 // wantPipeline lets more commands be in flight, if it is memory that limits them.
@@ -234,7 +242,7 @@ func (s *Session) settle() {
 	if s.recalled && s.outstanding() == 0 {
 		s.shrink()
 	}
-	excess := s.lent - max(0, s.held()-s.o.FreeBytes)
+	excess := s.excess()
 	switch {
 	case s.recalled && excess > 0:
 		s.repay(excess)
@@ -264,7 +272,7 @@ func (s *Session) idle() {
 	s.shrink()
 	s.positions = nil
 	s.store.Idle()
-	if excess := s.lent - max(0, s.held()-s.o.FreeBytes); excess > 0 {
+	if excess := s.excess(); excess > 0 {
 		s.repay(excess)
 	}
 	s.busy = s.lent > 0

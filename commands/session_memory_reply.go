@@ -111,22 +111,36 @@ func (s *Session) holdBack(c *Call) {
 // listing, each bucket also names up to listedMax streams, of which each takes about listedSize.
 const lookupSize, listedMax, listedSize = 1 << 10, 1024, 128
 
-// searchSize returns how much memory a query takes if it searches all buckets, or 0 if it can't come to that. The
-// search has ended when the reply is made, so one reservation serves both.
-func (s *Session) searchSize(q *event.Query) int {
+// searchSize returns how much memory a query takes to search all buckets, or 0 unless it is known to do so. The search
+// has ended when the reply is made, so one reservation serves both.
+func (s *Session) searchSize(r *request) int {
 	buckets := len(s.requests.reads)
 	switch {
-	case q.Kind == event.GetEvent && !q.InPartition:
+	case r.hasMissed:
 		return buckets * lookupSize
-	case q.Kind == event.ListStreams:
-		return buckets * (lookupSize + min(q.Limit, listedMax)*listedSize)
+	case r.query.Kind == event.ListStreams:
+		return buckets * (lookupSize + min(r.query.Limit, listedMax)*listedSize)
 	}
 	return 0
 }
 
+// allowsSearch is a function for [optional.Store.CheckSearches]. Most ids name the partition of their event, so the
+// session reserves for a search only now. Without that memory, requestDone holds the query back.
+func (s *Session) allowsSearch(q *event.Query) bool {
+	if s.disconnected {
+		return false
+	}
+	c := s.at(q.Token)
+	c.req.hasMissed = true
+	size := s.searchSize(&c.req)
+	return size <= c.reserved || c.reserve(size)
+}
+
+func (s *Session) hasMissed(q *event.Query) bool { return s.at(q.Token).req.hasMissed }
+
 // reserveSearch sets aside what hasMemory has found for the search of a request that starts now.
 func (s *Session) reserveSearch(c *Call) {
-	if more := s.searchSize(c.req.query) - c.reserved; s.limited && more > 0 {
+	if more := s.searchSize(&c.req) - c.reserved; s.limited && more > 0 {
 		c.reserved += more
 		s.reserved += more
 		s.setRoom()
@@ -140,7 +154,7 @@ func (s *Session) hasMemory(c *Call) bool {
 		c.missing, c.least = s.expectedReply+s.expectedReply/8, 0
 	}
 	spare := s.spareMemory() + c.reserved
-	if search := s.searchSize(c.req.query); search > max(spare, c.reserved) {
+	if search := s.searchSize(&c.req); search > max(spare, c.reserved) {
 		c.missing, c.least = max(c.missing, search), max(c.least, search)
 		// Without this loan, a pipeline would search for one id at a time. settle would return a larger one at once.
 		if c.seq != s.head && search <= lentKept && !s.recalled && s.env.Now >= s.refused {

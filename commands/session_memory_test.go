@@ -253,7 +253,7 @@ func TestSession_BorrowsForSearches(t *testing.T) {
 	for _, hasMemory := range []bool{true, false} {
 		h := newHarness(t, Builtin(), newFakeStore(), Options{Budget: true, FreeBytes: 600})
 		h.s.expectedReply = 5
-		h.input(strings.Repeat(lines("EGET 00000000-0000-4000-8000-000000000001"), searches))
+		h.input(strings.Repeat(lines("ESTREAMS COUNT 0"), searches))
 		most := 0
 		for answered := 0; answered < len(h.loans) || len(h.store.pending) > 0; {
 			switch {

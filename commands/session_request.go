@@ -16,6 +16,7 @@ type request struct {
 
 	sequential bool // its command may make further requests
 	isDelayed  bool // it waits for the rate of its user
+	hasMissed  bool // its event is not in the partition that the id names: see allowsSearch
 	catchesUp  bool // it is that of a catchUp: the client learns nothing from it, and so needs no right
 
 	before replyMark // what earlier requests of its command have built of the reply

@@ -281,6 +281,32 @@ func TestMemory_ParsedEventsKeepToTheBudget(t *testing.T) {
 	}
 }
 
+// A busy connection has kept a part of its last loan when the disk gets stuck. Its pipeline could fill the queue.
+func TestMemory_PipelinedEventsKeepToTheBudget(t *testing.T) {
+	const budget, events, depth = 2 << 20, 4000, 40
+	synctest.Test(t, func(t *testing.T) {
+		db, disk := openOnStuckDisk(t, Options{Buckets: 1, Partitions: 1, MemoryLentMin: budget})
+		words := slices.Concat([]string{"EMAPPEND", "{a}"}, slices.Repeat([]string{"a", "E"}, events))
+		c := connect(t, db)
+		c.pipeline(2, strings.Join(words, " "))
+		db.node.pool.Part(shares.Lasting, 0).Set(db.node.pool.Size())
+		free := disk.stick()
+		for range depth {
+			c.send(words...)
+		}
+		// One session at a time may go beyond the budget, for the few commands that its own memory lets it begin.
+		if lent := counted(db, (*MemoryBudget).Sum); lent > budget+3*events*320 {
+			t.Errorf("%d KiB are lent of a budget of %d KiB", lent>>10, budget>>10)
+		}
+		free()
+		for range depth {
+			if v := c.reply(); v.IsError() {
+				t.Fatal(v.Text())
+			}
+		}
+	})
+}
+
 // stuckActor takes the place of an actor that has started, and hands it no event until a channel is closed.
 type stuckActor struct {
 	actor.Actor
@@ -291,6 +317,35 @@ func (a *stuckActor) Step(env *actor.Env, ev *actor.Event) {
 	<-a.until
 	if ev.Kind != actor.Start {
 		a.Actor.Step(env, ev)
+	}
+}
+
+// A generated id names the partition of its event, so only the search for another id needs memory.
+func TestMemory_OnlySearchesBorrow(t *testing.T) {
+	for _, budget := range []int64{0, 1} {
+		runInVirtualTime(t, fmt.Sprint("budget ", budget), func(t *testing.T) {
+			db := openWithPool(t, 0, budget)
+			c := connect(t, db)
+			getMany := func(times int, appended resp3.Value) {
+				id, _ := appended.Get("event_id")
+				db.Input(c.id, bytes.Repeat(resp3.AppendCommand(nil, "EGET", id.Text()), times))
+				for range times {
+					v := c.reply()
+					if got, _ := v.Get("event_id"); got.Text() != id.Text() {
+						t.Fatalf("EGET %s: %s", id.Text(), v)
+					}
+				}
+			}
+			before := counted(db, (*MemoryBudget).Sum)
+			getMany(8, c.do("EAPPEND", "{b}", "E"))
+			if lent := counted(db, (*MemoryBudget).Sum) - before; lent != 0 {
+				t.Errorf("%d bytes are lent, although no search was needed", lent)
+			}
+			for n := range 8 {
+				id := fmt.Sprintf("00000000-0000-4000-8000-%012d", n+1)
+				getMany(40, c.do("EAPPEND", fmt.Sprint(n), "E", "EVENT_ID", id))
+			}
+		})
 	}
 }
 

@@ -24,6 +24,10 @@ type Store interface {
 	// CheckAnswers has the store call accepts before a query uses an answer of a bucket, with the index up to which the
 	// log was applied, or 0 if that is unknown. If accepts refuses the first answer, the query ends without any event.
 	CheckAnswers(accepts func(q *event.Query, applied uint64) bool)
+	// CheckSearches has the store call allows before it asks all buckets for an event that is not in the partition which
+	// its id names. If allows refuses, the query ends without an event, and the session has to repeat it. The store
+	// knows such a query by hasMissed, and does not wait for that partition again.
+	CheckSearches(allows, hasMissed func(q *event.Query) bool)
 	// Charge counts bytes that the sink of an open subscription has allocated, until that subscription ends. If they
 	// exceed the memory for subscriptions, the store calls free in a later step, and the sink has to give them up.
 	Charge(env *actor.Env, s *event.Subscription, bytes int, free func())

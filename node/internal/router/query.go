@@ -60,6 +60,10 @@ func (r *Router) startQuery(env *actor.Env, query *event.Query) {
 		q.lookup.Filter = q.Filter
 	}
 	if q.Kind == event.GetEvent && !q.InPartition {
+		if r.checksSearch(q) && r.hasMissed(query) {
+			r.searchBuckets(env, q)
+			return
+		}
 		q.lookup.Partition = route.PartitionOf(q.ID, r.o.Partitions)
 	}
 	r.sendLookup(env, &q.lookup, r.Bucket(q.lookup.Partition))
@@ -375,8 +379,24 @@ func (r *Router) locatedEvent(env *actor.Env, q *activeQuery, l *replica.Lookup)
 	q.Found = false
 	q.moved = false
 	q.passed = 0
+	if r.checksSearch(q) && !r.allowsSearch(q.Query) {
+		env.Hooks.Sometimes("router: search waits for memory")
+		return true
+	}
 	r.searchBuckets(env, q)
 	return false
+}
+
+// CheckSearches implements optional.Store.
+func (r *Router) CheckSearches(allows, hasMissed func(q *event.Query) bool) {
+	r.allowsSearch, r.hasMissed = allows, hasMissed
+}
+
+// checksSearch reports whether a session counts the memory of a search. An erasure makes a query of its own, which the
+// session does not know and could not repeat.
+func (r *Router) checksSearch(q *activeQuery) bool {
+	_, isErasure := q.Sink.(*deleting)
+	return r.allowsSearch != nil && !isErasure
 }
 
 // endSearchOfPartition ends the search of one partition that has delivered no event, unless its replica has moved.

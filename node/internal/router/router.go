@@ -61,6 +61,8 @@ type Router struct {
 	borrowsBuffer bool           // the cursor has given a large buffer to Options.Readers
 	spareQueries  []*activeQuery
 	answers       answerCheck
+	allowsSearch  func(*event.Query) bool // see CheckSearches, as for hasMissed
+	hasMissed     func(*event.Query) bool
 	tasks
 
 	fetched int             // bytes of kept cursors, and of the undelivered frames that other nodes have sent
