@@ -65,3 +65,10 @@ def test_a_collection_that_loses_its_rules_gets_a_warning(db, kind, is_lost, cap
 def test_an_object_that_a_model_holds_twice_gets_a_warning(db, kind, is_split, caplog):
     assert has_snapshot(db, kind)
     assert ("holds one object twice" in caplog.text) == is_split
+
+
+@pytest.mark.filterwarnings("error::DeprecationWarning")
+def test_the_checks_read_a_deprecated_field_without_its_warning(db, caplog):
+    kind = create_model("State", part=(dict[str, int], Field(default_factory=Counter, deprecated=True)))
+    assert has_snapshot(db, kind)
+    assert "state.part does not come back" in caplog.text

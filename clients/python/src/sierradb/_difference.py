@@ -99,6 +99,12 @@ def _pairs_of(value: Any, copy: Any, times: Times, seen: _Seen) -> list[tuple[An
     return None
 
 
+def attribute_of(value: Any, name: str) -> Any:
+    """getattr would warn of a deprecated field of pydantic, and test suites turn such warnings into errors."""
+    stored = getattr(value, "__dict__", {})
+    return stored[name] if name in stored else getattr(value, name, None)
+
+
 def _fields_of(value: Any) -> dict[str, Any] | None:
     """The attributes of an object of the application."""
     kind: type = type(value)
@@ -108,7 +114,7 @@ def _fields_of(value: Any) -> dict[str, Any] | None:
     slots, caches = layout
     fields: dict[str, Any] = getattr(value, "__dict__", {})
     if slots or caches:
-        fields = {name: getattr(value, name, None) for name in (*fields, *slots) if name not in caches}
+        fields = {name: attribute_of(value, name) for name in (*fields, *slots) if name not in caches}
         fields |= fields.pop("__pydantic_private__", None) or {}
     return fields or None
 

@@ -6,6 +6,7 @@ from dataclasses import is_dataclass
 from typing import Any
 
 from ._codec import Codec, Misfit
+from ._difference import attribute_of
 from ._events import compact, json_text
 from ._pydantic import is_model
 from ._state import content_of
@@ -71,7 +72,7 @@ def check_unshared(state: Any, in_models: bool = False) -> None:
                     "second place, and change the revision"
                 )
             seen.add(id(part))
-        parts.extend(getattr(part, name, None) for name in names)
+        parts.extend(attribute_of(part, name) for name in names)
         if isinstance(part, dict | list | tuple):
             parts.extend(part.values() if isinstance(part, dict) else part)
 
