@@ -111,8 +111,8 @@ class Snapshots:
         if self._codec and (field := difference(state, self._codec.decode(json.loads(payload)), "zone")) is not None:
             self._warn(
                 f"state{field} does not come back from its snapshot_codec as it is, so loads may be wrong",
-                "correct the codec, or give a time a fixed offset, and change the revision. If the field is only a "
-                "cache, declare it as a cached_property",
+                "use a plain dict or list, a fixed offset for a time, or another codec. Then change the revision, so "
+                "that loads ignore the stored snapshots and need all events. Declare a cache as a cached_property",
             )
         try:
             check_unshared(state, in_models=True)

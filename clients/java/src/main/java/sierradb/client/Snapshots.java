@@ -136,8 +136,8 @@ final class Snapshots<S> {
             // A change that equals does not show may be that of a cache, and a trimmed stream depends on its snapshots.
             Difference.afterEncoding(state, copy, settings.toJson()::apply).ifPresent(field -> pool.mistakes().warn(
                     field + " of the state does not come back from JSON as it is, so loads may be wrong; \"" + source
-                    + "\": correct the codec, and change the revision. If the field is only a cache, declare it as "
-                    + "transient"));
+                    + "\": correct the codec, or set a comparator in the constructor. Then change the revision, so "
+                    + "that loads ignore the stored snapshots and need all events. Declare a cache as transient"));
             String names = String.join(",", ignored.stream().map(Json::quote).toList());
             String more = ignored.isEmpty() ? "" : ",\"ignored\":[" + names + "]";
             String metadata = "{\"stream\":" + Json.quote(source) + ",\"revision\":" + Json.quote(settings.revision())
