@@ -241,6 +241,7 @@ func (s *Session) growCalls() bool {
 func (s *Session) settle() {
 	if s.recalled && s.outstanding() == 0 {
 		s.shrink()
+		s.store.Idle()
 	}
 	excess := s.excess()
 	switch {

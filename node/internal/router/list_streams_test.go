@@ -68,3 +68,36 @@ func TestListStreams_HasMoreOnlyBeforeAStream(t *testing.T) {
 		}
 	}
 }
+
+// A pipeline's searches in all buckets would otherwise allocate a lookup for each bucket.
+func TestAskBuckets_ReusesLookupsUntilIdle(t *testing.T) {
+	const pipeline = 16
+	for buckets, want := range map[int]int{4: 0, 32: 0, 256: pipeline*256 - lookupsKept} {
+		r, seen := New(&Options{Buckets: buckets, Partitions: buckets}), map[*replica.Lookup]bool{}
+		search := func() (allocated int) {
+			env := &actor.Env{Hooks: actor.NoHooks{}}
+			var queries []*activeQuery
+			for range pipeline {
+				q := r.newQuery(&event.Query{})
+				r.searchBuckets(env, q)
+				queries = append(queries, q)
+			}
+			before := len(seen)
+			for _, q := range queries {
+				for _, l := range q.searches {
+					seen[l] = true
+				}
+				r.recycle(q)
+			}
+			return len(seen) - before
+		}
+		search()
+		if got := search(); got != want {
+			t.Errorf("%d buckets: the second pipeline has allocated %d lookups, want %d", buckets, got, want)
+		}
+		r.Idle()
+		if got := search(); got != pipeline*buckets {
+			t.Errorf("%d buckets: an idle router has kept %d lookups", buckets, pipeline*buckets-got)
+		}
+	}
+}

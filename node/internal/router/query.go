@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -69,8 +70,9 @@ func (r *Router) startQuery(env *actor.Env, query *event.Query) {
 	r.sendLookup(env, &q.lookup, r.Bucket(q.lookup.Partition))
 }
 
-// searchesKept is about how many lookups of searches in all buckets fit into the price of a connection.
-const searchesKept = 8
+// lookupsKept limits the lookups that are kept for further searches in all buckets. The session has reserved their
+// memory for the earlier searches, and keeps up to 1 MiB of that until it calls [Router.Idle].
+const lookupsKept = 1024
 
 // newQuery and recycle reuse the memory of queries.
 func (r *Router) newQuery(query *event.Query) *activeQuery {
@@ -80,7 +82,7 @@ func (r *Router) newQuery(query *event.Query) *activeQuery {
 	}
 	q := r.spareQueries[n-1]
 	r.spareQueries = r.spareQueries[:n-1]
-	*q = activeQuery{Query: query, lookup: q.lookup, searches: q.searches}
+	*q = activeQuery{Query: query, lookup: q.lookup}
 	return q
 }
 
@@ -91,9 +93,10 @@ func (r *Router) recycle(q *activeQuery) {
 	for _, l := range q.searches {
 		l.Release()
 	}
-	if (len(r.spareQueries)+1)*len(q.searches) > searchesKept {
-		q.searches = nil
+	if q.searches != nil && (len(r.spareSearches)+1)*len(q.searches) <= lookupsKept {
+		r.spareSearches = append(r.spareSearches, q.searches)
 	}
+	q.searches = nil
 	r.endReading()
 	r.spareQueries = append(r.spareQueries, q)
 }
@@ -419,6 +422,10 @@ func (r *Router) searchBuckets(env *actor.Env, q *activeQuery) {
 
 // askBuckets sends the same lookup to all buckets. The answers come one by one, and stay in q.searches.
 func (r *Router) askBuckets(env *actor.Env, q *activeQuery, s event.Selection) {
+	if n := len(r.spareSearches); n > 0 && q.searches == nil {
+		q.searches = r.spareSearches[n-1]
+		r.spareSearches = slices.Delete(r.spareSearches, n-1, n)
+	}
 	q.unanswered = r.o.Buckets
 	for b := range r.o.Buckets {
 		if b == len(q.searches) {

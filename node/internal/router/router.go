@@ -60,6 +60,7 @@ type Router struct {
 	cursor        segment.Cursor // reads events from segments
 	borrowsBuffer bool           // the cursor has given a large buffer to Options.Readers
 	spareQueries  []*activeQuery
+	spareSearches [][]*replica.Lookup
 	answers       answerCheck
 	allowsSearch  func(*event.Query) bool // see CheckSearches, as for hasMissed
 	hasMissed     func(*event.Query) bool
@@ -109,6 +110,7 @@ func (r *Router) Bucket(p event.PartitionID) event.BucketID {
 func (r *Router) Idle() {
 	r.cursor = segment.Cursor{BeforeLarge: r.cursor.BeforeLarge, Turn: r.cursor.Turn}
 	r.spareQueries = nil
+	r.spareSearches = nil
 	r.reached.isIdle = true
 	if r.kept.sub == nil { // else it goes with the cursors
 		r.reached = reached{}
