@@ -302,7 +302,7 @@ func TestScripted_Subscriptions(t *testing.T) {
 		}
 	}
 	run, script := map[string]int{}, map[string]int{}
-	for seed := uint64(1); seed <= 40; seed++ {
+	for seed := uint64(1); seed <= 80; seed++ {
 		calm := NewPlan(seed)
 		calm.Faults = nil
 		calm.Knobs.MemoryBudget = 0 // who is cut off for want of memory depends on the moment
