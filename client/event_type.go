@@ -59,7 +59,7 @@ func Upcast[Old, T any](upcast func(Old) T) Upcaster[T] {
 
 // New returns an event to append, whose other fields may then be set. If the data can't be stored as it is, the append
 // fails with [ErrInvalidArg], and stores nothing. A change that you may intend gets one warning instead: a value in a
-// field with the tag "-", or a value that its own encoder or decoder changes, as by rounding.
+// field with the tag "-", one that omitzero leaves out, or one that its own encoder or decoder changes, as by rounding.
 func (t EventType[T]) New(stream string, data T) NewEvent {
 	codec, err := t.codec()
 	e := NewEvent{Stream: stream, Name: t.Name, Schema: t.schema(), err: err}

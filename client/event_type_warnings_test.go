@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"log"
@@ -126,6 +127,35 @@ func TestEventType_NewTakesWhatAnEncoderIntends(t *testing.T) {
 	wantWarning(t, "field=data.n", making(bigAmount{}))
 	wantWarning(t, "", making(&sharedCounts{counts: map[string]int{}}))
 	wantError(t, newOf(struct{ To asterisks }{"secret"}).Err(), client.ErrInvalidArg, "the data.To of N")
+}
+
+// A currency has a default.
+type currency string
+
+func (c currency) MarshalText() ([]byte, error) { return []byte(cmp.Or(c, "EUR")), nil }
+
+// A discount of nothing counts as zero in any currency.
+type discount struct {
+	Cents int
+	In    string
+}
+
+func (d discount) IsZero() bool { return d.Cents == 0 }
+
+func TestEventType_NewTakesDefaultsAndOmittedZeros(t *testing.T) {
+	type offer struct {
+		Off   discount   `json:",omitzero"`
+		Until *time.Time `json:",omitzero"`
+	}
+	wantWarning(t, "field=data.In", making(struct{ In currency }{}))
+	wantWarning(t, "field=data.Off.In", making(offer{Off: discount{0, "EUR"}}))
+	wantWarning(t, "field=data.Until", making(offer{Until: new(time.Time)}))
+	type hiding struct {
+		offer
+		Off string
+	}
+	hidden := hiding{offer: offer{Off: discount{5, "EUR"}}}
+	wantError(t, newOf(hidden).Err(), client.ErrInvalidArg, "the data.offer.Off.Cents of N")
 }
 
 func TestEventType_UnknownFieldsHideNoChange(t *testing.T) {

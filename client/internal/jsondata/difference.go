@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"reflect"
+	"strings"
 	"sync"
 	"time"
 )
@@ -11,8 +12,8 @@ import (
 // A Difference is a part of some data that its copy lacks. Its path quotes nothing but the type's own names.
 type Difference struct {
 	Path string
-	// isLoss is false if the program may intend the difference: the field has the tag "-", or its type has its own
-	// encoder or decoder.
+	// isLoss is false if the program may intend the difference: the field has the tag "-", omitzero leaves it out, or
+	// its type has its own encoder or decoder.
 	isLoss bool
 }
 
@@ -45,7 +46,7 @@ func (c *comparison) compare(a, b reflect.Value) *Difference {
 	if saysEqual(pointerTo(a), pointerTo(b)) {
 		return nil
 	}
-	if b.IsZero() && !comesBackZero(a) || isMask(b) { // JSON has not stored the value at all
+	if b.IsZero() && !comesBackZero(a) || !a.IsZero() && isMask(b) { // JSON has not stored the value at all
 		return &Difference{isLoss: true}
 	}
 	return &Difference{Path: d.Path}
@@ -92,8 +93,12 @@ func (c *comparison) compareParts(a, b reflect.Value) (found *Difference) {
 
 // compareField does not look into a field with the tag "-", which may lead to memory that other goroutines change.
 func (c *comparison) compareField(a, b reflect.Value, i int) *Difference {
-	if a.Type().Field(i).Tag.Get("json") != "-" {
-		return c.compare(a.Field(i), b.Field(i))
+	if tag := a.Type().Field(i).Tag.Get("json"); tag != "-" {
+		d := c.compare(a.Field(i), b.Field(i))
+		if d != nil && d.isLoss && strings.Contains(tag, ",omitzero") && saysZero(a.Field(i)) {
+			d.isLoss = false
+		}
+		return d
 	}
 	if a.Field(i).IsZero() || !b.Field(i).IsZero() { // a decoder has restored the field
 		return nil
@@ -172,6 +177,16 @@ func saysEqual(a, b reflect.Value) bool {
 		}
 	}
 	return false
+}
+
+// saysZero asks the method IsZero, as omitzero does. The value must not be a nil pointer.
+func saysZero(v reflect.Value) bool {
+	pointer := pointerTo(v)
+	if v.Kind() == reflect.Pointer {
+		pointer = pointer.Elem()
+	}
+	value, hasMethod := pointer.Interface().(interface{ IsZero() bool })
+	return hasMethod && value.IsZero()
 }
 
 func comesBackZero(v reflect.Value) bool {
