@@ -99,14 +99,20 @@ func (b shapeBuilder) shapeOf(t reflect.Type) (s *shape, err error) {
 
 func decodesItself(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
-	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
+	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) || isOfV2(pointer.MethodByName("UnmarshalJSONFrom")) ||
 		pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
 func encodesItself(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
-	return pointer.Implements(reflect.TypeFor[json.Marshaler]()) ||
+	return pointer.Implements(reflect.TypeFor[json.Marshaler]()) || isOfV2(pointer.MethodByName("MarshalJSONTo")) ||
 		pointer.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+}
+
+// isOfV2 reports whether a method is one of encoding/json/v2, which encoding/json also calls from Go 1.27 on. Go 1.26
+// can't import its interfaces.
+func isOfV2(method reflect.Method, exists bool) bool {
+	return exists && method.Type.NumIn() == 2 && withoutPointer(method.Type.In(1)).PkgPath() == "encoding/json/jsontext"
 }
 
 // checkEmbedding refuses a struct that gets its methods for JSON from one of several fields, such as a time.Time.
