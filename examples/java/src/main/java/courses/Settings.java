@@ -30,7 +30,7 @@ record Settings(String address, String secret, Path data, String database, Durat
             return pool;
         }
         String authority = URI.create(database).getAuthority(); // getUserInfo is null for a host such as my_db
-        int at = authority.lastIndexOf('@');
+        int at = authority == null ? -1 : authority.lastIndexOf('@');
         pool.setJdbcUrl("jdbc:postgresql://" + database.replaceFirst("^\\w+://([^/]*@)?", ""));
         String[] login = (at < 0 ? System.getProperty("user.name") : authority.substring(0, at)).split(":", 2);
         pool.setUsername(login[0]);

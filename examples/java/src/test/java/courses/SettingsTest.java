@@ -17,4 +17,12 @@ class SettingsTest {
             assertEquals("p@ss", pool.getPassword());
         }
     }
+
+    @Test
+    void theUrlNeedsNoHost() {
+        try (HikariDataSource pool = new Settings("", "", Path.of(""), "postgres:///shop", Duration.ZERO).openPool(1)) {
+            assertEquals("jdbc:postgresql:///shop", pool.getJdbcUrl());
+            assertEquals(System.getProperty("user.name"), pool.getUsername());
+        }
+    }
 }
