@@ -86,7 +86,7 @@ func (c *Call) markReply() {
 func (s *Session) holdBack(c *Call) {
 	s.env.Hooks.Sometimes("commands/reply-waits-for-memory")
 	switch before := c.req.before; {
-	case c.requests > 1 && c.code == "":
+	case (c.requests > 1 || c.page == nil) && c.code == "": // Run and earlier requests may have begun the reply
 		c.buf = c.buf[:min(before.length, len(c.buf))]
 		if c.page != nil {
 			c.page.events, c.page.cutByBytes = before.events, before.cut

@@ -1,0 +1,39 @@
+package node
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"sierradb/commands"
+	"sierradb/core/event"
+)
+
+// With so many buckets, a new connection has to borrow for a search, and repeats the query when it has the memory.
+func TestSearch_KeepsTheReplyThatAModuleHasBegun(t *testing.T) {
+	set := commands.Builtin()
+	spec := commands.Spec{Name: "X", Flags: commands.Read, Errors: commands.StoreErrors()}
+	set.Add(commands.Func(spec, func(a *commands.Args) func(*commands.Steps) error {
+		q := &event.Query{Selection: event.Selection{Kind: event.GetEvent, ID: a.UUID("id"), Limit: 1}}
+		return func(s *commands.Steps) error {
+			s.Array(2)
+			s.Simple("found")
+			err := s.Query(q, func(*event.Event) bool { return true })
+			s.Simple(fmt.Sprint(q.Found))
+			return err
+		}
+	}))
+	db, err := OpenMemory(Options{Buckets: 64, Partitions: 64, Memory: 1 << 30, Commands: set})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	stored, unknown := uuid.UUID{15: 1}.String(), uuid.UUID{15: 2}.String()
+	connect(t, db).do("EAPPEND", "a", "E", "EVENT_ID", stored)
+	for id, want := range map[string]string{stored: "true", unknown: "false"} {
+		if v := connect(t, db).do("X", id); len(v.Elems) != 2 || v.Elems[1].Text() != want {
+			t.Errorf("X %s: got %s, want [found %s]", id, v, want)
+		}
+	}
+}
