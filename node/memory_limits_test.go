@@ -397,6 +397,35 @@ func TestMemory_SearchesKeepToTheBudget(t *testing.T) {
 	}
 }
 
+// A busy connection keeps the lookups of its searches, but returns most of the loan for a long listing.
+func TestMemory_EndedListingsKeepToTheirLoans(t *testing.T) {
+	const connections, buckets, line = 8, 32, "ESTREAMS COUNT 1000"
+	synctest.Test(t, func(t *testing.T) {
+		db, err := Open(t.TempDir(), Options{
+			Buckets: buckets, Partitions: buckets, Memory: shares.MemoryMin, JournalSize: -1,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer db.Close()
+		writer := connect(t, db)
+		for n := range 60 {
+			words := []string{"EMAPPEND", fmt.Sprintf("{%d}", n)}
+			for stream := range 1000 {
+				words = append(words, fmt.Sprintf("{%d}%d", n, stream), "E")
+			}
+			writer.do(words...)
+		}
+		writer.pipeline(1, line)
+		before, lentBefore := restingHeap(), counted(db, (*MemoryBudget).Sum)
+		for range connections {
+			connect(t, db).pipeline(1, line)
+		}
+		lent := counted(db, (*MemoryBudget).Sum) - lentBefore
+		wantHeap(t, restingHeap()-before, lent+connections*shares.ConnectionBytes)
+	})
+}
+
 // The disk is stuck, and the clients fill its queue. Their sessions count the input and the parsed events.
 func TestMemory_QueuedAppendsKeepToTheirLimit(t *testing.T) {
 	const queue, parsedEventBytes = 1 << 20, 320

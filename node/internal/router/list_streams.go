@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/replica"
 )
 
 // listStreams asks all buckets for their next streams. Each may have all of those that are wanted, and one more.
@@ -30,8 +31,8 @@ func (r *Router) listed(env *actor.Env, q *activeQuery) bool {
 			q.Err = l.Err // a list without its streams would say that there are none
 		}
 		all = append(all, l.Streams...)
-		clear(l.Streams)
-		l.Selection = event.Selection{} // it refers to what the client sent
+		// The lookup is kept for reuse, and no loan covers its streams, the deletions of its moment or the client's input.
+		*l = replica.Lookup{Positions: l.Positions}
 	}
 	if q.Err != nil {
 		return true

@@ -432,7 +432,7 @@ func (r *Router) askBuckets(env *actor.Env, q *activeQuery, s event.Selection) {
 			q.searches = append(q.searches, new(replica.Lookup))
 		}
 		l := q.searches[b]
-		*l = replica.Lookup{Owner: q, Selection: s, AllPartitions: true, Positions: l.Positions, Streams: l.Streams}
+		*l = replica.Lookup{Owner: q, Selection: s, AllPartitions: true, Positions: l.Positions}
 		r.sendLookup(env, l, event.BucketID(b))
 	}
 }
