@@ -139,6 +139,7 @@ func TestReadFactor_OfAGrownServer(t *testing.T) {
 	f(3, 0, 1)
 	f(3, 0, 1, 1, 2)
 	f(5, 0, 1, 2, 3, 4)
+	f(5, 0, 1, 2, 3, 4, 5, 6) // no placement map has a higher factor
 }
 
 func TestCompareUndos(t *testing.T) {

@@ -8,6 +8,9 @@ import (
 	"sierradb/vfs"
 )
 
+// factorMax is the highest replication factor of a placement map. A cluster without one may have more replicas.
+const factorMax = 5
+
 // readFactor sets the replication factor that a node knows. Without a placement map, each node has every bucket. Such a
 // cluster may have grown from one founder, so the voters of d.Replicas count, too.
 func (d *Directory) readFactor(fs vfs.FS, id core.Identity) error {
@@ -19,7 +22,7 @@ func (d *Directory) readFactor(fs vfs.FS, id core.Identity) error {
 			}
 		}
 		if nodes > 1 {
-			d.Factor = nodes | 1 // with an even number, the last node is still joining
+			d.Factor = min(nodes|1, factorMax) // with an even number, the last node is still joining
 		}
 		return nil
 	}
