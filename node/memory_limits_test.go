@@ -349,26 +349,32 @@ func TestMemory_OnlySearchesBorrow(t *testing.T) {
 	}
 }
 
+// openWithStreams returns a store with so many streams under each of 60 keys, and the connection that has written them.
+func openWithStreams(t *testing.T, buckets int, budget int64, streams int) (*DB, *talker) {
+	db, err := Open(t.TempDir(), Options{
+		Buckets: buckets, Partitions: buckets, Memory: shares.MemoryMin, MemoryLentMin: budget, JournalSize: -1,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { db.Close() })
+	writer := connect(t, db)
+	for n := range 60 {
+		words := []string{"EMAPPEND", fmt.Sprintf("{%d}", n)}
+		for stream := range streams {
+			words = append(words, fmt.Sprintf("{%d}%040d", n, stream), "E")
+		}
+		writer.do(words...)
+	}
+	return db, writer
+}
+
 // One bucket answers nothing, so all searches stay in flight.
 func TestMemory_SearchesKeepToTheBudget(t *testing.T) {
 	const connections, budget, buckets = 40, 1 << 20, 22
 	for line, depth := range map[string]int{"EGET 00000000-0000-4000-8000-000000000001": 16, "ESTREAMS": 2} {
 		runInVirtualTime(t, line, func(t *testing.T) {
-			db, err := Open(t.TempDir(), Options{
-				Buckets: buckets, Partitions: buckets, Memory: shares.MemoryMin, MemoryLentMin: budget, JournalSize: -1,
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer db.Close()
-			writer := connect(t, db)
-			for n := range 60 {
-				words := []string{"EMAPPEND", fmt.Sprintf("{%d}", n)}
-				for stream := range 50 {
-					words = append(words, fmt.Sprintf("{%d}%040d", n, stream), "E")
-				}
-				writer.do(words...)
-			}
+			db, writer := openWithStreams(t, buckets, budget, 50)
 			writer.pipeline(1, line)
 			db.node.pool.Part(shares.Lasting, 0).Set(db.node.pool.Size())
 			before := restingHeap()
@@ -401,21 +407,7 @@ func TestMemory_SearchesKeepToTheBudget(t *testing.T) {
 func TestMemory_EndedListingsKeepToTheirLoans(t *testing.T) {
 	const connections, buckets, line = 8, 32, "ESTREAMS COUNT 1000"
 	synctest.Test(t, func(t *testing.T) {
-		db, err := Open(t.TempDir(), Options{
-			Buckets: buckets, Partitions: buckets, Memory: shares.MemoryMin, JournalSize: -1,
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer db.Close()
-		writer := connect(t, db)
-		for n := range 60 {
-			words := []string{"EMAPPEND", fmt.Sprintf("{%d}", n)}
-			for stream := range 1000 {
-				words = append(words, fmt.Sprintf("{%d}%d", n, stream), "E")
-			}
-			writer.do(words...)
-		}
+		db, writer := openWithStreams(t, buckets, 0, 1000)
 		writer.pipeline(1, line)
 		before, lentBefore := restingHeap(), counted(db, (*MemoryBudget).Sum)
 		for range connections {
