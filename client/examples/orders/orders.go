@@ -5,9 +5,6 @@ package orders
 import (
 	"context"
 	"database/sql"
-	"encoding/json"
-	"maps"
-	"slices"
 
 	"sierradb/client"
 )
@@ -30,9 +27,9 @@ var (
 )
 
 type order struct {
-	ID       string `json:"id"`
-	Customer string `json:"customer"`
-	Cents    int    `json:"cents"`
+	ID       string
+	Customer string
+	Cents    int
 }
 
 type rows map[string]*order
@@ -84,16 +81,19 @@ func save(ctx context.Context, tx *sql.Tx, r rows, events []client.Event) error 
 			gone = append(gone, e.Stream)
 		}
 	}
-	list, err := json.Marshal(slices.AppendSeq([]*order{}, maps.Values(r)))
-	if err != nil {
-		return err
+	var ids, customers []string
+	var cents []int
+	for _, o := range r {
+		ids = append(ids, o.ID)
+		customers = append(customers, o.Customer)
+		cents = append(cents, o.Cents)
 	}
 	const put = `
 		WITH gone AS (DELETE FROM orders WHERE id = ANY($1))
 		INSERT INTO orders (id, customer, cents)
-		SELECT id, customer, cents FROM json_populate_recordset(NULL::orders, $2)
+		SELECT * FROM unnest($2::text[], $3::text[], $4::bigint[])
 		ON CONFLICT (id) DO UPDATE SET customer = excluded.customer, cents = excluded.cents`
-	_, err = tx.ExecContext(ctx, put, gone, string(list))
+	_, err := tx.ExecContext(ctx, put, gone, ids, customers, cents)
 	return err
 }
 

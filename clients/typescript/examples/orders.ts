@@ -25,17 +25,19 @@ const cases = projection<Map<string, Order>>(['order-'],
 async function load(sql: Sql, events: Event[]) {
   const get = 'SELECT id, customer, cents FROM orders WHERE id = ANY($1)';
   const { rows } = await sql.query<Order>(get, [events.map((e) => e.stream)]);
-  return new Map(rows.map((row) => [row.id, row]));
+  // node-postgres returns a BIGINT or a NUMERIC as a string, to which += would append digits.
+  return new Map(rows.map((row) => [row.id, { ...row, cents: Number(row.cents) }]));
 }
 
 async function save(sql: Sql, rows: Map<string, Order>, events: Event[]) {
   const put = `
     WITH gone AS (DELETE FROM orders WHERE id = ANY($1))
     INSERT INTO orders (id, customer, cents)
-    SELECT id, customer, cents FROM json_populate_recordset(NULL::orders, $2)
+    SELECT * FROM unnest($2::text[], $3::text[], $4::bigint[])
     ON CONFLICT (id) DO UPDATE SET customer = excluded.customer, cents = excluded.cents`;
   const gone = events.map((e) => e.stream).filter((id) => !rows.has(id));
-  await sql.query(put, [gone, JSON.stringify([...rows.values()])]);
+  const column = (name: keyof Order) => [...rows.values()].map((row) => row[name]);
+  await sql.query(put, [gone, column('id'), column('customer'), column('cents')]);
 }
 
 export const orders = (db: SierraDB, database: Database<Sql>) =>

@@ -89,17 +89,18 @@ func runModelRecipe(t *testing.T, programs modelPrograms, pg *postgresServer) {
 		r.orders--
 		p.must(t, modelRequest{Do: "catch_up", Model: "orders"})
 		r.wantOrders(p, r.orders)
-		r.addColumn(p)
+		r.migrate(p)
 		p.Kill()
 	}
 }
 
-// addColumn migrates the table as a newer release would, and lets the old one change a row and add one.
-func (r *recipeRun) addColumn(p *modelProgram) {
+// migrate changes the table as a newer release would, and lets the old one change a row and add one.
+func (r *recipeRun) migrate(p *modelProgram) {
 	r.Helper()
 	for _, statement := range []string{
 		"ALTER TABLE orders ADD note TEXT NOT NULL DEFAULT 'kept'",
 		"ALTER TABLE orders ALTER note SET DEFAULT 'default'",
+		"ALTER TABLE orders ALTER cents TYPE BIGINT",
 	} {
 		p.must(r.T, modelRequest{Do: "execute", Database: r.database, SQL: statement})
 	}
@@ -107,9 +108,11 @@ func (r *recipeRun) addColumn(p *modelProgram) {
 	r.append(client.NewEvent{Stream: changed, Name: "ItemAdded", Payload: []byte(`{"cents":0}`)})
 	r.append(client.NewEvent{Stream: added, Name: "Placed", Payload: []byte(`{"customer":"Ada"}`)})
 	p.must(r.T, modelRequest{Do: "catch_up", Model: "orders"})
-	query := fmt.Sprintf("SELECT string_agg(note, ' ' ORDER BY id) FROM orders WHERE id IN ('%s', '%s')", added, changed)
-	if got := p.must(r.T, modelRequest{Do: "query", Database: r.database, SQL: query}); got != "default kept" {
-		r.Fatalf("%s: the new column has %q in the added and the changed row, want \"default kept\"", p.driver, got)
+	query := fmt.Sprintf(`SELECT string_agg(note || ' ' || cents, ', ' ORDER BY id) FROM orders
+		WHERE id IN ('%s', '%s')`, added, changed)
+	const want = "default 0, kept 10"
+	if got := p.must(r.T, modelRequest{Do: "query", Database: r.database, SQL: query}); got != want {
+		r.Fatalf("%s: the added and the changed row have %q, want %q", p.driver, got, want)
 	}
 	p.must(r.T, modelRequest{Do: "forget", Stream: added}) // so that a rebuild has no such row
 }
