@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -271,5 +272,16 @@ func TestSession_BorrowsForSearches(t *testing.T) {
 		if got := len(h.frames()); got != searches || hasMemory && most != searches || !hasMemory && most != 1 {
 			t.Errorf("with memory: %t; %d searches are answered, and %d ran at once", hasMemory, got, most)
 		}
+	}
+}
+
+// The first lookup of an EGET may miss when its client is gone, and the session has dropped its pipeline.
+func TestSession_AllowsNoSearchAfterItsEnd(t *testing.T) {
+	h := newHarness(t, Builtin(), newFakeStore(), Options{Budget: true})
+	h.input(lines("EGET 00000000-0000-4000-8000-000000000001"))
+	q := h.store.pending[0].Body.(*event.Query)
+	h.step(actor.Event{Kind: actor.Closed, Err: io.ErrClosedPipe})
+	if h.s.allowsSearch(q) {
+		t.Error("the store may search all buckets for nobody")
 	}
 }

@@ -37,3 +37,17 @@ func TestSearch_KeepsTheReplyThatAModuleHasBegun(t *testing.T) {
 		}
 	}
 }
+
+// An erasure makes a query of its own, which no session could repeat after a loan.
+func TestSearch_OfAnErasureNeedsNoLoan(t *testing.T) {
+	db, err := OpenMemory(Options{Buckets: 64, Partitions: 64, Memory: 1 << 30})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	id := uuid.UUID{15: 1}.String()
+	connect(t, db).do("EAPPEND", "a", "E", "EVENT_ID", id)
+	if stream, _ := connect(t, db).do("EERASE", id).Get("stream_id"); stream.Text() != "a" {
+		t.Errorf("EERASE has erased an event of the stream %q", stream.Text())
+	}
+}

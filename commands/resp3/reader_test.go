@@ -447,3 +447,25 @@ func TestReader_AnyCutGivesTheSame(t *testing.T) {
 		}
 	})
 }
+
+// Wherever the input is divided, a command that is put back comes again, and the next one follows it.
+func TestReader_PutBack(t *testing.T) {
+	input := AppendCommand(AppendCommand(nil, "first"), "second")
+	for cut := range len(input) {
+		r := NewReader(Limits{})
+		r.Feed(input[:cut])
+		r.Feed(input[cut:])
+		for _, want := range []string{"first", "second"} {
+			buffered := r.Buffered()
+			r.Next()
+			r.PutBack(1000)
+			if _, ok, _ := r.Next(); ok || r.Wants() != 1000 || r.Buffered() != buffered {
+				t.Fatalf("cut at %d, %s: %t, wants %d, has %d of %d bytes", cut, want, ok, r.Wants(), r.Buffered(), buffered)
+			}
+			r.Allow(1000)
+			if args, ok, err := r.Next(); !ok || string(args[0]) != want {
+				t.Fatalf("cut at %d: got %q, %v, want %s", cut, args, err, want)
+			}
+		}
+	}
+}
