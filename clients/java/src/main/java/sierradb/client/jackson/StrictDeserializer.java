@@ -22,7 +22,10 @@ import tools.jackson.databind.deser.std.DelegatingDeserializer;
 import tools.jackson.databind.module.SimpleModule;
 import tools.jackson.databind.node.ObjectNode;
 
-/** Refuses what Jackson has no setting for: a number for a time, and a missing field of a class with setters. */
+/**
+ * Refuses what Jackson has no setting for: a number for a time, a byte above 127, which would become negative, and a
+ * missing field of a class with setters.
+ */
 final class StrictDeserializer extends DelegatingDeserializer {
     private static final Pattern NUMBER = Pattern.compile("-?[.\\d]+([eE][-+]?\\d+)?");
 
@@ -38,7 +41,8 @@ final class StrictDeserializer extends DelegatingDeserializer {
             @Override
             public ValueDeserializer<?> modifyDeserializer(DeserializationConfig config, BeanDescription.Supplier type,
                     ValueDeserializer<?> usual) {
-                return isTime(type.getBeanClass()) || hasSetters(usual) ? new StrictDeserializer(usual, false) : usual;
+                boolean isChecked = isTime(type.getBeanClass()) || isByte(type.getBeanClass()) || hasSetters(usual);
+                return isChecked ? new StrictDeserializer(usual, false) : usual;
             }
         });
     }
@@ -46,6 +50,10 @@ final class StrictDeserializer extends DelegatingDeserializer {
     private static boolean isTime(Class<?> type) {
         return type != Year.class && !type.isEnum() && Stream.of(TemporalAccessor.class, TemporalAmount.class,
                 Date.class, Calendar.class).anyMatch(kind -> kind.isAssignableFrom(type));
+    }
+
+    private static boolean isByte(Class<?> type) {
+        return type == byte.class || type == Byte.class;
     }
 
     private static boolean hasSetters(ValueDeserializer<?> usual) {
@@ -73,6 +81,10 @@ final class StrictDeserializer extends DelegatingDeserializer {
 
     @Override
     public Object deserialize(JsonParser parser, DeserializationContext context) {
+        if (isByte(handledType())) {
+            return parser.isExpectedNumberIntToken() && parser.getIntValue() > Byte.MAX_VALUE
+                    ? context.reportInputMismatch(this, "a byte ends at 127") : super.deserialize(parser, context);
+        }
         if (!(getDelegatee() instanceof BeanDeserializerBase bean)) { // so this is a time
             boolean isFormatted = hasPattern && !parser.currentToken().isNumeric();
             return !isFormatted && NUMBER.matcher(parser.getString()).matches()
