@@ -147,7 +147,7 @@ func (a *Aggregate[S]) load(ctx context.Context, c *Client, s StreamID, decides 
 func (a *Aggregate[S]) resume(
 	ctx context.Context, c *Client, s StreamID, from snapshot[S], until uint64,
 ) (folded[S], error) {
-	if from.lacksField {
+	if from.isInexact {
 		whole := *a
 		whole.AllowDeleted = false
 		if f, err := whole.fold(ctx, c, s, snapshot[S]{}, until); !errors.Is(err, ErrIncompleteHistory) {

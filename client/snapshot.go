@@ -31,8 +31,9 @@ type Snapshots struct {
 type snapshot[S any] struct {
 	state S
 	last  *anchor // nil: there is no snapshot
-	// lacksField says that the type of the state has gained a field since the snapshot was written.
-	lacksField bool
+	// isInexact says that the type of the state has gained a field since the snapshot was written, or that the client of
+	// another language has seen a part of the state come back changed.
+	isInexact bool
 }
 
 // lastSnapshot is the end of a stream of snapshots.
@@ -142,12 +143,12 @@ func decodeSnapshot[S any](c *Client, e *Event, stream string, ignored []string)
 		return snapshot[S]{}
 	}
 	encoded, err := json.Marshal(&state)
-	lacksField := err == nil && !jsondata.HasAllFields(e.Payload, encoded)
-	if lacksField {
+	isInexact := about.text("inexact") != "" || (err == nil && !jsondata.HasAllFields(e.Payload, encoded))
+	if isInexact {
 		c.logOnce("a snapshot is used only if earlier events are deleted", fmt.Sprintf("a snapshot lacks a field of "+
-			"the state; change the revision %q", about.text("revision")))
+			"the state, or its writer has marked it as inexact; change the revision %q", about.text("revision")))
 	}
-	return snapshot[S]{state, &anchor{version, about.text("id")}, lacksField}
+	return snapshot[S]{state, &anchor{version, about.text("id")}, isInexact}
 }
 
 // write only warns of a failure. A wrong version is none: another client has just written a snapshot.

@@ -2,12 +2,14 @@
 alike each time, or are refused or warned of."""
 
 import random
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field, fields, is_dataclass, make_dataclass
 from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
 from functools import cached_property
+from pathlib import Path
 from threading import Lock
 from time import time
 from typing import Annotated, Any, NamedTuple
@@ -204,6 +206,30 @@ def test_a_model_reads_a_default_of_another_type_that_it_has_stored():
     order._note = "secret"
     with pytest.raises(TypeError, match=r"data\._note does not come back"):
         ordered.new("s", order)
+
+
+@pytest.mark.parametrize("other", [float, int])
+def test_a_decimal_in_a_union_does_not_become_another_number(other):
+    model = create_model("Paid", amount=(other | Decimal, ...))
+    paid = EventType("Paid", model)
+    assert paid.new("s", model(amount=other(5))).data == {"amount": 5}
+    with pytest.raises(TypeError, match=r"data\.amount does not come back"):
+        paid.new("s", model(amount=Decimal("5.00")))
+
+
+def test_the_bytes_of_the_guide_keep_raw_bytes(db):
+    guide = (Path(__file__).parents[3] / "docs/guides/values.md").read_text()
+    names = {}
+    exec(next(block for block in re.findall(r"```python\n(.*?)```", guide, re.S) if "Binary =" in block), names)
+    model = create_model("Scanned", photo=(names["Binary"], ...))
+    scanned, stream = EventType("Scanned", model), f"scan-{uuid4()}"
+    photos = [b"\x00\xff\xfe", b"", b"AP/+", bytes(range(256))]
+    db.append_all([scanned.new(stream, model(photo=photo)) for photo in photos])
+    events = list(db.read(stream))
+    assert events[0].data == {"photo": "AP/+"}
+    assert [scanned.read(e).photo for e in events] == photos
+    with pytest.raises(Unreadable):
+        scanned.read(given(New("s", "Scanned", {"photo": "no Base64!"}))[0])
 
 
 def test_a_sequence_may_be_a_tuple(caplog):

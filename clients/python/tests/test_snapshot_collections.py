@@ -1,13 +1,15 @@
 """A state may equal its copy from a snapshot, and still answer later events in another way."""
 
+import json
 from collections import Counter, defaultdict, deque
-from dataclasses import field, make_dataclass
+from dataclasses import dataclass, field, make_dataclass
+from typing import Any
 from uuid import uuid4
 
 import pytest
 from pydantic import BaseModel, Field, create_model
 
-from sierradb import Aggregate
+from sierradb import Aggregate, Codec, New, SierraDB
 
 
 class Line(BaseModel):
@@ -18,6 +20,17 @@ class Price(BaseModel, frozen=True):
     cents: int = 0
 
 
+class Box:
+    """It is equal only to itself."""
+
+    def __init__(self, part=0):
+        self.part = part
+
+
+class Lines(list):
+    pass
+
+
 def model_with(hint, make):
     return create_model("State", part=(hint, Field(default_factory=make)))
 
@@ -26,49 +39,93 @@ def dataclass_with(hint, make):
     return make_dataclass("State", [("part", hint, field(default_factory=make))])
 
 
-def has_snapshot(db, kind):
+def is_inexact(db, caplog, state, codec):
     stream = f"cart-{uuid4()}"
-    cart = Aggregate(kind, lambda state, _: state, revision="cart-1", snapshot_every=1, snapshot_codec=kind)
+    cart = Aggregate(state, lambda *_: state, revision="cart-1", snapshot_every=1, snapshot_codec=codec)
     db.append(stream, "Opened")
     db.decide_stream(stream, lambda _: [], aggregate=cart)
-    return db.version(f"snapshot-{{{stream}}}") is not None
+    [snapshot] = db.read(f"snapshot-{{{stream}}}")
+    part = snapshot.metadata.get("inexact")
+    assert f"{part} does not come back" in caplog.text if part else not caplog.text
+    return part is not None and part.startswith("state.part")
 
 
 @pytest.mark.parametrize(
-    ("kind", "is_lost"),
+    ("kind", "is_changed"),
     [
         (dataclass_with(dict[str, int], Counter), True),
         (dataclass_with(dict[str, int], lambda: defaultdict(int)), True),
-        (dataclass_with(dict[str, int], dict), False),
+        (dataclass_with(dict[str, int], lambda: {"b": 1, "a": 2}), False),
+        (dataclass_with(list[int], Lines), True),
         (model_with(dict[str, int], Counter), True),
         (model_with(Counter[str], Counter), False),
         (model_with(defaultdict[str, int], lambda: defaultdict(lambda: 42)), True),
         (model_with(defaultdict[str, int], lambda: defaultdict(int)), False),
         (model_with(deque[int], lambda: deque(maxlen=2)), True),
         (model_with(deque[int], deque), False),
-    ],
-)
-def test_a_collection_that_loses_its_rules_gets_a_warning(db, kind, is_lost, caplog):
-    assert has_snapshot(db, kind)
-    assert ("state.part does not come back" in caplog.text) == is_lost
-
-
-@pytest.mark.parametrize(
-    ("kind", "is_split"),
-    [
         (model_with(list[Line], lambda: [Line()] * 2), True),
+        (model_with(deque[Line], lambda: deque([Line()] * 2)), True),
         (model_with(list[list[int]], lambda: [[]] * 2), True),
         (model_with(list[Line], lambda: [Line(), Line()]), False),
         (model_with(list[Price], lambda: [Price()] * 2), False),
     ],
 )
-def test_an_object_that_a_model_holds_twice_gets_a_warning(db, kind, is_split, caplog):
-    assert has_snapshot(db, kind)
-    assert ("holds one object twice" in caplog.text) == is_split
+def test_a_snapshot_that_loses_rules_or_sharing_is_inexact(db, kind, is_changed, caplog):
+    assert is_inexact(db, caplog, kind(), kind) == is_changed
+
+
+@pytest.mark.parametrize(
+    ("part", "decode", "is_changed"),
+    [
+        ([Box()] * 2, lambda _: [Box(), Box()], True),
+        ([Box()] * 2, lambda _: [Box()] * 2, False),
+        ({"b": 1, "a": 2}, lambda _: {"a": 2, "b": 1}, True),
+    ],
+)
+def test_the_order_and_the_sharing_behind_an_own_codec(db, part, decode, is_changed, caplog):
+    kind = make_dataclass("State", [("part", Any)], namespace={"__eq__": lambda *_: True})
+    assert is_inexact(db, caplog, kind(part), Codec(lambda _: 0, lambda v: kind(decode(v)))) == is_changed
 
 
 @pytest.mark.filterwarnings("error::DeprecationWarning")
 def test_the_checks_read_a_deprecated_field_without_its_warning(db, caplog):
     kind = create_model("State", part=(dict[str, int], Field(default_factory=Counter, deprecated=True)))
-    assert has_snapshot(db, kind)
-    assert "state.part does not come back" in caplog.text
+    assert is_inexact(db, caplog, kind(), kind)
+
+
+@dataclass
+class Stock:
+    counts: dict[str, int] = field(default_factory=dict)
+
+
+def count(stock, e):
+    if e.version == 0:
+        stock.counts = Counter()
+    stock.counts.update({"tea": 1})
+    return stock
+
+
+@pytest.mark.parametrize("allow_deleted", [False, True])
+def test_an_inexact_snapshot_serves_only_a_trimmed_stream(db, address, allow_deleted, caplog):
+    stream = f"stock-{uuid4()}"
+    options = {"revision": "stock-1", "snapshot_every": 2, "snapshot_codec": Stock, "allow_deleted": allow_deleted}
+    stock = Aggregate(Stock, count, **options)
+    for _ in range(7):
+        db.decide_stream(stream, lambda _: [New(stream, "Added")], aggregate=stock)
+    assert [e.metadata["version"] for e in db.read(f"snapshot-{{{stream}}}")] == [1, 3, 5]
+    caplog.clear()
+    with SierraDB(address) as reader:
+        assert reader.load(stream, stock).state.counts == {"tea": 7}
+        assert "state.counts does not come back" in caplog.text
+        db.trim(stream, keep=2)
+        assert reader.load(stream, stock.at(5)).state.counts == {"tea": 6}
+
+
+def test_the_initial_state_shows_that_a_snapshot_without_a_mark_is_inexact(db):
+    stream, first = f"stock-{uuid4()}", str(uuid4())
+    db.append_all([New(stream, "Added", id=first), New(stream, "Added")])
+    about = {"stream": stream, "revision": "stock-1", "version": 0, "id": first}
+    db.append(f"snapshot-{{{stream}}}", "Snapshot", {"counts": {"tea": 1}}, metadata=json.dumps(about).encode())
+    for counts, total in ({}, 1), (Counter(), 2):
+        stock = Aggregate(Stock(counts), count, revision="stock-1", snapshot_every=2, snapshot_codec=Stock)
+        assert db.load(stream, stock).state.counts == {"tea": total}

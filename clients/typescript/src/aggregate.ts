@@ -9,7 +9,7 @@ import { ERASED, FORGOTTEN } from './forget.js';
 import { visitHistory, type Anchor, type Source } from './history.js';
 import type { Mistakes } from './mistakes.js';
 import { checkCallback, checkFlag, checkOptions, kindOf } from './options.js';
-import { payloadOf, readSnapshots, revisionOf, writeSnapshot, type Snapshot } from './snapshot.js';
+import { payloadOf, readSnapshots, revisionOf, warnOfInexact, writeSnapshot, type Snapshot } from './snapshot.js';
 import { checkNumbers, evolved, isCopyOf, lackingFields } from './state.js';
 
 /**
@@ -148,8 +148,8 @@ export async function load<State, E extends Events>(
 }
 
 /**
- * Replaces a snapshot that lacks a field of the initial state by the state that its events give, unless some of those are deleted. If
- * that state lacks the field, too, `evolve` has removed it, and the client trusts such snapshots from then on.
+ * Replaces a snapshot that is inexact, or lacks a field of the initial state, by the state that its events give, unless some of those
+ * are deleted. If that state lacks the field, too, `evolve` has removed it, and the client trusts such snapshots from then on.
  */
 async function completed<State, E extends Events>(
   connection: Connection, source: Source, aggregate: Aggregate<State, E>, snapshot: Snapshot,
@@ -158,7 +158,8 @@ async function completed<State, E extends Events>(
   const { revision } = aggregate.snapshot!;
   const lackingIn = (state: unknown) => lackingFields(state, aggregate.initial()).map((field) => `${revision}\0${field}`);
   const isDoubtful = () => lackingIn(snapshot.state).some((field) => !mistakes.removedFields.has(field));
-  if (!isDoubtful()) return snapshot;
+  if (snapshot.inexact) warnOfInexact(mistakes, snapshot.inexact, revision);
+  else if (!isDoubtful()) return snapshot;
   const whole = await fold(connection, source, aggregate, snapshot.last.version, undefined, false).catch((e: unknown) => {
     if (!(e instanceof IncompleteHistory)) throw e;
   });

@@ -60,5 +60,16 @@ export function differenceOf(a: unknown, b: unknown): string | undefined {
   return undefined;
 }
 
+/** Whether a copy in which `differenceOf` finds nothing also has the order of each Map and Set, and the class of each array. */
+export function keepsRules(state: unknown, copy: unknown): boolean {
+  if (typeof state !== 'object' || state === null || ArrayBuffer.isView(state)) return true;
+  if (state instanceof Map || state instanceof Set) {
+    const [parts, others] = [[...state], [...(copy as Iterable<unknown>)]];
+    return differenceOf(parts, others) === undefined && keepsRules(parts, others);
+  }
+  if (Array.isArray(state) && classOf(state) !== classOf(copy as object)) return false;
+  return Object.entries(state).every(([key, part]) => keepsRules(part, (copy as Record<string, unknown>)[key]));
+}
+
 const isContainer = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && (Array.isArray(value) || (classOf(value) ?? 'Object') === 'Object');

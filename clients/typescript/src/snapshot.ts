@@ -1,19 +1,20 @@
 /** The snapshots of aggregates. clients/cases/README.md specifies their bytes, which all clients share. */
-import { roundTrip, type Codec } from './codec.js';
+import { keepsRules, roundTrip, type Codec } from './codec.js';
 import type { Connection } from './connection.js';
 import { SierraError, WrongVersion } from './errors.js';
 import { sent, type Stored } from './event.js';
 import { trim, type Trimmed } from './forget.js';
 import type { Anchor, Source } from './history.js';
 import type { Word } from './link.js';
+import type { Mistakes } from './mistakes.js';
 import { appendNotice } from './notice.js';
 import { keyOf } from './selection.js';
 import { checkNewSnapshot, snapshotsOf } from './snapshot-expiry.js';
 import { checkShape, isCopyOf } from './state.js';
 import { bytesOf, fieldsOf, quoted, valueOf } from './values.js';
 
-/** A state, and the last event in it. */
-export type Snapshot = { state: unknown; last: Anchor };
+/** A state, and the last event in it. `inexact` is the part that the writer of a stored snapshot has seen come back changed. */
+export type Snapshot = { state: unknown; last: Anchor; inexact?: string };
 
 /**
  * The stream of snapshots as it was read. `snapshot` is the last one of the wanted revision if that is recent and fits, and
@@ -86,11 +87,11 @@ function lacksEvents(connection: Connection, e: Stored, own: string[]): boolean 
 }
 
 function snapshotOf(e: Stored, source: Source): Snapshot | undefined {
-  const { stream, version, id } = fieldsOf(valueOf(e.metadata)) ?? {};
+  const { stream, version, id, inexact } = fieldsOf(valueOf(e.metadata)) ?? {};
   if (stream !== source.stream) return undefined;
   if (typeof version !== 'number' || !Number.isSafeInteger(version) || version < 0 || typeof id !== 'string') return undefined;
   const state = valueOf(e.payload);
-  return state === undefined || Buffer.isBuffer(state) ? undefined : { state, last: { version, id } };
+  return state === undefined || Buffer.isBuffer(state) ? undefined : { state, last: { version, id }, inexact: typeof inexact === 'string' ? inexact : '' };
 }
 
 function decoded(connection: Connection, snapshot: Snapshot | undefined, codec: Codec<unknown> | undefined): Snapshot | undefined {
@@ -113,15 +114,24 @@ function pathsOf(json: unknown): string[] {
   return Object.entries(json).flatMap(([key, value]) => [key, ...pathsOf(value).map((path) => `${key}.${path}`)]).sort();
 }
 
+export function warnOfInexact(mistakes: Mistakes, part: string, revision: string): void {
+  mistakes.warn(`${part} does not come back from a snapshot as it is, so loads read all events, and may be wrong if some are deleted; ` +
+    `let the codec of "${revision}" keep the order of each Map and Set, as an array of its entries does, and the class of each array`);
+}
+
 /** A failure only warns. WRONGVER is none: another client has just written a snapshot. */
 export async function writeSnapshot(
   connection: Connection, source: Source, { revision, codec, ignored }: Form, { state, last }: Snapshot, { expected, other }: Snapshots,
 ): Promise<void> {
   try {
-    const more = ignored.length > 0 ? `,"ignored":[${ignored.map((one) => quoted(one)).join()}]` : '';
-    const metadata = Buffer.from(`{"stream":${quoted(source.stream)},"revision":${quoted(revision)},"version":${last.version},"id":"${last.id}"${more}}`);
-    const one = sent({ stream: streamOf(source), name, data: payloadOf(state, 'state', codec), metadata, expected });
+    const data = payloadOf(state, 'state', codec);
     checkShape(state);
+    // An inexact snapshot is stored all the same, because a trimmed stream depends on it.
+    const isExact = !codec || keepsRules(state, codec.decode(valueOf(data)));
+    if (!isExact) warnOfInexact(connection.mistakes, 'state', revision);
+    const more = (isExact ? '' : ',"inexact":"state"') + (ignored.length > 0 ? `,"ignored":[${ignored.map((one) => quoted(one)).join()}]` : '');
+    const metadata = Buffer.from(`{"stream":${quoted(source.stream)},"revision":${quoted(revision)},"version":${last.version},"id":"${last.id}"${more}}`);
+    const one = sent({ stream: streamOf(source), name, data, metadata, expected });
     await connection.ask(['EAPPEND', ...one.words, ...keyWords(source)], [one]);
     await checkNewSnapshot(connection, source.stream, revision);
     if (other) {

@@ -78,6 +78,25 @@ test('a state gets no snapshot if its copy would behave differently', async (t) 
   }
 });
 
+test('a snapshot that changes the order of a Map is inexact', async (t) => {
+  const warnings = warningsOf(t);
+  const db = open(t, (await Server.start(t)).url);
+  type Queue = Map<string, string[]>;
+  const asEntries = { encode: (queue: Queue) => [...queue], decode: (json: unknown): Queue => new Map(json as [string, string[]][]) };
+  const asObject = {
+    encode: (queue: Queue) => Object.fromEntries(queue),
+    decode: (json: unknown): Queue => new Map(Object.entries(json as Record<string, string[]>)),
+  };
+  for (const codec of [asEntries, asObject]) {
+    const stream = randomUUID();
+    const aggregate = new Aggregate<Queue>({ initial: new Map(), snapshot: { ...snapshot, codec }, evolve: (queue, e) => queue.set(e.name, []) });
+    for (const name of ['42', '7', '1']) await db.decideStream(stream, () => [{ stream, name }], { aggregate });
+    assert.deepEqual([...(await db.load(stream, aggregate)).state.keys()], ['42', '7', '1']);
+    assert.equal(await db.version(`snapshot-{${stream}}`), 1);
+    assert.match(warnings.splice(0).join(), codec === asObject ? /^state does not come back from a snapshot/ : /^$/);
+  }
+});
+
 test('a handler is warned of results and causes that do not mean what they seem to', async (t) => {
   const warnings = warningsOf(t);
   const db = open(t, (await Server.start(t)).url);

@@ -16,8 +16,8 @@ from ._forget import ERASED, FORGOTTEN
 from ._history import Anchor, visit
 from ._pydantic import codec_for
 from ._revisions import RECENT, fingerprint, note_revision
-from ._snapshot import Snapshot, Snapshots
-from ._snapshot_state import lacking_fields, payload_of
+from ._snapshot import Snapshot, Snapshots, warn_of_inexact
+from ._snapshot_state import inexact_part, lacking_fields, payload_of
 from ._state import SHARED, State, maker_of, watch
 from ._strict import check_flag
 
@@ -30,10 +30,10 @@ class Aggregate(Generic[State]):
 
     A decision that has read `snapshot_every` events since the last snapshot writes a new one, so the state must then
     be JSON, or have a `snapshot_codec`: its dataclass or model of pydantic, or a `Codec`. A snapshot that does not fit
-    that is ignored. A state that would not come back equal gets no snapshot. Any other change gets a warning, as for a
-    time with a `ZoneInfo`, which keeps only its offset. Only snapshots with the same `revision` are used. Give it the
-    name of the aggregate and a number, such as "balance-1", and raise the number whenever `initial`, `evolve` or an
-    upcaster changes.
+    that is ignored. A state that would not come back equal gets no snapshot. Any other change, as of a `Counter` into a
+    `dict`, gets a warning, and loads then use the snapshot only if earlier events are deleted. Only snapshots with the
+    same `revision` are used. Give it the name of the aggregate and a number, such as "balance-1", and raise the number
+    whenever `initial`, `evolve` or an upcaster changes.
 
     With `allow_deleted`, a load passes over trimmed and erased events, in place of raising `IncompleteHistory`."""
 
@@ -66,7 +66,9 @@ class Aggregate(Generic[State]):
         if type(snapshot_every) is not int or snapshot_every < 1:
             raise TypeError("snapshot_every must be a number of events, such as 100")
         self._model = self._initial()  # which no load changes
-        self._fingerprint = fingerprint(payload_of(self._model, "initial", self._codec), evolve)
+        payload = payload_of(self._model, "initial", self._codec)
+        self._fingerprint = fingerprint(payload, evolve)
+        self._inexact = inexact_part(self._model, payload, self._codec)  # the snapshots of 0.9.0 have no such mark
         if allow_deleted:  # a state that may lack deleted events must not reach an aggregate that refuses those
             self._revision = f"{revision}+allow-deleted"
 
@@ -137,8 +139,7 @@ def load(
         snapshots = Snapshots(commands, stream, key, aggregate._revision, aggregate._codec, ignored)
     version = None
     if snapshots and (snapshot := (yield from snapshots.read())) and snapshot.last.version <= until:
-        if isinstance(snapshot.state, dict):
-            snapshot = yield from _completed(commands, stream, key, aggregate, snapshot)
+        snapshot = yield from _completed(commands, stream, key, aggregate, snapshot)
         fold = _Fold(aggregate, snapshot.state)
         version = yield from visit(commands, stream, key, fold.add, fold.miss, snapshot.last, until)
     if version is None:
@@ -158,12 +159,14 @@ def load(
 def _completed(
     commands: Commands, stream: str, key: Key, aggregate: Aggregate[State], snapshot: Snapshot
 ) -> Asking[Snapshot]:
-    """Replaces a snapshot that lacks a field of the initial state by the state that its events give, unless some of
-    those are deleted. If that state lacks the field, too, `evolve` has removed it, and the client trusts such snapshots
-    from then on."""
+    """Replaces a snapshot that is inexact, or lacks a field of the initial state, by the state that its events give,
+    unless some of those are deleted. If that state lacks the field, too, `evolve` has removed it, and the client trusts
+    such snapshots from then on."""
     removed, revision = commands.strictness.removed_fields, (aggregate._revision,)
     lacking = lacking_fields(snapshot.state, aggregate._model, revision)
-    if lacking <= removed:
+    if part := snapshot.inexact or aggregate._inexact:
+        warn_of_inexact(commands, part, aggregate._revision)
+    elif lacking <= removed:
         return snapshot
 
     def refuse(what: str) -> None:

@@ -7,21 +7,23 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import is_dataclass
 from datetime import UTC, datetime
+from decimal import Decimal
 from functools import cached_property, lru_cache
 from types import MemberDescriptorType
 from typing import Any, Literal
 
 Times = Literal["instant", "offset", "zone"]
-_Seen = dict[tuple[int, int], tuple[str | None, Any, Any]]  # it holds the objects, so that their ids stay unique
+_Seen = dict[tuple[int, int | None, Times], tuple[str | None, Any, Any]]  # it holds the objects, so ids stay unique
 
 _ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+")
 _SCALARS = (str, int, float, bool, type(None))
+_HASHES_OF_MUTABLES: tuple[object, ...] = (None, object.__hash__)  # a class that can change does not hash its values
 
 
 def difference(value: Any, copy: Any, times: Times = "offset") -> str | None:
     """The way to the first part that differs, such as ".lines[].cents", which quotes no value and no key. `times` says
     what two times must have in common: the instant, also the offset, or also the rules of the zone. The last is
-    for a state, which later events change, so its collections must keep their rules, too."""
+    for a state, which later events change, so it must also keep the rules of its collections, and what it shares."""
     try:
         return _find(value, copy, times, {})
     except Exception:  # a long chain of objects, or a lazy attribute, proves no difference
@@ -35,15 +37,17 @@ def _find(value: Any, copy: Any, times: Times, seen: _Seen) -> str | None:
         return None if _is_equal(value, copy) else ""
     if isinstance(value, datetime) and isinstance(copy, datetime):
         return None if _time_of(value, times) == _time_of(copy, times) else ""
-    pair = id(value), id(copy)
+    # In a state, an object that can change must have one copy.
+    has_one_copy = times == "zone" and type(value).__hash__ in _HASHES_OF_MUTABLES
+    pair = id(value), None if has_one_copy else id(copy), times
     if pair not in seen:  # many ways may lead to one object
         seen[pair] = None, value, copy
         seen[pair] = _find_in_parts(value, copy, times, seen), value, copy
-    return seen[pair][0]
+    return seen[pair][0] if seen[pair][2] is copy else ""
 
 
 def _find_in_parts(value: Any, copy: Any, times: Times, seen: _Seen) -> str | None:
-    if times == "zone" and isinstance(value, dict | deque) and _rules_of(value) != _rules_of(copy):
+    if times == "zone" and isinstance(value, dict | deque | list | set) and _rules_of(value) != _rules_of(copy):
         return ""
     fields = _fields_of(value)
     if fields and type(value) is type(copy) and (other := _fields_of(copy)):
@@ -63,14 +67,15 @@ def _rules_of(collection: Any) -> tuple[Any, ...]:
     """What == leaves out: a Counter equals a dict, but its `update` adds. Two functions can't be compared."""
     factory = getattr(collection, "default_factory", None)
     default = factory if isinstance(factory, type) else callable(factory)
-    return type(collection), getattr(collection, "maxlen", None), default
+    order = list(collection) if isinstance(collection, dict) else None
+    return type(collection), getattr(collection, "maxlen", None), default, order
 
 
 def _is_equal(value: Any, copy: Any) -> bool:
     """NaN, an array of NumPy, a lock and a method are compared by their texts. The text of a secret is a mask."""
     with suppress(Exception):
         if value == copy:
-            return True
+            return isinstance(copy, Decimal) or not isinstance(value, Decimal)  # a float would not calculate exactly
     if type(value) is not type(copy) or isinstance(value, str | bytes):
         return False
     return _ADDRESS.sub("", repr(value)) == _ADDRESS.sub("", repr(copy))
@@ -86,23 +91,18 @@ def _time_of(time: datetime, times: Times) -> tuple[Any, ...]:
 
 def _pairs_of(value: Any, copy: Any, times: Times, seen: _Seen) -> list[tuple[Any, Any]] | None:
     """The elements that belong together, if two collections are alike."""
-    if isinstance(value, list | tuple) and isinstance(copy, list | tuple) and len(value) == len(copy):
+    if isinstance(value, list | tuple | deque) and isinstance(copy, list | tuple | deque) and len(value) == len(copy):
         return list(zip(value, copy, strict=True))
     if isinstance(value, Mapping) and isinstance(copy, Mapping) and value.keys() == copy.keys():
         keys = {key: key for key in copy}
         return [pair for key in value for pair in ((key, keys[key]), (value[key], copy[key]))]
     if isinstance(value, set | frozenset) and isinstance(copy, set | frozenset) and len(value) == len(copy):
         if value != copy:  # their elements may be equal only to themselves
-            return [(a, next((b for b in copy if _find(a, b, times, seen) is None), None)) for a in value]
+            trial = "offset" if times == "zone" else times  # which binds no object to a copy
+            return [(a, next((b for b in copy if _find(a, b, trial, seen) is None), None)) for a in value]
         elements = {part: part for part in copy}
         return [(part, elements[part]) for part in value]
     return None
-
-
-def attribute_of(value: Any, name: str) -> Any:
-    """getattr would warn of a deprecated field of pydantic, and test suites turn such warnings into errors."""
-    stored = getattr(value, "__dict__", {})
-    return stored[name] if name in stored else getattr(value, name, None)
 
 
 def _fields_of(value: Any) -> dict[str, Any] | None:
@@ -114,7 +114,8 @@ def _fields_of(value: Any) -> dict[str, Any] | None:
     slots, caches = layout
     fields: dict[str, Any] = getattr(value, "__dict__", {})
     if slots or caches:
-        fields = {name: attribute_of(value, name) for name in (*fields, *slots) if name not in caches}
+        stored = {name: part for name, part in fields.items() if name not in caches}
+        fields = stored | {name: getattr(value, name, None) for name in slots}
         fields |= fields.pop("__pydantic_private__", None) or {}
     return fields or None
 

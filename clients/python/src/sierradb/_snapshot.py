@@ -1,20 +1,18 @@
 """The snapshots of aggregates. clients/cases/README.md specifies their bytes, which all clients share."""
 
-import json
 from typing import Any, NamedTuple
 
 import redis
 
 from ._codec import Codec
 from ._core import Asked, Asking, Commands
-from ._difference import difference
 from ._events import Closed, Event, Key, New, SierraError, Unknown, WrongVersion, event, keyed, named, quoted, words
 from ._forget import Trimmed, trim
 from ._history import Anchor
 from ._notice import append_notice
 from ._selection import partition_key_of
 from ._snapshot_expiry import check_new_snapshot, snapshots_of
-from ._snapshot_state import check_unshared, payload_of, state_of
+from ._snapshot_state import check_unshared, inexact_part, payload_of, state_of
 
 STREAM_MAX = 255  # bytes of a stream id
 NAME = "Snapshot"
@@ -26,6 +24,7 @@ UNREADABLE = ("NOPERM", "INVALIDARG", "READERR")
 class Snapshot(NamedTuple):
     state: Any
     last: Anchor  # the last event in the state
+    inexact: str = ""  # the part that the writer of a stored snapshot has seen come back changed
 
 
 class Snapshots:
@@ -82,14 +81,17 @@ class Snapshots:
         if not self._is_readable:
             return
         more = f',"ignored":[{",".join(map(quoted, self._ignored))}]' if self._ignored else ""
-        metadata = (
-            f'{{"stream":{quoted(self._source)},"revision":{quoted(self._revision)},'
-            f'"version":{snapshot.last.version},"id":"{snapshot.last.id}"{more}}}'
-        )
         try:
             payload = payload_of(snapshot.state, "state", self._codec)
             check_unshared(snapshot.state)
-            self._warn_of_change(snapshot.state, payload)
+            # The snapshot is stored all the same, because a trimmed stream depends on it.
+            if part := inexact_part(snapshot.state, payload, self._codec):
+                warn_of_inexact(self._commands, part, self._revision)
+                more = f',"inexact":{quoted(part)}{more}'
+            metadata = (
+                f'{{"stream":{quoted(self._source)},"revision":{quoted(self._revision)},'
+                f'"version":{snapshot.last.version},"id":"{snapshot.last.id}"{more}}}'
+            )
             new = named(New(self._stream, NAME, payload, self._version, metadata.encode()))
             yield from self._commands.ask(["EAPPEND", *words(new), *self._key], [new])
         except (WrongVersion, Closed):
@@ -106,19 +108,6 @@ class Snapshots:
                     "loads get slower without snapshots",
                 )
 
-    def _warn_of_change(self, state: Any, payload: bytes) -> None:
-        """A change that == does not show may be that of a cache, and a trimmed stream depends on its snapshots."""
-        if self._codec and (field := difference(state, self._codec.decode(json.loads(payload)), "zone")) is not None:
-            self._warn(
-                f"state{field} does not come back from its snapshot_codec as it is, so loads may be wrong",
-                "use a plain dict or list, a fixed offset for a time, or another codec. Then change the revision, so "
-                "that loads ignore the stored snapshots and need all events. Declare a cache as a cached_property",
-            )
-        try:
-            check_unshared(state, in_models=True)
-        except TypeError as e:
-            self._warn("loads from a snapshot may be wrong", e)
-
     def _snapshot_of(self, e: Event) -> Snapshot | None:
         fields = e.metadata if isinstance(e.metadata, dict) else {}
         if fields.get("stream") != self._source:
@@ -134,7 +123,8 @@ class Snapshots:
             self._warn(cause, "change the revision")
             return None
         try:
-            return Snapshot(state_of(e.data, self._codec) if self._codec else e.data, Anchor(version, id))
+            state = state_of(e.data, self._codec) if self._codec else e.data
+            return Snapshot(state, Anchor(version, id), str(fields.get("inexact") or ""))
         except Exception as error:
             remedy = f"change the revision whenever the state changes: {type(error).__name__}"
             self._warn("a snapshot does not fit the snapshot_codec, so the whole stream is read", remedy)
@@ -142,6 +132,14 @@ class Snapshots:
 
     def _warn(self, cause: str, error: Exception | str) -> None:
         self._commands.strictness.doubt(f'{cause}; "{self._stream}": {error}')
+
+
+def warn_of_inexact(commands: Commands, part: str, revision: str | None) -> None:
+    commands.strictness.doubt(
+        f"{part} does not come back from a snapshot as it is, so loads read all events, and may be wrong if some are "
+        f'deleted; in the state of "{revision}", declare a cache as a cached_property, and use a plain dict or list, a '
+        "fixed offset for a time, and an id or a copy for an object that is held twice. Or give it another codec"
+    )
 
 
 def can_have_snapshots(stream: str) -> bool:

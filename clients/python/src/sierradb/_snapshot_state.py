@@ -1,14 +1,12 @@
 """How the state of an aggregate becomes the payload of a snapshot, and back."""
 
 import json
-from collections.abc import Iterable
 from dataclasses import is_dataclass
 from typing import Any
 
 from ._codec import Codec, Misfit
-from ._difference import attribute_of
+from ._difference import difference
 from ._events import compact, json_text
-from ._pydantic import is_model
 from ._state import content_of
 
 
@@ -29,6 +27,12 @@ def payload_of(state: Any, what: str, codec: Codec[Any] | None) -> bytes:
         f"{what} does not come back from JSON as it is: with snapshots, a state consists of dict with str keys, list, "
         "str, int, float, bool and None, and has no subclass of them, or it has a snapshot_codec"
     )
+
+
+def inexact_part(state: Any, payload: bytes, codec: Codec[Any] | None) -> str:
+    """The part of a state that comes back changed although == accepts the copy, or an empty text."""
+    field = difference(state, codec.decode(json.loads(payload)), "zone") if codec else None
+    return "" if field is None else f"state{field}"
 
 
 def state_of(value: Any, codec: Codec[Any]) -> Any:
@@ -53,27 +57,22 @@ def lacking_fields(state: Any, model: Any, keys: tuple[Any, ...]) -> set[tuple[A
     return lacking
 
 
-def check_unshared(state: Any, in_models: bool = False) -> None:
+def check_unshared(state: Any) -> None:
     seen = set()
     parts = [state]
     while parts:
         part = parts.pop()
-        kind = type(part)
-        names: Iterable[str] = ()
-        is_mutable = isinstance(part, dict | list | set)
-        if in_models and is_model(kind) and hasattr(kind, "model_fields"):  # pydantic 1 may be behind a Codec
-            names, is_mutable = kind.model_fields, not kind.model_config.get("frozen")
-        elif is_dataclass(kind):
-            names, is_mutable = part.__dataclass_fields__, not part.__dataclass_params__.frozen
-        if is_mutable:
+        is_record = is_dataclass(part) and not isinstance(part, type)
+        if isinstance(part, dict | list | set) or (is_record and not part.__dataclass_params__.frozen):
             if id(part) in seen:
                 raise TypeError(
                     "the state holds one object twice, and JSON would make two of it: keep an id or a copy in the "
                     "second place, and change the revision"
                 )
             seen.add(id(part))
-        parts.extend(attribute_of(part, name) for name in names)
-        if isinstance(part, dict | list | tuple):
+        if is_record:
+            parts.extend(getattr(part, name, None) for name in part.__dataclass_fields__)
+        elif isinstance(part, dict | list | tuple):
             parts.extend(part.values() if isinstance(part, dict) else part)
 
 

@@ -1,19 +1,25 @@
 """The program of event_kinds_test.go in Python. Its first argument is dataclass or pydantic."""
 
 import sys
-from base64 import b64encode
+from base64 import b64decode, b64encode
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
+from typing import Annotated
 
-from pydantic import AwareDatetime, Base64Bytes, BaseModel
+from pydantic import AwareDatetime, BaseModel, BeforeValidator, PlainSerializer
 from pydantic.alias_generators import to_camel
 
 from sierradb import EventType, New
 from sierradb.testing import given
 
 EPOCH, MILLISECOND = datetime(1970, 1, 1, tzinfo=UTC), timedelta(milliseconds=1)
+Binary = Annotated[
+    bytes,
+    BeforeValidator(lambda v: b64decode(v, validate=True) if isinstance(v, str) else v),
+    PlainSerializer(lambda v: b64encode(v).decode(), when_used="json"),
+]
 
 
 class Room(Enum):
@@ -39,7 +45,7 @@ class Model(BaseModel, alias_generator=to_camel, validate_by_name=True):
     day: date
     grace_millis: int
     at: AwareDatetime
-    photo: Base64Bytes
+    photo: Binary
     labels: frozenset[str]
     note: str | None = None
     amount: Decimal
@@ -66,7 +72,7 @@ Sampled = EventType("S", Model) if form == "pydantic" else EventType("S", Sample
 for line in sys.stdin.buffer:
     if action == "write":
         s = parse(line.decode())
-        data = Model(**vars(s) | {"photo": b64encode(s.photo)}) if form == "pydantic" else s
+        data = Model(**vars(s)) if form == "pydantic" else s
         sys.stdout.buffer.write(given(Sampled.new("s", data))[0].payload + b"\n")
     else:
         s = Sampled.read(given(New("s", "S", line))[0])

@@ -65,18 +65,19 @@ public final class Aggregate<S> {
      * refuses it, or would add or drop a field, as when instances with two forms of the state run side by side.
      */
     public Aggregate<S> snapshots(String revision, int every, Codec<S> codec) {
-        return with(new Snapshotting<>(revision, every, codec::encode, json -> {
+        return snapshots(revision, every, codec::encode, json -> {
             S state = codec.decode(json);
             if (!Json.haveSameFields(json, codec.encode(state))) {
                 throw new IllegalArgumentException("the snapshot has other fields than the state: change the revision");
             }
             return state;
-        }));
+        });
     }
 
     /**
      * Lets loads begin at a snapshot. The initial state passes through JSON, too, so that a state which can't be stored
-     * fails in the first test. A state that holds one mutable object twice gets no snapshot.
+     * fails in the first test. A state that holds one mutable object twice gets no snapshot. If a state changes in
+     * a way that its {@code equals} ignores, loads use its snapshot only if earlier events are deleted.
      *
      * @param revision only snapshots with this text are used. Give it a name and a number, as in {@code balance-1}, and
      *     raise the number whenever the state or the way to it changes.
@@ -88,19 +89,15 @@ public final class Aggregate<S> {
      */
     public Aggregate<S> snapshots(String revision, int every, Function<S, String> toJson,
             Function<String, S> fromJson) {
-        return with(new Snapshotting<>(revision, every, toJson, fromJson));
-    }
-
-    private Aggregate<S> with(Snapshotting<S> settings) {
-        Function<String, S> fromJson = settings.fromJson();
+        Snapshotting<S> settings = new Snapshotting<>(revision, every, toJson, fromJson, "");
         S first = initial.get();
         String json = settings.jsonOf(first);
-        // A constant needs the copy, or all loads would share it.
         S copy = fromJson.apply(json);
-        boolean keepsInitial =
-                first != sample && (SharedParts.areSplit(first, copy) || Difference.between(first, copy).isPresent());
-        return new Aggregate<>(keepsInitial ? initial : () -> fromJson.apply(json), evolve, settings, allowsDeleted,
-                version);
+        String inexact = settings.inexactPart(first, copy);
+        // A constant needs the copy, or all loads would share it.
+        boolean keepsInitial = first != sample && (SharedParts.areSplit(first, copy) || !inexact.isEmpty());
+        return new Aggregate<>(keepsInitial ? initial : () -> fromJson.apply(json), evolve,
+                new Snapshotting<>(revision, every, toJson, fromJson, inexact), allowsDeleted, version);
     }
 
     /** Passes over trimmed and erased events, in place of throwing {@link IncompleteHistoryException}. */
@@ -153,7 +150,8 @@ public final class Aggregate<S> {
             snapshots = new Snapshots<>(pool, stream, settings, Evolver.ignoredBy(evolve));
         }
         Snapshots.Snapshot<S> snapshot = snapshots == null ? null
-                : snapshots.read().filter(found -> found.last().version() <= until).orElse(null);
+                : snapshots.read().filter(found -> found.last().version() <= until)
+                        .map(found -> found.isExact() ? found : replayed(pool, stream, found)).orElse(null);
         Fold fold = new Fold();
         History history = new History(pool, stream, until, fold::add, this::noteDeleted);
         fold.state = snapshot == null ? null : snapshot.state();
@@ -167,6 +165,21 @@ public final class Aggregate<S> {
             snapshots.write(fold.state, fold.last);
         }
         return new Loaded<>(fold.state, history.version());
+    }
+
+    /** Replaces a snapshot by the state that its events give, unless some of those are deleted. */
+    private Snapshots.Snapshot<S> replayed(Pool pool, StreamId stream, Snapshots.Snapshot<S> stored) {
+        Fold whole = new Fold();
+        whole.state = initial.get();
+        try {
+            new History(pool, stream, stored.last().version(), whole::add, what -> {
+                throw new IncompleteHistoryException(what, "use the snapshot");
+            }).visitAll();
+        } catch (IncompleteHistoryException deleted) {
+            return stored;
+        }
+        checkUnshared(whole, pool.mistakes());
+        return whole.last == null ? stored : new Snapshots.Snapshot<>(whole.state, History.Anchor.of(whole.last), true);
     }
 
     private void noteDeleted(String what) {

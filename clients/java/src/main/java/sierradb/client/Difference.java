@@ -19,22 +19,20 @@ import java.util.function.Consumer;
 /** Compares a value with its copy field by field, because equals may be missing, or may leave out fields. */
 final class Difference {
     private final Map<Object, Object> seen = new IdentityHashMap<>(4); // many ways may lead to one object
+    private final boolean isState; // which later events change, so its collections must keep their rules, too
 
-    private Difference() {
+    private Difference(boolean isState) {
+        this.isState = isState;
     }
 
     /** Returns the first field that differs, as in {@code data.lines[].cents}. It quotes no value and no key. */
     static Optional<String> between(Object value, Object copy) {
-        try {
-            return new Difference().in(value, copy).map(field -> "data" + field);
-        } catch (RuntimeException | StackOverflowError unable) { // a lazy collection, or a long chain of objects
-            return Optional.empty();
-        }
+        return new Difference(false).find(value, copy);
     }
 
     /** To encode the copy fills the caches of its getters, as it has done in the value. */
-    static <T> Optional<String> afterEncoding(T value, T copy, Consumer<T> encode) {
-        Optional<String> found = between(value, copy);
+    static <T> Optional<String> afterEncoding(T value, T copy, Consumer<T> encode, boolean isState) {
+        Optional<String> found = new Difference(isState).find(value, copy);
         if (found.isEmpty()) {
             return found;
         }
@@ -43,13 +41,21 @@ final class Difference {
         } catch (RuntimeException unable) { // a getter needs the field that the copy lacks
             return found;
         }
-        return between(value, copy);
+        return new Difference(isState).find(value, copy);
+    }
+
+    private Optional<String> find(Object value, Object copy) {
+        try {
+            return in(value, copy).map(field -> (isState ? "state" : "data") + field);
+        } catch (RuntimeException | StackOverflowError unable) { // a lazy collection, or a long chain of objects
+            return Optional.empty();
+        }
     }
 
     private Optional<String> in(Object a, Object b) {
         if (a == b || a == null || b == null || a instanceof Enum || a instanceof String) {
             return unless(Objects.equals(a, b));
-        } else if (hasOwnOrder(a) && !hasOwnOrder(b)) {
+        } else if (isState && sortingOf(a) > sortingOf(b)) {
             return Optional.of("");
         } else if (a instanceof Optional<?> one && b instanceof Optional<?> other) {
             return in(one.orElse(null), other.orElse(null));
@@ -71,19 +77,24 @@ final class Difference {
         return inFields(a, b);
     }
 
-    /** JSON has no comparator, so the copy of such a collection sorts and finds its elements in another way. */
-    private static boolean hasOwnOrder(Object value) {
-        Comparator<?> order = value instanceof SortedMap<?, ?> map ? map.comparator()
+    /** Returns 2 for a comparator, 1 for the natural order, and otherwise 0. JSON has neither, and equals sees none. */
+    private static int sortingOf(Object value) {
+        Object order = value instanceof SortedMap<?, ?> map ? map.comparator()
                 : value instanceof SortedSet<?> set ? set.comparator()
-                : value instanceof PriorityQueue<?> queue ? queue.comparator() : null;
-        return order != null && order != Comparator.naturalOrder();
+                : value instanceof PriorityQueue<?> queue ? queue.comparator() : value;
+        return order == value ? 0 : order == null || order == Comparator.naturalOrder() ? 1 : 2;
     }
 
-    /** A subclass of ArrayList or the like has data in its fields. A library's collection has only its layout there. */
+    /**
+     * A subclass of ArrayList or the like has data in its fields, and rules in its methods, as LinkedHashSet has. A
+     * library's collection has only its layout there, and may keep an order in its own way.
+     */
     private Optional<String> inAddedFields(Object a, Object b) {
         Class<?> base = a.getClass().getSuperclass();
         boolean isSubclass = SharedParts.isOfJdk(base) && Cloneable.class.isAssignableFrom(base);
-        return isSubclass && !SharedParts.fieldsOf(a.getClass()).isEmpty() ? inFields(a, b) : Optional.empty();
+        boolean hasRules = isState && (!SharedParts.isOfJdk(a.getClass()) || SharedParts.isOfJdk(b.getClass()));
+        boolean addsMore = hasRules || !SharedParts.fieldsOf(a.getClass()).isEmpty();
+        return isSubclass && addsMore ? inFields(a, b) : Optional.empty();
     }
 
     private Optional<String> inFields(Object a, Object b) {

@@ -162,7 +162,7 @@ public final class EventType<T> {
         if (!Command.isUnicode(written) || (!data.equals(copy) && Objects.equals(copy, codec.decode(json)))) {
             throw new IllegalArgumentException(changeOf(Difference.between(data, copy).orElse("the data")));
         }
-        Difference.afterEncoding(data, copy, codec::encode).map(this::changeOf).ifPresent(unknown::warnOfLoss);
+        Difference.afterEncoding(data, copy, codec::encode, false).map(this::changeOf).ifPresent(unknown::warnOfLoss);
         return payload;
     }
 

@@ -30,11 +30,11 @@ final class Snapshots<S> {
     private static final Set<String> UNREADABLE = Set.of(NOPERM, INVALIDARG, READERR);
 
     /**
-     * A state, and the last event in it.
+     * A state, and the last event in it. A load uses one that is not exact only if earlier events are deleted.
      *
      * @param <S> the type of the state
      */
-    record Snapshot<S>(S state, History.Anchor last) {
+    record Snapshot<S>(S state, History.Anchor last, boolean isExact) {
     }
 
     private final Pool pool;
@@ -133,13 +133,11 @@ final class Snapshots<S> {
                 throw new IllegalArgumentException("the state holds one object twice, and JSON would make two of it: "
                         + "keep an id or a copy in the second place, and change the revision");
             }
-            // A change that equals does not show may be that of a cache, and a trimmed stream depends on its snapshots.
-            Difference.afterEncoding(state, copy, settings.toJson()::apply).ifPresent(field -> pool.mistakes().warn(
-                    field + " of the state does not come back from JSON as it is, so loads may be wrong; \"" + source
-                    + "\": correct the codec, or set a comparator in the constructor. Then change the revision, so "
-                    + "that loads ignore the stored snapshots and need all events. Declare a cache as transient"));
+            // An inexact snapshot is stored all the same, because a trimmed stream depends on it.
+            String part = settings.inexactPart(state, copy);
             String names = String.join(",", ignored.stream().map(Json::quote).toList());
-            String more = ignored.isEmpty() ? "" : ",\"ignored\":[" + names + "]";
+            String more = (checkExact(part) ? "" : ",\"inexact\":" + Json.quote(part))
+                    + (ignored.isEmpty() ? "" : ",\"ignored\":[" + names + "]");
             String metadata = "{\"stream\":" + Json.quote(source) + ",\"revision\":" + Json.quote(settings.revision())
                     + ",\"version\":" + last.version() + ",\"id\":\"" + last.id() + "\"" + more + "}";
             NewEvent snapshot = NewEvent.of(stream.id(), NAME, json).metadata(metadata)
@@ -170,19 +168,32 @@ final class Snapshots<S> {
             checkIgnored(fields);
             History.Anchor last = new History.Anchor((long) version, Json.text(fields, "id"));
             S state = settings.fromJson().apply(e.text());
-            checkFields(e.text(), state);
-            return Optional.of(new Snapshot<>(state, last));
+            boolean isExact = checkExact(Json.text(fields, "inexact")) && checkExact(settings.inexact());
+            return Optional.of(new Snapshot<>(state, last, checkFields(e.text(), state) && isExact));
         } catch (RuntimeException refusal) {
             return unreadable(refusal);
         }
     }
 
-    /** It only warns, because fromJson may rightly fill in a field. With a codec, the snapshot is already refused. */
-    private void checkFields(String json, S state) {
-        if (!Json.hasAllFields(json, settings.toJson().apply(state))) {
-            pool.mistakes().warn("a snapshot lacks a field of the state, so that field misses the earlier events; "
-                    + "change the revision \"" + settings.revision() + "\"");
+    /** Takes the part of a state that comes back changed. It warns and returns false, unless there is none. */
+    private boolean checkExact(String part) {
+        if (!part.isEmpty()) {
+            pool.mistakes().warn(part + " does not come back from a snapshot as it is, so loads read all events, and "
+                    + "may be wrong if some are deleted; in the state of \"" + settings.revision() + "\", declare a "
+                    + "cache as transient, give a collection's field its class, and set a comparator in the "
+                    + "constructor. Or correct the codec");
         }
+        return part.isEmpty();
+    }
+
+    /** It does not throw, because fromJson may rightly fill in a field. A codec has already refused the snapshot. */
+    private boolean checkFields(String json, S state) {
+        boolean hasAll = Json.hasAllFields(json, settings.toJson().apply(state));
+        if (!hasAll) {
+            pool.mistakes().warn("a snapshot lacks a field of the state, so it is used only if earlier events are "
+                    + "deleted; change the revision \"" + settings.revision() + "\"");
+        }
+        return hasAll;
     }
 
     /** A state lacks the effects of each type that its writer has ignored. */

@@ -8,9 +8,12 @@ import java.util.function.Function;
 /**
  * The arguments of {@link Aggregate#snapshots}.
  *
+ * @param inexact the part of the initial state that comes back changed, or an empty text. The snapshots of 0.9.0 have
+ *     no mark for that.
  * @param <S> the type of the state
  */
-record Snapshotting<S>(String revision, int every, Function<S, String> toJson, Function<String, S> fromJson) {
+record Snapshotting<S>(String revision, int every, Function<S, String> toJson, Function<String, S> fromJson,
+        String inexact) {
     Snapshotting {
         if (revision.isEmpty()) {
             throw new IllegalArgumentException("revision must be a text that no other aggregate of the same streams "
@@ -23,7 +26,12 @@ record Snapshotting<S>(String revision, int every, Function<S, String> toJson, F
 
     /** A state that may lack deleted events must not reach an aggregate that refuses those. */
     Snapshotting<S> allowingDeleted() {
-        return new Snapshotting<>(revision + "+allow-deleted", every, toJson, fromJson);
+        return new Snapshotting<>(revision + "+allow-deleted", every, toJson, fromJson, inexact);
+    }
+
+    /** Returns the part of a state that differs in its copy although equals accepts that, or an empty text. */
+    String inexactPart(S state, S copy) {
+        return Difference.afterEncoding(state, copy, toJson::apply, true).orElse("");
     }
 
     /** Returns the JSON of a state, and throws if the state would not come back as it is. */

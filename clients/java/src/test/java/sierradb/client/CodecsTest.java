@@ -26,12 +26,10 @@ import java.time.YearMonth;
 import java.time.ZonedDateTime;
 import java.util.ArrayList;
 import java.util.Calendar;
-import java.util.Comparator;
 import java.util.Date;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.TreeMap;
 import java.util.UUID;
 import org.junit.jupiter.api.Test;
 
@@ -220,27 +218,7 @@ class CodecsTest extends WithServer {
                 db.decideStream(stream, basket, state -> List.of(NewEvent.of(stream, "Added")));
             }
             assertTrue(db.version("snapshot-{" + stream + "}").isPresent(), warnings.texts().toString());
-        }
-    }
-
-    record Bids(TreeMap<Long, String> byPrice) {
-    }
-
-    @Test
-    void aStateThatLosesItsComparatorGetsAWarning() {
-        for (Comparator<Long> order : List.<Comparator<Long>>of(Comparator.naturalOrder(), Comparator.reverseOrder())) {
-            String stream = "bids-" + UUID.randomUUID();
-            Aggregate<Bids> bids = new Aggregate<>(() -> new Bids(new TreeMap<>(order)), (Bids state, Event e) -> {
-                state.byPrice().put(e.version(), "Ada");
-                return state;
-            }).snapshots("bids-1", 1, codecOf(Bids.class));
-            try (Warnings warnings = new Warnings(); SierraDB db = server().connect()) {
-                for (int i = 0; i < 3; i++) {
-                    db.decideStream(stream, bids, state -> List.of(NewEvent.of(stream, "Bid")));
-                }
-                String logged = warnings.texts().toString();
-                assertEquals(order.compare(1L, 2L) > 0, logged.contains("data.byPrice of the state"), logged);
-            }
+            assertEquals(List.of(), warnings.texts());
         }
     }
 
@@ -284,6 +262,19 @@ class CodecsTest extends WithServer {
                     .getMessage();
             assertTrue(text.contains("data." + field + " is missing"), text);
         });
+    }
+
+    record Level(byte low, Byte high) {
+    }
+
+    @Test
+    void aByteDoesNotBecomeNegative() {
+        Codec<Level> codec = codecOf(Level.class);
+        assertEquals(new Level((byte) -128, (byte) 127), codec.decode("{\"low\":-128,\"high\":127}"));
+        for (String json : List.of("{'low':200,'high':1}", "{'low':1,'high':128}", "{'low':-129,'high':1}",
+                "{'low':null,'high':1}", "{'high':1}", "{'low':'1','high':1}")) {
+            assertThrows(IllegalArgumentException.class, () -> codec.decode(json.replace('\'', '"')), json);
+        }
     }
 
     @Test
@@ -330,19 +321,20 @@ class CodecsTest extends WithServer {
     }
 
     @Test
-    void aStateThatComesBackEqualOutlastsATrim() {
+    void aStateThatLosesAFieldIsReplayedAndOutlastsATrim() {
         String stream = "tally-" + UUID.randomUUID();
         Aggregate<Tally> tally = new Aggregate<>(Tally::new, (Tally state, Event e) -> {
             state.count++;
             return state;
         }).snapshots("tally-1", 1, codecOf(Tally.class));
+        for (int i = 0; i < 3; i++) {
+            client().decideStream(stream, tally, state -> List.of(NewEvent.of(stream, "Counted")));
+        }
         try (Warnings warnings = new Warnings(); SierraDB db = server().connect()) {
-            for (int i = 0; i < 3; i++) {
-                db.decideStream(stream, tally, state -> List.of(NewEvent.of(stream, "Counted")));
-            }
+            assertEquals(3, db.load(stream, tally).state().count);
+            assertTrue(warnings.texts().get(0).contains("state.count does not come back"));
             db.execute("ETRIM", stream, "MAXLEN", 2);
             assertEquals(2, db.load(stream, tally).version().orElseThrow());
-            assertTrue(warnings.texts().get(0).contains("data.count of the state does not come back"));
         }
     }
 

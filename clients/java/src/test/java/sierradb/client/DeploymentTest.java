@@ -106,14 +106,15 @@ class DeploymentTest extends WithServer {
     }
 
     @Test
-    void aSnapshotThatLacksAFieldGetsAWarningWithoutACodec() {
+    void aSnapshotThatLacksAFieldIsReplayedWithoutACodec() {
         Gson gson = new Gson();
         db.append(deposit(5));
         db.decideStream(wallet, new Aggregate<>(() -> new OldWallet(0), (w, e) -> w)
                 .snapshots("w-1", 1, codecOf(OldWallet.class)), w -> List.of());
         try (Warnings warnings = new Warnings(); SierraDB later = server().connect()) {
-            later.load(wallet, new Aggregate<>(() -> new NewWallet(0, false), (w, e) -> w)
-                    .snapshots("w-1", 1, gson::toJson, json -> gson.fromJson(json, NewWallet.class)));
+            NewWallet changed = new NewWallet(0, true);
+            assertEquals(changed, later.load(wallet, new Aggregate<>(() -> new NewWallet(0, false), (w, e) -> changed)
+                    .snapshots("w-1", 1, gson::toJson, json -> gson.fromJson(json, NewWallet.class))).state());
             assertTrue(warnings.texts().get(0).startsWith("a snapshot lacks a field"));
         }
     }

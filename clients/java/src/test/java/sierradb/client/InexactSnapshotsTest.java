@@ -1,0 +1,97 @@
+package sierradb.client;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static sierradb.client.jackson.Codecs.codecOf;
+
+import com.google.gson.Gson;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.UUID;
+import org.junit.jupiter.api.Test;
+
+/** A state may equal its copy from a snapshot, and still answer later events in another way. */
+class InexactSnapshotsTest extends WithServer {
+    private final String stream = "bids-" + UUID.randomUUID();
+
+    record Bids(TreeMap<Long, String> byPrice) {
+    }
+
+    record Parts(Map<String, Long> map, Set<String> set) {
+    }
+
+    static final class LastTwo extends LinkedHashMap<String, Long> {
+        private static final long serialVersionUID = 1;
+
+        @Override
+        protected boolean removeEldestEntry(Map.Entry<String, Long> eldest) {
+            return size() > 2;
+        }
+    }
+
+    private static Aggregate<Bids> bids(Comparator<Long> order) {
+        return new Aggregate<>(() -> new Bids(new TreeMap<>(order)), (Bids state, Event e) -> {
+            state.byPrice().put(e.version(), "Ada");
+            return state;
+        }).snapshots("bids-1", 2, codecOf(Bids.class));
+    }
+
+    private List<Long> pricesOf(Aggregate<Bids> bids) {
+        return List.copyOf(client().load(stream, bids).state().byPrice().keySet());
+    }
+
+    private void bid(Aggregate<Bids> bids) {
+        for (int i = 0; i < 5; i++) {
+            client().decideStream(stream, bids, state -> List.of(NewEvent.of(stream, "Bid")));
+        }
+    }
+
+    @Test
+    void anInexactSnapshotServesOnlyATrimmedStream() {
+        Aggregate<Bids> bids = bids(Comparator.reverseOrder()).allowDeleted();
+        bid(bids);
+        assertEquals(2, client().read(Snapshots.idOf(stream)).count());
+        assertEquals(List.of(4L, 3L, 2L, 1L, 0L), pricesOf(bids));
+        client().execute("ETRIM", stream, "MAXLEN", 2);
+        assertEquals(5, pricesOf(bids).size());
+    }
+
+    @Test
+    void theInitialStateShowsThatASnapshotWithoutAMarkIsInexact() {
+        try (Warnings warnings = new Warnings()) {
+            bid(bids(Comparator.naturalOrder()));
+            assertEquals(List.of(), warnings.texts());
+        }
+        assertEquals(List.of(4L, 3L, 2L, 1L, 0L), pricesOf(bids(Comparator.reverseOrder())));
+    }
+
+    @Test
+    void aCollectionMustKeepItsRules() {
+        Codec<Parts> jackson = codecOf(Parts.class);
+        assertEquals("", markOf(new Parts(new HashMap<>(), new HashSet<>()), jackson));
+        assertEquals("", markOf(new Parts(new LinkedHashMap<>(), Set.of()), jackson));
+        assertEquals("state.map", markOf(new Parts(new TreeMap<>(), Set.of()), jackson));
+        assertEquals("state.map", markOf(new Parts(new LastTwo(), Set.of()), jackson));
+        assertEquals("state.set", markOf(new Parts(Map.of(), new TreeSet<>()), jackson));
+        assertEquals("state.set", markOf(new Parts(Map.of(), new LinkedHashSet<>()), jackson));
+        Gson gson = new Gson();
+        assertEquals("", markOf(new Parts(new LinkedHashMap<>(), new LinkedHashSet<>()),
+                Codec.of(gson::toJson, json -> gson.fromJson(json, Parts.class))));
+    }
+
+    private String markOf(Parts parts, Codec<Parts> codec) {
+        String id = "parts-" + UUID.randomUUID();
+        client().append(NewEvent.of(id, "Made"));
+        client().decideStream(id, new Aggregate<>(() -> new Parts(Map.of(), Set.of()), (state, e) -> parts)
+                .snapshots("parts-1", 1, codec), state -> List.of());
+        Event snapshot = client().read(Snapshots.idOf(id)).toList().get(0);
+        return Json.text(Json.parseObject(snapshot.metadata()).orElseThrow(), "inexact");
+    }
+}
