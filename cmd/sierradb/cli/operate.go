@@ -150,7 +150,8 @@ func (c *clusterCall) parse(args []string) (run func() error, _ error) {
 	args = fs.Args()[1:]
 	switch verb {
 	case "status":
-		return func() error { return c.status(args) }, nil
+		others, err := c.parseStatus(args)
+		return func() error { return c.status(others) }, err
 	case "restore":
 		return func() error { return c.operator.Restore(c.restore) }, c.parseRestore(args)
 	}
@@ -178,6 +179,22 @@ func (c *clusterCall) parse(args []string) (run func() error, _ error) {
 		"on": "a machine and a command", "retire": "one machine, or the index of one node",
 		"clean": "one directory of the machines, such as /var/lib/sierradb/1",
 	}[verb], "no arguments"))
+}
+
+// parseStatus reads -C, and returns the other arguments, which are those of "sierradb status".
+func (c *clusterCall) parseStatus(args []string) (others []string, _ error) {
+	i := slices.IndexFunc(args, func(arg string) bool {
+		return strings.HasPrefix(arg, "-C") || strings.HasPrefix(arg, "--directory")
+	})
+	if i < 0 {
+		return args, nil
+	}
+	end := i + 1
+	if args[i] == "-C" || args[i] == "--directory" {
+		end = min(i+2, len(args))
+	}
+	fs := c.flags("status")
+	return slices.Concat(args[:i], args[end:]), cmp.Or(cmdline.ParseFlags(fs, args[i:end]), refuseEmpty(fs))
 }
 
 // refuseEmpty keeps a variable that is not set from choosing another cluster, program or archive than was meant.
