@@ -116,6 +116,20 @@ func TestRetire_TheIndexOfAListedMachine(t *testing.T) {
 	})
 }
 
+func TestRetire_TwoDeadMachines(t *testing.T) {
+	inVirtualTime(t, "db4 and db5", func(d *fakeCopy) {
+		d.add("db4", "db5")
+		d.must(push(), start)
+		d.machine("db4").isDead = true
+		d.machine("db5").isDead = true
+		d.run(retire("db4"))
+		d.wantOutput("node 4 (db5) is down, too")
+		d.must(retire("db5"), retire("db4"))
+		d.wantOutput("'sierradb cluster on db4 systemctl disable --now sierradb'")
+		d.checkHealthy()
+	})
+}
+
 func TestRefusalsBeforeTheOutage(t *testing.T) {
 	f := func(says string, v verb, change func(d *fakeCopy)) {
 		inVirtualTime(t, says, func(d *fakeCopy) {

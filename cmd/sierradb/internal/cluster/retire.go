@@ -88,7 +88,10 @@ func (o *Operator) retireMachine(host string, leaving []*machine, state State, s
 			return err
 		}
 	}
-	if len(leaving) > 0 && leaving[0].dir != "" {
+	if len(leaving) == 0 {
+		o.printf("the server of %s is not disabled, so it would join again with an empty disk. If that machine still "+
+			"exists, run 'sierradb cluster on %[1]s systemctl disable --now sierradb' before you empty its disk", host)
+	} else if leaving[0].dir != "" {
 		if err := o.do(leaving[0], "service", "disable", "--quiet", "--now"); err != nil {
 			return err
 		}
@@ -136,6 +139,10 @@ func (o *Operator) remove(index int, state State, staying []*machine) error {
 			return err
 		}
 		o.printf("node %d: moving its replicas", index)
+		if n, found := state.member(func(n Member) bool { return !isIt(n) && n.IsActive && !n.IsUp }); found {
+			o.printf("node %d (%s) is down, too, so this command waits for it. If that node is lost, interrupt this command, "+
+				"retire that node, and then repeat this command", n.Index, n.Host)
+		}
 		err := o.await(o.Patience, func() (err error) {
 			state, err = o.ask(staying, o.Cluster.ClientPorts)
 			if n, _ := state.member(isIt); err == nil && (n.IsActive || !state.IsSettled) {
