@@ -392,9 +392,11 @@ func TestMachineOfALostSite(t *testing.T) {
 				m.isDead = false
 				m.plan = ""
 			}
-			err := d.run(start)
+			errs := map[string]error{"start": d.run(start), "roll": d.run(roll)}
 			d.violations = nil // the old nodes serve again by themselves
-			d.check(strings.Contains(fmt.Sprint(err), "serve different clusters"), "start ends with %v", err)
+			for name, err := range errs {
+				d.check(strings.Contains(fmt.Sprint(err), "serve different clusters"), "%s ends with %v", name, err)
+			}
 		})
 	}
 }

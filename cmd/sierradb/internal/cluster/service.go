@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"sierradb/client"
 )
@@ -22,28 +23,34 @@ func (o *Operator) Start() error {
 	return o.await(o.Patience, o.checkStarted)
 }
 
-// checkStarted returns nil if all machines find one and the same cluster settled. A machine of a lost site may have the
-// right directory and secret, and only its node then shows that it has another database.
+// checkStarted returns nil if all machines find one and the same cluster settled.
 func (o *Operator) checkStarted() error {
+	failures, err := o.askEach()
+	return cmp.Or(err, cmp.Or(failures...))
+}
+
+// askEach returns for each machine why it does not find the cluster settled, or nil. It fails if the machines serve
+// different clusters. A machine of a lost site may have the right directory and secret, and only its node then shows
+// that it has another database.
+func (o *Operator) askEach() (failures []error, _ error) {
 	var states []State
-	var failure error
 	for _, m := range o.machines {
 		state, err := o.ask([]*machine{m}, o.Cluster.ClientPorts)
 		states = append(states, state)
-		failure = cmp.Or(failure, err, state.checkSettled(m.host))
+		failures = append(failures, cmp.Or(err, state.checkSettled(m.host)))
 	}
 	for i, state := range states {
 		for j, other := range states {
 			self, _ := other.member(func(n Member) bool { return n.Index == other.Self })
 			_, isKnown := state.member(func(n Member) bool { return n.ID == self.ID })
 			if state.IsSettled && self.ID != "" && !isKnown {
-				return fmt.Errorf("%s and %s serve different clusters. Find out which machines have the database of an earlier "+
-					"cluster, as after a lost site. Stop their servers, empty their disks, and repeat the command",
+				return nil, fmt.Errorf("%s and %s serve different clusters. Find out which machines have the database of an "+
+					"earlier cluster, as after a lost site. Stop their servers, empty their disks, and run 'sierradb cluster start'",
 					o.machines[i].host, o.machines[j].host)
 			}
 		}
 	}
-	return failure
+	return failures, nil
 }
 
 func (o *Operator) start(machines []*machine) error {
@@ -88,21 +95,22 @@ func (o *Operator) Roll() error {
 // checkRollable asks all nodes, since one may not yet have noticed that another is down. Of a node that can't be asked,
 // it is enough that it runs, because the roll may be about to correct its address.
 func (o *Operator) checkRollable() error {
-	var failures []error
-	for _, m := range o.machines {
-		err := o.checkSettled(m, o.Cluster.ClientPorts)
+	failures, err := o.askEach()
+	if err != nil {
+		return err
+	}
+	for i, err := range failures {
 		if err == nil {
 			continue
 		}
 		if errors.Is(err, errUnsettled) || errors.Is(err, client.ErrLoading) {
 			return err
 		}
-		if now, lookErr := o.look(m.host, nil); lookErr != nil || !now.isRunning {
+		if now, lookErr := o.look(o.machines[i].host, nil); lookErr != nil || !now.isRunning {
 			return err
 		}
-		failures = append(failures, err)
 	}
-	if len(failures) < len(o.machines) {
+	if slices.Contains(failures, nil) {
 		return nil
 	}
 	return failures[0]
