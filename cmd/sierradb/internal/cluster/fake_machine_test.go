@@ -17,6 +17,7 @@ import (
 type fakeMachine struct {
 	host                         string
 	isDead, isRunning, isEnabled bool
+	lacksDisk                    bool
 
 	files           installation
 	plan            string
@@ -55,6 +56,9 @@ func (m *fakeMachine) look() string {
 	lines := []string{"state inactive", "dir " + m.dir()}
 	if m.isRunning {
 		lines[0] = "state active"
+	}
+	if m.lacksDisk {
+		lines = append(lines, "unmounted")
 	}
 	for _, path := range slices.Sorted(maps.Keys(m.dirs)) {
 		d := m.dirs[path]

@@ -155,6 +155,12 @@ func TestRefusalsBeforeTheOutage(t *testing.T) {
 	f("restore has failed. This run has stopped no node", restore(Restore{Dir: dir2, From: "s3://other"}), nothing)
 	f("needs 0.9.0 or later", split, func(d *fakeCopy) { d.program = "0.8.0" })
 	f("db3 has files in", split, func(d *fakeCopy) { d.machine("db3").at(dir2).hasRest = true })
+	f("db1 has no disk mounted", split, func(d *fakeCopy) {
+		m := d.machine("db1")
+		m.lacksDisk = true
+		m.isRunning = false
+		clear(m.dirs)
+	})
 	f("3 nodes are up, but only 2", split, func(d *fakeCopy) { d.leaveOut("db3") })
 	f("does not run on db2", roll, func(d *fakeCopy) { d.machine("db2").isRunning = false })
 	f("neither a machine", retire("db33"), nothing)

@@ -14,6 +14,7 @@ import (
 type machine struct {
 	host      string
 	isRunning bool   // as systemd says, which includes a start and a stop
+	lacksDisk bool   // its unit asserts a mount that is missing
 	dir       string // of the server, or "" before the first push
 	settings  string // the node.toml that it has got
 	users     string
@@ -82,6 +83,7 @@ func (o *Operator) look(host string, paths []string) (*machine, error) {
 		return string(content)
 	}
 	m.isRunning = !slices.Contains([]string{"inactive", "failed", "unknown"}, strings.Join(lines["state"], ""))
+	m.lacksDisk = len(lines["unmounted"]) > 0
 	m.dir = strings.Join(lines["dir"], "")
 	m.stores, m.locked, m.used = lines["store"], lines["locked"], lines["used"]
 	m.settings = file("sierradb.toml")

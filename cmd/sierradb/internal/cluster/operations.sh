@@ -10,6 +10,7 @@ etc=/etc/sierradb
 installed=$etc/.installed
 disk=/var/lib/sierradb
 program=/usr/local/bin/sierradb
+drop_ins=/etc/systemd/system/sierradb.service.d
 locks=/run/sierradb-cluster
 
 fail() { printf '%s\n' "$*" >&2 && exit 1; }
@@ -22,10 +23,14 @@ current() { cat "$installed/dir" 2>/dev/null || { [ ! -e "$etc/sierradb.toml" ] 
 
 has_checksum() { [ -e "$1" ] && [ "$(sha256sum <"$1")" = "$2  -" ]; }
 
+# The operator may have reset the assertion in a later drop-in.
+needs_mount() { grep -hs '^AssertPathIsMountPoint=' "$drop_ins"/*.conf | tail -n 1 | grep -q "=$disk\$"; }
+
 do_look() { # PATH...: further directories to describe
 	state=$(service is-active sierradb) || [ "$state" ] || fail "systemd does not answer"
 	echo "state $state"
 	echo "dir $(current)"
+	! needs_mount || mountpoint -q "$disk" || echo unmounted
 	for path in "$(current)" "$disk"/* "$@"; do
 		[ ! -e "$path/store.state" ] || echo "store $path"
 		[ ! -e "$path/superseded" ] || echo "locked $path"

@@ -17,6 +17,7 @@ const standIns = `
 id() { echo 0; }
 install() { mkdir "$8"; }
 sync() { :; }
+mountpoint() { [ -e ROOT/mounted ]; }
 systemctl() {
 	case "$*" in
 	is-active*) cat ROOT/state ;;
@@ -112,6 +113,21 @@ func TestOperations(t *testing.T) {
 		m.revisions.Files["cluster.secret"] != setup.Checksum([]byte("secret\n")) {
 		t.Errorf("a machine without revisions does not show whose it is: %+v, %v", m, err)
 	}
+
+	const dropIns, assertion = "/etc/systemd/system/sierradb.service.d/", "AssertPathIsMountPoint="
+	os.MkdirAll(root+dropIns, 0o700)
+	lacksDiskWith := func(want bool, name, content string) {
+		t.Helper()
+		os.WriteFile(root+name, []byte(content+"\n"), 0o600)
+		if m, err := real.look("db1", nil); err != nil || m.lacksDisk != want {
+			t.Errorf("with %q in %s, look finds %+v, %v", content, name, m, err)
+		}
+	}
+	lacksDiskWith(false, dropIns+"10-setup.conf", "[Unit]")
+	lacksDiskWith(true, dropIns+"10-setup.conf", assertion+root+"/var/lib/sierradb")
+	lacksDiskWith(false, dropIns+"override.conf", assertion)
+	lacksDiskWith(true, dropIns+"override.conf", "[Service]")
+	lacksDiskWith(false, "/mounted", "")
 
 	_, err = real.Run("db1", "upload", token, []string{setup.Checksum([]byte("new"))}, []byte("ne"))
 	if err != errRefused {

@@ -62,6 +62,9 @@ func (o *Operator) checkDirectories(r Restore, earlier plan) error {
 		switch {
 		case m.dir != "" && m.dir != o.dir():
 			return o.otherDir(m)
+		case m.lacksDisk: // the restore would write below the mount point, and the node would not start
+			return fmt.Errorf("%s has no disk mounted at /var/lib/sierradb: mount its disk or an empty one, or turn the "+
+				"machine off and take it out of cluster.join", m.host)
 		case m.isLocked() && earlier.Stage == none:
 			return o.checkMachines()
 		case slices.Contains(m.used, r.Dir) && !m.plan.mayDiscard(r.Dir), slices.Contains(m.locked, r.Dir):
