@@ -152,15 +152,6 @@ func (r *run) sourceOf(host string, f namedFile) string {
 	return f.Name
 }
 
-// writablePath returns the value of ReadWritePaths for an archive in a directory, or "".
-func (r *run) writablePath() string {
-	to := r.settings["backup.to"]
-	if !path.IsAbs(to) {
-		return ""
-	}
-	return strconv.Quote("-" + strings.ReplaceAll(path.Clean(to), "%", "%%"))
-}
-
 func (r *run) writeInstall(host string) error {
 	files := []packedFile{
 		{"own/sierradb.toml", []byte(r.text(settingsFile))},
@@ -190,7 +181,7 @@ func (r *run) writeInstall(host string) error {
 		}
 	}
 	part, err := render(nodeTemplate, map[string]any{
-		"Node": host, "Dir": r.settings["dir"], "Writable": r.writablePath(), "Files": files, "Checked": checked,
+		"Node": host, "Dir": r.settings["dir"], "Archive": r.settings["backup.to"], "Files": files, "Checked": checked,
 	})
 	if err != nil {
 		return err

@@ -390,3 +390,22 @@ func TestWithSetting(t *testing.T) {
 	f("[a]", "a.b", "[a]\nb = X\n")
 	f("b = 1\n[z]\ndir = 2\n[y]\n", "dir", "b = 1\ndir = X\n[z]\ndir = 2\n[y]\n")
 }
+
+// TestDropIn_Archive wants that no mount of an archive is needed for a start.
+func TestDropIn_Archive(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("this test needs sh")
+	}
+	for target, mayWrite := range map[string]bool{"/mnt/backup/sierradb": true, "s3://events/production": false} {
+		c := newCluster(t)
+		c.run(Request{Settings: []Setting{{"backup.to", fmt.Sprintf("%q", target)}}})
+		functions, _, _ := strings.Cut(c.files()["db1/install"], "\n{ main ")
+		sh := exec.Command("sh")
+		sh.Stdin = strings.NewReader(functions + "\nis_recent=yes\nwrite_drop_in\n")
+		dropIn, err := sh.Output()
+		c.must(err)
+		if strings.Contains(string(dropIn), target) || strings.Contains(string(dropIn), "ProtectSystem=full") != mayWrite {
+			t.Errorf("for %s, the drop-in is\n%s", target, dropIn)
+		}
+	}
+}
