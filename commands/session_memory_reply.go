@@ -86,7 +86,8 @@ func (c *Call) markReply() {
 func (s *Session) holdBack(c *Call) {
 	s.env.Hooks.Sometimes("commands/reply-waits-for-memory")
 	switch before := c.req.before; {
-	case (c.requests > 1 || c.page == nil) && c.code == "": // Run and earlier requests may have begun the reply
+	// Run and earlier requests may have begun the reply.
+	case (c.requests > 1 || c.page == nil || before.events > 0) && c.code == "":
 		c.buf = c.buf[:min(before.length, len(c.buf))]
 		if c.page != nil {
 			c.page.events, c.page.cutByBytes = before.events, before.cut

@@ -51,3 +51,30 @@ func TestSearch_OfAnErasureNeedsNoLoan(t *testing.T) {
 		t.Errorf("EERASE has erased an event of the stream %q", stream.Text())
 	}
 }
+
+// A module may add an event of its own to a page before its first query. That event stays if the query is repeated.
+func TestSearch_KeepsThePageThatAModuleHasBegun(t *testing.T) {
+	set := commands.Builtin()
+	spec := commands.Spec{Name: "X", Flags: commands.Read, Errors: commands.StoreErrors()}
+	set.Add(commands.Func(spec, func(a *commands.Args) func(*commands.Steps) error {
+		page := new(commands.Page)
+		q := &event.Query{Selection: event.Selection{Kind: event.GetEvent, ID: a.UUID("id"), Limit: 1}, Sink: page}
+		return func(s *commands.Steps) error {
+			page.Begin(s.Call)
+			page.Event(&event.Event{Stream: "own", Name: "E"})
+			err := s.Query(q, nil)
+			page.End(q)
+			return err
+		}
+	}))
+	db, err := OpenMemory(Options{Buckets: 64, Partitions: 64, Memory: 1 << 30, Commands: set})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	id := uuid.UUID{15: 1}.String()
+	connect(t, db).do("EAPPEND", "a", "E", "EVENT_ID", id)
+	if events, _ := connect(t, db).do("X", id).Get("events"); len(events.Elems) != 2 {
+		t.Errorf("the page has %s, want the module's event and the stored one", events)
+	}
+}
