@@ -41,6 +41,7 @@ type fakeStore struct {
 	ended   map[*event.Query]bool // waits that were canceled
 
 	started []string // what was asked, for tests of order
+	idled   int      // calls of Idle
 }
 
 var _ Store = (*fakeStore)(nil)
@@ -151,7 +152,7 @@ func (f *fakeStore) Unsubscribe(_ *actor.Env, fo *event.Subscription) {
 	f.follows = slices.DeleteFunc(f.follows, func(o *event.Subscription) bool { return o == fo })
 }
 
-func (f *fakeStore) Idle() {}
+func (f *fakeStore) Idle() { f.idled++ }
 
 func (f *fakeStore) CancelWaits(_ *actor.Env, forGood bool) {
 	f.hurried = f.hurried || forGood

@@ -285,3 +285,24 @@ func TestSession_AllowsNoSearchAfterItsEnd(t *testing.T) {
 		t.Error("the store may search all buckets for nobody")
 	}
 }
+
+func TestSession_CountsACommandThatIsPutBackOnce(t *testing.T) {
+	h := newHarness(t, Builtin(), newFakeStore(), Options{Budget: true})
+	command := lines("EMAPPEND {k}" + strings.Repeat(" k E", 1000))
+	h.s.Step(&h.env, &actor.Event{Kind: actor.Input, Body: []byte(command)}) // a Flush would reset the count
+	if h.s.reader.Wants() == 0 || h.s.meter.Pending.BytesIn != 0 {
+		t.Errorf("%d bytes count as received, and the command wants %d", h.s.meter.Pending.BytesIn, h.s.reader.Wants())
+	}
+}
+
+// The store keeps the lookups of earlier searches, which only the session's loan covers.
+func TestSession_RecallFreesWhatTheStoreKeeps(t *testing.T) {
+	h := newHarness(t, Builtin(), newFakeStore(), Options{Budget: true, FreeBytes: 600})
+	h.input(lines("ESTREAMS"))
+	h.lend(h.loans[0].Most, false)
+	h.settle()
+	h.step(actor.Event{Kind: event.LoanRecall})
+	if h.s.lent != 0 || h.store.idled != 1 {
+		t.Errorf("%d bytes stay lent, and the store was told %d times to free its memory", h.s.lent, h.store.idled)
+	}
+}

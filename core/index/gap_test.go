@@ -169,6 +169,23 @@ func TestGaps_NewIDsProbeNoFilter(t *testing.T) {
 	}
 }
 
+func TestGaps_PlanCountsIDsBehindTheGap(t *testing.T) {
+	x, _ := Open(fileOfTimes(t, 10, true), []string{fileName(1, 1)}, 1)
+	defer x.Close()
+	inside, behind := timeID(11, 0), timeID(25, 0)
+	x.files[0].gap = x.finder.gapFrom(x.files[0], firstHalf(inside[:]))
+	plan := func(ids ...uuid.UUID) int {
+		tx := new(event.Transaction)
+		for _, id := range ids {
+			tx.Events = append(tx.Events, event.NewEvent{ID: id, GivenID: true, Stream: "a"})
+		}
+		return x.planProbes(tx)
+	}
+	if within, across := plan(inside), plan(inside, behind); within != 1 || across != 3 {
+		t.Errorf("%d probes are planned within the gap and %d across its end, expected 1 and 3", within, across)
+	}
+}
+
 func TestGaps_EachCorruptBlock(t *testing.T) {
 	const events = 1500
 	for _, isFormat7 := range []bool{false, true} {
