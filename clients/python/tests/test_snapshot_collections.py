@@ -3,6 +3,7 @@
 import json
 from collections import Counter, defaultdict, deque
 from dataclasses import dataclass, field, make_dataclass
+from datetime import datetime
 from typing import Any
 from uuid import uuid4
 
@@ -90,6 +91,11 @@ def test_the_order_and_the_sharing_behind_an_own_codec(db, part, decode, is_chan
 @pytest.mark.filterwarnings("error::DeprecationWarning")
 def test_the_checks_read_a_deprecated_field_without_its_warning(db, caplog):
     kind = create_model("State", part=(dict[str, int], Field(default_factory=Counter, deprecated=True)))
+    assert is_inexact(db, caplog, kind(), kind)
+
+
+def test_an_offset_with_seconds_does_not_cost_a_state_its_snapshot(db, caplog):
+    kind = dataclass_with(datetime, lambda: datetime.fromisoformat("1900-01-01T00:00+08:05:43"))  # that of Shanghai
     assert is_inexact(db, caplog, kind(), kind)
 
 

@@ -58,7 +58,8 @@ class Aggregate(Generic[State]):
         self._every = snapshot_every or 0
         self._allow_deleted = allow_deleted
         self._version: int | None = None  # of `at`
-        self._codec = None if snapshot_codec is None else codec_for(snapshot_codec, Form(keep_offsets=True))
+        form = Form(keep_offsets=True, is_state=True)
+        self._codec = None if snapshot_codec is None else codec_for(snapshot_codec, form)
         if revision is None and snapshot_every is None and snapshot_codec is None:
             return
         if not isinstance(revision, str) or not revision:

@@ -44,6 +44,7 @@ class Form:
     on_unknown: OnUnknown = lambda _: []  # gets the stored fields that a dataclass lacks, unless they are null
     on_offset: Callable[[str], None] = lambda _: None  # gets a field whose time is moved to UTC
     has_code: bool = False  # whether a class computes values while it is decoded, which may differ between two reads
+    is_state: bool = False  # an offset with seconds then becomes UTC, because a trimmed stream needs its snapshots
 
 
 def codec_of(kind: Any, form: Form | None = None, outer: tuple[type, ...] = (), name: str = "") -> Codec[Any]:
@@ -121,9 +122,10 @@ def _time(form: Form, name: str) -> Codec[datetime]:
         if offset is None:
             raise Misfit("the datetime has no time zone, as that of datetime.now(UTC) has")
         if form.keep_offsets:
-            if offset.total_seconds() % 60:
+            if offset.total_seconds() % 60 == 0:
+                return time
+            if not form.is_state:
                 raise Misfit("the offset of the datetime has seconds, which other languages can't read")
-            return time
         if offset and form.keep_offsets is None:
             form.on_offset(name)
         return time.astimezone(UTC)
