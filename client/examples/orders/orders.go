@@ -5,6 +5,10 @@ package orders
 import (
 	"context"
 	"database/sql"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"sierradb/client"
 )
@@ -27,9 +31,10 @@ var (
 )
 
 type order struct {
-	ID       string
-	Customer string
-	Cents    int
+	ID         string
+	Customer   string
+	Cents      int
+	LastItemAt sql.NullTime
 }
 
 type rows map[string]*order
@@ -42,6 +47,7 @@ var cases = client.NewProjection([]string{"order-"},
 	client.On(ItemAdded, func(_ context.Context, r rows, e client.Typed[Item]) error {
 		if o := r[e.Stream]; o != nil {
 			o.Cents += e.Data.Cents
+			o.LastItemAt = sql.NullTime{Time: e.Time, Valid: true}
 		}
 		return nil
 	}),
@@ -57,7 +63,7 @@ func load(ctx context.Context, tx *sql.Tx, events []client.Event) (rows, error) 
 	for _, e := range events {
 		ids = append(ids, e.Stream)
 	}
-	const get = "SELECT id, customer, cents FROM orders WHERE id = ANY($1)"
+	const get = "SELECT id, customer, cents, last_item_at FROM orders WHERE id = ANY($1)"
 	found, err := tx.QueryContext(ctx, get, ids)
 	if err != nil {
 		return nil, err
@@ -66,7 +72,7 @@ func load(ctx context.Context, tx *sql.Tx, events []client.Event) (rows, error) 
 	r := rows{}
 	for found.Next() {
 		var o order
-		if err := found.Scan(&o.ID, &o.Customer, &o.Cents); err != nil {
+		if err := found.Scan(&o.ID, &o.Customer, &o.Cents, &o.LastItemAt); err != nil {
 			return nil, err
 		}
 		r[o.ID] = &o
@@ -81,20 +87,28 @@ func save(ctx context.Context, tx *sql.Tx, r rows, events []client.Event) error 
 			gone = append(gone, e.Stream)
 		}
 	}
-	var ids, customers []string
-	var cents []int
-	for _, o := range r {
-		ids = append(ids, o.ID)
-		customers = append(customers, o.Customer)
-		cents = append(cents, o.Cents)
+	if _, err := tx.ExecContext(ctx, "DELETE FROM orders WHERE id = ANY($1)", gone); err != nil {
+		return err
 	}
-	const put = `
-		WITH gone AS (DELETE FROM orders WHERE id = ANY($1))
-		INSERT INTO orders (id, customer, cents)
-		SELECT * FROM unnest($2::text[], $3::text[], $4::bigint[])
-		ON CONFLICT (id) DO UPDATE SET customer = excluded.customer, cents = excluded.cents`
-	_, err := tx.ExecContext(ctx, put, gone, ids, customers, cents)
-	return err
+	// A statement takes only so many parameters.
+	for some := range slices.Chunk(slices.Collect(maps.Values(r)), 100) {
+		var lists []string
+		var values []any
+		for _, o := range some {
+			n := len(values)
+			lists = append(lists, fmt.Sprintf("($%d, $%d, $%d, $%d)", n+1, n+2, n+3, n+4))
+			values = append(values, o.ID, o.Customer, o.Cents, o.LastItemAt)
+		}
+		put := `
+			INSERT INTO orders (id, customer, cents, last_item_at)
+			VALUES ` + strings.Join(lists, ", ") + `
+			ON CONFLICT (id) DO UPDATE SET customer = excluded.customer, cents = excluded.cents,
+				last_item_at = excluded.last_item_at`
+		if _, err := tx.ExecContext(ctx, put, values...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // New defines the read model.

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from json import dumps
+from datetime import UTC, datetime
 from typing import Any
 
 from sierradb import Event, EventType, Forgotten, ReadModel, SierraDB, Typed, batched, ignore, on, projection
@@ -33,6 +33,7 @@ class Order:
     id: str
     customer: str
     cents: int
+    last_item_time: datetime | None = None
 
 
 def place(rows: dict[str, Order], e: Typed[Placement]) -> None:
@@ -42,6 +43,7 @@ def place(rows: dict[str, Order], e: Typed[Placement]) -> None:
 def add_item(rows: dict[str, Order], e: Typed[Item]) -> None:
     if order := rows.get(e.stream):
         order.cents += e.data.cents
+        order.last_item_time = datetime.fromtimestamp(e.time, UTC)
 
 
 cases = projection(
@@ -54,19 +56,23 @@ cases = projection(
 
 
 def load(sql: Any, events: list[Event]) -> dict[str, Order]:
-    get = "SELECT id, customer, cents FROM orders WHERE id = ANY(%b)"  # %b: binary is faster
-    found = sql.execute(get, [[e.stream for e in events]]).fetchall()
+    get = "SELECT id, customer, cents, last_item_at FROM orders WHERE id = ANY(%b)"
+    found = sql.execute(get, [[e.stream for e in events]]).fetchall()  # %b: binary is faster
     return {row[0]: Order(*row) for row in found}
 
 
 def save(sql: Any, rows: dict[str, Order], events: list[Event]) -> None:
-    put = """
-        WITH gone AS (DELETE FROM orders WHERE id = ANY(%s))
-        INSERT INTO orders (id, customer, cents)
-        SELECT id, customer, cents FROM json_populate_recordset(NULL::orders, %s)
-        ON CONFLICT (id) DO UPDATE SET customer = excluded.customer, cents = excluded.cents"""
     gone = [e.stream for e in events if e.stream not in rows]
-    sql.execute(put, [gone, dumps([vars(row) for row in rows.values()])])
+    sql.execute("DELETE FROM orders WHERE id = ANY(%s)", [gone])
+    left = [(o.id, o.customer, o.cents, o.last_item_time) for o in rows.values()]
+    while left:
+        some, left = left[:100], left[100:]  # a statement takes only so many parameters
+        lists = ", ".join(["(%s, %s, %s, %s)"] * len(some))
+        put = f"""
+            INSERT INTO orders (id, customer, cents, last_item_at) VALUES {lists}
+            ON CONFLICT (id) DO UPDATE SET customer = excluded.customer, cents = excluded.cents,
+                last_item_at = excluded.last_item_at"""
+        sql.execute(put, [value for values in some for value in values])
 
 
 def orders(db: SierraDB, connect: Callable[[], Any]) -> ReadModel:

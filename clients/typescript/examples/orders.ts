@@ -9,35 +9,43 @@ export const Viewed = eventType('Viewed', z.object({}));
 /** What `postgres(pool)` gives to a handler. */
 type Sql = { query<Row>(text: string, values: unknown[]): Promise<{ rows: Row[] }> };
 
-type Order = { id: string; customer: string; cents: number };
+type Order = { id: string; customer: string; cents: number; lastItemAt: Date | null };
 
 const cases = projection<Map<string, Order>>(['order-'],
   on(Placed, (rows, { stream, data }) =>
-    rows.set(stream, { id: stream, customer: data.customer, cents: 0 })),
+    rows.set(stream, { id: stream, customer: data.customer, cents: 0, lastItemAt: null })),
   on(ItemAdded, (rows, e) => {
     const order = rows.get(e.stream);
-    if (order) order.cents += e.data.cents;
+    if (!order) return;
+    order.cents += e.data.cents;
+    order.lastItemAt = e.time;
   }),
   on(Forgotten, (rows, e) => rows.delete(e.stream)),
   ignore(Viewed),
 );
 
 async function load(sql: Sql, events: Event[]) {
-  const get = 'SELECT id, customer, cents FROM orders WHERE id = ANY($1)';
+  const get = `
+    SELECT id, customer, cents, last_item_at AS "lastItemAt" FROM orders WHERE id = ANY($1)`;
   const { rows } = await sql.query<Order>(get, [events.map((e) => e.stream)]);
   // node-postgres returns a BIGINT or a NUMERIC as a string, to which += would append digits.
   return new Map(rows.map((row) => [row.id, { ...row, cents: Number(row.cents) }]));
 }
 
 async function save(sql: Sql, rows: Map<string, Order>, events: Event[]) {
-  const put = `
-    WITH gone AS (DELETE FROM orders WHERE id = ANY($1))
-    INSERT INTO orders (id, customer, cents)
-    SELECT * FROM unnest($2::text[], $3::text[], $4::bigint[])
-    ON CONFLICT (id) DO UPDATE SET customer = excluded.customer, cents = excluded.cents`;
   const gone = events.map((e) => e.stream).filter((id) => !rows.has(id));
-  const column = (name: keyof Order) => [...rows.values()].map((row) => row[name]);
-  await sql.query(put, [gone, column('id'), column('customer'), column('cents')]);
+  await sql.query('DELETE FROM orders WHERE id = ANY($1)', [gone]);
+  const left = [...rows.values()].map((o) => [o.id, o.customer, o.cents, o.lastItemAt]);
+  while (left.length > 0) {
+    const some = left.splice(0, 100); // a statement takes only so many parameters
+    let n = 0;
+    const lists = some.map((values) => `(${values.map(() => `$${++n}`).join()})`);
+    const put = `
+      INSERT INTO orders (id, customer, cents, last_item_at) VALUES ${lists.join()}
+      ON CONFLICT (id) DO UPDATE SET customer = excluded.customer, cents = excluded.cents,
+        last_item_at = excluded.last_item_at`;
+    await sql.query(put, some.flat());
+  }
 }
 
 export const orders = (db: SierraDB, database: Database<Sql>) =>

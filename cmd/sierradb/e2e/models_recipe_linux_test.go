@@ -81,7 +81,9 @@ func runModelRecipe(t *testing.T, programs modelPrograms, pg *postgresServer) {
 	r := newRecipeRun(t, pg, 300)
 	r.append(client.NewEvent{Stream: orderStream(0), Name: "Viewed", Payload: []byte("{}")})
 	for i, driver := range recipeDrivers {
-		p := programs.start(t, driver)
+		// Outside UTC, a time that passes through JSON comes back as another.
+		inZone := modelPrograms{driver: append([]string{"env", "TZ=Europe/Berlin"}, programs[driver]...)}
+		p := inZone.start(t, driver)
 		p.must(t, modelRequest{Do: "connect", Address: r.address})
 		r.rebuild(p, "orders_each")
 		r.rebuild(p, "orders") // from the second driver on, with the notices of forgotten orders
@@ -90,6 +92,9 @@ func runModelRecipe(t *testing.T, programs modelPrograms, pg *postgresServer) {
 		p.must(t, modelRequest{Do: "catch_up", Model: "orders"})
 		r.wantOrders(p, r.orders)
 		r.migrate(p)
+		if driver == "python_psycopg" || driver == "typescript_pg" {
+			r.changeTypes(p)
+		}
 		p.Kill()
 	}
 }
@@ -105,16 +110,40 @@ func (r *recipeRun) migrate(p *modelProgram) {
 		p.must(r.T, modelRequest{Do: "execute", Database: r.database, SQL: statement})
 	}
 	changed, added := orderStream(99), "order-of-"+p.driver
-	r.append(client.NewEvent{Stream: changed, Name: "ItemAdded", Payload: []byte(`{"cents":0}`)})
+	noon := time.Date(2026, time.March, 31, 12, 0, 0, 0, time.UTC)
+	r.append(client.NewEvent{Stream: changed, Name: "ItemAdded", Payload: []byte(`{"cents":0}`), Time: noon})
 	r.append(client.NewEvent{Stream: added, Name: "Placed", Payload: []byte(`{"customer":"Ada"}`)})
 	p.must(r.T, modelRequest{Do: "catch_up", Model: "orders"})
-	query := fmt.Sprintf(`SELECT string_agg(note || ' ' || cents, ', ' ORDER BY id) FROM orders
-		WHERE id IN ('%s', '%s')`, added, changed)
-	const want = "default 0, kept 10"
+	query := fmt.Sprintf(`SELECT string_agg(concat_ws(' ', note, cents, last_item_at AT TIME ZONE 'UTC'), ', ' ORDER BY id)
+		FROM orders WHERE id IN ('%s', '%s')`, added, changed)
+	const want = "default 0, kept 10 2026-03-31 12:00:00"
 	if got := p.must(r.T, modelRequest{Do: "query", Database: r.database, SQL: query}); got != want {
 		r.Fatalf("%s: the added and the changed row have %q, want %q", p.driver, got, want)
 	}
 	p.must(r.T, modelRequest{Do: "forget", Stream: added}) // so that a rebuild has no such row
+}
+
+// changeTypes gives a column one type after the other, and lets the model load and save a row, which must keep its
+// value. That needs a language whose fields take a value of any type.
+func (r *recipeRun) changeTypes(p *modelProgram) {
+	r.Helper()
+	for _, c := range []struct{ columnType, value string }{
+		{"DATE", "2026-03-31"},
+		{"TIMESTAMP", "2026-03-31 12:00:00"},
+		{"NUMERIC", "12345678901234567890.10"},
+		{"BYTEA", `\x00ff`},
+		{"BOOLEAN", "false"},
+		{"TEXT[]", `{a,"b c"}`},
+	} {
+		statement := fmt.Sprintf("ALTER TABLE orders ALTER customer TYPE %s USING '%s'", c.columnType, c.value)
+		p.must(r.T, modelRequest{Do: "execute", Database: r.database, SQL: statement})
+		r.append(client.NewEvent{Stream: orderStream(99), Name: "ItemAdded", Payload: []byte(`{"cents":0}`)})
+		p.must(r.T, modelRequest{Do: "catch_up", Model: "orders"})
+		const query = "SELECT string_agg(DISTINCT customer::text, ' ') FROM orders"
+		if got := p.must(r.T, modelRequest{Do: "query", Database: r.database, SQL: query}); got != c.value {
+			r.Errorf("%s: a column of the type %s has %q, want %q", p.driver, c.columnType, got, c.value)
+		}
+	}
 }
 
 // TestReadModels_Recipe compares the recipe with a statement for each event, by turns and after a first round.

@@ -4,6 +4,9 @@ import static sierradb.client.jackson.Codecs.codecOf;
 
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.time.OffsetDateTime;
+import java.time.ZoneOffset;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -39,45 +42,58 @@ public final class Orders {
     private Orders() {
     }
 
-    record Order(String id, String customer, int cents) {
+    record Order(String id, String customer, int cents, OffsetDateTime lastItemAt) {
     }
 
     static final Projector<Map<String, Order>> CASES = Projector.<Map<String, Order>>of("order-")
             .on(PLACED, (rows, e) -> {
                 String id = e.event().stream();
-                rows.put(id, new Order(id, e.data().customer(), 0));
+                rows.put(id, new Order(id, e.data().customer(), 0, null));
             })
             .on(ITEM_ADDED, (rows, e) -> rows.computeIfPresent(e.event().stream(),
-                    (id, o) -> new Order(id, o.customer(), o.cents() + e.data().cents())))
+                    (id, o) -> new Order(id, o.customer(), o.cents() + e.data().cents(),
+                            e.event().time().atOffset(ZoneOffset.UTC))))
             .on(EventType.FORGOTTEN, (rows, e) -> rows.remove(e.event().stream()))
             .ignore(VIEWED);
 
     static Map<String, Order> load(Connection sql, List<Event> events) throws SQLException {
-        String get = "SELECT id, customer, cents FROM orders WHERE id = ANY(?)";
+        String get = "SELECT id, customer, cents, last_item_at FROM orders WHERE id = ANY(?)";
         try (var statement = sql.prepareStatement(get)) {
             statement.setObject(1, events.stream().map(Event::stream).toArray(String[]::new));
             Map<String, Order> rows = new HashMap<>();
             for (var found = statement.executeQuery(); found.next();) {
                 String id = found.getString(1);
-                rows.put(id, new Order(id, found.getString(2), found.getInt(3)));
+                rows.put(id, new Order(id, found.getString(2), found.getInt(3),
+                        found.getObject(4, OffsetDateTime.class)));
             }
             return rows;
         }
     }
 
     static void save(Connection sql, Map<String, Order> rows, List<Event> events) throws SQLException {
-        String put = """
-                WITH gone AS (DELETE FROM orders WHERE id = ANY(?))
-                INSERT INTO orders (id, customer, cents)
-                SELECT * FROM unnest(?, ?, ?)
-                ON CONFLICT (id) DO UPDATE SET customer = excluded.customer, cents = excluded.cents""";
         var gone = events.stream().map(Event::stream).filter(id -> !rows.containsKey(id));
-        try (var statement = sql.prepareStatement(put)) {
+        try (var statement = sql.prepareStatement("DELETE FROM orders WHERE id = ANY(?)")) {
             statement.setObject(1, gone.toArray(String[]::new));
-            statement.setObject(2, rows.values().stream().map(Order::id).toArray(String[]::new));
-            statement.setObject(3, rows.values().stream().map(Order::customer).toArray(String[]::new));
-            statement.setObject(4, rows.values().stream().mapToInt(Order::cents).toArray());
             statement.executeUpdate();
+        }
+        String put = """
+                INSERT INTO orders (id, customer, cents, last_item_at) VALUES %s
+                ON CONFLICT (id) DO UPDATE SET customer = excluded.customer, cents = excluded.cents,
+                    last_item_at = excluded.last_item_at""";
+        List<Order> all = List.copyOf(rows.values());
+        for (int i = 0; i < all.size(); i += 100) { // a statement takes only so many parameters
+            List<Order> some = all.subList(i, Math.min(i + 100, all.size()));
+            String lists = String.join(", ", Collections.nCopies(some.size(), "(?, ?, ?, ?)"));
+            try (var statement = sql.prepareStatement(put.formatted(lists))) {
+                int n = 0;
+                for (Order o : some) {
+                    statement.setObject(++n, o.id());
+                    statement.setObject(++n, o.customer());
+                    statement.setObject(++n, o.cents());
+                    statement.setObject(++n, o.lastItemAt());
+                }
+                statement.executeUpdate();
+            }
         }
     }
 
