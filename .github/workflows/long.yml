@@ -57,4 +57,5 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/tools
+      - run: sudo apt-get update && sudo apt-get install -y redis-tools
       - run: .ci/containers ${{ matrix.part }}
