@@ -35,8 +35,11 @@ const format7Release = "9069af78"
 // unfencedRelease is version 0.7.0, the last one whose nodes do not refuse a copy.
 const unfencedRelease = "3a5444dd"
 
-// lastRelease is the latest commit whose program is in use: version 0.9.0.
-const lastRelease = "539d97ad"
+// protocol11Release is version 0.9.0, the last one with peer protocol 11.
+const protocol11Release = "539d97ad"
+
+// lastRelease is the latest commit whose program is in use: version 0.10.0.
+const lastRelease = "3deb5730"
 
 // TestUpgrade upgrades a cluster of an old release node by node, takes nodes back before and after all are new, but
 // not once the cluster was changed, and appends and reads all the time.
@@ -333,6 +336,8 @@ func TestUpgrade_Format7Release(t *testing.T) { upgradeInNewestFormat(t, format7
 func TestUpgrade_UnfencedRelease(t *testing.T) { upgradeInNewestFormat(t, unfencedRelease) }
 
 func TestUpgrade_FirstFencedRelease(t *testing.T) { upgradeInNewestFormat(t, firstFencedRelease) }
+
+func TestUpgrade_Protocol11Release(t *testing.T) { upgradeInNewestFormat(t, protocol11Release) }
 
 func TestUpgrade_LastRelease(t *testing.T) { upgradeInNewestFormat(t, lastRelease) }
 
