@@ -29,6 +29,7 @@ func TestTidy_GuidesQuoteTheExamples(t *testing.T) {
 		{"docs/guides/once.md", "ts", 2, []string{"clients/typescript/examples/*.ts"}},
 		{"docs/guides/recipes.md", "ts", 3, []string{"clients/typescript/examples/*.ts"}},
 		{"docs/guides/read-models.md", "python", 3, []string{"examples/python/courses/*.py", "clients/python/*/orders.py"}},
+		{"docs/guides/design.md", "python", 1, []string{"clients/python/examples/addresses.py"}},
 		{"docs/guides/changes.md", "python", 8, []string{"clients/python/examples/changes.py"}},
 	} {
 		var examples strings.Builder

@@ -48,9 +48,9 @@ func (e *Excuse) Exceeds(seeds, runs uint64) bool {
 }
 
 var excuses = []Excuse{
-	{Name: "last batches lost", Property: "D1 acknowledged", Budget: 6, Page: "operating/failures.md",
+	{Name: "last batches lost", Property: "D1 acknowledged", Budget: 6, Page: "guarantees.md",
 		Sentence: "Corruption in the last two batches written before a crash looks like a torn write, and is truncated"},
-	{Name: "loss accepted", Property: "D1 acknowledged", Budget: 2.5, Strict: true, Page: "operating/failures.md",
+	{Name: "loss accepted", Property: "D1 acknowledged", Budget: 2.5, Strict: true, Page: "guarantees.md",
 		Sentence: "no timeout and no election ever discards an acknowledged event. Only an operator can do that"},
 	{Name: "namesake that can't be read", Property: "D3 namesakes", Budget: 0.5, Strict: true,
 		Page:     "reference/exceptions.md",
@@ -65,12 +65,12 @@ var excuses = []Excuse{
 		Page:     "reference/exceptions.md",
 		Sentence: "If the database is corrupt, `backup` says so and exits with 3."},
 	{Name: "hole wider than its damage", Property: "D6 holes", Budget: 0.5, Strict: true,
-		Page:     "operating/failures.md",
+		Page:     "guarantees.md",
 		Sentence: "If the disk has written data to the wrong place, intact events beside it may count as corrupt"},
 	{Name: "misread while decompressed", Property: "D6 holes", Budget: 0.5, Strict: true,
 		Page:     "reference/exceptions.md",
 		Sentence: "Any block that the disk misreads during the decompression becomes corrupt too"},
-	{Name: "damage beyond repair", Property: "D8 liveness", Budget: 6, Skips: true, Page: "operating/failures.md",
+	{Name: "damage beyond repair", Property: "D8 liveness", Budget: 6, Skips: true, Page: "guarantees.md",
 		Sentence: "Corruption is reported, is never returned as data, and needs a [repair from a backup]"},
 	{Name: "start refused for damage", Property: "D8 recovery", Budget: 2, Strict: true,
 		Page:     "reference/exceptions.md",

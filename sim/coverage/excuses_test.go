@@ -35,9 +35,10 @@ func TestExcuses_StandInTheManual(t *testing.T) {
 			t.Errorf("%s: %s does not say %q: %v", e.Name, e.Page, e.Sentence, err)
 		}
 		isLoss := slices.Contains(losses, e.Name)
-		if isLoss && !strings.HasPrefix(e.Page, "operating/") || !isLoss && e.Page != "reference/exceptions.md" {
-			t.Errorf("%s quotes %s: only a loss of events belongs on a task page, and others in reference/exceptions.md",
-				e.Name, e.Page)
+		isProminent := e.Page == "guarantees.md" || strings.HasPrefix(e.Page, "operating/")
+		if isLoss && !isProminent || !isLoss && e.Page != "reference/exceptions.md" {
+			t.Errorf("%s quotes %s: a loss of events belongs in guarantees.md or on a task page, and others in "+
+				"reference/exceptions.md", e.Name, e.Page)
 		}
 		if coverage.Meaning(e.Property) == "" {
 			t.Errorf("%s: no property is called %q", e.Name, e.Property)

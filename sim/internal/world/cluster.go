@@ -292,7 +292,7 @@ func (w *World) LeaderOf(bucket int) *Machine {
 }
 
 const (
-	// ServedWithin is how long a majority may take until it serves: the bound that docs/operating/failures.md states.
+	// ServedWithin is how long a majority may take until it serves: the bound that docs/guarantees.md states.
 	ServedWithin = 30 * actor.Second
 	// ForGood is longer than any run.
 	ForGood = 24 * 3600 * actor.Second
