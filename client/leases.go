@@ -50,8 +50,8 @@ type batch struct {
 	expiry    *time.Timer             // calls watch when the lease runs out
 }
 
-// handle works through the events of one reply.
-func (w *working) handle(jobs []Job) error {
+// handle works through the events of one reply. Once stop has ended, it releases those that it has not started.
+func (w *working) handle(stop context.Context, jobs []Job) error {
 	if len(jobs) == 0 {
 		return nil
 	}
@@ -69,6 +69,13 @@ func (w *working) handle(jobs []Job) error {
 		j := &jobs[i]
 		if err := b.confirm(); err != nil {
 			return err
+		}
+		// A node without EGRELEASE would count a try for each event that is left.
+		if stop.Err() != nil && !b.isOlder.Load() {
+			b.mu.Lock()
+			b.giveUp(jobs[i:])
+			b.mu.Unlock()
+			break
 		}
 		leased, has := b.begin(i)
 		if !has {
@@ -211,13 +218,18 @@ func (b *batch) giveUpAfter(limit time.Duration) (hasTaken bool) {
 	if b.began.IsZero() || time.Since(b.began) < limit {
 		return false
 	}
-	for _, receipt := range receiptsOf(b.jobs[b.running+1:]) {
+	b.giveUp(b.jobs[b.running+1:])
+	return true
+}
+
+// giveUp leaves jobs to the next settle, which releases them. Its caller holds mu.
+func (b *batch) giveUp(jobs []Job) {
+	for _, receipt := range receiptsOf(jobs) {
 		if !b.lost[receipt] {
 			b.lost[receipt] = true
 			b.unwanted = append(b.unwanted, receipt)
 		}
 	}
-	return true
 }
 
 // settle acknowledges what is done, and releases what the worker will not start.

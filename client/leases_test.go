@@ -222,7 +222,7 @@ func (c workerCase) run(t *testing.T) {
 	}
 	var log strings.Builder
 	db := &Client{shared: &shared{givenLog: slog.New(slog.NewTextHandler(&log, nil))}}
-	err := (&working{Worker: w, c: db, ctx: t.Context(), ask: n.ask, aside: n.ask}).handle(jobs)
+	err := (&working{Worker: w, c: db, ctx: t.Context(), ask: n.ask, aside: n.ask}).handle(t.Context(), jobs)
 	n.got.Warnings = strings.Count(log.String(), " reason=")
 	if err != nil || !reflect.DeepEqual(n.got, c.workerOutcome) {
 		t.Errorf("%+v, %v", n.got, err)

@@ -65,8 +65,9 @@ const workWaitUntilEnd = 100
 // waiting cannot cure. Call it from as many goroutines and programs as shall share the work. The events of a stream
 // come in order and to one worker at a time, and each at least once.
 //
-// When ctx ends, the events that the worker has taken are still handled: the context of Handle does not end with it.
-// That stop costs no event a try, while [Client.Close] counts as a failure of the events that the worker has.
+// When ctx ends, a running Handle finishes, because its context does not end with ctx. The worker starts no further
+// event, and returns the others to the group. That stop costs no event a try, while [Client.Close] counts as a failure
+// of the events that the worker has.
 func (c *Client) Work(ctx context.Context, w Worker) error {
 	if w.Handle == nil {
 		return &Error{Code: "INVALIDARG", Text: "the Worker has no Handle: set the function that handles an event"}
@@ -108,7 +109,7 @@ func (c *Client) Work(ctx context.Context, w Worker) error {
 		jobs := r.jobs()
 		if err = r.err; err == nil {
 			own.slots[0].beginLeases()
-			err = at.handle(jobs)
+			err = at.handle(ctx, jobs)
 		}
 		switch {
 		case ctx.Err() != nil:

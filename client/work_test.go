@@ -138,6 +138,58 @@ func TestWork_OrderlyStopCostsNoTry(t *testing.T) {
 	}
 }
 
+// TestWork_AStoppedWorkerStartsNoFurtherJob stops each worker in its first job. A lost try would park an event.
+func TestWork_AStoppedWorkerStartsNoFurtherJob(t *testing.T) {
+	db, ctx := open(t, serve(t).addr), within(t)
+	noError(t, db.CreateGroup(ctx, client.Group{Name: "billing", Tries: 1}))
+	streams := []string{"{order}1", "{order}1", "{order}2", "{order}3"}
+	for _, stream := range streams {
+		_, err := db.Append(ctx, client.NewEvent{Stream: stream, Name: "Placed"})
+		noError(t, err)
+	}
+	var handled []string
+	for i := range streams {
+		working, stop := context.WithCancel(ctx)
+		err := db.Work(working, client.Worker{Group: "billing", Handle: func(ctx context.Context, j client.Job) error {
+			stop()
+			handled = append(handled, fmt.Sprintf("%s@%d/%d", j.Stream, j.Version, j.Tries))
+			return ctx.Err()
+		}})
+		stop()
+		if !errors.Is(err, context.Canceled) || len(handled) != i+1 {
+			t.Fatalf("worker %d ends with %v after %v", i, err, handled)
+		}
+	}
+	slices.Sort(handled)
+	state, err := db.GroupState(ctx, "billing")
+	const want = "[{order}1@0/1 {order}1@1/1 {order}2@0/1 {order}3@0/1]"
+	if fmt.Sprint(handled) != want || err != nil || state != (client.GroupState{}) {
+		t.Errorf("after %v, the group has %+v, %v", handled, state, err)
+	}
+}
+
+func TestWork_EndsIfItsGroupIsDroppedDuringAJob(t *testing.T) {
+	db, ctx := open(t, serve(t).addr), within(t)
+	for _, stops := range []bool{false, true} {
+		noError(t, db.CreateGroup(ctx, client.Group{Name: "billing"}))
+		_, err := db.AppendAll(ctx, client.NewEvent{Stream: "s", Name: "A"}, client.NewEvent{Stream: "s", Name: "B"})
+		noError(t, err)
+		working, stop := context.WithCancel(ctx)
+		drop := sync.OnceValue(func() error { return db.DropGroup(ctx, "billing") })
+		err = db.Work(working, client.Worker{Group: "billing", Handle: func(context.Context, client.Job) error {
+			if stops {
+				stop()
+			}
+			return drop()
+		}})
+		stop()
+		if want := map[bool]error{false: client.ErrNotFound, true: context.Canceled}[stops]; !errors.Is(err, want) {
+			t.Errorf("the worker ends with %v, want %v", err, want)
+		}
+	}
+	noError(t, ctx.Err())
+}
+
 // TestWork_LeasesOutlastAChangeOfNodes: a request of the handler makes the client leave the node. The connection that
 // has read the events must stay open, or they all fail.
 func TestWork_LeasesOutlastAChangeOfNodes(t *testing.T) {

@@ -246,6 +246,32 @@ class HandlersTest extends WithServer {
     }
 
     @Test
+    void aStoppedWorkerStartsNoFurtherJobAndCostsNoTry() {
+        List.of("stop-a", "stop-a", "stop-b").forEach(stream -> db.append(NewEvent.of(stream, "Placed")));
+        Group group = db.group("stop").create(GroupSettings.defaults().prefix("stop-").tries(1));
+        List<String> done = new CopyOnWriteArrayList<>();
+        for (int workers = 1; workers <= 3; workers++) {
+            CompletableFuture<Worker> worker = new CompletableFuture<>();
+            worker.complete(group.work(job -> {
+                worker.join().close();
+                done.add(job.event() + "/" + job.tries());
+            }));
+            worker.join().done().join();
+            assertEquals(workers, done.size());
+        }
+        assertEquals(List.of("Placed stop-a@0/1", "Placed stop-a@1/1", "Placed stop-b@0/1"),
+                done.stream().sorted().toList());
+        assertEquals(0, group.parked().count());
+    }
+
+    @Test
+    void aWorkerEndsIfItsGroupIsDroppedDuringAJob() {
+        db.append(NewEvent.of("dropped-a", "Placed"));
+        Group group = group("dropped");
+        assertFails("NOTFOUND", () -> group.work(job -> group.drop()).join());
+    }
+
+    @Test
     void aConflictOfAnotherAppendInADeciderIsNoRepeat() {
         NewEvent taken = NewEvent.of("conflict", "First").id(UUID.randomUUID());
         db.append(taken);
