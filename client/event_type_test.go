@@ -350,7 +350,7 @@ func TestNewProjection_IsStuckAtAnUnreadableEvent(t *testing.T) {
 		t.append("s", "Paid", 1)
 		err = model.CatchUp(t.Context())
 		t.wantError(err, client.ErrStuck, "does not fit its type")
-		t.wantError(err, client.ErrUnreadable, "")
+		t.wantError(err, client.ErrUnreadable, "Correct this reader and deploy it. Only as a last resort")
 	})
 }
 

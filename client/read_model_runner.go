@@ -145,8 +145,9 @@ func (r *modelRunner) commit(ctx context.Context, events []Event, position strin
 	}
 	cut := cmp.Or(startOfTransaction(events, len(events)/2), startOfTransaction(events, len(events)-1))
 	if cut == 0 {
-		return fmt.Errorf("%w the read model %s can't apply the transaction of %s: %w. Correct the handler, or "+
-			"correct the event as docs/guides/changes.md shows", ErrStuck, r.name, describeEvent(last), err)
+		return fmt.Errorf("%w the read model %s can't apply the transaction of %s: %w. Correct this reader and "+
+			`deploy it. Only as a last resort, correct the event by replacing it: see "Correct a wrong event" in `+
+			"docs/guides/changes.md", ErrStuck, r.name, describeEvent(last), err)
 	}
 	if err := r.commit(ctx, events[:cut], events[cut-1].Position); err != nil {
 		return err

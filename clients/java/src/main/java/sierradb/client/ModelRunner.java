@@ -148,7 +148,8 @@ final class ModelRunner {
             if (cut == 0) {
                 throw new SierraException(ReadModel.STUCK, "the read model " + checkpoint.name()
                         + " can't apply the transaction of " + describe(last) + ": " + withDatabaseError(e)
-                        + ". Correct the handler, or correct the event as docs/guides/changes.md shows", e);
+                        + ". Correct this reader and deploy it. Only as a last resort, correct the event by replacing "
+                        + "it: see \"Correct a wrong event\" in docs/guides/changes.md", e);
             }
             List<Event> first = events.subList(0, cut);
             return commit(first, endOf(first)) && commit(events.subList(cut, events.size()), position);

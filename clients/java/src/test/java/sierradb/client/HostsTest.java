@@ -58,6 +58,7 @@ class HostsTest extends WithServer {
         }));
         String text = assertThrows(SierraException.class, model::catchUp).getMessage();
         assertTrue(text.startsWith("STUCK") && text.contains("\"ABSENT\" not found"), text);
+        assertTrue(text.contains("Correct this reader and deploy it. Only as a last resort"), text);
     }
 
     @Test
