@@ -48,7 +48,7 @@ func TestQuote_Value(t *testing.T) {
 | load | buckets | rate | ratio | missing |
 | --- | --- | --- | --- | --- |
 | one | 32 | 7 | 7 | 7 |
-| one | 4 | 1,200 / 400 | 0.84 [0.72..0.89] | 1 / – |
+| one | 4 | 1,200 / 400 | 0.84 [0.72..0.89] | – / 1 |
 `
 	row := []string{"one", "4"}
 	f := func(q quote, want string) {
@@ -62,16 +62,18 @@ func TestQuote_Value(t *testing.T) {
 			t.Errorf("%+v gives %s, want %s", q, got, want)
 		}
 	}
-	f(quote{"Full", row, "rate", 0, false, false}, "1,200")
-	f(quote{"Full", row, "rate", 1, false, false}, "400")
-	f(quote{"Full", row, "rate", 1, true, false}, "3.00")
-	f(quote{"Full", row, "ratio", 0, false, false}, "0.84")
-	f(quote{"Full", row, "ratio", 0, false, true}, "1.19")
-	f(quote{"Full", row, "rate", 2, false, false}, "in place of a figure")
-	f(quote{"Full", row, "missing", 1, false, false}, "in place of a figure")
-	f(quote{"Full", row, "other", 0, false, false}, `no column "other"`)
-	f(quote{"Full", []string{"two", "4"}, "rate", 0, false, false}, `no row "two | 4"`)
-	f(quote{"Empty", row, "rate", 0, false, false}, "no table")
+	f(quote{"Full", row, "rate"}, "1,200")
+	f(quote{"Full", row, "ratio"}, "0.84")
+	f(quote{"Full", row, "missing"}, "in place of a figure")
+	f(quote{"Full", row, "other"}, `no column "other"`)
+	f(quote{"Full", []string{"two", "4"}, "rate"}, `no row "two | 4"`)
+	f(quote{"Empty", row, "rate"}, "no table")
+}
+
+func TestRounded(t *testing.T) {
+	for value, want := range map[float64]string{0.58: "0.6", 4.29: "4.3", 3926: "3,900", 161953: "160,000"} {
+		compare(t, rounded(value), want)
+	}
 }
 
 func TestReadme_ErrLeavesTheFile(t *testing.T) {
@@ -83,7 +85,7 @@ func TestReadme_ErrLeavesTheFile(t *testing.T) {
 		}
 	}
 	good := readText(t, "../../docs/reference/performance.md")
-	one(strings.Replace(good, "## "+scaleHeading, "## Other", 1), emptyReadme, `section "More nodes": no table`)
+	one(strings.Replace(good, "## "+readHeading, "## Other", 1), emptyReadme, `section "Reads": no table`)
 	one(good, "no markers\n", "bench:summary begin")
 }
 
@@ -95,6 +97,6 @@ func TestReadme_AgreesWithPerformancePage(t *testing.T) {
 		t.Fatalf("status %d, errors\n%s", status, stderr)
 	}
 	if written != page+readme {
-		t.Error("a summary differs from the tables of docs/reference/performance.md: run `go run ./cmd/bench readme`")
+		t.Error("the README differs from the tables of docs/reference/performance.md: run `go run ./cmd/bench readme`")
 	}
 }

@@ -22,6 +22,7 @@ var versionPlaces = map[string]string{
 	"clients/java/pom.xml":                 mavenVersion,
 	"clients/axon/pom.xml":                 mavenVersion,
 	"examples/java/pom.xml":                mavenVersion,
+	"README.md":                            `Status: `,
 	"clients/java/README.md":               mavenVersion,
 	"clients/axon/README.md":               mavenVersion,
 	"docs/operating/install.md":            mavenVersion + `|sierradb[\w-]*-`,

@@ -4,12 +4,15 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
 
 const readme = "../../../README.md"
+
+var shellComment = regexp.MustCompile(` +# .*`)
 
 // TestREADME types the README's commands into redis-cli, against a server with default settings (but for the port and
 // the directory). .ci/run runs its "make test", TestExamples its decision, and TestPage of examples/bank its
@@ -27,11 +30,11 @@ func TestREADME(t *testing.T) {
 	for _, block := range codeBlock.FindAllStringSubmatch(string(text), -1) {
 		languages = append(languages, block[1])
 		if block[1] == "sh" {
-			scripts = append(scripts, block[2])
+			scripts = append(scripts, shellComment.ReplaceAllString(block[2], ""))
 		}
 	}
-	if !slices.Equal(languages, []string{"sh", "text", "sh", "ts", "console"}) ||
-		!slices.Equal(scripts, []string{"go run ./cmd/sierradb --client-address 127.0.0.1:9090\n", "make test\n"}) {
+	if !slices.Equal(languages, []string{"sh", "text", "ts", "console"}) ||
+		!slices.Equal(scripts, []string{"make test\ngo run ./cmd/sierradb --client-address 127.0.0.1:9090\n"}) {
 		t.Errorf("the README has commands that no test runs: blocks of %v, with %q", languages, scripts)
 	}
 	s := start(t, "")
