@@ -42,7 +42,7 @@ spec:
   podManagementPolicy: Parallel # A new cluster waits for all of its nodes.
   # A rolling update would stop a pod while another one is down, so kubernetes-update restarts them.
   # Don't add "rollingUpdate: null". Without it, Kubernetes refuses this for a set that still has rolling updates. Such
-  # a set was applied with replicas, and would shrink to one pod: see the steps of 0.2.0 in CHANGELOG.md.
+  # a set was applied with replicas, and would shrink to one pod: see docs/operating/older-releases.md.
   updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {app: sierradb}
