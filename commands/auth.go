@@ -17,8 +17,8 @@ var Auth = Module{
 			{Name: "password", Type: "string", About: "the password of that user"},
 		},
 		Notes: []string{
-			"After an error, the connection keeps its previous user. On a node without a users file, the user " +
-				"default may log in with any password, and a password without a user name is an error, as in Redis.",
+			"After a failed login, the connection keeps its previous user. A node without a users file behaves like Redis: it " +
+				"accepts `AUTH default` with any password, and refuses a password without a user name.",
 		},
 		Returns:  "OK.",
 		Examples: []string{"AUTH default secret"},

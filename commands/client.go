@@ -28,17 +28,17 @@ var Client = Module{
 		Notes: []string{
 			"ID returns the number of this connection on its node.",
 			"INFO describes this connection, with the fields that Redis libraries expect.",
-			"LIST describes each connection to this node. TYPE PUBSUB selects the connections with subscriptions, NORMAL " +
-				"the others, and MASTER or REPLICA none.",
+			"LIST describes each connection to this node. TYPE PUBSUB selects the connections with subscriptions, and TYPE " +
+				"NORMAL the others. The types MASTER and REPLICA of Redis select none.",
 			"CONSUMERS describes each connection to this node that subscribes or reads from positions, and each [stuck " +
 				"reader](../operating/monitoring.md#stuck-readers) that keeps reconnecting.",
-			"KILL closes the connections to this node that match all given filters, but never the calling connection. " +
-				"Their appends in flight may still be stored.",
+			"KILL closes the connections to this node that match all given filters, but never the calling connection. Appends " +
+				"that the closed connections have already sent may still be stored.",
 			"GETNAME returns the name of this connection, or null.",
 			"SETNAME names this connection. A name must be printable ASCII without spaces.",
-			"SETINFO records the name or the version of the client library, under the rules for names.",
-			"KEEP-SUBSCRIPTIONS ON lets the connection's new [subscriptions](#subscriptions) wait for an unavailable " +
-				"bucket.",
+			"SETINFO records the name or the version of the client library, in printable ASCII without spaces.",
+			"KEEP-SUBSCRIPTIONS ON makes the connection's later [subscriptions](#subscriptions) wait for as long as a bucket " +
+				"is unavailable. With OFF, the node ends them if the outage lasts.",
 			"NO-EVICT is accepted for Redis libraries, and has no effect.",
 			"NO-TOUCH is accepted for Redis libraries, and has no effect.",
 			"REPLY ON has no effect, since every command gets a reply.",

@@ -16,7 +16,7 @@ var Cluster = Module{
 			{Name: "subcommand", Type: "string", Optional: true, Multiple: true, About: "anything"},
 		},
 		Notes: []string{
-			"Use the plain client of a library, not the one for Redis Cluster. ECLUSTER says how the nodes are.",
+			"Use the plain client of a library, not the one for Redis Cluster. ECLUSTER shows the state of the nodes.",
 		},
 		Returns:  "Always an error.",
 		Examples: []string{"CLUSTER SLOTS"},

@@ -34,9 +34,9 @@ const markdownHead = `<!-- Printed by "make golden PKG=./commands" from the Spec
 Command names and keywords are case-insensitive. Options may come in any order, each at most once. A UUID may be written
 with hyphens, as 32 digits, in braces or as a URN. Numbers are decimal.
 
-A command needs only a login, unless it says otherwise. [COMMAND DOCS](#command) names the first
-[version](../operating/upgrading.md#versions) that has a command or an option. An older store may need
-[a newer format](../operating/upgrading.md#disk-formats) for it.
+Any user who has logged in may send a command, unless its line **Needs** names a right. [COMMAND DOCS](#command) names
+the first [release](../operating/upgrading.md#versions) that has a command or an option. A store that an older release
+has created may need [a newer format](../operating/upgrading.md#disk-formats) before it accepts that command.
 
 ## Replies
 
@@ -48,19 +48,20 @@ A connection starts in RESP2, the older Redis protocol, and HELLO 3 switches it 
 | true, false | boolean | 1, 0 |
 | null | null | null bulk string |
 
-The names in a map come in the order given below. Payload and metadata are returned byte for byte, and are empty if an
-event has none. Run redis-cli with -3 and --json to see maps as such. Without --json, it writes both null and the empty
-string to a pipe as an empty line.
+The fields of a map come in the order given below. Payload and metadata are returned byte for byte, and are empty if an
+event has none. In a script, run redis-cli with -3 and --json, which prints maps as JSON objects. Without --json, it
+prints both null and the empty string as an empty line, so the script can't tell them apart.
 
 ## Pipelines
 
-- The appends of a pipeline are separate transactions. Don't begin it with [MULTI](#multi), as some libraries do.
-- If a client writes a whole pipeline before it reads, keep it below 10,000 commands and its replies below 1 MB.
-  Otherwise the server stops reading commands, and both sides block until a timeout.
-- An append can be stored behind one that was refused, as with BUSY, so repeating only the failed ones changes their
-  order. Where the order matters, give each append its EXPECTED_VERSION.
-- Of two pipelined reads of one stream or partition, the later never shows an older state, on any node. EGETs among
-  themselves, reads with BLOCK and pushes are exempt. EGETs and other reads wait for each other, so send them in groups.
+- Each append of a pipeline is a transaction of its own. Don't let your library wrap the pipeline in [MULTI](#multi).
+- If your library writes a whole pipeline before it reads any reply, keep the pipeline below 10,000 commands, and its
+  replies below 1 MB. Otherwise the server stops reading commands, and both sides block until a timeout.
+- If one append is refused, as with BUSY, the later appends of the pipeline may still be stored. If you then repeat the
+  refused one, it is stored after them. Where the order matters, give each append its EXPECTED_VERSION.
+- If a pipeline reads a stream or partition twice, the second read never shows an older state than the first, on any
+  node. That does not hold between two EGETs, nor for reads with BLOCK and for pushes.
+- A pipeline is slow if EGETs alternate with other reads, because they wait for each other. Send the EGETs together.
 
 ## What several commands share
 
@@ -287,10 +288,10 @@ func markdownCodes(b *strings.Builder) {
 			", NOAUTH, NOPERM and DENIED. The **read errors** are "+joinCodes(readErrors)+". The **write errors** are "+
 			joinCodes(recordErrors)+".") +
 		"\n\n" +
-		wrap("*Not done* means that this attempt changed nothing and never will, although an earlier attempt with the "+
-			"same EVENT_ID may still succeed. *Unknown* means that the append may have succeeded, or may still "+
-			"succeed, so retry only with the same EVENT_ID. Bytes that are not valid RESP get "+
-			"`ERR Protocol error: ...` after the replies to earlier commands, and the connection is closed.") +
+		wrap("In the table, *not done* means that this attempt has changed nothing and never will. An earlier attempt with "+
+			"the same EVENT_ID may still succeed. *Unknown* means that the append may have succeeded, or may still succeed, "+
+			"so retry it only with the same EVENT_ID. If a client sends bytes that are not valid RESP, the node answers its "+
+			"earlier commands, sends `ERR Protocol error: ...`, and closes the connection.") +
 		"\n\n| code | outcome | meaning |\n|---|---|---|\n")
 	for _, c := range Codes {
 		fmt.Fprintf(b, "| `%s` | %s | %s |\n", c.Code, c.Outcome, c.Meaning)

@@ -17,8 +17,9 @@ var EAck = Module{
 				About: "cursor of the last event that was processed; it acknowledges all earlier events too"},
 		},
 		Notes: []string{
-			"An acknowledgement makes room in the subscription's window, and is not stored. A cursor beyond the last " +
-				"delivered event acknowledges all delivered events, and one below an earlier acknowledgement has no effect.",
+			"An acknowledgement makes room in the subscription's WINDOW, so that the node sends further events. The node does " +
+				"not store it as the reader's progress. A cursor beyond the last delivered event acknowledges all delivered " +
+				"events, and a cursor below an earlier acknowledgement has no effect.",
 		},
 		Returns:  "OK.",
 		Examples: []string{"EACK 550e8400-e29b-41d4-a716-446655440000 1000"},

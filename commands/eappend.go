@@ -33,8 +33,9 @@ var EAppend = Module{
 			noteRetry,
 			noteAppended,
 			noteAfterTick,
-			"If the stream id contains a hash tag, the text between the first { and the next }, only that text selects the " +
-				"partition. The same stream id under another PARTITION_KEY is another stream, so reads need the same key.",
+			"If the stream id has a hash tag, as the 7 in `order-{7}`, only that text between the first { and the next } " +
+				"selects the partition. If you append with a PARTITION_KEY, give each read the same key, because the same stream " +
+				"id under another key is another stream.",
 		},
 		Returns: "A map with event_id, partition_key, partition_id, partition_sequence, stream_version and timestamp.",
 		Examples: []string{
@@ -74,12 +75,12 @@ var (
 	}
 )
 
-const noteAppended = "With WITHPOSITION, the reply ends with position, at which a read of the same partition or " +
-	"stream can start."
+const noteAppended = "With WITHPOSITION, the reply has the field position. A read of the same partition or stream " +
+	"that starts at this position gets the events that were stored after this append."
 
 const noteRetry = "The node replies once the events are on disk on a quorum of replicas. **Give each event an " +
-	"EVENT_ID**, so that [a retry](../concepts.md#idempotent-appends) in the same partition stores nothing, and " +
-	"gets the original reply."
+	"EVENT_ID.** If you then [retry the append](../concepts.md#idempotent-appends) in the same partition, the node " +
+	"stores nothing, and sends the original reply again."
 
 // eappend is one EAPPEND in flight. The session calls Parse, then Run, and Done once the store has answered. It reuses
 // the value for later commands.

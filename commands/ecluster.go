@@ -26,36 +26,41 @@ var ECluster = Module{
 		Args: []Arg{
 			{Name: "subcommand", Type: "string", Optional: true, About: "one of those in the usage line"},
 			{Name: "node", Type: "integer", Optional: true, Multiple: true,
-				About: "index of a node; after FACTOR, the replication factor: 1, 3 or 5"},
+				About: "DRAIN, UNDRAIN, REMOVE, DEMOTE, UNDEMOTE, RECOVER: the index of a node. FACTOR: 1, 3 or 5"},
 		},
 		Notes: []string{
-			"Without a subcommand, ECLUSTER describes the cluster as text. This is the view of the node that answers, and " +
-				"may be a second old.",
-			"The subcommands from DRAIN to FACTOR reply before any replica or leader has moved, and are safe to repeat.",
+			"Without a subcommand, ECLUSTER describes the cluster as text, as the answering node sees it. That view may be a " +
+				"second old.",
+			"The subcommands DRAIN, UNDRAIN, REMOVE, DEMOTE, UNDEMOTE and FACTOR reply before any replica or leader has " +
+				"moved, and are safe to repeat. To wait for the moves, run `sierradb status --wait 1h`.",
 			"STATE returns [the state of the nodes, buckets, replicas and archive](cluster-state.md) for programs.",
 			"DRAIN moves all replicas off the given nodes.",
 			"UNDRAIN cancels a DRAIN.",
 			"REMOVE permanently removes drained nodes, whose processes exit.",
-			"DEMOTE takes the leadership from the given nodes [for maintenance](../operating/cluster.md#maintenance).",
+			"DEMOTE lets other nodes lead the buckets of the given nodes, [for " +
+				"maintenance](../operating/cluster.md#maintenance).",
 			"UNDEMOTE lets demoted nodes lead again.",
-			"FACTOR sets the replication factor, which is 1, 3 or 5.",
-			"ACCEPT-LOSS resumes the buckets that [wait for an absent " +
-				"node](../operating/failures.md#a-bucket-waits-for-a-node), without the events and deletions that only that " +
-				"node has. It acts only on the node that receives it.",
-			"RECOVER removes [permanently lost nodes](../operating/backup-and-restore.md#most-nodes-are-lost), and needs " +
-				"all others to be up. Each bucket that loses its quorum resumes from its most complete replica, so " +
-				"acknowledged events may be lost and deletions undone. Without arguments, RECOVER restarts buckets in which a " +
-				"majority of the nodes was replaced at the same time.",
-			"UPGRADE [raises the store format](../operating/upgrading.md#ecluster-upgrade), which closes the way back to " +
-				"older releases.",
-			"ACCEPT-CLOCK [declares that the clock is correct](../operating/troubleshooting.md#wrong-clocks), so retention " +
-				"then deletes the events that are too old by it. It is safe to repeat, and fails with UNAVAILABLE unless the " +
-				"clocks of a majority of each bucket's voters agree.",
-			"REWIND sets commit times that are ahead back to the present clock. All that is said of ACCEPT-CLOCK applies.",
-			"CLIENTS lists up to five clients of each node that is up, the busiest first. A client qualifies if it is " +
-				"limited, has a work of 10 or more, or has 100 connections or more.",
-			"READERS asks each node for its [readers](../operating/monitoring.md#stuck-readers), and lists the worst " +
-				"first.",
+			"FACTOR sets the number of replicas of each bucket, which is 1, 3 or 5.",
+			"ACCEPT-LOSS lets the buckets that [wait for an absent node](../operating/failures.md#a-bucket-waits-for-a-node) " +
+				"continue without it. **You lose the events and deletions that only the absent node has.** The command acts only " +
+				"on the node that receives it, so send it to each node that waits.",
+			"RECOVER removes [permanently lost nodes](../operating/backup-and-restore.md#most-nodes-are-lost) from the " +
+				"cluster. All other nodes must be up. A bucket that is left without a quorum continues from its most complete " +
+				"replica, so **acknowledged events may be lost, and deletions undone**. Without arguments, RECOVER restarts the " +
+				"buckets that have stopped because you replaced a majority of their nodes at the same time.",
+			"UPGRADE [raises the store format](../operating/upgrading.md#ecluster-upgrade) to the newest that all nodes read. " +
+				"Afterwards, you can't go back to a release that does not read that format.",
+			"ACCEPT-CLOCK ends [a pause of retention](../operating/troubleshooting.md#wrong-clocks) by declaring that the " +
+				"clock is correct. Retention policies then delete the events that are too old by this clock. The command is safe " +
+				"to repeat. It fails with UNAVAILABLE unless the clocks of a majority of each bucket's voters agree.",
+			"REWIND is for a clock that was ahead, and that you have corrected. It sets the commit times that now lie in the " +
+				"future back to the present. Like ACCEPT-CLOCK, it declares that the clock is correct, is safe to repeat, and " +
+				"needs clocks that agree.",
+			"CLIENTS lists the five busiest clients of each node that is up, the busiest first. It lists a client only if a " +
+				"limit of its user holds it back, if its [work](../operating/security.md#limit-a-user) is at least 10 a second, " +
+				"or if it has 100 connections or more.",
+			"READERS lists the [readers](../operating/monitoring.md#stuck-readers) of all nodes, which are the programs that " +
+				"follow events, such as read models. Those in the worst state come first.",
 		},
 		Returns: "Lines of text, also for ACCEPT-LOSS and RECOVER. STATE and READERS: a map. CLIENTS: a list of maps. " +
 			"All others: OK. docs/reference/commands.md has the fields.",

@@ -24,17 +24,20 @@ var EDeleted = Module{
 			{Name: "now", Token: "NOW", Type: "pure-token", Optional: true,
 				About: "start compaction immediately, instead of within sweep.days"},
 			{Name: "erased", Token: "ERASED", Type: "pure-token", Optional: true,
-				About: "remove what EERASE and ETRIM with ERASE have deleted from the archive immediately, and start " +
-					"compaction as soon as the archive has the segments; other deletions can still be undone"},
+				About: "remove the erased events (those of EERASE, and of ETRIM with ERASE) from the archive immediately, and " +
+					"start compaction as soon as the archive has the segments; ordinary trims can still be undone"},
 			{Name: "backup", Token: "BACKUP", Type: "pure-token", Optional: true,
 				About: "as NOW, and also remove the deleted content from the archive immediately, instead of after " +
 					"backup.undo_days; no restore can undo the deletions up to the position afterwards"},
 		},
 		Notes: []string{
-			"The command does not wait, so [poll until done is true](../guides/deletion-and-retention.md#forget-a-customer). " +
-				"A node that went down before finishing must return or be removed. Directory backups are not checked.",
-			"ERASED and BACKUP need backup.to, and BACKUP needs `delete=*` or `admin=yes`. Send them with each poll: ERASED " +
-				"does nothing while new events don't reach the archive, and BACKUP while a new retention policy is being applied.",
+			"The command does not wait, so [repeat it until done is " +
+				"true](../guides/deletion-and-retention.md#forget-a-customer). If a node goes down before it is done, start it " +
+				"or remove it from the cluster. Directory backups are not checked. If a restore or a recovery has lost the " +
+				"deletion, the reply is WRONGPOS, and you must delete again.",
+			"ERASED and BACKUP need an archive (the setting backup.to), and BACKUP needs `delete=*` or `admin=yes`. Repeat " +
+				"the option each time, because it may have no effect at first: ERASED does nothing while new events don't reach " +
+				"the archive, and BACKUP does nothing while a new retention policy is being applied.",
 		},
 		Returns: "A map with done, which is true if all nodes are done, and with what remains to be done. " +
 			"docs/reference/commands.md has the fields.",

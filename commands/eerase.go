@@ -21,8 +21,9 @@ var EErase = Module{
 			"The event keeps its ids, stream, version and sequence. Reads return it with the name $erased, the timestamp 0, " +
 				"and empty metadata and payload. If several partitions have an event with this id, only the one that EGET " +
 				"returns is erased.",
-			"For a trimmed event, the command fails with NOTFOUND, but erases it all the same, so that no undo brings its " +
-				"content back. An event of a stream in which the user may not delete gets NOTFOUND, and stays.",
+			"If the event is trimmed, the reply is NOTFOUND, but the command erases it all the same, so that no restore " +
+				"brings its content back. If the user may not delete in the event's stream, the reply is NOTFOUND, too, and " +
+				"nothing is erased.",
 			noteDeleted,
 		},
 		Returns:  "A map with stream_id, stream_version and position.",

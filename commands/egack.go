@@ -23,10 +23,10 @@ var EGAck = Module{
 			argReceipts,
 		},
 		Notes: []string{
-			"A receipt also acknowledges the earlier events of its stream in the same EGREAD reply, and renews the lease on " +
-				"the later ones. After the lease has ended, it acknowledges only its own event, even a parked one. Any " +
-				"connection to any node may send a receipt, and may repeat it.",
-			"A new leader may [deliver acknowledged events again](../guides/consumer-groups.md#guarantees).",
+			"If one EGREAD reply has several events of a stream, a receipt also acknowledges the earlier ones, and renews the " +
+				"lease on the later ones. After the lease has ended, a receipt acknowledges only its own event, even if the " +
+				"group has parked it. You may send a receipt over any connection to any node, and may repeat it.",
+			"After a failover, the group may [deliver acknowledged events again](../guides/consumer-groups.md#guarantees).",
 		},
 		Returns:  "The number of newly acknowledged events.",
 		Examples: []string{"EGACK billing RACsLQ1mAB8AAAAAAAAABwgqgL1vPJoX"},
@@ -56,8 +56,8 @@ var EGFail = Module{
 				About: "what went wrong; the first 1024 bytes are stored if this failure parks the event"},
 		},
 		Notes: []string{
-			"The later events of the same stream in the same EGREAD reply return to the group too, without using up an " +
-				"attempt, and the consumer must not process them. The consumer keeps the earlier events.",
+			"If the EGREAD reply had later events of the same stream, they return to the group, too, without using up an " +
+				"attempt. The consumer must not process them. It keeps its lease on the earlier events of that stream.",
 		},
 		Returns: "1, or 0 if the event is already acknowledged, parked or leased to another consumer.",
 		Examples: []string{
@@ -111,8 +111,8 @@ var EGRelease = Module{
 			argReceipts,
 		},
 		Notes: []string{
-			"The later events of the same streams in the same EGREAD reply are released too. A receipt for an event that the " +
-				"consumer no longer holds has no effect.",
+			"If the EGREAD reply had later events of the same streams, they are released, too. A receipt for an event that " +
+				"the consumer no longer holds has no effect.",
 			"With DELAY, a consumer [asks for an event again later](../guides/consumer-groups.md#come-again-later).",
 		},
 		Returns: "OK.",

@@ -19,15 +19,18 @@ var EGRead = Module{
 		Right:   NeedsRead,
 		Args: []Arg{
 			argGroup,
-			{Name: "consumer", Type: "string", About: "any name, which EGROUP STATE shows: 1 to 128 bytes of UTF-8"},
+			{Name: "consumer", Type: "string", About: "a name for this worker, which EGROUP STATE shows: 1 to 128 bytes of " +
+				"UTF-8"},
 			{Name: "count", Token: "COUNT", Type: "integer", Optional: true,
 				About: "the most events to return; 10 by default, and never more than 1000"},
 			argBlock,
 		},
 		Notes: []string{
-			"A stream is [leased to one consumer](../guides/consumer-groups.md#guarantees) at a time.",
-			"The reply may have fewer events than COUNT although more are waiting. An unavailable bucket causes an error " +
-				"only if no other bucket has events.",
+			"EGREAD [leases the stream](../guides/consumer-groups.md#guarantees) of each returned event to the consumer, so " +
+				"that no other consumer gets events of that stream meanwhile. That also holds for a group that selects by tags. " +
+				"An event comes only when the earlier events of its stream are finished, or are in the same reply.",
+			"The reply may have fewer events than COUNT although more are waiting. If a bucket is unavailable, EGREAD returns " +
+				"the events of the other buckets within a second, and that bucket's error only if they have none.",
 		},
 		Returns: "A map with events. " + returnsEvent + " Each event also has its `receipt`, for EGACK or EGFAIL, and " +
 			"`tries`: the number of this delivery attempt.",

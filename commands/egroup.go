@@ -36,12 +36,12 @@ var EGroup = Module{
 			argFilterTags,
 			argOr,
 			{Name: "allevents", Token: "ALLEVENTS", Type: "pure-token", Optional: true,
-				About: "UPDATE: events with any name and any tags"},
+				About: "UPDATE: remove all names and tags from the filter"},
 			{Name: "droptags", Token: "DROPTAGS", Type: "pure-token", Optional: true,
-				About: "UPDATE: lets EVENTS without any TAG replace a filter that has tags"},
+				About: "UPDATE: confirm that a new filter with only EVENTS replaces one that has tags"},
 			{Name: "from", Token: "FROM", Type: "string", Optional: true,
-				About: "CREATE: where the group starts, as for EPREAD *; 0 by default. PARKED, PENDING: the `next` of the " +
-					"last page"},
+				About: "CREATE: where the group starts, as with EPREAD *; by default 0, the store's first event. PARKED, " +
+					"PENDING: the field `next` of the previous page"},
 			argRefilter,
 			{Name: "delay", Token: "AFTER", Type: "integer", Optional: true,
 				About: "CREATE: deliver each event only so many milliseconds after its commit time, at most ten years"},
@@ -51,32 +51,33 @@ var EGroup = Module{
 				About: "the number of delivery attempts before an event is parked, 1 to 1000; 5 by default"},
 			argCount,
 			{Name: "receipt", Type: "string", Optional: true, Multiple: true,
-				About: "REPLAY, DISCARD: as returned by PARKED. RETRY: as returned by PENDING. At most 10000"},
+				About: "REPLAY, DISCARD: the receipt of an event, from PARKED; at most 10000. RETRY: the receipt of an event, " +
+					"from PENDING; at most 10000"},
 		},
 		Notes: []string{
-			"Every command for a group needs the right to read each of its prefixes, and " +
-				"[`groups=`](../operating/security.md#users) may restrict it further.",
+			"Every command for a group needs the right to read each prefix of the group's filter. The user's right " +
+				"[`groups=`](../operating/security.md#users) can also limit it to certain groups.",
 			"CREATE creates a [consumer group](../guides/consumer-groups.md). If the group exists with the same filter, " +
-				"AFTER, TIMEOUT and TRIES, the command does nothing, regardless of FROM. So every worker may send it at " +
-				"startup. With other settings, it fails with INVALIDARG.",
-			"UPDATE changes the settings that it names. The group keeps its progress, and leases keep their deadlines. " +
-				"After the error TIMEOUT, repeat the command.",
-			"UPDATE with EVENTS, TAG or OR replaces all names and tags. The new filter selects the events that are stored " +
-				"after the reply, and either filter may select earlier, unfinished ones. AFTER and the prefixes can't change: " +
-				"leave the prefixes out, or repeat all.",
+				"AFTER, TIMEOUT and TRIES, the command does nothing, whatever its FROM is. So every worker may send it at " +
+				"startup. If the group exists with other settings, the command fails with INVALIDARG.",
+			"UPDATE changes the settings that you give it, and leaves the others. The group keeps its progress, and current " +
+				"leases keep their deadlines. After the error TIMEOUT, repeat the command.",
+			"UPDATE with EVENTS, TAG or OR replaces all names and tags of the group's filter. The new filter applies to each " +
+				"event that is stored after the reply. An earlier event that the group has not finished may be selected by the " +
+				"old filter or by the new one. AFTER and the prefixes can't change, so leave PREFIX out, or repeat all prefixes.",
 			"LIST lists the groups that the user may use, with their settings.",
 			"STATE returns the settings of a group, and [how far it has got](../guides/consumer-groups.md#watch-a-group).",
-			"CONSUMERS lists each consumer that holds events, or has sent a request in the last 30 seconds over a " +
-				"connection that is still open. A waiting EGREAD counts as a request every 2 seconds.",
-			"PENDING lists the first event of each leased or delayed stream. The pages of a busy group may skip or repeat " +
-				"events.",
-			"RETRY ends the delays of events, which keep their tries.",
-			"PARKED lists the parked events. Its `next` stays valid while events are replayed or discarded.",
-			"REPLAY delivers parked events again with fresh tries, by default all of them.",
+			"CONSUMERS lists the group's workers: each one that holds events, or has sent a request in the last 30 seconds " +
+				"over a connection that is still open. An EGREAD that waits with BLOCK counts as a new request every 2 seconds.",
+			"PENDING shows what the group is waiting for: the first event of each stream that a worker holds, or that waits " +
+				"for a delay to end. While the group is busy, the pages may skip or repeat events.",
+			"RETRY delivers delayed events at once, such as those that wait after a failure. Their count of tries stays.",
+			"PARKED lists the events on which the group has given up. You may replay or discard events between two pages.",
+			"REPLAY delivers parked events again, and resets their count of tries. Without receipts, it replays all of them.",
 			"DISCARD removes events from the parked list, but not from the store.",
-			"DROP deletes a group with its progress, but no event.",
-			"If RETRY, REPLAY or DISCARD gets ERR, one bucket has reached a [limit](limits.md#consumer-groups), although " +
-				"the others may have done their part.",
+			"DROP deletes a group and its progress. The events stay in their streams.",
+			"If RETRY, REPLAY or DISCARD gets ERR, one bucket has reached a [limit](limits.md#consumer-groups). The command " +
+				"may still have taken effect in the other buckets.",
 		},
 		Returns: "CREATE, UPDATE and DROP: OK. RETRY, REPLAY and DISCARD: a number of events. All others: maps. " +
 			"docs/reference/commands.md has the fields.",

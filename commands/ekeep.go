@@ -36,18 +36,21 @@ var EKeep = Module{
 				About: "count what the policy would delete now, and store nothing"},
 		},
 		Notes: []string{
-			"A policy replaces the one with the same PREFIX or STREAM. Without MAXAGE and MAXLEN, the command removes that " +
-				"policy, which STRICT never refuses. After TIMEOUT, only some buckets may have the change: repeat the command.",
-			"**If several policies match a stream, all of them apply.** So a policy overrules a narrower one that lacks " +
-				"one of its limits or has a higher one. The node then logs a warning, and STRICT fails with INVALIDARG. " +
-				"STREAM implies STRICT. STRICT does not see a policy that another client sets at the same moment.",
-			"The user's rights must cover all streams of a policy. LIST shows only the policies that apply to some " +
-				"stream in which the user may delete.",
-			"EKEEP without arguments is a deprecated LIST without the policies for single streams, and without stream and " +
-				"overruled_by.",
-			"A policy trims right after the reply, and then every hour, or every tenth of MAXAGE if that is shorter. Events " +
-				"stay readable until then. Age counts from the [commit time](../guides/deletion-and-retention.md#commit-times), " +
-				"and MAXAGE pauses while [the clock is in doubt](../operating/troubleshooting.md#wrong-clocks).",
+			"A new policy replaces the one with the same PREFIX or STREAM. To remove a policy, send its PREFIX or STREAM " +
+				"without MAXAGE and MAXLEN, which STRICT never refuses. After the error TIMEOUT, repeat the command, because " +
+				"only some buckets may have the change.",
+			"**If several policies match a stream, all of them apply.** So a MAXAGE of a day for `log-` overrules a year for " +
+				"`log-audit-`. In general, a policy overrules a narrower one that lacks one of its limits, or has a higher one. " +
+				"The node then logs a warning, or with STRICT refuses the command with INVALIDARG. STREAM implies STRICT. STRICT " +
+				"does not see a policy that another client sets at the same moment.",
+			"To set a policy, the user needs the right to delete in all streams that it can match. LIST shows only the " +
+				"policies that apply to some stream in which the user may delete.",
+			"EKEEP without arguments is deprecated. It replies like LIST, but leaves out the policies for single streams, and " +
+				"the fields stream and overruled_by.",
+			"A policy trims right after the reply, and then every hour, or every tenth of MAXAGE if that is shorter. An " +
+				"expired event stays readable until the next of these trims. Its age counts from its [commit " +
+				"time](../guides/deletion-and-retention.md#commit-times). MAXAGE deletes nothing while the server [suspects a " +
+				"wrong clock](../operating/troubleshooting.md#wrong-clocks).",
 		},
 		Returns: "OK. LIST: a map for each policy. DRYRUN: a map that says what the policy would delete. " +
 			"docs/reference/commands.md has the fields.",

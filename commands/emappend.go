@@ -29,14 +29,14 @@ var EMAppend = Module{
 			}},
 		},
 		Notes: []string{
-			"Either all events are appended or none, with consecutive sequences. An event's EXPECTED_VERSION counts the " +
-				"earlier events of the same command.",
-			"With {name} as the partition key, each stream id must be name or have the hash tag {name}. Such streams can " +
-				"be read without a PARTITION_KEY.",
-			"Where the next event could begin, the name of an option is read as that option. So a stream called PAYLOAD can " +
-				"only belong to the first event.",
-			"**Tags and conditions need ETAPPEND.** With a UUID as the key, `TAG x` is read as a further event x in the " +
-				"stream TAG, and the node only logs a warning.",
+			"Either all events are appended, with consecutive sequences, or none is. An event's EXPECTED_VERSION counts the " +
+				"earlier events of the same command: for two events of a new stream, expect empty and then 0.",
+			"With a partition key in braces, such as `{7}`, each stream id must have that hash tag, as `order-{7}` does, or " +
+				"be the text in the braces. You can read such streams without a PARTITION_KEY.",
+			"No separator stands between two events, so the node reads a word such as PAYLOAD as an option, and not as the " +
+				"next stream id. A stream whose id is the name of an option can therefore only be that of the first event.",
+			"**Tags and conditions need ETAPPEND**, because EMAPPEND has no option TAG. If its key is a UUID, it takes `TAG " +
+				"x` for a further event named x in a stream named TAG. It stores that event, and only logs a warning.",
 			notePackedAppend,
 			noteRetry,
 			noteAppended,

@@ -30,15 +30,16 @@ var EPRead = Module{
 		Notes: append([]string{
 			"EPREAD * is the usual way to feed a read model, and [positions.md](positions.md#advancing) describes " +
 				"the loop.",
-			"A position from another store, or from history that the store has lost, gets WRONGPOS. With RESUME, " +
-				"the read [continues where the histories part](../operating/troubleshooting.md#wrongpos). The " +
-				"reply then has the list lost, which is empty for a valid position. A page that reports a loss " +
-				"does not wait.",
-			"The buckets are merged into [one order](../concepts.md#ordering), so the read waits while one of them " +
-				"is unavailable, and fails if that lasts. At a corrupt event, READERR gives a position that skips " +
-				"it.",
-			"A read of one partition from a sequence returns no position. With a filter, it returns next_sequence. A user who " +
-				"may only delete can send COUNT 0, to get a position for EDELETED.",
+			"A position gets WRONGPOS if it is from another store, or if the store has lost events that the reader has " +
+				"already got, as in a restore. With RESUME, the read [continues after the last surviving " +
+				"event](../operating/troubleshooting.md#wrongpos) instead. The reply's field `lost` then says which of the " +
+				"reader's events are gone, and is empty if none are. A page that reports a loss returns at once, even with BLOCK.",
+			"The node merges the events of all selected buckets into [one order](../guarantees.md#order). So the read waits " +
+				"while one of these buckets is unavailable, and fails if that lasts. At a corrupt event, the read fails with " +
+				"READERR, whose text has a position from which you can read on without that event.",
+			"A read of one partition from a sequence returns no position. Continue after the last event's sequence, or at " +
+				"next_sequence if the read has a filter.",
+			"A user who may delete but not read can send EPREAD only with COUNT 0, to get a position for EDELETED.",
 			noteBlock,
 			notePages,
 			noteTime,

@@ -32,7 +32,8 @@ var EPSub = Module{
 			argWindow,
 		},
 		Notes: slices.Concat([]string{
-			"A partition that is named twice counts once. Other partitions in FROM MAP are ignored.",
+			"A partition that you list twice is subscribed once. FROM MAP ignores the pairs of partitions that you don't " +
+				"subscribe to.",
 			noteTime,
 		}, notesSubscription, notesFilter),
 		Returns: returnsSubscription,

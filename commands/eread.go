@@ -28,8 +28,8 @@ var ERead = Module{
 			argPacked,
 		},
 		Notes: []string{
-			"If the read starts at LATEST, a time or a position, the reply and each of its events have a position: see " +
-				"EPREAD, also for RESUME.",
+			"If the read starts at LATEST, a time or a position, the page and each of its events have a position, from which " +
+				"you continue. After a restore, such a position may get WRONGPOS, and RESUME works as with [EPREAD](#epread).",
 			noteBlock,
 			notePages,
 			noteTrimmed,
@@ -50,9 +50,10 @@ var argBlock = Arg{
 	About: "how long to wait for an event if there is none; 0 means for ever",
 }
 
-const noteBlock = "With BLOCK, a read that finds no event waits for one, and returns an empty list when the time is " +
-	"up or the node shuts down. Later replies on the connection wait too, but EACK takes effect and pushes continue. " +
-	"Use a separate connection, with a [timeout](../guides/redis-libraries.md) above BLOCK."
+const noteBlock = "With BLOCK, a read that finds no event waits for one. It returns an empty page when the time is " +
+	"up, or when the node shuts down. The replies to later commands of the connection wait, too, although EACK takes " +
+	"effect and pushes continue. So use a separate connection, whose [timeout](../guides/redis-libraries.md) is longer " +
+	"than BLOCK."
 
 type eread struct{ pullCommand }
 

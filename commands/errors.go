@@ -76,8 +76,8 @@ var Codes = []CodeInfo{
 	{WrongVer, NotDone, "The stream is not at the expected version.", []error{event.ErrWrongVersion}},
 	{WrongKey, NotDone, "The command has no PARTITION_KEY, but the stream has events only under an explicit key.",
 		[]error{event.ErrElsewhere}},
-	{WrongPos, NotDone, "The position is from another store or from lost history: see RESUME of EPREAD. Or the " +
-		"FROM of a condition is beyond the end of its partition.",
+	{WrongPos, NotDone, "The position is from another store, or lies beyond a loss of events: see [EPREAD](#epread). Or " +
+		"the FROM of a condition is beyond the end of its partition.",
 		[]error{event.ErrWrongPosition}},
 	{IDConflict, NotDone, "The event id already belongs to another event or another transaction.",
 		[]error{event.ErrIDConflict}},
@@ -88,7 +88,8 @@ var Codes = []CodeInfo{
 	{Busy, NotDone, "The bucket's append queue is full, or other clients are waiting for memory that this client " +
 		"holds. Try again later. If the text names a [limit](limits.md), the command fails until there is room under it.",
 		[]error{event.ErrBusy}},
-	{DiskFull, NotDone, "The disk is full. Appends work again when there is space.", []error{event.ErrDiskFull}},
+	{DiskFull, NotDone, "The disk is full. Appends work again within four seconds after it has " +
+		"room.", []error{event.ErrDiskFull}},
 	{ReadOnly, NotDone, "An earlier write or sync failed, and the bucket accepts no appends until the process is " +
 		"restarted. Or the partition has corrupt events, and accepts no appends until they are " +
 		"repaired.", []error{event.ErrReadOnly}},

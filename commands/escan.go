@@ -46,18 +46,17 @@ var (
 	}
 )
 
-const noteBackwards = "A range that starts with + or ends with - is read backwards. If such a page ends with number " +
-	"42, the range of the next page is 41 -."
+const noteBackwards = "ESCAN and EPSCAN read backwards if the range starts with + or ends with -, as `+ -` does. If " +
+	"such a page ends with version or sequence 42, ask for the next page with the range `41 -`."
 
-const notePages = "Continue after the last event while has_more is true. COUNT has no upper limit, but a page ends " +
-	"before it would exceed reply.max_bytes. A page with a position or next_sequence may be empty although has_more is " +
-	"true, because the node has skipped many events: continue from where the reply says. Any other page has at least " +
-	"one event, unless there is none or COUNT is 0. A page that meets an error after some events ends with has_more, " +
-	"and the next read gets the error if it persists."
+const notePages = "A read returns its events in pages. While the reply's has_more is true, read again, from after " +
+	"the last event. COUNT has no upper limit, but a page ends before it would exceed the setting reply.max_bytes. If " +
+	"the reply has a position or a next_sequence, continue from there: such a page may be empty although has_more is " +
+	"true, because the node has skipped many events. Any other page is empty only if no event is left, or COUNT is 0."
 
-const noteTrimmed = "The page of a trimmed stream also has first_version, the oldest version that is kept. While " +
-	"corruption is unrepaired, first_version may instead be an expired version that the corruption hides. has_more may " +
-	"be true although only trimmed events follow."
+const noteTrimmed = "The page of a trimmed stream also has first_version, the oldest version that is kept. Its " +
+	"has_more may be true although only trimmed events follow. While the log is corrupt, first_version may be too low, " +
+	"and name an expired event that the corruption hides."
 
 // escan is one ESCAN in flight. Its Page is the sink of the query: the store hands it each event that it reads.
 type escan struct {

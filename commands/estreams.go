@@ -25,8 +25,9 @@ var EStreams = Module{
 			{Name: "count", Token: "COUNT", Type: "integer", Optional: true, About: "maximum number of streams; 100 by default"},
 		},
 		Notes: []string{
-			"Streams are sorted by the bytes of their ids, and then by partition key. While has_more is true, continue AFTER " +
-				"the last stream, and give its partition_key if ids are used under several keys.",
+			"Streams are sorted by the bytes of their ids, and then by partition key. While has_more is true, ask again with " +
+				"the page's last stream as AFTER. If you use one stream id under several partition keys, also give that stream's " +
+				"PARTITION_KEY.",
 			"With millions of streams, the first listing after a node starts takes longer. A stream may be missing if all " +
 				"its events are corrupt.",
 		},

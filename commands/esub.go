@@ -27,9 +27,11 @@ var ESub = Module{
 			argWindow,
 		},
 		Notes: append([]string{
-			"A stream called FROM, WINDOW or PARTITION_KEY can only come first. In FROM MAP, the version follows the last = " +
-				"of a pair. Other streams in the map are ignored, and missing ones start at LATEST. If a stream id is listed " +
-				"with several partition keys, its pairs apply to them in order, and a single pair to all.",
+			"FROM MAP gives each stream its own first version, as in `user-1=10`. A subscribed stream without a pair starts " +
+				"at LATEST, and a pair for any other stream is ignored. A stream id may contain =, because the version follows " +
+				"the last one. If you list one stream id with several partition keys, give it a pair for each key in the same " +
+				"order, or one pair for all.",
+			"A stream whose id is FROM, WINDOW or PARTITION_KEY must come first, or the node takes the id for an option.",
 			noteTime,
 		}, notesSubscription...),
 		Returns: returnsSubscription,
@@ -50,30 +52,31 @@ var argWindow = Arg{
 
 // notesSubscription hold for ESUB and EPSUB.
 var notesSubscription = []string{
-	"Events arrive as pushes, [in order](../concepts.md#ordering) and without gaps or duplicates: first the existing " +
+	"Events arrive as pushes, [in order](../guarantees.md#order) and without gaps or duplicates: first the existing " +
 		"events from FROM on, and then each new one.",
-	"The cursor of an event is its version if the subscription is for one stream, its sequence if it is for a " +
-		"single partition id or " +
-		"key, and otherwise a counter that starts at 0.",
+	"Each event comes with a cursor, a number by which EACK acknowledges it. For a subscription to one stream, the " +
+		"cursor is the event's version. For a single partition, it is the event's sequence. For any other subscription, it " +
+		"is a counter that starts at 0.",
 	"If the subscription starts at a time, or at a position from EPREAD or from an earlier push, each push has a " +
 		"fifth element: the position after its event.",
-	"The node pauses while the WINDOW is full, or the client does not read.",
-	"Send HELLO 3 first. In RESP2, events are indistinguishable from replies, so a subscribed connection accepts only " +
-		"ESUB, EPSUB, EACK, EUNSUB, PING, RESET and QUIT. redis-cli is exempt, but prints pushes only with the reply to " +
-		"its next command. To watch events as they come, use [sierradb tail](tools.md#tail).",
-	"While one bucket is unavailable, the whole subscription pauses. If that lasts, the node ends it. After CLIENT " +
-		"KEEP-SUBSCRIPTIONS ON or CLIENT SETINFO LIB-NAME redis-rs, it waits instead, and resumes without a gap.",
-	"A subscription ends with EUNSUB, with RESET, or when the connection closes. If the node ends a subscription, " +
-		"it sends a closed push with the id, the cursor of the next event, the reason, and the FROM value at which to " +
-		"resume. That value is a position, or the pairs for MAP if the subscription did not start at a position.",
-	"If the next event is corrupt, the reason is READERR. Its text gives a position that skips the event, or, once " +
-		"the server has restarted, a version or sequence.",
+	"The node sends no further events while WINDOW events are unacknowledged, or while the client does not read.",
+	"Send HELLO 3 before you subscribe. In RESP2, a client can't tell events from replies, so a subscribed RESP2 " +
+		"connection accepts only ESUB, EPSUB, EACK, EUNSUB, PING, RESET and QUIT. redis-cli may send any command, but " +
+		"prints the events only with the reply to its next one. To watch events as they come, use [sierradb " +
+		"tail](tools.md#tail).",
+	"While one of its buckets is unavailable, the whole subscription pauses. If that lasts, the node ends it. To let it " +
+		"wait instead, and resume without a gap, first send CLIENT KEEP-SUBSCRIPTIONS ON. That is the default for a client " +
+		"that has sent CLIENT SETINFO LIB-NAME redis-rs.",
+	"A subscription ends with EUNSUB, with RESET, or when the connection closes. If the node ends it, the client gets " +
+		"the push `[closed, id, cursor of the next event, reason, from]`. To resume, subscribe again with the last element " +
+		"as FROM. It is a position if the subscription has started at one, and otherwise the pairs for FROM MAP.",
+	"If the next event is corrupt, the node ends the subscription with the reason READERR. The error's text says where " +
+		"to subscribe if you want to skip that event: at a position, or, once the server has restarted, at a version or " +
+		"sequence.",
 }
 
-const returnsSubscription = "The id of the subscription, a UUID as a simple string. " +
-	"It is followed by the push subscribe, with the id and " +
-	"the connection's number of subscriptions, and then for each event by the push message, with the id, " +
-	"the cursor and the event. In " +
+const returnsSubscription = "The id of the subscription, a UUID as a simple string. The push `[subscribe, id, number " +
+	"of the connection's subscriptions]` follows, and then the push `[message, id, cursor, event]` for each event. In " +
 	"RESP2, pushes are sent as arrays, except to redis-cli, which always gets pushes."
 
 type esub struct {

@@ -27,7 +27,7 @@ var ETAppend = Module{
 			{Name: "condition", Token: "UNLESS", Type: "block", Optional: true,
 				About: "append only if no event of the partition matches this [filter](#filters)", Args: []Arg{
 					{Name: "strict", Token: "STRICT", Type: "pure-token", Optional: true,
-						About: "refuse a condition that can't see the events of its own rule"},
+						About: "refuse a condition that is probably a mistake, such as a misspelt tag"},
 					argPrefixes, argEvents, argFilterTags, argOr,
 					{Name: "sequence", Token: "FROM", Type: "integer", Optional: true,
 						About: "only events from this partition_sequence on; 0 by default"},
@@ -40,20 +40,25 @@ var ETAppend = Module{
 		Notes: []string{
 			"**A condition sees only the partition of the key.** [tags.md](../guides/tags.md) explains conditions " +
 				"and their pitfalls.",
-			"**Use STRICT**, because a condition with a wrong key, prefix, tag or name always holds. STRICT fails with " +
-				"INVALIDARG unless the partition key is the hash tag of all new events' streams, each PREFIX contains that hash " +
-				"tag in braces, and a new event matches the filter. A store with one partition needs no PREFIX.",
-			"To decide on what you have read, read with EPREAD from a sequence until has_more is false. Then append with the " +
-				"same filter, and with next_sequence as FROM. After MATCHED, read and decide again. A FROM above the partition's " +
-				"next sequence fails with WRONGPOS.",
-			"UNLESS without a filter matches every event. The events of the command itself don't count, and a " +
-				"retry is recognized by its event ids before the condition is checked. **A deletion frees what a " +
-				"condition protects.**",
-			"A condition may have 256 names and tags. Its search is [limited](limits.md), too.",
-			"UNLESS needs the right to read what EPREAD would read with the same filter.",
-			"The notes of EMAPPEND apply. TAG and UNLESS count as options there, so a stream with such an id can only " +
-				"belong to the first event. There is no option TAGS. To catch that mistake, an append whose key is a UUID " +
-				"refuses TAGS as the stream id of a later event.",
+			"**Use STRICT**, because a condition with a wrong key, prefix, tag or name matches nothing, and so lets every " +
+				"append pass. With STRICT, the append fails with INVALIDARG unless three things hold: the partition key is the " +
+				"hash tag of all new events' streams, each PREFIX contains that hash tag in braces, and at least one new event " +
+				"matches the filter. A store with one partition needs no PREFIX.",
+			"To make a decision depend on what you have read, read the partition with EPREAD and a filter, from a sequence " +
+				"until has_more is false. Then append with the same filter after UNLESS, and with the last page's next_sequence " +
+				"as FROM. The append fails with MATCHED if a matching event was stored after your read: then read and decide " +
+				"again. A FROM above the partition's next sequence fails with WRONGPOS.",
+			"UNLESS without a filter matches every event of the partition. A condition does not see the new events of its own " +
+				"command. A retry with the same event ids succeeds, because the node checks the ids before the condition.",
+			"**A condition does not see deleted events.** So once you delete the event that has registered an e-mail address, " +
+				"that address can be registered again.",
+			"A condition may have 256 names and tags, and its search fails with TOOLARGE if it needs [too many " +
+				"reads](limits.md). Select by tag or name, and not only by a long prefix, because the index knows a prefix only " +
+				"up to its first `-` or `}`.",
+			"With UNLESS, the user also needs the rights that EPREAD would need for the same filter.",
+			"The rules of [EMAPPEND](#emappend) apply. TAG and UNLESS are options here, too, so a stream with such an id can " +
+				"only be that of the first event. Write TAG before each tag, because there is no option TAGS. If the key is a " +
+				"UUID, the node would take TAGS for the stream id of a further event, so it refuses that id.",
 			noteTags,
 			noteRetry,
 			noteAppended,

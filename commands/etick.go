@@ -12,15 +12,20 @@ var ETick = Module{
 		Right:   NeedsLogin,
 		Args:    []Arg{argAfterTick},
 		Notes: []string{
-			"A tick is a reading of a node's logical clock. It covers each event that the node has acknowledged or shown to " +
-				"any client so far, also in the replies to earlier commands of the same pipeline. An append with a tick as " +
-				"AFTER_TICK [comes after the events](../concepts.md#ordering) that the tick covers, whichever node takes it. So " +
-				"does every append that a node gets after it has answered ETICK with that AFTER_TICK.",
-			"The tick in a reply also covers the events of the command's AFTER_TICK, even if it is lower. So a client begins " +
-				"with 0, and replaces the tick that it has sent by that of the reply. If it has several, it sends the highest.",
-			"AFTER_TICK never sets a clock. A node whose clock is behind the tick first reads from its buckets, until the " +
-				"clock has reached the tick or all have answered. The connection's later reads and appends wait meanwhile. If a " +
-				"bucket can't be read, the command fails with UNAVAILABLE and stores nothing.",
+			"A client needs ticks only if it uses several nodes, and readers must get [its events in " +
+				"order](../guarantees.md#order). A tick is a reading of a node's logical clock. It covers each event that the " +
+				"node has acknowledged or shown to any client so far, including the replies to earlier commands of the same " +
+				"pipeline.",
+			"For example, read an order at node 1, and send ETICK there. Then append its invoice at node 2, with that tick as " +
+				"AFTER_TICK, and every reader gets the order first. You can also send ETICK with AFTER_TICK to node 2: all " +
+				"appends that this node gets after its reply then come after the order.",
+			"If a command has AFTER_TICK, the tick in its reply covers all that the given tick covers, even if it is a lower " +
+				"number. So a client begins with 0, and after each reply replaces the tick that it has sent by the new one. If " +
+				"concurrent commands leave it with several ticks, it sends the highest.",
+			"AFTER_TICK never sets a node's clock, so a wrong tick does no harm to others. A node whose clock is behind the " +
+				"tick catches up by reading from its buckets, until its clock has reached the tick or all buckets have answered. " +
+				"The connection's later reads and appends wait meanwhile. If a bucket can't be read, the command fails with " +
+				"UNAVAILABLE and stores nothing.",
 		},
 		Returns:  "A map with tick, a number below 2^63.",
 		Examples: []string{"ETICK", "ETICK AFTER_TICK 1760745600000000000"},
@@ -34,8 +39,8 @@ var argAfterTick = Arg{
 	About: "the [tick](#etick) of an earlier reply from any node, or 0",
 }
 
-const noteAfterTick = "With AFTER_TICK, the append comes after the events that the [tick](#etick) covers, and the " +
-	"reply has the field tick, which also covers the new events."
+const noteAfterTick = "AFTER_TICK is for clients that use several nodes. Readers get the new events after all events " +
+	"that the given [tick](#etick) covers. The reply then has the field tick, which also covers the new events."
 
 var afterTickWord = Keywords{"AFTER_TICK"}
 

@@ -24,12 +24,15 @@ var ETrim = Module{
 				About: "keep the events from this version on; at most the version that the next event will get"},
 			argReadKey,
 			{Name: "erase", Token: "ERASE", Type: "pure-token", Optional: true,
-				About: "make the trim an erasure: no restore undoes it, and EDELETED with ERASED removes it from the archive"},
+				About: "also erase the events: no restore brings them back, and EDELETED with ERASED removes them from the " +
+					"archive"},
 		},
 		Notes: []string{
-			"Versions are never reused: ESVER and EXPECTED_VERSION behave as before, even if no event is left. Events that " +
-				"are appended concurrently are kept.",
-			"ERASE also covers the events that were trimmed before.",
+			"A trimmed stream keeps its version, even if no event is left. So ESVER and EXPECTED_VERSION behave as before, " +
+				"and the next event gets the next version. Events that are appended during the trim are kept.",
+			"With ERASE, the command also erases the events that earlier trims have deleted from the stream.",
+			"Each trim waits for the earlier commands of its connection. To trim many streams, use several connections or " +
+				"EKEEP.",
 			noteDeleted,
 		},
 		Returns: "A map with first_version, the version of the oldest remaining event, or of the next event if none " +
@@ -41,10 +44,9 @@ var ETrim = Module{
 	New: func() Command { return new(etrim) },
 }
 
-const noteDeleted = "No read that starts after the reply to ETRIM or EERASE returns the data. Compaction removes it " +
-	"from the files later, and EDELETED with the returned position [reports when it " +
-	"has](../guides/deletion-and-retention.md). Both commands are safe to repeat after TIMEOUT. Like an append, " +
-	"a deletion needs only a quorum. A store of format 1 or 2 needs all nodes for its first deletion."
+const noteDeleted = "After the reply to ETRIM or EERASE, no new read returns the deleted data. Compaction removes it " +
+	"from the files later. To learn [when that is done](../guides/deletion-and-retention.md), pass the reply's position " +
+	"to EDELETED. Both commands are safe to repeat after TIMEOUT. Like an append, a deletion needs only a quorum."
 
 // recordErrors are those of a command that reads, and then appends to the own partition of a bucket.
 var recordErrors = inTableOrder([]Code{Busy, DiskFull, ReadOnly, Timeout}, readErrors)

@@ -24,7 +24,7 @@ var Hello = Module{
 			{Name: "name", Token: "SETNAME", Type: "string", Optional: true, About: "the same as CLIENT SETNAME"},
 		},
 		Notes: []string{
-			"Before HELLO, network.default_protocol selects the protocol.",
+			"Until a connection sends HELLO, it has the protocol of the setting network.default_protocol.",
 		},
 		Returns: "A map with server, version, proto, id, mode, role, modules, peer_id, num_partitions, " +
 			"max_argument_bytes, max_command_bytes and packed_pages. peer_id survives a restart of the node. " +

@@ -42,7 +42,7 @@ var Multi = Module{
 var Exec = Module{
 	Spec: Spec{
 		Name:     "EXEC",
-		Summary:  "Leave the state after MULTI with an error; no command after MULTI was run.",
+		Summary:  "End a MULTI block with an error; none of its commands was run.",
 		Group:    "transaction",
 		Flags:    Connection | InMulti | Refused,
 		Right:    NeedsLogin,
@@ -66,7 +66,7 @@ var Exec = Module{
 var Discard = Module{
 	Spec: Spec{
 		Name:     "DISCARD",
-		Summary:  "Leave the state after MULTI; no command after MULTI was run.",
+		Summary:  "End a MULTI block; none of its commands was run.",
 		Group:    "transaction",
 		Flags:    Connection | InMulti,
 		Right:    NeedsLogin,

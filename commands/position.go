@@ -30,7 +30,7 @@ func (c *pullCommand) init(s event.Selection) {
 
 var argResume = Arg{
 	Name: "resume", Token: "RESUME", Type: "pure-token", Optional: true,
-	About: "accept a position whose events were lost by a restore or by ECLUSTER RECOVER, and report them in lost",
+	About: "accept a position whose events a restore or ECLUSTER RECOVER has lost, and report the loss in the field lost",
 }
 
 var argRefilter = Arg{

@@ -25,12 +25,12 @@ var SlowLog = Module{
 			{Name: "count", Type: "integer", Optional: true, About: "the most entries to return, or -1 for all; default 10"},
 		},
 		Notes: []string{
-			"The node remembers 128 commands that used the store and took at least log.slow_ms. The time " +
-				"includes waits for other clients, the disk and other nodes, but no delay by the user's rate. Reads with " +
-				"BLOCK are left out. Of the slow commands of a connection that end together, only the first is kept. " +
-				"A full log drops the oldest entry of the user who has the most.",
-			"In place of the arguments, an entry has the first stream, the partition or the group, and a remark with the " +
-				"user and the number of appended events. It never has payloads, metadata, tags or passwords.",
+			"The node remembers 128 commands that used the store and took at least as long as the setting log.slow_ms. That " +
+				"time includes waits for other clients, the disk and other nodes, but not a delay by the user's `rate=`. Reads " +
+				"with BLOCK are left out. If several slow commands of one connection end together, only the first is kept. When " +
+				"the log is full, the user with the most entries loses the oldest one.",
+			"An entry does not have the command's arguments, so it never shows payloads, metadata, tags or passwords. It has " +
+				"only the first stream, the partition or the group, and a remark with the user and the number of appended events.",
 			"GET returns the entries, the newest first.",
 			"LEN counts the entries.",
 			"RESET empties the log.",
