@@ -56,13 +56,13 @@ func (sc *stateCollector) Collect(out chan<- prometheus.Metric) {
 	if n, ok := sc.node().(meteredNode); ok {
 		s.users(n.Usage(), sc.user)
 	}
-	s.gauge("state_age_seconds", "Age of the oldest state here, if a bucket is slow to answer.", stateAge(cluster))
+	s.gauge("state_age_seconds", "Age of the last known state of a bucket that is slow to answer.", stateAge(cluster))
 	s.gauge("open_connections", "Open connections of clients.", float64(cluster.Clients))
 	s.counter("connections_total", "Connections of clients since the start.", float64(cluster.Connections))
-	s.gauge("memory_lent_bytes", "Memory that is reserved for clients.", float64(memory.Lent))
-	s.gauge("memory_budget_bytes", "Memory that may be reserved for clients.", float64(memory.Budget))
+	s.gauge("memory_lent_bytes", "Part of the memory budget that clients hold now.", float64(memory.Lent))
+	s.gauge("memory_budget_bytes", "Size of the memory budget that clients share.", float64(memory.Budget))
 	s.gauge("deletions_memory_bytes", "Memory of trimmed streams and erased events.", float64(memory.Deletions))
-	s.gauge("deletions_memory_limit_bytes", "Memory of deletions from which no further stream is trimmed.",
+	s.gauge("deletions_memory_limit_bytes", "Size of deletions_memory_bytes at which new trims are refused.",
 		float64(memory.DeletionsMax))
 	self := &cluster.Nodes[cluster.Node]
 	s.gauge("copy_running", "1 if this node meets a server that runs another copy of the store.", one(self.CopyAt != ""))
@@ -70,7 +70,7 @@ func (sc *stateCollector) Collect(out chan<- prometheus.Metric) {
 		one(self.OtherStoreAt != ""))
 	s.gauge("users_differ", "1 if a node that is up has other users than this one.", one(cluster.UsersDiffer()))
 	if digest := self.Users; digest != "" {
-		s.gaugeBy("digest", digest, "users_info", "Always 1, on a node with users.", 1)
+		s.gaugeBy("digest", digest, "users_info", "Always 1; the label has the digest of the users file.", 1)
 	}
 }
 
@@ -128,12 +128,12 @@ func (s scrape) buckets(c *event.Cluster) {
 	s.gauge("holes", "Corrupt ranges that were found in the logs of this node.", float64(c.Nodes[c.Node].Holes))
 	s.gauge("buckets_leading", "Buckets that this node leads.", leading)
 	s.gauge("buckets_leaderless", "Buckets of which this node knows no leader.", leaderless)
-	s.gauge("buckets_voteless", "Buckets that count on a vote of this node, which it does not have yet.", voteless)
+	s.gauge("buckets_voteless", "Buckets in which this node should vote, but can't yet.", voteless)
 	s.gauge("buckets_waiting", "Buckets that wait for a node which may have the only replica with some events.", waiting)
 	s.gauge("buckets_mending", "Replicas that are being repaired, or rebuild a corrupt file.", repairing)
-	s.gauge("buckets_unswept", "Buckets whose deleted events stay in files here for longer than they may.", overdue)
+	s.gauge("buckets_unswept", "Buckets here whose deleted events are overdue for compaction.", overdue)
 	s.gauge("index_files_old", "Index files here that wait to be rebuilt after an upgrade.", oldIndexFiles)
-	s.gauge("scrub_age_seconds", "Longest time for which the scrub may not have read a file here.", seconds(scrubAge))
+	s.gauge("scrub_age_seconds", "Time since the last complete scrub here began, or since the start.", seconds(scrubAge))
 	s.gauge("sync_waiting_seconds", "How long the oldest unfinished sync has waited.", seconds(c.Nodes[c.Node].SyncWait))
 	s.gauge("unserved_seconds", "Longest time for which a bucket has not served clients here.", seconds(unserved))
 	s.differences(c.Nodes[c.Node].Buckets)
@@ -178,10 +178,10 @@ func (s scrape) groups(all []event.GroupReport, user *access.User) {
 		if isHidden(g.Prefix) || slices.ContainsFunc(g.OtherPrefixes, isHidden) {
 			continue
 		}
-		s.gaugeBy("group", g.Name, "group_lag_events", "Events that a group has neither done nor parked.", float64(g.Lag))
+		s.gaugeBy("group", g.Name, "group_lag_events", "Events that are neither acknowledged nor parked.", float64(g.Lag))
 		s.gaugeBy("group", g.Name, "group_lag_seconds", "Age of the oldest event that a group has not handled.",
 			float64(g.LagMillis(time.Now().UnixMilli()))/1000)
-		s.gaugeBy("group", g.Name, "group_pending_events", "Events that the consumers of a group have.", float64(g.Pending))
+		s.gaugeBy("group", g.Name, "group_pending_events", "Events that the workers of a group hold.", float64(g.Pending))
 		s.gaugeBy("group", g.Name, "group_parked_events", "Events that a group has parked.", float64(g.Parked))
 		s.gaugeBy("group", g.Name, "group_missed_events", "Events that were trimmed before a group had handled them.",
 			float64(g.Missed))

@@ -16,9 +16,9 @@ func (s scrape) nodes(c *event.Cluster, outlook *event.Outlook) {
 			continue
 		}
 		node := strconv.Itoa(i)
-		s.gaugeBy("node", node, "node_up", "1 if this node hears the other.", one(c.Nodes[i].Condition == event.Up))
+		s.gaugeBy("node", node, "node_up", "1 if this node can hear that node.", one(c.Nodes[i].Condition == event.Up))
 		s.gaugeWith([]string{"node", "role"}, []string{node, c.Role(i, outlook)},
-			"node_role", "Always 1; a label has the role.", 1)
+			"node_role", "Always 1; the label role has the node's role.", 1)
 	}
 	s.gauge("buckets_at_zone_risk", "Buckets that the loss of one zone would stop.", float64(len(c.BucketsAtZoneRisk())))
 	worst := make(map[int]event.Follower)
@@ -32,9 +32,9 @@ func (s scrape) nodes(c *event.Cluster, outlook *event.Outlook) {
 	}
 	for i, f := range worst {
 		s.gaugeBy("node", strconv.Itoa(i), "replica_behind_entries",
-			"Most transactions that a node lacks of a bucket that this one leads.", float64(f.Behind))
+			"Transactions that a node lacks; the maximum over the buckets that this node leads.", float64(f.Behind))
 		s.gaugeBy("node", strconv.Itoa(i), "replica_behind_seconds",
-			"Longest time that a node is behind in a bucket that this one leads.", seconds(f.For))
+			"Time that a node is behind; the maximum over the buckets that this node leads.", seconds(f.For))
 	}
 }
 

@@ -24,9 +24,9 @@ import (
 )
 
 const createHelp = `Make a stopped node the first node of a new cluster. Run it once, on any one
-machine, with the settings and as the user of the server. Then start all nodes
-with the same cluster.join: those with an empty directory join this one. On a
-node that belongs to a cluster, the command changes nothing.
+machine, with the same settings and Unix user as the server. Then start all
+nodes with the same cluster.join, and those with an empty directory join the
+first. On a node that already belongs to a cluster, the command changes nothing.
 
 Usage:
   sierradb create-cluster [--ends FILE] [--accept-loss] [flags of the server]
@@ -36,15 +36,24 @@ Flags:
                       - is standard input
       --accept-loss   go on although the database may lack acknowledged events
 
-A directory that has a database, as after a restore or a split, needs one of
-these flags. With --ends, the database must have every event, deletion,
-retention policy and group of the old nodes, among which must be a majority of
-the voters of each bucket. What was never acknowledged counts, too. The new
-cluster keeps the old replication factor, unless replication.factor is set.
+Examples:
+  sierradb create-cluster -c node.toml                    for an empty store
+  sierradb create-cluster -c node.toml --ends ends.json   after a restore
+  sierradb create-cluster -c node.toml --accept-loss      after a lost site
 
-The command refuses if the client address is in use, if a node answers at an
-address of cluster.join, or if backup.to can't be listed or has the archive of
-another store. Without backup.to, it does not notice a cluster that is stopped.
+If the directory already has a database, as after a restore, that database might
+lack events of the old cluster. So the command needs one of the two flags. With
+--ends, it checks that the database has every event, deletion, retention policy
+and group of the old nodes, even those that were never acknowledged. FILE may
+lack some old nodes, if it has a majority of the voters of each bucket.
+
+With --ends, the new cluster keeps the old replication factor. If you have set
+replication.factor to another value, the command uses that, and warns.
+
+To avoid a second store, the command refuses if the client address is in use, or
+if a node answers at an address of cluster.join. It also refuses if backup.to
+can't be listed, or has the archive of another store. Without backup.to, it
+can't notice a cluster that is stopped.
 `
 
 // creation is one run of "sierradb create-cluster".

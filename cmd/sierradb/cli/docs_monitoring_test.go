@@ -15,28 +15,39 @@ const metricsHead = `<!-- Printed by "make golden PKG=./cmd/sierradb/cli" from t
 Each node serves these metrics at ~/metrics~, and [Monitoring](../operating/monitoring.md#alerts) shows how to collect
 them. All names begin with ~sierradb_~, which the tables leave out. A node also has the usual metrics of a Go process.
 
-Each node reports its own view. An admin, a user without rights to streams, and a user who may read all streams get all
-series. Any other user gets only its own users, readers and groups.
+Each node reports its own view, and "here" in the tables means on that node. If a bucket does not answer within half a
+second, the node reports the bucket's last known state, and repeats the last lags of readers and groups. The metric
+~state_age_seconds~ shows the age of that state. ~/readyz~, ~INFO~ and ~sierradb status~ use it, too, whereas the lags
+in ~CLIENT LIST~ leave such a bucket out.
+
+Scrape as a user without rights to any stream, which gets all series. So do an admin and a user with ~read=*~. Any other
+user gets only the series of its own work and readers, and of the consumer groups that it may use or inspect.
 `
 
 // metricTopics sorts the metrics into sections. The first pattern that matches the beginning of a name wins.
 var metricTopics = []struct{ title, pattern, note string }{
 	{"Requests", `command_|events_total|appends_delayed`,
-		"~events_total~ covers the whole store, so don't sum it over the nodes."},
+		"Each node's ~events_total~ counts the events of the whole store, so don't sum it over the nodes."},
 	{"Connections and memory", `open_connections|connections_total|memory_`,
-		"Clients share [a memory budget](../operating/troubleshooting.md#clients-wait-for-memory)."},
-	{"Users", `user_`, "[Limit a user](../operating/security.md#limit-a-user) explains the work and the limits."},
+		"Large commands and replies take their memory from " +
+			"[a budget](../operating/troubleshooting.md#clients-wait-for-memory) that all clients of a node share. " +
+			"If ~memory_lent_bytes~ reaches ~memory_budget_bytes~, clients wait."},
+	{"Users", `user_`, "A user's work is roughly the number of events that it appends and reads. " +
+		"[Limit a user](../operating/security.md#limit-a-user) explains it, and the limits ~rate=~ and ~connections=~."},
 	{"Readers", `consumer|reader_`,
-		"A node has the series of its worst 100 [readers with a name](../operating/monitoring.md#stuck-readers)."},
-	{"Consumer groups", `group_`, "Only the leader of bucket 0 reports these."},
+		"A consumer is a connection that follows events, as that of a read model does. The two metrics with the label " +
+			"~name~ exist only for [readers with a client name](../operating/monitoring.md#stuck-readers), and only for " +
+			"the 100 of each node that are in the worst state."},
+	{"Consumer groups", `group_`, "Only the node that leads bucket 0 reports these metrics, for the whole store."},
 	{"The disk", `sync_|queue_|disk_|journal_`, ""},
 	{"Corruption", `holes|partitions_damaged|buckets_mending|repairs_|scrub_|log_differs`, ""},
 	{"Deletions and clocks", `trimmed_|expiries_|deletions_|buckets_unswept|buckets_retention|commit_time`,
-		"Sum the counters over the nodes."},
+		"Each node counts only what it has trimmed itself, so sum the two counters over the nodes."},
 	{"Nodes and moves", `node_|move|settled|buckets_at_zone|peer_|copy_running|other_store`,
-		"The counts of messages leave out the files that are copied to a new replica."},
+		"A move copies a replica to another node. The two counters ~peer_sent_*~ leave out the files that a move copies."},
 	{"Buckets and replicas", `buckets|copies|index_|leader_|unserved_|state_age|replica_`, ""},
-	{"The archive", `backup_`, "The age of the archive is what a lost site would cost now."},
+	{"The archive", `backup_`,
+		"~backup_age_seconds~ says how many seconds of events you would lose if you had to restore the archive now."},
 	{"Credentials and version", `users_|credentials_|certificate_|build_`, ""},
 }
 

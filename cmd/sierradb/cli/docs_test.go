@@ -9,7 +9,7 @@ import (
 // TestDocs compares docs/reference/config.md with the table of keys.
 func TestDocs(t *testing.T) {
 	var b strings.Builder
-	b.WriteString(docsHead)
+	b.WriteString(strings.ReplaceAll(docsHead, "^", "`"))
 	var unused []string
 	for i := range keys {
 		k := &keys[i]
@@ -23,8 +23,9 @@ func TestDocs(t *testing.T) {
 		}
 		fmt.Fprintf(&b, "| `%s`%s | %s | %s | %s |\n", k.name, k.docsFlag(), k.docsType(), def, k.about)
 	}
-	fmt.Fprintf(&b, "\nThese settings do nothing but give a warning:\n%s.\n", strings.Join(unused, ", "))
-	b.WriteString(docsTail)
+	b.WriteString("\nThe server still accepts these settings, but they have no effect, and it warns of them:\n")
+	b.WriteString(strings.Join(unused, ", ") + ".\n")
+	b.WriteString(strings.ReplaceAll(docsTail, "^", "`"))
 	golden(t, "../../../docs/reference/config.md", b.String())
 }
 
@@ -69,32 +70,32 @@ func (k *key) docsFlag() string {
 	return " (`--" + k.flag + "`)"
 }
 
+// docsHead and docsTail have ^ for each backquote.
 const docsHead = `<!-- Printed by "go test ./cmd/sierradb/cli -update" from cmd/sierradb/cli/keys.go and docs_test.go. -->
 # Configuration
 
-` + "`sierradb config`" + ` prints the effective value of every setting and where it comes from; its output
-is a configuration file itself. ` + "`sierradb help config <key>`" + ` explains one setting.
+^sierradb config^ prints the value of every setting, and where that value comes from. ^sierradb help config <key>^
+explains one setting.
 
-Don't redirect that output to the file that is read, because the shell empties the file first.
+The output of ^sierradb config^ is a valid configuration file. But don't redirect it to the file that the command reads,
+such as ^sierradb.toml^: the shell empties that file before the command starts, so your settings would be lost.
 
-` + "`sierradb config --check`" + ` opens the users file, the certificates, the secrets and the data directory as a
-start would, and exits with 1 if any of them can't be used or a certificate has expired. Run it as the server's user
-before a restart. It changes nothing, uses no network, and may run beside the server.
+Before you restart a server, run ^sierradb config --check^ as the server's user. It opens the users file, the
+certificates, the secrets and the data directory as a start would. It exits with 1 if one of them can't be used, or if a
+certificate has expired. It changes nothing, uses no network, and may run while the server runs.
 
 ## Sources
 
-The first source that gives a setting wins:
+A setting can come from four sources. If several have it, the first in this list wins:
 
-1. flags: those below, or ` + "`--set key=value`" + ` for any setting, which may be repeated;
-2. environment variables: ` + "`SIERRADB_`" + ` and the key in upper case with ` + "`_`" + ` for the dot, so
-   ` + "`segment.size_bytes`" + ` is ` + "`SIERRADB_SEGMENT_SIZE_BYTES`" + ` and ` + "`dir`" + ` is ` +
-	"`SIERRADB_DIR`" + `;
-3. one TOML file: that of ` + "`-c`" + ` or ` + "`--config`" + `, else ` + "`./sierradb.toml`" +
-	` if it exists. No other place
-   is searched;
-4. the defaults.
+1. **A flag**: one of those in the table below, or ^--set key=value^ for any setting. You can repeat ^--set^.
+2. **An environment variable**, whose name is ^SIERRADB_^ and the key in upper case, with ^_^ for the dot. So
+   ^segment.size_bytes^ is ^SIERRADB_SEGMENT_SIZE_BYTES^, and ^dir^ is ^SIERRADB_DIR^.
+3. **One TOML file**, such as the one below. The server reads the file that ^-c^ or ^--config^ names, or else
+   ^./sierradb.toml^ if that exists. It searches no other place.
+4. **The default.**
 
-` + "```toml" + `
+^^^toml
 dir = "/var/lib/sierradb"
 
 [network]
@@ -102,18 +103,18 @@ client_address = "127.0.0.1:9090"
 
 [segment]
 size_bytes = "64MiB"
-` + "```" + `
+^^^
 
-An unknown key or ` + "`SIERRADB_`" + ` variable, a wrong type and a value out of bounds are errors in every
-source, even if another source overrides them.
-Variables that Kubernetes makes for a service called sierradb (` + "`SIERRADB_SERVICE_HOST`" + `,
-` + "`SIERRADB_PORT=tcp://...`" + ` and so on) are ignored.
+The server refuses to start if any source has an unknown key, an unknown ^SIERRADB_^ variable, or a value of the wrong
+type or out of bounds. That holds even if another source overrides the value. It only ignores the variables that
+Kubernetes makes for a service called sierradb, such as ^SIERRADB_SERVICE_HOST^ and ^SIERRADB_PORT=tcp://...^.
 
-**Sizes** are a number of bytes, or a number with B, KiB, MiB or GiB, which needs quotes in a file.
-**Paths** are relative to the working directory, also those in a file. ` + "`~`" + ` is the home directory.
-
-The file may be saved in UTF-8 or UTF-16, with the line ends of any system. Quotes and blanks around a value, as
-` + "`docker --env-file`" + ` keeps them, don't count, except in ` + "`cluster.name`" + `.
+- **A size** is a number of bytes, or a number with the unit B, KiB, MiB or GiB. In a file, a size with a unit needs
+  quotes.
+- **A relative path** begins at the server's working directory, even if it stands in a file. ^~^ is the home directory.
+- **Quotes and blanks around a value are ignored**, because ^docker --env-file^ passes them on. In ^cluster.name^, they
+  are part of the name.
+- **The file** may be in UTF-8 or UTF-16, with the line ends of any system.
 
 ## Settings
 
@@ -124,25 +125,50 @@ The file may be saved in UTF-8 or UTF-16, with the line ends of any system. Quot
 const docsTail = `
 ## Start and stop
 
-An IPv4 address listens on IPv4 only; ` + "`[::]:9090`" + ` and ` + "`:9090`" +
-	` listen on both.
+With an IPv4 address such as the default ^0.0.0.0:9090^, the server listens only on IPv4. To listen on IPv6, too, write
+^[::]:9090^ or ^:9090^.
 
-The server raises its limit of open files to the hard limit (` + "`ulimit -Hn`" + `). If that is too low for
-` + "`limits.connections`" + ` and the files of the database, it lowers ` + "`limits.connections`" +
-	`, with a warning. It refuses to start,
-and names the number that it needs, unless the limit allows about 30 files and 3 more for each of its buckets. A node of
-a cluster needs another 3, and 10 for each other node. The archive needs 24. Near that minimum the server is slower.
-Each start checks the limit again, so leave room for the nodes and buckets that may come.
+If root runs the server or a tool, the files that it creates belong to the owner of their directory, and not to root.
 
-SIGTERM and SIGINT shut the server down gracefully: it accepts no more connections, answers pending commands, gives
-clients 5 seconds to read their replies, and closes the directory. A second signal stops it at once, which loses
-nothing that was acknowledged. A signal that comes within 500 milliseconds of the first is ignored.
+A node of a cluster that starts without a users file waits up to 3 seconds, to learn whether the other nodes have users.
+
+SIGTERM and SIGINT shut the server down gracefully. It accepts no more connections, answers the pending commands, gives
+clients 5 seconds to read their replies, and closes the directory. With an archive, it also waits up to 3 seconds to
+upload the last events. A second signal stops the server at once, which loses nothing that was acknowledged. That signal
+is ignored if it comes within 500 milliseconds of the first.
 
 | exit code | when |
 | --- | --- |
-| 0 | after SIGTERM or SIGINT; when the cluster has removed the node; after help, config and version |
-| 1 | the configuration or the start failed, or a second signal came |
-| 2 | the command line was not understood; or the program has crashed, and the log ends with its stack |
-| 3 | a [tool](tools.md) found corrupt data, or deleted events that are still stored; or [status](tools.md#status) found the cluster degraded or not settled |
-| 78 | in place of 1, only under a systemd unit of ` + "`Type=notify`" + `: the node was removed, or its directory is a copy |
+| 0 | The server has stopped after SIGTERM or SIGINT, or because the cluster has removed the node. Or ^help^, ^config^ or ^version^ has succeeded. |
+| 1 | The configuration is wrong, the start has failed, or a second signal has stopped the server. |
+| 2 | The command line is invalid. Or the program has crashed, and the log ends with its stack. |
+| 3 | A [tool](tools.md) has found corrupt data, or deleted events that are still stored. Or [status](tools.md#status) has found the cluster degraded or not settled. |
+| 78 | A restart would not help, because the node was removed, or its directory is a copy. The server uses this code only under a systemd unit of ^Type=notify^, and otherwise 1. |
+
+### Open files
+
+At each start, the server raises its limit of open files to the hard limit, which ^ulimit -Hn^ shows. If that is too low
+for both ^limits.connections^ and the files of the database, it lowers ^limits.connections^, and logs a warning.
+
+The server needs at least the sum of these numbers. Below that, it refuses to start, and names the limit that it needs.
+Just above it, the server is slower. Leave room for the nodes and buckets that may come later.
+
+| for | open files |
+| --- | --- |
+| the server | about 30 |
+| each of its buckets | 3 |
+| a node of a cluster | 3, and 10 for each other node |
+| the archive | 24 |
+
+### A temporary server
+
+^sierradb --temporary^ runs a server for [tests](../guides/testing.md), in a new directory that it deletes at its end.
+It runs in a process group of its own, so it can still delete that directory if the test's process group is killed. To
+save disk space, its segments have 72 MiB in place of 256 MiB, which still holds the largest transaction that the
+default limits allow.
+
+### The scrub and the page cache
+
+The scrub, which ^scrub.days^ sets, must read each file from the disk, and not from the page cache. So it evicts the
+file from that cache, unless the file system has direct I/O, as ext4 and XFS report from Linux 6.1 on.
 `

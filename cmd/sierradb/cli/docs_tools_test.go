@@ -14,9 +14,10 @@ The tools are subcommands of the server's binary, and ` + "`sierradb help TOOL`"
 [config.md](config.md) has the flags of the server itself, and ` + "`sierradb config`" + `, which prints and checks its
 settings. ` + "`sierradb version`" + ` prints the release.
 
-The tools that connect to a server also take their login from the variables that their flags name, as in
-[the setup for production](../operating/production.md#set-up). A flag wins over its variable, and either
-flag for TLS wins over both variables for TLS. ` + "`status --alive`" + ` ignores the variables. None gives an address.
+The tools that connect to a server can take their login from environment variables, such as SIERRA_USER. Each flag's
+description names its variable, and [the setup for production](../operating/production.md#set-up) sets them for you.
+A flag wins over its variable, and if you give --tls or --tls-ca, both variables for TLS are ignored.
+` + "`status --alive`" + ` ignores all the variables. The server's address has no variable.
 
 `
 

@@ -59,15 +59,17 @@ second signal, 2 for an invalid command line, 3 when a tool found corrupt data
 or status found a fault.
 `
 
-const replaceHelp = `Run a node of a cluster that has lost its data. The node copies its replicas
-from the other nodes, and votes again when it has caught up. The old data
-directory must not be used again.
+const replaceHelp = `Run a node of a cluster that has lost its data. Use it for nodes with fixed
+indexes, which you start with --node-index. The node copies its replicas from
+the other nodes, and votes again when it has caught up. Never use its old data
+directory again.
 
 Usage:
   sierradb replace-node --dir NEWDIR --node-index N --node-count COUNT [flags]
 
-NEWDIR must be missing or empty. Give the node the same other flags as before;
-see 'sierradb --help'. Omit replace-node from all later starts.
+NEWDIR must be missing or empty. Give the node the same index, count and other
+flags as before; see 'sierradb --help'. At all later starts, leave out the word
+replace-node, and keep the flags.
 `
 
 // writeHelp prints the help of the program.

@@ -16,21 +16,26 @@ import (
 	"sierradb/cmd/sierradb/internal/setup"
 )
 
-const setupAbout = `Write the directory from which you install and run a cluster. It gets a
-certificate authority, the cluster's secret, three users, the settings of all
-nodes, and a script for each machine. Run it again to add nodes, to change
+const setupAbout = `Write the directory from which you install and run a cluster. The directory gets
+a certificate authority, the cluster's secret, three users, the settings of all
+nodes, and a script for each machine. Run setup again to add nodes, to change
 settings or to renew certificates. It never replaces a secret or a key, and it
-logs in to no machine.
+logs in to no machine: 'sierradb cluster' does that.
 
 Usage:
   sierradb setup DIR [NODE[=ZONE]...] [flags]
 `
 
 const setupNotes = `
-NODE is the host name or IP address by which you, the clients and the other
-nodes reach a machine. The list of the nodes is cluster.join in node.toml.
+Examples:
+  sierradb setup production db1 db2 db3              a new cluster
+  sierradb setup production db4                      add a node
+  sierradb setup production --set limits.memory=8GiB
 
-These files are made once, and are then yours:
+NODE is the host name or IP address by which you, the clients and the other
+nodes reach a machine. setup lists the nodes in node.toml, as cluster.join.
+
+setup writes these files only once, so you can edit them:
   node.toml        the settings of all nodes
   archive.env      the keys for an archive in S3
   users            admin, app and monitor, each with a file NAME.password
@@ -38,21 +43,23 @@ These files are made once, and are then yours:
   ca.crt, ca.key   the authority; without ca.key, no certificate is touched
   NODE/node.key    the key of a node; delete it to get a new one
 
-These files follow from the others:
+Each run derives these files from those above:
   NODE/node.crt    valid for a year, and renewed within its last 90 days
   NODE/install     installs the node; it has the files that node.toml names in
                    /etc/sierradb, from NODE/ or from DIR
-  admin.sh         logs the tools and redis-cli in
-  ssh.sh           shell functions for 'sierradb cluster', as in 0.9.0
-  .revisions       the history by which the nodes refuse an outdated copy
+  admin.sh         logs the tools and redis-cli in as the admin
+  ssh.sh           shell functions that call 'sierradb cluster'
+  .revisions       the history by which the nodes refuse an outdated copy of DIR
   prometheus.yaml, alerts.yaml, dashboard.json
 
-If you edit ssh.sh or a file for monitoring, it stays, and a newer version gets
-the suffix .new. docs/operating/production.md shows all procedures.
+If you edit ssh.sh or one of the three files for monitoring, setup keeps your
+version, and writes any newer one beside it, with the suffix .new.
+docs/operating/production.md shows all procedures.
 
-setup refuses a certificate that ca.crt does not trust, a line of archive.env
-that systemd and bash read differently, and a name that Java refuses for TLS.
-It only warns of such a file or name if that is unchanged since its last run.
+setup refuses three mistakes: a certificate that ca.crt does not trust, a line
+of archive.env that systemd and bash would read differently, and a host name
+that Java refuses for TLS, such as db_1. If the file or the name is unchanged
+since the last run of setup, it only warns.
 `
 
 // setupCall is the command line of "sierradb setup".

@@ -26,17 +26,20 @@ import (
 var dumpTool = tool{
 	name: "dump",
 	about: `Print the contents of a database file: a segment, an index file, raft.state,
-member, placement or store.state.
+member, placement or store.state. Use it to examine corruption, or to compare
+the logs of two replicas.
 
 Usage:
   sierradb dump FILE
 `,
 	notes: `
-A segment is printed frame by frame, each with its events. Corrupt ranges are
-reported and skipped. With --json, each frame or corrupt range is one line. For
-an index file, dump prints the segment and offset of each event.
+dump prints a segment one frame after the other. A frame holds one entry of the
+log, usually a transaction with its events. Corrupt ranges are reported and
+skipped. With --json, each frame or corrupt range is one line. For an index
+file, dump prints the segment and offset of each event.
 
-A tick orders a transaction among those of all buckets. It is not a time of day.
+The tick of a transaction is the number by which readers merge it with those of
+other buckets. It is not a time of day.
 
 The output includes deleted events that compaction has not removed yet.
 `,

@@ -30,16 +30,27 @@ Usage:
   sierradb export --rows --out DIR [flags]
 `,
 	notes: `
-Events are printed in the order in which EPREAD * returns them. The export ends
-once it has all that was stored at its start. Deleted events are omitted,
-and a warning names their streams. With --framed, the header lists these streams
-for import, so the events are read twice.
+Examples:
+  sierradb export --framed > all.jsonl                    for an import
+  sierradb export --framed --prefix order- > orders.jsonl
+  sierradb export --rows --out events                     for analysts, nightly
 
-Without --framed, every line is an event, and nothing in the file shows whether
-the export was interrupted.
+export prints all events that were stored when it began, in the order in which
+readers get them. It omits deleted events, and a warning names their streams.
 
-With --rows, each run continues behind the last one, also after a kill. A row
-has the event's version, and its JSON on one line. Snapshots are omitted.
+Give --framed if you will import the file. It adds a last line, without which
+nothing in the file shows whether the export was interrupted. It also adds a
+first line, which lists up to 10,000 streams with deleted events, so that import
+can refuse them. Trimmed snapshots don't count. To make that list, export reads
+the events twice.
+
+With --rows, each run adds the events since the previous run to DIR, without a
+gap or a duplicate, even if that run was killed. Each event is one line of JSON,
+which also has its version. Snapshots are omitted. Each file has whole
+transactions, and only the owner of DIR can read it.
+
+A DIR belongs to one store and one filter, and export refuses any other. It also
+refuses a restored store that lacks events which are already in DIR.
 `,
 	extraAdvice: ": export prints to standard output, so write > before the name of a file",
 	newRun:      func(c *toolCall) toolRun { return &exportCall{serverCall: serverCall{toolCall: c}} },

@@ -18,8 +18,8 @@ import (
 var passwordTool = tool{
 	name: "password",
 	about: `Write a random password to a new file that only you can read, and print its hash
-for the users file. If FILE exists, it is not changed, and the hash of the
-password in it is printed.
+for the users file. If FILE exists, the command leaves it unchanged, and prints
+the hash of the password in it.
 
 Usage:
   sierradb password FILE

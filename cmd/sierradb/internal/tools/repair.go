@@ -27,16 +27,27 @@ Usage:
   sierradb repair --dir DIR [--from OUT] [--accept-loss] [--yes]
 `,
 	notes: `
-Headers, raft.state and frames with a single flipped bit are repaired from the
-database itself. Everything else is taken from a backup, the archive or another
-replica of the same database. That source may be old or corrupt itself: repair
-uses only data that the checksums prove correct. Replaced files are kept in
-DIR/replaced.
+Examples:
+  sierradb repair --dir data --from backup         print the plan
+  sierradb repair --dir data --from backup --yes   carry it out
+  sierradb repair --dir data --from backup --accept-loss --yes
 
-A partition that has lost events, or may have, stays read-only until you run
-repair with --accept-loss. After that, the versions of lost events may be
-reused, and so may their sequences if the end of a log was lost. Trims and
-erasures among the lost entries are undone. The output lists what is given up.
+repair needs no --from for a corrupt header, for raft.state, or for a log entry
+with a single flipped bit. It copies all other data from the source in --from: a
+backup, the archive, or another replica of the same database. That source may be
+old or corrupt itself, because repair uses only data that the checksums prove
+correct. A lost store.state can come only from a directory backup that is newer
+than the last restore. The replaced files are kept in DIR/replaced.
+
+If no source has some events, their partition stays read-only. So does a
+partition that may have lost events. Add --accept-loss to give these events up,
+which the output lists. New events may then get the versions of the lost ones,
+and also their sequences if the end of a log was lost. If the lost part of the
+log had trims or erasures, these are undone, so repeat them.
+
+On a node of a cluster, repair covers only the replicas of that node. It does
+not rebuild a missing replica, or the files placement and member: start the
+node, which gets them from the others.
 `,
 	newRun: func(c *toolCall) toolRun { return &repairCall{dirCall: dirCall{toolCall: c}} },
 }

@@ -14,28 +14,32 @@ import (
 
 var statsTool = tool{
 	name: "stats",
-	about: `Print how many events and streams a database holds, how long the streams are,
-which are the longest, and which categories take the most bytes. A server may
-be using the database. Nothing is changed.
+	about: `Show what a database holds, and what takes its space. stats counts the events
+and streams, and prints the lengths of the streams, the longest ones, and the
+largest categories. It changes nothing, and a server may be using the database.
 
 Usage:
   sierradb stats --dir DIR [--ends]
 `,
 	notes: `
+Examples:
+  sierradb stats --dir data                       see what fills the disk
+  sierradb stats --dir data --ends >> ends.json   on each stopped old node
+
 Trimmed events are not counted, nor are streams whose events are all trimmed. On
-a node of a cluster, stats counts the buckets of which the node has a replica.
+a node of a cluster, stats counts only the buckets of which the node has a
+replica. To list the streams of a running server, use the command ESTREAMS.
 
-A category is a stream id up to its first - or }. Its bytes are those of stream
-ids, names, tags, metadata and payloads before compression, including deleted
-ones that compaction has yet to remove. In a large store they are estimated from
-the last segment of each bucket and about 32 others.
+A category is the beginning of a stream id, up to its first - or }, such as
+order-. Its size is that of the stream ids, names, tags, metadata and payloads
+of its events, before compression. Deleted events count until compaction has
+removed them. In a large store, stats estimates the sizes from the last segment
+of each bucket and about 32 others.
 
-With --ends, stats prints only one line of JSON, which says where the logs of a
-stopped node end. With these lines of all old nodes, 'sierradb create-cluster'
-proves that a restored database has all their events, and keeps their
-replication factor.
-
-To list the streams of a running server, use ESTREAMS.
+Use --ends when you replace a cluster by a restored one. stats then prints only
+one line of JSON, which says where the logs of a stopped node end. Give the
+lines of all old nodes to 'sierradb create-cluster --ends', which proves that
+the restored database has all their events, and keeps their replication factor.
 `,
 	newRun: func(c *toolCall) toolRun { return &statsCall{dirCall: dirCall{toolCall: c}} },
 }

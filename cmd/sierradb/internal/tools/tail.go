@@ -31,21 +31,23 @@ Flags:
 `
 
 const tailTail = `
-A line shows time, stream, version, name, payload, metadata and tags, and then
-the partition and sequence in brackets. Bytes that are not text are shown as \x
-escapes, or with --json as base64, under payload_base64 and metadata_base64.
-
-If the connection is lost, tail reconnects and continues after the last event. It
-ends with SIGINT or SIGTERM, after --count events, at the first event after its
-output was closed, or with --until-end when it has printed the stored events.
-
 Examples:
-  sierradb tail user-123
-  sierradb tail --until-end user-123
-  sierradb tail --last 10 user-123 user-124
-  sierradb tail --prefix order- --events OrderPlaced,OrderPaid --from 2026-03-01
-  sierradb tail --tag course:1 --from start
+  sierradb tail user-123                      watch one stream
+  sierradb tail --until-end user-123          print its history, and exit
+  sierradb tail --last 10 user-123 user-124   begin with the last 10 of each
+  sierradb tail --tag course:1 --from start   all events with a tag
   sierradb tail --all --json | jq .event_name
+  sierradb tail --prefix order- --events OrderPlaced,OrderPaid --from 2026-03-01
+
+Each line has an event's time, stream, version, name, payload, metadata and
+tags, and then its partition and sequence in brackets. Bytes that are not text
+are shown as \x escapes. With --json, they are in base64, in the fields
+payload_base64 and metadata_base64.
+
+If the connection is lost, tail reconnects, and continues after the last event.
+It runs until you stop it with SIGINT or SIGTERM, unless you give --count or
+--until-end. If the program that reads its output ends, tail ends at the next
+event.
 `
 
 // tailOptions are the flags and arguments of tail.

@@ -20,32 +20,39 @@ import (
 
 var verifyTool = tool{
 	name: "verify",
-	about: `Read a database from disk and verify the checksums of all acknowledged data. A
-server may be using the database. Nothing is changed.
+	about: `Check a database, a backup or the archive for corruption. verify reads all
+acknowledged data from disk, and checks its checksums. It changes nothing, and a
+server may be using the database.
 
 Usage:
   sierradb verify --dir DIR [--deleted POSITION | --erased POSITION]
 `,
 	notes: `
-DIR may also be a backup, or the value of backup.to: verify then reads every
-object of the archive.
+Examples:
+  sierradb verify --dir data                      check a database or a backup
+  sierradb verify --dir s3://BUCKET/PREFIX        check each object of an archive
+  sierradb verify --dir data --deleted POSITION   prove that deleted data is gone
+  sierradb verify --dir s3://BUCKET/PREFIX --erased POSITION
 
-Each corrupt range is printed with its file and offset, and each lost event with
-its partition and sequence. To fix corruption, see 'sierradb repair'. On a node
-of a cluster, verify also lists the buckets of which the node has no replica.
+verify prints each corrupt range with its file and offset, and each lost event
+with its partition and sequence. To fix corruption, see 'sierradb repair'. On a
+node of a cluster, it checks only the replicas of that node, and lists the other
+buckets.
 
-verify also reports ticks that descend in a log, as they may after corruption.
-No event is lost by that, and the exit code stays the same, but readers may get
-those events before their causes in other buckets.
+Readers merge the buckets by numbers called ticks, which should ascend in each
+log. After corruption, verify may report that they descend. No event is lost by
+that, and the exit code stays the same, but readers may get these events before
+their causes in other buckets.
 
---deleted takes a position. That of EPREAD * FROM LATEST COUNT 0 covers all
-deletions so far, and that of a reply to ETRIM or EERASE only its bucket. The
-flag lists the files that still contain, or may contain, events that were
-deleted up to that position, and exits with code 3 if there are any. A backup
-that is older than the position also gets exit code 3.
+--deleted lists the files that still contain, or may contain, events that were
+deleted up to POSITION. The exit code is 3 if there are any, or if DIR is a
+backup from before POSITION. To cover all deletions so far, take the position
+from the reply to EPREAD * FROM LATEST COUNT 0. The position in the reply to
+ETRIM or EERASE covers only the bucket of that stream.
 
---erased does the same only for EERASE and for ETRIM with ERASE. It is the proof
-for an archive, which keeps other deleted events for an undo.
+--erased does the same, but only for the events of EERASE and of ETRIM with
+ERASE. Use it for an archive, which keeps the other deleted events on purpose,
+so that you can undo their deletion.
 `,
 	newRun: func(c *toolCall) toolRun { return &verifyCall{dirCall: dirCall{toolCall: c}} },
 }
