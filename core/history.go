@@ -75,6 +75,13 @@ func (s *Store) Histories() (own, parent event.History) {
 	return histories(s.Cluster(), s.RestoredAt())
 }
 
+// IsRestoredFrom reports whether the last restore of a store had a directory of the other one as its source.
+func IsRestoredFrom(store, source Identity) bool {
+	_, parent := histories(store.Cluster, store.RestoredAt())
+	own, _ := histories(source.Cluster, source.RestoredAt())
+	return parent == own
+}
+
 // hasDescent reports whether [Identity.Restored] has made a cluster id.
 func hasDescent(cluster uuid.UUID, restoredAt uint64) bool {
 	return restoredAt > 0 && HasRevisionMark(cluster)

@@ -3,7 +3,6 @@ package backup_test
 import (
 	"errors"
 	"fmt"
-	"iter"
 	"maps"
 	"strings"
 	"testing"
@@ -78,6 +77,15 @@ func (h *history) trim(first event.Version, streams ...string) {
 	h.record(h.last[streams[0]].Bucket, r)
 }
 
+// trimAndErase is ETRIM with MINVERSION and ERASE.
+func (h *history) trimAndErase(first event.Version, stream string) {
+	h.t.Helper()
+	w := h.last[stream]
+	h.record(w.Bucket, deletion.Record{Kind: deletion.TrimErase, Firsts: []deletion.First{
+		{Partition: w.Partition, Stream: event.StreamKey{Key: w.Key, ID: stream}, Version: first},
+	}})
+}
+
 func (h *history) erase(w storetest.Written) {
 	h.t.Helper()
 	h.record(w.Bucket,
@@ -120,57 +128,66 @@ func (h *history) sources() []backup.Source {
 	return []backup.Source{{Name: fmt.Sprint("copy of ", h.Now()), FS: h.FS.Clone()}}
 }
 
-// wantStreams checks a store. Each event is a letter: k if it has its content, e if it is erased, t if it is trimmed.
-// No file may have the content of the others. It returns the retention policies of bucket 0.
+// wantStreams checks a store. Each event is a letter: k if it is kept, e if it is erased, t if it is trimmed and a
+// tombstone, and u if it is trimmed and still has its content. No file may have the content of a tombstone. It returns
+// the retention policies of bucket 0.
 func wantStreams(t *testing.T, fs *vfs.Mem, want map[string]string) []event.Rule {
 	t.Helper()
 	id, _, err := core.ReadIdentity(fs)
 	must(t, err)
+	entries(t, fs.Clone()) // a server can open it
 	got := make(map[string]string)
-	var rules []event.Rule
-	for b, log := range entries(t, fs.Clone()) {
+	logs := readLogs(t, fs)
+	for b, log := range logs {
 		report, err := inspect.Verify(fs, id, event.BucketID(b), nil)
 		if err != nil || len(report.Corruption) > 0 {
 			t.Fatalf("bucket %d: %v %v", b, report.Corruption, err)
 		}
-		deletions := inspect.NewDeletions(id)
-		for i := range log {
-			must(t, deletions.Take(&log[i]))
-		}
-		if b == 0 {
-			rules = deletions.Rules()
-		}
-		for ev := range clientEvents(t, log, id) {
+		frames, err := inspect.Open(fs, id, event.BucketID(b))
+		must(t, err)
+		must(t, frames.Walk(&clientEvents{partitions: id.Partitions, each: func(ev *event.Event, at event.Place) {
 			holders, err := storetest.Holders(fs, payloadOf(ev.Stream, ev.Version))
 			must(t, err)
-			isDeleted := deletions.Fate(ev, event.Place{Segment: 1 << 30}) != event.Kept
-			if isKept := ev.Fate == event.Kept; isKept != (len(holders) == 1) || isKept && isDeleted {
+			letter, hasContent := "ket"[ev.Fate], ev.Fate == event.Kept
+			fate := log.Fate(ev, at)
+			if hasContent != (len(holders) == 1) || hasContent && fate == event.Erased {
 				t.Errorf("version %d of %s has the fate %d, and is in %v", ev.Version, ev.Stream, ev.Fate, holders)
 			}
-			got[strings.Clone(ev.Stream)] += string("ket"[ev.Fate])
-		}
+			if hasContent && fate == event.Trimmed {
+				letter = 'u'
+			}
+			got[strings.Clone(ev.Stream)] += string(letter)
+		}}))
 	}
 	if !maps.Equal(got, want) {
 		t.Errorf("the streams are %v, want %v", got, want)
 	}
-	return rules
+	return logs[0].Rules()
 }
 
-func clientEvents(t *testing.T, log []segment.Entry, id core.Identity) iter.Seq[*event.Event] {
-	return func(yield func(*event.Event) bool) {
-		for _, e := range log {
-			if p, ok := e.Partition(); !ok || event.IsOwn(p, id.Partitions) {
-				continue
-			}
-			body, err := segment.DecodeBody(e.Index, e.Data)
-			must(t, err)
-			for ev := new(event.Event); body.Next(ev); {
-				if !yield(ev) {
-					return
-				}
-			}
-		}
+// clientEvents is an [inspect.Visitor] that shows the events of clients.
+type clientEvents struct {
+	partitions int
+	each       func(*event.Event, event.Place)
+	segment    uint64
+}
+
+func (*clientEvents) Corruption(c *inspect.Corruption) error { return &c.CorruptionError }
+
+func (c *clientEvents) Segment(s *inspect.Segment) error {
+	c.segment = s.Number
+	return nil
+}
+
+func (c *clientEvents) Frame(off int64, f *segment.Frame) error {
+	if p, ok := f.Entry.Partition(); !ok || event.IsOwn(p, c.partitions) {
+		return nil
 	}
+	body, err := segment.DecodeBody(f.Entry.Index, f.Entry.Data)
+	for ev := new(event.Event); err == nil && body.Next(ev); {
+		c.each(ev, event.Place{Segment: c.segment, Offset: off})
+	}
+	return err
 }
 
 // refusal returns the error of a plan, which must have the type E.

@@ -146,14 +146,18 @@ func (l *newLog) noteTrimmed(ev *event.Event) {
 	l.firsts[i].Version = ev.Version + 1
 }
 
+// firstsPerRecord returns how many streams a new trim record names at most.
+func firstsPerRecord(segmentSize int64) int {
+	const recordMax = 64 << 10
+	return int(min(recordMax, segmentSize/2)) / (deletion.FirstMax + event.StreamMax)
+}
+
 // addRecords ends a log with where its streams begin, and with the retention policies.
 func (l *newLog) addRecords(rules []event.Rule) error {
 	if l.isNew {
 		l.nextCommitTime(1) // so that the transactions to come get commit times
 	}
-	const recordMax = 64 << 10
-	each := int(min(recordMax, l.segmentSize/2)) / (deletion.FirstMax + event.StreamMax)
-	for firsts := range slices.Chunk(l.firsts, each) {
+	for firsts := range slices.Chunk(l.firsts, firstsPerRecord(l.segmentSize)) {
 		l.addRecord(&deletion.Record{Kind: deletion.Trim, Firsts: firsts})
 		if l.isDue() {
 			if err := l.write(); err != nil {

@@ -141,7 +141,7 @@ func TestUndo_PurgedExpiryWithShorterPrefix(t *testing.T) {
 	h.trim(1, "a-other")
 
 	_, to := restore(t, backup.PlanOptions{Undo: &backup.Undo{Since: time, Prefix: "a-n"}}, h.sources()...)
-	wantStreams(t, to, map[string]string{"a-old": "tt", "a-new": "kk", "a-other": "tk"})
+	wantStreams(t, to, map[string]string{"a-old": "tt", "a-new": "kk", "a-other": "uk"})
 	wantPurged(t, backup.PlanOptions{Undo: &backup.Undo{Since: time, Prefix: "a-o"}}, h.sources(), 2, "a-old")
 }
 

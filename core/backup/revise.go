@@ -2,13 +2,11 @@ package backup
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"math"
 	"slices"
 	"strings"
 
-	"sierradb/core"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
@@ -28,9 +26,20 @@ type Revised struct {
 	Revived uint64
 	// Lost is what was asked for, and does not come back.
 	Lost Lost
+	// Undoable and Final count the events that stay trimmed, and that neither an erasure nor a purge covers. The new
+	// store has the content of the undoable ones, and tombstones of the others.
+	Undoable, Final uint64
 
-	// Appended has the ids of the streams that get events back from an undo, and have taken appends since the deletion.
+	// Streams has the ids of the streams that get events back from an undo, in ascending order.
+	Streams []string
+	// Appended has those of them that have taken appends since the deletion.
 	Appended []string
+	// LeftDeleted counts the events that an undo of all streams does not bring back, because the retention policies in
+	// LeftTo would delete them again.
+	LeftDeleted uint64
+	LeftTo      []event.Rule
+	// JustBefore is a trim or a retention policy that an undo misses by a few seconds, or nil.
+	JustBefore *Reviewed
 	// SharedTags are those that an event which an undo brings back has in common with a later event.
 	SharedTags []SharedTag
 
@@ -93,6 +102,10 @@ type revision struct {
 	kept   *deletion.State // what the records that stay add up to
 	undone map[uint64]bool // the entries whose records become tombstones
 	added  []event.Transaction
+	// final is what the erasures and the purged records of the whole source add up to. No content of that may stay.
+	final *deletion.State
+	// keepsTrimmed says that all other trimmed events of clients keep their content, so that a later undo finds it.
+	keepsTrimmed bool
 	// compacted has the segments of the revised log that have tombstones.
 	compacted map[uint64]bool
 
@@ -111,8 +124,10 @@ type revision struct {
 
 // revise gives each log its revision.
 func (p *Plan) revise(from []Source, o PlanOptions) error {
-	if err := p.checkOlder(o.Older); err != nil {
-		return err
+	for _, s := range o.Older {
+		if err := p.checkOlder(s); err != nil {
+			return err
+		}
 	}
 	var logs []*revision
 	for b := range p.Choices {
@@ -124,6 +139,7 @@ func (p *Plan) revise(from []Source, o PlanOptions) error {
 		logs = append(logs, &revision{
 			source: p.oldLog(event.BucketID(b)), older: append(others, o.Older...),
 			kept: deletion.NewState(p.Identity.Partitions), undone: make(map[uint64]bool),
+			final: deletion.NewState(p.Identity.Partitions), keepsTrimmed: !o.Compact && p.Buckets == p.Identity.Buckets,
 		})
 	}
 	p.Revised = new(Revised)
@@ -148,22 +164,22 @@ func (p *Plan) revise(from []Source, o PlanOptions) error {
 	return nil
 }
 
-// checkOlder refuses a source of another store. It also refuses one from before a restore, since the store may no
-// longer know of each erasure that concerns it.
-func (p *Plan) checkOlder(older []Source) error {
-	for _, s := range older {
-		id, _, err := core.ReadIdentity(s.FS)
-		switch {
-		case err != nil:
-			return fmt.Errorf("%s: %w", s.Name, err)
-		case !id.Same(p.Identity):
-			return fmt.Errorf("%s is a backup of another database: name an older backup of the same one", s.Name)
-		case id.Cluster != p.Identity.Cluster:
-			return fmt.Errorf("there was a restore between %s and the other sources: name only backups from after it, "+
-				"or only those from before it", s.Name)
-		}
+// noteFinal takes in the next record of the source.
+func (r *revision) noteFinal(record *deletion.Record, at event.Place) {
+	if record.Kind.Erases() || r.source.isPurged(record, at) {
+		r.final.Apply(record)
 	}
-	return nil
+}
+
+// isOnlyTrimmed says whether an event of a client stays deleted by records that a later undo may take back. The fate
+// by kept does not tell: it is the same for a forgotten customer, and for an event that is both trimmed and erased.
+func (r *revision) isOnlyTrimmed(ev *event.Event, at event.Place) bool {
+	return r.isOfClient(ev) && r.kept.Fate(ev, at) == event.Trimmed && r.final.Fate(ev, at) == event.Kept
+}
+
+// add appends a record to the revised log.
+func (r *revision) add(record *deletion.Record) {
+	r.added = append(r.added, record.Transaction(event.PartitionID(r.source.identity.Partitions)))
 }
 
 // review reads the revised log, and adds to the report what comes back and what is lost. It shows each event to look,
@@ -191,6 +207,13 @@ func (r *revision) review(report *Revised, look func(ev *event.Event, at event.P
 			if r.isOfClient(&ev) && r.revived[ev.Sequence] {
 				report.Revived++
 			}
+			switch {
+			case !r.isOnlyTrimmed(&ev, at):
+			case ev.Fate == event.Kept:
+				report.Undoable++
+			default:
+				report.Final++
+			}
 			if r.isKeptOutByPurge(&ev, at) {
 				report.Lost.Purged++
 				purged[strings.Clone(ev.Stream)] = true
@@ -200,7 +223,7 @@ func (r *revision) review(report *Revised, look func(ev *event.Event, at event.P
 		return nil
 	})
 	r.missing, r.onMissing = missing, nil
-	r.revived, r.asked = nil, nil
+	r.revived = nil
 	report.Lost.Streams = append(report.Lost.Streams, slices.Sorted(maps.Keys(lost))...)
 	report.Lost.PurgedStreams = append(report.Lost.PurgedStreams, slices.Sorted(maps.Keys(purged))...)
 	return err
@@ -244,13 +267,14 @@ func isOfClients(record *deletion.Record, partitions int) bool {
 	return false
 }
 
-// dropIdleTrims takes those undone trims of a bucket out of the report that delete no more than the records which stay.
-// Even a trim that deletes nothing has a record, which repeats the first version of its stream.
+// dropIdleTrims takes those undone trims and expiries of a bucket out of the report that delete no more than the
+// records which stay. Even a trim that deletes nothing has a record, which repeats the first version of its stream.
 func (r *Revised) dropIdleTrims(b event.BucketID, stay *deletion.State) {
 	deletesMore := func(f deletion.First) bool { return f.Version > stay.First(f.Partition, f.Stream) }
 	r.Records = slices.DeleteFunc(r.Records, func(one Reviewed) bool {
-		isUndoneTrim := one.Bucket == b && one.Verdict == Undone && one.Kind == deletion.Trim
-		return isUndoneTrim && !slices.ContainsFunc(one.Firsts, deletesMore)
+		isIdle := one.Kind == deletion.Trim && !slices.ContainsFunc(one.Firsts, deletesMore) ||
+			one.Kind == deletion.Expire && one.Expiry.Through <= stay.Expired(one.Expiry.Prefix)
+		return one.Bucket == b && one.Verdict == Undone && isIdle
 	})
 }
 

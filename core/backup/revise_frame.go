@@ -17,6 +17,7 @@ type reviser struct {
 	missed    uint64 // events so far whose content no source has
 	keys      *segment.KeyCache
 	fates     fates         // that the events of the present frame must have
+	undoable  []bool        // by event of that frame: it is trimmed, and keeps its content if any source has that
 	frame     segment.Frame // the result
 }
 
@@ -34,8 +35,8 @@ func (v *reviser) close() {
 	}
 }
 
-// revise returns a frame with the content that comes back, and with tombstones for all that stays deleted. The result
-// is valid until the next call.
+// revise returns a frame with the content that comes back, and with that of the events which a later undo may bring
+// back. All else that stays deleted becomes a tombstone. The result is valid until the next call.
 func (v *reviser) revise(at event.Place, f *segment.Frame) (*segment.Frame, error) {
 	if f.Entry.Kind != segment.Transaction {
 		return f, nil
@@ -46,27 +47,35 @@ func (v *reviser) revise(at event.Place, f *segment.Frame) (*segment.Frame, erro
 	}
 	v.fates.first, v.fates.of = body.First, v.fates.of[:0]
 	var ev event.Event
-	untrims := false
+	v.undoable = v.undoable[:0]
+	lacksContent := false
 	clear(v.revived)
 	for body.Next(&ev) {
 		fate := v.kept.Fate(&ev, at)
 		if v.revived != nil && v.revives(&ev, at) {
 			v.revived[ev.Sequence] = true
 		}
+		isUndoable := v.keepsTrimmed && ev.Fate != event.Erased && v.isOnlyTrimmed(&ev, at)
 		switch {
 		case v.undone[f.Entry.Index]:
 			fate = event.Erased // a record without its name means nothing
-		case ev.Fate == event.Trimmed && v.revives(&ev, at):
-			untrims = true
+		case ev.Fate == event.Trimmed && (isUndoable || v.revives(&ev, at)):
+			lacksContent = true
 		default:
 			fate = max(fate, ev.Fate)
 		}
 		v.fates.of = append(v.fates.of, fate)
+		v.undoable = append(v.undoable, isUndoable)
 	}
 	v.frame = *f
-	if untrims {
+	if lacksContent {
 		if err := v.bringBack(at, body); err != nil {
 			return nil, err
+		}
+	}
+	for i, isUndoable := range v.undoable {
+		if isUndoable {
+			v.fates.of[i] = event.Kept // a tombstone stays one
 		}
 	}
 	if v.fates.Any() {
@@ -117,11 +126,16 @@ func (v *reviser) bringBack(at event.Place, body segment.Body) (err error) {
 	return err
 }
 
-// lacks counts the tombstones of a transaction whose events must have their content.
-func (v *reviser) lacks(body segment.Body) (n int) {
+// lacks weighs the tombstones of a transaction whose events should have their content. One event that comes back
+// weighs more than all that stay trimmed.
+func (v *reviser) lacks(body segment.Body) (n int64) {
 	body.Reset()
 	for ev := new(event.Event); body.Next(ev); {
-		if ev.Fate != event.Kept && v.fates.of[ev.Sequence-body.First] == event.Kept {
+		switch i := ev.Sequence - body.First; {
+		case ev.Fate == event.Kept:
+		case v.fates.of[i] == event.Kept:
+			n += int64(body.Count)
+		case v.undoable[i]:
 			n++
 		}
 	}
@@ -131,8 +145,9 @@ func (v *reviser) lacks(body segment.Body) (n int) {
 // keepErased notes the erasures that an older source shows. The log may have lost their records.
 func (v *reviser) keepErased(older segment.Body) {
 	for ev := new(event.Event); older.Next(ev); {
-		if fate := &v.fates.of[ev.Sequence-older.First]; ev.Fate == event.Erased {
-			*fate = max(*fate, event.Erased)
+		if i := ev.Sequence - older.First; ev.Fate == event.Erased {
+			v.fates.of[i] = max(v.fates.of[i], event.Erased)
+			v.undoable[i] = false
 		}
 	}
 }

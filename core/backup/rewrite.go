@@ -13,7 +13,7 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// rewrite makes a store of the revised logs. It writes each frame anew, so that no deleted content gets into the
+// rewrite makes a store of the revised logs. It writes each frame anew, so that no erased content gets into the
 // target, and no index files, which lack the names and tags of revived events. The first start builds those.
 func (p *Plan) rewrite(to vfs.FS, r *actor.Rand, progress func(int64)) (made []Bucket, bytes int64, err error) {
 	id := p.Identity

@@ -24,10 +24,15 @@ type Undo struct {
 // transaction has no commit time, so its time is known only roughly.
 const beginSlack = 60_000
 
+// missedMax is how long before the time of an undo, in milliseconds, a deletion may still be the one that the operator
+// means. The line that a server logs for a deletion is a little later than its commit time.
+const missedMax = 5000
+
 // NothingToUndoError says that no record is undone.
 type NothingToUndoError struct {
-	Spared    []Reviewed
-	Unrelated int // as in [Revised]
+	Spared     []Reviewed
+	Unrelated  int       // as in [Revised]
+	JustBefore *Reviewed // as in [Revised]
 }
 
 func (e *NothingToUndoError) Error() string {
@@ -81,20 +86,29 @@ func (p *Plan) planUndo(logs []*revision, u *Undo) error {
 		return split
 	case end > 0 && u.Since < begin-beginSlack:
 		return &TimeError{Limit: begin}
-	case end > 0 && u.Since > end && len(p.Revised.Records) == 0:
+	case end > 0 && u.Since > end && len(p.Revised.Records) == 0 && p.Revised.JustBefore == nil:
 		return &TimeError{Late: true, Limit: end}
 	}
+	var conflict *PolicyError
 	for _, b := range all {
-		if err := b.checkResult(p.now); err != nil {
+		found, err := b.checkResult(p.now)
+		if err != nil {
 			return err
 		}
+		conflict = cmp.Or(conflict, found)
+	}
+	if conflict != nil && p.Revised.Revived == 0 {
+		return conflict
 	}
 	if !slices.ContainsFunc(p.Revised.Records, func(r Reviewed) bool { return r.Verdict == Undone }) {
-		return &NothingToUndoError{Spared: p.Revised.Records, Unrelated: p.Revised.Unrelated}
+		return &NothingToUndoError{
+			Spared: p.Revised.Records, Unrelated: p.Revised.Unrelated, JustBefore: p.Revised.JustBefore,
+		}
 	}
 	for _, r := range logs {
 		p.Revised.dropIdleTrims(r.source.bucket, r.kept)
 	}
+	p.Revised.Streams = sortedSet(p.Revised.Streams)
 	p.Revised.Appended = sortedSet(p.Revised.Appended)
 	return nil
 }
@@ -118,8 +132,14 @@ func (u *undoing) take(at event.Place, f *segment.Frame, body *segment.Body) err
 		u.source.countVersions(body, u.next)
 		return nil
 	}
+	u.noteFinal(&record, at)
 	r := Reviewed{Record: record, Bucket: u.source.bucket, Time: u.source.timeOf(at, body)}
-	if r.Time < u.Since || u.source.isOfSplit(at) || !isOfClients(&record, u.source.identity.Partitions) {
+	if u.source.isOfSplit(at) || !isOfClients(&record, u.source.identity.Partitions) {
+		u.spare(&record)
+		return nil
+	}
+	if r.Time < u.Since {
+		u.noteMissed(r)
 		u.spare(&record)
 		return nil
 	}
@@ -150,6 +170,19 @@ func (u *undoing) take(at event.Place, f *segment.Frame, body *segment.Body) err
 		u.first = f.Entry.Index
 	}
 	return nil
+}
+
+// noteMissed notes a record from before the time, if it is the earliest one that the operator may have meant.
+func (u *undoing) noteMissed(r Reviewed) {
+	deletes := func(f deletion.First) bool {
+		return strings.HasPrefix(f.Stream.ID, u.Prefix) && f.Version > u.kept.First(f.Partition, f.Stream)
+	}
+	isMeant := r.Kind == deletion.Trim && slices.ContainsFunc(r.Firsts, deletes) ||
+		r.Rule.Limits() && strings.HasPrefix(r.Rule.Prefix, u.Prefix)
+	earliest := u.report.JustBefore
+	if isMeant && r.Time >= u.Since-missedMax && (earliest == nil || r.Time < earliest.Time) {
+		u.report.JustBefore = &r
+	}
 }
 
 // spare keeps a record that the undo is not meant to take back.

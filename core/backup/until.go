@@ -172,7 +172,8 @@ func (c *cutter) readPurged() (atEnd map[event.StreamKey]event.Version, _ error)
 }
 
 // repeatPurged appends a purged deletion from after the moment again, as far as it concerns the events that stay. The
-// purge record itself is not needed any more: the new store lacks the content, and takes none from earlier backups.
+// purge record itself is not needed any more: the new store lacks the content, and takes none from a source that has
+// this record or is older.
 func (c *cutter) repeatPurged(r Reviewed, next map[event.StreamKey]event.Version) {
 	record := r.Record
 	record.Firsts = nil
@@ -211,7 +212,7 @@ func (c *cutter) repeat(r deletion.Record) {
 	r.Expiry.Through = min(r.Expiry.Through, c.last)
 	r.Firsts = slices.DeleteFunc(r.Firsts, func(f deletion.First) bool { return event.IsOwn(f.Partition, partitions) })
 	c.kept.Apply(&r)
-	c.added = append(c.added, r.Transaction(event.PartitionID(partitions)))
+	c.add(&r)
 }
 
 // take reads the next entry of the source.
@@ -221,6 +222,7 @@ func (c *cutter) take(at event.Place, f *segment.Frame, body *segment.Body) erro
 	case c.source.isOwn(body):
 		time := c.source.timeOf(at, body)
 		if record, isRecord := c.source.recordOf(body); isRecord {
+			c.noteFinal(&record, at)
 			r := Reviewed{Record: record, Bucket: c.source.bucket, Time: time}
 			if c.source.isPurged(&record, at) {
 				r.Verdict = SparedPurged

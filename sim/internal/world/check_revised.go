@@ -30,6 +30,8 @@ type revisionCheck struct {
 	points  []archive.PointName // if the source is an archive
 	// readable has the events whose content some source has.
 	readable map[*model.Record]bool
+	// inWholeFrame has those whose frame some source has without tombstones. A restore takes each frame from one source.
+	inWholeFrame map[*model.Record]bool
 }
 
 // CheckRevisions does that, unless the nodes' logs are not exactly those of the model just now. It returns false
@@ -52,6 +54,7 @@ func (w *World) newRevisionCheck() *revisionCheck {
 	}
 	c := &revisionCheck{
 		World: w, rand: actor.NewRand(actor.Mix(w.Plan.Seed + w.Model.Step)), readable: make(map[*model.Record]bool),
+		inWholeFrame: make(map[*model.Record]bool),
 	}
 	// Without deletions there is little to check, so most such runs save the time.
 	if !w.Knobs.Deletes() && c.rand.Chance(3, 4) {
@@ -160,6 +163,9 @@ func (c *revisionCheck) noteReadable(b *model.BucketLog, log *frameList) int {
 		for n, ev := range f.events() {
 			if ev.Fate == event.Kept {
 				c.readable[b.Entries[i].Records[n]] = true
+			}
+			if !e.HasTombstones() {
+				c.inWholeFrame[b.Entries[i].Records[n]] = true
 			}
 		}
 	}
@@ -304,22 +310,45 @@ func fateBy(records []deletion.Record, r *model.Record, at deletion.Mark) (fate 
 	return fate
 }
 
+// finalRecords returns the erasures of a log, and the trims and expiries that a purge covers.
+func finalRecords(b *model.BucketLog) (final []deletion.Record) {
+	for _, r := range recordsOf(b) {
+		if d := deletion.Decode(&r.Event); d.Kind.Erases() || b.IsPurged(r) {
+			final = append(final, d)
+		}
+	}
+	return final
+}
+
 // checkEvents compares the events of clients in the first entries of a restored log with what some records leave of the
-// model's. It returns how many of them have lost their content for lack of a source.
+// model's. It returns how many of them have lost their content for lack of a source. An event that is only trimmed must
+// keep the content that a source has, and no other deleted event or reason may.
 func (c *revisionCheck) checkEvents(
 	property string, bucket int, frames []placedEntry, records []deletion.Record,
 ) (lost uint64, _ *model.Violation) {
-	entries := c.Model.Buckets[bucket].Entries
+	entries, final := c.Model.Buckets[bucket].Entries, finalRecords(c.Model.Buckets[bucket])
 	for i, f := range frames {
 		want, got := &entries[i], f.events()
 		if f.entry.Term != want.Term || len(f.entry.Data) != len(want.Data) || len(got) != len(want.Records) {
 			return 0, model.Violated(property, "entry %d of bucket %d is another one after the restore", i+1, bucket)
 		}
 		for n, r := range want.Records {
+			if s := r.Subject; s != nil && got[n].Fate == event.Kept &&
+				fateBy(records, s, frames[s.Index-1].at) != event.Kept {
+				return 0, model.Violated(property, "a restore keeps the reason %s of the deleted event %s", r, s)
+			}
 			if r.Append == nil {
 				continue
 			}
 			ev, fate := &got[n], fateBy(records, r, f.at)
+			isOnlyTrimmed := fate == event.Trimmed && fateBy(final, r, f.at) == event.Kept
+			if isOnlyTrimmed && (ev.Fate == event.Kept || c.inWholeFrame[r]) {
+				c.Counters.Add("trimmed events that a restore kept for an undo", 1)
+				if ev.Fate != event.Kept || !r.Is(ev) {
+					return 0, model.Violated(property, "%s is only trimmed, and a restore gives up its content", r)
+				}
+				continue
+			}
 			if fate == event.Kept && ev.Fate == event.Erased && !c.readable[r] {
 				fate = event.Erased
 				lost++
@@ -336,8 +365,8 @@ func (c *revisionCheck) checkEvents(
 	return lost, nil
 }
 
-// countPurged counts the events with a prefix in the first entries of a restored log that stay trimmed, although the
-// records which the operator wants to keep do not delete them. Only a purge may cause that.
+// countPurged counts the events with a prefix in the first entries of a restored log that are tombstones of trimmed
+// events, although the records which the operator wants to keep do not delete them. Only a purge may cause that.
 func countPurged(b *model.BucketLog, frames []placedEntry, prefix string, wanted []deletion.Record) (count uint64) {
 	for i, f := range frames {
 		for n, ev := range f.events() {

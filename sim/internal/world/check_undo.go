@@ -46,10 +46,14 @@ func (c *revisionCheck) checkUndo() *model.Violation {
 	var lost, purged uint64
 	for i, log := range logs {
 		b, want := c.Model.Buckets[i], &buckets[i]
-		if len(log.frames) != len(b.Entries) || want.isMixed {
+		if len(log.frames) < len(b.Entries) || want.isMixed {
 			return model.Violated("D11 undo", "the undo %+v leaves %d of the %d entries of bucket %d; a trim is mixed: %v",
 				*u, len(log.frames), len(b.Entries), i, want.isMixed)
 		}
+		if v := c.checkLeftDeleted(u, b, want, log); v != nil {
+			return v
+		}
+		log.frames = log.frames[:len(b.Entries)]
 		for _, r := range recordsOf(b) {
 			isTombstone := log.frames[r.Index-1].events()[0].Fate != event.Kept
 			if isTombstone != slices.Contains(want.undone, r) {
@@ -160,16 +164,52 @@ func isJustRefusal(err error, buckets []undoneBucket) bool {
 	return errors.As(err, &nothing) && !undoesAny
 }
 
+// checkLeftDeleted checks the records that an undo appends to a log, and adds them to want. Only an undo of all streams
+// has any. They delete only events that were trimmed, and that a retention policy which stays would delete.
+func (c *revisionCheck) checkLeftDeleted(
+	u *backup.Undo, b *model.BucketLog, want *undoneBucket, log *frameList,
+) *model.Violation {
+	var added []deletion.Record
+	for _, f := range log.frames[len(b.Entries):] {
+		d := deletion.Decode(&f.events()[0])
+		if u.Prefix != "" || d.Kind != deletion.Trim && d.Kind != deletion.Expire {
+			return model.Violated("D11 undo", "the undo %+v appends %+v", *u, d)
+		}
+		added = append(added, d)
+	}
+	for r := range b.Events {
+		at := log.frames[r.Index-1].at
+		if r.Append == nil || fateBy(added, r, at) == event.Kept || fateBy(want.kept, r, at) == event.Trimmed {
+			continue
+		}
+		c.Counters.Add("events that an undo left to a retention policy", 1)
+		isTooOld := func(rule event.Rule) bool {
+			return model.LimitsStream(rule, r.Stream) && rule.MaxAge > 0 && c.LatestTime()-r.Commit > rule.MaxAge
+		}
+		if !r.Trimmed.Happened() || !c.isTooLong(want.rules, r) && !slices.ContainsFunc(want.rules, isTooOld) {
+			return model.Violated("D11 undo", "the undo %+v deletes %s, although the policies are %+v", *u, r, want.rules)
+		}
+	}
+	want.kept = append(want.kept, added...)
+	want.wanted = append(want.wanted, added...)
+	return nil
+}
+
+// isTooLong says whether an event is beyond the length of one of some retention policies.
+func (c *revisionCheck) isTooLong(rules []event.Rule, r *model.Record) bool {
+	later := uint64(len(c.Model.StreamLogOf(r.Key, r.Stream).Records)) - 1 - uint64(r.Version)
+	return slices.ContainsFunc(rules, func(rule event.Rule) bool {
+		return model.LimitsStream(rule, r.Stream) && rule.MaxLength > 0 && later >= rule.MaxLength
+	})
+}
+
 // trimmedAgain returns a revived event that is beyond the length of a retention policy which stays, or nil.
 func (c *revisionCheck) trimmedAgain(b *model.BucketLog, want *undoneBucket, log *frameList) *model.Record {
 	for r := range b.Events {
 		if r.Append == nil || !r.Trimmed.Happened() || fateBy(want.kept, r, log.frames[r.Index-1].at) == event.Trimmed {
 			continue
 		}
-		later := uint64(len(c.Model.StreamLogOf(r.Key, r.Stream).Records)) - 1 - uint64(r.Version)
-		if slices.ContainsFunc(want.rules, func(rule event.Rule) bool {
-			return model.LimitsStream(rule, r.Stream) && rule.MaxLength > 0 && later >= rule.MaxLength
-		}) {
+		if c.isTooLong(want.rules, r) {
 			return r
 		}
 	}

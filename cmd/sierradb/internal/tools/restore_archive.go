@@ -88,7 +88,7 @@ func (c *restoreCall) spaceAdvice() string {
 	switch {
 	case c.buckets > 0:
 		return "use a larger disk, or restore without --set"
-	case c.compact || c.mode != "":
+	case c.compact || len(c.args) > 2:
 		return "use a larger disk"
 	}
 	return "use a larger disk, or leave out deleted events with --compact"

@@ -3,6 +3,7 @@ package tools
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -39,7 +40,7 @@ func (c *restoreCall) checkSources(from []string, to string) (int, error) {
 			return 0, c.advice(err)
 		}
 	}
-	needsSearch := c.until != nil && !c.isAmongPoints()
+	needsSearch := c.undo != nil || c.until != nil && !c.isAmongPoints()
 	c.cluster = first.Cluster
 	for _, name := range c.older {
 		if _, _, err := c.openStoreOrArchive(name, anyFrames); err != nil {
@@ -51,8 +52,12 @@ func (c *restoreCall) checkSources(from []string, to string) (int, error) {
 	}
 	if needsSearch {
 		c.archives = nil // the plan opens them again
-		if _, err := c.planRestore(from); err != nil {
+		p, err := c.planRestore(from)
+		if err != nil {
 			return 0, err
+		}
+		if !c.json {
+			c.printf("the restore would report:\n  %s", strings.Join(c.describeRevision(p.Revised), "\n  "))
 		}
 	}
 	if missing := missingDirs(to); len(missing) > 0 {
@@ -63,7 +68,8 @@ func (c *restoreCall) checkSources(from []string, to string) (int, error) {
 			bytesText(size), bytesText(int64(free)), c.spaceAdvice())
 	}
 	if c.json {
-		return cmdline.ExitOK, c.printJSON(map[string]int{"buckets": first.Buckets, "partitions": first.Partitions})
+		counts := map[string]any{"buckets": first.Buckets, "partitions": first.Partitions, "bytes": size}
+		return cmdline.ExitOK, c.printJSON(counts)
 	}
 	c.printf("%s can be read, and has %s and %s", from[0], cmdline.Plural(first.Buckets, "bucket"),
 		cmdline.Plural(first.Partitions, "partition"))

@@ -38,6 +38,10 @@ type jsonRevised struct {
 	Records    []jsonReviewed  `json:"records"`
 	Unrelated  int             `json:"records_of_other_streams,omitempty"`
 	Revived    uint64          `json:"events_revived"`
+	RevivedIn  []string        `json:"streams_with_revived_events,omitempty"`
+	Undoable   uint64          `json:"trimmed_events_undoable,omitempty"`
+	Final      uint64          `json:"trimmed_events_final,omitempty"`
+	Left       uint64          `json:"events_left_to_policies,omitempty"`
 	Lost       uint64          `json:"events_lost,omitempty"`
 	LostIn     []string        `json:"streams_with_lost_events,omitempty"`
 	Purged     uint64          `json:"events_purged,omitempty"`
@@ -67,6 +71,7 @@ func revisedAsJSON(r *backup.Revised) *jsonRevised {
 		Records: []jsonReviewed{}, Unrelated: r.Unrelated, Revived: r.Revived, Lost: r.Lost.Events, LostIn: r.Lost.Streams,
 		Groups: r.Lost.Groups, AllGroups: r.Lost.AllGroups, Appended: r.Appended,
 		Purged: r.Lost.Purged, PurgedIn: r.Lost.PurgedStreams,
+		RevivedIn: r.Streams, Undoable: r.Undoable, Final: r.Final, Left: r.LeftDeleted,
 	}
 	for _, record := range r.Records {
 		one := jsonReviewed{Bucket: record.Bucket, Verdict: verdictNames[record.Verdict], Says: describeRecord(record.Record)}
@@ -100,10 +105,23 @@ func (c *restoreCall) describeRevision(r *backup.Revised) (lines []string) {
 		add("events that stay deleted, since EDELETED ... BACKUP has made that final: %d, in %s", r.Lost.Purged,
 			quotedList(r.Lost.PurgedStreams, "stream"))
 	}
+	if r.LeftDeleted > 0 {
+		add("events that stay deleted, since a retention policy would delete them again: %d, by %s", r.LeftDeleted,
+			describeRules(r.LeftTo))
+	}
+	if r.Undoable > 0 {
+		add("trimmed events that a later undo can still bring back: %d", r.Undoable)
+	}
+	if r.Final > 0 {
+		add("trimmed events whose content the new database lacks, so that their trims are final there: %d", r.Final)
+	}
 	if r.Lost.AllGroups {
 		add("all consumer groups are dropped, since their list is lost: create them again")
 	} else if len(r.Lost.Groups) > 0 {
 		add("consumer groups that are dropped, since their progress is lost: %s", quotedList(r.Lost.Groups, "group"))
+	}
+	if len(r.Streams) > 0 {
+		add("streams that got events back, so erase their snapshots: %s", quotedList(r.Streams, "stream"))
 	}
 	if len(r.Appended) > 0 {
 		add("streams that took appends without these events, so check their later events: %s",
@@ -126,6 +144,20 @@ func (c *restoreCall) describeRevision(r *backup.Revised) (lines []string) {
 		add("the last event is %s, version %d of %q, of %s", last.ID, last.Version, last.Stream, commitTimeText(last.Time))
 	}
 	return lines
+}
+
+func describeRules(rules []event.Rule) string {
+	var words []string
+	for _, rule := range rules {
+		words = append(words, rule.Words())
+	}
+	return strings.Join(words, ", ")
+}
+
+// describeMissed says which deletion an undo misses by a few seconds, and how to include it.
+func describeMissed(r *backup.Reviewed) string {
+	return fmt.Sprintf("this deletion came just before --undo-since, and is not undone: %s. If it is wrong, too, "+
+		"restore with --undo-since %s", cmdline.Clip(describeRecord(r.Record)), timeText(r.Time))
 }
 
 // namedMax is how many records of each verdict, and how many streams, groups or tags of each list, a text names. A
@@ -206,6 +238,9 @@ func (c *restoreCall) warnOfRevision(p *backup.Plan) {
 	if c.undo != nil && c.undo.Prefix == "" {
 		c.warnf("--undo-prefix is empty, so the deletions of all streams are undone")
 	}
+	if c.undo != nil && p.Revised.JustBefore != nil {
+		c.warnf("%s", describeMissed(p.Revised.JustBefore))
+	}
 	if c.until == nil || c.until.Before != nil {
 		return
 	}
@@ -245,8 +280,8 @@ func (c *restoreCall) revisionAdvice(err error) error {
 	case errors.As(err, &content) && len(c.archives) > 0:
 		return fmt.Errorf("%w, because it was compacted: %s. The archive lacks it if it was compacted before it was "+
 			"shipped, or purged after backup.undo_days. Name a backup from before the compaction with --undo-from, "+
-			"or go on without that content with --accept-loss%s", err, describeLost(&content.Lost),
-			describePurged(&content.Lost))
+			"or, if the store was restored since the deletion, its old archive; or go on without that content with "+
+			"--accept-loss%s", err, describeLost(&content.Lost), describePurged(&content.Lost))
 	case errors.As(err, &content):
 		return fmt.Errorf("%w, because it was compacted: %s. Name a backup from before the compaction with --undo-from, "+
 			"or the archive; or go on without that content with --accept-loss%s", err, describeLost(&content.Lost),
@@ -308,6 +343,9 @@ func describeNothing(e *backup.NothingToUndoError) string {
 	text := "check the time and the prefix"
 	if e.Unrelated > 0 {
 		text += fmt.Sprintf(" (other streams have %s)", cmdline.Plural(e.Unrelated, "record"))
+	}
+	if e.JustBefore != nil {
+		text += "\n" + describeMissed(e.JustBefore)
 	}
 	return strings.Join(append([]string{text}, describeRecords(e.Spared)...), "\n")
 }

@@ -137,6 +137,8 @@ func TestRestore_UndoAndUntil(t *testing.T) {
 	})
 	undo := fmt.Sprintf("restore --undo-since %d --undo-prefix ", since)
 	wantRun(t, undo+"order- data new", cmdline.ExitError, `1 event of "order-1"`, "--undo-from", "--accept-loss")
+	wantRun(t, undo+"order- --check data new", cmdline.ExitError, `1 event of "order-1"`)
+	wantRun(t, undo+"order- --check --undo-from night data new", cmdline.ExitOK, "would report", "are back: 1")
 	wantRun(t, undo+"order-2 data new", cmdline.ExitError, "can be undone", "--undo-emptied")
 	wantRun(t, undo+"order- --undo-from nowhere data new", cmdline.ExitError, "nowhere does not exist")
 	wantRun(t, "restore --until 2020-01-01T00:00:00Z data new", cmdline.ExitError, "before the beginning of the log")
@@ -146,7 +148,8 @@ func TestRestore_UndoAndUntil(t *testing.T) {
 		t.Fatal("a refused restore has left its directory")
 	}
 	wantRun(t, undo+"order- --undo-from night data undone", cmdline.ExitOK, `undone: trim "order-1" before version 1`,
-		"spared, since it has emptied a stream", `later events: "order-1"`, `"seat:12a"`, "applications, undos")
+		"spared, since it has emptied a stream", `later events: "order-1"`, `"seat:12a"`,
+		`erase their snapshots: "order-1"`, "their trims are final there: 1", "applications, undos")
 	wantRun(t, undo+"order- --accept-loss --json data lossy", cmdline.ExitOK, `"verdict":"emptied"`,
 		`"streams_with_lost_events":["order-1"]`)
 	wantReply := func(dir, want string, words ...any) {
