@@ -30,6 +30,29 @@ var (
 	Viewed    = client.EventType[struct{}]{Name: "Viewed"}
 )
 
+// NewSimple defines the read model with a statement for each event.
+func NewSimple(db *client.Client, pool *sql.DB) (*client.ReadModel, error) {
+	p := client.NewProjection([]string{"order-"},
+		client.On(Placed, func(ctx context.Context, tx *sql.Tx, e client.Typed[Placement]) error {
+			const insert = "INSERT INTO orders (id, customer, cents) VALUES ($1, $2, 0)"
+			_, err := tx.ExecContext(ctx, insert, e.Stream, e.Data.Customer)
+			return err
+		}),
+		client.On(ItemAdded, func(ctx context.Context, tx *sql.Tx, e client.Typed[Item]) error {
+			const add = "UPDATE orders SET cents = cents + $1, last_item_at = $2 WHERE id = $3"
+			_, err := tx.ExecContext(ctx, add, e.Data.Cents, e.Time, e.Stream)
+			return err
+		}),
+		client.On(client.Forgotten, func(ctx context.Context, tx *sql.Tx, e client.Typed[struct{}]) error {
+			_, err := tx.ExecContext(ctx, "DELETE FROM orders WHERE id = $1", e.Stream)
+			return err
+		}),
+		client.Ignore[*sql.Tx](Viewed),
+	)
+	p.Exhaustive = true
+	return client.NewReadModel(db, "orders", client.SQL(pool), p)
+}
+
 type order struct {
 	ID         string
 	Customer   string

@@ -15,6 +15,7 @@ from sierradb import (
     Query,
     QueryItem,
     SierraDB,
+    SierraError,
     Typed,
     ignore,
     on,
@@ -127,7 +128,12 @@ def price_of(db: SierraDB, stream: str) -> int:
 
 def replace_event(db: SierraDB, wrong: Event, right: New) -> None:
     db.once(wrong.id).commit([right])
-    db.erase(wrong.id)
+    try:
+        db.erase(wrong.id)
+    except SierraError as error:
+        if error.code != "NOTFOUND":  # the event is trimmed, and now erased as well
+            raise
+    db.erase_snapshots(wrong.stream)
 
 
 # A rule across streams with a common hash tag

@@ -28,6 +28,25 @@ ItemAdded = EventType("ItemAdded", Item)
 Viewed = EventType("Viewed", View)
 
 
+def simple_orders(db: SierraDB, connect: Callable[[], Any]) -> ReadModel:
+    def place(sql: Any, e: Typed[Placement]) -> None:
+        insert = "INSERT INTO orders (id, customer, cents) VALUES (%s, %s, 0)"
+        sql.execute(insert, [e.stream, e.data.customer])
+
+    def add_item(sql: Any, e: Typed[Item]) -> None:
+        add = "UPDATE orders SET cents = cents + %s, last_item_at = %s WHERE id = %s"
+        sql.execute(add, [e.data.cents, datetime.fromtimestamp(e.time, UTC), e.stream])
+
+    cases = projection(
+        ["order-"],
+        on(Placed, place),
+        on(ItemAdded, add_item),
+        on(Forgotten, lambda sql, e: sql.execute("DELETE FROM orders WHERE id = %s", [e.stream])),
+        ignore(Viewed),
+    )
+    return db.read_model("orders", connect, exhaustive=True, **cases)
+
+
 @dataclass
 class Order:
     id: str

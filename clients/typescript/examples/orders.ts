@@ -9,6 +9,18 @@ export const Viewed = eventType('Viewed', z.object({}));
 /** What `postgres(pool)` gives to a handler. */
 type Sql = { query<Row>(text: string, values: unknown[]): Promise<{ rows: Row[] }> };
 
+export function simpleOrders(db: SierraDB, database: Database<Sql>) {
+  const insert = 'INSERT INTO orders (id, customer, cents) VALUES ($1, $2, 0)';
+  const add = 'UPDATE orders SET cents = cents + $1, last_item_at = $2 WHERE id = $3';
+  const cases = projection<Sql>(['order-'],
+    on(Placed, (sql, e) => sql.query(insert, [e.stream, e.data.customer])),
+    on(ItemAdded, (sql, e) => sql.query(add, [e.data.cents, e.time, e.stream])),
+    on(Forgotten, (sql, e) => sql.query('DELETE FROM orders WHERE id = $1', [e.stream])),
+    ignore(Viewed),
+  );
+  return db.readModel('orders', database, { exhaustive: true, ...cases });
+}
+
 type Order = { id: string; customer: string; cents: number; lastItemAt: Date | null };
 
 const cases = projection<Map<string, Order>>(['order-'],

@@ -71,10 +71,13 @@ func TestGroupsGuide(t *testing.T) {
 	c := dial(t, start(t, "").addr)
 	c.must(t, "EGROUP", "CREATE", "mail", "PREFIX", "order-", "EVENTS", "Placed")
 	position, _ := c.must(t, "EGROUP", "STATE", "mail").Get("position")
-	values := map[string]string{"<the position>": position.Text()}
+	values := map[string]string{"<the position>": position.Text(), "<the time>": "1767225600000"}
 	for _, block := range blocksOf(readPage(t, guidesFolder+"consumer-groups.md")) {
 		if block[1] != "redis" {
 			continue
+		}
+		if strings.HasPrefix(block[2], "EGROUP DROP mail\nEGROUP CREATE") { // the section before has dropped it
+			c.must(t, "EGROUP", "CREATE", "mail", "PREFIX", "order-", "EVENTS", "Placed")
 		}
 		for line := range strings.Lines(block[2]) {
 			words := typedWord.FindAllString(line, -1)
@@ -90,7 +93,7 @@ func TestGroupsGuide(t *testing.T) {
 			}
 		}
 	}
-	if lag, ok := c.must(t, "EGROUP", "STATE", "billing").Get("lag"); !ok || lag.Int != 0 || len(values) != 2 {
+	if lag, ok := c.must(t, "EGROUP", "STATE", "billing").Get("lag"); !ok || lag.Int != 0 || len(values) != 3 {
 		t.Errorf("the group has a lag of %d after the commands, which have used %v", lag.Int, values)
 	}
 }
@@ -115,9 +118,10 @@ func TestImportGuide(t *testing.T) {
 	if got := run("gaps"); got != "order-1\n" {
 		t.Errorf("the streams with deleted events are %q", got)
 	}
-	run("import --framed")
-	if got := run("new.ids"); got != id+" order-1\n" {
+	run("new.ids")
+	if got := sh.run(t, "cat deleted.ids\n"); got != id+" order-1\n" {
 		t.Errorf("the events to delete are %q", got)
 	}
+	run("import --framed")
 	sh.run(t, "sierradb import --address "+to.addr+" - <<'END'\n"+fenced(t, page, "json")+"END\n")
 }

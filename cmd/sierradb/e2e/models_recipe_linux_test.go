@@ -85,7 +85,7 @@ func runModelRecipe(t *testing.T, programs modelPrograms, pg *postgresServer) {
 		inZone := modelPrograms{driver: append([]string{"env", "TZ=Europe/Berlin"}, programs[driver]...)}
 		p := inZone.start(t, driver)
 		p.must(t, modelRequest{Do: "connect", Address: r.address})
-		r.rebuild(p, "orders_each")
+		r.rebuild(p, "simple")
 		r.rebuild(p, "orders") // from the second driver on, with the notices of forgotten orders
 		p.must(t, modelRequest{Do: "forget", Stream: orderStream(i)})
 		r.orders--

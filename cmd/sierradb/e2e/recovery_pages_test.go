@@ -61,12 +61,14 @@ func TestRecoveryPage(t *testing.T) {
 	r.wantEvents("serve 4")
 	r.do("NEW_ARCHIVE=$(current) ARCHIVE=$(current) OLD=4 NEW=5")
 	r.follow("prune")
+	r.follow(`verify --dir "$NEW_ARCHIVE"`)
 
 	r.follow("sierradb backup")
 	r.do(`stop; segment=$(grep -rlF Packed 4 | head -1) && offset=$(grep -aboF Packed "$segment" | head -1 | cut -d: -f1)
 printf XXXXXX | dd of="$segment" bs=1 seek="$offset" conv=notrunc status=none && ! sierradb verify --dir 4`)
 	r.follow("sierradb repair")
 	r.wantEvents("serve 4")
+	r.follow("$OLD/replaced")
 
 	drill, _, _ := strings.Cut(r.take("drill").script, "  #")
 	r.do(drill + " 2> drill.log &")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -40,7 +41,9 @@ func runSplitDrill(t *testing.T, programs modelPrograms, pg *postgresServer) {
 	needPrograms(t, "bash", "jq")
 	sh := startShell(t)
 	do := func(script string) string { return sh.run(t, ports.replace(t, script)+"\n") }
-	steps := readSteps(t, readPage(t, operatingFolder+"more-buckets.md"))
+	// TestProcedures splits a single server.
+	page, _, _ := strings.Cut(readPage(t, operatingFolder+"more-buckets.md"), "## Split a single server")
+	steps := readSteps(t, page)
 	if len(steps) != 3 {
 		t.Fatalf("the page has %d steps with commands, and the test knows 3", len(steps))
 	}

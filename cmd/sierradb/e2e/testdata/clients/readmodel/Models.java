@@ -131,6 +131,9 @@ public final class Models {
         if (r.handler.equals("orders")) {
             return Orders.define(db, databaseOf(r));
         }
+        if (r.handler.equals("simple")) {
+            return Orders.defineSimple(db, databaseOf(r));
+        }
         String insert = "INSERT INTO orders VALUES (?, ?, 0)";
         String update = "UPDATE orders SET cents = cents + ? WHERE id = ?";
         return db.readModel("orders", databaseOf(r), Projection.of(Projector.<Connection>of("order-")

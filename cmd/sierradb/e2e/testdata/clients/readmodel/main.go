@@ -199,6 +199,9 @@ func (r *request) defineOrders() (*client.ReadModel, error) {
 	if r.Handler == "orders" {
 		return orders.New(db, r.pools().sql)
 	}
+	if r.Handler == "simple" {
+		return orders.NewSimple(db, r.pools().sql)
+	}
 	p := client.NewProjection([]string{"order-"}, client.Ignore[*sql.Tx](orders.Viewed, client.Forgotten),
 		client.On(orders.Placed, func(_ context.Context, tx *sql.Tx, e client.Typed[orders.Placement]) error {
 			_, err := tx.Exec("INSERT INTO orders VALUES ($1, $2, 0)", e.Stream, e.Data.Customer)

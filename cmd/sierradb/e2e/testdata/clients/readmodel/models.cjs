@@ -50,8 +50,9 @@ function typed(r, applyBatch) {
 }
 
 function defineOrders(r, database) {
-  const { orders, ItemAdded, Placed, Viewed } = require(`${folder}/dist/examples/orders.js`);
+  const { orders, simpleOrders, ItemAdded, Placed, Viewed } = require(`${folder}/dist/examples/orders.js`);
   if (r.handler === 'orders') return orders(db, database);
+  if (r.handler === 'simple') return simpleOrders(db, database);
   const run = (sql, name, text, ...values) => sql.query({ name, text, values }); // a prepared statement, as in the other drivers
   return db.readModel('orders', database, {
     exhaustive: true,

@@ -96,6 +96,8 @@ def define_orders(db: Any, r: Request, connect: Any) -> Any:
     orders, on = import_module("orders"), sierradb.on
     if r["handler"] == "orders":
         return orders.orders(db, connect)
+    if r["handler"] == "simple":
+        return orders.simple_orders(db, connect)
     insert, update = "INSERT INTO orders VALUES (%s, %s, 0)", "UPDATE orders SET cents = cents + %s WHERE id = %s"
     cases = sierradb.projection(
         ["order-"],

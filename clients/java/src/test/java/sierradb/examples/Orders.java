@@ -42,6 +42,29 @@ public final class Orders {
     private Orders() {
     }
 
+    /** Defines the read model with a statement for each event. */
+    public static ReadModel defineSimple(SierraDB db, DataSource pool) {
+        String insert = "INSERT INTO orders (id, customer, cents) VALUES (?, ?, 0)";
+        String add = "UPDATE orders SET cents = cents + ?, last_item_at = ? WHERE id = ?";
+        String delete = "DELETE FROM orders WHERE id = ?";
+        var cases = Projector.<Connection>of("order-")
+                .on(PLACED, (sql, e) -> execute(sql, insert, e.event().stream(), e.data().customer()))
+                .on(ITEM_ADDED, (sql, e) -> execute(sql, add, e.data().cents(),
+                        e.event().time().atOffset(ZoneOffset.UTC), e.event().stream()))
+                .on(EventType.FORGOTTEN, (sql, e) -> execute(sql, delete, e.event().stream()))
+                .ignore(VIEWED);
+        return db.readModel("orders", pool, Projection.of(cases).exhaustive());
+    }
+
+    static void execute(Connection sql, String text, Object... values) throws SQLException {
+        try (var statement = sql.prepareStatement(text)) {
+            for (int i = 0; i < values.length; i++) {
+                statement.setObject(i + 1, values[i]);
+            }
+            statement.executeUpdate();
+        }
+    }
+
     record Order(String id, String customer, int cents, OffsetDateTime lastItemAt) {
     }
 
