@@ -143,6 +143,9 @@ func (c *importCall) run() (int, error) {
 	for _, warning := range im.doubts.warnings() {
 		c.warnf("%s: %s", name, warning)
 	}
+	for _, warning := range im.readers.warnings(db) {
+		c.warnf("%s", warning)
+	}
 	if err != nil {
 		summary := im.summary()
 		if im.Overtaken > 0 { // the next run will not know of them

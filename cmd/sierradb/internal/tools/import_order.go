@@ -46,6 +46,7 @@ func (im *importer) sendChecked(ctx context.Context, pipeline []*lineGroup) (fai
 	if im.firstOfLastBucket(pipeline) == 0 {
 		return im.send(ctx, pipeline)
 	}
+	im.readers.look(im.db)
 	o := &im.order
 	if o.position == "" {
 		im.findEnd(ctx)

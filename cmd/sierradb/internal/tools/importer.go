@@ -24,6 +24,7 @@ type importer struct {
 	streams map[client.StreamID]*importedStream
 	queues  queueRoom
 	order   orderCheck
+	readers liveReaders
 	repeats bool      // the file has a line twice, so any may be there
 	latest  time.Time // of the events that were appended, and of one that the store had before
 
