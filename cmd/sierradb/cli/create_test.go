@@ -175,6 +175,21 @@ func TestCreateCluster_NoticesAnUndo(t *testing.T) {
 	f("trimmed", "undone", cmdline.ExitError, "lacks an undo")
 }
 
+// The proof takes a client's trim for one that a retention policy will repeat, which a paused policy does not.
+func TestCreateCluster_WarnsOfPausedPolicies(t *testing.T) {
+	inCluster(t)
+	appendTo(t, "old", 3)
+	save(t, "old.ends", wantRun(t, cmdline.ExitOK, "", "stats", "--ends", "--dir", "old").stdout)
+	for _, isPaused := range []bool{false, true} {
+		dir := strconv.FormatBool(isPaused)
+		wantRun(t, cmdline.ExitOK, "", "restore", "old", dir)
+		got := wantRun(t, cmdline.ExitOK, "", "create-cluster", "--dir", dir, "--ends", "old.ends", "--set=keep.paused="+dir)
+		if strings.Contains(got.stdout+got.stderr, "trim them again") != isPaused {
+			t.Errorf("with keep.paused=%t: %+v", isPaused, got)
+		}
+	}
+}
+
 func TestCreateCluster_GuardsChangesThatAreNoEvents(t *testing.T) {
 	for _, c := range []struct {
 		command []string
