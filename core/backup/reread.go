@@ -21,6 +21,17 @@ const rereadName = "reread"
 
 func rereadPath(b event.BucketID) string { return path.Join(core.BucketDir(b), rereadName) }
 
+// RereadLists returns the lists that keep the next backup from reading some corrupt segments of a backup again.
+func RereadLists(fs vfs.FS, corruption []inspect.Corruption) (names []string) {
+	for i := range corruption {
+		name := path.Join(path.Dir(corruption[i].File), rereadName)
+		if _, err := vfs.ReadFile(fs, name, 1<<30); err == nil && corruption[i].Segment > 0 {
+			names = append(names, name)
+		}
+	}
+	return slices.Compact(names)
+}
+
 // rereadList is the list of one bucket.
 type rereadList struct {
 	numbers []uint64 // ascending

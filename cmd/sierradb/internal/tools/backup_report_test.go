@@ -1,11 +1,15 @@
 package tools
 
 import (
+	"crypto/rand"
+	"os"
 	"strings"
 	"testing"
 
+	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/backup"
+	"sierradb/node"
 )
 
 func TestBackup_ReportsDifferentMoments(t *testing.T) {
@@ -23,4 +27,24 @@ func TestBackup_ReportsDifferentMoments(t *testing.T) {
 			t.Errorf("if Uncut is %t, the output is %q and %q", isUncut, stdout.String(), stderr.String())
 		}
 	}
+}
+
+// A backup passes over the full segments that it has already, so verify has to say how to mend one.
+func TestBackup_VerifyNamesTheRemedy(t *testing.T) {
+	t.Chdir(t.TempDir())
+	withOptions(t, "data", node.Options{Buckets: 1, SegmentSize: 4 << 10}, func(_ string, _ *node.DB, c *client.Client) {
+		for range 20 {
+			ask(t, c, "EAPPEND", "order-1", "Noted", "PAYLOAD", rand.Text()+strings.Repeat("x", 500))
+		}
+	})
+	succeeds(t, "backup --dir data out")
+	const segment, list = "out/buckets/00000/0000000001.seg", "buckets/00000/reread"
+	data, err := os.ReadFile(segment)
+	must(t, err)
+	copy(data[len(data)/3:], "spoiled")
+	must(t, os.WriteFile(segment, data, 0o600))
+	wantRun(t, "verify --dir out", cmdline.ExitCorruption, "delete its file "+list+", and repeat")
+	must(t, os.Remove("out/"+list))
+	succeeds(t, "backup --dir data out")
+	wantRun(t, "verify --dir out", cmdline.ExitOK, "no corruption")
 }

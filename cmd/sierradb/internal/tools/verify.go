@@ -10,6 +10,7 @@ import (
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core"
+	"sierradb/core/backup"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
@@ -184,7 +185,7 @@ func (c *verifyCall) run() (int, error) {
 		found.Corruption = corruptionAsJSON(found.corruption)
 		return code, c.printJSON(found.verified)
 	}
-	c.printFindings(found)
+	c.printFindings(fs, found)
 	return code, nil
 }
 
@@ -282,7 +283,7 @@ func (c *verifyCall) finishAudit(found *findings) error {
 	return nil
 }
 
-func (c *verifyCall) printFindings(found *findings) {
+func (c *verifyCall) printFindings(fs vfs.FS, found *findings) {
 	describe := describeCorruption
 	if c.audit != nil {
 		describe = describeObject
@@ -302,6 +303,10 @@ func (c *verifyCall) printFindings(found *findings) {
 			c.printf("bucket %d: ticks descend at %s, first at entry %d: no event is lost, but readers may get some before "+
 				"their causes in other buckets", b.Bucket, cmdline.Plural(b.TicksBack, "place"), b.FirstTickBack)
 		}
+	}
+	if lists := backup.RereadLists(fs, found.corruption); len(lists) > 0 {
+		c.printf("this is a backup: to have its corrupt segments copied again, delete its file %s, and repeat "+
+			"'sierradb backup'", strings.Join(lists, ", "))
 	}
 	c.printHoldings(found.has)
 	if c.audit != nil {
