@@ -25,7 +25,7 @@ Usage:
   sierradb verify --dir DIR          check a database for corruption
   sierradb stats --dir DIR           count the events and streams of a database
   sierradb backup --dir DIR OUT      back up a database, even while it is in use
-  sierradb restore OUT NEWDIR        create a database from a backup
+  sierradb restore SOURCE NEWDIR     restore a database, or undo a deletion
   sierradb repair --dir DIR          repair corrupt files
   sierradb prune --keep KEPT OLD     delete an archive that is not needed
   sierradb create-cluster [flags]    make a stopped node the first of a cluster

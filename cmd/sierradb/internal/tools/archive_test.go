@@ -106,7 +106,7 @@ func TestArchive_Restore(t *testing.T) {
 	})
 	one := glob(t, "to/*")[0]
 	wantRun(t, "restore to plain", cmdline.ExitOK, one+": its last point has", "entries after it: ",
-		"see 'sierradb restore --help' about: retention policies, drills\n")
+		"see After any restore in ")
 	wantRun(t, "verify --dir plain", cmdline.ExitOK, "13 events")
 	wantRun(t, "restore --json --set bucket.count=2 "+one+"/ wider", cmdline.ExitOK, `"archives":[{"name":"`+one)
 	wantRun(t, "restore --until "+until+" to early", cmdline.ExitOK, `version 9 of "order-1"`)

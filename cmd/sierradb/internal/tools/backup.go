@@ -18,24 +18,38 @@ import (
 
 var backupTool = tool{
 	name: "backup",
-	about: `Back up a database, even while a server is using it. The backup contains every
-event that was acknowledged before it began. On a single server it shows one
-moment: it has no event without the earlier events that caused it.
+	about: `Copy a database into a backup directory, even while a server is using it. The
+backup has every event that was acknowledged before the command began.
 
 Usage:
   sierradb backup --dir DIR OUT
+
+Examples:
+  Back up a single server, and check the backup:
+    sierradb backup --dir /var/lib/sierradb/1 /backup/sierradb
+    sierradb verify --dir /backup/sierradb
+  In a cluster, back up each node into a directory of its own, here on db2:
+    sierradb backup --dir /var/lib/sierradb/1 /backup/db2
+  Make a new database from a backup:
+    sierradb restore /backup/sierradb /var/lib/sierradb/2
 `,
 	notes: `
-Backups are incremental: if OUT holds an older backup of this database, only new
-data is copied. An interrupted backup leaves the older one intact. Segments that
-the server has compacted are copied again, which removes deleted events from
+If OUT has an older backup of the same database, backup brings it up to date,
+and copies only the new data. If backup is interrupted, the older backup stays
+intact. To keep several backups, use several directories in turn.
+
+backup does not read the older files of OUT again, so check each backup with
+'sierradb verify'. If one of these files is corrupt, verify says how to have it
+copied again.
+
+A deletion reaches the backup only after the server has compacted its files. The
+next backup then copies these files again, which removes the deleted events from
 OUT.
 
-Check a backup with 'sierradb verify', and make a database from it with
-'sierradb restore'.
-
-In a cluster, back up each node to a separate OUT. A backup contains the buckets
-of which its node has a complete replica.
+The backup of a single server shows one moment, so it has no event without the
+earlier events that caused it. The backup of a node has only the buckets of
+which that node has a complete replica, and the backups of several nodes show
+different moments.
 `,
 	args:   []string{"OUT"},
 	newRun: func(c *toolCall) toolRun { return &backupCall{dirCall: dirCall{toolCall: c}} },

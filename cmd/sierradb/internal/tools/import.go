@@ -18,32 +18,51 @@ import (
 
 var importTool = tool{
 	name: "import",
-	about: `Append the events in a file to a running server, in order, keeping their ids and
-timestamps.
+	about: `Append the events in a file to a running server, with their ids and timestamps.
+Stop all read models first, and let no other client append to the same streams.
 
 Usage:
   sierradb import [flags] FILE     FILE may be compressed by gzip; - is standard input
 
-Each line is a JSON object with the fields stream, name and id (a UUID). The
-optional fields are time, data or data_base64, metadata or metadata_base64, tags,
-key and transaction.
+Examples:
+  Import a file that has one event on each line:
+    sierradb import --address db1:9090 events.jsonl
+  Copy the events of another store, and refuse a truncated export:
+    sierradb export --framed -a old:9090 | sierradb import --framed -a db1:9090 -
 `,
 	notes: `
-A file is validated completely before anything is appended; a pipe is validated
-as it is read. Import is idempotent: after an interruption, run the same command
-again, and no event is stored twice. No other client should append to the same
-streams during the import.
+Each line is a JSON object with the fields stream, name and id (a UUID). The
+optional fields are time, data or data_base64, metadata or metadata_base64,
+tags, key and transaction. All imported transactions get new ids.
 
-The output of 'sierradb export --framed' is refused if it is truncated, or if it
-lacks deleted events of a stream, whose aggregate would then load a wrong state.
-An import deletes nothing, but it counts the events that the file lacks in
-streams that were imported before.
+import validates a whole file before it appends anything, but a pipe only as it
+reads it. An error that only the server can find, such as an id that is in use,
+stops the import at that line. Events of other streams may then have been stored
+from up to 5,000 later transactions. The validation takes up to 100 MB of
+memory, and the import a few hundred bytes for each stream.
 
-Readers get the events in the order of the file. Later lines of other streams may
-be stored first if other clients append meanwhile, if the server refuses an append
-for a moment, or if the import is interrupted. The import reports that, and still
-exits with 0. Beside other writers, it reads its events back to check their order.
-Without the right to read all streams, it can only estimate how many are late.
+After an error or an interruption, run the same command again. It stores no
+event twice, and it also skips events that were imported and deleted since.
+
+Each stream gets its events in the order of the file. In a store with several
+buckets, the order across streams has these limits:
+  - A reader of several buckets that runs during the import may get a later line
+    before an earlier one, such as an order before its customer. Rebuild such a
+    read model afterwards. import warns of the readers that ECLUSTER READERS
+    lists meanwhile, which needs a user with admin=yes. It can miss a reader
+    that connects only briefly.
+  - A reader that starts after the import gets the order of the file, unless
+    other clients have appended meanwhile, the server has refused an append for
+    a moment, or the import was interrupted. import reports how many events were
+    stored late. Without the right to read all streams, it can only estimate.
+
+The exit code is 0 in both cases, because all events are stored.
+
+import refuses the output of 'sierradb export --framed' if that is truncated. It
+also refuses one that lacks deleted events of a stream, because the stream's
+aggregate would load a wrong state; --accept-gaps overrides that. import deletes
+nothing. For streams that were imported before, it reports the events that the
+store has and the file lacks.
 `,
 	args:        []string{"FILE"},
 	piped:       true,

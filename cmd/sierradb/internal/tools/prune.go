@@ -21,28 +21,40 @@ import (
 
 var pruneTool = tool{
 	name: "prune",
-	about: `Delete one of several archives of a store in the target of backup.to. Without
---yes, prune only checks the objects, and prints what it would do.
+	about: `Delete an old archive, such as the one that a restore has replaced. Later
+erasures don't reach an old archive, so it keeps their data until you delete it.
+Without --yes, prune only checks, and prints what it would do.
 
 Usage:
   sierradb prune --keep KEPT OLD [--accept-loss] [--yes]
+
+Examples:
+  Check the archive that stays, and see what would be deleted:
+    sierradb verify --dir "$KEPT"
+    sierradb prune --keep "$KEPT" "$OLD"
+  Delete the old archive after an undo or a split. This takes three minutes:
+    sierradb prune --keep "$KEPT" "$OLD" --yes
+  Delete it after going back in time, and with it the discarded events:
+    sierradb prune --keep "$KEPT" "$OLD" --accept-loss --yes
 `,
 	notes: `
-KEPT and OLD are directories in the same target, each with its whole path or URL.
-KEPT is the one that 'sierradb status' names. It must have all of its objects,
-and none in a cold storage class. prune does not read them all: run
-'sierradb verify' on KEPT first.
+KEPT and OLD are two directories in the target of backup.to. Give each with its
+whole path or URL. KEPT is the archive that 'sierradb status' names.
 
-With --yes, prune first watches both for three minutes. It deletes nothing
-unless a server writes KEPT in that time, and none writes OLD.
+OLD may have the content of trimmed events that KEPT lacks. So undo each wrong
+trim before you prune, because it may be final afterwards.
 
---accept-loss is needed if OLD has events, deletions or other changes of clients
-that KEPT lacks, or if a server of an older release, which gives no sign, may be
-running on OLD. The progress of groups is no such change, nor is a trim that
-KEPT or its retention policies repeat. To tell, prune may read whole buckets.
+prune deletes nothing unless all of this holds:
+  - KEPT has all its objects, and none is in a cold storage class. prune does
+    not read every object, so run 'sierradb verify' on KEPT first.
+  - KEPT has all events, deletions and other changes of clients that OLD has. To
+    find that out, prune may read whole buckets. It ignores the progress of
+    consumer groups, and trims that the retention policies of KEPT will repeat.
+  - A server writes to KEPT, and none writes to OLD. To see that, prune --yes
+    watches both archives for three minutes.
 
-OLD may have the content of deleted events that KEPT lacks. Undo such a deletion
-before you prune, since it is final afterwards.
+--accept-loss deletes OLD although it has changes that KEPT lacks. prune also
+asks for this flag if it can't tell whether a server still uses OLD.
 
 If prune is interrupted, the same command finishes its work.
 `,

@@ -27,54 +27,95 @@ import (
 
 var restoreTool = tool{
 	name: "restore",
-	about: `Create a database from the archive, from a backup, or from the backups of all
-nodes of a cluster. The database gets a new node id. It can end at an earlier
-moment, or lack a wrong deletion.
+	about: `Create a new data directory from the archive, from a backup, or from an old data
+directory. The new database can have the latest state, take back a wrong trim,
+or end at an earlier moment. restore never changes its sources, so you can try
+again.
 
 Usage:
-  sierradb restore [--set bucket.count=N] [--accept-loss] OUT... NEWDIR
-  sierradb restore --until TIME | --before EVENT_ID  OUT... NEWDIR
-  sierradb restore --undo-since TIME --undo-prefix PREFIX  OUT... NEWDIR
+  sierradb restore [--set bucket.count=N] [--accept-loss] SOURCE... NEWDIR
+  sierradb restore --until TIME | --before EVENT_ID  SOURCE... NEWDIR
+  sierradb restore --undo-since TIME --undo-prefix PREFIX  SOURCE... NEWDIR
+
+Examples:
+  Restore the latest state from the archive. ARCHIVE is the value of backup.to:
+    sierradb restore "$ARCHIVE" new
+  Restore a cluster from the backups of all its nodes:
+    sierradb restore /backup/db1 /backup/db2 /backup/db3 new
+  Undo the trims of the streams order-* since a time, and keep all later events:
+    sierradb restore --undo-since 2026-03-01T14:30:00Z --undo-prefix order- \
+      --undo-from "$ARCHIVE" old new
+  Go back to just before a wrong event, and discard all later events:
+    sierradb restore --before "$EVENT_ID" --undo-from "$ARCHIVE" old new
+  Split 32 buckets into 64:
+    sierradb restore --set bucket.count=64 old new
 `,
 	notes: `
-OUT is a backup, a data directory, or the value of backup.to. NEWDIR must be
-missing or empty. Each bucket is taken from the backup that has its newest log.
-The result is a single node with all buckets, which other nodes can join.
+A SOURCE is the value of backup.to, a backup, or a data directory. If you name
+several, each bucket is taken from the source that has its newest log. NEWDIR
+must be missing or empty. The result is a single node with a new node id and all
+buckets, which other nodes can join. The entries that the report counts include
+the server's own records; 'sierradb stats' counts the events.
 
-An archive is restored up to its last point. --accept-loss goes on without its
-missing or corrupt objects. It also takes the entries after that point, unless
-the restore is an undo or ends earlier. Earlier events of other buckets may then
-be missing.
-If a restore from an archive is interrupted, the same command resumes it.
---compact shrinks full segments, but the new database can't undo earlier
-deletions. --check writes nothing, and may miss corruption. It reads the logs
-only for --before, or for an --until outside the points of an archive.
+Before clients connect to the new database, take the steps of "After any
+restore" in docs/operating/backup-and-restore.md. Its retention policies apply
+as soon as a server starts, unless you give that server --set keep.paused=true.
+For a drill, start the server without backup.to. Otherwise the drill and the
+running original both report a rival.
 
-TIME needs a zone, as in 2026-03-01T14:30:00Z, or is milliseconds since 1970.
---until and --before drop all later events, trims and retention policies.
---undo-since keeps all events, and takes back trims, expiries and retention
-policies. Neither undoes an erasure.
+An undo (--undo-since) takes back the trims and retention policies from TIME on:
+  - Take TIME from the field "committed" in the server's log. A time needs a
+    zone, as in 2026-03-01T14:30:00Z, unless it is milliseconds since 1970.
+  - Only the streams whose ids begin with PREFIX get their events back. Give ""
+    for all streams. For a second prefix, run another undo on the result.
+  - A trim that has emptied a stream stays, unless you add --undo-emptied,
+    because that stream may belong to a customer who asked to be forgotten.
+  - If a retention policy that stays would delete the events again, an undo of
+    all streams leaves them deleted, and any other undo is refused.
+  - Read models and consumer groups that have passed the deleted events do not
+    get them again.
 
-bucket.count can be from 1 to the partition.count of the backups. Changing it
-keeps all events and their order. A multiple of the old count splits the
-buckets: stored positions, consumer groups and backup.to then go on. Any other
-count loses all three, and so does a count with --until, --before or an undo.
+Going back (--until or --before) discards all later events, trims and retention
+policies. With the backups of several nodes, choose a time before the first of
+these backups began. One restore can't both go back and undo a deletion.
 
-Before the first start:
-  - deletions: Events that were deleted after the backup was made reappear.
-    Repeat these deletions before clients connect.
-  - retention policies: Those of the backup apply at once. To review them with
-    EKEEP LIST, start with --set keep.paused=true.
-  - drills: Start without backup.to. With the same target, the new database and
-    a running original both report a rival.
-  - applications: Delete each state that was saved from a cache of the client
-    function decide. After --until, --before or an undo, repeat every erasure
-    since that time that a release before 0.6.0 has answered with NOTFOUND.
-  - undos: Read models and consumer groups that have passed the deleted events
-    do not get them again. Give sierradb backup a new target, since a repair
-    from an older backup could bring the deletions back.
+These rules hold both for an undo and for going back:
+  - What EERASE or ETRIM ... ERASE has erased never comes back, and neither does
+    what EDELETED ... BACKUP has made final.
+  - If the source has compacted the events that are to come back, name the
+    archive or an older backup with --undo-from. After an earlier restore, that
+    may also be the archive which that restore has replaced.
+  - If no source has such an event, restore fails. With --accept-loss, the event
+    comes back with the name $erased and without data.
+  - Other trimmed events keep their content if a source has it, so that you can
+    undo their trims later. The report counts those whose content is gone.
+
+If the source is an archive:
+  - The new database ends at the archive's last point, which is the last moment
+    for which the archive has all buckets.
+  - --accept-loss goes on without missing or corrupt objects. In a restore of
+    the latest state, it also takes the entries after the last point, although
+    earlier events of other buckets may then be missing.
+  - If the object store is down, restore keeps trying for two minutes. After any
+    interruption, the same command resumes the restore. If you give it up,
+    delete NEWDIR, which may hold deleted events.
+  - If the logs would take more than 70% of the free space, restore compresses
+    them, to leave room for the index. --compact also leaves out the content of
+    deleted events, so the new database can't undo those deletions.
+
+--set bucket.count=N keeps all events and their order, and makes all earlier
+trims final. N can be from 1 to the partition.count of the source. If N is a
+multiple of the old count, the buckets are split, and stored positions, consumer
+groups and backup.to go on working. Any other N loses all three, and so does any
+change of the count together with an undo or with going back.
+
+--check writes nothing, so you can run it while the server still serves. For an
+undo, for --before, and for an --until outside the points of an archive, it
+reads all logs, and prints what the restore would report. Otherwise it only
+opens the sources and compares their size with the free space, so it may miss
+corruption.
 `,
-	args:    []string{"OUT", "NEWDIR"},
+	args:    []string{"SOURCE", "NEWDIR"},
 	repeats: true,
 	newRun:  func(c *toolCall) toolRun { return &restoreCall{toolCall: c} },
 }
@@ -94,9 +135,9 @@ type restoreCall struct {
 
 func (c *restoreCall) defineFlags(fs *pflag.FlagSet) {
 	fs.Var(bucketsFlag{&c.buckets}, "set", "bucket.count=N gives the new database N buckets")
-	fs.BoolVar(&c.acceptLoss, "accept-loss", false, "restore even if no backup has some buckets or deleted events")
+	fs.BoolVar(&c.acceptLoss, "accept-loss", false, "go on although the sources lack some buckets or events")
 	fs.BoolVar(&c.compact, "compact", false, "leave out the deleted events that the archive still has")
-	fs.BoolVar(&c.checks, "check", false, "only check the command line, the sources and the free space")
+	fs.BoolVar(&c.checks, "check", false, "only check whether the restore can succeed")
 	c.revisionFlags.define(fs)
 }
 
@@ -377,28 +418,8 @@ func (c *restoreCall) report(p *backup.Plan, buckets []backup.Bucket, bytes int6
 			notes = append(notes, fmt.Sprintf("another backup may repair bucket %d: %s", i, repairCommand(to, &p.Choices[i])))
 		}
 	}
-	if topics := c.precautions(p); len(topics) > 0 {
-		notes = append(notes, "before the first start, see 'sierradb restore --help' about: "+strings.Join(topics, ", "))
-	}
+	notes = append(notes, "before clients connect, see After any restore in docs/operating/backup-and-restore.md")
 	return result.report(c.toolCall, buckets, notes, to)
-}
-
-// precautions returns the items of the help's list "Before the first start" that apply to a restore. The deletions are
-// not among them, because another line says from when on these are undone.
-func (c *restoreCall) precautions(p *backup.Plan) (topics []string) {
-	if slices.ContainsFunc(p.Choices, func(choice backup.Choice) bool { return choice.Stored > 0 }) {
-		topics = append(topics, "retention policies")
-	}
-	if len(c.restored) > 0 {
-		topics = append(topics, "drills")
-	}
-	if p.Revised != nil {
-		topics = append(topics, "applications")
-	}
-	if c.undo != nil {
-		topics = append(topics, "undos")
-	}
-	return topics
 }
 
 // undoneDeletions says which deletions and retention policies the restored database lacks. endsAtTime says that another

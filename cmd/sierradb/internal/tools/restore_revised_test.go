@@ -149,7 +149,7 @@ func TestRestore_UndoAndUntil(t *testing.T) {
 	}
 	wantRun(t, undo+"order- --undo-from night data undone", cmdline.ExitOK, `undone: trim "order-1" before version 1`,
 		"spared, since it has emptied a stream", `later events: "order-1"`, `"seat:12a"`,
-		`erase their snapshots: "order-1"`, "their trims are final there: 1", "applications, undos")
+		`erase their snapshots: "order-1"`, "their trims are final there: 1", "After any restore")
 	wantRun(t, undo+"order- --accept-loss --json data lossy", cmdline.ExitOK, `"verdict":"emptied"`,
 		`"streams_with_lost_events":["order-1"]`)
 	wantReply := func(dir, want string, words ...any) {

@@ -46,7 +46,7 @@ func TestTools_BadArguments(t *testing.T) {
 	f(cmdline.ExitUsage, "--dir is expected", "verify")
 	f(cmdline.ExitUsage, "--dir is expected", "backup", "out")
 	f(cmdline.ExitUsage, "OUT is expected", "backup", "--dir", "empty")
-	f(cmdline.ExitUsage, "OUT and NEWDIR is expected", "restore")
+	f(cmdline.ExitUsage, "SOURCE and NEWDIR is expected", "restore")
 	f(cmdline.ExitUsage, "NEWDIR is expected", "restore", "--set", "bucket.count=8", "empty")
 	f(cmdline.ExitUsage, `invalid argument "bucket.count=0" for "--set" flag: bucket.count must be an integer of 1 to`,
 		"restore", "--set", "bucket.count=0", "empty", "new")
