@@ -64,6 +64,8 @@ type emappend struct {
 	tagged      bool // it is ETAPPEND
 	req         event.Append
 	events      []event.NewEvent
+	count       int         // of the events in the input
+	eventsMax   int         // for how many the session has memory; 0: it sets no limit
 	unversioned int         // index of the first event without EXPECTED_VERSION, -1 if all have one
 	ids         []uuid.UUID // given by the client; used during Parse only
 	wants       replyFields
@@ -90,7 +92,7 @@ func (c *emappend) readWanted(a *Args) {
 func (c *emappend) Parse(a *Args) error {
 	c.wants = replyFields{}
 	c.readWanted(a)
-	c.events = c.events[:0]
+	c.events, c.count = c.events[:0], 0
 	c.unversioned = -1
 	c.ids = c.ids[:0]
 	var unless *event.AppendCondition
@@ -106,12 +108,17 @@ func (c *emappend) Parse(a *Args) error {
 	c.req.Transaction = event.Transaction{Key: a.PartitionKey(), Unless: unless}
 	var rest varint.Reader
 	if c.packed {
-		var count int
-		rest, count = a.packedEvents(c.tagged)
-		c.events, c.ids = slices.Grow(c.events, count), slices.Grow(c.ids, count)
+		rest, c.count = a.packedEvents(c.tagged)
+		if a.err != nil {
+			return a.err
+		} else if c.lacksMemory() {
+			return nil
+		}
+		c.events, c.ids = slices.Grow(c.events, c.count), slices.Grow(c.ids, c.count)
+		c.count = 0
 	}
 	for first := true; first || a.More(); first = false {
-		if len(c.events) == event.EventsMax {
+		if c.count == event.EventsMax {
 			return Errorf(TooLarge, "a transaction has at most %d events", event.EventsMax)
 		}
 		a.unpackNext(&rest)
@@ -128,6 +135,10 @@ func (c *emappend) Parse(a *Args) error {
 			hasExpected = hasExpected || a.Keyword == "EXPECTED_VERSION"
 			parseEventOption(a, &ev)
 		}
+		c.count++
+		if c.lacksMemory() {
+			continue
+		}
 		if !hasExpected && c.unversioned < 0 {
 			c.unversioned = len(c.events)
 		}
@@ -142,6 +153,9 @@ func (c *emappend) Parse(a *Args) error {
 	c.req.Transaction.Events = c.events
 	return a.End()
 }
+
+// lacksMemory reports that Parse has only counted some events. The session then borrows for all, and parses again.
+func (c *emappend) lacksMemory() bool { return c.eventsMax > 0 && c.count > c.eventsMax }
 
 // option moves to the next option of an event, and reads the tags before it.
 func (c *emappend) option(a *Args, ev *event.NewEvent) bool {

@@ -348,16 +348,17 @@ func (s *Session) parseAndRun(c *Call, args [][]byte, claimed int) (needs int) {
 	cmd := s.newCommand(c.module)
 	s.args.reset(c.spec(), args, s.partitions)
 	s.args.wordsMax = s.reader.Limits().Args
+	m, isTransaction := cmd.(*emappend)
+	if isTransaction && s.limited {
+		m.eventsMax = 1 + max(s.commandFree()+claimed-c.bytes, s.spareMemory(), 0)/parsedSize
+	}
 	if err := cmd.Parse(&s.args); err != nil {
 		// Don't reuse the command: it may hold references to large arguments.
 		c.Fail(err)
 		return 0
 	}
-	if m, is := cmd.(*emappend); is && s.limited {
-		size := eventsSize(&m.req.Transaction)
-		if c.bytes+size > s.commandFree()+claimed && size > s.spareMemory() {
-			return c.bytes + size
-		}
+	if isTransaction && m.lacksMemory() {
+		return c.bytes + (m.count-1)*parsedSize
 	}
 	if s.isBehind(s.args.afterTick) {
 		cmd = &catchUp{Command: cmd, tick: s.args.afterTick}

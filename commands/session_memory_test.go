@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -281,7 +282,7 @@ func TestSession_AllowsNoSearchAfterItsEnd(t *testing.T) {
 	h.input(lines("EGET 00000000-0000-4000-8000-000000000001"))
 	q := h.store.pending[0].Body.(*event.Query)
 	h.step(actor.Event{Kind: actor.Closed, Err: io.ErrClosedPipe})
-	if h.s.allowsSearch(q) {
+	if h.s.allowsSearch(q, 0) {
 		t.Error("the store may search all buckets for nobody")
 	}
 }
@@ -304,5 +305,40 @@ func TestSession_RecallFreesWhatTheStoreKeeps(t *testing.T) {
 	h.step(actor.Event{Kind: event.LoanRecall})
 	if h.s.lent != 0 || h.store.idled != 1 {
 		t.Errorf("%d bytes stay lent, and the store was told %d times to free its memory", h.s.lent, h.store.idled)
+	}
+}
+
+// Many sessions may parse at once, so none may allocate the events of a transaction before it has their memory.
+func TestSession_AllocatesNoEventsBeforeTheirLoan(t *testing.T) {
+	const events = 10_000
+	var packed []byte
+	for n := range events {
+		packed = fmt.Appendf(packed, "\x01a\x01E%016d\x00\x00\x00\x00\x00", n)
+	}
+	for name, words := range map[string][]string{
+		"plain":  slices.Concat([]string{"EMAPPEND", "{a}"}, slices.Repeat([]string{"a", "E"}, events)),
+		"packed": {"EMAPPEND", "PACKED", "{a}", string(packed)},
+	} {
+		var parsed []*emappend
+		module := EMAppend
+		module.New = func() Command {
+			parsed = append(parsed, new(emappend))
+			return parsed[len(parsed)-1]
+		}
+		set := *Builtin()
+		i, _ := set.find([]byte("EMAPPEND"))
+		set.modules = slices.Clone(set.modules)
+		set.modules[i] = module
+		h := newHarness(t, &set, newFakeStore(), Options{Budget: true})
+		h.input(onWire(words...))
+		for answered := 0; answered < len(h.loans); answered++ {
+			h.lend(h.loans[answered].Least, false)
+		}
+		if len(parsed) != 2 || len(h.store.pending) != 1 || len(parsed[1].events) != events {
+			t.Fatalf("%s: it is parsed %d times, and %d appends are under way", name, len(parsed), len(h.store.pending))
+		}
+		if early := cap(parsed[0].events); early > events/10 {
+			t.Errorf("%s: %d events are allocated before their loan", name, early)
+		}
 	}
 }
