@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/optional"
 )
 
 // Memory for replies and pushes, and what happens to clients that keep it from others.
@@ -108,8 +109,8 @@ func (s *Session) holdBack(c *Call) {
 	s.mayStartWaiting = true
 }
 
-// A search in all buckets has a lookup for each of them, which takes lookupSize with its places in the mailboxes. In a
-// listing, each bucket also names up to listedMax streams, of which each takes about listedSize.
+// A search in all buckets has a lookup for each of them, which takes lookupSize with its places in the mailboxes. A
+// listing has up to listedMax streams, of which each takes about listedSize.
 const lookupSize, listedMax, listedSize = 1 << 10, 1024, 128
 
 // searchSize returns how much memory a query takes to search all buckets, or 0 unless it is known to do so. The search
@@ -117,22 +118,32 @@ const lookupSize, listedMax, listedSize = 1 << 10, 1024, 128
 func (s *Session) searchSize(r *request) int {
 	buckets := len(s.requests.reads)
 	switch {
+	case r.query.Kind == event.ListStreams:
+		return buckets*(lookupSize+(optional.ListingSlack+1)*listedSize) + 3*(r.listed+1)*listedSize
 	case r.hasMissed:
 		return buckets * lookupSize
-	case r.query.Kind == event.ListStreams:
-		return buckets * (lookupSize + min(r.query.Limit, listedMax)*listedSize)
 	}
 	return 0
 }
 
-// allowsSearch is a function for [optional.Store.CheckSearches]. Most ids name the partition of their event, so the
-// session reserves for a search only now. Without that memory, requestDone holds the query back.
-func (s *Session) allowsSearch(q *event.Query) bool {
+// planListing decides for how many streams a listing reserves at first. One that continues after a long reply is
+// probably long, too, and saves the buckets the short list.
+func (s *Session) planListing(r *request) {
+	r.hasMissed = r.query.Stream.ID != "" && s.expectedReply > optional.ShortListing*listedSize
+	r.listed = min(r.query.Limit, optional.ShortListing)
+	if r.hasMissed {
+		r.listed = min(r.query.Limit, listedMax)
+	}
+}
+
+// allowsSearch is a function for [optional.Store.CheckSearches]. Most ids name the partition of their event, and most
+// listings are short, so the session reserves for more only now. Without that memory, requestDone holds the query back.
+func (s *Session) allowsSearch(q *event.Query, streams int) bool {
 	if s.disconnected {
 		return false
 	}
 	c := s.at(q.Token)
-	c.req.hasMissed = true
+	c.req.hasMissed, c.req.listed = true, max(c.req.listed, streams)
 	size := s.searchSize(&c.req)
 	return size <= c.reserved || c.reserve(size)
 }

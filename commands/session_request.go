@@ -11,12 +11,13 @@ type request struct {
 	query  *event.Query
 	bucket int // or allBuckets
 	refund int // credits that return with the answer
+	listed int // for how many streams a listing reserves memory
 	scope  readScope
 	order  readOrder
 
 	sequential bool // its command may make further requests
 	isDelayed  bool // it waits for the rate of its user
-	hasMissed  bool // its event is not in the partition that the id names: see allowsSearch
+	hasMissed  bool // its event is not in the partition that the id names, or its listing is long: see allowsSearch
 	catchesUp  bool // it is that of a catchUp: the client learns nothing from it, and so needs no right
 
 	before replyMark // what earlier requests of its command have built of the reply
@@ -34,7 +35,7 @@ func (r *request) none() bool { return r.append == nil && r.query == nil }
 
 // heavy reports whether the answer may be large, as that of a scan.
 func (r *request) heavy() bool {
-	return r.query != nil && (r.query.Sink != nil || r.query.Kind == event.ListClients)
+	return r.query != nil && (r.query.Sink != nil || r.query.Kind == event.ListClients || r.query.Kind == event.ListStreams)
 }
 
 // usesGroup reports whether the request is about a consumer group.
@@ -98,6 +99,9 @@ func (s *Session) prepare(c *Call) {
 		r.bucket = int(s.store.Bucket(q.Partition))
 	case subscriptionBuckets:
 		r.bucket = s.bucketOf(q.Subscription)
+	}
+	if q.Kind == event.ListStreams {
+		s.planListing(r)
 	}
 	if r.usesGroup() {
 		c.restrictGroup()

@@ -320,6 +320,16 @@ func (a *stuckActor) Step(env *actor.Env, ev *actor.Event) {
 	}
 }
 
+// stickBucket lets a bucket answer nothing until the result is called.
+func stickBucket(db *DB, b event.BucketID) (free func()) {
+	freed := make(chan struct{})
+	stuck := &stuckActor{until: freed}
+	db.runner.Inspect(replica.ID(b), func(a actor.Actor) { stuck.Actor = a })
+	db.runner.Remove(replica.ID(b))
+	db.runner.Add(replica.ID(b), stuck)
+	return func() { close(freed) }
+}
+
 // A generated id names the partition of its event, so only the search for another id needs memory.
 func TestMemory_OnlySearchesBorrow(t *testing.T) {
 	for _, budget := range []int64{0, 1} {
@@ -384,16 +394,12 @@ func TestMemory_SearchesKeepToTheBudget(t *testing.T) {
 				c.pipeline(1, "ESCAN none - +") // until it has seen a reply, a session starts one search at a time
 				clients = append(clients, c)
 			}
-			freed := make(chan struct{})
-			stuck := &stuckActor{until: freed}
-			db.runner.Inspect(replica.ID(buckets-1), func(a actor.Actor) { stuck.Actor = a })
-			db.runner.Remove(replica.ID(buckets - 1))
-			db.runner.Add(replica.ID(buckets-1), stuck)
+			free := stickBucket(db, buckets-1)
 			for _, c := range clients {
 				db.Input(c.id, bytes.Repeat(resp3.AppendCommand(nil, strings.Fields(line)...), depth))
 			}
 			wantHeap(t, restingHeap()-before, budget+connections*shares.ConnectionBytes)
-			close(freed)
+			free()
 			for _, c := range slices.Repeat(clients, depth) {
 				if v := c.reply(); v.IsError() {
 					t.Fatal(v.Text())

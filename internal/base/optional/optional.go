@@ -27,11 +27,17 @@ type Store interface {
 	// CheckSearches has the store call allows before it asks all buckets for an event that is not in the partition which
 	// its id names. If allows refuses, the query ends without an event, and the session has to repeat it. The store
 	// knows such a query by hasMissed, and does not wait for that partition again.
-	CheckSearches(allows, hasMissed func(q *event.Query) bool)
+	// A listing calls allows with the number of its streams before it goes beyond ShortListing of them, or beyond its
+	// limit. With hasMissed, it begins at its limit.
+	CheckSearches(allows func(q *event.Query, streams int) bool, hasMissed func(q *event.Query) bool)
 	// Charge counts bytes that the sink of an open subscription has allocated, until that subscription ends. If they
 	// exceed the memory for subscriptions, the store calls free in a later step, and the sink has to give them up.
 	Charge(env *actor.Env, s *event.Subscription, bytes int, free func())
 }
+
+// A listing of n streams holds at most 3*(n+1) of them at a time, and ListingSlack+1 more for each bucket. At first, n
+// is at most ShortListing.
+const ShortListing, ListingSlack = 128, 4
 
 // ReadTurn is what the turn of a real node has beyond actor.ReadTurn.
 type ReadTurn interface {

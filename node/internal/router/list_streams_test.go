@@ -1,48 +1,134 @@
 package router
 
 import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/google/uuid"
+
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/optional"
 	"sierradb/node/replica"
 )
 
 // listedIDs is the sink of a listing.
-type listedIDs struct{ ids string }
+type listedIDs struct{ ids []string }
 
 func (l *listedIDs) Event(ev *event.Event) bool {
-	l.ids += ev.Stream
+	l.ids = append(l.ids, ev.Stream)
 	return true
+}
+
+// A listing runs one query against buckets that have the sorted streams of buckets.
+type listing struct {
+	buckets  [][]event.StreamEnd
+	after    string
+	limit    int
+	piece    int
+	reserved int // for so many streams, as a session would
+
+	rounds, named int // named counts the streams of all answers
+}
+
+func (c *listing) page(t *testing.T) (ids []string, more bool) {
+	r, env := New(&Options{Buckets: len(c.buckets), Partitions: len(c.buckets)}), &actor.Env{Hooks: actor.NoHooks{}}
+	c.reserved = min(c.limit, optional.ShortListing)
+	r.CheckSearches(func(_ *event.Query, streams int) bool {
+		c.reserved = streams
+		return true
+	}, func(*event.Query) bool { return false })
+	var sink listedIDs
+	q := &activeQuery{Query: &event.Query{Sink: &sink}, piece: c.piece}
+	q.Selection = event.Selection{Kind: event.ListStreams, Limit: c.limit}
+	q.Stream = event.StreamKey{ID: c.after, Key: uuid.Max}
+	r.listStreams(env, q)
+	for c.rounds = 1; c.rounds < 20; c.rounds++ {
+		asked := slices.Clone(env.Out.Tells)
+		env.Out.Reset()
+		for _, tell := range asked {
+			l := tell.Ev.Body.(*replica.Lookup)
+			for _, s := range c.buckets[slices.Index(q.searches, l)] {
+				if s.Stream.ID > l.Stream.ID && len(l.Streams) < l.Limit {
+					l.Streams = append(l.Streams, s)
+				}
+			}
+			c.named += len(l.Streams)
+			c.wantReserved(t, q)
+			if r.listed(env, q) {
+				return sink.ids, q.More
+			}
+		}
+	}
+	t.Fatal("the listing does not end")
+	return nil, false
+}
+
+func (c *listing) wantReserved(t *testing.T, q *activeQuery) {
+	held := 0
+	for _, l := range q.searches {
+		held += len(l.Streams)
+	}
+	if most := 3*(c.reserved+1) + (optional.ListingSlack+1)*len(c.buckets); held > most {
+		t.Fatalf("the answers have %d streams, and memory is reserved for %d", held, most)
+	}
 }
 
 // listPage returns the first page of a bucket whose streams are the letters of ids. Those in absent had no event at the
 // moment of the listing.
 func listPage(t *testing.T, ids, absent string, limit, piece int) (page string, more bool) {
-	r, env := New(&Options{Buckets: 1, Partitions: 1}), &actor.Env{Hooks: actor.NoHooks{}}
-	var sink listedIDs
-	q := &activeQuery{Query: &event.Query{Sink: &sink}, piece: piece}
-	q.Selection = event.Selection{Kind: event.ListStreams, Limit: limit}
-	r.listStreams(env, q)
-	for range len(ids) + 2 {
-		l := env.Out.Tells[len(env.Out.Tells)-1].Ev.Body.(*replica.Lookup)
-		l.Streams = nil
-		for id := range strings.SplitSeq(ids, "") {
-			s := event.StreamEnd{Stream: event.StreamKey{ID: id}}
-			if strings.Contains(absent, id) {
-				s.Last = event.NoVersion
-			}
-			if id > l.Stream.ID && len(l.Streams) < l.Limit {
-				l.Streams = append(l.Streams, s)
-			}
+	var streams []event.StreamEnd
+	for id := range strings.SplitSeq(ids, "") {
+		s := event.StreamEnd{Stream: event.StreamKey{ID: id}}
+		if strings.Contains(absent, id) {
+			s.Last = event.NoVersion
 		}
-		if r.listed(env, q) {
-			return sink.ids, q.More
+		streams = append(streams, s)
+	}
+	listed, more := (&listing{buckets: [][]event.StreamEnd{streams}, limit: limit, piece: piece}).page(t)
+	return strings.Join(listed, ""), more
+}
+
+// Runs of neighboring streams share a bucket, as those of one hash tag do.
+func TestListStreams_FillsThePageWithinItsMemory(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 300 {
+		pick := func(from ...int) int { return from[random.IntN(len(from))] }
+		c := listing{
+			buckets: make([][]event.StreamEnd, pick(1, 2, 4, 32, 256)), limit: pick(1, 5, 100, 129, 1000, 5000), piece: pieceMax,
+		}
+		streams, run, deleted := pick(0, 20, 128, 129, 1001, 6000), pick(1, 7, 100, 6000), pick(0, 0, 0, 1500)
+		var want []string
+		for n, b := 0, 0; n < streams; n++ {
+			if n%run == 0 {
+				b = random.IntN(len(c.buckets))
+			}
+			s := event.StreamEnd{Stream: event.StreamKey{ID: fmt.Sprintf("%05d", n)}}
+			if n < deleted {
+				s.Last = event.NoVersion
+			} else {
+				want = append(want, s.Stream.ID)
+			}
+			c.buckets[b] = append(c.buckets[b], s)
+		}
+		c.after = []string{"", "!"}[random.IntN(2)]
+		got, more := c.page(t)
+		what := fmt.Sprintf("%d of %d streams in runs of %d over %d buckets", c.limit, streams, run, len(c.buckets))
+		full := min(len(want), c.limit, pieceMax)
+		if len(got) > full || !slices.Equal(got, want[:len(got)]) || more != (len(got) < len(want)) ||
+			len(got) < full && (deleted == 0 || len(got) == 0) {
+			t.Fatalf("%s: the page has %d, and has_more is %t", what, len(got), more)
+		}
+		if deleted == 0 && streams <= optional.ShortListing && c.reserved > optional.ShortListing {
+			t.Errorf("%s: memory is reserved for %d", what, c.reserved)
+		}
+		if deleted == 0 && run == 1 && c.named > 5*(full+optional.ShortListing)+2*optional.ListingSlack*len(c.buckets) {
+			t.Errorf("%s: the buckets name %d streams in %d rounds", what, c.named, c.rounds)
 		}
 	}
-	t.Fatalf("the listing of %q without %q does not end", ids, absent)
-	return "", false
 }
 
 func TestListStreams_HasMoreOnlyBeforeAStream(t *testing.T) {

@@ -39,6 +39,7 @@ type activeQuery struct {
 	foundIn    event.PartitionID // of GetEvent: the partition that has the event
 	searches   []*replica.Lookup // of GetEvent and ListStreams: one for each bucket
 	unanswered int               // of searches
+	wanted     int               // of ListStreams: the length of the list that is being merged
 	attempt    vfs.Attempt       // of GetEvent: see readEvent
 	loads      int               // see awaitLoad
 }
@@ -382,7 +383,7 @@ func (r *Router) locatedEvent(env *actor.Env, q *activeQuery, l *replica.Lookup)
 	q.Found = false
 	q.moved = false
 	q.passed = 0
-	if r.checksSearch(q) && !r.allowsSearch(q.Query) {
+	if r.checksSearch(q) && !r.allowsSearch(q.Query, 0) {
 		env.Hooks.Sometimes("router: search waits for memory")
 		return true
 	}
@@ -391,7 +392,7 @@ func (r *Router) locatedEvent(env *actor.Env, q *activeQuery, l *replica.Lookup)
 }
 
 // CheckSearches implements optional.Store.
-func (r *Router) CheckSearches(allows, hasMissed func(q *event.Query) bool) {
+func (r *Router) CheckSearches(allows func(q *event.Query, streams int) bool, hasMissed func(q *event.Query) bool) {
 	r.allowsSearch, r.hasMissed = allows, hasMissed
 }
 
@@ -417,24 +418,25 @@ func (r *Router) endSearchOfPartition(env *actor.Env, q *activeQuery) (done bool
 
 // searchBuckets asks all buckets for an event id.
 func (r *Router) searchBuckets(env *actor.Env, q *activeQuery) {
-	r.askBuckets(env, q, event.Selection{Kind: event.GetEvent, ID: q.ID})
+	for b := range r.o.Buckets {
+		r.searchBucket(env, q, event.Selection{Kind: event.GetEvent, ID: q.ID}, b)
+	}
 }
 
-// askBuckets sends the same lookup to all buckets. The answers come one by one, and stay in q.searches.
-func (r *Router) askBuckets(env *actor.Env, q *activeQuery, s event.Selection) {
+// searchBucket sends the lookup of one bucket in a search of all. The first round has to ask them in order. The answers
+// come one by one, and stay in q.searches.
+func (r *Router) searchBucket(env *actor.Env, q *activeQuery, s event.Selection, b int) {
 	if n := len(r.spareSearches); n > 0 && q.searches == nil {
 		q.searches = r.spareSearches[n-1]
 		r.spareSearches = slices.Delete(r.spareSearches, n-1, n)
 	}
-	q.unanswered = r.o.Buckets
-	for b := range r.o.Buckets {
-		if b == len(q.searches) {
-			q.searches = append(q.searches, new(replica.Lookup))
-		}
-		l := q.searches[b]
-		*l = replica.Lookup{Owner: q, Selection: s, AllPartitions: true, Positions: l.Positions}
-		r.sendLookup(env, l, event.BucketID(b))
+	if b == len(q.searches) {
+		q.searches = append(q.searches, new(replica.Lookup))
 	}
+	q.unanswered++
+	l := q.searches[b]
+	*l = replica.Lookup{Owner: q, Selection: s, AllPartitions: true, Positions: l.Positions}
+	r.sendLookup(env, l, event.BucketID(b))
 }
 
 // finishSearch ends a search of all buckets. If several partitions have the id, the lowest partition wins. If no

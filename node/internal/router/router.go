@@ -62,7 +62,7 @@ type Router struct {
 	spareQueries  []*activeQuery
 	spareSearches [][]*replica.Lookup
 	answers       answerCheck
-	allowsSearch  func(*event.Query) bool // see CheckSearches, as for hasMissed
+	allowsSearch  func(*event.Query, int) bool // see CheckSearches, as for hasMissed
 	hasMissed     func(*event.Query) bool
 	tasks
 
