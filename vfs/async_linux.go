@@ -13,6 +13,7 @@ import (
 
 // ext4 and XFS hold a lock of the file, which each write needs, while a system call makes a direct read. With pread
 // that lasts until the disk has answered. With io_submit it lasts only until the disk has been asked.
+// The writes of ext4 in Linux 7.3 wait for the disk even so.
 
 // asyncRequest is struct iocb of <linux/aio_abi.h>. Its zero operation is a read.
 type asyncRequest struct {

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -20,7 +21,8 @@ import (
 // a process that writes them. An eviction is no way to do that: Linux keeps the pages that any process has mapped, and
 // a write to an evicted page has to read that page first. So cached pages are read as by [ReadUnlocked], and
 // [File.Evict] leaves them alone. The other pages keep the system's read-ahead, which makes them twice as fast.
-// Direct reads see all earlier writes: Linux first writes the dirty pages.
+// Direct reads see all earlier writes: Linux first writes the dirty pages. A slow one is followed by a pause if another
+// process writes the file.
 //
 // Where the system promises no direct I/O, a file is really evicted, also by Open. onCached is called for each read
 // that has to use the cache, because direct I/O is refused or the size of the file has changed. On other systems than
@@ -39,7 +41,7 @@ func (d directFS) Open(name string, flag Flag) (File, error) {
 		return f, err
 	}
 	direct := &directFile{File: file, os: file, onCached: d.onCached}
-	if direct.size, err = file.Size(); err != nil {
+	if direct.opened, err = file.f.Stat(); err != nil {
 		return f, nil
 	}
 	_ = direct.Evict() // the pages that stay are read directly
@@ -99,7 +101,7 @@ var directBuffers = sync.Pool{New: func() any {
 type directFile struct {
 	File
 	os       *osFile
-	size     int64 // when it was opened
+	opened   os.FileInfo
 	onCached func(name string, off int64)
 	pages    atomic.Pointer[pageStates] // at the last Evict: an ordinary read gets the uncached ones from the disk
 }
@@ -108,8 +110,8 @@ func (f *directFile) ReadAt(p []byte, off int64) (int, error) {
 	if f.pages.Load().areUncached(off, len(p)) {
 		return f.File.ReadAt(p, off)
 	}
-	if size, err := f.Size(); err == nil && size == f.size {
-		n, err := f.os.readAligned(preadAsync, p, off)
+	if size, err := f.Size(); err == nil && size == f.opened.Size() {
+		n, err := f.os.readAligned(f.preadAndPause, p, off)
 		if !errors.Is(err, unix.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
 			return n, err
 		}
@@ -120,6 +122,25 @@ func (f *directFile) ReadAt(p []byte, off int64) (int, error) {
 	}
 	return n, err
 }
+
+// slowRead is more than a healthy disk takes for a read. A tool does not pause after quicker reads: they delay a write
+// by little, and the tool would take ten times as long.
+const slowRead = 25 * time.Millisecond
+
+// preadAndPause pauses after a slow read of a file that has been written since it was opened.
+func (f *directFile) preadAndPause(fd int, p []byte, off int64) (int, error) {
+	began := time.Now()
+	n, err := directRead(fd, p, off)
+	if took := time.Since(began); took > slowRead {
+		if now, err := f.os.f.Stat(); err == nil && !now.ModTime().Equal(f.opened.ModTime()) {
+			time.Sleep(PauseAfter(took))
+		}
+	}
+	return n, err
+}
+
+// directRead is a variable, so that a test can make the disk slow.
+var directRead = preadAsync
 
 // Evict lets the next reads come from the disk.
 func (f *directFile) Evict() error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"time"
 )
 
 // ReadDirect is [File.ReadAt] from the disk, past the page cache, which keeps all its pages. It sees all earlier
@@ -18,8 +19,8 @@ func ReadDirect(f File, p []byte, off int64) (int, error) {
 	return 0, errors.ErrUnsupported
 }
 
-// ReadUnlocked is [ReadDirect] for a file that is being written: no write waits for it. Only [File.Preallocate] and
-// [File.Truncate] do.
+// ReadUnlocked is [ReadDirect] for a file that is being written. [File.Preallocate] and [File.Truncate] wait for it,
+// and on some systems each write does, so the caller has to pause between its reads: see [PauseAfter].
 func ReadUnlocked(f File, p []byte, off int64) (int, error) {
 	if d, ok := f.(interface {
 		ReadUnlocked([]byte, int64) (int, error)
@@ -28,6 +29,11 @@ func ReadUnlocked(f File, p []byte, off int64) (int, error) {
 	}
 	return 0, errors.ErrUnsupported
 }
+
+// PauseAfter returns for how many nanoseconds a check pauses after direct reads of a file that is being written, which
+// took so many. Its writer then waits at most a tenth of the time, whichever locks the system takes. A check that was
+// suspended goes on after a minute.
+func PauseAfter[T ~int64](took T) T { return min(9*took, T(time.Minute)) }
 
 // A DiskReader reads one file from the disk, for a check of what is stored there. It uses [ReadDirect], so that the
 // readers of that file keep their cached pages. From the first failure on, it reads through the cache, after an

@@ -91,7 +91,7 @@ func (b *Bucket) scrubSegment(i int, r *segment.Reader) *job.Job {
 	t := b.tallyOf(i)
 	// The frames bound the work of a step, but only the stored bytes of a packed segment come from the disk.
 	stored := func(off int64) int64 { return int64(float64(off) * float64(t.stored) / float64(max(t.bytes, 1))) }
-	return &job.Job{Purpose: job.Scrub, Run: func(p *job.Pace) error {
+	return &job.Job{Purpose: job.Scrub, DelaysAppends: log.disk.IsWritten, Run: func(p *job.Pace) error {
 		for {
 			f, at, err := log.next()
 			if err == io.EOF {

@@ -274,3 +274,29 @@ func (l *lockedFiles) After(op vfs.Op) {
 		*l = append(*l, op.Name)
 	}
 }
+
+func TestScrub_SaysThatTheLastSegmentDelaysAppends(t *testing.T) {
+	f, _ := newListedLog(t, 3)
+	var delays []bool
+	next := f.Scrub(0)
+	for j := next(); j != nil; j = next() {
+		delays = append(delays, j.DelaysAppends)
+	}
+	if slices.Index(delays, true) != len(delays)-1 || len(delays) < 2 {
+		t.Errorf("the jobs of a round delay appends: %v", delays)
+	}
+}
+
+// Appends could wait for any read of the last segment from the disk, and a rebuild can't pause for them.
+func TestRebuild_ReadsTheLastSegmentFromTheCache(t *testing.T) {
+	fs, _, log := written(t, 3, 3, 300, true)
+	disk := &decayingDisk{FS: fs}
+	b := openIndexed(t, disk)
+	disk.name, disk.at = seg1, 300
+	b.Distrust(&event.CorruptionError{File: indexFiles(t, fs)[0]})
+	if jobs, err := doJobs(b); jobs == 0 || err != nil {
+		t.Fatalf("after %d jobs, the rebuild has read the disk: %v", jobs, err)
+	}
+	disk.name = ""
+	checkReads(t, b, log)
+}

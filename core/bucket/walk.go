@@ -34,7 +34,8 @@ type walked struct {
 	reader     *segment.Reader
 	start, end int64
 	base       uint64
-	isWritten  bool // an eviction would make the next append read a page
+	// isWritten lets a rebuild read the cache. Appends could wait for a direct read, and for a page that was evicted.
+	isWritten bool
 }
 
 func (s *logFile) walkedBy(r *segment.Reader) walked {
@@ -67,9 +68,6 @@ func (b *Bucket) walkBehind(before index.Checkpoint, last int) walk {
 func (w *walk) next() (f segment.Frame, at index.Location, err error) {
 	for ; len(w.files) > 0; w.files, w.scan = w.files[1:], nil {
 		if w.scan == nil {
-			if w.files[0].isWritten {
-				w.disk = &vfs.DiskReader{IsWritten: true}
-			}
 			err = w.open()
 		}
 		if err == nil && w.off >= w.files[0].end {
@@ -80,6 +78,7 @@ func (w *walk) next() (f segment.Frame, at index.Location, err error) {
 		}
 		if errors.Is(err, event.ErrCorrupt) { // read it again, from the medium
 			w.disk = nil // the repair reads through the cache, and after a failed sync the journal keeps pages there
+			w.files[0].isWritten = false
 			if err = w.open(); err == nil {
 				f, err = w.read()
 			}
@@ -99,11 +98,11 @@ func (w *walk) next() (f segment.Frame, at index.Location, err error) {
 	return f, at, io.EOF
 }
 
-// open reads the header of the first segment. Unless the walk has a DiskReader, nothing of that segment stays in the
-// page cache.
+// open reads the header of the first segment. Unless the walk has a DiskReader or the segment is being written, nothing
+// of that segment stays in the page cache.
 func (w *walk) open() error {
 	s := &w.files[0]
-	if w.disk == nil {
+	if w.disk == nil && !s.isWritten {
 		if err := s.reader.Evict(); err != nil {
 			return err
 		}

@@ -29,6 +29,8 @@ func (p Purpose) ServesDeletions() bool { return p == Compaction || p == Reindex
 // Job is one piece of upkeep. Each function but Run may be nil.
 type Job struct {
 	Purpose Purpose
+	// DelaysAppends says that appends may have to wait for a step, so the worker pauses after each (decision 0312).
+	DelaysAppends bool
 	// Run does the work. It runs beside the bucket, so it must use nothing of the bucket that changes.
 	Run func(*Pace) error
 	// End lets the bucket use the result of Run, and may return a job that has to follow at once. Only the jobs of a

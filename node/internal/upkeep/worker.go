@@ -8,6 +8,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/internal/base/job"
 	"sierradb/internal/base/task"
+	"sierradb/vfs"
 )
 
 // Worker is the actor that runs the jobs of a bucket beside its replica, which would hold up appends if it did that
@@ -26,8 +27,9 @@ type Worker struct {
 type running struct {
 	*job.Job
 	*lane
-	token     uint64 // of its turns and timers, which may outlive it
-	slowSteps int    // that are left, in the simulator
+	token     uint64        // of its turns and timers, which may outlive it
+	slowSteps int           // that are left, in the simulator
+	steppedAt actor.Instant // when its last step began
 }
 
 // Resume is the event with which a worker or a replica tells itself to go on with what it has postponed.
@@ -104,7 +106,7 @@ func (w *Worker) find(token uint64) *running {
 
 func (w *Worker) begin(env *actor.Env, j *job.Job) {
 	w.lastToken++
-	r := &running{Job: j, lane: laneOf(j.Purpose), token: w.lastToken}
+	r := &running{Job: j, lane: laneOf(j.Purpose), token: w.lastToken, steppedAt: env.Now}
 	w.jobs = append(w.jobs, r)
 	task.Add(env, j.Task())
 	for i := 0; i < slowStepsMax && j.Purpose == job.Transfer; i++ {
@@ -136,6 +138,9 @@ func (w *Worker) awaitTurn(env *actor.Env, r *running, wait actor.Instant) {
 		r.slowSteps--
 		wait += slowPause
 	}
+	if r.DelaysAppends { // the pacer has answered at once, so the time since the step began is that of the step
+		wait = max(wait, vfs.PauseAfter(env.Now-r.steppedAt))
+	}
 	w.noteActivity(r, env.Now+wait)
 	env.After(wait, r.token)
 }
@@ -143,6 +148,7 @@ func (w *Worker) awaitTurn(env *actor.Env, r *running, wait actor.Instant) {
 // advance does a step of a job.
 func (w *Worker) advance(env *actor.Env, r *running) {
 	w.noteActivity(r, env.Now)
+	r.steppedAt = env.Now
 	n := r.stepBytes
 	if r.slowSteps > 0 || env.Hooks.Buggify("indexer/small-steps") {
 		n = 1 + int64(env.Rand.Intn(r.smallBytes))

@@ -38,3 +38,25 @@ func TestWorker_AbandonsJobsWithTheirTasks(t *testing.T) {
 	f(Discard, job.Indexing, job.Compaction, job.Scrub)
 	f(actor.Stop, job.Indexing, job.Compaction, job.Scrub, job.Transfer)
 }
+
+func TestWorker_PausesAfterStepsThatDelayAppends(t *testing.T) {
+	const ms = actor.Millisecond
+	f := func(delaysAppends bool, step, turn, want actor.Instant) {
+		t.Helper()
+		w, env := new(Worker), &actor.Env{Hooks: actor.NoHooks{}, Now: 1000 * actor.Second}
+		j := new(countedWork).job(t, job.Scrub)
+		j.DelaysAppends = delaysAppends
+		w.Step(env, &actor.Event{Kind: JobRequest, Body: j})
+		env.Now += 7 * actor.Second // the wait for a turn is no part of a step
+		w.Step(env, &actor.Event{Kind: actor.Tick, Token: w.lastToken})
+		env.Now += step
+		w.Step(env, &actor.Event{Kind: turnReply, Token: uint64(turn), Body: w.lastToken})
+		if got := env.Out.Timers[0].After; got != want {
+			t.Errorf("after a step of %d ms, the pause is %d ms, want %d", step/ms, got/ms, want/ms)
+		}
+	}
+	f(true, 2000*ms, 0, 18_000*ms)
+	f(true, 2*ms, 100*ms, 100*ms)
+	f(true, 3_600_000*ms, 0, 60_000*ms)
+	f(false, 2000*ms, 0, 0)
+}
