@@ -38,7 +38,7 @@ func TestDirect_PausesOnlyAfterSlowReadsBesideAWriter(t *testing.T) {
 			}
 		}
 		directRead = func(fd int, p []byte, off int64) (int, error) {
-			time.Sleep(read) // in virtual time
+			<-time.After(read) // in virtual time
 			return unix.Pread(fd, p, off)
 		}
 		synctest.Test(t, func(t *testing.T) {
