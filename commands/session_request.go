@@ -35,7 +35,8 @@ func (r *request) none() bool { return r.append == nil && r.query == nil }
 
 // heavy reports whether the answer may be large, as that of a scan.
 func (r *request) heavy() bool {
-	return r.query != nil && (r.query.Sink != nil || r.query.Kind == event.ListClients || r.query.Kind == event.ListStreams)
+	q := r.query
+	return q != nil && (q.Sink != nil || q.Kind == event.ListClients || q.Kind == event.ListStreams)
 }
 
 // usesGroup reports whether the request is about a consumer group.

@@ -85,7 +85,8 @@ func (r *Router) listed(env *actor.Env, q *activeQuery) bool {
 		if r.deliverStreams(q, all) {
 			return true
 		}
-		// An empty page could not say where to go on. The next list is of a later moment, so it skips streams only if it must.
+		// An empty page could not say where to go on. The next list is of a later moment, so it skips streams only if
+		// it must.
 		wanted = q.piece + 1
 		if q.wanted == wanted {
 			s.Stream = all[wanted-2].Stream
