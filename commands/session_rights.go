@@ -70,7 +70,7 @@ func requestRefusal(u *access.User, r *request) *Error {
 	if r.append != nil {
 		for i := range r.append.Transaction.Events {
 			if p := (access.Pattern{Text: r.append.Transaction.Events[i].Stream}); !u.Write.Cover(p) {
-				return Errorf(NoPerm, "user %s may not write %s, but has write=%s", u.Name, p, granted(u.Write))
+				return Errorf(NoPerm, "user %s may not write %s, but has write=%s", u.Name, p, grantedFor(p, u.Write))
 			}
 		}
 		if c := r.append.Transaction.Unless; c != nil { // a refusal tells of events
@@ -159,6 +159,23 @@ func groupRefusal(u *access.User, q *event.Query) *Error {
 // granted writes a user's patterns for an error, which must not look cut off if there are none.
 func granted(s access.Streams) string { return cmp.Or(s.String(), "(none)") }
 
+// grantedFor is granted for the refusal of some streams. If those have the snapshots of granted streams, it also names
+// the pattern that the user lacks, which is hard to guess: the clients put an id without a hash tag into braces.
+func grantedFor(refused access.Pattern, s access.Streams) string {
+	for _, own := range s {
+		braced := "{" + own.Text
+		if !own.Prefix {
+			braced += "}"
+		}
+		for _, text := range []string{own.Text, braced} {
+			if p := (access.Pattern{Text: "snapshot-" + text, Prefix: own.Prefix}); (access.Streams{p}).Cover(refused) {
+				return granted(s) + "; for the snapshots of " + own.String() + ", add the pattern " + p.String()
+			}
+		}
+	}
+	return granted(s)
+}
+
 // restrictGroup lets the store check the right to read the streams of a group, since only the store knows their prefix.
 // A Refusal that the command has set can restrict the request further.
 func (c *Call) restrictGroup() {
@@ -225,5 +242,5 @@ func readRefusal(u *access.User, p access.Pattern) *Error {
 		return Errorf(NoPerm, "this request may return any stream, so it needs read=*, and user %s has read=%s; "+
 			"name a stream, or use PREFIX where the command has it", u.Name, granted(u.Read))
 	}
-	return Errorf(NoPerm, "user %s may not read %s, but has read=%s", u.Name, p, granted(u.Read))
+	return Errorf(NoPerm, "user %s may not read %s, but has read=%s", u.Name, p, grantedFor(p, u.Read))
 }

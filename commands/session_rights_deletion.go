@@ -35,7 +35,7 @@ func deleteRefusal(u *access.User, p access.Pattern) *Error {
 	if u.Deletable().Cover(p) {
 		return nil
 	}
-	return Errorf(NoPerm, "user %s may not delete in %s, but has delete=%s", u.Name, p, granted(u.Delete))
+	return Errorf(NoPerm, "user %s may not delete in %s, but has delete=%s", u.Name, p, grantedFor(p, u.Delete))
 }
 
 // scopeOf returns the streams to which a retention policy applies.

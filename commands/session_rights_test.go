@@ -294,3 +294,30 @@ func TestRights_Inspect(t *testing.T) {
 	h.wantBegin("AUTH blind pw", "+OK")
 	h.wantBegin("EGROUP PARKED billing", "-NOPERM user blind may not read all streams")
 }
+
+func TestRights_NamesThePatternForSnapshots(t *testing.T) {
+	f := func(own, stream, want string) {
+		t.Helper()
+		ask := func(patterns, line string) string {
+			h := guarded(t, Builtin(), usersOf(t, "u # read="+patterns+" write="+patterns+" delete="+patterns))
+			h.do("AUTH", "u", "pw")
+			return h.do(strings.Fields(line)...)
+		}
+		for _, line := range []string{"ESVER " + stream, "EAPPEND " + stream + " Snapshot", "ETRIM " + stream + " MAXLEN 0"} {
+			refusal := ask(own, line)
+			_, got, _ := strings.Cut(strings.TrimSpace(refusal), "add the pattern ")
+			if !strings.HasPrefix(refusal, "-NOPERM") || got != want {
+				t.Errorf("%s with %s: %q, want the pattern %q", line, own, refusal, want)
+			} else if want != "" && !strings.HasPrefix(line, "ETRIM") && strings.HasPrefix(ask(own+","+got, line), "-NOPERM") {
+				t.Errorf("%s is refused with the pattern %s, too", line, got)
+			}
+		}
+	}
+	f("order-*,account-*", "snapshot-{account-1}", "snapshot-{account-*")
+	f("account-1", "snapshot-{account-1}", "snapshot-{account-1}")
+	f("{acme}*", "snapshot-{acme}order-1", "snapshot-{acme}*")
+	f("order-*", "snapshot-order-{7}", "snapshot-order-*")
+	f("account-1", "snapshot-{account-12}", "")
+	f("account-*", "snapshot-{order-1}", "")
+	f("account-*", "order-1", "")
+}
