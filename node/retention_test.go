@@ -187,3 +187,27 @@ func TestKeep_StreamNeedsFormat6(t *testing.T) {
 	c.want("", "ECLUSTER UPGRADE")
 	c.want("", "EKEEP STREAM s MAXLEN 1")
 }
+
+func TestDryRun_WarnsThatCommitTimesBeginOnlyNow(t *testing.T) {
+	f := func(wantsWarning bool, lines ...string) {
+		t.Helper()
+		var log strings.Builder
+		db, err := Open(t.TempDir(), Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := connect(t, db)
+		for _, line := range lines {
+			c.do(strings.Fields(line)...)
+		}
+		db.Close()
+		if strings.Contains(log.String(), "commit times begin only") != wantsWarning {
+			t.Errorf("after %q, the log has\n%s", lines, &log)
+		}
+	}
+	const event, dryRun = "EAPPEND a-1 E", "EKEEP PREFIX a- MAXAGE 86400000 DRYRUN"
+	f(true, event, dryRun)
+	f(false, dryRun)
+	f(false, event, "EKEEP PREFIX a- MAXLEN 1 DRYRUN")
+	f(false, "EKEEP PREFIX b- MAXLEN 1", event, dryRun)
+}

@@ -25,6 +25,7 @@ type deleting struct {
 	proofs         []proof             // by bucket
 	sent, appended int                 // records
 	lacksGroups    bool                // the groups could not be read
+	lacksTimes     bool                // a bucket has no record yet, and so no commit times
 	format         segment.StoreFormat // the lowest that a bucket has answered
 }
 

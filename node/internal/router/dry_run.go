@@ -9,6 +9,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/internal/base/feature"
+	"sierradb/internal/base/guard"
 	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 )
@@ -63,6 +64,10 @@ func (r *Router) tryRule(k *await.Task, f *deleting) error {
 			ask.After, ask.At = event.StreamKey{}, deletion.Moment{}
 			b++
 		}
+	}
+	if f.lacksTimes && rule.MaxAge > 0 && result.Matched > 0 {
+		k.Hooks.Observe(&guard.Warning{Caller: "EKEEP DRYRUN", Cause: "commit times begin only when the policy is set, " +
+			"so the dry run counts too few events: those that are stored now will all expire at once, one MAXAGE later"})
 	}
 	for _, id := range run.spared {
 		result.Examples = addExample(result.Examples, id)

@@ -66,6 +66,7 @@ func (r *Router) readRules(k *await.Task, f *deleting) (byBucket [][]event.Rule,
 			if a.Kind == event.AskDeletions {
 				byBucket = append(byBucket, a.Rules)
 				f.format = min(f.format, a.Format)
+				f.lacksTimes = f.lacksTimes || !a.Found
 			} else if len(a.Streams) > 0 && a.Streams[0].Stream.ID == a.Prefix {
 				d.PrefixIsStream = true
 			}
