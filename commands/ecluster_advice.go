@@ -130,12 +130,17 @@ func downAdvice(c *event.Cluster) (lines advice) {
 	return lines
 }
 
-// diskAdvice is about disks that are full or slow.
+// diskAdvice is about disks that are full, have failed or are slow.
 func diskAdvice(c *event.Cluster) (lines advice) {
 	for i := range c.Nodes {
 		if slices.ContainsFunc(c.Nodes[i].Buckets,
 			func(b event.BucketState) bool { return errors.Is(b.Err, event.ErrDiskFull) }) {
 			lines.add("make room on the disk of node %d%s", i, orAddNodes(c))
+		}
+		hasFailed := func(b event.BucketState) bool { return errors.Is(b.Err, event.ErrReadOnly) }
+		if c.Nodes[i].Condition == event.Up && slices.ContainsFunc(c.Nodes[i].Buckets, hasFailed) {
+			lines.add("node %d can't write to its disk: read its log before you restart it, and see READONLY in "+
+				"docs/operating/troubleshooting.md. If the disk is dead, see Replace a node in docs/operating/failures.md", i)
 		}
 		if n := &c.Nodes[i]; n.Condition == event.Up && n.SlowSync > 0 {
 			lines.add("the disk of node %d is slow or hangs: a sync has waited for %s in the last minute. Check that disk, and "+

@@ -233,3 +233,11 @@ func TestECluster_RestoredNodeIsToldToStopTheOldMachine(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestECluster_AdviceForAFailedDisk(t *testing.T) {
+	c := troubledCluster()
+	c.Nodes[1].Buckets[0].Err = fmt.Errorf("%w: input/output error", event.ErrReadOnly)
+	if got := diskAdvice(c); len(got) != 1 || !strings.HasPrefix(got[0], "advice: node 1 can't write to its disk") {
+		t.Errorf("the advice is %q", got)
+	}
+}
