@@ -260,6 +260,20 @@ groups:
             Enlarge the disks, add nodes, or delete events that you no longer need. See "DISKFULL" in
             docs/operating/troubleshooting.md.
 
+      # Moves stop at 80 % of the space that the replicas could take. A single server makes none.
+      - alert: SierraDiskTooFullToReplace
+        expr: >-
+          sierradb_copies_bytes / (sierradb_copies_bytes + sierradb_disk_free_bytes) > 0.7
+          and on (job, instance) count by (job, instance) (sierradb_node_up) > 1
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "Replicas fill more than 70% of the disk of {{ $labels.instance }}"
+          description: >-
+            Enlarge the disks, add nodes, or delete events that you no longer need. The cluster moves no replica to a
+            disk that would then be more than 80% full, so above that, only a larger disk can replace a dead one. See
+            "Disk space" in docs/operating/sizing.md.
+
       - alert: SierraDiskLow
         expr: sierradb_disk_free_bytes < 2 ^ 30
         for: 1m

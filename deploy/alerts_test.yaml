@@ -293,6 +293,28 @@ tests:
           - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
             exp_annotations: {summary: "The disk of a will be full within three days"}
 
+  - name: disks of a cluster are 75% and 65% full, and that of a single server 75%
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_copies_bytes{job="sierradb",instance="a"}', values: 75000000000x70}
+      - {series: 'sierradb_disk_free_bytes{job="sierradb",instance="a"}', values: 25000000000x70}
+      - {series: 'sierradb_node_up{job="sierradb",instance="a",node="0"}', values: 1x70}
+      - {series: 'sierradb_node_up{job="sierradb",instance="a",node="1"}', values: 1x70}
+      - {series: 'sierradb_copies_bytes{job="sierradb",instance="b"}', values: 65000000000x70}
+      - {series: 'sierradb_disk_free_bytes{job="sierradb",instance="b"}', values: 35000000000x70}
+      - {series: 'sierradb_node_up{job="sierradb",instance="b",node="0"}', values: 1x70}
+      - {series: 'sierradb_node_up{job="sierradb",instance="b",node="1"}', values: 1x70}
+      - {series: 'sierradb_copies_bytes{job="sierradb-single",instance="c"}', values: 75000000000x70}
+      - {series: 'sierradb_disk_free_bytes{job="sierradb-single",instance="c"}', values: 25000000000x70}
+      - {series: 'sierradb_node_up{job="sierradb-single",instance="c",node="0"}', values: 1x70}
+    alert_rule_test:
+      - {alertname: SierraDiskTooFullToReplace, eval_time: 59m, exp_alerts: []}
+      - alertname: SierraDiskTooFullToReplace
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "Replicas fill more than 70% of the disk of a"}
+
   - name: a disk is nearly full
     interval: 1m
     input_series:
