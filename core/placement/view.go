@@ -84,6 +84,11 @@ func (n *NodeView) hasRoom(bytes int64) bool {
 	return float64(n.Used+bytes) <= (float64(n.Used)+float64(n.Free))*FullPercent/100
 }
 
+// RoomFor returns how many free bytes a disk of some size needs, so that moves may give an empty node so many bytes.
+func RoomFor(bytes, disk int64) int64 {
+	return max(bytes*100/FullPercent, bytes+(&NodeView{Disk: disk}).headroom())
+}
+
 // Holds returns the buckets that a node still has a part in: they are assigned to the node, their log names it, or no
 // leader has said otherwise since their assignment changed.
 func (v *View) Holds(m *Map, node int) (buckets []int) {

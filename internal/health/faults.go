@@ -39,6 +39,12 @@ func ListIn(v resp3.Value, field string) []resp3.Value {
 // IsStalled reports whether a move or a compaction is due, and makes no progress.
 func IsStalled(state resp3.Value) bool { return len(ListIn(state, "stalled")) > 0 }
 
+// IsAtRisk reports whether a cluster that serves has a fault which no procedure may wait for, because its remedy can be
+// a restart or a new node. For example, while backup.to is being set, the archive fails until the last node has it.
+func IsAtRisk(state resp3.Value) bool {
+	return ArchiveFails(state) || IsStalled(state) || BucketsLackingReplicas(state) > 0
+}
+
 // All reports whether something is true of each element of a list.
 func All(v resp3.Value, list string, well func(resp3.Value) bool) bool {
 	return !slices.ContainsFunc(ListIn(v, list), func(e resp3.Value) bool { return !well(e) })
@@ -84,7 +90,7 @@ type nodeFault struct {
 var nodeFaults = []nodeFault{
 	{"down or unreachable", func(n resp3.Value) bool { return !HasText(n, "state", "up") && !IsDrained(n) }},
 	{"with corruption", hasCorruptRanges},
-	{"with clients that wait", func(n resp3.Value) bool { return !ServesClients(n) }},
+	{"with clients that wait or have just failed", func(n resp3.Value) bool { return !ServesClients(n) }},
 	{"with a rejected certificate", func(n resp3.Value) bool { return NumberIn(n, "certificate_rejected") == 1 }},
 	{"in contact with another copy of the store", func(n resp3.Value) bool { return !HasText(n, "copy_at", "") }},
 	{"called by the members of another store", func(n resp3.Value) bool { return !HasText(n, "other_store_at", "") }},

@@ -36,26 +36,40 @@ func Judge(state resp3.Value, moreFaults []string) Verdict {
 	if len(moreFaults) > 0 || !IsWhole(state) || ArchiveFails(state) || IsStalled(state) {
 		return Verdict{Degraded, append(faultsOf(state), moreFaults...)}
 	}
-	if lacking := bucketsThatAwaitReplicas(state); lacking > 0 {
-		reason := fmt.Sprintf("all buckets serve, but %d of them still wait for replicas", lacking)
-		return Verdict{NotSettled, []string{reason}}
+	var reasons []string
+	if lacking := BucketsLackingReplicas(state); lacking > 0 {
+		reasons = append(reasons, fmt.Sprintf("all buckets serve, but %d of them still wait for replicas", lacking))
 	}
-	if waiting, _ := state.Get("waiting"); len(waiting.Elems) > 0 { // such as for the third node of a cluster
-		return Verdict{NotSettled, []string{waiting.Elems[0].Text()}}
+	if waiting := ListIn(state, "waiting"); len(waiting) > 0 { // such as for the third node of a cluster
+		reasons = append(reasons, waiting[0].Text())
+	}
+	if len(reasons) > 0 {
+		return Verdict{NotSettled, reasons}
 	}
 	return Verdict{Grade: Healthy}
 }
 
-// bucketsThatAwaitReplicas counts the buckets that have fewer replicas than the nodes can hold and the replication
-// factor demands, while the cluster is not settled. The exit code does not show them without --wait.
-func bucketsThatAwaitReplicas(state resp3.Value) (count int) {
-	if settled, said := state.Get("settled"); !said || settled.Int == 1 {
-		return 0
+// ReplicasFor returns how many replicas each bucket gets. Four nodes keep three, since a fourth adds no safety.
+func ReplicasFor(factor, nodes int) int {
+	if nodes == 4 {
+		nodes = 3
 	}
-	wanted := min(int(NumberIn(state, "factor")), len(ListIn(state, "nodes")))
+	return min(factor, nodes)
+}
+
+// BucketsLackingReplicas counts the buckets that have fewer replicas than the replication factor and the nodes allow.
+// It ignores the field "settled", which is also true while the moves of these replicas are blocked.
+func BucketsLackingReplicas(state resp3.Value) (count int) {
+	isLeaving := func(node resp3.Value) bool { return IsDrained(node) || HasText(node, "role", "draining") }
+	staying := slices.DeleteFunc(slices.Clone(ListIn(state, "nodes")), isLeaving)
+	wanted := ReplicasFor(int(NumberIn(state, "factor")), len(staying))
+	// A replica without a vote can't stand in for one that fails. Only the second of two is meant to have none.
+	isSpare := func(r resp3.Value) bool {
+		condition := TextIn(r, "state")
+		return condition == "filling" || condition == "leaving" || condition == "standby" && wanted != 2
+	}
 	for _, bucket := range ListIn(state, "buckets") {
-		isFilling := func(replica resp3.Value) bool { return HasText(replica, "state", "filling") }
-		if len(slices.DeleteFunc(slices.Clone(ListIn(bucket, "replicas")), isFilling)) < wanted {
+		if len(slices.DeleteFunc(slices.Clone(ListIn(bucket, "replicas")), isSpare)) < wanted {
 			count++
 		}
 	}

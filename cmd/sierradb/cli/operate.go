@@ -23,40 +23,79 @@ import (
 	"sierradb/cmd/sierradb/internal/tools"
 )
 
-const clusterAbout = `Install, start, upgrade and restore the machines of a cluster. It works on the
-directory that 'sierradb setup' has made, and logs in to the machines with ssh.
-After an interruption, repeat the command from any current copy of the
-directory. docs/operating/production.md shows all procedures.
+const clusterAbout = `Install, start, upgrade and restore the machines of a cluster. Run it in the
+directory that 'sierradb setup' has made. It logs in to the machines with ssh.
+docs/operating/production.md shows all procedures.
 
 Usage:
   sierradb cluster [-C DIR] VERB [flags]
 
 Verbs:
+  status [flags]       show what is wrong; takes the flags of 'sierradb status'
   push [NODE...]       install the files and the program; restarts nothing
   start                start all nodes, now and at each boot
   roll                 restart one node at a time
-  status [flags]       run 'sierradb status' as the admin
   retire NODE|INDEX    move the replicas off a node, and remove it
   restore NEWDIR       stop the cluster, and start it on its restored archive
   cancel               give up an unfinished restore
   clean OLDDIR         delete the directories that a restore has replaced
   on NODE COMMAND...   run a command as root on a machine
+
+Examples:
+  Find out what is wrong, and read the log of a node:
+    sierradb cluster status
+    sierradb cluster on db2 journalctl -u sierradb
+
+  Upgrade to another release, or roll back:
+    sierradb cluster push --program ./sierradb && sierradb cluster roll
+
+  Replace the dead disk of db1, which was node 0, once an empty one is mounted:
+    sierradb cluster on db1 systemctl restart sierradb
+    sierradb cluster retire 0
+
+  Add the machine db4, and remove the machine db2:
+    sierradb setup . db4 && sierradb cluster push && sierradb cluster start
+    sierradb cluster retire db2
+
+  Restore the archive into a new directory. Stop the writers first:
+    sierradb cluster restore /var/lib/sierradb/2
+
+  Give up that restore if it was interrupted:
+    sierradb cluster cancel
+
+  Delete the old directory, once you are sure of the restored cluster:
+    sierradb cluster clean /var/lib/sierradb/1
 `
 
 const clusterNotes = `
+You can safely interrupt each verb, and repeat it from any current copy of the
+directory.
+
+status exits with 0 if it is safe to go on, and with 3 for the faults that
+'sierradb status --help' lists. Without --wait and --alive, it also exits with 3
+if a node has files from another copy of the directory, or if buckets lack
+replicas because a machine has not joined. Edits that you have not pushed, and
+machines that ssh does not reach, only get a note.
+
+start, roll, retire and restore wait as 'sierradb status --wait' does, and say
+what they wait for. They can succeed while full disks keep buckets from getting
+their replicas, so run status afterwards.
+
 restore also takes the flags of 'sierradb restore', such as --undo-since or
---set bucket.count=64. It keeps the replication factor. Its proof compares the
-result with the old directories, so a lost site, --before and --until need
---no-proof.
+--set bucket.count=64. It keeps the replication factor, and its question names
+the machines that lack room. It compares the result with the old directories, to
+prove that no event is missing. After a lost site, or with --before or --until,
+that proof would fail, so add --no-proof.
 
 The user, the port and a jump host come from ~/.ssh/config. A user other than
 root needs sudo without a password. The variable SIERRA_SSH replaces ssh, as in
 SIERRA_SSH='ssh -l root'. All verbs but push, cancel and on also need the client
 port of the nodes.
 
-All verbs but status and on first run 'sierradb setup'. They take dir and the
-counts from the nodes, because only a restore changes them. They refuse a copy
-of the directory if the nodes have got newer files from another copy.
+All verbs but status and on first run 'sierradb setup'. They copy the settings
+dir, bucket.count and partition.count from the nodes into node.toml, because
+only a restore changes them. They refuse a copy of the directory if the nodes
+have got newer files from another copy.
 `
 
 var clusterVerbs = []string{"push", "start", "roll", "status", "retire", "restore", "cancel", "clean", "on"}
@@ -275,8 +314,8 @@ func (c *clusterCall) status(args []string) error {
 			addresses = append(addresses, net.JoinHostPort(host, port))
 		}
 	}
-	args = slices.Concat([]string{"status", "--address=" + strings.Join(addresses, ",")}, c.system.LoginFlags(), args)
-	return exitCode(tools.Run(args, c.system.Stdout, c.system.Stderr))
+	args = slices.Concat([]string{"--address=" + strings.Join(addresses, ",")}, c.system.LoginFlags(), args)
+	return exitCode(tools.RunStatus(args, c.system.Stdout, c.system.Stderr, c.operator.Status))
 }
 
 func (c *clusterCall) on(host string, command []string) error {

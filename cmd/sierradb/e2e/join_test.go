@@ -282,6 +282,15 @@ func TestJoin_NoRoom(t *testing.T) {
 	g.first.wantRefusal(t, "DRAIN 0", "take 3 MiB", "make room, or let another node join first")
 	small.wantReply(t, "FACTOR 3", "OK")
 	small.awaitLine(t, "waiting: buckets lack replicas: other disks would be over 80% full; make room")
+	awaitStatusCode := func(want int, says string, flags ...string) {
+		t.Helper()
+		eventually(t, "status says: "+says, func() bool {
+			code, stdout, _ := runTool(t, append([]string{"status", small.addr}, flags...)...)
+			return code == want && strings.Contains(stdout, says)
+		})
+	}
+	awaitStatusCode(3, "1 of them still wait for replicas")
+	awaitStatusCode(0, "note: --wait has not waited for the missing replicas", "--wait", "1s")
 	g.use(small)
 }
 

@@ -258,6 +258,17 @@ func (o *operator) wantGuards() {
 	o.do("on db2 sed -i /hidden/d " + unit)
 	o.do("head -n -1 db2/install | on db2 sh")
 	o.want("push db2", "db2: unchanged")
+
+	// A power cut has kept an installation from recording the directory.
+	o.do(`on db2 sh -c 'echo /var/lib/sierradb/0 > /etc/sierradb/.installed/dir'`)
+	o.want("push", "db2: changed")
+
+	// This is what the script install of 0.9.0 leaves.
+	o.do("on db2 sed -i /SIERRA_NODE_HOST/d " + unit + ".d/10-setup.conf && on db2 sed -i /^app/d /etc/sierradb/users")
+	for _, verb := range []string{"status", "roll"} {
+		o.wantFailure("sierradb cluster "+verb, "from another copy of the directory. These differ: users. Run")
+	}
+	o.do("push && sierradb cluster status --wait 1m --users users")
 }
 
 // renew gives db2 a certificate that ends tomorrow, and adds a user.

@@ -22,7 +22,7 @@ import (
 // A World is all that the procedures touch.
 type World interface {
 	// Run runs an operation of operations.sh on a machine, and returns its output. After an error other than errRefused,
-	// the operation may have happened, or may still happen.
+	// the operation may have happened, or may still happen. Calls of the operation peek run concurrently.
 	Run(host, operation, token string, args []string, input []byte) (string, error)
 
 	// These methods send commands to the client port of a node. Events counts the events of the store. Lacks reports
@@ -32,8 +32,9 @@ type World interface {
 	Lacks(address, id string) bool
 	Change(address, subcommand string, index int) error
 
-	// Setup runs "sierradb setup" on the directory. ReadFile reads a file there, and OwnProgram reads this program.
+	// Setup runs "sierradb setup" on the directory. ReadCopy and ReadFile read there, and OwnProgram reads this program.
 	Setup(setup.Request) (setup.Report, error)
+	ReadCopy() (setup.Copy, error)
 	ReadFile(name string) ([]byte, error)
 	OwnProgram() ([]byte, error)
 
@@ -86,13 +87,14 @@ func (o *Operator) prepare(isNeeded func(host string) bool, paths ...string) err
 	o.printf("cluster %s: %s", o.Dir, strings.Join(o.Cluster.Nodes, " "))
 	o.silent = make(map[string]error)
 	for _, host := range o.Cluster.Nodes {
-		m, err := o.look(host, paths)
+		m, err := o.look(host, "look", paths...)
 		switch {
 		case err == nil:
 			o.machines = append(o.machines, m)
 		case isNeeded(host):
 			return fmt.Errorf("%w. Nothing has been changed. Repeat the command once that machine works. If it is lost, keep "+
-				"it off, and take it out of cluster.join in node.toml. To install only on the others, name them after push", err)
+				"it off, and take it out of cluster.join in node.toml. Unless you are restoring the cluster, then add another "+
+				"machine, and run 'sierradb cluster retire %s'. To install only on the others, name them after push", err, host)
 		default:
 			o.silent[host] = err
 			o.printf("%v, so it is passed over", err)
@@ -157,20 +159,22 @@ func (o *Operator) restoredSettings() (map[string]string, error) {
 		return o.plan.settings(), nil
 	}
 	dir := o.findDir()
-	i := slices.IndexFunc(o.machines, func(m *machine) bool { return m.dir == dir && m.hasStore() && m.settings != "" })
-	switch {
-	case dir == "":
+	if dir == "" {
 		return nil, nil
-	case i < 0:
-		return map[string]string{"dir": dir}, nil
 	}
-	has, err := o.ReadSettings("the settings of "+o.machines[i].host, []byte(o.machines[i].settings))
-	maps.DeleteFunc(has, func(key, _ string) bool {
-		// A copy that knows of the last restore may have its own factor, as after ECLUSTER FACTOR.
-		isFactor := key == "replication.factor" && dir != o.dir()
-		return key != "dir" && key != "bucket.count" && key != "partition.count" && !isFactor
-	})
-	return has, err
+	for _, m := range o.machinesWith(func(m *machine) bool { return m.dir == dir && m.hasStore() && m.settings != "" }) {
+		has, err := o.ReadSettings("the settings of "+m.host, []byte(m.settings))
+		if err == nil && has["dir"] != dir { // an installation was cut short before it recorded the new settings
+			continue
+		}
+		maps.DeleteFunc(has, func(key, _ string) bool {
+			// A copy that knows of the last restore may have its own factor, as after ECLUSTER FACTOR.
+			isFactor := key == "replication.factor" && dir != o.dir()
+			return key != "dir" && key != "bucket.count" && key != "partition.count" && !isFactor
+		})
+		return has, err
+	}
+	return map[string]string{"dir": dir}, nil
 }
 
 // findDir returns the directory in which the cluster runs, or "" if it has never run. A machine that has missed a
@@ -199,10 +203,7 @@ func (o *Operator) findDir() string {
 
 // update runs setup with some settings, and refuses an outdated copy of the directory.
 func (o *Operator) update(settings map[string]string) error {
-	request := setup.Request{Program: o.program, Installed: make(map[string]setup.Revisions)}
-	for _, m := range o.machines {
-		request.Installed[m.host] = m.revisions
-	}
+	request := setup.Request{Program: o.program, Installed: o.installedRevisions()}
 	var notes []string
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		literal := settings[key]
@@ -218,7 +219,7 @@ func (o *Operator) update(settings map[string]string) error {
 	report, err := o.Setup(request)
 	if outdated, ok := errors.AsType[*setup.OutdatedError](err); ok {
 		if !o.Force {
-			return fmt.Errorf("%w. Replace this copy with the current one. If that is lost, --force installs this one", err)
+			return fmt.Errorf("%w. %s", err, outdatedAdvice)
 		}
 		if err := o.confirm("%v. --force makes this copy the current one.%s", outdated, o.describeUsers()); err != nil {
 			return err
@@ -235,6 +236,17 @@ func (o *Operator) update(settings map[string]string) error {
 	o.Cluster = report.Cluster
 	o.files = report.Files
 	return nil
+}
+
+const outdatedAdvice = "Replace this copy with the current one. If that is lost, 'sierradb cluster push --force' " +
+	"installs this one"
+
+func (o *Operator) installedRevisions() map[string]setup.Revisions {
+	revisions := make(map[string]setup.Revisions)
+	for _, m := range o.machines {
+		revisions[m.host] = m.revisions
+	}
+	return revisions
 }
 
 // describeUsers returns a sentence about the users whose line some node lacks, or "".

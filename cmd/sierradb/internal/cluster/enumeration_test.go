@@ -11,6 +11,7 @@ import (
 // The enumeration runs each verb once for each of its calls and each fault at that call. Then machines reboot, clients
 // append, and the operator repeats the command or cancels it, with the same copy of the directory or another one. The
 // site checks its invariants after each operation, and following the printed advice must end in one healthy cluster.
+// Between these steps, the operator asks for the status, whose exit code 0 must mean that any one machine may fail.
 
 // A scenario is a command, the cluster that it meets, and what it must achieve.
 type scenario struct {
@@ -86,6 +87,15 @@ var scenarios = []scenario{
 		d.Settings["cluster.join"] += ",db1"
 		return d, push("db1")
 	}, isDone: func(d *fakeCopy) bool { return d.machine("db1").own().index == 2 }},
+	{name: "push to a running machine that has missed a restore", prepare: func() (*fakeCopy, verb) {
+		d := threeNodes()
+		d.machine("db1").isDead = true
+		d.leaveOut("db1")
+		d.must(split)
+		d.machine("db1").isDead = false
+		d.Settings["cluster.join"] = "db1,db2,db3"
+		return d, push("db1")
+	}, isDone: isSplit},
 	{name: "start", prepare: func() (*fakeCopy, verb) {
 		d := threeNodes()
 		for _, m := range d.machines {
@@ -119,7 +129,9 @@ func killAfter(do func(bool) error, isHalf bool) error {
 	panic(errKilled)
 }
 
-var faults = []fault{
+var faults = slices.Concat(faultsOfCalls, faultsOfMachines)
+
+var faultsOfCalls = []fault{
 	{"killed before it", func(*trial, call, func(bool) error) error { panic(errKilled) }},
 	{"killed in it", func(_ *trial, _ call, do func(bool) error) error { return killAfter(do, true) }},
 	{"killed after it", func(_ *trial, _ call, do func(bool) error) error { return killAfter(do, false) }},
@@ -163,6 +175,41 @@ var faults = []fault{
 	}},
 }
 
+var faultsOfMachines = append([]fault{
+	{"the disks are too full for replicas", func(t *trial, _ call, do func(bool) error) error {
+		for _, m := range t.machines {
+			m.isFull = true
+		}
+		return do(false)
+	}},
+	{"0.9.0 pushes from an older copy", func(t *trial, _ call, do func(bool) error) error {
+		for _, m := range t.machines {
+			if len(m.files.Revisions.IDs) > 0 && m.dir() == t.Settings["dir"] {
+				m.pushWithEarlierScript()
+			}
+		}
+		return do(false)
+	}},
+}, powerCuts()...)
+
+const powerCut = "its machine loses power"
+
+// powerCuts returns a fault for each place between two writes of an installation. The machine boots again at once.
+func powerCuts() (cuts []fault) {
+	for writes := 1; writes < installWrites; writes++ {
+		inject := func(t *trial, c call, do func(bool) error) error {
+			t.cutAfter = writes
+			do(true)
+			m := t.machine(c.host)
+			m.isRunning = m.isEnabled && m.mayStart()
+			t.observe()
+			return errSilent
+		}
+		cuts = append(cuts, fault{fmt.Sprintf("%s after %d writes", powerCut, writes), inject})
+	}
+	return cuts
+}
+
 // A sequel is what happens after the command with the fault.
 type sequel struct {
 	reboots     bool // and clients append
@@ -189,6 +236,11 @@ func (s scenario) try(bug string, at int, f fault, next sequel) *trial {
 	t.bug = bug
 	t.calls = nil
 	t.output.Reset()
+	askStatus := func() {
+		if next.lateBy == 0 { // these many sequels differ only in the time of the late call
+			t.run(status)
+		}
+	}
 	isFirstRun := true
 	t.intercept = func(c call, do func(bool) error) error {
 		switch n := len(t.calls) - 1; {
@@ -202,18 +254,20 @@ func (s scenario) try(bug string, at int, f fault, next sequel) *trial {
 	}
 	t.run(t.verb)
 	isFirstRun = false
+	askStatus()
 	if next.staysDead {
 		t.run(cancel)
 		t.appendEvents()
 	}
 	if t.dead != nil {
 		t.dead.isDead = false
-		t.dead.isRunning = t.dead.isEnabled && !t.dead.own().isLocked
+		t.dead.isRunning = t.dead.isEnabled && t.dead.mayStart()
 		t.observe()
 	}
 	if next.reboots {
 		t.reboot()
 		t.appendEvents()
+		askStatus()
 	}
 	if next.usesOther {
 		t.fakeCopy = t.other
@@ -229,8 +283,13 @@ func (s scenario) try(bug string, at int, f fault, next sequel) *trial {
 	}
 	t.follow(start)
 	t.check(next.cancelsNext || s.isDone == nil || s.isDone(t.fakeCopy), "the command has not achieved its purpose")
+	askStatus()
+	for _, m := range t.machines { // up to here, full disks must have held up no verb
+		m.isFull = false
+	}
 	t.reboot()
 	t.appendEvents()
+	t.follow(status)
 	t.checkHealthy()
 	return t
 }
@@ -247,6 +306,8 @@ func (t *trial) follow(v verb) {
 			v = t.verb
 		case says("'sierradb cluster cancel'"):
 			t.run(cancel)
+		case says("Run 'sierradb cluster push' to install"):
+			t.run(push())
 		case says("Replace this copy"):
 			t.run(func(o *Operator) error {
 				o.Force = true
@@ -279,7 +340,7 @@ func (s scenario) sequels(f fault) (all []sequel) {
 }
 
 // enumerate returns the first violation, or "", and the number of trials.
-func (s scenario) enumerate(bug string) (violation string, trials int) {
+func (s scenario) enumerate(bug string, faults []fault) (violation string, trials int) {
 	plain := s.try(bug, -1, fault{}, sequel{})
 	if len(plain.violations) > 0 {
 		return fmt.Sprintf("without a fault: %s\n%s", plain.violations[0], &plain.output), 1
@@ -290,6 +351,9 @@ func (s scenario) enumerate(bug string) (violation string, trials int) {
 	d.run(v)
 	for at, c := range d.calls {
 		for _, f := range faults {
+			if strings.HasPrefix(f.name, powerCut) && c.operation != "install" {
+				continue
+			}
 			for _, next := range s.sequels(f) {
 				trials++
 				if t := s.try(bug, at, f, next); len(t.violations) > 0 {
@@ -306,7 +370,7 @@ func TestEnumeration(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				violation, trials := s.enumerate("")
+				violation, trials := s.enumerate("", faults)
 				if violation != "" {
 					t.Error(violation)
 				}
@@ -343,11 +407,12 @@ func (d *fakeCopy) plant(c *call) bool {
 }
 
 func TestEnumeration_FindsPlantedBugs(t *testing.T) {
+	tried := faults
 	f := func(bug, name, violation string) {
 		t.Helper()
 		s := scenarios[slices.IndexFunc(scenarios, func(s scenario) bool { return s.name == name })]
 		synctest.Test(t, func(t *testing.T) {
-			got, _ := s.enumerate(bug)
+			got, _ := s.enumerate(bug, tried)
 			first, _, _ := strings.Cut(got, "\n")
 			t.Logf("%s: %s", bug, first)
 			if first == "" || !strings.Contains(first, violation) {
@@ -363,4 +428,10 @@ func TestEnumeration_FindsPlantedBugs(t *testing.T) {
 	f("a repeat keeps the earlier result", "repeated split", "")
 	f("cancel leaves a node locked", "cancel", "")
 	f("roll does not wait", "roll", "is restarted while")
+
+	tried = faultsOfMachines // to save time
+	f("status counts no replicas", "split", "must not fail")
+	f("status counts no machines", "split", "must not fail")
+	f("the script of 0.9.0 leaves no trace", "roll", "accepts a revoked password")
+	f("only the recorded directory counts", "push to a running machine that has missed a restore", "a live directory")
 }

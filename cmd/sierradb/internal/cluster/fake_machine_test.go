@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -18,10 +19,14 @@ type fakeMachine struct {
 	host                         string
 	isDead, isRunning, isEnabled bool
 	lacksDisk                    bool
+	isFull                       bool // no replica moves to it
+	hasEarlierScript             bool
 
 	files           installation
 	plan            string
 	program, staged string
+	release         string                       // that it has started
+	behind          map[string]map[string]string // the files that an installation has not reached, with their settings
 	dirs            map[string]*fakeDir
 }
 
@@ -52,8 +57,52 @@ func (m *fakeMachine) own() *fakeDir { return m.at(m.dir()) }
 
 func (m *fakeMachine) planLine(n int) string { return strings.Split(m.plan+"\n\n", "\n")[n] }
 
-func (m *fakeMachine) look() string {
-	lines := []string{"state inactive", "dir " + m.dir()}
+// These files follow the settings of the server, in the order in which the script install writes them.
+const (
+	dropIn           = "10-setup.conf"
+	recordedSettings = ".installed/sierradb.toml"
+	recordedDir      = ".installed/dir"
+)
+
+func (m *fakeMachine) settingsIn(file string) map[string]string {
+	if settings, isBehind := m.behind[file]; isBehind {
+		return settings
+	}
+	return m.files.Settings
+}
+
+func (m *fakeMachine) mayStart() bool {
+	return m.dir() != "" && !m.at(m.settingsIn(dropIn)["dir"]).isLocked
+}
+
+// dirOf is the function current of operations.sh.
+func (w *fakeSite) dirOf(m *fakeMachine) string {
+	recorded := m.settingsIn(recordedDir)["dir"]
+	if d := m.at(recorded); d.store != nil && !d.isLocked || w.has("only the recorded directory counts") {
+		return recorded
+	}
+	return m.dir()
+}
+
+// pushWithEarlierScript installs the files of a copy from before a password was revoked, as 0.9.0 does.
+func (m *fakeMachine) pushWithEarlierScript() {
+	m.files.Users += revokedUser
+	m.program = "0.9.0"
+	m.hasEarlierScript = true
+}
+
+const revokedUser = "revoked r\n"
+
+func (w *fakeSite) look(m *fakeMachine) string {
+	lines := []string{
+		"state inactive", "dir " + w.dirOf(m), "program sierradb " + m.program + " (go)",
+		"checksum " + setup.Checksum([]byte(m.program)) + " sierradb",
+		"checksum " + setup.Checksum([]byte(m.files.Users)) + " users",
+		"checksum " + m.files.Revisions.Files["cluster.secret"] + " cluster.secret",
+	}
+	if m.hasEarlierScript && !w.has("the script of 0.9.0 leaves no trace") {
+		lines = append(lines, "earlier-script")
+	}
 	if m.isRunning {
 		lines[0] = "state active"
 	}
@@ -69,8 +118,8 @@ func (m *fakeMachine) look() string {
 		}
 	}
 	files := map[string]string{"restore": m.plan, "users": m.files.Users, "revisions": m.files.Revisions.String()}
-	if m.dir() != "" {
-		settings, _ := json.Marshal(m.files.Settings)
+	if recorded := m.settingsIn(recordedSettings); recorded != nil {
+		settings, _ := json.Marshal(recorded)
 		files["sierradb.toml"] = string(settings)
 	}
 	for name, text := range files {
@@ -79,15 +128,26 @@ func (m *fakeMachine) look() string {
 	return strings.Join(lines, "\n")
 }
 
+const fakeStoreKiB = 100 << 10
+
 // operate runs an operation on a machine, or only its first half. It reports whether that has succeeded.
 func (w *fakeSite) operate(m *fakeMachine, c call, isHalf bool) (output string, ok bool) {
-	if c.operation != "look" && c.token != m.planLine(0) && !w.has("no token is checked") {
+	if c.operation != "look" && c.operation != "peek" && c.token != m.planLine(0) && !w.has("no token is checked") {
 		return "", false
 	}
 	defer w.observe()
 	switch c.operation {
-	case "look":
-		return m.look(), true
+	case "look", "peek":
+		return w.look(m), true
+	case "room":
+		free, taken := 10*fakeStoreKiB, 0
+		if m.isFull {
+			free = fakeStoreKiB * 11 / 10
+		}
+		if m.at(c.args[0]).store != nil {
+			taken = fakeStoreKiB
+		}
+		return fmt.Sprintln(11*fakeStoreKiB, free, taken, 0), true
 	case "help":
 		return map[string]string{"0.8.0": "", "0.9.0": "--ends", "new": "--ends --check"}[m.program], true
 	case "download":
@@ -113,14 +173,14 @@ func (w *fakeSite) operate(m *fakeMachine, c call, isHalf bool) (output string, 
 		return w.tool(m, c, isHalf)
 	case "discard":
 		d := m.at(c.args[0])
-		if c.args[0] == m.dir() || d.isLocked {
+		if c.args[0] == w.dirOf(m) || d.isLocked {
 			return "", false
 		}
 		w.check(d.store == nil || !d.store.hasServed, "a store that has served is discarded on %s", m.host)
 		*d = fakeDir{hasRest: isHalf && *d != fakeDir{}}
 	case "delete":
 		d := m.at(c.args[0])
-		if isInside(m.dir(), c.args[0]) || !d.isLocked {
+		if isInside(w.dirOf(m), c.args[0]) || !d.isLocked {
 			return "", false
 		}
 		w.check(d.store == nil || d.store != w.current, "the current store is deleted on %s", m.host)
@@ -137,7 +197,10 @@ func (w *fakeSite) service(m *fakeMachine, verb string) bool {
 		w.check(w.isSettled(w.current), "%s is restarted while the cluster is not settled", m.host)
 		w.settlesAt = time.Now().Add(time.Second)
 	}
-	m.isRunning = verb != "disable" && m.dir() != "" && !m.own().isLocked
+	if verb == "restart" || !m.isRunning {
+		m.release = m.program
+	}
+	m.isRunning = verb != "disable" && m.mayStart()
 	return m.isRunning || verb == "disable"
 }
 
@@ -158,20 +221,46 @@ func (w *fakeSite) install(m *fakeMachine, c call, isHalf bool) (string, bool) {
 		}
 		files.Revisions = has
 	}
-	isLeaving := m.dir() != "" && m.dir() != dir && (m.isRunning || m.own().store != nil && !m.own().isLocked)
+	old := w.dirOf(m)
+	isLeaving := old != "" && old != dir && (m.isRunning || m.at(old).store != nil && !m.at(old).isLocked)
 	store := m.at(dir).store
 	if isLeaving || m.planLine(1) != "" && m.planLine(1) != dir ||
 		store != nil && strconv.Itoa(store.buckets) != files.Settings["bucket.count"] {
 		return "", false
 	}
-	m.files.Revisions = files.Revisions
-	m.files.Users = files.Users
-	if !isHalf {
-		m.files = files
-		m.program = program
-		m.staged = ""
+	writes := m.writesOf(files, program)
+	if isHalf {
+		writes = writes[:cmp.Or(w.cutAfter, 2)]
+	}
+	for _, write := range writes {
+		write()
 	}
 	return m.host + ": changed\n", true
+}
+
+// installWrites is the length of the result of writesOf.
+const installWrites = 7
+
+// writesOf returns the steps of the function place_all of the script install.
+func (m *fakeMachine) writesOf(files installation, program string) []func() {
+	return []func(){
+		func() { m.files.Revisions = files.Revisions },
+		func() { m.files.Users = files.Users },
+		func() {
+			m.behind = map[string]map[string]string{
+				dropIn: m.settingsIn(dropIn), recordedSettings: m.settingsIn(recordedSettings),
+				recordedDir: m.settingsIn(recordedDir),
+			}
+			m.files.Settings = files.Settings
+		},
+		func() { m.program, m.staged = program, "" },
+		func() {
+			delete(m.behind, dropIn)
+			m.hasEarlierScript = false
+		},
+		func() { delete(m.behind, recordedSettings) },
+		func() { delete(m.behind, recordedDir) },
+	}
 }
 
 // tool stands in for sierradb-run. The ends of a fake directory have its events as the last entry of bucket 0.
@@ -198,7 +287,7 @@ func (w *fakeSite) tool(m *fakeMachine, c call, isHalf bool) (string, bool) {
 			return "", false
 		}
 		if isCheck {
-			return fmt.Sprintf(`{"buckets":%d,"partitions":64}`, source.buckets), true
+			return fmt.Sprintf(`{"buckets":%d,"partitions":64,"bytes":%d}`, source.buckets, fakeStoreKiB<<10), true
 		}
 		last.hasRest = isHalf
 		if buckets, _ := strconv.Atoi(flags["bucket.count"]); !isHalf {

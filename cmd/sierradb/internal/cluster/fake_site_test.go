@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"sierradb/client"
@@ -25,16 +26,18 @@ type fakeSite struct {
 	mayLose      bool      // the operator has given --no-proof
 	settlesAt    time.Time // when a restarted node has caught up
 	isUnaskable  bool      // the operator does not reach the client port
+	cutAfter     int       // so many writes of an installation, if that is cut short; 0 for two
 
 	bug        string
 	violations []string
 
+	calling   sync.Mutex // for the calls of status
 	calls     []call
 	intercept func(c call, do func(isHalf bool) error) error // gets each call in its place, if it is set
 	output    strings.Builder
 }
 
-// A fakeStore is one cluster. All its nodes have all events.
+// A fakeStore is one cluster. Each of its nodes has all events, or no replica at all.
 type fakeStore struct {
 	events, archived int
 	buckets, factor  int
@@ -45,6 +48,7 @@ type fakeStore struct {
 type fakeMember struct {
 	host                 string
 	isDrained, isRemoved bool
+	isEmpty              bool // its disk has been too full for replicas
 }
 
 // A call is one use of the [World].
@@ -85,10 +89,11 @@ func (w *fakeSite) isUp(s *fakeStore, index int) bool {
 // count returns how many members of a store hold replicas, and how many of those are up.
 func (w *fakeSite) count(s *fakeStore) (all, up int) {
 	for i, n := range s.members {
-		if !n.isDrained {
-			all++
+		if n.isDrained || n.isEmpty {
+			continue
 		}
-		if !n.isDrained && w.isUp(s, i) {
+		all++
+		if w.isUp(s, i) {
 			up++
 		}
 	}
@@ -101,8 +106,12 @@ func (w *fakeSite) hasQuorum(s *fakeStore) bool {
 }
 
 func (w *fakeSite) isSettled(s *fakeStore) bool {
-	all, up := w.count(s)
-	return up == all && !time.Now().Before(w.settlesAt)
+	for i, n := range s.members {
+		if !n.isDrained && !w.isUp(s, i) {
+			return false
+		}
+	}
+	return !time.Now().Before(w.settlesAt)
 }
 
 // observe notes which store serves, and lets empty nodes join it.
@@ -125,7 +134,10 @@ func (w *fakeSite) observe() {
 	for _, m := range w.machines {
 		if s := w.current; s != nil && w.hasQuorum(s) && !m.isDead && m.isRunning && m.own().store == nil {
 			*m.own() = fakeDir{store: s, index: len(s.members)}
-			s.members = append(s.members, &fakeMember{host: m.host})
+			s.members = append(s.members, &fakeMember{host: m.host, isEmpty: true})
+		}
+		if s := m.serves(); s != nil && s.members != nil && w.hasQuorum(s) && !m.isFull {
+			s.members[m.own().index].isEmpty = false
 		}
 	}
 }
@@ -145,7 +157,7 @@ func (w *fakeSite) appendEvents() {
 
 func (w *fakeSite) reboot() {
 	for _, m := range w.machines {
-		m.isRunning = m.isEnabled && (!m.own().isLocked || w.has("a locked node starts at its boot"))
+		m.isRunning = m.isEnabled && (m.mayStart() || w.has("a locked node starts at its boot"))
 	}
 	w.observe()
 }
@@ -184,6 +196,10 @@ func (d *fakeCopy) clone() *fakeCopy {
 }
 
 func (d *fakeCopy) Run(host, operation, token string, args []string, input []byte) (output string, _ error) {
+	if operation == "peek" {
+		d.calling.Lock()
+		defer d.calling.Unlock()
+	}
 	c := call{host, operation, token, args, input}
 	if !d.plant(&c) {
 		return "", nil
@@ -229,7 +245,13 @@ func (d *fakeCopy) State(address string) (state State, _ error) {
 		}
 		for i, n := range s.members {
 			if !n.isRemoved {
-				state.Members = append(state.Members, Member{i, fmt.Sprintf("%p", n), n.host, d.isUp(s, i), !n.isDrained})
+				state.Members = append(state.Members, Member{
+					i, fmt.Sprintf("%p", n), n.host, d.machine(n.host).release, d.isUp(s, i), !n.isDrained,
+				})
+			}
+			if n.isEmpty && !n.isDrained {
+				state.Lacking = s.buckets
+				state.Blocked = []string{"other disks would be too full; make room"}
 			}
 		}
 		return nil
@@ -270,10 +292,9 @@ func (d *fakeCopy) Change(address, subcommand string, index int) error {
 }
 
 func (d *fakeCopy) checksums() setup.Checksums {
-	sums := setup.Checksums{
-		"node.toml": setup.Checksum([]byte(d.Settings["cluster.join"])), "users": setup.Checksum([]byte(d.Users)),
-		"cluster.secret": setup.Checksum([]byte(d.secret)),
-	}
+	sums := setup.SettingsChecksums(d.Settings)
+	sums["users"] = setup.Checksum([]byte(d.Users))
+	sums["cluster.secret"] = setup.Checksum([]byte(d.secret))
 	if d.program != "" {
 		sums[setup.ProgramFile] = setup.Checksum([]byte(d.program))
 	}
@@ -314,6 +335,10 @@ func (d *fakeCopy) Setup(r setup.Request) (report setup.Report, _ error) {
 	return report, err
 }
 
+func (d *fakeCopy) ReadCopy() (setup.Copy, error) {
+	return setup.Copy{Revisions: d.Revisions, Files: d.checksums()}, nil
+}
+
 func (d *fakeCopy) ReadFile(name string) ([]byte, error) {
 	switch {
 	case name != setup.ProgramFile:
@@ -342,6 +367,7 @@ type verb func(*Operator) error
 var errKilled = errors.New("killed")
 
 func (d *fakeCopy) run(v verb) (err error) {
+	printed := d.output.Len()
 	defer func() {
 		if r := recover(); r == errKilled {
 			err = errKilled
@@ -349,6 +375,7 @@ func (d *fakeCopy) run(v verb) (err error) {
 			panic(r)
 		}
 		fmt.Fprintln(&d.output, "=>", err)
+		d.checkAdvice(d.output.String()[printed:])
 	}()
 	return v(&Operator{
 		World: d, Dir: "production", Cluster: d.cluster(), Patience: 2 * time.Second, Out: &d.output,

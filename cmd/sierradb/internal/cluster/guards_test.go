@@ -123,7 +123,8 @@ func TestRetire_TwoDeadMachines(t *testing.T) {
 		d.machine("db4").isDead = true
 		d.machine("db5").isDead = true
 		d.run(retire("db4"))
-		d.wantOutput("node 4 (db5) is down, too")
+		d.wantOutput("if node 4 is lost for good, as after a dead disk, interrupt this command, and run 'sierradb " +
+			"cluster retire 4'")
 		d.must(retire("db5"), retire("db4"))
 		d.wantOutput("'sierradb cluster on db4 systemctl disable --now sierradb'")
 		d.checkHealthy()

@@ -21,6 +21,10 @@ type machine struct {
 	revisions setup.Revisions
 	plan      plan
 
+	files            setup.Checksums // of those that it has, by their names without a folder, but without its settings
+	release          string          // of the installed program, or ""
+	hasEarlierScript bool            // the last installation there was not made by 0.10.0 or later
+
 	stores, locked, used []string // the directories that have a database, the mark superseded, or anything
 }
 
@@ -67,9 +71,10 @@ func (o *Operator) doAll(machines []*machine, operation string, args ...string) 
 	return nil
 }
 
-func (o *Operator) look(host string, paths []string) (*machine, error) {
-	m := &machine{host: host}
-	output, err := o.call(m, nil, "look", paths...)
+// look runs the operation look or peek.
+func (o *Operator) look(host, operation string, paths ...string) (*machine, error) {
+	m := &machine{host: host, files: make(setup.Checksums)}
+	output, err := o.call(m, nil, operation, paths...)
 	if err != nil {
 		return nil, err
 	}
@@ -89,6 +94,13 @@ func (o *Operator) look(host string, paths []string) (*machine, error) {
 	m.settings = file("sierradb.toml")
 	m.users = file("users")
 	m.revisions = setup.ParseRevisions(file("revisions"))
+	m.hasEarlierScript = len(lines["earlier-script"]) > 0
+	m.release, _, _ = strings.Cut(strings.TrimPrefix(strings.Join(lines["program"], ""), "sierradb "), " ")
+	for _, line := range lines["checksum"] {
+		checksum, name, _ := strings.Cut(line, " ")
+		m.files[name] = checksum
+	}
+	m.files[setup.ProgramFile] = m.files["sierradb"]
 	if text := file("restore"); text != "" {
 		_, fields, _ := strings.Cut(text, "\n{")
 		if err := json.Unmarshal([]byte("{"+fields), &m.plan); err != nil {

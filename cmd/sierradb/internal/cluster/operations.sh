@@ -19,7 +19,17 @@ fail() { printf '%s\n' "$*" >&2 && exit 1; }
 service() { systemctl "$@" 7>&- 8>&-; }
 
 # current prints the directory of the server. A machine that was installed by hand uses the disk itself.
-current() { cat "$installed/dir" 2>/dev/null || { [ ! -e "$etc/sierradb.toml" ] || echo "$disk"; }; }
+#
+# The script install records a new directory after it has replaced the settings, and a power cut may come between. So
+# the settings count if that script may have left the recorded directory. Otherwise they were edited by hand.
+current() {
+	[ -e "$installed/dir" ] || [ -e "$etc/sierradb.toml" ] || return 0
+	recorded=$(cat "$installed/dir" 2>/dev/null) || recorded=$disk
+	named=$(sed -nE "s/$dir_line/\\1/p" "$etc/sierradb.toml" 2>/dev/null) || true
+	if [ -e "$recorded/store.state" ] && [ ! -e "$recorded/superseded" ]; then named=; fi
+	echo "${named:-$recorded}"
+}
+dir_line="^[[:space:]]*dir[[:space:]]*=[[:space:]]*[\"']([^\"']+).*"
 
 has_checksum() { [ -e "$1" ] && [ "$(sha256sum <"$1")" = "$2  -" ]; }
 
@@ -39,10 +49,24 @@ do_look() { # PATH...: further directories to describe
 	for file in "$installed/sierradb.toml" "$installed/revisions" "$installed/restore" "$etc/users"; do
 		[ ! -e "$file" ] || echo "${file##*/} $(base64 -w 0 "$file")"
 	done
+	sha256sum "$etc"/* "$program" 2>/dev/null | sed 's|^|checksum |; s|  .*/| |'
+	echo "program $("$program" version 2>/dev/null)"
+	grep -qs SIERRA_NODE_HOST "$drop_ins/10-setup.conf" || echo earlier-script
 	# A machine that 0.9.0 has installed has no revisions, so only its secret tells to which cluster it belongs.
 	[ -e "$installed/revisions" ] || [ ! -e "$etc/cluster.secret" ] ||
 		echo "revisions $(sha256sum <"$etc/cluster.secret" | sed 's/ .*/ cluster.secret/; s/^/file /' | base64 -w 0)"
 }
+
+# do_room prints in KiB the size of the disk, its free space, and what two directories take. 0 stands for unknown.
+do_room() { # OLD NEW
+	for path in "$2" "$disk" "${disk%/*}"; do [ ! -d "$path" ] || break; done
+	read -r _ size _ free _ <<-END || true
+		$(df -Pk "$path" 2>/dev/null | sed 1d)
+	END
+	echo "${size:-0} ${free:-0} $(taken_by "$1/buckets") $(taken_by "$2")"
+}
+
+taken_by() { { du -sk "$1/" 2>/dev/null | cut -f 1 && echo 0; } | head -n 1; }
 
 do_help() { "$program" help restore && "$program" help stats; }
 
@@ -115,6 +139,8 @@ echo "begin of the operation"
 	set -eu
 	operation=$1 token=$2
 	shift 2
+	# peek is the look of status, which must not wait for another operation.
+	[ "$operation" != peek ] || { do_look "$@"; exit; }
 	exec 7>"$locks-tools.lock" 8>"$locks.lock"
 	flock -w 300 8 || fail "another operation has been running for five minutes: see 'systemctl list-jobs'"
 	[ "$operation" = look ] || [ "$token" = "$(head -n 1 "$installed/restore" 2>/dev/null)" ] ||

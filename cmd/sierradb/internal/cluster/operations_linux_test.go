@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"crypto/rand"
 	"fmt"
 	"io"
 	"os"
@@ -52,7 +53,7 @@ func TestOperations(t *testing.T) {
 		dirs: map[string]*fakeDir{dir1: {store: new(fakeStore)}, dir2: {store: new(fakeStore)}, dir3: {hasRest: true}},
 	}}}}}
 	describe := func(o *Operator, output string, err error) string {
-		m, lookErr := o.look("db1", nil)
+		m, lookErr := o.look("db1", "look")
 		if lookErr != nil {
 			t.Fatal(lookErr)
 		}
@@ -98,6 +99,8 @@ func TestOperations(t *testing.T) {
 	f(true, "", "delete", dir2)
 	f(true, "", "unlock", dir2)
 
+	testLook(t, root, real)
+
 	// An old directory may be a link to another disk.
 	moved := filepath.Join(root, "moved")
 	os.MkdirAll(filepath.Join(moved, "buckets"), 0o700)
@@ -109,7 +112,7 @@ func TestOperations(t *testing.T) {
 	}
 
 	os.WriteFile(root+"/etc/sierradb/cluster.secret", []byte("secret\n"), 0o600)
-	if m, err := real.look("db1", nil); err != nil ||
+	if m, err := real.look("db1", "look"); err != nil ||
 		m.revisions.Files["cluster.secret"] != setup.Checksum([]byte("secret\n")) {
 		t.Errorf("a machine without revisions does not show whose it is: %+v, %v", m, err)
 	}
@@ -119,7 +122,7 @@ func TestOperations(t *testing.T) {
 	lacksDiskWith := func(want bool, name, content string) {
 		t.Helper()
 		os.WriteFile(root+name, []byte(content+"\n"), 0o600)
-		if m, err := real.look("db1", nil); err != nil || m.lacksDisk != want {
+		if m, err := real.look("db1", "look"); err != nil || m.lacksDisk != want {
 			t.Errorf("with %q in %s, look finds %+v, %v", content, name, m, err)
 		}
 	}
@@ -139,5 +142,47 @@ func TestOperations(t *testing.T) {
 		if _, err := real.Run("db1", "look", "", nil, nil); err == nil || err == errRefused {
 			t.Errorf("with %q in place of ssh, the outcome is %v, but is not known", login, err)
 		}
+	}
+}
+
+// testLook checks what the fake machine is only told: the directory after a power cut, the checksums and the room.
+func testLook(t *testing.T, root string, o *Operator) {
+	write := func(name, content string) {
+		os.MkdirAll(filepath.Dir(root+name), 0o700)
+		os.WriteFile(root+name, []byte(content), 0o700)
+	}
+	peek := func() *machine {
+		m, err := o.look("db1", "peek") // it needs no token
+		if err != nil {
+			t.Fatal(err)
+		}
+		return m
+	}
+	write("/etc/sierradb/sierradb.toml", "# dir = '/other'\n dir = '"+root+dir3+"' # restored\n")
+	if m := peek(); m.dir != root+dir1 {
+		t.Errorf("settings that were edited by hand make %s the directory", m.dir)
+	}
+	write(dir1+"/superseded", "")
+	if m := peek(); m.dir != root+dir3 || !m.hasEarlierScript {
+		t.Errorf("after an installation that was cut short, look finds %+v", m)
+	}
+	os.Remove(root + dir1 + "/superseded")
+
+	const program = "#!/bin/sh\necho 'sierradb 0.9.0 (go1.26, linux/amd64)'"
+	write("/usr/local/bin/sierradb", program)
+	write("/etc/sierradb/users", "admin a\n")
+	write("/etc/systemd/system/sierradb.service.d/10-setup.conf", "Environment=SIERRA_NODE_HOST=db1\n")
+	if m := peek(); m.release != "0.9.0" || m.hasEarlierScript ||
+		m.files["users"] != setup.Checksum([]byte("admin a\n")) ||
+		m.files[setup.ProgramFile] != setup.Checksum([]byte(program)) {
+		t.Errorf("look finds %+v", m)
+	}
+
+	write(dir1+"/buckets/0/log", strings.Repeat(rand.Text(), 10_000))
+	output, err := o.Run("db1", "room", "first", []string{root + dir1, root + "/missing"}, nil)
+	var size, free, taken, left int
+	n, _ := fmt.Sscan(output, &size, &free, &taken, &left)
+	if n != 4 || free == 0 || free > size || taken == 0 || left != 0 {
+		t.Errorf("room prints %q (%v)", output, err)
 	}
 }

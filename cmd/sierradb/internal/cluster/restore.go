@@ -86,7 +86,7 @@ func (o *Operator) makeNewCluster(p plan) (plan, error) {
 	}
 	first := o.machines[0]
 	p.First = first.host
-	p.Factor = cmp.Or(oldFactor, p.Factor, o.count("replication.factor"))
+	p.Factor = cmp.Or(oldFactor, o.factorOf(p))
 
 	o.printf("%s: restoring %s", first.host, p.Source)
 	report, err := o.call(first, nil, "tool", slices.Concat([]string{"restore"}, p.Flags, []string{p.Source, p.New})...)
@@ -151,6 +151,12 @@ func (o *Operator) finish() error {
 	}
 	o.printf("the cluster runs in %s with %d buckets: start the writers once 'sierradb cluster status' exits with 0",
 		p.New, o.count("bucket.count"))
+	if state, err := o.ask(o.machines, o.Cluster.ClientPorts); err == nil && state.Lacking > 0 {
+		o.printf("warning: %d buckets lack replicas, so the loss of one machine may stop them (%s). To make room, enlarge "+
+			"the disks, or check the restored events and run 'sierradb cluster clean %s'", state.Lacking,
+			strings.Join(state.Blocked, "; "), p.Old)
+	}
+	o.printf("next, follow After any restore in docs/operating/backup-and-restore.md")
 	return nil
 }
 

@@ -36,13 +36,22 @@ func (o *Operator) planRestore(r Restore) (plan, error) {
 		return p, fmt.Errorf("%d nodes are up, but only %d of the machines in cluster.join run one, so the old cluster "+
 			"could go on: add the others to cluster.join, or retire them", state.upCount(), len(running))
 	}
-	if err := o.confirmRestore(p, earlier); err != nil {
+	disks, oldSize, err := o.measureDisks(p)
+	if err != nil {
+		return p, err
+	}
+	if err := o.confirmRestore(p, earlier, o.describeRoom(p, disks, oldSize)); err != nil {
 		return p, err
 	}
 	if err := o.install(o.machines); err != nil {
 		return p, err
 	}
-	if err := o.checkSource(p, r, state); err != nil {
+	size, err := o.checkSource(p, r, state)
+	// After a lost site, only the archive knows the size, and only a machine that has been installed can read it.
+	if lack := o.describeRoom(p, disks, size); err == nil && oldSize == 0 && lack != "" {
+		err = o.confirm("%s", strings.TrimSpace(lack))
+	}
+	if err != nil {
 		return p, fmt.Errorf("%w. This run has stopped no node", err)
 	}
 	// After an interruption, the nodes that run may have no quorum. The proof does not depend on this check.
@@ -101,12 +110,15 @@ func (o *Operator) flagsToCheck(p plan, state State) []string {
 // isInside reports whether a path is a directory, or lies in it.
 func isInside(path, dir string) bool { return strings.HasPrefix(path+"/", dir+"/") }
 
-func (o *Operator) confirmRestore(p, earlier plan) error {
+// factorOf returns the replication factor of the running cluster, or else that of node.toml.
+func (o *Operator) factorOf(p plan) int { return cmp.Or(p.Factor, o.count("replication.factor")) }
+
+func (o *Operator) confirmRestore(p, earlier plan, lackOfRoom string) error {
 	text := "If the result lacks an event or a deletion, the old cluster goes on."
 	if p.NoProof {
 		text = "With --no-proof, all that the result lacks is LOST."
 	}
-	if factor := cmp.Or(p.Factor, o.count("replication.factor")); len(o.machines) < factor {
+	if factor := o.factorOf(p); len(o.machines) < factor {
 		text += fmt.Sprintf(" The replication factor %d needs more machines than %d: until you add them, events have fewer "+
 			"copies, and a new one may be on one disk only.", factor, len(o.machines))
 	}
@@ -117,40 +129,44 @@ func (o *Operator) confirmRestore(p, earlier plan) error {
 		text += " The nodes get the users and settings of this copy of the directory, so see that it is current."
 	}
 	return o.confirm("All nodes are stopped in %s, and start in %s with what %s has. %s", p.Old, p.New,
-		strings.Join(append([]string{p.Source}, p.Flags...), " "), text)
+		strings.Join(append([]string{p.Source}, p.Flags...), " "), text+lackOfRoom)
 }
 
-// checkSource lets the first node read the archive with the keys of the service.
-func (o *Operator) checkSource(p plan, r Restore, state State) error {
+// checkSource lets the first node read the archive with the keys of the service. It returns the size of the logs there,
+// or 0 if the node's release does not tell it.
+func (o *Operator) checkSource(p plan, r Restore, state State) (size int64, _ error) {
 	first := o.machines[0]
 	help, err := o.call(first, nil, "help")
 	switch {
 	case err != nil:
-		return err
+		return 0, err
 	case !strings.Contains(help, "--ends"):
-		return errors.New("a restore needs 0.9.0 or later on the nodes: run 'sierradb cluster push --program FILE'")
+		return 0, errors.New("a restore needs 0.9.0 or later on the nodes: run 'sierradb cluster push --program FILE'")
 	}
-	counts := struct{ Buckets, Partitions int }{o.count("bucket.count"), o.count("partition.count")}
+	counts := struct {
+		Buckets, Partitions int
+		Bytes               int64
+	}{o.count("bucket.count"), o.count("partition.count"), 0}
 	if strings.Contains(help, "--check") { // 0.9.0 lacks it
 		// The new directory itself may have what an interrupted run has left.
 		paths := []string{p.Source, p.New + ".check"}
 		args := slices.Concat([]string{"restore", "--check", "--json"}, o.flagsToCheck(p, state), paths)
 		output, err := o.call(first, nil, "tool", args...)
 		if errors.Is(err, errRefused) && p.Source == o.Cluster.Settings["backup.to"] {
-			return fmt.Errorf("%w. To name one of several archives, add --from URL", err)
+			return 0, fmt.Errorf("%w. To name one of several archives, add --from URL", err)
 		}
 		if err == nil {
 			err = json.Unmarshal([]byte(output), &counts)
 		}
 		if err != nil {
-			return err
+			return 0, err
 		}
 	}
 	if r.Buckets%max(counts.Buckets, 1) != 0 || r.Buckets > counts.Partitions {
-		return fmt.Errorf("bucket.count must be a multiple of %d, up to partition.count, which is %d", counts.Buckets,
+		return 0, fmt.Errorf("bucket.count must be a multiple of %d, up to partition.count, which is %d", counts.Buckets,
 			counts.Partitions)
 	}
-	return nil
+	return counts.Bytes, nil
 }
 
 // checkWriters sees that nobody appends while the archive gets a new point, since the proof would fail otherwise.

@@ -49,8 +49,10 @@ func (o *Operator) retireIndex(index int, state State, staying []*machine) error
 		if n.IsUp {
 			condition = "is up"
 		}
-		err := o.confirm("Node %d %s, and has the address %s. Its replicas move to the other nodes, and it is removed for "+
-			"good.", index, condition, n.Host)
+		if n.Host != "" { // a node that has restarted since does not know it
+			condition += ", and has the address " + n.Host
+		}
+		err := o.confirm("Node %d %s. Its replicas move to the other nodes, and it is removed for good.", index, condition)
 		if err != nil {
 			return err
 		}
@@ -139,14 +141,10 @@ func (o *Operator) remove(index int, state State, staying []*machine) error {
 			return err
 		}
 		o.printf("node %d: moving its replicas", index)
-		if n, found := state.member(func(n Member) bool { return !isIt(n) && n.IsActive && !n.IsUp }); found {
-			o.printf("node %d (%s) is down, too, so this command waits for it. If that node is lost, interrupt this command, "+
-				"retire that node, and then repeat this command", n.Index, n.Host)
-		}
 		err := o.await(o.Patience, func() (err error) {
 			state, err = o.ask(staying, o.Cluster.ClientPorts)
 			if n, _ := state.member(isIt); err == nil && (n.IsActive || !state.IsSettled) {
-				return errors.New(state.Verdict)
+				return fmt.Errorf("the moves are not finished: %s", state.explain())
 			}
 			return err
 		})

@@ -63,11 +63,22 @@ func (o *Operator) Roll() error {
 		return err
 	}
 	if stopped := o.machinesWith(func(m *machine) bool { return !m.isRunning }); len(stopped) > 0 {
-		return fmt.Errorf("the server does not run on %s: run 'sierradb cluster start'", hostsOf(stopped))
+		return fmt.Errorf("the server does not run on %s: run 'sierradb cluster start'. If its disk is dead, first see "+
+			"Replace a dead disk in docs/operating/production.md", hostsOf(stopped))
+	}
+	own, err := o.ReadCopy()
+	if err == nil {
+		_, err = o.compareFiles(own)
+	}
+	if err != nil {
+		return err
 	}
 	before, err := o.askRunning(o.machines)
 	if err != nil {
 		return err
+	}
+	for _, m := range o.machines {
+		o.printf("%s: %s", m.host, o.describeReleases(m))
 	}
 	guardsArchive := before.ArchiveWorks && o.Cluster.Settings["backup.to"] != ""
 	for _, m := range o.machines {
@@ -92,6 +103,17 @@ func (o *Operator) Roll() error {
 	return nil
 }
 
+// describeReleases says what a restart changes. It only informs, because a rollback must run unattended, too.
+func (o *Operator) describeReleases(m *machine) string {
+	state, _ := o.ask([]*machine{m}, o.Cluster.ClientPorts)
+	self, _ := state.member(func(n Member) bool { return n.Index == state.Self })
+	if self.Release == m.release && m.release != "" {
+		return "keeps the release " + m.release
+	}
+	return fmt.Sprintf("the release %s replaces %s", cmp.Or(m.release, "that is installed"),
+		cmp.Or(self.Release, "the one that runs"))
+}
+
 // checkRollable asks all nodes, since one may not yet have noticed that another is down. Of a node that can't be asked,
 // it is enough that it runs, because the roll may be about to correct its address.
 func (o *Operator) checkRollable() error {
@@ -106,7 +128,7 @@ func (o *Operator) checkRollable() error {
 		if errors.Is(err, errUnsettled) || errors.Is(err, client.ErrLoading) {
 			return err
 		}
-		if now, lookErr := o.look(o.machines[i].host, nil); lookErr != nil || !now.isRunning {
+		if now, lookErr := o.look(o.machines[i].host, "look"); lookErr != nil || !now.isRunning {
 			return err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"sierradb/client"
@@ -18,8 +19,10 @@ type State struct {
 	Members []Member
 	Factor  int
 
-	IsSettled bool   // as for "sierradb status --wait"
-	Verdict   string // for messages
+	IsSettled bool     // as for "sierradb status --wait"
+	Verdict   string   // for messages
+	Lacking   int      // buckets that lack replicas, which a settled cluster may have
+	Blocked   []string // why moves are blocked, each with its remedy
 
 	HasArchive   bool
 	Archive      string // its location; "" while unknown, and before 0.9.0
@@ -32,6 +35,7 @@ type Member struct {
 	Index    int
 	ID       string
 	Host     string // at which clients reach it
+	Release  string // that it runs
 	IsUp     bool
 	IsActive bool // it is not being drained
 }
@@ -86,19 +90,29 @@ func (o *Operator) askRunning(machines []*machine) (state State, err error) {
 		"'sierradb cluster on NODE systemctl stop sierradb'", hostsOf(machines), err)
 }
 
-// await calls check until it returns nil, for at most some time.
+// A wait that lasts tellAfter is explained, and again whenever its reason changes, but at most once in tellEvery.
+const (
+	tellAfter = time.Second
+	tellEvery = 5 * time.Second
+)
+
+// await calls check until it returns nil, for at most some time. The errors of check say what to do.
 func (o *Operator) await(limit time.Duration, check func() error) error {
 	began := time.Now()
-	for hasTold := false; ; time.Sleep(askEvery) {
+	for told, tellAt := "", tellAfter; ; time.Sleep(askEvery) {
 		err := check()
 		switch waited := time.Since(began); {
 		case err == nil:
 			return nil
 		case waited >= limit:
 			return fmt.Errorf("after waiting for %v: %w", limit, err)
-		case waited > 15*time.Second && !hasTold:
+		case waited >= tellAt && err.Error() != told:
 			o.printf("waiting up to %v: %v", limit, err)
-			hasTold = true
+			if told == "" {
+				o.printf("if this lasts, see 'sierradb cluster status' and 'sierradb cluster on NODE journalctl -u sierradb'")
+			}
+			told = err.Error()
+			tellAt = waited + tellEvery
 		}
 	}
 }
@@ -115,7 +129,17 @@ func (s State) checkSettled(host string) error {
 	if s.IsSettled {
 		return nil
 	}
-	return fmt.Errorf("%s %w: %s", host, errUnsettled, s.Verdict)
+	return fmt.Errorf("%s %w: %s", host, errUnsettled, s.explain())
+}
+
+// explain returns why the cluster is not settled, and the remedies that are known.
+func (s State) explain() string {
+	clauses := append([]string{s.Verdict}, s.Blocked...)
+	if n, found := s.member(func(n Member) bool { return n.IsActive && !n.IsUp }); found {
+		clauses = append(clauses, fmt.Sprintf("if node %d is lost for good, as after a dead disk, interrupt this command, "+
+			"and run 'sierradb cluster retire %[1]d'", n.Index))
+	}
+	return strings.Join(clauses, "; ")
 }
 
 // awaitSettled waits until each machine finds the cluster settled. A node knows only of those that have joined.
@@ -139,7 +163,7 @@ func (o *Operator) awaitPoint(machines []*machine, isEnough func(State) bool) er
 		waited := time.Since(began)
 		state, err := o.ask(machines, o.Cluster.ClientPorts)
 		if err == nil && (state.ArchiveAge >= waited || !state.HasArchive || !isEnough(state)) {
-			return fmt.Errorf("the archive has no new point, or does not work (%s)", state.Verdict)
+			return errors.New("the archive has yet to show that it works and has the latest events")
 		}
 		return err
 	})

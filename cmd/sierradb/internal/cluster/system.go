@@ -3,6 +3,7 @@ package cluster
 import (
 	"bufio"
 	"bytes"
+	"context"
 	_ "embed"
 	"encoding/base64"
 	"errors"
@@ -46,27 +47,41 @@ var asRoot = []string{
 
 // Command returns the command that runs some words as root on a machine.
 func Command(host string, words ...string) *exec.Cmd {
+	return command(context.Background(), nil, host, words...)
+}
+
+func command(ctx context.Context, sshFlags []string, host string, words ...string) *exec.Cmd {
 	var quoted []string
 	for _, word := range slices.Concat(asRoot, words) {
 		quoted = append(quoted, setup.Quote(word))
 	}
 	line := strings.Join(quoted, " ")
 	if login := os.Getenv(loginVariable); login != "" {
-		return exec.Command("sh", "-c", login+` "$@"`, "sh", host, line)
+		return exec.CommandContext(ctx, "sh", "-c", login+` "$@"`, "sh", host, line)
 	}
-	return exec.Command("ssh", "-o", "ConnectTimeout=20", "-o", "ServerAliveInterval=15", "-o", "RequestTTY=no",
-		host, line)
+	sshFlags = append(sshFlags, "-o", "ConnectTimeout=20", "-o", "ServerAliveInterval=15", "-o", "RequestTTY=no")
+	return exec.CommandContext(ctx, "ssh", append(sshFlags, host, line)...)
 }
+
+// peekMax limits the operation peek, so that a dead machine does not hold up the status.
+const peekMax = 10 * time.Second
 
 // readScript runs the first line of its input. The script is no argument, because sudo logs those.
 const readScript = `read -r script && eval "$(echo "$script" | base64 -d)"`
 
 // Run implements [World]. Only the closing line of the script tells the outcome, since an exit code may be that of ssh.
 func (s *System) Run(host, operation, token string, args []string, input []byte) (string, error) {
-	cmd := Command(host, append([]string{"sh", "-c", readScript, "sh", operation, token}, args...)...)
+	words := append([]string{"sh", "-c", readScript, "sh", operation, token}, args...)
+	cmd := Command(host, words...)
+	cmd.Stderr = s.Stderr
+	if operation == "peek" { // it asks for no password, and prints no errors
+		ctx, cancel := context.WithTimeout(context.Background(), peekMax)
+		defer cancel()
+		cmd = command(ctx, []string{"-o", "BatchMode=yes"}, host, words...)
+		cmd.WaitDelay = time.Second
+	}
 	script := base64.StdEncoding.EncodeToString(operations) + "\n"
 	cmd.Stdin = io.MultiReader(strings.NewReader(script), bytes.NewReader(input))
-	cmd.Stderr = s.Stderr
 	printed, err := cmd.Output()
 	_, output, hasBegun := strings.Cut(string(printed), "begin of the operation\n") // a login may print something
 	const closing = "\nend of the operation: "
@@ -96,6 +111,9 @@ func (s *System) Setup(r setup.Request) (setup.Report, error) {
 	}
 	return report, err
 }
+
+// ReadCopy implements [World].
+func (s *System) ReadCopy() (setup.Copy, error) { return setup.ReadCopy(s.Directory) }
 
 // ReadFile implements [World].
 func (s *System) ReadFile(name string) ([]byte, error) { return os.ReadFile(s.path(name)) }

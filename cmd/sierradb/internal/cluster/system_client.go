@@ -107,6 +107,7 @@ func (s *System) State(address string) (State, error) {
 		Factor:       int(health.NumberIn(reply, "factor")),
 		IsSettled:    health.IsWhole(reply) && health.IsRecent(reply),
 		Verdict:      health.Judge(reply, nil).String(),
+		Lacking:      health.BucketsLackingReplicas(reply),
 		HasArchive:   hasArchive,
 		Archive:      health.TextIn(archive, "location"),
 		ArchiveWorks: hasArchive && !health.ArchiveFails(reply),
@@ -115,10 +116,13 @@ func (s *System) State(address string) (State, error) {
 	if !state.IsSettled && health.IsWhole(reply) {
 		state.Verdict = "replicas are moving or catching up"
 	}
+	for _, text := range health.ListIn(reply, "waiting") {
+		state.Blocked = append(state.Blocked, text.Text())
+	}
 	for _, n := range health.ListIn(reply, "nodes") {
 		state.Members = append(state.Members, Member{
 			Index: int(health.NumberIn(n, "node")), ID: health.TextIn(n, "node_id"),
-			Host: health.HostOf(health.TextIn(n, "address")),
+			Host: health.HostOf(health.TextIn(n, "address")), Release: health.TextIn(n, "version"),
 			IsUp: health.HasText(n, "state", "up"), IsActive: health.HasText(n, "role", "active"),
 		})
 	}

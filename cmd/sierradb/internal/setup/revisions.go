@@ -128,13 +128,18 @@ func (r Revisions) isForeign(node Revisions, files Checksums) bool {
 // takes them from the nodes.
 var restoredKeys = []string{"dir", "bucket.count", "partition.count", "replication.factor"}
 
-// checksums covers the program and all files that a script install takes from the directory.
-func (r *run) checksums() Checksums {
-	settings := maps.Clone(r.settings)
+// SettingsChecksums returns the checksum that a revision has for some settings.
+func SettingsChecksums(settings map[string]string) Checksums {
+	settings = maps.Clone(settings)
 	for _, key := range restoredKeys {
 		delete(settings, key)
 	}
-	sums := Checksums{settingsFile: Checksum(fmt.Appendf(nil, "%q", settings))}
+	return Checksums{settingsFile: Checksum(fmt.Appendf(nil, "%q", settings))}
+}
+
+// checksums covers the program and all files that a script install takes from the directory.
+func (r *run) checksums() Checksums {
+	sums := SettingsChecksums(r.settings)
 	names := []string{keysFile}
 	for _, host := range r.nodes {
 		names = append(names, path.Join(host, zoneFile))

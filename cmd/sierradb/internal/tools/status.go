@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -21,17 +22,31 @@ import (
 
 var statusTool = tool{
 	name: "status",
-	about: `Print the state of each node, and the buckets that need attention, as one node
-sees them. With --all, print the lines that Redis clients get with ECLUSTER.
-For an admin, also print the busiest clients and the stuck readers of all nodes,
-which don't change the exit code. The last line is the verdict. It says
-"healthy" only if the exit code would be 0 without --wait.
+	about: `Show whether a cluster is healthy, what is wrong with it, and what to do. Read
+the last line first, which is the verdict, and then the lines that begin with
+"advice:" or "waiting:". The exit code 0 means that it is safe to go on.
 
 Usage:
   sierradb status [HOST:PORT] [flags]
+
+Examples:
+  Find out what is wrong. The first of these nodes that answers is asked:
+    sierradb status db1:9090,db2:9090,db3:9090
+
+  Wait until you may restart, replace or remove the next node:
+    sierradb status db1:9090 --wait 10m
+
+  Wait until no node accepts a password that you have revoked:
+    sierradb status db1:9090 --wait 1m --users users
+
+  Check only that a process answers, as the health check of a container does:
+    sierradb status --alive
 `,
 	notes: `
-The exit code is 3 if:
+The report shows the cluster as one node sees it. An admin also gets the busiest
+clients and the stuck readers, which don't change the exit code.
+
+With or without --wait, the exit code is 3 if:
   - a node is unreachable or has found corruption;
   - a node has rejected its certificate for clients;
   - another site runs a copy of the store, or members of another store call a
@@ -39,19 +54,27 @@ The exit code is 3 if:
   - a bucket has no leader;
   - a replica has failed, does not vote yet, is being repaired, differs from
     other replicas, or lags by more than 10 seconds;
-  - the clients of a node have not been served for 5 seconds;
-  - retention is paused because a clock can't be trusted;
-  - a move or an erasure is stalled, unless --wait is given; or
-  - the archive of backup.to does not work, or is not known to be restorable,
-    unless --wait is given.
+  - the clients of a node have not been served for 5 seconds. A request that has
+    failed counts for 30 more seconds, unless a later one is served there; or
+  - retention is paused because a clock can't be trusted.
 
-With --wait, the exit code is also 3 if a replica lags by more than a second, if
-replicas are moving, are about to move or have yet to compare their logs, if a
-demoted node has yet to transfer a leadership, or if the nodes have different
-users. Use --wait before you stop, replace or remove the next node, and after
-you have revoked a password. It does not wait for moves that are blocked, which
-the report names. Nor does it wait for the archive, so that an outage of the
-object store can't block an upgrade.
+Without --wait, the exit code is also 3 if:
+  - a bucket has fewer replicas than the replication factor and the number of
+    nodes allow, for example because the other disks are too full;
+  - a move or an erasure is stalled; or
+  - the archive of backup.to does not work, or is not known to be restorable.
+
+--wait passes over these three faults, because their remedy may be a restart or
+a new node, which they must not block. It only prints a note about them, so end
+each procedure with a run without --wait. With --wait, the exit code is 3 until:
+  - no replica lags by more than a second, or has yet to compare its log;
+  - all moves have finished, except those that a line "waiting:" calls blocked;
+  - demoted nodes have handed over the buckets that they led; and
+  - all nodes have the same users.
+`,
+	exitCodes: `
+Exit codes: 0 if no fault above applies, 1 if no node can be asked or the login
+is refused, 2 for an invalid command line, 3 for the faults above.
 `,
 	newRun: func(c *toolCall) toolRun { return &statusCall{serverCall: serverCall{toolCall: c}} },
 }
@@ -63,6 +86,22 @@ type statusCall struct {
 	users string
 	alive bool
 	all   bool
+
+	checkMore  StatusCheck
+	moreFaults []string // its result
+}
+
+// A StatusCheck gets the number of nodes and the replication factor of the report that status has printed.
+type StatusCheck func(nodes, factor int) (faults, notes []string)
+
+// RunStatus runs the tool status with a further check, whose faults count like those of the cluster. The check is left
+// out with --wait and --alive. It may be slow, so it runs after the report has been printed, and before the verdict.
+func RunStatus(args []string, stdout, stderr io.Writer, checkMore StatusCheck) int {
+	t := statusTool
+	t.newRun = func(c *toolCall) toolRun {
+		return &statusCall{serverCall: serverCall{toolCall: c}, checkMore: checkMore}
+	}
+	return t.start(args, stdout, stderr)
 }
 
 func (c *statusCall) defineFlags(fs *pflag.FlagSet) {
@@ -143,12 +182,8 @@ func (c *statusCall) judge(state client.Value, digest string) (code int, differe
 	if c.wait > 0 || c.users != "" {
 		differences = usersDifferences(state, c.users, digest)
 	}
-	// While backup.to is being set node by node, the archive fails until the last node has it.
-	failsForArchive := c.wait <= 0 && health.ArchiveFails(state)
-	// A restart is the remedy for stalled work, so that must not hold up a rolling restart.
-	isStalled := c.wait <= 0 && health.IsStalled(state)
 	isUnsettled := c.wait > 0 && !health.IsRecent(state)
-	if len(differences) > 0 || !health.IsWhole(state) || isUnsettled || failsForArchive || isStalled {
+	if len(differences) > 0 || !health.IsWhole(state) || isUnsettled || c.wait <= 0 && health.IsAtRisk(state) {
 		return cmdline.ExitCorruption, differences
 	}
 	return cmdline.ExitOK, nil
@@ -182,9 +217,9 @@ func (c *statusCall) askStatus(db commandSender, digest string, last bool) (int,
 	}
 	busiest, hasBusiest := askBusiest(db)
 	readers, hasReaders := askReaders(db)
-	passedOver := c.passedOver(state, code)
 	if c.json {
-		for _, line := range passedOver {
+		code, notes := c.conclude(state, code)
+		for _, line := range slices.Concat(notes, c.moreFaults) {
 			fmt.Fprintln(c.stderr, "sierradb status:", line)
 		}
 		report := plainValue(state)
@@ -205,10 +240,10 @@ func (c *statusCall) askStatus(db commandSender, digest string, last bool) (int,
 		lines = summarizeBuckets(lines, state)
 	}
 	lines = slices.Concat(lines, splitAdvice(state), clientLines(busiest, c.all), spreadAdvice(state, busiest),
-		readerLines(readers, c.all), passedOver)
-	for _, line := range append(lines, c.verdict(state, digest)) {
-		c.printf("%s", line)
-	}
+		readerLines(readers, c.all))
+	c.printf("%s", strings.Join(lines, "\n"))
+	code, notes := c.conclude(state, code)
+	c.printf("%s", strings.Join(append(notes, c.verdict(state, digest)), "\n"))
 	return code, nil
 }
 

@@ -6,19 +6,29 @@ import (
 	"sierradb/internal/health"
 )
 
-// verdict returns the last line. It judges as a call without --wait does, since --wait passes over a failing archive
-// and stalled work.
+// verdict returns the last line. It judges as a call without --wait does, since --wait passes over some faults.
 func (c *statusCall) verdict(state client.Value, digest string) string {
 	withoutWait := statusCall{users: c.users}
 	_, differences := withoutWait.judge(state, digest)
-	verdict := health.Judge(state, differences)
+	verdict := health.Judge(state, append(differences, c.moreFaults...))
 	if code, _ := c.judge(state, digest); code != cmdline.ExitOK && verdict.Grade == health.Healthy {
 		return "verdict: not settled: all buckets serve, but the conditions of --wait are not met yet"
 	}
 	return "verdict: " + verdict.String()
 }
 
-// passedOver explains an exit code of 0 beside a degraded verdict.
+// conclude runs the further check of [RunStatus]. It returns the final exit code, and the lines before the verdict.
+func (c *statusCall) conclude(state client.Value, code int) (_ int, notes []string) {
+	if c.checkMore != nil && c.wait <= 0 {
+		c.moreFaults, notes = c.checkMore(len(health.ListIn(state, "nodes")), int(health.NumberIn(state, "factor")))
+	}
+	if len(c.moreFaults) > 0 {
+		code = cmdline.ExitCorruption
+	}
+	return code, append(notes, c.passedOver(state, code)...)
+}
+
+// passedOver explains an exit code of 0 beside a verdict other than healthy.
 func (c *statusCall) passedOver(state client.Value, code int) (lines []string) {
 	if code != cmdline.ExitOK {
 		return nil
@@ -29,6 +39,10 @@ func (c *statusCall) passedOver(state client.Value, code int) (lines []string) {
 	}
 	if health.IsStalled(state) {
 		lines = append(lines, "note: --wait has not waited for the stalled work, so the exit code is 0")
+	}
+	if health.BucketsLackingReplicas(state) > 0 {
+		lines = append(lines, "note: --wait has not waited for the missing replicas, so the exit code is 0: run status "+
+			"without --wait before you rely on them")
 	}
 	return lines
 }

@@ -1,11 +1,13 @@
 package tools
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"sierradb/client"
+	"sierradb/cmd/sierradb/internal/cmdline"
 )
 
 func TestStatus_Verdict(t *testing.T) {
@@ -53,6 +55,58 @@ func TestStatus_Verdict(t *testing.T) {
 	f(plain, growing(listOf(up, up, up), ok, ok, mapOf("state", "filling")), "not settled")
 	f(plain, growing(listOf(up, up, up, up), ok, ok, ok, mapOf("state", "filling")), "healthy")
 	f(&statusCall{users: "file"}, mapOf("nodes", listOf(mapOf("state", "up"))), "degraded: the users of node 0 differ")
+}
+
+// Full disks block the moves of replicas, and the cluster then calls itself settled.
+func TestStatus_MissingReplicas(t *testing.T) {
+	f := func(isLacking bool, factor int, roles, replicas string) {
+		t.Helper()
+		var nodes, held []client.Value
+		for _, role := range strings.Fields(roles) {
+			nodes = append(nodes, mapOf("state", "up", "role", role))
+		}
+		for _, state := range strings.Fields(replicas) {
+			held = append(held, mapOf("state", state, "entries_behind", 0))
+		}
+		state := mapOf("settled", 1, "factor", factor, "nodes", listOf(nodes...),
+			"buckets", listOf(mapOf("state", "ok", "replicas", listOf(held...))))
+		if code, _ := new(statusCall).judge(state, ""); (code == cmdline.ExitCorruption) != isLacking {
+			t.Errorf("factor %d, nodes %q, replicas %q: the exit code is %d", factor, roles, replicas, code)
+		}
+		waiting := &statusCall{wait: time.Minute}
+		if code, _ := waiting.judge(state, ""); code != 0 || (len(waiting.passedOver(state, code)) > 0) != isLacking {
+			t.Errorf("factor %d, nodes %q, replicas %q: --wait exits with %d, or its note is wrong", factor, roles, replicas,
+				code)
+		}
+	}
+	const three = "active active active "
+	f(true, 3, three, "ok")
+	f(true, 3, three, "ok ok standby")
+	f(true, 3, three+"active", "ok ok leaving filling")
+	f(true, 3, "active joining", "ok")
+	f(true, 5, three+"active active", "ok ok ok")
+	f(false, 3, three, "ok ok ok")
+	f(false, 3, "active", "ok")
+	f(false, 3, "active active", "ok standby")
+	f(false, 1, three, "ok")
+	f(false, 5, three+"active", "ok ok ok")
+	f(false, 5, three+"active drained", "ok ok ok")
+	f(false, 3, three+"draining", "ok ok ok filling")
+}
+
+func TestStatus_FurtherCheck(t *testing.T) {
+	state := mapOf("factor", 3, "nodes", listOf(mapOf("state", "up")))
+	check := func(nodes, factor int) (faults, notes []string) {
+		return []string{fmt.Sprint(nodes, " of ", factor)}, []string{"a note"}
+	}
+	plain := &statusCall{checkMore: check}
+	code, notes := plain.conclude(state, cmdline.ExitOK)
+	if verdict := plain.verdict(state, ""); code != 3 || len(notes) != 1 || verdict != "verdict: degraded: 1 of 3" {
+		t.Errorf("the exit code is %d, with %q and %q", code, notes, verdict)
+	}
+	if code, notes := (&statusCall{checkMore: check, wait: time.Minute}).conclude(state, 0); code != 0 || len(notes) > 0 {
+		t.Errorf("with --wait, the exit code is %d, with %q", code, notes)
+	}
 }
 
 func TestStatus_VerdictNamesTheNodeThatCausesIt(t *testing.T) {

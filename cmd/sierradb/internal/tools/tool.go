@@ -38,6 +38,8 @@ type tool struct {
 	piped bool
 	// extraAdvice ends the error for an argument too many.
 	extraAdvice string
+	// exitCodes ends the help in place of toolExitCodes.
+	exitCodes string
 
 	newRun func(*toolCall) toolRun
 }
@@ -130,7 +132,8 @@ func (t *tool) flagSet(c *toolCall, r toolRun) (fs *pflag.FlagSet, help *bool) {
 func (t *tool) writeHelp(w io.Writer) {
 	c := new(toolCall)
 	fs, _ := t.flagSet(c, t.newRun(c))
-	fmt.Fprint(w, t.about, "\nFlags:\n", fs.FlagUsagesWrapped(cmdline.Columns), t.notes, toolExitCodes)
+	fmt.Fprint(w, t.about, "\nFlags:\n", fs.FlagUsagesWrapped(cmdline.Columns), t.notes,
+		cmp.Or(t.exitCodes, toolExitCodes))
 }
 
 // start runs the tool and returns the exit code.

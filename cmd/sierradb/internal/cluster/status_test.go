@@ -1,0 +1,126 @@
+package cluster
+
+import (
+	"errors"
+	"strings"
+	"testing"
+)
+
+func TestStatus(t *testing.T) {
+	inVirtualTime(t, "a push with 0.9.0", func(d *fakeCopy) {
+		d.machine("db2").pushWithEarlierScript()
+		for _, v := range []verb{status, roll} {
+			d.wantRefusal(v, "db2 has files that 0.9.0 has pushed from another copy of the directory. These differ: program, "+
+				"users. Run 'sierradb cluster push'")
+		}
+		d.must(push(), status, roll)
+	})
+	inVirtualTime(t, "an outdated copy", func(d *fakeCopy) {
+		old := d.clone()
+		d.Users += "billing b\n"
+		d.must(push())
+		old.wantRefusal(status, "These differ: users. Replace this copy")
+	})
+	// f wants a note, and that neither status nor roll fails.
+	f := func(name, note string, change func(d *fakeCopy)) {
+		inVirtualTime(t, name, func(d *fakeCopy) {
+			change(d)
+			d.must(status, roll)
+			d.wantOutput("note: " + note)
+		})
+	}
+	const unpushed = "these files are not pushed to all nodes yet: "
+	f("an edit", unpushed+"users", func(d *fakeCopy) { d.Users += "billing b\n" })
+	f("an edit on a machine", unpushed+"users", func(d *fakeCopy) { d.machine("db1").files.Users = "admin b\n" })
+	f("an edit after a harmless push with 0.9.0", unpushed+"users", func(d *fakeCopy) {
+		d.machine("db1").hasEarlierScript = true
+		d.Users += "billing b\n"
+	})
+	f("an edit of a cluster that only 0.9.0 has installed", unpushed+"users", func(d *fakeCopy) {
+		for _, m := range d.machines {
+			m.hasEarlierScript = true
+			m.files.Revisions.IDs = nil
+			delete(m.files.Revisions.Files, "users")
+		}
+		d.Users += "billing b\n"
+	})
+	f("ECLUSTER FACTOR", "the replication factor is 5: write replication.factor = 5", func(*fakeCopy) {})
+
+	inVirtualTime(t, "a third machine", func(d *fakeCopy) {
+		d.must(retire("db3"))
+		d.add("db4")
+		d.machine("db4").isDead = true
+		d.must(status)
+		d.wantOutput("note: ssh does not reach db4")
+		d.machine("db4").isDead = false
+		d.must(push())
+		d.wantRefusal(status, "only 2 of the 3 machines in cluster.join have joined: run 'sierradb cluster start'")
+		d.must(start, status)
+	})
+}
+
+func TestRoll_SaysWhatItDoes(t *testing.T) {
+	inVirtualTime(t, "a rollback", func(d *fakeCopy) {
+		d.refuses = true // it must ask nothing
+		d.program = "0.9.0"
+		d.must(push("db1", "db3"), roll)
+		d.wantOutput("db1: the release 0.9.0 replaces new\ndb2: keeps the release new\n" +
+			"db3: the release 0.9.0 replaces new\ndb1: restarting")
+	})
+	inVirtualTime(t, "the node of a replaced disk", func(d *fakeCopy) {
+		clear(d.machine("db1").dirs)
+		d.reboot()
+		d.wantRefusal(roll, "after waiting for 2s")
+		d.wantOutput("waiting up to 2s: db1 does not find the cluster healthy: degraded; if node 0 is lost for good")
+	})
+	inVirtualTime(t, "a dead machine", func(d *fakeCopy) {
+		d.machine("db2").isDead = true
+		d.wantRefusal(roll, "run 'sierradb cluster retire db2'")
+		d.leaveOut("db2")
+		d.add("db4")
+		d.must(push())
+		d.check(d.run(start) != nil, "start does not wait for the dead node")
+		d.must(retire("db2"), roll, status)
+	})
+}
+
+func TestRetire_ANodeWithoutAnAddress(t *testing.T) {
+	inVirtualTime(t, "node 0", func(d *fakeCopy) {
+		d.refuses = true
+		err := d.run(func(o *Operator) error { return o.retireIndex(0, State{Members: []Member{{}}}, nil) })
+		d.check(errors.Is(err, errNotConfirmed), "the error is %v", err)
+		d.wantOutput("Node 0 is down. Its replicas")
+	})
+}
+
+func TestRestore_Room(t *testing.T) {
+	const lack = "LACK ROOM: db3 has 110 MiB free, and needs about 155 MiB. Without"
+	fill := func(d *fakeCopy) {
+		d.machine("db1").isFull = true // that is enough for the machine that restores
+		d.machine("db3").isFull = true
+	}
+	inVirtualTime(t, "enough", func(d *fakeCopy) {
+		d.must(split, status)
+		d.check(!strings.Contains(d.output.String(), "ROOM"), "the question speaks of room")
+		d.wantOutput("follow After any restore")
+	})
+	inVirtualTime(t, "too little", func(d *fakeCopy) {
+		fill(d)
+		d.refuses = true
+		d.wantRefusal(split, "not confirmed")
+		d.wantOutput(lack)
+		d.refuses = false
+		d.must(split, roll, clean(dir1))
+		d.wantOutput("warning: 8 buckets lack replicas")
+		d.wantRefusal(status, "still wait for replicas")
+	})
+	inVirtualTime(t, "after a lost site", func(d *fakeCopy) {
+		for _, m := range d.machines {
+			*m = fakeMachine{host: m.host, dirs: make(map[string]*fakeDir)}
+		}
+		fill(d)
+		d.mayLose = true
+		d.must(restore(Restore{Dir: dir2, From: d.archiveOf(d.current), NoProof: true}))
+		d.wantOutput(lack)
+	})
+}
