@@ -19,6 +19,9 @@ type Aggregate[S any] struct {
 	Evolve func(state S, e Event) (S, error)
 	// Snapshots, unless it is zero, spares a load the events before the last snapshot.
 	Snapshots Snapshots
+	// TrustSnapshots lets loads use a snapshot that the client of another language has marked as inexact, because a part
+	// of the state came back changed. If that part affects a result, loads are wrong. This client marks no snapshot.
+	TrustSnapshots bool
 	// AllowDeleted passes over trimmed and erased events, in place of returning [ErrIncompleteHistory].
 	AllowDeleted bool
 
@@ -124,7 +127,7 @@ func (a *Aggregate[S]) load(ctx context.Context, c *Client, s StreamID, decides 
 	if a.Snapshots != (Snapshots{}) {
 		cases = casesOfEvolve(a.Evolve)
 		a.checkRevision(c, s, cases.identity)
-		if stored, err = readSnapshot[S](ctx, c, s, a.revision(), cases.ignored); err != nil {
+		if stored, err = readSnapshot[S](ctx, c, s, a.revision(), cases.ignored, a.TrustSnapshots); err != nil {
 			return state, 0, err
 		}
 	}

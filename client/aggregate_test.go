@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"math"
 	"slices"
@@ -269,4 +270,43 @@ func TestLoad_UsesASnapshotThatLacksAFieldOnlyAfterATrim(t *testing.T) {
 	_, err = db.TrimBefore(ctx, stream, 1)
 	noError(t, err)
 	f(0)
+}
+
+// appendSnapshot stores the snapshot that another language has made after the one event of a stream, and has marked.
+func appendSnapshot(t *testing.T, db *client.Client, revision, payload string) client.StreamID {
+	t.Helper()
+	e := client.NewEvent{Stream: uuid.NewString(), Name: "Added", ID: uuid.New()}
+	_, err := db.Append(t.Context(), e)
+	noError(t, err)
+	const about = `{"stream":%q,"revision":%q,"version":0,"id":"%s","inexact":"state.Count"}`
+	_, err = db.Append(t.Context(), client.NewEvent{
+		Stream: "snapshot-{" + e.Stream + "}", Name: "Snapshot", Payload: []byte(payload),
+		Metadata: fmt.Appendf(nil, about, e.Stream, revision, e.ID),
+	})
+	noError(t, err)
+	return client.StreamID{ID: e.Stream}
+}
+
+func TestLoad_EachAggregateWarnsOfAnInexactSnapshotUnlessItTrustsIt(t *testing.T) {
+	type tally struct{ Count int }
+	var log strings.Builder
+	db := open(t, serve(t).addr, loggingTo(&log))
+	f := func(revision, payload string, trusts bool, want int, warning string) {
+		t.Helper()
+		log.Reset()
+		got, err := client.Load(within(t), db, appendSnapshot(t, db, revision, payload), client.Aggregate[tally]{
+			Evolve:    func(s tally, _ client.Event) (tally, error) { return tally{s.Count + 1}, nil },
+			Snapshots: client.Snapshots{Revision: revision, Every: 1}, TrustSnapshots: trusts,
+		})
+		if err != nil || got.State.Count != want || strings.Contains(log.String(), revision) != (warning != "") {
+			t.Errorf("%s gives %+v, %v, and logs %q", revision, got, err, &log)
+		}
+		wantLog(t, &log, warning)
+	}
+	for _, name := range []string{"cart", "stock"} {
+		f(name+"-1", `{"Count":70}`, false, 1, "correct state.Count in that program")
+		f(name+"-2", `{"Count":70}`, true, 70, "")
+		f(name+"-3", `{}`, true, 1, "lacks a field")
+		f(name+"-4", `{"Sum":70}`, true, 1, "does not fit")
+	}
 }

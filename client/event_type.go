@@ -57,9 +57,10 @@ func Upcast[Old, T any](upcast func(Old) T) Upcaster[T] {
 	}
 }
 
-// New returns an event to append, whose other fields may then be set. If the data can't be stored as it is, the append
-// fails with [ErrInvalidArg], and stores nothing. A change that you may intend gets one warning instead: a value in a
-// field with the tag "-", one that omitzero leaves out, or one that its own encoder or decoder changes, as by rounding.
+// New returns an event to append, whose other fields may then be set. If a reader could not decode the data, the append
+// fails with [ErrInvalidArg], and stores nothing. Data that comes back changed is stored, and gets one warning: such as
+// a hidden field of an embedded struct, a field with the tag "-", or a value that its own encoder rounds or masks. That
+// comparison looks at the first 100 events of the type, and then at one in 256.
 func (t EventType[T]) New(stream string, data T) NewEvent {
 	codec, err := t.codec()
 	e := NewEvent{Stream: stream, Name: t.Name, Schema: t.schema(), err: err}
@@ -69,17 +70,13 @@ func (t EventType[T]) New(stream string, data T) NewEvent {
 	if e.err != nil {
 		return e
 	}
-	payload, doubt, err := codec.Encode(data)
-	if doubt != nil {
-		warnOfType(t.Name, "data"+doubt.Path, changedData)
+	payload, changed, err := codec.Encode(data, notesOf(t.Name).made.takesNext())
+	if changed != "" {
+		warnOfType(t.Name, changed, changedData)
 	}
 	if err != nil {
-		path := ""
-		if loss, ok := errors.AsType[*jsondata.Difference](err); ok {
-			path = loss.Path
-		}
-		refusal := invalidArg("the data%s of %s would not come back from JSON: look for nil, NaN, a text that is not "+
-			"UTF-8, two fields of one name, or a type that can't decode what it encodes", path, t.Name)
+		refusal := invalidArg("the data of %s would not come back from JSON: look for nil, NaN, a text that is not "+
+			"UTF-8, two fields of one name, or a type that can't decode what it encodes", t.Name)
 		e.err = &dataError{kind: refusal, text: refusal.Error(), cause: err}
 	}
 	e.Payload = payload

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log"
+	"math"
 	"math/big"
 	"strings"
 	"sync"
@@ -63,7 +64,7 @@ func TestEventType_NewNamesTheFieldThatChanges(t *testing.T) {
 		member
 		Cache string `json:"-"`
 	}
-	wantError(t, newOf(order{member: member{uuid.New()}}).Err(), client.ErrInvalidArg, "the data.member.ID of N")
+	wantWarning(t, "field=data.member.ID", making(order{member: member{uuid.New()}}))
 	wantWarning(t, "", making(order{ID: "7"}))
 	wantWarning(t, "field=data.Cache", making(order{Cache: "secret"}))
 	wantWarning(t, "", making(timing{time.Now().In(time.FixedZone("EDT", -4*3600))}))
@@ -124,9 +125,10 @@ func TestEventType_NewTakesWhatAnEncoderIntends(t *testing.T) {
 	wantWarning(t, "field=data.Net", making(struct{ Net inCents }{1.0 / 3}))
 	wantWarning(t, "field=data[]", making([]lowerCase{"Ann@example.com"}))
 	wantWarning(t, "field=data.Token", making(login{"ann", "secret"}))
-	wantWarning(t, "field=data.n", making(bigAmount{}))
+	wantWarning(t, "", making(bigAmount{}))
+	wantWarning(t, "field=data.n", making(bigAmount{big.NewInt(5)}))
 	wantWarning(t, "", making(&sharedCounts{counts: map[string]int{}}))
-	wantError(t, newOf(struct{ To asterisks }{"secret"}).Err(), client.ErrInvalidArg, "the data.To of N")
+	wantWarning(t, "field=data.To", making(struct{ To asterisks }{"secret"}))
 }
 
 // A currency has a default.
@@ -147,15 +149,15 @@ func TestEventType_NewTakesDefaultsAndOmittedZeros(t *testing.T) {
 		Off   discount   `json:",omitzero"`
 		Until *time.Time `json:",omitzero"`
 	}
-	wantWarning(t, "field=data.In", making(struct{ In currency }{}))
+	wantWarning(t, "", making(struct{ In currency }{}))
 	wantWarning(t, "field=data.Off.In", making(offer{Off: discount{0, "EUR"}}))
-	wantWarning(t, "field=data.Until", making(offer{Until: new(time.Time)}))
+	wantWarning(t, "", making(offer{Until: new(time.Time)}))
 	type hiding struct {
 		offer
 		Off string
 	}
 	hidden := hiding{offer: offer{Off: discount{5, "EUR"}}}
-	wantError(t, newOf(hidden).Err(), client.ErrInvalidArg, "the data.offer.Off.Cents of N")
+	wantWarning(t, "field=data.offer.Off.Cents", making(hidden))
 }
 
 func TestEventType_UnknownFieldsHideNoChange(t *testing.T) {
@@ -185,12 +187,91 @@ func TestEventType_ReadWarnsOfMadeUpValues(t *testing.T) {
 	var plain client.EventType[receipt]
 	wantWarning(t, "", reading(`{"cents":0,`+id+`,`+day+`}`, plain))
 	wantWarning(t, "field=data.ID", reading(`{"cents":5,`+day+`}`, plain))
-	wantWarning(t, "a new value at each read", reading(`{"cents":5,`+id+`}`, plain))
-	wantWarning(t, "field=cents", reading(`{`+id+`,`+day+`}`, plain))
-	wantWarning(t, "", reading(`{`+id+`,`+day+`}`, client.EventType[receipt]{Unread: []string{"cents"}}))
+	wantWarning(t, "", reading(`{`+id+`}`, plain))
 	upcast := client.Upcast(func(old payment) receipt { return receipt{Cents: old.Cents, ID: uuid.New()} })
 	later := client.EventType[receipt]{Schema: 2, Upcasters: map[int]client.Upcaster[receipt]{1: upcast}}
 	wantWarning(t, "field=data.ID", reading(`{"cents":5}`, later))
+}
+
+// An account writes its fields under other names than it reads, except for Rate.
+type account struct {
+	CreditCents int      `json:"creditCents"`
+	Currency    string   `json:"currency"`
+	Owner       *payment `json:"owner"`
+	Rate        float64  `json:"rate"`
+}
+
+func (a *account) UnmarshalJSON(text []byte) error {
+	var stored struct {
+		CreditCents int `json:"credit_cents"`
+		Rate        float64
+	}
+	err := json.Unmarshal(text, &stored)
+	*a = account{CreditCents: stored.CreditCents, Currency: "EUR", Rate: stored.Rate}
+	return err
+}
+
+func TestEventType_ReadWarnsOfAFieldThatItsTypeOnlyWrites(t *testing.T) {
+	reading := func(payload string, unread ...string) func(string) error {
+		return func(name string) error {
+			kind := client.EventType[[]account]{Name: name, Unread: unread}
+			for range 101 { // so that only its new shape has the payload checked
+				_, err := kind.Read(client.Event{Name: name, Payload: []byte(`[{"creditCents":0},{}]`)})
+				noError(t, err)
+			}
+			_, err := kind.Read(client.Event{Name: name, Payload: []byte(`[` + payload + `,{}]`)})
+			return err
+		}
+	}
+	wantWarning(t, "field=creditCents", reading(`{"creditCents":500}`))
+	wantWarning(t, "field=currency", reading(`{"currency":"secret"}`))
+	wantWarning(t, "field=owner", reading(`{"owner":{"cents":1}}`))
+	wantWarning(t, "", reading(`{"creditCents":500}`, "creditCents"))
+	wantWarning(t, "", reading(`{"credit_cents":500,"owner":null,"rate":1.50}`))
+	wantWarning(t, "", reading(`{"rate":0.0}`))
+}
+
+func TestEventType_NewComparesTheFirstEventsAndThenASample(t *testing.T) {
+	for before, want := range map[int]string{99: "field=data.To", 100: "", 253: "", 255: "field=data.To"} {
+		var payloads []string
+		wantWarning(t, want, func(name string) error {
+			kind := client.EventType[struct{ To asterisks }]{Name: name}
+			for len(payloads) < before {
+				payloads = append(payloads, string(kind.New("s", struct{ To asterisks }{"***"}).Payload))
+			}
+			if e := kind.New("s", struct{ To asterisks }{"secret"}); string(e.Payload) != payloads[0] {
+				t.Errorf("event %d is stored as %s, %v", before, e.Payload, e.Err())
+			}
+			return nil
+		})
+	}
+	floats := client.EventType[float64]{Name: uuid.NewString()}
+	for range 300 {
+		wantError(t, floats.New("s", math.NaN()).Err(), client.ErrInvalidArg, "NaN")
+	}
+}
+
+// A method is a tagged union, whose zero value can't be encoded.
+type method struct{ of fmt.Stringer }
+
+func (m method) MarshalJSON() ([]byte, error) { return json.Marshal(m.of.String()) }
+
+func (m *method) UnmarshalJSON(text []byte) error {
+	if string(text) == `"Monday"` {
+		m.of = time.Monday
+	}
+	return nil
+}
+
+func TestEventType_TakesATaggedUnion(t *testing.T) {
+	kind := client.EventType[struct{ By method }]{Name: uuid.NewString()}
+	e := kind.New("s", struct{ By method }{method{time.Monday}})
+	noError(t, e.Err())
+	for payload, want := range map[string]fmt.Stringer{string(e.Payload): time.Monday, `{"By":"other"}`: nil} {
+		if data, err := kind.Read(client.Event{Name: kind.Name, Payload: []byte(payload)}); err != nil || data.By.of != want {
+			t.Errorf("%s is read as %v, %v", payload, data.By.of, err)
+		}
+	}
 }
 
 func TestEventType_WarnsOfTheApplicationsOwnSchema(t *testing.T) {

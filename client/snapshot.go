@@ -49,7 +49,10 @@ const snapshotName = "Snapshot"
 // recentSnapshots is among how many a load looks for its revision, since two revisions take turns during a deployment.
 const recentSnapshots = 4
 
-const snapshotUnreadable = "a snapshot can't be read, so the whole stream is read"
+const (
+	snapshotUnreadable = "a snapshot can't be read, so the whole stream is read"
+	snapshotInexact    = "a snapshot is used only if earlier events are deleted"
+)
 
 // snapshotsOf returns the stream for the snapshots of another. With one key, no restore leaves a snapshot ahead of its
 // events.
@@ -85,7 +88,7 @@ func (c *Client) EraseSnapshots(ctx context.Context, stream StreamID) (Trimmed, 
 
 // readSnapshot only warns if the snapshots can't be read, because they only save time.
 func readSnapshot[S any](
-	ctx context.Context, c *Client, s StreamID, revision string, ignored []string,
+	ctx context.Context, c *Client, s StreamID, revision string, ignored []string, isTrusted bool,
 ) (lastSnapshot[S], error) {
 	var stored lastSnapshot[S]
 	from := snapshotsOf(s)
@@ -110,7 +113,7 @@ func readSnapshot[S any](
 		stored.other = objectOf(e.Metadata).text("revision")
 		if stored.other == revision {
 			stored.other = ""
-			stored.snapshot = decodeSnapshot[S](c, e, s.ID, ignored)
+			stored.snapshot = decodeSnapshot[S](c, e, s.ID, ignored, isTrusted)
 		}
 		if stored.other == "" || e.Version == 0 {
 			break
@@ -122,8 +125,9 @@ func readSnapshot[S any](
 
 // decodeSnapshot returns the zero value if the event does not fit, or if its writer has ignored a type that the reader
 // does not ignore.
-func decodeSnapshot[S any](c *Client, e *Event, stream string, ignored []string) snapshot[S] {
+func decodeSnapshot[S any](c *Client, e *Event, stream string, ignored []string, isTrusted bool) snapshot[S] {
 	about := objectOf(e.Metadata)
+	revision := about.text("revision") // it stands before the semicolon of a warning, so each aggregate gets its own
 	version, err := strconv.ParseUint(string(about["version"]), 10, 53)
 	if err != nil || about.text("stream") != stream || !json.Valid(e.Payload) {
 		return snapshot[S]{}
@@ -132,21 +136,27 @@ func decodeSnapshot[S any](c *Client, e *Event, stream string, ignored []string)
 	_ = json.Unmarshal(about["ignored"], &lacking) // most snapshots have no such list
 	lacking = slices.DeleteFunc(lacking, func(name string) bool { return slices.Contains(ignored, name) })
 	if len(lacking) > 0 {
-		c.logOnce(snapshotUnreadable, fmt.Sprintf("the writer of a snapshot has ignored %s; change the revision %q",
-			strings.Join(lacking, ", "), about.text("revision")))
+		c.logOnce(snapshotUnreadable, fmt.Sprintf("the writer of a snapshot of %q has ignored %s; change the revision",
+			revision, strings.Join(lacking, ", ")))
 		return snapshot[S]{}
 	}
 	state, err := decodeState[S](e.Payload)
 	if err != nil {
-		c.logOnce(snapshotUnreadable, fmt.Sprintf("a snapshot does not fit the type of the state; change the revision "+
-			"%q: %v", about.text("revision"), err))
+		c.logOnce(snapshotUnreadable, fmt.Sprintf("a snapshot does not fit the type of the state of %q; change the "+
+			"revision: %v", revision, err))
 		return snapshot[S]{}
 	}
 	encoded, err := json.Marshal(&state)
-	isInexact := about.text("inexact") != "" || (err == nil && !jsondata.HasAllFields(e.Payload, encoded))
-	if isInexact {
-		c.logOnce("a snapshot is used only if earlier events are deleted", fmt.Sprintf("a snapshot lacks a field of "+
-			"the state, or its writer has marked it as inexact; change the revision %q", about.text("revision")))
+	isInexact := true
+	switch part := about.text("inexact"); {
+	case err == nil && !jsondata.HasAllFields(e.Payload, encoded):
+		c.logOnce(snapshotInexact, fmt.Sprintf("a snapshot lacks a field of the state of %q; change the revision", revision))
+	case part != "" && !isTrusted:
+		c.logOnce(snapshotInexact, fmt.Sprintf("the writer of a snapshot of %q has marked it as inexact; correct %s in "+
+			"that program, and change the revision. Or set the aggregate's TrustSnapshots, which makes loads wrong if that "+
+			"part affects a result", revision, part))
+	default:
+		isInexact = false
 	}
 	return snapshot[S]{state, &anchor{version, about.text("id")}, isInexact}
 }
@@ -178,7 +188,8 @@ func (p *snapshot[S]) write(
 			"%q had %q, and now has %q", recentSnapshots, to.ID, stored.other, revision))
 	}
 	if err != nil && ctx.Err() == nil && !errors.Is(err, ErrWrongVersion) && !errors.Is(err, ErrClosed) {
-		c.logOnce("loads get slower without snapshots", fmt.Sprintf("a snapshot can't be written; %q: %v", to.ID, err))
+		c.logOnce("loads get slower without snapshots", fmt.Sprintf("a snapshot can't be written for the revision %q; "+
+			"%q: %v", revision, to.ID, err))
 	}
 }
 

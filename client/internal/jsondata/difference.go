@@ -4,169 +4,133 @@ import (
 	"bytes"
 	"encoding/json"
 	"reflect"
-	"strings"
 	"sync"
 	"time"
 )
 
-// A Difference is a part of some data that its copy lacks. Its path quotes nothing but the type's own names.
-type Difference struct {
-	Path string
-	// isLoss is false if the program may intend the difference: the field has the tag "-", omitzero leaves it out, or
-	// its type has its own encoder or decoder.
-	isLoss bool
+// Difference returns the first part of some data that its copy lacks, as in "data.Lines[].Cents", or "". The path
+// quotes nothing but the type's own names.
+func Difference[T any](data, copied T) string {
+	return difference(reflect.ValueOf(&data).Elem(), reflect.ValueOf(&copied).Elem())
 }
 
-func (d *Difference) Error() string {
-	return "data" + d.Path + " does not come back from JSON as it is"
+func difference(data, copied reflect.Value) string {
+	if path, differs := (comparison{}).compare(data, copied); differs {
+		return "data" + path
+	}
+	return ""
 }
 
 // A comparison has the pointers and maps that it has followed, because a decoder may link a value to its parent.
-type comparison struct{ seen map[visit]bool }
+type comparison map[visit]bool
 
 type visit struct {
 	a, b uintptr
 	of   reflect.Type
 }
 
-// compare returns a loss if there is one, and otherwise any difference, or nil. Both values must be addressable.
-func (c *comparison) compare(a, b reflect.Value) *Difference {
-	switch a.Type() {
-	case reflect.TypeFor[time.Time]():
-		return compareTimes(*pointerTo(a).Interface().(*time.Time), *pointerTo(b).Interface().(*time.Time))
-	case reflect.TypeFor[json.RawMessage](): // JSON changes only its spelling, if it stores it at all
-		return lossUnless(b.Len() > 0 || a.Len() == 0 || string(a.Bytes()) == "null")
-	case reflect.TypeFor[json.Number]():
-		return lossUnless(b.Len() > 0 || a.Len() == 0)
-	}
-	d := c.compareParts(a, b)
-	if d == nil || !decodesItself(a.Type()) && !encodesItself(a.Type()) {
-		return d
-	}
-	if saysEqual(pointerTo(a), pointerTo(b)) {
-		return nil
-	}
-	if b.IsZero() && !comesBackZero(a) || !a.IsZero() && isMask(b) { // JSON has not stored the value at all
-		return &Difference{isLoss: true}
-	}
-	return &Difference{Path: d.Path}
+// compare takes addressable values. A zero value has nothing to lose, so a default may come back in its place.
+func (c comparison) compare(a, b reflect.Value) (path string, differs bool) {
+	path, differs = c.compareParts(a, b)
+	return path, differs && !a.IsZero() && !saysEqual(pointerTo(a), pointerTo(b))
 }
 
-func (c *comparison) compareParts(a, b reflect.Value) (found *Difference) {
+func (c comparison) compareParts(a, b reflect.Value) (path string, differs bool) {
 	switch a.Kind() {
 	case reflect.Struct:
-		if a.CanConvert(reflect.TypeFor[time.Time]()) { // its fields have the monotonic clock, which JSON leaves out
-			return compareTimes(*(*time.Time)(a.Addr().UnsafePointer()), *(*time.Time)(b.Addr().UnsafePointer()))
-		}
-		if hasLock(a) && encodesItself(a.Type()) { // only its own methods may read it
-			return nil
-		}
-		for i := range a.NumField() {
-			if d := c.compareField(a, b, i); d != nil {
-				found = worse(found, d, "."+a.Type().Field(i).Name)
-			}
-		}
-		return found
+		return c.compareFields(a, b)
 	case reflect.Slice, reflect.Array:
+		if a.Type() == reflect.TypeFor[json.RawMessage]() { // JSON changes only its spelling, if it stores it at all
+			return "", a.Len() > 0 && b.Len() == 0
+		}
 		if a.Len() != b.Len() {
-			return &Difference{isLoss: a.Len() > 0}
+			return "", true
 		}
-		if a.Kind() == reflect.Slice && a.Type().Elem().Kind() == reflect.Uint8 && bytes.Equal(a.Bytes(), b.Bytes()) {
-			return nil
+		if a.Kind() == reflect.Slice && a.Type().Elem().Kind() == reflect.Uint8 {
+			return "[]", !bytes.Equal(a.Bytes(), b.Bytes())
 		}
-		for i := range a.Len() {
-			found = worse(found, c.compare(a.Index(i), b.Index(i)), "[]")
+		for i := 0; i < a.Len() && !differs; i++ {
+			path, differs = c.compare(a.Index(i), b.Index(i))
 		}
-		return found
+		return "[]" + path, differs
 	case reflect.Map:
 		return c.compareMaps(pointerTo(a).Elem(), pointerTo(b).Elem())
 	case reflect.Pointer, reflect.Interface:
 		return c.compareTargets(pointerTo(a).Elem(), pointerTo(b).Elem())
 	case reflect.Func:
-		return lossUnless(a.IsNil() == b.IsNil())
+		return "", b.IsNil()
 	}
-	if a.Equal(b) {
-		return nil
-	}
-	return &Difference{isLoss: !a.IsZero()}
+	return "", !a.Equal(b)
 }
 
-// compareField does not look into a field with the tag "-", which may lead to memory that other goroutines change.
-func (c *comparison) compareField(a, b reflect.Value, i int) *Difference {
-	if tag := a.Type().Field(i).Tag.Get("json"); tag != "-" {
-		d := c.compare(a.Field(i), b.Field(i))
-		if d != nil && d.isLoss && strings.Contains(tag, ",omitzero") && saysZero(a.Field(i)) {
-			d.isLoss = false
+// compareFields does not look into memory that other goroutines may change: that of a type with a lock and an encoder,
+// and that behind a field with the tag "-".
+func (c comparison) compareFields(a, b reflect.Value) (path string, differs bool) {
+	if a.CanConvert(reflect.TypeFor[time.Time]()) { // its fields have the monotonic clock, which JSON leaves out
+		return "", !isSameTime(*(*time.Time)(a.Addr().UnsafePointer()), *(*time.Time)(b.Addr().UnsafePointer()))
+	}
+	if hasLock(a) && encodesItself(a.Type()) {
+		return "", false
+	}
+	for i := range a.NumField() {
+		field := a.Type().Field(i)
+		if field.Tag.Get("json") == "-" {
+			path, differs = "", !a.Field(i).IsZero() && b.Field(i).IsZero()
+		} else {
+			path, differs = c.compare(a.Field(i), b.Field(i))
 		}
-		return d
+		if differs {
+			return "." + field.Name + path, true
+		}
 	}
-	if a.Field(i).IsZero() || !b.Field(i).IsZero() { // a decoder has restored the field
-		return nil
-	}
-	return new(Difference)
+	return "", false
 }
 
-func (c *comparison) compareMaps(a, b reflect.Value) (found *Difference) {
-	if a.Len() != b.Len() {
-		return &Difference{isLoss: a.Len() > 0}
-	}
-	if a.Len() == 0 || !c.isNew(a, b) {
-		return nil
+func (c comparison) compareMaps(a, b reflect.Value) (path string, differs bool) {
+	if a.Len() != b.Len() || !c.isNew(a, b) {
+		return "", a.Len() != b.Len()
 	}
 	for key, value := range a.Seq2() {
-		if other := b.MapIndex(key); other.IsValid() {
-			found = worse(found, c.compare(addressable(value), addressable(other)), "[]")
-		} else {
-			found = worse(found, &Difference{isLoss: !decodesItself(key.Type())}, "[]")
+		other := b.MapIndex(key)
+		if !other.IsValid() {
+			return "[]", true
+		}
+		if path, differs = c.compare(addressable(value), addressable(other)); differs {
+			return "[]" + path, true
 		}
 	}
-	return found
+	return "", false
 }
 
-func (c *comparison) compareTargets(a, b reflect.Value) *Difference {
+func (c comparison) compareTargets(a, b reflect.Value) (path string, differs bool) {
 	switch {
-	case a.IsNil() && b.IsNil():
-		return nil
-	case a.IsNil():
-		return new(Difference) // an encoder has filled in a default
-	case b.IsNil():
-		return &Difference{isLoss: hasContent(a)}
-	case a.Elem().Type() != b.Elem().Type():
-		return &Difference{isLoss: true}
-	case a.Kind() == reflect.Pointer && !c.isNew(a, b):
-		return nil
+	case a.IsNil() || a.Kind() == reflect.Pointer && !c.isNew(a, b):
+		return "", false
+	case b.IsNil() || a.Elem().Type() != b.Elem().Type():
+		return "", !a.Elem().IsZero()
 	}
 	return c.compare(addressable(a.Elem()), addressable(b.Elem()))
 }
 
-// hasContent is false for the pointers that JSON can't tell from nil: one to null, and an embedded one whose fields are
-// all left out.
-func hasContent(pointer reflect.Value) bool {
-	text, err := json.Marshal(pointer.Interface())
-	return err == nil && string(text) != "null" && string(text) != "{}"
-}
-
-func (c *comparison) isNew(a, b reflect.Value) bool {
-	if c.seen == nil {
-		c.seen = make(map[visit]bool)
-	}
+func (c comparison) isNew(a, b reflect.Value) bool {
 	v := visit{a.Pointer(), b.Pointer(), a.Type()}
-	isNew := v.a != v.b && !c.seen[v] // other goroutines may change a table that both values share
-	c.seen[v] = true
+	isNew := v.a != v.b && !c[v] // other goroutines may change a table that both values share
+	c[v] = true
 	return isNew
 }
 
-func compareTimes(a, b time.Time) *Difference {
+func isSameTime(a, b time.Time) bool {
 	_, offset := a.Zone()
 	_, other := b.Zone()
-	if a.Equal(b) && (offset == other || a.IsZero()) { // omitzero leaves out the zero time of any zone
-		return nil
-	}
-	return &Difference{isLoss: b.IsZero()}
+	return a.Equal(b) && (offset == other || a.IsZero()) // omitzero leaves out the zero time of any zone
 }
 
 // saysEqual asks the method Equal or Cmp of two pointers, since a type such as a decimal has several forms of a value.
+// It asks only a type with its own JSON, but no time, whose Equal ignores the offset.
 func saysEqual(a, b reflect.Value) bool {
+	if t := a.Type().Elem(); t == reflect.TypeFor[time.Time]() || !decodesItself(t) && !encodesItself(t) {
+		return false
+	}
 	defer func() { _ = recover() }() // such a method may not expect a zero value, whose pointers are nil
 	for yes, method := range map[any]reflect.Value{true: a.MethodByName("Equal"), 0: a.MethodByName("Cmp")} {
 		for _, other := range []reflect.Value{b, b.Elem()} {
@@ -179,32 +143,6 @@ func saysEqual(a, b reflect.Value) bool {
 	return false
 }
 
-// saysZero asks the method IsZero, as omitzero does. The value must not be a nil pointer.
-func saysZero(v reflect.Value) bool {
-	pointer := pointerTo(v)
-	if v.Kind() == reflect.Pointer {
-		pointer = pointer.Elem()
-	}
-	value, hasMethod := pointer.Interface().(interface{ IsZero() bool })
-	return hasMethod && value.IsZero()
-}
-
-func comesBackZero(v reflect.Value) bool {
-	decoded := reflect.New(v.Type())
-	text, err := json.Marshal(pointerTo(v).Interface())
-	return err == nil && json.Unmarshal(text, decoded.Interface()) == nil && decoded.Elem().IsZero()
-}
-
-// isMask reports whether a decoded text is what its type also writes for the empty text, such as "***".
-func isMask(v reflect.Value) bool {
-	if v.Kind() != reflect.String || v.IsZero() || decodesItself(v.Type()) {
-		return false
-	}
-	var mask string
-	text, err := json.Marshal(reflect.New(v.Type()).Interface())
-	return err == nil && json.Unmarshal(text, &mask) == nil && mask == v.String()
-}
-
 func hasLock(record reflect.Value) bool {
 	for i := range record.NumField() {
 		t := withoutPointer(record.Field(i).Type())
@@ -213,21 +151,6 @@ func hasLock(record reflect.Value) bool {
 		}
 	}
 	return false
-}
-
-// worse takes a further difference, and the step of the path that leads to it.
-func worse(found, d *Difference, step string) *Difference {
-	if d == nil || found != nil && (found.isLoss || !d.isLoss) {
-		return found
-	}
-	return &Difference{step + d.Path, d.isLoss}
-}
-
-func lossUnless(isSame bool) *Difference {
-	if isSame {
-		return nil
-	}
-	return &Difference{isLoss: true}
 }
 
 // pointerTo also gives access to an unexported field.

@@ -17,25 +17,25 @@ func HasAllFields(text, other []byte) bool {
 	return len(paths) == before
 }
 
-// pathsIn has the text of each value without parts. It gives the elements of a list one path, because the order
-// of a set may vary.
+// pathsIn has the texts of the values at each path: nothing for null, and only a brace for an object. It gives the
+// elements of a list one path, because the order of a set may vary.
 func pathsIn(text []byte) map[string][]byte {
 	paths, s := make(map[string][]byte), scanner{text: text}
 	var visit func(path string)
 	visit = func(path string) {
-		paths[path] = nil
-		first := s.peek()
-		if first != '{' && first != '[' {
-			paths[path] = s.value()
-			return
-		}
-		s.enter()
-		for s.more() {
-			if first == '{' {
+		switch s.peek() {
+		case '{':
+			paths[path] = append(paths[path], '{')
+			for s.enter(); s.more(); {
 				visit(path + "." + strings.ToLower(string(s.key())))
-			} else {
+			}
+		case '[':
+			paths[path] = append(paths[path], ""...) // the path exists even if the list is empty
+			for s.enter(); s.more(); {
 				visit(path)
 			}
+		default:
+			paths[path] = append(paths[path], bytes.TrimPrefix(s.value(), []byte("null"))...)
 		}
 	}
 	visit("")

@@ -1,4 +1,4 @@
-// Package jsondata stores the data of event types as JSON. It uses encoding/json, but refuses what that package would
+// Package jsondata stores the data of event types as JSON. It uses encoding/json, but reports what that package would
 // change or leave zero without an error.
 package jsondata
 
@@ -32,34 +32,32 @@ var (
 )
 
 // Encode returns JSON that Decode accepts. A nil slice or map becomes an empty one, because other languages would
-// take null for a missing value. If the data would not come back as it is, the error is a *Difference. One that the
-// program may intend is returned as a doubt, beside the JSON.
-func (c Codec[T]) Encode(data T) (payload []byte, doubt *Difference, _ error) {
-	return c.shape.encode(reflect.ValueOf(&data))
+// take null for a missing value. If compares is set, it also returns the [Difference] of the data and its copy.
+func (c Codec[T]) Encode(data T, compares bool) (payload []byte, changed string, _ error) {
+	return c.shape.encode(reflect.ValueOf(&data), compares)
 }
 
-func (s *shape) encode(pointer reflect.Value) ([]byte, *Difference, error) {
+func (s *shape) encode(pointer reflect.Value, compares bool) (payload []byte, changed string, _ error) {
 	payload, err := json.Marshal(pointer.Interface())
 	if err != nil {
-		return nil, nil, err
+		return nil, "", err
 	}
 	if hasReplacedBytes(payload) {
-		return nil, nil, errNoUTF8
+		return nil, "", errNoUTF8
 	}
 	if string(payload) == "null" && s.empty == "" {
-		return nil, nil, errNull
+		return nil, "", errNull
 	}
 	decoded := reflect.New(pointer.Type().Elem())
 	if err := unmarshal(payload, decoded.Interface()); err != nil {
-		return nil, nil, err
+		return nil, "", err
 	}
 	found, err := s.check(payload, nil)
 	if err != nil {
-		return nil, nil, err
+		return nil, "", err
 	}
-	difference := new(comparison).compare(pointer.Elem(), decoded.Elem())
-	if difference != nil && difference.isLoss {
-		return nil, nil, difference
+	if compares {
+		changed = difference(pointer.Elem(), decoded.Elem())
 	}
 	var filled []byte
 	copied := 0
@@ -67,7 +65,7 @@ func (s *shape) encode(pointer reflect.Value) ([]byte, *Difference, error) {
 		filled = append(append(filled, payload[copied:n.at]...), n.empty...)
 		copied = n.at + len("null")
 	}
-	return append(filled, payload[copied:]...), difference, nil
+	return append(filled, payload[copied:]...), changed, nil
 }
 
 // hasReplacedBytes finds the escape that encoding/json writes for invalid bytes. It writes a real U+FFFD as it is.

@@ -73,8 +73,7 @@ func (b shapeBuilder) shapeOf(t reflect.Type) (s *shape, err error) {
 	case kind == reflect.Interface:
 		err = fmt.Errorf("a value in an %v would come back with another type: use its own type, or json.RawMessage", t)
 	case decodesItself(t):
-		zero, _ := json.Marshal(reflect.New(t).Interface())
-		s.isOptional = string(zero) == "null"
+		s.isOptional = isZeroNull(t)
 		err = checkEmbedding(t)
 	case kind == reflect.Slice && t.Elem().Kind() == reflect.Uint8 && !decodesItself(t.Elem()):
 		s.empty = `""`
@@ -95,6 +94,13 @@ func (b shapeBuilder) shapeOf(t reflect.Type) (s *shape, err error) {
 		s.basic = kind
 	}
 	return s, err
+}
+
+// isZeroNull is false for an encoder that panics at the zero value, as that of a tagged union may.
+func isZeroNull(t reflect.Type) bool {
+	defer func() { _ = recover() }()
+	zero, _ := json.Marshal(reflect.New(t).Interface())
+	return string(zero) == "null"
 }
 
 func decodesItself(t reflect.Type) bool {

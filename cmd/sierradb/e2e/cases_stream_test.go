@@ -40,14 +40,16 @@ func (s *caseStep) load(t *testing.T, db *client.Client, key uuid.UUID) (any, er
 
 type caseAggregate struct {
 	client.Snapshots
-	AllowDeleted bool `json:"allow_deleted"`
-	At           *uint64
+	AllowDeleted   bool `json:"allow_deleted"`
+	TrustSnapshots bool `json:"trust_snapshots"`
+	At             *uint64
 }
 
 // counter returns an aggregate whose state is the number of its events.
 func (a *caseAggregate) counter() client.Aggregate[int] {
 	evolve := func(count int, _ client.Event) (int, error) { return count + 1, nil }
 	counter := client.Aggregate[int]{Evolve: evolve, Snapshots: a.Snapshots, AllowDeleted: a.AllowDeleted}
+	counter.TrustSnapshots = a.TrustSnapshots
 	if a.At != nil {
 		return counter.At(*a.At)
 	}
