@@ -18,14 +18,20 @@ import java.util.stream.Stream;
  */
 @CheckReturnValue
 public final class Aggregate<S> {
-    private final Supplier<S> initial;
+    private final Initial<S> initial;
     private final BiFunction<S, Event, S> evolve;
     private final Snapshotting<S> snapshotting; // null without snapshots
     private final boolean allowsDeleted;
+    private final boolean trustsSnapshots;
     private final long version; // of at, or else History.END
-    // No load gets this state, so it changes only if initial returns shared objects.
-    private final S sample;
-    private final int sampleHash;
+
+    /** Makes initial states. No load gets the sample, so it changes only if the function returns shared objects. */
+    private record Initial<S>(Supplier<S> function, S sample, int sampleHash) {
+        static <S> Initial<S> of(Supplier<S> function) {
+            S sample = Objects.requireNonNull(function, "initial").get();
+            return new Initial<>(function, sample, Objects.hashCode(sample));
+        }
+    }
 
     /**
      * Defines an aggregate without snapshots, which refuses a history with deleted events.
@@ -35,28 +41,16 @@ public final class Aggregate<S> {
      *     is such a function.
      */
     public Aggregate(Supplier<S> initial, BiFunction<S, Event, S> evolve) {
-        this(Objects.requireNonNull(initial, "initial"), Objects.requireNonNull(evolve, "evolve"), null, false,
-                History.END);
+        this(Initial.of(initial), Objects.requireNonNull(evolve, "evolve"), null, false, false, History.END);
     }
 
-    private Aggregate(Supplier<S> initial, BiFunction<S, Event, S> evolve, Snapshotting<S> snapshotting,
-            boolean allowsDeleted, long version) {
+    private Aggregate(Initial<S> initial, BiFunction<S, Event, S> evolve, Snapshotting<S> snapshotting,
+            boolean allowsDeleted, boolean trustsSnapshots, long version) {
         this.initial = initial;
         this.evolve = evolve;
         this.snapshotting = snapshotting;
         this.allowsDeleted = allowsDeleted;
-        this.version = version;
-        sample = initial.get();
-        sampleHash = Objects.hashCode(sample);
-    }
-
-    private Aggregate(Aggregate<S> same, long version) {
-        initial = same.initial;
-        evolve = same.evolve;
-        snapshotting = same.snapshotting;
-        allowsDeleted = same.allowsDeleted;
-        sample = same.sample;
-        sampleHash = same.sampleHash;
+        this.trustsSnapshots = trustsSnapshots;
         this.version = version;
     }
 
@@ -77,7 +71,8 @@ public final class Aggregate<S> {
     /**
      * Lets loads begin at a snapshot. The initial state passes through JSON, too, so that a state which can't be stored
      * fails in the first test. A state that holds one mutable object twice gets no snapshot. If a state changes in
-     * a way that its {@code equals} ignores, loads use its snapshot only if earlier events are deleted.
+     * a way that its {@code equals} ignores, loads use its snapshot only if earlier events are deleted, or with
+     * {@link #trustSnapshots}.
      *
      * @param revision only snapshots with this text are used. Give it a name and a number, as in {@code balance-1}, and
      *     raise the number whenever the state or the way to it changes.
@@ -90,19 +85,29 @@ public final class Aggregate<S> {
     public Aggregate<S> snapshots(String revision, int every, Function<S, String> toJson,
             Function<String, S> fromJson) {
         Snapshotting<S> settings = new Snapshotting<>(revision, every, toJson, fromJson, "");
-        S first = initial.get();
-        String json = settings.jsonOf(first);
-        S copy = fromJson.apply(json);
+        S first = initial.function().get();
+        String json = toJson.apply(first);
+        S copy = settings.copyOf(first, json);
         String inexact = settings.inexactPart(first, copy);
         // A constant needs the copy, or all loads would share it.
-        boolean keepsInitial = first != sample && (SharedParts.areSplit(first, copy) || !inexact.isEmpty());
-        return new Aggregate<>(keepsInitial ? initial : () -> fromJson.apply(json), evolve,
-                new Snapshotting<>(revision, every, toJson, fromJson, inexact), allowsDeleted, version);
+        boolean keepsInitial = first != initial.sample() && (SharedParts.areSplit(first, copy) || !inexact.isEmpty());
+        return new Aggregate<>(keepsInitial ? initial : Initial.of(() -> fromJson.apply(json)), evolve,
+                new Snapshotting<>(revision, every, toJson, fromJson, inexact), allowsDeleted, trustsSnapshots,
+                version);
+    }
+
+    /**
+     * Lets loads use a snapshot that is marked as inexact, and ends that warning. Call it only if the part of the state
+     * that the warning names affects no result, such as the order of a set that nothing iterates. Otherwise loads are
+     * wrong. A snapshot that lacks a field or does not fit is treated as without this call.
+     */
+    public Aggregate<S> trustSnapshots() {
+        return new Aggregate<>(initial, evolve, snapshotting, allowsDeleted, true, version);
     }
 
     /** Passes over trimmed and erased events, in place of throwing {@link IncompleteHistoryException}. */
     public Aggregate<S> allowDeleted() {
-        return new Aggregate<>(initial, evolve, snapshotting, true, version);
+        return new Aggregate<>(initial, evolve, snapshotting, true, trustsSnapshots, version);
     }
 
     /**
@@ -114,7 +119,7 @@ public final class Aggregate<S> {
         if (streamVersion < 0 || streamVersion == History.END) {
             throw new IllegalArgumentException("at takes the version of an event, got " + streamVersion);
         }
-        return new Aggregate<>(this, streamVersion);
+        return new Aggregate<>(initial, evolve, snapshotting, allowsDeleted, trustsSnapshots, streamVersion);
     }
 
     Loaded<S> load(Pool pool, StreamId stream) {
@@ -147,7 +152,7 @@ public final class Aggregate<S> {
         if (snapshotting != null) {
             Snapshotting<S> settings = allowsDeleted ? snapshotting.allowingDeleted() : snapshotting;
             pool.mistakes().checkRevision(stream, settings.revision(), Evolver.codeOf(evolve));
-            snapshots = new Snapshots<>(pool, stream, settings, Evolver.ignoredBy(evolve));
+            snapshots = new Snapshots<>(pool, stream, settings, Evolver.ignoredBy(evolve), trustsSnapshots);
         }
         Snapshots.Snapshot<S> snapshot = snapshots == null ? null
                 : snapshots.read().filter(found -> found.last().version() <= until)
@@ -156,7 +161,7 @@ public final class Aggregate<S> {
         History history = new History(pool, stream, until, fold::add, this::noteDeleted);
         fold.state = snapshot == null ? null : snapshot.state();
         if (snapshot == null || !history.visitAfter(snapshot.last())) {
-            fold.state = initial.get();
+            fold.state = initial.function().get();
             history.visitAll();
             checkUnshared(fold, pool.mistakes());
         }
@@ -170,7 +175,7 @@ public final class Aggregate<S> {
     /** Replaces a snapshot by the state that its events give, unless some of those are deleted. */
     private Snapshots.Snapshot<S> replayed(Pool pool, StreamId stream, Snapshots.Snapshot<S> stored) {
         Fold whole = new Fold();
-        whole.state = initial.get();
+        whole.state = initial.function().get();
         try {
             new History(pool, stream, stored.last().version(), whole::add, what -> {
                 throw new IncompleteHistoryException(what, "use the snapshot");
@@ -191,7 +196,8 @@ public final class Aggregate<S> {
     /** A class without a hashCode of its own does not show a change, so a shared object of it only gets a warning. */
     private void checkUnshared(Fold fold, Mistakes mistakes) {
         String remedy = "let initial make a new one, with all its parts";
-        if (Objects.hashCode(sample) != sampleHash) {
+        S sample = initial.sample();
+        if (Objects.hashCode(sample) != initial.sampleHash()) {
             throw new IllegalStateException("a state that initial returns each time has changed: " + remedy);
         }
         if (fold.count > 0 && fold.state == sample && sample != null && isMutable(sample.getClass())) {

@@ -4,6 +4,7 @@ import java.lang.reflect.Field;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.Comparator;
+import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.IdentityHashMap;
 import java.util.Iterator;
@@ -14,10 +15,13 @@ import java.util.Optional;
 import java.util.PriorityQueue;
 import java.util.SortedMap;
 import java.util.SortedSet;
+import java.util.Spliterator;
 import java.util.function.Consumer;
 
 /** Compares a value with its copy field by field, because equals may be missing, or may leave out fields. */
 final class Difference {
+    private static final int SEARCHES_MAX = 32; // in one collection, since each takes linear time
+
     private final Map<Object, Object> seen = new IdentityHashMap<>(4); // many ways may lead to one object
     private final boolean isState; // which later events change, so its collections must keep their rules, too
 
@@ -32,16 +36,17 @@ final class Difference {
 
     /** To encode the copy fills the caches of its getters, as it has done in the value. */
     static <T> Optional<String> afterEncoding(T value, T copy, Consumer<T> encode, boolean isState) {
-        Optional<String> found = new Difference(isState).find(value, copy);
-        if (found.isEmpty()) {
-            return found;
-        }
-        try {
-            encode.accept(copy);
-        } catch (RuntimeException unable) { // a getter needs the field that the copy lacks
-            return found;
-        }
+        attempt(() -> encode.accept(copy));
         return new Difference(isState).find(value, copy);
+    }
+
+    /** Runs a step of a check, which must not fail a call: a getter may need a field that is missing, for example. */
+    static void attempt(Runnable step) {
+        try {
+            step.run();
+        } catch (RuntimeException | StackOverflowError unable) {
+            return;
+        }
     }
 
     private Optional<String> find(Object value, Object copy) {
@@ -60,11 +65,11 @@ final class Difference {
         } else if (a instanceof Optional<?> one && b instanceof Optional<?> other) {
             return in(one.orElse(null), other.orElse(null));
         } else if (a instanceof Map<?, ?> one && b instanceof Map<?, ?> other) {
-            return inAnyOrder(one.entrySet(), other.entrySet()).or(() -> inAddedFields(a, b));
+            return inCollection(a, b, one.entrySet(), other.entrySet());
         } else if (a instanceof Map.Entry<?, ?> one && b instanceof Map.Entry<?, ?> other) {
             return in(one.getKey(), other.getKey()).or(() -> in(one.getValue(), other.getValue()));
         } else if (a instanceof Collection<?> one && b instanceof Collection<?> other) {
-            return (a instanceof List ? inOrder(one, other) : inAnyOrder(one, other)).or(() -> inAddedFields(a, b));
+            return inCollection(a, b, one, other);
         } else if (a instanceof Object[] one && b instanceof Object[] other) {
             return inOrder(Arrays.asList(one), Arrays.asList(other));
         } else if (a.getClass().isArray()) {
@@ -77,24 +82,38 @@ final class Difference {
         return inFields(a, b);
     }
 
+    /**
+     * In a state, a collection with an order must come back with one. If it can't grow, or if the copy is of a library,
+     * which may keep an order without saying so, it is enough that the elements are in the same order.
+     */
+    private Optional<String> inCollection(Object a, Object b, Collection<?> one, Collection<?> other) {
+        boolean losesOrder = isState && isOrdered(one) && !isOrdered(other);
+        if (losesOrder && SharedParts.isMutable(a) && SharedParts.isOfJdk(b.getClass())) {
+            return Optional.of("");
+        }
+        return (a instanceof List || losesOrder ? inOrder(one, other) : inAnyOrder(one, other))
+                .or(() -> addsToCollection(a.getClass()) ? inFields(a, b) : Optional.empty());
+    }
+
+    private static boolean isOrdered(Collection<?> elements) {
+        return elements instanceof List || elements.spliterator().hasCharacteristics(Spliterator.ORDERED);
+    }
+
     /** Returns 2 for a comparator, 1 for the natural order, and otherwise 0. JSON has neither, and equals sees none. */
     private static int sortingOf(Object value) {
         Object order = value instanceof SortedMap<?, ?> map ? map.comparator()
                 : value instanceof SortedSet<?> set ? set.comparator()
-                : value instanceof PriorityQueue<?> queue ? queue.comparator() : value;
+                : value instanceof PriorityQueue<?> heap ? heap.comparator() : value instanceof EnumSet ? null : value;
         return order == value ? 0 : order == null || order == Comparator.naturalOrder() ? 1 : 2;
     }
 
     /**
-     * A subclass of ArrayList or the like has data in its fields, and rules in its methods, as LinkedHashSet has. A
-     * library's collection has only its layout there, and may keep an order in its own way.
+     * A program's subclass of ArrayList or the like has data in its fields, and rules in its methods, as a bounded
+     * LinkedHashMap has. A library's collection, which extends an abstract class, has only its layout there.
      */
-    private Optional<String> inAddedFields(Object a, Object b) {
-        Class<?> base = a.getClass().getSuperclass();
-        boolean isSubclass = SharedParts.isOfJdk(base) && Cloneable.class.isAssignableFrom(base);
-        boolean hasRules = isState && (!SharedParts.isOfJdk(a.getClass()) || SharedParts.isOfJdk(b.getClass()));
-        boolean addsMore = hasRules || !SharedParts.fieldsOf(a.getClass()).isEmpty();
-        return isSubclass && addsMore ? inFields(a, b) : Optional.empty();
+    private boolean addsToCollection(Class<?> type) {
+        return SharedParts.isOfJdk(type.getSuperclass()) && Cloneable.class.isAssignableFrom(type.getSuperclass())
+                && (isState ? !SharedParts.isOfJdk(type) : !SharedParts.fieldsOf(type).isEmpty());
     }
 
     private Optional<String> inFields(Object a, Object b) {
@@ -126,15 +145,23 @@ final class Difference {
         return found;
     }
 
-    /** Only an element that has no equal key in the copy takes a search. */
+    /**
+     * An element that has no equal key in the copy takes a search. After the last search, an event counts as intact,
+     * because it could only get a warning, and a state as changed, because a wrong one would last.
+     */
     private Optional<String> inAnyOrder(Collection<?> a, Collection<?> b) {
         Map<Object, Object> byKey = new HashMap<>();
         b.forEach(part -> byKey.put(keyOf(part), part));
         Optional<String> found = unless(a.size() == b.size());
+        int searches = 0;
         for (Iterator<?> parts = a.iterator(); found.isEmpty() && parts.hasNext();) {
             Object part = parts.next();
-            found = byKey.containsKey(keyOf(part)) ? in(part, byKey.get(keyOf(part))).map(field -> "[]" + field)
-                    : unless(b.stream().anyMatch(other -> in(part, other).isEmpty()));
+            if (byKey.containsKey(keyOf(part))) {
+                found = in(part, byKey.get(keyOf(part))).map(field -> "[]" + field);
+            } else {
+                searches++;
+                found = unless(searches > SEARCHES_MAX ? !isState : b.stream().anyMatch(e -> in(part, e).isEmpty()));
+            }
         }
         return found;
     }

@@ -139,7 +139,8 @@ public final class EventType<T> {
      * Returns an event to append. It keeps its schema, whichever metadata it gets later.
      *
      * @throws IllegalArgumentException if the data would not come back equal from the codec. A change that no
-     *     {@code equals} shows may be that of a cache, so it gets a warning, unless its field is transient.
+     *     {@code equals} shows may be that of a cache, so it gets a warning, unless its field is transient. That
+     *     comparison looks at the first 100 events of the type, and then at one in 256.
      */
     public NewEvent of(String stream, T data) {
         if (codec == null) {
@@ -162,7 +163,7 @@ public final class EventType<T> {
         if (!Command.isUnicode(written) || (!data.equals(copy) && Objects.equals(copy, codec.decode(json)))) {
             throw new IllegalArgumentException(changeOf(Difference.between(data, copy).orElse("the data")));
         }
-        Difference.afterEncoding(data, copy, codec::encode, false).map(this::changeOf).ifPresent(unknown::warnOfLoss);
+        unknown.checkNew(() -> Difference.afterEncoding(data, copy, codec::encode, false).map(this::changeOf));
         return payload;
     }
 

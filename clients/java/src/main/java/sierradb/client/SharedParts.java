@@ -56,7 +56,7 @@ final class SharedParts {
         }
     }
 
-    private static boolean isMutable(Object value) {
+    static boolean isMutable(Object value) {
         Class<?> type = value.getClass();
         if (value instanceof Collection || value instanceof Map) {
             // The results of List.of and the like have hidden classes, and need no clone.

@@ -42,14 +42,16 @@ final class Snapshots<S> {
     private final StreamId stream;
     private final Snapshotting<S> settings;
     private final List<String> ignored; // the names that the evolver ignores
+    private final boolean isTrusted;
     private Expected expected; // null unless the stream of snapshots was read
     private String other = ""; // the revision of a recent snapshot, if none has the wanted one
 
-    Snapshots(Pool pool, StreamId source, Snapshotting<S> settings, List<String> ignored) {
+    Snapshots(Pool pool, StreamId source, Snapshotting<S> settings, List<String> ignored, boolean isTrusted) {
         this.pool = pool;
         this.source = source.id();
         this.settings = settings;
         this.ignored = ignored;
+        this.isTrusted = isTrusted;
         stream = streamOf(source);
     }
 
@@ -127,16 +129,17 @@ final class Snapshots<S> {
             return;
         }
         try {
-            String json = settings.jsonOf(state);
-            S copy = settings.fromJson().apply(json);
+            String json = settings.toJson().apply(state);
+            S copy = settings.copyOf(state, json);
             if (SharedParts.areSplit(state, copy)) {
                 throw new IllegalArgumentException("the state holds one object twice, and JSON would make two of it: "
                         + "keep an id or a copy in the second place, and change the revision");
             }
             // An inexact snapshot is stored all the same, because a trimmed stream depends on it.
             String part = settings.inexactPart(state, copy);
+            checkExact(part);
             String names = String.join(",", ignored.stream().map(Json::quote).toList());
-            String more = (checkExact(part) ? "" : ",\"inexact\":" + Json.quote(part))
+            String more = (part.isEmpty() ? "" : ",\"inexact\":" + Json.quote(part))
                     + (ignored.isEmpty() ? "" : ",\"ignored\":[" + names + "]");
             String metadata = "{\"stream\":" + Json.quote(source) + ",\"revision\":" + Json.quote(settings.revision())
                     + ",\"version\":" + last.version() + ",\"id\":\"" + last.id() + "\"" + more + "}";
@@ -151,9 +154,9 @@ final class Snapshots<S> {
                         + "stream after a new revision, and otherwise let retention keep " + RECENT + " snapshots: \""
                         + stream.id() + "\" had \"" + other + "\", and now has \"" + settings.revision() + "\"");
             }
-        } catch (RuntimeException e) {
+        } catch (RuntimeException | StackOverflowError e) { // a long chain of objects must not fail the decision
             if (!(e instanceof SierraException refusal && (refusal.is(WRONGVER) || refusal.is(CLOSED)))) {
-                pool.mistakes().warn("a snapshot can't be written, so loads get slower; \"" + stream.id() + "\": " + e);
+                warn("a snapshot can't be written, so loads get slower", "\"" + stream.id() + "\": " + e);
             }
         }
     }
@@ -175,23 +178,24 @@ final class Snapshots<S> {
         }
     }
 
-    /** Takes the part of a state that comes back changed. It warns and returns false, unless there is none. */
+    /** Takes the part of a state that comes back changed, if any. It warns unless loads may use the snapshot. */
     private boolean checkExact(String part) {
-        if (!part.isEmpty()) {
-            pool.mistakes().warn(part + " does not come back from a snapshot as it is, so loads read all events, and "
-                    + "may be wrong if some are deleted; in the state of \"" + settings.revision() + "\", declare a "
-                    + "cache as transient, give a collection's field its class, and set a comparator in the "
-                    + "constructor. Or correct the codec");
+        if (part.isEmpty() || isTrusted) {
+            return true;
         }
-        return part.isEmpty();
+        warn(part + " does not come back from a snapshot as it is, so loads read all events, and may be wrong if some "
+                + "are deleted", "declare a cache as transient, give a collection's field its class, set a comparator "
+                + "in the constructor, or correct the codec. Or call the aggregate's trustSnapshots(), which makes "
+                + "loads wrong if that part affects a result");
+        return false;
     }
 
     /** It does not throw, because fromJson may rightly fill in a field. A codec has already refused the snapshot. */
     private boolean checkFields(String json, S state) {
         boolean hasAll = Json.hasAllFields(json, settings.toJson().apply(state));
         if (!hasAll) {
-            pool.mistakes().warn("a snapshot lacks a field of the state, so it is used only if earlier events are "
-                    + "deleted; change the revision \"" + settings.revision() + "\"");
+            warn("a snapshot lacks a field of the state, so it is used only if earlier events are deleted",
+                    "change the revision");
         }
         return hasAll;
     }
@@ -208,7 +212,12 @@ final class Snapshots<S> {
     }
 
     private <T> Optional<T> unreadable(RuntimeException e) {
-        pool.mistakes().warn("a snapshot can't be read, so the whole stream is read; \"" + stream.id() + "\": " + e);
+        warn("a snapshot can't be read, so the whole stream is read", "\"" + stream.id() + "\": " + e);
         return Optional.empty();
+    }
+
+    /** The client logs each text before a semicolon once, so the revision gives each aggregate its own warning. */
+    private void warn(String cause, String remedy) {
+        pool.mistakes().warn(cause + " (revision \"" + settings.revision() + "\"); " + remedy);
     }
 }

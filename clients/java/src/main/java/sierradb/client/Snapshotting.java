@@ -34,9 +34,8 @@ record Snapshotting<S>(String revision, int every, Function<S, String> toJson, F
         return Difference.afterEncoding(state, copy, toJson::apply, true).orElse("");
     }
 
-    /** Returns the JSON of a state, and throws if the state would not come back as it is. */
-    String jsonOf(S state) {
-        String json = toJson.apply(state);
+    /** Takes a state and its JSON. It returns what a load would get, and throws unless that equals the state. */
+    S copyOf(S state, String json) {
         if (json == null || Json.parse(json.getBytes(UTF_8)).isEmpty()) {
             throw new IllegalArgumentException("toJson must return JSON, in which a text has quotes");
         }
@@ -50,6 +49,6 @@ record Snapshotting<S>(String revision, int every, Function<S, String> toJson, F
             throw new IllegalArgumentException("the state does not come back from JSON as it is: correct toJson or "
                     + "fromJson");
         }
-        return json;
+        return copy;
     }
 }

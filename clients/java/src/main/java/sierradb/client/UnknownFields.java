@@ -1,37 +1,41 @@
 package sierradb.client;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static sierradb.client.Difference.attempt;
 
 import com.google.gson.JsonArray;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonNull;
 import com.google.gson.JsonObject;
-import com.google.gson.JsonPrimitive;
 import java.lang.System.Logger.Level;
-import java.time.LocalDate;
-import java.time.ZoneOffset;
 import java.util.Collection;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
-import java.util.function.Predicate;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
 
 /**
  * Warns of stored fields that a codec drops, as when a newer instance has added or renamed one without a schema, and of
- * values that a codec makes up or guesses.
+ * values that a codec makes up. It also chooses the events for the comparisons that can only warn.
  */
 final class UnknownFields {
     private static final int WARNINGS_MAX = 10;
-    private static final int SHAPES_MAX = 100;
-    private static final int REPEATS_MAX = 1000; // the keys of a map may give each text a shape of its own
+    private static final int SAMPLED_FIRST = 100;
+    private static final int SAMPLED_EVERY = 256;
+    // The keys of a map may give each text a shape of its own, and each may have a value in another spelling.
+    private static final int SHAPES_MAX = 1000;
+    private static final int PROBES_MAX = 10;
     // A key of another form may be data, such as an address.
     private static final Pattern FIELD_NAME = Pattern.compile("[A-Za-z_]\\w{0,63}");
 
@@ -40,7 +44,8 @@ final class UnknownFields {
     private final Set<String> logged = new HashSet<>();
     private final Set<String> losses = new HashSet<>(); // the warnings of reads must not use up their limit
     private final Set<Long> shapes = ConcurrentHashMap.newKeySet(); // of the texts that were compared
-    private final AtomicInteger repeatedReads = new AtomicInteger();
+    private final AtomicLong made = new AtomicLong();
+    private final AtomicLong read = new AtomicLong();
 
     UnknownFields(String type, Set<String> unread) {
         this.type = type;
@@ -53,44 +58,54 @@ final class UnknownFields {
         return new UnknownFields(type, all);
     }
 
-    /** Only an encoding shows what a codec has kept, so this checks once for all texts with the same fields. */
+    /** Counts an event, and returns whether it gets the comparisons that can only warn. */
+    private static boolean samples(AtomicLong events) {
+        long count = events.incrementAndGet();
+        return count <= SAMPLED_FIRST || count % SAMPLED_EVERY == 0;
+    }
+
+    /** Warns of the loss that a comparison finds in a new event, if that event is in the sample. */
+    void checkNew(Supplier<Optional<String>> comparison) {
+        if (samples(made)) {
+            comparison.get().ifPresent(text -> warnOnce(losses, text));
+        }
+    }
+
+    /** Only further reads and an encoding show what a codec has kept, so this checks each new shape, and a sample. */
     <O, T> T decode(String json, Codec<O> codec, Function<? super O, ? extends T> convert) {
-        O stored = codec.decode(json);
-        Long shape = shapeOf(json) + codec.hashCode(); // each schema has its own codec
-        if (shapes.contains(shape)) {
-            return convert.apply(stored);
-        }
-        if (shapes.size() >= SHAPES_MAX) {
-            shapes.clear();
-        }
-        String kept = encoded(stored, codec);
-        // A value that has moved may only happen to equal the default of another field.
-        boolean hasMoved = kept != null && !kept.equals(json) && compare(parse(json), parse(kept));
-        T data = convert.apply(stored);
-        if (repeatedReads.getAndUpdate(n -> Math.min(n + 1, REPEATS_MAX)) < REPEATS_MAX) {
-            O again = codec.decode(json);
-            encoded(again, codec); // which fills the caches of its getters, too
-            Difference.between(data, convert.apply(again)).ifPresent(this::warnOfVarying);
-        }
-        if (!hasMoved) {
-            shapes.add(shape);
+        T data = convert.apply(codec.decode(json));
+        // Each schema has its own codec.
+        if (shapes.size() < SHAPES_MAX && shapes.add(shapeOf(json) + codec.hashCode()) || samples(read)) {
+            attempt(() -> Difference.between(data, convert.apply(codec.decode(json))).ifPresent(field -> warnOnce(
+                    logged, field + " of a stored " + type + " seems to get a new value at each read, so loads and "
+                    + "rebuilds differ: give it a constant default, or derive it from the stored fields")));
+            Set<String> changed = new LinkedHashSet<>();
+            // A program that only reads may have no encoder, and a codec may refuse a text without a field.
+            attempt(() -> compare(parse(json), parse(codec.encode(codec.decode(json))), changed));
+            changed.stream().limit(PROBES_MAX).forEach(key -> attempt(() -> checkIsRead(key, json, codec)));
         }
         return data;
     }
 
-    private static <T> String encoded(T data, Codec<T> codec) {
-        try {
-            return codec.encode(data);
-        } catch (IllegalArgumentException unable) { // a program that only reads may have no encoder
-            return null;
+    /** A field that comes back with another value may only have another spelling, unless it has no effect at all. */
+    private void checkIsRead(String key, String json, Codec<?> codec) {
+        if (Difference.between(codec.decode(json), codec.decode(without(key, parse(json)).toString())).isEmpty()) {
+            warn(key, "has the field %s, which its codec writes but does not read, so results may be wrong: let the "
+                    + "codec read it under that name");
         }
+    }
+
+    private static JsonElement without(String key, JsonElement value) {
+        objectsIn(value).forEach(object -> object.remove(key));
+        fieldsIn(value).values().forEach(part -> without(key, part));
+        return value;
     }
 
     private static JsonElement parse(String json) {
         return Json.parse(json.getBytes(UTF_8)).orElse(null);
     }
 
-    /** Returns a hash of the keys, the nesting, the nulls and the places of numbers in a text. */
+    /** Returns a hash of the keys, the nesting, and the places of null, true and numbers but 0 in a text. */
     private static long shapeOf(String json) {
         long hash = 0;
         long afterNumber = -1;
@@ -99,14 +114,19 @@ final class UnknownFields {
             char c = json.charAt(i);
             if (c == '"') {
                 start = i;
-                i = endOfString(json, i);
+                do {
+                    i = json.indexOf('"', i + 1);
+                } while (i > 0 && json.charAt(i - 1) == '\\');
+                if (i < 0) { // a string has ended with a backslash, which only makes the hash less exact
+                    break;
+                }
             } else if (c == ':') {
                 for (; start < i; start++) {
                     hash = hash * 1_000_003 + json.charAt(start);
                 }
-            } else if (c == '{' || c == '}' || c == 'n') {
+            } else if (c == '{' || c == '}' || c == 'n' || c == 't') {
                 hash = hash * 1_000_003 + c;
-            } else if (c >= '0' && c <= '9') {
+            } else if (c >= '1' && c <= '9') {
                 hash += hash == afterNumber ? 0 : 7919; // once for the digits of a number, or of a list of numbers
                 afterNumber = hash;
             }
@@ -114,76 +134,42 @@ final class UnknownFields {
         return hash;
     }
 
-    private static int endOfString(String json, int start) {
-        for (int end = json.indexOf('"', start + 1); end >= 0; end = json.indexOf('"', end + 1)) {
-            int backslashes = 0;
-            while (json.charAt(end - backslashes - 1) == '\\') {
-                backslashes++;
-            }
-            if (backslashes % 2 == 0) {
-                return end;
-            }
-        }
-        return json.length();
-    }
-
     /**
      * Compares all values at one place, because the order of a set may vary. A stored field counts as kept if a new
-     * field has its value, as with an alias. The result says whether there was such a field.
+     * field has its value, as with an alias. The keys whose values come back changed are added to a set.
      */
-    private boolean compare(JsonElement stored, JsonElement kept) {
+    private void compare(JsonElement stored, JsonElement kept, Set<String> changed) {
         if (objectsIn(kept).findAny().isEmpty() || objectsIn(stored).findAny().isEmpty()) {
-            return false;
+            return;
         }
         Map<String, JsonArray> fields = fieldsIn(stored);
         Map<String, JsonArray> keptFields = fieldsIn(kept);
         List<String> added = keptFields.keySet().stream().filter(key -> !fields.containsKey(key)).toList();
         if (keptFields.keySet().containsAll(fields.keySet())) { // otherwise a new field may be an alias
-            added.forEach(key -> checkDefault(key, keptFields.get(key).get(0)));
+            // Jackson gives a missing primitive field such a value, unless it is told to fail.
+            added.stream().filter(key -> keptFields.get(key).get(0).toString().matches("0|0\\.0|false"))
+                    .forEach(key -> warn(key, "lacks the field %s, for which its codec makes up a value: let the "
+                            + "codec fail, and add an upcaster"));
         }
-        Set<JsonElement> moved = new HashSet<>();
+        Set<JsonElement> moved = new HashSet<>(Set.of(JsonNull.INSTANCE));
         added.forEach(key -> keptFields.get(key).forEach(moved::add));
-        boolean hasMoved = false;
-        for (String key : fields.keySet()) {
-            Set<JsonElement> values = new HashSet<>();
-            fields.get(key).forEach(values::add);
-            values.remove(JsonNull.INSTANCE);
+        fields.forEach((key, values) -> {
             if (keptFields.containsKey(key)) {
-                hasMoved |= compare(fields.get(key), keptFields.get(key));
-                if (has(fields.get(key), JsonPrimitive::isNumber) && has(keptFields.get(key), UnknownFields::isWord)
-                        && !has(keptFields.get(key), JsonPrimitive::isNumber)) {
-                    warn(key, "has a number in the field %s, whose meaning its codec guesses: store the name of an "
-                            + "enum and the text of a time, or declare the field as a number");
+                compare(values, keptFields.get(key), changed);
+                if (!leavesIn(keptFields.get(key)).containsAll(leavesIn(values))) {
+                    changed.add(key);
                 }
-            } else if (moved.containsAll(values)) {
-                hasMoved |= !values.isEmpty();
-            } else {
+            } else if (!StreamSupport.stream(values.spliterator(), false).allMatch(moved::contains)) {
                 warn(key, "has the field %s, which its type or upcaster drops, so results may be wrong: read the "
                         + "field, change the revisions of its aggregates, and rebuild its read models");
             }
-        }
-        return hasMoved;
+        });
     }
 
-    /** Takes the value of a field that is not stored. Two reads can't show that it is the date of the read. */
-    private void checkDefault(String key, JsonElement value) {
-        String text = value.toString();
-        Stream<LocalDate> today = Stream.of(LocalDate.now(), LocalDate.now(ZoneOffset.UTC));
-        if (text.matches("0|0\\.0|false")) {
-            warn(key, "lacks the field %s, for which its codec makes up a value: let the codec fail, and add an "
-                    + "upcaster");
-        } else if (today.anyMatch(day -> text.contains(day.toString()))) {
-            warnOfVarying("data." + nameOf(key));
-        }
-    }
-
-    private static boolean has(JsonElement value, Predicate<JsonPrimitive> test) {
-        return elementsIn(value).anyMatch(element -> element instanceof JsonPrimitive part && test.test(part));
-    }
-
-    /** A decimal in a text keeps the meaning of a number. */
-    private static boolean isWord(JsonPrimitive value) {
-        return value.isString() && !value.getAsString().matches("-?[.\\d]+([eE][-+]?\\d+)?");
+    /** Returns the elements but null, and each object without its fields. */
+    private static Set<JsonElement> leavesIn(JsonElement value) {
+        return elementsIn(value).filter(part -> !part.isJsonNull())
+                .map(part -> part.isJsonObject() ? new JsonObject() : part).collect(Collectors.toSet());
     }
 
     /** Returns the values of an object, or of the objects in a list, by key. */
@@ -205,24 +191,11 @@ final class UnknownFields {
                 : Stream.ofNullable(value);
     }
 
-    private static String nameOf(String key) {
-        return FIELD_NAME.matcher(key).matches() ? key : "?";
-    }
-
     private void warn(String key, String fault) {
         if (!unread.contains(key)) {
-            warnOnce(logged, "a stored " + type + " " + fault.formatted(nameOf(key))
+            warnOnce(logged, "a stored " + type + " " + fault.formatted(FIELD_NAME.matcher(key).matches() ? key : "?")
                     + ". If it changes no result, pass it to EventType.unread");
         }
-    }
-
-    private void warnOfVarying(String field) {
-        warnOnce(logged, field + " of a stored " + type + " seems to get a new value at each read, so loads and "
-                + "rebuilds differ: give it a constant default, or derive it from the stored fields in an upcaster");
-    }
-
-    void warnOfLoss(String text) {
-        warnOnce(losses, text);
     }
 
     private synchronized void warnOnce(Set<String> earlier, String text) {

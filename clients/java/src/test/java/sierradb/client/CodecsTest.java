@@ -14,6 +14,9 @@ import com.fasterxml.jackson.annotation.JsonManagedReference;
 import com.fasterxml.jackson.annotation.JsonProperty;
 import com.fasterxml.jackson.annotation.JsonSubTypes;
 import com.fasterxml.jackson.annotation.JsonTypeInfo;
+import com.google.gson.Gson;
+import com.google.gson.JsonObject;
+import java.math.BigDecimal;
 import java.time.DayOfWeek;
 import java.time.Duration;
 import java.time.Instant;
@@ -24,16 +27,19 @@ import java.time.OffsetDateTime;
 import java.time.Period;
 import java.time.YearMonth;
 import java.time.ZonedDateTime;
+import java.util.AbstractCollection;
 import java.util.ArrayList;
 import java.util.Calendar;
 import java.util.Date;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/** Reading is a function of the stored event: the client's codecs refuse a guess, and any other codec is warned of. */
+/** Reading is a function of the stored event: the client's codecs refuse a guess, and a loss gets a warning. */
 class CodecsTest extends WithServer {
     @JsonTypeInfo(use = JsonTypeInfo.Id.NAME, property = "kind")
     @JsonSubTypes(@JsonSubTypes.Type(value = Cash.class, name = "cash"))
@@ -56,12 +62,6 @@ class CodecsTest extends WithServer {
     enum Room {
         @JsonAlias("Double room")
         DOUBLE
-    }
-
-    record Dated(Optional<LocalDate> day) {
-        Dated {
-            day = day.or(() -> Optional.of(LocalDate.now()));
-        }
     }
 
     /** Its equals leaves out a field that JSON leaves out, too. */
@@ -305,11 +305,8 @@ class CodecsTest extends WithServer {
         String right = "{'day':'MONDAY','grace':'PT1H','times':['2026-03-01T14:30:00Z']}";
         EventType<Held> held = EventType.of("Paid", CopiedCodecs.codecOf(Held.class));
         assertWarns(held, right);
-        assertWarns(held, right.replace("'MONDAY'", "1"), "a number in the field day,");
-        assertWarns(held, right.replace("'PT1H'", "5400"), "a number in the field grace,");
-        assertWarns(held, right.replace("'2026-03-01T14:30:00Z'", "17"), "a number in the field times,");
         assertWarns(EventType.of("Paid", CopiedCodecs.codecOf(Paid.class)), "{'methods':{'secret':{'kind':'cash'}}}",
-                "lacks the field cents,", "data.methods[].receipt of a stored Paid seems to get a new value");
+                "data.methods[].receipt of a stored Paid seems to get a new value", "lacks the field cents,");
     }
 
     @Test
@@ -317,7 +314,76 @@ class CodecsTest extends WithServer {
         EventType<UUID> upcast = EventType.of("Paid", codecOf(UUID.class)).schema(2)
                 .upcaster(1, codecOf(Long.class), old -> UUID.randomUUID());
         assertWarns(upcast, "5", "a new value at each read");
-        assertWarns(EventType.of("Paid", codecOf(Dated.class)), "{}", "data.day of a stored Paid seems to get");
+    }
+
+    /** Its codec writes each field, and reads only the rate. */
+    record Account(long cents, boolean isOpen, String currency, Optional<Fee> fee, BigDecimal rate) {
+        static final Codec<Account> CODEC = Codec.of(codecOf(Account.class)::encode, json -> new Account(0, true, "EUR",
+                Optional.empty(), new Gson().fromJson(json, JsonObject.class).get("rate").getAsBigDecimal()));
+    }
+
+    @Test
+    void aFieldThatTheCodecOnlyWritesGetsAWarning() {
+        String usual = "{'cents':0,'isOpen':true,'currency':'EUR','fee':null,'rate':1.5}";
+        EventType<Account> account = EventType.of("Paid", Account.CODEC);
+        assertWarns(account, usual);
+        assertWarns(account, usual.replace("EUR", "secret"), "the field currency, which its codec writes but");
+        for (int i = 0; i < 100; i++) { // so that only its new shape has a text checked
+            account.read(stored(usual));
+        }
+        assertWarns(account, usual.replace(":0", ":500"), "the field cents,");
+        assertWarns(account, usual.replace("true", "false"), "the field isOpen,");
+        assertWarns(account, usual.replace("null", "{'cents':1,'paid':true}"), "the field fee,");
+        assertWarns(account.unread("cents"), usual.replace(":0", ":500"));
+    }
+
+    @Test
+    void theFirstEventsAreComparedAndThenASample() {
+        Price labelled = new Price();
+        assertEquals("500 cents", labelled.label());
+        Map.of(99, 1, 100, 0, 254, 0, 255, 1).forEach((before, count) -> {
+            EventType<Price> priced = EventType.of("Priced", codecOf(Price.class));
+            try (Warnings warnings = new Warnings()) {
+                Stream.generate(() -> priced.of("s", new Price())).limit(before).forEach(NewEvent::text);
+                assertEquals("{\"cents\":500}", priced.of("s", labelled).text());
+                assertEquals(count, warnings.texts().size(), "after " + before);
+            }
+        });
+        EventType<Object> untyped = EventType.of("Untyped", codecOf(Object.class));
+        for (int i = 0; i < 300; i++) {
+            assertThrows(IllegalArgumentException.class, () -> untyped.of("s", 5L));
+        }
+    }
+
+    /** Counts how often a comparison walks over it. */
+    static final class Counted extends AbstractCollection<Object> {
+        private final transient List<Object> prices = Stream.iterate(0L, n -> n + 1).limit(1000).<Object>map(n -> {
+            Price price = new Price();
+            price.cents = n;
+            return price;
+        }).toList();
+        private transient int walks;
+
+        @Override
+        public Iterator<Object> iterator() {
+            walks++;
+            return prices.iterator();
+        }
+
+        @Override
+        public int size() {
+            return prices.size();
+        }
+    }
+
+    @Test
+    void elementsWithoutEqualsTakeLinearTime() {
+        Counted copy = new Counted();
+        assertEquals(Optional.empty(), Difference.between(new Counted(), copy));
+        assertTrue(copy.walks < 50, copy.walks + " walks");
+        ((Price) copy.prices.get(3)).cents = -1;
+        assertEquals(Optional.of("data"), Difference.between(new Counted(), copy));
+        assertEquals(Optional.of("state"), Difference.afterEncoding(new Counted(), new Counted(), Counted::size, true));
     }
 
     @Test

@@ -134,6 +134,7 @@ final class DecisionSteps {
             count = count.snapshots(f.text("revision"), (int) f.number("every"), String::valueOf, Integer::valueOf);
         }
         count = f.flag("allow_deleted") ? count.allowDeleted() : count;
+        count = f.flag("trust_snapshots") ? count.trustSnapshots() : count;
         count = f.has("at") ? count.at(f.number("at")) : count;
         f.checkAllRead();
         return count;

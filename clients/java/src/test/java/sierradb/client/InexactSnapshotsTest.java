@@ -1,16 +1,21 @@
 package sierradb.client;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 import static sierradb.client.jackson.Codecs.codecOf;
 
 import com.google.gson.Gson;
+import java.time.DayOfWeek;
+import java.util.Collections;
 import java.util.Comparator;
+import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -81,9 +86,66 @@ class InexactSnapshotsTest extends WithServer {
         assertEquals("state.map", markOf(new Parts(new LastTwo(), Set.of()), jackson));
         assertEquals("state.set", markOf(new Parts(Map.of(), new TreeSet<>()), jackson));
         assertEquals("state.set", markOf(new Parts(Map.of(), new LinkedHashSet<>()), jackson));
+        assertEquals("state.set[]", markOf(new Parts(Map.of(), readOnly("b", "a")), jackson));
+        assertEquals("", markOf(new Parts(Map.of(), readOnly("a", "b")), jackson));
+        assertEquals("", markOf(new Parts(Collections.singletonMap("a", 1L), Collections.singleton("a")), jackson));
         Gson gson = new Gson();
         assertEquals("", markOf(new Parts(new LinkedHashMap<>(), new LinkedHashSet<>()),
                 Codec.of(gson::toJson, json -> gson.fromJson(json, Parts.class))));
+    }
+
+    private static Set<String> readOnly(String... elements) {
+        return Collections.unmodifiableSet(new LinkedHashSet<>(List.of(elements)));
+    }
+
+    @Test
+    void anEnumSetIsSorted() {
+        Set<DayOfWeek> days = EnumSet.of(DayOfWeek.MONDAY);
+        assertEquals(Optional.of("state"), Difference.afterEncoding(days, new HashSet<>(days), Set::size, true));
+        assertEquals(Optional.empty(), Difference.afterEncoding(days, EnumSet.copyOf(days), Set::size, true));
+    }
+
+    @Test
+    void aTrustedAggregateUsesItsInexactSnapshotsAndStillMarksThem() {
+        try (Warnings warnings = new Warnings()) {
+            Aggregate<Bids> trusted = bids(Comparator.reverseOrder()).trustSnapshots();
+            bid(trusted);
+            assertEquals(List.of(0L, 1L, 2L, 3L, 4L), pricesOf(trusted.at(4))); // the risk: the comparator is lost
+            assertEquals(List.of(), warnings.texts());
+        }
+        assertEquals(List.of(4L, 3L, 2L, 1L, 0L), pricesOf(bids(Comparator.reverseOrder())));
+        Event first = client().read(Snapshots.idOf(stream)).toList().get(0);
+        assertEquals("state.byPrice", Json.text(Json.parseObject(first.metadata()).orElseThrow(), "inexact"));
+    }
+
+    @Test
+    void trustCoversNeitherAMissingFieldNorAnUnequalCopy() {
+        client().append(NewEvent.of(stream, "Bid"));
+        Aggregate<Long> count = new Aggregate<>(() -> 0L, (Long sum, Event e) -> sum + 1).trustSnapshots();
+        client().decideStream(stream, count.snapshots("count-1", 1, sum -> "0", Long::valueOf), sum -> List.of());
+        assertEquals(0, client().read(Snapshots.idOf(stream)).count());
+        client().decideStream(stream, count.snapshots("count-1", 1, sum -> "{\"n\":" + sum + "}",
+                json -> json.contains("0") ? 0L : 1L), sum -> List.of());
+        assertEquals(1, client().read(Snapshots.idOf(stream)).count());
+        assertEquals(1, client().load(stream, count.snapshots("count-1", 1, sum -> "{\"sum\":" + sum + "}",
+                json -> json.contains("sum") ? 0L : 70L)).state());
+    }
+
+    @Test
+    void eachAggregateGetsItsOwnWarning() {
+        try (Warnings warnings = new Warnings()) {
+            for (String revision : List.of("cart-1", "stock-1")) {
+                String id = revision + stream;
+                for (int i = 0; i < 4; i++) {
+                    client().decideStream(id, new Aggregate<>(() -> new Parts(Map.of(), Set.of()),
+                            (state, e) -> new Parts(Map.of(), new LinkedHashSet<>()))
+                            .snapshots(revision, 1, codecOf(Parts.class)), state -> List.of(NewEvent.of(id, "Made")));
+                }
+                List<String> own = warnings.texts().stream().filter(text -> text.contains(revision)).toList();
+                assertEquals(1, own.size(), own.toString());
+                assertTrue(own.get(0).matches("state.set .*its class.*trustSnapshots.*wrong.*"), own.get(0));
+            }
+        }
     }
 
     private String markOf(Parts parts, Codec<Parts> codec) {
