@@ -183,10 +183,10 @@ final class Snapshots<S> {
         if (part.isEmpty() || isTrusted) {
             return true;
         }
-        warn(part + " does not come back from a snapshot as it is, so loads read all events, and may be wrong if some "
-                + "are deleted", "declare a cache as transient, give a collection's field its class, set a comparator "
-                + "in the constructor, or correct the codec. Or call the aggregate's trustSnapshots(), which makes "
-                + "loads wrong if that part affects a result");
+        pool.mistakes().warn(part + " of \"" + settings.revision() + "\" does not come back from a snapshot as it is, "
+                + "so loads read all events, and may be wrong if some are deleted; declare a cache as transient, give "
+                + "a collection's field its class, set a comparator in the constructor, or correct the codec. Or call "
+                + "the aggregate's trustSnapshots(), which makes loads wrong if that part affects a result");
         return false;
     }
 

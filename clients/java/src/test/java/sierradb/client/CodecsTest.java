@@ -398,7 +398,7 @@ class CodecsTest extends WithServer {
         }
         try (Warnings warnings = new Warnings(); SierraDB db = server().connect()) {
             assertEquals(3, db.load(stream, tally).state().count);
-            assertTrue(warnings.texts().get(0).contains("state.count does not come back"));
+            assertTrue(warnings.texts().get(0).contains("state.count of \"tally-1\" does not come back"));
             db.execute("ETRIM", stream, "MAXLEN", 2);
             assertEquals(2, db.load(stream, tally).version().orElseThrow());
         }
