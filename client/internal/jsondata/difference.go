@@ -95,7 +95,7 @@ func (c comparison) compareMaps(a, b reflect.Value) (path string, differs bool) 
 		if !other.IsValid() {
 			return "[]", true
 		}
-		if path, differs = c.compare(addressable(value), addressable(other)); differs {
+		if path, differs := c.compare(addressable(value), addressable(other)); differs {
 			return "[]" + path, true
 		}
 	}

@@ -23,8 +23,8 @@ func KeysOf(payload []byte) (hash uint64) {
 	for part := range bytes.SplitSeq(payload, []byte(`"`)) {
 		if rest, isName := bytes.CutPrefix(bytes.TrimSpace(part), []byte(":")); isName {
 			hash = hash*31 + maphash.Bytes(keySeed, before)
-			if rest = bytes.TrimSpace(rest); len(rest) > 0 && strings.IndexByte("nf0", rest[0]) >= 0 {
-				hash += uint64(rest[0])
+			if value := bytes.TrimSpace(rest); len(value) > 0 && strings.IndexByte("nf0", value[0]) >= 0 {
+				hash += uint64(value[0])
 			}
 		}
 		before = part
