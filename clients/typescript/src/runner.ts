@@ -106,7 +106,8 @@ export class Runner {
       const cut = startOfTransaction(events, events.length >> 1) || startOfTransaction(events, events.length - 1);
       if (cut > 0) return (await this.#commit(events.slice(0, cut), events[cut - 1]!.position)) && this.#commit(events.slice(cut), position);
       const where = `the read model ${checkpoint.name} can't apply the transaction of ${described(progress.last)}`;
-      const remedy = 'Correct the handler, or correct the event as docs/guides/changes.md shows';
+      const remedy = 'Correct this reader and deploy it. Only as a last resort, correct the event by replacing it: ' +
+        'see "Correct a wrong event" in docs/guides/changes.md';
       throw Object.assign(new SierraError(`STUCK ${where}: ${String(e)}. ${remedy}`), { cause: e });
     }
   }

@@ -138,7 +138,7 @@ test('with a server', async (suite) => {
     await db.append('b', 'Paid', { cents: 'secret' }, { metadata: { schema: 2 } });
     await assert.rejects(db.decideStream('b', () => [Noted.new('b', {})], { aggregate }), Unreadable);
     assert.equal(await db.version('b'), 0);
-    await assert.rejects(model('b', new Database()).catchUp(), { code: 'STUCK' });
+    await assert.rejects(model('b', new Database()).catchUp(), { code: 'STUCK', message: /this reader and deploy it. Only as a last resort.*Correct a wrong event/ });
     await db.createGroup('b', { prefix: 'b', tries: 1 });
     await db.work('b', worker(on(Picky, () => {})), { untilEnd: true, onError() {} });
     const [{ reason = '' } = {}] = await list(db.parked('b'));
