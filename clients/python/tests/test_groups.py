@@ -99,6 +99,45 @@ def test_cancel_costs_no_try(server):
     assert left(db) == (5, 0, 0)
 
 
+@pytest.mark.parametrize("stop", ["close", "close with asyncio", "cancel"])
+def test_a_stopped_worker_starts_no_further_job(server, stop):
+    db, started, later = one_try(server), [], []
+
+    async def work():
+        async with sierradb.asyncio.SierraDB(server.url) as adb:
+
+            async def handle(job):
+                started.append(job)
+                return task.cancel() if stop == "cancel" else await adb.close()
+
+            task = asyncio.create_task(adb.work("billing", handle))
+            await asyncio.wait([task])
+
+    if stop == "close":
+        worker = sierradb.SierraDB(server.url)
+        worker.work("billing", lambda job: started.append(job) or worker.close())
+    else:
+        asyncio.run(work())
+    db.work("billing", later.append, until_end=True)
+    assert len(started) == 1
+    assert [job.tries for job in later] == [1] * 4
+
+
+@pytest.mark.parametrize("awaits", [False, True])
+def test_a_worker_ends_when_its_group_is_dropped(server, awaits):
+    db = one_try(server, 1)
+
+    def drop(_):
+        db.drop_group("billing")
+
+    async def work():
+        async with sierradb.asyncio.SierraDB(server.url) as adb:
+            await adb.work("billing", drop)
+
+    with pytest.raises(sierradb.SierraError, match=r"^NOTFOUND"):
+        asyncio.run(work()) if awaits else db.work("billing", drop)
+
+
 def test_event_that_ends_its_worker_is_parked(server):
     db = one_try(server)
     with pytest.raises(SystemExit):

@@ -16,9 +16,9 @@ import { cut } from './values.js';
  * A worker takes `count` events at once, 10. If the handler takes more than a second for one, the worker returns those that it has
  * not started. It keeps the running one for up to `maxLease` milliseconds, 600,000.
  * What fails comes again after 1, 10, 100 and then 600 seconds; or after `delay` milliseconds, which double with each try up to 64
- * times as many. `onError` is told; without it, that is `console.error`. After `signal` it ends, once it is through with what it
- * has taken, and also if no node answers. That stop costs no event a try, while `close` counts as a failure of the events that the
- * worker has.
+ * times as many. `onError` is told; without it, that is `console.error`. After `signal`, the worker lets the running handler finish,
+ * returns the events that it has not started, and ends, also if no node answers. That stop costs no event a try, while `close` counts
+ * as a failure of the events that the worker has.
  */
 export type Working<E extends Events = Events> = {
   name?: string;
@@ -78,7 +78,7 @@ export async function work<E extends Events>(client: Client, group: string, hand
     if (untilEnd && events.length === 0 && (await hasEnded(client.ask, group))) return;
     const batch = new Batch(shared, events);
     try {
-      for (let e = await batch.next(); e; e = await batch.next()) {
+      for (let e = await batch.next(signal); e; e = await batch.next(signal)) {
         // The signal is not enumerable, so that the job can be copied and stored.
         const job = Object.defineProperty(jobOf<E>(e), 'signal', { value: batch.begin(e) }) as Leased<E>;
         try {
@@ -180,11 +180,15 @@ class Batch {
     this.#receipts = events.map((e) => e.receipt);
   }
 
-  /** The next event whose lease lasts. The program may have been busy, and an answer that has taken long may be out of date itself. */
-  async next(): Promise<Dealt | undefined> {
+  /**
+   * The next event whose lease lasts, or none after `stop`. The program may have been busy, and an answer that has taken long may be
+   * out of date itself.
+   */
+  async next(stop: AbortSignal | undefined): Promise<Dealt | undefined> {
     for (let n = 0; n < 3 && this.#waiting.length > 0 && performance.now() - this.#renewed >= (this.#worker.timeout * 2) / 3; n++) {
       await this.#renew(this.#worker.ask);
     }
+    if (stop?.aborted) this.#giveUp();
     const e = this.#waiting.shift();
     if (e && !this.#timer) this.#keepAlive();
     return e;
@@ -258,6 +262,11 @@ class Batch {
     clearTimeout(this.#expiry);
   }
 
+  /** Leaves the events that the handler has not got to `settle`, which releases them. */
+  #giveUp(): void {
+    this.#unwanted.push(...this.#waiting.splice(0).map((e) => e.receipt));
+  }
+
   /** The later events of a stream go back with the one that is not done. */
   #dropStream(e: Dealt): void {
     this.#running = undefined;
@@ -282,7 +291,7 @@ class Batch {
       try {
         if (!overdue) await this.#renew(aside);
         const isSlow = hasTaken(this.#worker.slowAfter?.() ?? slowAfter) && !this.#worker.older; // a node without EGEXTEND can't take events back either
-        if (overdue || isSlow) this.#unwanted.push(...this.#waiting.splice(0).map((e) => e.receipt));
+        if (overdue || isSlow) this.#giveUp();
         await this.settle(aside);
       } catch {
         // The next tick tries again.

@@ -51,6 +51,32 @@ test('leases outlast a change of nodes', async (t) => {
   assert.deepEqual(parked, [0, 1, 2]);
 });
 
+test('a stopped worker starts no further job, and the others lose no try', async (t) => {
+  const server = await Server.start(t);
+  const db = new SierraDB(server.url, { strict: true });
+  t.after(() => db.close());
+  for (const stream of ['a', 'a', 'b', 'c', 'c']) await db.append(stream, 'Placed');
+  for (const [group, started] of [['in-a-job', 1], ['in-a-read', 0]] as const) {
+    await db.createGroup(group, { tries: 1 });
+    const stop = new AbortController();
+    const worker = new SierraDB(await wire(t, server, (request) => void (started === 0 && request.includes('EGREAD') && stop.abort())));
+    t.after(() => worker.close());
+    const tries: number[] = [];
+    await worker.work(group, (job) => void stop.abort(tries.push(job.tries)), { signal: stop.signal });
+    assert.equal(tries.length, started);
+    await db.work(group, (job) => void tries.push(job.tries), { untilEnd: true });
+    assert.deepEqual(tries, [1, 1, 1, 1, 1]);
+  }
+});
+
+test('a worker ends when its group is dropped', async (t) => {
+  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  t.after(() => db.close());
+  await db.append('a', 'Placed');
+  await db.createGroup('g');
+  await assert.rejects(db.work('g', async () => void (await db.dropGroup('g'))), { code: 'NOTFOUND' });
+});
+
 test('a worker ends on its signal while no node answers', async (t) => {
   for (const trouble of ['lost', 'silent'] as const) {
     const stop = new AbortController();

@@ -51,13 +51,17 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
     let releaseFails = c.release_fails;
     let slow = false; // the handler has come to its slow event
     let refusals = 0; // of EGEXTEND since then
+    let reads = 0;
     const over = new AbortController();
     let heard: (() => void) | undefined;
     let extended: (() => void) | undefined;
     const answer = (name: unknown, words: unknown[]): unknown => {
       const numbers = words.map((word) => Number(String(word)));
       if (name === 'EGREAD') {
-        over.abort();
+        if (reads++ > 0) {
+          over.abort();
+          return { events: [] };
+        }
         const empty = { event_name: Buffer.alloc(0), payload: Buffer.alloc(0), metadata: Buffer.alloc(0), tries: c.tries ?? 1 };
         return { events: [...c.streams].map((s, i) => ({ ...empty, receipt: Buffer.from(`${i}`), stream_version: i, stream_id: Buffer.from(s) })) };
       }
