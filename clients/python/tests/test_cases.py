@@ -74,9 +74,9 @@ def check(event: Event, want: dict[str, Any]) -> None:
 
 
 def aggregate_of(
-    revision: str | None = None, every: int | None = None, allow_deleted: bool = False, at: int | None = None
+    revision: str | None = None, every: int | None = None, at: int | None = None, **flags: Any
 ) -> Aggregate[int]:
-    count = Aggregate(0, lambda n, _: n + 1, revision=revision, snapshot_every=every, allow_deleted=allow_deleted)
+    count = Aggregate(0, lambda n, _: n + 1, revision=revision, snapshot_every=every, **flags)
     return count if at is None else count.at(at)
 
 

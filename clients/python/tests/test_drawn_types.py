@@ -2,16 +2,14 @@
 alike each time, or are refused or warned of."""
 
 import random
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field, fields, is_dataclass, make_dataclass
 from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
 from functools import cached_property
-from pathlib import Path
+from itertools import count
 from threading import Lock
-from time import time
 from typing import Annotated, Any, NamedTuple
 from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
@@ -20,6 +18,7 @@ import pytest
 from pydantic import BaseModel, Field, PlainSerializer, SecretStr, create_model, model_validator
 
 from sierradb import Aggregate, Codec, EventType, New, Unreadable
+from sierradb.pydantic import Binary
 from sierradb.testing import given
 
 LATE = datetime(2026, 3, 31, 23, 30, tzinfo=timezone(timedelta(hours=-4)))
@@ -171,9 +170,9 @@ def test_a_default_must_not_vary(form, caplog):
         return outcome(paid(form, hint, **default), {"cents": 5}, caplog)
 
     assert read(UUID, default_factory=uuid4) == ("refused" if form == "model" else "warned")
-    assert read(date, default_factory=date.today) in ("warned", "refused")
-    assert read(int, default_factory=lambda: int(time())) in ("warned", "refused")
-    assert read(datetime, default=datetime.now(UTC)) == "warned"
+    ticks = count()
+    assert read(datetime, default_factory=lambda: datetime.fromtimestamp(next(ticks), UTC)) in ("warned", "refused")
+    assert read(date, default=date.today()) == "read"
     assert read(list[str], default_factory=lambda: ["none"]) == read(date, default=date(2020, 1, 1)) == "read"
 
 
@@ -181,7 +180,7 @@ def test_a_default_must_not_vary(form, caplog):
 def test_a_number_is_no_time(hint, caplog):
     data = {"cents": 5, "extra": [86400] if hint == list[datetime] else 86400}
     assert outcome(paid("model", hint), data, caplog) == "refused"
-    assert outcome(paid("copied line", hint), data, caplog) == "warned"
+    assert outcome(paid("copied line", hint), data, caplog) == "read"
 
 
 @pytest.mark.parametrize(("hint", "value"), [(int, "5"), (int, True), (Decimal, 12.3), (bool, 1), (int, "secret")])
@@ -190,7 +189,7 @@ def test_a_model_is_strict(hint, value, caplog):
 
 
 def test_a_number_in_a_text_is_no_time(caplog):
-    for form, wanted in ("model", "refused"), ("copied line", "warned"):
+    for form, wanted in ("model", "refused"), ("copied line", "read"):
         times = paid(form, datetime)
         assert outcome(times, {"cents": 5, "extra": LATE.isoformat()}, caplog) == "read"
         assert outcome(times, {"cents": 5, "extra": "1700000000"}, caplog) == wanted
@@ -217,11 +216,8 @@ def test_a_decimal_in_a_union_does_not_become_another_number(other):
         paid.new("s", model(amount=Decimal("5.00")))
 
 
-def test_the_bytes_of_the_guide_keep_raw_bytes(db):
-    guide = (Path(__file__).parents[3] / "docs/guides/values.md").read_text()
-    names = {}
-    exec(next(block for block in re.findall(r"```python\n(.*?)```", guide, re.S) if "Binary =" in block), names)
-    model = create_model("Scanned", photo=(names["Binary"], ...))
+def test_binary_keeps_raw_bytes(db):
+    model = create_model("Scanned", photo=(Binary, ...))
     scanned, stream = EventType("Scanned", model), f"scan-{uuid4()}"
     photos = [b"\x00\xff\xfe", b"", b"AP/+", bytes(range(256))]
     db.append_all([scanned.new(stream, model(photo=photo)) for photo in photos])
@@ -309,7 +305,7 @@ def test_a_state_that_comes_back_equal_outlasts_a_trim(db, kind, state, changed,
         db.decide_stream(stream, lambda _: [New(stream, "Arrived")], aggregate=stay)
     db.trim(stream, keep=2)
     assert db.load(stream, stay.at(1)).state.since.isoformat() == state.since.isoformat()
-    assert f"{changed} does not come back" in caplog.text if changed else not caplog.text
+    assert f"{changed} of " in caplog.text if changed else not caplog.text
 
 
 def test_the_applications_own_schema_gets_a_warning(caplog):
@@ -350,22 +346,3 @@ def test_a_loss_gets_its_warning_behind_a_mask_and_after_other_warnings(caplog):
     noted.read(stored({"text": "", **{f"new{n}": n for n in range(10)}}))
     noted.new("s", Masked("secret"))
     assert "data does not come back" in caplog.text
-
-
-@pytest.mark.parametrize("schema", [1, 2])
-def test_the_keys_of_a_dict_do_not_slow_down_all_reads(schema):
-    @dataclass
-    class Stock:
-        counts: dict[str, int]
-
-        def __post_init__(self):
-            assert self.counts
-
-    counted = EventType("Paid", Stock, schema=schema, upcasters={3 - schema: lambda old: Stock(old["counts"])})
-    encodings = []
-    encode = counted._encode
-    counted._encode = lambda data: encodings.append(data) or encode(data)
-    for n in range(1100):
-        encodings.clear()
-        assert counted.read(stored({"counts": {f"item{n}": 1}})).counts == {f"item{n}": 1}
-    assert len(encodings) == schema - 1

@@ -1,6 +1,7 @@
 """A state may equal its copy from a snapshot, and still answer later events in another way."""
 
 import json
+import re
 from collections import Counter, defaultdict, deque
 from dataclasses import dataclass, field, make_dataclass
 from datetime import datetime
@@ -47,7 +48,7 @@ def is_inexact(db, caplog, state, codec):
     db.decide_stream(stream, lambda _: [], aggregate=cart)
     [snapshot] = db.read(f"snapshot-{{{stream}}}")
     part = snapshot.metadata.get("inexact")
-    assert f"{part} does not come back" in caplog.text if part else not caplog.text
+    assert f'{part} of "cart-1" does not come back' in caplog.text if part else not caplog.text
     return part is not None and part.startswith("state.part")
 
 
@@ -122,7 +123,7 @@ def test_an_inexact_snapshot_serves_only_a_trimmed_stream(db, address, allow_del
     caplog.clear()
     with SierraDB(address) as reader:
         assert reader.load(stream, stock).state.counts == {"tea": 7}
-        assert "state.counts does not come back" in caplog.text
+        assert re.search(r'state.counts of "stock-1\S*" does not come back', caplog.text)
         db.trim(stream, keep=2)
         assert reader.load(stream, stock.at(5)).state.counts == {"tea": 6}
 
@@ -135,3 +136,47 @@ def test_the_initial_state_shows_that_a_snapshot_without_a_mark_is_inexact(db):
     for counts, total in ({}, 1), (Counter(), 2):
         stock = Aggregate(Stock(counts), count, revision="stock-1", snapshot_every=2, snapshot_codec=Stock)
         assert db.load(stream, stock).state.counts == {"tea": total}
+
+
+def stock_of(revision, evolve=count, initial=Stock, **options):
+    return Aggregate(initial, evolve, revision=revision, snapshot_every=1, snapshot_codec=Stock, **options)
+
+
+def test_each_aggregate_gets_its_own_warning(db, caplog):
+    for revision in "cart-1", "stock-1":
+        stream = f"stock-{uuid4()}"
+        for _ in range(3):
+            db.decide_stream(stream, lambda _, s=stream: [New(s, "Added")], aggregate=stock_of(revision))
+    pattern = r'state.counts of "(.*)" does not come back.*correct the state.*trust_snapshots=True, at the risk'
+    assert [re.search(pattern, text)[1] for text in caplog.messages] == ["cart-1", "stock-1"]
+
+
+@pytest.mark.parametrize("initial", [Stock(), Stock(Counter())])
+def test_a_trusted_snapshot_is_used_and_keeps_its_mark(db, initial, caplog):
+    stream, seen = f"stock-{uuid4()}", []
+
+    def evolve(stock, e):
+        seen.append(e.version)
+        return Stock(Counter(stock.counts) + Counter(["tea"]))
+
+    trusting = stock_of("stock-1", evolve, initial, trust_snapshots=True)
+    for _ in range(4):
+        db.decide_stream(stream, lambda _: [New(stream, "Added")], aggregate=trusting)
+    assert db.load(stream, trusting.at(3)).state.counts == {"tea": 4}
+    assert (seen, caplog.text) == ([0, 1, 2, 3], "")
+    db.load(stream, stock_of("stock-1", evolve, initial))
+    assert seen[4:] == [0, 1, 2, 3] and "does not come back" in caplog.text
+
+
+def test_trust_overrides_only_the_mark(db, caplog):
+    stream = f"stock-{uuid4()}"
+    options = {"revision": "stock-1", "snapshot_every": 1, "trust_snapshots": True}
+    db.append(stream, "Added")
+    db.decide_stream(stream, lambda _: [], aggregate=Aggregate({}, lambda *_: {"a": (1,)}, **options))
+    assert db.version(f"snapshot-{{{stream}}}") is None and "can't be written" in caplog.text
+    db.decide_stream(stream, lambda _: [], aggregate=Aggregate({}, lambda state, _: state, **options))
+    assert db.load(stream, Aggregate({"n": 0}, lambda *_: {"n": 1}, **options)).state == {"n": 1}
+    assert db.load(stream, stock_of("stock-1", trust_snapshots=True)).state.counts == {"tea": 1}
+    assert "lacks a field" in caplog.text and "does not fit" in caplog.text
+    with pytest.raises(TypeError, match="trust_snapshots"):
+        stock_of("stock-1", trust_snapshots="false")

@@ -17,7 +17,7 @@ from ._history import Anchor, visit
 from ._pydantic import codec_for
 from ._revisions import RECENT, fingerprint, note_revision
 from ._snapshot import Snapshot, Snapshots, warn_of_inexact
-from ._snapshot_state import inexact_part, lacking_fields, payload_of
+from ._snapshot_state import lacking_fields, payload_of
 from ._state import SHARED, State, maker_of, watch
 from ._strict import check_flag
 
@@ -31,9 +31,9 @@ class Aggregate(Generic[State]):
     A decision that has read `snapshot_every` events since the last snapshot writes a new one, so the state must then
     be JSON, or have a `snapshot_codec`: its dataclass or model of pydantic, or a `Codec`. A snapshot that does not fit
     that is ignored. A state that would not come back equal gets no snapshot. Any other change, as of a `Counter` into a
-    `dict`, gets a warning, and loads then use the snapshot only if earlier events are deleted. Only snapshots with the
-    same `revision` are used. Give it the name of the aggregate and a number, such as "balance-1", and raise the number
-    whenever `initial`, `evolve` or an upcaster changes.
+    `dict`, gets a warning, and loads then use the snapshot only if earlier events are deleted. `trust_snapshots`
+    declares such changes harmless. Only snapshots with the same `revision` are used. Give it the name of the aggregate
+    and a number, such as "balance-1", and raise the number whenever `initial`, `evolve` or an upcaster changes.
 
     With `allow_deleted`, a load passes over trimmed and erased events, in place of raising `IncompleteHistory`."""
 
@@ -46,6 +46,7 @@ class Aggregate(Generic[State]):
         snapshot_every: int | None = None,
         snapshot_codec: type[State] | Codec[State] | None = None,
         allow_deleted: bool = False,
+        trust_snapshots: bool = False,
     ) -> None:
         if inspect.isroutine(initial):
             raise TypeError("initial is a function, expected the state without events, or its class")
@@ -57,6 +58,7 @@ class Aggregate(Generic[State]):
         self._revision = revision
         self._every = snapshot_every or 0
         self._allow_deleted = allow_deleted
+        self._trusts = bool(check_flag("trust_snapshots", trust_snapshots))
         self._version: int | None = None  # of `at`
         form = Form(keep_offsets=True, is_state=True)
         self._codec = None if snapshot_codec is None else codec_for(snapshot_codec, form)
@@ -67,9 +69,8 @@ class Aggregate(Generic[State]):
         if type(snapshot_every) is not int or snapshot_every < 1:
             raise TypeError("snapshot_every must be a number of events, such as 100")
         self._model = self._initial()  # which no load changes
-        payload = payload_of(self._model, "initial", self._codec)
+        payload, self._inexact = payload_of(self._model, "initial", self._codec)  # older snapshots have no such mark
         self._fingerprint = fingerprint(payload, evolve)
-        self._inexact = inexact_part(self._model, payload, self._codec)  # the snapshots of 0.9.0 have no such mark
         if allow_deleted:  # a state that may lack deleted events must not reach an aggregate that refuses those
             self._revision = f"{revision}+allow-deleted"
 
@@ -153,7 +154,7 @@ def load(
             raise WrongVersion(f"WRONGVER the stream is expected at version {wanted}, but {actual}")
         raise SierraError(f'NOTFOUND the stream "{stream}" has no version {wanted}: {actual}')
     if decides and snapshots and fold.last and fold.count >= aggregate._every:
-        yield from snapshots.write(Snapshot(fold.state, Anchor(fold.last.version, fold.last.id)))
+        yield from snapshots.write(Snapshot(fold.state, Anchor(fold.last.version, fold.last.id)), aggregate._trusts)
     return Loaded(fold.state, version)
 
 
@@ -165,7 +166,7 @@ def _completed(
     such snapshots from then on."""
     removed, revision = commands.strictness.removed_fields, (aggregate._revision,)
     lacking = lacking_fields(snapshot.state, aggregate._model, revision)
-    if part := snapshot.inexact or aggregate._inexact:
+    if not aggregate._trusts and (part := snapshot.inexact or aggregate._inexact):
         warn_of_inexact(commands, part, aggregate._revision)
     elif lacking <= removed:
         return snapshot
@@ -183,7 +184,7 @@ def _completed(
             snapshot = Snapshot(whole.state, Anchor(whole.last.version, whole.last.id))
     if not lacking <= removed:
         commands.strictness.doubt(
-            "a snapshot lacks a field of the initial state, so it is used only if earlier events are deleted; "
-            f'change the revision "{aggregate._revision}"'
+            "a snapshot lacks a field of the initial state, so it is used only if earlier events are deleted "
+            f'(revision "{aggregate._revision}"); change the revision'
         )
     return snapshot

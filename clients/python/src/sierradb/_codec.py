@@ -183,12 +183,14 @@ def _record(kind: type, form: Form, outer: tuple[type, ...]) -> Codec[Any]:
     keys = {name: _camel_case(name) if form.camel_case else name for name in parts}
     if len(set(keys.values())) < len(keys):
         raise TypeError(f"two fields of {kind.__name__} have the same name in camel case: rename one")
-    form.has_code |= hasattr(kind, "__post_init__") or any(map(_may_vary, fields(kind)))
+    form.has_code |= hasattr(kind, "__post_init__") or hasattr(kind, "__pydantic_validator__")
+    form.has_code |= any(field.default_factory not in (MISSING, list, dict, set, frozenset) for field in fields(kind))
     readers = []
     for field in fields(kind):
         hint = hints[field.name]
         plain = hint if hint in _PLAIN else None
         readers.append((keys[field.name], plain, parts[field.name].decode, partial(_missing, field, hint)))
+    writers = [(name, keys[name], part.encode) for name, part in parts.items()]
     is_positional = _is_positional(kind, list(parts))
     settled = set(keys.values())
     are_settled = settled.issuperset
@@ -197,8 +199,8 @@ def _record(kind: type, form: Form, outer: tuple[type, ...]) -> Codec[Any]:
         _only(value, kind)  # the further fields of a subclass would be lost
         encoded = {}
         try:
-            for name, part in parts.items():
-                encoded[keys[name]] = part.encode(getattr(value, name))
+            for name, key, write in writers:
+                encoded[key] = write(getattr(value, name))
         except Misfit as e:
             raise Misfit(f"{name}: {e}") from None
         return encoded
@@ -225,11 +227,6 @@ def _record(kind: type, form: Form, outer: tuple[type, ...]) -> Codec[Any]:
 
 def _camel_case(name: str) -> str:
     return re.sub(r"(?<=[^_])_+(.)", lambda found: found[1].upper(), name.rstrip("_"))
-
-
-def _may_vary(field: Field[Any]) -> bool:
-    """A date as a default may be that of the program's start."""
-    return field.default_factory not in (MISSING, list, dict, set, frozenset) or isinstance(field.default, date)
 
 
 def _is_positional(kind: type, names: list[str]) -> bool:

@@ -9,6 +9,7 @@ from dataclasses import is_dataclass
 from datetime import UTC, datetime
 from decimal import Decimal
 from functools import cached_property, lru_cache
+from itertools import islice
 from types import MemberDescriptorType
 from typing import Any, Literal
 
@@ -16,7 +17,8 @@ Times = Literal["instant", "offset", "zone"]
 _Seen = dict[tuple[int, int | None, Times], tuple[str | None, Any, Any]]  # it holds the objects, so ids stay unique
 
 _ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+")
-_SCALARS = (str, int, float, bool, type(None))
+_SEARCHES_MAX = 5  # in one set, since each takes linear time
+_SCALARS = frozenset([str, int, float, bool, type(None), Decimal])
 _HASHES_OF_MUTABLES: tuple[object, ...] = (None, object.__hash__)  # a class that can change does not hash its values
 
 
@@ -97,11 +99,11 @@ def _pairs_of(value: Any, copy: Any, times: Times, seen: _Seen) -> list[tuple[An
         keys = {key: key for key in copy}
         return [pair for key in value for pair in ((key, keys[key]), (value[key], copy[key]))]
     if isinstance(value, set | frozenset) and isinstance(copy, set | frozenset) and len(value) == len(copy):
-        if value != copy:  # their elements may be equal only to themselves
-            trial = "offset" if times == "zone" else times  # which binds no object to a copy
-            return [(a, next((b for b in copy if _find(a, b, trial, seen) is None), None)) for a in value]
         elements = {part: part for part in copy}
-        return [(part, elements[part]) for part in value]
+        pairs = [(part, elements[part]) for part in value if part in elements]
+        trial = "offset" if times == "zone" else times  # which binds no object to a copy
+        unequal = islice(value - copy, _SEARCHES_MAX)  # they may be equal only to themselves
+        return pairs + [(a, next((b for b in copy if _find(a, b, trial, seen) is None), None)) for a in unequal]
     return None
 
 

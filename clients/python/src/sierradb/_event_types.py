@@ -12,11 +12,11 @@ from ._difference import Times, difference
 from ._events import Event, Expected, Key, New, Time, Unreadable, is_schema, json_text, scan, texts, value_of
 from ._forget import ERASED, FORGOTTEN
 from ._pydantic import codec_for, dump, is_model
-from ._unknown_fields import Change, UnknownFields, changes, name_of, shape_of
-from ._upcaster_check import UpcasterCheck
+from ._read_check import FieldCheck, Fields, converted, fields_of, shape_of
+from ._unknown_fields import UnknownFields, name_of
 
 _SHAPES_MAX = 100
-_CHECKS_MAX = 1000  # of the reads of a dataclass or an upcaster, since the keys of a dict may give each its own shape
+_SAMPLE_FIRST, _SAMPLE_EVERY = 100, 256  # the events that a check looks at, if it can only warn
 _VARIES = "seems to get a new value at each read: give it a constant default, or derive it from the stored fields"
 
 
@@ -58,15 +58,15 @@ class EventType(Generic[Data]):
         form = Form(camel_case, keep_offsets, self._unknown.warn, self._warn_of_offset)
         self._codec: Codec[Data] = codec_for(data, form)
         self._has_code = form.has_code
-        # The codec of a dataclass itself reports the offsets that it drops.
-        self._times: Times = "offset" if isinstance(data, Codec) or is_model(data) else "instant"
+        # The codec of a dataclass itself reports the offsets that it drops, and checks a field that the class ignores.
+        self._is_builtin = not (isinstance(data, Codec) or is_model(data))
         self._refuses = is_model(data)  # the other codecs are older than these checks, so they only warn
         self._shapes: set[Hashable] = set()  # of the stored JSON that `_check` has passed
-        self._has_own_codec = isinstance(data, Codec)
-        self._checked = 0
+        self._checked = 0  # reads that `_check` has got, or that its sample has left out
+        self._encoded: dict[int, int] = {}  # counts new data, and the results of each upcaster, by schema
         self._schema = schema
         self._upcasters = dict(upcasters or {})
-        self._checks = {number: UpcasterCheck(partial(self._upcast, number)) for number in self._upcasters}
+        self._checks = {number: FieldCheck(partial(self._rewrite, number)) for number in (schema, *self._upcasters)}
         self._tags = tags
         for number in schema, *self._upcasters:
             if type(number) is not int or not is_schema(number):
@@ -89,11 +89,11 @@ class EventType(Generic[Data]):
         partition_key: Key = None,
     ) -> New:
         """An event to append, with `tags` after those of the type. It raises TypeError for data that `read` would
-        refuse. Data that would come back changed gets a warning, or a TypeError if it is a model of pydantic."""
+        refuse, or a model of pydantic that would come back changed. For other data, a sample of the calls warns."""
         try:
             value = self._encode(data)
             copy = self._codec.decode(value)
-            self._check_copy(data, copy)
+            self._check_copy(self._schema, data, copy)
             if self._refuses:  # pydantic validates no default, so a Decimal may be 0, which `read` refuses as a number
                 value = self._encode(copy)
             if value is None and self.name != FORGOTTEN:
@@ -138,16 +138,13 @@ class EventType(Generic[Data]):
         try:
             if value is None or end != len(text):  # the rare forms, such as white space, are left to the slower way
                 value = _json_of(e.payload)
-            is_checked = self._checked < _CHECKS_MAX or self._refuses
-            if schema == self._schema and not (self._has_own_codec or (self._has_code and is_checked)):
+            if schema == self._schema and not self._has_code:
                 return self._codec.decode(value)
-            shape = schema, shape_of(value)
             if schema != self._schema:
-                self._unknown.warn(self._checks[schema].dropped(value))
-                if not self._refuses and (shape in self._shapes or not is_checked):
-                    return self._codec.decode(self._upcast(schema, value))
+                self._unknown.warn(list(self._checks[schema].unused(value, fields_of(value))))
+            shape = self._new_shape(schema, value)
             data = self._decode(schema, value)
-            if shape not in self._shapes:
+            if shape:
                 self._check(e.payload, schema, shape, data)
             return data
         except Exception as error:
@@ -165,49 +162,56 @@ class EventType(Generic[Data]):
             return self._codec.decode(value)
         data = self._upcasters[schema](value)
         copy = self._codec.decode(self._encode(data))
-        self._check_copy(data, copy)
+        self._check_copy(schema, data, copy)
         return copy
 
-    def _check_copy(self, data: Data, copy: Data) -> None:
-        if (field := difference(data, copy, self._times)) is not None:
+    def _check_copy(self, schema: int, data: Data, copy: Data) -> None:
+        count = self._encoded[schema] = self._encoded.get(schema, -1) + 1
+        times: Times = "instant" if self._is_builtin else "offset"
+        if (self._refuses or _is_sampled(count)) and (field := difference(data, copy, times)) is not None:
             self._object(field, "does not come back from its codec as it is: correct the type or the codec")
 
-    def _check(self, payload: bytes, schema: int, shape: Hashable, data: Data) -> None:
-        """Finds what a read has dropped, guessed or made up. That takes an encoding and a second read, so it is done
-        once for all JSON with the same shape."""
-        value = _json_of(payload)  # a codec or an upcaster may have changed the first one
+    def _new_shape(self, schema: int, value: Any) -> Hashable:
+        """The shape of JSON that `_check` must get. The keys of a dict may give each event its own."""
+        try:
+            is_due = self._refuses or _is_sampled(self._checked)
+            shape = (schema, shape_of(value, self._checks[schema].watched)) if is_due else None
+        except RecursionError:
+            return None
+        if shape in self._shapes:
+            return None
         self._checked += 1
-        is_doubted = True
-        found: list[tuple[str, Change]] = []
+        return shape
+
+    def _check(self, payload: bytes, schema: int, shape: Hashable, data: Data) -> None:
+        """Finds what a read has dropped, converted or made up. That takes an encoding and a second read."""
+        value, kept, varying = _json_of(payload), None, None  # a codec may have changed the first value
         with suppress(Exception):  # a program that only reads may have no encoder
             kept = self._encode(data)
-            is_doubted = kept != value or self._checked < _SHAPES_MAX
-            found = list(changes([value], [kept])) if is_doubted or self._refuses else []
-        if found and self._refuses:  # the line in the README of 0.9.0 has stored no aliases
-            found = min(found, list(changes([value], [dump(data, by_alias=False)])), key=len)
-        if is_doubted and (field := difference(data, self._decode(schema, value))) is not None:
-            self._object(field, _VARIES)
-        for key, change in found:
-            if change is Change.DATED:  # a constant may have today's date, too, so this is no reason to refuse
-                self._warn(f".{name_of(key)}", _VARIES)
-            elif schema != self._schema:
-                continue  # to convert fields is the job of an upcaster
-            elif change is Change.DROPPED:
-                self._unknown.warn([key])
-            elif change is Change.GUESSED or (change is Change.CONVERTED and self._refuses):
-                self._object(f".{name_of(key)}", "is stored with another type, so its meaning would be a guess")
+        if kept != value or self._checked <= _SAMPLE_FIRST:
+            if schema == self._schema:  # to convert fields is the job of an upcaster
+                self._compare(value, fields_of(value), fields_of(kept), data)
+            with suppress(Exception):
+                varying = difference(data, self._decode(schema, value))
+        if varying is not None:
+            self._object(varying, _VARIES)
         if len(self._shapes) >= _SHAPES_MAX:
             self._shapes.clear()
-        # A value that has moved may only happen to equal the default of another field.
-        if schema != self._schema or all(change is not Change.MOVED for _, change in found):
-            self._shapes.add(shape)
+        self._shapes.add(shape)
+
+    def _compare(self, value: Any, stored: Fields, kept: Fields, data: Data) -> None:
+        if dict in map(type, kept.get((), [])):  # a reader's encoder may be a stub
+            wrong = None if self._is_builtin else [{"?": "?"}]  # it is JSON, since a codec may begin with json.dumps
+            self._unknown.warn(list(self._checks[self._schema].lost(value, stored, kept, wrong)))
+        if self._refuses and stored.keys() - kept.keys():  # the line in the README of 0.9.0 has stored no aliases
+            named = fields_of(dump(data, by_alias=False))
+            kept = min(kept, named, key=lambda form: len([*stored.keys() - form.keys(), *converted(stored, form)]))
+        for key in converted(stored, kept) if self._refuses else ():
+            self._object(f".{name_of(key)}", "is stored with another type, so its meaning would be a guess")
 
     def _object(self, field: str, fault: str) -> None:
         if self._refuses:
             raise Misfit(f"data{field} {fault}")
-        self._warn(field, fault)
-
-    def _warn(self, field: str, fault: str) -> None:
         self._changes.log_once(field + fault, f"in the event type {self.name}, data{field} {fault}")
 
     def _warn_of_offset(self, field: str) -> None:
@@ -217,9 +221,8 @@ class EventType(Generic[Data]):
             "give the type keep_offsets=True, or keep_offsets=False if you want UTC",
         )
 
-    def _upcast(self, schema: int, value: Any) -> Any:
-        """Returns JSON, so that the codec checks the result."""
-        return self._encode(self._upcasters[schema](value))
+    def _rewrite(self, schema: int, value: Any) -> Any:
+        return self._encode(self._upcasters.get(schema, self._codec.decode)(value))
 
     def _encode(self, data: Data) -> Any:
         """The value that a reader's `json.loads` will give."""
@@ -227,6 +230,10 @@ class EventType(Generic[Data]):
 
     def __repr__(self) -> str:
         return f"<EventType {self.name}>"
+
+
+def _is_sampled(count: int) -> bool:
+    return count < _SAMPLE_FIRST or count % _SAMPLE_EVERY == 0
 
 
 def _json_of(payload: bytes) -> Any:

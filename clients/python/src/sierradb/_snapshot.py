@@ -12,7 +12,7 @@ from ._history import Anchor
 from ._notice import append_notice
 from ._selection import partition_key_of
 from ._snapshot_expiry import check_new_snapshot, snapshots_of
-from ._snapshot_state import check_unshared, inexact_part, payload_of, state_of
+from ._snapshot_state import check_unshared, payload_of, state_of
 
 STREAM_MAX = 255  # bytes of a stream id
 NAME = "Snapshot"
@@ -77,16 +77,17 @@ class Snapshots:
             self._version = length - 1 if length else None
         return found
 
-    def write(self, snapshot: Snapshot) -> Asked:
+    def write(self, snapshot: Snapshot, is_trusted: bool) -> Asked:
         if not self._is_readable:
             return
         more = f',"ignored":[{",".join(map(quoted, self._ignored))}]' if self._ignored else ""
         try:
-            payload = payload_of(snapshot.state, "state", self._codec)
+            payload, part = payload_of(snapshot.state, "state", self._codec)
             check_unshared(snapshot.state)
             # The snapshot is stored all the same, because a trimmed stream depends on it.
-            if part := inexact_part(snapshot.state, payload, self._codec):
-                warn_of_inexact(self._commands, part, self._revision)
+            if part:
+                if not is_trusted:
+                    warn_of_inexact(self._commands, part, self._revision)
                 more = f',"inexact":{quoted(part)}{more}'
             metadata = (
                 f'{{"stream":{quoted(self._source)},"revision":{quoted(self._revision)},'
@@ -131,14 +132,14 @@ class Snapshots:
             return None
 
     def _warn(self, cause: str, error: Exception | str) -> None:
-        self._commands.strictness.doubt(f'{cause}; "{self._stream}": {error}')
+        self._commands.strictness.doubt(f'{cause} (revision "{self._revision}"); "{self._stream}": {error}')
 
 
 def warn_of_inexact(commands: Commands, part: str, revision: str | None) -> None:
     commands.strictness.doubt(
-        f"{part} does not come back from a snapshot as it is, so loads read all events, and may be wrong if some are "
-        f'deleted; in the state of "{revision}", declare a cache as a cached_property, and use a plain dict or list, a '
-        "fixed offset for a time, and an id or a copy for an object that is held twice. Or give it another codec"
+        f'{part} of "{revision}" does not come back from a snapshot as it is, so loads read all events, and may be '
+        "wrong if some are deleted; correct the state as docs/guides/values.md shows. If no result depends on the "
+        "change, give the aggregate trust_snapshots=True, at the risk of wrong states without a warning"
     )
 
 

@@ -10,14 +10,15 @@ from ._events import compact, json_text
 from ._state import content_of
 
 
-def payload_of(state: Any, what: str, codec: Codec[Any] | None) -> bytes:
-    """The JSON of a state. It raises TypeError if the state would not come back as it is."""
+def payload_of(state: Any, what: str, codec: Codec[Any] | None) -> tuple[bytes, str]:
+    """The JSON of a state, and the part, if any, that comes back changed. It raises TypeError for an unequal copy."""
     cause: Exception | None = None
     try:
         payload = compact(codec.encode(state) if codec else state) or b"null"
-        value = json.loads(payload)
-        if _is_equal(state, codec.decode(value)) if codec else _is_copy(state, value):
-            return payload
+        copy = codec.decode(json.loads(payload)) if codec else json.loads(payload)
+        if _is_equal(state, copy) if codec else _is_copy(state, copy):
+            field = difference(state, copy, "zone") if codec else None
+            return payload, "" if field is None else f"state{field}"
     except Exception as error:
         cause = error
     if codec:
@@ -27,12 +28,6 @@ def payload_of(state: Any, what: str, codec: Codec[Any] | None) -> bytes:
         f"{what} does not come back from JSON as it is: with snapshots, a state consists of dict with str keys, list, "
         "str, int, float, bool and None, and has no subclass of them, or it has a snapshot_codec"
     )
-
-
-def inexact_part(state: Any, payload: bytes, codec: Codec[Any] | None) -> str:
-    """The part of a state that comes back changed although == accepts the copy, or an empty text."""
-    field = difference(state, codec.decode(json.loads(payload)), "zone") if codec else None
-    return "" if field is None else f"state{field}"
 
 
 def state_of(value: Any, codec: Codec[Any]) -> Any:

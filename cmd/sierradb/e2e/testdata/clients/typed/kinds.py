@@ -1,25 +1,19 @@
 """The program of event_kinds_test.go in Python. Its first argument is dataclass or pydantic."""
 
 import sys
-from base64 import b64decode, b64encode
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
-from typing import Annotated
 
-from pydantic import AwareDatetime, BaseModel, BeforeValidator, PlainSerializer
+from pydantic import AwareDatetime, BaseModel
 from pydantic.alias_generators import to_camel
 
 from sierradb import EventType, New
+from sierradb.pydantic import Binary
 from sierradb.testing import given
 
 EPOCH, MILLISECOND = datetime(1970, 1, 1, tzinfo=UTC), timedelta(milliseconds=1)
-Binary = Annotated[
-    bytes,
-    BeforeValidator(lambda v: b64decode(v, validate=True) if isinstance(v, str) else v),
-    PlainSerializer(lambda v: b64encode(v).decode(), when_used="json"),
-]
 
 
 class Room(Enum):

@@ -1,0 +1,126 @@
+"""Finds the stored fields that a read drops or converts."""
+
+import re
+from collections.abc import Callable, Container, Iterable, Iterator
+from typing import Any, NoReturn
+
+Path = tuple[str, ...]  # the keys that lead to a field
+Fields = dict[Path, list[Any]]
+
+_FIELDS_MAX = 1000
+_NESTED_MAX = 200  # lower, so that the keys of a map leave room for the outer fields
+_VALUES_PER_TRY = 200  # a try with a larger event takes longer, and so counts as several
+_DIGITS = re.compile(r"[0-9]+$")
+_DAY = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
+
+
+class _Unusable:
+    """Stands in for a field's value. Python itself refuses most other uses of it."""
+
+    def __eq__(self, other: object) -> NoReturn:
+        raise TypeError
+
+    def __bool__(self) -> NoReturn:
+        raise TypeError
+
+
+_UNUSABLE = _Unusable()
+
+
+class FieldCheck:
+    """Finds the fields that a codec or an upcaster does not read. A function declares no fields, so the check calls it
+    again without a field, and with a wrong value. `rewrite` returns JSON, so that its results can be compared."""
+
+    def __init__(self, rewrite: Callable[[Any], Any]) -> None:
+        self.watched: set[str] = set()  # the fields whose only value so far may happen to equal their default
+        self._rewrite = rewrite
+        self._first: dict[str, int] = {}  # the hash of each field's first value
+        self._is_used: dict[Path, bool] = {(): True}
+        self._tries = 0
+
+    def lost(self, value: Any, stored: Fields, kept: Fields, wrong: object) -> Iterator[str]:
+        """`unused` for a codec, which is tried only with the fields that have not come back as they were stored."""
+        for path, values in stored.items():
+            if path and (path[-1] in self.watched or (path[-1] not in self._first and len(self._first) < _NESTED_MAX)):
+                is_same = self._first.setdefault(path[-1], hash(_leaves(values))) == hash(_leaves(values))
+                (self.watched.add if is_same else self.watched.discard)(path[-1])
+        changed = [path for path, values in stored.items() if _leaves(values) != _leaves(kept.get(path, []))]
+        return self.unused(value, changed, wrong)
+
+    def unused(self, value: Any, paths: Iterable[Path], wrong: object = _UNUSABLE) -> Iterator[str]:
+        """It tries each field once, and names no part of a field that it has named."""
+        for path in paths:
+            if path not in self._is_used and self._tries < (_NESTED_MAX if path[1:] else _FIELDS_MAX):
+                is_reached = self._is_used.get(path[:-1], True)
+                self._is_used[path] = is_reached and self._uses(value, path, wrong)
+                self._tries += 1 + sum(map(len, fields_of(value).values())) // _VALUES_PER_TRY
+                if is_reached and not self._is_used[path]:
+                    yield path[-1]
+
+    def _uses(self, value: Any, path: Path, wrong: object) -> bool:
+        try:
+            same, without, spoiled = _copy(value, (), None), _copy(value, path, None), _copy(value, path, wrong)
+            return not self._rewrite(same) == self._rewrite(without) == self._rewrite(spoiled)
+        except Exception:
+            return True
+
+
+def _copy(value: Any, path: Path, other: object) -> Any:
+    """A deep copy of JSON, in which the field at a path has another value, or is missing if that is None."""
+    if type(value) is not dict:
+        return [_copy(part, path, other) for part in value] if type(value) is list else value
+    copy = {key: _copy(part, path[1:] if path[:1] == (key,) else (), other) for key, part in value.items()}
+    if len(path) == 1 and copy.pop(path[0], None) is not None and other is not None:
+        copy[path[0]] = other
+    return copy
+
+
+def shape_of(value: Any, watched: Container[str], is_watched: bool = False) -> object:
+    """It is the same for all JSON with the same fields and types, and with the same values in the watched fields."""
+    if type(value) is list:
+        return frozenset([shape_of(part, watched, is_watched) for part in value])
+    if type(value) is not dict:
+        return type(value), value if is_watched else type(value) is str and value.isdigit()
+    shape: list[object] = []
+    for key, part in value.items():  # it makes no call for a scalar, because each read takes this time
+        kind = type(part)
+        if kind is dict or kind is list:
+            shape += key, shape_of(part, watched, key in watched)
+        else:
+            shape += key, kind, part if key in watched else kind is str and part.isdigit()
+    return tuple(shape)
+
+
+def fields_of(value: Any) -> Fields:
+    """The values of each field, without nulls. It takes the elements of a list together, since a set has no order."""
+    fields: Fields = {}
+    parts: list[tuple[Path, Any]] = [((), value)]
+    for path, part in parts:
+        if type(part) is list:
+            parts += [(path, element) for element in part]
+        elif part is not None:
+            fields.setdefault(path, []).append(part)
+            if type(part) is dict:
+                parts += [((*path, key), inner) for key, inner in part.items()]
+    return fields
+
+
+def converted(stored: Fields, kept: Fields) -> Iterator[str]:
+    """The fields that have got another type of JSON, or whose digits have become a time."""
+    for path, values in stored.items():
+        if path and (others := kept.get(path)):
+            is_time = _count(_DIGITS, values) > _count(_DIGITS, others) and _count(_DAY, others)
+            if is_time or _kinds(values) - _kinds(others):
+                yield path[-1]
+
+
+def _leaves(values: list[Any]) -> frozenset[Any]:
+    return frozenset(dict if type(value) is dict else value for value in values)
+
+
+def _kinds(values: list[Any]) -> set[type]:
+    return {int if type(value) is float else type(value) for value in values}
+
+
+def _count(form: re.Pattern[str], values: list[Any]) -> int:
+    return sum(type(value) is str and form.match(value) is not None for value in values)

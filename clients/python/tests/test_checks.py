@@ -1,0 +1,163 @@
+"""The checks of event types find a stored value that becomes a default, and cost a correct program little."""
+
+import json
+import re
+from dataclasses import dataclass, make_dataclass
+from datetime import datetime
+from decimal import Decimal
+
+import pydantic.dataclasses
+import pytest
+from pydantic import AliasGenerator, BaseModel, ConfigDict, Field, computed_field, create_model
+from pydantic.alias_generators import to_camel
+
+from sierradb import Codec, EventType, New, _difference, _event_types
+from sierradb.testing import given
+
+
+def stored(data):
+    return given(New("s", "Issued", data))[0]
+
+
+def dropped(caplog):
+    return [re.search(r"has the field (\S+),", text)[1] for text in caplog.messages]
+
+
+def calls_of(monkeypatch, owner, name):
+    calls, function = [], getattr(owner, name)
+    monkeypatch.setattr(owner, name, lambda *arguments: calls.append(None) or function(*arguments))
+    return calls
+
+
+def readers(hint, default):
+    """Each writes the field as creditCents, and reads it by another name."""
+    with_field = create_model("Invoice", credit_cents=(hint, Field(default, serialization_alias="creditCents")))
+    config = ConfigDict(alias_generator=AliasGenerator(serialization_alias=to_camel))
+    with_generator = create_model("Invoice", __config__=config, credit_cents=(hint, default))
+    plain = type("Invoice", (), {"__annotations__": {"credit_cents": hint}, "credit_cents": default})
+    as_dataclass = pydantic.dataclasses.dataclass(plain, config=ConfigDict(alias_generator=to_camel))
+    by_hand = Codec(lambda credit: {"creditCents": credit}, lambda value: value.get("credit_cents", default))
+    return {
+        "field": (with_field, {}),
+        "generator": (with_generator, {}),
+        "dataclass": (as_dataclass, {"camel_case": True}),
+        "by hand": (by_hand, {}),
+    }
+
+
+@pytest.mark.parametrize("form", ["field", "generator", "dataclass", "by hand"])
+@pytest.mark.parametrize("is_nested", [False, True])
+@pytest.mark.parametrize("before", [0, 300])
+@pytest.mark.parametrize(
+    ("hint", "default", "value"),
+    [(int, 0, 500), (str, "EUR", "USD"), (int | None, None, 500), (tuple[str, ...], ("a", "b"), ["a"])],
+)
+def test_a_stored_value_does_not_become_its_default_in_silence(form, is_nested, before, hint, default, value, caplog):
+    kind, options = readers(hint, default)[form]
+    if is_nested and form == "by hand":
+        part = kind
+        kind = Codec(lambda all_: {"all": [*map(part.encode, all_)]}, lambda v: [*map(part.decode, v["all"])])
+    elif is_nested:
+        kind = make_dataclass("All", [("all", list[kind])]) if options else create_model("All", all=(list[kind], ...))
+    issued = EventType("Issued", kind, **options)
+
+    def read(credit):
+        issued.read(stored({"all": [{"creditCents": credit}]} if is_nested else {"creditCents": credit}))
+
+    for _ in range(before):
+        read(default)
+    assert not caplog.text
+    read(value)
+    assert dropped(caplog) == ["creditCents"]
+
+
+class Customer(BaseModel):
+    id: int
+
+
+class Invoice(BaseModel, alias_generator=to_camel, validate_by_name=True):
+    id: int
+    seller: Customer
+    net_price: Decimal = Decimal(0)
+    at: datetime
+    currency: str = "EUR"
+
+    @computed_field
+    def number(self) -> str:
+        return f"invoice-{self.id}"
+
+
+@pytest.mark.parametrize("own", [False, True])
+def test_a_correct_reader_gets_no_warning_and_few_checks(own, caplog, monkeypatch):
+    codec = Codec(lambda m: m.model_dump(mode="json"), lambda v: Invoice.model_validate_json(json.dumps(v)))
+    issued = EventType("Issued", codec if own else Invoice)
+    checks = calls_of(monkeypatch, issued, "_check")
+    data = {"seller": {"id": 1}, "netPrice": "0", "at": "2026-03-01T10:00:00.000+00:00", "currency": "EUR"}
+    for n in range(200):
+        issued.read(stored(data | {"id": n, "number": f"invoice-{n}"}))
+    assert not caplog.text
+    assert len(checks) <= 3
+    issued.read(stored(data | {"id": 1, "fee": 0}))
+    assert dropped(caplog) == ["fee"]
+
+
+@dataclass
+class Stock:
+    counts: dict[str, int]
+
+    def __post_init__(self):
+        assert self.counts
+
+
+@pytest.mark.parametrize("schema", [1, 2])
+def test_the_keys_of_a_dict_do_not_slow_down_all_reads(schema, monkeypatch):
+    counted = EventType("Issued", Stock, schema=schema, upcasters={3 - schema: lambda old: Stock(old["counts"])})
+    checks = calls_of(monkeypatch, counted, "_check")
+    for n in range(600):
+        assert counted.read(stored({"counts": {f"item{n}": 1}})).counts == {f"item{n}": 1}
+    assert len(checks) == 102
+
+
+def test_a_warning_looks_at_a_sample_and_a_refusal_at_each_event(caplog, monkeypatch):
+    comparisons = calls_of(monkeypatch, _event_types, "difference")
+    rounded = EventType("Issued", Codec(round, float))
+    for n in range(512):
+        assert rounded.new("s", 2.25 if n > 256 else 2.0).data == 2
+    assert (len(comparisons), caplog.text) == (101, "")
+    assert rounded.new("s", 2.25).data == 2
+    assert "data does not come back" in caplog.text
+
+    model = create_model("Hidden", note=(str, Field("", exclude=True)))
+    hidden = EventType("Issued", model)
+    for _ in range(200):
+        hidden.new("s", model())
+    with pytest.raises(TypeError, match=r"data\.note does not come back"):
+        hidden.new("s", model(note="secret"))
+
+
+class Seat:
+    """It is equal only to itself."""
+
+    def __init__(self, number, note=""):
+        self.number, self.note = number, note
+
+
+@pytest.mark.parametrize("note", ["", "lost"])
+def test_a_set_is_compared_in_linear_time(note, caplog, monkeypatch):
+    steps = calls_of(monkeypatch, _difference, "_find")
+    seats = EventType("Issued", Codec(lambda all_: [seat.number for seat in all_], lambda v: set(map(Seat, v))))
+    seats.new("s", {Seat(n, note) for n in range(1000)})
+    assert len(steps) < 20 * 1000
+    assert ("data[] does not come back" in caplog.text) == bool(note)
+
+
+def test_a_large_event_is_read_again_only_a_few_times():
+    reads = []
+    names = Codec(dict, lambda value: reads.append(None) or {key: name.upper() for key, name in value.items()})
+    EventType("Issued", names).read(stored({f"seat{n}": "ann" for n in range(5000)}))
+    assert len(reads) < 100
+
+
+def test_no_check_fails_for_deep_json():
+    nested = EventType("Issued", Codec(len, len))
+    assert nested.read(stored(b'{"a":' * 800 + b"1" + b"}" * 800)) == 1
