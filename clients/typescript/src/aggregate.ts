@@ -10,7 +10,8 @@ import { visitHistory, type Anchor, type Source } from './history.js';
 import type { Mistakes } from './mistakes.js';
 import { checkCallback, checkFlag, checkOptions, kindOf } from './options.js';
 import { payloadOf, readSnapshots, revisionOf, warnOfInexact, writeSnapshot, type Snapshot } from './snapshot.js';
-import { checkNumbers, evolved, isCopyOf, lackingFields } from './state.js';
+import { checkNumbers, evolved, isCopyOf, lackingFields, watchInitialState } from './state.js';
+import type { Writer } from './transaction.js';
 
 /**
  * A decision that has read `every` events since the last snapshot writes a new one. Only snapshots with the same `revision` are
@@ -31,14 +32,19 @@ const revisionsMax = 1000; // pairs of a stream and a revision that a client rem
 
 /** The definition of an aggregate. */
 export type AggregateOptions<State, E extends Events = Events> = {
-  /** The state of a stream without events. Each load gets a copy. */
-  initial: State;
+  /** The state of a stream without events. Each load gets a copy. For a state with a class, such as a decimal, pass a function that makes a new one. */
+  initial: State | (() => State);
   /** Returns the state after one more event, and may change the state that it gets. */
   evolve: (state: State, event: Event<E>) => State;
   /** With snapshots, the state must be plain JSON, or have a codec. */
   snapshot?: SnapshotOptions<State> | undefined;
   /** Passes over trimmed and erased events, in place of throwing `IncompleteHistory`. */
   allowDeleted?: boolean | undefined;
+  /**
+   * Uses the snapshots that are marked as inexact, too, and logs no warning of them. Set it only if no result depends on what they
+   * change, because loads would otherwise give wrong states.
+   */
+  trustSnapshots?: boolean | undefined;
 };
 
 /** The state of a stream, and the version to expect in an append. That is undefined if the stream never had an event. */
@@ -49,24 +55,27 @@ export class Aggregate<State, E extends Events = Events> {
   readonly evolve: (state: State, event: Event<E>) => State;
   readonly snapshot: Readonly<SnapshotOptions<State>> | undefined;
   readonly allowDeleted: boolean;
+  readonly trustSnapshots: boolean;
   /** Only a result of `at` has it. */
   readonly version?: number;
-  readonly #initial: State;
+  readonly #initial: () => State;
   #fingerprint: string | undefined;
 
   constructor(options: AggregateOptions<State, E>) {
-    checkOptions(true, 'Aggregate', options, ['initial', 'evolve', 'snapshot', 'allowDeleted']);
-    const { initial, evolve, snapshot, allowDeleted } = options;
+    checkOptions(true, 'Aggregate', options, ['initial', 'evolve', 'snapshot', 'allowDeleted', 'trustSnapshots']);
+    const { initial, evolve, snapshot, allowDeleted, trustSnapshots } = options;
     checkCallback('evolve', evolve ?? false);
     checkFlag('allowDeleted', allowDeleted);
-    this.#initial = copyOf(initial);
+    checkFlag('trustSnapshots', trustSnapshots);
+    this.#initial = makerOf(initial);
     if (snapshot !== undefined) {
       checkSnapshotting(snapshot);
-      payloadOf(initial, 'initial', snapshot.codec);
+      payloadOf(typeof initial === 'function' ? this.#initial() : initial, 'initial', snapshot.codec);
     }
     this.evolve = evolve;
     this.snapshot = snapshot && { ...snapshot };
     this.allowDeleted = allowDeleted ?? false;
+    this.trustSnapshots = trustSnapshots ?? false;
   }
 
   /**
@@ -75,33 +84,37 @@ export class Aggregate<State, E extends Events = Events> {
    */
   at(version: number): Aggregate<State, E> {
     if (!Number.isSafeInteger(version) || version < 0) throw new TypeError('at takes the version of an event, which is a whole number from 0 on');
-    const { evolve, snapshot, allowDeleted } = this;
-    return Object.assign(new Aggregate({ initial: this.#initial, evolve, snapshot, allowDeleted }), { version });
+    const { evolve, snapshot, allowDeleted, trustSnapshots } = this;
+    return Object.assign(new Aggregate({ initial: this.#initial, evolve, snapshot, allowDeleted, trustSnapshots }), { version });
   }
 
-  /** A new copy of the state without events. */
+  /** A new state without events. */
   initial(): State {
-    return structuredClone(this.#initial);
+    return this.#initial();
   }
 
   /** It goes by the source of `evolve`, because a program may build an equal aggregate for each request. */
   [fingerprint](): string {
     if (this.#fingerprint !== undefined) return this.#fingerprint;
     const source = (this.evolve as { [fingerprint]?: () => string })[fingerprint]?.() ?? String(this.evolve);
-    this.#fingerprint = createHash('sha256').update(source).update(inspect(this.#initial, { depth: null, sorted: true })).digest('base64');
+    this.#fingerprint = createHash('sha256').update(source).update(inspect(this.#initial(), { depth: null, sorted: true })).digest('base64');
     return this.#fingerprint;
   }
 }
 
 brand({ Aggregate });
 
-function copyOf<State>(initial: State): State {
-  if (initial === undefined || typeof initial === 'function') {
-    throw new TypeError(`initial must be the state without events, or null for none, got ${kindOf(initial)}`);
+function makerOf<State>(initial: State | (() => State)): () => State {
+  const state = typeof initial === 'function' ? (initial as () => State)() : initial;
+  if (state === undefined || state instanceof Promise) throw new TypeError(`initial must be the state without events, or null for none, got ${kindOf(state)}`);
+  if (typeof initial === 'function') return initial as () => State;
+  try {
+    const copy = structuredClone(state);
+    if (isCopyOf(state, copy)) return () => structuredClone(copy);
+  } catch {
+    // The state has a function, as the instances of decimal.js do.
   }
-  const copy = structuredClone(initial);
-  if (!isCopyOf(initial, copy)) throw new TypeError('initial has an instance of a class, whose copy would lose its methods: use plain objects');
-  return copy;
+  throw new TypeError('initial has a function or an instance of a class, which a copy would lose: let initial be a function that makes the state');
 }
 
 function checkSnapshotting(snapshot: SnapshotOptions<unknown>): void {
@@ -127,18 +140,21 @@ function noteRevision(mistakes: Mistakes, stream: string, revision: string, own:
 
 /** Loads a stream from its last snapshot on. Only a decision `saves` a new one, before its decider can change the state. */
 export async function load<State, E extends Events>(
-  connection: Connection, source: Source, aggregate: Aggregate<State, E>, saves: boolean,
+  { connection, watchesStates }: Writer, source: Source, aggregate: Aggregate<State, E>, saves: boolean,
 ): Promise<Loaded<State>> {
   if (!(aggregate instanceof Aggregate)) throw new TypeError(`aggregate must be a new Aggregate({ initial, evolve }), got ${kindOf(aggregate)}`);
   const { snapshot: settings } = aggregate;
   const revision = settings ? revisionOf(settings.revision, aggregate.allowDeleted) : '';
   if (settings) noteRevision(connection.mistakes, source.stream, revision, aggregate[fingerprint]());
-  const form = { revision, codec: settings?.codec, ignored: (aggregate.evolve as { [ignoredNames]?: string[] })[ignoredNames] ?? [] };
+  const checkInitial = watchesStates ? watchInitialState(aggregate.initial()) : undefined;
+  const ignored = (aggregate.evolve as { [ignoredNames]?: string[] })[ignoredNames] ?? [];
+  const form = { revision, codec: settings?.codec, ignored, isTrusted: aggregate.trustSnapshots };
   const stored = settings && (await readSnapshots(connection, source, form));
   const until = saves ? Infinity : (aggregate.version ?? Infinity); // a decision must see whether the stream has moved on
   const snapshot = stored?.snapshot && stored.snapshot.last.version <= until ? stored.snapshot : undefined;
   const resumed = snapshot && (await fold(connection, source, aggregate, until, await completed(connection, source, aggregate, snapshot)));
   const { state, version, count, last } = resumed ?? (await fold(connection, source, aggregate, until))!;
+  checkInitial?.();
   if (until !== Infinity && version !== until) throw new SierraError(`NOTFOUND the stream "${source.stream}" has no version ${until}`);
   checkNumbers(connection.mistakes, state, source.stream);
   if (saves && stored && last && count >= settings.every) {
@@ -155,10 +171,10 @@ async function completed<State, E extends Events>(
   connection: Connection, source: Source, aggregate: Aggregate<State, E>, snapshot: Snapshot,
 ): Promise<Snapshot> {
   const { mistakes } = connection;
-  const { revision } = aggregate.snapshot!;
+  const revision = revisionOf(aggregate.snapshot!.revision, aggregate.allowDeleted);
   const lackingIn = (state: unknown) => lackingFields(state, aggregate.initial()).map((field) => `${revision}\0${field}`);
   const isDoubtful = () => lackingIn(snapshot.state).some((field) => !mistakes.removedFields.has(field));
-  if (snapshot.inexact) warnOfInexact(mistakes, snapshot.inexact, revision);
+  if (snapshot.inexact && !aggregate.trustSnapshots) warnOfInexact(mistakes, snapshot.inexact, revision);
   else if (!isDoubtful()) return snapshot;
   const whole = await fold(connection, source, aggregate, snapshot.last.version, undefined, false).catch((e: unknown) => {
     if (!(e instanceof IncompleteHistory)) throw e;
@@ -166,7 +182,7 @@ async function completed<State, E extends Events>(
   if (mistakes.removedFields.size >= revisionsMax) mistakes.removedFields.clear();
   for (const field of whole ? lackingIn(whole.state) : []) mistakes.removedFields.add(field);
   if (isDoubtful()) {
-    mistakes.warn(`a snapshot lacks a field of the initial state, so it is used only if earlier events are deleted; change the revision "${revision}"`);
+    mistakes.warn(`a snapshot lacks a field of the initial state of "${revision}", so it is used only if earlier events are deleted; change the revision`);
   }
   return whole?.last ? { state: whole.state, last: whole.last } : snapshot;
 }

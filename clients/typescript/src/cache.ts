@@ -2,7 +2,7 @@ import { brand } from './brand.js';
 import { SierraError } from './errors.js';
 import type { Event, Events } from './event.js';
 import { checkCallback } from './options.js';
-import { evolved, watch } from './state.js';
+import { evolved, watchInitialState } from './state.js';
 
 /** Some matching events, the sequence after them, and whether there may be more. */
 export type MatchingPage<E extends Events> = { events: Event<E>[]; next: number; more: boolean };
@@ -92,7 +92,7 @@ export class Cache<State, E extends Events = Events> {
 
   /** Returns a function that throws if a result of `initial` has changed, which it does only if it shares a part with the state. */
   [watchInitial](): () => void {
-    return watch(this.#initial(), 'evolve has changed a state that initial returns each time: let initial make a new one, with all its parts');
+    return watchInitialState(this.#initial());
   }
 }
 

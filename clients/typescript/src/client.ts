@@ -217,7 +217,7 @@ export class SierraDB<E extends Events = Events> {
   async load<State>(stream: string, aggregate: Aggregate<State, E>, options: Keyed & Strictness = {}): Promise<Loaded<State>> {
     checkOptions(true, 'load', options, ['partitionKey', 'strict']);
     checkStream(this.#mistakes, stream, { strict: strictOf(options) ?? true });
-    return this.#writer.inSpan('load', stream, () => load(this.#shared, { stream, partitionKey: options.partitionKey }, aggregate, false));
+    return this.#writer.inSpan('load', stream, () => load(this.#writer, { stream, partitionKey: options.partitionKey }, aggregate, false));
   }
 
   /** The events of a partition with sequences from `start` up to, but not including, `stop`. */

@@ -22,7 +22,7 @@ export async function decideStream<E extends Events, Input>(
   const source = { stream, partitionKey: options.partitionKey };
   let deadline = Infinity;
   for (let pause = 0; ; pause = Math.min(Math.max(2 * pause, 10), 1000)) {
-    const { state, version } = await (hasAggregate ? load(connection, source, options.aggregate!, true) : historyOf<E>(writer, source, how));
+    const { state, version } = await (hasAggregate ? load(writer, source, options.aggregate!, true) : historyOf<E>(writer, source, how));
     checkVersion(stream, version, options.aggregate?.version);
     const decision = decisionOf(connection.mistakes, await decider(state as Input), how);
     if (decision.length === 0) return undefined;

@@ -4,10 +4,10 @@ import { Unreadable } from './errors.js';
 import type { Event, New, Options } from './event.js';
 import { FORGOTTEN } from './forget.js';
 import { checkCallback, checkOptions, kindOf, texts } from './options.js';
-import { Reread } from './reread.js';
+import { rereader } from './reread.js';
 import { isSchema, schemaIn } from './schema.js';
 import { UnknownFields } from './unknown-fields.js';
-import { UpcasterCheck } from './upcaster-check.js';
+import { upcasterCheck } from './upcaster-check.js';
 
 /** A stored event whose `data` has the present schema of its type. */
 export type Typed<T> = Omit<Event, 'data'> & { data: T };
@@ -15,7 +15,7 @@ export type Typed<T> = Omit<Event, 'data'> & { data: T };
 /** The name of some events, and how their data is written and read. Get it from `eventType`. */
 export type EventType<T> = {
   readonly name: string;
-  /** An event to append. It throws if the data would not come back as it is. The `tags` of the options join those of the type. */
+  /** An event to append. It throws if the data would not come back equal. The `tags` of the options join those of the type. */
   readonly new: (stream: string, data: T, options?: Options) => New;
   /** The data of a stored event. It throws `Unreadable` for another name, an unknown schema, or data that does not fit. */
   readonly read: (e: Event) => T;
@@ -46,7 +46,7 @@ export function eventType<T>(name: string, codec: Codec<T>, options: EventTypeOp
   checkCallback('tags', tags);
   const unknown = new UnknownFields(name, codec, texts('unread', options.unread));
   const upcasters = upcastersOf<T>(name, schema, options.upcasters ?? {}, unknown);
-  const reread = new Reread(codec, unknown);
+  const reread = rereader(codec, unknown);
   return {
     name,
     new(stream, data, more = {}) {
@@ -67,7 +67,7 @@ export function eventType<T>(name: string, codec: Codec<T>, options: EventTypeOp
         const decode = (json: unknown) => (upcast ? roundTrip(codec, upcast(json), 'the result of the upcaster').decoded : codec.decode(json));
         const decoded = decode(data);
         if (!upcast) unknown.check(data, decoded);
-        reread.check(e.payload, data, decoded, decode, upcast && stored);
+        reread(e.payload, data, decoded, decode, upcast && stored);
         return decoded;
       } catch (cause) {
         const remedy = upcast ? `let the upcaster of schema ${String(stored)} return exactly the present fields`
@@ -84,9 +84,9 @@ function upcastersOf<T>(name: string, own: number, given: Record<number, (json: 
     if (!isSchema(Number(key))) throw new TypeError(`the upcasters of ${name} must have schemas as their keys, as in { 1: (old) => ... }`);
     if (Number(key) === own) throw new TypeError(`${name} has an upcaster for its own schema ${own}: raise schema`);
     checkCallback(`the upcaster of schema ${key}`, upcast ?? false);
-    const check = new UpcasterCheck(upcast);
+    const dropped = upcasterCheck(upcast);
     upcasters.set(Number(key), (stored) => {
-      unknown.warn(check.dropped(stored));
+      unknown.warn(dropped(stored));
       return upcast(stored);
     });
   }

@@ -1,5 +1,5 @@
 /** The snapshots of aggregates. clients/cases/README.md specifies their bytes, which all clients share. */
-import { keepsRules, roundTrip, type Codec } from './codec.js';
+import { jsonOf, keepsRules, roundTrip, type Codec } from './codec.js';
 import type { Connection } from './connection.js';
 import { SierraError, WrongVersion } from './errors.js';
 import { sent, type Stored } from './event.js';
@@ -23,7 +23,7 @@ export type Snapshot = { state: unknown; last: Anchor; inexact?: string };
 export type Snapshots = { snapshot?: Snapshot | undefined; expected: number | 'empty'; other?: string };
 
 /** What decides whether an aggregate can use a snapshot. `ignored` has the names that its evolver ignores. */
-type Form = { revision: string; codec: Codec<unknown> | undefined; ignored: string[] };
+type Form = { revision: string; codec: Codec<unknown> | undefined; ignored: string[]; isTrusted: boolean };
 
 const name = 'Snapshot';
 const recent = 4; // among so many snapshots a load looks for its revision, since two take turns during a deployment
@@ -40,19 +40,20 @@ const keyWords = (source: Source): Word[] => ['PARTITION_KEY', partitionKeyOf(so
 /** The revision as it is stored. A state that may lack deleted events must not reach an aggregate that refuses those. */
 export const revisionOf = (revision: string, allowDeleted: boolean): string => (allowDeleted ? `${revision}+allow-deleted` : revision);
 
-/** The JSON of a state. It throws if the state would not come back as it is. */
-export function payloadOf(state: unknown, what: string, codec: Codec<unknown> | undefined): Buffer {
-  if (codec) return Buffer.from(bytesOf(roundTrip(codec, state, what).encoded));
+/** The JSON of a state, and whether it comes back exactly. It throws if the state would not come back equal. */
+export function payloadOf(state: unknown, what: string, codec: Codec<unknown> | undefined): { data: Buffer; isExact: () => boolean } {
+  const trip = codec && roundTrip(codec, state, what);
+  if (trip) return { data: Buffer.from(bytesOf(trip.encoded)), isExact: () => trip.isSame && keepsRules(state, trip.decoded) };
   const payload = Buffer.from(bytesOf(state, what));
   if (state instanceof Uint8Array || !isCopyOf(state, valueOf(payload))) {
     throw new TypeError(`${what} does not come back from JSON as it is: with snapshots, a state has no Date, small bigint or instance of a class, ` +
       'unless snapshot.codec converts it');
   }
-  return payload;
+  return { data: payload, isExact: () => true };
 }
 
 /** The result is undefined if the snapshots can't be read. They only save time, so that is no error. */
-export async function readSnapshots(connection: Connection, source: Source, { revision, codec, ignored }: Form): Promise<Snapshots | undefined> {
+export async function readSnapshots(connection: Connection, source: Source, form: Form): Promise<Snapshots | undefined> {
   let stored: Snapshots | undefined;
   let start: Word = '+';
   try {
@@ -62,8 +63,8 @@ export async function readSnapshots(connection: Connection, source: Source, { re
       stored ??= { expected: e?.stream_version ?? (first ? first - 1 : 'empty') };
       if (e?.event_name.toString() !== name) break; // Reset and $erased hide older snapshots
       const found = fieldsOf(valueOf(e.metadata))?.revision;
-      if (found === revision) {
-        const snapshot = lacksEvents(connection, e, ignored) ? undefined : decoded(connection, snapshotOf(e, source), codec);
+      if (found === form.revision) {
+        const snapshot = lacksEvents(connection, e, form) ? undefined : decoded(connection, snapshotOf(e, source), form);
         return { snapshot, expected: stored.expected };
       }
       stored.other = typeof found === 'string' ? found : '';
@@ -78,11 +79,11 @@ export async function readSnapshots(connection: Connection, source: Source, { re
 }
 
 /** Whether the writer of a snapshot has ignored a type that the reader does not ignore. */
-function lacksEvents(connection: Connection, e: Stored, own: string[]): boolean {
+function lacksEvents(connection: Connection, e: Stored, { revision, ignored: own }: Form): boolean {
   const ignored = fieldsOf(valueOf(e.metadata))?.ignored;
   const lacking = Array.isArray(ignored) ? ignored.filter((one: string) => !own.includes(one)) : [];
   if (lacking.length === 0) return false;
-  connection.mistakes.warn(`the writer of a snapshot has ignored ${lacking.join(', ')}, so the whole stream is read; change the revision`);
+  connection.mistakes.warn(`the writer of a snapshot of "${revision}" has ignored ${lacking.join(', ')}, so the whole stream is read; change the revision`);
   return true;
 }
 
@@ -94,16 +95,16 @@ function snapshotOf(e: Stored, source: Source): Snapshot | undefined {
   return state === undefined || Buffer.isBuffer(state) ? undefined : { state, last: { version, id }, inexact: typeof inexact === 'string' ? inexact : '' };
 }
 
-function decoded(connection: Connection, snapshot: Snapshot | undefined, codec: Codec<unknown> | undefined): Snapshot | undefined {
+function decoded(connection: Connection, snapshot: Snapshot | undefined, { revision, codec }: Form): Snapshot | undefined {
   if (!snapshot || !codec) return snapshot;
   try {
     const fields = pathsOf(snapshot.state).join();
     const state = codec.decode(snapshot.state);
     // A default would stand in for the effects of all earlier events.
-    if (pathsOf(valueOf(Buffer.from(bytesOf(codec.encode ? codec.encode(state) : state)))).join() !== fields) throw new TypeError('other fields');
+    if (pathsOf(jsonOf(codec, state, 'state')).join() !== fields) throw new TypeError('other fields');
     return { ...snapshot, state };
   } catch {
-    connection.mistakes.warn('a snapshot does not fit the codec of its state, so the whole stream is read; change the revision');
+    connection.mistakes.warn(`a snapshot does not fit the codec of its state, so the whole stream is read (revision "${revision}"); change the revision`);
     return undefined;
   }
 }
@@ -115,23 +116,24 @@ function pathsOf(json: unknown): string[] {
 }
 
 export function warnOfInexact(mistakes: Mistakes, part: string, revision: string): void {
-  mistakes.warn(`${part} does not come back from a snapshot as it is, so loads read all events, and may be wrong if some are deleted; ` +
-    `let the codec of "${revision}" keep the order of each Map and Set, as an array of its entries does, and the class of each array`);
+  mistakes.warn(`${part} of "${revision}" does not come back from a snapshot as it is, so loads read all events, and may be wrong if some are ` +
+    'deleted; correct the state or its codec as docs/guides/values.md shows. If no result depends on the change, give the aggregate ' +
+    'trustSnapshots: true, at the risk of wrong states without a warning');
 }
 
 /** A failure only warns. WRONGVER is none: another client has just written a snapshot. */
 export async function writeSnapshot(
-  connection: Connection, source: Source, { revision, codec, ignored }: Form, { state, last }: Snapshot, { expected, other }: Snapshots,
+  connection: Connection, source: Source, { revision, codec, ignored, isTrusted }: Form, { state, last }: Snapshot, { expected, other }: Snapshots,
 ): Promise<void> {
   try {
-    const data = payloadOf(state, 'state', codec);
+    const payload = payloadOf(state, 'state', codec);
     checkShape(state);
     // An inexact snapshot is stored all the same, because a trimmed stream depends on it.
-    const isExact = !codec || keepsRules(state, codec.decode(valueOf(data)));
-    if (!isExact) warnOfInexact(connection.mistakes, 'state', revision);
+    const isExact = payload.isExact();
+    if (!isExact && !isTrusted) warnOfInexact(connection.mistakes, 'state', revision);
     const more = (isExact ? '' : ',"inexact":"state"') + (ignored.length > 0 ? `,"ignored":[${ignored.map((one) => quoted(one)).join()}]` : '');
     const metadata = Buffer.from(`{"stream":${quoted(source.stream)},"revision":${quoted(revision)},"version":${last.version},"id":"${last.id}"${more}}`);
-    const one = sent({ stream: streamOf(source), name, data, metadata, expected });
+    const one = sent({ stream: streamOf(source), name, data: payload.data, metadata, expected });
     await connection.ask(['EAPPEND', ...one.words, ...keyWords(source)], [one]);
     await checkNewSnapshot(connection, source.stream, revision);
     if (other) {
@@ -140,7 +142,7 @@ export async function writeSnapshot(
     }
   } catch (e) {
     if (e instanceof WrongVersion || connection.closed) return;
-    connection.mistakes.warn(`a snapshot can't be written, so loads get slower; "${streamOf(source)}": ${String(e)}`);
+    connection.mistakes.warn(`a snapshot can't be written, so loads get slower (revision "${revision}"); "${streamOf(source)}": ${String(e)}`);
   }
 }
 

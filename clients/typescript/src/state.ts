@@ -77,6 +77,10 @@ export function watch(state: unknown, fault: string): () => void {
   };
 }
 
+/** `watch` for a result of `initial`, which changes only if it shares a part with the state. */
+export const watchInitialState = (state: unknown): (() => void) =>
+  watch(state, 'evolve has changed a state that initial returns each time: let initial make a new one, with all its parts');
+
 /** The paths of the fields that a plain object has, and that a state lacks although it has the object around them. */
 export function lackingFields(state: unknown, model: unknown): string[] {
   const [has, wanted] = [fieldsOf(state), fieldsOf(model)];

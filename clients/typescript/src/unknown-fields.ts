@@ -1,6 +1,7 @@
 /** Warns of stored fields that a codec drops, as when a newer instance has added or renamed one without a new schema. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Codec } from './codec.js';
+import { hasParts } from './values.js';
 
 const warningsMax = 10;
 
@@ -55,7 +56,8 @@ export class UnknownFields<T> {
       for (let i = 0; i < json.length; i++) {
         const before = found.length;
         this.#droppedIn(json[i], kept[i], found);
-        if (found.length > before && this.#isAmong(json[i], kept)) found.length = before;
+        if (found.length > before && !this.#isAmong(json[i], kept)) break; // to search for each element would take quadratic time
+        found.length = before;
       }
       return found;
     }
@@ -82,5 +84,3 @@ export class UnknownFields<T> {
 function hasMoved(json: Record<string, unknown>, key: string, kept: Record<string, unknown>): boolean {
   return Object.keys(kept).some((other) => !(other in json) && isDeepStrictEqual(kept[other], json[key]));
 }
-
-export const hasParts = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null;

@@ -8,48 +8,42 @@ const nestedMax = 200; // lower, so that the keys of a map leave room for the ou
 const hidden: PropertyDescriptor = { enumerable: false, get: () => { throw new TypeError('the field is used'); } };
 const spoiled: PropertyDescriptor = { value: Symbol('spoiled') };
 
-/** It tries each field once. */
-export class UpcasterCheck {
-  readonly #upcast: (json: unknown) => unknown;
-  readonly #isUsed = new Map<string, boolean>(); // by the keys that lead to a field
-
-  constructor(upcast: (json: unknown) => unknown) {
-    this.#upcast = upcast;
-  }
-
-  dropped(whole: unknown): string[] {
+/** The result gives the fields that the upcaster drops from an event. It tries each field once. */
+export function upcasterCheck(upcast: (json: unknown) => unknown): (whole: unknown) => string[] {
+  const isUsed = new Map<string, boolean>(); // by the keys that lead to a field
+  return (whole) => {
     const found: string[] = [];
-    const visit = (value: unknown, way: string[], keys: string): void => {
+    const visit = (value: unknown, keys: string): void => {
       if (typeof value !== 'object' || value === null) return;
       for (const [key, part] of Object.entries(value)) {
         if (Array.isArray(value)) {
-          visit(part, [...way, key], keys);
+          visit(part, keys);
           continue;
         }
         const field = `${keys}\0${key}`;
-        if (!this.#isUsed.has(field) && part !== null && this.#isUsed.size < (keys ? nestedMax : fieldsMax)) {
-          this.#isUsed.set(field, this.#uses(whole, way, key));
-          if (!this.#isUsed.get(field)) found.push(key);
+        if (!isUsed.has(field) && part !== null && isUsed.size < (keys ? nestedMax : fieldsMax)) {
+          isUsed.set(field, uses(upcast, whole, value, key));
+          if (!isUsed.get(field)) found.push(key);
         }
-        if (typeof part === 'object' && this.#isUsed.get(field)) visit(part, [...way, key], field);
+        if (typeof part === 'object' && isUsed.get(field)) visit(part, field);
       }
     };
-    visit(whole, [], '');
+    visit(whole, '');
     return found;
-  }
+  };
+}
 
-  #uses(whole: unknown, way: string[], key: string): boolean {
-    const resultWith = (change: PropertyDescriptor) => {
-      const copy = structuredClone(whole);
-      const owner = way.reduce((part, step) => (part as Record<string, unknown>)[step], copy);
-      Object.defineProperty(owner, key, change);
-      return this.#upcast(copy);
-    };
-    try {
-      const result = resultWith({});
-      return !isDeepStrictEqual(result, resultWith(hidden)) || !isDeepStrictEqual(result, resultWith(spoiled));
-    } catch {
-      return true;
-    }
+/** Whether the result of a function depends on a field of `owner`, which is `whole` or a part of it. */
+export function uses(read: (json: unknown) => unknown, whole: unknown, owner: unknown, key: string): boolean {
+  const resultWith = (change: PropertyDescriptor) => {
+    const [copy, copiedOwner] = structuredClone([whole, owner]);
+    Object.defineProperty(copiedOwner, key, change);
+    return read(copy);
+  };
+  try {
+    const result = resultWith({});
+    return !isDeepStrictEqual(result, resultWith(hidden)) || !isDeepStrictEqual(result, resultWith(spoiled));
+  } catch {
+    return true;
   }
 }

@@ -67,6 +67,8 @@ export function valueOf(bytes: Buffer): unknown {
   return exact === text ? rounded : revived(JSON.parse(exact));
 }
 
+export const hasParts = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null;
+
 /** The fields of a decoded value that is a JSON object. */
 export const fieldsOf = (value: unknown): Record<string, unknown> | undefined =>
   (typeof value === 'object' && value !== null && !Array.isArray(value) && !Buffer.isBuffer(value) ? (value as Record<string, unknown>) : undefined);

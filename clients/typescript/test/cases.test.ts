@@ -64,7 +64,7 @@ type Step = {
   trace?: TraceContext;
   repeated?: boolean;
   refuses?: boolean;
-  aggregate?: { revision?: string; every?: number; allow_deleted?: boolean; at?: number };
+  aggregate?: { revision?: string; every?: number; allow_deleted?: boolean; trust_snapshots?: boolean; at?: number };
   group?: string;
   ids_of?: string;
   after_ms?: number;
@@ -118,12 +118,13 @@ function cacheOf({ caches, folded }: Run, name: string): Cache<number> {
   return caches.get(name)!;
 }
 
-function aggregateOf({ revision, every, allow_deleted, at }: NonNullable<Step['aggregate']>): Aggregate<number> {
+function aggregateOf({ revision, every, allow_deleted, trust_snapshots, at }: NonNullable<Step['aggregate']>): Aggregate<number> {
   const aggregate = new Aggregate({
     initial: 0,
     evolve: (count) => count + 1,
     snapshot: revision === undefined ? undefined : { revision, every: every! },
     allowDeleted: allow_deleted,
+    trustSnapshots: trust_snapshots,
   });
   return at === undefined ? aggregate : aggregate.at(at);
 }

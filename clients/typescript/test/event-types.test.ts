@@ -69,7 +69,8 @@ test('data that depends on more than the stored event gets a warning', (t) => {
   assert.match(read(z.string().default(randomUUID)), varies);
   assert.match(read(z.date().default(() => new Date())), varies);
   assert.match(read(z.number().default(Date.now)), varies);
-  assert.match(read(z.coerce.date(), 1700000000), /^a stored Paid has a number in the field extra, whose meaning its codec guesses.*$/);
+  assert.match(read(z.string().default(() => new Date().toISOString())), varies);
+  assert.equal(read(z.string().default(new Date().toISOString().slice(0, 10))), '');
   assert.equal(read(z.array(z.string()).default(() => ['none'])), '');
   assert.equal(read(z.codec(z.int(), z.date(), { decode: (n) => new Date(n), encode: (d) => d.getTime() }), Date.now()), '');
 

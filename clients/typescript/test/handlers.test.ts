@@ -32,7 +32,9 @@ test('wrong arguments are refused before anything is sent', async (t) => {
     [() => new Later(new Date(NaN)), /Later takes a Date/],
     [() => new Later('120' as never), /Later needs a unit/],
     [() => new Later({}), /Later needs a unit/],
-    [() => new Aggregate({ initial: () => 0, evolve }), /initial must be the state/],
+    [() => new Aggregate({ initial: () => undefined, evolve }), /initial must be the state/],
+    [() => new Aggregate({ initial: () => Promise.resolve(0), evolve }), /initial must be the state/],
+    [() => new Aggregate({ initial: 0, evolve, trustSnapshots: 'false' as never }), /trustSnapshots must be true or false/],
     [() => new Aggregate({ initial: { cart: new (class Cart {})() }, evolve }), /instance of a class/],
     [() => new Aggregate({ initial: { at: new Date() }, evolve, snapshot }), /does not come back from JSON/],
     [() => new Aggregate({ initial: { seen: new Set() }, evolve, snapshot }), /initial.seen is a Set/],
@@ -93,7 +95,7 @@ test('a snapshot that changes the order of a Map is inexact', async (t) => {
     for (const name of ['42', '7', '1']) await db.decideStream(stream, () => [{ stream, name }], { aggregate });
     assert.deepEqual([...(await db.load(stream, aggregate)).state.keys()], ['42', '7', '1']);
     assert.equal(await db.version(`snapshot-{${stream}}`), 1);
-    assert.match(warnings.splice(0).join(), codec === asObject ? /^state does not come back from a snapshot/ : /^$/);
+    assert.match(warnings.splice(0).join(), codec === asObject ? /^state of "test-1" does not come back from a snapshot/ : /^$/);
   }
 });
 
