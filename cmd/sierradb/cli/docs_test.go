@@ -142,7 +142,7 @@ is ignored if it comes within 500 milliseconds of the first.
 | 0 | The server has stopped after SIGTERM or SIGINT, or because the cluster has removed the node. Or ^help^, ^config^ or ^version^ has succeeded. |
 | 1 | The configuration is wrong, the start has failed, or a second signal has stopped the server. |
 | 2 | The command line is invalid. Or the program has crashed, and the log ends with its stack. |
-| 3 | A [tool](tools.md) has found corrupt data, or deleted events that are still stored. Or [status](tools.md#status) has found the cluster degraded or not settled. |
+| 3 | A [tool](tools.md) has found corrupt data, or deleted events that are still stored. Or [status](tools.md#status) has found one of the faults that its help lists. |
 | 78 | A restart would not help, because the node was removed, or its directory is a copy. The server uses this code only under a systemd unit of ^Type=notify^, and otherwise 1. |
 
 ### Open files

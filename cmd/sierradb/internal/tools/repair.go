@@ -45,9 +45,9 @@ which the output lists. New events may then get the versions of the lost ones,
 and also their sequences if the end of a log was lost. If the lost part of the
 log had trims or erasures, these are undone, so repeat them.
 
-On a node of a cluster, repair covers only the replicas of that node. It does
-not rebuild a missing replica, or the files placement and member: start the
-node, which gets them from the others.
+On a node of a cluster, repair covers only the replicas of that node, and gives
+up no events, because other nodes may have them. It does not rebuild a missing
+replica, or the files placement and member: start the node, which gets them.
 `,
 	newRun: func(c *toolCall) toolRun { return &repairCall{dirCall: dirCall{toolCall: c}} },
 }
