@@ -78,7 +78,8 @@ class Stage:
 
 
 def is_page(file: Path) -> bool:
-    return file.suffix == ".md" and "testdata" not in file.parts
+    # Zensical skips hidden folders, so the site shows their Markdown as a source file.
+    return file.suffix == ".md" and "testdata" not in file.parts and not file.parts[0].startswith(".")
 
 
 def as_tabs(section: re.Match[str]) -> str:
