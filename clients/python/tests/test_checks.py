@@ -50,7 +50,14 @@ def readers(hint, default):
 @pytest.mark.parametrize("before", [0, 300])
 @pytest.mark.parametrize(
     ("hint", "default", "value"),
-    [(int, 0, 500), (str, "EUR", "USD"), (int | None, None, 500), (tuple[str, ...], ("a", "b"), ["a"])],
+    [
+        (int, 0, 500),
+        (int, 1, 0),
+        (bool, True, False),
+        (str, "EUR", "USD"),
+        (int | None, None, 500),
+        (tuple[str, ...], ("a", "b"), ["a"]),
+    ],
 )
 def test_a_stored_value_does_not_become_its_default_in_silence(form, is_nested, before, hint, default, value, caplog):
     kind, options = readers(hint, default)[form]
@@ -99,6 +106,19 @@ def test_a_correct_reader_gets_no_warning_and_few_checks(own, caplog, monkeypatc
     assert len(checks) <= 3
     issued.read(stored(data | {"id": 1, "fee": 0}))
     assert dropped(caplog) == ["fee"]
+
+
+@dataclass
+class Price:
+    currency: str = "EUR"
+
+    def __post_init__(self):
+        self.currency = self.currency.upper()
+
+
+def test_a_value_that_is_converted_to_the_default_is_not_lost(caplog):
+    assert EventType("Issued", Price).read(stored({"currency": "eur"})) == Price()
+    assert not caplog.text
 
 
 @dataclass

@@ -19,7 +19,7 @@ class Money {
 }
 
 test('an event may come back equal by its own equals, wherever the value is', () => {
-  const made = <T>(codec: Codec<T>, data: T) => eventType('Issued', codec).new('s', data).data;
+  const made = <T>(codec: Codec<T>, data: T): unknown => eventType('Issued', codec).new('s', data).data;
   const around = <T>(wrap: (amount: Decimal) => T): Codec<T> => ({ encode: () => '0', decode: (text) => wrap(new Decimal(text as string)) });
   assert.deepEqual(made(z.object({ credit: decimal }), { credit: negativeZero }), { credit: '0' });
   const wrappers: ((amount: Decimal) => unknown)[] = [(d) => [d], (d) => new Map([['net', d]]), (d) => new Set([d]), (d) => new Money(d)];
@@ -34,7 +34,7 @@ test('an event may come back equal by its own equals, wherever the value is', ()
 
 test('a stored value does not become its default in silence', (t) => {
   const warnings = warningsOf(t);
-  const values: [usual: unknown, other: unknown][] = [[0, 500], ['EUR', 'USD'], [null, 500], [[], ['a']], [['a'], []], [null, { net: 1 }]];
+  const values: [usual: unknown, other: unknown][] = [[0, 500], [1, 0], [true, false], ['EUR', 'USD'], [null, 500], [[], ['a']], [['a'], []], [null, { net: 1 }]];
   for (const [usual, other] of values) {
     for (const before of [0, 300]) {
       const line = { encode: (credit: unknown) => ({ creditCents: credit }), decode: (json: unknown) => (json as { credit?: unknown }).credit ?? usual };

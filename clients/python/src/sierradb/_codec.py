@@ -44,6 +44,7 @@ class Form:
     on_unknown: OnUnknown = lambda _: []  # gets the stored fields that a dataclass lacks, unless they are null
     on_offset: Callable[[str], None] = lambda _: None  # gets a field whose time is moved to UTC
     has_code: bool = False  # whether a class computes values while it is decoded, which may differ between two reads
+    has_aliases: bool = False  # whether a dataclass of pydantic may ignore a field that it gets by name
     is_state: bool = False  # an offset with seconds then becomes UTC, because a trimmed stream needs its snapshots
 
 
@@ -183,7 +184,8 @@ def _record(kind: type, form: Form, outer: tuple[type, ...]) -> Codec[Any]:
     keys = {name: _camel_case(name) if form.camel_case else name for name in parts}
     if len(set(keys.values())) < len(keys):
         raise TypeError(f"two fields of {kind.__name__} have the same name in camel case: rename one")
-    form.has_code |= hasattr(kind, "__post_init__") or hasattr(kind, "__pydantic_validator__")
+    form.has_aliases |= any(f.validation_alias for f in getattr(kind, "__pydantic_fields__", {}).values())
+    form.has_code |= form.has_aliases or hasattr(kind, "__post_init__")
     form.has_code |= any(field.default_factory not in (MISSING, list, dict, set, frozenset) for field in fields(kind))
     readers = []
     for field in fields(kind):

@@ -58,8 +58,11 @@ class EventType(Generic[Data]):
         form = Form(camel_case, keep_offsets, self._unknown.warn, self._warn_of_offset)
         self._codec: Codec[Data] = codec_for(data, form)
         self._has_code = form.has_code
-        # The codec of a dataclass itself reports the offsets that it drops, and checks a field that the class ignores.
-        self._is_builtin = not (isinstance(data, Codec) or is_model(data))
+        # The value with which a codec is tried is JSON, since a codec may begin with json.dumps. The codec of a
+        # dataclass would refuse it even for a field that pydantic then ignores.
+        self._wrong = None if form.has_aliases else [{"?": "?"}]
+        # The codec of a dataclass itself reports the offsets that it drops.
+        self._times: Times = "offset" if isinstance(data, Codec) or is_model(data) else "instant"
         self._refuses = is_model(data)  # the other codecs are older than these checks, so they only warn
         self._shapes: set[Hashable] = set()  # of the stored JSON that `_check` has passed
         self._checked = 0  # reads that `_check` has got, or that its sample has left out
@@ -167,8 +170,7 @@ class EventType(Generic[Data]):
 
     def _check_copy(self, schema: int, data: Data, copy: Data) -> None:
         count = self._encoded[schema] = self._encoded.get(schema, -1) + 1
-        times: Times = "instant" if self._is_builtin else "offset"
-        if (self._refuses or _is_sampled(count)) and (field := difference(data, copy, times)) is not None:
+        if (self._refuses or _is_sampled(count)) and (field := difference(data, copy, self._times)) is not None:
             self._object(field, "does not come back from its codec as it is: correct the type or the codec")
 
     def _new_shape(self, schema: int, value: Any) -> Hashable:
@@ -201,8 +203,7 @@ class EventType(Generic[Data]):
 
     def _compare(self, value: Any, stored: Fields, kept: Fields, data: Data) -> None:
         if dict in map(type, kept.get((), [])):  # a reader's encoder may be a stub
-            wrong = None if self._is_builtin else [{"?": "?"}]  # it is JSON, since a codec may begin with json.dumps
-            self._unknown.warn(list(self._checks[self._schema].lost(value, stored, kept, wrong)))
+            self._unknown.warn(list(self._checks[self._schema].lost(value, stored, kept, self._wrong)))
         if self._refuses and stored.keys() - kept.keys():  # the line in the README of 0.9.0 has stored no aliases
             named = fields_of(dump(data, by_alias=False))
             kept = min(kept, named, key=lambda form: len([*stored.keys() - form.keys(), *converted(stored, form)]))

@@ -80,14 +80,14 @@ def shape_of(value: Any, watched: Container[str], is_watched: bool = False) -> o
     if type(value) is list:
         return frozenset([shape_of(part, watched, is_watched) for part in value])
     if type(value) is not dict:
-        return type(value), value if is_watched else type(value) is str and value.isdigit()
+        return type(value), value if is_watched else value.isdigit() if type(value) is str else None
     shape: list[object] = []
     for key, part in value.items():  # it makes no call for a scalar, because each read takes this time
         kind = type(part)
         if kind is dict or kind is list:
             shape += key, shape_of(part, watched, key in watched)
         else:
-            shape += key, kind, part if key in watched else kind is str and part.isdigit()
+            shape += key, kind, part if key in watched else part.isdigit() if kind is str else None
     return tuple(shape)
 
 

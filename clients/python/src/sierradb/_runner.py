@@ -129,11 +129,10 @@ class Runner:
             cut = _start_of_transaction(events, len(events) // 2) or _start_of_transaction(events, len(events) - 1)
             if cut == 0:
                 where = f"the read model {self._model.name} can't apply the transaction of {described(work.event)}"
-                remedy = (
-                    "Correct this reader and deploy it. Only as a last resort, correct the event by replacing it: "
-                    'see "Correct a wrong event" in docs/guides/changes.md'
-                )
-                raise SierraError(f"STUCK {where}: {type(e).__name__}: {e}. {remedy}") from e
+                raise SierraError(
+                    f"STUCK {where}: {type(e).__name__}: {e}. Correct this reader and deploy it. Only as a last "
+                    'resort, correct the event by replacing it: see "Correct a wrong event" in docs/guides/changes.md'
+                ) from e
         else:
             if won:
                 self._log_beginning(at, to.stored)
