@@ -40,7 +40,8 @@ var properties = []Property{
 	{"D11 stamps", "From a bucket's first own event on, transactions have stamps, which only a rewind sets back."},
 	{"D11 strict", "EKEEP STRICT refuses a policy if and only if it conflicts with another one, or names a stream."},
 	{"D11 swept", "Nothing deleted, nor its hash, is in a file of a node that says done, even after a power cut."},
-	{"D11 undo", "A restore with an undo equals the log without those records, keeps erasures, and reports each loss."},
+	{"D11 undo", "A restore with an undo equals the log without those records, and reports each loss. Its files and " +
+		"its new archive have nothing that is erased or purged, and the files keep what is only trimmed."},
 	{"D12 batches", "No batch that has the newest progress of a group is trimmed, and no older form follows a batch."},
 	{"D12 counted", "A group counts each acknowledgement, also a late one, and one try for each failure of an event."},
 	{"D12 delayed", "An event is not handed out before the end of its DELAY, also by a leader that finds that stored."},

@@ -252,6 +252,9 @@ func (c *revisionCheck) restoreLogs(p *backup.Plan) ([]*frameList, error) {
 	if err != nil {
 		return nil, err
 	}
+	if p.Revised != nil && c.Plan.Seed%newArchiveEvery == 1 {
+		c.Violate(c.checkNewArchive(disk.Clone()))
+	}
 	return openRestored(disk)
 }
 

@@ -61,6 +61,11 @@ type retentionMode bool
 const paused, enforcing retentionMode = false, true
 
 func (w *World) startSideServer(name string, disk *vfs.Mem, seed uint64, wall int64, mode retentionMode) *sideServer {
+	return w.startSideServerWith(name, disk, seed, wall, node.Options{KeepPaused: mode == paused})
+}
+
+// startSideServerWith adds the options that follow from the disk to some others.
+func (w *World) startSideServerWith(name string, disk *vfs.Mem, seed uint64, wall int64, o node.Options) *sideServer {
 	s := &sideServer{faultless: faultless{w, name}}
 	// Two delayed jobs fill a small window, and two servers on the same data would then hand out different jobs.
 	knobs := sched.Knobs{SitesOff: []string{"dealer/small-window"}}
@@ -70,10 +75,10 @@ func (w *World) startSideServer(name string, disk *vfs.Mem, seed uint64, wall in
 	s.process.Start()
 	s.process.Guard(func() {
 		id, _, _ := core.ReadIdentity(disk) // the node reports the error
-		o := node.Options{
-			Buckets: id.Buckets, Partitions: id.Partitions, SegmentSize: id.SegmentSize, JournalSize: -1,
-			KeepPaused: mode == paused,
-		}
+		o.Buckets = id.Buckets
+		o.Partitions = id.Partitions
+		o.SegmentSize = id.SegmentSize
+		o.JournalSize = -1
 		startup := node.Startup{Rand: s.process.Rand().Fork(1), LockOwner: name, Version: "sim"}
 		n, err := node.New(s.process, disk, o, startup)
 		if err != nil {
