@@ -18,7 +18,7 @@ import (
 // This is the other side of the limits in memory_limits_test.go: a node that counts far more than it holds cuts off
 // slow clients for nothing. The bucket of "{a}" answers nothing, so the requests of all connections are in flight.
 func TestMemory_OrdinaryRequestsCauseNoShortage(t *testing.T) {
-	const connections, depth = 100, 3
+	const depth = 3
 	var packed []byte
 	for n := range 100 {
 		packed = fmt.Appendf(packed, "\x01a\x01E%016d\x00\x00\x00\x00\x00", n)
@@ -35,7 +35,7 @@ func TestMemory_OrdinaryRequestsCauseNoShortage(t *testing.T) {
 		strings.Fields("ESTREAMS PREFIX {a} AFTER {a}1 COUNT 1000"),
 		strings.Fields("ESUB {a}1 FROM LATEST"),
 	}
-	for _, buckets := range []int{4, 32, 256} {
+	for buckets, connections := range map[int]int{4: 250, 32: 100, 256: 30} {
 		runInVirtualTime(t, fmt.Sprint(buckets, " buckets"), func(t *testing.T) {
 			memory := max(shares.MemoryMin, int64(buckets)*12<<20) // with less, the node would raise its limit
 			o := Options{Buckets: buckets, Partitions: buckets, Memory: memory, JournalSize: -1}
