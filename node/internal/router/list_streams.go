@@ -29,16 +29,16 @@ func (r *Router) listStreams(env *actor.Env, q *activeQuery) {
 	r.askForStreams(env, q, q.Selection)
 }
 
-// askForStreams asks all buckets. Streams with one hash tag are neighbors in the list, so the bucket in which the last
-// page has ended is asked for a whole page.
+// askForStreams asks all buckets. Streams with one hash tag are neighbors in the list and share a bucket. So the bucket
+// in which the last page has ended, or else that of the prefix, is asked for a whole page.
 func (r *Router) askForStreams(env *actor.Env, q *activeQuery, s event.Selection) {
-	key := s.Stream.Key
-	if key == uuid.Max {
-		key = route.HomeOf(s.Stream.ID)
+	near, key := cmp.Or(s.Stream.ID, s.Prefix), s.Stream.Key
+	if s.Stream.ID == "" || key == uuid.Max {
+		key = route.HomeOf(near)
 	}
 	for b := range r.o.Buckets {
 		s.Limit = q.share(r.o.Buckets)
-		if s.Stream.ID != "" && int(r.Bucket(route.PartitionOf(key, r.o.Partitions))) == b {
+		if near != "" && int(r.Bucket(route.PartitionOf(key, r.o.Partitions))) == b {
 			s.Limit = q.wanted
 		}
 		r.searchBucket(env, q, s, b)
