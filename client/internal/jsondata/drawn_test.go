@@ -96,8 +96,11 @@ func TestDrawnTypes_ComeBackOrGetAnObjection(t *testing.T) {
 		if err != nil {
 			t.Fatalf("seed %d: the type is refused as such: %v", seed, err)
 		}
-		payload, changed, err := s.encode(data.Addr(), true)
-		if unchecked, _, other := s.encode(data.Addr(), false); string(unchecked) != string(payload) {
+		encode := func(compares bool) ([]byte, string, error) {
+			return s.encode(data.Addr().Interface(), reflect.New(data.Type()).Interface(), compares)
+		}
+		payload, changed, err := encode(true)
+		if unchecked, _, other := encode(false); string(unchecked) != string(payload) {
 			t.Fatalf("seed %d: the comparison changes %s, %v to %s, %v", seed, unchecked, other, payload, err)
 		}
 		read := reflect.New(data.Type())

@@ -34,11 +34,12 @@ var (
 // Encode returns JSON that Decode accepts. A nil slice or map becomes an empty one, because other languages would
 // take null for a missing value. If compares is set, it also returns the [Difference] of the data and its copy.
 func (c Codec[T]) Encode(data T, compares bool) (payload []byte, changed string, _ error) {
-	return c.shape.encode(reflect.ValueOf(&data), compares)
+	return c.shape.encode(&data, new(T), compares)
 }
 
-func (s *shape) encode(pointer reflect.Value, compares bool) (payload []byte, changed string, _ error) {
-	payload, err := json.Marshal(pointer.Interface())
+// encode takes pointers to the data, and to a zero value for its copy.
+func (s *shape) encode(data, decoded any, compares bool) (payload []byte, changed string, _ error) {
+	payload, err := json.Marshal(data)
 	if err != nil {
 		return nil, "", err
 	}
@@ -48,8 +49,7 @@ func (s *shape) encode(pointer reflect.Value, compares bool) (payload []byte, ch
 	if string(payload) == "null" && s.empty == "" {
 		return nil, "", errNull
 	}
-	decoded := reflect.New(pointer.Type().Elem())
-	if err := unmarshal(payload, decoded.Interface()); err != nil {
+	if err := unmarshal(payload, decoded); err != nil {
 		return nil, "", err
 	}
 	found, err := s.check(payload, nil)
@@ -57,7 +57,10 @@ func (s *shape) encode(pointer reflect.Value, compares bool) (payload []byte, ch
 		return nil, "", err
 	}
 	if compares {
-		changed = difference(pointer.Elem(), decoded.Elem())
+		changed = difference(reflect.ValueOf(data).Elem(), reflect.ValueOf(decoded).Elem())
+	}
+	if len(found.nulls) == 0 {
+		return payload, changed, nil
 	}
 	var filled []byte
 	copied := 0
