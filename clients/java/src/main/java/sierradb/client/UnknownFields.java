@@ -81,7 +81,8 @@ final class UnknownFields {
                     + "rebuilds differ: give it a constant default, or derive it from the stored fields")));
             Set<String> changed = new LinkedHashSet<>();
             // A program that only reads may have no encoder, and a codec may refuse a text without a field.
-            attempt(() -> compare(parse(json), parse(codec.encode(codec.decode(json))), changed));
+            attempt(() -> Optional.of(codec.encode(codec.decode(json))).filter(kept -> !kept.equals(json))
+                    .ifPresent(kept -> compare(parse(json), parse(kept), changed)));
             changed.stream().limit(PROBES_MAX).forEach(key -> attempt(() -> checkIsRead(key, json, codec)));
         }
         return data;
