@@ -106,3 +106,28 @@ func TestUpkeep_FlawLastsAsLongAsItsCause(t *testing.T) {
 		})
 	}
 }
+
+// Whichever Put was interrupted, its unfinished object goes with the next listing. Objects of others stay.
+func TestUpkeep_DeletesAllUnfinishedObjects(t *testing.T) {
+	r := newRig(t, 4)
+	r.grow()
+	dir := archive.Directory(r.o.Cluster, 0)
+	var unfinished, foreign []string
+	for _, name := range []string{
+		archive.LogDirectory(dir, 0) + r.pieces()[0].Name(),
+		archive.PointDirectory(dir) + archive.PointName{Tick: 1}.String(),
+	} {
+		unfinished = append(unfinished, name+vfs.TempSuffix)
+		foreign = append(foreign, name+".copy")
+	}
+	for _, name := range slices.Concat(unfinished, foreign) {
+		must(t, r.store.Put(name, nil))
+	}
+	r.pass(rigListEvery + rigCheckEvery)
+	for _, name := range slices.Concat(unfinished, foreign) {
+		if exists := slices.Contains(r.store.Names(), name); exists != slices.Contains(foreign, name) {
+			t.Errorf("the object %s exists: %t", name, exists)
+		}
+	}
+	r.want(event.ArchiveOK, "")
+}
