@@ -220,3 +220,22 @@ func TestGaps_EachCorruptBlock(t *testing.T) {
 		}
 	}
 }
+
+// The limits on probes, in the other tests and in a turn, mean something only if each probe is counted.
+func TestCost_CountsEachProbe(t *testing.T) {
+	const lookups = 8 * probesEachRead
+	for _, isFormat7 := range []bool{false, true} {
+		x, _ := Open(fileOfTimes(t, 100, isFormat7), []string{fileName(1, 1)}, 1)
+		for n := range uint64(lookups) {
+			if _, found, err := x.Find(timeID(n%990, 1), 0, false); found || err != nil {
+				t.Fatalf("a new id is found: %v", err)
+			}
+		}
+		if probes := x.finder.probes; probes != lookups || x.Cost() != x.finder.Reads+lookups/probesEachRead {
+			t.Errorf("%d lookups count as %d probes, and cost %d with %d reads", lookups, probes, x.Cost(), x.finder.Reads)
+		}
+		if err := x.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

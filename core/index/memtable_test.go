@@ -1,0 +1,42 @@
+package index
+
+import (
+	"testing"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// An id may be stored several times. However often the table grows, a lookup finds the first event with the id in the
+// partition, or in the lowest partition from there on.
+func TestMemtable_FindsTheFirstOfEqualIDs(t *testing.T) {
+	const partitions, ids = 3, 40
+	for seed := range uint64(20) {
+		r, table := actor.NewRand(seed), newMemtable(partitions, seed)
+		var first [ids][partitions]Location
+		for n := range int64(250) {
+			id, p := r.Intn(ids), r.Intn(partitions)
+			at := Location{Segment: 1 + int(n/50), Offset: 8 * (n + 1)}
+			table.add(uuid.UUID{byte(id)}, event.PartitionID(p), at)
+			if first[id][p] == (Location{}) {
+				first[id][p] = at
+			}
+			id = r.Intn(ids)
+			var lowest Location
+			for p := partitions - 1; p >= 0; p-- {
+				want := first[id][p]
+				if want != (Location{}) {
+					lowest = want
+				}
+				got, _, _ := table.find(uuid.UUID{byte(id)}, event.PartitionID(p), false)
+				gotLowest, _, _ := table.find(uuid.UUID{byte(id)}, event.PartitionID(p), true)
+				if got != want || gotLowest != lowest {
+					t.Fatalf("seed %d: id %d is at %v in partition %d, and at %v from there on; want %v and %v",
+						seed, id, got, p, gotLowest, want, lowest)
+				}
+			}
+		}
+	}
+}
