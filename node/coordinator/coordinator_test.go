@@ -3,6 +3,7 @@ package coordinator
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/base/progress"
+	"sierradb/node/feed"
 	"sierradb/node/group"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -39,6 +41,11 @@ type rig struct {
 	gateway  gateway
 	log      *bucket.Bucket
 	group    *event.Group
+
+	intercept   func(actor.Tell) (isTaken bool)   // sees each event between two actors; may be nil
+	network     func(from actor.ID, s actor.Send) // takes the messages to other nodes; may be nil
+	subscribers map[*feed.Subscriber]actor.ID     // the subscriptions that have not ended, with their coordinators
+	answers     map[*Request]int                  // how often each ask was answered
 }
 
 // gateway answers surveys with a leadership, and leaves all else to a replica.
@@ -122,6 +129,8 @@ func newRigOf(t *testing.T, format segment.StoreFormat) *rig { return newForkedR
 // newForkedRig returns a rig whose log has differed from another one at an entry, unless that is 0.
 func newForkedRig(t *testing.T, format segment.StoreFormat, fork uint64) *rig {
 	r := &rig{T: t, env: actor.Env{Rand: actor.NewRand(1), Hooks: actor.NoHooks{}}, actors: map[actor.ID]actor.Actor{}}
+	r.subscribers = make(map[*feed.Subscriber]actor.ID)
+	r.answers = make(map[*Request]int)
 	store, err := core.Open(vfs.NewMem(vfs.MemOptions{}), core.Options{
 		Buckets: 1, Partitions: 1, SegmentSize: 64 << 10, Rand: r.env.Rand, Format: format,
 	})
@@ -159,6 +168,7 @@ func newForkedRig(t *testing.T, format segment.StoreFormat, fork uint64) *rig {
 
 func (r *rig) start(id actor.ID, a actor.Actor) {
 	r.actors[id] = a
+	maps.DeleteFunc(r.subscribers, func(_ *feed.Subscriber, owner actor.ID) bool { return owner == id })
 	r.timers = slices.DeleteFunc(r.timers, func(t timer) bool { return t.To == id })
 	r.tell(id, actor.Start, nil)
 }
@@ -190,7 +200,10 @@ func (r *rig) carryOut(id actor.ID, out *actor.Effects) {
 			r.gateway.hide(l)
 		}
 		t.Ev.From = id
-		r.mail = append(r.mail, t)
+		r.account(t)
+		if r.intercept == nil || !r.intercept(t) {
+			r.mail = append(r.mail, t)
+		}
 	}
 	for _, b := range out.Barriers {
 		if done := (actor.Tell{To: id, Ev: actor.Event{Kind: actor.BarrierDone, Token: b.Token}}); r.slow {
@@ -207,6 +220,9 @@ func (r *rig) carryOut(id actor.ID, out *actor.Effects) {
 	for _, s := range out.Sends {
 		talk, _ := wire.Decode[wire.Talk](s.Body)
 		r.sent = append(r.sent, talk)
+		if r.network != nil {
+			r.network(id, s)
+		}
 	}
 }
 

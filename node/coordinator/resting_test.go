@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/group"
 	"sierradb/node/internal/idle"
 	"sierradb/node/wire"
 	"sierradb/sim/mutants"
@@ -73,4 +75,43 @@ func TestRest_NotDuringADelay(t *testing.T) {
 			t.Error("the bug is not found")
 		}
 	})
+}
+
+// TestRest_NotWhileAnythingWaits enumerates what only a tick would end or repeat. Each alone prevents a rest.
+func TestRest_NotWhileAnythingWaits(t *testing.T) {
+	waiting := []*Request{{GroupAsk: dealing(1)}}
+	for i, change := range []func(*table){
+		nil,
+		func(t *table) { t.isStopping = true },
+		func(t *table) { t.knowsLead = false },
+		func(t *table) { t.unrouted = waiting },
+		func(t *table) { t.outbound = &outbound{open: []*Request{nil, waiting[0]}} },
+		func(t *table) { t.batches = &batches{failed: true} },
+		func(t *table) { t.isServing = false },
+		func(t *table) { t.woken = 1 },
+		func(t *table) { t.queue = waiting },
+		func(t *table) { t.awaitingEvents = waiting },
+		func(t *table) { t.awaitingGateway = waiting },
+		func(t *table) { t.awaitingNextSave = waiting },
+		func(t *table) { t.awaitingThisSave = waiting },
+		func(t *table) { t.fetching = nil },
+		func(t *table) { t.readErr = event.ErrUnavailable },
+		func(t *table) { t.awaited = new(group.Event) },
+		func(t *table) { t.ignored = make([]commit, 1) },
+		func(t *table) { t.writeFailed = true },
+		func(t *table) { t.isDue = true },
+		func(t *table) { t.isWriting = true },
+		func(t *table) { t.progress = new(group.Progress) },
+	} {
+		r, c := newSleepingRig(t)
+		r.ask(about(wire.OpAck, r.deal(0, 1, 2)[2]))
+		r.ask(longWatch)
+		r.pass(saveEvery + tickEvery)
+		if change != nil {
+			change(c.tables[0])
+		}
+		if rests := c.rest(&r.env); rests != (change == nil) {
+			t.Errorf("after change %d, the coordinator rests: %t", i, rests)
+		}
+	}
 }

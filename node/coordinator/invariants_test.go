@@ -1,0 +1,76 @@
+package coordinator
+
+import (
+	"sierradb/core/actor"
+	"sierradb/internal/base/task"
+	"sierradb/node/feed"
+	"sierradb/node/replica"
+)
+
+func (r *rig) leader() *Coordinator { return r.actors[ID(0)].(*Coordinator) }
+
+// account notes the subscriptions and the answers in an event between two actors.
+func (r *rig) account(t actor.Tell) {
+	switch body := t.Ev.Body.(type) {
+	case *replica.Lookup:
+		if t.Ev.Kind == replica.LookupReply && body.Subscriber != nil {
+			r.subscribers[body.Subscriber] = t.To
+		}
+	case *feed.Subscriber:
+		delete(r.subscribers, body)
+	case *Request:
+		r.answers[body]++
+		if r.answers[body] > 1 {
+			r.Errorf("the ask %+v is answered twice", body.GroupAsk)
+		}
+	}
+}
+
+// checkAccounts checks what holds for the leader whenever no event is under way.
+func (r *rig) checkAccounts() {
+	r.Helper()
+	c := r.leader()
+	c.countMemory()
+	subscribed := 0
+	memory := 0
+	for _, t := range c.tables {
+		if t.subscriber != nil {
+			subscribed++
+		}
+		if t.group != nil {
+			memory += t.group.Size() * eventBytes
+		}
+	}
+	if len(r.subscribers) != subscribed {
+		r.Fatalf("the feed has %d subscriptions, and the tables use %d", len(r.subscribers), subscribed)
+	}
+	if c.batches != nil {
+		for _, stored := range c.batches.newest { //det:ok a sum
+			memory += storedBytes + stored.Size()
+		}
+	}
+	if c.EventMemory() != int64(memory) || c.eventsInMemory != memory/eventBytes {
+		r.Fatalf("the tables take %d bytes, which count as %d bytes and %d events", memory, c.EventMemory(),
+			c.eventsInMemory)
+	}
+	if tasks := task.Count(&r.env); tasks+c.started+len(c.unstarted)+len(c.appends) > 0 {
+		r.Fatalf("%d tasks wait for nothing; %d count as started, and %d as appends", tasks, c.started, len(c.appends))
+	}
+}
+
+// checkReleased checks that the coordinators keep nothing, and have no timers.
+func (r *rig) checkReleased(ids ...actor.ID) {
+	r.Helper()
+	r.checkAccounts()
+	for _, id := range ids {
+		if c := r.actors[id].(*Coordinator); c.isBusy() || c.batches != nil || c.knowsLead {
+			r.Fatalf("coordinator %d keeps %d tables, %d inbound channels, the outbound channel %v and the batches %v",
+				id.N, len(c.tables), len(c.inbounds), c.outbound, c.batches)
+		}
+		for _, t := range r.timers {
+			if t.To == id {
+				r.Fatalf("coordinator %d has nothing to do, but a timer", id.N)
+			}
+		}
+	}
+}
