@@ -1,0 +1,120 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/node/feed"
+	"sierradb/node/wire"
+)
+
+// TestWatches compares the watches with a model: each tick wakes one consumer for each ready stream, in the order of
+// their watches, and a consumer that asks for events or for none makes room for the next. A rest delays none of that.
+func TestWatches(t *testing.T) {
+	for seed := range uint64(20) {
+		r, c := newSleepingRig(t)
+		if seed%2 == 0 {
+			c.opts.Table = nil
+		}
+		r.ask(about(wire.OpAck, r.deal(0, 1, 2)[2]))
+		r.pass(2 * saveEvery)
+		rand := actor.NewRand(seed)
+		var waiting []*Request
+		ready, woken := 0, 0
+		isUp := func(w *Request) bool { return r.env.Now >= w.arrivedAt+WatchMax }
+		end := func(isOver func(*Request) bool) {
+			waiting = slices.DeleteFunc(waiting, func(w *Request) bool {
+				if !isOver(w) {
+					return false
+				}
+				if !w.answered || w.Answer.Count != 0 {
+					t.Fatalf("seed %d: the watch %+v should have ended without events", seed, w)
+				}
+				return true
+			})
+		}
+		wake := func() {
+			for ; woken < ready && len(waiting) > 0; woken++ {
+				if waiting[0].Answer.Count != uint64(ready) {
+					t.Fatalf("seed %d: the watch %+v should have heard of %d events", seed, waiting[0], ready)
+				}
+				waiting = waiting[1:]
+			}
+		}
+		for step := range uint64(200) {
+			switch n := rand.Intn(20); {
+			case n < 10:
+				watch := wire.GroupAsk{Op: wire.OpWatch, Call: step, Time: WatchMax * actor.Instant(rand.Range(1, 2))}
+				waiting = append(waiting, r.ask(watch))
+			case n < 11:
+				r.appendTo(fmt.Sprint("s", step))
+				ready++
+			case n < 13:
+				if dealt := r.ask(dealing(1)).Answer.Dealt; len(dealt) > 0 {
+					ready--
+					r.ask(about(wire.OpAck, dealt[0]))
+				}
+				woken = max(woken-1, 0)
+			case n < 14:
+				call := step - rand.Uint64n(4)
+				before := len(waiting)
+				r.ask(wire.GroupAsk{Op: wire.OpUnwatch, Call: call})
+				end(func(w *Request) bool { return w.Call == call })
+				if len(waiting) == before {
+					woken = max(woken-1, 0)
+				}
+			case n < 15 && rand.Chance(1, 4):
+				r.tell(ID(0), feed.SessionClosed, nil)
+				end(func(*Request) bool { return true })
+			default:
+				r.pass(tickEvery)
+				woken = 0
+				// The timer of an earlier rest may precede the tick, and end the watches whose time is up.
+				end(func(w *Request) bool { return c.opts.Table != nil && isUp(w) && w.Answer.Count == 0 })
+			}
+			wake()
+			end(isUp)
+			if i := slices.IndexFunc(waiting, func(w *Request) bool { return w.answered }); i >= 0 {
+				t.Fatalf("seed %d: the watch %+v has ended early", seed, waiting[i])
+			}
+		}
+	}
+}
+
+func TestWatches_ShortOneHasItsOwnTimer(t *testing.T) {
+	r := newRig(t)
+	r.deal(0, 1, 2)
+	r.pass(actor.Second)
+	const short = tickEvery / 4
+	watch := r.ask(wire.GroupAsk{Op: wire.OpWatch, Time: short})
+	last := r.timers[len(r.timers)-1]
+	if watch.answered || last.at != r.env.Now+short {
+		t.Fatalf("the watch is answered: %t; the last timer fires after %v", watch.answered, last.at-r.env.Now)
+	}
+	r.env.Now = last.at
+	r.run(last.Tell)
+	if !watch.answered {
+		t.Error("the watch outlasts its time")
+	}
+}
+
+// TestWatches_OfOtherNodesEndTogether: a long watch ends within WatchMax, at a moment that depends only on the bucket.
+func TestWatches_OfOtherNodesEndTogether(t *testing.T) {
+	var moments []actor.Instant
+	for _, c := range []*Coordinator{New(Options{}), New(Options{Bucket: 1}), New(Options{Bucket: 2})} {
+		var ends []actor.Instant
+		for at := actor.Instant(0); at < 2*WatchMax; at += 70 * actor.Millisecond {
+			end := c.endOfWatch(&Request{GroupAsk: longWatch, inbound: new(inbound), arrivedAt: at})
+			if end <= at || end > at+WatchMax {
+				t.Fatalf("a watch lasts from %v to %v", at, end)
+			}
+			ends = append(ends, end%WatchMax)
+		}
+		if len(slices.Compact(ends)) != 1 || slices.Contains(moments, ends[0]) {
+			t.Errorf("the watches of bucket %d end at %v, and those of other buckets at %v", c.opts.Bucket, ends, moments)
+		}
+		moments = append(moments, ends[0])
+	}
+}
