@@ -219,6 +219,21 @@ func TestRestore_BeforeAnEvent(t *testing.T) {
 	})
 }
 
+func TestRestore_UndoWaitsForTheArchive(t *testing.T) {
+	inVirtualTime(t, "the trim is not uploaded yet", func(d *fakeCopy) {
+		d.intercept = func(c call, do func(bool) error) error {
+			if c.operation == "room" { // the fake archive gets the trim only at the next STATE
+				d.appendEvents()
+			}
+			if slices.Contains(c.args, "--check") && d.current.archived < d.current.events {
+				return errRefused
+			}
+			return do(false)
+		}
+		d.must(restore(Restore{Dir: dir2, Flags: []string{"--undo-since=1700000000000", "--undo-prefix=order-"}}))
+	})
+}
+
 func TestRestore_WarnsOfTooFewMachines(t *testing.T) {
 	inVirtualTime(t, "db3 is dead", func(d *fakeCopy) {
 		d.machine("db3").isDead = true

@@ -46,6 +46,11 @@ func (o *Operator) planRestore(r Restore) (plan, error) {
 	if err := o.install(o.machines); err != nil {
 		return p, err
 	}
+	isUndo := func(flag string) bool { return strings.HasPrefix(flag, "--undo-since=") }
+	if state.ArchiveWorks && slices.ContainsFunc(p.Flags, isUndo) {
+		// The check refuses an undo whose deletion the archive lacks. If no point comes, the checks below say why.
+		_ = o.awaitPoint(running, func(State) bool { return true })
+	}
 	size, err := o.checkSource(p, r, state)
 	// After a lost site, only the archive knows the size, and only a machine that has been installed can read it.
 	if lack := o.describeRoom(p, disks, size); err == nil && oldSize == 0 && lack != "" {
