@@ -2,7 +2,6 @@ package tools
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -21,7 +20,7 @@ const readersEvery = 10 * time.Second
 // liveReaders collects the readers that a store has had during an import.
 type liveReaders struct {
 	askedAt time.Time // zero until a pipeline has gone to several buckets
-	names   map[string]bool
+	names   []string
 	gap     string // why there may be others
 }
 
@@ -41,18 +40,14 @@ func (l *liveReaders) ask(db commandSender) {
 	} else if slices.ContainsFunc(health.ListIn(reply, "gaps"), hidesReaders) {
 		l.gap = strings.Join(health.ReaderGaps(reply), "; ")
 	}
-	if l.names == nil {
-		l.names = make(map[string]bool)
-	}
 	for _, r := range health.ReadersIn(reply) {
-		switch r.Name {
-		case "sierradb-import":
-		case "":
-			l.names["one without a name (user "+r.User+")"] = true
-		default:
-			l.names[fmt.Sprintf("%q (user %s)", r.Name, r.User)] = true
+		if r.Name == "" {
+			l.names = append(l.names, "one without a name (user "+r.User+")")
+		} else if r.Name != "sierradb-import" {
+			l.names = append(l.names, fmt.Sprintf("%q (user %s)", r.Name, r.User))
 		}
 	}
+	l.names = slices.Compact(slices.Sorted(slices.Values(l.names)))
 }
 
 // warnings asks once more, and says who may have got the events in another order than that of the file.
@@ -63,7 +58,7 @@ func (l *liveReaders) warnings(db commandSender) (lines []string) {
 	l.ask(db)
 	if len(l.names) > 0 {
 		lines = append(lines, "these readers ran during the import, and may have got later lines before earlier ones: "+
-			strings.Join(slices.Sorted(maps.Keys(l.names)), ", ")+". Rebuild each of them that reads several buckets")
+			strings.Join(l.names, ", ")+". Rebuild each of them that reads several buckets")
 	}
 	if l.gap != "" {
 		lines = append(lines, "not all readers could be seen ("+l.gap+"): if one that reads several buckets ran during "+
