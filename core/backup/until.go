@@ -172,8 +172,8 @@ func (c *cutter) readPurged() (atEnd map[event.StreamKey]event.Version, _ error)
 }
 
 // repeatPurged appends a purged deletion from after the moment again, as far as it concerns the events that stay. The
-// purge record itself is not needed any more: the new store lacks the content, and takes none from a source that has
-// this record or is older.
+// purge record itself is dropped: the new store lacks the content, and takes none from an earlier backup, or from an
+// archive that has this record.
 func (c *cutter) repeatPurged(r Reviewed, next map[event.StreamKey]event.Version) {
 	record := r.Record
 	record.Firsts = nil
