@@ -17,10 +17,11 @@ import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.Spliterator;
 import java.util.function.Consumer;
+import java.util.stream.Collectors;
 
 /** Compares a value with its copy field by field, because equals may be missing, or may leave out fields. */
 final class Difference {
-    private static final int SEARCHES_MAX = 32; // in one collection, since each takes linear time
+    private static final int PARTS_MAX = 100; // for the hash of an element, and for the search of its copy
 
     private final Map<Object, Object> seen = new IdentityHashMap<>(4); // many ways may lead to one object
     private final boolean isState; // which later events change, so its collections must keep their rules, too
@@ -145,25 +146,36 @@ final class Difference {
         return found;
     }
 
-    /**
-     * An element that has no equal key in the copy takes a search. After the last search, an event counts as intact,
-     * because it could only get a warning, and a state as changed, because a wrong one would last.
-     */
+    /** An element that has no equal key in the copy is searched for among those whose fields have the same hash. */
     private Optional<String> inAnyOrder(Collection<?> a, Collection<?> b) {
         Map<Object, Object> byKey = new HashMap<>();
         b.forEach(part -> byKey.put(keyOf(part), part));
         Optional<String> found = unless(a.size() == b.size());
-        int searches = 0;
+        Map<Long, List<Object>> byHash = null;
         for (Iterator<?> parts = a.iterator(); found.isEmpty() && parts.hasNext();) {
             Object part = parts.next();
             if (byKey.containsKey(keyOf(part))) {
                 found = in(part, byKey.get(keyOf(part))).map(field -> "[]" + field);
             } else {
-                searches++;
-                found = unless(searches > SEARCHES_MAX ? !isState : b.stream().anyMatch(e -> in(part, e).isEmpty()));
+                byHash = byHash != null ? byHash : b.stream().collect(Collectors.groupingBy(e -> hashOf(keyOf(e), 3)));
+                List<Object> alike = byHash.getOrDefault(hashOf(keyOf(part), 3), List.of());
+                found = unless(alike.size() > PARTS_MAX || alike.stream().anyMatch(other -> in(part, other).isEmpty()));
             }
         }
         return found;
+    }
+
+    /**
+     * Returns a hash that a value shares with an intact copy. It is a sum, because the order of a set may vary. Its
+     * depth and width are bounded, because an element may lead back to its whole collection.
+     */
+    private static long hashOf(Object value, int depth) {
+        if (value instanceof Enum || value instanceof Comparable && SharedParts.isOfJdk(value.getClass())) {
+            return value instanceof Integer number ? number : value.toString().hashCode(); // an empty cache adds 0
+        }
+        Collection<?> parts = value == null || depth == 0 ? List.of() : SharedParts.partsOf(value);
+        return parts.size() > PARTS_MAX ? 0 : parts.stream().filter(part -> !isCachedHashCode(part, value, value))
+                .mapToLong(part -> hashOf(part, depth - 1)).map(hash -> hash * (hash | 1)).sum();
     }
 
     /** An object without a value, such as a lock, prints its address. */

@@ -65,7 +65,7 @@ final class SharedParts {
         return type.isArray() || fieldsOf(type).stream().anyMatch(field -> !Modifier.isFinal(field.getModifiers()));
     }
 
-    private static Collection<?> partsOf(Object value) {
+    static Collection<?> partsOf(Object value) {
         if (value instanceof Collection<?> elements) {
             return elements;
         }

@@ -53,9 +53,7 @@ final class UnknownFields {
     }
 
     UnknownFields alsoUnread(Collection<String> more) {
-        Set<String> all = new HashSet<>(unread);
-        all.addAll(more);
-        return new UnknownFields(type, all);
+        return new UnknownFields(type, Stream.concat(unread.stream(), more.stream()).collect(Collectors.toSet()));
     }
 
     /** Counts an event, and returns whether it gets the comparisons that can only warn. */
@@ -118,9 +116,7 @@ final class UnknownFields {
                 do {
                     i = json.indexOf('"', i + 1);
                 } while (i > 0 && json.charAt(i - 1) == '\\');
-                if (i < 0) { // a string has ended with a backslash, which only makes the hash less exact
-                    break;
-                }
+                i = i < 0 ? json.length() : i; // a backslash at the end of a string only makes the hash less exact
             } else if (c == ':') {
                 for (; start < i; start++) {
                     hash = hash * 1_000_003 + json.charAt(start);

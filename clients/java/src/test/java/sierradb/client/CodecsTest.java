@@ -27,15 +27,17 @@ import java.time.OffsetDateTime;
 import java.time.Period;
 import java.time.YearMonth;
 import java.time.ZonedDateTime;
-import java.util.AbstractCollection;
+import java.util.AbstractList;
 import java.util.ArrayList;
 import java.util.Calendar;
 import java.util.Date;
-import java.util.Iterator;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
@@ -355,35 +357,48 @@ class CodecsTest extends WithServer {
         }
     }
 
-    /** Counts how often a comparison walks over it. */
-    static final class Counted extends AbstractCollection<Object> {
-        private final transient List<Object> prices = Stream.iterate(0L, n -> n + 1).limit(1000).<Object>map(n -> {
-            Price price = new Price();
-            price.cents = n;
-            return price;
-        }).toList();
-        private transient int walks;
+    /** It has no equals. Its list counts how often a comparison walks over it. */
+    static final class Seat {
+        private final Price price = new Price();
+        private final Basket basket = new Basket();
+        private Set<Seat> hall;
+        private List<Integer> place;
 
-        @Override
-        public Iterator<Object> iterator() {
-            walks++;
-            return prices.iterator();
-        }
+        static Set<Seat> hallOf(AtomicInteger walks) {
+            Set<Seat> hall = new HashSet<>();
+            for (int i = 0; i < 2000; i++) {
+                Seat seat = new Seat();
+                List<Integer> place = List.of(i / 50, i % 50);
+                seat.place = new AbstractList<>() {
+                    @Override
+                    public Integer get(int index) {
+                        walks.incrementAndGet();
+                        return place.get(index);
+                    }
 
-        @Override
-        public int size() {
-            return prices.size();
+                    @Override
+                    public int size() {
+                        return 2;
+                    }
+                };
+                hall.add(seat);
+            }
+            return hall;
         }
     }
 
     @Test
-    void elementsWithoutEqualsTakeLinearTime() {
-        Counted copy = new Counted();
-        assertEquals(Optional.empty(), Difference.between(new Counted(), copy));
-        assertTrue(copy.walks < 50, copy.walks + " walks");
-        ((Price) copy.prices.get(3)).cents = -1;
-        assertEquals(Optional.of("data"), Difference.between(new Counted(), copy));
-        assertEquals(Optional.of("state"), Difference.afterEncoding(new Counted(), new Counted(), Counted::size, true));
+    void elementsWithoutEqualsAreAllComparedInLinearTime() {
+        AtomicInteger walks = new AtomicInteger();
+        Set<Seat> hall = Seat.hallOf(walks);
+        Set<Seat> copy = Seat.hallOf(walks);
+        List.of(hall, copy).forEach(seats -> seats.forEach(seat -> seat.hall = hall));
+        hall.forEach(seat -> assertEquals(31, seat.basket.hashCode())); // which the copy has not cached
+        assertEquals(Optional.empty(), Difference.afterEncoding(hall, copy, Set::size, true));
+        assertTrue(walks.get() < 2000 * 100, walks + " walks");
+        assertEquals("500 cents", List.copyOf(hall).get(1999).price.label());
+        assertEquals(Optional.of("state"), Difference.afterEncoding(hall, copy, Set::size, true));
+        assertEquals(Optional.of("data"), Difference.between(hall, copy));
     }
 
     @Test
