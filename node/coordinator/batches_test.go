@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 	"testing"
@@ -253,6 +254,98 @@ func TestBatches_CountInTheMemory(t *testing.T) {
 	r.deal()
 	if queued := r.actors[ID(0)].(*Coordinator).eventsInMemory; queued < len(groups)*storedBytes/eventBytes {
 		t.Errorf("the progress of %d groups counts as %d events", len(groups), queued)
+	}
+}
+
+// TestCompose_Properties: a batch has no group twice, and is as full as its room allows. It keeps the order of the
+// tables and of the repeats, and its From spares the newest progress of each group, but nothing older.
+func TestCompose_Properties(t *testing.T) {
+	const groups = 8
+	for seed := range uint64(30) {
+		rand := actor.NewRand(seed)
+		c := New(Options{})
+		b := &batches{newest: make(map[uint32]storedProgress), batchReading: batchReading{hasEnd: true}}
+		c.batches = b
+		for range 40 {
+			c.tables = nil
+			for id := range uint32(groups) {
+				p := &group.Progress{Open: make([]group.Open, rand.Intn(3))}
+				if rand.Chance(1, 4) {
+					s := saving{progress: p, isFenced: true, savedAt: actor.Instant(rand.Intn(100))}
+					c.tables = append(c.tables, &table{Coordinator: c, id: id, saving: s})
+				}
+			}
+			tables := c.awaitingBatch()
+			room, repeatAge := rand.Intn(120), rand.Uint64n(6)+1
+			b.sent = b.compose(tables, room, repeatAge)
+			checkBatch(t, b, tables, room, repeatAge)
+			for _, t := range b.sent.tables {
+				t.closed = true // it has no group that could be told
+			}
+			from := b.sent.From
+			c.batchCommitted(nil)
+			oldest := b.next - 1
+			for id := range uint32(groups) {
+				if stored, ok := b.newest[id]; ok {
+					oldest = min(oldest, stored.version)
+				}
+			}
+			if from != oldest || b.from != from {
+				t.Fatalf("seed %d: the batches from %d and %d on count as needed, want %d", seed, from, b.from, oldest)
+			}
+		}
+	}
+}
+
+func checkBatch(t *testing.T, b *batches, tables []*table, room int, repeatAge uint64) {
+	t.Helper()
+	has := make(map[uint32]bool)
+	for _, e := range b.sent.Entries {
+		if has[e.Group] {
+			t.Fatalf("group %d is twice in the batch", e.Group)
+		}
+		has[e.Group] = true
+		room -= e.Size()
+	}
+	if room < 0 && len(has) > 1 {
+		t.Fatalf("the batch is %d bytes too large", -room)
+	}
+	taken := len(b.sent.tables)
+	byWait := func(x, y *table) int { return int(x.savedAt - y.savedAt) }
+	if !slices.IsSortedFunc(tables, byWait) || !slices.Equal(b.sent.tables, tables[:taken]) {
+		t.Fatal("a table has overtaken one that has waited longer")
+	}
+	fits := func(e progress.Entry) bool { return len(has) == 0 || e.Size() <= room }
+	if taken < len(tables) && fits(progress.Entry{Progress: tables[taken].progress.Encode()}) {
+		t.Fatal("the batch has room for the next table")
+	}
+	var left []storedProgress
+	for _, id := range slices.Sorted(maps.Keys(b.newest)) {
+		i := slices.IndexFunc(tables, func(t *table) bool { return t.id == id })
+		isDue := i < 0 && b.next-b.newest[id].version >= repeatAge
+		if isNew := i >= 0 && i < taken; has[id] && !isDue && !isNew {
+			t.Fatalf("group %d is repeated without need", id)
+		}
+		if isDue && !has[id] {
+			left = append(left, b.newest[id])
+		}
+	}
+	byAge := func(x, y storedProgress) int { return int(x.version) - int(y.version) }
+	if len(left) > 0 && fits(slices.MinFunc(left, byAge).Entry) {
+		t.Fatal("the batch has room for the next repeat")
+	}
+}
+
+// The group of a batch that is too large gets the error, and the other groups need not wait.
+func TestBatches_TooLargeOneFailsOnlyItsGroups(t *testing.T) {
+	r, groups := newBatchRig(t, 2)
+	r.pass(2 * saveEvery)
+	r.gateway.refusal = event.ErrTooLarge
+	for i, want := range []error{event.ErrTooLarge, nil} {
+		r.group = groups[i]
+		if req := r.ask(wire.GroupAsk{Op: wire.OpRetry}); !req.answered || !errors.Is(req.Answer.Err, want) {
+			t.Errorf("group %d is answered: %t, with %v; want %v", i, req.answered, req.Answer.Err, want)
+		}
 	}
 }
 

@@ -6,7 +6,9 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/node/feed"
+	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
 
@@ -117,4 +119,64 @@ func TestWatches_OfOtherNodesEndTogether(t *testing.T) {
 		}
 		moments = append(moments, ends[0])
 	}
+}
+
+// TestDeal_WaitsForEachKindOfReading: while events are being read, an ask waits for them, until readWaitMax has passed
+// or its connection is closed.
+func TestDeal_WaitsForEachKindOfReading(t *testing.T) {
+	for _, reading := range []string{"subscription", "refill", "replay"} {
+		for _, end := range []string{"answer", "time", "leave"} {
+			r := newRig6(t)
+			var held []actor.Tell
+			hold := func(m actor.Tell) bool {
+				l, ok := m.Ev.Body.(*replica.Lookup)
+				isHeld := ok && m.To == ID(0) && (l.Kind == event.Subscribe) == (reading == "subscription")
+				if isHeld {
+					held = append(held, m)
+				}
+				return isHeld
+			}
+			if reading == "subscription" {
+				r.intercept = hold
+				r.ask(wire.GroupAsk{Op: wire.OpPeek, Count: 1})
+				r.pass(readWaitMax)
+			} else {
+				r.beginReading(reading == "replay", hold)
+			}
+			req := r.ask(dealing(1))
+			if req.answered || len(held) != 1 {
+				t.Fatalf("during a %s, %d answers are held, and the ask has %+v", reading, len(held), req.Answer)
+			}
+			r.intercept = nil
+			switch end {
+			case "answer":
+				r.run(held...)
+			case "time":
+				r.pass(readWaitMax)
+			case "leave":
+				r.tell(ID(0), feed.SessionClosed, nil)
+			}
+			if !req.answered || (len(req.Answer.Dealt) == 1) != (end == "answer") {
+				t.Errorf("after the %s during a %s, the ask has %+v, if any answer", end, reading, req.Answer)
+			}
+		}
+	}
+}
+
+// beginReading makes the group read an event of the log again: a parked one, or one that a delayed stream has left.
+func (r *rig) beginReading(replays bool, intercept func(actor.Tell) bool) {
+	r.ask(about(wire.OpAck, r.deal(0, 1, 2)[2]))
+	r.appendTo("s")
+	fail := about(wire.OpFail, r.deal(3)[0])
+	fail.Time, fail.Park = idleMax, replays
+	r.ask(fail)
+	r.pass(2 * saveEvery)
+	if replays {
+		r.intercept = intercept
+		r.ask(wire.GroupAsk{Op: wire.OpReplay})
+		return
+	}
+	r.appendTo("s")
+	r.intercept = intercept
+	r.ask(wire.GroupAsk{Op: wire.OpAck, Receipts: fail.Receipts})
 }

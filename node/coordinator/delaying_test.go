@@ -74,6 +74,19 @@ func TestAfter_DeliversWhenDue(t *testing.T) {
 	r.deal(4)
 }
 
+// Commit times are rounded down, so an event is due one millisecond after its delay.
+func TestAfter_IsExact(t *testing.T) {
+	for late := range 2 {
+		r := newDelayedRig(t, "t")
+		r.appendTo("t1")
+		r.env.Wall += int64(late)
+		r.pass(after)
+		if dealt := r.ask(dealing(1)).Answer.Dealt; len(dealt) != late {
+			t.Errorf("%d ms after the delay, %d events are due", late, len(dealt))
+		}
+	}
+}
+
 // TestAfter_CountsFromTheFirstCommitTime: the rig's events are older than the first group, and have no commit time.
 func TestAfter_CountsFromTheFirstCommitTime(t *testing.T) {
 	r := newDelayedRig(t, "s")

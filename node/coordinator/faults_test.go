@@ -155,11 +155,17 @@ func (f *faultyRun) drain(answer func(event.Dealt) wire.GroupAsk) (sequences []e
 func (f *faultyRun) doAllWork(what string) {
 	f.Helper()
 	f.appendTo("other")
+	f.insist(dealing(1)) // the next term has to restore an open event
+	f.wait(saveEvery)
+	f.gateway.Leadership.Term++
+	f.wait(tickEvery)
 	f.insist(wire.GroupAsk{Op: wire.OpState})
+	var lastFailed event.Dealt
 	handled := f.drain(func(d event.Dealt) wire.GroupAsk {
 		if d.Sequence%2 == 0 {
 			return about(wire.OpAck, d)
 		}
+		lastFailed = d
 		fail := about(wire.OpFail, d)
 		fail.Park = true
 		fail.Reason = fmt.Sprint("reason ", d.Sequence)
@@ -173,6 +179,10 @@ func (f *faultyRun) doAllWork(what string) {
 			d = f.insist(wire.GroupAsk{Op: wire.OpParked, Call: d.Number - 1, Count: 1}).Dealt[0]
 		}
 		parked = append(parked, fmt.Sprint(d.Sequence, ": ", d.Reason))
+	}
+	f.insist(about(wire.OpRevive, lastFailed))
+	if left := f.insist(wire.GroupAsk{Op: wire.OpState}).State.Parked; left != 1 {
+		f.Fatalf("%s: %d events are parked after one of two is replayed", what, left)
 	}
 	f.insist(wire.GroupAsk{Op: wire.OpReplay})
 	replayed := f.drain(func(d event.Dealt) wire.GroupAsk { return about(wire.OpAck, d) })

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/internal/base/task"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
@@ -9,7 +10,7 @@ import (
 
 func (r *rig) leader() *Coordinator { return r.actors[ID(0)].(*Coordinator) }
 
-// account notes the subscriptions and the answers in an event between two actors.
+// account notes the subscriptions and the answers in an event between two actors, and checks the ids of appends.
 func (r *rig) account(t actor.Tell) {
 	switch body := t.Ev.Body.(type) {
 	case *replica.Lookup:
@@ -18,6 +19,11 @@ func (r *rig) account(t actor.Tell) {
 		}
 	case *feed.Subscriber:
 		delete(r.subscribers, body)
+	case *event.Append:
+		txn := &body.Transaction
+		if t.Ev.From.Role == actor.Coordinator && (txn.Events[0].ID == txn.ID) != (len(txn.Events) == 1) {
+			r.Errorf("only a single event has the id of its transaction, but the append is %+v", txn)
+		}
 	case *Request:
 		r.answers[body]++
 		if r.answers[body] > 1 {

@@ -385,9 +385,14 @@ func (m *model) update(isLost bool) {
 	m.updates = append(m.updates, ask)
 	if isLost {
 		m.elapse(checkEvery + restMax + tickEvery)
-	} else {
-		m.do(0, ask)
+		return
 	}
+	m.slow = true // only a new filter has to wait for the disk
+	m.do(0, ask)
+	m.slow = false
+	unsynced := m.unsynced
+	m.unsynced = nil
+	m.run(unsynced...)
 }
 
 // compare checks all that an operator can see.
