@@ -131,7 +131,7 @@ def replace_event(db: SierraDB, wrong: Event, right: New) -> None:
     try:
         db.erase(wrong.id)
     except SierraError as error:
-        if error.code != "NOTFOUND":  # the event is trimmed, and now erased as well
+        if error.code != "NOTFOUND":  # for a trimmed event, erase works but answers NOTFOUND
             raise
     db.erase_snapshots(wrong.stream)
 
