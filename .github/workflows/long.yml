@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [regressions, packages, tests, fuzz, coverage, seeds, bugs, servers]
+        part: [regressions, procedures, packages, tests, fuzz, coverage, seeds, bugs, servers]
         include:
           - part: seeds
             seeds: 3000

@@ -53,10 +53,13 @@ var runners = map[string][]runner{
 	"operating/kubernetes.md": {
 		runBy(".ci/containers", "sierradb setup", "NEW_VERSION", "sierradb-zones", "sierradb-replace"),
 	},
-	"operating/monitoring.md":   {runBy(e2e + "monitoring_page_test.go")},
-	"operating/more-buckets.md": {runBy(e2e + "split_linux_test.go")},
-	"operating/production.md":   {runBy(e2e + "production_linux_test.go")},
-	"operating/running.md":      {runBy(e2e + "monitoring_page_test.go")},
+	"operating/monitoring.md": {runBy(e2e + "monitoring_page_test.go")},
+	"operating/more-buckets.md": {
+		runBy(e2e + "split_linux_test.go"),
+		runBy(e2e+"testdata/procedures/for_servers.py", "$OLD"),
+	},
+	"operating/production.md": {runBy(e2e + "production_linux_test.go")},
+	"operating/running.md":    {runBy(e2e + "monitoring_page_test.go")},
 	"operating/security.md": {
 		runBy(e2e+"login_tools_test.go", "cat > users", "status db1"),
 		runBy(e2e+"production_linux_test.go", "## Change the authority"),

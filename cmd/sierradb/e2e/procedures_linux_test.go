@@ -1,0 +1,36 @@
+package e2e
+
+import (
+	"flag"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"sierradb/internal/process"
+)
+
+var procedureTrials = flag.String("procedures", "selection",
+	`the trials of TestProcedures, such as "all planted" or "wrong_trim/forget+behind"`)
+
+// TestProcedures follows the procedures of docs/operating/procedures.md beside a running application, alone and in the
+// middle of each other. testdata/procedures has the program, which runs the blocks that the pages print.
+func TestProcedures(t *testing.T) {
+	python := clientTool(t, "PYTHON")
+	needPrograms(t, "bash", "jq")
+	t.Parallel()
+	client, err := filepath.Abs("../../../clients/python/src")
+	if err != nil {
+		t.Fatal(err)
+	}
+	args := []string{"-B", "testdata/procedures/run.py", binary(t), startPostgres(t).url("postgres")}
+	cmd := exec.CommandContext(t.Context(), python, append(args, strings.Fields(*procedureTrials)...)...)
+	cmd.Env = append(process.Environ(), "PYTHONPATH="+client, "TMPDIR="+t.TempDir(), "XDG_RUNTIME_DIR="+runtimeDir(t))
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
+	if err := cmd.Run(); err != nil {
+		t.Fatalf("%v: the flag -procedures repeats a trial", err)
+	}
+}

@@ -1,0 +1,148 @@
+"""The migration to another store, with two imports."""
+
+import time
+
+from for_models import rebuild_model
+from models import Model
+from steps import Steps
+from store import Store
+from waiting import Fault
+
+PAGE = "guides/import-export.md"
+RACES = 100
+
+
+class Migration:
+    def __init__(self, shop):
+        self.shop = shop
+        self.old = shop.store
+        self.new = Store(shop.folder / f"store{len(shop.stores)}", self.old.nodes)
+        shop.stores.append(self.new)
+        self.new.start(self.new.new_dir())
+        self.models = {}
+        self.deleted = ""
+        self.began = time.time()
+        self.names = {"old:9090": self.old.address, "new:9090": self.new.address}
+        values = {"old": self.old.db, "new": self.new.db, "Path": self.old.folder.joinpath}
+        self.steps = Steps(shop, f"{PAGE}#migrate-with-little-downtime", self.names, **values)
+
+    def export(self):
+        Steps(self.shop, f"{PAGE}#export", self.names).follow({})
+
+    def run_import(self):
+        steps = Steps(self.shop, f"{PAGE}#import", self.names)
+        block = steps.section.block_with("sierradb import --framed")
+        try:
+            steps.run(block)
+        except Fault as refusal:
+            if "--accept-gaps" not in str(refusal):
+                raise
+            steps.names = self.names | {"--framed": "--framed --accept-gaps"}
+            steps.run(block)
+
+    def copy(self):
+        self.export()
+        self.run_import()
+
+    def build_models(self):
+        """The service that builds them also creates its groups."""
+        shop = self.shop
+        self.models = {kind: Model(shop, kind, self.new) for kind in shop.models}
+        for group in shop.groups:
+            group.create(self.new.db)
+        if not shop.is_behind:
+            for model in self.models.values():
+                model.start()
+                model.await_end()
+
+    def stop_models(self):
+        for model in self.models.values():
+            model.stop()
+
+    def import_beside_models(self):
+        """A model that runs during an import gets events out of order only if it wins a race. So a model that the
+        steps have left running gets further imports, until it has shown that."""
+        model = self.models["directory"]
+        for _ in range(RACES if model.is_running() else 0):
+            invite_guests(self.shop, 50)
+            Steps(self.shop, f"{PAGE}#export", self.names | {"--framed": "--framed --prefix guest-"}).follow({})
+            self.run_import()
+            model.await_end()
+            if sum(row[1] == "guest" and row[3] == 0 for row in model.rows()) > 1:
+                return
+
+    def stop_writers(self):
+        shop = self.shop
+        shop.stop_writers()
+        is_behind = shop.is_behind
+        shop.is_behind = False
+        shop.start_workers()
+        shop.finish_jobs()
+        shop.stop_readers()
+        shop.is_behind = is_behind
+        self.import_beside_models()
+        self.export()
+
+    def repeat_deletions(self, block):
+        self.steps.run(block)
+        self.deleted = (self.old.folder / "deleted.ids").read_text()
+
+    def switch(self):
+        shop = self.shop
+        self.run_import()
+        self.old.stop()
+        shop.store = self.new
+        shop.models = self.models
+        self.steps.values["db"] = self.new.db
+        self.steps.values["forgotten"] = shop.ledger.forgotten
+        for entry in shop.ledger.entries:  # the new store has its own commit times
+            entry.began = min(entry.began, self.began)
+            entry.ended = time.time()
+        for group in shop.groups:
+            group.moves.clear()
+        shop.ledger.has_unproven_erasure = False
+
+    def create_groups(self, block):
+        for group in self.shop.groups:
+            has_timeouts = "AFTER" in group.settings
+            self.steps.names = group.example_names() | ({"FROM LATEST": ""} if has_timeouts else {})
+            self.steps.run(block)
+
+    def start_models(self):
+        if " customer-" in self.deleted or " order-" in self.deleted:
+            for kind in list(self.models):
+                rebuild_model(self.shop, kind)
+        self.shop.start_models()
+
+    def start(self):
+        self.shop.set_policies()
+        self.shop.start_workers()
+        self.shop.start_writers()
+
+
+def invite_guests(shop, count):
+    """Each guest is invited by the one before, and their streams are in different buckets."""
+    by = "".join(e.stream for e in shop.ledger.live("Invited")[-1:])
+    for _ in range(count):
+        by = shop.append(f"guest-{next(shop.numbers)}", "Invited", {"by": by}).stream
+
+
+def migrate(shop):
+    migration = Migration(shop)
+    build = "build the read models"
+    actions = {
+        "while the old store is live": migration.copy,
+        build: migration.build_models,
+        "Stop the new store's read models": migration.stop_models,
+        "Stop the writers": migration.stop_writers,
+        "for line in": migration.repeat_deletions,
+        "Import the second export": migration.switch,
+        "EGROUP CREATE": migration.create_groups,
+        "Start the read models again": migration.start_models,
+        "Set the retention policies again": migration.start,
+    }
+    for done in migration.steps.walk(actions):
+        if done == build:
+            shop.new_order()
+            invite_guests(shop, 5)
+            yield

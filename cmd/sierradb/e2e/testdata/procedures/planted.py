@@ -1,0 +1,85 @@
+"""Faults that the manual has had. Each is planted into the text of its page, and one trial must then find it."""
+
+from dataclasses import dataclass
+
+RESTORE = "operating/backup-and-restore.md"
+CHANGES = "guides/changes.md"
+IMPORT = "guides/import-export.md"
+
+
+@dataclass(frozen=True)
+class Planted:
+    trial: str
+    finding: str  # a regular expression
+    page: str
+    changes: dict
+    runs: int = 1  # a race must be found in each of several runs
+
+
+PLANTED = {
+    "reset_doubles_rows": Planted(
+        "reset",
+        "table amounts: [1-9]|STUCK .* duplicate key",
+        "guides/read-models.md",
+        {
+            "LOCK TABLE sierradb_checkpoints IN EXCLUSIVE MODE;": "DELETE FROM orders;",
+            "DELETE FROM orders; COMMIT;": "COMMIT;",
+        },
+    ),
+    "import_beside_a_model": Planted(
+        "migrate", "table directory: .*guest", IMPORT, {"Stop the new store's read models": ""}, runs=10
+    ),
+    "second_import_repeats_jobs": Planted("migrate", "job repeated", IMPORT, {"EGROUP DROP mail": "EGROUP LIST"}),
+    "replaced_event_twice_in_a_table": Planted(
+        "replace_applied", "table directory", CHANGES, {"Rebuild each read model": ""}
+    ),
+    "replaced_event_twice_in_a_snapshot": Planted(
+        "replace_applied", "snapshot: order-0", CHANGES, {"db.erase_snapshots(wrong.stream)": ""}
+    ),
+    "replaced_event_twice_in_a_worker": Planted(
+        "replace_applied", "job repeated: mail, Paid", CHANGES, {"db.once(wrong.id).id": "None"}
+    ),
+    # That flag makes an undo write tombstones for all other trimmed events.
+    "second_undo_fails": Planted(
+        "wrong_trim/wrong_trim",
+        "no source has",
+        RESTORE,
+        {'order- --undo-from "$ARCHIVE" "$OLD"': 'order- --compact "$ARCHIVE"'},
+    ),
+    "forget_leaves_a_model_stuck": Planted(
+        "forget+behind",
+        "model directory: STUCK",
+        "guides/deletion-and-retention.md",
+        {"Check that each read model": ""},
+    ),
+    "rollback_leaves_jobs_parked": Planted(
+        "add_missing_case", "job parked: remind", CHANGES, {"EGROUP REPLAY mail ALL": "EGROUP LIST"}
+    ),
+    "undo_leaves_a_wrong_snapshot": Planted(
+        "replace_unreadable,wrong_trim", "snapshot: order-0", RESTORE, {"db.erase_snapshots(stream)": "pass"}
+    ),
+    "second_replacement_stores_twice": Planted(
+        "replace_group,replace_group", "job stored twice", "guides/consumer-groups.md", {"names[0]": "names[-2]"}
+    ),
+    "going_back_drops_a_replacement": Planted(
+        "replace_unreadable~go_back",
+        "store: 0 extra .* 1 missing",
+        RESTORE,
+        {"replace_event(db, event, appended)": "pass"},
+    ),
+    "going_back_leaves_an_address": Planted(
+        "go_back/erase+behind",
+        "table directory: 1 extra .*street",
+        RESTORE,
+        {"replace_event(db, event, appended)": "pass"},
+    ),
+    "migration_keeps_a_customer": Planted(
+        "migrate/forget",
+        "files: .* has erased data",
+        IMPORT,
+        {"new.forget_all(forgotten)": "", "new.await_deleted(new.end(), erased=True)": ""},
+    ),
+    "restore_parks_jobs_again": Planted(
+        "replay~lost_disk", "job parked: mail", RESTORE, {"EGROUP REPLAY mail ALL": "EGROUP LIST"}
+    ),
+}
