@@ -34,13 +34,6 @@ const (
 	readHeading        = "Reads"
 )
 
-// The labels of the table of more nodes.
-const (
-	busiestColumn  = "busiest node, µs"
-	scaleAppendRow = "an append"
-	scaleRoutedRow = "the same with `RouteReads`"
-)
-
 // The labels of the table beside UmaDB and Kafka that the README quotes.
 const (
 	overUma         = "over UmaDB"

@@ -2,179 +2,227 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
-	"net/http"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
+	"sync/atomic"
 	"time"
+
+	"sierradb/client"
 )
+
+// The table scale gives each node the same small share of a core, and a directory in memory. So the nodes stand for
+// equal, slow machines that share neither a processor nor a disk, and callers on the same machine can saturate them.
 
 const (
 	scaleRows    = "scale"
 	scaleBuckets = 32
-	// scaleWindows is how many times --seconds an operation is measured. It has one round, since a cluster of another
-	// size can't run meanwhile, and the round has to include the periodic work of the nodes.
-	scaleWindows = 5
-	// scaleChart is the file of the chart, beside the document.
-	scaleChart = "scale.svg"
+	scaleCallers = 256 // at each node
+	scaleRunsMax = 3   // each starts new clusters
+	// scaleWindows is how many times --seconds a load is measured. It runs for half as long before that.
+	scaleWindows = 7
+	memoryDir    = "/dev/shm"
+
+	// The largest cluster and its callers need nearly two cores, so other work would lower the ratios. A measurement is
+	// made up to scaleTries times, while other programs take more than foreignMax of a core.
+	scaleTries, foreignMax = 3, 0.15
 )
 
-// nodeWork is what a node has done. The counters are NaN for a server that lacks them.
-type nodeWork struct{ micros, messages, bytes float64 }
+// crowdedSettings are for many nodes on few cores, which would otherwise take each other for dead.
+var crowdedSettings = []string{bucketCount(scaleBuckets), "replication.leader_timeout_ms=1300"}
 
-// clusterWork has that for each node, for one operation or for one second.
-type clusterWork []nodeWork
-
-func (w clusterWork) total() (sum nodeWork) {
-	for _, n := range w {
-		sum.micros += n.micros
-		sum.messages += n.messages
-		sum.bytes += n.bytes
-	}
-	return sum
+// A scaleLoad is a row of the table. Each caller has a stream of its own, so no cycle meets a conflict.
+type scaleLoad struct {
+	label   string
+	options client.Options
+	call    func(ctx context.Context, db *client.Client, caller, callers int) error
 }
 
-// busiest returns the processor time of the node that has used the most.
-func (w clusterWork) busiest() (micros float64) {
-	for _, n := range w {
-		micros = max(micros, n.micros)
-	}
-	return micros
+var scaleLoads = []scaleLoad{
+	{"reads", client.Options{}, readAnyStream},
+	{"reads with `RouteReads`", client.Options{RouteReads: true}, readAnyStream},
+	{"cycles", client.Options{}, cycleOwnStream},
+	{"cycles with both options", client.Options{RouteReads: true, AppendToLeaders: true}, cycleOwnStream},
+	{"appends", client.Options{}, appendToAnyStream},
+	{"appends with `AppendToLeaders`", client.Options{AppendToLeaders: true}, appendToAnyStream},
 }
 
-// less returns the difference to some other work, divided by a number.
-func (w clusterWork) less(other clusterWork, divisor float64) clusterWork {
-	rest := make(clusterWork, len(w))
-	for i, n := range w {
-		rest[i] = nodeWork{
-			micros:   (n.micros - other[i].micros) / divisor,
-			messages: (n.messages - other[i].messages) / divisor,
-			bytes:    (n.bytes - other[i].bytes) / divisor,
-		}
-	}
-	return rest
+func appendToAnyStream(ctx context.Context, db *client.Client, _, callers int) error {
+	_, err := db.Append(ctx, timedEvent(serviceStream(rand.N(callers))))
+	return err
 }
 
-// scaleCosts has the work for the operations by name, with an element for each size of the cluster.
-type scaleCosts map[string][]clusterWork
+func readAnyStream(ctx context.Context, db *client.Client, _, callers int) error {
+	_, err := readHistory(ctx, db, serviceStream(rand.N(callers)), false)
+	return err
+}
 
-// scaleTable measures what operations cost clusters of several sizes, and draws the chart.
+// cycleOwnStream reads only the newest events, so that a cycle costs the same however many have gone before.
+func cycleOwnStream(ctx context.Context, db *client.Client, caller, _ int) error {
+	next := timedEvent(serviceStream(caller))
+	events, err := readHistory(ctx, db, next.Stream, true)
+	if err == nil {
+		next.Expected = client.Exactly(events[0].Version)
+		_, err = db.Append(ctx, next)
+	}
+	return err
+}
+
+// A saturation is one measurement of a load. The last three fields are shares of the time.
+type saturation struct {
+	rate      float64
+	leastUsed float64 // of its share, by the node that has used the least
+	idle      float64 // of the machine
+	foreign   float64 // of a core, by other programs
+}
+
+// saturations has the measurements by load, size of the cluster, and run.
+type saturations [][][]saturation
+
+// scaleTable measures how the rates of a cluster grow with its nodes.
 func (b *bench) scaleTable(ctx context.Context) (string, error) {
-	sizes, costs := orElse(b.clusterSizes, 3, 6, 12), scaleCosts{}
-	for _, size := range sizes {
-		if err := b.measureSize(ctx, size, costs); err != nil {
-			return "", fmt.Errorf("%d nodes: %w", size, err)
-		}
-		if err := b.stopAll(); err != nil {
-			return "", err
-		}
+	sizes, all := orElse(b.clusterSizes, 3, 6, 12), make(saturations, len(scaleLoads))
+	for load := range all {
+		all[load] = make([][]saturation, len(sizes))
 	}
-	text := costs.table(sizes)
-	if b.out == "" {
-		return text, nil
-	}
-	text += "\n![The projected capacity by the number of nodes](" + scaleChart + ")\n"
-	return text, os.WriteFile(filepath.Join(filepath.Dir(b.out), scaleChart), []byte(costs.chart(sizes)), 0o644)
-}
-
-func (costs scaleCosts) table(sizes []int) string {
-	head := strings.ReplaceAll(strings.Trim(fmt.Sprint(sizes), "[]"), " ", " / ") + " nodes"
-	g := newGrid(head, busiestColumn, "its share, %", "messages", "bytes")
-	for _, op := range operations {
-		cell := func(value func(clusterWork) float64) string {
-			var figures []string
-			for _, work := range costs[op.name] {
-				figures = append(figures, figure(max(value(work), 0)))
+	b.dataDir = memoryDir
+	for range min(b.rounds, scaleRunsMax) {
+		for i, size := range sizes {
+			s, err := b.startSlowNodes(ctx, size)
+			if errors.Is(err, errSkipped) {
+				return wrap(fmt.Sprintf("This table was %v.", err)) + "\n", nil
 			}
-			return strings.Join(figures, " / ")
-		}
-		if costs[op.name] != nil {
-			g.add(op.label, cell(clusterWork.busiest),
-				cell(func(w clusterWork) float64 { return 100 * w.busiest() / w.total().micros }),
-				cell(func(w clusterWork) float64 { return w.total().messages }),
-				cell(func(w clusterWork) float64 { return w.total().bytes }))
+			for load := 0; load < len(all) && err == nil; load++ {
+				var got saturation
+				got, err = b.saturateQuietly(ctx, s, scaleLoads[load])
+				all[load][i] = append(all[load][i], got)
+			}
+			if err == nil {
+				err = b.stopAll()
+			}
+			if err != nil {
+				return "", fmt.Errorf("%d nodes: %w", size, err)
+			}
 		}
 	}
-	return g.String()
+	return all.table(sizes), nil
 }
 
-func (b *bench) measureSize(ctx context.Context, size int, costs scaleCosts) error {
-	// So many nodes on few cores would otherwise take each other for dead.
-	c, err := b.startNodes(ctx, size, bucketCount(scaleBuckets), "replication.leader_timeout_ms=1300")
-	if err == nil && size > 1 {
-		err = c.awaitBalance(ctx)
+func (all saturations) table(sizes []int) string {
+	heads := []string{"calls a second", fmt.Sprint(sizes[0], " nodes")}
+	for _, size := range sizes[1:] {
+		heads = append(heads, fmt.Sprintf("%d over %d", size, sizes[0]))
 	}
+	g, worst := newGrid(heads...), saturation{leastUsed: 1, idle: 1}
+	for load, bySize := range all {
+		cells := []string{scaleLoads[load].label}
+		for i, runs := range bySize {
+			var values []float64
+			for run, s := range runs {
+				if i > 0 {
+					s.rate /= bySize[0][run].rate
+				}
+				values = append(values, s.rate)
+				worst = saturation{0, min(worst.leastUsed, s.leastUsed), min(worst.idle, s.idle), max(worst.foreign, s.foreign)}
+			}
+			cells = append(cells, spread(values))
+		}
+		g.add(cells...)
+	}
+	return g.String() + "\n" + wrap(fmt.Sprintf("In all these measurements, each node used at least %.0f %% of its "+
+		"share, the machine was idle for at least %.0f %% of the time, and other programs took at most %.0f %% of a core.",
+		100*worst.leastUsed, 100*worst.idle, 100*worst.foreign)) + "\n"
+}
+
+// startSlowNodes starts a cluster, fills it, and only then limits its nodes to their shares.
+func (b *bench) startSlowNodes(ctx context.Context, size int) (*service, error) {
+	groups, err := b.newControlGroups(size)
 	if err != nil {
-		return err
+		return nil, fmt.Errorf("%w: it needs root on Linux, with the cpu controller of cgroups (%w)", errSkipped, err)
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	s := &service{nodes: c.nodes, window: scaleWindows * b.window(), streams: b.events / 10 / serviceHistory}
-	defer func() { closeClients(s.instances) }()
-	if err := s.start(ctx); err != nil {
-		return err
+	dir, err := os.MkdirTemp(memoryDir, "sierradb-bench-")
+	if err != nil {
+		return nil, err
 	}
-	for _, op := range operations {
-		if op.name != idleOperation && !slices.Contains(b.operations, op.name) {
-			continue
-		}
-		work, err := s.measure(ctx, op)
-		if err != nil {
-			return fmt.Errorf("%s: %w", op.name, err)
-		}
-		costs[op.name] = append(costs[op.name], work)
-		progress := fmt.Sprintf("bench: %d nodes, %s: %s messages", size, op.name, figure(work.total().messages))
-		if op.models > 0 && op.pace != nil {
-			progress += ", median lag " + figure(median(s.lags)) + " ms"
-		}
-		fmt.Fprintln(b.stderr, progress)
+	c := b.newCluster(b.binary, append(slices.Clone(crowdedSettings), "limits.memory=1GiB")...)
+	c.dir, c.env = dir, []string{"GOMAXPROCS=1"}
+	if err := c.startTogether(ctx, size); err != nil {
+		return nil, err
 	}
-	return nil
+	if err := c.awaitBalance(ctx); err != nil {
+		return nil, err
+	}
+	s := &service{nodes: c.nodes, window: b.window(), streams: scaleCallers * size}
+	if err := s.fill(ctx); err != nil {
+		return nil, err
+	}
+	if _, err := s.saturate(ctx, scaleLoads[0]); err != nil { // the first read of each event costs more
+		return nil, err
+	}
+	s.window *= scaleWindows
+	awaitIdle(ctx, c.nodes, 100*time.Millisecond, 2*time.Second)
+	for i, n := range c.nodes {
+		if err := os.WriteFile(filepath.Join(groups[i], "cgroup.procs"), fmt.Append(nil, n.pid()), 0); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
 }
 
-// workDuring returns what the nodes do in each second of a load, and how many seconds the load takes. The processor
-// time leaves out the reading of the counters.
-func workDuring(ctx context.Context, nodes []*server, load func() error) (clusterWork, float64, error) {
-	before, after := make(clusterWork, len(nodes)), make(clusterWork, len(nodes))
-	readTimes := func(work clusterWork) {
-		for i, n := range nodes {
-			work[i].micros = float64(cpuTime(n.pid()).Microseconds())
+func (b *bench) saturateQuietly(ctx context.Context, s *service, l scaleLoad) (saturation, error) {
+	for try := 1; ; try++ {
+		got, err := s.saturate(ctx, l)
+		if err != nil {
+			return got, fmt.Errorf("%s: %w", l.label, err)
+		}
+		fmt.Fprintf(b.stderr, "bench: %d nodes, %s: %.0f a second; share used %.2f, idle %.2f, other programs %.2f\n",
+			len(s.nodes), l.label, got.rate, got.leastUsed, got.idle, got.foreign)
+		if got.foreign <= foreignMax || try == min(scaleTries, b.rounds) {
+			return got, nil
 		}
 	}
-	if err := readCounters(ctx, nodes, before); err != nil {
-		return nil, 0, err
-	}
-	readTimes(before)
-	began := time.Now()
-	if err := load(); err != nil {
-		return nil, 0, err
-	}
-	elapsed := time.Since(began).Seconds()
-	readTimes(after)
-	err := readCounters(ctx, nodes, after)
-	return after.less(before, elapsed), elapsed, err
 }
 
-func readCounters(ctx context.Context, nodes []*server, into clusterWork) error {
-	return inParallel(len(nodes), func(i int) error {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+nodes[i].addr+"/metrics", nil)
-		if err != nil {
+// saturate lets the callers of all nodes call as fast as they can.
+func (s *service) saturate(ctx context.Context, l scaleLoad) (got saturation, err error) {
+	instances, err := s.connectEach(l.options)
+	if err != nil {
+		return got, err
+	}
+	defer closeClients(instances)
+	var calls atomic.Uint64
+	var isOver atomic.Bool
+	ended := make(chan error)
+	go func() {
+		ended <- inParallel(s.streams, func(caller int) (err error) {
+			for ; err == nil && !isOver.Load(); calls.Add(1) {
+				err = l.call(ctx, instances[caller%len(instances)], caller, s.streams)
+			}
 			return err
-		}
-		response, err := http.DefaultClient.Do(request)
-		if err != nil {
-			return err
-		}
-		defer response.Body.Close()
-		if response.StatusCode != http.StatusOK {
-			return fmt.Errorf("read the metrics of node %d: %s", i, response.Status)
-		}
-		text, err := io.ReadAll(response.Body)
-		into[i].messages = numberAfter(string(text), "sierradb_peer_sent_messages_total")
-		into[i].bytes = numberAfter(string(text), "sierradb_peer_sent_bytes_total")
-		return err
-	})
+		})
+	}()
+	wait(ctx, s.window/2)
+	var meters []meter
+	for _, n := range s.nodes {
+		meters = append(meters, startMeter(n.pid()))
+	}
+	ours, before := startMeter(append(pids(s.nodes), ownPID)...), calls.Load()
+	busyBefore, idleBefore := machineTimes()
+	wait(ctx, s.window)
+	busy, idle := machineTimes()
+	busy, idle = busy-busyBefore, idle-idleBefore
+	total := ours.sample(calls.Load() - before)
+	got = saturation{
+		rate: float64(total.count) / total.elapsed.Seconds(), leastUsed: 1,
+		idle: float64(idle) / float64(max(busy+idle, 1)), foreign: float64(busy-total.cpu) / float64(total.elapsed),
+	}
+	for _, m := range meters {
+		used := m.sample(0)
+		got.leastUsed = min(got.leastUsed, float64(used.cpu)/float64(used.elapsed)*periodMicros/quotaMicros)
+	}
+	isOver.Store(true)
+	return got, <-ended
 }

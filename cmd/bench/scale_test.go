@@ -1,9 +1,6 @@
 package main
 
 import (
-	"encoding/xml"
-	"math"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,35 +9,30 @@ import (
 
 func TestRun_Scale(t *testing.T) {
 	heavy.Skip(t)
-	status, stdout, stderr := runBench(t, "--rows", "scale", "--cluster-sizes", "4", "--seconds", "0.01",
-		"--events", "10000", "--dir", t.TempDir())
+	status, stdout, stderr := runBench(t, "--rows", "scale", "--cluster-sizes", "3", "--seconds", "0.01", "--rounds", "1")
+	if strings.Contains(stdout, "needs root") {
+		t.Skip("the table needs root, and the cpu controller of cgroups")
+	}
 	if status != 0 {
 		t.Fatalf("status %d, errors\n%s", status, stderr)
 	}
-	for _, op := range operations {
-		wantRows(t, stdout, op.label+" | N")
-	}
-	if strings.Contains(stderr, absent+" messages") {
-		t.Errorf("the server does not count its messages:\n%s", stderr)
+	for _, load := range scaleLoads {
+		wantRows(t, stdout, load.label+" | N")
 	}
 }
 
-func TestScaleCosts(t *testing.T) {
-	idle := clusterWork{{10, 10, 10}, {10, 10, 10}}
-	costs := scaleCosts{
-		"append": {{{90, 0, 0}}, clusterWork{{130, 14, 210}, {50, 12, 410}}.less(idle, 2)},
-		"read":   {{{0, math.NaN(), math.NaN()}}, {{0, math.NaN(), math.NaN()}}}, // nothing could be measured
-	}
-	sizes := []int{1, 2}
-	wantRows(t, costs.table(sizes), "an append | 90.0 / 60.0 | 100 / 75.0 | 0.00 / 3.00 | 0.00 / 300",
-		"a read of a stream | 0.00 / 0.00 | – / – | – / – | – / –")
-	if got := costs.curves(sizes); len(got) != 2 || !slices.Equal(got[1].factors, []float64{1, 1.5}) {
-		t.Errorf("the curves are %v, want the ideal and that of appends", got)
-	}
-	var image struct {
-		Texts []string `xml:"text"`
-	}
-	if err := xml.Unmarshal([]byte(costs.chart(sizes)), &image); err != nil || !slices.Contains(image.Texts, "appends") {
-		t.Errorf("the chart has the texts %q: %v", image.Texts, err)
+// A ratio compares the clusters of one run.
+func TestSaturations_Table(t *testing.T) {
+	run := func(rate float64) saturation { return saturation{rate: rate, leastUsed: 0.99, idle: 0.5} }
+	all := saturations{{
+		{run(100), run(200), run(400)},
+		{run(300), {rate: 400, leastUsed: 0.9, idle: 0.2, foreign: 0.07}, run(600)},
+	}}
+	text := all.table([]int{3, 12})
+	wantRows(t, text, "reads | 200 [100..400] | 2.00 [1.50..3.00]")
+	for _, want := range []string{"| 3 nodes | 12 over 3 |", "at least 90 %", "at least 20 %", "at most 7 %"} {
+		if !strings.Contains(strings.ReplaceAll(text, "\n", " "), want) {
+			t.Errorf("no %q in\n%s", want, text)
+		}
 	}
 }

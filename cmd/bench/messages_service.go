@@ -26,7 +26,7 @@ const (
 	operationMax = 2 * time.Minute
 )
 
-// A service is the application of the table scale. It uses the Go client, and has an instance at each node.
+// A service is the application of the tables scale and messages. It has an instance of the Go client at each node.
 type service struct {
 	nodes     []*server
 	window    time.Duration
@@ -58,14 +58,28 @@ func (s *service) start(ctx context.Context) (err error) {
 		}
 		s.models = append(s.models, model)
 	}
-	return inParallel(s.streams, func(stream int) error {
-		for range serviceHistory {
-			if _, err := s.instances[0].Append(ctx, timedEvent(serviceStream(stream))); err != nil {
-				return fmt.Errorf("fill the store: %w", err)
+	return s.fill(ctx)
+}
+
+// fill gives each stream its history. The streams take turns in the log.
+func (s *service) fill(ctx context.Context) error {
+	db, err := client.New(client.Options{Addr: s.nodes[0].addr})
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	for range serviceHistory {
+		var transactions [][]client.NewEvent
+		for stream := range s.streams {
+			transactions = append(transactions, []client.NewEvent{timedEvent(serviceStream(stream))})
+		}
+		for _, reply := range db.PipelineAppends(ctx, transactions...) {
+			if reply.Err != nil {
+				return fmt.Errorf("fill the store: %w", reply.Err)
 			}
 		}
-		return nil
-	})
+	}
+	return nil
 }
 
 func serviceStream(n int) string { return fmt.Sprint("order-", n) }

@@ -11,11 +11,10 @@ import (
 	"sierradb/client"
 )
 
-// An operation is a row of the table scale, and a value of --operations.
+// An operation is a row of the table messages, and a value of --operations.
 type operation struct {
 	name, label    string
-	legend         string // in the chart; "": it is not drawn
-	models, groups int    // that run meanwhile; each group has a worker at each node
+	models, groups int // that run meanwhile; each group has a worker at each node
 
 	connect func(*service) ([]*client.Client, error) // nil: the service has an instance at each node
 	prepare func(*service, context.Context, []*client.Client) error
@@ -36,22 +35,21 @@ var operations = []operation{
 		pace: atRate(1), call: (*service).cycle},
 	{name: "mix", label: "the same, 20 a second", models: 10, groups: 3, pace: atRate(20), call: (*service).cycle},
 	{name: "model", label: "a lone append, and 1 read model", models: 1, pace: stepByStep, call: (*service).append},
-	{name: "models", label: "the same with 10", legend: "events for 10 read models", models: 10,
-		pace: stepByStep, call: (*service).append},
+	{name: "models", label: "the same with 10", models: 10, pace: stepByStep, call: (*service).append},
 	{name: "wait", label: "`Wait`, 1 caller", prepare: (*service).catchUp, pace: inAll(1), call: (*service).waitForAll},
 	{name: "shared-wait", label: "the same, 16 callers", prepare: (*service).catchUp,
 		pace: inAll(16), call: (*service).waitForAll},
 	{name: "stream-wait", label: "`WaitStream`, 1 caller", prepare: (*service).catchUp,
 		pace: inAll(1), call: (*service).waitForStream},
-	{name: "read", label: "a read of a stream", legend: "reads", pace: atEachNode(busyCallers), call: (*service).read},
-	{name: "routed-read", label: scaleRoutedRow, legend: "routed reads",
+	{name: "read", label: "a read of a stream", pace: atEachNode(busyCallers), call: (*service).read},
+	{name: "routed-read", label: "the same with `RouteReads`",
 		connect: (*service).connectRouted, prepare: (*service).learnRoutes,
 		pace: atEachNode(busyCallers), call: (*service).read},
-	{name: "one-url", label: "100 instances read, with one URL", legend: "reads, one URL without spread",
+	{name: "one-url", label: "100 instances read, with one URL",
 		connect: withOneURL(""), pace: inAll(urlInstances), call: (*service).read},
 	{name: "spread", label: "the same with `spread=true`",
 		connect: withOneURL("?spread=true"), pace: inAll(urlInstances), call: (*service).read},
-	{name: "append", label: scaleAppendRow, legend: "appends", pace: atEachNode(busyCallers), call: (*service).append},
+	{name: "append", label: "an append", pace: atEachNode(busyCallers), call: (*service).append},
 }
 
 func operationNames() (names []string) {
@@ -128,11 +126,17 @@ func (s *service) append(ctx context.Context, db *client.Client) error {
 }
 
 func (s *service) read(ctx context.Context, db *client.Client) error {
-	page, err := db.StreamPage(ctx, s.anyStream(), client.ScanOptions{Limit: serviceHistory})
-	if err == nil && len(page.Events) != serviceHistory {
-		return fmt.Errorf("a stream has %d events, expected %d", len(page.Events), serviceHistory)
-	}
+	_, err := readHistory(ctx, db, s.anyStream(), false)
 	return err
+}
+
+// readHistory reads as many events of a stream as it had at first.
+func readHistory(ctx context.Context, db *client.Client, stream string, backwards bool) ([]client.Event, error) {
+	page, err := db.StreamPage(ctx, stream, client.ScanOptions{Limit: serviceHistory, Backwards: backwards})
+	if err == nil && len(page.Events) != serviceHistory {
+		err = fmt.Errorf("a stream has %d events, expected %d", len(page.Events), serviceHistory)
+	}
+	return page.Events, err
 }
 
 // cycle loads a stream, and appends an event at the version that it has read.
