@@ -5,10 +5,11 @@ import re
 from dataclasses import dataclass, make_dataclass
 from datetime import datetime
 from decimal import Decimal
+from typing import Annotated
 
 import pydantic.dataclasses
 import pytest
-from pydantic import AliasGenerator, BaseModel, ConfigDict, Field, computed_field, create_model
+from pydantic import AliasGenerator, BaseModel, BeforeValidator, ConfigDict, Field, computed_field, create_model
 from pydantic.alias_generators import to_camel
 
 from sierradb import Codec, EventType, New, _difference, _event_types
@@ -106,6 +107,33 @@ def test_a_correct_reader_gets_no_warning_and_few_checks(own, caplog, monkeypatc
     assert len(checks) <= 3
     issued.read(stored(data | {"id": 1, "fee": 0}))
     assert dropped(caplog) == ["fee"]
+
+
+class Line(BaseModel, alias_generator=to_camel, validate_by_name=True):
+    net_cents: int
+
+    @computed_field
+    def gross_cents(self) -> int:
+        return self.net_cents * 2
+
+
+@pytest.mark.parametrize("own", [False, True])
+def test_a_computed_field_may_have_another_value_than_the_stored_one(own, caplog):
+    order = create_model("Order", lines=(list[Line], ...))
+    issued = EventType("Issued", Codec(lambda m: m.model_dump(mode="json"), order.model_validate) if own else order)
+    line = {"net_cents": 100, "gross_cents": 119} if own else {"netCents": 100, "grossCents": 119}
+    assert issued.read(stored({"lines": [line]})).lines[0].gross_cents == 200
+    assert not caplog.text
+    issued.read(stored({"lines": [line | {"fee": 5}]}))
+    assert dropped(caplog) == ["fee"]
+
+
+def test_a_model_that_can_not_be_encoded_is_still_read(caplog):
+    class Booking(BaseModel, arbitrary_types_allowed=True):
+        seat: Annotated[Seat, BeforeValidator(lambda number: Seat(number))]
+
+    assert EventType("Issued", Booking).read(stored({"seat": 7})).seat.number == 7
+    assert not caplog.text
 
 
 @dataclass

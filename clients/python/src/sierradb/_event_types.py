@@ -11,7 +11,7 @@ from ._codec import Codec, Data, Form, Misfit
 from ._difference import Times, difference
 from ._events import Event, Expected, Key, New, Time, Unreadable, is_schema, json_text, scan, texts, value_of
 from ._forget import ERASED, FORGOTTEN
-from ._pydantic import codec_for, dump, is_model
+from ._pydantic import codec_for, dump, is_computed, is_model
 from ._read_check import FieldCheck, Fields, converted, fields_of, shape_of
 from ._unknown_fields import UnknownFields, name_of
 
@@ -95,8 +95,7 @@ class EventType(Generic[Data]):
         refuse, or a model of pydantic that would come back changed. For other data, a sample of the calls warns."""
         try:
             value = self._encode(data)
-            copy = self._codec.decode(value)
-            self._check_copy(self._schema, data, copy)
+            copy = self._checked_copy(self._schema, data, value)
             if self._refuses:  # pydantic validates no default, so a Decimal may be 0, which `read` refuses as a number
                 value = self._encode(copy)
             if value is None and self.name != FORGOTTEN:
@@ -125,12 +124,9 @@ class EventType(Generic[Data]):
         if e.name != self.name:
             raise unreadable(e, f"is no {self.name}")
         schema = e.metadata.get("schema") if type(e.metadata) is dict else None
-        if schema is None:
-            schema = 1
-        elif is_schema(schema):
-            schema = int(schema)
-        else:
+        if schema is not None and not is_schema(schema):
             raise unreadable(e, "has a schema that is no small whole number from 1 on")
+        schema = 1 if schema is None else int(schema)
         if schema != self._schema and schema not in self._upcasters:
             raise unreadable(e, f"has the unknown schema {schema}: give its type an upcaster for that")
         try:
@@ -164,14 +160,14 @@ class EventType(Generic[Data]):
         if schema == self._schema:
             return self._codec.decode(value)
         data = self._upcasters[schema](value)
-        copy = self._codec.decode(self._encode(data))
-        self._check_copy(schema, data, copy)
-        return copy
+        return self._checked_copy(schema, data, self._encode(data))
 
-    def _check_copy(self, schema: int, data: Data, copy: Data) -> None:
+    def _checked_copy(self, schema: int, data: Data, value: Any) -> Data:
+        copy = self._codec.decode(value)
         count = self._encoded[schema] = self._encoded.get(schema, -1) + 1
         if (self._refuses or _is_sampled(count)) and (field := difference(data, copy, self._times)) is not None:
             self._object(field, "does not come back from its codec as it is: correct the type or the codec")
+        return copy
 
     def _new_shape(self, schema: int, value: Any) -> Hashable:
         """The shape of JSON that `_check` must get. The keys of a dict may give each event its own."""
@@ -191,7 +187,8 @@ class EventType(Generic[Data]):
         with suppress(Exception):  # a program that only reads may have no encoder
             kept = self._encode(data)
         if kept != value or self._checked <= _SAMPLE_FIRST:
-            if schema == self._schema:  # to convert fields is the job of an upcaster
+            # To convert fields is the job of an upcaster, and a reader's encoder may fail or be a stub.
+            if schema == self._schema and isinstance(kept, dict | list):
                 self._compare(value, fields_of(value), fields_of(kept), data)
             with suppress(Exception):
                 varying = difference(data, self._decode(schema, value))
@@ -202,8 +199,8 @@ class EventType(Generic[Data]):
         self._shapes.add(shape)
 
     def _compare(self, value: Any, stored: Fields, kept: Fields, data: Data) -> None:
-        if dict in map(type, kept.get((), [])):  # a reader's encoder may be a stub
-            self._unknown.warn(list(self._checks[self._schema].lost(value, stored, kept, self._wrong)))
+        lost = self._checks[self._schema].lost(value, stored, kept, self._wrong)
+        self._unknown.warn([key for key in lost if not is_computed(data, key)])
         if self._refuses and stored.keys() - kept.keys():  # the line in the README of 0.9.0 has stored no aliases
             named = fields_of(dump(data, by_alias=False))
             kept = min(kept, named, key=lambda form: len([*stored.keys() - form.keys(), *converted(stored, form)]))

@@ -39,5 +39,13 @@ def _codec_of_model(model: Any) -> Codec[Any]:
     return Codec(partial(dump, by_alias=True), decode)
 
 
-def dump(data: Any, by_alias: bool) -> Any:
-    return data.model_dump(mode="json", by_alias=by_alias, warnings=False)  # a warning would quote the data
+def dump(data: Any, by_alias: bool, **options: bool) -> Any:
+    return data.model_dump(mode="json", by_alias=by_alias, warnings=False, **options)  # a warning would quote the data
+
+
+def is_computed(data: Any, key: str) -> bool:
+    try:  # for a round trip, pydantic leaves out each computed_field
+        whole, rest = (str([dump(data, alias, round_trip=trip) for alias in (True, False)]) for trip in (False, True))
+    except Exception:  # the data is no model, or only the program's own codec can encode it
+        return False
+    return whole.count(f"{key!r}: ") > rest.count(f"{key!r}: ")

@@ -85,10 +85,9 @@ class Snapshots:
             payload, part = payload_of(snapshot.state, "state", self._codec)
             check_unshared(snapshot.state)
             # The snapshot is stored all the same, because a trimmed stream depends on it.
-            if part:
-                if not is_trusted:
-                    warn_of_inexact(self._commands, part, self._revision)
-                more = f',"inexact":{quoted(part)}{more}'
+            more = f',"inexact":{quoted(part)}{more}' if part else more
+            if part and not is_trusted:
+                warn_of_inexact(self._commands, part, self._revision)
             metadata = (
                 f'{{"stream":{quoted(self._source)},"revision":{quoted(self._revision)},'
                 f'"version":{snapshot.last.version},"id":"{snapshot.last.id}"{more}}}'
