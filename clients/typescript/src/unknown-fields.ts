@@ -4,6 +4,7 @@ import type { Codec } from './codec.js';
 import { hasParts } from './values.js';
 
 const warningsMax = 10;
+const searchesMax = 100; // in one list or object, since each takes linear time
 
 /** A key of another form than a name may be data, such as an address. */
 export const nameOf = (key: string): string => (/^[A-Za-z_]\w{0,63}$/.test(key) ? key : '?');
@@ -52,11 +53,12 @@ export class UnknownFields<T> {
 
   #droppedIn(json: unknown, kept: unknown, found: string[]): string[] {
     if (json === kept || !hasParts(json) || !hasParts(kept)) return found;
+    let searches = 0;
     if (Array.isArray(json)) {
       for (let i = 0; i < json.length; i++) {
         const before = found.length;
         this.#droppedIn(json[i], kept[i], found);
-        if (found.length > before && !this.#isAmong(json[i], kept)) break; // to search for each element would take quadratic time
+        if (found.length > before && searches++ < searchesMax && !this.#isAmong(json[i], kept)) break;
         found.length = before;
       }
       return found;
@@ -67,7 +69,7 @@ export class UnknownFields<T> {
         if (typeof keptPart === 'object') this.#droppedIn(json[key], keptPart, found);
       } else if (kept instanceof Map) {
         this.#droppedIn(json[key], kept.get(key), found);
-      } else if (!this.#settled.has(key) && json[key] !== null && !hasMoved(json, key, kept)) {
+      } else if (!this.#settled.has(key) && json[key] !== null && searches++ < searchesMax && !hasMoved(json, key, kept)) {
         found.push(key);
       }
     }

@@ -15,11 +15,8 @@ export function upcasterCheck(upcast: (json: unknown) => unknown): (whole: unkno
     const found: string[] = [];
     const visit = (value: unknown, keys: string): void => {
       if (typeof value !== 'object' || value === null) return;
+      if (Array.isArray(value)) return value.forEach((part) => visit(part, keys));
       for (const [key, part] of Object.entries(value)) {
-        if (Array.isArray(value)) {
-          visit(part, keys);
-          continue;
-        }
         const field = `${keys}\0${key}`;
         if (!isUsed.has(field) && part !== null && isUsed.size < (keys ? nestedMax : fieldsMax)) {
           isUsed.set(field, uses(upcast, whole, value, key));

@@ -84,6 +84,27 @@ test('no check takes quadratic time', (t) => {
   assert.ok(looks > 500 && looks < 20 * 500, `${looks}`);
 });
 
+test('a codec that reorders a list or renames keys gets no warning, and no check of quadratic time', (t) => {
+  const warnings = warningsOf(t);
+  let looks = 0;
+  const counted = (fields: object) => new Proxy(fields, {
+    get(target, key): unknown {
+      looks++;
+      return Reflect.get(target, key);
+    },
+  });
+  const looksFor = (size: number, form: 'list' | 'object'): number => {
+    const entries = Array.from({ length: size }, (_, n): [string, number] => [`seat${n}`, n]);
+    const list = entries.map((entry) => Object.fromEntries([entry]));
+    const decoded = form === 'list' ? list.map(counted).reverse() : counted(Object.fromEntries(entries.map(([key, n]) => [key.toUpperCase(), n])));
+    looks = 0;
+    eventType('Issued', { decode: () => decoded }).read(stored(form === 'list' ? list : Object.fromEntries(entries)));
+    return looks;
+  };
+  for (const form of ['list', 'object'] as const) assert.ok(looksFor(1000, form) < 2.5 * looksFor(500, form), form);
+  assert.deepEqual(warnings, []);
+});
+
 test('the test client notices a function initial that shares its state', async (t) => {
   const db = await temporaryClient(t);
   const shared: string[] = [];
