@@ -231,6 +231,28 @@ func TestEventType_ReadWarnsOfAFieldThatItsTypeOnlyWrites(t *testing.T) {
 	wantWarning(t, "", reading(`{"rate":0.0}`))
 }
 
+// An orderLine replaces zero values by defaults.
+type orderLine struct {
+	Quantity int
+	Currency string
+}
+
+func (l *orderLine) UnmarshalJSON(text []byte) error {
+	type plain orderLine
+	err := json.Unmarshal(text, (*plain)(l))
+	*l = orderLine{max(l.Quantity, 1), cmp.Or(strings.ToUpper(l.Currency), "EUR")}
+	return err
+}
+
+func TestEventType_ReadTakesAValueThatIsConvertedToTheDefault(t *testing.T) {
+	for _, payload := range []string{`{"Quantity":0}`, `{"Quantity": -1}`, `{"Currency":""}`, `{"currency":"eur"}`} {
+		wantWarning(t, "", func(name string) error {
+			_, err := client.EventType[orderLine]{Name: name}.Read(client.Event{Name: name, Payload: []byte(payload)})
+			return err
+		})
+	}
+}
+
 func TestEventType_NewComparesTheFirstEventsAndThenASample(t *testing.T) {
 	for before, want := range map[int]string{99: "field=data.To", 100: "", 253: "", 255: "field=data.To"} {
 		var payloads []string

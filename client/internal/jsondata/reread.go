@@ -33,7 +33,8 @@ func KeysOf(payload []byte) (hash uint64) {
 }
 
 // Ignored takes valid JSON and its data. It returns a stored field that the type writes under that name, but does not
-// read, or "". Such a field comes back with another value, and the data is the same without it.
+// read, or "". Such a field comes back with another value, and the data is the same without it. A text or number must
+// also have no effect with a further digit, because a decoder may convert the stored one to the default.
 func (c Codec[T]) Ignored(payload []byte, data T, unread []string) string {
 	encoded, err := json.Marshal(&data)
 	if err != nil {
@@ -50,10 +51,18 @@ func (c Codec[T]) Ignored(payload []byte, data T, unread []string) string {
 		}
 		probes++
 		key := regexp.MustCompile(`(?i)"` + regexp.QuoteMeta(name) + `"`)
-		without, _, err := c.Decode(key.ReplaceAll(payload, []byte(`"?"`)), nil)
-		if again, _ := json.Marshal(&without); err == nil && key.Match(payload) && bytes.Equal(again, encoded) {
+		start := regexp.MustCompile(`(` + key.String() + `\s*:\s*)(?:(")|-?(\d))`)
+		without, altered := key.ReplaceAll(payload, []byte(`"?"`)), start.ReplaceAll(payload, []byte("${1}${2}7${3}"))
+		if key.Match(payload) && c.readsAs(without, encoded) && c.readsAs(altered, encoded) {
 			return strings.Trim(string(key.Find(payload)), `"`)
 		}
 	}
 	return ""
+}
+
+// readsAs reports whether the data of a payload has a given encoding.
+func (c Codec[T]) readsAs(payload, encoded []byte) bool {
+	data, _, err := c.Decode(payload, nil)
+	again, _ := json.Marshal(&data) // an error leaves it empty
+	return err == nil && bytes.Equal(again, encoded)
 }

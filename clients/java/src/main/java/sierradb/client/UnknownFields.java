@@ -36,8 +36,6 @@ final class UnknownFields {
     // The keys of a map may give each text a shape of its own, and each may have a value in another spelling.
     private static final int SHAPES_MAX = 1000;
     private static final int PROBES_MAX = 10;
-    // A key of another form may be data, such as an address.
-    private static final Pattern FIELD_NAME = Pattern.compile("[A-Za-z_]\\w{0,63}");
 
     private final String type;
     private final Set<String> unread;
@@ -86,9 +84,14 @@ final class UnknownFields {
         return data;
     }
 
-    /** A field that comes back with another value may only have another spelling, unless it has no effect at all. */
+    /**
+     * A field that comes back with another value may only have another spelling, or be converted to the default. So it
+     * counts as unread only if neither its absence nor a further digit in its text or number has an effect.
+     */
     private void checkIsRead(String key, String json, Codec<?> codec) {
-        if (Difference.between(codec.decode(json), codec.decode(without(key, parse(json)).toString())).isEmpty()) {
+        String altered = json.replaceAll("(\"" + Pattern.quote(key) + "\"\\s*:\\s*)(?:(\")|-?(\\d))", "$1$2\\7$3");
+        if (Stream.of(without(key, parse(json)).toString(), altered)
+                .allMatch(other -> Difference.between(codec.decode(json), codec.decode(other)).isEmpty())) {
             warn(key, "has the field %s, which its codec writes but does not read, so results may be wrong: let the "
                     + "codec read it under that name");
         }
@@ -188,9 +191,10 @@ final class UnknownFields {
                 : Stream.ofNullable(value);
     }
 
+    /** It quotes only a key that looks like a name, because another one may be data, such as an address. */
     private void warn(String key, String fault) {
         if (!unread.contains(key)) {
-            warnOnce(logged, "a stored " + type + " " + fault.formatted(FIELD_NAME.matcher(key).matches() ? key : "?")
+            warnOnce(logged, "a stored " + type + " " + fault.formatted(key.matches("[A-Za-z_]\\w{0,63}") ? key : "?")
                     + ". If it changes no result, pass it to EventType.unread");
         }
     }

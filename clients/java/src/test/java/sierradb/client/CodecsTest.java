@@ -33,6 +33,7 @@ import java.util.Calendar;
 import java.util.Date;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -337,6 +338,19 @@ class CodecsTest extends WithServer {
         assertWarns(account, usual.replace("true", "false"), "the field isOpen,");
         assertWarns(account, usual.replace("null", "{'cents':1,'paid':true}"), "the field fee,");
         assertWarns(account.unread("cents"), usual.replace(":0", ":500"));
+    }
+
+    record Member(Optional<String> nickname, Optional<String> currency, Optional<Integer> seats) {
+        Member {
+            nickname = nickname.filter(text -> !text.isBlank());
+            currency = Optional.of(currency.orElse("EUR").toUpperCase(Locale.ROOT));
+            seats = seats.filter(count -> count > 0);
+        }
+    }
+
+    @Test
+    void aValueThatIsConvertedToTheDefaultGetsNoWarning() {
+        assertWarns(EventType.of("Paid", codecOf(Member.class)), "{'nickname':'','currency':'eur','seats': -1}");
     }
 
     @Test
