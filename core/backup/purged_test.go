@@ -106,6 +106,32 @@ func TestUntil_AppliesPurged(t *testing.T) {
 	wantStreams(t, to, map[string]string{"customer": "ttt", "order": "ttk", "session": "t"})
 }
 
+// A copy of the archive from before a purge has the content, and no record that says so.
+func TestUndo_PurgeOutlastsARestoreToAMoment(t *testing.T) {
+	for _, isTrimLate := range []bool{false, true} {
+		h := newHistory(t, 1)
+		h.append("b", 2)
+		since := h.pause()
+		h.append("a", 3)
+		copied, moment := h.archived(), h.pause()
+		h.trim(2, "a")
+		if !isTrimLate {
+			moment = h.pause()
+		}
+		h.append("c", 1)
+		h.purge()
+		goBack := backup.PlanOptions{Until: &backup.Until{Time: moment}, AcceptLoss: true, Now: h.Now()}
+		_, to := restore(t, goBack, h.archived()...)
+		wantStreams(t, to, map[string]string{"a": "ttk", "b": "kk"})
+
+		o := backup.PlanOptions{Undo: &backup.Undo{Since: since, Prefix: "a"}, Older: copied}
+		spared := refusal[*backup.NothingToUndoError](t, o, []backup.Source{{FS: to}}).Spared
+		if len(spared) != 1 || spared[0].Verdict != backup.SparedPurged {
+			t.Errorf("with a late trim %t, the undo spares %+v, want that trim", isTrimLate, spared)
+		}
+	}
+}
+
 // A purge fails no restore unless it keeps out an event that would otherwise come back.
 func TestRestore_EmptiedAndPurgedIsNoLoss(t *testing.T) {
 	h := newHistory(t, 1)

@@ -102,6 +102,10 @@ type revision struct {
 	kept   *deletion.State // what the records that stay add up to
 	undone map[uint64]bool // the entries whose records become tombstones
 	added  []event.Transaction
+	// If purged is not 0, added[purgeAt] stands for a purge record that covers the frames before it, up to that mark. The
+	// record is made when it is written, because only then are the marks of the added frames known.
+	purged  deletion.Mark
+	purgeAt int
 	// final is what the erasures and the purged records of the whole source add up to. No content of that may stay.
 	final *deletion.State
 	// keepsTrimmed says that all other trimmed events of clients keep their content, so that a later undo finds it.

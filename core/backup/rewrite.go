@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
@@ -178,6 +179,10 @@ func (p *Plan) appendAdded(to vfs.FS, revised *revision, term uint64, r *actor.R
 	}
 	for i := range revised.added {
 		txn := &revised.added[i]
+		if i == revised.purgeAt && revised.purged > 0 {
+			covered := deletion.Archival{Purged: min(revised.purged, deletion.MarkOf(l.bucket.End()))}
+			*txn = (&deletion.Record{Kind: deletion.Purge, Archival: covered}).Transaction(l.own)
+		}
 		first := l.bucket.NextSequence(l.own)
 		version, err := l.bucket.NextVersion(l.own, event.StreamKey{Key: txn.Key, ID: txn.Events[0].Stream})
 		if err != nil {

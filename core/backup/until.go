@@ -117,7 +117,11 @@ func (c *cutter) cut() error {
 		default:
 			c.report.Records = append(c.report.Records, r)
 		}
+		if r.Verdict == SparedPurged {
+			c.purgeAt = len(c.added)
+		}
 	}
+	c.repeatPurge()
 	stay := c.kept.Snapshot()
 	for _, r := range c.pending {
 		if isFinal(r) { // kept has it only up to the end of the log
@@ -171,9 +175,7 @@ func (c *cutter) readPurged() (atEnd map[event.StreamKey]event.Version, _ error)
 	return atEnd, err
 }
 
-// repeatPurged appends a purged deletion from after the moment again, as far as it concerns the events that stay. The
-// purge record itself is dropped: the new store lacks the content, and takes none from an earlier backup, or from an
-// archive that has this record.
+// repeatPurged appends a purged deletion from after the moment again, as far as it concerns the events that stay.
 func (c *cutter) repeatPurged(r Reviewed, next map[event.StreamKey]event.Version) {
 	record := r.Record
 	record.Firsts = nil
@@ -187,6 +189,19 @@ func (c *cutter) repeatPurged(r Reviewed, next map[event.StreamKey]event.Version
 		c.repeat(record)
 		c.report.Records = append(c.report.Records, r)
 	}
+}
+
+// repeatPurge appends the last purge record again if the log ends before it, just behind the purged deletions that are
+// appended again. Without that record, a later undo could take the purged content from an older source.
+func (c *cutter) repeatPurge() {
+	if c.end.index == 0 || c.source.deletions.Archival().Purged == c.kept.Archival().Purged {
+		return
+	}
+	c.purged = c.source.deletions.Archival().Purged
+	if c.purgeAt > 0 {
+		c.purged = deletion.Never
+	}
+	c.added = slices.Insert(c.added, c.purgeAt, event.Transaction{})
 }
 
 // repeatTrimErase appends a trim with ERASE from after the moment again, as far as it concerns the events that stay.

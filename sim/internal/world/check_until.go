@@ -216,6 +216,10 @@ func (c *revisionCheck) checkPrefix(
 	if !slices.Equal(added, erasures) {
 		return model.Violated("D13 moment", "a restore repeats the erasures %v, expected %v", added, erasures)
 	}
+	if v := checkPurgeKept(b, log.frames, end); v != nil {
+		return v
+	}
+	repeated = slices.DeleteFunc(repeated, func(d deletion.Record) bool { return d.Kind == deletion.Purge })
 	if v := c.checkErasingTrims(b, end, repeated); v != nil {
 		return v
 	}
@@ -237,6 +241,22 @@ func (c *revisionCheck) checkPrefix(
 	lost.purgedMin += countPurged(b, frames, "", slices.Concat(records, earlier))
 	earlier = slices.DeleteFunc(earlier, func(d deletion.Record) bool { return isPartOfAny(d, purged) })
 	lost.purgedMax += countPurged(b, frames, "", slices.Concat(records, earlier))
+	return nil
+}
+
+// checkPurgeKept checks that the purge records of a restored log cover the same of its first entries as in the model.
+func checkPurgeKept(b *model.BucketLog, frames []placedEntry, end int) *model.Violation {
+	var purged deletion.Mark
+	for _, f := range frames {
+		if events := f.events(); len(events) > 0 && deletion.IsRecord(&events[0]) {
+			purged = max(purged, deletion.Decode(&events[0]).Archival.Purged)
+		}
+	}
+	for i, e := range b.Entries[:end] {
+		if isPurged := uint64(i) < b.Purged(); len(e.Records) > 0 && isPurged != (frames[i].at <= purged) {
+			return model.Violated("D13 moment", "a restore changes whether a purge covers %s", e.Records[0])
+		}
+	}
 	return nil
 }
 
