@@ -34,6 +34,8 @@ const (
 	readHeading        = "Reads"
 )
 
+const largestOverSmallest = "12 over 3" // a column of the table of more nodes
+
 // The labels of the table beside UmaDB and Kafka that the README quotes.
 const (
 	overUma         = "over UmaDB"
@@ -61,6 +63,10 @@ var summaryPassages = []passage{
 		quotesOf(replicationHeading, []string{pipelining.String(), "4"}, replicationRates)},
 	{"| read cached streams, 16 clients | %s | – | %s |",
 		quotesOf(readHeading, []string{scanRow + manyReaders.String()}, sierraColumn, overRedis)},
+	{"| append on 12 nodes over 3 equal ones, without / with client routing | %s / %s times | – | – |", []quote{
+		{scaleHeading, []string{"appends"}, largestOverSmallest},
+		{scaleHeading, []string{"appends with `AppendToLeaders`"}, largestOverSmallest},
+	}},
 	{text: "\n| events a second | SierraDB | vs. UmaDB | vs. Kafka | vs. Kafka with syncs |\n" +
 		"| --- | ---: | ---: | ---: | ---: |"},
 	{"| append, 16 clients | %s | %s | %s | %s |",
