@@ -60,7 +60,7 @@ prints both null and the empty string as an empty line, so the script can't tell
 - If one append is refused, as with BUSY, the later appends of the pipeline may still be stored. If you then repeat the
   refused one, it is stored after them. Where the order matters, give each append its EXPECTED_VERSION.
 - If a pipeline reads a stream or partition twice, the second read never shows an older state than the first, on any
-  node. That does not hold between two EGETs, nor for reads with BLOCK and for pushes.
+  node. That does not hold between two EGETs, nor for reads with BLOCK, nor for the events that a subscription pushes.
 - A pipeline is slow if EGETs alternate with other reads, because they wait for each other. Send the EGETs together.
 
 ## What several commands share

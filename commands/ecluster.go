@@ -57,8 +57,8 @@ var ECluster = Module{
 				"future back to the present. Like ACCEPT-CLOCK, it declares that the clock is correct, is safe to repeat, and " +
 				"needs clocks that agree.",
 			"CLIENTS lists the five busiest clients of each node that is up, the busiest first. It lists a client only if a " +
-				"limit of its user holds it back, if its [work](../operating/security.md#limit-a-user) is at least 10 a second, " +
-				"or if it has 100 connections or more.",
+				"limit of its user delays it, if it appends or reads at least 10 small events a second (or causes as much " +
+				"[work](../operating/security.md#limit-a-user) otherwise), or if it has 100 connections or more.",
 			"READERS lists the [readers](../operating/monitoring.md#stuck-readers) of all nodes, which are the programs that " +
 				"follow events, such as read models. Those in the worst state come first.",
 		},

@@ -23,9 +23,10 @@ var EGAck = Module{
 			argReceipts,
 		},
 		Notes: []string{
-			"If one EGREAD reply has several events of a stream, a receipt also acknowledges the earlier ones, and renews the " +
-				"lease on the later ones. After the lease has ended, a receipt acknowledges only its own event, even if the " +
-				"group has parked it. You may send a receipt over any connection to any node, and may repeat it.",
+			"If one EGREAD reply has several events of a stream, the receipt of one event also acknowledges the earlier ones, " +
+				"and renews the lease on the later ones. After the lease has ended, a receipt acknowledges only its own event, " +
+				"even if the group has meanwhile parked that event. You may send a receipt over any connection to any node, and " +
+				"may repeat it.",
 			"After a failover, the group may [deliver acknowledged events again](../guides/consumer-groups.md#guarantees).",
 		},
 		Returns:  "The number of newly acknowledged events.",

@@ -26,8 +26,8 @@ var EGet = Module{
 			"Without PARTITION_KEY, the node searches all partitions. An id that a node has generated encodes its partition, " +
 				"so that one is searched first. While any partition has corrupt events, an id that is not found gets READERR in " +
 				"place of null, because it may belong to a corrupt event.",
-			"A user who may read only some streams gets the event if it is in one of these. Otherwise that user gets NOPERM, " +
-				"even if no event has the id.",
+			"A user who may read only some streams gets the event if it is in one of these streams. Otherwise that user gets " +
+				"NOPERM, even if no event has the id.",
 		},
 		Returns:  "The event, or null if it doesn't exist. " + returnsEvent,
 		Examples: []string{"EGET 550e8400-e29b-41d4-a716-446655440000"},

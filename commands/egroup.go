@@ -69,11 +69,12 @@ var EGroup = Module{
 			"STATE returns the settings of a group, and [how far it has got](../guides/consumer-groups.md#watch-a-group).",
 			"CONSUMERS lists the group's workers: each one that holds events, or has sent a request in the last 30 seconds " +
 				"over a connection that is still open. An EGREAD that waits with BLOCK counts as a new request every 2 seconds.",
-			"PENDING shows what the group is waiting for: the first event of each stream that a worker holds, or that waits " +
-				"for a delay to end. While the group is busy, the pages may skip or repeat events.",
+			"PENDING shows what the group is waiting for. It lists the first unfinished event of each stream that is leased " +
+				"to a worker, or that waits for a delay to end. While the group is busy, the pages may skip or repeat events.",
 			"RETRY delivers delayed events at once, such as those that wait after a failure. Their count of tries stays.",
 			"PARKED lists the events on which the group has given up. You may replay or discard events between two pages.",
-			"REPLAY delivers parked events again, and resets their count of tries. Without receipts, it replays all of them.",
+			"REPLAY delivers parked events (those on which the group has given up) again, and resets their count of tries. " +
+				"Without receipts, it replays all of them.",
 			"DISCARD removes events from the parked list, but not from the store.",
 			"DROP deletes a group and its progress. The events stay in their streams.",
 			"If RETRY, REPLAY or DISCARD gets ERR, one bucket has reached a [limit](limits.md#consumer-groups). The command " +

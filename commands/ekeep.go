@@ -40,11 +40,12 @@ var EKeep = Module{
 				"without MAXAGE and MAXLEN, which STRICT never refuses. After the error TIMEOUT, repeat the command, because " +
 				"only some buckets may have the change.",
 			"**If several policies match a stream, all of them apply.** So a MAXAGE of a day for `log-` overrules a year for " +
-				"`log-audit-`. In general, a policy overrules a narrower one that lacks one of its limits, or has a higher one. " +
-				"The node then logs a warning, or with STRICT refuses the command with INVALIDARG. STREAM implies STRICT. STRICT " +
-				"does not see a policy that another client sets at the same moment.",
-			"To set a policy, the user needs the right to delete in all streams that it can match. LIST shows only the " +
-				"policies that apply to some stream in which the user may delete.",
+				"`log-audit-`. In general, a wider policy overrules a narrower one if it has a MAXAGE or MAXLEN that the " +
+				"narrower one lacks or sets higher. The node then logs a warning. With STRICT, it refuses the command with " +
+				"INVALIDARG instead. STREAM implies STRICT. STRICT does not see a policy that another client sets at the same " +
+				"moment.",
+			"To set a policy, the user needs the right to delete in all streams that the policy can match. LIST shows only " +
+				"the policies that apply to some stream in which the user may delete.",
 			"EKEEP without arguments is deprecated. It replies like LIST, but leaves out the policies for single streams, and " +
 				"the fields stream and overruled_by.",
 			"A policy trims right after the reply, and then every hour, or every tenth of MAXAGE if that is shorter. An " +

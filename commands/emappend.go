@@ -34,9 +34,10 @@ var EMAppend = Module{
 			"With a partition key in braces, such as `{7}`, each stream id must have that hash tag, as `order-{7}` does, or " +
 				"be the text in the braces. You can read such streams without a PARTITION_KEY.",
 			"No separator stands between two events, so the node reads a word such as PAYLOAD as an option, and not as the " +
-				"next stream id. A stream whose id is the name of an option can therefore only be that of the first event.",
-			"**Tags and conditions need ETAPPEND**, because EMAPPEND has no option TAG. If its key is a UUID, it takes `TAG " +
-				"x` for a further event named x in a stream named TAG. It stores that event, and only logs a warning.",
+				"next stream id. Therefore only the first event can go to a stream whose id is the name of an option.",
+			"**Tags and conditions need ETAPPEND**, because EMAPPEND has no option TAG. If the partition key is a UUID, " +
+				"EMAPPEND mistakes `TAG x` for a further event named x in a stream named TAG. It stores that event, and only " +
+				"logs a warning.",
 			notePackedAppend,
 			noteRetry,
 			noteAppended,

@@ -23,10 +23,10 @@ var EPScan = Module{
 		},
 		Notes: append([]string{
 			"Both ends are inclusive. If the start is above the end, the range is empty.",
-			"With a filter, EPSCAN finds the newest matching events, so its range must go backwards, as `+ -` does. To read " +
-				"forward with a filter, use EPREAD. While has_more is true, ask for the next page with the range `<next_start> " +
-				"-`. To append only if no further event has matched since this scan, give the first page's next_sequence as the " +
-				"FROM of a [condition](#etappend).",
+			"With a filter, EPSCAN finds the newest matching events, so its range must go backwards, as `+ -` does. While " +
+				"has_more is true, ask for the next page with the range `<next_start> -`, where next_start is a field of the " +
+				"reply. To read forward with a filter, use EPREAD. To append only if no further event has matched since this " +
+				"scan, give the first page's next_sequence as the FROM of a [condition](#etappend).",
 			noteBackwards,
 			notePages,
 		}, notesFilter...),

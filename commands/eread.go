@@ -51,9 +51,9 @@ var argBlock = Arg{
 }
 
 const noteBlock = "With BLOCK, a read that finds no event waits for one. It returns an empty page when the time is " +
-	"up, or when the node shuts down. The replies to later commands of the connection wait, too, although EACK takes " +
-	"effect and pushes continue. So use a separate connection, whose [timeout](../guides/redis-libraries.md) is longer " +
-	"than BLOCK."
+	"up, or when the node shuts down. The replies to later commands of the connection wait, too. Meanwhile, an EACK " +
+	"still takes effect, and subscriptions still push events. So use a separate connection, whose " +
+	"[timeout](../guides/redis-libraries.md) is longer than BLOCK."
 
 type eread struct{ pullCommand }
 

@@ -51,12 +51,13 @@ const noteBackwards = "ESCAN and EPSCAN read backwards if the range starts with 
 
 const notePages = "A read returns its events in pages. While the reply's has_more is true, read again, from after " +
 	"the last event. COUNT has no upper limit, but a page ends before it would exceed the setting reply.max_bytes. If " +
-	"the reply has a position or a next_sequence, continue from there: such a page may be empty although has_more is " +
-	"true, because the node has skipped many events. Any other page is empty only if no event is left, or COUNT is 0."
+	"the reply has a position or a next_sequence, continue from there. Such a page may be empty although has_more is " +
+	"true, because the node has skipped many filtered or trimmed events. Any other page is empty only if no event is " +
+	"left, or COUNT is 0."
 
-const noteTrimmed = "The page of a trimmed stream also has first_version, the oldest version that is kept. Its " +
-	"has_more may be true although only trimmed events follow. While the log is corrupt, first_version may be too low, " +
-	"and name an expired event that the corruption hides."
+const noteTrimmed = "The page of a trimmed stream also has first_version, the oldest version that is kept. The " +
+	"page's has_more may be true although only trimmed events follow. While the log is corrupt, first_version may be " +
+	"too low: it may name an event in the corrupt part that has already expired."
 
 // escan is one ESCAN in flight. Its Page is the sink of the query: the store hands it each event that it reads.
 type escan struct {

@@ -56,9 +56,9 @@ var ETAppend = Module{
 				"reads](limits.md). Select by tag or name, and not only by a long prefix, because the index knows a prefix only " +
 				"up to its first `-` or `}`.",
 			"With UNLESS, the user also needs the rights that EPREAD would need for the same filter.",
-			"The rules of [EMAPPEND](#emappend) apply. TAG and UNLESS are options here, too, so a stream with such an id can " +
-				"only be that of the first event. Write TAG before each tag, because there is no option TAGS. If the key is a " +
-				"UUID, the node would take TAGS for the stream id of a further event, so it refuses that id.",
+			"The rules of [EMAPPEND](#emappend) apply. TAG and UNLESS are options here, too, so only the first event can go " +
+				"to a stream with such an id. Write TAG before each tag, because there is no option TAGS. If the key is a UUID, " +
+				"the node would take TAGS for the stream id of a further event, so it refuses that id.",
 			noteTags,
 			noteRetry,
 			noteAppended,

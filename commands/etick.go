@@ -13,15 +13,15 @@ var ETick = Module{
 		Args:    []Arg{argAfterTick},
 		Notes: []string{
 			"A client needs ticks only if it uses several nodes, and readers must get [its events in " +
-				"order](../guarantees.md#order). A tick is a reading of a node's logical clock. It covers each event that the " +
-				"node has acknowledged or shown to any client so far, including the replies to earlier commands of the same " +
+				"order](../guarantees.md#order). A tick is a reading of a node's logical clock. It stands for each event that " +
+				"the node has acknowledged or shown to any client so far, including the replies to earlier commands of the same " +
 				"pipeline.",
 			"For example, read an order at node 1, and send ETICK there. Then append its invoice at node 2, with that tick as " +
-				"AFTER_TICK, and every reader gets the order first. You can also send ETICK with AFTER_TICK to node 2: all " +
-				"appends that this node gets after its reply then come after the order.",
-			"If a command has AFTER_TICK, the tick in its reply covers all that the given tick covers, even if it is a lower " +
-				"number. So a client begins with 0, and after each reply replaces the tick that it has sent by the new one. If " +
-				"concurrent commands leave it with several ticks, it sends the highest.",
+				"AFTER_TICK, and every reader gets the order first. You can also send ETICK with AFTER_TICK to node 2: once node " +
+				"2 has replied, all appends that it gets come after the order.",
+			"A client needs to keep only one tick. It first sends AFTER_TICK 0, and from then on the tick from the last " +
+				"reply. That tick may be a lower number than the one that was sent, but still stands for all the same events. If " +
+				"concurrent commands return several ticks, the client sends the highest.",
 			"AFTER_TICK never sets a node's clock, so a wrong tick does no harm to others. A node whose clock is behind the " +
 				"tick catches up by reading from its buckets, until its clock has reached the tick or all buckets have answered. " +
 				"The connection's later reads and appends wait meanwhile. If a bucket can't be read, the command fails with " +
@@ -39,8 +39,9 @@ var argAfterTick = Arg{
 	About: "the [tick](#etick) of an earlier reply from any node, or 0",
 }
 
-const noteAfterTick = "AFTER_TICK is for clients that use several nodes. Readers get the new events after all events " +
-	"that the given [tick](#etick) covers. The reply then has the field tick, which also covers the new events."
+const noteAfterTick = "AFTER_TICK is for clients that use several nodes. A [tick](#etick) stands for the events that " +
+	"a node had acknowledged or shown when it gave out that tick. Readers get the new events after those events. The " +
+	"reply then has the field tick, which stands for the new events, too."
 
 var afterTickWord = Keywords{"AFTER_TICK"}
 

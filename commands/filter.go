@@ -39,33 +39,36 @@ var (
 var notesFilter = []string{
 	"A filter has the form `[PREFIX <prefix> ...] <item> [OR <item> ...]`, where an item is `[EVENTS <event_name>,...] " +
 		"[TAG <tag> ...]`. An event matches if its stream id has one of the prefixes, and the event matches at least one " +
-		"item. For that, it needs one of the item's names and all of the item's tags. A filter may have 64 prefixes and 64 " +
-		"items. If it uses TAG or OR, it may have 256 names and tags in all.",
-	"The position of a filtered read also moves past the events that do not match. So it is valid only with the same " +
-		"filter, whose parts may come in any order, and another filter gets INVALIDARG. The position of an unfiltered read " +
-		"is valid with any filter. To convert a stored position, send it to EPREAD with REFILTER, the new filter and COUNT " +
-		"0, and keep the position in the reply. No read goes back for the events that the old filter has skipped.",
+		"item. To match an item, it needs one of the item's names and all of the item's tags. A filter may have 64 " +
+		"prefixes and 64 items. If it uses TAG or OR, it may have 256 names and tags in all.",
+	"The position of a filtered read also moves past the events that do not match. So that position is valid only with " +
+		"the same filter, and gets INVALIDARG with another. The order of the filter's parts does not matter. The position " +
+		"of an unfiltered read is valid with any filter. To convert a stored position for a new filter, send it to EPREAD " +
+		"with REFILTER, the new filter and COUNT 0, and keep the position in the reply. No read goes back for the events " +
+		"that the old filter has skipped.",
 	"The node has an index of names, tags and categories. A category is a stream id up to and including its first `-` " +
 		"or `}`, such as `order-`. Events that the index can't rule out have to be read and skipped, which is slower. So " +
-		"write `PREFIX order-`, and not `PREFIX order`. The index does not help with the name `$erased`, nor with more " +
-		"than 256 names.",
-	"EPREAD limits its work for one page, so a page may be empty and have has_more true although no further event " +
-		"matches. It ends the page after skipping about 30 MB of events, where a trimmed event counts as 256 bytes and a " +
-		"lookup in the index as 2 KB. With BLOCK, it also ends the page after 5 seconds of skipping.",
-	"An EPSUB with a filter always has a counter as its cursor, and its pushes have positions even with FROM 0 or FROM " +
-		"LATEST. When the node has skipped events, it sends the push `[passed, id, cursor of the next event, position]`, " +
-		"so that the reader can store its progress. That push needs no EACK. While the WINDOW is full, the node skips " +
-		"nothing.",
-	"The push `passed` comes within a tenth of a second if up to 8 readers with filters wait at a bucket. If more wait, " +
-		"160 of them get it each second, so the last of 1,000 waits about 6 seconds. Matching events are never delayed.",
+		"write the whole category, as in `PREFIX order-`, and not `PREFIX order`. The index does not help with the name " +
+		"`$erased`, nor with more than 256 names.",
+	"EPREAD limits how far it searches for one page. So a page may be empty and have has_more true although no further " +
+		"event matches. EPREAD ends the page after skipping about 30 MB of events. In that sum, a trimmed event counts as " +
+		"256 bytes, and a lookup in the index as 2 KB. With BLOCK, EPREAD also ends the page after 5 seconds of skipping.",
+	"In an EPSUB with a filter, the cursor always counts the delivered events, and is never a sequence. The pushes have " +
+		"positions even with FROM 0 or FROM LATEST. When the node has skipped events that don't match, it sends the push " +
+		"`[passed, id, cursor of the next event, position]`, so that the reader can store its progress. That push needs no " +
+		"EACK. While the WINDOW is full, the node skips nothing.",
+	"The push `passed` comes within a tenth of a second if up to 8 readers with filters wait for new events of one " +
+		"bucket. If more readers wait, 160 of them get that push each second, so the last of 1,000 waits about 6 seconds. " +
+		"Matching events are never delayed.",
 	"The user needs the right to read each prefix of the filter. A filter without a prefix needs `read=*`.",
 }
 
 const noteTime = "FROM TIME starts at the first event that was stored at or after the given time, in milliseconds " +
 	"since 1970. If there is no such event yet, it is the same as LATEST. It goes by the event's [commit " +
 	"time](../guides/deletion-and-retention.md#commit-times), or by its timestamp if the store has recorded no commit " +
-	"time for it. If clients have set such timestamps out of order, the read starts at any one place where they pass " +
-	"the given time, and may skip events with later timestamps that were stored before that place."
+	"time for it. If clients have set such timestamps out of order, the timestamps may rise past the given time at " +
+	"several places in the log. The read starts at any one of these places, so it may miss events with later timestamps " +
+	"that were stored before that place."
 
 var filterWords = Keywords{"PREFIX", "EVENTS", "TAG", "OR"}
 

@@ -30,7 +30,8 @@ var SlowLog = Module{
 				"with BLOCK are left out. If several slow commands of one connection end together, only the first is kept. When " +
 				"the log is full, the user with the most entries loses the oldest one.",
 			"An entry does not have the command's arguments, so it never shows payloads, metadata, tags or passwords. It has " +
-				"only the first stream, the partition or the group, and a remark with the user and the number of appended events.",
+				"only the first stream, the partition or the group, and a remark that names the user and the number of appended " +
+				"events.",
 			"GET returns the entries, the newest first.",
 			"LEN counts the entries.",
 			"RESET empties the log.",

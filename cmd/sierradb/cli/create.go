@@ -42,18 +42,19 @@ Examples:
   sierradb create-cluster -c node.toml --accept-loss      after a lost site
 
 If the directory already has a database, as after a restore, that database might
-lack events of the old cluster. So the command needs one of the two flags. With
---ends, it checks that the database has every event, deletion, retention policy
-and group of the old nodes, even those that were never acknowledged. FILE may
-lack some old nodes, if it has a majority of the voters of each bucket.
+lack events of the old cluster. So the command then needs --ends or
+--accept-loss. With --ends, it checks that the database has every event,
+deletion, retention policy and group of the old nodes, even those that were
+never acknowledged. FILE may lack some old nodes, as long as the nodes in it
+have a majority of each bucket's voting replicas.
 
 With --ends, the new cluster keeps the old replication factor. If you have set
 replication.factor to another value, the command uses that, and warns.
 
-To avoid a second store, the command refuses if the client address is in use, or
-if a node answers at an address of cluster.join. It also refuses if backup.to
-can't be listed, or has the archive of another store. Without backup.to, it
-can't notice a cluster that is stopped.
+So that you don't create a second store beside an existing one, the command
+refuses if the client address is in use, or if a node answers at an address of
+cluster.join. It also refuses if backup.to can't be listed, or has the archive
+of another store. Without backup.to, it can't notice a cluster that is stopped.
 `
 
 // creation is one run of "sierradb create-cluster".

@@ -106,14 +106,15 @@ size_bytes = "64MiB"
 ^^^
 
 The server refuses to start if any source has an unknown key, an unknown ^SIERRADB_^ variable, or a value of the wrong
-type or out of bounds. That holds even if another source overrides the value. It only ignores the variables that
-Kubernetes makes for a service called sierradb, such as ^SIERRADB_SERVICE_HOST^ and ^SIERRADB_PORT=tcp://...^.
+type or out of bounds. That holds even if another source overrides the value. The only unknown variables that it ignores
+are those that Kubernetes makes for a service called sierradb, such as ^SIERRADB_SERVICE_HOST^ and
+^SIERRADB_PORT=tcp://...^.
 
 - **A size** is a number of bytes, or a number with the unit B, KiB, MiB or GiB. In a file, a size with a unit needs
   quotes.
 - **A relative path** begins at the server's working directory, even if it stands in a file. ^~^ is the home directory.
-- **Quotes and blanks around a value are ignored**, because ^docker --env-file^ passes them on. In ^cluster.name^, they
-  are part of the name.
+- **Quotes and blanks around a value are ignored**, because ^docker --env-file^ passes them on. Only in ^cluster.name^
+  do they count as part of the value.
 - **The file** may be in UTF-8 or UTF-16, with the line ends of any system.
 
 ## Settings
@@ -134,8 +135,8 @@ A node of a cluster that starts without a users file waits up to 3 seconds, to l
 
 SIGTERM and SIGINT shut the server down gracefully. It accepts no more connections, answers the pending commands, gives
 clients 5 seconds to read their replies, and closes the directory. With an archive, it also waits up to 3 seconds to
-upload the last events. A second signal stops the server at once, which loses nothing that was acknowledged. That signal
-is ignored if it comes within 500 milliseconds of the first.
+upload the last events. A second signal stops the server at once, which loses nothing that was acknowledged. The second
+signal is ignored if it comes within 500 milliseconds of the first.
 
 | exit code | when |
 | --- | --- |
@@ -147,11 +148,13 @@ is ignored if it comes within 500 milliseconds of the first.
 
 ### Open files
 
-At each start, the server raises its limit of open files to the hard limit, which ^ulimit -Hn^ shows. If that is too low
-for both ^limits.connections^ and the files of the database, it lowers ^limits.connections^, and logs a warning.
+At each start, the server raises its limit of open files to the hard limit, which ^ulimit -Hn^ shows. If the hard limit
+is too low for both ^limits.connections^ and the files of the database, the server lowers ^limits.connections^, and logs
+a warning.
 
-The server needs at least the sum of these numbers. Below that, it refuses to start, and names the limit that it needs.
-Just above it, the server is slower. Leave room for the nodes and buckets that may come later.
+To find how many open files the server needs at least, add up the rows of the table below. With a lower limit, the
+server refuses to start, and names the limit that it needs. With a limit just above that sum, it is slower. Leave room
+for the nodes and buckets that may come later.
 
 | for | open files |
 | --- | --- |
@@ -169,6 +172,7 @@ default limits allow.
 
 ### The scrub and the page cache
 
-The scrub, which ^scrub.days^ sets, must read each file from the disk, and not from the page cache. So it evicts the
-file from that cache, unless the file system has direct I/O, as ext4 and XFS report from Linux 6.1 on.
+The scrub is the background check of all checksums, which runs every ^scrub.days^. It must read each file from the disk,
+and not from the page cache. It uses direct I/O if the file system reports that it has it, as ext4 and XFS do from Linux
+6.1 on. Otherwise it evicts the file from the page cache.
 `

@@ -16,7 +16,7 @@ settings. ` + "`sierradb version`" + ` prints the release.
 
 The tools that connect to a server can take their login from environment variables, such as SIERRA_USER. Each flag's
 description names its variable, and [the setup for production](../operating/production.md#set-up) sets them for you.
-A flag wins over its variable, and if you give --tls or --tls-ca, both variables for TLS are ignored.
+A flag wins over its variable. If you give --tls or --tls-ca, both variables for TLS are ignored.
 ` + "`status --alive`" + ` ignores all the variables. The server's address has no variable.
 
 `

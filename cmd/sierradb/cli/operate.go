@@ -78,24 +78,25 @@ replicas because a machine has not joined. Edits that you have not pushed, and
 machines that ssh does not reach, only get a note.
 
 start, roll, retire and restore wait as 'sierradb status --wait' does, and say
-what they wait for. They can succeed while full disks keep buckets from getting
-their replicas, so run status afterwards.
+what they wait for. These verbs can succeed although buckets lack replicas
+because of full disks, so run status afterwards.
 
 restore also takes the flags of 'sierradb restore', such as --undo-since or
---set bucket.count=64. It keeps the replication factor, and its question names
-the machines that lack room. It compares the result with the old directories, to
-prove that no event is missing. After a lost site, or with --before or --until,
-that proof would fail, so add --no-proof.
+--set bucket.count=64. It keeps the replication factor. When it asks you to
+confirm, it names the machines that lack disk space. It compares the result with
+the old directories, to prove that no event is missing. After a lost site, or
+with --before or --until, that proof would fail, so add --no-proof.
 
 The user, the port and a jump host come from ~/.ssh/config. A user other than
 root needs sudo without a password. The variable SIERRA_SSH replaces ssh, as in
-SIERRA_SSH='ssh -l root'. All verbs but push, cancel and on also need the client
-port of the nodes.
+SIERRA_SSH='ssh -l root'. All verbs except 'push', 'cancel' and 'on' must also
+reach the client port of the nodes.
 
-All verbs but status and on first run 'sierradb setup'. They copy the settings
-dir, bucket.count and partition.count from the nodes into node.toml, because
-only a restore changes them. They refuse a copy of the directory if the nodes
-have got newer files from another copy.
+All verbs except 'status' and 'on' first run 'sierradb setup'. They copy the
+settings dir, bucket.count and partition.count from the nodes into node.toml,
+because only a restore changes them. They refuse to run if your copy of the
+cluster's directory is outdated, that is, if the nodes have got newer files from
+another copy.
 `
 
 var clusterVerbs = []string{"push", "start", "roll", "status", "retire", "restore", "cancel", "clean", "on"}

@@ -41,8 +41,8 @@ readers get them. It omits deleted events, and a warning names their streams.
 Give --framed if you will import the file. It adds a last line, without which
 nothing in the file shows whether the export was interrupted. It also adds a
 first line, which lists up to 10,000 streams with deleted events, so that import
-can refuse them. Trimmed snapshots don't count. To make that list, export reads
-the events twice.
+can refuse these incomplete streams. Trimmed snapshots of aggregates are not
+listed. To make that list, export reads the events twice.
 
 With --rows, each run adds the events since the previous run to DIR, without a
 gap or a duplicate, even if that run was killed. Each event is one line of JSON,

@@ -35,11 +35,12 @@ Each line is a JSON object with the fields stream, name and id (a UUID). The
 optional fields are time, data or data_base64, metadata or metadata_base64,
 tags, key and transaction. All imported transactions get new ids.
 
-import validates a whole file before it appends anything, but a pipe only as it
-reads it. An error that only the server can find, such as an id that is in use,
-stops the import at that line. Events of other streams may then have been stored
-from up to 5,000 later transactions. The validation takes up to 100 MB of
-memory, and the import a few hundred bytes for each stream.
+import validates a whole file before it appends anything. From a pipe, it can
+only validate each line as it arrives. An error that only the server can find,
+such as an id that is in use, stops the import at that line. Up to 5,000 later
+transactions, of other streams, may already be stored by then. The validation
+takes up to 100 MB of memory, and the import a few hundred bytes for each
+stream.
 
 After an error or an interruption, run the same command again. It stores no
 event twice, and it also skips events that were imported and deleted since.
@@ -48,21 +49,23 @@ Each stream gets its events in the order of the file. In a store with several
 buckets, the order across streams has these limits:
   - A reader of several buckets that runs during the import may get a later line
     before an earlier one, such as an order before its customer. Rebuild such a
-    read model afterwards. import warns of the readers that ECLUSTER READERS
-    lists meanwhile, which needs a user with admin=yes. It can miss a reader
-    that connects only briefly.
+    read model afterwards. If its user has admin=yes, import warns of the
+    readers that ECLUSTER READERS lists meanwhile. It can miss a reader that
+    connects only briefly.
   - A reader that starts after the import gets the order of the file, unless
     other clients have appended meanwhile, the server has refused an append for
     a moment, or the import was interrupted. import reports how many events were
-    stored late. Without the right to read all streams, it can only estimate.
+    stored out of order. Without the right to read all streams, it can only
+    estimate.
 
-The exit code is 0 in both cases, because all events are stored.
+Even if readers get another order, the exit code is 0, because all events are
+stored.
 
 import refuses the output of 'sierradb export --framed' if that is truncated. It
-also refuses one that lacks deleted events of a stream, because the stream's
-aggregate would load a wrong state; --accept-gaps overrides that. import deletes
-nothing. For streams that were imported before, it reports the events that the
-store has and the file lacks.
+also refuses an export that lacks some events of a stream because they were
+deleted. That stream's aggregate would load a wrong state. To import such an
+export anyway, add --accept-gaps. import deletes nothing. For streams that were
+imported before, it reports the events that the store has and the file lacks.
 `,
 	args:        []string{"FILE"},
 	piped:       true,

@@ -42,7 +42,7 @@ KEPT and OLD are two directories in the target of backup.to. Give each with its
 whole path or URL. KEPT is the archive that 'sierradb status' names.
 
 OLD may have the content of trimmed events that KEPT lacks. So undo each wrong
-trim before you prune, because it may be final afterwards.
+trim before you prune, because you may not be able to afterwards.
 
 prune deletes nothing unless all of this holds:
   - KEPT has all its objects, and none is in a cold storage class. prune does

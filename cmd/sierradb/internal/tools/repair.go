@@ -39,15 +39,16 @@ old or corrupt itself, because repair uses only data that the checksums prove
 correct. A lost store.state can come only from a directory backup that is newer
 than the last restore. The replaced files are kept in DIR/replaced.
 
-If no source has some events, their partition stays read-only. So does a
-partition that may have lost events. Add --accept-loss to give these events up,
-which the output lists. New events may then get the versions of the lost ones,
-and also their sequences if the end of a log was lost. If the lost part of the
-log had trims or erasures, these are undone, so repeat them.
+A partition stays read-only if it has lost events that no source has, or if it
+may have lost some. The output lists these events. To give them up, add
+--accept-loss. New events may then get the versions of the lost ones, and also
+their sequences if the end of a log was lost. Trims and erasures in the lost
+part of the log are undone, so repeat them.
 
-On a node of a cluster, repair covers only the replicas of that node, and gives
-up no events, because other nodes may have them. It does not rebuild a missing
-replica, or the files placement and member: start the node, which gets them.
+On a node of a cluster, repair works only on the replicas of that node, and
+gives up no events, because other nodes may have them. It does not rebuild a
+missing replica, or the files placement and member: start the node, which gets
+them.
 `,
 	newRun: func(c *toolCall) toolRun { return &repairCall{dirCall: dirCall{toolCall: c}} },
 }

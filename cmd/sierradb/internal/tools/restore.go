@@ -61,7 +61,8 @@ Before clients connect to the new database, take the steps of "After any
 restore" in docs/operating/backup-and-restore.md. Its retention policies apply
 as soon as a server starts, unless you give that server --set keep.paused=true.
 For a drill, start the server without backup.to. Otherwise the drill and the
-running original both report a rival.
+running original each report the other as a rival, which is a second running
+copy of the same store.
 
 An undo (--undo-since) takes back the trims and retention policies from TIME on:
   - Take TIME from the field "committed" in the server's log. A time needs a
@@ -70,21 +71,23 @@ An undo (--undo-since) takes back the trims and retention policies from TIME on:
     for all streams. For a second prefix, run another undo on the result.
   - A trim that has emptied a stream stays, unless you add --undo-emptied,
     because that stream may belong to a customer who asked to be forgotten.
-  - If a retention policy that stays would delete the events again, an undo of
-    all streams leaves them deleted, and any other undo is refused.
+  - A retention policy that the undo does not take back might delete the events
+    again. An undo for all streams then leaves them deleted, and an undo for a
+    narrower prefix is refused.
   - Read models and consumer groups that have passed the deleted events do not
     get them again.
 
-Going back (--until or --before) discards all later events, trims and retention
-policies. With the backups of several nodes, choose a time before the first of
-these backups began. One restore can't both go back and undo a deletion.
+Going back in time (--until or --before) discards all later events, trims and
+retention policies. With the backups of several nodes, choose a time before the
+first of these backups began. You can't combine --until or --before with
+--undo-since.
 
-These rules hold both for an undo and for going back:
+These rules hold for --undo-since, --until and --before alike:
   - What EERASE or ETRIM ... ERASE has erased never comes back, and neither does
     what EDELETED ... BACKUP has made final.
-  - If the source has compacted the events that are to come back, name the
-    archive or an older backup with --undo-from. After an earlier restore, that
-    may also be the archive which that restore has replaced.
+  - If compaction has removed the wanted events from the source, name the
+    archive or an older backup with --undo-from. If the store was restored
+    before, you can also name its archive from before that restore.
   - If no source has such an event, restore fails. With --accept-loss, the event
     comes back with the name $erased and without data.
   - Other trimmed events keep their content if a source has it, so that you can
@@ -106,13 +109,15 @@ If the source is an archive:
 --set bucket.count=N keeps all events and their order, and makes all earlier
 trims final. N can be from 1 to the partition.count of the source. If N is a
 multiple of the old count, the buckets are split, and stored positions, consumer
-groups and backup.to go on working. Any other N loses all three, and so does any
-change of the count together with an undo or with going back.
+groups and backup.to go on working. With any other N, those three stop working.
+They also stop working, whatever N is, if the restore that changes the count has
+--undo-since, --until or --before.
 
---check writes nothing, so you can run it while the server still serves. For an
-undo, for --before, and for an --until outside the points of an archive, it
-reads all logs, and prints what the restore would report. Otherwise it only
-opens the sources and compares their size with the free space, so it may miss
+--check writes nothing, so you can run it while the server still serves. With
+--undo-since or --before, it reads all logs, and prints what the restore would
+report. It does the same with --until, unless TIME lies between two points
+(restorable moments) of the source archive. In all other cases, it only opens
+the sources and compares their size with the free space, so it may miss
 corruption.
 `,
 	args:    []string{"SOURCE", "NEWDIR"},

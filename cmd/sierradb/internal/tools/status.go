@@ -54,8 +54,9 @@ With or without --wait, the exit code is 3 if:
   - a bucket has no leader;
   - a replica has failed, does not vote yet, is being repaired, differs from
     other replicas, or lags by more than 10 seconds;
-  - the clients of a node have not been served for 5 seconds. A request that has
-    failed counts for 30 more seconds, unless a later one is served there; or
+  - the clients of a node have not been served for 5 seconds. After a failed
+    request, this fault lasts 30 more seconds, unless that node serves a later
+    request; or
   - retention is paused because a clock can't be trusted.
 
 Without --wait, the exit code is also 3 if:
@@ -64,10 +65,12 @@ Without --wait, the exit code is also 3 if:
   - a move or an erasure is stalled; or
   - the archive of backup.to does not work, or is not known to be restorable.
 
---wait passes over these three faults, because their remedy may be a restart or
-a new node, which they must not block. It only prints a note about them, so end
-each procedure with a run without --wait. With --wait, the exit code is 3 until:
-  - no replica lags by more than a second, or has yet to compare its log;
+With --wait, these three faults only get a note. Their remedy may be a restart
+or a new node, and a script that waits before such a step must not hang. So end
+each procedure with a status without --wait. With --wait, the exit code is 3
+until:
+  - no replica lags by more than a second, or has yet to compare its log with
+    others;
   - all moves have finished, except those that a line "waiting:" calls blocked;
   - demoted nodes have handed over the buckets that they led; and
   - all nodes have the same users.

@@ -47,9 +47,9 @@ their causes in other buckets.
 
 --deleted lists the files that still contain, or may contain, events that were
 deleted up to POSITION. The exit code is 3 if there are any, or if DIR is a
-backup from before POSITION. To cover all deletions so far, take the position
-from the reply to EPREAD * FROM LATEST COUNT 0. The position in the reply to
-ETRIM or EERASE covers only the bucket of that stream.
+backup from before POSITION. To check all deletions so far, take the position
+from the reply to EPREAD * FROM LATEST COUNT 0. With the position from the reply
+to ETRIM or EERASE, verify checks only the bucket of that stream.
 
 --erased does the same, but only for the events of EERASE and of ETRIM with
 ERASE. Use it for an archive, which keeps the other deleted events on purpose,
