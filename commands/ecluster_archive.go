@@ -86,8 +86,8 @@ func archiveLines(a *event.ArchiveState) []string {
 	lines = append(lines, "note: backup.to also has other archives of this store, which another server may still "+
 		"be writing: "+strings.Join(others, " and "))
 	if a.Condition == event.ArchiveOK && a.Err == "" {
-		lines = append(lines, fmt.Sprintf("note: this command checks whether the first of them is still needed: "+
-			"sierradb prune --keep %s %s", own, others[0]))
+		lines = append(lines, fmt.Sprintf("note: once no trim needs an undo, this command checks whether the first "+
+			"of them is still needed: sierradb prune --keep %s %s", own, others[0]))
 	}
 	return lines
 }

@@ -33,8 +33,9 @@ func TestECluster_ArchiveLines(t *testing.T) {
 	f(event.ArchiveState{
 		Condition: event.ArchiveOK, Age: actor.Second, Directory: "d", Location: "s3://b/d?region=r&role=true",
 		Others: []string{"x"}, OtherLocations: []string{"a"},
-	}, "archive: 1s old, in the directory 's3://b/d?region=r&role=true'", others, "note: this command checks whether the "+
-		"first of them is still needed: sierradb prune --keep 's3://b/d?region=r&role=true' a")
+	}, "archive: 1s old, in the directory 's3://b/d?region=r&role=true'", others, "note: once no trim needs an undo, "+
+		"this command checks whether the first of them is still needed: "+
+		"sierradb prune --keep 's3://b/d?region=r&role=true' a")
 	f(event.ArchiveState{Age: 90 * actor.Second, Err: "no\r\n\x1b[2Jway", Others: []string{"a", "b"}},
 		"archive: 1m30s old, failing",
 		"note: backup.to also has other archives of this store, which another server may still be writing: a and b",

@@ -339,7 +339,8 @@ func (c *pruneCall) report(result *pruned) error {
 	objects := cmdline.Plural(result.Objects, "object")
 	if !c.yes {
 		c.printf("nothing is deleted: with --yes, prune watches both archives, and then deletes %s of %s", objects, c.old)
-		c.printf("after that, no restore can undo a deletion whose events only that archive has")
+		c.printf("after that, no restore can undo a deletion whose events only that archive has, which this check does " +
+			"not count: first undo all wrong trims from before the last restore")
 		return nil
 	}
 	c.printf("deleted %s of %s", objects, c.old)

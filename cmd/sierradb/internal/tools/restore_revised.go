@@ -110,7 +110,8 @@ func (c *restoreCall) describeRevision(r *backup.Revised) (lines []string) {
 			describeRules(r.LeftTo))
 	}
 	if r.Undoable > 0 {
-		add("trimmed events that a later undo can still bring back: %d", r.Undoable)
+		add("trimmed events that a later undo can still bring back: %d; that undo may need the old archive as "+
+			"--undo-from, so don't prune it before", r.Undoable)
 	}
 	if r.Final > 0 {
 		add("trimmed events whose content the new database lacks, so that their trims are final there: %d", r.Final)
@@ -122,6 +123,9 @@ func (c *restoreCall) describeRevision(r *backup.Revised) (lines []string) {
 	}
 	if len(r.Streams) > 0 {
 		add("streams that got events back, so erase their snapshots: %s", quotedList(r.Streams, "stream"))
+	}
+	if len(r.Streams) > namedMax {
+		add("--json lists all of these streams; without that list, erase the snapshots of all streams with the prefix")
 	}
 	if len(r.Appended) > 0 {
 		add("streams that took appends without these events, so check their later events: %s",

@@ -24,7 +24,8 @@ var statusTool = tool{
 	name: "status",
 	about: `Show whether a cluster is healthy, what is wrong with it, and what to do. Read
 the last line first, which is the verdict, and then the lines that begin with
-"advice:" or "waiting:". The exit code 0 means that it is safe to go on.
+"advice:" or "waiting:". The exit code 0 means that it is safe to go on. In a
+new cluster, also check that "nodes up:" counts all nodes that are to join.
 
 Usage:
   sierradb status [HOST:PORT] [flags]
