@@ -103,7 +103,7 @@ func IsReplicaWhole(replica resp3.Value) bool { return replicaFault(replica) == 
 const (
 	replicaUnavailable = "with an unavailable replica"
 	replicaCorrupt     = "with a replica that is corrupt, is being repaired or differs"
-	replicaFailed      = "with a replica that can't write to its disk"
+	ReplicaFailed      = "with a replica that can't write to its disk"
 	replicaVoteless    = "with a replica that does not vote yet"
 	replicaSlow        = "with a replica that is far behind or keeps clients waiting"
 )
@@ -116,7 +116,7 @@ func replicaFault(replica resp3.Value) string {
 	case "damaged", "mending", "diverged", "disputed":
 		return replicaCorrupt
 	case "full", "read_only":
-		return replicaFailed
+		return ReplicaFailed
 	case "voteless":
 		return replicaVoteless
 	case "ok":

@@ -101,7 +101,7 @@ func faultsOf(state resp3.Value) (faults []string) {
 			return fault.has(n), []int{int(NumberIn(n, "node"))}
 		})
 	}
-	for _, fault := range []string{replicaUnavailable, replicaCorrupt, replicaFailed, replicaVoteless, replicaSlow} {
+	for _, fault := range []string{replicaUnavailable, replicaCorrupt, ReplicaFailed, replicaVoteless, replicaSlow} {
 		count("buckets", fault, ", on ", func(b resp3.Value) (bool, []int) { return replicasWith(state, b, fault) })
 	}
 	count("buckets", "without a trusted clock", ", led by ", func(b resp3.Value) (bool, []int) {

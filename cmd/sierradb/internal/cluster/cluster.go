@@ -94,7 +94,8 @@ func (o *Operator) prepare(isNeeded func(host string) bool, paths ...string) err
 		case isNeeded(host):
 			return fmt.Errorf("%w. Nothing has been changed. Repeat the command once that machine works. If it is lost, keep "+
 				"it off, and take it out of cluster.join in node.toml. Unless you are restoring the cluster, then add another "+
-				"machine, and run 'sierradb cluster retire %s'. To install only on the others, name them after push", err, host)
+				"machine, interrupt 'start' when it waits for the lost node, and run 'sierradb cluster retire %s'. A push can "+
+				"leave that machine out, if you name the others", err, host)
 		default:
 			o.silent[host] = err
 			o.printf("%v, so it is passed over", err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sierradb/client"
+	"sierradb/internal/health"
 )
 
 // State is what the procedures need of a reply to ECLUSTER STATE.
@@ -138,6 +139,10 @@ func (s State) explain() string {
 	if n, found := s.member(func(n Member) bool { return n.IsActive && !n.IsUp }); found {
 		clauses = append(clauses, fmt.Sprintf("if node %d is lost for good, as after a dead disk, interrupt this command, "+
 			"and run 'sierradb cluster retire %[1]d'", n.Index))
+	}
+	if strings.Contains(s.Verdict, health.ReplicaFailed) {
+		clauses = append(clauses, "if that disk is dead, interrupt this command, and see Replace a dead disk in "+
+			"docs/operating/production.md")
 	}
 	return strings.Join(clauses, "; ")
 }

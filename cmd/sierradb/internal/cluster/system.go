@@ -88,7 +88,7 @@ func (s *System) Run(host, operation, token string, args []string, input []byte)
 	end := strings.LastIndex(output, closing)
 	switch {
 	case !hasBegun:
-		return "", fmt.Errorf("has got no answer from ssh and 'sudo -n' (%v)", err)
+		return "", fmt.Errorf("could not begin, because ssh or 'sudo -n' has failed (%v)", err)
 	case end < 0 || err != nil:
 		return "", fmt.Errorf("has lost its connection (%v)", err)
 	case !strings.HasPrefix(output[end:], closing+"0\n"):
