@@ -82,7 +82,7 @@ def test_old_application_stays_old_when_all_is_trimmed(old_store: str) -> None:
 
 @pytest.mark.skipif(not shutil.which("jq"), reason="needs jq")
 def test_move_of_the_manual(old_store: str, other_server: str, recorder: SierraDBDCBRecorder) -> None:
-    page = (HERE.parents[2] / "CHANGELOG.md").read_text()
+    page = (HERE.parents[2] / "docs/operating/older-releases.md").read_text()
     (script,) = re.findall(r"```sh\n(sierradb export.*?)```", page, re.DOTALL)
     script = script.replace("sierradb ", '"$0" ').replace("old:9090", old_store).replace("new:9090", other_server)
     subprocess.run(["bash", "-o", "pipefail", "-c", script.replace("Shop", "School"), BINARY], check=True)
