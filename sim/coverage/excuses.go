@@ -105,7 +105,7 @@ var excuses = []Excuse{
 		Sentence: "New events may get the versions of lost events. If the end of a log was lost, they also get the lost"},
 	{Name: "fork that the store does not know", Property: "D5 resume", Budget: 2, Strict: true,
 		Page:     "reference/exceptions.md",
-		Sentence: "`RESUME` fails with `WRONGPOS` if the store does not know where the histories part."},
+		Sentence: "`RESUME` fails with `WRONGPOS` if the store does not know that last shared event."},
 	{Name: "positions beside corruption", Property: "D3 positions", Budget: 20, Strict: true, Skips: true,
 		Page:     "reference/exceptions.md",
 		Sentence: "The server can't check that position against the log, and lets the reader continue from it."},
