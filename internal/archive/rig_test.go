@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
@@ -20,36 +21,44 @@ type refusingStore struct {
 	hasVersions bool
 	expiry      string
 	listedMax   int // the most names that ListAfter has returned
+
+	onRequest func(method, name string) error // if it is not nil, the request fails with its error
 }
 
-func (s *refusingStore) refuses(method, name string) bool {
-	return slices.Contains(s.refused, method+" "+strings.Split(name, "/")[1])
+func (s *refusingStore) failure(method, name string) error {
+	if parts := strings.Split(name, "/"); len(parts) > 1 && slices.Contains(s.refused, method+" "+parts[1]) {
+		return archive.ErrRefused
+	}
+	if s.onRequest == nil {
+		return nil
+	}
+	return s.onRequest(method, name)
 }
 
 func (s *refusingStore) Put(name string, data []byte) error {
-	if s.refuses("put", name) {
-		return archive.ErrRefused
+	if err := s.failure("put", name); err != nil {
+		return err
 	}
 	return s.Memory.Put(name, data)
 }
 
 func (s *refusingStore) Get(name string) ([]byte, error) {
-	if s.refuses("get", name) {
-		return nil, archive.ErrRefused
+	if err := s.failure("get", name); err != nil {
+		return nil, err
 	}
 	return s.Memory.Get(name)
 }
 
 func (s *refusingStore) List(dir string) ([]string, error) {
-	if dir != "" && s.refuses("list", dir) {
-		return nil, archive.ErrRefused
+	if err := s.failure("list", dir); err != nil {
+		return nil, err
 	}
 	return s.Memory.List(dir)
 }
 
 func (s *refusingStore) Delete(name string) error {
-	if s.refuses("delete", name) {
-		return archive.ErrRefused
+	if err := s.failure("delete", name); err != nil {
+		return err
 	}
 	return s.Memory.Delete(name)
 }
@@ -96,6 +105,9 @@ type rig struct {
 	lost    int
 	wall    int64 // the time of day at the instant 0
 
+	adjust   func(*archive.Visit) // changes each visit, if it is not nil
+	progress archive.Progress     // of the last visit
+
 	shipperJobs, writerJobs archive.Jobs        // that are under way
 	isHeld                  [archive.Lanes]bool // the jobs of the lane take effect, but don't return
 }
@@ -107,6 +119,10 @@ const (
 
 func newRig(t *testing.T, transactions int) *rig {
 	logs, id := growingLog(t, transactions)
+	return newRigOf(t, logs, id)
+}
+
+func newRigOf(t *testing.T, logs []archive.Log, id core.Identity) *rig {
 	r := &rig{T: t, logs: logs, store: new(refusingStore), ask: new(archive.Ask), o: &archive.Options{
 		Node: 2, Salt: id.Salt, Buckets: 1, Partitions: id.Partitions, Interval: actor.Second, PutMax: 4 * actor.Second,
 		PieceBytes: archive.PieceBytes, CheckEvery: rigCheckEvery, ListEvery: rigListEvery,
@@ -174,7 +190,22 @@ func (r *rig) stepWriter() {
 	}
 	env := &actor.Env{Now: r.now, Wall: r.wall + int64(r.now/actor.Millisecond), Hooks: r, Clock: tickClock{}}
 	r.start(&r.writerJobs, r.writer.Step(env, env.Wall, isBusy))
-	r.ask = r.writer.Ask(r.now)
+	r.ask = nextAsk(r.T, r.writer, r.ask, r.now)
+}
+
+// nextAsk returns the ask that follows another one. The nodes must not have to wait for what they act on.
+func nextAsk(t *testing.T, w *archive.PointWriter, before *archive.Ask, now actor.Instant) *archive.Ask {
+	hadNews := w.HasNews()
+	a := w.Ask(now)
+	isNew := a.Tick != 0 && a.Tick != before.Tick || a.SavedTick != before.SavedTick || a.Ready != before.Ready ||
+		!slices.Equal(a.Saved, before.Saved) || !slices.Equal(a.State.Others, before.State.Others)
+	if isNew && !hadNews || w.HasNews() {
+		t.Fatalf("%+v follows %+v; there were news before it: %t, and after it: %t", a, before, hadNews, w.HasNews())
+	}
+	if a.SavedTick != 0 && a.State.Age != now-actor.Instant(a.SavedTick) { // the ticks of tickClock are instants
+		t.Fatalf("at %d, the archive has all up to %d, and the age %d", now, a.SavedTick, a.State.Age)
+	}
+	return a
 }
 
 func (r *rig) visit() {
@@ -185,7 +216,11 @@ func (r *rig) visit() {
 		v.Saved = r.ask.Saved[0]
 	}
 	v.Finished, v.IsBusy = r.end(&r.shipperJobs)
+	if r.adjust != nil {
+		r.adjust(v)
+	}
 	r.start(&r.shipperJobs, r.shipper.Visit(v, &p))
+	r.progress = p
 	r.writer.Take(&archive.Report{Buckets: []archive.Progress{p}}, r.now)
 }
 
