@@ -459,7 +459,8 @@ func TestPurge_InParts(t *testing.T) {
 				through = append(through, i)
 			}
 		}
-		if through = slices.Compact(through); !slices.Equal(through, c.through) || reads != c.reads {
+		through = slices.Compact(through)
+		if !slices.Equal(through, c.through) || reads != c.reads {
 			t.Errorf("%+v: the purges go through the events %v, with %d reads", c, through, reads)
 		}
 	}

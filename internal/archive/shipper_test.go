@@ -57,7 +57,8 @@ func TestShipper_PiecesShrinkWhilePutsFail(t *testing.T) {
 	var tried []uint64 // frames
 	r.store.onRequest = func(method, name string) error {
 		if p, isPiece := archive.ParsePiece(path.Base(name)); isPiece && method == "put" {
-			if tried = append(tried, p.Last-p.First+1); len(tried) <= 2 {
+			tried = append(tried, p.Last-p.First+1)
+			if len(tried) <= 2 {
 				return errOutage
 			}
 		}

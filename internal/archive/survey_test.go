@@ -44,7 +44,8 @@ func TestHistories_EachRequestFails(t *testing.T) {
 		old, next := succeeded(t)
 		requests = 0
 		next.store.onRequest = func(string, string) error {
-			if requests++; requests == failing {
+			requests++
+			if requests == failing {
 				return errOutage
 			}
 			return nil

@@ -45,7 +45,8 @@ func (s *scripted) step() {
 
 func (s *scripted) awaitRound() {
 	for range 16 {
-		if s.step(); s.ask.Tick != 0 {
+		s.step()
+		if s.ask.Tick != 0 {
 			return
 		}
 	}
