@@ -24,3 +24,25 @@ func TestTableIsFullByItsBytes(t *testing.T) {
 		t.Errorf("the table is full with %d bytes, want about %d", n, most)
 	}
 }
+
+// Each thing that takes memory beside the events of the active table adds to the estimate.
+func TestBytes_CountsEachPart(t *testing.T) {
+	x, _ := onFailingDisk(t, 2)
+	x.add(0, "a-0", "A")
+	grows := func(what string, change func()) {
+		before := x.Bytes()
+		change()
+		if x.Bytes() <= before {
+			t.Errorf("%s takes the estimate from %d to %d bytes", what, before, x.Bytes())
+		}
+	}
+	grows("the order of the streams", func() { x.SortStreams(1) })
+	grows("a sealed table", func() { x.fill(2) })
+	x.eraseSecret()
+	grows("the bitmap of a purge", func() { x.NextFlush() })
+	x.finish(x.Jobs()[0])
+	f := x.files[0]
+	names := f.names
+	f.names = nil
+	grows("the filter of names", func() { f.names = names })
+}

@@ -92,3 +92,52 @@ func TestLost(t *testing.T) {
 		t.Error("a gap that no hole explains is accepted")
 	}
 }
+
+// Adjacent gaps are skipped at once. A corrupt range that is accepted still hides its events, but fails no other
+// lookup.
+func TestLost_SeveralRanges(t *testing.T) {
+	for _, accepted := range []bool{false, true} {
+		x := New(Options{Partitions: 2, TableEvents: 1})
+		x.KeepWhole()
+		early, late, joined := errors.New("early"), errors.New("late"), errors.New("joined")
+		first, last := x.AddCorruptRange(early, accepted), x.AddCorruptRange(late, accepted)
+		x.Lose(0, 2, x.JoinCorruptRanges(first, first, joined))
+		x.Lose(0, 3, last)
+		x.Lose(1, 0, x.JoinCorruptRanges(first, last, joined))
+		if err := x.Add(&event.Event{Stream: "a", Sequence: 3}, Location{Offset: 8}); err != nil || x.IsFull(true) {
+			t.Fatalf("an event behind the gaps: %v; the table is to be sealed: %t", err, x.IsFull(true))
+		}
+		for from, want := range []string{
+			"sequence 0 is lost, go on from 3: early", "sequence 0 is lost, go on from 3: early",
+			"sequence 2 is lost, go on from 3: late",
+		} {
+			if _, err := x.Partition(nil, 0, uint64(from), 9, 9, false); err == nil || err.Error() != want {
+				t.Errorf("from %d: %v, want %s", from, err, want)
+			}
+		}
+		for p, want := range []error{late, joined, nil} {
+			if accepted {
+				want = nil
+			}
+			if err := x.Lost(event.PartitionID(p)); !errors.Is(err, want) {
+				t.Errorf("partition %d has lost %v, want %v", p, err, want)
+			}
+		}
+	}
+}
+
+func TestKeepWhole_OnlyBeforeTheFirstSeal(t *testing.T) {
+	x := newAged(t, 1, true)
+	x.KeepWhole()
+	x.add(0, "a", "A")
+	whole := x.Parts()
+	x.AllowFiles()
+	x.add(0, "a", "A")
+	if whole != 1 || x.Waiting() != 1 || x.KeepWhole() {
+		t.Errorf("a whole index has %d parts, and %d tables wait afterwards", whole, x.Waiting())
+	}
+	x.catchUp()
+	if x.KeepWhole() {
+		t.Error("an index with a file counts as whole")
+	}
+}
