@@ -499,3 +499,21 @@ func TestPurge_OutlastsALostPiece(t *testing.T) {
 		t.Errorf("a point may end with entry %d, although the tombstones need entry %d", got, want)
 	}
 }
+
+// A deletion in a lost point may have been proved, so a new piece lacks its content. A later deletion can be undone.
+func TestPurge_OutlastsALostPoint(t *testing.T) {
+	for lost, isGone := range map[uint64]bool{0: false, 1: false, 2: true, 3: true, 4: true} {
+		l := newLedger(t)
+		l.add("a")
+		l.erase(0)
+		l.add("b")
+		l.adjust = func(v *archive.Visit) { v.Lost = lost }
+		l.pass(rigSoon)
+		p := l.pieces()[0]
+		c, err := archive.FetchPiece(l.store, archive.LogDirectory(l.dir(), 0), p, segment.Seed(l.o.Salt, 0, p.Segment))
+		must(t, err)
+		if bytes.Contains(c.Frames, l.events[0].payload) == isGone {
+			t.Errorf("after a lost point with %d entries, the content is gone: %t", lost, !isGone)
+		}
+	}
+}

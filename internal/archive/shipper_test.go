@@ -157,3 +157,26 @@ func TestDecodePiece_ChecksEachPartOfTheName(t *testing.T) {
 		}
 	}
 }
+
+// divergedLog has once differed from another log in its first entry.
+type divergedLog struct{ archive.Log }
+
+func (divergedLog) Divergence() segment.Divergence { return segment.Divergence{Fork: 1} }
+
+// If the piece with the fork is corrupt or gone, the log replaces it without waiting for the periodic listing.
+func TestShipper_ReplacesThePieceOfAFork(t *testing.T) {
+	for _, isGone := range []bool{false, true} {
+		r := newRig(t, 1)
+		r.pass(2 * rigCheckEvery)
+		p, dir := r.pieces()[0], archive.LogDirectory(r.dir(), 0)
+		must(t, r.store.Put(dir+p.Name(), []byte("corrupt")))
+		if isGone {
+			must(t, r.store.Delete(dir+p.Name()))
+		}
+		r.adjust = func(v *archive.Visit) { v.Log = divergedLog{v.Log} }
+		r.pass(rigCheckEvery)
+		r.want(event.ArchiveOK, "", event.ArchiveLost)
+		_, err := archive.FetchPiece(r.store, dir, p, segment.Seed(r.o.Salt, 0, p.Segment))
+		must(t, err)
+	}
+}
