@@ -199,6 +199,13 @@ func failJob(t *testing.T, format int, prepare func(*aged), n int, staysDown boo
 	if !x.isDeleted(0) {
 		x.eraseSecret()
 	}
+	isDue := func(Debt) bool { return true }
+	for x.NeedsRebuild(isDue, false) {
+		x.finish(x.NextRebuild(isDue, false, x.reread))
+	}
+	if x.Waiting() == 0 { // a later merge would write over what a failed one has left
+		wantNoSecret(t, x.o)
+	}
 	x.catchUp()
 	x.checkLookups(x.IsCorrupt())
 	if debts := slices.Collect(x.Debts()); len(debts) > 0 {

@@ -274,3 +274,31 @@ func TestStreams_OwnOnesAreListedOnlyOnRequest(t *testing.T) {
 		}
 	}
 }
+
+// One id stands in each subset of the partitions of a file. A lookup in all from one on finds the lowest.
+func TestFind_LowestPartitionOfAFile(t *testing.T) {
+	const partitions = 4
+	id := uuid.UUID{1}
+	for subset := 1; subset < 1<<partitions; subset++ {
+		x := newAged(t, 1, true)
+		o := x.o
+		o.Partitions = partitions
+		x.Index = New(o)
+		var has []event.PartitionID
+		for p := range event.PartitionID(partitions) {
+			if subset>>p&1 == 1 {
+				has = append(has, p)
+				x.must(x.Add(&event.Event{ID: id, Partition: p, Stream: "s"}, Location{Offset: 8 * int64(p)}))
+			}
+		}
+		x.Seal(Checkpoint{Entry: 1, Segments: []Segment{{Base: 1}}})
+		x.catchUp()
+		for from := range event.PartitionID(partitions) {
+			i, _ := slices.BinarySearch(has, from)
+			at, ok, err := x.Find(id, from, true)
+			if err != nil || ok != (i < len(has)) || ok && at.Offset != 8*int64(has[i]) {
+				t.Errorf("an id in the partitions %v is found from %d on at %v: %t, %v", has, from, at, ok, err)
+			}
+		}
+	}
+}
