@@ -2,8 +2,10 @@ package archive_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
+	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/archive"
 	"sierradb/vfs"
@@ -130,4 +132,45 @@ func TestUpkeep_DeletesAllUnfinishedObjects(t *testing.T) {
 		}
 	}
 	r.want(event.ArchiveOK, "")
+}
+
+// A request that keeps failing is tried again after pauses, which grow up to a limit.
+func TestRetries_ArePaced(t *testing.T) {
+	const duration, whileGrowing = 40 * actor.Second, 5
+	for _, c := range []struct {
+		method, part string
+		after, pause actor.Instant
+	}{
+		{"list", "/points/", 0, actor.Second},
+		{"put", "/origin", 0, actor.Second},
+		{"list", "/log/", 0, actor.Second},
+		{"put", "/log/", 0, actor.Second},
+		{"put", "/points/", 0, actor.Second},
+		{"list", "/log/", rigListEvery, 4 * actor.Second},
+	} {
+		r := newRig(t, 1)
+		r.pass(c.after)
+		tries := 0
+		r.store.onRequest = func(method, name string) error {
+			if method != c.method || !strings.Contains(name, c.part) {
+				return nil
+			}
+			tries++
+			return errOutage
+		}
+		for end := r.now + rigListEvery; tries == 0 && r.now < end; {
+			r.pass(1)
+		}
+		for end := r.now + duration; r.now < end; {
+			if c.part == "/origin" { // no node ships before it is written
+				r.now += r.o.Interval / 8
+				r.stepWriter()
+			} else {
+				r.pass(1)
+			}
+		}
+		if most := int(duration/c.pause) + whileGrowing; tries > most || tries < most/2 {
+			t.Errorf("%+v: %d tries, expected about %d", c, tries, most)
+		}
+	}
 }
