@@ -11,6 +11,9 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/guard"
+	"sierradb/node/group"
+	"sierradb/node/replica"
 )
 
 // A catalogModel has the groups in the order of their names.
@@ -52,7 +55,7 @@ func (m *catalogModel) apply(c *Catalog, wall int64) (changed bool, refusal stri
 
 func refusalOf(g, requested *event.Group) string {
 	switch {
-	case g.Filter.Prefix != requested.Filter.Prefix:
+	case g.Filter.Prefix != requested.Filter.Prefix, len(g.Filter.OtherPrefixes) != len(requested.Filter.OtherPrefixes):
 		return "another PREFIX"
 	case g.After != requested.After:
 		return "with AFTER"
@@ -70,6 +73,9 @@ func drawCatalogRequest(rand *actor.Rand, m *catalogModel) *Catalog {
 		Name: fmt.Sprint("g", rand.Intn(3)), Timeout: actor.Instant(1+rare()) * actor.Second, Tries: 1 + rare(),
 		After: actor.Instant(rare()) * actor.Second, Start: []event.Place{{}},
 		Filter: event.Filter{Prefix: fmt.Sprint("p", rare()), Names: []string{fmt.Sprint("e", rare())}},
+	}
+	if rare() > 0 {
+		g.Filter.OtherPrefixes = []string{"q"}
 	}
 	id := uint32(1)
 	if i := rand.Intn(len(m.groups) + 1); i < len(m.groups) {
@@ -92,7 +98,8 @@ func TestCatalog_AgainstModel(t *testing.T) {
 	r.tell(ID(0), CatalogRequest, &Catalog{Drop: r.group.ID})
 	m := &catalogModel{version: 2}
 	describe := func(g *event.Group) string {
-		return fmt.Sprint(g.Name, g.Timeout, g.Tries, g.After, g.Created, g.Revision, g.Filter.Prefix, g.Filter.Names)
+		return fmt.Sprint(g.Name, g.Timeout, g.Tries, g.After, g.Created, g.Revision, g.Filter.Prefix,
+			g.Filter.OtherPrefixes, g.Filter.Names)
 	}
 	for range 400 {
 		r.pass(tickEvery)
@@ -144,5 +151,48 @@ func TestCatalog_OthersChangeItMeanwhile(t *testing.T) {
 	}
 	if c := r.create("loser", 1); !errors.Is(c.Err, event.ErrBusy) || c.Changed || r.env.Now != start+timeout {
 		t.Errorf("after %v, the answer is %+v", r.env.Now-start, c)
+	}
+}
+
+// TestCatalog_Refusals: each obstacle has an error that names it, and leaves the catalog as it is.
+func TestCatalog_Refusals(t *testing.T) {
+	f := func(want string, c *Catalog, arrange func(*rig)) {
+		t.Helper()
+		r := newRig6(t)
+		arrange(r)
+		if c.Update != nil {
+			c.Update.ID = r.group.ID
+		}
+		before := r.log.LastIndex()
+		r.tell(ID(0), CatalogRequest, c)
+		if !strings.Contains(fmt.Sprint(c.Err), want) || c.Changed || r.log.LastIndex() != before {
+			t.Errorf("the answer is %+v, want the error %q", c, want)
+		}
+	}
+	f("a newer program", new(Catalog), func(r *rig) {
+		r.intercept = func(m actor.Tell) bool {
+			if m.Ev.Kind == replica.LookupReply {
+				m.Ev.Body.(*replica.Lookup).Err = event.ErrInvalid
+			}
+			return false
+		}
+	})
+	f("partition.count", new(Catalog), func(r *rig) { r.leader().opts.Partitions = 1 << 16 })
+	otherPrefix := &Catalog{Refilter: true, Update: &event.Group{Filter: event.Filter{Prefix: "other"}}}
+	f(guard.ErrOtherPrefixes.Error(), otherPrefix, func(*rig) {})
+}
+
+// TestCatalog_TakesExactlyItsBytes: a new filter may fill the catalog to the last byte.
+func TestCatalog_TakesExactlyItsBytes(t *testing.T) {
+	r := newRig6(t)
+	r.setNames("a")
+	c := new(Catalog)
+	r.tell(ID(0), CatalogRequest, c)
+	r.leader().opts.DataMax = len(group.EncodeCatalog(c.Groups)) + 1 + catalogOverhead
+	r.setNames("ab")
+	c = &Catalog{Update: &event.Group{ID: r.group.ID, Filter: event.Filter{Names: []string{"abc"}}}, Refilter: true}
+	r.tell(ID(0), CatalogRequest, c)
+	if !errors.Is(c.Err, event.ErrTooLarge) {
+		t.Errorf("one byte more: %v", c.Err)
 	}
 }

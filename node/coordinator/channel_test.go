@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -153,5 +154,51 @@ func TestChannel_MessagesHaveTheirSize(t *testing.T) {
 		if len(sends) < 2 {
 			t.Errorf("case %d: %d messages", i, len(sends))
 		}
+	}
+}
+
+// TestChannel_KeepsOnlyAsksThatItMayNeed: the receiver drops asks below the floor, asks that are too far ahead, and all
+// asks once it no longer leads.
+func TestChannel_KeepsOnlyAsksThatItMayNeed(t *testing.T) {
+	const floor = 5
+	r := newRig(t)
+	numbers := []uint64{floor - 1, floor + 1, floor + earlyMax - 1, floor + earlyMax}
+	talk := wire.Talk{Conversation: 7, Floor: floor, Numbers: numbers, Asks: slices.Repeat([]wire.GroupAsk{dealing(1)}, 4)}
+	r.tell(ID(0), actor.Received, wire.Encode(talk))
+	if kept := slices.Sorted(maps.Keys(r.leader().inbounds[0].asks)); !slices.Equal(kept, numbers[1:3]) {
+		t.Errorf("the receiver keeps the asks %v", kept)
+	}
+	r.gateway.Leader = 1
+	r.pass(2 * tickEvery)
+	r.checkReleased(ID(0))
+}
+
+// TestChannel_AnswerOfAnotherConversation: a late answer counts neither without a channel nor in the next channel.
+func TestChannel_AnswerOfAnotherConversation(t *testing.T) {
+	r := newRig(t)
+	r.gateway.Leader = 1
+	talk := wire.Talk{IsAnswer: true, Numbers: []uint64{1}, Answers: []wire.GroupAnswer{{Count: 1}}}
+	r.tell(ID(0), actor.Received, wire.Encode(talk))
+	req := r.ask(dealing(1))
+	for _, offset := range []uint64{1, 0} {
+		talk.Conversation = r.sent[0].Conversation + offset
+		r.tell(ID(0), actor.Received, wire.Encode(talk))
+		if req.answered != (offset == 0) {
+			t.Errorf("after an answer with the offset %d, the ask is answered: %t", offset, req.answered)
+		}
+	}
+}
+
+// TestChannel_YoungAskIsNotRepeatedWithAnOldOne: each ask waits for its own time.
+func TestChannel_YoungAskIsNotRepeatedWithAnOldOne(t *testing.T) {
+	r := newRig(t)
+	r.gateway.Leader = 1
+	r.pass(actor.Second)
+	for range 2 {
+		r.ask(dealing(1))
+		r.pass(resendEvery / 2)
+	}
+	if len(r.sent) != 3 || !slices.Equal(r.sent[2].Numbers, []uint64{1}) {
+		t.Errorf("sent %+v, want each ask, and then the first one again", r.sent)
 	}
 }

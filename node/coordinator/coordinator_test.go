@@ -240,6 +240,30 @@ func (r *rig) pass(d actor.Instant) {
 	}
 }
 
+// hold keeps back the events between actors that match, until release is called.
+func (r *rig) hold(matches func(actor.Tell) bool) (release func()) {
+	var held []actor.Tell
+	r.intercept = func(m actor.Tell) bool {
+		isHeld := matches(m)
+		if isHeld {
+			held = append(held, m)
+		}
+		return isHeld
+	}
+	return func() {
+		r.intercept = nil
+		r.run(held...)
+	}
+}
+
+// appendedName returns the name of the first event that a coordinator asks to append, or "" for any other message.
+func appendedName(m actor.Tell) string {
+	if a, ok := m.Ev.Body.(*event.Append); ok && m.Ev.From.Role == actor.Coordinator {
+		return a.Transaction.Events[0].Name
+	}
+	return ""
+}
+
 func (r *rig) create(name string, tries int) *Catalog {
 	c := &Catalog{Create: &event.Group{Name: name, Timeout: 60 * actor.Second, Tries: tries, Start: []event.Place{{}}}}
 	r.tell(ID(0), CatalogRequest, c)

@@ -180,3 +180,20 @@ func (r *rig) beginReading(replays bool, intercept func(actor.Tell) bool) {
 	r.intercept = intercept
 	r.ask(wire.GroupAsk{Op: wire.OpAck, Receipts: fail.Receipts})
 }
+
+// TestAsks_WaitForReadingOnlySoLong: a new table serves after readWaitMax, even if it has read nothing.
+func TestAsks_WaitForReadingOnlySoLong(t *testing.T) {
+	r := newRig6(t)
+	r.pass(actor.Second)
+	r.hold(func(m actor.Tell) bool { return m.Ev.Kind == feed.FetchRequest })
+	requests := []*Request{r.ask(wire.GroupAsk{Op: wire.OpAck}), r.ask(dealing(1))}
+	for i, wait := range []actor.Instant{readWaitMax - 1, 1} {
+		r.env.Now += wait
+		r.tell(ID(0), actor.Tick, nil)
+		for _, req := range requests {
+			if req.answered != (i == 1) {
+				t.Errorf("after %v, operation %d is answered: %t", r.env.Now-req.arrivedAt, req.Op, req.answered)
+			}
+		}
+	}
+}

@@ -1,8 +1,15 @@
 package coordinator
 
 import (
+	"math"
+	"slices"
+
+	"github.com/google/uuid"
+
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/base/progress"
 	"sierradb/internal/base/task"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
@@ -10,7 +17,7 @@ import (
 
 func (r *rig) leader() *Coordinator { return r.actors[ID(0)].(*Coordinator) }
 
-// account notes the subscriptions and the answers in an event between two actors, and checks the ids of appends.
+// account notes the subscriptions and the answers in an event between two actors, and checks appends.
 func (r *rig) account(t actor.Tell) {
 	switch body := t.Ev.Body.(type) {
 	case *replica.Lookup:
@@ -20,9 +27,8 @@ func (r *rig) account(t actor.Tell) {
 	case *feed.Subscriber:
 		delete(r.subscribers, body)
 	case *event.Append:
-		txn := &body.Transaction
-		if t.Ev.From.Role == actor.Coordinator && (txn.Events[0].ID == txn.ID) != (len(txn.Events) == 1) {
-			r.Errorf("only a single event has the id of its transaction, but the append is %+v", txn)
+		if c, ok := r.actors[t.Ev.From].(*Coordinator); ok {
+			r.checkAppend(c, &body.Transaction)
 		}
 	case *Request:
 		r.answers[body]++
@@ -42,6 +48,9 @@ func (r *rig) checkAccounts() {
 	for _, t := range c.tables {
 		if t.subscriber != nil {
 			subscribed++
+		}
+		if len(t.positions) > 0 || hasPositions(t.positions) {
+			r.Fatal("a table keeps the positions of events that it has read")
 		}
 		if t.group != nil {
 			memory += t.group.Size() * eventBytes
@@ -79,4 +88,53 @@ func (r *rig) checkReleased(ids ...actor.ID) {
 			}
 		}
 	}
+}
+
+// checkAppend checks what holds for each append of a coordinator.
+func (r *rig) checkAppend(c *Coordinator, txn *event.Transaction) {
+	first := &txn.Events[0]
+	if txn.ID == uuid.Nil || (first.ID == txn.ID) != (len(txn.Events) == 1) {
+		r.Errorf("only a single event has the id of its transaction, but the append is %+v", txn)
+	}
+	if first.Timestamp != r.env.Wall {
+		r.Errorf("an event has the timestamp %d at the time %d", first.Timestamp, r.env.Wall)
+	}
+	size := 0
+	switch first.Name {
+	case "parked":
+		size = (len(txn.Events) + 1) * recordBytes
+	case "reason":
+		size = reasonOverhead
+		for _, ev := range txn.Events {
+			size += reasonOverhead + len(ev.Payload)
+		}
+	case progress.EventName:
+		batch, _ := progress.Decode(&event.Event{Version: math.MaxInt32, Payload: first.Payload})
+		if len(batch.Entries) > 1 {
+			size = batchOverhead
+			for _, e := range batch.Entries {
+				size += e.Size()
+			}
+		}
+	}
+	if size > c.opts.DataMax {
+		r.Errorf("an append of the kind %s may take %d bytes, but the limit is %d", first.Name, size, c.opts.DataMax)
+	}
+}
+
+// wantPace demands a number of times, with the same interval between them.
+func (r *rig) wantPace(times []actor.Instant, count int, every actor.Instant) {
+	r.Helper()
+	isEven := len(times) == count
+	for i := range times {
+		isEven = isEven && times[i] == times[0]+actor.Instant(i)*every
+	}
+	if !isEven {
+		r.Errorf("the times are %v, want %d with the interval %v", times, count, every)
+	}
+}
+
+// hasPositions reports whether the memory of a list still refers to a file.
+func hasPositions(list []segment.Position) bool {
+	return slices.ContainsFunc(list[:cap(list)], func(p segment.Position) bool { return p.Segment != nil })
 }

@@ -279,3 +279,25 @@ func TestRead_KeepsToTheHardLimit(t *testing.T) {
 	f(shares.NewPool(60*eventBytes, func(int64) {}).Part(shares.Lasting, 0), 60)
 	f(shares.NewPool(eventBytes, func(int64) {}).Part(shares.Lasting, 0), aheadMin)
 }
+
+// TestUnpark_BeyondTheFirstRecords: the search for a receipt goes on after the records of one read.
+func TestUnpark_BeyondTheFirstRecords(t *testing.T) {
+	r := newEmptyRig(t, 1<<20)
+	for i := range recordsMax + 2 {
+		r.appendTo(fmt.Sprint("t", i))
+	}
+	var receipts []event.Receipt
+	for dealt := r.ask(dealing(200)).Answer.Dealt; len(dealt) > 0; dealt = r.ask(dealing(200)).Answer.Dealt {
+		first := len(receipts)
+		for _, d := range dealt {
+			receipts = append(receipts, d.Receipt)
+		}
+		r.ask(wire.GroupAsk{Op: wire.OpFail, Park: true, Receipts: receipts[first:]})
+		r.pass(parkEvery)
+	}
+	named := receipts[recordsMax-1:][:2]
+	if a := r.ask(wire.GroupAsk{Op: wire.OpRevive, Receipts: named}).Answer; a.Count != 2 {
+		t.Errorf("the answer is %+v", a)
+	}
+	r.deal(named[0].Sequence, named[1].Sequence)
+}

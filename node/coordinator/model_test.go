@@ -218,10 +218,30 @@ func (m *model) settle() {
 		j.isSuspect = false
 		m.delay(j, ask.Time, true)
 	}
-	a := m.do(j.worker, ask)
+	var a wire.GroupAnswer
+	m.compareAtEachAppend(func() { a = m.do(j.worker, ask) })
 	if a.Count != uint64(count) || (len(a.Dealt) == 1) != (ask.Op == wire.OpExtend) {
 		m.Fatalf("the ask %+v has the answer %+v, want the count %d", ask, a, count)
 	}
+}
+
+// compareAtEachAppend checks that the list of parked events does not depend on how much of a change is stored.
+func (m *model) compareAtEachAppend(change func()) {
+	m.Helper()
+	var held []actor.Tell
+	m.intercept = func(t actor.Tell) bool {
+		isAppend := appendedName(t) != ""
+		if isAppend {
+			held = append(held, t)
+		}
+		return isAppend
+	}
+	change()
+	for ; len(held) > 0; held = held[1:] {
+		m.compareParked()
+		m.run(held[0])
+	}
+	m.intercept = nil
 }
 
 func (j *job) giveBack() {

@@ -115,3 +115,74 @@ func TestPending_ReasonsLeaveRoomForParkedEvents(t *testing.T) {
 			d.openReasonBytes, d.parkedReasonBytes)
 	}
 }
+
+// TestReasons_KeepToTheirMemory: while no reason can be stored, those of parked events get what the others leave.
+func TestReasons_KeepToTheirMemory(t *testing.T) {
+	const fitting = reasonBytesMin / event.ReasonMax
+	r := newEmptyRig(t, 60<<10)
+	for i := range fitting + 2 {
+		r.appendTo(fmt.Sprint("t", i))
+	}
+	dealt := r.ask(dealing(event.DealMax)).Answer.Dealt
+	r.hold(func(m actor.Tell) bool { return appendedName(m) != "" })
+	for i, d := range dealt {
+		fail := about(wire.OpFail, d)
+		fail.Time, fail.Reason, fail.Park = idleMax, strings.Repeat("x", event.ReasonMax), i >= fitting/4
+		r.ask(fail)
+	}
+	c := r.leader()
+	c.countMemory()
+	if c.openReasonBytes != reasonBytesMin/4 || c.openReasonBytes+c.parkedReasonBytes != reasonBytesMin {
+		t.Errorf("the reasons of open events take %d bytes, and those of parked events %d",
+			c.openReasonBytes, c.parkedReasonBytes)
+	}
+}
+
+// TestReasons_FillTheirTransactions: a reason is cut only as far as necessary, and a transaction takes all that fit.
+func TestReasons_FillTheirTransactions(t *testing.T) {
+	const dataMax = 3*reasonOverhead + 200
+	for size, want := range map[int][]int{100: {1, 2, 1}, 101: {1, 1, 1, 1}, event.ReasonMax: {1, 1, 1, 1}} {
+		r := newEmptyRig(t, dataMax)
+		for i := range 4 {
+			r.appendTo(fmt.Sprint("t", i))
+		}
+		var got []int
+		r.intercept = func(m actor.Tell) bool {
+			if appendedName(m) == "reason" {
+				got = append(got, len(m.Ev.Body.(*event.Append).Transaction.Events))
+			}
+			return false
+		}
+		fail := wire.GroupAsk{Op: wire.OpFail, Park: true, Reason: strings.Repeat("x", size)}
+		for _, d := range r.ask(dealing(4)).Answer.Dealt {
+			fail.Receipts = append(fail.Receipts, d.Receipt)
+		}
+		r.ask(wire.GroupAsk{Op: wire.OpFail, Park: true, Reason: fail.Reason, Receipts: fail.Receipts[:1]})
+		if count := r.ask(fail).Answer.Count; count != 3 {
+			t.Errorf("%d failures count, but one of four is repeated", count)
+		}
+		r.pass(2 * saveEvery)
+		parked := r.ask(wire.GroupAsk{Op: wire.OpParked, Count: 4}).Answer.Dealt
+		isWrong := func(d event.Dealt) bool { return len(d.Reason) != min(size, dataMax-2*reasonOverhead) }
+		if !slices.Equal(got, want) || len(parked) != 4 || slices.ContainsFunc(parked, isWrong) {
+			t.Errorf("reasons of %d bytes are appended in transactions of %v, and parked are %+v", size, got, parked)
+		}
+	}
+}
+
+// TestConsumers_AsksOfOneInstant: the order of the asks decides which name is the oldest, and which is the latest.
+func TestConsumers_AsksOfOneInstant(t *testing.T) {
+	env := new(actor.Env)
+	table := New(Options{}).openTable(env, 1)
+	var want []asker
+	for i := range namesMax + 2 {
+		want = append(want, asker{name: fmt.Sprint("name-", i)})
+		table.noteAsker(env, &Request{GroupAsk: wire.GroupAsk{Op: wire.OpDeal, Consumer: want[i].name}})
+	}
+	env.Now++
+	table.noteAsker(env, &Request{GroupAsk: wire.GroupAsk{Op: wire.OpAck}})
+	want[len(want)-1].askedAt = env.Now
+	if !slices.Equal(table.askers, want[2:]) {
+		t.Errorf("the consumers are %+v", table.askers)
+	}
+}

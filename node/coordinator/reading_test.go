@@ -173,3 +173,22 @@ func TestTable_DealsWhatWasAppendedBeforeTheAsk(t *testing.T) {
 		t.Fatalf("the append ends with %v, and %+v is dealt", a.Err, dealt)
 	}
 }
+
+// TestRead_OnlyConsumersGetTheWholeLimit: each ask for events lets a group read ahead fully, and no other ask does.
+func TestRead_OnlyConsumersGetTheWholeLimit(t *testing.T) {
+	const most = 4 * aheadMin
+	for op, want := range map[wire.GroupOp]int{
+		wire.OpDeal: most, wire.OpPeek: most, wire.OpWatch: most,
+		wire.OpState: most / 2, wire.OpAck: most / 2, wire.OpParked: most / 2,
+	} {
+		r := newRig6(t)
+		r.leader().opts.Memory = most * eventBytes
+		for range most {
+			r.appendTo("s")
+		}
+		r.ask(wire.GroupAsk{Op: op, Count: 1})
+		if got := r.leader().tables[0].group.Len(); got != want {
+			t.Errorf("after operation %d, the group has %d events, want %d", op, got, want)
+		}
+	}
+}

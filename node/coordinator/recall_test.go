@@ -81,6 +81,7 @@ func TestRecall_ReadsEachEventOnce(t *testing.T) {
 		var err error
 		for round := 0; err == nil && round < 200; round++ {
 			r.env.Out = actor.Effects{}
+			asked := len(recall.Refs)
 			recall.Ask(&r.env, nil)
 			r.mail = nil
 			r.carryOut(session, &r.env.Out)
@@ -96,9 +97,21 @@ func TestRecall_ReadsEachEventOnce(t *testing.T) {
 				}
 				return takes
 			})
+			keepsAnswer := slices.ContainsFunc(recall.lookups, func(l replica.Lookup) bool { return l.Positions != nil })
+			if keepsAnswer || hasPositions(recall.positions) || len(recall.lookupOf) != asked {
+				t.Fatalf("seed %d: after a read of %d events, the recall keeps %+v", seed, asked, recall)
+			}
 		}
 		if !slices.Equal(got, want) || len(recall.Refs) != 1 || !errors.Is(err, event.ErrUnavailable) {
 			t.Fatalf("seed %d: read %v, want %v; the error is %v", seed, got, want, err)
 		}
+	}
+}
+
+func TestRefsOf(t *testing.T) {
+	want := drawRefs(actor.NewRand(1), 3, 4, 500)
+	list := []event.Dealt{{Receipt: event.Receipt{Ref: want[1]}}, {Receipt: event.Receipt{Ref: want[2]}}}
+	if got := RefsOf(slices.Clone(want[:1]), list); !slices.Equal(got, want) {
+		t.Errorf("the references are %v, want %v", got, want)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/feed"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -100,5 +101,64 @@ func TestRefilter_RevisionIsGivenAgain(t *testing.T) {
 	r.ask(dealing(10))
 	if def := r.actors[ID(0)].(*Coordinator).tables[0].def; def.SameFilter(&lost) {
 		t.Errorf("the table goes by %+v", def)
+	}
+}
+
+// TestRefilter_LateAnswerOfTheOldSubscription delays a fetch until the filter has changed, and until the next
+// subscription has or has not begun. The group gets the event once.
+func TestRefilter_LateAnswerOfTheOldSubscription(t *testing.T) {
+	for _, isSubscribed := range []bool{false, true} {
+		r := newEmptyRig(t, 60<<10)
+		var fetches, subscriptions []actor.Tell
+		r.intercept = func(m actor.Tell) bool {
+			_, isFetch := m.Ev.Body.(*feed.Fetch)
+			l, isLookup := m.Ev.Body.(*replica.Lookup)
+			switch {
+			case m.To == ID(0) && isFetch && fetches == nil:
+				fetches = append(fetches, m)
+			case m.To == ID(0) && isLookup && l.Kind == event.Subscribe && !isSubscribed:
+				subscriptions = append(subscriptions, m)
+			default:
+				return false
+			}
+			return true
+		}
+		r.appendTo("t")
+		r.ask(r.setNames("e", "other"))
+		r.intercept = nil
+		r.run(fetches...)
+		r.run(subscriptions...)
+		r.appendTo("t")
+		r.deal(3, 4)
+		r.checkAccounts()
+	}
+}
+
+// TestRefilter_DuringADelay: a group with AFTER awaits an event if and only if its present filter wants the event.
+func TestRefilter_DuringADelay(t *testing.T) {
+	r := newDelayedRig(t, "t")
+	r.appendTo("t1")
+	for _, name := range []string{"other", "e", "other", "e"} {
+		r.ask(r.setNames(name))
+		if s := r.state(); (s.Due > 0) != (name == "e") {
+			t.Errorf("with the name %q, the state is %+v", name, s)
+		}
+	}
+	r.pass(after + tickEvery)
+	r.deal(3)
+}
+
+// TestRefilter_OutlastsItsRequest: the table takes the filter although the request was refused meanwhile.
+func TestRefilter_OutlastsItsRequest(t *testing.T) {
+	r := newEmptyRig(t, 60<<10)
+	update := r.setNames("other")
+	release := r.hold(func(m actor.Tell) bool { return m.Ev.Kind == replica.LookupReply })
+	req := r.ask(update)
+	r.pass(timeout)
+	release()
+	r.appendTo("t")
+	r.deal()
+	if req.Answer.Err == nil {
+		t.Errorf("the answer is %+v", req.Answer)
 	}
 }

@@ -11,7 +11,8 @@ import (
 	"sierradb/node/wire"
 )
 
-// The progress has a place that the log lacks, and an open event that only the other history has.
+// The progress has a place that the log lacks, and open events of the other history. This log has another event with
+// the sequence of the first, and none with that of the second.
 func TestRewind_OpenEventOfAnotherHistory(t *testing.T) {
 	const firstEvents = 2 // the entry behind the first one of the term
 	for i, fork := range []uint64{firstEvents, 0, firstEvents, 0} {
@@ -19,7 +20,7 @@ func TestRewind_OpenEventOfAnotherHistory(t *testing.T) {
 		r := newForkedRig(t, format, fork)
 		foreign := group.Progress{
 			Head: event.Place{Segment: 1, Offset: 1 << 15, CRC: 1},
-			Open: []group.Open{{Ref: event.Ref{Sequence: 7}}},
+			Open: []group.Open{{Tries: 2}, {Ref: event.Ref{Sequence: 7}}},
 		}
 		id := event.NewTransactionID(r.env.Rand)
 		own := r.actors[ID(0)].(*Coordinator).ownStream(group.ProgressStream(r.group))
@@ -42,8 +43,9 @@ func TestRewind_OpenEventOfAnotherHistory(t *testing.T) {
 		switch got := r.ask(dealing(1)).Answer; {
 		case fork == 0 && got.Err == nil:
 			t.Errorf("no difference explains the progress, and the group deals %+v", got.Dealt)
-		case fork > 0 && (got.Err != nil || len(got.Dealt) != 1 || got.Dealt[0].Sequence != 0):
+		case fork > 0 && (got.Err != nil || len(got.Dealt) != 1 || got.Dealt[0].Sequence != 0 || got.Dealt[0].Tries != 1):
 			t.Errorf("the group deals %+v, want the first event: %v", got.Dealt, got.Err)
 		}
+		r.checkAccounts()
 	}
 }

@@ -1,9 +1,12 @@
 package coordinator
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/node/wire"
 )
 
 // passOver appends an event a second that the group does not want, and returns how many own events that has caused.
@@ -52,5 +55,76 @@ func TestSave_PassIsSavedBeforeAStop(t *testing.T) {
 	r.tell(ID(0), SaveRequest, stop)
 	if n := r.log.NextSequence(1) - before; n != 1 || !stop.answered {
 		t.Errorf("%d own events, and the stop is answered %t; want a progress", n, stop.answered)
+	}
+}
+
+// TestSave_FirstPassAfterAQuietTimeIsSaved: the time between two saves of passes does not run while nothing is passed.
+func TestSave_FirstPassAfterAQuietTimeIsSaved(t *testing.T) {
+	r := newPassingRig(t)
+	for range passEvery / checkEvery {
+		r.deal()
+		r.pass(checkEvery)
+	}
+	if n := r.passOver(2*saveEvery, true); n == 0 {
+		t.Error("the pass is not saved")
+	}
+}
+
+// parkEachTick parks two events in each of 15 ticks. If these have a reason, each append takes a tick. The results are
+// the names of the appended reasons and progresses in order, and the times of the progresses.
+func parkEachTick(t *testing.T, reason string, isStopping bool) (r *rig, names []string, saves []actor.Instant) {
+	const events = 30
+	r = newRig6(t)
+	r.ask(about(wire.OpAck, r.deal(0, 1, 2)[2]))
+	for i := range events {
+		r.appendTo(fmt.Sprint("t", i))
+	}
+	dealt := r.ask(dealing(events)).Answer.Dealt
+	r.pass(3 * saveEvery)
+	if isStopping {
+		r.tell(ID(0), SaveRequest, new(Request))
+	}
+	var held []actor.Tell
+	r.intercept = func(m actor.Tell) bool {
+		name := appendedName(m)
+		if name == "progress" {
+			saves = append(saves, r.env.Now)
+		}
+		if name == "progress" || name == "reason" {
+			names = append(names, name)
+		}
+		isHeld := name != "" && reason != ""
+		if isHeld {
+			held = append(held, m)
+		}
+		return isHeld
+	}
+	for pair := range slices.Chunk(dealt, 2) {
+		arrived := held
+		held = nil
+		for _, d := range pair {
+			fail := about(wire.OpFail, d)
+			fail.Park, fail.Reason = true, reason
+			r.ask(fail)
+		}
+		r.run(arrived...)
+		r.pass(tickEvery)
+	}
+	return r, names, saves
+}
+
+// TestSave_WhileEventsKeepBeingParked: without reasons, a progress is saved once in parkEvery. Reasons go before a
+// progress, but hold it up only for saveEvery, and only for one append if the node stops.
+func TestSave_WhileEventsKeepBeingParked(t *testing.T) {
+	r, _, saves := parkEachTick(t, "", false)
+	r.wantPace(saves, 16, parkEvery)
+	r, names, saves := parkEachTick(t, "why", false)
+	r.wantPace(saves, 2, saveEvery)
+	if names[0] != "reason" {
+		t.Errorf("the appends are %v", names)
+	}
+	_, names, _ = parkEachTick(t, "why", true)
+	if len(names) < 6 || names[0] != "reason" || len(slices.Compact(slices.Clone(names))) != len(names) {
+		t.Errorf("before a stop, the appends are %v", names)
 	}
 }
