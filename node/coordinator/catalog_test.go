@@ -101,6 +101,13 @@ func TestCatalog_AgainstModel(t *testing.T) {
 		return fmt.Sprint(g.Name, g.Timeout, g.Tries, g.After, g.Created, g.Revision, g.Filter.Prefix,
 			g.Filter.OtherPrefixes, g.Filter.Names)
 	}
+	var replied any
+	r.intercept = func(m actor.Tell) bool {
+		if m.To == session && m.Ev.Kind == CatalogReply {
+			replied = m.Ev.Body
+		}
+		return false
+	}
 	for range 400 {
 		r.pass(tickEvery)
 		c := drawCatalogRequest(rand, m)
@@ -110,7 +117,7 @@ func TestCatalog_AgainstModel(t *testing.T) {
 		}
 		r.tell(ID(0), CatalogRequest, c)
 		if (c.Err != nil) != (refusal != "") || !strings.Contains(fmt.Sprint(c.Err), refusal) || c.Changed != changed ||
-			c.Version != m.version || len(c.Groups) != len(m.groups) {
+			c.Version != m.version || len(c.Groups) != len(m.groups) || replied != any(c) {
 			t.Fatalf("the answer is %+v, want version %d, changed: %t, and the error %q", c, m.version, changed, refusal)
 		}
 		for i, g := range c.Groups {
@@ -169,14 +176,19 @@ func TestCatalog_Refusals(t *testing.T) {
 			t.Errorf("the answer is %+v, want the error %q", c, want)
 		}
 	}
-	f("a newer program", new(Catalog), func(r *rig) {
-		r.intercept = func(m actor.Tell) bool {
-			if m.Ev.Kind == replica.LookupReply {
-				m.Ev.Body.(*replica.Lookup).Err = event.ErrInvalid
+	failLookups := func(ofCatalog bool, err error) func(*rig) {
+		return func(r *rig) {
+			r.intercept = func(m actor.Tell) bool {
+				if l, ok := m.Ev.Body.(*replica.Lookup); ok && m.To == ID(0) && isCatalogRead(l) == ofCatalog {
+					l.Err = err
+				}
+				return false
 			}
-			return false
 		}
-	})
+	}
+	f("a newer program", new(Catalog), failLookups(true, event.ErrInvalid))
+	otherNames := &Catalog{Refilter: true, Update: &event.Group{Filter: event.Filter{Names: []string{"other"}}}}
+	f(event.ErrUnavailable.Error(), otherNames, failLookups(false, event.ErrUnavailable))
 	f("partition.count", new(Catalog), func(r *rig) { r.leader().opts.Partitions = 1 << 16 })
 	otherPrefix := &Catalog{Refilter: true, Update: &event.Group{Filter: event.Filter{Prefix: "other"}}}
 	f(guard.ErrOtherPrefixes.Error(), otherPrefix, func(*rig) {})

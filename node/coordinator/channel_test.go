@@ -174,10 +174,11 @@ func TestChannel_KeepsOnlyAsksThatItMayNeed(t *testing.T) {
 }
 
 // TestChannel_AnswerOfAnotherConversation: a late answer counts neither without a channel nor in the next channel.
+// Neither does the answer to an ask that was never sent.
 func TestChannel_AnswerOfAnotherConversation(t *testing.T) {
 	r := newRig(t)
 	r.gateway.Leader = 1
-	talk := wire.Talk{IsAnswer: true, Numbers: []uint64{1}, Answers: []wire.GroupAnswer{{Count: 1}}}
+	talk := wire.Talk{IsAnswer: true, Numbers: []uint64{2, 1}, Answers: make([]wire.GroupAnswer, 2)}
 	r.tell(ID(0), actor.Received, wire.Encode(talk))
 	req := r.ask(dealing(1))
 	for _, offset := range []uint64{1, 0} {
@@ -200,5 +201,18 @@ func TestChannel_YoungAskIsNotRepeatedWithAnOldOne(t *testing.T) {
 	}
 	if len(r.sent) != 3 || !slices.Equal(r.sent[2].Numbers, []uint64{1}) {
 		t.Errorf("sent %+v, want each ask, and then the first one again", r.sent)
+	}
+}
+
+// TestChannel_YoungAskRepeatsNoWatch: an ask that has only just been sent is no reason to repeat a long watch.
+func TestChannel_YoungAskRepeatsNoWatch(t *testing.T) {
+	r := newRig(t)
+	r.gateway.Leader = 1
+	r.ask(longWatch)
+	r.pass(resendEvery)
+	r.ask(dealing(1))
+	r.pass(resendEvery - tickEvery)
+	if len(r.sent) != 2 {
+		t.Errorf("sent %+v, want each ask once", r.sent)
 	}
 }

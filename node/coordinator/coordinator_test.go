@@ -46,6 +46,7 @@ type rig struct {
 	network     func(from actor.ID, s actor.Send) // takes the messages to other nodes; may be nil
 	subscribers map[*feed.Subscriber]actor.ID     // the subscriptions that have not ended, with their coordinators
 	answers     map[*Request]int                  // how often each ask was answered
+	senders     map[*Request]actor.ID             // who has sent each ask
 }
 
 // gateway answers surveys with a leadership, and leaves all else to a replica.
@@ -131,6 +132,7 @@ func newForkedRig(t *testing.T, format segment.StoreFormat, fork uint64) *rig {
 	r := &rig{T: t, env: actor.Env{Rand: actor.NewRand(1), Hooks: actor.NoHooks{}}, actors: map[actor.ID]actor.Actor{}}
 	r.subscribers = make(map[*feed.Subscriber]actor.ID)
 	r.answers = make(map[*Request]int)
+	r.senders = make(map[*Request]actor.ID)
 	store, err := core.Open(vfs.NewMem(vfs.MemOptions{}), core.Options{
 		Buckets: 1, Partitions: 1, SegmentSize: 64 << 10, Rand: r.env.Rand, Format: format,
 	})
@@ -186,6 +188,9 @@ func (r *rig) tell(to actor.ID, kind actor.Kind, body any) {
 func (r *rig) run(mail ...actor.Tell) {
 	for r.mail = mail; len(r.mail) > 0; r.mail = r.mail[1:] {
 		if m := r.mail[0]; r.actors[m.To] != nil {
+			if req, ok := m.Ev.Body.(*Request); ok {
+				r.senders[req] = m.Ev.From
+			}
 			r.env.Self, r.env.Out = m.To, actor.Effects{}
 			r.actors[m.To].Step(&r.env, &m.Ev)
 			r.actors[m.To].Flush(&r.env)

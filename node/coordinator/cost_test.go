@@ -23,6 +23,9 @@ func TestCost_CatalogChecks(t *testing.T) {
 	r.pass(checkEvery / 2)
 	var reads []actor.Instant
 	r.intercept = func(m actor.Tell) bool {
+		if m.Ev.Kind == feed.Unsubscribe {
+			t.Error("the subscription ends, although the filter is the same")
+		}
 		if l, ok := m.Ev.Body.(*replica.Lookup); ok && m.To == replica.ID(0) && isCatalogRead(l) {
 			reads = append(reads, r.env.Now)
 		}

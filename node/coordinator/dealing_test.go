@@ -62,7 +62,9 @@ func TestWatches(t *testing.T) {
 			case n < 14:
 				call := step - rand.Uint64n(4)
 				before := len(waiting)
-				r.ask(wire.GroupAsk{Op: wire.OpUnwatch, Call: call})
+				if !r.ask(wire.GroupAsk{Op: wire.OpUnwatch, Call: call}).answered {
+					t.Fatalf("seed %d: the end of a watch is not confirmed", seed)
+				}
 				end(func(w *Request) bool { return w.Call == call })
 				if len(waiting) == before {
 					woken = max(woken-1, 0)
@@ -194,6 +196,22 @@ func TestAsks_WaitForReadingOnlySoLong(t *testing.T) {
 			if req.answered != (i == 1) {
 				t.Errorf("after %v, operation %d is answered: %t", r.env.Now-req.arrivedAt, req.Op, req.answered)
 			}
+		}
+	}
+}
+
+// TestDeal_WaitsOnlyForMissingEvents: while an event is on its way, an ask that the ready events fill does not wait.
+func TestDeal_WaitsOnlyForMissingEvents(t *testing.T) {
+	for _, count := range []int{3, 4} {
+		r := newRig6(t)
+		r.state()
+		release := r.hold(func(m actor.Tell) bool { return m.To == ID(0) })
+		r.appendTo("s")
+		req := r.ask(dealing(count))
+		wasAtOnce := req.answered
+		release()
+		if wasAtOnce != (count == 3) || len(req.Answer.Dealt) != count {
+			t.Errorf("an ask for %d events gets %+v; at once: %t", count, req.Answer, wasAtOnce)
 		}
 	}
 }

@@ -127,6 +127,9 @@ func TestAfter_HeadFollowsUnwantedEvents(t *testing.T) {
 		if old := i - steps - steps/10; old >= 0 && through.Compare(places[old]) < 0 {
 			t.Fatalf("after %d events, the group has not passed event %d", i+1, old)
 		}
+		if n := len(r.leader().tables[0].ignored); n > ignoredMax {
+			t.Fatalf("after %d events, the table keeps %d of them", i+1, n)
+		}
 	}
 }
 

@@ -31,6 +31,9 @@ func (r *rig) account(t actor.Tell) {
 			r.checkAppend(c, &body.Transaction)
 		}
 	case *Request:
+		if sender, ok := r.senders[body]; ok && t.To != sender {
+			r.Errorf("the answer to an ask of %v goes to %v", sender, t.To)
+		}
 		r.answers[body]++
 		if r.answers[body] > 1 {
 			r.Errorf("the ask %+v is answered twice", body.GroupAsk)
@@ -51,6 +54,14 @@ func (r *rig) checkAccounts() {
 		}
 		if len(t.positions) > 0 || hasPositions(t.positions) {
 			r.Fatal("a table keeps the positions of events that it has read")
+		}
+		hasContent := slices.ContainsFunc(t.fetched, func(f feed.FetchedEvent) bool { return f.Recent != nil })
+		doneAsks := t.queue[len(t.queue):cap(t.queue)]
+		if hasContent || slices.ContainsFunc(doneAsks, func(req *Request) bool { return req != nil }) {
+			r.Fatal("a table keeps the content of a fetched event, or an ask that it has carried out")
+		}
+		if t.fetching != nil && !t.isAsking {
+			r.Fatal("a table waits for a fetch that is answered")
 		}
 		if t.group != nil {
 			memory += t.group.Size() * eventBytes
@@ -96,8 +107,8 @@ func (r *rig) checkAppend(c *Coordinator, txn *event.Transaction) {
 	if txn.ID == uuid.Nil || (first.ID == txn.ID) != (len(txn.Events) == 1) {
 		r.Errorf("only a single event has the id of its transaction, but the append is %+v", txn)
 	}
-	if first.Timestamp != r.env.Wall {
-		r.Errorf("an event has the timestamp %d at the time %d", first.Timestamp, r.env.Wall)
+	if first.Timestamp != r.env.Wall || !first.GivenID {
+		r.Errorf("at the time %d, the coordinator appends %+v", r.env.Wall, first)
 	}
 	size := 0
 	switch first.Name {

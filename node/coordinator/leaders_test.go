@@ -77,6 +77,12 @@ func TestLeaders_NextOneKnowsTheSameBatches(t *testing.T) {
 	for seed, site := range []string{"", "dealer/small-batches", "dealer/repeat-early"} {
 		r, groups := newBatchRig(t, 5)
 		r.env.Hooks = rarePath{site: site}
+		r.intercept = func(m actor.Tell) bool {
+			if m.Ev.Kind == replica.CorruptionFound {
+				t.Errorf("%s: a healthy log is reported: %v", site, m.Ev.Err)
+			}
+			return false
+		}
 		rand := actor.NewRand(uint64(seed))
 		for range 20 {
 			first := rand.Intn(len(groups))
@@ -84,7 +90,6 @@ func TestLeaders_NextOneKnowsTheSameBatches(t *testing.T) {
 			r.pass(2 * saveEvery)
 			want := r.leader().batches
 			r.startCoordinator(ID(0))
-			r.leader().opts.DataMax = batchOverhead + 30 // room for about two entries
 			r.state()
 			got := r.leader().batches
 			same := func(a, b storedProgress) bool {
@@ -95,6 +100,7 @@ func TestLeaders_NextOneKnowsTheSameBatches(t *testing.T) {
 				t.Fatalf("%s: the next leader knows %+v, want %+v", site, got, want)
 			}
 			r.startCoordinator(ID(0))
+			r.leader().opts.DataMax = batchOverhead + 30 // too small for all groups
 		}
 	}
 }

@@ -301,3 +301,15 @@ func TestUnpark_BeyondTheFirstRecords(t *testing.T) {
 	}
 	r.deal(named[0].Sequence, named[1].Sequence)
 }
+
+// TestAsks_LateAcknowledgementHasAnUnknownOutcome: its other receipts have counted when the ask becomes overdue.
+func TestAsks_LateAcknowledgementHasAnUnknownOutcome(t *testing.T) {
+	r := newEmptyRig(t, 60<<10)
+	receipts := r.failAll(1, true, func(int) string { return "" })
+	r.hold(func(m actor.Tell) bool { return m.Ev.Kind == replica.LookupReply })
+	req := r.ask(wire.GroupAsk{Op: wire.OpAck, Receipts: receipts})
+	r.pass(timeout)
+	if !errors.Is(req.Answer.Err, event.ErrTimeout) {
+		t.Errorf("the answer is %+v", req.Answer)
+	}
+}

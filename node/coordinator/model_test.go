@@ -352,6 +352,13 @@ func (m *model) operate() {
 		m.restart()
 		return
 	}
+	for _, j := range m.inState(jobParked) { // a receipt with the checksum of another event counts for nothing
+		if len(receipts) > 0 && !slices.Contains(jobs, j) {
+			foreign := j.Receipt
+			foreign.CRC++
+			receipts = append(receipts, foreign)
+		}
+	}
 	m.wantCount(0, wire.GroupAsk{Op: op, Receipts: receipts}, len(jobs))
 	for _, j := range jobs {
 		switch op {

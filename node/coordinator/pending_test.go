@@ -186,3 +186,60 @@ func TestConsumers_AsksOfOneInstant(t *testing.T) {
 		t.Errorf("the consumers are %+v", table.askers)
 	}
 }
+
+// TestReasons_OfOneAskKeepToTheirMemory: the limit also holds between the receipts of an ask.
+func TestReasons_OfOneAskKeepToTheirMemory(t *testing.T) {
+	r := newEmptyRig(t, 60<<10)
+	for i := range reasonBytesMin / event.ReasonMax {
+		r.appendTo(fmt.Sprint("t", i))
+	}
+	fail := wire.GroupAsk{Op: wire.OpFail, Time: idleMax, Reason: strings.Repeat("x", event.ReasonMax)}
+	for _, d := range r.ask(dealing(event.DealMax)).Answer.Dealt {
+		fail.Receipts = append(fail.Receipts, d.Receipt)
+	}
+	r.ask(fail)
+	if got := r.leader().tables[0].group.ReasonBytes(); got != reasonBytesMin/2 {
+		t.Errorf("the reasons take %d bytes", got)
+	}
+}
+
+// parkedFacts collects the reports of parked events.
+type parkedFacts struct {
+	actor.NoHooks
+	last []event.Dealt
+}
+
+func (f *parkedFacts) Observe(fact any) {
+	if parked, ok := fact.(*event.Parked); ok {
+		f.last = append(f.last, parked.Last)
+	}
+}
+
+// TestReasons_EachGetsAllItsTries: the failures of one reason do not count for the next. Each event is reported once.
+func TestReasons_EachGetsAllItsTries(t *testing.T) {
+	r := newEmptyRig(t, 60<<10)
+	facts := new(parkedFacts)
+	r.env.Hooks = facts
+	for i, failures := range []int{reasonTries - 1, reasonTries - 1, reasonTries, reasonTries - 1} {
+		left := failures
+		r.intercept = func(m actor.Tell) bool {
+			if appendedName(m) != "reason" || left == 0 {
+				return false
+			}
+			left--
+			m.Ev.Body.(*event.Append).Err = event.ErrUnavailable
+			r.mail = append(r.mail, actor.Tell{To: ID(0), Ev: actor.Event{Kind: event.AppendReply, Body: m.Ev.Body}})
+			return true
+		}
+		r.failAll(1, true, func(int) string { return "why" })
+		r.pass(2 * reasonTries * retryAfter)
+		d := r.ask(wire.GroupAsk{Op: wire.OpParked, Skip: uint64(i), Count: 1}).Answer.Dealt[0]
+		if (d.Reason == "") != (failures == reasonTries) {
+			t.Errorf("after %d failures, event %d has the reason %q", failures, i, d.Reason)
+		}
+		if want := (event.Dealt{Receipt: d.Receipt, Tries: 1, Cause: event.Failed}); len(facts.last) != i+1 ||
+			facts.last[i] != want {
+			t.Errorf("the reports are %+v, want %+v last", facts.last, want)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/internal/base/shares"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -190,5 +191,24 @@ func TestRead_OnlyConsumersGetTheWholeLimit(t *testing.T) {
 		if got := r.leader().tables[0].group.Len(); got != want {
 			t.Errorf("after operation %d, the group has %d events, want %d", op, got, want)
 		}
+		r.checkAccounts()
+		r.ask(dealing(1))
+		if got := r.leader().tables[0].group.Len(); got < want {
+			t.Errorf("below the hard limit, a leased stream keeps only %d events", got)
+		}
 	}
+}
+
+// TestRead_BeginsByTimeIfTheStartIsLost: bucket 0 was restored to a later state than the group's bucket.
+func TestRead_BeginsByTimeIfTheStartIsLost(t *testing.T) {
+	r := newRigOf(t, segment.Format7)
+	r.appendTo("earlier")
+	r.pass(actor.Second)
+	start := []event.Place{{Segment: 1, Offset: 1 << 15, CRC: 1}}
+	c := &Catalog{Create: &event.Group{Name: "new", Timeout: idleMax, Tries: 1, Start: start}}
+	r.tell(ID(0), CatalogRequest, c)
+	r.group, _ = Find(c.Groups, "new")
+	r.pass(actor.Second)
+	r.appendTo("later")
+	r.deal(4)
 }

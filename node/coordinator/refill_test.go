@@ -79,3 +79,32 @@ func checkRefill(t *testing.T, left, trimmed int) {
 	r.appendTo("s")
 	r.deal(event.Sequence(3 + left))
 }
+
+// TestRefill_NextLeaderKnowsTheLag: a progress does not say how many events a stream has left in the log.
+func TestRefill_NextLeaderKnowsTheLag(t *testing.T) {
+	const left = 5
+	r := newEmptyRig(t, 60<<10)
+	r.failAll(1, false, func(int) string { return "" })
+	for range left {
+		r.appendTo("t3")
+	}
+	r.appendTo("other")
+	r.ask(about(wire.OpAck, r.deal(4 + left)[0]))
+	r.pass(2 * saveEvery)
+	r.startCoordinator(ID(0))
+	r.intercept = func(m actor.Tell) bool {
+		if s, ok := m.Ev.Body.(*replica.Survey); ok && m.To == ID(0) {
+			for _, source := range s.Sources {
+				next := uint64(r.log.NextSequence(source.Partition))
+				if source.Stream != nil {
+					next = 1 + left
+				}
+				s.Next = append(s.Next, next)
+			}
+		}
+		return false
+	}
+	if s := r.state(); s.Lag != 1+left {
+		t.Errorf("the state is %+v", s)
+	}
+}

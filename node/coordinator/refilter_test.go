@@ -162,3 +162,15 @@ func TestRefilter_OutlastsItsRequest(t *testing.T) {
 		t.Errorf("the answer is %+v", req.Answer)
 	}
 }
+
+// TestRefilter_AnswerNeedsLeaderAndTerm: a change of either one keeps the answer back.
+func TestRefilter_AnswerNeedsLeaderAndTerm(t *testing.T) {
+	for _, lead := range []event.Leadership{{}, {Leader: 1}, {Term: 1}} {
+		r := newEmptyRig(t, 60<<10)
+		update := r.setNames("e")
+		r.gateway.Leadership = lead
+		if req := r.ask(update); req.answered != (lead.Leader == 0 && lead.Term == 0) {
+			t.Errorf("with %+v, the update is answered: %t", lead, req.answered)
+		}
+	}
+}

@@ -15,12 +15,15 @@ import (
 // the sequence of the first, and none with that of the second.
 func TestRewind_OpenEventOfAnotherHistory(t *testing.T) {
 	const firstEvents = 2 // the entry behind the first one of the term
-	for i, fork := range []uint64{firstEvents, 0, firstEvents, 0} {
-		format := segment.Format6 + segment.StoreFormat(i/2)
+	for i, fork := range []uint64{firstEvents, 0, firstEvents, 0, firstEvents} {
+		format := segment.Format6 + segment.StoreFormat(i/2%2)
 		r := newForkedRig(t, format, fork)
 		foreign := group.Progress{
 			Head: event.Place{Segment: 1, Offset: 1 << 15, CRC: 1},
 			Open: []group.Open{{Tries: 2}, {Ref: event.Ref{Sequence: 7}}},
+		}
+		if i == 4 { // the group can be loaded as it is
+			foreign.Open = foreign.Open[:1]
 		}
 		id := event.NewTransactionID(r.env.Rand)
 		own := r.actors[ID(0)].(*Coordinator).ownStream(group.ProgressStream(r.group))

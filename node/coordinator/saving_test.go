@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/segment"
+	"sierradb/internal/base/progress"
 	"sierradb/node/wire"
 )
 
@@ -72,9 +74,8 @@ func TestSave_FirstPassAfterAQuietTimeIsSaved(t *testing.T) {
 
 // parkEachTick parks two events in each of 15 ticks. If these have a reason, each append takes a tick. The results are
 // the names of the appended reasons and progresses in order, and the times of the progresses.
-func parkEachTick(t *testing.T, reason string, isStopping bool) (r *rig, names []string, saves []actor.Instant) {
+func (r *rig) parkEachTick(reason string, isStopping bool) (names []string, saves []actor.Instant) {
 	const events = 30
-	r = newRig6(t)
 	r.ask(about(wire.OpAck, r.deal(0, 1, 2)[2]))
 	for i := range events {
 		r.appendTo(fmt.Sprint("t", i))
@@ -87,10 +88,11 @@ func parkEachTick(t *testing.T, reason string, isStopping bool) (r *rig, names [
 	var held []actor.Tell
 	r.intercept = func(m actor.Tell) bool {
 		name := appendedName(m)
-		if name == "progress" {
+		isProgress := name == "progress" || name == progress.EventName
+		if isProgress {
 			saves = append(saves, r.env.Now)
 		}
-		if name == "progress" || name == "reason" {
+		if isProgress || name == "reason" {
 			names = append(names, name)
 		}
 		isHeld := name != "" && reason != ""
@@ -110,21 +112,24 @@ func parkEachTick(t *testing.T, reason string, isStopping bool) (r *rig, names [
 		r.run(arrived...)
 		r.pass(tickEvery)
 	}
-	return r, names, saves
+	return names, saves
 }
 
 // TestSave_WhileEventsKeepBeingParked: without reasons, a progress is saved once in parkEvery. Reasons go before a
 // progress, but hold it up only for saveEvery, and only for one append if the node stops.
 func TestSave_WhileEventsKeepBeingParked(t *testing.T) {
-	r, _, saves := parkEachTick(t, "", false)
-	r.wantPace(saves, 16, parkEvery)
-	r, names, saves := parkEachTick(t, "why", false)
-	r.wantPace(saves, 2, saveEvery)
-	if names[0] != "reason" {
-		t.Errorf("the appends are %v", names)
-	}
-	_, names, _ = parkEachTick(t, "why", true)
-	if len(names) < 6 || names[0] != "reason" || len(slices.Compact(slices.Clone(names))) != len(names) {
-		t.Errorf("before a stop, the appends are %v", names)
+	for _, format := range []segment.StoreFormat{segment.Format6, segment.Format7} {
+		r := newRigOf(t, format)
+		_, saves := r.parkEachTick("", false)
+		r.wantPace(saves, 16, parkEvery)
+		names, saves := newRigOf(t, format).parkEachTick("why", false)
+		r.wantPace(saves, 2, saveEvery)
+		if names[0] != "reason" {
+			t.Errorf("format %d: the appends are %v", format, names)
+		}
+		names, _ = newRigOf(t, format).parkEachTick("why", true)
+		if len(names) < 6 || names[0] != "reason" || len(slices.Compact(slices.Clone(names))) != len(names) {
+			t.Errorf("format %d: before a stop, the appends are %v", format, names)
+		}
 	}
 }

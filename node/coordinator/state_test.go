@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"slices"
 	"testing"
 
 	"sierradb/core/deletion"
@@ -28,7 +29,8 @@ func (r *rig) trim(stream string, first event.Version) {
 // TestTrimmed_CountsAsMissedOnce: wherever an event is when it is trimmed, no list shows it or its reason afterwards,
 // no consumer gets it, and each later leader counts it as missed.
 func TestTrimmed_CountsAsMissedOnce(t *testing.T) {
-	for _, where := range []string{"unread", "ready", "leased", "delayed", "parked"} {
+	places := []string{"unread", "ready", "leased", "delayed", "parked"}
+	for i, where := range slices.Repeat(places, 2) {
 		r := newRigOf(t, segment.Format7)
 		var first event.Dealt
 		if where != "unread" {
@@ -53,6 +55,9 @@ func TestTrimmed_CountsAsMissedOnce(t *testing.T) {
 				t.Errorf("parked are %+v, want the event without its reason", parked)
 			}
 			r.ask(wire.GroupAsk{Op: wire.OpReplay})
+		}
+		if i >= len(places) && r.state().Missed != 1 { // the state must not depend on an earlier list
+			t.Errorf("%s: the event does not count as missed at once", where)
 		}
 		for range 2 {
 			pending := r.ask(wire.GroupAsk{Op: wire.OpPending, Count: 1}).Answer.Dealt
