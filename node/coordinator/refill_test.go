@@ -53,7 +53,8 @@ func checkRefill(t *testing.T, left, trimmed int) {
 	lookups := 0
 	r.intercept = func(m actor.Tell) bool {
 		if l, ok := m.Ev.Body.(*replica.Lookup); ok && m.To == ID(0) && isRefill(l) {
-			if lookups++; lookups > max(len(want), 1) {
+			lookups++
+			if lookups > max(len(want), 1) {
 				t.Fatalf("%d left, %d trimmed: the group keeps looking up the stream", left, trimmed)
 			}
 		}

@@ -210,7 +210,8 @@ func (u *unreadableRun) spoil(m actor.Tell) (isTaken bool) {
 	if i < 0 {
 		return m.Ev.Kind == replica.CorruptionFound // the log needs no repair
 	}
-	if u.strikes = append(u.strikes, u.env.Now); len(u.strikes) > 100 {
+	u.strikes = append(u.strikes, u.env.Now)
+	if len(u.strikes) > 100 {
 		u.Fatal("the coordinator keeps reading without a pause")
 	}
 	switch u.fault.name {
@@ -237,7 +238,8 @@ func TestRead_UnreadableFirstCommit(t *testing.T) {
 	var reads []actor.Instant
 	r.intercept = func(m actor.Tell) bool {
 		if l, ok := m.Ev.Body.(*replica.Lookup); ok && m.To == ID(0) && isRecall(l) {
-			if reads = append(reads, r.env.Now); len(reads) > 100 {
+			reads = append(reads, r.env.Now)
+			if len(reads) > 100 {
 				t.Fatal("the coordinator keeps reading without a pause")
 			}
 			l.Positions, l.Err = nil, event.ErrCorrupt
