@@ -84,11 +84,12 @@ final class Difference {
     }
 
     /**
-     * In a state, a collection with an order must come back with one. If it can't grow, or if the copy is of a library,
-     * which may keep an order without saying so, it is enough that the elements are in the same order.
+     * In a state, a collection with an order must come back with one, and not newly sorted. If it can't grow, or if the
+     * copy is of a library, which may keep an order without saying so, it is enough that the elements are in the same
+     * order.
      */
     private Optional<String> inCollection(Object a, Object b, Collection<?> one, Collection<?> other) {
-        boolean losesOrder = isState && isOrdered(one) && !isOrdered(other);
+        boolean losesOrder = isState && isOrdered(one) && (!isOrdered(other) || sortingOf(b) > sortingOf(a));
         if (losesOrder && SharedParts.isMutable(a) && SharedParts.isOfJdk(b.getClass())) {
             return Optional.of("");
         }

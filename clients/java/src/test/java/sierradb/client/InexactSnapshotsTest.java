@@ -20,6 +20,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.UUID;
+import java.util.function.Function;
 import org.junit.jupiter.api.Test;
 
 /** A state may equal its copy from a snapshot, and still answer later events in another way. */
@@ -103,6 +104,16 @@ class InexactSnapshotsTest extends WithServer {
         Set<DayOfWeek> days = EnumSet.of(DayOfWeek.MONDAY);
         assertEquals(Optional.of("state"), Difference.afterEncoding(days, new HashSet<>(days), Set::size, true));
         assertEquals(Optional.empty(), Difference.afterEncoding(days, EnumSet.copyOf(days), Set::size, true));
+    }
+
+    @Test
+    void aSortedCopyLosesTheOrderOfInsertion() {
+        Set<String> sorted = new TreeSet<>(Set.of("a", "b"));
+        Function<Set<String>, Optional<String>> partOf = set -> Difference.afterEncoding(set, sorted, Set::size, true);
+        assertEquals(Optional.of("state"), partOf.apply(new LinkedHashSet<>(sorted)));
+        assertEquals(Optional.of("state[]"), partOf.apply(readOnly("b", "a")));
+        assertEquals(Optional.empty(), partOf.apply(Collections.unmodifiableSet(new TreeSet<>(sorted))));
+        assertEquals(Optional.empty(), partOf.apply(new HashSet<>(sorted)));
     }
 
     @Test
