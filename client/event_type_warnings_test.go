@@ -160,6 +160,25 @@ func TestEventType_NewTakesDefaultsAndOmittedZeros(t *testing.T) {
 	wantWarning(t, "field=data.offer.Off.Cents", making(hidden))
 }
 
+// A reminder has defaults for the fields that omitempty leaves out, so it can store neither false nor 0.
+type reminder struct {
+	IsOn  bool `json:",omitempty"`
+	Tries int  `json:",omitempty"`
+}
+
+func (r *reminder) UnmarshalJSON(text []byte) error {
+	type plain reminder
+	*r = reminder{IsOn: true, Tries: 3}
+	return json.Unmarshal(text, (*plain)(r))
+}
+
+func TestEventType_NewWarnsIfADefaultReplacesFalseOr0(t *testing.T) {
+	wantWarning(t, "", making(reminder{IsOn: true, Tries: 1}))
+	wantWarning(t, "field=data.IsOn", making(reminder{Tries: 1}))
+	wantWarning(t, "field=data.Tries", making(reminder{IsOn: true}))
+	wantWarning(t, "field=data.Of.IsOn", making(struct{ Of reminder }{}))
+}
+
 func TestEventType_UnknownFieldsHideNoChange(t *testing.T) {
 	kind := client.EventType[login]{Name: uuid.NewString()}
 	for i := range 10 {

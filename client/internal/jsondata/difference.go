@@ -29,10 +29,20 @@ type visit struct {
 	of   reflect.Type
 }
 
-// compare takes addressable values. A zero value has nothing to lose, so a default may come back in its place.
+// compare takes addressable values.
 func (c comparison) compare(a, b reflect.Value) (path string, differs bool) {
 	path, differs = c.compareParts(a, b)
-	return path, differs && !a.IsZero() && !saysEqual(pointerTo(a), pointerTo(b))
+	return path, differs && !isUnset(a) && !saysEqual(pointerTo(a), pointerTo(b))
+}
+
+// isUnset reports whether a value is nil or the empty text, so that a default may come back in its place. A program may
+// mean false and 0, which omitempty leaves out all the same.
+func isUnset(v reflect.Value) bool {
+	switch v.Kind() {
+	case reflect.Func, reflect.Interface, reflect.Map, reflect.Pointer, reflect.Slice, reflect.String:
+		return v.IsZero()
+	}
+	return false
 }
 
 func (c comparison) compareParts(a, b reflect.Value) (path string, differs bool) {
