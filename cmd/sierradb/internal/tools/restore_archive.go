@@ -90,6 +90,8 @@ func (c *restoreCall) spaceAdvice() string {
 		return "use a larger disk, or restore without --set"
 	case c.compact || len(c.args) > 2:
 		return "use a larger disk"
+	case !isArchive(c.args[0]):
+		return "use a larger disk, or leave out deleted events with --compact, which needs the archive as the source"
 	}
 	return "use a larger disk, or leave out deleted events with --compact"
 }
@@ -107,7 +109,7 @@ func (c *restoreCall) archiveAdvice(err error) error {
 	if errors.Is(err, backup.ErrNoArchive) {
 		return fmt.Errorf("%w: restore without --compact, and the server compacts the new database", err)
 	}
-	if errors.Is(err, vfs.ErrNoSpace) && len(c.restored) > 0 {
+	if errors.Is(err, vfs.ErrNoSpace) && len(c.restored)+len(c.older) > 0 {
 		return fmt.Errorf("%w: %s", err, c.spaceAdvice())
 	}
 	if archive.IsCorrupt(err) && !c.acceptLoss {

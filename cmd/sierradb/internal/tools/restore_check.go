@@ -43,8 +43,13 @@ func (c *restoreCall) checkSources(from []string, to string) (int, error) {
 	needsSearch := c.undo != nil || c.until != nil && !c.isAmongPoints()
 	c.cluster = first.Cluster
 	for _, name := range c.older {
-		if _, _, err := c.openStoreOrArchive(name, anyFrames); err != nil {
+		fs, id, err := c.openStoreOrArchive(name, anyFrames)
+		if err != nil {
 			return 0, err
+		}
+		if !c.compact && (c.buckets == 0 || c.buckets == first.Buckets) { // the new logs get its trimmed events
+			older, _ := inspect.StoredSize(fs, id) // an estimate must not stop a restore
+			size = max(size, older)
 		}
 	}
 	if c.buckets > first.Partitions {

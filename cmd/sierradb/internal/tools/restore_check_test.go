@@ -1,12 +1,15 @@
 package tools
 
 import (
+	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/google/uuid"
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/vfs"
 )
 
 func TestRestore_Check(t *testing.T) {
@@ -25,5 +28,35 @@ func TestRestore_Check(t *testing.T) {
 	wantRun(t, "restore --check to data", cmdline.ExitError, "it holds a database")
 	if made := glob(t, "new"); len(made) > 0 {
 		t.Errorf("the check has made %q", made)
+	}
+}
+
+// The new directory gets the trimmed events that the server has compacted, and that the archive still has.
+func TestRestore_NeedsRoomForOlderSources(t *testing.T) {
+	t.Chdir(t.TempDir())
+	var id string
+	withArchive(t, "data", func(c *client.Client) {
+		appendShipped(t, c, 30, "to", 30)
+		ask(t, c, "ETRIM", "order-1", "MAXLEN", 1)
+		awaitCompaction(t, c)
+		id = appendShipped(t, c, 1, "to", 31)
+	})
+	size := func(line string) int64 {
+		var checked struct{ Bytes int64 }
+		must(t, json.Unmarshal([]byte(runTool(strings.Fields("restore --check --json "+line)...).stdout), &checked))
+		return checked.Bytes
+	}
+	goBack := "--before " + id + " --undo-from to "
+	compacted, archived := size("data new"), size("to new")
+	if got := size(goBack + "data new"); got != archived || got <= compacted {
+		t.Errorf("the check expects %d bytes; the directory has %d, and the archive %d", got, compacted, archived)
+	}
+	if got := size(goBack + "--set bucket.count=2 data new"); got != compacted {
+		t.Errorf("without trimmed events, the check expects %d bytes, want %d", got, compacted)
+	}
+	c := &restoreCall{toolCall: &toolCall{args: []string{"data", "new"}}}
+	c.older = []string{"to"}
+	if err := c.advice(vfs.ErrNoSpace); !strings.Contains(err.Error(), "--compact, which needs the archive") {
+		t.Errorf("a full disk gives %q", err)
 	}
 }
