@@ -123,6 +123,9 @@ func TestUndo_PurgeOutlastsARestoreToAMoment(t *testing.T) {
 		goBack := backup.PlanOptions{Until: &backup.Until{Time: moment}, AcceptLoss: true, Now: h.Now()}
 		_, to := restore(t, goBack, h.archived()...)
 		wantStreams(t, to, map[string]string{"a": "ttk", "b": "kk"})
+		if got := readLogs(t, to)[0].Archival().Purged; got >= readLogs(t, h.FS)[0].Archival().Purged {
+			t.Errorf("with a late trim %t, the purge covers future trims, up to %x", isTrimLate, got)
+		}
 
 		o := backup.PlanOptions{Undo: &backup.Undo{Since: since, Prefix: "a"}, Older: copied}
 		spared := refusal[*backup.NothingToUndoError](t, o, []backup.Source{{FS: to}}).Spared
