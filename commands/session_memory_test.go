@@ -276,6 +276,21 @@ func TestSession_BorrowsForSearches(t *testing.T) {
 	}
 }
 
+// A listing begins with the memory for a short list.
+func TestSession_BorrowsForALongListing(t *testing.T) {
+	h := newHarness(t, Builtin(), newFakeStore(), Options{Budget: true, FreeBytes: 600})
+	h.input(lines("ESTREAMS COUNT 1000"))
+	h.lend(h.loans[0].Least, false)
+	if q := h.store.pending[0].Body.(*event.Query); h.s.allowsSearch(q, 1000) {
+		t.Fatalf("the store may list 1000 streams with a loan of %d bytes", h.s.lent)
+	}
+	h.answer(0)
+	h.lend(h.loans[1].Least, false)
+	if q := h.store.pending[0].Body.(*event.Query); !h.s.hasMissed(q) || !h.s.allowsSearch(q, 1000) {
+		t.Errorf("the listing can't go on with a loan of %d bytes", h.s.lent)
+	}
+}
+
 // The first lookup of an EGET may miss when its client is gone, and the session has dropped its pipeline.
 func TestSession_AllowsNoSearchAfterItsEnd(t *testing.T) {
 	h := newHarness(t, Builtin(), newFakeStore(), Options{Budget: true})

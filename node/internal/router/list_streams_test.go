@@ -30,6 +30,7 @@ type listing struct {
 	limit    int
 	piece    int
 	reserved int // for so many streams, as a session would
+	emptied  int // so many of the first buckets have no streams after the first round
 
 	rounds, named int // named counts the streams of all answers
 }
@@ -62,6 +63,7 @@ func (c *listing) page(t *testing.T) (ids []string, more bool) {
 				return sink.ids, q.More
 			}
 		}
+		clear(c.buckets[:c.emptied])
 	}
 	t.Fatal("the listing does not end")
 	return nil, false
@@ -128,6 +130,23 @@ func TestListStreams_FillsThePageWithinItsMemory(t *testing.T) {
 		if deleted == 0 && run == 1 && c.named > 5*(full+optional.ShortListing)+2*optional.ListingSlack*len(c.buckets) {
 			t.Errorf("%s: the buckets name %d streams in %d rounds", what, c.named, c.rounds)
 		}
+	}
+}
+
+// If the buckets that are asked again have lost their streams meanwhile, the page needs more from the others.
+func TestListStreams_SkipsNoneAfterAnAnswerHasShrunk(t *testing.T) {
+	c := listing{buckets: make([][]event.StreamEnd, 32), limit: 100, piece: pieceMax, emptied: 9}
+	var want []string
+	for n := range 1000 {
+		id, b := fmt.Sprintf("%05d", n), n%c.emptied
+		if n >= 200 {
+			b = c.emptied + n%(len(c.buckets)-c.emptied)
+			want = append(want, id)
+		}
+		c.buckets[b] = append(c.buckets[b], event.StreamEnd{Stream: event.StreamKey{ID: id}})
+	}
+	if got, more := c.page(t); !slices.Equal(got, want[:c.limit]) || !more {
+		t.Errorf("the page is %q, and has_more is %t", got, more)
 	}
 }
 
