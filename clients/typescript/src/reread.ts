@@ -16,7 +16,7 @@ export function rereader<T>(codec: Codec<T>, log: UnknownFields<T>) {
       const known = checked.size;
       const added = known < checksMax ? addedParts(schema === undefined ? json : stored(), data) : [];
       for (const [path] of added) checked.add(`${String(schema)}${path}`);
-      const place = checked.size > known ? varyingPart(data, added, () => read(stored())) : undefined;
+      const place = checked.size > known ? varyingPart(data, added, stored, read) : undefined;
       if (place !== undefined) {
         log.once(`seems to get a new value in the field ${nameOf(place.slice(place.lastIndexOf('.') + 1))} at each read, so loads and rebuilds ` +
           'differ: give it a constant default, or derive it from the stored fields');
@@ -33,17 +33,21 @@ function addedParts(stored: unknown, read: unknown): [string, unknown][] {
   const found: [string, unknown][] = [];
   if (stored === read || !hasParts(stored) || !hasParts(read)) return found;
   for (const key in read) {
-    const before = stored[key];
     const after = read[key];
-    if (before === after || after === undefined || after === null) continue;
-    const parts: [string, unknown][] = before === undefined || before === null ? [['', after]] : addedParts(before, after);
+    if (stored[key] === after || after === undefined || after === null) continue;
+    const parts: [string, unknown][] = stored[key] === undefined || stored[key] === null ? [['', after]] : addedParts(stored[key], after);
     for (const [path, value] of parts) found.push([Array.isArray(read) ? path : `.${key}${path}`, value]);
   }
   return found;
 }
 
-/** Two reads within one millisecond get the same time from the clock, so a part with exactly that time varies, too. */
-function varyingPart(data: unknown, added: [string, unknown][], readAgain: () => unknown): string | undefined {
+/**
+ * Two reads within one millisecond get the same time from the clock, so a part with exactly that time varies, too. That does not hold if
+ * the event has stored that time, as in a test, or if fake timers stand at 0.
+ */
+function varyingPart<T>(data: T, added: [string, unknown][], stored: () => unknown, read: (json: unknown) => T): string | undefined {
   const now = Date.now();
-  return differenceOf(data, readAgain()) ?? added.find(([, part]) => (part instanceof Date || typeof part === 'string' ? +new Date(part) : part) === now)?.[0];
+  const isNow = (part: unknown) => now > 0 && (part instanceof Date || typeof part === 'string' ? +new Date(part) : part) === now;
+  const hasNow = (json: unknown): boolean => (hasParts(json) ? Object.values(json).some(hasNow) : isNow(json) || json === now / 1000);
+  return differenceOf(data, read(stored())) ?? added.find(([, part]) => isNow(part) && !hasNow(stored()))?.[0];
 }

@@ -80,6 +80,19 @@ test('data that depends on more than the stored event gets a warning', (t) => {
   assert.match(warnings.join(), /new value in the field id/);
 });
 
+test('a stored time is no default, even if it is the present millisecond', (t) => {
+  const warnings = warningsOf(t);
+  const now = Date.UTC(2026, 2, 31, 21, 30);
+  const clock = t.mock.method(Date, 'now', () => now);
+  const read = (decode: (json: unknown) => unknown, data: unknown) => eventType('Paid', { decode }).read(given({ stream: 's', name: 'Paid', data })[0]!);
+  for (const at of ['2026-03-31T23:30:00+02:00', now, now / 1000]) {
+    read((json) => ({ ...(json as object), paidAt: new Date(now) }), { payments: [{ at }] });
+  }
+  clock.mock.mockImplementation(() => 0); // where fake timers begin
+  read((json) => ({ fee: 0, ...(json as object) }), { cents: 100 });
+  assert.deepEqual(warnings, []);
+});
+
 test("the application's own schema gets a warning", (t) => {
   const warnings = warningsOf(t);
   for (const schema of [3, 'secret', 'secret']) given(Paid.new('s', { cents: 1 }, { metadata: { schema } }));
