@@ -166,6 +166,16 @@ def test_the_keys_of_a_dict_do_not_slow_down_all_reads(schema, monkeypatch):
     assert len(checks) == 102
 
 
+@pytest.mark.parametrize("visit", [{"at": "2026-03-01T10:00:00.000Z"}, {"at": "2026-03-01T10:00:00Z", "note": "x"}])
+def test_the_keys_of_a_dict_do_not_hide_a_new_field(visit, caplog):
+    visits = dict[str, create_model("Visit", at=(datetime, ...))]
+    issued = EventType("Issued", create_model("Shop", visits=(visits, ...), seller=(Customer, ...)), unread=["note"])
+    for n in range(300):
+        issued.read(stored({"visits": {f"guest{n}": visit}, "seller": {"id": 1}}))
+    issued.read(stored({"visits": {}, "seller": {"id": 1, "fee": 5}}))
+    assert dropped(caplog) == ["fee"]
+
+
 def test_a_warning_looks_at_a_sample_and_a_refusal_at_each_event(caplog, monkeypatch):
     comparisons = calls_of(monkeypatch, _event_types, "difference")
     rounded = EventType("Issued", Codec(round, float))

@@ -176,10 +176,9 @@ class EventType(Generic[Data]):
             shape = (schema, shape_of(value, self._checks[schema].watched)) if is_due else None
         except RecursionError:
             return None
-        if shape in self._shapes:
-            return None
-        self._checked += 1
-        return shape
+        is_new = shape not in self._shapes
+        self._checked += is_new
+        return shape if is_new else None
 
     def _check(self, payload: bytes, schema: int, shape: Hashable, data: Data) -> None:
         """Finds what a read has dropped, converted or made up. That takes an encoding and a second read."""

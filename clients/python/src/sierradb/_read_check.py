@@ -10,7 +10,6 @@ Fields = dict[Path, list[Any]]
 _FIELDS_MAX = 1000
 _NESTED_MAX = 200  # lower, so that the keys of a map leave room for the outer fields
 _VALUES_PER_TRY = 200  # a try with a larger event takes longer, and so counts as several
-_DIGITS = re.compile(r"[0-9]+$")
 _DAY = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 
 
@@ -35,7 +34,8 @@ class FieldCheck:
         self.watched: set[str] = set()  # the fields whose only value so far may happen to equal their default
         self._rewrite = rewrite
         self._first: dict[str, int] = {}  # the hash of each field's first value
-        self._is_used: dict[Path, bool] = {(): True}
+        self._tried: set[Path] = {()}
+        self._named: set[str] = set()
         self._tries = 0
 
     def lost(self, value: Any, stored: Fields, kept: Fields, wrong: object) -> Iterator[str]:
@@ -45,16 +45,18 @@ class FieldCheck:
                 is_same = self._first.setdefault(path[-1], hash(_leaves(values))) == hash(_leaves(values))
                 (self.watched.add if is_same else self.watched.discard)(path[-1])
         changed = [path for path, values in stored.items() if _leaves(values) != _leaves(kept.get(path, []))]
-        return self.unused(value, changed, wrong)
+        # Each value of a map may be stored in another spelling, so half of the tries are left for missing fields.
+        due = (path for path in changed if path not in kept or not path[1:] or self._tries < _NESTED_MAX // 2)
+        return self.unused(value, due, wrong)
 
     def unused(self, value: Any, paths: Iterable[Path], wrong: object = _UNUSABLE) -> Iterator[str]:
-        """It tries each field once, and names no part of a field that it has named."""
-        for path in paths:
-            if path not in self._is_used and self._tries < (_NESTED_MAX if path[1:] else _FIELDS_MAX):
-                is_reached = self._is_used.get(path[:-1], True)
-                self._is_used[path] = is_reached and self._uses(value, path, wrong)
+        """It tries each field once, and passes over the keys that it has named, and their parts."""
+        for path in filter(self._named.isdisjoint, (path for path in paths if path not in self._tried)):
+            if self._tries < (_NESTED_MAX if path[1:] else _FIELDS_MAX):
+                self._tried.add(path)
                 self._tries += 1 + sum(map(len, fields_of(value).values())) // _VALUES_PER_TRY
-                if is_reached and not self._is_used[path]:
+                if not self._uses(value, path, wrong):
+                    self._named.add(path[-1])
                     yield path[-1]
 
     def _uses(self, value: Any, path: Path, wrong: object) -> bool:
@@ -109,7 +111,7 @@ def converted(stored: Fields, kept: Fields) -> Iterator[str]:
     """The fields that have got another type of JSON, or whose digits have become a time."""
     for path, values in stored.items():
         if path and (others := kept.get(path)):
-            is_time = _count(_DIGITS, values) > _count(_DIGITS, others) and _count(_DAY, others)
+            is_time = _count(str.isdigit, values) > _count(str.isdigit, others) and _count(_DAY.match, others)
             if is_time or _kinds(values) - _kinds(others):
                 yield path[-1]
 
@@ -122,5 +124,5 @@ def _kinds(values: list[Any]) -> set[type]:
     return {int if type(value) is float else type(value) for value in values}
 
 
-def _count(form: re.Pattern[str], values: list[Any]) -> int:
-    return sum(type(value) is str and form.match(value) is not None for value in values)
+def _count(has_form: Callable[[str], object], values: list[Any]) -> int:
+    return sum(type(value) is str and bool(has_form(value)) for value in values)
