@@ -128,6 +128,20 @@ def test_a_computed_field_may_have_another_value_than_the_stored_one(own, caplog
     assert dropped(caplog) == ["fee"]
 
 
+@pytest.mark.parametrize("wraps", [False, True])
+def test_a_computed_field_does_not_hide_a_new_field_of_its_name(wraps, caplog):
+    order = create_model("Order", lines=(list[Line], ...))
+    wrapping = Codec(lambda m: {"v": m.model_dump(by_alias=True)}, lambda v: order.model_validate(v["v"]))
+
+    def read(data):
+        EventType("Issued", wrapping if wraps else order).read(stored({"v": data} if wraps else data))
+
+    read({"lines": [{"netCents": 100, "grossCents": 119}]})
+    assert not caplog.text
+    read({"lines": [{"netCents": 100, "grossCents": 200}], "grossCents": 200})
+    assert dropped(caplog) == ["grossCents"]
+
+
 def test_a_model_that_can_not_be_encoded_is_still_read(caplog):
     class Booking(BaseModel, arbitrary_types_allowed=True):
         seat: Annotated[Seat, BeforeValidator(lambda number: Seat(number))]

@@ -140,7 +140,7 @@ class EventType(Generic[Data]):
             if schema == self._schema and not self._has_code:
                 return self._codec.decode(value)
             if schema != self._schema:
-                self._unknown.warn(list(self._checks[schema].unused(value, fields_of(value))))
+                self._unknown.warn([path[-1] for path in self._checks[schema].unused(value, fields_of(value))])
             shape = self._new_shape(schema, value)
             data = self._decode(schema, value)
             if shape:
@@ -199,7 +199,7 @@ class EventType(Generic[Data]):
 
     def _compare(self, value: Any, stored: Fields, kept: Fields, data: Data) -> None:
         lost = self._checks[self._schema].lost(value, stored, kept, self._wrong)
-        self._unknown.warn([key for key in lost if not is_computed(data, key)])
+        self._unknown.warn([path[-1] for path in lost if not is_computed(data, kept, path)])
         if self._refuses and stored.keys() - kept.keys():  # the line in the README of 0.9.0 has stored no aliases
             named = fields_of(dump(data, by_alias=False))
             kept = min(kept, named, key=lambda form: len([*stored.keys() - form.keys(), *converted(stored, form)]))

@@ -5,6 +5,7 @@ from functools import partial
 from typing import Any
 
 from ._codec import Codec, Form, Misfit, codec_of
+from ._read_check import Fields, Path, fields_of
 
 
 def is_model(kind: Any) -> bool:
@@ -43,9 +44,11 @@ def dump(data: Any, by_alias: bool, **options: bool) -> Any:
     return data.model_dump(mode="json", by_alias=by_alias, warnings=False, **options)  # a warning would quote the data
 
 
-def is_computed(data: Any, key: str) -> bool:
+def is_computed(data: Any, kept: Fields, path: Path) -> bool:
     try:  # for a round trip, pydantic leaves out each computed_field
-        whole, rest = (str([dump(data, alias, round_trip=trip) for alias in (True, False)]) for trip in (False, True))
+        whole, rest = ([dump(data, alias, round_trip=trip) for alias in (True, False)] for trip in (False, True))
     except Exception:  # the data is no model, or only the program's own codec can encode it
         return False
-    return whole.count(f"{key!r}: ") > rest.count(f"{key!r}: ")
+    # Another part of the model may compute a field of the same name. The program's own codec may move all fields.
+    is_written = path in kept or any(type(o) is dict and path[-1] in o for o in fields_of(whole).get(path[:-1], []))
+    return is_written and str(whole).count(f"{path[-1]!r}: ") > str(rest).count(f"{path[-1]!r}: ")

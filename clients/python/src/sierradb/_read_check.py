@@ -38,7 +38,7 @@ class FieldCheck:
         self._named: set[str] = set()
         self._tries = 0
 
-    def lost(self, value: Any, stored: Fields, kept: Fields, wrong: object) -> Iterator[str]:
+    def lost(self, value: Any, stored: Fields, kept: Fields, wrong: object) -> Iterator[Path]:
         """`unused` for a codec, which is tried only with the fields that have not come back as they were stored."""
         for path, values in stored.items():
             if path and (path[-1] in self.watched or (path[-1] not in self._first and len(self._first) < _NESTED_MAX)):
@@ -49,7 +49,7 @@ class FieldCheck:
         due = (path for path in changed if path not in kept or not path[1:] or self._tries < _NESTED_MAX // 2)
         return self.unused(value, due, wrong)
 
-    def unused(self, value: Any, paths: Iterable[Path], wrong: object = _UNUSABLE) -> Iterator[str]:
+    def unused(self, value: Any, paths: Iterable[Path], wrong: object = _UNUSABLE) -> Iterator[Path]:
         """It tries each field once, and passes over the keys that it has named, and their parts."""
         for path in filter(self._named.isdisjoint, (path for path in paths if path not in self._tried)):
             if self._tries < (_NESTED_MAX if path[1:] else _FIELDS_MAX):
@@ -57,7 +57,7 @@ class FieldCheck:
                 self._tries += 1 + sum(map(len, fields_of(value).values())) // _VALUES_PER_TRY
                 if not self._uses(value, path, wrong):
                     self._named.add(path[-1])
-                    yield path[-1]
+                    yield path
 
     def _uses(self, value: Any, path: Path, wrong: object) -> bool:
         try:
