@@ -16,11 +16,10 @@ _DAY = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 class _Unusable:
     """Stands in for a field's value. Python itself refuses most other uses of it."""
 
-    def __eq__(self, other: object) -> NoReturn:
+    def __eq__(self, other: object = None) -> NoReturn:
         raise TypeError
 
-    def __bool__(self) -> NoReturn:
-        raise TypeError
+    __bool__ = __eq__
 
 
 _UNUSABLE = _Unusable()

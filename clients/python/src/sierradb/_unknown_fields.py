@@ -10,8 +10,6 @@ _FIELD_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]{0,63}")  # a key of another for
 
 
 class UnknownFields:
-    """Each event type has one."""
-
     def __init__(self, event_type: str, unread: Iterable[str]) -> None:
         self._type = event_type
         self._unread = frozenset(unread)
