@@ -287,7 +287,8 @@ func (w *fakeSite) tool(m *fakeMachine, c call, isHalf bool) (string, bool) {
 			return "", false
 		}
 		if isCheck {
-			return fmt.Sprintf(`{"buckets":%d,"partitions":64,"bytes":%d}`, source.buckets, fakeStoreKiB<<10), true
+			size := (fakeStoreKiB + w.trimmedKiB) << 10
+			return fmt.Sprintf(`{"buckets":%d,"partitions":64,"bytes":%d}`, source.buckets, size), true
 		}
 		last.hasRest = isHalf
 		if buckets, _ := strconv.Atoi(flags["bucket.count"]); !isHalf {

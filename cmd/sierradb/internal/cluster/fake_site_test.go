@@ -27,6 +27,7 @@ type fakeSite struct {
 	settlesAt    time.Time // when a restarted node has caught up
 	isUnaskable  bool      // the operator does not reach the client port
 	cutAfter     int       // so many writes of an installation, if that is cut short; 0 for two
+	trimmedKiB   int       // of events that only the archives still have
 
 	bug        string
 	violations []string

@@ -40,7 +40,8 @@ func (o *Operator) planRestore(r Restore) (plan, error) {
 	if err != nil {
 		return p, err
 	}
-	if err := o.confirmRestore(p, earlier, o.describeRoom(p, disks, oldSize)); err != nil {
+	knownLack := o.describeRoom(p, disks, oldSize, 0)
+	if err := o.confirmRestore(p, earlier, knownLack); err != nil {
 		return p, err
 	}
 	if err := o.install(o.machines); err != nil {
@@ -52,8 +53,11 @@ func (o *Operator) planRestore(r Restore) (plan, error) {
 		_ = o.awaitPoint(running, func(State) bool { return true })
 	}
 	size, err := o.checkSource(p, r, state)
-	// After a lost site, only the archive knows the size, and only a machine that has been installed can read it.
-	if lack := o.describeRoom(p, disks, size); err == nil && oldSize == 0 && lack != "" {
+	if oldSize > 0 && (r.Buckets > 0 || slices.Contains(p.Flags, "--compact=true")) { // these leave trimmed events out
+		size = oldSize
+	}
+	// Only a machine that has been installed can read the archive, so its size may need a second question.
+	if lack := o.describeRoom(p, disks, cmp.Or(oldSize, size), size); err == nil && lack != knownLack {
 		err = o.confirm("%s", strings.TrimSpace(lack))
 	}
 	if err != nil {

@@ -34,14 +34,15 @@ func (o *Operator) measureDisks(p plan) (disks []disk, storeSize int64, _ error)
 }
 
 // describeRoom returns some sentences about the machines that lack the room for a restored store of some size, or "".
-// The size is an estimate, so the operator may go on.
-func (o *Operator) describeRoom(p plan, disks []disk, size int64) string {
+// The first machine restores the archived logs, which may be larger by trimmed events. The sizes are estimates, so the
+// operator may go on.
+func (o *Operator) describeRoom(p plan, disks []disk, size, archived int64) string {
 	share := size * int64(health.ReplicasFor(o.factorOf(p), len(disks))) / int64(len(disks))
 	var lacks []string
 	for i, d := range disks {
 		needed := placement.RoomFor(share, d.size)
 		if i == 0 { // it restores all buckets, and gets none by a move
-			needed = size
+			needed = max(size, archived)
 		}
 		if size > 0 && d.size > 0 && d.free < needed {
 			lacks = append(lacks, fmt.Sprintf("%s has %d MiB free, and needs about %d MiB", o.machines[i].host, d.free>>20,

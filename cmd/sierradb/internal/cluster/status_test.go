@@ -114,6 +114,19 @@ func TestRestore_Room(t *testing.T) {
 		d.wantOutput("warning: 8 buckets lack replicas")
 		d.wantRefusal(status, "still wait for replicas")
 	})
+	// f restores an archive that is larger than the first machine's free space, although the old directories are not.
+	f := func(name string, r Restore, questions int) {
+		inVirtualTime(t, name, func(d *fakeCopy) {
+			d.machine("db1").isFull = true
+			d.trimmedKiB = fakeStoreKiB
+			d.must(restore(r))
+			got := strings.Count(d.output.String(), "LACK ROOM: db1 has 110 MiB free, and needs about 200 MiB. Without")
+			d.check(got == questions, "%d questions name db1, want %d", got, questions)
+		})
+	}
+	f("trimmed events", Restore{Dir: dir2}, 1)
+	f("trimmed events with --compact", Restore{Dir: dir2, Flags: []string{"--compact=true"}}, 0)
+	f("trimmed events in a split", Restore{Dir: dir2, Flags: []string{"--set=bucket.count=8"}, Buckets: 8}, 0)
 	inVirtualTime(t, "after a lost site", func(d *fakeCopy) {
 		for _, m := range d.machines {
 			*m = fakeMachine{host: m.host, dirs: make(map[string]*fakeDir)}
