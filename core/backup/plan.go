@@ -49,7 +49,7 @@ type PlanOptions struct {
 	// Now is the time in milliseconds since 1970. Where events without a commit time join a log that has them, they get
 	// their timestamp as one, up to this time.
 	Now int64
-	// Compact leaves out the deleted content that an archive keeps for an undo. The archive must be the only source.
+	// Compact leaves out the deleted content that is kept for an undo. Without Undo or Until, it needs one archive.
 	Compact bool
 	// StopSpool, if not nil, is called when all sources have been read. Nothing may write to [SpoolDir] afterwards.
 	StopSpool func()
@@ -117,8 +117,8 @@ type Plan struct {
 	runJobs      JobRunner
 }
 
-// ErrNoArchive says that [PlanOptions.Compact] is set for other sources than one archive.
-var ErrNoArchive = errors.New("only a restore from one archive can compact")
+// ErrNoArchive says that [PlanOptions.Compact] is set for a plain restore from other sources than one archive.
+var ErrNoArchive = errors.New("a restore of the latest state can compact only if its source is one archive")
 
 // The reasons why sources can't be put together.
 var (
@@ -164,7 +164,7 @@ func NewPlan(from []Source, o PlanOptions) (*Plan, error) {
 	if len(from) == 1 {
 		p.archive, _ = from[0].FS.(*archivefs.FS)
 	}
-	if o.Compact && p.archive == nil {
+	if o.Compact && p.archive == nil && o.Undo == nil && o.Until == nil {
 		return nil, ErrNoArchive
 	}
 	if p.Buckets != id.Buckets && (p.Buckets < 1 || p.Buckets > id.Partitions) {

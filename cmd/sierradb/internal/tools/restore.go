@@ -91,7 +91,8 @@ These rules hold for --undo-since, --until and --before alike:
   - If no source has such an event, restore fails. With --accept-loss, the event
     comes back with the name $erased and without data.
   - Other trimmed events keep their content if a source has it, so that you can
-    undo their trims later. The report counts those whose content is gone.
+    undo their trims later. To save that space, add --compact. The report counts
+    the trimmed events whose content is gone.
 
 If the source is an archive:
   - The new database ends at the archive's last point, which is the last moment

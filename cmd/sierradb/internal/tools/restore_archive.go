@@ -35,7 +35,7 @@ func (c *restoreCall) describeArchives() (asJSON []jsonArchive, notes []string) 
 	}
 	if c.compact {
 		notes = append(notes, "with --compact, all deletions so far are final in the new database; to undo one, restore "+
-			"this archive again with --undo-since")
+			"again from the same sources, with --undo-since")
 	}
 	return asJSON, notes
 }
@@ -88,10 +88,8 @@ func (c *restoreCall) spaceAdvice() string {
 	switch {
 	case c.buckets > 0:
 		return "use a larger disk, or restore without --set"
-	case c.compact || len(c.args) > 2:
+	case c.compact || c.mode == "" && (len(c.args) > 2 || !isArchive(c.args[0])):
 		return "use a larger disk"
-	case !isArchive(c.args[0]):
-		return "use a larger disk, or leave out deleted events with --compact, which needs the archive as the source"
 	}
 	return "use a larger disk, or leave out deleted events with --compact"
 }

@@ -55,8 +55,10 @@ func TestRestore_NeedsRoomForOlderSources(t *testing.T) {
 		t.Errorf("without trimmed events, the check expects %d bytes, want %d", got, compacted)
 	}
 	c := &restoreCall{toolCall: &toolCall{args: []string{"data", "new"}}}
-	c.older = []string{"to"}
-	if err := c.advice(vfs.ErrNoSpace); !strings.Contains(err.Error(), "--compact, which needs the archive") {
+	c.older, c.mode = []string{"to"}, "--before"
+	if err := c.advice(vfs.ErrNoSpace); !strings.Contains(err.Error(), "leave out deleted events with --compact") {
 		t.Errorf("a full disk gives %q", err)
 	}
+	wantRun(t, "restore "+goBack+"data large", cmdline.ExitOK, "a later undo can still bring back: 29")
+	wantRun(t, "restore --compact "+goBack+"data small", cmdline.ExitOK, "their trims are final there: 29")
 }
