@@ -142,6 +142,16 @@ def test_a_computed_field_does_not_hide_a_new_field_of_its_name(wraps, caplog):
     assert dropped(caplog) == ["grossCents"]
 
 
+def test_a_field_that_needs_no_warning_hides_no_other_field(caplog):
+    order = create_model("Order", __base__=Line, lines=(list[Customer], ...), seller=(Customer, ...))
+    issued = EventType("Issued", order, unread=["seller"])
+    data = {"netCents": 100, "grossCents": 119, "lines": [{"id": 1, "seller": {"id": 2}}], "seller": {"id": 1}}
+    issued.read(stored(data))
+    assert not caplog.text
+    issued.read(stored(data | {"lines": [{"id": 1, "grossCents": 119}], "seller": {"id": 1, "fee": 5}}))
+    assert sorted(dropped(caplog)) == ["fee", "grossCents"]
+
+
 def test_a_model_that_can_not_be_encoded_is_still_read(caplog):
     class Booking(BaseModel, arbitrary_types_allowed=True):
         seat: Annotated[Seat, BeforeValidator(lambda number: Seat(number))]

@@ -140,7 +140,7 @@ class EventType(Generic[Data]):
             if schema == self._schema and not self._has_code:
                 return self._codec.decode(value)
             if schema != self._schema:
-                self._unknown.warn([path[-1] for path in self._checks[schema].unused(value, fields_of(value))])
+                self._unknown.warn([path[-1] for path in self._checks[schema].unused(value, fields_of(value), set())])
             shape = self._new_shape(schema, value)
             data = self._decode(schema, value)
             if shape:

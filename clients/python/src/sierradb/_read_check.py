@@ -7,7 +7,7 @@ from typing import Any, NoReturn
 Path = tuple[str, ...]  # the keys that lead to a field
 Fields = dict[Path, list[Any]]
 
-_FIELDS_MAX = 1000
+_TRIES_MAX = 1000
 _NESTED_MAX = 200  # lower, so that the keys of a map leave room for the outer fields
 _VALUES_PER_TRY = 200  # a try with a larger event takes longer, and so counts as several
 _DAY = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
@@ -22,9 +22,6 @@ class _Unusable:
     __bool__ = __eq__
 
 
-_UNUSABLE = _Unusable()
-
-
 class FieldCheck:
     """Finds the fields that a codec or an upcaster does not read. A function declares no fields, so the check calls it
     again without a field, and with a wrong value. `rewrite` returns JSON, so that its results can be compared."""
@@ -34,7 +31,7 @@ class FieldCheck:
         self._rewrite = rewrite
         self._first: dict[str, int] = {}  # the hash of each field's first value
         self._tried: set[Path] = {()}
-        self._named: set[str] = set()
+        self._named: set[str | Path] = set()
         self._tries = 0
 
     def lost(self, value: Any, stored: Fields, kept: Fields, wrong: object) -> Iterator[Path]:
@@ -46,16 +43,19 @@ class FieldCheck:
         changed = [path for path, values in stored.items() if _leaves(values) != _leaves(kept.get(path, []))]
         # Each value of a map may be stored in another spelling, so half of the tries are left for missing fields.
         due = (path for path in changed if path not in kept or not path[1:] or self._tries < _NESTED_MAX // 2)
-        return self.unused(value, due, wrong)
+        return self.unused(value, due, stored.keys() - kept.keys(), wrong)
 
-    def unused(self, value: Any, paths: Iterable[Path], wrong: object = _UNUSABLE) -> Iterator[Path]:
-        """It tries each field once, and passes over the keys that it has named, and their parts."""
-        for path in filter(self._named.isdisjoint, (path for path in paths if path not in self._tried)):
-            if self._tries < (_NESTED_MAX if path[1:] else _FIELDS_MAX):
-                self._tried.add(path)
+    def unused(self, value: Any, paths: Iterable[Path], gone: set[Path], wrong: object = _Unusable()) -> Iterator[Path]:
+        for path in (p for p in paths if p not in self._tried and self._tries < (_NESTED_MAX if p[1:] else _TRIES_MAX)):
+            # The parts of an unused field need no try. Each value of a map may have such a field, so one that is gone
+            # is known by its key. That key may still be in use elsewhere, where the field is not gone.
+            names = [key if path[:n] in gone else path[:n] for n, key in enumerate(path, 1)]
+            if (is_due := self._named.isdisjoint(names)) or len(self._tried) < _TRIES_MAX:
+                self._tried.add(path)  # also without a try, since an upcaster comes here with each event
+            if is_due:
                 self._tries += 1 + sum(map(len, fields_of(value).values())) // _VALUES_PER_TRY
                 if not self._uses(value, path, wrong):
-                    self._named.add(path[-1])
+                    self._named.add(names[-1])
                     yield path
 
     def _uses(self, value: Any, path: Path, wrong: object) -> bool:
