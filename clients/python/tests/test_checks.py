@@ -142,6 +142,12 @@ def test_a_computed_field_does_not_hide_a_new_field_of_its_name(wraps, caplog):
     assert dropped(caplog) == ["grossCents"]
 
 
+def test_a_computed_field_may_be_stored_below_a_former_name(caplog):
+    order = create_model("Order", lines=(list[Line], Field(validation_alias="items")))
+    EventType("Issued", order).read(stored({"items": [{"netCents": 100, "grossCents": 200, "fee": 5}]}))
+    assert dropped(caplog) == ["fee"]
+
+
 def test_a_field_that_needs_no_warning_hides_no_other_field(caplog):
     order = create_model("Order", __base__=Line, lines=(list[Customer], ...), seller=(Customer, ...))
     issued = EventType("Issued", order, unread=["seller"])

@@ -49,6 +49,7 @@ def is_computed(data: Any, kept: Fields, path: Path) -> bool:
         whole, rest = ([dump(data, alias, round_trip=trip) for alias in (True, False)] for trip in (False, True))
     except Exception:  # the data is no model, or only the program's own codec can encode it
         return False
-    # Another part of the model may compute a field of the same name. The program's own codec may move all fields.
-    is_written = path in kept or any(type(o) is dict and path[-1] in o for o in fields_of(whole).get(path[:-1], []))
-    return is_written and str(whole).count(f"{path[-1]!r}: ") > str(rest).count(f"{path[-1]!r}: ")
+    # Another part of the model may compute a field of the same name, so the field's own part must write it. The
+    # program's own codec may move all fields. If a read has renamed that part, only the name is left to go by.
+    written = {path[-1] in o for form in (fields_of(whole), kept) for o in form.get(path[:-1], []) if type(o) is dict}
+    return written != {False} and str(whole).count(f"{path[-1]!r}: ") > str(rest).count(f"{path[-1]!r}: ")
