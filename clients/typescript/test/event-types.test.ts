@@ -85,7 +85,7 @@ test('a stored time is no default, even if it is the present millisecond', (t) =
   const now = Date.UTC(2026, 2, 31, 21, 30);
   const clock = t.mock.method(Date, 'now', () => now);
   const read = (decode: (json: unknown) => unknown, data: unknown) => eventType('Paid', { decode }).read(given({ stream: 's', name: 'Paid', data })[0]!);
-  for (const at of ['2026-03-31T23:30:00+02:00', now, now / 1000]) {
+  for (const at of ['2026-03-31T23:30:00+02:00', now, now / 1000, String(now), now * 1000]) {
     read((json) => ({ ...(json as object), paidAt: new Date(now) }), { payments: [{ at }] });
   }
   clock.mock.mockImplementation(() => 0); // where fake timers begin
