@@ -206,6 +206,17 @@ def test_the_keys_of_a_dict_do_not_hide_a_new_field(visit, caplog):
     assert dropped(caplog) == ["fee"]
 
 
+@pytest.mark.parametrize("shapes", [1, 150])
+def test_an_upcaster_is_checked_for_each_new_shape_only(shapes, caplog, monkeypatch):
+    issued = EventType("Issued", Codec(int, int), schema=2, upcasters={1: lambda v: v["n"]}, unread=["seen"])
+    walks = calls_of(monkeypatch, _event_types, "fields_of")
+    for n in range(150):
+        issued.read(stored({"n": n, "seen": {f"guest{n % shapes}": 1}}))
+    assert len(walks) == shapes
+    issued.read(stored({"n": 1, "fee": 5}))
+    assert dropped(caplog) == ["fee"]
+
+
 def test_a_warning_looks_at_a_sample_and_a_refusal_at_each_event(caplog, monkeypatch):
     comparisons = calls_of(monkeypatch, _event_types, "difference")
     rounded = EventType("Issued", Codec(round, float))

@@ -139,9 +139,9 @@ class EventType(Generic[Data]):
                 value = _json_of(e.payload)
             if schema == self._schema and not self._has_code:
                 return self._codec.decode(value)
-            if schema != self._schema:
-                self._unknown.warn([path[-1] for path in self._checks[schema].unused(value, fields_of(value), set())])
             shape = self._new_shape(schema, value)
+            if schema != self._schema and (shape or self._checked > _SAMPLE_FIRST):  # a known shape has no new field
+                self._unknown.warn([path[-1] for path in self._checks[schema].unused(value, fields_of(value), set())])
             data = self._decode(schema, value)
             if shape:
                 self._check(e.payload, schema, shape, data)
