@@ -3,6 +3,7 @@ package coordinator
 import (
 	"errors"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"testing"
@@ -57,6 +58,23 @@ func (r *rig) keptBatches() (first, next event.Version) {
 	return first, next
 }
 
+// noteBatches collects the batches that coordinators append from now on.
+func (r *rig) noteBatches() *[]progress.Batch {
+	noted := new([]progress.Batch)
+	r.intercept = func(m actor.Tell) bool {
+		if appendedName(m) == progress.EventName {
+			*noted = append(*noted, batchOf(&m.Ev.Body.(*event.Append).Transaction))
+		}
+		return false
+	}
+	return noted
+}
+
+func batchOf(txn *event.Transaction) progress.Batch {
+	batch, _ := progress.Decode(&event.Event{Version: math.MaxInt32, Payload: txn.Events[0].Payload})
+	return batch
+}
+
 // wantNext demands that the next event of a group has a sequence.
 func (r *rig) wantNext(g *event.Group, want event.Sequence) {
 	r.Helper()
@@ -66,14 +84,31 @@ func (r *rig) wantNext(g *event.Group, want event.Sequence) {
 	}
 }
 
+// storeOwn appends an event to a stream of the own partition, as another leader would.
+func (r *rig) storeOwn(stream string, payload []byte) {
+	r.Helper()
+	id := event.NewTransactionID(r.env.Rand)
+	own := r.leader().ownStream(stream)
+	a := &event.Append{Transaction: event.Transaction{
+		ID: id, Key: own.Stream.Key, Partition: own.Partition,
+		Events: []event.NewEvent{{ID: id, Stream: stream, Name: "progress", Payload: payload}},
+	}}
+	r.tell(replica.ID(0), event.AppendRequest, a)
+	if a.Err != nil {
+		r.Fatal(a.Err)
+	}
+}
+
+func (r *rig) storeBatch(b progress.Batch) {
+	r.Helper()
+	r.storeOwn(progress.Stream, b.Encode())
+}
+
 func (r *rig) upgrade() {
 	r.Helper()
-	a := &event.Append{Transaction: (&deletion.Record{Kind: deletion.Upgrade}).Transaction(1)}
-	a.Transaction.ID = event.NewTransactionID(r.env.Rand)
-	a.Transaction.Events[0].ID = a.Transaction.ID
-	r.tell(replica.ID(0), event.AppendRequest, a)
-	if a.Err != nil || r.log.Format() != segment.Format7 {
-		r.Fatalf("the store has format %d: %v", r.log.Format(), a.Err)
+	r.record(deletion.Record{Kind: deletion.Upgrade})
+	if r.log.Format() != segment.Format7 {
+		r.Fatalf("the store has format %d", r.log.Format())
 	}
 }
 
@@ -246,6 +281,56 @@ func TestBatches_UpgradeKeepsTheFence(t *testing.T) {
 	r.ask(wire.GroupAsk{Op: wire.OpLeave})
 	r.pass(2 * saveEvery)
 	r.deal()
+}
+
+// While the gateway is slow, the table does not ask for its own stream again and again.
+func TestBatches_FenceReadsOnce(t *testing.T) {
+	r := newRig6(t)
+	dealt := r.deal(0, 1, 2)
+	r.upgrade()
+	reads := 0
+	release := r.hold(func(m actor.Tell) bool {
+		l, ok := m.Ev.Body.(*replica.Lookup)
+		isFence := ok && group.IsProgressStream(l.Stream.ID)
+		if isFence {
+			reads++
+		}
+		return isFence
+	})
+	r.ask(about(wire.OpAck, dealt[1]))
+	r.pass(3 * saveEvery)
+	release()
+	r.startCoordinator(ID(0))
+	r.deal(2)
+	if reads != 1 {
+		t.Errorf("the own stream is read %d times", reads)
+	}
+}
+
+// A leader of an older release may append to a group's own stream until there is a batch. So even a table that is
+// loaded after the upgrade reads that stream again once the first batch exists.
+func TestBatches_FirstOneIsEmpty(t *testing.T) {
+	r := newRigOf(t, segment.Format7)
+	batches := r.noteBatches()
+	r.deal(0, 1, 2)
+	if got := *batches; len(got) != 2 || len(got[0].Entries) != 0 || len(got[1].Entries) != 1 {
+		t.Errorf("the batches are %+v, want an empty one and one with the group", got)
+	}
+}
+
+// The table is loaded before the upgrade and has stored nothing, when another leader accepts the loss of a batch.
+func TestBatches_AcceptedLossFailsAnOpenTable(t *testing.T) {
+	r := newRig6(t)
+	release := r.hold(func(m actor.Tell) bool { return appendedName(m) != "" })
+	r.deal(0, 1, 2)
+	r.upgrade()
+	r.storeBatch(progress.Batch{LostBefore: r.env.Wall + 1})
+	release()
+	req := r.ask(wire.GroupAsk{Op: wire.OpReplay})
+	r.pass(2 * retryAfter)
+	if !errors.Is(req.Answer.Err, event.ErrCorrupt) {
+		t.Errorf("the answer is %+v, if any", req.Answer)
+	}
 }
 
 func TestBatches_CountInTheMemory(t *testing.T) {

@@ -208,3 +208,32 @@ func TestCatalog_TakesExactlyItsBytes(t *testing.T) {
 		t.Errorf("one byte more: %v", c.Err)
 	}
 }
+
+// TestCatalog_IDsDiffer: the random numbers repeat themselves, but no two groups share their progress.
+func TestCatalog_IDsDiffer(t *testing.T) {
+	c := new(Catalog)
+	ids := make(map[uint32]bool)
+	for _, name := range []string{"a", "b", "c"} {
+		c.Create = &event.Group{Name: name}
+		if _, err := c.edit(&actor.Env{Rand: actor.NewRand(1)}); err != nil {
+			t.Fatal(err)
+		}
+		g, _ := Find(c.Groups, name)
+		if ids[g.ID] {
+			t.Errorf("group %s has the ID of another group", name)
+		}
+		ids[g.ID] = true
+	}
+}
+
+// TestCatalog_PlainChangesNeedOnlyBucket0: a change that needs no newer format succeeds while another bucket is silent.
+func TestCatalog_PlainChangesNeedOnlyBucket0(t *testing.T) {
+	r := newRig6(t)
+	r.leader().opts.Buckets = 2
+	for _, c := range []*Catalog{{Update: &event.Group{ID: r.group.ID, Tries: 1}}, {Drop: r.group.ID}} {
+		r.tell(ID(0), CatalogRequest, c)
+		if !c.Changed {
+			t.Errorf("the answer is %+v, if any", c)
+		}
+	}
+}

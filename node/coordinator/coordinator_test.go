@@ -47,6 +47,7 @@ type rig struct {
 	subscribers map[*feed.Subscriber]actor.ID     // the subscriptions that have not ended, with their coordinators
 	answers     map[*Request]int                  // how often each ask was answered
 	senders     map[*Request]actor.ID             // who has sent each ask
+	fetches     map[*table]*feed.Fetch            // the last fetch of each table that was answered
 }
 
 // gateway answers surveys with a leadership, and leaves all else to a replica.
@@ -133,6 +134,7 @@ func newForkedRig(t *testing.T, format segment.StoreFormat, fork uint64) *rig {
 	r.subscribers = make(map[*feed.Subscriber]actor.ID)
 	r.answers = make(map[*Request]int)
 	r.senders = make(map[*Request]actor.ID)
+	r.fetches = make(map[*table]*feed.Fetch)
 	store, err := core.Open(vfs.NewMem(vfs.MemOptions{}), core.Options{
 		Buckets: 1, Partitions: 1, SegmentSize: 64 << 10, Rand: r.env.Rand, Format: format,
 	})
@@ -147,6 +149,7 @@ func newForkedRig(t *testing.T, format segment.StoreFormat, fork uint64) *rig {
 	}
 	r.gateway.Replica, err = replica.New(log, replica.Options{
 		Buckets: 1, Partitions: 1, QueueBytes: 1 << 20, Timeout: timeout, Names: store.Names(), KeepEvery: actor.Second,
+		FeedBytes: 1 << 20,
 	})
 	if err != nil {
 		t.Fatal(err)

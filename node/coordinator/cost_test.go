@@ -172,3 +172,55 @@ func TestCost_RestsEndWithATick(t *testing.T) {
 		t.Errorf("at %v, the coordinator rests until %v", r.env.Now, c.restsUntil)
 	}
 }
+
+// TestCost_Load: a load reads the catalog once, and no records unless events are parked.
+func TestCost_Load(t *testing.T) {
+	r := newEmptyRig(t, 60<<10)
+	r.pass(2 * saveEvery)
+	r.startCoordinator(ID(0))
+	reads := r.noteLookups(func(l *replica.Lookup) bool { return isCatalogRead(l) || isRecordsRead(l) })
+	r.deal()
+	if len(*reads) != 1 {
+		t.Errorf("the load reads %+v", *reads)
+	}
+}
+
+// TestCost_PageOfParkedEvents: a page reads only its own records.
+func TestCost_PageOfParkedEvents(t *testing.T) {
+	r := newEmptyRig(t, 60<<10)
+	r.failAll(6, true, func(int) string { return "" })
+	reads := r.noteLookups(isRecordsRead)
+	r.ask(wire.GroupAsk{Op: wire.OpParked, Skip: 2, Count: 3})
+	if got := *reads; len(got) != 1 || got[0].From != 2 || got[0].Limit != 3 {
+		t.Errorf("the page reads %+v", got)
+	}
+}
+
+// TestCost_IdleCoordinator: the tick that finds nothing left to do takes no survey, and frees the buffer for reads.
+func TestCost_IdleCoordinator(t *testing.T) {
+	r := newRig6(t)
+	r.deal(0, 1, 2)
+	r.ask(wire.GroupAsk{Op: wire.OpDropped})
+	c := r.leader()
+	before := c.surveys
+	r.pass(tickEvery)
+	if kept := cap(c.cursor.Buffer()); c.surveys != before || kept > 0 {
+		t.Errorf("the coordinator takes %d surveys, and keeps %d bytes", c.surveys-before, kept)
+	}
+}
+
+// TestCost_RestHasOneTimer: the events that arrive during a rest set no further timers.
+func TestCost_RestHasOneTimer(t *testing.T) {
+	r, _ := newSleepingRig(t)
+	r.ask(about(wire.OpAck, r.deal(0, 1, 2)[2]))
+	r.pass(2 * saveEvery)
+	r.ask(longWatch)
+	r.pass(WatchMax - 2*tickEvery)
+	before := len(r.timers)
+	for range 3 {
+		r.ask(longWatch)
+	}
+	if len(r.timers) != before {
+		t.Errorf("%d timers have become %d", before, len(r.timers))
+	}
+}

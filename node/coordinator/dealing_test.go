@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -214,4 +215,47 @@ func TestDeal_WaitsOnlyForMissingEvents(t *testing.T) {
 			t.Errorf("an ask for %d events gets %+v; at once: %t", count, req.Answer, wasAtOnce)
 		}
 	}
+}
+
+// TestDeal_EventWithoutADelayIsReadyAtOnce: a waiting consumer hears of the event in the step that takes it back.
+func TestDeal_EventWithoutADelayIsReadyAtOnce(t *testing.T) {
+	for _, op := range []wire.GroupOp{wire.OpFail, wire.OpPostpone} {
+		r := newRigOf(t, segment.Format7)
+		r.pass(actor.Second)
+		dealt := r.deal(0, 1, 2)
+		r.ask(about(wire.OpAck, dealt[1]))
+		watch := r.ask(longWatch)
+		r.ask(about(op, dealt[2]))
+		if watch.Answer.Count != 1 {
+			t.Errorf("after operation %d, the watch has the answer %+v, if any", op, watch.Answer)
+		}
+	}
+}
+
+// TestDeal_NextTableNeedsNoSurveyOfTheLastOne: the term changes while an ask waits for a survey.
+func TestDeal_NextTableNeedsNoSurveyOfTheLastOne(t *testing.T) {
+	r := newRig6(t)
+	r.state()
+	r.hold(func(m actor.Tell) bool { return m.To == ID(0) })
+	r.appendTo("s")
+	req := r.ask(dealing(10))
+	r.intercept = nil
+	r.gateway.Leadership.Term++
+	r.pass(tickEvery)
+	if len(req.Answer.Dealt) != 4 {
+		t.Errorf("the ask has the answer %+v, if any", req.Answer)
+	}
+}
+
+// TestDeal_UsesTheRoomOfAnAcknowledgement: both asks arrive together, while the group has no room for fetched events.
+func TestDeal_UsesTheRoomOfAnAcknowledgement(t *testing.T) {
+	r := newRig6(t)
+	r.env.Hooks = rarePath{site: "dealer/small-window"}
+	for range 3 {
+		r.appendTo("s")
+	}
+	ack := &Request{GroupAsk: about(wire.OpAck, r.deal(0, 1, 2, 3)[3])}
+	ack.Group = r.group.ID
+	r.leader().enqueue(&r.env, session, ack)
+	r.deal(4, 5)
 }

@@ -4,7 +4,9 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -57,5 +59,30 @@ func TestAfter_ClockIsCorrected(t *testing.T) {
 	r.pass(actor.Second)
 	if dealt := r.ask(dealing(10)).Answer.Dealt; len(dealt) != 1 || len(facts.millis) != 2 || facts.millis[1] != 0 {
 		t.Errorf("two hours later, %d events are due, and the reports are %v", len(dealt), facts.millis)
+	}
+}
+
+// TestAfter_NotWhileCommitTimesAreHeld: the delay of the rig's events counts from a transaction that is behind a hold
+// record, and the coordinator's last survey is older than that record.
+func TestAfter_NotWhileCommitTimesAreHeld(t *testing.T) {
+	r := newRigOf(t, segment.Format7)
+	if err := r.createDelayed("s"); err != nil {
+		t.Fatal(err)
+	}
+	var timeline deletion.Timeline
+	r.gateway.editTime = func(t *replica.Time) {
+		t.Earliest += hourMillis
+		t.Timeline = timeline
+	}
+	release := r.hold(func(m actor.Tell) bool {
+		l, ok := m.Ev.Body.(*replica.Lookup)
+		return ok && isRecall(l)
+	})
+	r.deal()
+	timeline = timeline.With(deletion.Hold, 0, 0)
+	release()
+	r.deal()
+	if s := r.state(); s.Lag != 3 || s.Due != 0 {
+		t.Errorf("the state is %+v", s)
 	}
 }

@@ -234,23 +234,11 @@ func TestPostpone(t *testing.T) {
 	}
 }
 
-// fullCounter counts the reports of a full group.
-type fullCounter struct {
-	actor.NoHooks
-	n int
-}
-
-func (c *fullCounter) Observe(fact any) {
-	if _, ok := fact.(*Full); ok {
-		c.n++
-	}
-}
-
 func TestFull(t *testing.T) {
 	const dataMax = 1024
 	r := newRig6(t)
-	reports := new(fullCounter)
-	r.env.Hooks = reports
+	reports := observe[Full](r)
+	r.pass(fullMax)
 	r.start(ID(0), New(Options{Buckets: 1, Partitions: 1, DataMax: dataMax, Timeout: timeout}))
 	for i := range group.WindowFor(dataMax) {
 		r.appendTo(fmt.Sprint("t", i))
@@ -260,12 +248,14 @@ func TestFull(t *testing.T) {
 			t.Fatal("the group is full while it has events to deliver")
 		}
 		fail := about(wire.OpFail, dealt[0])
-		fail.Time = 2 * fullMax
+		fail.Time = 3 * fullMax
 		r.ask(fail)
 	}
-	r.pass(fullMax + 2*tickEvery)
-	if r.state().Full != 1 || reports.n != 1 {
-		t.Errorf("%+v, after %d reports", r.state(), reports.n)
+	for want, wait := range []actor.Instant{fullMax, tickEvery, fullMax} {
+		r.pass(wait)
+		if r.state().Full != 1 || len(reports.all) != want {
+			t.Errorf("%+v, after %d reports, want %d", r.state(), len(reports.all), want)
+		}
 	}
 	r.pass(fullMax)
 	if r.state().Full != 0 {

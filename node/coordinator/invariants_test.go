@@ -1,7 +1,7 @@
 package coordinator
 
 import (
-	"math"
+	"reflect"
 	"slices"
 
 	"github.com/google/uuid"
@@ -23,6 +23,10 @@ func (r *rig) account(t actor.Tell) {
 	case *replica.Lookup:
 		if t.Ev.Kind == replica.LookupReply && body.Subscriber != nil {
 			r.subscribers[body.Subscriber] = t.To
+		}
+	case *feed.Fetch:
+		if t.To.Role == actor.Coordinator {
+			r.fetches[body.Owner.(*table)] = body
 		}
 	case *feed.Subscriber:
 		delete(r.subscribers, body)
@@ -52,7 +56,7 @@ func (r *rig) checkAccounts() {
 		if t.subscriber != nil {
 			subscribed++
 		}
-		if len(t.positions) > 0 || hasPositions(t.positions) {
+		if len(t.positions) > 0 || hasPositions(t.positions) || r.keepsOffered(t) {
 			r.Fatal("a table keeps the positions of events that it has read")
 		}
 		hasContent := slices.ContainsFunc(t.fetched, func(f feed.FetchedEvent) bool { return f.Recent != nil })
@@ -63,9 +67,15 @@ func (r *rig) checkAccounts() {
 		if t.fetching != nil && !t.isAsking {
 			r.Fatal("a table waits for a fetch that is answered")
 		}
+		if len(t.fetched) > 0 && t.awaited == nil && t.readErr == nil && t.room() > 0 {
+			r.Fatal("a table has room for events that it has fetched")
+		}
 		if t.group != nil {
 			memory += t.group.Size() * eventBytes
 		}
+	}
+	if hasPlan(c.cursor) {
+		r.Fatal("the cursor keeps the file or the frame of its last read")
 	}
 	if len(r.subscribers) != subscribed {
 		r.Fatalf("the feed has %d subscriptions, and the tables use %d", len(r.subscribers), subscribed)
@@ -82,6 +92,16 @@ func (r *rig) checkAccounts() {
 	if tasks := task.Count(&r.env); tasks+c.started+len(c.unstarted)+len(c.appends) > 0 {
 		r.Fatalf("%d tasks wait for nothing; %d count as started, and %d as appends", tasks, c.started, len(c.appends))
 	}
+}
+
+// keepsOffered reports whether the events that a table has yet to offer share their memory with positions of others.
+func (r *rig) keepsOffered(t *table) bool {
+	if len(t.fetched) == 0 {
+		return false
+	}
+	all := r.fetches[t].Events
+	offered := all[:len(all)-len(t.fetched)]
+	return slices.ContainsFunc(offered, func(f feed.FetchedEvent) bool { return f.Position.Segment != nil })
 }
 
 // checkReleased checks that the coordinators keep nothing, and have no timers.
@@ -120,8 +140,7 @@ func (r *rig) checkAppend(c *Coordinator, txn *event.Transaction) {
 			size += reasonOverhead + len(ev.Payload)
 		}
 	case progress.EventName:
-		batch, _ := progress.Decode(&event.Event{Version: math.MaxInt32, Payload: first.Payload})
-		if len(batch.Entries) > 1 {
+		if batch := batchOf(txn); len(batch.Entries) > 1 {
 			size = batchOverhead
 			for _, e := range batch.Entries {
 				size += e.Size()
@@ -131,6 +150,37 @@ func (r *rig) checkAppend(c *Coordinator, txn *event.Transaction) {
 	if size > c.opts.DataMax {
 		r.Errorf("an append of the kind %s may take %d bytes, but the limit is %d", first.Name, size, c.opts.DataMax)
 	}
+}
+
+// factsOf collects the facts of one type.
+type factsOf[T any] struct {
+	actor.NoHooks
+	all []T
+}
+
+func (f *factsOf[T]) Observe(fact any) {
+	if wanted, ok := fact.(*T); ok {
+		f.all = append(f.all, *wanted)
+	}
+}
+
+// observe collects the facts of one type that the rig's actors report from now on.
+func observe[T any](r *rig) *factsOf[T] {
+	f := new(factsOf[T])
+	r.env.Hooks = f
+	return f
+}
+
+// noteLookups collects what the leader looks up from now on, as far as that matches.
+func (r *rig) noteLookups(matches func(*replica.Lookup) bool) *[]event.Selection {
+	noted := new([]event.Selection)
+	r.intercept = func(m actor.Tell) bool {
+		if l, ok := m.Ev.Body.(*replica.Lookup); ok && m.Ev.From == ID(0) && matches(l) {
+			*noted = append(*noted, l.Selection)
+		}
+		return false
+	}
+	return noted
 }
 
 // wantPace demands a number of times, with the same interval between them.
@@ -148,4 +198,11 @@ func (r *rig) wantPace(times []actor.Instant, count int, every actor.Instant) {
 // hasPositions reports whether the memory of a list still refers to a file.
 func hasPositions(list []segment.Position) bool {
 	return slices.ContainsFunc(list[:cap(list)], func(p segment.Position) bool { return p.Segment != nil })
+}
+
+// hasPlan reports whether a cursor still refers to what it has read.
+func hasPlan(c segment.Cursor) bool {
+	ended := c
+	ended.Plan(nil)
+	return !reflect.DeepEqual(c, ended)
 }

@@ -177,3 +177,31 @@ func TestLeaders_DelayNeverEndsEarly(t *testing.T) {
 		f(delay+downtime, func(t *replica.Time) { t.Earliest, t.Latest, t.Doubt = 1, 1, doubt })
 	}
 }
+
+// TestLeaders_LateAnswerTakesNoLeases delays each lookup of a load, and each answer, until the node has served the
+// group in a later term, and old progress is trimmed.
+func TestLeaders_LateAnswerTakesNoLeases(t *testing.T) {
+	for n, isHeld := 1, true; isHeld; n++ {
+		r, groups := newBatchRig(t, 1)
+		r.startCoordinator(ID(0))
+		seen := 0
+		release := r.hold(func(m actor.Tell) bool {
+			if _, ok := m.Ev.Body.(*replica.Lookup); !ok {
+				return false
+			}
+			seen++
+			return seen == n
+		})
+		r.state()
+		isHeld = seen >= n
+		r.intercept = nil
+		r.gateway.Leadership.Term++
+		r.pass(tickEvery)
+		r.keepBusy(3, groups[0])
+		r.appendTo("s")
+		r.deal(6)
+		release()
+		r.deal()
+		r.checkAccounts()
+	}
+}

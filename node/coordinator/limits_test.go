@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/base/shares"
@@ -96,6 +97,21 @@ func TestUnpark_Limits(t *testing.T) {
 	}
 	f(wire.OpDiscard, rest[2*gapsMax+1:][:1], event.ErrTooLarge)
 	f(wire.OpDiscard, rest[:1], nil)
+}
+
+// TestUnpark_NeedsFormat5: a discard changes nothing before the upgrade, and succeeds right after it.
+func TestUnpark_NeedsFormat5(t *testing.T) {
+	r := newRig(t)
+	fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
+	fail.Park = true
+	r.ask(fail)
+	if a := r.ask(wire.GroupAsk{Op: wire.OpDiscard}).Answer; a.Upgraded || r.state().Parked != 1 {
+		t.Errorf("before the upgrade, the answer is %+v", a)
+	}
+	r.record(deletion.Record{Kind: deletion.Upgrade})
+	if a := r.ask(wire.GroupAsk{Op: wire.OpDiscard}).Answer; !a.Upgraded || a.Count != 1 {
+		t.Errorf("after the upgrade, the answer is %+v", a)
+	}
 }
 
 // TestSave_TransactionsKeepToTheirSize: many events are parked at once, with reasons of all lengths.
@@ -270,6 +286,7 @@ func TestRead_KeepsToTheHardLimit(t *testing.T) {
 		held := 0
 		for range 100 {
 			held += len(r.ask(dealing(7)).Answer.Dealt)
+			r.checkAccounts()
 		}
 		if held != want {
 			t.Errorf("the consumers hold %d events, want %d", held, want)
@@ -280,7 +297,8 @@ func TestRead_KeepsToTheHardLimit(t *testing.T) {
 	f(shares.NewPool(eventBytes, func(int64) {}).Part(shares.Lasting, 0), aheadMin)
 }
 
-// TestUnpark_BeyondTheFirstRecords: the search for a receipt goes on after the records of one read.
+// TestUnpark_BeyondTheFirstRecords: the search for a receipt goes on after the records of one read, and ends
+// when all receipts are found.
 func TestUnpark_BeyondTheFirstRecords(t *testing.T) {
 	r := newEmptyRig(t, 1<<20)
 	for i := range recordsMax + 2 {
@@ -300,6 +318,10 @@ func TestUnpark_BeyondTheFirstRecords(t *testing.T) {
 		t.Errorf("the answer is %+v", a)
 	}
 	r.deal(named[0].Sequence, named[1].Sequence)
+	reads := r.noteLookups(isRecordsRead)
+	if a := r.ask(wire.GroupAsk{Op: wire.OpDiscard, Receipts: receipts[:1]}).Answer; a.Count != 1 || len(*reads) != 1 {
+		t.Errorf("the search for the oldest event takes %d reads, and the answer is %+v", len(*reads), a)
+	}
 }
 
 // TestAsks_LateAcknowledgementHasAnUnknownOutcome: its other receipts have counted when the ask becomes overdue.

@@ -203,23 +203,10 @@ func TestReasons_OfOneAskKeepToTheirMemory(t *testing.T) {
 	}
 }
 
-// parkedFacts collects the reports of parked events.
-type parkedFacts struct {
-	actor.NoHooks
-	last []event.Dealt
-}
-
-func (f *parkedFacts) Observe(fact any) {
-	if parked, ok := fact.(*event.Parked); ok {
-		f.last = append(f.last, parked.Last)
-	}
-}
-
 // TestReasons_EachGetsAllItsTries: the failures of one reason do not count for the next. Each event is reported once.
 func TestReasons_EachGetsAllItsTries(t *testing.T) {
 	r := newEmptyRig(t, 60<<10)
-	facts := new(parkedFacts)
-	r.env.Hooks = facts
+	facts := observe[event.Parked](r)
 	for i, failures := range []int{reasonTries - 1, reasonTries - 1, reasonTries, reasonTries - 1} {
 		left := failures
 		r.intercept = func(m actor.Tell) bool {
@@ -237,9 +224,23 @@ func TestReasons_EachGetsAllItsTries(t *testing.T) {
 		if (d.Reason == "") != (failures == reasonTries) {
 			t.Errorf("after %d failures, event %d has the reason %q", failures, i, d.Reason)
 		}
-		if want := (event.Dealt{Receipt: d.Receipt, Tries: 1, Cause: event.Failed}); len(facts.last) != i+1 ||
-			facts.last[i] != want {
-			t.Errorf("the reports are %+v, want %+v last", facts.last, want)
+		if want := (event.Dealt{Receipt: d.Receipt, Tries: 1, Cause: event.Failed}); len(facts.all) != i+1 ||
+			facts.all[i].Last != want {
+			t.Errorf("the reports are %+v, want %+v last", facts.all, want)
+		}
+	}
+}
+
+// TestReasons_LossIsReported: the operator hears of it if and only if the store's format has no room for reasons.
+func TestReasons_LossIsReported(t *testing.T) {
+	for _, r := range []*rig{newRig(t), newRig6(t)} {
+		reports := observe[event.ReasonsDropped](r)
+		fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
+		fail.Park, fail.Reason = true, "why"
+		r.ask(fail)
+		reason := r.ask(wire.GroupAsk{Op: wire.OpParked, Count: 1}).Answer.Dealt[0].Reason
+		if (reason != "") != r.log.Upgraded() || (len(reports.all) > 0) != (reason == "") {
+			t.Errorf("format %d: the reason is %q, and the reports are %v", r.log.Format(), reason, reports.all)
 		}
 	}
 }

@@ -25,10 +25,11 @@ func (r *rig) appendTo(stream string) event.Place {
 }
 
 // TestRead_OneStreamStopsNoOtherWithoutMemory: the stream has a long backlog, and is with a consumer or delayed.
+// The coordinator has no memory at all, or the backlog fills the memory exactly.
 func TestRead_OneStreamStopsNoOtherWithoutMemory(t *testing.T) {
-	for _, delayed := range []bool{false, true} {
-		r := newRig(t)
-		d := New(Options{Buckets: 1, Partitions: 1, DataMax: 60 << 10, Timeout: timeout, Memory: 1})
+	for i, memory := range []int64{1, 1, aheadMin * eventBytes, aheadMin * eventBytes} {
+		r, delayed := newRig(t), i%2 == 1
+		d := New(Options{Buckets: 1, Partitions: 1, DataMax: 60 << 10, Timeout: timeout, Memory: memory})
 		r.start(ID(0), d)
 		for range 4 * aheadMin {
 			r.appendTo("s")
@@ -44,8 +45,8 @@ func TestRead_OneStreamStopsNoOtherWithoutMemory(t *testing.T) {
 		}
 		r.deal(3 + 4*aheadMin)
 		d.countMemory()
-		if d.eventsInMemory > aheadMin {
-			t.Errorf("without memory, the group keeps %d events", d.eventsInMemory)
+		if d.eventsInMemory > max(aheadMin, int(2*memory/eventBytes)) {
+			t.Errorf("with %d bytes of memory, the group keeps %d events", memory, d.eventsInMemory)
 		}
 	}
 }

@@ -98,7 +98,7 @@ func TestRecall_ReadsEachEventOnce(t *testing.T) {
 				return takes
 			})
 			keepsAnswer := slices.ContainsFunc(recall.lookups, func(l replica.Lookup) bool { return l.Positions != nil })
-			if keepsAnswer || hasPositions(recall.positions) || len(recall.lookupOf) != asked {
+			if keepsAnswer || hasPositions(recall.positions) || hasPlan(cursor) || len(recall.lookupOf) != asked {
 				t.Fatalf("seed %d: after a read of %d events, the recall keeps %+v", seed, asked, recall)
 			}
 		}

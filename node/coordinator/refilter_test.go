@@ -174,3 +174,31 @@ func TestRefilter_AnswerNeedsLeaderAndTerm(t *testing.T) {
 		}
 	}
 }
+
+// TestRefilter_AskWaitsForTheNewSubscription: that the old subscription had all events says nothing about the new one.
+func TestRefilter_AskWaitsForTheNewSubscription(t *testing.T) {
+	r := newEmptyRig(t, 60<<10)
+	release := r.hold(func(m actor.Tell) bool {
+		l, ok := m.Ev.Body.(*replica.Lookup)
+		return ok && l.Kind == event.Subscribe
+	})
+	r.ask(r.setNames("e"))
+	r.appendTo("t")
+	req := r.ask(dealing(1))
+	release()
+	if len(req.Answer.Dealt) != 1 {
+		t.Errorf("the ask has the answer %+v, if any", req.Answer)
+	}
+}
+
+// TestRefilter_DuringAPause: an event that only the new filter wants becomes due while reading is paused.
+func TestRefilter_DuringAPause(t *testing.T) {
+	r := newDelayedRig(t, "t")
+	r.ask(r.setNames("other"))
+	r.appendTo("t1")
+	r.pass(after - tickEvery)
+	r.leader().tables[0].pauseOnError(&r.env, event.ErrCorrupt)
+	r.ask(r.setNames("e"))
+	r.pass(retryAfter)
+	r.deal(3)
+}

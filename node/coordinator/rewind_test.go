@@ -3,11 +3,11 @@ package coordinator
 import (
 	"testing"
 
+	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/base/progress"
 	"sierradb/node/group"
-	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
 
@@ -25,20 +25,10 @@ func TestRewind_OpenEventOfAnotherHistory(t *testing.T) {
 		if i == 4 { // the group can be loaded as it is
 			foreign.Open = foreign.Open[:1]
 		}
-		id := event.NewTransactionID(r.env.Rand)
-		own := r.actors[ID(0)].(*Coordinator).ownStream(group.ProgressStream(r.group))
-		payload := foreign.Encode()
 		if format == segment.Format7 {
-			batch := progress.Batch{Entries: []progress.Entry{{Group: r.group.ID, Progress: payload}}}
-			own.Stream, payload = progress.Key, batch.Encode()
-		}
-		save := &event.Append{Transaction: event.Transaction{
-			ID: id, Key: own.Stream.Key, Partition: own.Partition,
-			Events: []event.NewEvent{{ID: id, Stream: own.Stream.ID, Name: "progress", Payload: payload}},
-		}}
-		r.tell(replica.ID(0), event.AppendRequest, save)
-		if save.Err != nil {
-			t.Fatal(save.Err)
+			r.storeBatch(progress.Batch{Entries: []progress.Entry{{Group: r.group.ID, Progress: foreign.Encode()}}})
+		} else {
+			r.storeOwn(group.ProgressStream(r.group), foreign.Encode())
 		}
 		r.startCoordinator(ID(0))
 		r.ask(wire.GroupAsk{Op: wire.OpState}) // loads the group
@@ -51,4 +41,39 @@ func TestRewind_OpenEventOfAnotherHistory(t *testing.T) {
 		}
 		r.checkAccounts()
 	}
+}
+
+// TestRewind_GoesBackNoFurtherThanNecessary: the group gets the events after the fork, but none from before its start.
+// It is rewound once, however long the disk takes.
+func TestRewind_GoesBackNoFurtherThanNecessary(t *testing.T) {
+	twin := newRigOf(t, segment.Format7)
+	twin.appendTo("s")
+	twin.appendTo("s")
+	fork := twin.log.LastIndex() + 1 // the entry that gets the sequence 5
+	f := func(startsAfter event.Sequence, want ...event.Sequence) {
+		t.Helper()
+		r := newForkedRig(t, segment.Format7, fork)
+		var start event.Place
+		for sequence := event.Sequence(3); sequence <= 6; sequence++ {
+			if place := r.appendTo("s"); sequence == startsAfter {
+				start = place
+			}
+		}
+		c := &Catalog{Create: &event.Group{Name: "new", Timeout: idleMax, Tries: 1, Start: []event.Place{start}}}
+		r.tell(ID(0), CatalogRequest, c)
+		r.group, _ = Find(c.Groups, "new")
+		foreign := group.Progress{Head: event.Place{Segment: 1, Offset: 1 << 15, CRC: 1}}
+		r.storeBatch(progress.Batch{Entries: []progress.Entry{{Group: r.group.ID, Progress: foreign.Encode()}}})
+		reports := observe[Rewound](r)
+		release := r.hold(func(m actor.Tell) bool { return appendedName(m) != "" })
+		r.state()
+		r.pass(3 * retryAfter)
+		release()
+		r.deal(want...)
+		if len(reports.all) != 1 {
+			t.Errorf("the reports are %v", reports.all)
+		}
+	}
+	f(3, 5, 6)
+	f(5, 6)
 }

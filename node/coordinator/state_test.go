@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
@@ -14,9 +15,13 @@ import (
 // trim lets a stream begin at a version.
 func (r *rig) trim(stream string, first event.Version) {
 	r.Helper()
-	record := deletion.Record{Kind: deletion.Trim, Firsts: []deletion.First{
+	r.record(deletion.Record{Kind: deletion.Trim, Firsts: []deletion.First{
 		{Stream: event.StreamKey{ID: stream}, Version: first},
-	}}
+	}})
+}
+
+func (r *rig) record(record deletion.Record) {
+	r.Helper()
 	a := &event.Append{Transaction: record.Transaction(1)}
 	a.Transaction.ID = event.NewTransactionID(r.env.Rand)
 	a.Transaction.Events[0].ID = a.Transaction.ID
@@ -78,5 +83,39 @@ func TestTrimmed_IsNotAnnounced(t *testing.T) {
 	r.trim("t1", 1)
 	if due := r.state().Due; before == 0 || due != 0 {
 		t.Errorf("the event is due in %d ms before the trim, and in %d ms after it", before, due)
+	}
+	if s := r.state(); s.Lag != 0 {
+		t.Errorf("once the trim is known, the state is %+v", s)
+	}
+}
+
+// TestExpired_CountsOnlyEventsOfTheGroup: the events of other streams before an expired one are not missed.
+func TestExpired_CountsOnlyEventsOfTheGroup(t *testing.T) {
+	r := newRigOf(t, segment.Format7)
+	c := &Catalog{Create: &event.Group{
+		Name: "new", Filter: event.Filter{Prefix: "t"}, Timeout: idleMax, Tries: 1, Start: []event.Place{{}},
+	}}
+	r.tell(ID(0), CatalogRequest, c)
+	r.group, _ = Find(c.Groups, "new")
+	through := deletion.MarkOf(r.appendTo("t1"))
+	r.record(deletion.Record{Kind: deletion.Expire, Expiry: deletion.Expiry{Prefix: "t", Through: through}})
+	r.appendTo("t2")
+	r.deal(4)
+	if s := r.state(); s.Missed != 1 {
+		t.Errorf("the state is %+v", s)
+	}
+}
+
+// TestState_WithoutDeletions: the node has lost its replica since the last survey.
+func TestState_WithoutDeletions(t *testing.T) {
+	r := newRig6(t)
+	r.intercept = func(m actor.Tell) bool {
+		if s, ok := m.Ev.Body.(*replica.Survey); ok {
+			s.Deletions = nil
+		}
+		return false
+	}
+	if s := r.state(); s.Lag != 3 {
+		t.Errorf("the state is %+v", s)
 	}
 }

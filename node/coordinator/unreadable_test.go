@@ -48,14 +48,20 @@ func isRefill(l *replica.Lookup) bool { return l.Kind == event.ScanStream && l.P
 
 func isCatalogRead(l *replica.Lookup) bool { return l.Stream.ID == group.CatalogStream }
 
+func isRecordsRead(l *replica.Lookup) bool { return group.IsParkedStream(l.Stream.ID) }
+
+func isBatchRead(l *replica.Lookup) bool {
+	return l.Kind == event.ScanStream && l.Stream == progress.Key
+}
+
 var readPaths = []readPath{
 	{"fetch", false, nil},
 	{"refill", false, isRefill},
 	{"replay", false, isRecall},
-	{"records", false, func(l *replica.Lookup) bool { return group.IsParkedStream(l.Stream.ID) }},
+	{"records", false, isRecordsRead},
 	{"open events", true, isRecall},
 	{"catalog", true, isCatalogRead},
-	{"batch", true, func(l *replica.Lookup) bool { return l.Kind == event.ScanStream && l.Stream == progress.Key }},
+	{"batch", true, isBatchRead},
 }
 
 // An unreadableRun spoils the event with an index in the first answer of a path.
