@@ -235,6 +235,7 @@ func TestDeal_EventWithoutADelayIsReadyAtOnce(t *testing.T) {
 // TestDeal_NextTableNeedsNoSurveyOfTheLastOne: the term changes while an ask waits for a survey.
 func TestDeal_NextTableNeedsNoSurveyOfTheLastOne(t *testing.T) {
 	r := newRig6(t)
+	r.env.Hooks = rarePath{site: "dealer/small-window"} // the next table is full, and needs no survey of its own
 	r.state()
 	r.hold(func(m actor.Tell) bool { return m.To == ID(0) })
 	r.appendTo("s")
@@ -251,11 +252,15 @@ func TestDeal_NextTableNeedsNoSurveyOfTheLastOne(t *testing.T) {
 func TestDeal_UsesTheRoomOfAnAcknowledgement(t *testing.T) {
 	r := newRig6(t)
 	r.env.Hooks = rarePath{site: "dealer/small-window"}
-	for range 3 {
+	r.ask(about(wire.OpAck, r.deal(0, 1, 2)[2]))
+	release := r.hold(func(m actor.Tell) bool { return m.To == ID(0) })
+	for range smallWindow + 2 {
 		r.appendTo("s")
 	}
-	ack := &Request{GroupAsk: about(wire.OpAck, r.deal(0, 1, 2, 3)[3])}
+	release()
+	ack := &Request{GroupAsk: about(wire.OpAck, r.deal(3, 4, 5, 6)[3])}
 	ack.Group = r.group.ID
+	r.checkAccounts()
 	r.leader().enqueue(&r.env, session, ack)
-	r.deal(4, 5)
+	r.deal(7, 8)
 }

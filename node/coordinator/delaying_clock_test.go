@@ -63,26 +63,36 @@ func TestAfter_ClockIsCorrected(t *testing.T) {
 }
 
 // TestAfter_NotWhileCommitTimesAreHeld: the delay of the rig's events counts from a transaction that is behind a hold
-// record, and the coordinator's last survey is older than that record.
+// record, and the coordinator's last survey is older than that record. The events are neither delivered nor passed.
 func TestAfter_NotWhileCommitTimesAreHeld(t *testing.T) {
-	r := newRigOf(t, segment.Format7)
-	if err := r.createDelayed("s"); err != nil {
-		t.Fatal(err)
+	f := func(prefix string, want ...event.Sequence) {
+		t.Helper()
+		r := newRigOf(t, segment.Format7)
+		if err := r.createDelayed(prefix); err != nil {
+			t.Fatal(err)
+		}
+		r.pass(tickEvery)
+		var timeline deletion.Timeline
+		r.gateway.editTime = func(t *replica.Time) {
+			t.Earliest += hourMillis
+			t.Timeline = timeline
+		}
+		release := r.hold(func(m actor.Tell) bool {
+			l, ok := m.Ev.Body.(*replica.Lookup)
+			return ok && isRecall(l)
+		})
+		r.deal()
+		timeline = timeline.With(deletion.Hold, 0, 0)
+		release()
+		r.deal()
+		a := r.ask(wire.GroupAsk{Op: wire.OpState}).Answer
+		if a.State.Lag != uint64(len(want)) || a.State.Due != 0 || *a.Through != (event.Place{}) {
+			t.Errorf("with the prefix %s, the group is at %v, and has the state %+v", prefix, *a.Through, a.State)
+		}
+		timeline = nil
+		r.pass(tickEvery)
+		r.deal(want...)
 	}
-	var timeline deletion.Timeline
-	r.gateway.editTime = func(t *replica.Time) {
-		t.Earliest += hourMillis
-		t.Timeline = timeline
-	}
-	release := r.hold(func(m actor.Tell) bool {
-		l, ok := m.Ev.Body.(*replica.Lookup)
-		return ok && isRecall(l)
-	})
-	r.deal()
-	timeline = timeline.With(deletion.Hold, 0, 0)
-	release()
-	r.deal()
-	if s := r.state(); s.Lag != 3 || s.Due != 0 {
-		t.Errorf("the state is %+v", s)
-	}
+	f("s", 0, 1, 2)
+	f("other")
 }

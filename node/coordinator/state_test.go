@@ -79,6 +79,7 @@ func TestTrimmed_CountsAsMissedOnce(t *testing.T) {
 func TestTrimmed_IsNotAnnounced(t *testing.T) {
 	r := newDelayedRig(t, "t")
 	r.appendTo("t1")
+	r.gateway.editTime = func(*replica.Time) {} // so that unread events are counted
 	before := r.state().Due
 	r.trim("t1", 1)
 	if due := r.state().Due; before == 0 || due != 0 {
