@@ -149,7 +149,6 @@ func newForkedRig(t *testing.T, format segment.StoreFormat, fork uint64) *rig {
 	}
 	r.gateway.Replica, err = replica.New(log, replica.Options{
 		Buckets: 1, Partitions: 1, QueueBytes: 1 << 20, Timeout: timeout, Names: store.Names(), KeepEvery: actor.Second,
-		FeedBytes: 1 << 20,
 	})
 	if err != nil {
 		t.Fatal(err)

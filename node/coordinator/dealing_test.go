@@ -253,11 +253,7 @@ func TestDeal_UsesTheRoomOfAnAcknowledgement(t *testing.T) {
 	r := newRig6(t)
 	r.env.Hooks = rarePath{site: "dealer/small-window"}
 	r.ask(about(wire.OpAck, r.deal(0, 1, 2)[2]))
-	release := r.hold(func(m actor.Tell) bool { return m.To == ID(0) })
-	for range smallWindow + 2 {
-		r.appendTo("s")
-	}
-	release()
+	r.appendMany("s", smallWindow+2)
 	ack := &Request{GroupAsk: about(wire.OpAck, r.deal(3, 4, 5, 6)[3])}
 	ack.Group = r.group.ID
 	r.checkAccounts()

@@ -13,10 +13,15 @@ import (
 	"sierradb/node/wire"
 )
 
-func (r *rig) appendTo(stream string) event.Place {
-	a := &event.Append{Transaction: event.Transaction{ID: event.NewTransactionID(r.env.Rand), Events: []event.NewEvent{
-		{ID: event.NewTransactionID(r.env.Rand), Stream: stream, Name: "e"},
-	}}}
+func (r *rig) appendTo(stream string) event.Place { return r.appendMany(stream, 1) }
+
+// appendMany appends one transaction with n events.
+func (r *rig) appendMany(stream string, n int) event.Place {
+	a := &event.Append{Transaction: event.Transaction{ID: event.NewTransactionID(r.env.Rand)}}
+	for range n {
+		ev := event.NewEvent{ID: event.NewTransactionID(r.env.Rand), Stream: stream, Name: "e"}
+		a.Transaction.Events = append(a.Transaction.Events, ev)
+	}
 	r.tell(replica.ID(0), event.AppendRequest, a)
 	if a.Err != nil {
 		r.Fatal(a.Err)

@@ -28,12 +28,7 @@ func TestRefilter_FeedSkipsByTheNewFilter(t *testing.T) {
 	r.setNames("old")
 	r.deal()
 	r.ask(r.setNames("e"))
-	a := &event.Append{Transaction: event.Transaction{ID: event.NewTransactionID(r.env.Rand)}}
-	for range 6 {
-		ev := event.NewEvent{ID: event.NewTransactionID(r.env.Rand), Stream: "s", Name: "e"}
-		a.Transaction.Events = append(a.Transaction.Events, ev)
-	}
-	r.tell(replica.ID(0), event.AppendRequest, a)
+	r.appendMany("s", 6)
 	r.deal(3, 4, 5, 6, 7, 8)
 }
 
