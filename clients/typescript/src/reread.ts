@@ -43,11 +43,11 @@ function addedParts(stored: unknown, read: unknown): [string, unknown][] {
 
 /**
  * Two reads within one millisecond get the same time from the clock, so a part with exactly that time varies, too. That does not hold if
- * the event has stored that time, as in a test, or if fake timers stand at 0. The digits of a time in any unit begin with its seconds.
+ * the event has stored that time, as in a test, or if fake timers stand at 0. A time in a finer unit begins with its milliseconds.
  */
 function varyingPart<T>(data: T, added: [string, unknown][], stored: () => unknown, read: (json: unknown) => T): string | undefined {
   const now = Date.now();
   const isNow = (part: unknown) => now > 0 && (part instanceof Date || typeof part === 'string' ? +new Date(part) : part) === now;
-  const hasNow = (json: unknown): boolean => (hasParts(json) ? Object.values(json).some(hasNow) : isNow(json) || String(json).startsWith(String(Math.floor(now / 1000))));
+  const hasNow = (json: unknown): boolean => (hasParts(json) ? Object.values(json).some(hasNow) : isNow(json) || json === now / 1000 || String(json).startsWith(String(now)));
   return differenceOf(data, read(stored())) ?? added.find(([, part]) => isNow(part) && !hasNow(stored()))?.[0];
 }

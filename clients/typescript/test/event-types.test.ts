@@ -93,6 +93,15 @@ test('a stored time is no default, even if it is the present millisecond', (t) =
   assert.deepEqual(warnings, []);
 });
 
+test('a recent time in an event does not hide a default from the clock', (t) => {
+  const warnings = warningsOf(t);
+  const now = Date.UTC(2026, 2, 31, 21, 30, 0, 500);
+  t.mock.method(Date, 'now', () => now);
+  const type = eventType('Paid', z.object({ at: z.array(z.number()), seen: z.number().default(() => now) }));
+  type.read(given({ stream: 's', name: 'Paid', data: { at: [now - 20, (now - 500) / 1000] } })[0]!);
+  assert.match(warnings.join(), /new value in the field seen/);
+});
+
 test("the application's own schema gets a warning", (t) => {
   const warnings = warningsOf(t);
   for (const schema of [3, 'secret', 'secret']) given(Paid.new('s', { cents: 1 }, { metadata: { schema } }));
