@@ -295,3 +295,14 @@ func TestFence_EachStatus(t *testing.T) {
 		}
 	}
 }
+
+// A probe that has hung knows less than the later one that has ended before it.
+func TestFence_IgnoresAnOvertakenProbe(t *testing.T) {
+	f := newHolder(t)
+	hung := f.begin()
+	f.putLease(Lease{holder: Holder{Since: 999, ID: 1}})
+	f.putClaim(claim{id: 1, serial: 3})
+	f.run(1)
+	f.end(hung)
+	f.wantState("an older holder has returned", claiming)
+}

@@ -3,6 +3,7 @@ package archive_test
 import (
 	"testing"
 
+	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/archive"
 )
@@ -179,5 +180,92 @@ func TestWarnings_Expiry(t *testing.T) {
 	r.want(event.ArchiveOK, "", event.ArchiveExpiry)
 	r.store.expiry = ""
 	r.grow()
+	r.want(event.ArchiveOK, "")
+}
+
+// One piece of several is unreadable. The listings that have found it stay with it, also through an outage.
+func TestCondition_OneUnreadablePiece(t *testing.T) {
+	r, _ := longRig(t)
+	r.o.ListEvery = 2 * rigCheckEvery
+	r.pass(rigCheckEvery)
+	name := r.pieces()[1].Name()
+	probes := r.store.fail("get", name, archive.ErrRefused)
+	for end := r.now + 30*r.o.ListEvery; *probes == 0 && r.now < end; {
+		r.pass(1)
+	}
+	r.pass(r.o.Interval)
+	for _, err := range []error{archive.ErrRefused, errOutage} {
+		probes = r.store.fail("get", name, err)
+		for range 3 {
+			r.pass(rigCheckEvery)
+			r.want(event.ArchiveBroken, archive.ErrRefused.Error())
+		}
+		if *probes < 2 || *probes > 4 {
+			t.Errorf("the piece was probed %d times in the time of 3 checks", *probes)
+		}
+	}
+	r.store.onRequest = nil
+	r.pass(rigCheckEvery + r.o.Interval)
+	r.want(event.ArchiveOK, "")
+}
+
+// A bucket that is not listed yet can't make an archive without a point any better, or worse.
+func TestCondition_FillingBeforeTheListings(t *testing.T) {
+	r := newRig(t, 1)
+	r.store.refused = []string{"list log"}
+	r.pass(2 * r.o.Interval)
+	r.want(event.ArchiveFilling, "bucket 0: node 2: ")
+}
+
+func TestCondition_NamesTheFirstFlawOnce(t *testing.T) {
+	s := newScripted(t)
+	s.buckets[0].Verdict = archive.Verdict{Condition: event.ArchiveBroken, Flaw: "cold"}
+	s.buckets[1].Verdict = archive.Verdict{Condition: event.ArchiveBroken, Flaw: "lost"}
+	for failure, want := range map[string]string{"": "bucket 0: cold", "full": "bucket 0: cold; bucket 1: full"} {
+		s.buckets[1].Err = failure
+		s.play(s.o.Interval)
+		if got := s.ask.State.Err; got != want {
+			t.Errorf("the error is %q, expected %q", got, want)
+		}
+	}
+}
+
+// A lifecycle rule strikes once a day.
+func TestWarnings_LossIsShownForADay(t *testing.T) {
+	for _, kind := range []string{"log/", "points/"} {
+		r := newRig(t, 1)
+		r.grow()
+		must(t, r.store.Delete(r.objects(kind)[0]))
+		r.writer.Suspect()
+		r.pass(rigCheckEvery)
+		for _, warnings := range [][]event.ArchiveWarning{{event.ArchiveLost}, nil} {
+			r.now += 23 * 3600 * actor.Second
+			r.pass(2 * r.o.Interval)
+			r.want(event.ArchiveOK, "", warnings...)
+		}
+	}
+}
+
+// A warning goes when there is no more need for the request that has failed.
+func TestWarnings_EndWithTheirWork(t *testing.T) {
+	for kind, folder := range map[string]string{"log": archive.LogDirectory("", 0), "points": archive.PointDirectory("")} {
+		r := newRig(t, 1)
+		dir := r.dir() + folder
+		must(t, r.store.Put(dir+"a.tmp", nil))
+		r.store.refused = []string{"delete " + kind}
+		r.grow()
+		r.want(event.ArchiveOK, "", event.ArchiveLocked)
+		must(t, r.store.Memory.Delete(dir+"a.tmp"))
+		r.pass(rigListEvery + rigCheckEvery)
+		r.want(event.ArchiveOK, "")
+	}
+	r := newRig(t, 1)
+	r.grow()
+	r.store.refused = []string{"list log"}
+	r.adjust = func(v *archive.Visit) { v.IsFailing = true }
+	r.pass(rigCheckEvery)
+	r.want(event.ArchiveOK, "", event.ArchiveUpkeep)
+	r.adjust = nil
+	r.pass(r.o.Interval)
 	r.want(event.ArchiveOK, "")
 }

@@ -151,7 +151,7 @@ func TestHistories_OriginComesFirst(t *testing.T) {
 
 func TestHistories_NotOKWhileRivalsCannotBeSeen(t *testing.T) {
 	r := newRig(t, 1)
-	r.pass(rigCheckEvery)
+	r.pass(rigLiveFor)
 	r.store.refused = []string{"list beats"}
 	r.pass(2 * rigCheckEvery)
 	r.want(event.ArchiveOK, "", event.ArchiveUpkeep)

@@ -22,10 +22,15 @@ func TestJoinSize(t *testing.T) {
 	j.note(0, 12, 2*actor.Second, nil)
 	want(growAfter-1, 10, true)
 	want(growAfter, 20, true)
+	want(2*growAfter-1, 20, true)
 	for range growAfterJoins {
 		j.note(growAfter, 20, actor.Second, nil)
 	}
 	want(growAfter, 40, false)
+	want(growAfter, 40, false)
 	j.note(growAfter, 40, 0, ErrRefused)
 	want(growAfter, 20, false)
+	if j.isQuick {
+		t.Error("a join that has failed counts as quick")
+	}
 }

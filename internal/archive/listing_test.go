@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"slices"
 	"testing"
 
 	"sierradb/core/actor"
@@ -22,6 +23,29 @@ func TestShipper_KeepsAPieceUntilListingsMustShowIt(t *testing.T) {
 	}
 }
 
+// If that waited for a listing, a busy bucket would keep the pieces of an hour twice.
+func TestShipper_ForgetsWhichPiecesWereRecent(t *testing.T) {
+	s, v := shipperWith(0, 1)
+	s.notePut(Piece{Segment: 1, First: 1, Last: 3}, 0, nil)
+	v.Now, s.listedAt = s.o.settleTime(), s.settledAt
+	s.Visit(v, new(Progress))
+	if len(s.pieces.recent) > 0 {
+		t.Errorf("the pieces %v count as recent", s.pieces.recent)
+	}
+}
+
+// The Put would store the piece again behind its deletion, and the shipper would not know that it exists.
+func TestShipper_DeletesNoPieceThatIsUnderWay(t *testing.T) {
+	s, _ := shipperWith(1, 1)
+	s.pieces.add(Piece{Segment: 1, First: 1, Last: 2})
+	for sending, deletes := range map[uint64]bool{0: true, 1: false, 3: true} {
+		s.sending = sending
+		if job := s.deleteJob(); (job != nil) != deletes {
+			t.Errorf("while a piece from entry %d on is under way, the job is %+v", sending, job)
+		}
+	}
+}
+
 // unlistingStore lists no object, and answers each probe with the same error.
 type unlistingStore struct {
 	Store
@@ -38,6 +62,24 @@ func TestListing_TellsALostPieceFromALateOne(t *testing.T) {
 		if err := l.run(unlistingStore{probeErr: probeErr}); err != nil || len(l.gone) != want {
 			t.Errorf("after a probe with the error %v, the pieces %v count as lost; %v", probeErr, l.gone, err)
 		}
+	}
+}
+
+func TestListing_FindsNoFlawInObjectsThatNoRestoreNeeds(t *testing.T) {
+	joined, obsolete := Piece{Segment: 1, First: 1, Last: 3}, Piece{Segment: 1, First: 1, Last: 1}
+	l := &listing{listed: newPieces([]Piece{joined, obsolete}, Limits{})}
+	if err := l.probe(unlistingStore{probeErr: vfs.ErrNotExist}, []string{obsolete.Name(), "notes"}); err != nil {
+		t.Error(err)
+	}
+}
+
+// Each end is a read of the log, which holds up the appends of the bucket.
+func TestListing_ComparesOnlyTheEndsOfChains(t *testing.T) {
+	first := Piece{First: 1, Last: 2, CRC: 20}
+	second := Piece{First: 3, Last: 4, Prev: 20, CRC: 40}
+	foreign := Piece{First: 5, Last: 6, Prev: 41, CRC: 60}
+	if got := heads([]Piece{first, second, foreign}); !slices.Equal(got, []End{second.End(), foreign.End()}) {
+		t.Errorf("the ends are %v", got)
 	}
 }
 
@@ -78,6 +120,9 @@ func TestPointWriter_ListsAgainOnRequest(t *testing.T) {
 		w.listAt, w.checkAt = o.listEvery(), o.checkEvery()
 		w.others = others
 		w.Take(&Report{WantsListing: true}, 0)
+		if job := w.Step(&actor.Env{Now: o.Interval - 1}, 0, [Lanes]bool{})[Upkeep]; job != nil {
+			t.Error("each report can cause a listing")
+		}
 		if job := w.Step(&actor.Env{Now: o.Interval}, 0, [Lanes]bool{})[Upkeep]; (job != nil) != (others != nil) {
 			t.Errorf("with the other directories %q, the next job is %v", others, job)
 		}
@@ -103,5 +148,15 @@ func TestPointWriter_TakesTheNewestFormat(t *testing.T) {
 		if job := w.endRound(new(actor.Env)); job == nil || identity != c.want {
 			t.Errorf("%+v: the job %v writes an identity of format %d", c, job, identity)
 		}
+	}
+}
+
+func TestPointWriter_RemembersFewAbandonedPoints(t *testing.T) {
+	var w PointWriter
+	for tick := range int64(2 * abandonedMax) {
+		w.abandon(PointName{Tick: tick})
+	}
+	if len(w.abandoned) != abandonedMax || w.abandoned[0].Tick != abandonedMax {
+		t.Errorf("the writer remembers %d points, from %v on", len(w.abandoned), w.abandoned[0])
 	}
 }

@@ -24,7 +24,12 @@ func TestPiece_Name(t *testing.T) {
 	if got, ok := ParsePiece(withErased); p.Name() != withErased || !ok || got != p {
 		t.Errorf("the name is %s, and is read as %+v, %v", p.Name(), got, ok)
 	}
+	largest := Piece{Segment: 1, First: 1, Last: 1, Offset: segment.SizeMax, Bytes: segment.FrameSize(segment.DataMax)}
+	if got, ok := ParsePiece(largest.Name()); !ok || got != largest {
+		t.Errorf("%s is read as %+v, %v", largest.Name(), got, ok)
+	}
 	for _, other := range []string{
+		Piece{Segment: 1, Last: 1}.Name(),
 		name[:len(name)-4] + "-0.zst", name[:len(name)-4] + "-300000009.zst",
 		"", name + ".tmp", "3" + name[10:], "0000000000" + name[10:], name[:len(name)-4] + "-1.zst",
 		"0000000003-000000000041-000000000040-4096-800-000000ab-deadbeef-300000009.zst",
@@ -115,6 +120,25 @@ func checkJoins(t rapid.TB, sizes []int64) {
 	}
 }
 
+// A segment that grows is joined once it has enough pieces, of which none outweighs the others.
+func TestPieces_WhatAJoinTakes(t *testing.T) {
+	for _, c := range []struct {
+		first, bytesMax int64 // the others have one byte
+		want            int
+	}{
+		{first: 1, bytesMax: 1000, want: joinCount},
+		{first: 1, bytesMax: joinCount, want: joinCount},
+		{first: 1, bytesMax: joinCount - 1},
+		{first: 30, bytesMax: 1000, want: 31},
+	} {
+		list := slices.Repeat(sortedPieces{{Piece: Piece{Bytes: 1}}}, joinCountMax)
+		list[0].Bytes = c.first
+		if got := list.toJoin(c.bytesMax, false); len(got) != c.want {
+			t.Errorf("%+v: %d pieces are joined", c, len(got))
+		}
+	}
+}
+
 func TestPieces_ListingMayLackRecentOnes(t *testing.T) {
 	old, recent := Piece{Segment: 1, First: 1, Last: 1}, Piece{Segment: 1, First: 2, Last: 2}
 	ps := newPieces(nil, Limits{})
@@ -151,6 +175,9 @@ func TestDecode(t *testing.T) {
 		if got, err := Decode(body, 1); err == nil {
 			t.Errorf("a store with one bucket accepts %+v", got)
 		}
+		if got, err := Decode(body, 3); err == nil && m == &ask {
+			t.Errorf("a store with three buckets accepts %+v", got)
+		}
 		var older []any
 		for n := range body {
 			if got, err := Decode(body[:n], 2); err == nil {
@@ -165,6 +192,15 @@ func TestDecode(t *testing.T) {
 		}
 		if r, ok := older[0].(*Report); ok && (r.Format != 0 || r.Buckets[1].Condition != "") {
 			t.Errorf("the report of version 7 is %+v", r)
+		}
+	}
+}
+
+// A server that claims a directory is paused before it has a holder.
+func TestDecode_EachStateOfTheFence(t *testing.T) {
+	for _, a := range []*Ask{{}, {IsPaused: true}, {Holder: Holder{ID: 1}}} {
+		if got, err := Decode(a.Encode(), 1); err != nil || !reflect.DeepEqual(got, a) {
+			t.Errorf("%+v is decoded as %+v: %v", a, got, err)
 		}
 	}
 }
@@ -195,5 +231,12 @@ func TestCompress_PausesAtEachStep(t *testing.T) {
 		if got, err := decompress(object, int64(size)); err != nil || !bytes.Equal(got, plain) || paused != size {
 			t.Errorf("%d bytes have become %d, with pauses for %d: %v", size, len(got), paused, err)
 		}
+	}
+}
+
+func TestDecompress_TakesLittleMoreThanTheContent(t *testing.T) {
+	const size = 1000
+	if got, err := decompress(compress(make([]byte, size), nil), pointMax); err != nil || cap(got) > 2*size {
+		t.Errorf("%d bytes take %d of memory: %v", len(got), cap(got), err)
 	}
 }

@@ -3,6 +3,7 @@ package archive
 import (
 	"testing"
 
+	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
@@ -13,6 +14,7 @@ type askingLog struct {
 	Log
 	end    event.Place
 	purged deletion.Mark
+	shown  deletion.Mark // by the file
 }
 
 func (l *askingLog) End() event.Place            { return l.end }
@@ -21,7 +23,9 @@ func (l *askingLog) Archival() deletion.Archival { return deletion.Archival{Purg
 
 func (*askingLog) LastErasure(uint64) deletion.Mark { return 0 }
 
-func (l *askingLog) Debt(uint64) (last, shown deletion.Mark, start int64) { return l.purged, 0, 0 }
+func (l *askingLog) Debt(uint64) (last, shown deletion.Mark, start int64) {
+	return l.purged, l.shown, 0
+}
 
 func TestPurge_WaitsForItsRecord(t *testing.T) {
 	place := func(entry int64) event.Place { return event.Place{Segment: 1, Offset: 80 * entry} }
@@ -83,19 +87,54 @@ func TestSetMarks_SecondMarkWaitsForItsRecord(t *testing.T) {
 
 type corruptLog struct{ erasingLog }
 
-func (corruptLog) IsWhole() bool { return false }
+func (corruptLog) IsWhole() bool   { return false }
+func (corruptLog) Applied() uint64 { return 10 }
+
+func (corruptLog) PlaceOf(index uint64) (event.Place, error) {
+	return event.Place{Segment: 1, Offset: 80 * int64(index)}, nil
+}
 
 // Only a piece that replaces a lost one may have been purged before.
 func TestCleanNewPiece_KeepsDeletedEventsOfACorruptLog(t *testing.T) {
 	end := event.Place{Segment: 1, Offset: 800}
 	log := corruptLog{erasingLog{&askingLog{end: end, purged: deletion.MarkOf(end)}}}
-	s := &Shipper{o: &Options{Partitions: 1}, savedIndex: 2}
-	s.savedMark = deletion.MarkOf(event.Place{Segment: 1, Offset: 160})
+	s := &Shipper{o: &Options{Partitions: 1}}
+	if err := s.compare(&Visit{Log: log, Saved: End{Index: 2}}); err != nil {
+		t.Fatal(err)
+	}
 	for first, isPurged := range map[uint64]bool{2: true, 3: false} {
 		b := &builder{Piece: Piece{Segment: 1, First: first}}
-		s.cleanNewPiece(&Visit{Log: log}, b, segment.Extent{})
+		s.cleanNewPiece(&Visit{Log: log, Hooks: actor.NoHooks{}}, b, segment.Extent{})
 		if (b.keys != nil) != isPurged {
 			t.Errorf("a piece from entry %d on loses its deleted content: %t", first, !isPurged)
+		}
+	}
+}
+
+// A mark that is too high would prove a deletion too early, and one that is too low has the piece written again.
+func TestCleanNewPiece_Mark(t *testing.T) {
+	const begin, end = 400, 800
+	mark := func(offset int64) deletion.Mark { return deletion.MarkOf(event.Place{Segment: 1, Offset: offset}) }
+	for name, c := range map[string]struct {
+		record, shown       int64
+		isCorrupt, isPurged bool
+		want                deletion.Mark
+	}{
+		"record before the piece":    {record: 160, want: mark(begin) - 1},
+		"record in the piece":        {record: begin, isPurged: true, want: mark(end)},
+		"record that the file shows": {record: 480, shown: 480, want: mark(480)},
+		"corrupt log":                {record: 160, shown: 80, isCorrupt: true, isPurged: true, want: mark(80)},
+	} {
+		asking := &askingLog{end: event.Place{Segment: 1, Offset: end}, purged: mark(c.record), shown: mark(c.shown)}
+		v := &Visit{Log: erasingLog{asking}}
+		if c.isCorrupt {
+			v.Log = corruptLog{erasingLog{asking}}
+		}
+		s := &Shipper{o: &Options{Partitions: 1}, purge: purge{oldEnough: mark(end)}}
+		b := &builder{Piece: Piece{Segment: 1, First: 5}}
+		s.cleanNewPiece(v, b, segment.Extent{Offset: begin})
+		if b.Clean != c.want || (b.judge != nil) != c.isPurged {
+			t.Errorf("%s: the piece is clean up to %x, and loses deleted content: %t", name, b.Clean, b.judge != nil)
 		}
 	}
 }

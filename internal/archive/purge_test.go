@@ -3,241 +3,15 @@ package archive_test
 import (
 	"bytes"
 	"fmt"
-	"path"
 	"slices"
-	"strings"
 	"testing"
 
-	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/archive"
-	"sierradb/internal/storetest"
 )
-
-const (
-	rigUndo = 32 * actor.Second
-	// rigSoon is enough for a round, and for the jobs of a purge after it.
-	rigSoon = 8 * actor.Second
-)
-
-// A ledger is a rig that appends and deletes events, and knows which content the archive must have, and must not have.
-type ledger struct {
-	*rig
-	source  *storetest.Store
-	events  []*tracked
-	asked   deletion.Archival // by the records so far
-	last    deletion.Mark     // of the last record
-	content map[string][]byte // the frames of the pieces that were read, by name
-	written []archive.Piece   // in the order in which they have appeared
-
-	lacksMemory bool // another bucket holds that for a purge
-	isClockOff  bool
-	clockJump   actor.Instant
-	wrap        func(archive.Log) archive.Log
-}
-
-// tracked is an event, and what has become of it.
-type tracked struct {
-	storetest.Written
-	payload             []byte
-	entry               uint64
-	deletedBy, erasedBy deletion.Mark // deletion.Never while it is not
-	deletedAt           actor.Instant
-	recordEntry         uint64 // of the record that has deleted it
-}
-
-func newLedger(t *testing.T) *ledger {
-	source, err := storetest.NewOfFormat(1, 1, 2, segment.Format7)
-	must(t, err)
-	t.Cleanup(func() { must(t, source.Close()) })
-	id, _, err := core.ReadIdentity(source.FS)
-	must(t, err)
-	l := &ledger{rig: newRigOf(t, nil, id), source: source, content: map[string][]byte{}}
-	l.wall = source.Now()
-	l.o.Undo, l.o.Memory = rigUndo, 1<<20
-	l.adjust = func(v *archive.Visit) {
-		v.MayPurge = !l.lacksMemory
-		if !l.isClockOff {
-			v.Time = l.wall + int64((l.now+l.clockJump)/actor.Millisecond)
-		}
-		if l.wrap != nil {
-			v.Log = l.wrap(v.Log)
-		}
-	}
-	return l
-}
-
-func (l *ledger) setClock() {
-	l.source.MoveClock(max(0, l.wall+int64(l.now/actor.Millisecond)-l.source.Now()))
-}
-
-// publish gives the shipper the log as it is now.
-func (l *ledger) publish() {
-	must(l.T, l.source.SaveCommits())
-	store, err := core.Open(l.source.FS.Clone(), core.Options{ReadOnly: true, Owner: "a test"})
-	must(l.T, err)
-	l.Cleanup(func() { must(l.T, store.Close()) })
-	log, err := store.Bucket(0)
-	must(l.T, err)
-	l.logs = []archive.Log{log}
-}
-
-// add appends an event to each stream. About six fill a segment.
-func (l *ledger) add(streams ...string) {
-	l.setClock()
-	for _, stream := range streams {
-		payload := fmt.Appendf(nil, "%-500s", fmt.Sprintf("content of event %d.", len(l.events)))
-		w, err := l.source.AppendEvent(event.NewEvent{Stream: stream, Name: "Noted", Payload: payload})
-		must(l.T, err)
-		l.events = append(l.events, &tracked{
-			Written: w, payload: payload, entry: l.source.Commits()[0], deletedBy: deletion.Never, erasedBy: deletion.Never,
-		})
-	}
-	l.publish()
-}
-
-// record appends a record. covers says which events it names.
-func (l *ledger) record(r deletion.Record, covers func(*tracked) bool) {
-	l.setClock()
-	at, err := l.source.Delete(0, r)
-	must(l.T, err)
-	l.last = deletion.MarkOf(at)
-	for _, e := range l.events {
-		if covers(e) && e.deletedBy == deletion.Never {
-			e.deletedBy, e.deletedAt, e.recordEntry = l.last, l.now, l.source.Commits()[0]
-		}
-		if covers(e) && r.Kind.Erases() {
-			e.erasedBy = min(e.erasedBy, l.last)
-		}
-	}
-	l.publish()
-}
-
-func (l *ledger) erase(i int) {
-	e := l.events[i]
-	r := deletion.Record{Kind: deletion.Erase, Event: deletion.Numbered{Partition: e.Partition, Sequence: e.Sequence}}
-	l.record(r, func(other *tracked) bool { return other == e })
-}
-
-// trim deletes an event, and those before it in its stream.
-func (l *ledger) trim(kind deletion.Kind, i int) {
-	e := l.events[i]
-	stream := event.StreamKey{Key: e.Key, ID: e.Stream}
-	first := deletion.First{Partition: e.Partition, Stream: stream, Version: e.Version + 1}
-	r := deletion.Record{Kind: kind, Firsts: []deletion.First{first}}
-	l.record(r, func(other *tracked) bool { return other.Stream == e.Stream && other.Version <= e.Version })
-}
-
-// askFor appends a purge record of a kind, for all records so far.
-func (l *ledger) askFor(kind deletion.Kind) {
-	r := deletion.Record{Kind: kind}
-	if kind == deletion.Purge {
-		l.asked.Purged, r.Archival.Purged = l.last, l.last
-	} else {
-		l.asked.Erased, r.Archival.Erased = l.last, l.last
-	}
-	l.record(r, func(*tracked) bool { return false })
-}
-
-// run lets time pass, and checks the archive after each visit.
-func (l *ledger) run(d actor.Instant) {
-	l.Helper()
-	for end := l.now + d; l.now < end; {
-		l.pass(1)
-		l.check()
-	}
-}
-
-// stored returns the pieces without a request that could fail.
-func (l *ledger) stored() (pieces []archive.Piece) {
-	for _, name := range l.objects("log/") {
-		p, _ := archive.ParsePiece(path.Base(name))
-		if l.content[p.Name()] == nil {
-			seed := segment.Seed(l.o.Salt, 0, p.Segment)
-			c, err := archive.FetchPiece(&l.store.Memory, path.Dir(name)+"/", p, seed)
-			must(l.T, err)
-			l.content[p.Name()] = c.Frames
-			l.written = append(l.written, p)
-			l.checkNew(p)
-		}
-		pieces = append(pieces, p)
-	}
-	return pieces
-}
-
-func (l *ledger) has(p archive.Piece, e *tracked) bool {
-	return p.First <= e.entry && e.entry <= p.Last && bytes.Contains(l.content[p.Name()], e.payload)
-}
-
-// checkNew checks that a piece is as clean as its name says, and has all that an undo may need.
-func (l *ledger) checkNew(p archive.Piece) {
-	for i, e := range l.events {
-		if e.entry < p.First || e.entry > p.Last {
-			continue
-		}
-		has := l.has(p, e)
-		if has && (e.deletedBy <= p.Clean || e.erasedBy <= p.CleanOfErasures()) {
-			l.Fatalf("the piece %s has the content of event %d, which %x has deleted", p.Name(), i, e.deletedBy)
-		}
-		isOld := e.deletedBy != deletion.Never && l.now >= e.deletedAt+rigUndo
-		isFinal := isOld || e.deletedBy <= l.asked.Purged || e.erasedBy <= l.asked.Erased
-		if !has && (!isFinal || l.ask.Saved[0].Index < e.recordEntry) {
-			l.Fatalf("at %d, the piece %s lacks event %d, which %x has deleted at %d", l.now, p.Name(), i, e.deletedBy,
-				e.deletedAt)
-		}
-	}
-}
-
-// check checks the proof (contract D15).
-func (l *ledger) check() {
-	l.Helper()
-	proof := l.progress.Proof
-	for _, p := range l.stored() {
-		for i, e := range l.events {
-			if (uint64(e.deletedBy) <= proof.Clean || uint64(e.erasedBy) <= proof.Erased) && l.has(p, e) {
-				l.Fatalf("the shipper proves %+v, but %s has the content of event %d", proof, p.Name(), i)
-			}
-		}
-	}
-}
-
-// wantGone checks of which events no object has the content.
-func (l *ledger) wantGone(want ...int) {
-	l.Helper()
-	var gone []int
-	pieces := l.stored()
-	for i, e := range l.events {
-		if !slices.ContainsFunc(pieces, func(p archive.Piece) bool { return l.has(p, e) }) {
-			gone = append(gone, i)
-		}
-	}
-	if !slices.Equal(gone, want) {
-		l.Fatalf("at %d, the archive lacks the events %v, expected %v", l.now, gone, want)
-	}
-}
-
-// wantWait checks why the proofs of all deletions and of the erasures go no further, and whether a purge needs memory.
-func (l *ledger) wantWait(all, erased event.ArchiveWait, wantsPurge bool) {
-	l.Helper()
-	p, end := l.progress.Proof, uint64(deletion.MarkOf(l.logs[0].End()))
-	if p.Why != all || p.ErasedWhy != erased || l.shipper.WantsPurge() != wantsPurge ||
-		(p.Clean == end) != (all == event.ArchiveBehind) || (p.Erased == end) != (erased == event.ArchiveBehind) {
-		l.Fatalf("at %d, the proof for a log up to %d is %+v, and a purge wants memory: %t; expected %d, %d and %t",
-			l.now, end, p, l.shipper.WantsPurge(), all, erased, wantsPurge)
-	}
-}
-
-// shippedLedger returns a ledger whose archive has some events, each of its own stream, and is settled.
-func shippedLedger(t *testing.T, events int) *ledger {
-	l := newLedger(t)
-	l.add(strings.Split("abcdefghijklmnop"[:events], "")...)
-	l.run(rigCheckEvery)
-	l.wantWait(event.ArchiveBehind, event.ArchiveBehind, false)
-	return l
-}
 
 // The ledger checks each piece and each proof, while requests fail and leaders change. In the end, no deleted content
 // is left.
@@ -315,6 +89,8 @@ func TestPurge_ByAge(t *testing.T) {
 func TestPurge_DistrustsTheClock(t *testing.T) {
 	for _, isOff := range []bool{false, true} {
 		l := shippedLedger(t, 2)
+		l.restartAt(10 * rigUndo) // a leader begins at any time of the monotonic clock
+		l.run(rigSoon)
 		l.trim(deletion.Trim, 0)
 		l.clockJump, l.isClockOff = 100*rigUndo, isOff
 		l.run(rigUndo * 3 / 2)
@@ -383,10 +159,11 @@ func TestPurge_GivesUpItsMemory(t *testing.T) {
 		log     stalledLog
 		refused string
 	}{
-		"corrupt range":     {visits: 1, log: stalledLog{corrupt: make([]event.CorruptRange, 1)}},
-		"unreadable record": {log: stalledLog{err: errOutage}},
-		"refused get":       {visits: 1, refused: "get log"},
-		"refused put":       {visits: 1, refused: "put log"},
+		"corrupt range":        {visits: 1, log: stalledLog{corrupt: make([]event.CorruptRange, 1)}},
+		"corrupt range before": {log: stalledLog{corrupt: make([]event.CorruptRange, 1)}},
+		"unreadable record":    {log: stalledLog{err: errOutage}},
+		"refused get":          {visits: 1, refused: "get log"},
+		"refused put":          {visits: 1, refused: "put log"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := askedLedger(t)
@@ -515,5 +292,110 @@ func TestPurge_OutlastsALostPoint(t *testing.T) {
 		if bytes.Contains(c.Frames, l.events[0].payload) == isGone {
 			t.Errorf("after a lost point with %d entries, the content is gone: %t", lost, !isGone)
 		}
+	}
+}
+
+// agingLog counts its searches by time. If fails is set, each second one fails, with a place that must not count.
+type agingLog struct {
+	archive.Log
+	searches *int
+	fails    bool
+}
+
+func (l agingLog) StoredBefore(millis int64) (event.Place, error) {
+	*l.searches++
+	if l.fails && *l.searches%2 == 0 {
+		return l.End(), errOutage
+	}
+	return l.Log.StoredBefore(millis)
+}
+
+// Each read of the log holds up appends. A deletion that may still be undone costs few, and no memory.
+func TestPurge_RestsWhileNothingIsDue(t *testing.T) {
+	l := shippedLedger(t, 2)
+	var reads, searches int
+	l.wrap = func(log archive.Log) archive.Log { return agingLog{pagedLog{log, &reads, false}, &searches, false} }
+	rest := func(searchesMax int, why event.ArchiveWait) {
+		t.Helper()
+		l.run(2 * l.o.Interval)
+		reads, searches = 0, 0
+		l.run(rigUndo / 4)
+		l.lacksMemory = true
+		l.run(1)
+		l.lacksMemory = false
+		if reads > 0 || searches > searchesMax || l.shipper.WantsPurge() || l.progress.Proof.Why != why {
+			t.Errorf("after %d reads and %d searches, the proof is %+v", reads, searches, l.progress.Proof)
+		}
+	}
+	rest(0, event.ArchiveBehind)
+	l.now += 2 * rigUndo
+	l.store.refused = []string{"put points"}
+	l.trim(deletion.Trim, 0)
+	rest(10, event.ArchiveBehind)
+	l.store.refused = nil
+	rest(10, event.ArchiveKeeps)
+	l.askFor(deletion.Purge)
+	l.trim(deletion.Trim, 1)
+	l.run(rigSoon)
+	rest(10, event.ArchiveKeeps)
+	l.wantGone(0)
+}
+
+func TestPurge_NeedsTheAgesOfTheDeletions(t *testing.T) {
+	l := shippedLedger(t, 2)
+	l.trim(deletion.Trim, 0)
+	searches := 0
+	l.wrap = func(log archive.Log) archive.Log { return agingLog{log, &searches, true} }
+	l.run(rigUndo * 3 / 2)
+	l.wantGone()
+}
+
+// misplacingLog says that its first record is at another offset.
+type misplacingLog struct {
+	archive.Log
+	offset int64
+}
+
+func (l misplacingLog) Records(behind deletion.Mark, limit int) ([]segment.Position, error) {
+	positions, err := l.Log.Records(behind, limit)
+	positions[0].Offset = l.offset
+	return positions, err
+}
+
+// A purge that passed over a record would prove a deletion whose content is still there.
+func TestPurge_StopsAtAMisplacedRecord(t *testing.T) {
+	l := newLedger(t)
+	must(t, l.source.AppendOwn(0, "group", nil))
+	l.add("a")
+	l.run(rigCheckEvery)
+	l.erase(0)
+	l.askFor(deletion.Purge)
+	own, err := l.logs[0].PlaceOf(1)
+	must(t, err)
+	for _, offset := range []int64{own.Offset, own.Offset + segment.FrameAlign} {
+		l.wrap = func(log archive.Log) archive.Log { return misplacingLog{log, offset} }
+		l.run(rigSoon)
+		l.want(event.ArchiveOK, "", event.ArchiveUpkeep)
+	}
+	l.wrap = nil
+	l.run(rigSoon)
+	l.wantGone(0)
+}
+
+// The trims of the groups' progress are many, and concern no content of a client.
+func TestPurge_KeepsNoTrimsOfTheOwnPartition(t *testing.T) {
+	l := shippedLedger(t, 2)
+	l.o.Memory = 4 * 2 * deletion.EraseBytes
+	must(t, l.source.AppendOwn(0, "group", nil))
+	l.erase(0)
+	own := deletion.First{Partition: event.PartitionID(l.o.Partitions), Stream: event.StreamKey{ID: "group"}, Version: 1}
+	l.record(deletion.Record{Kind: deletion.Trim, Firsts: []deletion.First{own}}, func(*tracked) bool { return false })
+	l.erase(1)
+	l.askFor(deletion.Purge)
+	puts := l.store.fail("put", "/log/0", nil)
+	l.run(rigSoon)
+	l.wantGone(0, 1)
+	if *puts != 2 {
+		t.Errorf("%d pieces are written, expected the new one and the purged one", *puts)
 	}
 }

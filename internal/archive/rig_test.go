@@ -1,6 +1,7 @@
 package archive_test
 
 import (
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -22,6 +23,8 @@ type refusingStore struct {
 	expiry      string
 	listedMax   int // the most names that ListAfter has returned
 
+	pieceBytes int64 // of the largest piece that the last job has put or fetched
+
 	onRequest func(method, name string) error // if it is not nil, the request fails with its error
 }
 
@@ -35,7 +38,27 @@ func (s *refusingStore) failure(method, name string) error {
 	return s.onRequest(method, name)
 }
 
+// fail makes the requests of a method fail whose names have a part, and counts them.
+func (s *refusingStore) fail(method, part string, err error) (count *int) {
+	count = new(int)
+	s.onRequest = func(m, name string) error {
+		if m != method || !strings.Contains(name, part) {
+			return nil
+		}
+		*count++
+		return err
+	}
+	return count
+}
+
+func (s *refusingStore) notePiece(name string) {
+	if p, isPiece := archive.ParsePiece(path.Base(name)); isPiece {
+		s.pieceBytes = max(s.pieceBytes, p.Bytes)
+	}
+}
+
 func (s *refusingStore) Put(name string, data []byte) error {
+	s.notePiece(name)
 	if err := s.failure("put", name); err != nil {
 		return err
 	}
@@ -43,6 +66,11 @@ func (s *refusingStore) Put(name string, data []byte) error {
 }
 
 func (s *refusingStore) Get(name string) ([]byte, error) {
+	s.notePiece(name)
+	return s.get(name)
+}
+
+func (s *refusingStore) get(name string) ([]byte, error) {
 	if err := s.failure("get", name); err != nil {
 		return nil, err
 	}
@@ -53,7 +81,9 @@ func (s *refusingStore) List(dir string) ([]string, error) {
 	if err := s.failure("list", dir); err != nil {
 		return nil, err
 	}
-	return s.Memory.List(dir)
+	names, err := s.Memory.List(dir)
+	slices.Reverse(names) // a store promises no order
+	return names, err
 }
 
 func (s *refusingStore) Delete(name string) error {
@@ -64,7 +94,7 @@ func (s *refusingStore) Delete(name string) error {
 }
 
 func (s *refusingStore) Probe(name string) error {
-	_, err := s.Get(name)
+	_, err := s.get(name)
 	return err
 }
 
@@ -102,10 +132,12 @@ type rig struct {
 	shipper *archive.Shipper
 	writer  *archive.PointWriter
 	ask     *archive.Ask
+	asks    int // that were news
 	lost    int
 	wall    int64 // the time of day at the instant 0
 
 	adjust   func(*archive.Visit) // changes each visit, if it is not nil
+	onJob    func(*archive.Job)   // is called after each job has run, if it is not nil
 	progress archive.Progress     // of the last visit
 
 	shipperJobs, writerJobs archive.Jobs        // that are under way
@@ -164,9 +196,20 @@ func (r *rig) grow() {
 
 func (r *rig) start(running *archive.Jobs, next archive.Jobs) {
 	for lane, job := range next {
-		if job != nil {
-			job.Run(r.store)
-			running[lane] = job
+		if job == nil {
+			continue
+		}
+		if job.Lane != archive.Lane(lane) || running[lane] != nil || job.HasRun() {
+			r.Fatalf("the lane %d gets the job %+v beside %+v", lane, job, running[lane])
+		}
+		r.store.pieceBytes = 0
+		job.Run(r.store)
+		running[lane] = job
+		if !job.HasRun() || job.Bytes < 2*r.store.pieceBytes { // it holds the frames, and the object
+			r.Fatalf("the job %+v has had a piece of %d bytes", job, r.store.pieceBytes)
+		}
+		if r.onJob != nil {
+			r.onJob(job)
 		}
 	}
 }
@@ -190,6 +233,9 @@ func (r *rig) stepWriter() {
 	}
 	env := &actor.Env{Now: r.now, Wall: r.wall + int64(r.now/actor.Millisecond), Hooks: r, Clock: tickClock{}}
 	r.start(&r.writerJobs, r.writer.Step(env, env.Wall, isBusy))
+	if r.writer.HasNews() {
+		r.asks++
+	}
 	r.ask = nextAsk(r.T, r.writer, r.ask, r.now)
 }
 
@@ -198,7 +244,9 @@ func nextAsk(t *testing.T, w *archive.PointWriter, before *archive.Ask, now acto
 	hadNews := w.HasNews()
 	a := w.Ask(now)
 	isNew := a.Tick != 0 && a.Tick != before.Tick || a.SavedTick != before.SavedTick || a.Ready != before.Ready ||
-		!slices.Equal(a.Saved, before.Saved) || !slices.Equal(a.State.Others, before.State.Others)
+		!slices.Equal(a.Saved, before.Saved) || !slices.Equal(a.State.Others, before.State.Others) ||
+		a.Doubt != before.Doubt || a.State.Condition != before.State.Condition && !w.IsForeign() ||
+		a.State.Warnings[event.ArchiveSide] != before.State.Warnings[event.ArchiveSide]
 	if isNew && !hadNews || w.HasNews() {
 		t.Fatalf("%+v follows %+v; there were news before it: %t, and after it: %t", a, before, hadNews, w.HasNews())
 	}

@@ -38,11 +38,7 @@ func TestShipper_SizeOfPieces(t *testing.T) {
 		r.changeLeader()
 		r.adjust = func(v *archive.Visit) { v.Room, v.IsBehind = c.room*frameBytes/2, true }
 		r.pass(rigCheckEvery)
-		var got []uint64
-		for _, p := range r.pieces() {
-			got = append(got, p.Last)
-		}
-		if !slices.Equal(got, c.want) {
+		if got := r.pieceEnds(); !slices.Equal(got, c.want) {
 			t.Errorf("%+v: the pieces end with the entries %v", c, got)
 		}
 	}
@@ -76,6 +72,7 @@ type faultyLog struct {
 	archive.Log
 	extentErr, placeErr error
 	shift               int64 // of the extents behind the first segment
+	places              *int  // counts the calls of PlaceOf, if it is not nil
 }
 
 func (l faultyLog) Extent(first uint64) (segment.Extent, error) {
@@ -88,6 +85,9 @@ func (l faultyLog) Extent(first uint64) (segment.Extent, error) {
 }
 
 func (l faultyLog) PlaceOf(index uint64) (event.Place, error) {
+	if l.places != nil {
+		*l.places++
+	}
 	if l.placeErr != nil {
 		return event.Place{}, l.placeErr
 	}
@@ -114,7 +114,8 @@ func TestShipper_StopsAtAFaultOfTheLog(t *testing.T) {
 		r.adjust = func(v *archive.Visit) { v.Log = c.log }
 		r.pass(rigCheckEvery)
 		p := r.progress
-		if p.Shipped != c.shipped || p.Foreign || !strings.Contains(p.Err, c.failure) || c.failure == "" && p.Err != "" {
+		if p.Shipped != c.shipped || p.Foreign || !strings.Contains(p.Err, c.failure) || c.failure == "" && p.Err != "" ||
+			p.Condition == "" { // as of a node that judges nothing
 			t.Errorf("expected %d entries and the error %q, got %+v", c.shipped, c.failure, p)
 		}
 		r.adjust = nil
@@ -178,5 +179,146 @@ func TestShipper_ReplacesThePieceOfAFork(t *testing.T) {
 		r.want(event.ArchiveOK, "", event.ArchiveLost)
 		_, err := archive.FetchPiece(r.store, dir, p, segment.Seed(r.o.Salt, 0, p.Segment))
 		must(t, err)
+	}
+}
+
+// The fork is read again after pauses, and a warning says why.
+func TestShipper_PacesTheReadsOfAFork(t *testing.T) {
+	r := newRig(t, 1)
+	r.pass(2 * rigCheckEvery)
+	reads := 0
+	r.store.fail("get", "/log/", errOutage)
+	r.adjust = func(v *archive.Visit) { v.Log = divergedLog{v.Log} }
+	r.onJob = func(job *archive.Job) {
+		if job.Err() != nil {
+			reads++
+		}
+	}
+	r.pass(4 * r.o.PutLimit())
+	r.want(event.ArchiveOK, "", event.ArchiveUpkeep)
+	if reads < 4 || reads > 9 {
+		t.Errorf("the piece was read %d times", reads)
+	}
+	r.adjust, r.store.onRequest = nil, nil
+	r.pass(2 * rigCheckEvery)
+	r.want(event.ArchiveOK, "")
+}
+
+// A piece may vanish while listings may still lack it. Only its own entries are shipped again.
+func TestShipper_FillsAGap(t *testing.T) {
+	r := newRig(t, 3)
+	for ; len(r.logs) > 1; r.logs = r.logs[1:] {
+		r.pass(r.o.Interval)
+	}
+	r.pass(r.o.PutLimit())
+	must(t, r.store.Delete(archive.LogDirectory(r.dir(), 0)+r.pieces()[1].Name()))
+	r.store.refused = []string{"put log"}
+	r.writer.Suspect()
+	r.pass(r.o.Interval)
+	r.want(event.ArchiveBroken, "the object with entry 2 is missing")
+	if err := r.ask.State.Err; !strings.HasSuffix(err, archive.ErrRefused.Error()) || r.progress.Shipped != 1 {
+		t.Errorf("the error is %q, and the progress %+v", err, r.progress)
+	}
+	r.store.refused = nil
+	r.pass(rigCheckEvery)
+	r.want(event.ArchiveOK, "", event.ArchiveLost)
+	if got := r.pieceEnds(); !slices.Equal(got, []uint64{1, 2, 3}) || r.lost != 1 {
+		t.Errorf("the pieces end with the entries %v, and %d count as lost", got, r.lost)
+	}
+}
+
+// The last pieces of the previous leader may be listed late, so a new one neither reports nor replaces them at once.
+func TestShipper_AwaitsThePiecesOfItsPredecessor(t *testing.T) {
+	r := newRig(t, 1)
+	r.grow()
+	must(t, r.store.Delete(r.objects("log/")[0]))
+	r.shipper = archive.NewShipper(r.o, 0, r.dir(), r.now)
+	listings := r.store.fail("list", "/log/", nil)
+	for end := r.now + r.o.PutLimit(); r.now < end; {
+		r.pass(1)
+		if r.progress.Condition != event.ArchiveUnknown || len(r.objects("log/")) > 0 {
+			t.Fatalf("at %d, the progress is %+v, beside the pieces %q", r.now, r.progress, r.objects("log/"))
+		}
+	}
+	if want := int(r.o.PutLimit() / r.o.Interval); *listings != want {
+		t.Errorf("the shipper has listed %d times in %d intervals", *listings, want)
+	}
+	r.pass(rigCheckEvery)
+	r.want(event.ArchiveOK, "", event.ArchiveLost)
+}
+
+// Pauses keep the work of an interval from holding up appends, but a shipper that is behind has to catch up.
+func TestShipper_PausesUnlessItIsBehind(t *testing.T) {
+	behind, _ := longRig(t)
+	for r, want := range map[*rig][]uint64{behind: {9}, newRig(t, 4): {1, 2, 3, 4, 3}} {
+		var paused int
+		var got []uint64 // the last entries of the pieces that were made with pauses
+		r.o.NewPause = func() func(int) { return func(bytes int) { paused += bytes } }
+		r.store.onRequest = func(method, name string) error {
+			if p, isPiece := archive.ParsePiece(path.Base(name)); isPiece && method == "put" && paused > 0 {
+				got, paused = append(got, p.Last), 0
+			}
+			return nil
+		}
+		r.grow()
+		if !slices.Equal(got, want) {
+			t.Errorf("the pieces up to the entries %v are made with pauses, expected %v", got, want)
+		}
+	}
+}
+
+// Without rounds, as when another bucket has no quorum, the log is shipped all the same, but not entry by entry.
+func TestShipper_ShipsWithoutRounds(t *testing.T) {
+	r := newRig(t, 3)
+	r.adjust = func(v *archive.Visit) { v.Cut = 0 }
+	for ; len(r.logs) > 1; r.logs = r.logs[1:] {
+		r.pass(r.o.Interval * 3 / 4)
+	}
+	r.pass(r.o.Interval)
+	if got := r.pieceEnds(); !slices.Equal(got, []uint64{1, 3}) {
+		t.Errorf("the pieces end with the entries %v", got)
+	}
+}
+
+// A read of the log holds up appends, so the shipper compares each end once.
+func TestShipper_ReadsNothingOfAnIdleLog(t *testing.T) {
+	r := newRig(t, 2)
+	r.grow()
+	places := 0
+	r.adjust = func(v *archive.Visit) { v.Log = faultyLog{Log: v.Log, places: &places} }
+	r.pass(rigCheckEvery)
+	if places > 0 {
+		t.Errorf("the log was read %d times", places)
+	}
+}
+
+// An earlier leader may have shipped tombstones. Pieces without any must not make the writer give up its rounds.
+func TestShipper_LeastIsWhereItsTermBegan(t *testing.T) {
+	r := newRig(t, 4)
+	r.logs = r.logs[1:]
+	r.grow()
+	if r.progress.Least != 2 {
+		t.Errorf("a point may end with entry %d", r.progress.Least)
+	}
+}
+
+func TestShipper_NoticesAnotherHistory(t *testing.T) {
+	branch, _ := branchingLog(t, 3, "other")
+	for name, change := range map[string]func(*rig){
+		"a piece behind a gap": func(r *rig) {
+			p := archive.Piece{Segment: 9, First: 20, Last: 20}
+			must(t, r.store.Put(archive.LogDirectory(r.dir(), 0)+p.Name(), nil))
+			r.writer.Suspect()
+		},
+		"a log that does not continue the pieces": func(r *rig) { r.logs = branch[2:] },
+	} {
+		r := newRig(t, 2)
+		r.grow()
+		change(r)
+		puts := r.store.fail("put", "", nil)
+		r.pass(2 * r.o.Interval)
+		if !r.writer.IsForeign() || *puts > 0 {
+			t.Errorf("%s: after %d Puts, the progress is %+v", name, *puts, r.progress)
+		}
 	}
 }

@@ -96,7 +96,11 @@ func TestHistories_SilentNeighborCostsLittle(t *testing.T) {
 		if isCorrupt {
 			must(t, old.store.Put(old.dir()+archive.OriginName, nil))
 		}
+		listings := next.store.fail("list", archive.PointDirectory(old.dir()), nil)
 		next.pass(rigLiveFor + 2*rigCheckEvery)
+		if *listings < int(rigLiveFor/rigCheckEvery) {
+			t.Errorf("the points were listed %d times before the neighbor counted as silent", *listings)
+		}
 		requests := map[string]int{}
 		next.store.onRequest = func(method, name string) error {
 			requests[method+" "+name]++
@@ -144,6 +148,16 @@ func TestHistories_Beats(t *testing.T) {
 	must(t, r.store.Put(dir+"notes", nil))
 	must(t, r.store.Put(dir+archive.BeatName(1)+vfs.TempSuffix, nil))
 	r.wall = 0
+	latest := r.objects("beats/")[1]
+	r.store.onRequest = func(method, name string) error {
+		if method == "put" && strings.HasPrefix(name, dir) {
+			if name <= latest {
+				t.Errorf("the beat %s follows %s", name, latest)
+			}
+			latest = name
+		}
+		return nil
+	}
 	for _, incident := range []string{"none", "restart", "loss"} {
 		before := r.objects("beats/")
 		last := before[len(before)-2]
@@ -175,4 +189,45 @@ func TestHistories_NamesFewOfManyDirectories(t *testing.T) {
 			t.Errorf("beside %d directories, the state is %+v", others, s)
 		}
 	}
+}
+
+// The writer of the previous history may be sending a beat, which the origin has to name. But its job may hang.
+func TestHistories_OriginWaitsAnIntervalForAnEarlierJob(t *testing.T) {
+	r := newRig(t, 1)
+	r.restartAt(rigListEvery)
+	r.writerJobs[archive.Upkeep], r.isHeld[archive.Upkeep] = new(archive.Job), true
+	for end := r.now + r.o.Interval; r.now < end; r.now += r.o.Interval / 8 {
+		r.stepWriter()
+		if names := r.store.Names(); len(names) > 0 {
+			t.Fatalf("at %d, the objects are %q", r.now, names)
+		}
+	}
+	r.isHeld[archive.Shipping] = true
+	r.stepWriter()
+	r.stepWriter()
+	r.origin()
+}
+
+// A server that is about to find its directory foreign must not beat there, or it would be its own rival. Any other one
+// has to beat, even if no round ends.
+func TestHistories_WhenBeatsBegin(t *testing.T) {
+	_, r := succeeded(t)
+	beats := r.store.fail("put", "/beats/", nil)
+	want := func(who string, d actor.Instant, n int) {
+		t.Helper()
+		*beats = 0
+		for end := r.now + d; r.now < end; r.now += r.o.Interval / 8 {
+			r.stepWriter()
+		}
+		if *beats != n {
+			t.Errorf("%s has written %d beats, expected %d", who, *beats, n)
+		}
+	}
+	want("a new directory", r.o.Interval, 1)
+	r.pass(rigCheckEvery)
+	r.restartAt(r.now)
+	want("a restarted server", rigCheckEvery/2, 0)
+	want("a server without rounds", rigCheckEvery, 1)
+	r.writer.Take(&archive.Report{Buckets: []archive.Progress{{Term: 1, Foreign: true}}}, r.now)
+	want("a server with other logs", 2*rigCheckEvery, 0)
 }

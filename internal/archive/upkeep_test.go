@@ -1,6 +1,7 @@
 package archive_test
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -12,9 +13,16 @@ import (
 )
 
 func (r *rig) pieces() []archive.Piece {
-	listed, _, err := archive.ListPieces(r.store, archive.LogDirectory(archive.Directory(r.o.Cluster, 0), 0))
+	listed, _, err := archive.ListPieces(&r.store.Memory, archive.LogDirectory(r.dir(), 0))
 	must(r.T, err)
 	return listed
+}
+
+func (r *rig) pieceEnds() (ends []uint64) {
+	for _, p := range r.pieces() {
+		ends = append(ends, p.Last)
+	}
+	return ends
 }
 
 // Under a lock the same pieces are made as without one. Afterwards all others go, also those beyond the limit.
@@ -78,9 +86,10 @@ func TestUpkeep_LeavesAPutAloneThatIsUnderWay(t *testing.T) {
 
 // A probe reads one byte, so only a purge or a join meets this flaw.
 func TestUpkeep_FlawLastsAsLongAsItsCause(t *testing.T) {
-	for _, remedy := range []string{"put back", "deleted", "unlocked"} {
+	for _, remedy := range []string{"put back", "deleted", "shipped in parts", "unlocked"} {
 		t.Run(remedy, func(t *testing.T) {
-			r := newRig(t, 1)
+			r := newRig(t, 2)
+			r.logs = r.logs[1:]
 			r.grow()
 			name := archive.LogDirectory(archive.Directory(r.o.Cluster, 0), 0) + r.pieces()[0].Name()
 			object, err := r.store.Get(name)
@@ -89,10 +98,20 @@ func TestUpkeep_FlawLastsAsLongAsItsCause(t *testing.T) {
 			r.store.refused = []string{"delete log"}
 			r.start(&r.shipperJobs, r.shipper.RewriteFirst(&archive.Visit{Hooks: r}))
 			r.visit()
-			for end := r.now + rigListEvery; r.now < end; {
-				r.pass(1)
-				r.want(event.ArchiveBroken, "corrupt")
+			for _, err := range []error{nil, errOutage} { // an outage does not disprove the flaw
+				reads := r.store.fail("get", name, err)
+				for end := r.now + rigListEvery; r.now < end; {
+					r.pass(1)
+					if s := r.ask.State; s.Condition != event.ArchiveBroken || !strings.Contains(s.Err, "corrupt") ||
+						err == nil && len(s.Warnings) > 0 {
+						t.Fatalf("the state is %+v", s)
+					}
+				}
+				if *reads > 3*int(rigListEvery/r.o.PutLimit()) {
+					t.Errorf("the piece was read %d times", *reads)
+				}
 			}
+			r.store.onRequest = nil
 			warnings := []event.ArchiveWarning{event.ArchiveLost}
 			switch remedy {
 			case "put back":
@@ -100,10 +119,13 @@ func TestUpkeep_FlawLastsAsLongAsItsCause(t *testing.T) {
 				warnings = nil
 			case "deleted":
 				must(t, r.store.Memory.Delete(name))
+			case "shipped in parts":
+				r.adjust = func(v *archive.Visit) { v.Room = 3 }
+				must(t, r.store.Memory.Delete(name))
 			case "unlocked":
 				r.store.refused = nil
 			}
-			r.pass(rigCheckEvery)
+			r.pass(2 * rigCheckEvery)
 			r.want(event.ArchiveOK, "", warnings...)
 		})
 	}
@@ -125,7 +147,11 @@ func TestUpkeep_DeletesAllUnfinishedObjects(t *testing.T) {
 	for _, name := range slices.Concat(unfinished, foreign) {
 		must(t, r.store.Put(name, nil))
 	}
+	deletions := r.store.fail("delete", vfs.TempSuffix, nil)
 	r.pass(rigListEvery + rigCheckEvery)
+	if *deletions != len(unfinished) {
+		t.Errorf("%d requests have deleted %q", *deletions, unfinished)
+	}
 	for _, name := range slices.Concat(unfinished, foreign) {
 		if exists := slices.Contains(r.store.Names(), name); exists != slices.Contains(foreign, name) {
 			t.Errorf("the object %s exists: %t", name, exists)
@@ -147,6 +173,7 @@ func TestRetries_ArePaced(t *testing.T) {
 		{"put", "/log/", 0, actor.Second},
 		{"put", "/points/", 0, actor.Second},
 		{"list", "/log/", rigListEvery, 4 * actor.Second},
+		{"list", "/beats/", rigCheckEvery, rigCheckEvery},
 	} {
 		r := newRig(t, 1)
 		r.pass(c.after)
@@ -172,5 +199,123 @@ func TestRetries_ArePaced(t *testing.T) {
 		if most := int(duration/c.pause) + whileGrowing; tries > most || tries < most/2 {
 			t.Errorf("%+v: %d tries, expected about %d", c, tries, most)
 		}
+	}
+}
+
+// Joins shrink on a slow link until there are none, and later ones make up for that.
+func TestUpkeep_JoinsAdaptToTheLink(t *testing.T) {
+	const hour = 3600 * actor.Second
+	_, frameBytes := longRig(t)
+	r := newRig(t, 13)
+	r.o.PieceBytes = 4 * frameBytes
+	r.changeLeader()
+	var mayBeSlow []bool // of each join
+	var delay actor.Instant
+	r.o.Now = func() actor.Instant { return r.now + delay }
+	r.store.onRequest = func(method, _ string) error {
+		if joins := len(mayBeSlow); method == "put" && (joins == 1 || joins == 2) {
+			delay += 2 * r.o.Interval
+		}
+		return nil
+	}
+	r.onJob = func(job *archive.Job) {
+		if job.IsJoin {
+			mayBeSlow = append(mayBeSlow, job.MayBeSlow)
+		}
+	}
+	r.grow()
+	r.want(event.ArchiveOK, "", event.ArchiveUpkeep)
+	for _, want := range [][]uint64{{3, 6, 8, 9, 10, 11, 12, 13}, {3, 6, 8, 9, 11, 12, 13}, {3, 6, 9, 12, 13}} {
+		if got := r.pieceEnds(); !slices.Equal(got, want) {
+			t.Fatalf("at %d, the pieces end with the entries %v, expected %v", r.now, got, want)
+		}
+		r.now += hour
+		r.pass(rigCheckEvery)
+		r.want(event.ArchiveOK, "")
+	}
+	if want := []bool{true, false, true, true, false, false}; !slices.Equal(mayBeSlow, want) {
+		t.Errorf("the joins may be slow: %v, expected %v", mayBeSlow, want)
+	}
+}
+
+// Each request costs money, and each ask is a message to all nodes.
+func TestUpkeep_CostsOfAnIdleStore(t *testing.T) {
+	r := newRig(t, 2)
+	r.grow()
+	r.pass(rigCheckEvery)
+	requests := map[string]int{}
+	r.store.onRequest = func(method, name string) error {
+		kind, _, _ := strings.Cut(strings.TrimPrefix(name, r.dir()), "/")
+		requests[method+" "+kind]++
+		return nil
+	}
+	r.asks = 0
+	r.pass(rigListEvery)
+	const checks = int(rigListEvery / rigCheckEvery)
+	most := map[string]int{
+		"list log": 1, "get log": 1, "get origin": 1,
+		"list ": checks + 1, "list beats": checks, "list points": checks + 1, "get points": 2*checks + 3,
+	}
+	for request, n := range requests {
+		if n > most[request] {
+			t.Errorf("%d requests are %q, expected at most %d", n, request, most[request])
+		}
+	}
+	if rounds := int(rigListEvery / r.o.Interval); r.asks > 2*rounds+1 {
+		t.Errorf("%d rounds have had %d asks", rounds, r.asks)
+	}
+}
+
+// Deletions that are refused call for another remedy than those that fail.
+func TestUpkeep_FailingDeletionsAreNoLock(t *testing.T) {
+	r := newRig(t, 4)
+	r.store.fail("delete", "/log/", errOutage)
+	r.grow()
+	r.want(event.ArchiveOK, "", event.ArchiveUpkeep)
+}
+
+// A join misses a piece. Only a listing tells whether that is lost, or a late job of an earlier leader has replaced it.
+func TestUpkeep_JoinMissesAPiece(t *testing.T) {
+	for _, isReplaced := range []bool{false, true} {
+		r := newRig(t, 4)
+		later := r.logs[2:]
+		r.logs = r.logs[:2]
+		r.grow()
+		must(t, r.store.Delete(r.objects("log/")[1]))
+		warnings := []event.ArchiveWarning{event.ArchiveLost}
+		if isReplaced {
+			earlier := &rig{T: t, o: r.o, store: new(refusingStore), logs: r.logs}
+			earlier.restartAt(0)
+			earlier.pass(r.o.Interval)
+			name := earlier.objects("log/")[0]
+			object, err := earlier.store.Get(name)
+			must(t, errors.Join(err, r.store.Put(name, object)))
+			warnings = nil
+		}
+		r.logs = later
+		r.grow()
+		r.want(event.ArchiveOK, "", warnings...)
+		if got := r.pieceEnds(); !slices.Equal(got, []uint64{3, 4}) {
+			t.Errorf("the pieces end with the entries %v", got)
+		}
+	}
+}
+
+// A listing costs as much as many other requests. A new leader needs a second one, once all late Puts have ended.
+func TestUpkeep_ListsTwiceWhileNothingFails(t *testing.T) {
+	r := newRig(t, 10)
+	r.restartAt(rigListEvery)
+	count := r.store.fail("list", "/log/", nil)
+	for began := r.now; r.now < began+3*rigCheckEvery; {
+		r.pass(1)
+		if isSettled := r.now > began+2*r.o.PutLimit(); isSettled != (r.progress.Proof.Why != event.ArchiveUnsettled) {
+			t.Fatalf("after %d, the proof is %+v", r.now-began, r.progress.Proof)
+		}
+		if len(r.logs) > 1 && r.now%(2*r.o.Interval) == 0 {
+			r.logs = r.logs[1:]
+		}
+	}
+	if *count != 2+1 { // the point writer looks for the pieces of a new leader
+		t.Errorf("the pieces were listed %d times", *count)
 	}
 }

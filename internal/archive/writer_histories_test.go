@@ -31,3 +31,15 @@ func TestNewOrigin_NamesTheDirectoryThatAForkLeaves(t *testing.T) {
 		t.Errorf("the origin is %+v, want a fork from %s", got, left)
 	}
 }
+
+// A directory that gets its origin late may be that of an old site, whose successor must not count as replaced.
+func TestNewOrigin_OfAnOldDirectoryNamesNoLaterOne(t *testing.T) {
+	s := survey{o: new(Options), last: &Point{PointName: PointName{Time: 5}}, neighbors: []neighbor{
+		{dir: "as old/", Activity: Activity{Point: PointName{Time: 5}}},
+		{dir: "later/", Activity: Activity{Beat: 6}},
+		{dir: "with an origin/", hasOrigin: true},
+	}}
+	if got := s.newOrigin().Found; len(got) != 1 || got[0].Directory != "as old/" {
+		t.Errorf("the origin names %+v", got)
+	}
+}

@@ -104,7 +104,7 @@ func TestPointWriter_EachAnswer(t *testing.T) {
 			tick := s.ask.Tick
 			first, second := s.answer(0), s.answer(1)
 			c.change(&second)
-			s.tell(first, second)
+			s.tell(first, first, second) // a node repeats its report
 			s.step()
 			s.step()
 			got := waits
@@ -161,6 +161,46 @@ func TestPointWriter_RoundsKeepTheirRhythm(t *testing.T) {
 	if len(rounds) != 30 {
 		t.Errorf("30 intervals have had %d rounds", len(rounds))
 	}
+}
+
+// Rounds that follow each other at once would flood the nodes with asks.
+func TestPointWriter_PausesBetweenRounds(t *testing.T) {
+	s := newScripted(t)
+	p := s.answer(0)
+	p.TooLate = true
+	s.tell(p)
+	s.stepWriter()
+	if s.writer.IsWaiting() {
+		t.Error("a round that has failed is repeated at once")
+	}
+	s.now += 3 * s.o.Interval
+	s.awaitRound()
+	late := s.ask.Tick
+	s.tell(s.answer(0), s.answer(1))
+	s.step()
+	s.awaitRound()
+	if gap := actor.Instant(s.ask.Tick - late); gap < s.o.Interval/2 {
+		t.Errorf("a round follows a late one after %d", gap)
+	}
+}
+
+func TestPointWriter_NewOneGivesTheBucketsTimeToReport(t *testing.T) {
+	s := newScripted(t)
+	s.restartAt(rigListEvery)
+	for range 8 {
+		s.step()
+		s.want(event.ArchiveUnknown, "")
+	}
+}
+
+func TestPointWriter_VerdictStandsUntilANewLeaderHasListed(t *testing.T) {
+	s := newScripted(t)
+	s.buckets[1].Verdict = archive.Verdict{Condition: event.ArchiveBroken, Flaw: "cold"}
+	s.play(s.o.Interval)
+	s.buckets[1].Term++
+	s.buckets[1].Verdict = archive.Verdict{Condition: event.ArchiveUnknown}
+	s.play(s.o.Interval)
+	s.want(event.ArchiveBroken, "bucket 1: cold")
 }
 
 // A node that stops waits for one more point, which must not wait for the interval.
@@ -252,6 +292,9 @@ func TestPointWriter_SuspicionLastsUntilAllBucketsHaveListed(t *testing.T) {
 		s.step()
 		s.tell(s.answer(0))
 		s.want(event.ArchiveUnknown, "")
+		if s.writer.HasNews() {
+			t.Fatal("each report causes an ask")
+		}
 	}
 	s.tell(s.answer(1))
 	hasNews := s.writer.HasNews()
