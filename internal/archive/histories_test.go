@@ -160,6 +160,12 @@ func TestHistories_NotOKWhileRivalsCannotBeSeen(t *testing.T) {
 	r.store.refused = nil
 	r.pass(2 * rigCheckEvery)
 	r.want(event.ArchiveOK, "")
+
+	// The listing of a new writer has just shown that there is no other directory.
+	r.store.refused = []string{"list beats"}
+	r.restartAt(r.now)
+	r.pass(rigCheckEvery)
+	r.want(event.ArchiveOK, "", event.ArchiveUpkeep)
 }
 
 func TestHistories_RefusedOriginMakesNoRival(t *testing.T) {

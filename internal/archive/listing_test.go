@@ -24,7 +24,7 @@ func TestShipper_KeepsAPieceUntilListingsMustShowIt(t *testing.T) {
 }
 
 // If that waited for a listing, a busy bucket would keep the pieces of an hour twice.
-func TestShipper_ForgetsWhichPiecesWereRecent(t *testing.T) {
+func TestShipper_DropsRecentPiecesWithoutAListing(t *testing.T) {
 	s, v := shipperWith(0, 1)
 	s.notePut(Piece{Segment: 1, First: 1, Last: 3}, 0, nil)
 	v.Now, s.listedAt = s.o.settleTime(), s.settledAt
@@ -43,6 +43,19 @@ func TestShipper_DeletesNoPieceThatIsUnderWay(t *testing.T) {
 		if job := s.deleteJob(); (job != nil) != deletes {
 			t.Errorf("while a piece from entry %d on is under way, the job is %+v", sending, job)
 		}
+	}
+}
+
+// A job runs beside its actor, which goes on changing its pieces.
+func TestShipper_JoinKeepsItsParts(t *testing.T) {
+	s, v := shipperWith(2, 2)
+	parts, store := s.pieces.segments[0].list, newTracedStore()
+	first := parts[0].Piece
+	job := s.rewriteJob(v, s.builderAt(first), parts, true)
+	s.pieces.remove(first)
+	job.Run(store)
+	if store.count("get "+s.dir+first.Name()) != 1 {
+		t.Errorf("the requests are %q", store.requests)
 	}
 }
 
@@ -80,6 +93,28 @@ func TestListing_ComparesOnlyTheEndsOfChains(t *testing.T) {
 	foreign := Piece{First: 5, Last: 6, Prev: 41, CRC: 60}
 	if got := heads([]Piece{first, second, foreign}); !slices.Equal(got, []End{second.End(), foreign.End()}) {
 		t.Errorf("the ends are %v", got)
+	}
+}
+
+// probingStore answers the probes with some errors, one after another.
+type probingStore struct {
+	Inspector
+	answers []error
+}
+
+func (s *probingStore) Probe(string) error {
+	err := s.answers[0]
+	s.answers = s.answers[1:]
+	return err
+}
+
+// During an outage, each probe may take until its deadline.
+func TestListing_ProbesRecentPiecesUntilAnOutage(t *testing.T) {
+	l := &listing{recent: make([]written, 4)}
+	store := &probingStore{answers: []error{nil, vfs.ErrNotExist, vfs.ErrIO, nil}}
+	l.findGone(store, nil)
+	if len(l.gone) != 1 || len(store.answers) != 1 {
+		t.Errorf("%d pieces count as lost, and %d were not probed", len(l.gone), len(store.answers))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 )
@@ -135,6 +136,24 @@ func TestPieces_WhatAJoinTakes(t *testing.T) {
 		list[0].Bytes = c.first
 		if got := list.toJoin(c.bytesMax, false); len(got) != c.want {
 			t.Errorf("%+v: %d pieces are joined", c, len(got))
+		}
+	}
+}
+
+func TestPieces_EachOneIsLost(t *testing.T) {
+	var listed []Piece
+	for entry := range uint64(3) {
+		listed = append(listed, Piece{Segment: 1, First: entry + 1, Last: entry + 1, Clean: deletion.Mark(entry)})
+	}
+	for i, lost := range listed {
+		ps := newPieces(listed, Limits{})
+		if ps.last != listed[2] {
+			t.Fatal("the first visit after a listing has to walk all pieces")
+		}
+		ps.remove(lost)
+		want := newPieces(slices.Delete(slices.Clone(listed), i, i+1), Limits{})
+		if !reflect.DeepEqual(ps, want) {
+			t.Errorf("without %+v, the pieces are %+v, expected %+v", lost, ps, want)
 		}
 	}
 }

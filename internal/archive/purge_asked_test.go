@@ -82,6 +82,11 @@ func TestSetMarks_SecondMarkWaitsForItsRecord(t *testing.T) {
 		if b.Clean != 5 || b.Erased != c.want {
 			t.Errorf("%+v: the piece is %+v", c, b.Piece)
 		}
+		b = new(builder)
+		s.setMarks(b, marks{allDeletions: 9, erasures: 9}, nil)
+		if b.Erased != 0 {
+			t.Errorf("%+v: no listing would show the piece %+v", c, b.Piece)
+		}
 	}
 }
 
@@ -135,6 +140,18 @@ func TestCleanNewPiece_Mark(t *testing.T) {
 		s.cleanNewPiece(v, b, segment.Extent{Offset: begin})
 		if b.Clean != c.want || (b.judge != nil) != c.isPurged {
 			t.Errorf("%s: the piece is clean up to %x, and loses deleted content: %t", name, b.Clean, b.judge != nil)
+		}
+	}
+}
+
+// A purge that found no piece to write would begin again at each visit.
+func TestPurge_NeedsAnOverdueDeletionInTheLastPoint(t *testing.T) {
+	const clean = 5
+	for _, c := range []struct{ overdue, saved, want deletion.Mark }{{6, 7, 7}, {clean, 7, 0}, {6, clean, 0}} {
+		s := &Shipper{savedMark: c.saved, purge: purge{overdue: c.overdue, oldEnough: 8}}
+		s.purge.lowest.owing = marks{clean, clean}
+		if _, got := s.purgeThrough(); got != c.want {
+			t.Errorf("%+v: the purge goes through %x", c, got)
 		}
 	}
 }

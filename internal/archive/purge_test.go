@@ -399,3 +399,33 @@ func TestPurge_KeepsNoTrimsOfTheOwnPartition(t *testing.T) {
 		t.Errorf("%d pieces are written, expected the new one and the purged one", *puts)
 	}
 }
+
+// An expiry names an offset in the file of a segment, which the frames of a piece don't have.
+func TestPurge_OfAnExpiryEndsAtItsFrame(t *testing.T) {
+	l := shippedLedger(t, 1)
+	l.add("b", "c", "d")
+	kept, err := l.logs[0].PlaceOf(l.events[3].entry)
+	must(t, err)
+	expiry := deletion.Expiry{Through: deletion.MarkOf(kept) - 1}
+	l.run(rigSoon)
+	l.record(deletion.Record{Kind: deletion.Expire, Expiry: expiry}, func(e *tracked) bool { return e.Stream != "d" })
+	l.askFor(deletion.Purge)
+	l.run(rigSoon)
+	l.wantGone(0, 1, 2)
+}
+
+func TestPurge_SlowOnesAreNoSlowJoins(t *testing.T) {
+	l := shippedLedger(t, 2)
+	var clock actor.Instant
+	l.o.Now = func() actor.Instant {
+		clock += 2 * l.o.Interval
+		return clock
+	}
+	for i := range l.events {
+		l.erase(i)
+		l.askFor(deletion.Purge)
+		l.run(rigSoon)
+	}
+	l.wantGone(0, 1)
+	l.want(event.ArchiveOK, "")
+}

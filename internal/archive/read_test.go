@@ -68,12 +68,20 @@ func (f *segmentFile) read(behind End) (*builder, error) {
 	return b, err
 }
 
-// All entries before a corrupt frame are shipped, and no byte that differs.
 func TestBuilder_EachByteIsCorrupt(t *testing.T) {
+	checkEachByte(t, func(f *segmentFile, at int64) { f.data[at] ^= 0x10 })
+}
+
+func TestBuilder_FileEndsAtEachByte(t *testing.T) {
+	checkEachByte(t, func(f *segmentFile, at int64) { f.data = f.data[:at] })
+}
+
+// checkEachByte checks that all entries before a corrupt frame are shipped, and no byte that differs.
+func checkEachByte(t *testing.T, corrupt func(f *segmentFile, at int64)) {
 	intact := newSegmentFile(1)
 	for at := range int64(len(intact.data)) {
 		f := newSegmentFile(1)
-		f.data[at] ^= 0x10
+		corrupt(f, at)
 		before := max(at-f.start, 0) / segment.FrameMin // frames
 		b, err := f.read(End{})
 		if errors.Is(err, event.ErrCorrupt) != (before == 0) || b.End() != f.ends[before] {

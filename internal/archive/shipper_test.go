@@ -270,7 +270,8 @@ func TestShipper_PausesUnlessItIsBehind(t *testing.T) {
 // Without rounds, as when another bucket has no quorum, the log is shipped all the same, but not entry by entry.
 func TestShipper_ShipsWithoutRounds(t *testing.T) {
 	r := newRig(t, 3)
-	r.adjust = func(v *archive.Visit) { v.Cut = 0 }
+	r.restartAt(rigListEvery)
+	r.adjust = func(v *archive.Visit) { v.Cut = 1 }
 	for ; len(r.logs) > 1; r.logs = r.logs[1:] {
 		r.pass(r.o.Interval * 3 / 4)
 	}
@@ -296,6 +297,8 @@ func TestShipper_ReadsNothingOfAnIdleLog(t *testing.T) {
 func TestShipper_LeastIsWhereItsTermBegan(t *testing.T) {
 	r := newRig(t, 4)
 	r.logs = r.logs[1:]
+	r.pass(rigCheckEvery)
+	r.changeLeader()
 	r.grow()
 	if r.progress.Least != 2 {
 		t.Errorf("a point may end with entry %d", r.progress.Least)

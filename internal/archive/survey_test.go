@@ -158,7 +158,7 @@ func TestHistories_Beats(t *testing.T) {
 		}
 		return nil
 	}
-	for _, incident := range []string{"none", "restart", "loss"} {
+	for _, incident := range []string{"none", "restart", "loss", "late beat"} {
 		before := r.objects("beats/")
 		last := before[len(before)-2]
 		switch incident {
@@ -166,6 +166,8 @@ func TestHistories_Beats(t *testing.T) {
 			r.restartAt(r.now)
 		case "loss":
 			must(t, r.store.Delete(last))
+		case "late beat": // of a deposed leader
+			must(t, r.store.Put(dir+archive.BeatName(1e12), nil))
 		}
 		r.pass(rigCheckEvery + 2*r.o.Interval)
 		if got := r.objects("beats/"); len(got) != 2 || got[0] <= last || got[1] != dir+"notes" {
