@@ -1,8 +1,10 @@
 package index
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"testing"
+	"unsafe"
 
 	"github.com/google/uuid"
 
@@ -97,5 +99,77 @@ func TestLookAhead_UnreadableFileMayHaveTheID(t *testing.T) {
 	}
 	if _, found, err := x.Find(id, 0, false); !found && err == nil {
 		t.Error("a stored id counts as new")
+	}
+}
+
+// newTransaction returns one whose events have new ids and begin streams.
+func newTransaction(events int) *event.Transaction {
+	tx := new(event.Transaction)
+	for i := range events {
+		id := uuid.UUID{byte(i), byte(i >> 8), 15: 1}
+		tx.Events = append(tx.Events, event.NewEvent{ID: id, GivenID: true, Stream: fmt.Sprint("n", i)})
+	}
+	return tx
+}
+
+// inThreeFiles returns an index with short turns and no cache.
+func inThreeFiles(t *testing.T) *aged {
+	x, _ := onFailingDisk(t, sorted.Format)
+	x.o.Cache.Resize(0)
+	x.fill(3)
+	for x.Waiting() > 0 {
+		x.finish(x.NextFlush())
+	}
+	return x
+}
+
+// However many turns it takes, each file is asked once for each id and stream. The answers stay when the session reuses
+// the memory of its request.
+func TestLookAhead_AsksEachFileOnce(t *testing.T) {
+	const events = 20
+	x, tx := inThreeFiles(t), newTransaction(events)
+	request := []byte("n0")
+	tx.Events[0].Stream = unsafe.String(&request[0], len(request))
+	tx.Events[0].GivenID = false
+	tx.Events[events-1].Stream = "n1"
+	for turns := 1; !x.LookAhead(tx, true); turns++ {
+		if turns > 2*events*len(x.files) {
+			t.Fatal("a turn has made no progress")
+		}
+	}
+	clear(request)
+	for _, ev := range newTransaction(events).Events[:events-1] {
+		healthy(x.NextVersion(0, event.StreamKey{ID: ev.Stream}))
+	}
+	if got, want := x.finder.probes, 2*(events-1)*len(x.files); got != want {
+		t.Errorf("%d filters are probed, want %d", got, want)
+	}
+}
+
+// The leader comes no further than to the first id if that is stored or can't be looked up.
+func TestLookAhead_EndsAtARetry(t *testing.T) {
+	for _, isReadable := range []bool{true, false} {
+		x, tx := inThreeFiles(t), newTransaction(100)
+		tx.Events[0].ID = x.events[0].ID
+		if !isReadable {
+			x.must(x.files[0].records.Close())
+		}
+		if !x.LookAhead(tx, true) || x.finder.probes > len(x.files) {
+			t.Errorf("a retry has probed %d filters; its file is readable: %t", x.finder.probes, isReadable)
+		}
+	}
+}
+
+// Many small transactions must not make a turn long either.
+func TestLookAhead_SmallTransactionsShareTheBudget(t *testing.T) {
+	x, tx := inThreeFiles(t), newTransaction(1)
+	x.shape.smallProbes = 2 * len(x.files)
+	x.shape.turnReads = 1
+	if !x.LookAhead(tx, true) || !x.LookAhead(tx, false) || x.Cost() > 0 {
+		t.Fatalf("a small transaction is looked up ahead, with %d reads", x.Cost())
+	}
+	x.checkLookups(false)
+	if x.LookAhead(tx, false) || !x.LookAhead(tx, true) {
+		t.Error("a transaction does not wait for exactly the next turn")
 	}
 }

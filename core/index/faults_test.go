@@ -1,6 +1,7 @@
 package index
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -20,6 +21,7 @@ type failingDisk struct {
 	mem       *vfs.Mem
 	failsIn   int // operations; 0: none fails
 	staysDown bool
+	err       error // nil: ErrIO
 	failed    []vfs.Op
 	open      map[*countedFile]bool
 }
@@ -56,7 +58,7 @@ func (d *failingDisk) Before(op vfs.Op) vfs.Verdict {
 		d.failsIn = 0
 	}
 	d.failed = append(d.failed, op)
-	return vfs.Verdict{Err: vfs.ErrIO}
+	return vfs.Verdict{Err: cmp.Or(d.err, vfs.ErrIO)}
 }
 
 func (*failingDisk) After(vfs.Op) {}
@@ -199,9 +201,8 @@ func failJob(t *testing.T, format int, prepare func(*aged), n int, staysDown boo
 	if !x.isDeleted(0) {
 		x.eraseSecret()
 	}
-	isDue := func(Debt) bool { return true }
-	for x.NeedsRebuild(isDue, false) {
-		x.finish(x.NextRebuild(isDue, false, x.reread))
+	for x.NeedsRebuild(isAlwaysDue, false) {
+		x.finish(x.NextRebuild(isAlwaysDue, false, x.reread))
 	}
 	if x.Waiting() == 0 { // a later merge would write over what a failed one has left
 		wantNoSecret(t, x.o)
@@ -243,6 +244,7 @@ func TestClose_ClosesTheFilesOfJobs(t *testing.T) {
 				}
 			}
 			x.must(x.Close())
+			x.must(x.Close()) // does nothing
 			if len(d.open) > 0 {
 				t.Fatalf("format %d: after %d steps, %d files stay open", format, steps, len(d.open))
 			}
@@ -294,12 +296,35 @@ func TestDebts_OfATable(t *testing.T) {
 	}
 }
 
+// keepsUnfinished is a disk that can't remove unfinished files.
+type keepsUnfinished struct{ vfs.FS }
+
+func (fs keepsUnfinished) Remove(name string) error {
+	if strings.HasSuffix(name, vfs.TempSuffix) {
+		return vfs.ErrIO
+	}
+	return fs.FS.Remove(name)
+}
+
+func TestDebts_StayWithAnUnfinishedFile(t *testing.T) {
+	x, d := onFailingDisk(t, sorted.Format)
+	x.o.FS, x.o.MayKeep = keepsUnfinished{d}, func() bool { return false }
+	x.fill(1)
+	j := x.NextFlush()
+	x.eraseSecret()
+	if err, _ := x.attempt(j); err == nil || len(slices.Collect(x.Debts())) == 0 {
+		t.Errorf("after %v, no debt is left for %v", err, d.mem.Names())
+	}
+}
+
 func TestJobs_LeaveRoomForTheLog(t *testing.T) {
 	x, d := onFailingDisk(t, sorted.Format)
 	mayKeep := false
 	x.o.MayKeep = func() bool { return mayKeep }
 	x.fill(2)
-	if err, _ := x.attempt(x.NextFlush()); !errors.Is(err, vfs.ErrNoSpace) || len(d.mem.Names()) > 0 {
+	err, doneErr := x.attempt(x.NextFlush())
+	x.must(doneErr)
+	if !errors.Is(err, vfs.ErrNoSpace) || len(d.mem.Names()) > 0 {
 		t.Fatalf("a flush into the reserve returns %v, and leaves %v", err, d.mem.Names())
 	}
 	mayKeep = true
@@ -389,8 +414,8 @@ func TestMerge_NamesItsCorruptInput(t *testing.T) {
 	x.finish(x.NextFlush())
 	x.finish(x.NextFlush())
 	j := x.NextMerge()
-	if j.HasCorruptInput() {
-		t.Fatalf("an intact file has the flaw %v", j.Flaw())
+	if j.HasCorruptInput() || x.Remakes() {
+		t.Fatalf("an intact file has the flaw %v, and is made anew: %t", j.Flaw(), x.Remakes())
 	}
 	flaw := x.files[1].terms.Corruption("a test says so")
 	if _, found := x.Corrupt(); found || !j.HasCorruptInput() || !errors.Is(flaw, j.Flaw()) {

@@ -239,3 +239,24 @@ func TestCost_CountsEachProbe(t *testing.T) {
 		}
 	}
 }
+
+// A look for a gap costs a read. So it waits for enough ids that begin with the time, and for a turn with reads left.
+func TestGaps_MoveOnlyWhenItPays(t *testing.T) {
+	for _, c := range []struct {
+		id             uuid.UUID
+		ids, turnReads int
+		want           int
+	}{
+		{timeID(1<<47, 0), 4, 100, 3}, {timeID(1<<47, 0), 3, 100, 0}, {uuid.UUID{0x80}, 4, 100, 0},
+		{timeID(1<<47, 0), 4, 1, 1},
+	} {
+		x := inThreeFiles(t)
+		x.shape.gapEach, x.shape.turnReads, x.shape.smallProbes = 4, c.turnReads, smallProbes
+		tx := &event.Transaction{Events: slices.Repeat([]event.NewEvent{{ID: c.id, GivenID: true}}, c.ids)}
+		x.LookAhead(tx, true)
+		moved := slices.DeleteFunc(slices.Clone(x.files), func(f *file) bool { return !f.gap.has(math.MaxUint64 - 1) })
+		if len(moved) != c.want {
+			t.Errorf("%+v: %d files have a gap behind their last id", c, len(moved))
+		}
+	}
+}

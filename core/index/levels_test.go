@@ -142,6 +142,9 @@ func TestFiles_KeepWhatTheySayOfTheLog(t *testing.T) {
 		}
 		x.reopen()
 		x.checkFacts(6, 9)
+		x.finish(x.start(x.newJob(nil, slices.Clone(x.files))))
+		x.checkFacts(9)
+		newSegmented(t, format, 3).checkFacts(3) // without events of the own partition
 	}
 }
 
@@ -190,11 +193,13 @@ func TestOpen_RefusesTheFilesOfOtherPartitions(t *testing.T) {
 func TestOwe_EachSegmentAndRecord(t *testing.T) {
 	for record := uint64(1); record <= 11; record++ {
 		for segment := range locationOf(record).Segment + 1 {
-			x := newSegmented(t, sorted.Format, 11)
+			entries := record/6*6 + 5 // 5 ends in a segment that no file knows
+			x := newSegmented(t, sorted.Format, entries)
 			at := locationOf(record).mark()
 			debt := Debt{First: at, Since: 7}
 			x.Owe(uint64(segment)+1, debt, at)
 			x.Owe(uint64(segment)+1, Debt{First: at, Since: 9}, at) // the older time counts
+			x.Owe(uint64(segment)+1, Debt{}, 0)                     // adds nothing, and takes nothing away
 			isStale := func(first, last uint64) bool {
 				return first <= record && locationOf(first).Segment <= segment && segment <= locationOf(last).Segment
 			}
@@ -207,9 +212,10 @@ func TestOwe_EachSegmentAndRecord(t *testing.T) {
 					t.Fatalf("record %d for segment %d leaves %s with %v", record, segment, f.name, f.debt)
 				}
 			}
-			isDue := func(Debt) bool { return true }
-			if got := slices.Collect(x.Debts()); !slices.Equal(got, want) || x.active.stale != isStale(10, 11) ||
-				x.NeedsRebuild(isDue, false) != (want != nil) || (x.StaleBytes(0) > 0) != (want != nil) {
+			// The active table does not know whether it begins a segment.
+			inTable := record > x.Written() && segment >= locationOf(x.Written()).Segment
+			if got := slices.Collect(x.Debts()); !slices.Equal(got, want) || x.active.stale != inTable ||
+				x.NeedsRebuild(isAlwaysDue, false) != (want != nil) || (x.StaleBytes(0) > 0) != (want != nil) {
 				t.Fatalf("record %d for segment %d leaves %v; the table is stale: %t", record, segment, got, x.active.stale)
 			}
 		}
@@ -275,24 +281,28 @@ func TestStreams_OwnOnesAreListedOnlyOnRequest(t *testing.T) {
 	}
 }
 
-// One id stands in each subset of the partitions of a file. A lookup in all from one on finds the lowest.
-func TestFind_LowestPartitionOfAFile(t *testing.T) {
+// One id stands in each subset of the partitions, and each of these events in one of two files. A lookup in all
+// partitions from one on finds the lowest.
+func TestFind_LowestPartitionOfAllFiles(t *testing.T) {
 	const partitions = 4
 	id := uuid.UUID{1}
-	for subset := 1; subset < 1<<partitions; subset++ {
+	for layout := range 3 * 3 * 3 * 3 { // a digit for each partition: its file, or 0
 		x := newAged(t, 1, true)
 		o := x.o
 		o.Partitions = partitions
 		x.Index = New(o)
 		var has []event.PartitionID
-		for p := range event.PartitionID(partitions) {
-			if subset>>p&1 == 1 {
-				has = append(has, p)
-				x.must(x.Add(&event.Event{ID: id, Partition: p, Stream: "s"}, Location{Offset: 8 * int64(p)}))
+		for file := 1; file <= 2; file++ {
+			for p, digits := event.PartitionID(0), layout; digits > 0; p, digits = p+1, digits/3 {
+				if digits%3 == file {
+					has = append(has, p)
+					x.must(x.Add(&event.Event{ID: id, Partition: p, Stream: "s"}, Location{Offset: 8 * int64(p)}))
+				}
 			}
+			x.Seal(Checkpoint{Entry: uint64(file)})
+			x.finish(x.NextFlush())
 		}
-		x.Seal(Checkpoint{Entry: 1, Segments: []Segment{{Base: 1}}})
-		x.catchUp()
+		slices.Sort(has)
 		for from := range event.PartitionID(partitions) {
 			i, _ := slices.BinarySearch(has, from)
 			at, ok, err := x.Find(id, from, true)

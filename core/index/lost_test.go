@@ -63,6 +63,8 @@ func TestLost(t *testing.T) {
 	want("down to the hole", got, err, true, at(88, 80))
 	got, err = x.Stream(nil, 0, event.StreamKey{ID: "new"}, 0, 99, 99, false)
 	want("a stream that begins in the hole", got, err, true, nil)
+	got, err = x.Stream(nil, 0, event.StreamKey{ID: "b"}, 0, 99, 99, false)
+	want("a stream that may go on in the hole", got, err, false, at(16))
 
 	end := func(p event.PartitionID, stream string, next event.Version, lost bool) {
 		t.Helper()
@@ -139,5 +141,19 @@ func TestKeepWhole_OnlyBeforeTheFirstSeal(t *testing.T) {
 	x.catchUp()
 	if x.KeepWhole() {
 		t.Error("an index with a file counts as whole")
+	}
+	x.add(0, "a", "A")
+	if x.KeepWhole() {
+		t.Error("an index with a file and a sealed table counts as whole")
+	}
+}
+
+func TestLost_AtTheEnd(t *testing.T) {
+	x := New(Options{Partitions: 1})
+	x.KeepWhole()
+	x.Lose(0, 2, x.AddCorruptRange(errors.New("damaged"), false))
+	const want = "sequence 0 is lost, go on from 2: damaged"
+	if _, err := x.Partition(nil, 0, 0, 9, 9, true); err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
 	}
 }

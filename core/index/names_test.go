@@ -103,3 +103,54 @@ func BenchmarkNames_Absent(b *testing.B) {
 		})
 	}
 }
+
+// A read may fail without a flaw of the file. The filter of its names is incomplete then, so the file is rebuilt.
+func TestNames_UnreadAtTheStart(t *testing.T) {
+	x, d := onFailingDisk(t, 2)
+	x.fill(1)
+	x.catchUp()
+	for n := 1; n == 1 || len(d.failed) > 0; n++ {
+		x.must(x.Close())
+		d.failsIn, d.err, d.failed = n, vfs.ErrNoSpace, nil
+		x.Index, _ = Open(x.o, []string{fileName(1, faultEvents)}, faultEvents)
+		d.failsIn = 0
+		if x.Written() > 0 && !x.IsCorrupt() {
+			x.checkLookups(false)
+		}
+	}
+}
+
+func TestNames_LastAsLongAsAnyIndexHasThem(t *testing.T) {
+	var names Names
+	first, second := keyedIndex(t, &names, "order-", 1), keyedIndex(t, &names, "order-", 1)
+	for i, x := range []*Index{first, first, second} {
+		err := x.Close()
+		if _, ok, _ := names.Find(nil, "order-0"); err != nil || ok != (x == first) {
+			t.Errorf("after closing %d, the stream is found: %t, %v", i, ok, err)
+		}
+	}
+	if _, ok, err := (*Names)(nil).Find(nil, "order-0"); ok || err != nil {
+		t.Errorf("without Names, the stream is found: %t, %v", ok, err)
+	}
+}
+
+// After a start the files answer. Their filters spare the reads for other ids, and no read depends on an earlier lookup.
+func TestNames_AfterAStart(t *testing.T) {
+	for _, format := range []int{2, sorted.Format} {
+		x := newAged(t, faultEvents, false)
+		x.isFormat7 = format == sorted.Format
+		x.fill(1)
+		x.catchUp()
+		x.must(x.Close())
+		x.o.Names = new(Names)
+		d := x.watch()
+		x.checkLookups(false)
+		d.ops = nil
+		for _, id := range []string{"a-0", "a-0", "a-1", "c"} {
+			_, ok, err := x.o.Names.Find(nil, id)
+			if reads := d.take(vfs.OpRead); err != nil || ok != (id == "a-0") || ok != (reads > 0) {
+				t.Errorf("format %d: %s is found after %d reads: %t, %v", format, id, reads, ok, err)
+			}
+		}
+	}
+}

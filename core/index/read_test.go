@@ -132,31 +132,33 @@ func TestReadFile_RefusesOtherFiles(t *testing.T) {
 	}
 }
 
-// spoil writes a file again with valid checksums, but without the second half of the locations of its n-th record that
-// has any. It returns the key of that record, or nil if there are fewer.
-func (x *aged) spoil(name string, n int) (spoiled []byte) {
+// A malformation returns a wrong value for a record, or the value itself if it does not apply.
+type malformation func(key, value []byte) []byte
+
+// ofRuns returns a malformation that applies only to the records of partitions and streams.
+func ofRuns(malform func(r *run) []byte) malformation {
+	return func(key, value []byte) []byte {
+		var r run
+		if key[0] != partitionRecord && key[0] != streamRecord || r.decode(key, value) != nil {
+			return value
+		}
+		return malform(&r)
+	}
+}
+
+// spoil writes a file again with valid checksums, and with a malformation of the n-th record to which that applies. It
+// returns the key of that record, or nil if there are fewer.
+func (x *aged) spoil(name string, n int, malform malformation) (spoiled []byte) {
 	old, facts, err := sorted.Open(x.o.path(name))
 	x.must(err)
 	w := healthy(sorted.Create(x.o.path(name), sorted.Layout{Format: sorted.Format, Prefixes: 100}, facts))
 	for in := old.Scan(); healthy(in.Next()); {
 		key, value := in.Record()
-		prefix, rest := 0, value
-		switch key[0] {
-		case categoryRecord:
-			prefix = termKeySize
-		case keyedRecord:
-			prefix = len(nameOf(key))
-		case idRecord:
-			prefix, rest = idKeySize, nil
-		case partitionRecord, streamRecord:
-			var r run
-			x.must(r.decode(key, value))
-			rest = appendLocations(binary.AppendUvarint(nil, uint64(len(r.at))), r.at[:len(r.at)/2])
-			if key[0] == streamRecord {
-				prefix = len(r.source)
-			}
-		}
-		if len(rest) != len(value) {
+		prefix := map[byte]int{
+			categoryRecord: termKeySize, termRecord: termKeySize, keyedRecord: len(nameOf(key)), idRecord: idKeySize,
+			streamRecord: len(key) - numberSize,
+		}[key[0]]
+		if rest := malform(key, value); !bytes.Equal(rest, value) {
 			n--
 			if n == 0 {
 				spoiled, value = bytes.Clone(key), rest
@@ -170,12 +172,30 @@ func (x *aged) spoil(name string, n int) (spoiled []byte) {
 
 // A malformed record gives errors, but no wrong answer, also to the lookup that follows an error.
 func TestFiles_EachMalformedRecord(t *testing.T) {
+	for name, malform := range map[string]malformation{
+		"an id without a location": func(key, value []byte) []byte {
+			if key[0] == idRecord {
+				return nil
+			}
+			return value
+		},
+		"half of the locations": ofRuns(func(r *run) []byte {
+			return appendLocations(binary.AppendUvarint(nil, uint64(len(r.at))), r.at[:len(r.at)/2])
+		}),
+		"no count":        ofRuns(func(*run) []byte { return nil }),
+		"too many events": ofRuns(func(*run) []byte { return (&run{at: make([]Location, runLength+1)}).appendValue(nil) }),
+	} {
+		t.Run(name, func(t *testing.T) { malformEachRecord(t, malform) })
+	}
+}
+
+func malformEachRecord(t *testing.T, malform malformation) {
 	for n := 1; ; n++ {
 		x, _ := onFailingDisk(t, sorted.Format)
 		x.fill(1)
 		x.catchUp()
 		name := x.files[0].name
-		key := x.spoil(name, n)
+		key := x.spoil(name, n, malform)
 		if key == nil {
 			return
 		}
@@ -212,6 +232,46 @@ func TestFiles_EachMalformedRecord(t *testing.T) {
 	}
 }
 
+// A purge relies on the sequences of streams and terms. If one is malformed, the file is rebuilt from the log.
+func TestPurge_EachMalformedRecord(t *testing.T) {
+	ofStreams := func(change func(r *run)) malformation {
+		return ofRuns(func(r *run) []byte {
+			if r.source[0] == streamRecord {
+				change(r)
+			}
+			return r.appendValue(nil)
+		})
+	}
+	for what, malform := range map[string]malformation{
+		"no sequences":      ofStreams(func(r *run) { r.sequences = nil }),
+		"no events":         ofStreams(func(r *run) { r.at, r.sequences = nil, nil }),
+		"the next sequence": ofStreams(func(r *run) { r.sequences[len(r.at)-1] = 5 - uint64(r.source[len(r.source)-1]) }),
+		"a malformed posting": func(key, value []byte) []byte {
+			if key[0] == termRecord {
+				return []byte{0}
+			}
+			return value
+		},
+	} {
+		for n := 1; ; n++ {
+			x, _ := onFailingDisk(t, sorted.Format)
+			x.fill(1)
+			x.catchUp()
+			name := x.files[0].name
+			if x.spoil(name, n, malform) == nil && x.spoil(termsName(name), n, malform) == nil {
+				break
+			}
+			x.reopen()
+			x.eraseSecret()
+			if err, _ := x.attempt(x.anyJob()); !errors.Is(err, sorted.ErrRebuildable) {
+				t.Fatalf("the purge of record %d with %s returns %v", n, what, err)
+			}
+			x.catchUp()
+			x.checkSettled()
+		}
+	}
+}
+
 func TestRecord_RefusesShortKeys(t *testing.T) {
 	for _, kind := range []byte("cegikpstz") {
 		if err := new(Record).decode([]byte{kind, 0}, []byte{1, 0, 1}); !errors.Is(err, errRecord) {
@@ -219,6 +279,14 @@ func TestRecord_RefusesShortKeys(t *testing.T) {
 		}
 	}
 	key := appendNumber(appendPartitionKey(nil, 1), 0)
+	if err := new(Record).decode(key, nil); !errors.Is(err, errRecord) {
+		t.Errorf("a run without a value: %v", err)
+	}
+	for _, source := range []string{"p0", "p000", "s00"} {
+		if err := new(Record).decode(appendNumber([]byte(source), 0), []byte{1, 0, 1}); !errors.Is(err, errRecord) {
+			t.Errorf("a run of the source %q: %v", source, err)
+		}
+	}
 	for count, isValid := range map[int]bool{runLength: true, runLength + 1: false} {
 		value := appendLocations(binary.AppendUvarint(nil, uint64(count)), make([]Location, count))
 		if err := new(Record).decode(key, value); (err == nil) != isValid {

@@ -371,3 +371,30 @@ func TestCandidatesBefore_BoundedWork(t *testing.T) {
 		}
 	}
 }
+
+// The simulator relies on this to write only files that an older release could have written.
+func TestUseFormat1_OnlyForATableWithoutTags(t *testing.T) {
+	x := newAged(t, 1, true)
+	x.isFormat7 = false
+	x.add(0, "s", "A", "x")
+	x.catchUp()
+	x.eraseSecret()
+	x.add(0, "s", "A", "x")
+	x.add(0, "s", "A")
+	for _, want := range []bool{false, true} {
+		j := x.NextFlush()
+		if j.UseFormat1() != want {
+			t.Errorf("a table has tags: %t, and gets format %d", !want, j.out.format)
+		}
+		x.finish(j)
+	}
+	if x.NextMerge().UseFormat1() {
+		t.Error("a merge gets format 1")
+	}
+	x.files[2].keyed = 0 // a start counts these only for Options.Names
+	written := fmt.Sprint(x.files[2].facts)
+	x.reopen()
+	if read := fmt.Sprint(x.files[2].facts); written != read {
+		t.Errorf("the file says %s of itself, but %s after a start", written, read)
+	}
+}
