@@ -70,6 +70,8 @@ func (h heap) behind(v reflect.Value) (n int) {
 		return int(v.Type().Elem().Size()) + h.behind(v.Elem())
 	case kind == reflect.Slice && h.isNew(v.UnsafePointer()):
 		n = v.Cap() * int(v.Type().Elem().Size())
+		fallthrough
+	case kind == reflect.Array:
 		for i := range v.Len() {
 			n += h.behind(v.Index(i))
 		}

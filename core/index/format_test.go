@@ -28,6 +28,16 @@ func TestTermHash_NeverChanges(t *testing.T) {
 	}
 }
 
+// With other seeds, the files of earlier releases would count as corrupt.
+func TestSeeds_NeverChange(t *testing.T) {
+	o := Options{Dir: "b", Seed: 7}
+	for name, want := range map[string]uint32{fileName(3, 9): 0x8f734ffc, termsName(fileName(3, 9)): 0x5add43a9} {
+		if got := o.path(name).Seed; got != want {
+			t.Errorf("the seed of %s is %#x, want %#x", name, got, want)
+		}
+	}
+}
+
 func TestCategoryOf(t *testing.T) {
 	for id, want := range map[string]string{
 		"": "", "order": "", "order-1-2": "order-", "-1": "-", "{a}b-1": "{a}", "}-": "}", "{a-b}": "{a-", "{a}}": "{a}",
@@ -87,11 +97,17 @@ func TestLocations_AreReadAsWritten(t *testing.T) {
 		if err != nil || len(rest) > 0 || !slices.Equal(got, want) {
 			t.Fatalf("got %v and %d more bytes, %v; want %v", got, len(rest), err, want)
 		}
+		b := appendLocations(nil, want)
+		for n := range len(b) + 1 {
+			if got, _, err := decodeLocations(nil, b[:n:n], uint64(len(want))+1); !errors.Is(err, errRecord) {
+				t.Fatalf("%d bytes of %v give one more location: %v, %v", n, want, got, err)
+			}
+		}
 	})
 }
 
 func TestNumbers_AreReadAsWritten(t *testing.T) {
-	for n, want := range map[uint64]uint64{0: 0, 0x010203040506: 0x010203040506, math.MaxUint64: numberMax} {
+	for n, want := range map[uint64]uint64{0: 0, 0x010203040506: 0x010203040506, numberMax + 1: numberMax} {
 		if source, got, err := splitNumber(appendNumber([]byte("e"), n)); err != nil || string(source) != "e" || got != want {
 			t.Errorf("%#x is read as %#x behind %q, %v", n, got, source, err)
 		}
@@ -133,7 +149,7 @@ func TestPostings_RefuseMalformedRecords(t *testing.T) {
 	}
 }
 
-// rewrite writes a file again under a name, with valid checksums, other facts and no records.
+// rewrite replaces a file by one with valid checksums, other facts and no records.
 func (x *aged) rewrite(name string, facts []byte) {
 	w := healthy(sorted.Create(x.o.path(name), sorted.Layout{Format: sorted.Format}, facts))
 	x.must(errors.Join(healthy(w.Finish()).Close(), x.o.FS.Rename(name+vfs.TempSuffix, name)))
@@ -143,7 +159,8 @@ func (x *aged) rewrite(name string, facts []byte) {
 func TestOpen_RefusesFilesThatDoNotBelong(t *testing.T) {
 	const name, terms = "b/0000000001-0000000009.idx", "b/0000000001-0000000009.terms.idx"
 	covering := func(first, last uint64) []byte {
-		return appendFacts(nil, &facts{first: first, Checkpoint: Checkpoint{Entry: last}, next: []uint64{5, 4}}, sorted.Format)
+		f := facts{first: first, Checkpoint: Checkpoint{Entry: last}, next: []uint64{5, 4}}
+		return appendFacts(nil, &f, sorted.Format)
 	}
 	for _, c := range []struct {
 		what, name string

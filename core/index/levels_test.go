@@ -93,6 +93,9 @@ func (x *segmented) checkFacts(wantEnds ...uint64) {
 	if want := upTo(0, written); !reflect.DeepEqual(*x.Sealed(), want) || x.Events() != written-written/4 {
 		x.t.Fatalf("the index covers %v with %d events of clients, want %v", *x.Sealed(), x.Events(), want)
 	}
+	if own := healthy(x.Partition(nil, 2, 0, written, 9, true)); len(own) != int(written/4) {
+		x.t.Fatalf("the own partition has %v", own)
+	}
 	var total, largest int64
 	names := healthy(x.o.FS.List("b"))
 	sizes := map[uint64]int64{}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/google/uuid"
+
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/internal/base/sorted"
@@ -231,20 +233,23 @@ func TestStream_ReportsAMissingVersion(t *testing.T) {
 
 func TestStreams_EndWithTheirLastRun(t *testing.T) {
 	const events = 2*runLength + 5
-	x := newAged(t, events, false)
+	x := newAged(t, 1+events, false)
+	x.add(0, "short", "A")
 	for range events {
 		x.add(0, "\x00long", "A")
 	}
 	x.catchUp()
 	x.SortStreams(1)
-	var at Location
+	var ends []int64
 	got := healthy(x.KeptStreams(nil, "", event.StreamKey{}, 9, func(_ *event.StreamEnd, last Location) bool {
-		at = last
+		ends = append(ends, last.Offset)
 		return false
 	}))
-	want := []event.StreamEnd{{Stream: event.StreamKey{ID: "\x00long"}, Last: events - 1}}
-	if !slices.Equal(got, want) || at.Offset != placeOf(events).Offset {
-		t.Errorf("the list is %v and ends at %v, want %v", got, at, want)
+	want := []event.StreamEnd{
+		{Stream: event.StreamKey{ID: "\x00long"}, Last: events - 1}, {Stream: event.StreamKey{ID: "short"}},
+	}
+	if !slices.Equal(got, want) || !slices.Equal(ends, []int64{placeOf(1 + events).Offset, placeOf(1).Offset}) {
+		t.Errorf("the streams %v end at %v, want %v", got, ends, want)
 	}
 }
 
@@ -265,13 +270,35 @@ func TestFind_NewIDsReadLittle(t *testing.T) {
 				}
 			}
 			x.catchUp()
-			for _, ev := range newTransaction(events).Events {
-				_, _, err := x.Find(ev.ID, 0, false)
+			for i := range events {
+				_, _, err := x.Find(uuid.UUID{byte(89 * i), byte(i >> 8), 15: 1}, 0, false)
 				x.must(err)
 			}
 			if x.finder.Reads > events/20 || cache != nil && x.isFormat7 && cache.Bytes() == 0 {
 				t.Errorf("format %d: %d new ids take %d reads; a cache is given: %t", format, events, x.finder.Reads, cache != nil)
 			}
+		}
+	}
+}
+
+func TestFind_AsksNoFileOnceNoneCanHaveABetterAnswer(t *testing.T) {
+	x := inThreeFiles(t)
+	x.add(1, "s", "A")
+	for _, any := range []bool{false, true} {
+		if _, ok, _ := x.Find(x.events[len(x.events)-1].ID, 1, any); !ok || x.finder.probes > 0 {
+			t.Errorf("the newest event is found after %d probes: %t", x.finder.probes, ok)
+		}
+	}
+}
+
+// Near takes no other record for a mark.
+func TestNear_InAFileWithoutMarks(t *testing.T) {
+	for stream, want := range map[string]error{"s": nil, "category-1": event.ErrCorrupt} {
+		x := newAged(t, 1, true)
+		x.add(0, stream, "A")
+		x.catchUp()
+		if near, _, err := x.Near(1); near != 0 || !errors.Is(err, want) {
+			t.Errorf("beside the stream %s, entry %d is near, with %v", stream, near, err)
 		}
 	}
 }

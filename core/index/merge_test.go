@@ -12,7 +12,7 @@ import (
 	"sierradb/internal/base/sorted"
 )
 
-// A merged file has as few records as one that was written at once.
+// A merged file has the counts and the few records of one that was written at once.
 func TestMerge_JoinsShortRecords(t *testing.T) {
 	for _, format := range []int{2, sorted.Format} {
 		records := func(tableEvents int) (list []string) {
@@ -22,7 +22,9 @@ func TestMerge_JoinsShortRecords(t *testing.T) {
 				x.add(0, "a-0", "A")
 			}
 			x.catchUp()
-			for _, part := range x.files[0].parts() {
+			f := x.files[0]
+			list = append(list, fmt.Sprint(f.events, f.postings, f.keyed == f.streams))
+			for _, part := range f.parts() {
 				healthy(ReadFile(x.o, path.Base(part.Name()), func(r *Record) error {
 					list = append(list, fmt.Sprint(*r))
 					return nil
@@ -31,7 +33,7 @@ func TestMerge_JoinsShortRecords(t *testing.T) {
 			return list
 		}
 		if got, want := records(runLength/4), records(2*runLength); !slices.Equal(got, want) {
-			t.Errorf("format %d: the merged file has %d records, want %d", format, len(got), len(want))
+			t.Errorf("format %d: the merged file has\n%v, want\n%v", format, got, want)
 		}
 	}
 }

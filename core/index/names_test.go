@@ -134,7 +134,7 @@ func TestNames_LastAsLongAsAnyIndexHasThem(t *testing.T) {
 	}
 }
 
-// After a start the files answer. Their filters spare the reads for other ids, and no read depends on an earlier lookup.
+// After a start the files answer. Their filters spare the reads for other ids, and no lookup depends on an earlier one.
 func TestNames_AfterAStart(t *testing.T) {
 	for _, format := range []int{2, sorted.Format} {
 		x := newAged(t, faultEvents, false)

@@ -54,6 +54,13 @@ func TestStreams_WalkOnlyAsFarAsTheList(t *testing.T) {
 	}
 }
 
+func TestSortStreams_KeepsOnlyTheTree(t *testing.T) {
+	x := inParts(t, "abc")
+	if !x.SortStreams(3) || cap(x.active.order.unsorted) > 0 {
+		t.Errorf("room for %d unsorted streams is left", cap(x.active.order.unsorted))
+	}
+}
+
 func TestStreams_UniteAFileAndATable(t *testing.T) {
 	x := newAged(t, 2, false)
 	for _, stream := range []string{"b", "c", "a", "b"} {

@@ -262,6 +262,8 @@ func TestPurge_EachMalformedRecord(t *testing.T) {
 				break
 			}
 			x.reopen()
+			x.checkLookups(true)
+			x.reopen()
 			x.eraseSecret()
 			if err, _ := x.attempt(x.anyJob()); !errors.Is(err, sorted.ErrRebuildable) {
 				t.Fatalf("the purge of record %d with %s returns %v", n, what, err)

@@ -18,7 +18,8 @@ func isAlwaysDue(Debt) bool { return true }
 // erase erases the event with an index, and returns the mark of the record.
 func (x *aged) erase(i int) deletion.Mark {
 	ev := &x.events[i]
-	x.delete(deletion.Record{Kind: deletion.Erase, Event: deletion.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}})
+	erased := deletion.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}
+	x.delete(deletion.Record{Kind: deletion.Erase, Event: erased})
 	return deletion.MarkOf(x.learned)
 }
 
@@ -46,6 +47,7 @@ func TestOpen_AfterEachStepOfADeletion(t *testing.T) {
 						x.finish(x.nextJob())
 					}
 					x.nextJob()
+					x.erase(erased)
 					x.cutAfterEachStep(d, erased)
 				})
 			}
@@ -53,9 +55,21 @@ func TestOpen_AfterEachStepOfADeletion(t *testing.T) {
 	}
 }
 
-// cutAfterEachStep erases an event, and does the job that is under way and all that follow.
+// A merged file is only as clean as the stalest of its inputs, although another one knows the deletion.
+func TestOpen_AfterAMergeOfAStaleAndAPurgedFile(t *testing.T) {
+	x, d := onFailingDisk(t, sorted.Format)
+	x.fill(2)
+	x.finish(x.NextFlush())
+	x.finish(x.NextFlush())
+	x.eraseSecret()
+	x.finish(x.start(x.newPurgeJob(1, true)))
+	x.NextMerge()
+	x.cutAfterEachStep(d, 0)
+}
+
+// cutAfterEachStep does the job that is under way and all that follow. The last deletion has erased an event.
 func (x *aged) cutAfterEachStep(d *failingDisk, erased int) {
-	record, ev := x.erase(erased), &x.events[erased]
+	record, ev := deletion.MarkOf(x.learned), &x.events[erased]
 	isFound := func(x *aged) bool {
 		named := &event.Filter{Names: []string{ev.Name}}
 		found, _, err := x.Candidates(nil, ev.Partition, named, uint64(ev.Sequence), 1, new(1000))
@@ -201,11 +215,12 @@ func TestPurge_WithAnyOrderOfTerms(t *testing.T) {
 			x.Index = New(x.o)
 			x.fill(4)
 			x.erase(0)
+			x.erase(2 * int(x.shape.window)) // the first event of the second window
 			x.erase(len(x.events) - 1)
 			x.finish(x.NextFlush())
 			x.checkSettled()
-			x.erase(2 * int(x.shape.window))
 			x.erase(1)
+			x.catchUp()
 			first := deletion.First{Stream: event.StreamKey{ID: "a-2"}, Version: 3}
 			x.delete(deletion.Record{Kind: deletion.Trim, Firsts: []deletion.First{first}})
 			x.catchUp()
@@ -216,8 +231,8 @@ func TestPurge_WithAnyOrderOfTerms(t *testing.T) {
 
 // A purge that can't read what is deleted must not count as done.
 func TestPurge_UnreadableDeletions(t *testing.T) {
-	first := deletion.First{Stream: event.StreamKey{ID: "a-0"}, Version: 1}
-	for _, record := range []deletion.Record{{Kind: deletion.Erase}, {Kind: deletion.Trim, Firsts: []deletion.First{first}}} {
+	firsts := []deletion.First{{Stream: event.StreamKey{ID: "a-0"}, Version: 1}}
+	for _, record := range []deletion.Record{{Kind: deletion.Erase}, {Kind: deletion.Trim, Firsts: firsts}} {
 		for n := 1; ; n++ {
 			x, _ := onFailingDisk(t, sorted.Format)
 			x.fill(1)
