@@ -158,12 +158,12 @@ func TestMerge_GoesOnWithTheRoomThatItBeganWith(t *testing.T) {
 	}
 }
 
-func TestMerge_KeepsTheFormatOfItsInputs(t *testing.T) {
+func TestMerge_KeepsTheFormatAndTheTermsOfItsInputs(t *testing.T) {
 	x := inThreeFiles(t)
 	x.isFormat7 = false
 	j := x.NextMerge()
 	x.must(errors.Join(j.Run(&job.Pace{StepBytes: 2 * RecordBytes}), x.Done(j)))
-	if f := x.files[0]; f.level == 0 || f.format != sorted.Format {
-		t.Errorf("the file of level %d has format %d", f.level, f.format)
+	if f := x.files[0]; f.format != sorted.Format || f.facts.terms != j.files[0].facts.terms+j.files[1].facts.terms {
+		t.Errorf("the merged file has format %d and %d terms", f.format, f.facts.terms)
 	}
 }
