@@ -23,3 +23,14 @@ func TestCopy_DivergedReplica(t *testing.T) {
 		t.Errorf("the backup lacks the first difference: %v", err)
 	}
 }
+
+func TestRestore_PassesOverADivergedReplica(t *testing.T) {
+	sources := backUp(t, newCluster(t, []int{0, 1}).Nodes...)
+	must(t, vfs.WriteFile(sources[0].FS, core.BucketDir(0)+"/diverged-3", nil))
+	if p, _ := restore(t, backup.PlanOptions{}, sources...); p.Choices[0].Name != "1" || len(p.Choices[0].Others) > 0 {
+		t.Errorf("the choice is %+v", p.Choices[0])
+	}
+	if _, err := backup.NewPlan(sources[:1], backup.PlanOptions{AcceptLoss: true}); !errors.Is(err, bucket.ErrDiverged) {
+		t.Errorf("without another replica: %v", err)
+	}
+}

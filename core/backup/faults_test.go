@@ -37,11 +37,10 @@ func (*faultyDisk) After(vfs.Op) {}
 func (d *faultyDisk) over(fs vfs.FS) vfs.FS { return countingFS{vfs.Inject(fs, d), d} }
 
 // hasLostAWrite reports whether the operation that has failed was to change the disk.
-func (d *faultyDisk) hasLostAWrite() bool {
-	if d.failed == nil {
-		return false
-	}
-	switch d.failed.Kind {
+func (d *faultyDisk) hasLostAWrite() bool { return d.failed != nil && isChange(*d.failed) }
+
+func isChange(op vfs.Op) bool {
+	switch op.Kind {
 	case vfs.OpWrite, vfs.OpTruncate, vfs.OpSync, vfs.OpSyncDir, vfs.OpRename, vfs.OpRemove, vfs.OpMkdir:
 		return true
 	}
@@ -151,6 +150,29 @@ func TestRestore_SourceFails(t *testing.T) {
 			if op > d.ops {
 				break
 			}
+		}
+	}
+}
+
+// TestRestore_OfAnArchiveFails: whichever operation on the target fails, no file stays open, no lost write is passed
+// over, and the next run makes the same store. The first run resumes one that has left a corrupt segment.
+func TestRestore_OfAnArchiveFails(t *testing.T) {
+	from := withDeletions(t).archived()
+	earlier := nearlyRestored(t, from, compact)
+	must(t, earlier.FlipBit(inspect.SegmentPath(0, 3), 100, 1), earlier.Remove(inspect.SegmentPath(0, 1)))
+	for op := 1; ; op++ {
+		d, disk := &faultyDisk{failAt: op}, earlier.Clone()
+		_, err := restoreInto(d.over(disk), from, compact)
+		if d.open != 0 || err == nil && d.hasLostAWrite() || err != nil && d.failed == nil {
+			t.Fatalf("after the failure of %v: %d files are open, and the error is %v", d.failed, d.open, err)
+		}
+		if err != nil {
+			_, err = restoreInto(disk, from, compact)
+		}
+		must(t, err)
+		wantAsFresh(t, disk, from, compact)
+		if d.failed == nil {
+			break
 		}
 	}
 }

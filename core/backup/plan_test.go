@@ -58,6 +58,9 @@ func TestRestore_SeveralNodes(t *testing.T) {
 	if p.Choices[0].Name != "2" || p.Choices[2].Name != "3" || !reflect.DeepEqual(entries(t, to.Clone()), c.Logs) {
 		t.Errorf("the logs are not the longest ones: %+v", p.Choices)
 	}
+	if others := p.Choices[0].Others; !slices.Equal(others, []string{"1"}) {
+		t.Errorf("the other sources of bucket 0 are %q", others)
+	}
 	id, _, err := core.ReadIdentity(to)
 	if err != nil || id.HasPeers() || id.Index() != 0 || id.RestoredAt() != 9 || id.Cluster == c.Nodes[0].Cluster() ||
 		event.ClusterOf(id.Cluster) != event.ClusterOf(c.Nodes[0].Cluster()) {
@@ -117,6 +120,20 @@ func TestRestore_CorruptTwin(t *testing.T) {
 	}
 }
 
+// A corrupt log can be repaired, and then has acknowledged entries that an intact one with another end lacks.
+func TestRestore_CorruptBestLog(t *testing.T) {
+	c := newCluster(t, []int{0, 1})
+	common := c.Logs[0][:30]
+	for _, other := range [][]uint64{{3}, {2, 2}} {
+		must(t, c.Nodes[0].Get(0, withTerms(common, 3, 3), 30), c.Nodes[1].Get(0, withTerms(common, other...), 30))
+		sources := backUp(t, c.Nodes...)
+		must(t, sources[0].FS.(*vfs.Mem).Corrupt(inspect.SegmentPath(0, 2), 2000, []byte{1, 2, 3}))
+		if p, _ := restore(t, backup.PlanOptions{}, sources...); p.Choices[0].Name != "0" {
+			t.Errorf("the log that ends with the terms %v is taken", other)
+		}
+	}
+}
+
 // TestRestore_Missing: an outdated or a filling replica does not pass for a bucket, but is better than nothing.
 func TestRestore_Missing(t *testing.T) {
 	c := newCluster(t, []int{0}, []int{2}, []int{3}, []int{2, 3}, []int{1})
@@ -160,6 +177,7 @@ func TestRestore_Refused(t *testing.T) {
 	f(backup.ErrTwice, "1 and 1: ", backup.PlanOptions{}, all[1])
 	f(vfs.ErrNotExist, "empty: ", backup.PlanOptions{}, backup.Source{Name: "empty", FS: newDisk()})
 	f(nil, "bucket.count must be 1 to 8", backup.PlanOptions{Buckets: 9})
+	f(nil, "bucket.count must be 1 to 8", backup.PlanOptions{Buckets: -1})
 
 	// An older backup of a node has a bucket that the newer one lacks.
 	m := c.Map.Next()
@@ -181,5 +199,30 @@ func TestRestore_ReplicaMoves(t *testing.T) {
 			!strings.Contains(err.Error(), "has changed its replica meanwhile") {
 			t.Errorf("into %d buckets: %v, and there are %q", buckets, err, to.Names())
 		}
+	}
+}
+
+func TestRestore_HasTheHighestFormat(t *testing.T) {
+	c := newCluster(t, []int{0}, []int{1})
+	for upgraded := range 2 {
+		sources := backUp(t, c.Nodes...)
+		setFormat(t, sources[upgraded].FS, segment.Format7)
+		if _, to := restore(t, backup.PlanOptions{}, sources...); identityOf(t, to).Format != segment.Format7 {
+			t.Errorf("source %d has format 7, and the store %d", upgraded, identityOf(t, to).Format)
+		}
+	}
+}
+
+func TestRestore_NamesTheMissingNodesByTheNewestMap(t *testing.T) {
+	c := newCluster(t, []int{0}, []int{1}, []int{2}, []int{1, 3})
+	m := c.Map.Next()
+	m.Buckets[2].Homes = []int{3}
+	must(t, c.Nodes[1].SaveMap(m))
+	sources := backUp(t, c.Nodes[:2]...)
+	for range 2 {
+		if e := refusal[*backup.MissingError](t, backup.PlanOptions{}, sources); !slices.Equal(e.Nodes, []int{3}) {
+			t.Errorf("with %s first: %v, which the nodes %v have", sources[0].Name, e, e.Nodes)
+		}
+		slices.Reverse(sources)
 	}
 }

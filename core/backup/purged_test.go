@@ -2,6 +2,7 @@ package backup_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"sierradb/core/backup"
@@ -22,7 +23,8 @@ func (h *history) purge() {
 func wantPurged(t *testing.T, o backup.PlanOptions, from []backup.Source, events uint64, streams ...string) {
 	t.Helper()
 	e := refusal[*backup.ContentError](t, o, from)
-	if e.Purged != events || !slices.Equal(e.PurgedStreams, streams) || e.IsCompacted() {
+	if e.Purged != events || !slices.Equal(e.PurgedStreams, streams) || e.IsCompacted() ||
+		!strings.Contains(e.Error(), "final") {
 		t.Errorf("the refusal is %+v, expected %d purged events of %q", e.Lost, events, streams)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,6 +17,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/backup"
 	"sierradb/core/bucket"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/repair"
@@ -171,12 +173,14 @@ func TestRestore_OtherBucketCountIsOtherStore(t *testing.T) {
 		for _, s := range sources {
 			id, _, err := core.ReadIdentity(s.FS)
 			id.Cluster[6] = version << 4
+			id.Complete = false
 			must(t, err, core.WriteIdentity(s.FS, id))
 		}
 		p, to := restore(t, backup.PlanOptions{Buckets: 2}, sources...)
 		id, _, err := core.ReadIdentity(to)
 		if old := p.Identity; err != nil || event.ClusterOf(id.Cluster) == event.ClusterOf(old.Cluster) ||
-			core.IsProtected(id.Cluster) != (version == 8) || id.Salt == old.Salt || id.HasPeers() || !id.Complete {
+			core.IsProtected(id.Cluster) != (version == 8) || id.Salt == old.Salt || id.HasPeers() || !id.Complete ||
+			id.Node == old.Node {
 			t.Errorf("the identity is %+v, %v; it was %+v", id, err, old)
 		}
 		verified(t, to)
@@ -230,12 +234,63 @@ func TestRestore_OtherBucketCountOfCorruption(t *testing.T) {
 	}
 	fs = s.FS.Clone()
 	must(t, fs.Corrupt(name, 2000, []byte{1, 2, 3}))
-	if loss := f("an event", fs); loss == nil || loss.Corruption == nil || loss.Corruption.File != name {
+	if loss := f("an event", fs); loss == nil || loss.Corruption == nil || loss.Corruption.File != name ||
+		!strings.Contains(loss.Error(), name) {
 		t.Errorf("an event is damaged: %v", loss)
 	}
 	p, err := repair.New(fs, repair.Options{AcceptLoss: true})
 	must(t, err, p.Apply())
-	if loss := f("given up", fs); loss == nil || loss.Corruption != nil {
+	if loss := f("given up", fs); loss == nil || loss.Corruption != nil || !strings.Contains(loss.Error(), "given up") {
 		t.Errorf("an event is given up: %v", loss)
+	}
+}
+
+// The new logs are written a few at a time, and those of one old log together, so that it is not read for each round.
+func TestRestore_OtherBucketCountReadsNoLogForNothing(t *testing.T) {
+	s, err := storetest.New(1, 2, 16)
+	must(t, err)
+	must(t, s.Append(20, 10), s.Close())
+	operations := func(buckets int) int {
+		var count vfs.Counter
+		restore(t, backup.PlanOptions{Buckets: buckets}, backup.Source{FS: vfs.Inject(s.FS, &count)})
+		return count.Ops
+	}
+	if few, many := operations(4), operations(16); many > few {
+		t.Errorf("the source gets %d operations for 4 buckets, and %d for 16", few, many)
+	}
+}
+
+// So many streams are trimmed that their records fill several segments. Only two of three buckets have some policies.
+func TestRestore_OtherBucketCountKeepsAllRecords(t *testing.T) {
+	h := newHistory(t, 3)
+	var streams []storetest.Written
+	for n := range 50 {
+		w := h.append(fmt.Sprintf("%0200d", n), 1)
+		w.Stream = fmt.Sprintf("%0200d", n)
+		h.trim(1, w.Stream)
+		streams = append(streams, w)
+	}
+	exact, left := event.Rule{Prefix: "x", Exact: true, MaxLength: 1}, []event.Rule{{Prefix: "a"}, {Prefix: "b"}}
+	h.keep(exact)
+	for b := range event.BucketID(2) {
+		for _, rule := range left {
+			rule.MaxLength = 1
+			h.record(b, *deletion.RuleRecord(rule))
+		}
+	}
+	must(t, h.SaveProgress(1, event.LatestPrefix+"group/g"))
+	p, to := restore(t, backup.PlanOptions{Buckets: 1}, h.sources()...)
+	if !slices.Equal(p.LeftRules, []string{left[0].Scope(), left[1].Scope()}) || !p.LeftGroups {
+		t.Errorf("left out are the policies %q, and groups: %t", p.LeftRules, p.LeftGroups)
+	}
+	log := readLogs(t, to)[0]
+	for _, w := range streams {
+		if log.First(w.Partition, event.StreamKey{Key: w.Key, ID: w.Stream}) != 1 {
+			t.Fatalf("stream %s is no longer trimmed", w.Stream)
+		}
+	}
+	// An older release would take the policy for one of a prefix.
+	if format := segment.FormatOf(entries(t, to)[0]...); format != segment.Format6 {
+		t.Errorf("the frames with the policies %v need format %d", log.Rules(), format)
 	}
 }

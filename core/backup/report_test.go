@@ -88,3 +88,26 @@ func TestRestore_ReportsItsWork(t *testing.T) {
 		}
 	}
 }
+
+// The erasure behind the moment is appended in a later term. A server finds it committed, and doubts nothing.
+func TestUntil_CommitsWhatItAppends(t *testing.T) {
+	for appended := range uint64(2) {
+		h := newHistory(t, 1)
+		kept := h.append("a", 2)
+		until := &backup.Until{Before: new(h.append("a", 1).ID)}
+		if appended > 0 {
+			h.erase(kept)
+		}
+		p, err := backup.NewPlan(h.sources(), backup.PlanOptions{Until: until, Now: h.Now()})
+		must(t, err)
+		to := newDisk()
+		made, _, err := p.Restore(to, actor.NewRand(1), nil)
+		must(t, err)
+		checkMade(t, to, made, entries(t, to.Clone()))
+		id := identityOf(t, to)
+		want := segment.State{Term: id.RestoredAt() + appended, Commit: 2 + appended}
+		if got, err := inspect.ReadState(to, id, 0); err != nil || got.State != want {
+			t.Errorf("raft.state has %+v, want %+v; %v", got.State, want, err)
+		}
+	}
+}

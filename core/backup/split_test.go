@@ -2,12 +2,14 @@ package backup_test
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"testing"
 
 	"sierradb/core/backup"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/route"
 	"sierradb/core/segment"
 	"sierradb/internal/base/progress"
 	"sierradb/node/group"
@@ -74,5 +76,83 @@ func TestSplit_EventsWithoutACommitTimeDoNotAge(t *testing.T) {
 	}
 	if first != h.Now() {
 		t.Errorf("the first commit time is %d, want %d", first, h.Now())
+	}
+}
+
+func TestSplit_WhyNot(t *testing.T) {
+	h := newHistory(t, 2)
+	h.append("a", 2)
+	old := h.sources()
+	h.record(0, deletion.Record{Kind: deletion.PurgeErased})
+	until := &backup.Until{Before: new(h.append("a", 1).ID)}
+	lost := backUp(t, newCluster(t, []int{0}, []int{1}).Nodes[0])
+	setFormat(t, lost[0].FS, segment.Format7)
+	f := func(from []backup.Source, o backup.PlanOptions, want error) {
+		t.Helper()
+		if p, _ := restore(t, o, from...); !errors.Is(p.WhyNoSplit(), want) {
+			t.Errorf("%+v: got %v, want %v", o, p.WhyNoSplit(), want)
+		}
+	}
+	f(h.sources(), backup.PlanOptions{Buckets: 4}, nil)
+	f(h.sources(), backup.PlanOptions{Buckets: 2}, backup.ErrNoMultiple)
+	f(h.sources(), backup.PlanOptions{Buckets: 3}, backup.ErrNoMultiple)
+	f(old, backup.PlanOptions{Buckets: 4}, backup.ErrOlderFormat)
+	f(h.sources(), backup.PlanOptions{Buckets: 4, Until: until}, backup.ErrRevised)
+	f(lost, backup.PlanOptions{Buckets: 4, AcceptLoss: true}, backup.ErrBucketLost)
+}
+
+// A split has written the trims anew at the ends of the logs, so nothing can go back before it.
+func TestSplit_EndsUndoAndUntil(t *testing.T) {
+	h := splittable(t)
+	first := h.pause()
+	h.append("a", 1)
+	moment := h.pause()
+	h.trim(1, "a")
+	last := h.append("a", 1)
+	_, to := restore(t, backup.PlanOptions{Buckets: 2}, h.sources()...)
+	for _, o := range []backup.PlanOptions{
+		{Undo: &backup.Undo{Since: moment}}, {Undo: &backup.Undo{Since: h.Now()}},
+		{Until: &backup.Until{Time: moment}}, {Until: &backup.Until{Time: first - 3_600_000}},
+		{Until: &backup.Until{Before: &last.ID}},
+	} {
+		if e := refusal[*backup.SplitError](t, o, []backup.Source{{FS: to}}); e.Time != h.Now() {
+			t.Errorf("%v at %d, want %d", e, e.Time, h.Now())
+		}
+	}
+	p, _ := restore(t, backup.PlanOptions{Until: &backup.Until{Time: h.Now()}}, backup.Source{FS: to})
+	if p.Revised.Last.ID != last.ID || p.Revised.Revived > 0 {
+		t.Errorf("at the time of the split, the report is %+v", p.Revised)
+	}
+}
+
+// A group that has saved no progress, and whose start the log lacks, begins at the time of its creation. Any other
+// group whose head or parked events are missing is lost, and a coordinator must not begin it anew.
+func TestSplit_GroupsThatTheLogDoesNotFit(t *testing.T) {
+	h := newHistory(t, 1)
+	h.record(0, deletion.Record{Kind: deletion.PurgeErased})
+	before := h.append("a", 2)
+	created := h.pause()
+	h.append("a", 1)
+	nowhere := event.Place{Segment: 9, Offset: 999, CRC: 1}
+	catalog := group.EncodeCatalog([]*event.Group{
+		{Name: "by time", ID: 1, Created: created, Start: []event.Place{nowhere}},
+		{Name: "head", ID: 2, Start: make([]event.Place, 1)}, {Name: "parked", ID: 3, Start: make([]event.Place, 1)},
+	})
+	saved := progress.Batch{Entries: []progress.Entry{
+		{Group: 2, Progress: (&group.Progress{Head: nowhere}).Encode()},
+		{Group: 3, Progress: (&group.Progress{Recorded: 1}).Encode()},
+	}}
+	must(t, h.AppendOwn(0, group.CatalogStream, catalog), h.AppendOwn(0, progress.Stream, saved.Encode()))
+	p, to := restore(t, backup.PlanOptions{Buckets: 2}, h.sources()...)
+	if !slices.Equal(p.LostGroups, []string{"head", "parked"}) {
+		t.Errorf("lost are %q", p.LostGroups)
+	}
+	log, _ := readPlaced(t, to, route.BucketOf(before.Partition, 2))
+	i := slices.IndexFunc(log.own, func(ev placedEvent) bool { return ev.Stream == progress.Stream })
+	batch, err := progress.Decode(&log.own[i].Event)
+	must(t, err)
+	share, err := group.DecodeProgress(batch.Entries[0].Progress)
+	if err != nil || share.Head.Compare(log.clients[1].at) < 0 || share.Head.Compare(log.clients[2].at) >= 0 {
+		t.Errorf("the group has %+v, and its first event is at %v; %v", share, log.clients[2].at, err)
 	}
 }
