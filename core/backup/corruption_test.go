@@ -2,7 +2,6 @@ package backup_test
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -278,11 +277,7 @@ func TestCopy_UnpacksACorruptSegment(t *testing.T) {
 		store, out := s.FS.Clone(), newDisk()
 		name := inspect.SegmentPath(0, 2)
 		must(t, store.FlipBit(name, offset, 1))
-		data := readFile(t, store, name)
-		must(t, vfs.ReplaceFile(store, name, func(f vfs.File) error {
-			w := packed.NewWriter(f, int64(len(data)), packed.Label{}, packed.Deflate)
-			return errors.Join(w.Write(data), w.Finish())
-		}))
+		packAs(t, store, name, packed.Label{})
 		b := run(t, store, out, backup.Options{}, nil).Buckets[0]
 		checkCorruptCopy(t, b, store, nil, out)
 		if len(b.Corruption) != 1 || b.Corruption[0].Right != isRight || strings.Contains(packing(t, out), "P") {
@@ -307,4 +302,23 @@ func TestCopy_ListsTheCorruptSegments(t *testing.T) {
 	f("2\n")
 	must(t, s.FS.Corrupt(third, 0, make([]byte, 400)))
 	f("2\n3\n")
+}
+
+// Where the older backup has nothing, the corrupt bytes are copied as they are: a repair may still make use of them.
+func TestCopy_TakesCorruptBytes(t *testing.T) {
+	s, older := oneBucket(t, segment.Format6)
+	last, size := lastSegment(t, older)
+	must(t, s.Append(5, 0), s.SaveCommits())
+	_, grown := lastSegment(t, s.FS)
+	twice := s.FS.Clone()
+	must(t, twice.FlipBit(last, size+30, 1), twice.FlipBit(last, grown-20, 1))
+	run(t, twice, older, backup.Options{HasLinks: func(string) bool { return true }}, nil)
+	wantSameSegments(t, older, twice)
+
+	log, _ := readPlaced(t, s.FS, 0)
+	start := log.clients[slices.IndexFunc(log.clients, func(e placedEvent) bool { return e.at.Segment == 2 })].at.Offset
+	second, out := inspect.SegmentPath(0, 2), newDisk()
+	must(t, s.FS.Corrupt(second, start, bytes.Repeat([]byte{7}, len(readFile(t, s.FS, second))-int(start))))
+	run(t, s.FS, out, backup.Options{}, nil)
+	wantSameSegments(t, out, s.FS)
 }

@@ -242,6 +242,11 @@ func TestRestore_RebucketKeepsCommitTimes(t *testing.T) {
 			held++
 		}
 	}
+	placed, _ := readPlaced(t, to, 0)
+	holds := slices.DeleteFunc(placed.own, func(e placedEvent) bool { return e.Name != string(deletion.Hold) })
+	if len(holds) != 1 {
+		t.Errorf("the log has %d hold records", len(holds))
+	}
 	if held == 0 || held == len(log.events) {
 		t.Errorf("%d of %d events are held", held, len(log.events))
 	}

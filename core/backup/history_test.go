@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,6 +13,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
+	"sierradb/core/route"
 	"sierradb/core/segment"
 	"sierradb/internal/storetest"
 	"sierradb/vfs"
@@ -56,6 +58,16 @@ func (h *history) append(stream string, n int, tags ...string) storetest.Written
 		h.last[stream] = w
 	}
 	return h.last[stream]
+}
+
+// streamPerBucket returns the id of a stream of each bucket.
+func (h *history) streamPerBucket() []string {
+	streams := make([]string, h.buckets)
+	for n := 0; slices.Contains(streams, ""); n++ {
+		id := fmt.Sprint("s", n)
+		streams[route.BucketOf(route.PartitionOf(route.HomeOf(id), 8), h.buckets)] = id
+	}
+	return streams
 }
 
 func (h *history) record(b event.BucketID, r deletion.Record) event.Place {

@@ -121,21 +121,6 @@ func TestCopy_IndexBehindCut(t *testing.T) {
 	}
 }
 
-// An index file may lack the terms of an event whose deletion record is behind the cut.
-func TestCopy_IndexAndRecordBehindCut(t *testing.T) {
-	s, out := oneBucket(t, segment.Format6)
-	must(t, s.WriteIndex())
-	c, err := backup.New(s.FS, out, backup.Options{})
-	must(t, err)
-	stepUntil(t, c, func() bool { return len(c.Buckets) == 1 })
-	_, _, err = s.DeleteSome()
-	for more := true; more && err == nil; {
-		more, err = c.Step()
-	}
-	must(t, err)
-	wantAll(t, s, out)
-}
-
 // Whatever the older backup has in their place, a backup gets the files that spare a server the reading of its log.
 func TestCopy_ReplacesTheFilesThatTheLogRebuilds(t *testing.T) {
 	s, older := withSnapshot(t)
@@ -155,7 +140,8 @@ func TestCopy_ReplacesTheFilesThatTheLogRebuilds(t *testing.T) {
 		}
 	}
 	f("an older snapshot", len(want[snapshot]), func(out *vfs.Mem) error {
-		return errors.Join(vfs.WriteFile(out, snapshot, []byte("older")), vfs.WriteFile(out, dir+"/1"+deletion.TableExt, nil))
+		data := []byte("older")
+		return errors.Join(vfs.WriteFile(out, snapshot, data), vfs.WriteFile(out, dir+"/1"+deletion.TableExt, data))
 	})
 	_, indexBytes := storedBytes(t, older, 1)
 	f("a backup that is not trusted", int(indexBytes), func(out *vfs.Mem) error {

@@ -27,7 +27,8 @@ func (f beforeChanges) Before(op vfs.Op) vfs.Verdict {
 }
 
 // TestCopy_Interrupted: whenever the process dies or the power fails, a server can open the older backup. The next
-// backup completes the work durably, also if it finds bytes that were never synced. Meanwhile the log gets a new term.
+// backup completes the work durably, also if it finds bytes that were never synced. Meanwhile the log gets a new term,
+// and the store the format that lets a backup append.
 func TestCopy_Interrupted(t *testing.T) {
 	c := newCluster(t, []int{0})
 	n, log, disk := c.Nodes[0], c.Logs[0][:26], lockedDisk(t)
@@ -38,10 +39,16 @@ func TestCopy_Interrupted(t *testing.T) {
 	for _, length := range []int{16, 18, 26} {
 		must(t, n.Get(0, log[:length], length))
 		store := n.FS.Clone()
-		setFormat(t, store, segment.Format6)
+		if had > 0 {
+			setFormat(t, store, segment.Format6)
+		}
 		want := [][]segment.Entry{log[:length]}
 		r := actor.NewRand(1)
 		run(t, store, vfs.Inject(disk, beforeChanges(func(op vfs.Op) {
+			state, err := inspect.ReadState(disk, identityOf(t, store), 0)
+			if err != nil || state.Batch.Count > 0 && identityOf(t, disk).Format < segment.Format6 {
+				t.Errorf("a release that knows no interrupted append would open the backup; %v", err)
+			}
 			killed, cut := disk.Clone(), disk.Clone()
 			cut.PowerCut(r, vfs.CutMode(r.Intn(int(vfs.CutModes))))
 			for _, out := range []*vfs.Mem{killed, cut} {

@@ -90,6 +90,18 @@ func TestLargeSegment_IsWrittenInPortions(t *testing.T) {
 	}
 }
 
+// A split reads each log twice, and reports both readings.
+func TestLargeSegment_SplitReportsItsProgress(t *testing.T) {
+	store, _ := largeStore(t, 1, 100_000)
+	p, err := backup.NewPlan([]backup.Source{{FS: store}}, backup.PlanOptions{Buckets: 2})
+	must(t, err)
+	var passed int64
+	_, _, err = p.Restore(newDisk(), actor.NewRand(1), func(n int64) { passed += n })
+	if err != nil || passed < p.Bytes*9/10 || passed > p.Bytes {
+		t.Errorf("%d of %d bytes have passed; %v", passed, p.Bytes, err)
+	}
+}
+
 // A new log writes index files as it goes, and a backup copies files of more than a megabyte.
 func TestLargeIndex(t *testing.T) {
 	store, _ := largeStore(t, 1000, 0)

@@ -41,7 +41,7 @@ func TestUndo_SparesPurged(t *testing.T) {
 	h.expire("a-old")
 	h.purge()
 	nothing := refusal[*backup.NothingToUndoError](t, backup.PlanOptions{Undo: undo, Older: older}, h.sources())
-	if len(nothing.Spared) != 2 || nothing.Unrelated != 1 {
+	if len(nothing.Spared) != 2 || nothing.Spared[1].Kind != deletion.Expire || nothing.Unrelated != 1 {
 		t.Errorf("the refusal is %+v", *nothing)
 	}
 

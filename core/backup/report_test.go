@@ -14,6 +14,8 @@ import (
 	"sierradb/core/segment"
 	"sierradb/internal/storetest"
 	"sierradb/vfs"
+
+	"github.com/google/uuid"
 )
 
 // storedBytes returns the sizes of all segments and of all index files.
@@ -100,11 +102,14 @@ func TestUntil_CommitsWhatItAppends(t *testing.T) {
 		}
 		p, err := backup.NewPlan(h.sources(), backup.PlanOptions{Until: until, Now: h.Now()})
 		must(t, err)
-		to := newDisk()
-		made, _, err := p.Restore(to, actor.NewRand(1), nil)
+		to, d := newDisk(), new(faultyDisk)
+		made, _, err := p.Restore(d.over(to), actor.NewRand(1), nil)
 		must(t, err)
 		checkMade(t, to, made, entries(t, to.Clone()))
-		id := identityOf(t, to)
+		log, id := readPlaced(t, to, 0)
+		if d.open > 0 || slices.ContainsFunc(log.own, func(e placedEvent) bool { return e.ID == uuid.Nil }) {
+			t.Errorf("%d files are open, and the records are %+v", d.open, log.own)
+		}
 		want := segment.State{Term: id.RestoredAt() + appended, Commit: 2 + appended}
 		if got, err := inspect.ReadState(to, id, 0); err != nil || got.State != want {
 			t.Errorf("raft.state has %+v, want %+v; %v", got.State, want, err)

@@ -84,12 +84,12 @@ func setFormat(t *testing.T, fs vfs.FS, format segment.StoreFormat) {
 // An undo changes no checksum, so in each bucket the next backup has to compare all segments.
 func TestCopy_FollowsAnUndoInEachBucket(t *testing.T) {
 	h, out := newHistory(t, 2), newDisk()
-	streams := []string{"a", "b", "c", "d"}
+	streams := h.streamPerBucket()
 	undo := &backup.Undo{Since: h.pause()}
 	for _, stream := range streams {
 		h.append(stream, 2)
 		h.trim(1, stream)
-		h.append(stream, 12)
+		h.append(stream, 30)
 	}
 	must(t, tryCopy(h.FS, out))
 	_, undone := restore(t, backup.PlanOptions{Undo: undo}, h.sources()...)

@@ -3,16 +3,21 @@ package backup_test
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 
+	"sierradb/core"
+	"sierradb/core/actor"
 	"sierradb/core/backup"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/core/segment"
 	"sierradb/internal/base/progress"
+	"sierradb/internal/base/split"
 	"sierradb/node/group"
+	"sierradb/vfs"
 )
 
 // splittable returns a store of format 7. The progress of its group "old" was in a batch whose loss was accepted.
@@ -154,5 +159,91 @@ func TestSplit_GroupsThatTheLogDoesNotFit(t *testing.T) {
 	share, err := group.DecodeProgress(batch.Entries[0].Progress)
 	if err != nil || share.Head.Compare(log.clients[1].at) < 0 || share.Head.Compare(log.clients[2].at) >= 0 {
 		t.Errorf("the group has %+v, and its first event is at %v; %v", share, log.clients[2].at, err)
+	}
+}
+
+// A split keeps the policies that all old logs have. A repair still knows the new store as one that has had an undo.
+func TestSplit_KeepsPoliciesAndRevision(t *testing.T) {
+	h := newHistory(t, 2)
+	h.record(0, deletion.Record{Kind: deletion.PurgeErased})
+	rule, half := event.Rule{Prefix: "x", MaxLength: 5}, event.Rule{Prefix: "y", MaxLength: 1}
+	h.keep(rule)
+	h.record(1, *deletion.RuleRecord(half))
+	h.append("a", 2)
+	undo := &backup.Undo{Since: h.pause()}
+	h.trim(1, "a")
+	_, undone := restore(t, backup.PlanOptions{Undo: undo}, h.sources()...)
+	p, to := restore(t, backup.PlanOptions{Buckets: 4}, backup.Source{FS: undone})
+	for b, log := range readLogs(t, to) {
+		if !slices.Equal(log.Rules(), []event.Rule{rule}) || !slices.Equal(p.LeftRules, []string{half.Scope()}) {
+			t.Errorf("bucket %d has the policies %v, and %q are left out", b, log.Rules(), p.LeftRules)
+		}
+	}
+	if id := identityOf(t, to); p.WhyNoSplit() != nil || !id.SameRevision(p.Identity) ||
+		!split.SameStore(id.Cluster, p.Identity.Cluster) {
+		t.Errorf("the identity %+v has become %+v; %v", p.Identity, id, p.WhyNoSplit())
+	}
+}
+
+// Each bucket takes room in the catalog. If that fits no segment any more, or is lost, all groups are left out.
+func TestSplit_Catalog(t *testing.T) {
+	h := newHistory(t, 1)
+	h.record(0, deletion.Record{Kind: deletion.PurgeErased})
+	var groups []*event.Group
+	for n := range 100 {
+		groups = append(groups, &event.Group{Name: fmt.Sprint(100 + n), ID: uint32(n + 1), Start: make([]event.Place, 1)})
+	}
+	must(t, h.AppendOwn(0, group.CatalogStream, group.EncodeCatalog(groups)))
+	f := func(buckets int, wantCatalogs, wantBatches int) {
+		t.Helper()
+		p, to := restore(t, backup.PlanOptions{Buckets: buckets}, h.sources()...)
+		counts := make(map[string]int)
+		for b := range event.BucketID(buckets) {
+			log, _ := readPlaced(t, to, b)
+			for _, ev := range log.own {
+				counts[ev.Stream]++
+			}
+		}
+		if p.LeftGroups != (wantCatalogs == 0) || counts[group.CatalogStream] != wantCatalogs ||
+			counts[progress.Stream] != wantBatches {
+			t.Errorf("%d buckets have %v, and the groups are left out: %t", buckets, counts, p.LeftGroups)
+		}
+	}
+	f(2, 1, 2)
+	f(8, 0, 0)
+	h.record(0, deletion.Record{Kind: deletion.Trim, Firsts: []deletion.First{{
+		Partition: 8, Stream: event.StreamKey{Key: route.HomeOf(group.CatalogStream), ID: group.CatalogStream}, Version: 1,
+	}}})
+	h.compact()
+	f(2, 0, 0)
+}
+
+// An archive downloads ahead of one reader, so more would download pieces again.
+func TestSplit_WorksInParallel(t *testing.T) {
+	h := splittable(t)
+	for i, from := range slices.Concat(h.sources(), h.archived()) {
+		var limits []int
+		restore(t, backup.PlanOptions{Buckets: 2, RunJobs: func(_, limit int, job func(int) error) error {
+			limits = append(limits, limit)
+			return job(0)
+		}}, from)
+		if isArchive := i == 1; (limits[0] == 1) != isArchive || limits[1] < 2 {
+			t.Errorf("%s has %d readers and %d writers", from.Name, limits[0], limits[1])
+		}
+	}
+}
+
+func TestSplit_VerifiesWhatItHasPutAside(t *testing.T) {
+	h, disk := newHistory(t, 1), newDisk()
+	h.record(0, deletion.Record{Kind: deletion.PurgeErased})
+	p, err := backup.NewPlan(h.sources(), backup.PlanOptions{Buckets: 2})
+	must(t, err)
+	_, _, err = p.Restore(vfs.Inject(disk, beforeChanges(func(op vfs.Op) {
+		if op.Kind == vfs.OpSync && op.Name == core.BucketDir(0)+vfs.TempSuffix {
+			must(t, disk.FlipBit(op.Name, 1, 1))
+		}
+	})), actor.NewRand(1), nil)
+	if !errors.Is(err, event.ErrCorrupt) {
+		t.Errorf("the error is %v", err)
 	}
 }
