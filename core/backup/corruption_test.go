@@ -308,10 +308,10 @@ func TestCopy_ListsTheCorruptSegments(t *testing.T) {
 func TestCopy_TakesCorruptBytes(t *testing.T) {
 	s, older := oneBucket(t, segment.Format6)
 	last, size := lastSegment(t, older)
-	must(t, s.Append(5, 0), s.SaveCommits())
+	must(t, s.Append(8, 0), s.SaveCommits())
 	_, grown := lastSegment(t, s.FS)
 	twice := s.FS.Clone()
-	must(t, twice.FlipBit(last, size+30, 1), twice.FlipBit(last, grown-20, 1))
+	must(t, twice.FlipBit(last, (size+grown)/2, 1), twice.FlipBit(last, grown-20, 1))
 	run(t, twice, older, backup.Options{HasLinks: func(string) bool { return true }}, nil)
 	wantSameSegments(t, older, twice)
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -114,19 +115,22 @@ func TestSplit_EndsUndoAndUntil(t *testing.T) {
 	moment := h.pause()
 	h.trim(1, "a")
 	last := h.append("a", 1)
+	h.trim(2, "a")
+	end := h.Now()
 	_, to := restore(t, backup.PlanOptions{Buckets: 2}, h.sources()...)
 	for _, o := range []backup.PlanOptions{
-		{Undo: &backup.Undo{Since: moment}}, {Undo: &backup.Undo{Since: h.Now()}},
+		{Undo: &backup.Undo{Since: moment}}, {Undo: &backup.Undo{Since: end}},
 		{Until: &backup.Until{Time: moment}}, {Until: &backup.Until{Time: first - 3_600_000}},
-		{Until: &backup.Until{Before: &last.ID}},
+		{Until: &backup.Until{Before: &last.ID}}, {Until: &backup.Until{Time: end - 1}},
 	} {
-		if e := refusal[*backup.SplitError](t, o, []backup.Source{{FS: to}}); e.Time != h.Now() {
-			t.Errorf("%v at %d, want %d", e, e.Time, h.Now())
+		if e := refusal[*backup.SplitError](t, o, []backup.Source{{FS: to}}); e.Time != end {
+			t.Errorf("%v at %d, want %d", e, e.Time, end)
 		}
 	}
-	p, _ := restore(t, backup.PlanOptions{Until: &backup.Until{Time: h.Now()}}, backup.Source{FS: to})
-	if p.Revised.Last.ID != last.ID || p.Revised.Revived > 0 {
-		t.Errorf("at the time of the split, the report is %+v", p.Revised)
+	refusal[*backup.TimeError](t, backup.PlanOptions{Undo: &backup.Undo{Since: h.pause()}}, []backup.Source{{FS: to}})
+	p, same := restore(t, backup.PlanOptions{Until: &backup.Until{Time: end}}, backup.Source{FS: to})
+	if p.Revised.Revived > 0 || !reflect.DeepEqual(entries(t, same), entries(t, to)) {
+		t.Errorf("at the time of the split, the logs differ, or the report is %+v", p.Revised)
 	}
 }
 
@@ -141,7 +145,8 @@ func TestSplit_GroupsThatTheLogDoesNotFit(t *testing.T) {
 	nowhere := event.Place{Segment: 9, Offset: 999, CRC: 1}
 	catalog := group.EncodeCatalog([]*event.Group{
 		{Name: "by time", ID: 1, Created: created, Start: []event.Place{nowhere}},
-		{Name: "head", ID: 2, Start: make([]event.Place, 1)}, {Name: "parked", ID: 3, Start: make([]event.Place, 1)},
+		{Name: "without head", ID: 2, Start: make([]event.Place, 1)},
+		{Name: "parked", ID: 3, Start: make([]event.Place, 1)},
 	})
 	saved := progress.Batch{Entries: []progress.Entry{
 		{Group: 2, Progress: (&group.Progress{Head: nowhere}).Encode()},
@@ -149,7 +154,7 @@ func TestSplit_GroupsThatTheLogDoesNotFit(t *testing.T) {
 	}}
 	must(t, h.AppendOwn(0, group.CatalogStream, catalog), h.AppendOwn(0, progress.Stream, saved.Encode()))
 	p, to := restore(t, backup.PlanOptions{Buckets: 2}, h.sources()...)
-	if !slices.Equal(p.LostGroups, []string{"head", "parked"}) {
+	if !slices.Equal(p.LostGroups, []string{"parked", "without head"}) {
 		t.Errorf("lost are %q", p.LostGroups)
 	}
 	log, _ := readPlaced(t, to, route.BucketOf(before.Partition, 2))
