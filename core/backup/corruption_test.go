@@ -103,7 +103,7 @@ func spoil(t *testing.T, r *actor.Rand, fs *vfs.Mem) string {
 	from := pick(r, r.Intn(len(data)), r.Intn(len(data)), 0, min(22, len(data)-1), max(0, len(data)-20))
 	switch r.Intn(6) {
 	case 0:
-		name = inspect.SegmentPath(0, pick(r, numbers[1:]...))
+		name = inspect.SegmentPath(0, pick(r, numbers...))
 		must(t, fs.Remove(name))
 		return name + " is lost"
 	case 1:

@@ -288,9 +288,10 @@ func SameSegment(a, b vfs.FS, id core.Identity, bucket event.BucketID, number ui
 	return ok && x == y, err
 }
 
-// CanSkip reports whether the successor of the next segment existed when the files were listed.
+// CanSkip reports whether the successor of the next segment existed when the files were listed. A log that
+// lacks its first segment can't begin with a skip, because only a read reports that loss.
 func (l *Log) CanSkip() bool {
-	return l.NextFile() > 0 && len(l.files) > 1 && l.files[1] == l.files[0]+1
+	return l.NextFile() > 0 && len(l.files) > 1 && l.files[1] == l.files[0]+1 && (l.started || l.files[0] == 1)
 }
 
 // Skip passes over the next segment without reading its frames, and returns the segment's size. [Log.CanSkip] must be
