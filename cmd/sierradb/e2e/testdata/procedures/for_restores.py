@@ -8,6 +8,8 @@ from shop import ORDER
 from steps import Steps, nothing
 from waiting import Fault, until
 
+from sierradb import SierraError
+
 PAGE = "operating/backup-and-restore.md"
 
 
@@ -69,8 +71,12 @@ def undo(shop, delete, logged, prefix):
         steps.values["SINCE"] = re.search(r"committed=(\S+)", lines[earlier])[1]
 
     def remove_policy():
-        if is_policy:
-            shop.db.keep("order-")
+        try:
+            if is_policy:
+                shop.db.keep("order-")
+        except SierraError as error:  # a killed node may have removed it without a reply
+            if "look at policies()" not in str(error) or any(p.prefix == "order-" for p in shop.db.policies()):
+                raise
 
     def stop():
         shop.stop_writers()
