@@ -3,7 +3,12 @@ package cluster
 import (
 	"fmt"
 	"slices"
+	"time"
 )
+
+// handoverMax is how long Clean waits. After a restore, the leaders hand buckets over to share the work, and each
+// handover makes a healthy cluster unsettled for a moment.
+const handoverMax = 10 * time.Second
 
 // Clean deletes a directory that a finished restore has replaced, on all machines that have it.
 func (o *Operator) Clean(dir string) error {
@@ -26,7 +31,8 @@ func (o *Operator) Clean(dir string) error {
 		}
 	}
 	for _, m := range o.machines {
-		if err := o.checkSettled(m, o.Cluster.ClientPorts); err != nil {
+		check := func() error { return o.checkSettled(m, o.Cluster.ClientPorts) }
+		if err := o.await(min(o.Patience, handoverMax), check); err != nil {
 			return fmt.Errorf("%s stays until all nodes can be asked, and find the cluster healthy: %w", dir, err)
 		}
 	}

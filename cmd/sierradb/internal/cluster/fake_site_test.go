@@ -188,6 +188,8 @@ type fakeCopy struct {
 	secret  string
 	known   []string
 	refuses bool // to confirm
+
+	handoverEnds time.Time // until then, the nodes do not find the cluster settled
 }
 
 func (d *fakeCopy) clone() *fakeCopy {
@@ -238,6 +240,9 @@ func (d *fakeCopy) State(address string) (state State, _ error) {
 		state = State{
 			Self: m.own().index, Factor: s.factor, IsSettled: d.isSettled(s) || d.has("roll does not wait"),
 			Verdict: "degraded", HasArchive: true, Archive: d.archiveOf(s), ArchiveAge: time.Hour,
+		}
+		if time.Now().Before(d.handoverEnds) {
+			state.IsSettled = false
 		}
 		if d.hasQuorum(s) {
 			s.archived = s.events

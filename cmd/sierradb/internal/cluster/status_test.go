@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestStatus(t *testing.T) {
@@ -81,6 +82,25 @@ func TestRoll_SaysWhatItDoes(t *testing.T) {
 		d.must(push())
 		d.check(d.run(start) != nil, "start does not wait for the dead node")
 		d.must(retire("db2"), roll, status)
+	})
+}
+
+func TestClean_WaitsForAHandover(t *testing.T) {
+	inVirtualTime(t, "after a restore", func(d *fakeCopy) {
+		d.must(split)
+		d.handoverEnds = time.Now().Add(time.Second)
+		d.must(clean(dir1))
+		d.wantOutput(dir1 + " is deleted")
+	})
+	inVirtualTime(t, "a node is down", func(d *fakeCopy) {
+		d.must(split)
+		d.machine("db3").isRunning = false
+		began := time.Now()
+		err := d.run(func(o *Operator) error {
+			o.Patience = time.Hour
+			return o.Clean(dir1)
+		})
+		d.check(err != nil && time.Since(began) < time.Minute, "after %v, the error is %v", time.Since(began), err)
 	})
 }
 
