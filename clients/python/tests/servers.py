@@ -27,6 +27,7 @@ class Server:
         self.dir, self.port, self.settings = dir, free_port(), settings
         self.start()
         if "--cluster-address" not in settings:  # a client gives a server that has never answered only two seconds
+            wait_for(self.is_listening)  # status would try again only after half a second
             tool("status", f"127.0.0.1:{self.port}", "--wait", "60s")
         self.wire = socket.create_server(("127.0.0.1", 0))
         self.appends = self.packed_reads = 0
@@ -38,6 +39,10 @@ class Server:
         address = f"127.0.0.1:{self.port}"
         command = [BINARY, "--dir", self.dir, "--client-address", address, "--log", "error", *self.settings]
         self.process = subprocess.Popen(command)
+
+    def is_listening(self) -> bool:
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", self.port)) == 0
 
     def kill(self) -> None:
         self.process.send_signal(signal.SIGKILL)
