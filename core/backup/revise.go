@@ -101,7 +101,8 @@ type revision struct {
 	end    logEnd
 	kept   *deletion.State // what the records that stay add up to
 	undone map[uint64]bool // the entries whose records become tombstones
-	added  []event.Transaction
+	// added has the transactions that follow the log. One with a timestamp gets no earlier commit time than that.
+	added []event.Transaction
 	// If purged is not 0, added[purgeAt] stands for a purge record that covers the frames before it, up to that mark. The
 	// record is made when it is written, because only then are the marks of the added frames known.
 	purged  deletion.Mark

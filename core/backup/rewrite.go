@@ -174,9 +174,7 @@ func (p *Plan) appendAdded(to vfs.FS, revised *revision, term uint64, r *actor.R
 	if err := l.bucket.SaveState(segment.State{Term: term, Commit: l.bucket.LastIndex()}, true); err != nil {
 		return err
 	}
-	commitTime := segment.CommitTime{
-		Stored: cmp.Or(l.bucket.Stored(), max(1, min(p.until, p.now))), Tick: l.bucket.LastTick(), Format: p.Identity.Format,
-	}
+	commitTime := segment.CommitTime{Stored: l.bucket.Stored(), Tick: l.bucket.LastTick(), Format: p.Identity.Format}
 	for i := range revised.added {
 		txn := &revised.added[i]
 		if i == revised.purgeAt && revised.purged > 0 {
@@ -188,6 +186,8 @@ func (p *Plan) appendAdded(to vfs.FS, revised *revision, term uint64, r *actor.R
 		if err != nil {
 			return err
 		}
+		known := max(commitTime.Stored, min(txn.Events[0].Timestamp, p.now))
+		commitTime.Stored = cmp.Or(known, max(1, min(p.until, p.now)))
 		txn.ID = event.NewID(r, commitTime.Stored, txn.Key)
 		commitTime.Noise = uint32(r.Uint64())
 		l.add(commitTime, txn, first, []event.Assigned{{ID: txn.ID, Version: version, Timestamp: commitTime.Stored}})

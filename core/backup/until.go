@@ -105,6 +105,8 @@ func (c *cutter) cut() error {
 		case r.Kind == deletion.Erase && r.Event.Sequence >= c.next[r.Event.Partition]:
 		case i < c.earlier:
 			c.repeat(r.Record)
+			// A later undo or restore must find the record at the time that the server has logged.
+			c.added[len(c.added)-1].Events[0].Timestamp = r.Time
 		case r.Kind == deletion.Erase:
 			// Without the record, a repair from an older backup would bring the content back.
 			c.repeat(r.Record)
