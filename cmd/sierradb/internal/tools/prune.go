@@ -231,6 +231,7 @@ func (c *pruneCall) openKept() error {
 		if len(cold) > 0 {
 			return fmt.Errorf("the object %s is in a storage class that can't be read at once", dir+cold[0])
 		}
+		names = slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, vfs.TempSuffix) })
 		if len(names) == 0 {
 			continue
 		}

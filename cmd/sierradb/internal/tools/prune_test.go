@@ -108,6 +108,17 @@ func TestPrune_StartsAreNoLoss(t *testing.T) {
 	wantRun(t, prune, cmdline.ExitOK, "nothing is deleted: with --yes")
 }
 
+// The running server has just created the file for a bucket's first piece, which has no bytes yet.
+func TestPrune_UnfinishedPieceInTheKeptArchive(t *testing.T) {
+	old, kept := takeOver(t)
+	must(t, os.WriteFile(kept+"/log/00000/0.zst.ABCDEFGH.tmp", nil, 0o600))
+	prune := "prune --keep " + kept + " " + old
+	wantRun(t, prune, cmdline.ExitOK, "nothing is deleted: with --yes")
+
+	must(t, os.Truncate(glob(t, kept+"/log/00000/*.zst")[0], 0))
+	wantRun(t, prune, cmdline.ExitError, "the archive to keep can't be restored")
+}
+
 // A retention lock leaves such objects.
 func TestPrune_NumberedClaims(t *testing.T) {
 	old, kept := takeOver(t)
