@@ -360,6 +360,11 @@ func (c *verifyCall) printRemnants(files []jsonRemnant, corrupt bool) {
 	for _, f := range files {
 		c.printf("%s: %s", f.File, f.Reason)
 	}
+	isFinished := func(f jsonRemnant) bool { return !strings.HasSuffix(f.File, vfs.TempSuffix) }
+	if c.audit == nil && len(files) > 0 && !slices.ContainsFunc(files, isFinished) {
+		c.printf("only unfinished files are in doubt: verify again when the server or backup has finished them. " +
+			"If they were left over, the next start of that program removes them")
+	}
 	noun := "file"
 	if c.audit != nil {
 		noun = "place"

@@ -4,6 +4,7 @@ from collections import Counter
 
 from events import PREFIXES
 from ledger import EFFECTS, JOBS
+from waiting import until
 
 from sierradb import ERASED, FORGOTTEN, IncompleteHistory, SierraError
 
@@ -93,6 +94,16 @@ def in_files(shop):
     end = shop.db.end()
     store.await_archive()
     for place in *store.dirs(store.dir), store.archive():
-        proof = store.tool("verify", "--dir", place, "--erased", end, check=False)
+        proof = verify_erased(store, place, end)
         if proof.returncode:
             yield f"files: {place} has erased data: {(proof.stdout + proof.stderr).strip()[-300:]}"
+
+
+def verify_erased(store, place, end):
+    """The tool can't judge a file that a compaction is still writing, and then asks for another run."""
+
+    def verdict():
+        proof = store.tool("verify", "--dir", place, "--erased", end, check=False)
+        return "only unfinished files are in doubt: verify again" not in proof.stdout and proof
+
+    return until(verdict, f"{place} has no unfinished file")
