@@ -361,9 +361,9 @@ func (c *verifyCall) printRemnants(files []jsonRemnant, corrupt bool) {
 		c.printf("%s: %s", f.File, f.Reason)
 	}
 	isFinished := func(f jsonRemnant) bool { return !strings.HasSuffix(f.File, vfs.TempSuffix) }
-	if c.audit == nil && len(files) > 0 && !slices.ContainsFunc(files, isFinished) {
-		c.printf("only unfinished files are in doubt: verify again when the server or backup has finished them. " +
-			"If they were left over, the next start of that program removes them")
+	if c.audit == nil && !corrupt && len(files) > 0 && !slices.ContainsFunc(files, isFinished) {
+		c.printf("only unfinished files are in doubt: verify again when the server or backup has finished them, " +
+			"or stop the server first. If they were left over, the next start of that program removes them")
 	}
 	noun := "file"
 	if c.audit != nil {

@@ -34,6 +34,12 @@ func TestVerify_UnfinishedFileAsksForAnotherRun(t *testing.T) {
 	wantNoAdvice(cmdline.ExitCorruption)
 	must(t, os.Remove(segment+".misfiled"))
 
+	state, err := os.ReadFile("data/store.state")
+	must(t, err)
+	must(t, os.WriteFile("data/store.state", append([]byte("junk"), state[4:]...), 0o600))
+	wantNoAdvice(cmdline.ExitCorruption)
+	must(t, os.WriteFile("data/store.state", state, 0o600))
+
 	withArchive(t, "data", func(c *client.Client) { awaitCompaction(t, c) })
 	wantNoAdvice(cmdline.ExitOK)
 }
