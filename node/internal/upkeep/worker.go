@@ -29,7 +29,7 @@ type running struct {
 	*lane
 	token     uint64        // of its turns and timers, which may outlive it
 	slowSteps int           // that are left, in the simulator
-	steppedAt actor.Instant // when its last step began
+	steppedAt actor.Instant // when its last step began; 0 before the first
 }
 
 // Resume is the event with which a worker or a replica tells itself to go on with what it has postponed.
@@ -106,7 +106,7 @@ func (w *Worker) find(token uint64) *running {
 
 func (w *Worker) begin(env *actor.Env, j *job.Job) {
 	w.lastToken++
-	r := &running{Job: j, lane: laneOf(j.Purpose), token: w.lastToken, steppedAt: env.Now}
+	r := &running{Job: j, lane: laneOf(j.Purpose), token: w.lastToken}
 	w.jobs = append(w.jobs, r)
 	task.Add(env, j.Task())
 	for i := 0; i < slowStepsMax && j.Purpose == job.Transfer; i++ {
@@ -138,7 +138,8 @@ func (w *Worker) awaitTurn(env *actor.Env, r *running, wait actor.Instant) {
 		r.slowSteps--
 		wait += slowPause
 	}
-	if r.DelaysAppends { // the pacer has answered at once, so the time since the step began is that of the step
+	// Only a job's first turn waits for other buckets, so the time since a step began is that of the step.
+	if r.DelaysAppends && r.steppedAt != 0 {
 		wait = max(wait, vfs.PauseAfter(env.Now-r.steppedAt))
 	}
 	w.noteActivity(r, env.Now+wait)

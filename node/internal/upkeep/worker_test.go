@@ -60,3 +60,17 @@ func TestWorker_PausesAfterStepsThatDelayAppends(t *testing.T) {
 	f(true, 3_600_000*ms, 0, 60_000*ms)
 	f(false, 2000*ms, 0, 0)
 }
+
+// The pacer lets one bucket scrub at a time. If that wait caused a pause, each bucket would wait ten times as long as
+// the one before.
+func TestWorker_NoPauseBeforeTheFirstStep(t *testing.T) {
+	w, env := new(Worker), &actor.Env{Hooks: actor.NoHooks{}, Now: 1000 * actor.Second}
+	j := new(countedWork).job(t, job.Scrub)
+	j.DelaysAppends = true
+	w.Step(env, &actor.Event{Kind: JobRequest, Body: j})
+	env.Now += 7 * actor.Second
+	w.Step(env, &actor.Event{Kind: turnReply, Token: uint64(actor.Millisecond), Body: w.lastToken})
+	if got := env.Out.Timers[0].After; got != actor.Millisecond {
+		t.Errorf("the first step comes %d ms after its turn was granted, want 1", got/actor.Millisecond)
+	}
+}
