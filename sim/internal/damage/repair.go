@@ -107,7 +107,7 @@ func (d *Disk) NoteRepair() {
 		if c.packed {
 			continue
 		}
-		state := strings.HasSuffix(c.name, "raft.state")
+		state := strings.HasSuffix(c.name, ".state") // a repair writes these files anew, with other bytes than before
 		if !c.repaired && c.present(d.ReadFile) && d.isInsideFrame(c) {
 			c.overwritten, c.superseded = true, true // what it has cost is missing elsewhere now
 		}

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/vfs"
 )
 
 type trimsAll struct{}
@@ -31,6 +32,24 @@ func TestNoteRepair_KeepsWholeFrames(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.wantRepaired(start, whole)
+}
+
+// A new store.state has another number and checksum, in which a byte may equal the wrong one by chance.
+func TestNoteRepair_KeepsTheNewStoreState(t *testing.T) {
+	d := newRestingBucket(t)
+	const name = "store.state"
+	written := []byte{1, 0, 9, 4}
+	if err := vfs.WriteFile(d, name, []byte{1, 2, 3, 4}); err != nil {
+		t.Fatal(err)
+	}
+	d.Inject(name, 0, make([]byte, len(written)), "a write lands elsewhere")
+	if err := d.Corrupt(name, 0, written); err != nil {
+		t.Fatal(err)
+	}
+	d.NoteRepair()
+	if data, _ := d.ReadFile(name); !bytes.Equal(data, written) || d.IsCorrupt(-1) {
+		t.Errorf("the file is %x, expected %x; corrupt: %v", data, written, d.IsCorrupt(-1))
+	}
 }
 
 // compact returns a frame as it is, and with tombstones.
