@@ -138,7 +138,7 @@ func (w *Worker) awaitTurn(env *actor.Env, r *running, wait actor.Instant) {
 		r.slowSteps--
 		wait += slowPause
 	}
-	// Only a job's first turn waits for other buckets, so the time since a step began is that of the step.
+	// Only a job's first turn waits for other buckets, and that wait must not cause a pause.
 	if r.DelaysAppends && r.steppedAt != 0 {
 		wait = max(wait, vfs.PauseAfter(env.Now-r.steppedAt))
 	}
