@@ -80,7 +80,7 @@ func TestConsumers_AGroupThatIsBehindNamesItsEvent(t *testing.T) {
 // visit returns one of the site's user.
 func (s site) visit() *visit {
 	v := &visit{users: func() *access.Users { return s.node.Policy().Users }}
-	v.options = client.Options{Addr: "local:0", Name: clientName, User: s.user, Password: "secret"}
+	v.options = client.Options{Addr: "local:0", Name: clientName, User: s.user, Password: "secret", Connections: 1}
 	v.options.Dial = v.counting(s.dial)
 	s.t.Cleanup(v.disconnect)
 	return v
