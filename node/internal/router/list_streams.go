@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -51,7 +52,10 @@ func (q *activeQuery) share(buckets int) int {
 }
 
 func compareStreams(a, b event.StreamEnd) int {
-	return cmp.Or(cmp.Compare(a.Stream.ID, b.Stream.ID), bytes.Compare(a.Stream.Key[:], b.Stream.Key[:]))
+	if order := strings.Compare(a.Stream.ID, b.Stream.ID); order != 0 {
+		return order
+	}
+	return bytes.Compare(a.Stream.Key[:], b.Stream.Key[:])
 }
 
 // listed takes the answer of a bucket. Once all have answered, it merges them, and reports whether the query is done.
@@ -62,17 +66,24 @@ func (r *Router) listed(env *actor.Env, q *activeQuery) bool {
 	}
 	answers := q.searches[:r.o.Buckets]
 	s := answers[0].Selection
-	var all []event.StreamEnd
+	named := 0
 	for _, l := range answers {
 		q.Err = cmp.Or(l.Err, q.Err) // a list without its streams would say that there are none
-		all = append(all, l.Streams...)
+		named += len(l.Streams)
 	}
-	slices.SortFunc(all, compareStreams)
-	all = all[:min(len(all), q.wanted)]
-	isFull, wanted := len(all) == q.wanted, min(q.Limit, q.piece)+1
-	isTooShort := isFull && q.wanted < wanted
-	if q.Err == nil && !isTooShort && r.askAgain(env, q, s, all) {
-		return false
+	wanted := min(q.Limit, q.piece) + 1
+	isTooShort := named >= q.wanted && q.wanted < wanted
+	var all []event.StreamEnd
+	if q.Err == nil && !isTooShort {
+		all = make([]event.StreamEnd, 0, named)
+		for _, l := range answers {
+			all = append(all, l.Streams...)
+		}
+		slices.SortFunc(all, compareStreams)
+		all = all[:min(named, q.wanted)]
+		if r.askAgain(env, q, s, all) {
+			return false
+		}
 	}
 	for _, l := range answers {
 		// The lookup is kept for reuse, and no loan covers its streams, the deletions of its moment or the client's input.
@@ -125,12 +136,13 @@ func (r *Router) askAgain(env *actor.Env, q *activeQuery, s event.Selection, all
 
 // deliverStreams hands a merged list to the sink. It returns false if the page is empty although more streams follow.
 func (r *Router) deliverStreams(q *activeQuery, all []event.StreamEnd) bool {
+	var ev event.Event // reused for all streams, because passing it to the sink makes it escape to the heap
 	for i, s := range all {
 		// The last stream of a full list only shows that there are more, even if streams without events leave room for it.
 		if s.Last == event.NoVersion || i == q.wanted-1 && q.Limit > 0 {
 			continue
 		}
-		ev := event.Event{Stream: s.Stream.ID, Key: s.Stream.Key, Partition: s.Partition, Version: s.Last}
+		ev = event.Event{Stream: s.Stream.ID, Key: s.Stream.Key, Partition: s.Partition, Version: s.Last}
 		if q.delivered == min(q.Limit, q.piece) || !q.Sink.Event(&ev) {
 			q.More = true
 			return true
