@@ -28,6 +28,7 @@ var EStreams = Module{
 			"Streams are sorted by the bytes of their ids, and then by partition key. While has_more is true, ask again with " +
 				"the page's last stream as AFTER. If you use one stream id under several partition keys, also give that stream's " +
 				"PARTITION_KEY.",
+			"A page has at most 1,024 streams, and may have fewer than COUNT although more follow.",
 			"With millions of streams, the first listing after a node starts takes longer. A stream may be missing if all " +
 				"its events are corrupt.",
 		},
