@@ -127,7 +127,7 @@ type Log struct {
 	// The log so far.
 	last          segment.Tail
 	next          []event.Sequence // by partition
-	unsure        []bool           // by partition: Skip has taken next from a row that may be too low; nil before Skip
+	unsure        []bool           // by partition: next is from a row that may be too low; nil before beginAt
 	corruptRanges bool             // entries are missing, so that next may be too low
 	givenUp       bool             // the loss of the last missing entries was accepted
 	segment       uint64           // where the log goes on

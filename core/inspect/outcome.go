@@ -33,6 +33,11 @@ func ReadOutcome(fs vfs.FS, id core.Identity, b event.BucketID) (o Outcome, err 
 	if err := log.Walk(&found); err != nil {
 		return o, err
 	}
+	for p, isUnsure := range log.unsure {
+		if isUnsure { // the partition's last event lies before the walk, so the index has it
+			log.next[p] = max(log.next[p], x.NextSequence(event.PartitionID(p)))
+		}
+	}
 	return Outcome{
 		End:  End{Term: log.last.Term, Index: log.last.Index, Commit: max(log.Commit, indexed.Entry)},
 		Next: log.next[:id.Partitions], Changes: found.changes,

@@ -315,9 +315,15 @@ func (l *Log) Skip() (size int64, err error) {
 	if flaw != nil {
 		return 0, &event.CorruptionError{File: s.Name, Reason: flaw.Error()}
 	}
-	l.started = true
 	l.files = l.files[1:]
 	l.segment, l.offset = s.Number-1, 0
+	l.beginAt(&h)
+	return size, nil
+}
+
+// beginAt takes the state of the log before a segment from that segment's header.
+func (l *Log) beginAt(h *segment.Header) {
+	l.started = true
 	l.last = h.Before()
 	clear(l.next)
 	l.unsure = make([]bool, len(l.next))
@@ -327,5 +333,4 @@ func (l *Log) Skip() (size int64, err error) {
 			l.unsure[n.Partition] = n.Unsure
 		}
 	}
-	return size, nil
 }

@@ -113,13 +113,8 @@ func (l *Log) skipTo(number uint64) error {
 	if flaw != nil {
 		return &event.CorruptionError{File: s.Name, Reason: flaw.Error()}
 	}
-	l.started, l.segment = true, number
-	l.last = h.Before()
-	for _, n := range h.NextSequences {
-		if int(n.Partition) < len(l.next) {
-			l.next[n.Partition] = n.Sequence
-		}
-	}
+	l.segment = number
+	l.beginAt(&h)
 	for len(l.files) > 0 && l.files[0] < number {
 		l.files = l.files[1:]
 	}

@@ -198,7 +198,7 @@ func (l *Log) readHeader(s *Segment) (flaw, err error) {
 	return nil, nil
 }
 
-// correctUnsure takes what a frame or a table says of a partition, if Skip could not know its next sequence.
+// correctUnsure takes what a frame or a table says of a partition, if beginAt could not know its next sequence.
 func (l *Log) correctUnsure(n segment.NextSequence) {
 	if int(n.Partition) >= len(l.unsure) || !l.unsure[n.Partition] {
 		return
