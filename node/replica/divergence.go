@@ -7,7 +7,7 @@ type Divergence = divergence.Conclusion
 
 // mayEvaluate says whether this replica may decide on appends.
 func (r *Replica) mayEvaluate() bool {
-	return r.canAppend() && !r.divergence.HasDiverged() && !r.divergence.HoldsUpClients()
+	return r.halted == "" && r.canAppend() && !r.divergence.HasDiverged() && !r.divergence.HoldsUpClients()
 }
 
 // goBackToFork answers a lookup with ToFork whose place the log has refused. It leaves the lookup as it is unless two
