@@ -111,10 +111,7 @@ func (r *Router) beginBehind(sub *subscription, p *event.Pull) {
 // beginPage delivers the events that the buckets have sent when the subscription of a page was opened.
 func (r *Router) beginPage(env *actor.Env, sub *subscription) *event.Query {
 	p := sub.page
-	p.err, p.began = sub.openErr, env.Now
-	if p.err == nil {
-		p.err = r.answers.check(p.Query)
-	}
+	p.err, p.began = r.answers.check(p.Query, sub.openErr), env.Now
 	if p.err == nil {
 		if p.Pull != nil && (p.Pull.Latest || p.Pull.Since != 0) {
 			// If the reply lacks memory, the query comes again, and must not leave out what has come meanwhile.

@@ -104,9 +104,7 @@ func (r *Router) recycle(q *activeQuery) {
 
 // lookedUp takes the answer to one lookup. It returns the query if the query is done.
 func (q *activeQuery) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
-	if l.Err == nil {
-		l.Err = r.answers.check(q.Query)
-	}
+	l.Err = r.answers.check(q.Query, l.Err)
 	done := false
 	switch q.Kind {
 	case event.GetEvent:

@@ -20,12 +20,13 @@ func (r *Router) CheckAnswers(accepts func(q *event.Query, applied uint64) bool)
 	r.answers.accepts = accepts
 }
 
-// check returns an error if a query must not use the present answer.
-func (c *answerCheck) check(q *event.Query) error {
-	if c.accepts != nil && !c.accepts(q, c.applied) {
+// check returns errOutOfOrder if a query must not use the present answer, and otherwise err, the answer's own error.
+func (c *answerCheck) check(q *event.Query, err error) error {
+	showsLog := err == nil || errors.Is(err, event.ErrElsewhere) // that error says that the stream is empty
+	if showsLog && c.accepts != nil && !c.accepts(q, c.applied) {
 		return errOutOfOrder
 	}
-	return nil
+	return err
 }
 
 // noteFurther tells the session that a query which has passed the check goes on with further answers.

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/commands"
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/internal/base/optional"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
@@ -113,4 +114,23 @@ func (p *pipeline) finishScan() {
 		l.First = 10 // the rest of its range has been trimmed since
 	}
 	p.answer(1, 6, false)
+}
+
+// WRONGKEY says that a stream is empty, so it must not come from a shorter log than an earlier answer.
+func TestReadOrder_WrongKeyFromAShorterLogIsRepeated(t *testing.T) {
+	for _, read := range []string{"ESVER order", "ESCAN order - +", "ESCAN order + -", "EREAD order FROM 0"} {
+		for _, applied := range []uint64{4, 5} {
+			p := newPipeline("EPSEQ 0", read)
+			p.answer(0, 5, false)
+			l := p.asked[0].(*replica.Lookup)
+			p.asked = nil
+			l.Applied = applied
+			l.Err = &event.ElsewhereError{Stream: "order"}
+			p.step(actor.Event{Kind: replica.LookupReply, Body: l})
+			isStale := applied < 5
+			if isRepeated := len(p.asked) > 0; isRepeated != isStale || strings.Contains(p.output, "WRONGKEY") == isStale {
+				t.Errorf("%s at entry %d: it is repeated: %t; the output is %q", read, applied, isRepeated, p.output)
+			}
+		}
+	}
 }
