@@ -5,7 +5,8 @@ import "sierradb/node/replica/internal/divergence"
 // Divergence is observed when a replica comes to a new conclusion about its log.
 type Divergence = divergence.Conclusion
 
-// mayEvaluate says whether this replica may decide on appends.
+// mayEvaluate says whether this replica may decide on appends. A tick still asks after one of its steps has halted
+// the replica.
 func (r *Replica) mayEvaluate() bool {
 	return r.halted == "" && r.canAppend() && !r.divergence.HasDiverged() && !r.divergence.HoldsUpClients()
 }

@@ -22,7 +22,7 @@ func (r *Router) CheckAnswers(accepts func(q *event.Query, applied uint64) bool)
 
 // check returns errOutOfOrder if a query must not use the present answer, and otherwise err, the answer's own error.
 func (c *answerCheck) check(q *event.Query, err error) error {
-	showsLog := err == nil || errors.Is(err, event.ErrElsewhere) // that error says that the stream is empty
+	showsLog := err == nil || errors.Is(err, event.ErrElsewhere) // the stream is empty under its default key
 	if showsLog && c.accepts != nil && !c.accepts(q, c.applied) {
 		return errOutOfOrder
 	}

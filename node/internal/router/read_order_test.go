@@ -116,7 +116,7 @@ func (p *pipeline) finishScan() {
 	p.answer(1, 6, false)
 }
 
-// WRONGKEY says that a stream is empty, so it must not come from a shorter log than an earlier answer.
+// WRONGKEY says that a stream is empty under its default key, so it must not come from a log that is too short.
 func TestReadOrder_WrongKeyFromAShorterLogIsRepeated(t *testing.T) {
 	for _, read := range []string{"ESVER order", "ESCAN order - +", "ESCAN order + -", "EREAD order FROM 0"} {
 		for _, applied := range []uint64{4, 5} {
