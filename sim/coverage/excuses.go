@@ -48,7 +48,7 @@ func (e *Excuse) Exceeds(seeds, runs uint64) bool {
 }
 
 var excuses = []Excuse{
-	{Name: "last batches lost", Property: "D1 acknowledged", Budget: 6, Page: "guarantees.md",
+	{Name: "last batches lost", Property: "D1 acknowledged", Budget: 6, Skips: true, Page: "guarantees.md",
 		Sentence: "Corruption in the last two batches written before a crash looks like a torn write, and is truncated"},
 	{Name: "loss accepted", Property: "D1 acknowledged", Budget: 2.5, Strict: true, Page: "guarantees.md",
 		Sentence: "no timeout and no election ever discards an acknowledged event. Only an operator can do that"},

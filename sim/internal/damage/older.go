@@ -28,7 +28,7 @@ func (d *Disk) WatchEnds() (note func(lost func(bucket int, from uint64))) {
 				continue
 			}
 			f, found := firstReplaced(log, d.Log(b))
-			if !found || bytes.Equal(f.headIn(files), f.headIn(right)) || d.hasFrameFrom(files, b, f.Entry) {
+			if !found || bytes.Equal(f.headIn(files), f.headIn(right)) || d.firstFrameIn(files, b, f.Entry) > 0 {
 				continue
 			}
 			for i := range d.corruptions {
@@ -60,16 +60,21 @@ func (f *Frame) headIn(files map[string][]byte) []byte {
 	return data[:min(segment.FrameHead, len(data))]
 }
 
-// hasFrameFrom says whether a whole frame of an entry, or of one that follows it, stands anywhere in its segment.
-func (d *Disk) hasFrameFrom(files map[string][]byte, bucket int, e segment.Entry) bool {
-	for name, data := range files { //det:ok any of them
+// FirstFrameFrom returns the lowest index among the intact frames of an entry and of those that follow it, wherever
+// these frames stand. It returns 0 if there is no such frame.
+func (d *Disk) FirstFrameFrom(bucket int, e segment.Entry) uint64 {
+	return d.firstFrameIn(d.segments(false), bucket, e)
+}
+
+func (d *Disk) firstFrameIn(files map[string][]byte, bucket int, e segment.Entry) (first uint64) {
+	for name, data := range files { //det:ok a minimum
 		seed, _ := d.seed(name)
 		for off := 0; BucketOf(name) == bucket && off < len(data); off += segment.FrameAlign {
 			f, err := segment.DecodeFrame(seed, data[off:])
-			if err == nil && f.Entry.Index >= e.Index && f.Entry.Term >= e.Term {
-				return true
+			if err == nil && f.Entry.Index >= e.Index && f.Entry.Term >= e.Term && (first == 0 || f.Entry.Index < first) {
+				first = f.Entry.Index
 			}
 		}
 	}
-	return false
+	return first
 }

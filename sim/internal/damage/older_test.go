@@ -48,3 +48,23 @@ func TestWatchEnds(t *testing.T) {
 	f(segment.FrameHead, false, 1, false)
 	f(0, false, 2, false) // the right entry
 }
+
+func TestFirstFrameFrom(t *testing.T) {
+	d := newRestingBucket(t)
+	log := d.Log(0)
+	for _, f := range log[1:3] {
+		if !d.Inject(f.File, f.Offset, make([]byte, f.Size), "a test") {
+			t.Fatalf("entry %d can't be corrupted", f.Entry.Index)
+		}
+	}
+	f := func(index, term, want uint64) {
+		t.Helper()
+		if got := d.FirstFrameFrom(0, segment.Entry{Index: index, Term: term}); got != want {
+			t.Errorf("from entry %d of term %d on, the first intact one is %d, expected %d", index, term, got, want)
+		}
+	}
+	f(1, 1, 1)
+	f(2, 1, 4)
+	f(2, 2, 0)
+	f(d.last+1, 1, 0)
+}
