@@ -60,12 +60,25 @@ func (f *Frame) headIn(files map[string][]byte) []byte {
 	return data[:min(segment.FrameHead, len(data))]
 }
 
-// FirstFrameFrom returns the lowest index among the intact frames of an entry and of those that follow it, wherever
-// these frames stand. It returns 0 if there is no such frame.
-func (d *Disk) FirstFrameFrom(bucket int, e segment.Entry) uint64 {
-	return d.firstFrameIn(d.segments(false), bucket, e)
+// HidesNewer says whether a log goes on after the entries from first to last, but nothing in it shows that they differ
+// from older ones with their indexes: not their frames, not the head of the first, and neither the frame nor the
+// segment header that follows them.
+func (d *Disk) HidesNewer(bucket int, first segment.Entry, last uint64) bool {
+	files, right := d.segments(false), d.segments(true)
+	log := d.Log(bucket)
+	for i, f := range log {
+		hasHead := f.Entry.Index == first.Index && bytes.Equal(f.headIn(files), f.headIn(right))
+		beginsSegment := i > 0 && f.Entry.Index == last+1 && f.File != log[i-1].File
+		header := right[f.File][:min(segment.HeaderSize, len(right[f.File]))]
+		if hasHead || beginsSegment && bytes.HasPrefix(files[f.File], header) {
+			return false
+		}
+	}
+	return d.firstFrameIn(files, bucket, first) > last+1
 }
 
+// firstFrameIn returns the lowest index among the intact frames of an entry and of those that follow it, wherever these
+// frames stand. It returns 0 if there is no such frame.
 func (d *Disk) firstFrameIn(files map[string][]byte, bucket int, e segment.Entry) (first uint64) {
 	for name, data := range files { //det:ok a minimum
 		seed, _ := d.seed(name)

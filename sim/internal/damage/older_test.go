@@ -2,6 +2,7 @@ package damage
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	"sierradb/core/segment"
@@ -49,22 +50,27 @@ func TestWatchEnds(t *testing.T) {
 	f(0, false, 2, false) // the right entry
 }
 
-func TestFirstFrameFrom(t *testing.T) {
-	d := newRestingBucket(t)
-	log := d.Log(0)
-	for _, f := range log[1:3] {
-		if !d.Inject(f.File, f.Offset, make([]byte, f.Size), "a test") {
-			t.Fatalf("entry %d can't be corrupted", f.Entry.Index)
-		}
-	}
-	f := func(index, term, want uint64) {
+// TestHidesNewer: each remainder by which a repair can tell an outdated backup prevents the excuse.
+func TestHidesNewer(t *testing.T) {
+	log := newRestingBucket(t).Log(0)
+	f := func(what string, first int, left int64, frames int, hides bool) {
 		t.Helper()
-		if got := d.FirstFrameFrom(0, segment.Entry{Index: index, Term: term}); got != want {
-			t.Errorf("from entry %d of term %d on, the first intact one is %d, expected %d", index, term, got, want)
+		d := newRestingBucket(t)
+		for _, frame := range log[first : first+frames] {
+			if !d.Inject(frame.File, frame.Offset+left, make([]byte, frame.Size-left), "a test") {
+				t.Fatalf("entry %d can't be corrupted", frame.Entry.Index)
+			}
+			left = 0
+		}
+		if got := d.HidesNewer(0, log[first].Entry, log[first+1].Entry.Index); got != hides {
+			t.Errorf("two entries, of which %s: hidden: %v", what, got)
 		}
 	}
-	f(1, 1, 1)
-	f(2, 1, 4)
-	f(2, 2, 0)
-	f(d.last+1, 1, 0)
+	second := slices.IndexFunc(log, func(frame Frame) bool { return frame.File != log[0].File })
+	f("nothing is left", 1, 0, 3, true)
+	f("one is left", 1, 0, 1, false)
+	f("the first head is left", 1, segment.FrameHead, 3, false)
+	f("the next frame is left", 1, 0, 2, false)
+	f("the next header is left", second-2, 0, 3, false)
+	f("nothing is left, at the end of the log", len(log)-3, 0, 3, false)
 }

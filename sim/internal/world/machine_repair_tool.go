@@ -71,9 +71,8 @@ func (m *Machine) repairByTool() {
 	m.Disk.NoteRepair()
 }
 
-// mayMixLogs says whether a repair has to believe a backup that is wrong (docs/internals/format.md, section 8). The
-// backup has entries that a single server has lost unnoticed. Corruption has destroyed the entries that got their
-// indexes, and also the next one, whose checksum would show the difference, but the log goes on after that.
+// mayMixLogs says whether a repair may believe a backup that is wrong (docs/internals/format.md, section 8). The
+// backup has entries that a single server has lost unnoticed, and corruption hides the entries that got their indexes.
 func (m *Machine) mayMixLogs() bool {
 	for b, log := range m.backups.had {
 		entries := m.World.Model.Buckets[b].Entries
@@ -83,7 +82,7 @@ func (m *Machine) mayMixLogs() bool {
 			continue
 		}
 		newer := segment.Entry{Index: saved[at].Index, Term: entries[at].Term}
-		if m.Disk.FirstFrameFrom(b, newer) > uint64(len(saved))+1 {
+		if m.Disk.HidesNewer(b, newer, uint64(len(saved))) {
 			return true
 		}
 	}
