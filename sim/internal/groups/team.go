@@ -239,10 +239,10 @@ func (t *Team) update(g *demand) {
 }
 
 // produce appends events to a stream, or fails to. It returns nil if it has found no node.
-func (t *Team) produce(stream string, n int) (*model.Append, *world.Order) {
+func (t *Team) produce(stream string, n int) *model.Append {
 	w, l := t.w, t.dial()
 	if l == nil {
-		return nil, nil
+		return nil
 	}
 	ap := w.Model.Register(&model.Append{
 		Key: model.HomeOf(stream), Attempts: []model.Attempt{&world.Request{CallAt: w.Sched.Now()}},
@@ -253,7 +253,8 @@ func (t *Team) produce(stream string, n int) (*model.Append, *world.Order) {
 		ap.Events, words = append(ap.Events, ev), append(words, ev.Stream, ev.Name)
 	}
 	w.Model.Largest.Add(ap)
-	return ap, l.Send(func(resp3.Value) { l.Close() }, words...)
+	l.Send(func(resp3.Value) { l.Close() }, words...)
+	return ap
 }
 
 // strike lets something befall the leader of a bucket.
