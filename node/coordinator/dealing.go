@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/node/feed"
 	"sierradb/node/group"
 	"sierradb/node/internal/await"
@@ -17,7 +18,12 @@ import (
 // overtaken the answer to the fetch, so the ask waits for a survey.
 func (t *table) awaitEvents(env *actor.Env, req *Request) {
 	t.awaitingEvents = append(t.awaitingEvents, req)
-	req.survey = 0
+	req.survey, req.commits = 0, nil
+	if req.Op == wire.OpState {
+		req.commits = new(commitWait)
+		t.sendSurvey(env, &replica.Survey{Owner: req.commits})
+		return
+	}
 	if t.fetching == nil || t.canFill(req) {
 		return
 	}
@@ -35,6 +41,18 @@ type tableSurvey struct {
 	number uint64
 }
 
+// commitWait lets an OpState count each acknowledged append. A follower can acknowledge an append that its leader has
+// not synced yet. Only then does the ask need a read index, which would wake a bucket that is idle.
+type commitWait struct{ isOver bool }
+
+func (c *Coordinator) takeCommitSurvey(env *actor.Env, w *commitWait, s *replica.Survey) {
+	w.isOver = !s.HasUnapplied
+	if !w.isOver {
+		l := &replica.Lookup{Owner: w, Selection: event.Selection{Kind: replica.ReadIndex}}
+		env.Tell(replica.ID(c.opts.Bucket), actor.Event{Kind: replica.LookupRequest, Body: l})
+	}
+}
+
 // canFill reports whether a request is an OpDeal or an OpPeek for which the group has enough events ready.
 func (t *table) canFill(req *Request) bool {
 	ready, _ := t.group.Ready()
@@ -45,7 +63,8 @@ func (t *table) canFill(req *Request) bool {
 // if the request has to wait longer.
 func (t *table) answerIfRead(env *actor.Env, req *Request) bool {
 	ready, _ := t.group.Ready()
-	hasReadEnough := t.canFill(req) || t.hasReadAhead() && req.survey <= t.surveysAnswered
+	isCurrent := req.survey <= t.surveysAnswered && (req.commits == nil || req.commits.isOver)
+	hasReadEnough := t.canFill(req) || t.hasReadAhead() && isCurrent
 	if !hasReadEnough && env.Now-req.arrivedAt < readWaitMax {
 		return false
 	}

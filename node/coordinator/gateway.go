@@ -22,7 +22,9 @@ import (
 func (c *Coordinator) takeGatewayAnswer(env *actor.Env, ev *actor.Event) {
 	switch body := ev.Body.(type) {
 	case *replica.Lookup:
-		if isTaken := body.Owner.(*await.Task).Resume(env, body); !isTaken {
+		if w, ok := body.Owner.(*commitWait); ok {
+			w.isOver = true
+		} else if isTaken := body.Owner.(*await.Task).Resume(env, body); !isTaken {
 			c.dropSubscriber(env, body.Subscriber)
 		}
 	case *replica.Survey:
@@ -31,6 +33,8 @@ func (c *Coordinator) takeGatewayAnswer(env *actor.Env, ev *actor.Event) {
 			owner.Resume(env, body)
 		case tableSurvey:
 			owner.table.surveysAnswered = owner.number
+		case *commitWait:
+			c.takeCommitSurvey(env, owner, body)
 		default:
 			c.takeSurvey(env, body)
 		}

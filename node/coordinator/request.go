@@ -24,7 +24,8 @@ type Request struct {
 	// sentAt is when the ask was last sent to another node, or began to change a group. While sentAt is 0, the ask has
 	// certainly had no effect.
 	sentAt   actor.Instant
-	survey   uint64 // the number of the table's survey that the ask waits for; 0: none
+	survey   uint64      // the number of the table's survey that the ask waits for; 0: none
+	commits  *commitWait // what an OpState waits for instead
 	answered bool
 }
 

@@ -120,3 +120,35 @@ func TestState_WithoutDeletions(t *testing.T) {
 		t.Errorf("the state is %+v", s)
 	}
 }
+
+// TestState_WaitsForCommittedEntries: the state waits for entries that the leader has not applied yet, but only for
+// readWaitMax. Without such entries it needs no read index, which would wake an idle bucket.
+func TestState_WaitsForCommittedEntries(t *testing.T) {
+	for _, end := range []string{"nothing to apply", "applied", "time"} {
+		r := newRig6(t)
+		r.state()
+		release := r.hold(func(m actor.Tell) bool {
+			if s, ok := m.Ev.Body.(*replica.Survey); ok && m.Ev.Kind == replica.SurveyReply {
+				s.HasUnapplied = end != "nothing to apply"
+			}
+			l, ok := m.Ev.Body.(*replica.Lookup)
+			return ok && l.Kind == replica.ReadIndex
+		})
+		req := r.ask(wire.GroupAsk{Op: wire.OpState})
+		want := uint64(3)
+		switch end {
+		case "applied":
+			r.appendTo("s")
+			release()
+			want++
+		case "time":
+			if req.answered {
+				t.Error("the state does not wait")
+			}
+			r.pass(readWaitMax)
+		}
+		if !req.answered || req.Answer.State.Lag != want {
+			t.Errorf("%s: the answer is %+v, want a lag of %d", end, req.Answer, want)
+		}
+	}
+}

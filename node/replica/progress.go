@@ -9,9 +9,10 @@ import (
 
 // What a replica knows of the batches in which coordinators store the progress of consumer groups (decision 0245).
 
-// SurveyProgress fills in what a coordinator needs to know for its batches.
+// SurveyProgress fills in what a coordinator needs to know for its batches, and for the state of a group.
 func (r *Replica) SurveyProgress(s *Survey) {
 	s.Format = r.log.Format()
+	s.HasUnapplied = r.raft.BasicStatus().GetCommit() > r.log.Applied()
 	if s.Batch == nil {
 		return
 	}

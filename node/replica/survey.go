@@ -31,6 +31,8 @@ type Survey struct {
 	// every transaction of this node's log.
 	PointEnd   *archive.End
 	IsArchived bool
+	// HasUnapplied says that the replica knows of committed entries that it has not applied yet.
+	HasUnapplied bool
 	// AcceptLoss ends the wait of a replica whose State is Waiting.
 	AcceptLoss bool
 

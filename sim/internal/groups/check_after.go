@@ -59,18 +59,16 @@ func (t *Team) isTimed(g *groupModel) bool {
 	return g.demand.after > 0 && (t.w.Plan.Mode == "calm" || len(t.w.Machines) == 1) && !t.w.Over()
 }
 
-// produceWanted appends an event, and returns it if the group wants it. It waits until the leader shows the event,
-// because a group runs on the leader, and a follower can show the event first.
+// produceWanted appends an event, and returns it if the group wants it. It waits for the acknowledgement, because only
+// then must the group's state count the event.
 func (t *Team) produceWanted(g *groupModel, stream string) *model.Record {
 	w := t.w
-	ap := t.produce(stream, 1)
+	ap, o := t.produce(stream, 1)
 	if ap == nil {
 		return nil
 	}
-	bucket := w.Model.BucketOf(ap.Partition)
-	isShown := func() bool { return len(ap.Landed) > 0 && w.LeaderOf(bucket).Log(bucket).Shown() >= ap.Index }
-	w.RunUntil(w.Sched.Now()+actor.Second, isShown)
-	if !isShown() || !g.wants(ap.Landed[0]) {
+	w.RunUntil(w.Sched.Now()+actor.Second, func() bool { return o.Done })
+	if !o.Succeeded() || len(ap.Landed) == 0 || !g.wants(ap.Landed[0]) {
 		return nil
 	}
 	return ap.Landed[0]

@@ -239,10 +239,10 @@ func (t *Team) update(g *demand) {
 }
 
 // produce appends events to a stream, or fails to. It returns nil if it has found no node.
-func (t *Team) produce(stream string, n int) *model.Append {
+func (t *Team) produce(stream string, n int) (*model.Append, *world.Order) {
 	w, l := t.w, t.dial()
 	if l == nil {
-		return nil
+		return nil, nil
 	}
 	ap := w.Model.Register(&model.Append{
 		Key: model.HomeOf(stream), Attempts: []model.Attempt{&world.Request{CallAt: w.Sched.Now()}},
@@ -253,8 +253,7 @@ func (t *Team) produce(stream string, n int) *model.Append {
 		ap.Events, words = append(ap.Events, ev), append(words, ev.Stream, ev.Name)
 	}
 	w.Model.Largest.Add(ap)
-	l.Send(func(resp3.Value) { l.Close() }, words...)
-	return ap
+	return ap, l.Send(func(resp3.Value) { l.Close() }, words...)
 }
 
 // strike lets something befall the leader of a bucket.
