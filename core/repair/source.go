@@ -3,9 +3,13 @@ package repair
 import (
 	"errors"
 	"io"
+	"math"
 	"math/bits"
 
+	"sierradb/core"
+	"sierradb/core/bucket"
 	"sierradb/core/event"
+	"sierradb/core/index"
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
 	"sierradb/vfs"
@@ -101,15 +105,22 @@ func (r *repairer) mayBeUndone(parts []inspect.Part) (bool, error) {
 }
 
 // isOlder reports whether a later term has replaced the entries that the source has in parts. The evidence is a higher
-// term in the entry before the corruption, or in a frame of these entries that a misdirected write has put elsewhere.
-// isOlder reads the original files and not the view, in which that frame may be overwritten already.
+// term in the entry before the corruption, in the index files, or in a frame of these entries that a misdirected write
+// has put elsewhere. isOlder reads the original files and not the view, in which that frame may be overwritten already.
 func (r *repairer) isOlder(d *inspect.Corruption, parts []inspect.Part) (bool, error) {
 	before := inspect.Part{Segment: d.Segment, First: d.First - 1, Run: inspect.Run{Last: d.First - 1}}
 	reached, err := inspect.HighestTerm(r.fs, r.identity, r.bucket, before)
 	if err != nil {
 		return false, err
 	}
+	indexed, err := r.indexedTerms()
+	if err != nil {
+		return false, err
+	}
 	for _, p := range parts {
+		for ; len(indexed) > 0 && indexed[0].First <= p.Last; indexed = indexed[1:] {
+			reached = max(reached, indexed[0].Term)
+		}
 		ours, err := inspect.HighestTerm(r.fs, r.identity, r.bucket, p)
 		if err != nil {
 			return false, err
@@ -121,6 +132,18 @@ func (r *repairer) isOlder(d *inspect.Corruption, parts []inspect.Part) (bool, e
 		}
 	}
 	return false, nil
+}
+
+// indexedTerms returns the terms of the entries that the bucket's index files cover, as far as those files are intact.
+func (r *repairer) indexedTerms() ([]index.Term, error) {
+	dir := core.BucketDir(r.bucket)
+	names, err := r.fs.List(dir)
+	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
+		return nil, err
+	}
+	options := bucket.IndexOptions(r.fs, dir, r.identity.Salt, r.bucket, r.identity.Partitions)
+	x, _ := index.Open(options, names, math.MaxUint64)
+	return x.Sealed().Terms, x.Close()
 }
 
 // scattered returns the missing frames that the source has behind a corrupt range of its own. The chain of checksums
