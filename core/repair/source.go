@@ -5,6 +5,7 @@ import (
 	"io"
 	"math"
 	"math/bits"
+	"slices"
 
 	"sierradb/core"
 	"sierradb/core/bucket"
@@ -61,7 +62,7 @@ func (r *repairer) committed(d *inspect.Corruption, parts []inspect.Part) ([]ins
 	if older, err := r.isOlder(d, parts); err != nil || older {
 		return nil, err
 	}
-	return parts, nil
+	return r.withoutReplaced(d, parts)
 }
 
 // Uncopied returns the corrupt buckets of a single server whose repaired logs lack the last entry of its backup. A
@@ -105,22 +106,15 @@ func (r *repairer) mayBeUndone(parts []inspect.Part) (bool, error) {
 }
 
 // isOlder reports whether a later term has replaced the entries that the source has in parts. The evidence is a higher
-// term in the entry before the corruption, in the index files, or in a frame of these entries that a misdirected write
-// has put elsewhere. isOlder reads the original files and not the view, in which that frame may be overwritten already.
+// term in the entry before the corruption, or in a frame of these entries that a misdirected write has put elsewhere.
+// isOlder reads the original files and not the view, in which that frame may be overwritten already.
 func (r *repairer) isOlder(d *inspect.Corruption, parts []inspect.Part) (bool, error) {
 	before := inspect.Part{Segment: d.Segment, First: d.First - 1, Run: inspect.Run{Last: d.First - 1}}
 	reached, err := inspect.HighestTerm(r.fs, r.identity, r.bucket, before)
 	if err != nil {
 		return false, err
 	}
-	indexed, err := r.indexedTerms()
-	if err != nil {
-		return false, err
-	}
 	for _, p := range parts {
-		for ; len(indexed) > 0 && indexed[0].First <= p.Last; indexed = indexed[1:] {
-			reached = max(reached, indexed[0].Term)
-		}
 		ours, err := inspect.HighestTerm(r.fs, r.identity, r.bucket, p)
 		if err != nil {
 			return false, err
@@ -134,16 +128,46 @@ func (r *repairer) isOlder(d *inspect.Corruption, parts []inspect.Part) (bool, e
 	return false, nil
 }
 
-// indexedTerms returns the terms of the entries that the bucket's index files cover, as far as those files are intact.
-func (r *repairer) indexedTerms() ([]index.Term, error) {
+// withoutReplaced ends the source's parts before the first entry for which the index files show a term that the parts
+// have not reached. A log that has lost its end goes on in such a term, so the entries before it are still right.
+func (r *repairer) withoutReplaced(d *inspect.Corruption, parts []inspect.Part) ([]inspect.Part, error) {
+	for _, p := range slices.Backward(parts) {
+		if p.Last < p.First {
+			continue
+		}
+		theirs, err := inspect.HighestTerm(r.o.From, r.identity, r.bucket, p)
+		if err != nil {
+			return nil, err
+		}
+		replaced, err := r.firstIndexedAfter(theirs)
+		if err != nil || replaced > p.Last {
+			return parts, err
+		}
+		if replaced <= d.First {
+			return nil, nil
+		}
+		known := *d
+		known.Last = replaced - 1
+		return inspect.ReadParts(r.o.From, r.identity, r.bucket, &known)
+	}
+	return parts, nil
+}
+
+// firstIndexedAfter returns the first entry for which intact index files show a later term, or else math.MaxUint64.
+func (r *repairer) firstIndexedAfter(term uint64) (uint64, error) {
 	dir := core.BucketDir(r.bucket)
 	names, err := r.fs.List(dir)
 	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
-		return nil, err
+		return 0, err
 	}
 	options := bucket.IndexOptions(r.fs, dir, r.identity.Salt, r.bucket, r.identity.Partitions)
 	x, _ := index.Open(options, names, math.MaxUint64)
-	return x.Sealed().Terms, x.Close()
+	for _, t := range x.Sealed().Terms {
+		if t.Term > term {
+			return t.First, x.Close()
+		}
+	}
+	return math.MaxUint64, x.Close()
 }
 
 // scattered returns the missing frames that the source has behind a corrupt range of its own. The chain of checksums
