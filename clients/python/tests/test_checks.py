@@ -9,7 +9,16 @@ from typing import Annotated
 
 import pydantic.dataclasses
 import pytest
-from pydantic import AliasGenerator, BaseModel, BeforeValidator, ConfigDict, Field, computed_field, create_model
+from pydantic import (
+    AliasGenerator,
+    BaseModel,
+    BeforeValidator,
+    ConfigDict,
+    Field,
+    WrapValidator,
+    computed_field,
+    create_model,
+)
 from pydantic.alias_generators import to_camel
 
 from sierradb import Codec, EventType, New, _difference, _event_types
@@ -179,6 +188,35 @@ def test_a_value_that_is_converted_to_the_default_is_not_lost(caplog):
     assert not caplog.text
 
 
+def or_none(value, parse):
+    try:
+        return parse(value)
+    except Exception:
+        return None
+
+
+@pytest.mark.parametrize(
+    ("kind", "value"),
+    [
+        (Codec(lambda flag: {"x": flag}, lambda v: v.get("x") in (True, "true")), "false"),
+        (Codec(lambda at: {"x": at}, lambda v: or_none(v.get("x"), datetime.fromisoformat)), ""),
+        (create_model("Lenient", x=(Annotated[datetime | None, WrapValidator(or_none)], None)), ""),
+    ],
+)
+def test_a_lenient_decoder_gets_no_warning_for_a_field_that_it_reads(kind, value, caplog):
+    EventType("Issued", kind).read(stored({"x": value, "fee": 5}))
+    assert dropped(caplog) == ["fee"]
+
+
+def test_an_upcaster_that_removes_a_field_gets_a_warning(caplog):
+    def upcast(old):
+        old.pop("fee", None)
+        return Price(**old)
+
+    EventType("Issued", Price, schema=2, upcasters={1: upcast}).read(stored({"currency": "USD", "fee": 5}))
+    assert dropped(caplog) == ["fee"]
+
+
 @dataclass
 class Stock:
     counts: dict[str, int]
@@ -215,6 +253,15 @@ def test_an_upcaster_is_checked_for_each_new_shape_only(shapes, caplog, monkeypa
     assert len(walks) == shapes
     issued.read(stored({"n": 1, "fee": 5}))
     assert dropped(caplog) == ["fee"]
+
+
+def test_the_parts_of_a_field_that_an_upcaster_drops_are_visited_only_once(monkeypatch):
+    issued = EventType("Issued", Codec(int, int), schema=2, upcasters={1: lambda v: v["n"]}, unread=["seen"])
+    issued.read(stored({"n": 1, "seen": {"ann": 1}}))
+    walks, walk = [], _event_types.fields_of
+    monkeypatch.setattr(_event_types, "fields_of", lambda *arguments: walks.append(walk(*arguments)) or walks[-1])
+    issued.read(stored({"n": 1, "seen": {"bob": 1}}))
+    assert [list(fields) for fields in walks] == [[(), ("n",)]]
 
 
 def test_a_warning_looks_at_a_sample_and_a_refusal_at_each_event(caplog, monkeypatch):

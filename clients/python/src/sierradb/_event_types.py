@@ -93,30 +93,22 @@ class EventType(Generic[Data]):
     ) -> New:
         """An event to append, with `tags` after those of the type. It raises TypeError for data that `read` would
         refuse, or a model of pydantic that would come back changed. For other data, a sample of the calls warns."""
+        name, schema = self.name, self._schema
         try:
             value = self._encode(data)
-            copy = self._checked_copy(self._schema, data, value)
+            copy = self._checked_copy(schema, data, value)
             if self._refuses:  # pydantic validates no default, so a Decimal may be 0, which `read` refuses as a number
                 value = self._encode(copy)
-            if value is None and self.name != FORGOTTEN:
+            if value is None and name != FORGOTTEN:
                 raise Misfit("the data is None, which a reader takes for {}")
         except Exception as error:
             detail = f": {error}" if isinstance(error, Misfit) else ""  # other errors may quote the data
-            raise TypeError(f"the data does not fit the event type {self.name}{detail}") from error
+            raise TypeError(f"the data does not fit the event type {name}{detail}") from error
         own = texts("tags", self._tags(data)) if self._tags else ()
         tags = tuple(dict.fromkeys(own + texts("tags", tags)))
         metadata = dict(metadata) if isinstance(metadata, Mapping) else metadata
         return New(
-            stream,
-            self.name,
-            value,
-            expected,
-            metadata,
-            id,
-            time,
-            tags=tags,
-            partition_key=partition_key,
-            schema=self._schema,
+            stream, name, value, expected, metadata, id, time, tags=tags, partition_key=partition_key, schema=schema
         )
 
     def read(self, e: Event) -> Data:
@@ -141,7 +133,8 @@ class EventType(Generic[Data]):
                 return self._codec.decode(value)
             shape = self._new_shape(schema, value)
             if schema != self._schema and (shape or self._checked > _SAMPLE_FIRST):  # a known shape has no new field
-                self._unknown.warn([path[-1] for path in self._checks[schema].unused(value, fields_of(value), set())])
+                check = self._checks[schema]
+                self._unknown.warn([path[-1] for path in check.unused(value, fields_of(value, check.named), set())])
             data = self._decode(schema, value)
             if shape:
                 self._check(e.payload, schema, shape, data)

@@ -22,16 +22,27 @@ class _Unusable:
     __bool__ = __eq__
 
 
+class _Key(str):
+    """Notes whether a decoder looks it up, since a lenient one gives its default for a wrong value, too."""
+
+    is_used = False
+    __hash__ = str.__hash__
+
+    def __eq__(self, other: object) -> bool:
+        self.is_used |= str(self) == other
+        return str(self) == other
+
+
 class FieldCheck:
     """Finds the fields that a codec or an upcaster does not read. A function declares no fields, so the check calls it
     again without a field, and with a wrong value. `rewrite` returns JSON, so that its results can be compared."""
 
     def __init__(self, rewrite: Callable[[Any], Any]) -> None:
         self.watched: set[str] = set()  # the fields whose only value so far may happen to equal their default
+        self.named: set[str | Path] = set()  # the fields that it has found unused
         self._rewrite = rewrite
         self._first: dict[str, int] = {}  # the hash of each field's first value
         self._tried: set[Path] = {()}
-        self._named: set[str | Path] = set()
         self._tries = 0
 
     def lost(self, value: Any, stored: Fields, kept: Fields, wrong: object) -> Iterator[Path]:
@@ -50,29 +61,31 @@ class FieldCheck:
             # The parts of an unused field need no try. Each value of a map may have such a field, so one that is gone
             # is known by its key. That key may still be in use elsewhere, where the field is not gone.
             names = [key if path[:n] in gone else path[:n] for n, key in enumerate(path, 1)]
-            if (is_due := self._named.isdisjoint(names)) or len(self._tried) < _TRIES_MAX:
-                self._tried.add(path)  # also without a try, since an upcaster comes here with each event
-            if is_due:
+            if self.named.isdisjoint(names):
+                self._tried.add(path)
                 self._tries += 1 + sum(map(len, fields_of(value).values())) // _VALUES_PER_TRY
                 if not self._uses(value, path, wrong):
-                    self._named.add(names[-1])
+                    self.named.add(names[-1])
                     yield path
 
     def _uses(self, value: Any, path: Path, wrong: object) -> bool:
         try:
-            same, without, spoiled = _copy(value, (), None), _copy(value, path, None), _copy(value, path, wrong)
-            return not self._rewrite(same) == self._rewrite(without) == self._rewrite(spoiled)
+            key = _Key(path[-1])
+            spoiled = _copy(value, path, {} if wrong is None else {key: wrong})
+            same, without = self._rewrite(_copy(value, (), {})), self._rewrite(_copy(value, path, {}))
+            # An upcaster often looks up a field only to remove it.
+            return not same == without == self._rewrite(spoiled) or (key.is_used and type(wrong) is not _Unusable)
         except Exception:
             return True
 
 
-def _copy(value: Any, path: Path, other: object) -> Any:
-    """A deep copy of JSON, in which the field at a path has another value, or is missing if that is None."""
+def _copy(value: Any, path: Path, other: dict[str, object]) -> Any:
+    """A deep copy of JSON, which has the fields of `other` in place of the field at a path."""
     if type(value) is not dict:
         return [_copy(part, path, other) for part in value] if type(value) is list else value
     copy = {key: _copy(part, path[1:] if path[:1] == (key,) else (), other) for key, part in value.items()}
-    if len(path) == 1 and copy.pop(path[0], None) is not None and other is not None:
-        copy[path[0]] = other
+    if len(path) == 1 and copy.pop(path[0], None) is not None:
+        copy |= other
     return copy
 
 
@@ -92,7 +105,7 @@ def shape_of(value: Any, watched: Container[str], is_watched: bool = False) -> o
     return tuple(shape)
 
 
-def fields_of(value: Any) -> Fields:
+def fields_of(value: Any, skipped: Container[object] = ()) -> Fields:
     """The values of each field, without nulls. It takes the elements of a list together, since a set has no order."""
     fields: Fields = {}
     parts: list[tuple[Path, Any]] = [((), value)]
@@ -102,7 +115,7 @@ def fields_of(value: Any) -> Fields:
         elif part is not None:
             fields.setdefault(path, []).append(part)
             if type(part) is dict:
-                parts += [((*path, key), inner) for key, inner in part.items()]
+                parts += [((*path, key), inner) for key, inner in part.items() if (*path, key) not in skipped]
     return fields
 
 

@@ -50,9 +50,8 @@ def content_of(value: Any, path: tuple[int, ...] = ()) -> Any:
     parts = {}
     for name in dir(value):
         declared = getattr(kind, name, None)
-        is_stored = name in getattr(value, "__dict__", ()) or isinstance(
-            declared, list | dict | set | MemberDescriptorType
-        )
+        is_in_class = isinstance(declared, list | dict | set | MemberDescriptorType)
+        is_stored = is_in_class or name in getattr(value, "__dict__", ())
         if is_stored and not name.startswith("__") and not isinstance(declared, cached_property):
             parts[name] = content_of(getattr(value, name, None), path)
     return parts or repr(value)
