@@ -11,16 +11,18 @@ const settled = Symbol('settled');
 /** A stored value that equals the default hides the loss, so each field is checked with its first two values. It throws if the codec can't encode. */
 export function defaultCheck<T>(codec: Codec<T>): (json: unknown, data: T) => string[] {
   const firstValues = new Map<string, unknown>();
+  const noted: string[] = [];
+  const note: Visitor = (key, stored) => {
+    const first = firstValues.get(key);
+    const value = hasParts(stored) ? Object : stored; // all objects count as one value
+    if (value === null || (first === undefined ? firstValues.size >= fieldsMax : first === value || first === settled)) return;
+    firstValues.set(key, first === undefined ? value : settled);
+    noted.push(key);
+  };
   return (json, data) => {
-    const due = new Set<string>();
-    visit(json, data, (key, stored) => {
-      const first = firstValues.get(key);
-      const value = hasParts(stored) ? Object : stored; // all objects count as one value
-      if (value === null || (first === undefined ? firstValues.size >= fieldsMax : first === value || first === settled)) return;
-      firstValues.set(key, first === undefined ? value : settled);
-      due.add(key);
-    });
-    if (due.size === 0) return [];
+    visit(json, data, note);
+    if (noted.length === 0) return [];
+    const due = new Set(noted.splice(0));
     const changed: [key: string, owner: unknown][] = [];
     visit(json, jsonOf(codec, data, 'data'), (key, stored, kept, owner) => {
       const isChanged = stored !== null && kept !== undefined && !(fieldsOf(stored) && fieldsOf(kept)) && !isDeepStrictEqual(stored, kept);
@@ -35,11 +37,10 @@ type Visitor = (key: string, stored: unknown, read: unknown, owner: unknown) => 
 /** Visits the stored values that `read` does not have in the same place. The elements of a list count as values of its field. */
 function visit(stored: unknown, read: unknown, visitor: Visitor, key = '', owner?: unknown): void {
   if (stored === read) return;
-  if (Array.isArray(stored) && stored.length > 0) return stored.forEach((part, i) => visit(part, (read as unknown[])?.[i] ?? read, visitor, key, owner));
-  if (owner) visitor(key, stored, read, owner);
-  if (!hasParts(stored)) return;
-  for (const name in stored) {
-    const other = hasParts(read) ? read[name] : undefined;
-    if (stored[name] !== other) visit(stored[name], other, visitor, name, stored);
+  if (owner && !(Array.isArray(stored) && stored.length > 0)) visitor(key, stored, read, owner);
+  if (Array.isArray(stored)) {
+    for (let i = 0; i < stored.length; i++) visit(stored[i], (read as unknown[])?.[i] ?? read, visitor, key, owner);
+  } else if (hasParts(stored)) {
+    for (const name in stored) visit(stored[name], hasParts(read) ? read[name] : undefined, visitor, name, stored);
   }
 }

@@ -16,7 +16,8 @@ export function rereader<T>(codec: Codec<T>, log: UnknownFields<T>) {
       const known = checked.size;
       const added = known < checksMax ? addedParts(schema === undefined ? json : stored(), data) : [];
       for (const [path] of added) checked.add(`${String(schema)}${path}`);
-      const place = checked.size > known ? varyingPart(data, added, stored, read) : undefined;
+      if (checked.size > known) waitIfNow(added);
+      const place = checked.size > known ? differenceOf(data, read(stored())) : undefined;
       if (place !== undefined) {
         log.once(`seems to get a new value in the field ${nameOf(place.slice(place.lastIndexOf('.') + 1))} at each read, so loads and rebuilds ` +
           'differ: give it a constant default, or derive it from the stored fields');
@@ -28,26 +29,21 @@ export function rereader<T>(codec: Codec<T>, log: UnknownFields<T>) {
   };
 }
 
-/** The paths and the values of the parts that were not stored. */
-function addedParts(stored: unknown, read: unknown): [string, unknown][] {
-  const found: [string, unknown][] = [];
-  if (stored === read || !hasParts(stored) || !hasParts(read)) return found;
-  for (const key in read) {
-    const after = read[key];
-    if (stored[key] === after || after === undefined || after === null) continue;
-    const parts: [string, unknown][] = stored[key] === undefined || stored[key] === null ? [['', after]] : addedParts(stored[key], after);
-    for (const [path, value] of parts) found.push([Array.isArray(read) ? path : `.${key}${path}`, value]);
+/** The paths and the values of the parts that were not stored. Each read takes this time, and `for...in` is slow for a list. */
+function addedParts(stored: unknown, read: unknown, path = '', found: [string, unknown][] = []): [string, unknown][] {
+  if (stored === read || read === undefined || read === null) return found;
+  if (stored === undefined || stored === null) found.push([path, read]);
+  if (!hasParts(stored) || !hasParts(read)) return found;
+  if (Array.isArray(read)) {
+    for (let i = 0; i < read.length; i++) addedParts(stored[i], read[i], path, found);
+  } else {
+    for (const key in read) if (stored[key] !== read[key]) addedParts(stored[key], read[key], `${path}.${key}`, found);
   }
   return found;
 }
 
-/**
- * Two reads within one millisecond get the same time from the clock, so a part with exactly that time varies, too. That does not hold if
- * the event has stored that time, as in a test, or if fake timers stand at 0. A time in a finer unit begins with its milliseconds.
- */
-function varyingPart<T>(data: T, added: [string, unknown][], stored: () => unknown, read: (json: unknown) => T): string | undefined {
-  const now = Date.now();
-  const isNow = (part: unknown) => now > 0 && (part instanceof Date || typeof part === 'string' ? +new Date(part) : part) === now;
-  const hasNow = (json: unknown): boolean => (hasParts(json) ? Object.values(json).some(hasNow) : isNow(json) || json === now / 1000 || String(json).startsWith(String(now)));
-  return differenceOf(data, read(stored())) ?? added.find(([, part]) => isNow(part) && !hasNow(stored()))?.[0];
+/** Lets the clock advance, since two reads within one millisecond get the same time from it. The wait also ends under fake timers. */
+function waitIfNow(parts: [string, unknown][]): void {
+  const isNow = (part: unknown) => (part instanceof Date || typeof part === 'string' ? +new Date(part) : part) === Date.now();
+  if (parts.some(([, part]) => isNow(part))) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
 }

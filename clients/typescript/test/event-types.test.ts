@@ -80,7 +80,7 @@ test('data that depends on more than the stored event gets a warning', (t) => {
   assert.match(warnings.join(), /new value in the field id/);
 });
 
-test('a stored time is no default, even if it is the present millisecond', (t) => {
+test('a stored or derived time is no default, even if it is the present millisecond', (t) => {
   const warnings = warningsOf(t);
   const now = Date.UTC(2026, 2, 31, 21, 30);
   const clock = t.mock.method(Date, 'now', () => now);
@@ -88,6 +88,7 @@ test('a stored time is no default, even if it is the present millisecond', (t) =
   for (const at of ['2026-03-31T23:30:00+02:00', now, now / 1000, String(now), now * 1000]) {
     read((json) => ({ ...(json as object), paidAt: new Date(now) }), { payments: [{ at }] });
   }
+  read((json) => ({ ...(json as object), end: new Date(now) }), { start: '2026-03-31T21:00:00Z', minutes: 30 });
   clock.mock.mockImplementation(() => 0); // where fake timers begin
   read((json) => ({ fee: 0, ...(json as object) }), { cents: 100 });
   assert.deepEqual(warnings, []);
@@ -95,11 +96,11 @@ test('a stored time is no default, even if it is the present millisecond', (t) =
 
 test('a recent time in an event does not hide a default from the clock', (t) => {
   const warnings = warningsOf(t);
-  const now = Date.UTC(2026, 2, 31, 21, 30, 0, 500);
-  t.mock.method(Date, 'now', () => now);
-  const type = eventType('Paid', z.object({ at: z.array(z.number()), seen: z.number().default(() => now) }));
-  type.read(given({ stream: 's', name: 'Paid', data: { at: [now - 20, (now - 500) / 1000] } })[0]!);
-  assert.match(warnings.join(), /new value in the field seen/);
+  for (let i = 0; i < 20; i++) {
+    const type = eventType('Paid', z.object({ at: z.number(), seen: z.number().default(Date.now) }));
+    type.read(given({ stream: 's', name: 'Paid', data: { at: Date.now() } })[0]!);
+    assert.match(warnings.splice(0).join(), /new value in the field seen/);
+  }
 });
 
 test("the application's own schema gets a warning", (t) => {
