@@ -148,7 +148,11 @@ func (r *repairer) withoutReplaced(d *inspect.Corruption, parts []inspect.Part) 
 		}
 		known := *d
 		known.Last = replaced - 1
-		return inspect.ReadParts(r.o.From, r.identity, r.bucket, &known)
+		parts, err = inspect.ReadParts(r.o.From, r.identity, r.bucket, &known)
+		if err == nil && len(parts) == 1 && parts[0].To == parts[0].From { // the source is corrupt there, too
+			return r.scattered(&known)
+		}
+		return parts, err
 	}
 	return parts, nil
 }
