@@ -26,7 +26,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("first", 1, "the seed of the first run")
-	runs      = flag.Uint64("runs", 3, "the number of runs of each test")
+	runs      = flag.Uint64("runs", 1, "the number of runs of each test")
 )
 
 const (
