@@ -208,6 +208,18 @@ def test_a_lenient_decoder_gets_no_warning_for_a_field_that_it_reads(kind, value
     assert dropped(caplog) == ["fee"]
 
 
+def with_plain_keys(value):
+    if any(type(key) is not str for key in value):
+        raise TypeError("a key is no str")
+    return value["n"]
+
+
+@pytest.mark.parametrize("decode", [with_plain_keys, lambda v: [v.pop("fee", 0), v["n"]][1]])
+def test_an_unknown_field_gets_a_warning_whatever_a_decoder_does_with_its_key(decode, caplog):
+    EventType("Issued", Codec(lambda n: {"n": n}, decode)).read(stored({"n": 1, "fee": 5}))
+    assert dropped(caplog) == ["fee"]
+
+
 def test_an_upcaster_that_removes_a_field_gets_a_warning(caplog):
     def upcast(old):
         old.pop("fee", None)

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable, Container, Iterable, Iterator
+from contextlib import suppress
 from typing import Any, NoReturn
 
 Path = tuple[str, ...]  # the keys that lead to a field
@@ -70,13 +71,18 @@ class FieldCheck:
 
     def _uses(self, value: Any, path: Path, wrong: object) -> bool:
         try:
-            key = _Key(path[-1])
-            spoiled = _copy(value, path, {} if wrong is None else {key: wrong})
+            spoiled = _copy(value, path, {} if wrong is None else {path[-1]: wrong})
             same, without = self._rewrite(_copy(value, (), {})), self._rewrite(_copy(value, path, {}))
-            # An upcaster often looks up a field only to remove it.
-            return not same == without == self._rewrite(spoiled) or (key.is_used and type(wrong) is not _Unusable)
+            if not same == without == self._rewrite(spoiled):
+                return True
         except Exception:
             return True
+        # A lookup excuses only a field that the codec writes, or an empty value, which may have become None.
+        key = _Key(path[-1])
+        if type(wrong) is list and (path in fields_of(same) or not all(fields_of(value)[path])):
+            with suppress(Exception):  # some libraries refuse a subclass of str
+                self._rewrite(_copy(value, path, {key: wrong}))
+        return key.is_used
 
 
 def _copy(value: Any, path: Path, other: dict[str, object]) -> Any:
