@@ -42,8 +42,11 @@ function addedParts(stored: unknown, read: unknown, path = '', found: [string, u
   return found;
 }
 
-/** Lets the clock advance, since two reads within one millisecond get the same time from it. The wait also ends under fake timers. */
+/**
+ * Lets the clock advance, since two reads within one millisecond get the same time from it. The wait also ends under fake timers. Those
+ * begin at 0, where each default of 0 would cause a wait.
+ */
 function waitIfNow(parts: [string, unknown][]): void {
   const isNow = (part: unknown) => (part instanceof Date || typeof part === 'string' ? +new Date(part) : part) === Date.now();
-  if (parts.some(([, part]) => isNow(part))) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
+  if (Date.now() > 0 && parts.some(([, part]) => isNow(part))) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
 }
