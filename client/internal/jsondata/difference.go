@@ -116,7 +116,7 @@ func (c comparison) compareTargets(a, b reflect.Value) (path string, differs boo
 	switch {
 	case a.IsNil() || a.Kind() == reflect.Pointer && !c.isNew(a, b):
 		return "", false
-	case b.IsNil() && isPlainScalar(a.Elem()): // a program uses a pointer to tell false and 0 from no value
+	case b.IsNil() && isPlainScalar(a.Elem()): // a program uses a pointer to tell false, 0 and "" from no value
 		return "", true
 	case b.IsNil() || a.Elem().Type() != b.Elem().Type():
 		return "", !a.Elem().IsZero()
@@ -124,9 +124,10 @@ func (c comparison) compareTargets(a, b reflect.Value) (path string, differs boo
 	return c.compare(addressable(a.Elem()), addressable(b.Elem()))
 }
 
-// isPlainScalar reports whether a value is a bool or a number without an encoder, which might write null for zero.
+// isPlainScalar reports whether a value is a bool, a number or a text without an encoder, which might write null for it.
 func isPlainScalar(v reflect.Value) bool {
-	return (v.Kind() == reflect.Bool || v.CanInt() || v.CanUint() || v.CanFloat()) && !encodesItself(v.Type())
+	isNumber := v.CanInt() || v.CanUint() || v.CanFloat()
+	return (isNumber || v.Kind() == reflect.Bool || v.Kind() == reflect.String) && !encodesItself(v.Type())
 }
 
 func (c comparison) isNew(a, b reflect.Value) bool {

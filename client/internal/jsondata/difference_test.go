@@ -10,6 +10,7 @@ func TestDifference_TellsAPointerToFalseOr0FromNil(t *testing.T) {
 	type order struct {
 		IsGift *bool
 		Tip    *int
+		Text   *string
 		Coupon *nullForZero
 		Notes  *[]string
 	}
@@ -21,5 +22,6 @@ func TestDifference_TellsAPointerToFalseOr0FromNil(t *testing.T) {
 	}
 	f(order{IsGift: new(false)}, "data.IsGift")
 	f(order{Tip: new(0)}, "data.Tip")
+	f(order{Text: new("")}, "data.Text")
 	f(order{Coupon: new(nullForZero), Notes: new([]string)}, "")
 }
