@@ -40,9 +40,8 @@ def decide_stream(
             return (yield from commands.transaction(events, ["WITHPOSITION"], strict, effects=effects))
         except WrongVersion:
             current = yield from commands.ask(["ESVER", stream, *keyed(key)])
-            if current == version:  # the error is about another stream of the decision
-                raise
-            if time.monotonic() > deadline:
+            # With the same version, the error is about another stream of the decision.
+            if current == version or time.monotonic() > deadline:
                 raise
         deadline = min(deadline, time.monotonic() + commands.patience)
         pause = yield from back_off(pause)

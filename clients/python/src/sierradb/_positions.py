@@ -2,6 +2,7 @@
 
 import base64
 from collections import deque
+from contextlib import suppress
 from typing import NamedTuple
 
 from ._events import SierraError, Time, milliseconds
@@ -91,7 +92,7 @@ class _Position(NamedTuple):
 def _parse(text: str | bytes) -> _Position:
     if not isinstance(text, str | bytes | bytearray):
         raise TypeError(f"expected a position, got {text!r}: append returns a version, and only commit has a position")
-    try:
+    with suppress(ValueError, IndexError):
         _, position = split_checkpoint(text if isinstance(text, str) else text.decode())
         b = base64.urlsafe_b64decode(position.encode() + b"==")
         rest = deque(b[5:])
@@ -107,8 +108,6 @@ def _parse(text: str | bytes) -> _Position:
             places.append(_place(rest))
         if places:
             return _Position(b[1:5], partition, digest, places)
-    except (ValueError, IndexError):
-        pass  # the same is wrong with it
     raise SierraError(f"INVALIDARG expected a position that the server has returned, got {text!r}")
 
 

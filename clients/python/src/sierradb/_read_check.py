@@ -73,16 +73,15 @@ class FieldCheck:
         try:
             spoiled = _copy(value, path, {} if wrong is None else {path[-1]: wrong})
             same, without = self._rewrite(_copy(value, (), {})), self._rewrite(_copy(value, path, {}))
-            if not same == without == self._rewrite(spoiled):
-                return True
+            has_effect = not same == without == self._rewrite(spoiled)
         except Exception:
             return True
         # A lookup excuses only a field that the codec writes, or an empty value, which may have become None.
         key = _Key(path[-1])
-        if type(wrong) is list and (path in fields_of(same) or not all(fields_of(value)[path])):
+        if not has_effect and type(wrong) is list and (path in fields_of(same) or not all(fields_of(value)[path])):
             with suppress(Exception):  # some libraries refuse a subclass of str
                 self._rewrite(_copy(value, path, {key: wrong}))
-        return key.is_used
+        return has_effect or key.is_used
 
 
 def _copy(value: Any, path: Path, other: dict[str, object]) -> Any:

@@ -110,12 +110,10 @@ class Snapshots:
 
     def _snapshot_of(self, e: Event) -> Snapshot | None:
         fields = e.metadata if isinstance(e.metadata, dict) else {}
-        if fields.get("stream") != self._source:
+        if fields.get("stream") != self._source or not e.payload or isinstance(e.data, bytes):
             return None
         version, id = fields.get("version"), fields.get("id")
         if type(version) is not int or not 0 <= version < 1 << 53 or not isinstance(id, str):
-            return None
-        if not e.payload or isinstance(e.data, bytes):
             return None
         ignored = fields.get("ignored")
         if isinstance(ignored, list) and (lacking := [str(name) for name in ignored if name not in self._ignored]):
