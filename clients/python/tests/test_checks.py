@@ -200,6 +200,7 @@ def or_none(value, parse):
     [
         (Codec(lambda flag: {"x": flag}, lambda v: v.get("x") in (True, "true")), "false"),
         (Codec(lambda at: {"x": at}, lambda v: or_none(v.get("x"), datetime.fromisoformat)), ""),
+        (Codec(lambda colour: {"x": colour}, lambda v: "red" if v.get("x") == "red" else None), "mauve"),
         (create_model("Lenient", x=(Annotated[datetime | None, WrapValidator(or_none)], None)), ""),
     ],
 )
@@ -216,7 +217,9 @@ def with_plain_keys(value):
 
 @pytest.mark.parametrize("decode", [with_plain_keys, lambda v: [v.pop("fee", 0), v["n"]][1]])
 def test_an_unknown_field_gets_a_warning_whatever_a_decoder_does_with_its_key(decode, caplog):
-    EventType("Issued", Codec(lambda n: {"n": n}, decode)).read(stored({"n": 1, "fee": 5}))
+    issued = EventType("Issued", Codec(lambda n: {"n": n}, decode))
+    for fee in 0, 5:
+        issued.read(stored({"n": 1, "fee": fee}))
     assert dropped(caplog) == ["fee"]
 
 

@@ -76,9 +76,9 @@ class FieldCheck:
             has_effect = not same == without == self._rewrite(spoiled)
         except Exception:
             return True
-        # A lookup excuses only a field that the codec writes, or an empty value, which may have become None.
+        # A lookup excuses only a field that the codec writes, even if it writes null.
         key = _Key(path[-1])
-        if not has_effect and type(wrong) is list and (path in fields_of(same) or not all(fields_of(value)[path])):
+        if not has_effect and type(wrong) is list and _copy(same, path, {}) != same:
             with suppress(Exception):  # some libraries refuse a subclass of str
                 self._rewrite(_copy(value, path, {key: wrong}))
         return has_effect or key.is_used
