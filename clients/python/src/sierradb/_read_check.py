@@ -78,8 +78,8 @@ class FieldCheck:
             return True
         # A lookup excuses only a field that the codec writes, even if it writes null.
         key = _Key(path[-1])
-        if not has_effect and type(wrong) is list and _copy(same, path, {}) != same:
-            with suppress(Exception):  # some libraries refuse a subclass of str
+        with suppress(Exception):  # some libraries refuse a subclass of str
+            if not has_effect and type(wrong) is list and _copy(same, path, {}) != same:
                 self._rewrite(_copy(value, path, {key: wrong}))
         return has_effect or key.is_used
 
