@@ -124,7 +124,7 @@ func (c comparison) compareTargets(a, b reflect.Value) (path string, differs boo
 	return c.compare(addressable(a.Elem()), addressable(b.Elem()))
 }
 
-// isPlainScalar reports whether a value is a bool, a number or a text without an encoder, which might write null for it.
+// isPlainScalar reports whether a value is a bool, a number or a text without an encoder, which might write null.
 func isPlainScalar(v reflect.Value) bool {
 	isNumber := v.CanInt() || v.CanUint() || v.CanFloat()
 	return (isNumber || v.Kind() == reflect.Bool || v.Kind() == reflect.String) && !encodesItself(v.Type())
