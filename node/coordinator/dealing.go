@@ -3,6 +3,7 @@ package coordinator
 import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/logpoint"
 	"sierradb/node/feed"
 	"sierradb/node/group"
 	"sierradb/node/internal/await"
@@ -42,13 +43,14 @@ type tableSurvey struct {
 }
 
 // commitWait lets an OpState count each acknowledged append. A follower can acknowledge an append that its leader has
-// not synced yet. Only then does the ask need a read index, which would wake a bucket that is idle.
+// not synced yet. The ask waits for the leader's own commit index, which needs no message and wakes no idle bucket.
 type commitWait struct{ isOver bool }
 
 func (c *Coordinator) takeCommitSurvey(env *actor.Env, w *commitWait, s *replica.Survey) {
-	w.isOver = !s.HasUnapplied
+	w.isOver = s.Unapplied.Index == 0
 	if !w.isOver {
 		l := &replica.Lookup{Owner: w, Selection: event.Selection{Kind: replica.ReadIndex}}
+		l.SetReadIndex(logpoint.ReadIndex{Point: s.Unapplied})
 		env.Tell(replica.ID(c.opts.Bucket), actor.Event{Kind: replica.LookupRequest, Body: l})
 	}
 }

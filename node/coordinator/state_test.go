@@ -122,14 +122,14 @@ func TestState_WithoutDeletions(t *testing.T) {
 }
 
 // TestState_WaitsForCommittedEntries: the state waits for entries that the leader has not applied yet, but only for
-// readWaitMax. Without such entries it needs no read index, which would wake an idle bucket.
+// readWaitMax. Without such entries it sends no lookup.
 func TestState_WaitsForCommittedEntries(t *testing.T) {
 	for _, end := range []string{"nothing to apply", "applied", "time"} {
 		r := newRig6(t)
 		r.state()
 		release := r.hold(func(m actor.Tell) bool {
-			if s, ok := m.Ev.Body.(*replica.Survey); ok && m.Ev.Kind == replica.SurveyReply {
-				s.HasUnapplied = end != "nothing to apply"
+			if s, ok := m.Ev.Body.(*replica.Survey); ok && end != "nothing to apply" {
+				s.Unapplied.Index = r.log.Applied() + 1
 			}
 			l, ok := m.Ev.Body.(*replica.Lookup)
 			return ok && l.Kind == replica.ReadIndex

@@ -31,7 +31,7 @@ func TestForward_AcknowledgedBeforeTheLeadersSync(t *testing.T) {
 	hasUnapplied := func() bool {
 		var s Survey
 		c.nodes[0].replica.SurveyProgress(&s)
-		return s.HasUnapplied
+		return s.Unapplied.IsKnown() && s.Unapplied.Index == c.nodes[0].replica.lastIndex
 	}
 	c.append(2, "s", event.Expected{}, false)
 	for range 4 {

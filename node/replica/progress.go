@@ -12,7 +12,10 @@ import (
 // SurveyProgress fills in what a coordinator needs to know for its batches, and for the state of a group.
 func (r *Replica) SurveyProgress(s *Survey) {
 	s.Format = r.log.Format()
-	s.HasUnapplied = r.raft.BasicStatus().GetCommit() > r.log.Applied()
+	if commit := r.raft.BasicStatus().GetCommit(); commit > r.log.Applied() {
+		s.Unapplied = r.lastApplied()
+		s.Unapplied.Index = commit
+	}
 	if s.Batch == nil {
 		return
 	}

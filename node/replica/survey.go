@@ -9,6 +9,7 @@ import (
 	"sierradb/core/placement"
 	"sierradb/core/segment"
 	"sierradb/internal/archive"
+	"sierradb/internal/base/logpoint"
 )
 
 // Survey asks the gateway of a bucket for its state, which answers at once, whatever state that is. Only the numbers of
@@ -31,8 +32,8 @@ type Survey struct {
 	// every transaction of this node's log.
 	PointEnd   *archive.End
 	IsArchived bool
-	// HasUnapplied says that the replica knows of committed entries that it has not applied yet.
-	HasUnapplied bool
+	// Unapplied is the last committed entry that the replica knows of, or the zero Point if it has applied that entry.
+	Unapplied logpoint.Point
 	// AcceptLoss ends the wait of a replica whose State is Waiting.
 	AcceptLoss bool
 
