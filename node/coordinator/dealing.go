@@ -43,7 +43,7 @@ type tableSurvey struct {
 }
 
 // commitWait lets an OpState count each acknowledged append. A follower can acknowledge an append that its leader has
-// not synced yet. The ask waits for the leader's own commit index, which needs no message and wakes no idle bucket.
+// not synced yet. The ask waits for the leader's own commit index, which normally needs no message.
 type commitWait struct{ isOver bool }
 
 func (c *Coordinator) takeCommitSurvey(env *actor.Env, w *commitWait, s *replica.Survey) {

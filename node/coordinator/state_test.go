@@ -8,6 +8,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/logpoint"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -127,12 +128,17 @@ func TestState_WaitsForCommittedEntries(t *testing.T) {
 	for _, end := range []string{"nothing to apply", "applied", "time"} {
 		r := newRig6(t)
 		r.state()
+		committed := logpoint.Point{Term: 1, Leader: 1, Index: r.log.Applied() + 1}
 		release := r.hold(func(m actor.Tell) bool {
 			if s, ok := m.Ev.Body.(*replica.Survey); ok && end != "nothing to apply" {
-				s.Unapplied.Index = r.log.Applied() + 1
+				s.Unapplied = committed
 			}
 			l, ok := m.Ev.Body.(*replica.Lookup)
-			return ok && l.Kind == replica.ReadIndex
+			isWait := ok && l.Kind == replica.ReadIndex
+			if isWait && l.ReadIndex().Point != committed {
+				t.Errorf("the lookup brings %+v, want %+v", l.ReadIndex(), committed)
+			}
+			return isWait
 		})
 		req := r.ask(wire.GroupAsk{Op: wire.OpState})
 		want := uint64(3)

@@ -33,6 +33,7 @@ type Survey struct {
 	PointEnd   *archive.End
 	IsArchived bool
 	// Unapplied is the last committed entry that the replica knows of, or the zero Point if it has applied that entry.
+	// It has only an Index if the replica may not vouch for its term. A lookup that brings it then asks Raft.
 	Unapplied logpoint.Point
 	// AcceptLoss ends the wait of a replica whose State is Waiting.
 	AcceptLoss bool
