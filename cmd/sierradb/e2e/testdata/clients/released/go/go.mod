@@ -14,6 +14,6 @@ require (
 require (
 	github.com/tidwall/btree v1.1.0 // indirect
 	github.com/tidwall/match v1.1.1 // indirect
-	github.com/tidwall/redcon v1.6.2 // indirect
-	golang.org/x/sys v0.49.0 // indirect
+	github.com/tidwall/redcon v1.6.4 // indirect
+	golang.org/x/sys v0.51.0 // indirect
 )
