@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"sync"
 
-	"sierradb/core/varint"
+	"sierradb/internal/base/varint"
 )
 
 // docs/reference/packed-pages.md defines the packed form of a transaction.

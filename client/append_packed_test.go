@@ -16,7 +16,7 @@ import (
 	"sierradb/client/clienttest"
 	"sierradb/commands"
 	"sierradb/commands/resp3"
-	"sierradb/internal/proxytest"
+	"sierradb/internal/testkit/proxytest"
 	"sierradb/node"
 )
 

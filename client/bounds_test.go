@@ -10,7 +10,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/core/route"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // A countingConn counts what is read.
@@ -70,7 +70,7 @@ func TestFollow_BoundedMemory(t *testing.T) {
 // A node that is lost without a trace is noticed by a loop that has
 // nothing to do.
 func TestFollow_SilentNode(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Parallel()
 	node := play(t, func(c *fakeConn) {
 		c.want("ESUB", "s", "FROM", behind(4), "WINDOW", "1024")

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"sierradb/client"
-	"sierradb/internal/heavy"
-	"sierradb/internal/porttest"
+	"sierradb/internal/testkit/porttest"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // Many callers share few connections, and each gets its own answer.
@@ -392,7 +392,7 @@ func TestConn_TLS(t *testing.T) {
 
 // TestConn_NeverReached: an address where nothing listens is reported soon, and the log has said why.
 func TestConn_NeverReached(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Parallel()
 	addr := porttest.Closed(t)
 	var log strings.Builder

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"sierradb/client"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // The pauses before the tenth attempt add up to more than the 2 s after which other calls give up.
 func TestDial_OnlyWaitForClusterWaitsForAServerThatIsNotUpYet(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Parallel()
 	addr := serve(t).addr
 	late := func() *client.Client {

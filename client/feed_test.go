@@ -14,7 +14,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/core/route"
-	"sierradb/internal/porttest"
+	"sierradb/internal/testkit/porttest"
 )
 
 // of is an event of stream s as a fakeNode pushes it.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"sierradb/client"
-	"sierradb/internal/memsql"
+	"sierradb/internal/testkit/memsql"
 	"sierradb/node"
 	"sierradb/node/tcp"
 )

@@ -7,8 +7,8 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/event"
-	"sierradb/core/varint"
 	"sierradb/internal/base/guard"
+	"sierradb/internal/base/varint"
 )
 
 // EMAppend is the EMAPPEND module: it appends events to streams of one partition, all or none.

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"sierradb/core/event"
-	"sierradb/core/varint"
+	"sierradb/internal/base/varint"
 )
 
 // With PACKED before the key, all events of a transaction are one argument. docs/reference/packed-pages.md defines the

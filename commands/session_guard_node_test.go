@@ -18,7 +18,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/route"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/node"
 )
 
@@ -117,7 +117,7 @@ func TestGuard_AnyRequestIsAnswered(t *testing.T) {
 	set.Add(commands.Module{Spec: commands.Spec{Name: "CARELESS"}, New: func() commands.Command { return new(careless) }})
 	c := clienttest.NewWith(t, node.Options{Commands: set})
 	done := 0
-	for seed := range heavy.Size(20_000, 2000) {
+	for seed := range slowtest.Size(20_000, 2000) {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		_, err := c.Do(ctx, "CARELESS", seed)
 		cancel()

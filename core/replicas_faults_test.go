@@ -8,7 +8,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/vfs"
 )
 
@@ -129,7 +129,7 @@ func TestReplicas_Crashes(t *testing.T) {
 
 // TestReplicas_Errors fails each operation of each change. The store can be opened then, and another try succeeds.
 func TestReplicas_Errors(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	for name, c := range steps(t) {
 		t.Run(name, func(t *testing.T) {
 			r, count := actor.NewRand(9), new(vfs.Counter)

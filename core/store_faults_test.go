@@ -6,7 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/vfs"
 )
 
@@ -126,7 +126,7 @@ type crashed struct{}
 // power cut, several times in a row: the next start makes it whole, and what
 // was acknowledged in a complete store stays.
 func TestOpen_Crashes(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	r := actor.NewRand(9)
 	life := func(fs *vfs.Mem, n int, when vfs.Moment) (done bool) {
 		defer func() {

@@ -5,8 +5,8 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
-	"sierradb/internal/archive"
 	"sierradb/internal/base/shares"
+	"sierradb/internal/recovery/archive"
 	"sierradb/node/internal/archiver"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/internal/archive"
-	"sierradb/internal/archive/archivetest"
+	"sierradb/internal/recovery/archive"
+	"sierradb/internal/recovery/archive/archivetest"
 )
 
 // cleanMarks returns the clean marks of a bucket's pieces.

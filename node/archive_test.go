@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"sierradb/core/actor"
-	"sierradb/core/backup"
-	"sierradb/internal/archive"
-	"sierradb/internal/archive/archivefs"
-	"sierradb/internal/archive/archivetest"
-	"sierradb/internal/heavy"
+	"sierradb/internal/recovery/archive"
+	"sierradb/internal/recovery/archive/archivefs"
+	"sierradb/internal/recovery/archive/archivetest"
+	"sierradb/internal/recovery/backup"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/vfs"
 )
 
@@ -77,7 +77,7 @@ func TestArchive_StopShipsAll(t *testing.T) {
 
 // A program that opens its store only for moments has to ship again after a crash.
 func TestArchive_StopWaitsForTheLease(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Parallel()
 	store, dir := new(archivetest.Memory), t.TempDir()
 	for range 2 {

@@ -14,8 +14,8 @@ import (
 
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
-	"sierradb/core/repair"
 	"sierradb/core/segment"
+	"sierradb/internal/recovery/repair"
 	"sierradb/vfs"
 )
 

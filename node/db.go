@@ -25,8 +25,8 @@ import (
 	"sierradb/core/journal"
 	"sierradb/core/placement"
 	"sierradb/core/route"
-	"sierradb/internal/archive"
 	"sierradb/internal/base/guard"
+	"sierradb/internal/recovery/archive"
 	"sierradb/node/internal/logging"
 	"sierradb/node/internal/mount"
 	"sierradb/node/internal/runner"
@@ -423,7 +423,7 @@ func (c *collected) Event(ev *event.Event) bool {
 func (db *DB) disconnect() error {
 	db.runner.Close()
 	onLoops, onGoroutines := db.runner.LogBarriers()
-	db.log.Debug("barriers of logs", "on_loops", onLoops, "on_goroutines", onGoroutines) // cmd/chaos reads it
+	db.log.Debug("barriers of logs", "on_loops", onLoops, "on_goroutines", onGoroutines) // dev/chaos reads it
 	if db.network == nil {
 		return nil
 	}

@@ -9,9 +9,9 @@ import (
 	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
 	"sierradb/node/internal/archiver"
-	"sierradb/node/loop"
+	"sierradb/node/internal/loop"
 )
 
 // What a server needs of its database: sessions, users, the state of the node and an orderly end.

@@ -15,7 +15,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/archive/archivetest"
+	"sierradb/internal/recovery/archive/archivetest"
 )
 
 // TestDB_MisplacedFrames: two whole frames change places in their file, as a

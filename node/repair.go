@@ -8,9 +8,9 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
-	"sierradb/core/repair"
 	"sierradb/core/segment"
+	"sierradb/internal/recovery/inspect"
+	"sierradb/internal/recovery/repair"
 	"sierradb/node/gateway"
 	"sierradb/node/replica"
 	"sierradb/vfs"
@@ -192,7 +192,7 @@ func (r *repairer) repair(id event.BucketID) (again bool, err error) {
 		} else {
 			o.CutEnd = r.isAccepted(id)
 		}
-		attempt, tryErr := repair.NewBucket(legible{r.fs}, id, o)
+		attempt, tryErr := repair.NewBucket(unreadableAsCorrupt{r.fs}, id, o)
 		if tryErr != nil && o.From != nil {
 			again, r.silent = true, append(r.silent, r.others[i].node)
 			continue

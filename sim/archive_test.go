@@ -5,14 +5,14 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // A run with an archive is as deterministic as any other, although its jobs are coroutines, and leaves none behind.
 func TestArchive_SameRunAndNoLeak(t *testing.T) {
 	goroutines := runtime.NumGoroutine()
 	var restores uint64
-	for seed := range heavy.Size[uint64](4, 2) {
+	for seed := range slowtest.Size[uint64](4, 2) {
 		p := NewPlan(seed + 1)
 		p.AddArchive(true)
 		parsed, err := ParsePlan(p.Text())

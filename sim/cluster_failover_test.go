@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
@@ -91,7 +91,7 @@ func (s *stage) expectElections(before, least, most int) {
 }
 
 func TestCluster_Failover(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	for _, scene := range failoverScenes {
 		t.Run(scene.name, func(t *testing.T) {
 			for seed := range uint64(2) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
 	"sierradb/sim/plan"
@@ -137,7 +137,7 @@ func (h *scene) fault(f plan.Fault) { h.p.Faults = append(h.p.Faults, f) }
 func TestCluster_Scenarios(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
-			for seed := range heavy.Size[uint64](4, 1) {
+			for seed := range slowtest.Size[uint64](4, 1) {
 				p := NewClusterPlan(seed, 3)
 				p.Mode, p.Faults, p.Script = "swarm", nil, []plan.Request{}
 				k := &p.Knobs

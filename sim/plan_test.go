@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/sim/mutants"
 	"sierradb/sim/plan"
 )
@@ -15,7 +15,7 @@ import (
 // TestPlan_Text: a plan that was written and read is the same plan and gives
 // the same run, with and without a script.
 func TestPlan_Text(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	for _, seed := range []uint64{2, 3, 8, 19} {
 		p := NewPlan(seed)
 		p.Comment = []string{"A story.", "", "Its end."}
@@ -35,7 +35,7 @@ func TestPlan_Text(t *testing.T) {
 // TestPlan_Scripted: a recorded run makes the same requests again and is clean
 // again.
 func TestPlan_Scripted(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	recorded, acked := uint64(0), uint64(0)
 	for _, seed := range []uint64{2, 3, 8, 19} {
 		first := Run(NewPlan(seed), options(t))

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/sim/coverage"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/workload"
@@ -30,7 +30,7 @@ func options(t *testing.T) Options {
 func TestSim(t *testing.T) {
 	modes := map[string]int{}
 	sum := make(world.Counters)
-	for seed := range heavy.Size[uint64](30, 8) {
+	for seed := range slowtest.Size[uint64](30, 8) {
 		p := NewPlan(seed)
 		r := Run(p, options(t))
 		if r.Violation != nil {
@@ -64,7 +64,7 @@ func TestSim(t *testing.T) {
 }
 
 func TestSim_SameSeedSameRun(t *testing.T) {
-	for _, seed := range heavy.Size([]uint64{3, 14, 15}, []uint64{3}) {
+	for _, seed := range slowtest.Size([]uint64{3, 14, 15}, []uint64{3}) {
 		a, b := Run(NewPlan(seed), options(t)), Run(NewPlan(seed), options(t))
 		if a.Hash != b.Hash || a.Records != b.Records {
 			t.Errorf("seed %d: hash %x after %d records, then %x after %d", seed, a.Hash, a.Records, b.Hash, b.Records)
@@ -90,7 +90,7 @@ func TestSim_TextChangesNothing(t *testing.T) {
 // TestSim_TimelineChangesNothing: a run that somebody listens to is the run that
 // failed, and what is handed out is in order and complete.
 func TestSim_TimelineChangesNothing(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	for _, seed := range []uint64{1, 5, 8, 21} {
 		o := options(t)
 		quiet := Run(NewPlan(seed), o)
@@ -162,7 +162,7 @@ func checkSpans(t *testing.T, seed uint64, r *Result, spans []*timeline.Span) {
 
 // TestTrace_Levels: each level tells what those before it tell, and more.
 func TestTrace_Levels(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	var last []string
 	for l := world.TraceWorld; l <= world.TraceFiles; l++ {
 		var lines []string
@@ -233,7 +233,7 @@ func TestSim_FindsPlantedBug(t *testing.T) {
 // TestOff: a checker whose verdicts are thrown away counts nothing, and all
 // others count what they did before.
 func TestOff(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	o := options(t)
 	whole := Run(NewPlan(4), o)
 	for _, name := range []string{"D3 reads", "D1 acknowledged", "I15 errors"} {
@@ -289,7 +289,7 @@ func TestBurst_IsMade(t *testing.T) {
 // TestScripted_Subscriptions: a run's requests for subscriptions, and what they say of their ids, outlive the run
 // as a script. The requests of the last phase are not compared, since a script has none of them.
 func TestScripted_Subscriptions(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	succeeded := func(r *Result, sum map[string]int) {
 		t.Helper()
 		if r.Violation != nil {
@@ -333,7 +333,7 @@ func rivalryPlan(seed uint64, f plan.Fault) *plan.Plan {
 
 // TestRivalry: while it lasts, every second client uses only the node, and the others do without it.
 func TestRivalry(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	f := plan.Fault{Kind: plan.Rivalry, Node: 1, At: 5 * actor.Second, For: actor.Second}
 	inside, outside := 0, 0
 	for seed := range uint64(4) {
@@ -363,7 +363,7 @@ func TestRivalry(t *testing.T) {
 
 // TestDepose: the others elect while the old leader believes that it leads. Now and then their first campaigns fail.
 func TestDepose(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	const seeds = 8
 	f := plan.Fault{Kind: plan.Depose, At: 5 * actor.Second, For: 900 * actor.Millisecond}
 	inTime := 0

@@ -3,8 +3,8 @@ package vfs_test
 import (
 	"testing"
 
+	"sierradb/internal/testkit/vfstest"
 	"sierradb/vfs"
-	"sierradb/vfs/vfstest"
 )
 
 func openOS(t *testing.T) vfs.FS {

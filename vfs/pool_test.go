@@ -14,8 +14,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"sierradb/internal/testkit/vfstest"
 	"sierradb/vfs"
-	"sierradb/vfs/vfstest"
 )
 
 // pooled is a pool on a disk in memory, with the descriptors that it uses.

@@ -50,8 +50,8 @@ jobs:
           go-version: "1.26"
           check-latest: true
       - run: make test
-      - run: go test -short ./client/... ./cmd/sierradb/... ./core/... ./node/... ./vfs/...
-      - run: go run ./cmd/chaos --for 2m --rate 60 --without damage # real nodes show the processor's memory order
+      - run: go test -short ./client/... ./cmd/sierradb/... ./core/... ./internal/recovery/... ./node/... ./vfs/...
+      - run: go run ./dev/chaos --for 2m --rate 60 --without damage # real nodes show the processor's memory order
 
   macos:
     runs-on: macos-latest
@@ -63,7 +63,7 @@ jobs:
           go-version: "1.26"
           check-latest: true
       - run: make test
-      - run: go test -short ./client/... ./cmd/sierradb/... ./core/... ./node/... ./vfs/...
+      - run: go test -short ./client/... ./cmd/sierradb/... ./core/... ./internal/recovery/... ./node/... ./vfs/...
 
   windows:
     runs-on: windows-latest

@@ -8,13 +8,13 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // TestWriteACommand does what docs/internals/add-a-command.md says, in a copy of the files that it names, and lets the
 // simulator use the new command.
 func TestWriteACommand(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	page, err := os.ReadFile("../../docs/internals/add-a-command.md")
 	if err != nil {
 		t.Fatal(err)

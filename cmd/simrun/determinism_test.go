@@ -4,12 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // TestTwice runs seeds in two processes with other GOMAXPROCS and GOGC.
 func TestTwice(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	status, out := call("--seeds", "1..4", "--twice")
 	if status != exitClean || !strings.Contains(out, "4 runs in") ||
 		!strings.Contains(out, "each seed ran twice (GOMAXPROCS=1 GOGC=400; GOMAXPROCS=4 GOGC=10)") {
@@ -20,7 +20,7 @@ func TestTwice(t *testing.T) {
 // TestTwice_FindsWhereRunsPart: a run that depends on its process is found, and
 // the first record that differs is the one that the difference made.
 func TestTwice_FindsWhereRunsPart(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Setenv(plant, "procs")
 	status, out := call("--seeds", "1..9", "--twice", "--jobs", "1")
 	if status != exitDiverged {
@@ -54,7 +54,7 @@ func TestTwice_FindsWhereRunsPart(t *testing.T) {
 // TestTwice_FindsMapOrder: what differs from run to run, and not from process to
 // process, shows too; and its cause, though the hash leaves out its text.
 func TestTwice_FindsMapOrder(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	fl := planted(t, "map")
 	fl.twice = true
 	r := fl.reports(t, 13, 13)[13]

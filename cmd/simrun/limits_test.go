@@ -6,13 +6,13 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // TestLimits: a run that hangs, dies or eats the memory is a finding of its
 // class, and the seeds before and after it are run all the same.
 func TestLimits(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("CPU time and memory are limited on Linux only")
 	}
@@ -44,7 +44,7 @@ func TestLimits(t *testing.T) {
 
 // TestLimits_CountAnew: the time is that of one run, not that of the process.
 func TestLimits_CountAnew(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	fl := planted(t, "none")
 	fl.cpu = 2 * time.Second
 	fl.jobs = 1

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/sim"
 	"sierradb/sim/plan"
 	"sierradb/vfs"
@@ -41,7 +41,7 @@ func sums(e *era) era {
 // TestLong_StopAndResume: a run in pieces comes to the same sums as one run in
 // one piece, whatever the number of workers.
 func TestLong_StopAndResume(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	f := planted(t, "none")
 	whole, _ := longFor(t, t.TempDir(), "c1", 14, f)
 	dir := t.TempDir()
@@ -65,7 +65,7 @@ func TestLong_StopAndResume(t *testing.T) {
 
 // TestLong_Signal: a stop in the middle loses no run that has ended.
 func TestLong_Signal(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	dir := t.TempDir()
 	f := planted(t, "none")
 	f.jobs = 2
@@ -119,7 +119,7 @@ func TestLong_Findings(t *testing.T) {
 // TestLong_TornState: a state file that is not whole is noticed, and the one
 // before it used; with none left the run refuses to begin anew.
 func TestLong_TornState(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	f := planted(t, "none")
 	tear := func(t *testing.T, name string, at int) {
 		t.Helper()

@@ -10,7 +10,7 @@
 //	simrun --report FILE                   what the sweeps with --findings FILE have found
 //	simrun --long DIR --hours 8            fresh seeds for hours, with their sums
 //	simrun --crash-states                  every crash state of short scripts
-//	go run -overlay $(go run ./cmd/mutants) ./cmd/simrun --mutants --seeds 1..100
+//	go run -overlay $(go run ./dev/mutants) ./cmd/simrun --mutants --seeds 1..100
 //
 // Its exit status tells what it found: 0 nothing, 1 a wrong answer or lost data
 // (or that a planted bug was not found), 2 wrong usage, 3 a seed that gave two

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/sim/mutants"
 )
 
@@ -69,7 +69,7 @@ func TestUsage(t *testing.T) {
 }
 
 func TestOneSeed(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	status, first := call("--seed", "7")
 	if status != exitClean || !strings.Contains(first, "PASS") || !strings.Contains(first, "trace hash ") ||
 		!strings.Contains(first, "events acknowledged") {
@@ -100,7 +100,7 @@ func TestOneSeed(t *testing.T) {
 
 // TestTimeline: a clean run shows its timeline when it is asked to.
 func TestTimeline(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	_, quiet := call("--seed", "7")
 	if strings.Contains(quiet, "t(ms)") {
 		t.Errorf("a clean run prints a timeline that nobody asked for:\n%s", quiet)
@@ -139,7 +139,7 @@ func TestSweep(t *testing.T) {
 
 // TestSweep_Without: a class that is left out is left out in the workers, too.
 func TestSweep_Without(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	for without, want := range map[string]bool{"": true, "process-death,clock": false} {
 		status, out := call("--seeds", "1..8", "--without", without)
 		if status != exitClean || strings.Contains(out, "clock jumps") != want {

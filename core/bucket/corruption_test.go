@@ -10,7 +10,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/vfs"
 
 	"github.com/google/uuid"
@@ -152,7 +152,7 @@ func TestCorruption_Anywhere(t *testing.T) { corruptAnywhere(t) }
 
 func corruptAnywhere(t tester) {
 	frozen, went, all := 0, 0, 0
-	seeds := heavy.Size(400, 20)
+	seeds := slowtest.Size(400, 20)
 	for seed := range uint64(seeds) {
 		r := actor.NewRand(seed)
 		fs, _, log := written(t, 40, 40, 150, r.Chance(1, 2))

@@ -7,7 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/segment"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/vfs"
 )
 
@@ -138,7 +138,7 @@ func TestCrash_EveryOperation(t *testing.T) { everyOperation(t) }
 func everyOperation(t tester) {
 	r := actor.NewRand(5)
 	for _, when := range []vfs.Moment{vfs.BeforeOp, vfs.MidOp, vfs.AfterOp} {
-		for n := 1; ; n += heavy.Size(1, 11) {
+		for n := 1; ; n += slowtest.Size(1, 11) {
 			fs := vfs.NewMem(vfs.MemOptions{})
 			s := &story{ever: map[uint64][]segment.Entry{}}
 			done := until(func() { s.run(t, vfs.Inject(fs, vfs.On().Crash(n, when, crashed{}))) })

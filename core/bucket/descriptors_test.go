@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"sierradb/core/segment"
+	"sierradb/internal/testkit/vfstest"
 	"sierradb/vfs"
-	"sierradb/vfs/vfstest"
 )
 
 // TestDescriptors appends, recovers and reads a log of 3,000 segments with 64 descriptors.

@@ -9,9 +9,9 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/index"
-	"sierradb/core/varint"
 	"sierradb/internal/base/feature"
 	"sierradb/internal/base/job"
+	"sierradb/internal/base/varint"
 	"sierradb/vfs"
 )
 

@@ -13,7 +13,7 @@ import (
 	"sierradb/core/segment"
 	"sierradb/internal/base/job"
 	"sierradb/internal/base/reserve"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/sim/mutants"
 	"sierradb/vfs"
 )
@@ -39,7 +39,7 @@ func (f *deletingLog) readFirst() error {
 
 func TestInventory_StartOpensNoOlderSegment(t *testing.T) {
 	var opened []int
-	for _, segments := range []int{200, heavy.Size(20_000, 600)} {
+	for _, segments := range []int{200, slowtest.Size(20_000, 600)} {
 		f, o := newListedLog(t, segments)
 		stored, calls := f.StoredBytes(), &segmentCalls{FS: f.fs}
 		f.reopenWith(calls, o)

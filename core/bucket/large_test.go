@@ -8,14 +8,14 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/vfs"
 )
 
 // TestRecover_Large recovers frames that are larger than a read and lie across
 // reads, and finds corruption in front of them by what they name.
 func TestRecover_Large(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	o := options
 	o.SegmentSize = 3 << 20
 	fs := vfs.NewMem(vfs.MemOptions{})

@@ -11,16 +11,16 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
 	"sierradb/core/segment"
-	"sierradb/internal/heavy"
+	"sierradb/internal/recovery/inspect"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/vfs"
 )
 
 // TestCorruption_MisplacedWrite lets the disk put a write, or a sector of it, into a wrong place, while the
 // log grows. The next start, and verify, find valid frames there. They give up no entry whose frame is
 // whole where it belongs.
-func TestCorruption_MisplacedWrite(t *testing.T) { misplacedWrite(t, heavy.Size[uint64](1500, 100)) }
+func TestCorruption_MisplacedWrite(t *testing.T) { misplacedWrite(t, slowtest.Size[uint64](1500, 100)) }
 
 func misplacedWrite(t tester, seeds uint64) {
 	stepped, frozen := 0, 0

@@ -15,8 +15,8 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/testkit/vfstest"
 	"sierradb/vfs"
-	"sierradb/vfs/vfstest"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/recovery.txt; a difference is a change of recovery")

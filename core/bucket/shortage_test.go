@@ -7,7 +7,7 @@ import (
 
 	"sierradb/core/bucket"
 	"sierradb/core/segment"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/vfs"
 )
 
@@ -19,7 +19,7 @@ func TestShortage_AtEveryOperation(t *testing.T) {
 		for _, shortage := range []error{vfs.ErrNoSpace, vfs.ErrOpenFiles, vfs.ErrNoMemory} {
 			for kind := vfs.OpOpen; kind <= vfs.OpClose; kind++ {
 				t.Run(fmt.Sprintf("%d voters/%v/%v", voters, kind, shortage), func(t *testing.T) {
-					for n := 1; ; n += heavy.Size(1, 11) {
+					for n := 1; ; n += slowtest.Size(1, 11) {
 						v := vfs.Verdict{Err: shortage, Drop: n%2 == 0}
 						if shortage == vfs.ErrNoSpace {
 							v.Short = 100 * (n % 7)

@@ -13,7 +13,7 @@ import (
 	"sierradb/core/segment"
 	"sierradb/internal/base/job"
 	"sierradb/internal/base/reserve"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/sim/mutants"
 	"sierradb/vfs"
 )
@@ -74,7 +74,7 @@ func (f *countedSegment) ReadAt(p []byte, off int64) (int, error) {
 
 // Each old segment has a debt that is not due. Appends and ticks must not even look at those segments.
 func TestTally_WorkDoesNotGrowWithSegments(t *testing.T) {
-	for _, segments := range []int{200, heavy.Size(20_000, 1_000)} {
+	for _, segments := range []int{200, slowtest.Size(20_000, 1_000)} {
 		f := newDeletingLog(t)
 		f.addSegments("c", segments)
 		f.record(trim("c", event.Version(segments)), deletion.Record{Kind: deletion.Applied})
@@ -113,7 +113,7 @@ func TestTally_WorkDoesNotGrowWithSegments(t *testing.T) {
 // Behind its searches, a record gives a debt to all segments that a stream spans, and to no others.
 func TestTrim_StreamsThatSpanManySegments(t *testing.T) {
 	const gap = 5
-	segments := heavy.Size(20_000, 1_000)
+	segments := slowtest.Size(20_000, 1_000)
 	f := newDeletingLog(t)
 	f.addSegments("searched", 65)
 	f.addSegments("kept", gap)

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"sierradb/core/event"
-	"sierradb/core/varint"
 	"sierradb/internal/base/sorted"
+	"sierradb/internal/base/varint"
 	"sierradb/vfs"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/internal/testkit/vfstest"
 	"sierradb/vfs"
-	"sierradb/vfs/vfstest"
 )
 
 // add deletes so many further streams and events, by turns.

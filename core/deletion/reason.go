@@ -6,7 +6,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/route"
-	"sierradb/core/varint"
+	"sierradb/internal/base/varint"
 )
 
 // A reason is the text with which a consumer has given up an event. It may quote the event, so it is deleted with it,

@@ -12,7 +12,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/route"
-	"sierradb/core/varint"
+	"sierradb/internal/base/varint"
 )
 
 // Stream has the records of a bucket, in its own partition.

@@ -9,7 +9,7 @@ import (
 	"github.com/google/btree"
 
 	"sierradb/core/event"
-	"sierradb/core/varint"
+	"sierradb/internal/base/varint"
 )
 
 // State is what the records of a bucket add up to. It takes memory for each stream that was trimmed by itself and

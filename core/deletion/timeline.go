@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sort"
 
-	"sierradb/core/varint"
+	"sierradb/internal/base/varint"
 )
 
 // A Timeline says when the transactions of a log count as stored: their commit times. A commit time is the stored time

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"sierradb/core/varint"
+	"sierradb/internal/base/varint"
 )
 
 // Released programs know nothing of histories. They must find the same numbers, each in at most 7 bytes.

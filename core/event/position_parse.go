@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"sierradb/core/route"
-	"sierradb/core/varint"
+	"sierradb/internal/base/varint"
 )
 
 // ParsePosition reads a position of a store with so many buckets and partitions. It returns an error that wraps

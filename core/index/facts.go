@@ -5,8 +5,8 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/varint"
 	"sierradb/internal/base/sorted"
+	"sierradb/internal/base/varint"
 )
 
 // Checkpoint says what part of the log an index covers: enough to compare it with the log, and to go on behind it

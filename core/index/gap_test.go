@@ -13,7 +13,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/internal/base/sorted"
-	"sierradb/internal/machinetest"
+	"sierradb/internal/testkit/modeltest"
 	"sierradb/vfs"
 )
 
@@ -29,7 +29,7 @@ func timeID(millis uint64, last byte) (id uuid.UUID) {
 	return id
 }
 
-func TestGaps_Machine(t *testing.T) { machinetest.Run(t, startGaps) }
+func TestGaps_Machine(t *testing.T) { modeltest.Run(t, startGaps) }
 
 func startGaps(t *rapid.T) map[string]func(*rapid.T) {
 	m := newMachine(t)

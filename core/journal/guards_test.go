@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/internal/testkit/vfstest"
 	"sierradb/vfs"
-	"sierradb/vfs/vfstest"
 )
 
 // facts notes the types of what the journal reports. With isEarly, it has each barrier begin a drain.

@@ -10,7 +10,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/route"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 
 	"github.com/google/uuid"
 )
@@ -18,7 +18,7 @@ import (
 // TestFrame_Overhead holds the promise that one event costs at most 86 bytes
 // beyond its stream id, name, metadata and payload.
 func TestFrame_Overhead(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	r := actor.NewRand(1)
 	for _, first := range []event.Sequence{0, 127, 128, 1 << 20, 1 << 40} {
 		for _, version := range []event.Version{0, 1000, 1 << 35} {

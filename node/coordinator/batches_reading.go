@@ -7,8 +7,8 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/group"
 	"sierradb/internal/base/progress"
-	"sierradb/node/group"
 	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 	"sierradb/node/wire"

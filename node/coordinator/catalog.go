@@ -9,9 +9,9 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/group"
 	"sierradb/core/segment"
 	"sierradb/internal/base/feature"
-	"sierradb/node/group"
 	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 )

@@ -10,9 +10,9 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/group"
 	"sierradb/core/segment"
 	"sierradb/internal/base/guard"
-	"sierradb/node/group"
 	"sierradb/node/replica"
 )
 

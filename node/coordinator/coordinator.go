@@ -7,7 +7,7 @@
 // the coordinator of its own node. If another node leads the bucket, the coordinator forwards the ask to the
 // coordinator of that node (channel.go).
 //
-// The leader's coordinator keeps a table for each group that is in use. A table has the state of the group (node/group)
+// The leader's coordinator keeps a table for each group that is in use. A table has the state of the group (core/group)
 // and the asks that wait for the group. The table loads the group's settings from the catalog, and the group's last
 // progress from the bucket (loading.go). It then subscribes to the bucket's events (reading.go), and carries out the
 // asks in order (asks.go, dealing.go). A table that gets no asks for a minute is closed. A coordinator without tables
@@ -29,7 +29,7 @@
 // # Words
 //
 // The catalog is the list of all groups with their settings, which is stored in bucket 0. A survey asks the gateway for
-// the bucket's leader, time and format. A watch is a consumer's wait for events. The package comment of node/group has
+// the bucket's leader, time and format. A watch is a consumer's wait for events. The package comment of core/group has
 // the words for the events of a group.
 package coordinator
 

@@ -3,9 +3,9 @@ package coordinator
 import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/group"
 	"sierradb/internal/base/logpoint"
 	"sierradb/node/feed"
-	"sierradb/node/group"
 	"sierradb/node/internal/await"
 	"sierradb/node/internal/timing"
 	"sierradb/node/replica"

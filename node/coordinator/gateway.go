@@ -8,9 +8,9 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/group"
 	"sierradb/core/route"
 	"sierradb/node/feed"
-	"sierradb/node/group"
 	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 	"sierradb/vfs"

@@ -10,9 +10,9 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/group"
 	"sierradb/core/segment"
 	"sierradb/internal/base/shares"
-	"sierradb/node/group"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )

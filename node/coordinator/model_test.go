@@ -24,7 +24,7 @@ const (
 	jobDone
 )
 
-// A job is an event that has a stream to itself. The tests of node/group cover the order within a stream.
+// A job is an event that has a stream to itself. The tests of core/group cover the order within a stream.
 type job struct {
 	event.Receipt
 	state       jobState

@@ -2,7 +2,7 @@ package coordinator
 
 import (
 	"sierradb/core/event"
-	"sierradb/node/group"
+	"sierradb/core/group"
 	"sierradb/node/internal/await"
 	"sierradb/node/wire"
 )

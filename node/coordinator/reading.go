@@ -7,10 +7,10 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/group"
 	"sierradb/core/route"
 	"sierradb/core/segment"
 	"sierradb/node/feed"
-	"sierradb/node/group"
 	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 	"sierradb/vfs"

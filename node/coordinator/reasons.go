@@ -6,7 +6,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/node/group"
+	"sierradb/core/group"
 	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 )

@@ -7,9 +7,9 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/group"
 	"sierradb/core/route"
 	"sierradb/core/segment"
-	"sierradb/node/group"
 	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 	"sierradb/vfs"

@@ -5,7 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/node/group"
+	"sierradb/core/group"
 	"sierradb/node/internal/idle"
 	"sierradb/node/wire"
 	"sierradb/sim/mutants"

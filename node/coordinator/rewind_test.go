@@ -5,9 +5,9 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/group"
 	"sierradb/core/segment"
 	"sierradb/internal/base/progress"
-	"sierradb/node/group"
 	"sierradb/node/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/node/group"
+	"sierradb/core/group"
 	"sierradb/node/internal/await"
 	"sierradb/node/wire"
 )

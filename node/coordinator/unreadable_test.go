@@ -8,10 +8,10 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/group"
 	"sierradb/core/segment"
 	"sierradb/internal/base/progress"
 	"sierradb/node/feed"
-	"sierradb/node/group"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 	"sierradb/vfs"

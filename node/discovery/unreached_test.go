@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/internal/heavy"
-	"sierradb/internal/porttest"
+	"sierradb/internal/testkit/porttest"
+	"sierradb/internal/testkit/slowtest"
 )
 
 func TestUnreached(t *testing.T) {
@@ -33,7 +33,7 @@ func TestUnreached(t *testing.T) {
 // TestDirectory_WrongSeeds: the log names each configured address that leads nowhere, with the reason. That an address
 // leads back to the node itself is no fault.
 func TestDirectory_WrongSeeds(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Parallel()
 	nobody, unknown := porttest.Closed(t), "node..invalid:7100" // no name server is asked for a malformed name
 	itself := ""

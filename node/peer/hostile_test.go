@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"sierradb/core/actor"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // Connections that say nothing don't keep nodes out, however many there are.
@@ -85,7 +85,7 @@ func liar(t *testing.T, n *testNode, self Node) (net.Conn, agreed) {
 
 // What a member sends can end its connection, and nothing else.
 func TestHostile_LyingMember(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Parallel()
 	n := startNode(t, 0, nil)
 	message := frame{kind: kindMessage, to: replica0, from: replica1}

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sierradb/node/loop"
+	"sierradb/node/internal/loop"
 )
 
 // Connections on event loops. A loop reads the frames that have arrived, and writes the messages for a node once the

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"sierradb/core/actor"
-	"sierradb/node/loop"
+	"sierradb/node/internal/loop"
 )
 
 func withTLS(o *Options) { o.Secret = []byte("a secret of 24 bytes ...") }

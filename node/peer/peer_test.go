@@ -14,7 +14,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/node"
-	"sierradb/node/loop"
+	"sierradb/node/internal/loop"
 
 	"github.com/google/uuid"
 )

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/internal/porttest"
+	"sierradb/internal/testkit/porttest"
 )
 
 // TestWayBack: node 1 can't be dialed, and dials itself. Its connections take the messages for it, also after it was

@@ -5,8 +5,8 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/segment"
-	"sierradb/internal/archive"
 	"sierradb/internal/base/feature"
+	"sierradb/internal/recovery/archive"
 )
 
 // ShipsLog says whether this replica is the one that ships its bucket. The only replica of a bucket also does so when

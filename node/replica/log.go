@@ -6,7 +6,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
 	"sierradb/node/feed"
 	"sierradb/node/internal/upkeep"
 	"sierradb/node/replica/internal/cuts"

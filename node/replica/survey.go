@@ -8,8 +8,8 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
-	"sierradb/internal/archive"
 	"sierradb/internal/base/logpoint"
+	"sierradb/internal/recovery/archive"
 )
 
 // Survey asks the gateway of a bucket for its state, which answers at once, whatever state that is. Only the numbers of

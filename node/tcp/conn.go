@@ -13,7 +13,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/node"
-	"sierradb/node/loop"
+	"sierradb/node/internal/loop"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"sierradb/node"
-	"sierradb/node/loop"
+	"sierradb/node/internal/loop"
 )
 
 // Connections on event loops. All rules for clients are those of conn.go: a loop only takes the input that needs no

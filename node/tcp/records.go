@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"sierradb/node/loop"
+	"sierradb/node/internal/loop"
 )
 
 // recordMax is the most plain text that a record of TLS holds.

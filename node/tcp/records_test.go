@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/node/loop"
+	"sierradb/node/internal/loop"
 )
 
 // conformanceOfTLS is what clients with TLS can rely on in addition.

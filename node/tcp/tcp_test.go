@@ -14,7 +14,7 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/internal/base/shares"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/node"
 )
 
@@ -293,7 +293,7 @@ func (w way) clientThatNeverReads(t *testing.T) {
 // one that takes nothing, though a reply takes many times the limit to leave, and
 // the system tells of room only when there is much of it.
 func (w way) slowReaderIsServed(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	if w.loops > 1 {
 		t.Skip("it takes seconds, and a write waits as it does with one loop")
 	}

@@ -7,8 +7,8 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/varint"
 	"sierradb/internal/base/codec"
+	"sierradb/internal/base/varint"
 )
 
 // Forward is what a follower sends to the leader: appends of its clients, in order.

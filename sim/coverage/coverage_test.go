@@ -17,7 +17,7 @@ var hook = regexp.MustCompile(`\b(Sometimes|Buggify)(?:For)?\(([^,)]*)[,)]`)
 func TestMarks(t *testing.T) {
 	found := map[string][]string{}
 	var tests strings.Builder
-	for _, dir := range []string{"core", "node", "commands", "vfs", "internal/archive"} {
+	for _, dir := range []string{"core", "node", "commands", "vfs", "internal/recovery/archive"} {
 		err := filepath.WalkDir(filepath.Join("../..", dir), func(name string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(name, ".go") {
 				return err

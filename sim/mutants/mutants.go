@@ -16,7 +16,7 @@
 // [Overlay] makes all edits at once, so that one binary holds all bugs, each
 // behind its switch mutant("name"), and [Set] turns one of them on:
 //
-//	go run -overlay $(go run ./cmd/mutants) ./cmd/simrun --mutant skip-crc --seeds 1..100
+//	go run -overlay $(go run ./dev/mutants) ./cmd/simrun --mutant skip-crc --seeds 1..100
 //
 // A bug should be one that a good engineer could really have made: one or two
 // lines, silent as long as nothing goes wrong.

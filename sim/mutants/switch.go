@@ -1,7 +1,7 @@
 package mutants
 
 // BuildFlag is what the go command needs to build bugs in.
-const BuildFlag = "-overlay $(go run ./cmd/mutants)"
+const BuildFlag = "-overlay $(go run ./dev/mutants)"
 
 // Variable is the environment variable that names the bug of a process, if bugs are built in.
 const Variable = "PLANTED_BUG"

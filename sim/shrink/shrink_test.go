@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/sim"
 	"sierradb/sim/plan"
 )
@@ -14,7 +14,7 @@ import (
 // has both almost nothing else may be left: a request or two that make the run last
 // until the pause.
 func TestShrink(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	genuine := rand.Reader
 	t.Cleanup(func() { rand.Reader = genuine })
 	run := func(p *plan.Plan) *sim.Result {

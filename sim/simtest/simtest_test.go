@@ -11,7 +11,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/route"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/sim"
 	"sierradb/sim/mutants"
 )
@@ -116,7 +116,7 @@ func checkTickets(h *sim.History) error {
 
 func TestRun(t *testing.T) {
 	outcomes := map[sim.Outcome]int{}
-	Run(t, *tickets("", outcomes), heavy.Size(20, 4))
+	Run(t, *tickets("", outcomes), slowtest.Size(20, 4))
 	if outcomes[sim.Done] == 0 || outcomes[sim.Unknown] == 0 {
 		t.Errorf("outcomes: %v, want commands that are done and commands that are cut short", outcomes)
 	}

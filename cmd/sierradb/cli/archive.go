@@ -7,7 +7,7 @@ import (
 
 	"sierradb/cmd/sierradb/internal/objectstore"
 	"sierradb/core/actor"
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
 	"sierradb/node"
 )
 

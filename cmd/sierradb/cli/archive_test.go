@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
 )
 
 func TestArchive_KeysAreNeverShown(t *testing.T) {

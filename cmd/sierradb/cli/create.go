@@ -16,8 +16,8 @@ import (
 	"sierradb/cmd/sierradb/internal/textfile"
 	"sierradb/core"
 	"sierradb/core/actor"
-	"sierradb/internal/archive"
-	"sierradb/internal/ends"
+	"sierradb/internal/recovery/archive"
+	"sierradb/internal/recovery/completeness"
 	"sierradb/node"
 	"sierradb/node/peer"
 	"sierradb/vfs"
@@ -194,7 +194,7 @@ func (r *creation) checkEvents() (id core.Identity, isNew bool, err error) {
 }
 
 // readEnds also returns the files of a directory, with what its journal holds.
-func readEnds(dir string) (_ vfs.FS, id core.Identity, d ends.Directory, _ error) {
+func readEnds(dir string) (_ vfs.FS, id core.Identity, d completeness.Directory, _ error) {
 	fs, err := vfs.OpenOS(dir)
 	if err != nil {
 		return nil, id, d, err
@@ -206,23 +206,23 @@ func readEnds(dir string) (_ vfs.FS, id core.Identity, d ends.Directory, _ error
 	if err != nil {
 		return nil, id, d, err
 	}
-	d, err = ends.ReadRestored(left.Files, id)
+	d, err = completeness.ReadRestored(left.Files, id)
 	return left.Files, id, d, err
 }
 
 // compareEnds compares the directory with the file of --ends. With --accept-loss, a difference is only a warning.
-func (r *creation) compareEnds(fs vfs.FS, id core.Identity, own ends.Directory) error {
+func (r *creation) compareEnds(fs vfs.FS, id core.Identity, own completeness.Directory) error {
 	text, err := r.readEndsFile()
 	if err != nil {
 		return fmt.Errorf("--ends: %w", err)
 	}
-	old, err := ends.Parse(textfile.Plain(text))
+	old, err := completeness.Parse(textfile.Plain(text))
 	if err != nil {
 		return fmt.Errorf("--ends %s: %w", r.in.ends, err)
 	}
-	r.oldFactor = ends.Factor(old)
-	err = ends.Prove(fs, id, own, old)
-	r.isProved = err == nil && ends.AreExact(old)
+	r.oldFactor = completeness.Factor(old)
+	err = completeness.Prove(fs, id, own, old)
+	r.isProved = err == nil && completeness.AreExact(old)
 	if err == nil && !r.isProved {
 		r.log.Warn("release 0.9.0 has printed the ends, so they can't show that the last deletions are missing if the " +
 			"source of the restore was a restored store or a former leader: for an exact proof, print ends with this release")
@@ -231,7 +231,7 @@ func (r *creation) compareEnds(fs vfs.FS, id core.Identity, own ends.Directory) 
 		r.log.Warn("the proof leaves out the trims that a retention policy would repeat, but keep.paused holds the " +
 			"policies back: if clients have trimmed streams of a policy just before the old nodes stopped, trim them again")
 	}
-	if errors.Is(err, ends.ErrOnlyEvents) || errors.Is(err, ends.ErrUndone) {
+	if errors.Is(err, completeness.ErrOnlyEvents) || errors.Is(err, completeness.ErrUndone) {
 		r.log.Warn(err.Error())
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/event"
-	"sierradb/internal/porttest"
+	"sierradb/internal/testkit/porttest"
 	"sierradb/node"
 	"sierradb/node/tcp"
 )

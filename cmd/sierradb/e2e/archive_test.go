@@ -11,14 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/internal/archive/archivetest"
-	"sierradb/internal/heavy"
-	"sierradb/internal/porttest"
+	"sierradb/internal/recovery/archive/archivetest"
+	"sierradb/internal/testkit/porttest"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // TestArchive_S3 has all tests that need an S3 server, which takes some seconds to start.
 func TestArchive_S3(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	skipUnderRace(t)
 	t.Parallel()
 	s3 := startSeaweed(t)
@@ -57,7 +57,7 @@ func TestArchive_S3(t *testing.T) {
 
 // TestArchive_BadTargets has the faults that a real S3 server does not show on request.
 func TestArchive_BadTargets(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Parallel()
 	// refusing is an empty bucket that takes no object.
 	refusing := func(put http.HandlerFunc) string {
@@ -91,7 +91,7 @@ func TestArchive_BadTargets(t *testing.T) {
 
 // An archive whose first upload hangs has no error yet, and can't be restored.
 func TestArchive_StatusNeedsAPoint(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Parallel()
 	released, objects := make(chan struct{}), new(archivetest.Memory)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // noticeableDelay is how long another client's command may take meanwhile.
@@ -136,7 +136,7 @@ func strike(addr string, h hostile) (string, error) {
 }
 
 func TestBadInput(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	s := start(t, "")
 	bystander := watch(t, s)
 	rest, err := s.Memory("VmRSS")
@@ -173,7 +173,7 @@ func TestBadInput(t *testing.T) {
 
 // TestStalledReaders lets clients ask for much and read nothing.
 func TestStalledReaders(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Setenv("GOGC", "25") // so the peak shows what the server holds, and not when it collects garbage
 	s := start(t, "")
 	c := dial(t, s.addr)

@@ -13,12 +13,12 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"sierradb/core/access"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // TestBusyUser finds and limits a user as docs/operating/troubleshooting.md says.
 func TestBusyUser(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	file := "default admin=yes\nbatch " + access.HashOf("pw").String() + " write=*"
 	users := writeConfig(t, file+"\n")
 	s := start(t, t.TempDir(), "--users", users, "--set", "log.slow_ms=1")

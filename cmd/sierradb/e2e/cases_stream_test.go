@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/client"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // decideStream does the step decide_stream of the shared cases.
@@ -57,7 +57,7 @@ func (a *caseAggregate) counter() client.Aggregate[int] {
 }
 
 func TestCases_Recipes(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	want, err := os.ReadFile("../../../clients/cases/recipes.txt")
 	if err != nil {
 		t.Fatal(err)

@@ -19,7 +19,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/client"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // A caseText is a text, the same one several times, or bytes.
@@ -172,7 +172,7 @@ func TestCases(t *testing.T) {
 	for _, c := range readCases[sharedCase](t, "cases.json") {
 		t.Run(c.Name, func(t *testing.T) {
 			if c.Nodes > 1 || slices.ContainsFunc(c.Steps, func(s caseStep) bool { return s.Do == "fill" }) {
-				heavy.Skip(t)
+				slowtest.Skip(t)
 			}
 			settings := []string{"--set", fmt.Sprint("bucket.count=", max(c.Buckets, 1))}
 			if c.Archive {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // A cluster is three servers, of which each has the same events.
@@ -82,7 +82,7 @@ func tellNext(t *testing.T, s *server, count int) {
 // one is replaced, all die at once, and when nothing is left, the backup of any node makes a database that can grow
 // again.
 func TestCluster_Life(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	skipUnderRace(t)
 	alone := start(t, "")
 	for i := range 3 {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"sierradb/client"
-	"sierradb/internal/proxytest"
+	"sierradb/internal/testkit/proxytest"
 )
 
 // The services give a node one second for a transfer, which takes three seconds on the slow link.

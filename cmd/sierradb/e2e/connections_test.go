@@ -13,7 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/client"
-	"sierradb/internal/proxytest"
+	"sierradb/internal/testkit/proxytest"
 )
 
 // TestConnections runs clients/cases/connections.json with all clients.

@@ -5,12 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // TestCluster_CopyOfANode follows "A copy of a node" in docs/operating/failures.md.
 func TestCluster_CopyOfANode(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	c := newCluster(t)
 	for i := range c.nodes {
 		c.launch(t, i, filepath.Join(t.TempDir(), "data"))

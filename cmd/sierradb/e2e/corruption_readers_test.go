@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"sierradb/commands/resp3"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // untilClosed counts the events that a subscription delivers until it ends, and returns what the server
@@ -105,7 +105,7 @@ func TestCorruption_Subscriptions(t *testing.T) {
 // TestCorruption_Projection: a read model that comes to a corrupt event is told with which position it gets all others,
 // whether the server has found the corruption when it started or comes to it then.
 func TestCorruption_Projection(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	const events = 2000
 	s := start(t, "")
 	fillStore(t, s, events)

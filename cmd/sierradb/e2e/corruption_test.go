@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"sierradb/core/route"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // fillStore appends n events to streams in all partitions, and returns how many each has.
@@ -106,7 +106,7 @@ func removeIndex(t *testing.T, dir string) {
 // TestCorruption_OneBit flips one bit of a sealed segment: reads miss the events of that frame and no other, the log
 // names it, and all partitions take appends.
 func TestCorruption_OneBit(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	skipUnderRace(t)
 	const events = 60_000
 	s := start(t, filepath.Join(t.TempDir(), "data"), "--config", writeConfig(t, "[segment]\nsize_bytes = 1048576\n"))
@@ -155,7 +155,7 @@ func TestCorruption_OneBit(t *testing.T) {
 // TestCorruption_MisplacedFile puts a segment of one bucket in the place of another one's: that costs the
 // events which belong there and no other, and the file stays as it is.
 func TestCorruption_MisplacedFile(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	skipUnderRace(t)
 	const events = 20_000
 	s := start(t, filepath.Join(t.TempDir(), "data"), "--config", writeConfig(t, "[segment]\nsize_bytes = 262144\n"))

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // A systemdUnit is a server under a stand-in for systemd, which listens for its notifications.
@@ -71,7 +71,7 @@ func (g *growing) remove(node int) {
 
 // All nodes have one configuration, through a founding, a dead disk in the first node, and a split.
 func TestCreateCluster(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	g := newGrowing(t)
 	doors := []string{g.door, freeAddr(t), freeAddr(t)}
 	dirs := []string{g.newDir(), g.newDir(), g.newDir()}
@@ -140,7 +140,7 @@ func TestSystemd_NodeWithFixedIndexIsReadyAlone(t *testing.T) {
 }
 
 func TestSystemd_DoesNotRestartARemovedNodeOrACopy(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	g := newGrowing(t)
 	g.begin("--set", "replication.factor=1", "--set", "bucket.count=1")
 	removed := g.join()

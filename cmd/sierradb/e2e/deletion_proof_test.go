@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )
@@ -80,7 +80,7 @@ func wantProofOfNothing(t *testing.T, c *conn) {
 
 // What a repair has kept counts when the replica has moved away.
 func TestDelete_ProofOfACluster(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Parallel()
 	nodes := newCluster(t)
 	for i := range nodes.nodes {

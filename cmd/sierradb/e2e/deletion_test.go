@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"sierradb/core"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )
@@ -107,7 +107,7 @@ func awaitDeleted(t *testing.T, c *conn, position string, options ...string) {
 
 // TestDelete_Backups follows an erased event through backups, restores and a repair.
 func TestDelete_Backups(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Parallel()
 	s := start(t, "", oneBucket...)
 	c := dial(t, s.addr)
@@ -183,7 +183,7 @@ func TestDelete_Backups(t *testing.T) {
 // TestDelete_NodeWasAway: with sweep.days=0 nobody has to ask for haste. The node that comes back also has to repair a
 // segment, from the packed ones of the others.
 func TestDelete_NodeWasAway(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Parallel()
 	settings := append([]string{"--set", "sweep.days=0"}, oneBucket...)
 	nodes := newCluster(t)

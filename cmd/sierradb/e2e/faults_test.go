@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // The table of faults in docs/operating/troubleshooting.md is printed by these tests and those of trouble_test.go:
@@ -147,7 +147,7 @@ func missingText(missing, refusing, partitions int) string {
 
 // TestFault_Files corrupts a directory in each way, types what the manual says, and counts events.
 func TestFault_Files(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	skipUnderRace(t)
 	config := writeConfig(t, "[segment]\nsize_bytes = 1048576\n")
 	s := start(t, "", "--config", config)
@@ -260,7 +260,7 @@ func lastByte(t *testing.T, name string) int64 {
 
 // TestFault_Kill kills a server that has appends in flight.
 func TestFault_Kill(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	skipUnderRace(t)
 	s := start(t, "")
 	want := fillStore(t, s, 20_000)

@@ -14,13 +14,13 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/client"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // TestGroups_GainANameWithKills: workers run on three nodes, one of which is killed just before the group gains an
 // event name, and another just after that.
 func TestGroups_GainANameWithKills(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Parallel()
 	c := newCluster(t)
 	for i := range c.nodes {

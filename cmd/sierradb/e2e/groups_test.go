@@ -6,14 +6,14 @@ import (
 	"strconv"
 	"testing"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // TestGroups_Cluster takes events at each node in turn, and acknowledges them at the next. Each bucket has one replica,
 // so most requests go to a node that has none. A node that stops in order loses no acknowledgement. The nodes have two
 // event loops, so that the race detector sees requests that pass from one to the other.
 func TestGroups_Cluster(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Parallel()
 	c := newCluster(t)
 	for i := range c.nodes {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/internal/heavy"
-	"sierradb/internal/process"
+	"sierradb/internal/testkit/servertest"
+	"sierradb/internal/testkit/slowtest"
 )
 
 const guidesFolder = "../../../docs/guides/"
@@ -34,7 +34,7 @@ func TestGuides(t *testing.T) {
 			const customers = "customer-*,snapshot-{customer-*"
 			s := startGuarded(t, "app # read=* write=order-*,{school}*,"+customers+" delete="+customers)
 			cmd := exec.CommandContext(t.Context(), line[0], append(line[1:], "rediss://"+s.host)...)
-			cmd.Dir, cmd.Env = filepath.Dir(s.ca), process.Environ()
+			cmd.Dir, cmd.Env = filepath.Dir(s.ca), servertest.Environ()
 			putText(t, filepath.Join(cmd.Dir, "app.password"), password+"\n")
 			var log logBuffer
 			cmd.Stderr = &log
@@ -67,7 +67,7 @@ var typedWord = regexp.MustCompile(`'[^']*'|<[^>]*>|\S+`)
 
 // TestGroupsGuide sends the plain commands of the page over one connection.
 func TestGroupsGuide(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	c := dial(t, start(t, "").addr)
 	c.must(t, "EGROUP", "CREATE", "mail", "PREFIX", "order-", "EVENTS", "Placed")
 	position, _ := c.must(t, "EGROUP", "STATE", "mail").Get("position")
@@ -100,7 +100,7 @@ func TestGroupsGuide(t *testing.T) {
 
 // TestImportGuide moves a store as the page says, while the old store deletes an event.
 func TestImportGuide(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	needPrograms(t, "bash", "jq")
 	from, to, sh := start(t, ""), start(t, ""), startShell(t)
 	page := readPage(t, guidesFolder+"import-export.md")

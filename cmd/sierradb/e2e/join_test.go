@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"sierradb/client"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // These tests mostly wait for the pauses of a cluster, so they run beside each other.
@@ -146,7 +146,7 @@ func (s *server) wantEnd(t *testing.T, code int, parts ...string) {
 
 // TestJoin_GrowAndShrink goes from one node to four, and takes one out while it is down.
 func TestJoin_GrowAndShrink(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	g := newGrowing(t)
 	g.begin("--set", "bucket.count=2")
 	g.use(g.first)
@@ -190,7 +190,7 @@ func TestJoin_GrowAndShrink(t *testing.T) {
 
 // TestJoin_Refused: each mistake is told with the way out, and uses up no index.
 func TestJoin_Refused(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	g := newGrowing(t)
 	g.begin("--set", "bucket.count=2")
 	g.use(g.first)
@@ -271,7 +271,7 @@ func TestJoin_RemovesItself(t *testing.T) {
 }
 
 func TestJoin_NoRoom(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	g := newGrowing(t)
 	disk, _ := smallDisk(t, 2)
 	g.begin("--set", "replication.factor=1", "--set", "bucket.count=1")
@@ -297,7 +297,7 @@ func TestJoin_NoRoom(t *testing.T) {
 // TestJoin_MostNodesAreLost follows docs/operating/backup-and-restore.md. A node that wants to join meanwhile has to
 // wait.
 func TestJoin_MostNodesAreLost(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	g := newGrowing(t)
 	c := newCluster(t)
 	for i := range c.nodes {
@@ -340,7 +340,7 @@ func TestAlone_NeedsNoPort(t *testing.T) {
 
 // TestAlone_IsNotFound: a new cluster on the same machine must not take a node that is alone for its node 0.
 func TestAlone_IsNotFound(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	g := newGrowing(t)
 	g.begin()
 	c := newCluster(t)

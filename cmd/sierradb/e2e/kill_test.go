@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // smallSegments makes segments roll all the time.
@@ -30,7 +30,7 @@ func TestKillNine(t *testing.T) {
 }
 
 func killNine(t *testing.T, config string) {
-	rounds := heavy.Size(3, 1)
+	rounds := slowtest.Size(3, 1)
 	if text := os.Getenv("SIERRADB_KILL_ROUNDS"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 {

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // logTo returns the wrapper for [launchIn] with which a server logs to a file.
@@ -55,7 +55,7 @@ func fillPipe(t *testing.T, pipe *os.File) {
 // TestLog_NobodyReads fills the pipe that the server logs to. Clients must not notice, and SIGTERM ends the server in
 // order.
 func TestLog_NobodyReads(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	pipe := pipeForLog(t)
 	s := launchIn(t, logTo(pipe.Name()), freeAddr(t), filepath.Join(t.TempDir(), "data"), "--set", "limits.connections=5")
 	s.await(t)

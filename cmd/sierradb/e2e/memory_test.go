@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"sierradb/commands/resp3"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // memoryLimit is the setting limits.memory of these tests, and what the server's resident memory may
@@ -47,7 +47,7 @@ func checkMemory(t *testing.T, s *server, field string, most int64) {
 // TestMemory_HalfCommands lets 100 clients send a command of 16 MiB without its last byte. Others
 // must be served, also with commands that need memory themselves.
 func TestMemory_HalfCommands(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	s := startLimited(t)
 	bystander := watch(t, s)
 	half := resp3.AppendCommand(nil, "EAPPEND", "half", "Made", "PAYLOAD", strings.Repeat("x", 16<<20-1))
@@ -78,7 +78,7 @@ func TestMemory_HalfCommands(t *testing.T) {
 
 // TestMemory_LargeEvent lets 300 clients ask for an event of 16 MB at the same time, and read nothing.
 func TestMemory_LargeEvent(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	s := startLimited(t)
 	c := dial(t, s.addr)
 	c.must(t, "EAPPEND", "big", "Filled", "PAYLOAD", strings.Repeat("p", 16e6))
@@ -100,7 +100,7 @@ func TestMemory_LargeEvent(t *testing.T) {
 // TestMemory_DeafReaders lets 100 clients ask for pages of 8 MiB and read nothing, while another one
 // reads such pages.
 func TestMemory_DeafReaders(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	s := startLimited(t)
 	c := dial(t, s.addr)
 	payload := strings.Repeat("p", 64<<10)
@@ -130,7 +130,7 @@ func TestMemory_DeafReaders(t *testing.T) {
 
 // TestMemory_DeafSubscribers lets 10 clients subscribe thousands of times and then read nothing.
 func TestMemory_DeafSubscribers(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	s := startLimited(t)
 	const subscriptions, events = 7000, 2000 // nearly as many subscriptions as memoryLimit admits
 	for range 10 {
@@ -166,7 +166,7 @@ func TestMemory_DeafSubscribers(t *testing.T) {
 
 // TestMemory_IdleAfterPipeline wants connections that were busy once to cost little when they are idle.
 func TestMemory_IdleAfterPipeline(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	s := startLimited(t)
 	const conns, depth = 300, 1024
 	var pipeline []byte

@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 func TestRunningPage(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	followPage(t, operatingFolder+"running.md")
 	settings := fenced(t, readPage(t, operatingFolder+"running.md"), "toml")
 	startShell(t).run(t, "cat > sierradb.toml <<'END'\n"+settings+"END\nsierradb config --check --config sierradb.toml\n")
@@ -19,7 +19,7 @@ func TestRunningPage(t *testing.T) {
 
 // The page looks at a cluster whose node 2 has stopped.
 func TestMonitoringPage(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	needPrograms(t, "bash", "curl")
 	g := newGrowing(t)
 	g.begin()

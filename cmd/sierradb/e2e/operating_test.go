@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 const operatingFolder = "../../../docs/operating/"
@@ -13,7 +13,7 @@ const operatingFolder = "../../../docs/operating/"
 // TestFailuresPage starts the cluster with fixed indexes, replaces one of its nodes, and restores their backups. Only
 // the addresses and paths differ from the pages, and the nodes get a secret and fixed ports for each other.
 func TestFailuresPage(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	needPrograms(t, "bash")
 	t.Parallel()
 	sh, ports := startShell(t), make(pagePorts)
@@ -41,7 +41,7 @@ export SIERRADB_CLUSTER_SECRET_FILE=cluster.secret SIERRADB_CLUSTER_JOIN=`+join+
 
 // TestTroubleshootingPage records the page's profile, but for one second, and without the prompt for the password.
 func TestTroubleshootingPage(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	needPrograms(t, "bash", "curl")
 	t.Parallel()
 	s, sh := startGuarded(t), startShell(t)
@@ -52,7 +52,7 @@ func TestTroubleshootingPage(t *testing.T) {
 
 // TestArchive_LifecycleRule sets the lifecycle rule of archive.md with Amazon's client, on a local S3 server.
 func TestArchive_LifecycleRule(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	needPrograms(t, "bash", "aws")
 	t.Parallel()
 	weed, sh := startSeaweed(t), startShell(t)

@@ -10,7 +10,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/core/route"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // A chain is transactions of which each is appended after the reply to the one before. So there is one right order of
@@ -177,9 +177,9 @@ func TestOrder_OneNode(t *testing.T) {
 }
 
 // The chain goes through one node, since only that order is exact on a machine that may suspend a node at any time.
-// cmd/chaos writes chains through all nodes.
+// dev/chaos writes chains through all nodes.
 func TestOrder_ThreeNodes(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Parallel()
 	c := newCluster(t)
 	for i := range c.nodes {

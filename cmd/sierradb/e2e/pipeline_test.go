@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // TestSubscribe_AckBehindBlockedRead: a read that waits for events holds up the
@@ -48,7 +48,7 @@ func TestSubscribe_AckBehindBlockedRead(t *testing.T) {
 // TestSubscribe_EndIsFinal: once EUNSUB or RESET is answered nothing more comes of
 // a subscription, however much of it was on its way.
 func TestSubscribe_EndIsFinal(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	s := start(t, "")
 	w := dial(t, s.addr)
 	payload := strings.Repeat("x", 1000)
@@ -125,7 +125,7 @@ func TestSubscribe_ResetBehindIt(t *testing.T) {
 // TestSubscribe_ClosedBehindFullOutput: a server that stops while a subscriber has
 // not read what was sent tells it the end after that, and where to go on.
 func TestSubscribe_ClosedBehindFullOutput(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	const events, size = 3000, 10 << 10
 	s := start(t, "")
 	w := dial(t, s.addr)

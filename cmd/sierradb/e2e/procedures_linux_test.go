@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"sierradb/internal/process"
+	"sierradb/internal/testkit/servertest"
 )
 
 var procedureTrials = flag.String("procedures", "selection",
@@ -26,7 +26,7 @@ func TestProcedures(t *testing.T) {
 	}
 	args := []string{"-B", "testdata/procedures/run.py", binary(t), startPostgres(t).url("postgres")}
 	cmd := exec.CommandContext(t.Context(), python, append(args, strings.Fields(*procedureTrials)...)...)
-	cmd.Env = append(process.Environ(), "PYTHONPATH="+client, "TMPDIR="+t.TempDir(), "XDG_RUNTIME_DIR="+runtimeDir(t))
+	cmd.Env = append(servertest.Environ(), "PYTHONPATH="+client, "TMPDIR="+t.TempDir(), "XDG_RUNTIME_DIR="+runtimeDir(t))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // An operator follows the pages about production, and appends an event after each procedure.
@@ -21,7 +21,7 @@ type operator struct {
 
 // becomeOperator returns nil after it has run the test in namespaces of its own.
 func becomeOperator(t *testing.T, ipVersion int) *operator {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	needPrograms(t, "bash", "openssl", "curl", "ip", "unshare", "nsenter", "setpriv", "/usr/bin/python3", "weed",
 		"prometheus")
 	if os.Getenv(machinesVariable) == "" {

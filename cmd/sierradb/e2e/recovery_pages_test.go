@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // rehearsalSetup has what the reader of the pages already has: a way to start and stop a server, and a client.
@@ -31,7 +31,7 @@ type rehearsal struct {
 
 // TestRecoveryPage runs the commands of both pages, with other paths and ports, and a directory as the archive.
 func TestRecoveryPage(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	needPrograms(t, "bash", "jq")
 	pages := readPage(t, operatingFolder+"archive.md") + readPage(t, operatingFolder+"backup-and-restore.md")
 	pages = strings.NewReplacer("s3://BUCKET/PREFIX?region=eu-central-1", "offsite", "/var/lib/sierradb/", "",

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"sierradb/client"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // A readModel keeps the names of the events of the stream "order-1", and goes on after a loss.
@@ -127,7 +127,7 @@ func TestResume_TwoRestoresOfOneStore(t *testing.T) {
 }
 
 func TestResume_AfterAnUndo(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	original, c := serveDir(t, "")
 	reader := newReadModel(t, c)
 	appendNamed(t, c, "ab")
@@ -175,7 +175,7 @@ func snapshotOf(t *testing.T, s *server) string {
 }
 
 func TestResume_AfterLossesWithoutARestore(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	s, c := serveDir(t, "")
 	reader := newReadModel(t, c)
 	appendNamed(t, c, "ab")
@@ -227,7 +227,7 @@ func TestResume_AfterLossesWithoutARestore(t *testing.T) {
 
 // A user who may read only some streams can't send EPREAD, so the client asks for each stream.
 func TestResume_NarrowRights(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	original, c := serveDir(t, "")
 	appendNamed(t, c, "a")
 	c.must(t, "EAPPEND", "order-2", "b")

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"sierradb/core/access"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 func (s *server) awaitReady(t *testing.T) {
@@ -21,7 +21,7 @@ func (s *server) awaitReady(t *testing.T) {
 
 // TestRollingUpdate introduces users as docs/operating/security.md says, under load. Only /readyz paces the restarts.
 func TestRollingUpdate(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	app := "app " + access.HashOf("pw").String() + " read=*\n"
 	users, secret := writeConfig(t, app+"default read=* write=*\n"), writeConfig(t, strings.Repeat("secret", 4))
 	c := newCluster(t)

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/internal/heavy"
-	"sierradb/internal/proxytest"
+	"sierradb/internal/testkit/proxytest"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // service is a program of testdata/clients/counts: writers who want the same streams, and a read model that counts
@@ -40,7 +40,7 @@ var serviceEvents = func() int {
 // TestServices runs them all against one server. Every 500th reply on their wire is lost with its connection. The
 // server and the read models are killed ten times. In the end each event is stored once, and counted once.
 func TestServices(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	skipUnderRace(t)
 	t.Parallel()
 	services := []service{

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // TestSIGTERM_Drains ends a server while it is written to. What it answered is
@@ -107,7 +107,7 @@ func TestSIGTERM_Twice(t *testing.T) {
 // TestSIGTERM_Repeated wants a signal that is sent twice, as timeout(1) does, to
 // end the server in order.
 func TestSIGTERM_Repeated(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	s := start(t, "")
 	c := dial(t, s.addr)
 	for range 50 {

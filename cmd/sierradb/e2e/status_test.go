@@ -10,11 +10,11 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 func TestStatus_ShowsARejectedUsersFile(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	const valid = "default admin=yes\n"
 	users := writeConfig(t, valid)
 	s := start(t, t.TempDir(), "--users", users)
@@ -31,7 +31,7 @@ func TestStatus_ShowsARejectedUsersFile(t *testing.T) {
 
 // A rolling restart must not go on to a node that would not start.
 func TestStatus_FailsBesideARejectedCertificate(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	dir, other := t.TempDir(), t.TempDir()
 	issueCertificate(t, dir)
 	issueCertificate(t, other)
@@ -57,7 +57,7 @@ func TestStatus_FailsBesideARejectedCertificate(t *testing.T) {
 
 // The machine of the first node gets a new disk, and joins at its old address.
 func TestStatus_NamesTheNodeOfAReplacedDisk(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	g := newGrowing(t)
 	g.begin("--set", "bucket.count=1")
 	second := freeAddr(t)

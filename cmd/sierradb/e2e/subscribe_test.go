@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // TestProductSubscriptions runs the subscription examples of the product document
@@ -107,7 +107,7 @@ func TestProductSubscriptions(t *testing.T) {
 // subscription to all of them, every cursor acknowledged as it comes. Half of the
 // events are there before.
 func TestSubscribe_2000Streams(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	const streams = 2000
 	for _, window := range []int{10_000, 100, 10} {
 		t.Run(strconv.Itoa(window), func(t *testing.T) {
@@ -192,7 +192,7 @@ func TestSubscribe_WindowHolds(t *testing.T) {
 // TestSubscribe_Closed: a server that stops tells how far each subscription came;
 // what it says leads on without gap or repeat.
 func TestSubscribe_Closed(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	for _, proto := range []string{"2", "3"} {
 		t.Run("RESP"+proto, func(t *testing.T) {
 			s := start(t, "")
@@ -245,7 +245,7 @@ func TestSubscribe_Closed(t *testing.T) {
 // appended holds up neither the appender nor another subscriber, and gets
 // everything once it reads.
 func TestSubscribe_SlowReader(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	const events, size = 5000, 10 << 10
 	s := start(t, "")
 	w := dial(t, s.addr)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // A trap is something that those who built their first service on the store stumbled over. Each is a dialogue: what is
@@ -80,7 +80,7 @@ var traps = []trap{
 
 // TestTraps runs each dialogue against a store of its own.
 func TestTraps(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	for _, trap := range traps {
 		t.Run(strings.ReplaceAll(trap.name, " ", "_"), func(t *testing.T) {
 			s := start(t, "")

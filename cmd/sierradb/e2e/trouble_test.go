@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"sierradb/commands/resp3"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // These tests make trouble for a server as an operator meets it. SIERRADB_E2E_BINARY lets them
@@ -65,7 +65,7 @@ func countEvents(t *testing.T, c *conn) (n int64) {
 // done, and never that its outcome is unknown. Everything can be read, also after restarts, and
 // appends go on as soon as there is space.
 func TestTrouble_DiskFull(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	skipUnderRace(t)
 	disk, resize := smallDisk(t, 24)
 	s := start(t, filepath.Join(disk, "data"))
@@ -110,7 +110,7 @@ func withFiles(n int) []string {
 
 // TestFewFiles lets a server and the tools work on more segments than they can have open.
 func TestFewFiles(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	config := writeConfig(t, "[segment]\nsize_bytes = 32768\n")
 	dir := filepath.Join(t.TempDir(), "data")
 	acked := 0
@@ -149,7 +149,7 @@ func TestFewFiles(t *testing.T) {
 
 // TestFewFiles_Least starts nodes with too few open files, and then with the number that they ask for.
 func TestFewFiles_Least(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		c := newCluster(t)
@@ -202,7 +202,7 @@ func admitted(t *testing.T, s *server, n int) (conns []*conn) {
 // TestTrouble_OpenFiles lets the database run out of file descriptors, since the process has inherited many. The server
 // says so, calls it neither a full disk nor corruption, and still accepts clients, also at the next start.
 func TestTrouble_OpenFiles(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	config := writeConfig(t, smallSegments+"[bucket]\ncount = 16\n")
 	dir := filepath.Join(t.TempDir(), "data")
 	launch := func(inherited int) *server {
@@ -250,7 +250,7 @@ func TestTrouble_OpenFiles(t *testing.T) {
 // is no full disk. It does what the manual says about READONLY: restart the server, and retry with
 // the same event ids.
 func TestTrouble_ReadOnly(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	small := []string{"sh", "-c", `ulimit -f 40960 && exec "$0" "$@"`}
 	s := launchIn(t, small, freeAddr(t), filepath.Join(t.TempDir(), "data"))
 	s.await(t)

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/internal/archive"
-	"sierradb/internal/archive/archivetest"
+	"sierradb/internal/recovery/archive"
+	"sierradb/internal/recovery/archive/archivetest"
 )
 
 // The restrictions of a target.

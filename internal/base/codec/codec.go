@@ -15,7 +15,7 @@ import (
 	"slices"
 	"unsafe"
 
-	"sierradb/core/varint"
+	"sierradb/internal/base/varint"
 )
 
 // A Coder appends a message to Out if Writes is set, and otherwise reads one.

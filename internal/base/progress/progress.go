@@ -9,7 +9,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/route"
-	"sierradb/core/varint"
+	"sierradb/internal/base/varint"
 )
 
 // Stream is the stream of each own partition that has the batches, and EventName is the name of its events.

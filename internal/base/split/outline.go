@@ -6,7 +6,7 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/varint"
+	"sierradb/internal/base/varint"
 )
 
 // An Outline says of each frame of an old log where it stood, which checksum it had, and how many events of which

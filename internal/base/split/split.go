@@ -15,7 +15,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/route"
-	"sierradb/core/varint"
+	"sierradb/internal/base/varint"
 )
 
 // MarkerStream is the stream of each own partition whose only event is the [Marker].

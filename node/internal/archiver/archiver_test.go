@@ -7,7 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
 	"sierradb/node/internal/idle"
 )
 

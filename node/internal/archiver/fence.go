@@ -3,7 +3,7 @@ package archiver
 import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
 )
 
 // probesMax is how many jobs of fences run at a time.

@@ -3,7 +3,7 @@ package archiver
 import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
 	"sierradb/node/replica"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/internal/archive"
-	"sierradb/internal/archive/archivetest"
+	"sierradb/internal/recovery/archive"
+	"sierradb/internal/recovery/archive/archivetest"
 	"sierradb/node/internal/idle"
 )
 

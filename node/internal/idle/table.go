@@ -15,7 +15,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/varint"
+	"sierradb/internal/base/varint"
 )
 
 // Table has a row for each bucket. It is safe for concurrent use.

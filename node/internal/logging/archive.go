@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"sierradb/core/event"
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
 	"sierradb/node/internal/archiver"
 )
 

@@ -5,9 +5,9 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/group"
 	"sierradb/internal/base/feature"
 	"sierradb/node/coordinator"
-	"sierradb/node/group"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )

@@ -5,7 +5,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/internal/base/allowance"
 	"sierradb/node/feed"
-	"sierradb/node/remote"
+	"sierradb/node/internal/remote"
 )
 
 // The frames that other nodes have sent for subscriptions are in the memory of the session until they are delivered.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"sierradb/core/actor"
-	"sierradb/node/loop"
+	"sierradb/node/internal/loop"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"sierradb/core/actor"
-	"sierradb/node/loop"
+	"sierradb/node/internal/loop"
 )
 
 func TestPace_SlowDiskIsNeverQuick(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/node/loop"
+	"sierradb/node/internal/loop"
 )
 
 // loopConn is the connection of sessions that run on a loop, and write nothing.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"sierradb/node/loop"
+	"sierradb/node/internal/loop"
 )
 
 // loops are the event loops of a node, which clients, other nodes and replicas share.

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"sierradb/core/actor"
-	"sierradb/node/loop"
+	"sierradb/node/internal/loop"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/internal/base/mail"
-	"sierradb/node/loop"
+	"sierradb/node/internal/loop"
 	"sierradb/vfs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"sierradb/core/actor"
-	"sierradb/node/loop"
+	"sierradb/node/internal/loop"
 )
 
 // timers are those that the actors have set. Timers that end at the same instant share one timer of the runtime, so

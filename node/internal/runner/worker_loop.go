@@ -6,7 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/node/loop"
+	"sierradb/node/internal/loop"
 )
 
 // How actors run on event loops. Any goroutine may run an actor that is idle, so a loop is only another one that does:

@@ -6,7 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/node/loop"
+	"sierradb/node/internal/loop"
 	"sierradb/sim/mutants"
 )
 

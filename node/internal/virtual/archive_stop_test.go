@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"sierradb/client"
-	"sierradb/internal/archive/archivetest"
+	"sierradb/internal/recovery/archive/archivetest"
 )
 
 // The last nodes of a cluster get no new point when they stop. They must warn if and only if the last one lacks events.

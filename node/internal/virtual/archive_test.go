@@ -12,9 +12,9 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/archive"
-	"sierradb/internal/archive/archivefs"
-	"sierradb/internal/archive/archivetest"
+	"sierradb/internal/recovery/archive"
+	"sierradb/internal/recovery/archive/archivefs"
+	"sierradb/internal/recovery/archive/archivetest"
 	"sierradb/node"
 )
 

@@ -12,7 +12,7 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/internal/base/allowance"
 	"sierradb/internal/base/shares"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // discarding is a connection whose client reads everything, and acknowledges nothing.
@@ -36,7 +36,7 @@ func liveHeap() int64 {
 // Subscribers have filled their windows, and hold what their node has fetched ahead from the other node. A filter makes
 // them fetch beyond the window, and together they fetch several times the share (contract D7).
 func TestMemory_FetchedEventsKeepToTheirLimit(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	runSeed(t, *firstSeed, func(r *run) {
 		const connections, subscriptions, share = 24, 12, shares.MemoryMin / shares.Fetched
 		c := newCluster(r, 2)

@@ -21,7 +21,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 var (
@@ -47,7 +47,7 @@ type run struct {
 
 // eachSeed runs a test once for each seed. A goroutine that outlives its run fails the test.
 func eachSeed(t *testing.T, test func(*run)) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { runSeed(t, seed, test) })
 	}

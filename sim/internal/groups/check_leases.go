@@ -6,8 +6,8 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	stored "sierradb/core/group"
 	"sierradb/node/coordinator"
-	stored "sierradb/node/group"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
 )

@@ -8,9 +8,9 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	stored "sierradb/core/group"
 	"sierradb/core/segment"
 	"sierradb/internal/base/progress"
-	stored "sierradb/node/group"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
 )

@@ -11,8 +11,8 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/archive"
-	"sierradb/internal/archive/archivetest"
+	"sierradb/internal/recovery/archive"
+	"sierradb/internal/recovery/archive/archivetest"
 	"sierradb/node"
 	"sierradb/node/replica"
 	"sierradb/sim/internal/model"

@@ -11,8 +11,8 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/archive"
-	"sierradb/internal/archive/archivetest"
+	"sierradb/internal/recovery/archive"
+	"sierradb/internal/recovery/archive/archivetest"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
 )

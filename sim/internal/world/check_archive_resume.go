@@ -6,12 +6,12 @@ import (
 	"reflect"
 	"strings"
 
-	"sierradb/core/backup"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
-	"sierradb/internal/archive"
-	"sierradb/internal/archive/archivefs"
-	"sierradb/internal/archive/archivetest"
+	"sierradb/internal/recovery/archive"
+	"sierradb/internal/recovery/archive/archivefs"
+	"sierradb/internal/recovery/archive/archivetest"
+	"sierradb/internal/recovery/backup"
+	"sierradb/internal/recovery/inspect"
 	"sierradb/sim/internal/model"
 	"sierradb/vfs"
 )

@@ -3,7 +3,7 @@ package world
 import (
 	"slices"
 
-	"sierradb/core/backup"
+	"sierradb/internal/recovery/backup"
 	"sierradb/sim/internal/model"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/archive/archivefs"
-	"sierradb/internal/archive/archivetest"
+	"sierradb/internal/recovery/archive/archivefs"
+	"sierradb/internal/recovery/archive/archivetest"
 	"sierradb/node"
 	"sierradb/sim/internal/model"
 	"sierradb/vfs"

@@ -3,11 +3,11 @@ package world
 import (
 	"slices"
 
-	"sierradb/core/backup"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/core/segment"
+	"sierradb/internal/recovery/backup"
 	"sierradb/sim/internal/model"
 )
 

@@ -8,10 +8,10 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core"
 	"sierradb/core/actor"
-	"sierradb/core/backup"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/ends"
+	"sierradb/internal/recovery/backup"
+	"sierradb/internal/recovery/completeness"
 	"sierradb/sim/internal/model"
 	"sierradb/vfs"
 )
@@ -29,7 +29,7 @@ func (c *revisionCheck) checkEndsOfNodes(restored *vfs.Mem) error {
 		nodes = append(nodes, s.FS)
 	}
 	err := proveRestore(restored, nodes...)
-	if errors.Is(err, ends.ErrIncomplete) {
+	if errors.Is(err, completeness.ErrIncomplete) {
 		c.Counters.Add("ends without a majority", 1)
 		return nil
 	}
@@ -45,19 +45,19 @@ func (c *revisionCheck) checkEndsOfNodes(restored *vfs.Mem) error {
 
 func proveRestore(restored vfs.FS, nodes ...vfs.FS) error {
 	var id core.Identity
-	var all []ends.Directory
+	var all []completeness.Directory
 	for _, fs := range append(nodes, restored) {
 		var err error
 		if id, _, err = core.ReadIdentity(fs); err != nil {
 			return err
 		}
-		d, err := ends.Read(fs, id)
+		d, err := completeness.Read(fs, id)
 		if err != nil {
 			return err
 		}
 		all = append(all, d)
 	}
-	return ends.Prove(restored, id, all[len(nodes)], all[:len(nodes)])
+	return completeness.Prove(restored, id, all[len(nodes)], all[:len(nodes)])
 }
 
 // A lateRequest reaches the old store after the source of the restore was taken.
@@ -185,7 +185,7 @@ func (c *splitCheck) compareProofs(old, source *vfs.Mem, lacksChange bool) error
 }
 
 // countLacking gives the entries that only the old store has to the proof of prune.
-func (c *revisionCheck) countLacking(old, source *vfs.Mem) (l ends.Lacking, _ error) {
+func (c *revisionCheck) countLacking(old, source *vfs.Mem) (l completeness.Lacking, _ error) {
 	all, oldErr := openRestored(old.Clone())
 	kept, err := openRestored(source.Clone())
 	if err := errors.Join(oldErr, err); err != nil {

@@ -8,12 +8,12 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/actor"
-	"sierradb/core/backup"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
 	"sierradb/core/segment"
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
+	"sierradb/internal/recovery/backup"
+	"sierradb/internal/recovery/inspect"
 	"sierradb/sim/internal/model"
 	"sierradb/vfs"
 )

@@ -9,10 +9,10 @@ import (
 
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
-	"sierradb/core/backup"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/recovery/backup"
 	"sierradb/sim/internal/model"
 	"sierradb/vfs"
 )

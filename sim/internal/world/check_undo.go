@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"sierradb/core/backup"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/internal/recovery/backup"
 	"sierradb/sim/internal/model"
 )
 

@@ -5,11 +5,11 @@ import (
 	"math"
 	"slices"
 
-	"sierradb/core/backup"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/group"
 	"sierradb/internal/base/progress"
-	"sierradb/node/group"
+	"sierradb/internal/recovery/backup"
 	"sierradb/sim/internal/model"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
 	"sierradb/core/segment"
+	"sierradb/internal/recovery/inspect"
 	"sierradb/sim/plan"
 	"sierradb/vfs"
 )

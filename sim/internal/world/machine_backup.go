@@ -7,10 +7,10 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/actor"
-	"sierradb/core/backup"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
 	"sierradb/core/segment"
+	"sierradb/internal/recovery/backup"
+	"sierradb/internal/recovery/inspect"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
 	"sierradb/vfs"

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"sierradb/core/event"
-	"sierradb/core/repair"
 	"sierradb/core/segment"
-	"sierradb/internal/storetest"
+	"sierradb/internal/recovery/repair"
+	"sierradb/internal/testkit/storetest"
 	"sierradb/sim/internal/model"
 	"sierradb/vfs"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"sierradb/commands/resp3"
-	"sierradb/core/varint"
+	"sierradb/internal/base/varint"
 	"sierradb/sim/internal/model"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"sierradb/internal/ends"
+	"sierradb/internal/recovery/completeness"
 )
 
 // A Restore is what the command line says about one.
@@ -81,8 +81,8 @@ func (o *Operator) makeNewCluster(p plan) (plan, error) {
 		oldEnds = append(oldEnds, line...)
 	}
 	oldFactor := 0
-	if old, err := ends.Parse(oldEnds); err == nil { // create-cluster reports the error if it matters
-		oldFactor = ends.Factor(old)
+	if old, err := completeness.Parse(oldEnds); err == nil { // create-cluster reports the error if it matters
+		oldFactor = completeness.Factor(old)
 	}
 	first := o.machines[0]
 	p.First = first.host
@@ -98,7 +98,7 @@ func (o *Operator) makeNewCluster(p plan) (plan, error) {
 	if err != nil {
 		return p, err
 	}
-	restored, err := ends.Parse([]byte(line))
+	restored, err := completeness.Parse([]byte(line))
 	if err != nil {
 		return p, fmt.Errorf("%s: the ends of %s: %w", first.host, p.New, err)
 	}

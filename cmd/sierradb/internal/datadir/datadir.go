@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
 )
 
 // HasStore reports whether a directory holds a database or a backup.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
 	"sierradb/vfs"
 )
 

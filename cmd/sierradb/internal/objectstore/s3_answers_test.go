@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
 	"sierradb/vfs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"testing"
 
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
 	"sierradb/vfs"
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"sierradb/core/actor"
-	"sierradb/internal/porttest"
+	"sierradb/internal/testkit/porttest"
 	"sierradb/vfs"
 )
 

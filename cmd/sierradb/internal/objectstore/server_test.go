@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/internal/archive/archivetest"
+	"sierradb/internal/recovery/archive/archivetest"
 )
 
 const (

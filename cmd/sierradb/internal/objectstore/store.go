@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"sierradb/core/actor"
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
 	"sierradb/vfs"
 )
 

@@ -15,9 +15,9 @@ import (
 	"sierradb/cmd/sierradb/internal/datadir"
 	"sierradb/cmd/sierradb/internal/objectstore"
 	"sierradb/core"
-	"sierradb/internal/archive"
-	"sierradb/internal/archive/archivefs"
 	"sierradb/internal/base/split"
+	"sierradb/internal/recovery/archive"
+	"sierradb/internal/recovery/archive/archivefs"
 	"sierradb/vfs"
 )
 

@@ -10,12 +10,12 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // A wrong trim takes events 0 to 10. Events 0 to 2 and 5 are erased inside it, and event 11 outside.
 func TestArchive_ErasureEndsNoUndo(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Chdir(t.TempDir())
 	var position, last string
 	since := time.Now().UnixMilli()
@@ -58,7 +58,7 @@ func TestArchive_ErasureEndsNoUndo(t *testing.T) {
 
 // A job has trimmed orders and invoices, and a customer is forgotten. The undo of the orders must end no other undo.
 func TestArchive_TwoUndosInARow(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Chdir(t.TempDir())
 	since := time.Now().UnixMilli()
 	withArchive(t, "data", func(c *client.Client) {

@@ -11,8 +11,8 @@ import (
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/objectstore"
-	"sierradb/internal/archive"
 	"sierradb/internal/health"
+	"sierradb/internal/recovery/archive"
 )
 
 func TestArchive_ServerOnASnapshot(t *testing.T) {

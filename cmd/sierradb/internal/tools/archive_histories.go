@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"sierradb/cmd/sierradb/internal/objectstore"
-	"sierradb/internal/archive"
 	"sierradb/internal/base/shell"
+	"sierradb/internal/recovery/archive"
 	"sierradb/vfs"
 )
 

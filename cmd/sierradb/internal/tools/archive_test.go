@@ -14,9 +14,9 @@ import (
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/objectstore"
-	"sierradb/internal/archive"
-	"sierradb/internal/heavy"
-	"sierradb/internal/porttest"
+	"sierradb/internal/recovery/archive"
+	"sierradb/internal/testkit/porttest"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/node"
 )
 
@@ -176,7 +176,7 @@ func TestArchive_LostObjects(t *testing.T) {
 }
 
 func TestArchive_VerifyDeleted(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Chdir(t.TempDir())
 	var position string
 	withArchive(t, "data", func(c *client.Client) {

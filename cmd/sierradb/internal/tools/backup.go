@@ -10,9 +10,9 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/datadir"
 	"sierradb/core"
-	"sierradb/core/backup"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
+	"sierradb/internal/recovery/backup"
+	"sierradb/internal/recovery/inspect"
 	"sierradb/vfs"
 )
 

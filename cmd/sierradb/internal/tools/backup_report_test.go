@@ -8,7 +8,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
-	"sierradb/core/backup"
+	"sierradb/internal/recovery/backup"
 	"sierradb/node"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sierradb/cmd/sierradb/internal/datadir"
 	"sierradb/core"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
+	"sierradb/internal/recovery/inspect"
 	"sierradb/vfs"
 )
 

@@ -19,8 +19,8 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/index"
-	"sierradb/core/inspect"
 	"sierradb/core/segment"
+	"sierradb/internal/recovery/inspect"
 )
 
 var dumpTool = tool{

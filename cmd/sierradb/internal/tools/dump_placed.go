@@ -7,8 +7,8 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
 	"sierradb/core/placement"
+	"sierradb/internal/recovery/inspect"
 	"sierradb/vfs"
 )
 

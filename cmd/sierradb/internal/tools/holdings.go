@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
-	"sierradb/core/inspect"
+	"sierradb/internal/recovery/inspect"
 )
 
 // holdings is what a node has of each bucket.

@@ -13,9 +13,9 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/archive"
-	"sierradb/internal/archive/archivefs"
 	"sierradb/internal/base/split"
+	"sierradb/internal/recovery/archive"
+	"sierradb/internal/recovery/archive/archivefs"
 	"sierradb/vfs"
 )
 

@@ -9,17 +9,17 @@ import (
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
 	"sierradb/core/segment"
-	"sierradb/internal/archive"
-	"sierradb/internal/ends"
+	"sierradb/internal/recovery/archive"
+	"sierradb/internal/recovery/completeness"
+	"sierradb/internal/recovery/inspect"
 	"sierradb/vfs"
 )
 
 // lacking is what the log entries are that only the old directory has. Each start of a server adds some, which no
 // client would miss.
 type lacking struct {
-	ends.Lacking
+	completeness.Lacking
 	buckets   []int // that have any
 	isPartial bool  // some were not read
 	bytes     int64 // that were read

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"sierradb/cmd/sierradb/internal/objectstore"
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
 	"sierradb/vfs"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
 	"sierradb/node"
 )
 

@@ -13,8 +13,8 @@ import (
 	"sierradb/cmd/sierradb/internal/datadir"
 	"sierradb/core"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
-	"sierradb/core/repair"
+	"sierradb/internal/recovery/inspect"
+	"sierradb/internal/recovery/repair"
 	"sierradb/vfs"
 )
 

@@ -10,13 +10,13 @@ import (
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/internal/base/progress"
-	"sierradb/internal/heavy"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/node"
 )
 
 // The only batch with the progress of one group is corrupt. Recovery either reads it, or finds it in the index.
 func TestRepair_AcceptedLossOfABatch(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	for _, removesIndex := range []bool{false, true} {
 		t.Chdir(t.TempDir())
 		const segment = "data/buckets/00000/0000000001.seg"

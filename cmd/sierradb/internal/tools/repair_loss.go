@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"sierradb/core/event"
-	"sierradb/core/repair"
+	"sierradb/internal/recovery/repair"
 )
 
 // givenUp is what repair --accept-loss goes on without.

@@ -10,9 +10,9 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
 	"sierradb/core/route"
 	"sierradb/core/segment"
+	"sierradb/internal/recovery/inspect"
 	"sierradb/node"
 )
 

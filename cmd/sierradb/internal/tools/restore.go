@@ -18,10 +18,10 @@ import (
 	"sierradb/cmd/sierradb/internal/datadir"
 	"sierradb/core"
 	"sierradb/core/actor"
-	"sierradb/core/backup"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
-	"sierradb/internal/archive/archivefs"
+	"sierradb/internal/recovery/archive/archivefs"
+	"sierradb/internal/recovery/backup"
+	"sierradb/internal/recovery/inspect"
 	"sierradb/vfs"
 )
 

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"sierradb/core/backup"
-	"sierradb/internal/archive"
-	"sierradb/internal/archive/archivefs"
+	"sierradb/internal/recovery/archive"
+	"sierradb/internal/recovery/archive/archivefs"
+	"sierradb/internal/recovery/backup"
 	"sierradb/vfs"
 )
 

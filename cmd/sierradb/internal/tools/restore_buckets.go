@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
-	"sierradb/core/backup"
+	"sierradb/internal/recovery/backup"
 	"sierradb/vfs"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core"
-	"sierradb/core/inspect"
-	"sierradb/internal/archive/archivefs"
+	"sierradb/internal/recovery/archive/archivefs"
+	"sierradb/internal/recovery/inspect"
 	"sierradb/vfs"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/spf13/pflag"
 
-	"sierradb/core/backup"
+	"sierradb/internal/recovery/backup"
 )
 
 // revisionFlags are the flags with which a restore undoes deletions, or ends at an earlier moment.

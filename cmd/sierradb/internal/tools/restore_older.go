@@ -7,9 +7,9 @@ import (
 
 	"sierradb/cmd/sierradb/internal/datadir"
 	"sierradb/core"
-	"sierradb/core/backup"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
+	"sierradb/internal/recovery/backup"
+	"sierradb/internal/recovery/inspect"
 )
 
 // backupsApart is how far apart the backups of a cluster may begin and still count as made at the same time.

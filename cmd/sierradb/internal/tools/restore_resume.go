@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 
 	"sierradb/cmd/sierradb/internal/objectstore"
-	"sierradb/core/backup"
-	"sierradb/internal/archive/archivefs"
+	"sierradb/internal/recovery/archive/archivefs"
+	"sierradb/internal/recovery/backup"
 	"sierradb/vfs"
 )
 

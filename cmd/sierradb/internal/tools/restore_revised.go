@@ -11,9 +11,9 @@ import (
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/datadir"
-	"sierradb/core/backup"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/internal/recovery/backup"
 )
 
 // What restore says about an undo, and about a restore to a moment.

@@ -10,10 +10,10 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
-	"sierradb/core/backup"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/internal/heavy"
+	"sierradb/internal/recovery/backup"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/node"
 )
 
@@ -168,7 +168,7 @@ func TestRestore_UndoAndUntil(t *testing.T) {
 
 // A coordinator could never read a progress that is a tombstone.
 func TestRestore_UntilDropsGroupWithoutProgress(t *testing.T) {
-	heavy.Skip(t)
+	slowtest.Skip(t)
 	t.Chdir(t.TempDir())
 	inLog := func(text string) int {
 		return strings.Count(runTool("dump", "data/buckets/00000/0000000001.seg").stdout, text)

@@ -9,7 +9,7 @@ import (
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
+	"sierradb/internal/recovery/inspect"
 )
 
 var statsTool = tool{

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
-	"sierradb/core/inspect"
+	"sierradb/internal/recovery/inspect"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
+	"sierradb/internal/recovery/inspect"
 	"sierradb/node"
 	"sierradb/vfs"
 )

@@ -5,7 +5,7 @@ import (
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core"
-	"sierradb/internal/ends"
+	"sierradb/internal/recovery/completeness"
 	"sierradb/vfs"
 )
 
@@ -21,7 +21,7 @@ func (c *statsCall) printEnds(fs vfs.FS, id core.Identity) (int, error) {
 	if c.journalCorruption != nil { // the last events may be missing, and a line would say that there were none
 		return cmdline.ExitCorruption, nil
 	}
-	d, err := ends.Read(fs, id)
+	d, err := completeness.Read(fs, id)
 	if err != nil {
 		return 0, storeError(c.dir, err)
 	}

@@ -16,8 +16,8 @@ import (
 	"sierradb/cmd/sierradb/internal/textfile"
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
-	"sierradb/internal/archive"
 	"sierradb/internal/health"
+	"sierradb/internal/recovery/archive"
 )
 
 var statusTool = tool{

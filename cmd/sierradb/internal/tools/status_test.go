@@ -13,8 +13,8 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
-	"sierradb/internal/archive/archivetest"
 	"sierradb/internal/health"
+	"sierradb/internal/recovery/archive/archivetest"
 	"sierradb/node"
 )
 

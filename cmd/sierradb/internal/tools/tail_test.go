@@ -12,7 +12,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
-	"sierradb/internal/porttest"
+	"sierradb/internal/testkit/porttest"
 	"sierradb/node"
 )
 

@@ -21,8 +21,8 @@ import (
 	"sierradb/cmd/sierradb/internal/datadir"
 	"sierradb/core"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
 	"sierradb/core/journal"
+	"sierradb/internal/recovery/inspect"
 	"sierradb/vfs"
 )
 

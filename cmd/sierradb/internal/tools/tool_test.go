@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
-	"sierradb/internal/porttest"
+	"sierradb/internal/testkit/porttest"
 	"sierradb/node"
 	"sierradb/node/tcp"
 )

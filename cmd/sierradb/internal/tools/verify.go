@@ -10,12 +10,12 @@ import (
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core"
-	"sierradb/core/backup"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
-	"sierradb/internal/archive/archivefs"
 	"sierradb/internal/base/split"
+	"sierradb/internal/recovery/archive/archivefs"
+	"sierradb/internal/recovery/backup"
+	"sierradb/internal/recovery/inspect"
 	"sierradb/vfs"
 )
 

@@ -13,10 +13,10 @@ import (
 	"sierradb/core"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
 	"sierradb/core/segment"
-	"sierradb/internal/archive"
-	"sierradb/internal/archive/archivefs"
+	"sierradb/internal/recovery/archive"
+	"sierradb/internal/recovery/archive/archivefs"
+	"sierradb/internal/recovery/inspect"
 	"sierradb/vfs"
 )
 

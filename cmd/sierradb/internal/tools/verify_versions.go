@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"sierradb/core/inspect"
-	"sierradb/internal/archive"
 	"sierradb/internal/base/split"
+	"sierradb/internal/recovery/archive"
+	"sierradb/internal/recovery/inspect"
 )
 
 // oldVersions returns where an S3 bucket with versioning may keep deleted content. It has to follow the reading of the

@@ -13,7 +13,7 @@ import (
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/objectstore"
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
 )
 
 // serveVersioned serves the directory "to" from a bucket that has old versions of some objects, one on each page. If

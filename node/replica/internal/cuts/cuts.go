@@ -9,7 +9,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/archive"
+	"sierradb/internal/recovery/archive"
 )
 
 // Log is what a cut needs of a bucket's log.

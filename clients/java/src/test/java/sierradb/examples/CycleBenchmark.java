@@ -12,7 +12,7 @@ import sierradb.client.jackson.Codecs;
 import tools.jackson.databind.json.JsonMapper;
 
 /**
- * Measures the cycle of cmd/bench, which loads an aggregate, decides and appends, with and without event types. Its
+ * Measures the cycle of dev/bench, which loads an aggregate, decides and appends, with and without event types. Its
  * argument is the address of a server.
  */
 public final class CycleBenchmark {

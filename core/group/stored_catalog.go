@@ -1,0 +1,127 @@
+package group
+
+import (
+	"math"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/internal/base/feature"
+	"sierradb/internal/base/varint"
+)
+
+// This file encodes and decodes the catalog: the settings of all groups. The settings that need a later store format
+// follow after all groups, in one extension for each group that has such settings.
+
+// FeatureOf returns the newest feature that a group uses. Releases before its format would deliver the wrong events or
+// deliver events early, and would drop the extensions when they edit the catalog.
+func FeatureOf(g *event.Group) feature.Feature {
+	switch {
+	case g.After > 0:
+		return feature.GroupAfter
+	case !g.Filter.IsSimple():
+		return feature.GroupFilter
+	case g.Revision > 0:
+		return feature.Refilter
+	}
+	return feature.Feature{}
+}
+
+// EncodeCatalog returns groups as they are stored.
+func EncodeCatalog(groups []*event.Group) []byte {
+	b := varint.Append(nil, uint64(len(groups)))
+	for _, g := range groups {
+		b = varint.AppendBytes(b, g.Name)
+		b = varint.AppendBytes(b, g.Filter.Prefix)
+		b = varint.Append(b, uint64(g.ID), uint64(g.Timeout/actor.Millisecond), uint64(g.Tries), uint64(max(g.Created, 0)))
+		b = appendTexts(b, g.Filter.Names)
+		b = varint.Append(b, uint64(len(g.Start)))
+		for _, p := range g.Start {
+			b = appendPlace(b, p)
+		}
+	}
+	for i, g := range groups {
+		if FeatureOf(g).Format > 0 {
+			b = varint.Append(b, uint64(i))
+			b = varint.AppendBytes(b, encodeExtension(g))
+		}
+	}
+	return b
+}
+
+// DecodeCatalog is the reverse of [EncodeCatalog]. The groups share no memory with b.
+func DecodeCatalog(b []byte) (groups []*event.Group, err error) {
+	d := newDecoder(b)
+	for range d.Count(1) {
+		g := &event.Group{Name: d.text()}
+		g.Filter.Prefix = d.text()
+		g.ID = uint32(d.AtMost(math.MaxUint32))
+		g.Timeout = d.millis()
+		g.Tries = int(d.AtMost(event.TriesMax))
+		g.Created = int64(d.AtMost(math.MaxInt64))
+		g.Filter.Names = d.texts()
+		slices.Sort(g.Filter.Names) // release 0.2.0 stored the names of a module's group in any order
+		for range d.Count(1) {
+			g.Start = append(g.Start, d.place())
+		}
+		if d.Bad {
+			break
+		}
+		groups = append(groups, g)
+	}
+	for len(d.Rest) > 0 && !d.Bad {
+		i := d.Uint()
+		if i >= uint64(len(groups)) || decodeExtension(d.Bytes(), groups[i]) != nil {
+			d.Fail()
+		}
+	}
+	return groups, d.err()
+}
+
+func encodeExtension(g *event.Group) []byte {
+	f := &g.Filter
+	b := varint.Append(nil, g.Revision)
+	b = appendTexts(b, f.OtherPrefixes)
+	b = appendTexts(b, f.Tags)
+	b = varint.Append(b, uint64(len(f.OtherItems)))
+	for _, item := range f.OtherItems {
+		b = appendTexts(b, item.Names)
+		b = appendTexts(b, item.Tags)
+	}
+	if g.After > 0 {
+		b = varint.Append(b, uint64(g.After/actor.Millisecond))
+	}
+	return b
+}
+
+func decodeExtension(b []byte, g *event.Group) error {
+	d := newDecoder(b)
+	f := &g.Filter
+	g.Revision = d.Uint()
+	f.OtherPrefixes = d.texts()
+	f.Tags = d.texts()
+	for range d.Count(2) {
+		f.OtherItems = append(f.OtherItems, event.FilterItem{Names: d.texts(), Tags: d.texts()})
+	}
+	if len(d.Rest) > 0 {
+		g.After = actor.Instant(d.AtMost(uint64(event.AfterMax/actor.Millisecond))) * actor.Millisecond
+	}
+	return d.err()
+}
+
+// WithoutLost returns a stored catalog without the groups whose progress is lost, and the names of these groups.
+// isLost gets the ID of a group and its ProgressStream. A nil catalog stands for a catalog that is lost.
+func WithoutLost(catalog []byte, isLost func(id uint32, stream string) bool) (_ []byte, dropped []string, _ error) {
+	if catalog == nil {
+		return EncodeCatalog(nil), nil, nil
+	}
+	groups, err := DecodeCatalog(catalog)
+	groups = slices.DeleteFunc(groups, func(g *event.Group) bool {
+		lost := isLost(g.ID, ProgressStream(g))
+		if lost {
+			dropped = append(dropped, g.Name)
+		}
+		return lost
+	})
+	return EncodeCatalog(groups), dropped, err
+}

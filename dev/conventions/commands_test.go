@@ -1,0 +1,143 @@
+package conventions_test
+
+import (
+	"fmt"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A runner is a test or a script that runs shell blocks from the text of a page.
+type runner struct {
+	file  string
+	texts []string // by which it finds its blocks; none if it runs all
+}
+
+func runBy(file string, texts ...string) runner { return runner{file, texts} }
+
+const e2e = "cmd/sierradb/e2e/"
+
+// runners has the runners of each page in docs that has shell blocks.
+var runners = map[string][]runner{
+	"guides/changes.md":   {runBy("clients/python/tests/test_changes.py", "import", "restore")},
+	"guides/embedding.md": {runBy(".ci/install", "go mod init")},
+	"guides/import-export.md": {
+		runBy(e2e+"guides_test.go", "export --framed", "import --framed", "gaps", "new.ids"),
+		runBy(e2e+"guides_linux_test.go", "psql"),
+		runBy(e2e+"analysts_test.go", "## Events for analysts"),
+	},
+	"guides/recipes.md":         {runBy(e2e + "manual_test.go")},
+	"guides/tags.md":            {runBy(e2e + "manual_test.go")},
+	"guides/tenants.md":         {runBy(e2e + "manual_test.go")},
+	"guides/testing.md":         {runBy(".ci/install", "go install")},
+	"guides/write-a-command.md": {runBy("examples/bank/page_test.go")},
+	"operating/archive.md": {
+		runBy(e2e + "recovery_pages_test.go"),
+		runBy(e2e+"operating_test.go", "aws s3api"),
+	},
+	"operating/backup-and-restore.md": {
+		runBy(e2e + "recovery_pages_test.go"),
+		runBy(e2e+"operating_test.go", "/backup/db1"),
+	},
+	"operating/cluster.md":  {runBy(e2e+"operating_test.go", "--node-index")},
+	"operating/failures.md": {runBy(e2e+"operating_test.go", "replace-node")},
+	"operating/install.md": {
+		runBy(".ci/install", "git clone", "shasum", "path/to/bin/release", "git subtree", "require=sierradb@",
+			"require=sierradb/client/clientotel", "RELEASE/server"),
+		runBy(".ci/install-java", "mvn -f clients", "install-file"),
+		runBy(".ci/containers", "docker run", "docker compose"),
+	},
+	"operating/kubernetes.md": {
+		runBy(".ci/containers", "sierradb setup", "NEW_VERSION", "sierradb-zones", "sierradb-replace"),
+	},
+	"operating/monitoring.md": {runBy(e2e + "monitoring_page_test.go")},
+	"operating/more-buckets.md": {
+		runBy(e2e + "split_linux_test.go"),
+		runBy(e2e+"testdata/procedures/for_servers.py", "$OLD"),
+	},
+	"operating/production.md": {runBy(e2e + "production_linux_test.go")},
+	"operating/running.md":    {runBy(e2e + "monitoring_page_test.go")},
+	"operating/security.md": {
+		runBy(e2e+"login_tools_test.go", "cat > users", "status db1"),
+		runBy(e2e+"production_linux_test.go", "## Change the authority"),
+	},
+	"operating/troubleshooting.md": {runBy(e2e+"operating_test.go", "pprof")},
+	"operating/upgrading.md":       {runBy(e2e+"production_linux_test.go", "ECLUSTER UPGRADE")},
+}
+
+var headingOrBlock = regexp.MustCompile("(?ms)^(## [^\n]*)$|^ *```(\\w*)\n(.*?)^ *```$")
+
+// commandFaults reports the shell blocks of a page that no runner runs. A text claims the first block that has it, and
+// a heading all blocks below it.
+func commandFaults(name, page string, runners []runner) (faults []string) {
+	var texts []string
+	runsAll := false
+	for _, r := range runners {
+		texts = append(texts, r.texts...)
+		runsAll = runsAll || len(r.texts) == 0
+	}
+	isHeadingClaimed := false
+	for _, m := range headingOrBlock.FindAllStringSubmatch(page, -1) {
+		heading, language, script := m[1], m[2], m[3]
+		firstLine, _, _ := strings.Cut(strings.TrimSpace(script), "\n")
+		before := len(texts)
+		switch {
+		case heading != "":
+			texts = slices.DeleteFunc(texts, func(text string) bool { return text == heading })
+			isHeadingClaimed = len(texts) < before
+		case slices.Contains([]string{"", "bash", "shell", "console"}, language):
+			faults = append(faults, fmt.Sprintf("%s: tests run only blocks with the language sh: %s", name, firstLine))
+		case language == "sh":
+			texts = slices.DeleteFunc(texts, func(text string) bool { return strings.Contains(script, text) })
+			if len(texts) == before && !isHeadingClaimed && !runsAll {
+				faults = append(faults, fmt.Sprintf("%s: no test in runners runs this block: %s", name, firstLine))
+			}
+		}
+	}
+	for _, text := range texts {
+		faults = append(faults, fmt.Sprintf("%s: no block has %q", name, text))
+	}
+	return faults
+}
+
+func TestConventions_CommandsOfTheManualAreRun(t *testing.T) {
+	guides, _ := filepath.Glob("docs/guides/*.md") // both patterns are valid
+	operating, _ := filepath.Glob("docs/operating/*.md")
+	for _, file := range append(guides, operating...) {
+		name := strings.TrimPrefix(filepath.ToSlash(file), "docs/")
+		if name == "operating/older-releases.md" {
+			continue // its commands need a StatefulSet or an application of 0.1.0, which no test can make
+		}
+		for _, fault := range commandFaults(name, readText(t, file), runners[name]) {
+			t.Error(fault)
+		}
+	}
+	for name, list := range runners {
+		readText(t, "docs/"+name)
+		for _, r := range list {
+			source := readText(t, r.file)
+			for _, text := range append([]string{path.Base(name)}, r.texts...) {
+				if !strings.Contains(source, strings.TrimPrefix(text, "## ")) {
+					t.Errorf("%s is said to run a block of %s, but does not mention %q", r.file, name, text)
+				}
+			}
+		}
+	}
+}
+
+func TestCommandFaults(t *testing.T) {
+	const page = "```sh\nstart\n```\n## Stop\n1. Run:\n\n    ```sh\n    start again\n    ```\n```text\nok\n```\n"
+	f := func(page string, r runner, parts ...string) {
+		t.Helper()
+		wantFault(t, page, commandFaults("x.md", page, []runner{r}), parts...)
+	}
+	f(page, runBy("x"))
+	f(page, runBy("x", "start", "again"))
+	f(page, runBy("x", "start", "## Stop"))
+	f(page, runBy("x", "start"), "no test in runners", "start again")
+	f(page, runBy("x", "start", "again", "ok"), `no block has "ok"`)
+	f("```bash\nstart\n```\n", runBy("x"), "only blocks with the language sh")
+}
