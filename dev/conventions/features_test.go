@@ -23,7 +23,7 @@ func formatRows() string {
 	for format := range segment.FormatNewest + 1 {
 		byRaises := make(map[bool][]string)
 		for _, f := range feature.All {
-			if f.Format == format && f.Release == "" {
+			if f.Format == format && "" == "" {
 				byRaises[f.Raises] = append(byRaises[f.Raises], cmp.Or(f.Manual, keywords.ReplaceAllString(f.Name, "`$0`")))
 			}
 		}

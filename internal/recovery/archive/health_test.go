@@ -147,20 +147,6 @@ func TestCondition_IsEmptyBesideAnOlderLeader(t *testing.T) {
 	r.want("", "")
 }
 
-func TestProgress_FlawIsAnErrorForAnOlderWriter(t *testing.T) {
-	f := func(asked event.ArchiveCondition, failure, want string) {
-		t.Helper()
-		p := archive.Progress{Err: failure, Verdict: archive.Verdict{Condition: event.ArchiveBroken, Flaw: "cold"}}
-		p.FitTo(&archive.Ask{State: event.ArchiveState{Condition: asked}})
-		if p.Err != want {
-			t.Errorf("the error is %q, expected %q", p.Err, want)
-		}
-	}
-	f("", "", "cold")
-	f("", "full", "full")
-	f(event.ArchiveOK, "", "")
-}
-
 func TestWarnings_AreNoErrors(t *testing.T) {
 	for _, refused := range []string{"delete log", "delete points"} {
 		r := newRig(t, 5)

@@ -81,14 +81,6 @@ type Progress struct {
 	Warnings map[event.ArchiveWarning]string
 }
 
-// FitTo reports a flaw as the error if an ask has no condition. Its point writer may be of protocol version 7, which
-// ignores verdicts.
-func (p *Progress) FitTo(a *Ask) {
-	if a.State.Condition == "" && p.Err == "" {
-		p.Err = p.Flaw
-	}
-}
-
 // A Report goes from a node to the point writer.
 type Report struct {
 	Wanted int64 // if not 0, the node is about to stop, and waits for a point with this tick

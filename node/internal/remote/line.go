@@ -62,12 +62,7 @@ func (l *line) transmit(env *actor.Env, p wire.Packet) {
 	p.Missing = l.lacks()
 	l.untaken = 0
 	b := wire.AppendPacket(append(make([]byte, 0, len(p.Body)+48), l.kind...), &p)
-	env.Send(actor.Send{Node: l.node, To: l.to, Body: b, Bulk: true, Since: wire.Placing})
-}
-
-// peerReads reports whether the other side knows a version of the protocol.
-func (l *line) peerReads(env *actor.Env, version uint8) bool {
-	return int(l.node) < len(env.Peers) && env.Peers[l.node] >= version
+	env.Send(actor.Send{Node: l.node, To: l.to, Body: b, Bulk: true})
 }
 
 // lacks reports whether a packet of the other side is missing.

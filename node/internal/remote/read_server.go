@@ -259,9 +259,7 @@ func (rs *ReadServer) lookedUp(env *actor.Env, l *replica.Lookup) {
 	m.Format = l.Format
 	m.Purged, m.Erased = l.Purged, l.Erased
 	m.Lost = l.Lost
-	if node := int(req.inbound.node); node < len(env.Peers) && env.Peers[node] >= wire.OrderingReads {
-		m.Applied = l.Applied
-	}
+	m.Applied = l.Applied
 	if l.Behind != nil {
 		m.Behind = *l.Behind
 	}
@@ -282,7 +280,7 @@ func (req *request) takeFetch(env *actor.Env, f *feed.Fetch) *request {
 	req.reply.FetchErr = f.Err
 	req.reply.FetchBehind = f.Behind
 	req.reply.Broken = f.Broken
-	if f.Applied != nil && req.inbound.peerReads(env, wire.LogPoints) {
+	if f.Applied != nil {
 		req.reply.Fetched, req.reply.MayOutlastPage = f.Applied.Point, f.Applied.MayOutlastPage
 	}
 	return req

@@ -8,7 +8,6 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/base/logpoint"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -181,9 +180,6 @@ func (r *Reader) askOf(id uint64, q *question) *wire.Ask {
 
 // say adds an ask to the next packet.
 func (r *Reader) say(env *actor.Env, a *wire.Ask) {
-	if !r.line.peerReads(env, wire.LogPoints) {
-		a.ReadIndex = logpoint.Point{}
-	}
 	r.isAwaited = r.isAwaited || a.ID != 0 // only the end of a subscriber has no id
 	r.asks = wire.AppendItem(r.asks, wire.AppendAsk(r.room[:0], a))
 	if len(r.asks) >= packetBytes {

@@ -153,10 +153,6 @@ func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
 	l.Format = m.Format
 	l.Purged, l.Erased = m.Purged, m.Erased
 	l.Lost = m.Lost
-	if l.Resume && errors.Is(l.Err, event.ErrWrongPosition) && !r.line.peerReads(env, wire.Resuming) {
-		l.Err = fmt.Errorf("%w: bucket %d is read on node %d, whose release lacks RESUME: upgrade that node, "+
-			"or begin with FROM 0", event.ErrWrongPosition, r.o.Bucket, r.line.node)
-	}
 	clear(l.Positions)
 	l.Positions = l.Positions[:0]
 	switch {

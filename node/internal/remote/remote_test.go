@@ -3,14 +3,12 @@ package remote
 import (
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
-	"sierradb/internal/base/logpoint"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -250,19 +248,6 @@ func TestReader_PassesResumeOn(t *testing.T) {
 	}
 }
 
-func TestReader_NamesAHostThatCannotResume(t *testing.T) {
-	for version, named := range map[uint8]bool{wire.Resuming - 1: true, wire.Resuming: false} {
-		r := newRig()
-		r.here.Peers = actor.Versions{wire.Version, version, version}
-		l := r.subscribe()
-		l.Resume = true
-		r.roundTrip(event.ErrWrongPosition)
-		if !errors.Is(l.Err, event.ErrWrongPosition) || strings.Contains(l.Err.Error(), "upgrade that node") != named {
-			t.Errorf("with a host of version %d: %v", version, l.Err)
-		}
-	}
-}
-
 // offsetsAfterRestart returns the events that a subscriber gets when two lives of a read server have answered its first
 // packet, and the second has found more events.
 func offsetsAfterRestart() []int64 {
@@ -484,19 +469,6 @@ func TestReader_EndsASubscriberWithTheNextPacketOrTick(t *testing.T) {
 		r.toReadServer()
 		if got := r.there.Out.Tells; len(got) == 0 || got[0].Ev.Kind != feed.Unsubscribe {
 			t.Errorf("after a %s the replica is told %v, want the end of the subscriber", name, got)
-		}
-	}
-}
-
-func TestReader_SendsAReadIndexOnlyToANodeThatReadsIt(t *testing.T) {
-	point := logpoint.Point{Term: 2, Leader: 11, Index: 7}
-	for version, want := range map[uint8]logpoint.ReadIndex{wire.LogPoints - 1: {}, wire.LogPoints: {Point: point}} {
-		r := newRig()
-		r.here.Peers = actor.Versions{wire.Version, version, version}
-		r.lookUp().SetReadIndex(logpoint.ReadIndex{Point: point, Tick: 100})
-		r.toReadServer()
-		if got := r.there.Out.Tells[0].Ev.Body.(*replica.Lookup).ReadIndex(); got != want {
-			t.Errorf("the replica of version %d gets %v, want %v", version, got, want)
 		}
 	}
 }
