@@ -36,7 +36,7 @@ import (
 
 // Version is the version of the program. It must be raised before the first change of a command after a release, which
 // .ci/compat checks.
-const Version = "0.11.0"
+const Version = "0.12.0"
 
 // DB is a database that this process serves: real files, actors on goroutines,
 // no listener. The server puts its listener on top (node/tcp); a program that

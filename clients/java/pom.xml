@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>sierradb</groupId>
   <artifactId>sierradb-client</artifactId>
-  <version>0.11.0</version>
+  <version>0.12.0</version>
   <name>SierraDB client</name>
   <description>The Java client for the event store SierraDB</description>
   <licenses>

@@ -12,7 +12,7 @@
   <version>1</version>
 
   <dependencies>
-    <dependency><groupId>sierradb</groupId><artifactId>sierradb-client</artifactId><version>0.11.0</version></dependency>
+    <dependency><groupId>sierradb</groupId><artifactId>sierradb-client</artifactId><version>0.12.0</version></dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-starter-webmvc</artifactId>
