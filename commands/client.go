@@ -6,6 +6,7 @@ import (
 
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // Client is the CLIENT module: it names, lists and closes connections.
@@ -63,7 +64,7 @@ type client struct {
 
 	req       event.Query // of LIST, CONSUMERS and KILL
 	listed    listFilter
-	kill      event.ClientFilter
+	kill      status.ClientFilter
 	byAddress bool // KILL has nothing but an address
 }
 
@@ -143,11 +144,12 @@ func (c *client) Run(call *Call) {
 		return
 	case "LIST", "CONSUMERS":
 		c.req.Kind = event.ListClients
+		c.req.Status = new(status.ClientsRequest)
 		call.Query(&c.req)
 		return
 	case "KILL":
 		c.req.Kind = event.KillClients
-		c.req.Kill = &c.kill
+		c.req.Status = &status.ClientsRequest{Kill: &c.kill}
 		c.kill.NotID = conn.ID
 		call.Query(&c.req)
 		return

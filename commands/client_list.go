@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // The subcommands of CLIENT that concern other connections: LIST, CONSUMERS and KILL.
@@ -32,7 +32,7 @@ func (f *listFilter) parse(a *Args) {
 	}
 }
 
-func (f *listFilter) selects(c *event.Client) bool {
+func (f *listFilter) selects(c *status.Client) bool {
 	kind := "NORMAL"
 	if len(c.Subscriptions) > 0 {
 		kind = "PUBSUB"
@@ -72,13 +72,14 @@ func (c *client) parseKill(a *Args) {
 			a.Choice("answer", Keywords{"YES"})
 		}
 	}
-	if a.err == nil && !a.More() && c.kill == (event.ClientFilter{}) {
+	if a.err == nil && !a.More() && c.kill == (status.ClientFilter{}) {
 		a.badUsage("missing ID, ADDR or USER")
 	}
 }
 
 func (c *client) Done(call *Call) {
-	switch clients := c.req.Clients; {
+	answer := status.ClientsOf(&c.req)
+	switch clients := answer.Clients; {
 	case call.Failed(c.req.Err):
 	case c.sub == "LIST":
 		var text []byte
@@ -96,7 +97,7 @@ func (c *client) Done(call *Call) {
 		call.Bulk(text)
 	case c.sub == "CONSUMERS":
 		text := appendConsumers(nil, clients, "connected", call.Env().Now)
-		call.Bulk(appendConsumers(text, c.req.Reconnecting, "reconnecting", call.Env().Now))
+		call.Bulk(appendConsumers(text, answer.Reconnecting, "reconnecting", call.Env().Now))
 	case !c.byAddress:
 		call.Int(int64(len(clients)))
 	case len(clients) == 0:
@@ -109,7 +110,7 @@ func (c *client) Done(call *Call) {
 }
 
 // appendClient appends the fields of a connection, which are named as in Redis.
-func appendClient(b []byte, c *event.Client, now actor.Instant) []byte {
+func appendClient(b []byte, c *status.Client, now actor.Instant) []byte {
 	flags := "N"
 	if c.ReadOnly {
 		flags = "r"
@@ -133,7 +134,7 @@ func (s *Session) appendWork(b []byte, id uint32) []byte {
 const workFieldsSize = 200
 
 // appendConsumers appends a line for each client that is a consumer.
-func appendConsumers(b []byte, clients []event.Client, state string, now actor.Instant) []byte {
+func appendConsumers(b []byte, clients []status.Client, state string, now actor.Instant) []byte {
 	for i := range clients {
 		if c := &clients[i]; c.IsConsumer() {
 			b = fmt.Appendf(b, "id=%d addr=%s name=%s user=%s idle=%d lag=%d stalled=%d state=%s\n",
@@ -144,7 +145,7 @@ func appendConsumers(b []byte, clients []event.Client, state string, now actor.I
 }
 
 // clientListSize returns the most bytes that the reply to LIST or CONSUMERS takes.
-func clientListSize(clients []event.Client) (n int) {
+func clientListSize(clients []status.Client) (n int) {
 	const namesAndNumbers = 160
 	for i := range clients {
 		c := &clients[i]

@@ -3,6 +3,7 @@ package commands
 import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 )
 
 // ECluster is the ECLUSTER module: it says how the nodes of the cluster are and who leads, and changes it.
@@ -98,17 +99,17 @@ var clusterRecords = map[string]struct {
 }
 
 func (c *ecluster) Parse(a *Args) error {
-	*c = ecluster{query: event.Query{Selection: event.Selection{Kind: event.SurveyCluster}, Prompt: true}}
+	*c = ecluster{query: promptSurvey()}
 	if a.More() {
 		c.sub = a.subcommand(eclusterSubs)
 		if kind, changes := clusterChanges[c.sub]; changes {
-			c.query.Kind, c.query.Change = event.ChangeCluster, parseChange(a, kind)
+			c.query.Kind, c.query.Status = event.ChangeCluster, &status.ChangeRequest{Change: parseChange(a, kind)}
 		}
 		if record, appends := clusterRecords[c.sub]; appends {
-			c.query.Kind, c.query.Deletion = event.Delete, &event.Deletion{Kind: record.kind}
+			c.query = event.Query{Selection: event.Selection{Kind: event.Delete}, Deletion: &event.Deletion{Kind: record.kind}}
 		}
 		if c.sub == "READERS" {
-			c.query = event.Query{Selection: event.Selection{Kind: event.ListClients}, AllNodes: true}
+			c.query.Kind, c.query.Status = event.ListClients, &status.ClientsRequest{AllNodes: true}
 		}
 		if c.sub == "ACCEPT-LOSS" {
 			c.query.Kind = event.AcceptLoss
@@ -117,26 +118,31 @@ func (c *ecluster) Parse(a *Args) error {
 	return a.End()
 }
 
+// promptSurvey returns a query for the state of the cluster that does not wait for a slow bucket.
+func promptSurvey() event.Query {
+	return event.Query{Selection: event.Selection{Kind: event.SurveyCluster}, Status: &status.Survey{Prompt: true}}
+}
+
 func (c *ecluster) Run(call *Call) { call.Query(&c.query) }
 
 func (c *ecluster) Done(call *Call) {
 	switch q := &c.query; {
 	case call.Failed(q.Err):
 	case c.sub == "STATE":
-		replyCluster(call, q.Cluster)
+		replyCluster(call, status.SurveyOf(q).Cluster)
 	case c.sub == "CLIENTS":
-		replyBusiest(call, q.Cluster)
+		replyBusiest(call, status.SurveyOf(q).Cluster)
 	case c.sub == "READERS":
-		replyReaders(call, q.Readers)
+		replyReaders(call, status.ClientsOf(q).Readers)
 	case q.Kind == event.AcceptLoss:
-		replyAccepted(call, q.Cluster)
+		replyAccepted(call, status.SurveyOf(q).Cluster)
 	case q.Deletion != nil:
 		tell(call, q.Deletion, "ECLUSTER "+c.sub, "", clusterRecords[c.sub].what)
 		call.OK()
-	case q.Change == nil:
-		replyLines(call, clusterLines(q.Cluster))
-	case q.Change.Kind == placement.Abandon:
-		replyLines(call, recoveryLines(q.Change.Nodes, q.Recovered))
+	case q.Kind == event.SurveyCluster:
+		replyLines(call, clusterLines(status.SurveyOf(q).Cluster))
+	case status.ChangeOf(q).Change.Kind == placement.Abandon:
+		replyLines(call, recoveryLines(status.ChangeOf(q).Change.Nodes, status.ChangeOf(q).Recovered))
 	default:
 		call.Simple("OK")
 	}

@@ -7,13 +7,13 @@ import (
 	"strings"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/base/shell"
 )
 
 // What ECLUSTER says about the archive.
 
-func replyArchive(call *Call, a *event.ArchiveState) {
+func replyArchive(call *Call, a *status.ArchiveState) {
 	call.Map(8)
 	call.Simple("age_ms")
 	call.Int(int64(a.Age / actor.Millisecond))
@@ -41,22 +41,22 @@ func replyArchive(call *Call, a *event.ArchiveState) {
 	}
 }
 
-func warningKinds(a *event.ArchiveState) []event.ArchiveWarning {
-	return slices.DeleteFunc(event.ArchiveWarnings(), func(kind event.ArchiveWarning) bool {
+func warningKinds(a *status.ArchiveState) []status.ArchiveWarning {
+	return slices.DeleteFunc(status.ArchiveWarnings(), func(kind status.ArchiveWarning) bool {
 		return a.Warnings[kind] == ""
 	})
 }
 
 // archiveSummary gives no age for an archive that may not be restorable, since a low one would look like health.
-func archiveSummary(a *event.ArchiveState) string {
+func archiveSummary(a *status.ArchiveState) string {
 	switch a.Condition {
-	case event.ArchiveFilling:
+	case status.ArchiveFilling:
 		return fmt.Sprintf("filling, %d %% shipped, can't be restored yet", int(100*a.ShippedRatio()))
-	case event.ArchiveUnknown:
+	case status.ArchiveUnknown:
 		return "unknown whether it can be restored"
-	case event.ArchiveRival:
+	case status.ArchiveRival:
 		return "rival, another server writes this store too"
-	case event.ArchiveBroken:
+	case status.ArchiveBroken:
 		return "broken, can't be restored"
 	default:
 		return shortTime(a.Age) + " old"
@@ -64,7 +64,7 @@ func archiveSummary(a *event.ArchiveState) string {
 }
 
 // archiveLines describe the archive, if there is one. Its error is among the advice.
-func archiveLines(a *event.ArchiveState) []string {
+func archiveLines(a *status.ArchiveState) []string {
 	if a == nil {
 		return nil
 	}
@@ -73,7 +73,7 @@ func archiveLines(a *event.ArchiveState) []string {
 	if own != "" {
 		line += ", in the directory " + own
 	}
-	if a.Err != "" && a.Condition != event.ArchiveRival {
+	if a.Err != "" && a.Condition != status.ArchiveRival {
 		line += ", failing"
 	}
 	lines := []string{line}
@@ -85,7 +85,7 @@ func archiveLines(a *event.ArchiveState) []string {
 	}
 	lines = append(lines, "note: backup.to also has other archives of this store, which another server may still "+
 		"be writing: "+strings.Join(others, " and "))
-	if a.Condition == event.ArchiveOK && a.Err == "" {
+	if a.Condition == status.ArchiveOK && a.Err == "" {
 		lines = append(lines, fmt.Sprintf("note: once no trim needs an undo, this command checks whether the first "+
 			"of them is still needed: sierradb prune --keep %s %s", own, others[0]))
 	}
@@ -93,7 +93,7 @@ func archiveLines(a *event.ArchiveState) []string {
 }
 
 // archiveNames returns the archive and the others of its store as arguments for the tools.
-func archiveNames(a *event.ArchiveState) (own string, others []string) {
+func archiveNames(a *status.ArchiveState) (own string, others []string) {
 	word := func(name string) string { return printable(shell.Word(name)) }
 	names := a.OtherLocations
 	if len(names) == 0 {

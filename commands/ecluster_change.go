@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 )
 
 // The subcommands of ECLUSTER that change the cluster.
@@ -42,7 +42,7 @@ func parseFactor(a *Args) int {
 }
 
 // recoveryLines say what RECOVER has done, and what that has cost.
-func recoveryLines(nodes []int, recovered []event.Recovery) (lines []string) {
+func recoveryLines(nodes []int, recovered []status.Recovery) (lines []string) {
 	if len(nodes) > 0 {
 		lines = append(lines, "removed: "+numbered("node", nodes)+"; a machine can join again with an empty directory")
 	}

@@ -9,6 +9,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 )
 
 func TestECluster_Changes(t *testing.T) {
@@ -61,7 +62,7 @@ func TestECluster_ChangesNeedAdmin(t *testing.T) {
 
 func TestECluster_RecoverNamesTheLoss(t *testing.T) {
 	h := newHarness(t, Builtin(), newFakeStore(), Options{})
-	h.store.recovered = []event.Recovery{
+	h.store.recovered = []status.Recovery{
 		{Bucket: 1, Node: 4, Events: 90, Reported: 97}, {Bucket: 3, Events: 1, Reported: 1},
 	}
 	want := `*4
@@ -77,8 +78,8 @@ func TestECluster_RecoverNamesTheLoss(t *testing.T) {
 
 // drainingCluster has removed node 1, and moves the replica of bucket 1 from node 2 to node 4, which has a quarter of
 // it.
-func drainingCluster() *event.Cluster {
-	c := &event.Cluster{Node: 4, RepairAfter: 600 * actor.Second, Map: &placement.Map{
+func drainingCluster() *status.Cluster {
+	c := &status.Cluster{Node: 4, RepairAfter: 600 * actor.Second, Map: &placement.Map{
 		Number: 9, Factor: 3,
 		Nodes: []placement.Node{
 			{State: placement.Active}, {State: placement.Removed}, {State: placement.Draining}, {State: placement.Active},
@@ -89,23 +90,23 @@ func drainingCluster() *event.Cluster {
 		},
 	}}
 	voter := func(node int) placement.Member { return placement.Member{Node: node, Role: placement.Voter} }
-	c.Leaders = []event.Leadership{
-		{Leader: 0, Followers: []event.Follower{{Node: 3}, {Node: 4}}},
-		{Leader: 3, Followers: []event.Follower{{Node: 0}, {Node: 2}, {Node: 4, Behind: 900, For: 40 * actor.Second}}},
+	c.Leaders = []status.Leadership{
+		{Leader: 0, Followers: []status.Follower{{Node: 3}, {Node: 4}}},
+		{Leader: 3, Followers: []status.Follower{{Node: 0}, {Node: 2}, {Node: 4, Behind: 900, For: 40 * actor.Second}}},
 	}
 	members := [][]placement.Member{{voter(0), voter(3), voter(4)}, {voter(0), voter(2), voter(3), {Node: 4}}}
 	for range c.Map.Nodes {
-		n := event.NodeState{Condition: event.Up, Version: "1", Free: 1 << 40}
+		n := status.NodeState{Condition: status.Up, Version: "1", Free: 1 << 40}
 		for b := range members {
-			n.Buckets = append(n.Buckets, event.BucketState{
+			n.Buckets = append(n.Buckets, status.BucketState{
 				Served: true, Ordered: true, Format6: true, Format: 7, Leadership: c.Leaders[b], Members: members[b],
 				Bytes: 4 << 20, Events: 10,
 			})
 		}
 		c.Nodes = append(c.Nodes, n)
 	}
-	c.Nodes[1] = event.NodeState{Gone: true}
-	c.Nodes[2].Buckets[0] = event.BucketState{Served: true, Ordered: true, Format6: true, Format: 7, Absent: true}
+	c.Nodes[1] = status.NodeState{Gone: true}
+	c.Nodes[2].Buckets[0] = status.BucketState{Served: true, Ordered: true, Format6: true, Format: 7, Absent: true}
 	c.Nodes[4].Buckets[1].Bytes, c.Nodes[4].Buckets[1].Voteless = 1<<20, true
 	return c
 }
@@ -143,7 +144,7 @@ bucket 1: led by node 3 for 0s, assigned to nodes 0, 3, 4; node 4 takes over the
 
 // TestECluster_AdviceCanBeFollowed: DRAIN is refused where no node could take the replicas, so it is not advised there.
 func TestECluster_AdviceCanBeFollowed(t *testing.T) {
-	f := func(change func(c *event.Cluster), want string) {
+	f := func(change func(c *status.Cluster), want string) {
 		t.Helper()
 		c := drainingCluster()
 		change(c)
@@ -151,39 +152,39 @@ func TestECluster_AdviceCanBeFollowed(t *testing.T) {
 			t.Errorf("got\n%s\nwant at the end: %s", strings.Join(lines, "\n"), want)
 		}
 	}
-	lose := func(c *event.Cluster) {
-		c.Nodes[4].Condition, c.Nodes[4].Silent, c.Node = event.Lost, 60*actor.Second, 0
+	lose := func(c *status.Cluster) {
+		c.Nodes[4].Condition, c.Nodes[4].Silent, c.Node = status.Lost, 60*actor.Second, 0
 	}
 	f(lose, "start node 4 again; if its disk is lost, add a new node, and then send ECLUSTER DRAIN 4")
-	f(func(c *event.Cluster) {
+	f(func(c *status.Cluster) {
 		lose(c)
 		c.Map = nil
 	}, "start node 4 again; if its disk is lost, see Replace a node in docs/operating/failures.md")
-	f(func(c *event.Cluster) {
+	f(func(c *status.Cluster) {
 		lose(c)
 		c.Nodes[4].Refused, c.Nodes[4].Reason = true, "the secrets differ"
 	}, "node 4 is running, but can't connect with node 0: the secrets differ")
-	f(func(c *event.Cluster) {
+	f(func(c *status.Cluster) {
 		lose(c)
 		c.Map.Nodes[2].State = placement.Active
 	}, "start node 4 again; otherwise its replicas are rebuilt on other nodes in 9m0s, or at once after ECLUSTER DRAIN 4")
-	f(func(c *event.Cluster) {
+	f(func(c *status.Cluster) {
 		lose(c)
 		c.Map.Nodes[2].State = placement.Active
 		c.Nodes[4].Successor, c.Nodes[4].HasSuccessor = 3, true
 	}, "node 3 runs at the address of node 4: if that machine has a new disk, send ECLUSTER DRAIN 4, and then "+
 		"ECLUSTER REMOVE 4. Otherwise start node 4 again")
-	f(func(c *event.Cluster) {
-		c.Map.Nodes[1].State, c.Nodes[1] = placement.Joining, event.NodeState{Silent: 60 * actor.Second}
+	f(func(c *status.Cluster) {
+		c.Map.Nodes[1].State, c.Nodes[1] = placement.Joining, status.NodeState{Silent: 60 * actor.Second}
 	}, "node 1 is joining, but does not report: read its log, or remove it with ECLUSTER REMOVE 1")
-	f(func(c *event.Cluster) {
-		c.Map.Nodes[1].State, c.Nodes[1] = placement.Draining, event.NodeState{Condition: event.Stopped}
+	f(func(c *status.Cluster) {
+		c.Map.Nodes[1].State, c.Nodes[1] = placement.Draining, status.NodeState{Condition: status.Stopped}
 	}, "node 1 is drained: move its clients to other nodes, and remove it with ECLUSTER REMOVE 1")
 }
 
 // TestECluster_RecoverNeedsALostQuorum: an election under overload is no reason to give up a node's events.
 func TestECluster_RecoverNeedsALostQuorum(t *testing.T) {
-	f := func(want string, change func(nodes []event.NodeState)) {
+	f := func(want string, change func(nodes []status.NodeState)) {
 		t.Helper()
 		c := clusterInZones("   ", 0, 1, 2)
 		c.Leaders[0].Leader, c.Leaders[0].For = -1, 2*waitsLong
@@ -194,17 +195,17 @@ func TestECluster_RecoverNeedsALostQuorum(t *testing.T) {
 			t.Errorf("want %q in\n%s", want, text)
 		}
 	}
-	f("a majority of their voters is up", func([]event.NodeState) {})
-	f("a majority of their voters is up", func(n []event.NodeState) { n[1].Condition = event.Lost })
-	f("RECOVER 1 2 resumes", func(n []event.NodeState) { n[1].Condition, n[2].Condition = event.Lost, event.Lost })
-	f("RECOVER without arguments", func(n []event.NodeState) {
+	f("a majority of their voters is up", func([]status.NodeState) {})
+	f("a majority of their voters is up", func(n []status.NodeState) { n[1].Condition = status.Lost })
+	f("RECOVER 1 2 resumes", func(n []status.NodeState) { n[1].Condition, n[2].Condition = status.Lost, status.Lost })
+	f("RECOVER without arguments", func(n []status.NodeState) {
 		n[1].Buckets[0].Voteless, n[2].Buckets[0].Voteless = true, true
 	})
 }
 
 func TestECluster_CommitTimesAhead(t *testing.T) {
-	c := clusterOfOne([]event.BucketState{
-		{CommitsAhead: 5000}, {CommitsAhead: 120_000}, {CommitsAhead: 1 << 30, Clock: event.ClockBehind},
+	c := clusterOfOne([]status.BucketState{
+		{CommitsAhead: 5000}, {CommitsAhead: 120_000}, {CommitsAhead: 1 << 30, Clock: status.ClockBehind},
 	})
 	lines := clusterLines(c)
 	last := lines[len(lines)-1]

@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"slices"
 
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // replyBusiest answers ECLUSTER CLIENTS.
-func replyBusiest(call *Call, c *event.Cluster) {
+func replyBusiest(call *Call, c *status.Cluster) {
 	type row struct {
 		node int
-		event.BusyClient
+		status.BusyClient
 	}
 	var rows []row
 	for node := range c.Nodes {
@@ -45,7 +45,7 @@ func replyBusiest(call *Call, c *event.Cluster) {
 }
 
 // limitOf names the limits of the users file that a client has met lately, or returns "".
-func limitOf(c *event.BusyClient) string {
+func limitOf(c *status.BusyClient) string {
 	switch {
 	case c.IsRefused && c.IsDelayed:
 		return "connections,rate"

@@ -4,11 +4,11 @@ import (
 	"fmt"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // stateAge returns the age of the oldest state that a survey has of the node's own buckets; 0: all have answered.
-func stateAge(buckets []event.BucketState) (age actor.Instant) {
+func stateAge(buckets []status.BucketState) (age actor.Instant) {
 	for i := range buckets {
 		age = max(age, buckets[i].Age)
 	}
@@ -16,7 +16,7 @@ func stateAge(buckets []event.BucketState) (age actor.Instant) {
 }
 
 // lateLines say which buckets of the answering node are shown as they were.
-func lateLines(c *event.Cluster) (lines []string) {
+func lateLines(c *status.Cluster) (lines []string) {
 	own := c.Nodes[c.Node].Buckets
 	var busy, hung []int
 	for b := range own {

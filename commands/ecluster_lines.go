@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 )
 
 // clusterLines describes a cluster for people: a line in all, one for each node and one for each
 // bucket. All are printable ASCII.
-func clusterLines(c *event.Cluster) []string {
+func clusterLines(c *status.Cluster) []string {
 	lines := []string{fmt.Sprintf("nodes up: %d of %d, buckets with a leader: %d of %d, as node %d sees it",
 		nodesUp(c), c.Size(), len(c.Leaders)-ledBy(c, -1), len(c.Leaders), c.Node)}
 	for format := newestFormat; format >= 6; format-- {
@@ -22,7 +22,7 @@ func clusterLines(c *event.Cluster) []string {
 			break
 		}
 	}
-	if slices.ContainsFunc(c.Nodes, func(n event.NodeState) bool { return isOlder(c, &n) }) {
+	if slices.ContainsFunc(c.Nodes, func(n status.NodeState) bool { return isOlder(c, &n) }) {
 		lines[0] += "; an upgrade is in progress"
 	}
 	outlook := c.Outlook()
@@ -49,7 +49,7 @@ func clusterLines(c *event.Cluster) []string {
 }
 
 // oldIndexLines say which nodes still rebuild their index after an upgrade.
-func oldIndexLines(c *event.Cluster) []string {
+func oldIndexLines(c *status.Cluster) []string {
 	var nodes []int
 	files := 0
 	for i := range c.Nodes {
@@ -78,7 +78,7 @@ const newestFormat = len(formatLacks)
 
 // formatLines say what a store of an older format lacks. That is no advice, since an operator may want to keep the
 // way back to an earlier release.
-func formatLines(c *event.Cluster) []string {
+func formatLines(c *status.Cluster) []string {
 	format, ends := "a format before 5", "ends that for new events"
 	lacks := "erasing an event may leave a checksum of its content"
 	if len(c.Leaders) > 1 {
@@ -104,7 +104,7 @@ func formatLines(c *event.Cluster) []string {
 		what, format, lacks, ends)}
 }
 
-func replicasLine(c *event.Cluster, outlook *event.Outlook) string {
+func replicasLine(c *status.Cluster, outlook *status.Outlook) string {
 	line := fmt.Sprintf("replication factor: %d; ", c.Map.Factor)
 	if c.Map.Factor == 1 {
 		line = "replication factor: 1, so a lost disk loses events; "
@@ -131,7 +131,7 @@ func replicasLine(c *event.Cluster, outlook *event.Outlook) string {
 }
 
 // roleText says what a node has in a cluster with a map.
-func roleText(c *event.Cluster, node int, outlook *event.Outlook) string {
+func roleText(c *status.Cluster, node int, outlook *status.Outlook) string {
 	if !c.Map.Known() {
 		return ""
 	}
@@ -149,33 +149,33 @@ func roleText(c *event.Cluster, node int, outlook *event.Outlook) string {
 	return text
 }
 
-func nodeLine(c *event.Cluster, node int, outlook *event.Outlook) string {
+func nodeLine(c *status.Cluster, node int, outlook *status.Outlook) string {
 	n := &c.Nodes[node]
 	line := fmt.Sprintf("node %d: ", node)
 	switch n.Condition {
-	case event.Unheard:
+	case status.Unheard:
 		return line + fmt.Sprintf("no contact since node %d started %s ago",
 			c.Node, shortTime(n.Heard)) + inParentheses(n.Reason) + zoneText(c, node) + roleText(c, node, outlook)
-	case event.Up:
+	case status.Up:
 		line += fmt.Sprintf("up for %s, leads %d of %d buckets", shortTime(n.Up+n.Heard), ledBy(c, node), len(c.Leaders))
 		if n.Reason != "" {
 			line += fmt.Sprintf(", but node %d can't reach it", c.Node) + inParentheses(n.Reason)
 		}
-	case event.Lost:
+	case status.Lost:
 		line += fmt.Sprintf("unreachable, last contact %s ago", shortTime(n.Heard)) + inParentheses(n.Reason)
 	default:
 		line += fmt.Sprintf("%s, last contact %s ago", n.Condition, shortTime(n.Heard)) + inParentheses(n.Reason)
 	}
 	line += zoneText(c, node) + roleText(c, node, outlook)
-	if n.Condition == event.Up && n.Free > 0 {
+	if n.Condition == status.Up && n.Free > 0 {
 		line += ", " + sizeText(n.Free) + " free"
 	}
 	if n.Address != "" {
 		line += ", clients connect to " + n.Address
 	}
-	if ahead := c.Ahead(node); ahead > event.ClockOffMax {
+	if ahead := c.Ahead(node); ahead > status.ClockOffMax {
 		line += ", its clock is " + shortTime(ahead) + " ahead"
-	} else if -ahead > event.ClockOffMax {
+	} else if -ahead > status.ClockOffMax {
 		line += ", its clock is " + shortTime(-ahead) + " behind"
 	}
 	if n.Users != "" {
@@ -194,13 +194,13 @@ func nodeLine(c *event.Cluster, node int, outlook *event.Outlook) string {
 }
 
 // isOlder says whether a node that is known speaks an older version of the protocol between nodes than another one.
-func isOlder(c *event.Cluster, n *event.NodeState) bool {
-	return n.Condition != event.Unheard && slices.ContainsFunc(c.Nodes, func(o event.NodeState) bool {
+func isOlder(c *status.Cluster, n *status.NodeState) bool {
+	return n.Condition != status.Unheard && slices.ContainsFunc(c.Nodes, func(o status.NodeState) bool {
 		return n.Speaks < o.Speaks
 	})
 }
 
-func bucketLine(c *event.Cluster, bucket int) string {
+func bucketLine(c *status.Cluster, bucket int) string {
 	l := &c.Leaders[bucket]
 	line := fmt.Sprintf("bucket %d: led by node %d for %s", bucket, l.Leader, shortTime(l.For))
 	if l.Leader < 0 {
@@ -263,7 +263,7 @@ var moveReasons = [...]string{
 }
 
 // placeText says which nodes a bucket is assigned to, and what moves.
-func placeText(c *event.Cluster, bucket int) string {
+func placeText(c *status.Cluster, bucket int) string {
 	if !c.Map.Known() {
 		return ""
 	}
@@ -280,7 +280,7 @@ func placeText(c *event.Cluster, bucket int) string {
 	return text + progressText(c, bucket, move.To)
 }
 
-func progressText(c *event.Cluster, bucket, node int) string {
+func progressText(c *status.Cluster, bucket, node int) string {
 	done, all := c.Progress(bucket, node)
 	return fmt.Sprintf(": %s of %s", sizeText(done), sizeText(all))
 }

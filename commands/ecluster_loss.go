@@ -3,15 +3,15 @@ package commands
 import (
 	"fmt"
 
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // Buckets that wait for a node which may have the only copy of acknowledged events, and ECLUSTER ACCEPT-LOSS.
 
 // waitingNodes returns the nodes that are up, and have buckets that are Waiting.
-func waitingNodes(c *event.Cluster) (nodes []int) {
+func waitingNodes(c *status.Cluster) (nodes []int) {
 	for i := range c.Nodes {
-		if buckets, _ := event.WaitingBuckets(c.Nodes[i].Buckets); len(buckets) > 0 && c.Nodes[i].Condition == event.Up {
+		if buckets, _ := status.WaitingBuckets(c.Nodes[i].Buckets); len(buckets) > 0 && c.Nodes[i].Condition == status.Up {
 			nodes = append(nodes, i)
 		}
 	}
@@ -19,17 +19,17 @@ func waitingNodes(c *event.Cluster) (nodes []int) {
 }
 
 // waitingOn is 1 if a bucket is Waiting on a node, else 0.
-func waitingOn(c *event.Cluster, bucket, node int) int64 {
-	if n := &c.Nodes[node]; n.Condition == event.Up && len(n.Buckets) > 0 && n.Buckets[bucket].Waiting {
+func waitingOn(c *status.Cluster, bucket, node int) int64 {
+	if n := &c.Nodes[node]; n.Condition == status.Up && len(n.Buckets) > 0 && n.Buckets[bucket].Waiting {
 		return 1
 	}
 	return 0
 }
 
 // waitLines are the advice for each of them.
-func waitLines(c *event.Cluster) (lines []string) {
+func waitLines(c *status.Cluster) (lines []string) {
 	for _, i := range waitingNodes(c) {
-		buckets, reason := event.WaitingBuckets(c.Nodes[i].Buckets)
+		buckets, reason := status.WaitingBuckets(c.Nodes[i].Buckets)
 		lines = append(lines, fmt.Sprintf("advice: no leader can be elected for %s, because %s. Start any node that is "+
 			"down, or fix its network. Only if neither a node nor a backup can bring the events back, ECLUSTER ACCEPT-LOSS "+
 			"on node %d%s resumes without them: see A bucket waits for a node in docs/operating/failures.md",
@@ -39,7 +39,7 @@ func waitLines(c *event.Cluster) (lines []string) {
 }
 
 // replyAccepted answers ECLUSTER ACCEPT-LOSS. The node's own buckets in c are as they were just before.
-func replyAccepted(call *Call, c *event.Cluster) {
+func replyAccepted(call *Call, c *status.Cluster) {
 	var lines []string
 	for _, b := range c.Nodes[c.Node].Buckets {
 		if b.Waiting {

@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // waitingCluster is seen by a node. Node 1 waits in bucket 1 for node 2.
-func waitingCluster(seenBy int) *event.Cluster {
+func waitingCluster(seenBy int) *status.Cluster {
 	c := troubledCluster()
 	c.Node, c.Nodes[1].Address = seenBy, "db2:9090"
 	c.Nodes[1].Buckets[1].Waiting = true
@@ -28,7 +28,7 @@ func TestECluster_AdviceForAWait(t *testing.T) {
 }
 
 func TestECluster_AcceptLoss(t *testing.T) {
-	f := func(c *event.Cluster, want ...string) {
+	f := func(c *status.Cluster, want ...string) {
 		t.Helper()
 		h := newHarness(t, Builtin(), newFakeStore(), Options{})
 		h.store.cluster = c

@@ -4,13 +4,13 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // replyReaders answers ECLUSTER READERS.
-func replyReaders(call *Call, all *event.Readers) {
+func replyReaders(call *Call, all *status.Readers) {
 	if all == nil { // from a store that knows no other nodes
-		all = new(event.Readers)
+		all = new(status.Readers)
 	}
 	call.Map(2)
 	call.Simple("readers")
@@ -29,7 +29,7 @@ func replyReaders(call *Call, all *event.Readers) {
 	}
 }
 
-func replyReader(call *Call, r *event.Reader) {
+func replyReader(call *Call, r *status.Reader) {
 	call.Map(8)
 	call.Simple("user")
 	call.BulkString(r.User)
@@ -64,7 +64,7 @@ func replyReader(call *Call, r *event.Reader) {
 }
 
 // readersSize returns the most bytes that the reply to ECLUSTER READERS takes.
-func readersSize(all *event.Readers) (n int) {
+func readersSize(all *status.Readers) (n int) {
 	if all == nil {
 		return 0
 	}

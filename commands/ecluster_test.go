@@ -10,13 +10,14 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // clusterOfOne is a node alone, which leads all buckets.
-func clusterOfOne(buckets []event.BucketState) *event.Cluster {
-	c := &event.Cluster{
-		Nodes: []event.NodeState{
-			{Condition: event.Up, ID: uuid.UUID{1}, Version: "1.0.0", Speaks: 2, Address: "127.0.0.1:9090",
+func clusterOfOne(buckets []status.BucketState) *status.Cluster {
+	c := &status.Cluster{
+		Nodes: []status.NodeState{
+			{Condition: status.Up, ID: uuid.UUID{1}, Version: "1.0.0", Speaks: 2, Address: "127.0.0.1:9090",
 				Up: 65 * actor.Second, Buckets: buckets},
 		},
 	}
@@ -24,34 +25,35 @@ func clusterOfOne(buckets []event.BucketState) *event.Cluster {
 		buckets[b].Ordered = true
 		buckets[b].Format6 = true
 		buckets[b].Format = 7
-		c.Leaders = append(c.Leaders, event.Leadership{Term: 3, For: 64 * actor.Second, Reason: "first start"})
+		c.Leaders = append(c.Leaders, status.Leadership{Term: 3, For: 64 * actor.Second, Reason: "first start"})
 	}
 	return c
 }
 
 // troubledCluster has lost node 2 and the leader of bucket 1; node 1 has no space, and node 0 repairs corruption.
-func troubledCluster() *event.Cluster {
-	ok := []event.BucketState{
+func troubledCluster() *status.Cluster {
+	ok := []status.BucketState{
 		{Bucket: 0, Served: true, Ordered: true, Format6: true, Format: 7, Mending: true},
 		{Bucket: 1, Served: true, Ordered: true, Format6: true, Format: 7},
 	}
-	full := []event.BucketState{
+	full := []status.BucketState{
 		{Bucket: 0, Served: true, Err: fmt.Errorf("bucket 0: %w", event.ErrDiskFull)},
 		{Bucket: 1, Served: true, Voteless: true},
 	}
-	return &event.Cluster{
-		Nodes: []event.NodeState{
-			{Condition: event.Up, Version: "1.0.0", Speaks: 2, Up: actor.Second, Buckets: ok},
-			{Condition: event.Up, Version: "1.0.0", Speaks: 2, Up: 26 * 3600 * actor.Second, Reason: "refused",
+	return &status.Cluster{
+		Nodes: []status.NodeState{
+			{Condition: status.Up, Version: "1.0.0", Speaks: 2, Up: actor.Second, Buckets: ok},
+			{Condition: status.Up, Version: "1.0.0", Speaks: 2, Up: 26 * 3600 * actor.Second, Reason: "refused",
 				Heard: 400 * actor.Millisecond, Buckets: full},
-			{Condition: event.Lost, Version: "0.9.0", Speaks: 1, Address: "db3:9090", Up: actor.Second,
+			{Condition: status.Lost, Version: "0.9.0", Speaks: 1, Address: "db3:9090", Up: actor.Second,
 				Heard: 12 * actor.Second, Buckets: ok},
 			{Heard: actor.Second},
 		},
-		Leaders: []event.Leadership{
-			{Leader: 0, Term: 5, For: 11 * actor.Second, Reason: "the connection to node 2 broke", Followers: []event.Follower{
-				{Node: 1}, {Node: 2, Behind: 1200, For: 11 * actor.Second}, {Node: 3, Behind: -1, For: 11 * actor.Second},
-			}},
+		Leaders: []status.Leadership{
+			{Leader: 0, Term: 5, For: 11 * actor.Second, Reason: "the connection to node 2 broke",
+				Followers: []status.Follower{
+					{Node: 1}, {Node: 2, Behind: 1200, For: 11 * actor.Second}, {Node: 3, Behind: -1, For: 11 * actor.Second},
+				}},
 			{Leader: -1, Term: 6, For: 3 * actor.Second},
 		},
 	}
@@ -75,12 +77,12 @@ advice: make room on the disk of node 1, or add nodes`
 
 // TestECluster_Service: what clients of a node feel, and clocks that differ, are told with what to do.
 func TestECluster_Service(t *testing.T) {
-	c := &event.Cluster{Leaders: []event.Leadership{{}}, Nodes: []event.NodeState{
-		{Condition: event.Up, Version: "1", Wall: 1e9,
-			Buckets: []event.BucketState{{Served: true, Ordered: true, Format6: true, Format: 7, ReadsWait: actor.Second}}},
-		{Condition: event.Up, Version: "1", Wall: 1e9 + 5*3600*1000,
-			Buckets: []event.BucketState{{Served: true, AppendsWait: 7 * actor.Second}}},
-		{Condition: event.Up, Version: "1", Wall: 1e9 - 4000, Buckets: []event.BucketState{{Served: true}}},
+	c := &status.Cluster{Leaders: []status.Leadership{{}}, Nodes: []status.NodeState{
+		{Condition: status.Up, Version: "1", Wall: 1e9,
+			Buckets: []status.BucketState{{Served: true, Ordered: true, Format6: true, Format: 7, ReadsWait: actor.Second}}},
+		{Condition: status.Up, Version: "1", Wall: 1e9 + 5*3600*1000,
+			Buckets: []status.BucketState{{Served: true, AppendsWait: 7 * actor.Second}}},
+		{Condition: status.Up, Version: "1", Wall: 1e9 - 4000, Buckets: []status.BucketState{{Served: true}}},
 	}}
 	want := `node 0: up for 0s, leads 1 of 1 buckets, version 1
 node 1: up for 0s, leads 0 of 1 buckets, its clock is 5h0m0s ahead, version 1
@@ -115,7 +117,7 @@ func TestECluster_SlowDisk(t *testing.T) {
 }
 
 func TestECluster_OldIndexFiles(t *testing.T) {
-	c := clusterOfOne([]event.BucketState{{OldIndexFiles: 2}, {OldIndexFiles: 1}})
+	c := clusterOfOne([]status.BucketState{{OldIndexFiles: 2}, {OldIndexFiles: 1}})
 	const want = "note: 3 index files of an older format left to rebuild, on node 0;"
 	if got := strings.Join(clusterLines(c), "\n"); !strings.Contains(got, want) {
 		t.Error(got)
@@ -124,7 +126,7 @@ func TestECluster_OldIndexFiles(t *testing.T) {
 
 // TestECluster_Ordered: an old store is told what it lacks, and a bucket of which nothing is known is no reason to.
 func TestECluster_Ordered(t *testing.T) {
-	f := func(wantNote, wantFlags string, buckets ...event.BucketState) {
+	f := func(wantNote, wantFlags string, buckets ...status.BucketState) {
 		t.Helper()
 		store := newFakeStore()
 		store.cluster = clusterOfOne(slices.Clone(buckets))
@@ -142,17 +144,17 @@ func TestECluster_Ordered(t *testing.T) {
 			t.Errorf("ordered is %s, want %s", got, wantFlags)
 		}
 	}
-	old := event.BucketState{Served: true}
-	upgraded := event.BucketState{Served: true, Ordered: true, Format6: true, Format: 7}
+	old := status.BucketState{Served: true}
+	upgraded := status.BucketState{Served: true, Ordered: true, Format6: true, Format: 7}
 	f("", ":1 :1 :1", upgraded, upgraded)
-	f("", ":1 $-1 $-1", upgraded, event.BucketState{Err: event.ErrCorrupt})
+	f("", ":1 $-1 $-1", upgraded, status.BucketState{Err: event.ErrCorrupt})
 	f("the store has a format before 5: readers may get an effect before its cause", ":0 :0 :0", old, old)
 	f("the store has a format before 5: erasing an event may leave a checksum", ":0 :0", old)
 	f("the leaders of bucket 1 have a format before 5", ":1 :0 :0", upgraded, old)
-	format5 := event.BucketState{Served: true, Ordered: true, Format: 5}
+	format5 := status.BucketState{Served: true, Ordered: true, Format: 5}
 	f("the store has format 5: a retention policy can't be set for a single stream", ":1 :1", format5)
 	f("the leaders of bucket 0 have format 5", ":1 :1 :1", format5, upgraded)
-	format6 := event.BucketState{Served: true, Ordered: true, Format6: true, Format: 6}
+	format6 := status.BucketState{Served: true, Ordered: true, Format6: true, Format: 6}
 	f("the store has format 6: features that need a later format are refused. ECLUSTER UPGRADE moves it to format 7",
 		":1 :1", format6)
 	f("the leaders of bucket 1 have format 6", ":1 :1 :1", upgraded, format6)
@@ -212,21 +214,21 @@ func TestECluster_State(t *testing.T) {
 
 // For a moment, the others follow a leader that has started anew. An operator who took it for well might stop the next.
 func TestReplicaState_LeaderThatHasStartedAnew(t *testing.T) {
-	f := func(want string, b event.BucketState) {
+	f := func(want string, b status.BucketState) {
 		t.Helper()
-		if got := replicaState(clusterOfOne([]event.BucketState{b}), 0, 0); got != want {
+		if got := replicaState(clusterOfOne([]status.BucketState{b}), 0, 0); got != want {
 			t.Errorf("%+v is %s, want %s", b, got, want)
 		}
 	}
-	f(stateOK, event.BucketState{Served: true, Err: event.ErrUnavailable}) // a report from before its election
-	f(stateUnavailable, event.BucketState{Err: event.ErrUnavailable, Damaged: 1})
-	f(stateUnavailable, event.BucketState{Served: true, Err: event.ErrUnavailable, Voteless: true})
-	f(stateVoteless, event.BucketState{Served: true, Voteless: true})
+	f(stateOK, status.BucketState{Served: true, Err: event.ErrUnavailable}) // a report from before its election
+	f(stateUnavailable, status.BucketState{Err: event.ErrUnavailable, Damaged: 1})
+	f(stateUnavailable, status.BucketState{Served: true, Err: event.ErrUnavailable, Voteless: true})
+	f(stateVoteless, status.BucketState{Served: true, Voteless: true})
 }
 
 // The first node of a restored cluster is alone, too, when an old machine boots beside it.
 func TestECluster_RestoredNodeIsToldToStopTheOldMachine(t *testing.T) {
-	got := strings.Join(strangerLines(&event.Cluster{Nodes: []event.NodeState{{OtherStoreAt: "db2"}}}), "\n")
+	got := strings.Join(strangerLines(&status.Cluster{Nodes: []status.NodeState{{OtherStoreAt: "db2"}}}), "\n")
 	restored, otherwise, _ := strings.Cut(got, "Only if that cluster is still in use")
 	if !strings.Contains(restored, "keep it running, and stop the old machine at db2") ||
 		strings.Contains(restored, "--join") || !strings.Contains(otherwise, "--join") {

@@ -5,14 +5,14 @@ import (
 	"slices"
 	"strings"
 
-	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 )
 
 // What ECLUSTER says about zones.
 
 // zoneAtRisk returns a zone whose loss would stop a bucket, "" if there is none.
-func zoneAtRisk(c *event.Cluster, bucket int) string {
+func zoneAtRisk(c *status.Cluster, bucket int) string {
 	if zones := c.ZonesAtRisk(bucket); len(zones) > 0 {
 		return zones[0]
 	}
@@ -20,7 +20,7 @@ func zoneAtRisk(c *event.Cluster, bucket int) string {
 }
 
 // zoneText is the part of a node's line that names its zone.
-func zoneText(c *event.Cluster, node int) string {
+func zoneText(c *status.Cluster, node int) string {
 	if zone := c.Zone(node); zone != "" {
 		return ", in zone " + zone
 	}
@@ -28,9 +28,9 @@ func zoneText(c *event.Cluster, node int) string {
 }
 
 // isZoneDown reports whether the map has a node in a zone in which no node is up.
-func isZoneDown(c *event.Cluster, node int) bool {
+func isZoneDown(c *status.Cluster, node int) bool {
 	for other := range c.Nodes {
-		if c.Nodes[other].Condition == event.Up && c.Map.Zone(other) == c.Map.Zone(node) {
+		if c.Nodes[other].Condition == status.Up && c.Map.Zone(other) == c.Map.Zone(node) {
 			return false
 		}
 	}
@@ -38,7 +38,7 @@ func isZoneDown(c *event.Cluster, node int) bool {
 }
 
 // zoneAdvice says which zones the cluster can't lose, and which settings are probably mistakes.
-func zoneAdvice(c *event.Cluster) (lines []string) {
+func zoneAdvice(c *status.Cluster) (lines []string) {
 	say := func(format string, args ...any) { lines = append(lines, "advice: "+fmt.Sprintf(format, args...)) }
 	zones := c.Zones()
 	if len(zones) == 0 {
@@ -65,9 +65,9 @@ func zoneAdvice(c *event.Cluster) (lines []string) {
 }
 
 // nodesWithoutZone returns the nodes that are up and have no zone.
-func nodesWithoutZone(c *event.Cluster) (nodes []int) {
+func nodesWithoutZone(c *status.Cluster) (nodes []int) {
 	for node := range c.Nodes {
-		if c.Nodes[node].Condition == event.Up && c.Zone(node) == "" {
+		if c.Nodes[node].Condition == status.Up && c.Zone(node) == "" {
 			nodes = append(nodes, node)
 		}
 	}
@@ -75,7 +75,7 @@ func nodesWithoutZone(c *event.Cluster) (nodes []int) {
 }
 
 // zoneRemedy says what lets some buckets survive the loss of any zone.
-func zoneRemedy(c *event.Cluster, buckets []int) string {
+func zoneRemedy(c *status.Cluster, buckets []int) string {
 	var down []int
 	active := new(placement.Map) // the nodes that take replicas, in the zones that they have now
 	zones := make(map[string]bool)
@@ -85,7 +85,7 @@ func zoneRemedy(c *event.Cluster, buckets []int) string {
 			continue
 		}
 		isNeeded := slices.ContainsFunc(buckets, func(b int) bool { return c.CountsOn(b, node) })
-		if n.Condition != event.Up && isNeeded && c.Map.State(node) != placement.Draining {
+		if n.Condition != status.Up && isNeeded && c.Map.State(node) != placement.Draining {
 			down = append(down, node)
 		}
 		if c.Map.State(node) != placement.Draining && c.Zone(node) != "" {

@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 )
 
 // clusterInZones has a node for each letter, in that zone, and one bucket. With assigned nodes it has a map.
-func clusterInZones(zones string, assigned ...int) *event.Cluster {
-	c := &event.Cluster{Leaders: make([]event.Leadership, 1), RepairAfter: 600 * actor.Second}
-	state := event.BucketState{Served: true, Ordered: true, Format6: true, Format: 7, Placed: 1}
+func clusterInZones(zones string, assigned ...int) *status.Cluster {
+	c := &status.Cluster{Leaders: make([]status.Leadership, 1), RepairAfter: 600 * actor.Second}
+	state := status.BucketState{Served: true, Ordered: true, Format6: true, Format: 7, Placed: 1}
 	if len(assigned) > 0 {
 		c.Map = &placement.Map{Number: 1, Factor: len(assigned), Buckets: []placement.Bucket{{Homes: assigned}}}
 	}
@@ -22,8 +22,8 @@ func clusterInZones(zones string, assigned ...int) *event.Cluster {
 	}
 	for _, letter := range zones {
 		zone := strings.TrimSpace(string(letter))
-		c.Nodes = append(c.Nodes, event.NodeState{
-			Condition: event.Up, Speaks: 7, Free: 1 << 30, Zone: zone, Buckets: []event.BucketState{state},
+		c.Nodes = append(c.Nodes, status.NodeState{
+			Condition: status.Up, Speaks: 7, Free: 1 << 30, Zone: zone, Buckets: []status.BucketState{state},
 		})
 		if c.Map != nil {
 			c.Map.Nodes = append(c.Map.Nodes, placement.Node{State: placement.Active, Zone: zone})
@@ -33,7 +33,7 @@ func clusterInZones(zones string, assigned ...int) *event.Cluster {
 }
 
 func TestECluster_ZoneAdvice(t *testing.T) {
-	f := func(c *event.Cluster, want ...string) {
+	f := func(c *status.Cluster, want ...string) {
 		t.Helper()
 		lines := slices.DeleteFunc(clusterLines(c), func(line string) bool { return !strings.HasPrefix(line, "advice: ") })
 		if got := strings.ReplaceAll(strings.Join(lines, "\n"), "advice: ", ""); got != strings.Join(want, "\n") {
@@ -51,7 +51,7 @@ func TestECluster_ZoneAdvice(t *testing.T) {
 	f(clusterInZones("aAb"), "A and a count as two zones: if they are one, give all of its nodes the same --zone")
 
 	c := clusterInZones("abca", 0, 1, 2)
-	c.Nodes[2].Condition, c.Nodes[2].Silent = event.Lost, 20*actor.Second
+	c.Nodes[2].Condition, c.Nodes[2].Silent = status.Lost, 20*actor.Second
 	f(c, "no node of zone c is up: start node 2 again; if its disk is lost, add a new node in that zone, and then send "+
 		"ECLUSTER DRAIN 2", stops+"start node 2 again", "the loss of zone b would stop bucket 0: start node 2 again")
 	if text := strings.Join(clusterLines(c), "\n"); strings.Count(text, ", in zone ") != 4 || zoneAtRisk(c, 0) != "a" {

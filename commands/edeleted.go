@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/internal/base/split"
 )
 
@@ -153,6 +154,6 @@ func (c *edeleted) tellPurges(call *Call) {
 	}
 	if archive.Purges > 0 {
 		tell(call, &c.deletion, "EDELETED", "", "BACKUP up to "+position)
-		call.Env().Hooks.Observe(&event.MadeFinal{Position: position})
+		call.Env().Hooks.Observe(&fact.MadeFinal{Position: position})
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/internal/base/guard"
 )
 
@@ -318,7 +319,7 @@ func (c *egroup) counted() string {
 
 // log lets the node's log say who has changed the group.
 func (c *egroup) log(call *Call, what string) {
-	call.Env().Hooks.Observe(&event.GroupChanged{
+	call.Env().Hooks.Observe(&fact.GroupChanged{
 		User: call.User().Name, Command: "EGROUP " + c.sub, Group: c.req.Group.Name, What: what,
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"sierradb/core/event"
+	"sierradb/core/fact"
 )
 
 // EKeep is the EKEEP module: it sets, tries, removes and lists retention policies.
@@ -188,12 +189,12 @@ func logRule(call *Call, d *event.Deletion) {
 	}
 	tell(call, d, "EKEEP", d.Rule.Prefix, what)
 	if d.PrefixIsStream {
-		call.Env().Hooks.Observe(&event.PrefixIsStream{Rule: d.Rule})
+		call.Env().Hooks.Observe(&fact.PrefixIsStream{Rule: d.Rule})
 	}
 	if narrower := overruledRules(d.Rule, d.AllRules); len(narrower) > 0 {
-		call.Env().Hooks.Observe(&event.Overruled{Rule: d.Rule, Narrower: narrower})
+		call.Env().Hooks.Observe(&fact.Overruled{Rule: d.Rule, Narrower: narrower})
 	}
 	for _, wider := range overrulingRules(d.Rule, d.AllRules) {
-		call.Env().Hooks.Observe(&event.Overruled{Rule: wider, Narrower: []event.Rule{d.Rule}})
+		call.Env().Hooks.Observe(&fact.Overruled{Rule: wider, Narrower: []event.Rule{d.Rule}})
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"sierradb/core/event"
+	"sierradb/core/fact"
 )
 
 // ETrim is the ETRIM module: it deletes the oldest events of a stream, or all of them.
@@ -66,7 +67,7 @@ func (c *deleting) Run(call *Call) { call.Query(&c.req) }
 
 // tell lets the node's log say who has deleted what, and when that was committed.
 func tell(call *Call, d *event.Deletion, command, stream, what string) {
-	fact := event.DeletionRecorded{Command: command, Stream: stream, What: what, Committed: d.Committed}
+	fact := fact.DeletionRecorded{Command: command, Stream: stream, What: what, Committed: d.Committed}
 	if u := call.s.login.User; u != nil { // it may have been removed meanwhile
 		fact.User = u.Name
 	}
@@ -119,7 +120,7 @@ func (c *etrim) Done(call *Call) {
 			what += ", " + c.describeErasure()
 		}
 		tell(call, &c.deletion, "ETRIM", c.req.Stream.ID, what)
-		call.Env().Hooks.Observe(&event.StreamTrimmed{Events: c.deletion.Trimmed})
+		call.Env().Hooks.Observe(&fact.StreamTrimmed{Events: c.deletion.Trimmed})
 		call.Map(3)
 		call.Simple("first_version")
 		call.Uint(uint64(c.deletion.Version))

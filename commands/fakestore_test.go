@@ -11,6 +11,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/route"
+	"sierradb/core/status"
 )
 
 const (
@@ -30,10 +31,10 @@ type fakeStore struct {
 	fail      error // the next request is answered with it
 	failAfter int   // once the sink of a failing query took so many events
 	sections  []InfoSection
-	cluster   *event.Cluster // nil: this node alone
+	cluster   *status.Cluster // nil: this node alone
 	rules     []event.ShownRule
 	changes   []placement.Change // that were requested
-	recovered []event.Recovery   // the answer to each
+	recovered []status.Recovery  // the answer to each
 
 	follows []*event.Subscription // that may go on
 	waits   []*event.Query        // reads that wait for events
@@ -217,22 +218,26 @@ func (f *fakeStore) answer(q *event.Query, fail error) {
 	}
 	switch q.Kind {
 	case event.ListClients, event.KillClients:
-		q.Clients = slices.DeleteFunc([]event.Client{
-			{ID: 3, Address: "10.0.0.5:4711", User: "app", Proto: 3, Subscriptions: make([]event.Progress, 2), Behind: 17},
+		request := status.ClientsOf(q)
+		request.Clients = slices.DeleteFunc([]status.Client{
+			{ID: 3, Address: "10.0.0.5:4711", User: "app", Proto: 3, Subscriptions: make([]status.Progress, 2), Behind: 17},
 			{ID: 7, Address: "10.0.0.6:4712", User: "default", Proto: 2},
-		}, func(c event.Client) bool { return q.Kill != nil && !q.Kill.Matches(&c) })
+		}, func(c status.Client) bool {
+			return request.Kill != nil && !request.Kill.Matches(&c)
+		})
 	case event.SurveyCluster, event.AcceptLoss:
+		survey := status.SurveyOf(q)
 		for b := range f.buckets {
-			q.Buckets = append(q.Buckets, event.BucketState{Bucket: event.BucketID(b), Served: true})
+			survey.Buckets = append(survey.Buckets, status.BucketState{Bucket: event.BucketID(b), Served: true})
 		}
-		q.Cluster = f.cluster
-		if q.Cluster == nil {
-			q.Cluster = clusterOfOne(q.Buckets)
+		survey.Cluster = f.cluster
+		if survey.Cluster == nil {
+			survey.Cluster = clusterOfOne(survey.Buckets)
 		}
 	case event.UseGroup:
 		answerGroup(q)
 	case event.ChangeCluster:
-		f.changes, q.Recovered = append(f.changes, *q.Change), f.recovered
+		f.changes, status.ChangeOf(q).Recovered = append(f.changes, *status.ChangeOf(q).Change), f.recovered
 	case event.Delete:
 		f.deleteEvents(q)
 	case event.GetEvent:

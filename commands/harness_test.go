@@ -8,6 +8,7 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/lending"
 )
 
 // harness runs one session over a fakeStore, as a runner would.
@@ -22,9 +23,9 @@ type harness struct {
 	stuck    bool // the client reads nothing: output stays in the runner
 	closed   bool // the session hung up
 	aborted  bool
-	timers   []actor.Timer // with After counted from 0, but for that of idleAt
-	idleAt   actor.Instant // when the session looks whether it is idle
-	loans    []*event.Loan // that the session asks for
+	timers   []actor.Timer   // with After counted from 0, but for that of idleAt
+	idleAt   actor.Instant   // when the session looks whether it is idle
+	loans    []*lending.Loan // that the session asks for
 
 	withdrawals int // of loans
 	faults      []*ModuleFault
@@ -77,10 +78,10 @@ func (h *harness) step(ev actor.Event) {
 		h.timers = append(h.timers, timer)
 	}
 	for _, tell := range out.Tells {
-		if loan, ok := tell.Ev.Body.(*event.Loan); ok {
+		if loan, ok := tell.Ev.Body.(*lending.Loan); ok {
 			h.loans = append(h.loans, loan)
 		}
-		if tell.Ev.Kind == event.LoanWithdrawal {
+		if tell.Ev.Kind == lending.LoanWithdrawal {
 			h.withdrawals++
 		}
 	}

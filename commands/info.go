@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/base/optional"
 )
 
@@ -58,7 +59,7 @@ func (c *infoText) Parse(a *Args) error {
 }
 
 func (c *infoText) Run(call *Call) {
-	c.survey = event.Query{Selection: event.Selection{Kind: event.SurveyCluster}, Prompt: true}
+	c.survey = promptSurvey()
 	call.Query(&c.survey)
 }
 
@@ -67,7 +68,7 @@ func (c *infoText) Done(call *Call) {
 		return
 	}
 	var b []byte
-	for _, section := range infoSections(call, &c.survey) {
+	for _, section := range infoSections(call, status.SurveyOf(&c.survey)) {
 		if !c.wants(section.Name) {
 			continue
 		}
@@ -102,7 +103,7 @@ func (c *infoText) wants(section string) bool {
 
 // infoSections returns the sections of the session, each extended by what the node adds to it,
 // followed by the node's own sections.
-func infoSections(call *Call, survey *event.Query) []InfoSection {
+func infoSections(call *Call, survey *status.Survey) []InfoSection {
 	info := call.Info()
 	o := call.Options()
 	cluster := survey.Cluster
@@ -165,7 +166,7 @@ next:
 }
 
 // replicationFields sums up the cluster. The role is for Redis clients, which write to a master only.
-func replicationFields(c *event.Cluster) [][2]string {
+func replicationFields(c *status.Cluster) [][2]string {
 	entries, behind := int64(0), actor.Instant(0)
 	for i := range c.Leaders {
 		for _, f := range c.Leaders[i].Followers {
@@ -194,7 +195,7 @@ func replicationFields(c *event.Cluster) [][2]string {
 }
 
 // storeFields sums up the states of all buckets. Those that are not well are named.
-func storeFields(buckets []event.BucketState, corruptRanges int) [][2]string {
+func storeFields(buckets []status.BucketState, corruptRanges int) [][2]string {
 	var events uint64
 	var queued int64
 	var replicas, partitions, repairing int

@@ -5,12 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // redis-py 5 splits a value at its commas, and fails if a part has no equals sign.
 func TestInfo_ReasonHasNoComma(t *testing.T) {
-	fields := storeFields([]event.BucketState{{Bucket: 3, Err: failures["damage"]}}, 0)
+	fields := storeFields([]status.BucketState{{Bucket: 3, Err: failures["damage"]}}, 0)
 	last := fields[len(fields)-1]
 	parts := strings.Split(last[1], ",")
 	if last[0] != "bucket3" || len(parts) != 2 || !strings.HasPrefix(parts[1], "reason=") ||

@@ -23,7 +23,7 @@ type Options struct {
 	Slow          actor.Instant // log.slow_ms: a command that takes this long goes into the slow log; 100 ms
 	Limits        resp3.Limits  // of a single command
 
-	Budget    bool // what a client needs beyond FreeBytes is borrowed from event.MemoryBudget
+	Budget    bool // what a client needs beyond FreeBytes is borrowed from lending.MemoryBudget
 	FreeBytes int  // what each session may hold anyway, for commands and for replies; 32 KiB
 
 	// The node sets these.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/internal/base/lending"
 )
 
 // storeOfLongNames has 200 events in partition 21. They have no data, so a packed page of them is all columns.
@@ -38,7 +38,7 @@ func TestPacked_ColumnsAreBorrowedAndFreed(t *testing.T) {
 		t.Errorf("the page holds %d bytes while it waits for memory", size-packedFraming)
 	}
 	h.loans[0].Granted = h.loans[0].Most
-	h.step(actor.Event{Kind: event.LoanReply, Body: h.loans[0]})
+	h.step(actor.Event{Kind: lending.LoanReply, Body: h.loans[0]})
 	h.settle()
 	if string(h.out) != string(unlimited.out) {
 		t.Errorf("the reply after the loan has %d bytes, and differs from that without a limit, which has %d",

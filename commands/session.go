@@ -4,7 +4,9 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/base/flow"
+	"sierradb/internal/base/lending"
 	"sierradb/internal/base/optional"
 )
 
@@ -132,7 +134,7 @@ func (s *Session) Flush(env *actor.Env) {
 	s.meter.Publish(s.conn.Name, env.Now)
 	if s.hasNews {
 		s.hasNews = false
-		env.Tell(event.Reporter, actor.Event{Kind: event.Described, Body: s.describe()})
+		env.Tell(status.Reporter, actor.Event{Kind: status.Described, Body: s.describe()})
 	}
 }
 
@@ -169,19 +171,19 @@ func (s *Session) handle(ev *actor.Event) {
 	case ev.Kind == flow.Credit:
 		s.credits.Return(s.env.Now, ev.Token)
 		s.mayStartWaiting = true
-	case ev.Kind == event.LoanReply:
+	case ev.Kind == lending.LoanReply:
 		s.lentMemory()
-	case ev.Kind == event.LoanRecall:
+	case ev.Kind == lending.LoanRecall:
 		s.recall()
-	case ev.Kind == event.DescribeRequest:
-		s.env.Tell(ev.From, actor.Event{Kind: event.Described, Token: 1, Body: s.describe()})
+	case ev.Kind == status.DescribeRequest:
+		s.env.Tell(ev.From, actor.Event{Kind: status.Described, Token: 1, Body: s.describe()})
 	case ev.Kind == actor.Tick && ev.Token == delayToken: // Step reviews the delays
-	case ev.Kind == event.PolicyChanged: // Step has adopted the new access policy already
-	case ev.Kind == event.Dismiss:
+	case ev.Kind == status.PolicyChanged: // Step has adopted the new access policy already
+	case ev.Kind == status.Dismiss:
 		if !s.closing && !s.hungUp && !s.disconnected {
 			s.closeWith(Coded(ev.Err))
 		}
-	case ev.Kind == event.Kill:
+	case ev.Kind == status.Kill:
 		s.abort()
 	default:
 		s.turnBytes = 0

@@ -2,7 +2,8 @@ package commands
 
 import (
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/fact"
+	"sierradb/core/status"
 )
 
 // description is what a session keeps only to say what its client is and does, for CLIENT LIST and the metrics.
@@ -11,15 +12,15 @@ type description struct {
 	// hasNews says that the reporter is told after this batch, without having asked: the session of a client that has
 	// stopped reading can't answer, and it is that client which an operator looks for.
 	hasNews bool
-	served  event.Served // reused, so that counting a command allocates nothing
+	served  fact.Served // reused, so that counting a command allocates nothing
 
 	pages    pageProgress
 	reported reportedProgress
 }
 
 // describe returns what the client is now.
-func (s *Session) describe() *event.Client {
-	c := &event.Client{
+func (s *Session) describe() *status.Client {
+	c := &status.Client{
 		ID: s.conn.ID, Address: s.o.Address, Name: s.conn.Name, LibName: s.conn.LibName, LibVersion: s.conn.LibVersion,
 		Proto: int(s.conn.Proto), ReadOnly: s.conn.ReadOnly, Began: s.began, LastInput: max(s.began, s.lastInput),
 	}
@@ -37,7 +38,7 @@ func (s *Session) describe() *event.Client {
 
 // count tells the metrics of a command whose reply is complete.
 func (s *Session) count(c *Call) {
-	s.served = event.Served{Code: string(c.code), Took: s.env.Now - c.began}
+	s.served = fact.Served{Code: string(c.code), Took: s.env.Now - c.began}
 	if c.module != noModule {
 		s.served.Command = s.set.modules[c.module].Spec.Name
 	}

@@ -9,6 +9,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/route"
+	"sierradb/core/status"
 	"sierradb/internal/base/guard"
 )
 
@@ -31,6 +32,7 @@ func (c *Call) copyRequest() {
 	q.Selection = guard.CopySelection(q.Selection)
 	q.Filter = guard.CopyFilter(q.Filter) // a replica may read it after the query is done
 	q.Timeout = min(q.Timeout, waitMax)
+	q.Status = copyStatus(nil, q.Status)
 	if scansAsPage(&q) && q.To == 0 { // modules of earlier releases did not have to set it
 		q.To = event.NoVersion
 	}
@@ -50,6 +52,28 @@ func (c *Call) copyRequest() {
 	}
 	r.ownQuery = r.query
 	r.query = &q
+}
+
+// copyStatus copies a request, and returns the copy. That is to if it has the same type, and otherwise a new one.
+func copyStatus(to, from event.StatusRequest) event.StatusRequest {
+	switch from := from.(type) {
+	case *status.Survey:
+		return copyInto(to, from)
+	case *status.ClientsRequest:
+		return copyInto(to, from)
+	case *status.ChangeRequest:
+		return copyInto(to, from)
+	}
+	return nil
+}
+
+func copyInto[T any](to any, from *T) *T {
+	copied, _ := to.(*T)
+	if copied == nil {
+		copied = new(T)
+	}
+	*copied = *from
+	return copied
 }
 
 // scansAsPage reports whether the store serves a scan as it does EPREAD, which has no upper bound.
@@ -108,6 +132,7 @@ func (c *Call) copyAnswer() {
 		r.ownQuery.Partition = r.query.Partition
 		r.ownQuery.Sink = own.Sink
 		r.ownQuery.Filter = own.Filter
+		r.ownQuery.Status = copyStatus(own.Status, r.query.Status)
 		if r.query.Pull != nil {
 			unsharePull(r.query.Pull)
 		}

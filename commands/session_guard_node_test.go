@@ -18,6 +18,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/route"
+	"sierradb/core/status"
 	"sierradb/internal/testkit/slowtest"
 	"sierradb/node"
 )
@@ -94,8 +95,14 @@ func (c *careless) Run(call *commands.Call) {
 	if given(q.Kind == event.Delete) {
 		q.Deletion = &event.Deletion{Kind: event.DeletionKind(r.Intn(11)), Number: number(), Position: position()}
 	}
-	if given(q.Kind == event.ChangeCluster) {
-		q.Change = new(placement.Change)
+	requests := []event.StatusRequest{
+		new(status.Survey), new(status.ClientsRequest), &status.ChangeRequest{Change: new(placement.Change)},
+		new(status.ChangeRequest), (*status.Survey)(nil),
+	}
+	for _, request := range requests {
+		if q.Status == nil && given(request.Fits(q.Kind)) {
+			q.Status = request
+		}
 	}
 	if given(q.Kind == event.Subscribe) {
 		q.Subscription = new(event.Subscription)

@@ -7,6 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/route"
+	"sierradb/core/status"
 	"sierradb/internal/base/guard"
 	"sierradb/internal/base/split"
 )
@@ -39,9 +40,11 @@ func wrongShape(q *event.Query) string {
 		return "has a Pull, which its Kind does not use"
 	case needsPull(q) && (q.Pull == nil || len(q.Pull.Sources) == 0):
 		return "has no Pull with Sources"
-	case q.Kind == event.KillClients && q.Kill == nil:
+	case (q.Status != nil || needsStatus(q)) && !hasFittingStatus(q):
+		return "has no Status that fits its Kind"
+	case q.Kind == event.KillClients && status.ClientsOf(q).Kill == nil:
 		return "has no Kill"
-	case q.Kind == event.ChangeCluster && q.Change == nil:
+	case q.Kind == event.ChangeCluster && status.ChangeOf(q).Change == nil:
 		return "has no Change"
 	case q.Kind == event.Delete &&
 		(q.Deletion == nil || q.Deletion.Kind < event.TrimToLength || q.Deletion.Kind > event.TryRule):
@@ -85,6 +88,21 @@ func isSessions(f *event.Subscription) bool {
 }
 
 func needsSink(q *event.Query) bool { return kindOf(q).needsSink.holds(q) }
+
+func needsStatus(q *event.Query) bool { return kindOf(q).aboutNode || q.Kind == event.AcceptLoss }
+
+// hasFittingStatus accepts only the types of the package status, because the node asserts them.
+func hasFittingStatus(q *event.Query) bool {
+	switch request := q.Status.(type) {
+	case *status.Survey:
+		return request != nil && request.Fits(q.Kind)
+	case *status.ClientsRequest:
+		return request != nil && request.Fits(q.Kind)
+	case *status.ChangeRequest:
+		return request != nil && request.Fits(q.Kind)
+	}
+	return false
+}
 
 func needsPull(q *event.Query) bool {
 	return q.Kind == event.PullEvents || q.Kind == event.UseGroup && q.Group.Op == event.CreateGroup

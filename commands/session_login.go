@@ -7,7 +7,7 @@ import (
 
 	"sierradb/commands/resp3"
 	"sierradb/core/access"
-	"sierradb/core/event"
+	"sierradb/core/fact"
 )
 
 // identity is who the client of a session is. All of its logins are valid under the node's access policy (its users and
@@ -39,7 +39,7 @@ func (s *Session) logIn(name, password string) *Error {
 		s.admitted = true
 		return nil
 	}
-	refused := &event.LoginRefused{Address: s.o.Address}
+	refused := &fact.LoginRefused{Address: s.o.Address}
 	if users.Has(name) {
 		refused.User = strings.Clone(name)
 	}

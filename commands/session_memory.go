@@ -4,11 +4,11 @@ import (
 	"math"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/internal/base/lending"
 )
 
 // memory is the session's account of what it holds for its client, in bytes. Options.FreeBytes are
-// its own; the rest is borrowed from the node's memory budget (event.MemoryBudget), if there is one.
+// its own; the rest is borrowed from the node's memory budget (lending.MemoryBudget), if there is one.
 //
 // Ordinary commands pay nothing for it: isWithinLimits compares two more numbers, and no message is sent.
 // The session borrows for
@@ -36,7 +36,7 @@ type memory struct {
 	pushRoom int // most unsent output with which another event is pushed
 	callsMax int // most commands in flight
 
-	loan     event.Loan
+	loan     lending.Loan
 	loanFor  loanPurpose
 	loanCall uint64        // forReply: the number of the command
 	pushFor  *subscription // forPush: who has an event of pushSize bytes
@@ -68,7 +68,7 @@ const (
 	forPipeline                    // more in flight
 )
 
-// leaves is [event.Loan.Leaves] for each purpose. One append makes every subscriber borrow, and those that read
+// leaves is [lending.Loan.Leaves] for each purpose. One append makes every subscriber borrow, and those that read
 // nothing keep their loans for a second each. So pushes never get all of the budget, and neither do replies: a writer
 // comes first however many clients don't read, and a reader however many subscribers don't.
 var leaves = [...]int64{forCommand: 0, forReply: 1, forPush: 2, forPipeline: 2}
@@ -127,9 +127,9 @@ func (s *Session) borrow(why loanPurpose, least, most int) bool {
 		return false
 	}
 	s.loanFor = why
-	s.loan = event.Loan{Least: int64(least), Most: int64(max(least, most)), Leaves: leaves[why]}
+	s.loan = lending.Loan{Least: int64(least), Most: int64(max(least, most)), Leaves: leaves[why]}
 	s.loan.Command = why == forCommand
-	s.env.Tell(event.MemoryBudget, actor.Event{Kind: event.LoanRequest, Body: &s.loan})
+	s.env.Tell(lending.MemoryBudget, actor.Event{Kind: lending.LoanRequest, Body: &s.loan})
 	return true
 }
 
@@ -258,7 +258,7 @@ func (s *Session) settle() {
 
 func (s *Session) repay(n int) {
 	s.lent -= n
-	s.env.Tell(event.MemoryBudget, actor.Event{Kind: event.LoanReturn, Token: uint64(n)})
+	s.env.Tell(lending.MemoryBudget, actor.Event{Kind: lending.LoanReturn, Token: uint64(n)})
 	s.recalled = s.recalled && s.lent > 0
 	s.setRoom()
 }

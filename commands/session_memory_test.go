@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/lending"
 )
 
 // TestSession_BorrowsForItsPipeline: a session with all of its free commands in flight borrows for more
@@ -25,7 +26,7 @@ func TestSession_BorrowsForItsPipeline(t *testing.T) {
 		}
 		h.loans = h.loans[1:]
 		loan.Granted = loan.Most
-		h.step(actor.Event{Kind: event.LoanReply, Body: loan})
+		h.step(actor.Event{Kind: lending.LoanReply, Body: loan})
 	}
 	if got := len(h.store.pending); got != commands {
 		t.Errorf("%d commands are in flight, expected %d", got, commands)
@@ -42,12 +43,12 @@ func TestSession_RecalledWhileItWaits(t *testing.T) {
 		t.Fatalf("%d loans for a long command, expected 1", len(h.loans))
 	}
 	h.loans[0].Granted = h.loans[0].Least
-	h.step(actor.Event{Kind: event.LoanReply, Body: h.loans[0]})
+	h.step(actor.Event{Kind: lending.LoanReply, Body: h.loans[0]})
 	h.input(long[3000:])
 	recall := func(times int) {
 		for range times {
 			h.env.Now += 500 * actor.Millisecond
-			h.step(actor.Event{Kind: event.LoanRecall})
+			h.step(actor.Event{Kind: lending.LoanRecall})
 		}
 	}
 	recall(10)
@@ -80,7 +81,7 @@ func TestSession_PutOffBehindAWait(t *testing.T) {
 		loan := h.loans[0]
 		h.loans = h.loans[1:]
 		loan.Granted = loan.Most
-		h.step(actor.Event{Kind: event.LoanReply, Body: loan})
+		h.step(actor.Event{Kind: lending.LoanReply, Body: loan})
 		h.settle()
 	}
 	if got := len(h.frames()); got != 2 {
@@ -104,7 +105,7 @@ func TestSession_PushWaitsForItsLoan(t *testing.T) {
 		t.Error("a push may take the memory that replies and commands need")
 	}
 	h.loans[0].Granted = h.loans[0].Most
-	h.step(actor.Event{Kind: event.LoanReply, Body: h.loans[0]})
+	h.step(actor.Event{Kind: lending.LoanReply, Body: h.loans[0]})
 	h.settle()
 	if len(h.frames()) != 2 {
 		t.Error("the events are not pushed when the loan is granted")
@@ -145,7 +146,7 @@ func waitingPush(t *testing.T, sizes ...int) (h *harness, id string) {
 func (h *harness) lend(n int64, recalled bool) {
 	loan := h.loans[len(h.loans)-1]
 	loan.Granted, loan.Recalled = n, recalled
-	h.step(actor.Event{Kind: event.LoanReply, Body: loan})
+	h.step(actor.Event{Kind: lending.LoanReply, Body: loan})
 }
 
 func TestSession_SmallPushPassesWaitingOne(t *testing.T) {
@@ -317,7 +318,7 @@ func TestSession_RecallFreesWhatTheStoreKeeps(t *testing.T) {
 	h.input(lines("ESTREAMS"))
 	h.lend(h.loans[0].Most, false)
 	h.settle()
-	h.step(actor.Event{Kind: event.LoanRecall})
+	h.step(actor.Event{Kind: lending.LoanRecall})
 	if h.s.lent != 0 || h.store.idled != 1 {
 		t.Errorf("%d bytes stay lent, and the store was told %d times to free its memory", h.s.lent, h.store.idled)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // How far the client is as a consumer. An event that was sent proves nothing: the client confirms it by EACK, or by
@@ -23,8 +24,8 @@ const (
 
 // pageProgress is how far a client is that reads pages from positions.
 type pageProgress struct {
-	event.Progress
-	end      uint64 // see event.Client.PulledTo, and its next two fields for these
+	status.Progress
+	end      uint64 // see status.Client.PulledTo, and its next two fields for these
 	tookOver [4]uint64
 	awaits   uint64
 	sentAt   actor.Instant
@@ -52,14 +53,16 @@ func (s *Session) reportProgress(p reportedProgress) {
 	}
 }
 
-func (s *Session) describeProgress(c *event.Client) {
+func (s *Session) describeProgress(c *status.Client) {
 	isProbe := c.IsProbe()
 	c.TookOver, c.Awaits = s.pages.tookOver, s.pages.awaits
 	if s.lastInput-s.pages.sentAt < pullExpiry && !isProbe {
 		c.Pulled, c.PulledTo = s.pages.Progress, s.pages.end
 	}
 	for _, u := range s.subs.list {
-		p := event.Progress{Sources: u.request.Sources, Next: slices.Clone(u.request.Next), Origin: u.origin, Since: u.since}
+		p := status.Progress{
+			Sources: u.request.Sources, Next: slices.Clone(u.request.Next), Origin: u.origin, Since: u.since,
+		}
 		if !isProbe && (u.window > 0 || u.acked > 0) { // other subscribers need not acknowledge anything
 			p.Unacked = u.sent - u.acked
 			p.Oldest = u.sentIDs.oldest

@@ -3,7 +3,7 @@ package commands
 import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/internal/base/lending"
 )
 
 // The session's part in subscriptions: it shares the output of the connection fairly among them
@@ -110,7 +110,7 @@ func (s *Session) resumeBlocked() {
 func (s *Session) unsubscribe(u *subscription) {
 	if s.waitsForLoan(u) {
 		s.pushFor = nil
-		s.env.Tell(event.MemoryBudget, actor.Event{Kind: event.LoanWithdrawal})
+		s.env.Tell(lending.MemoryBudget, actor.Event{Kind: lending.LoanWithdrawal})
 	}
 	s.subs.remove(u)
 	s.store.Unsubscribe(s.env, &u.request)

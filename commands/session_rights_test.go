@@ -7,6 +7,7 @@ import (
 	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // usersOf makes users whose password is pw.
@@ -27,7 +28,7 @@ func guarded(t *testing.T, set *Set, p access.Policy) *harness {
 
 func (h *harness) setPolicy(p access.Policy) {
 	h.s.o.Policy.Set(p)
-	h.step(actor.Event{Kind: event.PolicyChanged})
+	h.step(actor.Event{Kind: status.PolicyChanged})
 	h.settle()
 }
 
@@ -171,7 +172,7 @@ func TestLogin(t *testing.T) {
 func TestLogin_KillFindsEarlierUser(t *testing.T) {
 	h := guarded(t, Builtin(), usersOf(t, "app # read=a\nlow #"))
 	h.input(lines("HELLO 3 AUTH app pw\nESUB a\nAUTH low pw"))
-	if filter := (event.ClientFilter{User: "app"}); !filter.Matches(h.s.describe()) {
+	if filter := (status.ClientFilter{User: "app"}); !filter.Matches(h.s.describe()) {
 		t.Error("the subscription of app hides behind another login")
 	}
 }
@@ -247,8 +248,10 @@ func TestRights_RequestsOfModules(t *testing.T) {
 	f(group(event.ReadGroup, "orders"), "$3\r\napp")
 	f(group(event.ReadGroup, "audit"), `-NOPERM user app may not use group "audit"`)
 	f(group(event.DropGroup, "orders"), "-NOPERM user app may not drop a group")
-	f(&event.Query{Selection: event.Selection{Kind: event.ListClients}}, "-NOPERM user app may not list or close")
-	f(&event.Query{Selection: event.Selection{Kind: event.AcceptLoss}}, "-NOPERM user app may not change the cluster")
+	f(&event.Query{Selection: event.Selection{Kind: event.ListClients}, Status: new(status.ClientsRequest)},
+		"-NOPERM user app may not list or close")
+	f(&event.Query{Selection: event.Selection{Kind: event.AcceptLoss}, Status: new(status.Survey)},
+		"-NOPERM user app may not change the cluster")
 
 	stricter := group(event.ReadGroup, "orders")
 	stricter.Group.Refusal = func(string) error { return Errorf(NoPerm, "not today") }

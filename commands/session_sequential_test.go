@@ -9,6 +9,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/route"
+	"sierradb/internal/base/lending"
 )
 
 // xcap appends an event to a stream unless that has max events. It reads again after a conflict.
@@ -184,7 +185,7 @@ func TestSequential_KeepsItsReplyWhileItWaitsForMemory(t *testing.T) {
 		t.Fatalf("the reply is %q, after %d loans; want it to wait for one", reply, len(h.loans))
 	}
 	h.loans[0].Granted = h.loans[0].Most
-	h.step(actor.Event{Kind: event.LoanReply, Body: h.loans[0]})
+	h.step(actor.Event{Kind: lending.LoanReply, Body: h.loans[0]})
 	h.settle()
 	reply = h.take()
 	if strings.Count(reply, "Small") != 1 || strings.Count(reply, "Large") != 1 || !strings.Contains(reply, "more\r\n:0") {

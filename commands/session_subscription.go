@@ -26,7 +26,7 @@ type subscription struct {
 	sent  uint64 // events delivered
 	acked uint64 // of these, events that were acknowledged
 
-	origin  uint64 // see event.Progress, as for since
+	origin  uint64 // see status.Progress, as for since
 	since   actor.Instant
 	sentIDs sentIDs
 

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/segment"
 )
 
@@ -38,7 +38,7 @@ func (f *format) raiseLogs(to segment.StoreFormat) error {
 		return err
 	}
 	f.logs.Store(uint32(f.file.id.logs))
-	f.file.hooks.Observe(&event.FormatRaised{Format: int(f.file.id.logs)})
+	f.file.hooks.Observe(&fact.FormatRaised{Format: int(f.file.id.logs)})
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"sierradb/core/bucket"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/segment"
 	"sierradb/internal/base/deferred"
 	"sierradb/vfs"
@@ -208,7 +209,7 @@ func (s *Store) MakeReplica(b event.BucketID, id uint64) error {
 	if err := s.deleteReplica(b); err != nil {
 		return err
 	}
-	s.o.Hooks.Observe(&event.ReplicaMade{Bucket: b})
+	s.o.Hooks.Observe(&fact.ReplicaMade{Bucket: b})
 	made, err := s.openBucket(b, false)
 	if err != nil {
 		return err

@@ -23,6 +23,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/index"
 	"sierradb/core/journal"
 	"sierradb/core/placement"
@@ -304,7 +305,7 @@ func (s *Store) Reopen(id event.BucketID, change func() error) error {
 		err = change()
 	}
 	s.buckets[id] = nil // the old index can be freed before the new index is built
-	s.o.Hooks.Observe(&event.Reopened{Bucket: id, Changed: true})
+	s.o.Hooks.Observe(&fact.Reopened{Bucket: id, Changed: true})
 	s.buckets[id], s.errs[id] = s.openBucket(id, s.identity.bucketsMade)
 	return err
 }

@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/bucket"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/segment"
 	"sierradb/internal/base/job"
 	"sierradb/vfs"
@@ -126,7 +127,7 @@ func (t *Transfer) prepare() error {
 	t.log.prepared = true
 	err := t.store.deleteReplica(t.bucket)
 	if err == nil {
-		t.store.o.Hooks.Observe(&event.ReplicaMade{Bucket: t.bucket})
+		t.store.o.Hooks.Observe(&fact.ReplicaMade{Bucket: t.bucket})
 		err = t.fs.MkdirAll(bucketDir(t.bucket))
 	}
 	return inTurn(err,
@@ -155,7 +156,7 @@ func (t *Transfer) finish() error {
 	if err != nil {
 		return err
 	}
-	s.o.Hooks.Observe(&event.Reopened{Bucket: b, Changed: true})
+	s.o.Hooks.Observe(&fact.Reopened{Bucket: b, Changed: true})
 	made, err := s.openBucket(b, true)
 	if err != nil {
 		return err

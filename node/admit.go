@@ -13,6 +13,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/node/formation"
 	"sierradb/vfs"
 )
@@ -78,7 +79,7 @@ const knockEvery = 500 * time.Millisecond
 
 // reportedFormat returns the newest format that some node reports, from format 5 on. The store of a node without
 // replicas is no guide: it never gets the entries that raise the format.
-func reportedFormat(c *event.Cluster) (format segment.StoreFormat) {
+func reportedFormat(c *status.Cluster) (format segment.StoreFormat) {
 	for i := range c.Nodes {
 		for _, state := range c.Nodes[i].Buckets {
 			format = max(format, segment.StoreFormat(state.Format))
@@ -97,11 +98,11 @@ func (db *DB) admit(ctx context.Context, knock []byte) []byte {
 	s := db.node.store
 	own := formation.Settings{Buckets: s.Buckets(), Partitions: s.Partitions(), SegmentSize: s.SegmentSize()}
 	founding := s.Founding()
-	survey := &event.Query{Selection: event.Selection{Kind: event.SurveyCluster}}
+	survey := &event.Query{Selection: event.Selection{Kind: event.SurveyCluster}, Status: new(status.Survey)}
 	if db.ask(ctx, survey) != nil {
 		return nil // the node knocks again
 	}
-	founding.Format = max(founding.Format, reportedFormat(survey.Cluster))
+	founding.Format = max(founding.Format, reportedFormat(status.SurveyOf(survey).Cluster))
 	return formation.Answer(knock, founding, own, func(c *placement.Change) (*placement.Map, error) {
 		return db.changeMembership(ctx, c)
 	})

@@ -4,13 +4,13 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 )
 
 func TestReportedFormat(t *testing.T) {
-	c := &event.Cluster{Nodes: []event.NodeState{
-		{Buckets: []event.BucketState{{Absent: true}}}, {Buckets: []event.BucketState{{}}}, {},
+	c := &status.Cluster{Nodes: []status.NodeState{
+		{Buckets: []status.BucketState{{Absent: true}}}, {Buckets: []status.BucketState{{}}}, {},
 	}}
 	other := &c.Nodes[1].Buckets[0]
 	for _, want := range []segment.StoreFormat{0, segment.FormatUpgraded, segment.Format6, segment.Format7} {

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 )
 
 // CreateCluster makes a single server the first node of a cluster, by storing a placement map. From then on, the
@@ -26,9 +27,9 @@ func (db *DB) changeMembership(ctx context.Context, c *placement.Change) (*place
 		return nil, fmt.Errorf("%w: bucket %d has lost events, and a log with a corrupt range can't be replicated to "+
 			"other nodes: repair the database from a backup first", event.ErrInvalid, db.node.corruptRanges[0].Bucket)
 	}
-	q := &event.Query{Selection: event.Selection{Kind: event.ChangeCluster}, Change: c}
+	q := &event.Query{Selection: event.Selection{Kind: event.ChangeCluster}, Status: &status.ChangeRequest{Change: c}}
 	if err := db.ask(ctx, q); err != nil {
 		return nil, err
 	}
-	return q.Map, nil
+	return status.ChangeOf(q).Map, nil
 }

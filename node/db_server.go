@@ -9,6 +9,8 @@ import (
 	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 	"sierradb/node/internal/archiver"
 	"sierradb/node/internal/loop"
@@ -97,7 +99,7 @@ func (db *DB) Disconnect(id actor.ID) {
 
 // Dismiss asks a session to answer with an error, and to hang up.
 func (db *DB) Dismiss(id actor.ID, why error) {
-	db.runner.Post(id, actor.Event{Kind: event.Dismiss, Err: why})
+	db.runner.Post(id, actor.Event{Kind: status.Dismiss, Err: why})
 }
 
 // SetUsers replaces the users in a moment. Sessions end whose password or rights are gone.
@@ -115,7 +117,7 @@ func (db *DB) CheckLogin(name, password, address string) bool {
 	if !users.Has(name) {
 		name = ""
 	}
-	db.hooks.Observe(&event.LoginRefused{User: name, Address: address})
+	db.hooks.Observe(&fact.LoginRefused{User: name, Address: address})
 	return false
 }
 
@@ -123,37 +125,40 @@ func (db *DB) CheckLogin(name, password, address string) bool {
 func (db *DB) Usage() []UserUsage { return db.node.Usage() }
 
 // State says how this node is, and what it knows of the others. It does not wait for a bucket that is busy or hangs:
-// see [event.BucketState.Age].
-func (db *DB) State(ctx context.Context) (*event.Cluster, event.MemoryState, error) {
-	q := &event.Query{Selection: event.Selection{Kind: event.SurveyCluster}, Prompt: true}
+// see [status.BucketState.Age].
+func (db *DB) State(ctx context.Context) (*status.Cluster, status.MemoryState, error) {
+	survey := &status.Survey{Prompt: true}
+	q := &event.Query{Selection: event.Selection{Kind: event.SurveyCluster}, Status: survey}
 	if err := db.ask(ctx, q); err != nil {
-		return nil, event.MemoryState{}, err
+		return nil, status.MemoryState{}, err
 	}
-	return q.Cluster, q.Memory, nil
+	return survey.Cluster, survey.Memory, nil
 }
 
 // Clients lists the connections, and how far consumers are behind. The list is read-only.
-func (db *DB) Clients(ctx context.Context) ([]event.Client, error) {
-	q := &event.Query{Selection: event.Selection{Kind: event.ListClients}}
+func (db *DB) Clients(ctx context.Context) ([]status.Client, error) {
+	list := new(status.ClientsRequest)
+	q := &event.Query{Selection: event.Selection{Kind: event.ListClients}, Status: list}
 	if err := db.ask(ctx, q); err != nil {
 		return nil, err
 	}
-	return q.Clients, nil
+	return list.Clients, nil
 }
 
 // Consumers returns the clients that follow events: those that are connected, and those that keep reconnecting at the
 // same position.
-func (db *DB) Consumers(ctx context.Context) (connected, reconnecting []event.Client, err error) {
-	q := &event.Query{Selection: event.Selection{Kind: event.ListClients}}
+func (db *DB) Consumers(ctx context.Context) (connected, reconnecting []status.Client, err error) {
+	list := new(status.ClientsRequest)
+	q := &event.Query{Selection: event.Selection{Kind: event.ListClients}, Status: list}
 	if err := db.ask(ctx, q); err != nil {
 		return nil, nil, err
 	}
-	for i := range q.Clients {
-		if q.Clients[i].IsConsumer() {
-			connected = append(connected, q.Clients[i])
+	for i := range list.Clients {
+		if list.Clients[i].IsConsumer() {
+			connected = append(connected, list.Clients[i])
 		}
 	}
-	return connected, q.Reconnecting, nil
+	return connected, list.Reconnecting, nil
 }
 
 // Groups says how far each group is, but for those of which that can't be found out before ctx ends. A node without a

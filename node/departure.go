@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/node/internal/await"
 	"sierradb/node/internal/router"
 	"sierradb/node/replica"
@@ -81,12 +82,12 @@ func (d *departure) handOver(k *await.Task) {
 	for b := range d.node.o.Buckets {
 		k.Tell(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.HandOver})
 	}
-	k.Tell(event.Reporter, actor.Event{Kind: replica.HandOver})
-	leads := func(b event.BucketState) bool { return b.Leader == d.node.o.Node && len(b.Members) > 1 }
+	k.Tell(status.Reporter, actor.Event{Kind: replica.HandOver})
+	leads := func(b status.BucketState) bool { return b.Leader == d.node.o.Node && len(b.Members) > 1 }
 	for deadline := k.Now + handOverMax; d.wait(k, nil, deadline); {
-		survey := &event.Query{Selection: event.Selection{Kind: event.SurveyBuckets}}
+		survey := &event.Query{Selection: event.Selection{Kind: event.SurveyBuckets}, Status: new(status.Survey)}
 		d.router.Query(k.Env, survey)
-		if !d.wait(k, survey, deadline) || !slices.ContainsFunc(survey.Buckets, leads) {
+		if !d.wait(k, survey, deadline) || !slices.ContainsFunc(status.SurveyOf(survey).Buckets, leads) {
 			return
 		}
 		k.Hooks.Sometimes("node: stop waits for other leaders")

@@ -14,6 +14,7 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/lending"
 	"sierradb/internal/base/shares"
 	"sierradb/node/coordinator"
 	"sierradb/node/gateway"
@@ -81,7 +82,7 @@ func (c *talker) dropFrames() {
 // counted returns one of the sums of the memory budget.
 func counted(db *DB, sum func(*MemoryBudget) int64) (bytes int64) {
 	synctest.Wait()
-	db.runner.Inspect(event.MemoryBudget, func(a actor.Actor) { bytes = sum(a.(*MemoryBudget)) })
+	db.runner.Inspect(lending.MemoryBudget, func(a actor.Actor) { bytes = sum(a.(*MemoryBudget)) })
 	return bytes
 }
 

@@ -10,6 +10,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/access"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/journal"
 	"sierradb/core/placement"
 	"sierradb/node/replica"
@@ -105,7 +106,7 @@ type Options struct {
 // repaired corruption from other replicas. ArchiveLost() is called for each lost object of the archive that the node
 // replaces, and Trimmed(events uint64) for what ETRIM or a retention policy has trimmed through this node.
 type Meter interface {
-	Served(*event.Served)
+	Served(*fact.Served)
 	Synced(took time.Duration)
 }
 

@@ -8,6 +8,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/segment"
 	"sierradb/internal/recovery/inspect"
 	"sierradb/internal/recovery/repair"
@@ -69,7 +70,7 @@ func (n *Node) Repair(id event.BucketID, patient bool) (served bool) {
 }
 
 // AcceptLoss makes [Node.Repair] do without the nodes that don't answer. The caller of Repair calls AcceptLoss between
-// two tries, after it has observed an [event.LossAccepted] for a bucket that is being repaired.
+// two tries, after it has observed an [fact.LossAccepted] for a bucket that is being repaired.
 func (n *Node) AcceptLoss(id event.BucketID) {
 	if !n.repairer.isAccepted(id) {
 		n.repairer.accepted = append(n.repairer.accepted, id)
@@ -83,7 +84,7 @@ func (n *Node) tryToRepair(id event.BucketID) (again bool, err error) {
 	r := &n.repairer
 	if !slices.Contains(r.begun, id) {
 		r.begun = append(r.begun, id)
-		r.hooks.Observe(&event.Repairing{Bucket: id})
+		r.hooks.Observe(&fact.Repairing{Bucket: id})
 	}
 	r.others, r.silent = nil, nil
 	o := n.replicaOptions(id)
@@ -101,7 +102,7 @@ func (n *Node) tryToRepair(id event.BucketID) (again bool, err error) {
 	again = again || errors.Is(err, vfs.ErrIO) || vfs.IsShortage(err) // the node's own disk may recover
 	if err != nil && (!again || !slices.Contains(r.failed, id)) {
 		r.failed = append(r.failed, id)
-		r.hooks.Observe(&event.Repaired{
+		r.hooks.Observe(&fact.Repaired{
 			Bucket: id, What: fmt.Sprintf("the bucket can't be repaired: %v", err), Failed: true,
 		})
 	}
@@ -127,7 +128,7 @@ func (n *Node) isLastReplica(id event.BucketID) bool {
 func (n *Node) serve(id event.BucketID) {
 	n.repairer.buckets = slices.DeleteFunc(n.repairer.buckets, func(b event.BucketID) bool { return b == id })
 	if corruption := n.repairer.corruption(id); corruption != nil {
-		n.repairer.hooks.Observe(&event.Repaired{
+		n.repairer.hooks.Observe(&fact.Repaired{
 			Bucket: id, What: fmt.Sprintf("the repair is incomplete: %v", corruption), Failed: true,
 		})
 	}
@@ -178,7 +179,7 @@ func (r *repairer) repair(id event.BucketID) (again bool, err error) {
 	var p *repair.Plan
 	var failed error // why a node's entries could not be taken; the next node may have only some of them
 	endLost := false
-	repairing := event.Repairing{Bucket: id}
+	repairing := fact.Repairing{Bucket: id}
 	progress := func(n int64) {
 		repairing.Bytes += n
 		if repairing.Bytes/reportEach > (repairing.Bytes-n)/reportEach {
@@ -211,7 +212,7 @@ func (r *repairer) repair(id event.BucketID) (again bool, err error) {
 			}
 			r.hooks.Sometimes("node: entries repaired")
 			for _, a := range p.Actions {
-				r.hooks.Observe(&event.Repaired{Bucket: id, What: fmt.Sprintf("%s; repaired %s", a.Error(), a.How)})
+				r.hooks.Observe(&fact.Repaired{Bucket: id, What: fmt.Sprintf("%s; repaired %s", a.Error(), a.How)})
 			}
 		}
 		endLost = endLost || p.EndRepaired
@@ -244,7 +245,7 @@ func (r *repairer) repair(id event.BucketID) (again bool, err error) {
 	} else {
 		what += "; the other replicas supply what is missing"
 	}
-	r.hooks.Observe(&event.Repaired{Bucket: id, What: what})
+	r.hooks.Observe(&fact.Repaired{Bucket: id, What: what})
 	err = r.store.Reopen(id, func() error { return r.writeState(id, st) })
 	return err != nil, err
 }

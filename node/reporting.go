@@ -2,7 +2,7 @@ package node
 
 import (
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/node/gateway"
 	"sierradb/node/internal/reporter"
 	"sierradb/node/wire"
@@ -29,6 +29,6 @@ func newReporter(n *Node, gateways []*gateway.Gateway) *reporter.Reporter {
 
 // reportSession tells the reporter that a session has begun.
 func (n *Node) reportSession(id actor.ID, address string) {
-	client := &event.Client{ID: id.N, Address: address}
-	n.host.Post(event.Reporter, actor.Event{From: id, Kind: reporter.SessionBegan, Body: client})
+	client := &status.Client{ID: id.N, Address: address}
+	n.host.Post(status.Reporter, actor.Event{From: id, Kind: reporter.SessionBegan, Body: client})
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/internal/base/lending"
 	"sierradb/internal/base/shares"
 	"sierradb/node/internal/budget"
 )
@@ -20,7 +20,7 @@ func TestSubscriptionsAreRefusedBeyondTheirShare(t *testing.T) {
 	defer db.Close()
 	account := func(use func(*MemoryBudget)) {
 		db.runner.Quiesce()
-		db.runner.Inspect(event.MemoryBudget, func(a actor.Actor) { use(a.(*MemoryBudget)) })
+		db.runner.Inspect(lending.MemoryBudget, func(a actor.Actor) { use(a.(*MemoryBudget)) })
 	}
 	o := db.node.budgetOptions()
 	o.SubscriptionsMax = 45_000 // room for one subscription of 100 streams, and not for two

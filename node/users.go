@@ -3,8 +3,8 @@ package node
 import (
 	"sierradb/core/access"
 	"sierradb/core/actor"
-	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 	"sierradb/internal/base/load"
 	"sierradb/node/internal/reporter"
 )
@@ -30,19 +30,19 @@ func (n *Node) hasOthers() bool {
 // SetUsers replaces the users of the node. Sessions end whose password or rights are gone.
 func (n *Node) SetUsers(users *access.Users) {
 	n.ledger.DropRemoved(users)
-	n.host.Post(event.Reporter, actor.Event{Kind: reporter.UsersChanged, Body: users})
+	n.host.Post(status.Reporter, actor.Event{Kind: reporter.UsersChanged, Body: users})
 }
 
 // SetUsersRejected says whether the source of the users is unusable now, so that the node keeps earlier ones. ECLUSTER
 // shows that on all nodes.
 func (db *DB) SetUsersRejected(isRejected bool) {
-	db.runner.Post(event.Reporter, actor.Event{Kind: reporter.UsersChanged, Body: reporter.UsersRejected(isRejected)})
+	db.runner.Post(status.Reporter, actor.Event{Kind: reporter.UsersChanged, Body: reporter.UsersRejected(isRejected)})
 }
 
 // SetCertificateRejected says whether the source of the certificate for clients is unusable now. ECLUSTER shows that on
 // all nodes.
 func (db *DB) SetCertificateRejected(isRejected bool) {
-	db.runner.Post(event.Reporter,
+	db.runner.Post(status.Reporter,
 		actor.Event{Kind: reporter.UsersChanged, Body: reporter.CertificateRejected(isRejected)})
 }
 

@@ -6,6 +6,7 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
 )
@@ -35,8 +36,8 @@ func (w *runner) createFirstGroup(*world.Client) {
 // demandRetentionWarning sets a policy until the log names the group "before". A lost message may cost one warning.
 func (w *runner) demandRetentionWarning(c *world.Client) {
 	isWarned := false
-	w.Observers = append(w.Observers, func(_ *world.Machine, fact any) {
-		if f, ok := fact.(*event.ExpiresBeforeDue); ok {
+	w.Observers = append(w.Observers, func(_ *world.Machine, observed any) {
+		if f, ok := observed.(*fact.ExpiresBeforeDue); ok {
 			isWarned = slices.ContainsFunc(f.Groups, func(g *event.Group) bool { return g.Name == "before" })
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/segment"
 	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
@@ -44,8 +45,8 @@ type removalHooks struct {
 	events uint64
 }
 
-func (h *removalHooks) Observe(fact any) {
-	if c, ok := fact.(*event.Compacted); ok {
+func (h *removalHooks) Observe(observed any) {
+	if c, ok := observed.(*fact.Compacted); ok {
 		h.events += c.Events
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/internal/base/feature"
@@ -168,7 +169,7 @@ func (r *recovery) skipIndexed() error {
 	}
 	b.report.Events = b.index.Events()
 	b.skipped = true
-	b.opts.Hooks.Observe(&event.Skipped{Bucket: b.opts.Bucket, Last: c.Entry})
+	b.opts.Hooks.Observe(&fact.Skipped{Bucket: b.opts.Bucket, Last: c.Entry})
 	b.opts.Hooks.Sometimes("recovery: begins behind the index")
 	return nil
 }
@@ -290,7 +291,7 @@ func (b *Bucket) NextIndexJob(merges bool) *index.Job {
 		b.opts.Hooks.Sometimes("index: a corrupt file is made anew")
 		j := b.index.Remake(b.suspectIfCorrupt(b.reread(before)))
 		if flaw := j.Flaw(); flaw != nil { // its finder may have gone on without a word
-			b.opts.Hooks.Observe(&event.Unreadable{Err: flaw})
+			b.opts.Hooks.Observe(&fact.Unreadable{Err: flaw})
 		}
 		return j
 	}

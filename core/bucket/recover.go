@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/vfs"
@@ -368,7 +369,7 @@ func (r *recovery) adoptFrame(s *logFile, f segment.Frame) error {
 	s.allocated = s.end
 	b.report.Bytes += f.Size
 	if b.report.Bytes/readingEvery > (b.report.Bytes-f.Size)/readingEvery {
-		b.opts.Hooks.Observe(&event.Reading{Bucket: b.opts.Bucket, Bytes: b.report.Bytes})
+		b.opts.Hooks.Observe(&fact.Reading{Bucket: b.opts.Bucket, Bytes: b.report.Bytes})
 	}
 	if e.Kind == segment.Transaction {
 		if h, err := segment.DecodeHead(e.Index, e.Data); err == nil {

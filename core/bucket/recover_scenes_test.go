@@ -14,6 +14,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/segment"
 	"sierradb/internal/testkit/vfstest"
 	"sierradb/vfs"
@@ -231,8 +232,8 @@ func (m *marks) Sometimes(mark string) {
 	}
 }
 
-func (m *marks) Observe(fact any) {
-	if _, ok := fact.(*event.Reading); ok {
+func (m *marks) Observe(observed any) {
+	if _, ok := observed.(*fact.Reading); ok {
 		m.list = append(m.list, "progress")
 	}
 }

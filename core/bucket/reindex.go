@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/index"
 	"sierradb/internal/base/job"
 )
@@ -41,7 +41,7 @@ func (c *compactor) nextReindex(wall, patience int64) *job.Job {
 		outdated := b.index.Outdated()
 		err := b.endIndexJob(j)
 		if b.index.Outdated() < outdated {
-			b.opts.Hooks.Observe(&event.IndexUpgraded{Bucket: b.opts.Bucket, Left: b.index.Outdated()})
+			b.opts.Hooks.Observe(&fact.IndexUpgraded{Bucket: b.opts.Bucket, Left: b.index.Outdated()})
 		}
 		return nil, cmp.Or(failed, err)
 	}}

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/internal/base/job"
@@ -215,7 +216,7 @@ func (c *compactor) endRewrite(w *rewrite, failed error) (*job.Job, error) {
 		o.Hooks.Sometimes("compaction: segment packed")
 	}
 	if w.judge.removed > 0 {
-		o.Hooks.Observe(&event.Compacted{Bucket: o.Bucket, Segment: w.segment.number, Events: w.judge.removed})
+		o.Hooks.Observe(&fact.Compacted{Bucket: o.Bucket, Segment: w.segment.number, Events: w.judge.removed})
 	}
 	next.End = func(failed error) (*job.Job, error) {
 		if failed == nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/segment"
 	"sierradb/vfs"
 )
@@ -160,7 +161,7 @@ func (r *recovery) lose(last uint64, crc uint32, term uint64, end int64) {
 		b.addCorruptRange(event.CorruptRange{Bucket: b.opts.Bucket, File: r.corruptRange.file, Offset: r.corruptRange.offset,
 			Reason: r.corruptRange.reason.Error(), First: first, Last: last,
 			Behind: beforeFrame(s, end&^(segment.FrameAlign-1)), Accepted: b.accepted.Has(first, last)})
-		b.opts.Hooks.Observe(&event.EntriesLost{Bucket: b.opts.Bucket, First: first, Last: last})
+		b.opts.Hooks.Observe(&fact.EntriesLost{Bucket: b.opts.Bucket, First: first, Last: last})
 		b.opts.Hooks.Sometimes("recovery: stepped over corruption")
 		for range last - b.lastIndex {
 			s.offsets = append(s.offsets, uint32(s.end/segment.FrameAlign))

@@ -26,7 +26,9 @@ var layers = []struct {
 		"core/placement internal/base/allowance internal/base/deferred internal/base/ticks netsim",
 	}},
 	{"vocabulary", []string{
-		"core/event",
+		"core/event internal/base/lending",
+		"core/status",
+		"core/fact",
 		"internal/base/flow internal/base/guard internal/base/load internal/base/mail internal/base/progress",
 		"internal/base/sorted internal/base/optional internal/health",
 	}},
@@ -92,6 +94,7 @@ var forbidden = []struct{ from, to, why string }{
 	{"commands", "core/index", "commands ask a Store and know nothing of storage"},
 	{"commands", "core/bucket", "commands ask a Store and know nothing of storage"},
 	{"node/replica/...", "core/bucket", "what a replica needs of its log is the interface that it declares"},
+	{"core/event", "core/placement", "the vocabulary of events knows no cluster"},
 	{"core/...", "commands/...", "the store knows no wire protocol"},
 }
 

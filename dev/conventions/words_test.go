@@ -43,7 +43,8 @@ var replacedWords = []replacedWord{
 // a field. Declarations that are marked as deprecated need no entry.
 var keptNames = map[string][]string{
 	"core/bucket": {"Holes"},
-	"core/event":  {"Damaged", "Holes", "Mending", "SweepOverdue", "Swept", "Unswept"},
+	"core/fact":   {"Mending"},
+	"core/status": {"Damaged", "Holes", "Mending", "SweepOverdue", "Swept", "Unswept"},
 	"node":        {"Damaged", "Holes", "SweepAfter", "SweepRate"},
 	"sim/plan":    {"InSweep", "SweepAfter"}, // saved plans name them
 }

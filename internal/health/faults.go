@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"sierradb/commands/resp3"
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // This file says which parts of a reply to ECLUSTER STATE are well.
@@ -142,14 +142,14 @@ func HasText(v resp3.Value, field, want string) bool { return TextIn(v, field) =
 // ArchiveFails reports whether the node has an archive that does not work, or may not be restorable.
 func ArchiveFails(state resp3.Value) bool {
 	condition, hasError := ArchiveOf(state)
-	return hasError || condition != "" && condition != event.ArchiveOK
+	return hasError || condition != "" && condition != status.ArchiveOK
 }
 
 // ArchiveOf returns what a node says about its archive. Older nodes name no condition.
-func ArchiveOf(state resp3.Value) (_ event.ArchiveCondition, hasError bool) {
+func ArchiveOf(state resp3.Value) (_ status.ArchiveCondition, hasError bool) {
 	backup, _ := state.Get("backup")
 	failure, said := backup.Get("error")
-	return event.ArchiveCondition(TextIn(backup, "state")), said && !failure.IsNull()
+	return status.ArchiveCondition(TextIn(backup, "state")), said && !failure.IsNull()
 }
 
 // TrustsClock reports whether the leader of a bucket knows the time. Older nodes don't say that.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"sierradb/commands/resp3"
-	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 )
 
 // A Reader is an item of the reply to ECLUSTER READERS.
@@ -41,14 +41,14 @@ func ReadersIn(reply resp3.Value) (readers []Reader) {
 
 // gapTexts have a place for the nodes.
 var gapTexts = []struct {
-	cause event.ReaderGapCause
+	cause status.ReaderGapCause
 	text  string
 }{
-	{event.ReadersDown, "the readers of %s are not known, because of an outage or a lost connection"},
-	{event.ReadersOlder, "the readers of %s are not known, because a release before 0.9.0 runs there"},
-	{event.ReadersLate, "the readers of %s are not known, because no answer came in time"},
-	{event.ReadersCut, "only the worst readers of %s are listed"},
-	{event.ReadersUnmeasured, "the lags at %s may be too low, because a bucket did not answer"},
+	{status.ReadersDown, "the readers of %s are not known, because of an outage or a lost connection"},
+	{status.ReadersOlder, "the readers of %s are not known, because a release before 0.9.0 runs there"},
+	{status.ReadersLate, "the readers of %s are not known, because no answer came in time"},
+	{status.ReadersCut, "only the worst readers of %s are listed"},
+	{status.ReadersUnmeasured, "the lags at %s may be too low, because a bucket did not answer"},
 }
 
 // ReaderGaps says what a reply to ECLUSTER READERS lacks, in one clause for each cause.

@@ -11,7 +11,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/core/access"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/health"
 )
 
@@ -47,7 +47,7 @@ type consumer struct {
 }
 
 // IsStalled reports whether a reader makes no progress, also if it is not stuck for lack of a name.
-func (c consumer) IsStalled() bool { return c.Reader.Stalled >= time.Duration(event.StuckAfter) }
+func (c consumer) IsStalled() bool { return c.Reader.Stalled >= time.Duration(status.StuckAfter) }
 
 // consumerList has the consumers of the cluster that its user may see.
 type consumerList struct {

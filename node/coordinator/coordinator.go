@@ -39,6 +39,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/internal/base/feature"
 	"sierradb/internal/base/shares"
 	"sierradb/node/feed"
@@ -88,7 +89,7 @@ type Coordinator struct {
 	restsUntil actor.Instant // when that one fires; 0: it has fired
 
 	// What the last survey has said.
-	lead        event.Leadership
+	lead        status.Leadership
 	time        replica.Time
 	upgraded    bool   // the store has format 5
 	usesBatches bool   // the store has format 7

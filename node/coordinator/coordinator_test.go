@@ -17,6 +17,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/group"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/internal/base/progress"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
@@ -53,7 +54,7 @@ type rig struct {
 // gateway answers surveys with a leadership, and leaves all else to a replica.
 type gateway struct {
 	*replica.Replica
-	event.Leadership
+	status.Leadership
 	lostPlaces bool   // frames stand in wrong places
 	lostFrom   uint64 // corruption hides the versions of client streams from this one on; 0: none
 	lostBatch  uint64 // the version of a corrupt batch; 0: none
@@ -435,7 +436,7 @@ func TestInbound_AskIsNotRepeatedInALaterTerm(t *testing.T) {
 
 func TestOutbound_ToALeaderThatIsSilent(t *testing.T) {
 	r := newRig(t)
-	r.gateway.Leadership = event.Leadership{Leader: 1, Term: 4}
+	r.gateway.Leadership = status.Leadership{Leader: 1, Term: 4}
 	deal, ack := r.ask(dealing(1)), r.ask(about(wire.OpAck, event.Dealt{}))
 	r.pass(resendEvery + tickEvery)
 	if len(r.sent) != 3 || !slices.Equal(r.sent[2].Numbers, []uint64{1, 2}) {

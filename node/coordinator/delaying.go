@@ -5,6 +5,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/group"
+	"sierradb/core/status"
 	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 )
@@ -58,7 +59,7 @@ func (t *table) untilDue(now *replica.Time, c commit) (millis int64, known bool)
 		c = t.firstCommit
 	}
 	committed := now.Timeline.Time(deletion.MarkOf(c.place), c.stored)
-	if c.stored == 0 || committed == deletion.Unknown || now.Doubt != event.ClockTrusted {
+	if c.stored == 0 || committed == deletion.Unknown || now.Doubt != status.ClockTrusted {
 		return 0, false
 	}
 	return committed + 1 + t.afterMillis() - now.Earliest, true // the commit time is rounded down

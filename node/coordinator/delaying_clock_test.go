@@ -6,6 +6,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/segment"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -17,8 +18,8 @@ type aheadFacts struct {
 	millis []int64
 }
 
-func (f *aheadFacts) Observe(fact any) {
-	if ahead, ok := fact.(*event.CommitsAheadOfClock); ok {
+func (f *aheadFacts) Observe(observed any) {
+	if ahead, ok := observed.(*fact.CommitsAheadOfClock); ok {
 		f.millis = append(f.millis, ahead.Millis)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/group"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 	"sierradb/sim/mutants"
@@ -136,7 +137,7 @@ func TestAfter_HeadFollowsUnwantedEvents(t *testing.T) {
 func TestAfter_ReportsLagWhileTheTimeIsInDoubt(t *testing.T) {
 	r := newDelayedRig(t, "t")
 	r.appendTo("t1")
-	r.gateway.editTime = func(t *replica.Time) { t.Doubt = event.ClocksDisagree }
+	r.gateway.editTime = func(t *replica.Time) { t.Doubt = status.ClocksDisagree }
 	r.pass(2 * after)
 	r.deal()
 	if s := r.state(); s.Lag != 1 || s.Due != 0 {

@@ -7,6 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -173,7 +174,7 @@ func TestLeaders_DelayNeverEndsEarly(t *testing.T) {
 	f(delay, func(*replica.Time) {})
 	f(delay+actor.Second, func(t *replica.Time) { t.Latest += 1000 })
 	f(delay+downtime, func(t *replica.Time) { t.Earliest, t.Latest = 0, 0 })
-	for _, doubt := range []event.ClockDoubt{event.ClocksDisagree, event.ClockJumped, event.ClockBehind} {
+	for _, doubt := range []status.ClockDoubt{status.ClocksDisagree, status.ClockJumped, status.ClockBehind} {
 		f(delay+downtime, func(t *replica.Time) { t.Earliest, t.Latest, t.Doubt = 1, 1, doubt })
 	}
 }

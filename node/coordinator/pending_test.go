@@ -8,6 +8,8 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
+	"sierradb/core/status"
 	"sierradb/node/feed"
 	"sierradb/node/wire"
 )
@@ -60,7 +62,7 @@ func TestRetry_AnswerNeedsTheLead(t *testing.T) {
 	r.ask(fail)
 	r.slow = true
 	e := r.ask(wire.GroupAsk{Op: wire.OpRetry})
-	r.gateway.Leadership = event.Leadership{Leader: 1, Term: 2}
+	r.gateway.Leadership = status.Leadership{Leader: 1, Term: 2}
 	r.slow = false
 	r.run(r.unsynced...)
 	r.pass(tickEvery)
@@ -206,7 +208,7 @@ func TestReasons_OfOneAskKeepToTheirMemory(t *testing.T) {
 // TestReasons_EachGetsAllItsTries: the failures of one reason do not count for the next. Each event is reported once.
 func TestReasons_EachGetsAllItsTries(t *testing.T) {
 	r := newEmptyRig(t, 60<<10)
-	facts := observe[event.Parked](r)
+	facts := observe[fact.Parked](r)
 	for i, failures := range []int{reasonTries - 1, reasonTries - 1, reasonTries, reasonTries - 1} {
 		left := failures
 		r.intercept = func(m actor.Tell) bool {
@@ -234,7 +236,7 @@ func TestReasons_EachGetsAllItsTries(t *testing.T) {
 // TestReasons_LossIsReported: the operator hears of it if and only if the store's format has no room for reasons.
 func TestReasons_LossIsReported(t *testing.T) {
 	for _, r := range []*rig{newRig(t), newRig6(t)} {
-		reports := observe[event.ReasonsDropped](r)
+		reports := observe[fact.ReasonsDropped](r)
 		fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
 		fail.Park, fail.Reason = true, "why"
 		r.ask(fail)

@@ -6,6 +6,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/group"
 	"sierradb/node/internal/await"
 	"sierradb/node/replica"
@@ -58,7 +59,7 @@ func (t *table) storeReasons(k *await.Task) {
 	t.isWriting = false
 	t.upgraded = s.Upgraded
 	if !s.Upgraded {
-		k.Hooks.Observe(&event.ReasonsDropped{Group: t.def.Name})
+		k.Hooks.Observe(&fact.ReasonsDropped{Group: t.def.Name})
 	}
 	if stream, reasons := t.nextReasons(s); len(reasons) > 0 {
 		t.appendReasons(k, stream, reasons)

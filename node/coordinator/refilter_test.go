@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -73,7 +74,7 @@ func TestRefilter_AnswerNeedsTheLead(t *testing.T) {
 	update := r.setNames("e")
 	r.slow = true
 	e := r.ask(update)
-	r.gateway.Leadership = event.Leadership{Leader: 1, Term: 2}
+	r.gateway.Leadership = status.Leadership{Leader: 1, Term: 2}
 	r.slow = false
 	r.run(r.unsynced...)
 	r.pass(tickEvery)
@@ -160,7 +161,7 @@ func TestRefilter_OutlastsItsRequest(t *testing.T) {
 
 // TestRefilter_AnswerNeedsLeaderAndTerm: a change of either one keeps the answer back.
 func TestRefilter_AnswerNeedsLeaderAndTerm(t *testing.T) {
-	for _, lead := range []event.Leadership{{}, {Leader: 1}, {Term: 1}} {
+	for _, lead := range []status.Leadership{{}, {Leader: 1}, {Term: 1}} {
 		r := newEmptyRig(t, 60<<10)
 		update := r.setNames("e")
 		r.gateway.Leadership = lead

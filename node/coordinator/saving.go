@@ -8,7 +8,9 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/group"
+	"sierradb/core/status"
 	"sierradb/node/internal/await"
 	"sierradb/node/wire"
 )
@@ -201,7 +203,7 @@ func (t *table) isProgressDue(env *actor.Env) bool {
 // savedTime returns the time to store in a progress. If the bucket's time is in doubt, the result is a time that no
 // leader will find to have passed: a delay may last longer than the consumer has asked for, but never shorter.
 func (t *table) savedTime(env *actor.Env) int64 {
-	if t.time.Doubt != event.ClockTrusted || t.time.Latest == 0 {
+	if t.time.Doubt != status.ClockTrusted || t.time.Latest == 0 {
 		return event.TimestampMax
 	}
 	return t.time.Later(env.Now).Latest
@@ -249,7 +251,7 @@ func (t *table) appendRecords(k *await.Task, first uint64, records []group.Parke
 		payloads[i] = records[i].Encode()
 	}
 	last := records[len(records)-1]
-	fact := &event.Parked{Group: t.def.Name, Events: len(records)}
+	fact := &fact.Parked{Group: t.def.Name, Events: len(records)}
 	fact.Last = event.Dealt{Receipt: event.Receipt{Ref: last.Ref}, Tries: last.Tries, Cause: last.Cause}
 	t.isWriting = true
 	id := event.NewTransactionID(k.Rand)

@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/group"
 	"sierradb/core/segment"
 	"sierradb/internal/base/progress"
@@ -78,8 +79,8 @@ type unreadableRun struct {
 	got     []event.Sequence
 }
 
-func (u *unreadableRun) Observe(fact any) {
-	if _, ok := fact.(*event.Unreadable); ok {
+func (u *unreadableRun) Observe(observed any) {
+	if _, ok := observed.(*fact.Unreadable); ok {
 		u.reports++
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 	"sierradb/node/planner"
 )
 
@@ -159,7 +160,7 @@ func (w *town) step(p *process, ev actor.Event) {
 			continue
 		}
 		q := t.Ev.Body.(*event.Query)
-		q.Map, q.Err = w.plan(p, q.Change)
+		status.ChangeOf(q).Map, q.Err = w.plan(p, status.ChangeOf(q).Change)
 		w.step(p, actor.Event{Kind: planner.ChangeReply, Token: t.Ev.Token, Body: q})
 	}
 }

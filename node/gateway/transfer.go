@@ -6,7 +6,7 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/node/internal/upkeep"
 	"sierradb/vfs"
 )
@@ -100,7 +100,7 @@ func (g *Gateway) transferred(env *actor.Env, err error) {
 	default:
 		t.failures, local.pause = t.failures+1, tryTicks
 		if t.failures == triesEach {
-			env.Hooks.Observe(&event.ReplicaFailed{Bucket: g.o.Bucket, Err: err})
+			env.Hooks.Observe(&fact.ReplicaFailed{Bucket: g.o.Bucket, Err: err})
 		}
 	}
 }

@@ -5,7 +5,9 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 	"sierradb/internal/base/deferred"
 	"sierradb/node/replica"
 )
@@ -58,7 +60,7 @@ func (p *Planner) saveEnded(env *actor.Env, err error) {
 	err = f.work.End(err)
 	f.work = nil
 	if err != nil && !f.hasFailed {
-		env.Hooks.Observe(&event.MapUnsaved{Err: err})
+		env.Hooks.Observe(&fact.MapUnsaved{Err: err})
 	}
 	f.hasFailed = err != nil
 	if f.hasFailed {
@@ -100,11 +102,11 @@ func (p *Planner) adopt(env *actor.Env, m *placement.Map) {
 	}
 	before := p.o.Current.Get()
 	p.o.Current.Set(m)
-	env.Hooks.Observe(&event.Remapped{Before: before, Map: m, Node: p.o.Node})
+	env.Hooks.Observe(&fact.Remapped{Before: before, Map: m, Node: p.o.Node})
 	for b := range p.o.Buckets {
 		env.Tell(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.Remap})
 	}
-	env.Tell(event.Reporter, actor.Event{Kind: replica.Regrouped})
+	env.Tell(status.Reporter, actor.Event{Kind: replica.Regrouped})
 	p.pursue(env)
 	if spreads {
 		p.spread(env, m)

@@ -9,6 +9,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 	"sierradb/vfs"
@@ -18,7 +19,7 @@ import (
 type rig struct {
 	*Planner
 	env     actor.Env
-	cluster *event.Cluster
+	cluster *status.Cluster
 	stored  *placement.Map
 	diskErr error
 	hangs   bool // no sync ends
@@ -39,18 +40,18 @@ func (*rig) DiskSize() uint64 { return 1 << 31 }
 // newRig returns one whose cluster is well, and led by node 0.
 func newRig() *rig {
 	r := &rig{stored: placement.Everywhere(3, 2, 3).Next()}
-	r.env = actor.Env{Self: event.Planner, Rand: actor.NewRand(1), Hooks: actor.NoHooks{}}
+	r.env = actor.Env{Self: status.Planner, Rand: actor.NewRand(1), Hooks: actor.NoHooks{}}
 	current := new(placement.Current)
 	current.Set(r.stored)
 	r.Planner = New(Options{Buckets: 2, Founders: 3, MapMax: 1 << 10, Disk: r, Current: current})
 	r.o.Format = func() segment.StoreFormat { return r.format }
-	r.cluster = &event.Cluster{Map: r.stored, Leaders: make([]event.Leadership, 2), RepairAfter: 3600 * actor.Second}
+	r.cluster = &status.Cluster{Map: r.stored, Leaders: make([]status.Leadership, 2), RepairAfter: 3600 * actor.Second}
 	for range 3 {
-		state := event.BucketState{Served: true, LastTerm: 1, LastIndex: 10, Placed: 1, Members: []placement.Member{
+		state := status.BucketState{Served: true, LastTerm: 1, LastIndex: 10, Placed: 1, Members: []placement.Member{
 			{Node: 0, Role: placement.Voter}, {Node: 1, Role: placement.Voter}, {Node: 2, Role: placement.Voter},
 		}}
-		r.cluster.Nodes = append(r.cluster.Nodes, event.NodeState{
-			Condition: event.Up, Placed: 1, Buckets: []event.BucketState{state, state},
+		r.cluster.Nodes = append(r.cluster.Nodes, status.NodeState{
+			Condition: status.Up, Placed: 1, Buckets: []status.BucketState{state, state},
 		})
 	}
 	r.review()
@@ -86,7 +87,7 @@ func (r *rig) tick(d actor.Instant) actor.Effects {
 
 // request gives the planner a change, and returns its query.
 func (r *rig) changeRequest(c placement.Change) *event.Query {
-	q := &event.Query{Change: &c}
+	q := &event.Query{Status: &status.ChangeRequest{Change: &c}}
 	r.step(ChangeRequest, q)
 	return q
 }
@@ -228,12 +229,12 @@ func TestChangeRequest_AnsweredWhenTheOwnMapShowsIt(t *testing.T) {
 	next := r.stored.Next()
 	next.Factor = 1
 	r.step(actor.Received, wire.Encode(wire.Verdict{Nonce: r.requests[0].nonce, Number: next.Number}))
-	if q.Map != nil {
+	if status.ChangeOf(q).Map != nil {
 		t.Fatal("it is answered before this node goes by the new map")
 	}
 	r.step(replica.MapLogged, next)
-	if q.Err != nil || q.Map != next {
-		t.Errorf("answered %v with map %v", q.Err, q.Map)
+	if q.Err != nil || status.ChangeOf(q).Map != next {
+		t.Errorf("answered %v with map %v", q.Err, status.ChangeOf(q).Map)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 	"sierradb/node/wire"
 	"sierradb/sim/mutants"
 )
@@ -15,10 +16,10 @@ import (
 // lose lets nodes be silent for a time, in which no bucket has had a leader.
 func (r *rig) lose(silent actor.Instant, nodes ...int) {
 	for _, node := range nodes {
-		r.cluster.Nodes[node].Condition, r.cluster.Nodes[node].Silent = event.Unheard, silent
+		r.cluster.Nodes[node].Condition, r.cluster.Nodes[node].Silent = status.Unheard, silent
 	}
 	for b := range r.cluster.Leaders {
-		r.cluster.Leaders[b] = event.Leadership{Leader: -1, For: silent}
+		r.cluster.Leaders[b] = status.Leadership{Leader: -1, For: silent}
 		for _, n := range r.cluster.Nodes {
 			n.Buckets[b].Leadership = r.cluster.Leaders[b]
 		}
@@ -65,16 +66,16 @@ func TestRecover_Refusals(t *testing.T) {
 	f(event.ErrUnavailable, "node 1 was heard a moment ago", []int{1, 2}, func(r *rig) { r.lose(stuckAfter-1, 1, 2) })
 	f(event.ErrUnavailable, "node 1 is not up", []int{2}, func(r *rig) { r.lose(stuckAfter-1, 1, 2) })
 	f(event.ErrInvalid, "no node that is up has a replica of bucket 1", []int{1, 2}, func(r *rig) {
-		r.cluster.Nodes[0].Buckets[1] = event.BucketState{Served: true, Absent: true}
+		r.cluster.Nodes[0].Buckets[1] = status.BucketState{Served: true, Absent: true}
 		r.lose(stuckAfter, 1, 2)
 	})
 	f(event.ErrInvalid, "send ECLUSTER ACCEPT-LOSS there", []int{1, 2}, func(r *rig) {
-		r.cluster.Nodes[0].Buckets[1] = event.BucketState{Waiting: true}
+		r.cluster.Nodes[0].Buckets[1] = status.BucketState{Waiting: true}
 		r.lose(stuckAfter, 1, 2)
 	})
 	f(event.ErrUnavailable, "node 1 can't repair corruption in bucket 0", []int{2}, func(r *rig) {
 		r.cluster.Nodes[1].Buckets[0].Mending = true
-		r.cluster.Nodes[2].Condition, r.cluster.Nodes[2].Silent = event.Unheard, stuckAfter
+		r.cluster.Nodes[2].Condition, r.cluster.Nodes[2].Silent = status.Unheard, stuckAfter
 	})
 }
 
@@ -93,7 +94,7 @@ func TestRecover_RefusalShowsBug(t *testing.T) {
 func TestRecover_BesideACopyThatWaits(t *testing.T) {
 	r := newRig()
 	r.lose(stuckAfter, 2)
-	r.cluster.Nodes[0].Buckets[1] = event.BucketState{Waiting: true}
+	r.cluster.Nodes[0].Buckets[1] = status.BucketState{Waiting: true}
 	q := r.changeRequest(placement.Change{Kind: placement.Abandon, Nodes: []int{2}})
 	r.tick(freshAfter + resendEvery)
 	if r.stored.State(2) != placement.Removed {
@@ -110,7 +111,7 @@ func TestRecover_BesideACopyThatWaits(t *testing.T) {
 func TestRecover_CorruptionRefusesOnlyBeforeTheRemoval(t *testing.T) {
 	r := newRig()
 	r.cluster.Nodes[1].Buckets[0].Mending = true
-	r.cluster.Nodes[2].Condition, r.cluster.Nodes[2].Silent = event.Unheard, stuckAfter
+	r.cluster.Nodes[2].Condition, r.cluster.Nodes[2].Silent = status.Unheard, stuckAfter
 	p := &Planner{cluster: r.cluster}
 	if before, after := p.checkRecovery([]int{2}, false), p.checkRecovery([]int{2}, true); before == nil || after != nil {
 		t.Errorf("before node 2 is removed: %v; afterwards: %v", before, after)
@@ -128,8 +129,8 @@ func TestRecover_GoesOnFromTheBestReplica(t *testing.T) {
 		t.Fatalf("want node 2 removed, and no bucket to go on before all nodes know that: %v, %v", r.stored, forced(out))
 	}
 	r.cluster.Nodes[0].Placed, r.cluster.Nodes[1].Placed = r.stored.Number, r.stored.Number
-	if got := forced(r.tick(resendEvery)); len(got) != 2 || got[0] != 1 || got[1] != 0 || q.Map != nil {
-		t.Errorf("the buckets go on from the nodes %v, want 1 and 0; answered: %t", got, q.Map != nil)
+	if got := forced(r.tick(resendEvery)); len(got) != 2 || got[0] != 1 || got[1] != 0 || status.ChangeOf(q).Map != nil {
+		t.Errorf("the buckets go on from the nodes %v, want 1 and 0; answered: %t", got, status.ChangeOf(q).Map != nil)
 	}
 }
 

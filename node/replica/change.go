@@ -12,8 +12,10 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 )
 
 // The entries that Raft takes for changes of members. Their context says what else they are:
@@ -148,7 +150,7 @@ func (r *Replica) applyChange(env *actor.Env, e segment.Entry) error {
 func (r *Replica) noteRegrouped(env *actor.Env, index uint64, before *pb.ConfState) {
 	g := &r.group
 	r.regrouping.noteChange(r.ticks)
-	env.Hooks.Observe(&event.Regrouped{
+	env.Hooks.Observe(&fact.Regrouped{
 		Bucket: r.o.Bucket, Index: index, Voters: g.list(g.conf.Voters), Leaving: g.list(g.conf.VotersOutgoing),
 		Others: g.list(g.conf.Learners),
 	})
@@ -156,7 +158,7 @@ func (r *Replica) noteRegrouped(env *actor.Env, index uint64, before *pb.ConfSta
 		(len(before.VotersOutgoing) == 0 || slices.Contains(before.VotersOutgoing, g.self))
 	gainedVote := r.Votes() && !voted
 	if r.o.Map != nil && (r.isLeader || gainedVote) {
-		env.Tell(event.Reporter, actor.Event{Kind: Regrouped})
+		env.Tell(status.Reporter, actor.Event{Kind: Regrouped})
 	}
 	if !r.isLeader || r.o.Map == nil {
 		return
@@ -209,6 +211,6 @@ func (r *Replica) tellMap(env *actor.Env) {
 	}
 	r.group.newMap = false
 	if m := r.LoggedMap(); m != nil && (r.o.Map == nil || m.Number > r.o.Map.Number) {
-		env.Tell(event.Planner, actor.Event{Kind: MapLogged, Body: m})
+		env.Tell(status.Planner, actor.Event{Kind: MapLogged, Body: m})
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/node/wire"
 )
 
@@ -147,9 +147,9 @@ func (d *finder) ask(env *actor.Env, all bool) {
 	}
 }
 
-func (d *finder) leadership(now actor.Instant) event.Leadership {
+func (d *finder) leadership(now actor.Instant) status.Leadership {
 	if !d.known {
-		return event.Leadership{Leader: -1, Term: d.term, For: now - d.gone}
+		return status.Leadership{Leader: -1, Term: d.term, For: now - d.gone}
 	}
-	return event.Leadership{Leader: int(d.leader), Term: d.term, For: now - d.since}
+	return status.Leadership{Leader: int(d.leader), Term: d.term, For: now - d.since}
 }

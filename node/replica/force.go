@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
 	"sierradb/node/wire"
@@ -46,7 +47,7 @@ func (r *Replica) stepForce(env *actor.Env, m *wire.Force) {
 	if !lacksMajority || r.term+ForceTerms > segment.TermMax || !r.confirm(env) {
 		return
 	}
-	env.Hooks.Observe(&event.Forced{Bucket: r.o.Bucket, Last: m.LastIndex})
+	env.Hooks.Observe(&fact.Forced{Bucket: r.o.Bucket, Last: m.LastIndex})
 	before := g.conf
 	g.leaveTo(g.self)
 	r.leaveRaftTo(before, g.self)

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/internal/base/deferred"
 	"sierradb/vfs"
 )
@@ -37,7 +38,7 @@ var errReplaced = errors.New("another node has taken the place of this one: its 
 // go on up to what is applied.
 func (r *Replica) halt(env *actor.Env, why error) {
 	env.Hooks.Sometimes("replica: halted")
-	env.Hooks.Observe(&event.Halted{Bucket: r.o.Bucket, Reason: why.Error(), Replaced: why == errReplaced})
+	env.Hooks.Observe(&fact.Halted{Bucket: r.o.Bucket, Reason: why.Error(), Replaced: why == errReplaced})
 	r.end(env, why)
 }
 

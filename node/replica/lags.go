@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // lags is what a leader knows about how far its followers are behind.
@@ -52,16 +52,16 @@ func (l *lags) measure(now actor.Instant, node *raft.RawNode, commit uint64) {
 }
 
 // followers lists the lags for a survey, by node.
-func (l *lags) followers(now actor.Instant, members *group, commit uint64) []event.Follower {
-	var out []event.Follower
+func (l *lags) followers(now actor.Instant, members *group, commit uint64) []status.Follower {
+	var out []status.Follower
 	// Of two replicas on a node, the later one takes the place of the other.
 	for _, m := range slices.Backward(members.nodes) {
 		i := l.indexOf(m.ID)
-		isListed := slices.ContainsFunc(out, func(f event.Follower) bool { return f.Node == int(m.Node) })
+		isListed := slices.ContainsFunc(out, func(f status.Follower) bool { return f.Node == int(m.Node) })
 		if i < 0 || m.ID == members.self || isListed {
 			continue
 		}
-		g, f := &l.list[i], event.Follower{Node: int(m.Node)}
+		g, f := &l.list[i], status.Follower{Node: int(m.Node)}
 		if g.match < commit {
 			f.Behind = int64(commit - g.match)
 			f.For = now - g.since
@@ -71,6 +71,6 @@ func (l *lags) followers(now actor.Instant, members *group, commit uint64) []eve
 		}
 		out = append(out, f)
 	}
-	slices.SortFunc(out, func(a, b event.Follower) int { return a.Node - b.Node })
+	slices.SortFunc(out, func(a, b status.Follower) int { return a.Node - b.Node })
 	return out
 }

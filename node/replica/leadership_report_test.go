@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/vfs"
 )
 
@@ -64,7 +65,7 @@ func TestLeadership_Lag(t *testing.T) {
 	want := func(behind int64, least, most actor.Instant) {
 		t.Helper()
 		f := c.nodes[0].replica.leadershipAt(c.nodes[0].env.Now).Followers
-		if f[0] != (event.Follower{Node: 1}) || f[1].Node != 2 || f[1].Behind != behind ||
+		if f[0] != (status.Follower{Node: 1}) || f[1].Node != 2 || f[1].Behind != behind ||
 			f[1].For < least || f[1].For > most {
 			t.Errorf("the followers are %+v, want node 2 to lack %d entries for %d to %d", f, behind, least, most)
 		}

@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/internal/base/sorted"
 	"sierradb/node/wire"
 )
@@ -15,7 +16,7 @@ import (
 // replica, which tries to repair the file. ReportUnreadable is for the actors that read events from the segments
 // themselves.
 func ReportUnreadable(env *actor.Env, b event.BucketID, err error) {
-	env.Hooks.Observe(&event.Unreadable{Err: err})
+	env.Hooks.Observe(&fact.Unreadable{Err: err})
 	if errors.Is(err, event.ErrCorrupt) || errors.Is(err, sorted.ErrRebuildable) {
 		env.Tell(ID(b), actor.Event{Kind: CorruptionFound, Err: err})
 	}
@@ -23,7 +24,7 @@ func ReportUnreadable(env *actor.Env, b event.BucketID, err error) {
 
 // unreadable reports that something stored can't be read.
 func (r *Replica) unreadable(env *actor.Env, err error) {
-	env.Hooks.Observe(&event.Unreadable{Err: err})
+	env.Hooks.Observe(&fact.Unreadable{Err: err})
 	if errors.Is(err, event.ErrCorrupt) {
 		r.repairer.NoteCorruption(env, err)
 	}
@@ -47,7 +48,7 @@ func (r *Replica) tickRepair(env *actor.Env) {
 	if err := r.storage.failure; err != nil {
 		r.storage.failure = nil
 		if errors.Is(err, event.ErrCorrupt) && !r.repairer.IsBusy() {
-			env.Hooks.Observe(&event.Unreadable{Err: err})
+			env.Hooks.Observe(&fact.Unreadable{Err: err})
 		}
 		r.repairer.NoteCorruption(env, err)
 	}

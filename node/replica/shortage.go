@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/vfs"
 )
 
@@ -163,7 +164,7 @@ func (r *Replica) endUnseen(env *actor.Env) {
 // hooks when that changes.
 func (r *Replica) setShortage(env *actor.Env, err error) {
 	if (r.disk.shortage == nil) != (err == nil) {
-		env.Hooks.Observe(&event.Shortage{Bucket: r.o.Bucket, Err: err, Alone: r.group.alone()})
+		env.Hooks.Observe(&fact.Shortage{Bucket: r.o.Bucket, Err: err, Alone: r.group.alone()})
 	}
 	r.disk.shortage = err
 }

@@ -8,6 +8,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/internal/base/logpoint"
 	"sierradb/internal/recovery/archive"
 )
@@ -16,7 +17,7 @@ import (
 // a bucket on other nodes take a moment, and may be missing. The block goes there and comes back.
 type Survey struct {
 	Owner any // the asker's own, untouched
-	State event.BucketState
+	State status.BucketState
 	Time  Time // zero if the node has no replica
 	// Deletions tells the fate of events; nil if the node has no replica.
 	Deletions *deletion.Current
@@ -51,7 +52,7 @@ func (r *Replica) Upgraded() bool { return r.log.Upgraded() }
 // ErrLeaderless is the state of a bucket of which a node has known no leader for a while.
 var ErrLeaderless = fmt.Errorf("%w: no leader is known", event.ErrUnavailable)
 
-// WaitReason is the reason of a bucket that is [event.BucketState.Waiting] on a node.
+// WaitReason is the reason of a bucket that is [status.BucketState.Waiting] on a node.
 func WaitReason(node uint32, awaited []int) string {
 	if len(awaited) == 0 {
 		return fmt.Sprintf("node %d has lost the end of its log, and no other node has it", node)
@@ -65,10 +66,10 @@ func WaitReason(node uint32, awaited []int) string {
 }
 
 // State says how the bucket is doing here.
-func (r *Replica) State(now actor.Instant) event.BucketState {
+func (r *Replica) State(now actor.Instant) status.BucketState {
 	end := r.logEnd()
 	isRepairing := r.repairer.IsBusy() || r.log.AwaitsRebuild()
-	s := event.BucketState{
+	s := status.BucketState{
 		Bucket: r.o.Bucket, Served: true, Voteless: !r.Votes(), Mending: isRepairing && r.halted == "",
 		QueueBytes: r.queuedBytes, IndexBytes: r.log.IndexBytes() + r.log.DeletionBytes(), Leadership: r.leadershipAt(now),
 		Bytes: r.log.Bytes(), LastTerm: end.term, LastIndex: end.index, Applied: r.log.Applied(), Members: r.members(),

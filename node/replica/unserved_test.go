@@ -7,9 +7,10 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
-func (c *cluster) survey(i int) event.BucketState {
+func (c *cluster) survey(i int) status.BucketState {
 	return c.nodes[i].replica.State(c.nodes[i].env.Now)
 }
 

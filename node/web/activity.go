@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"sierradb/core/access"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/node/internal/activity"
 )
 
@@ -53,7 +53,7 @@ func (m *Metrics) sample(ctx context.Context, n Node, viewer *access.User) (acti
 
 // revisionOf sums up how far all replicas have applied their logs. The end of a log would not do, since it moves before
 // the commit, but older nodes report nothing else.
-func revisionOf(c *event.Cluster) (sum uint64) {
+func revisionOf(c *status.Cluster) (sum uint64) {
 	for i := range c.Nodes {
 		for b := range c.Nodes[i].Buckets {
 			state := &c.Nodes[i].Buckets[b]

@@ -7,16 +7,17 @@ import (
 	"sierradb/client"
 	"sierradb/core/access"
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/fact"
+	"sierradb/core/status"
 	"sierradb/node/internal/activity"
 )
 
 func TestRevision_ChangesWhenAnErasureIsApplied(t *testing.T) {
-	f := func(what string, change func(*event.BucketState), others ...event.BucketState) {
+	f := func(what string, change func(*status.BucketState), others ...status.BucketState) {
 		t.Helper()
-		c := &event.Cluster{Leaders: make([]event.Leadership, 1)}
-		for _, b := range append(others, event.BucketState{LastIndex: 8, Applied: 7}) {
-			c.Nodes = append(c.Nodes, event.NodeState{Buckets: []event.BucketState{b}})
+		c := &status.Cluster{Leaders: make([]status.Leadership, 1)}
+		for _, b := range append(others, status.BucketState{LastIndex: 8, Applied: 7}) {
+			c.Nodes = append(c.Nodes, status.NodeState{Buckets: []status.BucketState{b}})
 		}
 		before := revisionOf(c)
 		change(&c.Nodes[len(others)].Buckets[0])
@@ -24,11 +25,11 @@ func TestRevision_ChangesWhenAnErasureIsApplied(t *testing.T) {
 			t.Errorf("the revision stays %s", what)
 		}
 	}
-	apply := func(b *event.BucketState) { b.Applied++ }
+	apply := func(b *status.BucketState) { b.Applied++ }
 	f("after a slow sync", apply)
-	f("on a node without a replica", apply, event.BucketState{Absent: true})
-	f("beside the longer log of a dead node", apply, event.BucketState{LastIndex: 20, Applied: 20})
-	f("when the log of an older node grows", func(b *event.BucketState) { b.Applied, b.LastIndex = 0, 9 })
+	f("on a node without a replica", apply, status.BucketState{Absent: true})
+	f("beside the longer log of a dead node", apply, status.BucketState{LastIndex: 20, Applied: 20})
+	f("when the log of an older node grows", func(b *status.BucketState) { b.Applied, b.LastIndex = 0, 9 })
 }
 
 func TestSample(t *testing.T) {
@@ -71,9 +72,9 @@ func TestSample(t *testing.T) {
 	if _, err := db.Do(t.Context(), "ESCAN", "a", "-", "+"); err != nil {
 		t.Fatal(err)
 	}
-	m.Served(&event.Served{Command: "EAPPEND", Took: 2 * actor.Millisecond})
-	m.Served(&event.Served{Command: "EMAPPEND", Code: "WRONGVER", Took: 60 * actor.Second})
-	m.Served(&event.Served{Command: "ESCAN", Took: actor.Millisecond})
+	m.Served(&fact.Served{Command: "EAPPEND", Took: 2 * actor.Millisecond})
+	m.Served(&fact.Served{Command: "EMAPPEND", Code: "WRONGVER", Took: 60 * actor.Second})
+	m.Served(&fact.Served{Command: "ESCAN", Took: actor.Millisecond})
 	all := await("a read", func(got activity.Sample) bool { return got.Read > 0 && got.Events >= 2 })
 	counts := all.AppendCounts
 	if all.Events != 2 || all.Read != 1 || all.IsReadOfUser || all.Errors["WRONGVER"] != 1 ||

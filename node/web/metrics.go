@@ -13,7 +13,7 @@ import (
 
 	"sierradb/core/access"
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/internal/base/optional"
 )
 
@@ -106,7 +106,7 @@ func (m *Metrics) Gauge(name, help string, value func() float64) {
 }
 
 // Served counts a command.
-func (m *Metrics) Served(c *event.Served) {
+func (m *Metrics) Served(c *fact.Served) {
 	found, ok := m.series.Load(outcome{c.Command, c.Code})
 	if !ok {
 		command := cmp.Or(c.Command, "unknown")

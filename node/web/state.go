@@ -12,6 +12,7 @@ import (
 	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // stateCollector asks the node how it is. A node reports itself; of the others only their roles, whether it hears them
@@ -93,7 +94,7 @@ func (s scrape) gaugeWith(labels, values []string, name, help string, v float64)
 	s <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, v, values...)
 }
 
-func (s scrape) buckets(c *event.Cluster) {
+func (s scrape) buckets(c *status.Cluster) {
 	states := map[string]float64{"ok": 0, "full": 0, "read_only": 0, "damaged": 0, "unavailable": 0}
 	var replicas, bytes, queued, corrupt, leading, leaderless, voteless, waiting, repairing, overdue float64
 	var oldIndexFiles, delayed float64
@@ -140,9 +141,9 @@ func (s scrape) buckets(c *event.Cluster) {
 }
 
 // differences has a series only for a bucket whose log differs, since a store may have thousands of buckets.
-func (s scrape) differences(buckets []event.BucketState) {
+func (s scrape) differences(buckets []status.BucketState) {
 	const name, help = "log_differs_at_entry", "First entry in which a log here differs from that of another voter."
-	if !slices.ContainsFunc(buckets, func(b event.BucketState) bool { return b.DiffersAt > 0 }) {
+	if !slices.ContainsFunc(buckets, func(b status.BucketState) bool { return b.DiffersAt > 0 }) {
 		s.gaugeBy("bucket", "", name, help, 0)
 	}
 	for i := range buckets {
@@ -152,14 +153,14 @@ func (s scrape) differences(buckets []event.BucketState) {
 	}
 }
 
-func (s scrape) clocks(buckets []event.BucketState) {
-	var paused [event.ClockBehind + 1]float64
+func (s scrape) clocks(buckets []status.BucketState) {
+	var paused [status.ClockBehind + 1]float64
 	var ahead int64
 	for i := range buckets {
 		paused[buckets[i].Clock]++
 		ahead = max(ahead, buckets[i].CommitsAhead)
 	}
-	for doubt := event.ClocksDisagree; doubt <= event.ClockBehind; doubt++ {
+	for doubt := status.ClocksDisagree; doubt <= status.ClockBehind; doubt++ {
 		s.gaugeBy("clock", doubt.String(), "buckets_retention_paused",
 			"Buckets that this node leads, and in which nothing expires because the time is in doubt.", paused[doubt])
 	}

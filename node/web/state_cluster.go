@@ -4,29 +4,29 @@ import (
 	"strconv"
 	"sync"
 
-	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 )
 
 // The metrics of a node among others: who is there, who is behind, and what moves.
 
-func (s scrape) nodes(c *event.Cluster, outlook *event.Outlook) {
+func (s scrape) nodes(c *status.Cluster, outlook *status.Outlook) {
 	for i := range c.Nodes {
 		if c.Nodes[i].Gone {
 			continue
 		}
 		node := strconv.Itoa(i)
-		s.gaugeBy("node", node, "node_up", "1 if this node can hear that node.", one(c.Nodes[i].Condition == event.Up))
+		s.gaugeBy("node", node, "node_up", "1 if this node can hear that node.", one(c.Nodes[i].Condition == status.Up))
 		s.gaugeWith([]string{"node", "role"}, []string{node, c.Role(i, outlook)},
 			"node_role", "Always 1; the label role has the node's role.", 1)
 	}
 	s.gauge("buckets_at_zone_risk", "Buckets that the loss of one zone would stop.", float64(len(c.BucketsAtZoneRisk())))
-	worst := make(map[int]event.Follower)
+	worst := make(map[int]status.Follower)
 	for b, own := range c.Nodes[c.Node].Buckets {
 		for _, f := range own.Followers {
 			if shouldKeepUp(c, b, f.Node) {
 				w := worst[f.Node]
-				worst[f.Node] = event.Follower{Behind: max(f.Behind, w.Behind), For: max(f.For, w.For)}
+				worst[f.Node] = status.Follower{Behind: max(f.Behind, w.Behind), For: max(f.For, w.For)}
 			}
 		}
 	}
@@ -39,12 +39,12 @@ func (s scrape) nodes(c *event.Cluster, outlook *event.Outlook) {
 }
 
 // shouldKeepUp is false for a replica that is just being made, or that has moved away.
-func shouldKeepUp(c *event.Cluster, bucket, node int) bool {
+func shouldKeepUp(c *status.Cluster, bucket, node int) bool {
 	return c.CountsOn(bucket, node) || c.Map.IsHome(bucket, node) && moveTo(c, bucket, node) == placement.NoMove
 }
 
 // moveTo returns why a node is getting a replica of a bucket.
-func moveTo(c *event.Cluster, bucket, node int) placement.Reason {
+func moveTo(c *status.Cluster, bucket, node int) placement.Reason {
 	if !c.Map.Known() || c.Map.Buckets[bucket].Move.To != node {
 		return placement.NoMove
 	}
@@ -52,7 +52,7 @@ func moveTo(c *event.Cluster, bucket, node int) placement.Reason {
 }
 
 // moves counts each move on the node that gets the replica.
-func (s scrape) moves(c *event.Cluster, outlook *event.Outlook) {
+func (s scrape) moves(c *status.Cluster, outlook *status.Outlook) {
 	moves := map[placement.Reason]float64{
 		placement.Balance: 0, placement.Drain: 0, placement.Loss: 0, placement.Shortage: 0, placement.Crowding: 0,
 	}
@@ -73,16 +73,16 @@ func (s scrape) moves(c *event.Cluster, outlook *event.Outlook) {
 }
 
 // archive has only the state off on a node without backup.to.
-func (s scrape) archive(a *event.ArchiveState) {
+func (s scrape) archive(a *status.ArchiveState) {
 	const stateHelp = "1 for the state of the archive; ok means that it can be restored."
 	s.gaugeBy("state", "off", "backup_state", stateHelp, one(a == nil))
 	if a == nil {
 		return
 	}
-	for _, condition := range event.ArchiveConditions() {
+	for _, condition := range status.ArchiveConditions() {
 		s.gaugeBy("state", string(condition), "backup_state", stateHelp, one(a.Condition == condition))
 	}
-	for _, kind := range event.ArchiveWarnings() {
+	for _, kind := range status.ArchiveWarnings() {
 		s.gaugeBy("kind", string(kind), "backup_warning", "1 if the archive has that warning.", one(a.Warnings[kind] != ""))
 	}
 	s.gauge("backup_shipped_ratio", "Share of all log entries that the archive has.", a.ShippedRatio())
@@ -98,7 +98,7 @@ type eventCount struct {
 	most []uint64 // by bucket
 }
 
-func (e *eventCount) total(c *event.Cluster) (sum uint64) {
+func (e *eventCount) total(c *status.Cluster) (sum uint64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	own := c.Nodes[c.Node].Buckets

@@ -8,26 +8,27 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 )
 
 // member is a node whose cluster is as a test wants it.
 type member struct {
 	Node
-	cluster *event.Cluster
+	cluster *status.Cluster
 }
 
-func (m member) State(context.Context) (*event.Cluster, event.MemoryState, error) {
-	return m.cluster, event.MemoryState{}, nil
+func (m member) State(context.Context) (*status.Cluster, status.MemoryState, error) {
+	return m.cluster, status.MemoryState{}, nil
 }
 
 // drainingAs returns a cluster with one replica of each bucket, as one of its nodes sees it. Node 1 was removed. Node 0
 // has both buckets, with 100 events each, and is drained: node 2 has a quarter of bucket 1.
-func drainingAs(node int) *event.Cluster {
-	led := event.BucketState{Served: true, Events: 100, Bytes: 4000, Members: []placement.Member{{Role: placement.Voter}}}
+func drainingAs(node int) *status.Cluster {
+	led := status.BucketState{Served: true, Events: 100, Bytes: 4000, Members: []placement.Member{{Role: placement.Voter}}}
 	moving := led
-	moving.Followers = []event.Follower{{Node: 2, Behind: 75, For: 60 * actor.Second}}
-	return &event.Cluster{
-		Node: node, RepairAfter: 600 * actor.Second, Leaders: []event.Leadership{led.Leadership, moving.Leadership},
+	moving.Followers = []status.Follower{{Node: 2, Behind: 75, For: 60 * actor.Second}}
+	return &status.Cluster{
+		Node: node, RepairAfter: 600 * actor.Second, Leaders: []status.Leadership{led.Leadership, moving.Leadership},
 		Map: &placement.Map{
 			Number: 9, Factor: 1,
 			Nodes: []placement.Node{{State: placement.Draining}, {State: placement.Removed}, {State: placement.Active}},
@@ -35,10 +36,10 @@ func drainingAs(node int) *event.Cluster {
 				{Homes: []int{0}}, {Homes: []int{2}, Move: placement.Move{From: 0, To: 2, Why: placement.Drain}},
 			},
 		},
-		Nodes: []event.NodeState{
-			{Condition: event.Up, Buckets: []event.BucketState{led, moving}},
+		Nodes: []status.NodeState{
+			{Condition: status.Up, Buckets: []status.BucketState{led, moving}},
 			{Gone: true},
-			{Condition: event.Up, Free: 1 << 30, Buckets: []event.BucketState{
+			{Condition: status.Up, Free: 1 << 30, Buckets: []status.BucketState{
 				{Served: true, Absent: true}, {Served: true, Voteless: true, Events: 25, Bytes: 1000},
 			}},
 		},
@@ -47,7 +48,7 @@ func drainingAs(node int) *event.Cluster {
 
 func TestMetrics_Moves(t *testing.T) {
 	s := newSite(t, "")
-	f := func(c *event.Cluster, lines ...string) {
+	f := func(c *status.Cluster, lines ...string) {
 		t.Helper()
 		s.Open(member{s.db, c})
 		text := s.get(200, "/metrics")
@@ -83,13 +84,13 @@ func TestMetrics_Moves(t *testing.T) {
 	c.Map.Buckets[1].Move = placement.Move{}
 	f(c, `replica_behind_entries{node="2"} 75`, `!backup_age`, `backup_state{state="off"} 1`)
 
-	c.Archive = &event.ArchiveState{Age: 1500 * actor.Millisecond, Interval: 5 * actor.Second}
+	c.Archive = &status.ArchiveState{Age: 1500 * actor.Millisecond, Interval: 5 * actor.Second}
 	f(c, `backup_age_seconds 1.5`, `backup_interval_seconds 5`, `backup_failing 0`)
 	c.Archive.Err = "access denied"
 	f(c, `backup_failing 1`)
-	c.Archive = &event.ArchiveState{
-		Condition: event.ArchiveFilling, Shipped: 1, Entries: 4,
-		Warnings: map[event.ArchiveWarning]string{event.ArchiveLocked: "no"},
+	c.Archive = &status.ArchiveState{
+		Condition: status.ArchiveFilling, Shipped: 1, Entries: 4,
+		Warnings: map[status.ArchiveWarning]string{status.ArchiveLocked: "no"},
 	}
 	f(c, `backup_state{state="filling"} 1`, `backup_state{state="ok"} 0`, `backup_state{state="off"} 0`,
 		`backup_shipped_ratio 0.25`, `backup_warning{kind="locked"} 1`, `backup_warning{kind="lost"} 0`)

@@ -7,19 +7,19 @@ import (
 
 	"sierradb/core/access"
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // readersMax is how many names of consumers a scrape has.
 const readersMax = 100
 
 // seenBy returns the clients that a user may see.
-func seenBy(viewer *access.User, clients []event.Client) []event.Client {
-	return slices.DeleteFunc(slices.Clone(clients), func(c event.Client) bool { return !viewer.SeesUser(c.User) })
+func seenBy(viewer *access.User, clients []status.Client) []status.Client {
+	return slices.DeleteFunc(slices.Clone(clients), func(c status.Client) bool { return !viewer.SeesUser(c.User) })
 }
 
 // consumers reports them by user.
-func (s scrape) consumers(connected, reconnecting []event.Client) {
+func (s scrape) consumers(connected, reconnecting []status.Client) {
 	count, behind := make(map[string]int), make(map[string]uint64)
 	for i := range connected {
 		count[connected[i].User]++
@@ -43,7 +43,7 @@ type reader struct {
 }
 
 // readers reports the consumers that have a name, the worst first.
-func (s scrape) readers(consumers []event.Client) {
+func (s scrape) readers(consumers []status.Client) {
 	byName := make(map[[2]string]reader)
 	for i := range consumers {
 		if c := &consumers[i]; c.HasOwnName() {

@@ -7,17 +7,17 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // manyReaders is a node with more named consumers than a scrape takes, and a stuck one that is not connected.
 type manyReaders struct{ Node }
 
-func (manyReaders) Consumers(context.Context) (connected, reconnecting []event.Client, err error) {
+func (manyReaders) Consumers(context.Context) (connected, reconnecting []status.Client, err error) {
 	for i := range 2 * readersMax {
-		connected = append(connected, event.Client{User: "shop", Name: fmt.Sprint("pod-", i), Behind: 500})
+		connected = append(connected, status.Client{User: "shop", Name: fmt.Sprint("pod-", i), Behind: 500})
 	}
-	return connected, []event.Client{{User: "hr", Name: "layoffs", Behind: 83, Stalled: 7 * actor.Second}}, nil
+	return connected, []status.Client{{User: "hr", Name: "layoffs", Behind: 83, Stalled: 7 * actor.Second}}, nil
 }
 
 func TestMetrics_StuckReaderAmongMany(t *testing.T) {

@@ -4,11 +4,12 @@ import (
 	"context"
 
 	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // lags say how far consumers and groups are behind. The value is read-only.
 type lags struct {
-	connected, reconnecting []event.Client
+	connected, reconnecting []status.Client
 	groups                  []event.GroupReport
 }
 
@@ -17,7 +18,7 @@ type lags struct {
 //
 // Groups belong to the whole store, so only the leader of bucket 0 reports them. It has half of the time of a scrape: a
 // bucket without a leader must not make this node count as down.
-func (sc *stateCollector) askLags(ctx context.Context, c *event.Cluster) (_ *lags, err error) {
+func (sc *stateCollector) askLags(ctx context.Context, c *status.Cluster) (_ *lags, err error) {
 	isLate := stateAge(c) > 0
 	if last := sc.lastLags.Load(); isLate && last != nil {
 		return last, nil
@@ -36,7 +37,7 @@ func (sc *stateCollector) askLags(ctx context.Context, c *event.Cluster) (_ *lag
 }
 
 // stateAge returns the age in seconds of the oldest state of the node's own buckets; 0: all have answered.
-func stateAge(c *event.Cluster) (age float64) {
+func stateAge(c *status.Cluster) (age float64) {
 	own := c.Nodes[c.Node].Buckets
 	for b := range own {
 		age = max(age, seconds(own[b].Age))

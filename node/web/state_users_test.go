@@ -5,15 +5,15 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/base/load"
 )
 
 // busyTenant is a node at which the user zenith has every series that names a user.
 type busyTenant struct{ Node }
 
-func (busyTenant) Consumers(context.Context) (connected, reconnecting []event.Client, err error) {
-	return []event.Client{{User: "zenith", Name: "billing"}}, []event.Client{{User: "zenith", Name: "mail"}}, nil
+func (busyTenant) Consumers(context.Context) (connected, reconnecting []status.Client, err error) {
+	return []status.Client{{User: "zenith", Name: "billing"}}, []status.Client{{User: "zenith", Name: "mail"}}, nil
 }
 
 func (busyTenant) Usage() []load.Usage { return []load.Usage{{User: "zenith"}} }

@@ -16,14 +16,14 @@ import (
 
 	"sierradb/commands"
 	"sierradb/core/access"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/node/tcp"
 )
 
 // Node is what the server asks of its database. *node.DB is one.
 type Node interface {
-	State(ctx context.Context) (*event.Cluster, event.MemoryState, error)
-	Consumers(ctx context.Context) (connected, reconnecting []event.Client, err error)
+	State(ctx context.Context) (*status.Cluster, status.MemoryState, error)
+	Consumers(ctx context.Context) (connected, reconnecting []status.Client, err error)
 	Policy() *access.Policy
 	CheckLogin(name, password, address string) bool
 }
@@ -230,7 +230,7 @@ func (s *Server) NotReady(ctx context.Context) string {
 		}
 		s.caughtUp.Store(true)
 	}
-	if !slices.ContainsFunc(cluster.Leaders, func(l event.Leadership) bool { return l.Leader >= 0 }) {
+	if !slices.ContainsFunc(cluster.Leaders, func(l status.Leadership) bool { return l.Leader >= 0 }) {
 		return "no bucket has a leader"
 	}
 	return ""

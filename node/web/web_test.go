@@ -17,6 +17,8 @@ import (
 	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
+	"sierradb/core/status"
 	"sierradb/node"
 	"sierradb/node/tcp"
 )
@@ -201,49 +203,49 @@ func TestMetrics(t *testing.T) {
 // follower is a node whose one bucket is as a test wants it. The other node leads that, and has ten events.
 type follower struct {
 	Node
-	own      event.BucketState
+	own      status.BucketState
 	syncWait actor.Instant
 }
 
-func (f follower) State(context.Context) (*event.Cluster, event.MemoryState, error) {
-	return &event.Cluster{Node: 1, Leaders: []event.Leadership{f.own.Leadership}, Nodes: []event.NodeState{
-		{Condition: event.Up, Buckets: []event.BucketState{{Events: 10}}},
-		{Condition: event.Up, Buckets: []event.BucketState{f.own}, SyncWait: f.syncWait},
-	}}, event.MemoryState{}, nil
+func (f follower) State(context.Context) (*status.Cluster, status.MemoryState, error) {
+	return &status.Cluster{Node: 1, Leaders: []status.Leadership{f.own.Leadership}, Nodes: []status.NodeState{
+		{Condition: status.Up, Buckets: []status.BucketState{{Events: 10}}},
+		{Condition: status.Up, Buckets: []status.BucketState{f.own}, SyncWait: f.syncWait},
+	}}, status.MemoryState{}, nil
 }
 
 func TestReady(t *testing.T) {
 	s := newSite(t, "app #\n")
-	f := func(own event.BucketState, status int, why string) {
+	f := func(own status.BucketState, status int, why string) {
 		t.Helper()
 		s.Open(follower{Node: s.db, own: own})
 		if got := s.get(status, "/readyz"); !strings.Contains(got, why) {
 			t.Errorf("%+v: %q, want %s", own, got, why)
 		}
 	}
-	leaderless := event.BucketState{Events: 10, Leadership: event.Leadership{Leader: -1}}
+	leaderless := status.BucketState{Events: 10, Leadership: status.Leadership{Leader: -1}}
 	f(leaderless, 503, "no leader")
-	f(event.BucketState{Events: 9}, 503, "lacks events")
-	f(event.BucketState{Events: 10, Voteless: true}, 503, "no vote")
-	f(event.BucketState{Events: 10, Err: event.ErrDiskFull}, 503, "takes no appends")
-	f(event.BucketState{Events: 10}, 200, "ok")
-	f(event.BucketState{Events: 9}, 200, "ok")
-	f(event.BucketState{Age: 20 * actor.Second}, 200, "ok")
-	f(event.BucketState{Age: 20 * actor.Second, Hung: 6 * actor.Second}, 503, "no work for 6s")
-	s.Open(follower{Node: s.db, own: event.BucketState{Events: 10}, syncWait: 8 * actor.Second})
+	f(status.BucketState{Events: 9}, 503, "lacks events")
+	f(status.BucketState{Events: 10, Voteless: true}, 503, "no vote")
+	f(status.BucketState{Events: 10, Err: event.ErrDiskFull}, 503, "takes no appends")
+	f(status.BucketState{Events: 10}, 200, "ok")
+	f(status.BucketState{Events: 9}, 200, "ok")
+	f(status.BucketState{Age: 20 * actor.Second}, 200, "ok")
+	f(status.BucketState{Age: 20 * actor.Second, Hung: 6 * actor.Second}, 503, "no work for 6s")
+	s.Open(follower{Node: s.db, own: status.BucketState{Events: 10}, syncWait: 8 * actor.Second})
 	if got := s.get(503, "/readyz"); !strings.Contains(got, "for 8s: the disk hangs") {
 		t.Errorf("while a sync hangs: %q", got)
 	}
 	f(leaderless, 503, "no bucket has a leader")
 	s.Stopping()
-	f(event.BucketState{Events: 10}, 503, "stopping")
+	f(status.BucketState{Events: 10}, 503, "stopping")
 }
 
 func TestReady_FirstProbeComesUnderLoad(t *testing.T) {
 	s := newSite(t, "app #\n")
-	s.Open(follower{Node: s.db, own: event.BucketState{Events: 10}})
+	s.Open(follower{Node: s.db, own: status.BucketState{Events: 10}})
 	s.AwaitReady(t.Context().Done())
-	s.Open(follower{Node: s.db, own: event.BucketState{Events: 9}})
+	s.Open(follower{Node: s.db, own: status.BucketState{Events: 9}})
 	s.get(200, "/readyz")
 }
 
@@ -270,7 +272,7 @@ func TestMetrics_LateBucketKeepsTheLags(t *testing.T) {
 			break
 		}
 	}
-	s.Open(follower{Node: s.db, own: event.BucketState{Age: 2 * actor.Second}})
+	s.Open(follower{Node: s.db, own: status.BucketState{Age: 2 * actor.Second}})
 	if text := s.get(200, "/metrics"); !strings.Contains(text, lag) || !strings.Contains(text, "state_age_seconds 2\n") {
 		t.Errorf("the metrics are\n%s", text)
 	}
@@ -285,7 +287,7 @@ func TestProbes_Options(t *testing.T) {
 			t.Errorf("%s: %q, %v, want %d", path, line, err, status)
 		}
 	}
-	s.Open(follower{Node: s.db, own: event.BucketState{Events: 10}})
+	s.Open(follower{Node: s.db, own: status.BucketState{Events: 10}})
 	f("/readyz", 200)
 	f("/", 200)
 	f("/metrics", 405)
@@ -297,7 +299,7 @@ func TestProbes_Options(t *testing.T) {
 }
 
 func TestServed_AllocatesNothing(t *testing.T) {
-	m, c := NewMetrics(""), &event.Served{Command: "EAPPEND", Code: "WRONGVER"}
+	m, c := NewMetrics(""), &fact.Served{Command: "EAPPEND", Code: "WRONGVER"}
 	if n := testing.AllocsPerRun(100, func() { m.Served(c) }); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
@@ -307,7 +309,7 @@ func BenchmarkServed(b *testing.B) {
 	for name, code := range map[string]string{"ok": "", "error": "WRONGVER"} {
 		b.Run(name, func(b *testing.B) {
 			var m node.Meter = NewMetrics("")
-			for c := (&event.Served{Command: "EAPPEND", Code: code, Took: actor.Millisecond}); b.Loop(); {
+			for c := (&fact.Served{Command: "EAPPEND", Code: code, Took: actor.Millisecond}); b.Loop(); {
 				m.Served(c)
 			}
 		})

@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"sierradb/core/event"
+	"sierradb/core/fact"
+	"sierradb/core/status"
 	"sierradb/node"
 	"sierradb/node/tcp"
 )
@@ -21,14 +23,14 @@ import (
 // busyNode has what some metrics need in order to appear: users, a follower, a consumer, a group and an archive.
 type busyNode struct{ *node.DB }
 
-func (n busyNode) State(context.Context) (*event.Cluster, event.MemoryState, error) {
-	self := event.NodeState{Users: "digest", Buckets: make([]event.BucketState, 1)}
-	self.Buckets[0].Followers = []event.Follower{{Node: 1}}
-	return &event.Cluster{Nodes: []event.NodeState{self}, Archive: new(event.ArchiveState)}, event.MemoryState{}, nil
+func (n busyNode) State(context.Context) (*status.Cluster, status.MemoryState, error) {
+	self := status.NodeState{Users: "digest", Buckets: make([]status.BucketState, 1)}
+	self.Buckets[0].Followers = []status.Follower{{Node: 1}}
+	return &status.Cluster{Nodes: []status.NodeState{self}, Archive: new(status.ArchiveState)}, status.MemoryState{}, nil
 }
 
-func (busyNode) Consumers(context.Context) (connected, reconnecting []event.Client, err error) {
-	return []event.Client{{User: "app", Name: "sales"}}, nil, nil
+func (busyNode) Consumers(context.Context) (connected, reconnecting []status.Client, err error) {
+	return []status.Client{{User: "app", Name: "sales"}}, nil, nil
 }
 
 func (busyNode) Usage() []node.UserUsage { return []node.UserUsage{{User: "app"}} }
@@ -44,7 +46,7 @@ func allMetrics(t *testing.T) string {
 	c.TLS.Cert = "server.crt"
 	k.certificate.Store(&tls.Certificate{Leaf: new(x509.Certificate)})
 	metrics := newMetrics(c, k)
-	metrics.Served(&event.Served{Command: "EAPPEND", Code: "BUSY"})
+	metrics.Served(&fact.Served{Command: "EAPPEND", Code: "BUSY"})
 	db, err := node.Open(c.Dir, node.Options{Buckets: 1, Partitions: 1, Logger: log})
 	if err != nil {
 		t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 
 	"sierradb/core/access"
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // Ledger has the counts of all connections and users of a node, and its slow log. It is safe for concurrent use.
@@ -103,9 +103,9 @@ const (
 
 // Busiest returns the clients with the most recent work, the busiest first. The last two places go to a client that
 // a limit holds back and to one with many connections, if there are such clients, since those do little work.
-func (l *Ledger) Busiest(now actor.Instant) []event.BusyClient {
+func (l *Ledger) Busiest(now actor.Instant) []status.BusyClient {
 	all := l.notableClients(now)
-	slices.SortFunc(all, func(a, b event.BusyClient) int {
+	slices.SortFunc(all, func(a, b status.BusyClient) int {
 		return cmp.Or(cmp.Compare(b.Work, a.Work), strings.Compare(a.User, b.User), strings.Compare(a.Name, b.Name),
 			strings.Compare(a.Host, b.Host))
 	})
@@ -113,23 +113,23 @@ func (l *Ledger) Busiest(now actor.Instant) []event.BusyClient {
 		return all
 	}
 	busiest := slices.Clone(all[:BusiestMax])
-	limited := slices.IndexFunc(all, func(c event.BusyClient) bool { return c.IsDelayed || c.IsRefused })
+	limited := slices.IndexFunc(all, func(c status.BusyClient) bool { return c.IsDelayed || c.IsRefused })
 	if limited >= BusiestMax-1 {
 		busiest[BusiestMax-1] = all[BusiestMax-2]
 		busiest[BusiestMax-2] = all[limited]
 	}
-	holder := slices.MaxFunc(all, func(a, b event.BusyClient) int { return a.Connections - b.Connections })
+	holder := slices.MaxFunc(all, func(a, b status.BusyClient) int { return a.Connections - b.Connections })
 	if holder.Connections >= busyConnections && !slices.Contains(busiest, holder) {
 		busiest[BusiestMax-1] = holder
 	}
 	return busiest
 }
 
-func (l *Ledger) notableClients(now actor.Instant) (all []event.BusyClient) {
+func (l *Ledger) notableClients(now actor.Instant) (all []status.BusyClient) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range l.clients {
-		b := event.BusyClient{User: c.user, Name: c.name, Host: c.host, Connections: c.connections}
+		b := status.BusyClient{User: c.user, Name: c.name, Host: c.host, Connections: c.connections}
 		b.Work, b.Appended, b.Read = c.recent.perSecond(now)
 		b.IsDelayed = c.recent.before.Delayed+c.recent.present.Delayed > 0
 		b.IsRefused = c.connections > 0 && now < l.accounts[c.user].refusedUntil

@@ -7,7 +7,7 @@ import (
 
 	"sierradb/core/access"
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // connect opens a connection that has caused some work at the time 0.
@@ -30,11 +30,11 @@ func TestBusiest(t *testing.T) {
 		connect(l, "shop", fmt.Sprint("web", i), 500)
 	}
 	got := l.Busiest(period)
-	first := event.BusyClient{User: "batch", Name: "import", Host: "10.0.0.1", Work: 20_000}
+	first := status.BusyClient{User: "batch", Name: "import", Host: "10.0.0.1", Work: 20_000}
 	if len(got) != BusiestMax || got[0] != first || got[BusiestMax-1].User != "leaky" {
 		t.Errorf("the busiest are %+v", got)
 	}
-	want := []event.BusyClient{{User: "leaky", Host: "10.0.0.1", Connections: 100}}
+	want := []status.BusyClient{{User: "leaky", Host: "10.0.0.1", Connections: 100}}
 	if got := l.Busiest(2 * period); !slices.Equal(got, want) {
 		t.Errorf("later, the busiest are %+v", got)
 	}
@@ -88,7 +88,7 @@ func TestBusiest_NamesLimitedClientsWithLittleWork(t *testing.T) {
 	slow := connect(l, "slow", "", 0)
 	slow.Pending = Counts{Work: 1, Delayed: actor.Second}
 	slow.Publish("", 0)
-	want := []event.BusyClient{
+	want := []status.BusyClient{
 		{User: "pool", Host: "10.0.0.1", Connections: 1, IsRefused: true},
 		{User: "slow", Host: "10.0.0.1", Connections: 1, IsDelayed: true},
 	}

@@ -8,6 +8,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 	"sierradb/internal/recovery/archive/archivetest"
 	"sierradb/internal/testkit/storetest"
@@ -65,7 +66,7 @@ func TestShipper_ProvesNothingAfterAFailedPut(t *testing.T) {
 			var p archive.Progress
 			for end := store.now + 5*o.PutLimit(); store.now < end; {
 				jobs = s.Visit(&archive.Visit{Log: log, Hooks: actor.NoHooks{}, Now: store.now, Finished: jobs}, &p)
-				if p.Proof.Why != event.ArchiveUnsettled && store.hasLeftover() {
+				if p.Proof.Why != status.ArchiveUnsettled && store.hasLeftover() {
 					t.Fatalf("Put %d has failed, and the shipper proves %+v in spite of %s", failing, p.Proof, store.left)
 				}
 				for _, job := range jobs {
@@ -75,7 +76,7 @@ func TestShipper_ProvesNothingAfterAFailedPut(t *testing.T) {
 				}
 				must(t, store.pass(o.Interval/4))
 			}
-			if p.Proof.Why == event.ArchiveUnsettled || p.Shipped != log.Applied() {
+			if p.Proof.Why == status.ArchiveUnsettled || p.Shipped != log.Applied() {
 				t.Fatalf("Put %d has failed, and the shipper stays at %+v", failing, p)
 			}
 		}

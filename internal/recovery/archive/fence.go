@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/vfs"
 )
 
@@ -374,13 +374,13 @@ func (f *Fence) Status() FenceStatus {
 	case isFlaw(f.err):
 		s.Verdict = f.o.broken(f.err)
 	case f.state == reading && f.isEmpty:
-		s.Verdict = Verdict{Condition: event.ArchiveFilling, Flaw: f.o.TextOf(f.err)}
+		s.Verdict = Verdict{Condition: status.ArchiveFilling, Flaw: f.o.TextOf(f.err)}
 	case f.err != nil || f.state == claiming || f.state == leaving && !IsFenced(f.history):
-		s.Verdict = Verdict{Condition: event.ArchiveUnknown, Flaw: f.o.TextOf(f.err)}
+		s.Verdict = Verdict{Condition: status.ArchiveUnknown, Flaw: f.o.TextOf(f.err)}
 	case f.state >= fenced && f.lease.wait == 0:
-		s.Verdict = Verdict{Condition: event.ArchiveUnknown, Flaw: f.o.TextOf(errWasFenced)}
+		s.Verdict = Verdict{Condition: status.ArchiveUnknown, Flaw: f.o.TextOf(errWasFenced)}
 	case f.state >= fenced:
-		s.Verdict = Verdict{Condition: event.ArchiveRival, Flaw: f.o.TextOf(f.errFenced())}
+		s.Verdict = Verdict{Condition: status.ArchiveRival, Flaw: f.o.TextOf(f.errFenced())}
 	}
 	return s
 }
@@ -404,16 +404,16 @@ func (s *FenceStatus) AddTo(a *Ask) {
 		a.State.Condition, a.State.Err = s.Condition, s.Flaw
 		a.Flaw, a.Ships = "", false
 	}
-	if s.isContested && a.State.Condition == event.ArchiveOK {
-		a.State.Condition = event.ArchiveUnknown
+	if s.isContested && a.State.Condition == status.ArchiveOK {
+		a.State.Condition = status.ArchiveUnknown
 	}
-	if s.Condition == event.ArchiveBroken {
+	if s.Condition == status.ArchiveBroken {
 		a.Flaw = s.Flaw
 	}
-	if s.Condition == event.ArchiveRival || IsFenced(a.History) {
+	if s.Condition == status.ArchiveRival || IsFenced(a.History) {
 		a.State.Directory = ""
 	}
 	if a.State.Err == "" {
-		(*warnings)(&a.State.Warnings).add(event.ArchiveUpkeep, s.Warning)
+		(*warnings)(&a.State.Warnings).add(status.ArchiveUpkeep, s.Warning)
 	}
 }

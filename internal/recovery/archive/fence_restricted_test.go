@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 )
 
@@ -94,8 +94,8 @@ func TestFence_OldHolderKeepsALockedDirectory(t *testing.T) {
 	next := c.start(usualInterval, 0)
 	c.pass(takeoverMax)
 	c.wantNewHistory(next)
-	if status := next.fence.Status(); status.Condition != event.ArchiveUnknown {
-		t.Errorf("the server says %+v", status)
+	if fenced := next.fence.Status(); fenced.Condition != status.ArchiveUnknown {
+		t.Errorf("the server says %+v", fenced)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // The single rules of a fence, each at its boundary. fence_test.go lets fences compete.
@@ -149,12 +149,12 @@ func TestFence_FirstLook(t *testing.T) {
 	for n := range 8 {
 		hasObjects, hasClaim, refusesGets := n&1 > 0, n&2 > 0, n&4 > 0
 		f := newLoneFence(t, 0)
-		want, wantCondition := holding, event.ArchiveCondition("")
+		want, wantCondition := holding, status.ArchiveCondition("")
 		switch {
 		case hasObjects && refusesGets:
-			want, wantCondition = reading, event.ArchiveBroken
+			want, wantCondition = reading, status.ArchiveBroken
 		case hasObjects && hasClaim:
-			want, wantCondition = claiming, event.ArchiveUnknown
+			want, wantCondition = claiming, status.ArchiveUnknown
 		}
 		if hasObjects {
 			f.store.objects[f.dir+OriginName] = nil
@@ -236,17 +236,17 @@ func TestFence_ContestEndsOneProbeAfterTheMarks(t *testing.T) {
 	f := newHolder(t)
 	f.putLease(Lease{holder: Holder{Since: 1001, ID: 1}})
 	f.now += f.o.checkEvery()
-	conditions := func(probes int) (got []event.ArchiveCondition) {
+	conditions := func(probes int) (got []status.ArchiveCondition) {
 		for range probes {
 			f.run(1)
-			ask, status := Ask{State: event.ArchiveState{Condition: event.ArchiveOK}}, f.Status()
+			ask, status := Ask{State: status.ArchiveState{Condition: status.ArchiveOK}}, f.Status()
 			status.AddTo(&ask)
 			got = append(got, ask.State.Condition)
 		}
 		return got
 	}
-	unknown := func(n int) []event.ArchiveCondition {
-		return append(slices.Repeat([]event.ArchiveCondition{event.ArchiveUnknown}, n), event.ArchiveOK)
+	unknown := func(n int) []status.ArchiveCondition {
+		return append(slices.Repeat([]status.ArchiveCondition{status.ArchiveUnknown}, n), status.ArchiveOK)
 	}
 	if got := conditions(3 + marksMax); !slices.Equal(got, unknown(2+marksMax)) || !f.IsHolding() {
 		t.Errorf("the conditions are %q", got)
@@ -273,20 +273,20 @@ func TestFence_EachStatus(t *testing.T) {
 	outage, answered := errors.New("outage"), Lease{wait: 1}
 	for _, c := range []struct {
 		fence Fence
-		want  event.ArchiveCondition
+		want  status.ArchiveCondition
 		flaw  string
 	}{
 		{Fence{state: reading}, "", ""},
-		{Fence{state: reading, isEmpty: true}, event.ArchiveFilling, ""},
-		{Fence{state: reading, err: outage}, event.ArchiveUnknown, "outage"},
+		{Fence{state: reading, isEmpty: true}, status.ArchiveFilling, ""},
+		{Fence{state: reading, err: outage}, status.ArchiveUnknown, "outage"},
 		{Fence{state: holding, err: outage}, "", ""},
-		{Fence{state: claiming, isEmpty: true}, event.ArchiveUnknown, ""},
-		{Fence{state: claiming, err: asFlaw(ErrRefused)}, event.ArchiveBroken, "refuses"},
-		{Fence{state: fenced}, event.ArchiveUnknown, "may still be running"},
-		{Fence{state: fenced, lease: answered, err: outage}, event.ArchiveUnknown, "outage"},
-		{Fence{state: fenced, lease: answered}, event.ArchiveRival, "ships nothing"},
-		{Fence{state: leaving, lease: answered}, event.ArchiveUnknown, ""},
-		{Fence{state: leaving, lease: answered, history: fencedFromFirst}, event.ArchiveRival, "ships nothing"},
+		{Fence{state: claiming, isEmpty: true}, status.ArchiveUnknown, ""},
+		{Fence{state: claiming, err: asFlaw(ErrRefused)}, status.ArchiveBroken, "refuses"},
+		{Fence{state: fenced}, status.ArchiveUnknown, "may still be running"},
+		{Fence{state: fenced, lease: answered, err: outage}, status.ArchiveUnknown, "outage"},
+		{Fence{state: fenced, lease: answered}, status.ArchiveRival, "ships nothing"},
+		{Fence{state: leaving, lease: answered}, status.ArchiveUnknown, ""},
+		{Fence{state: leaving, lease: answered, history: fencedFromFirst}, status.ArchiveRival, "ships nothing"},
 	} {
 		c.fence.o, c.fence.cluster = new(Options), new(Holder)
 		got := c.fence.Status()

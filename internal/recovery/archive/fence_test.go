@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 	"sierradb/internal/recovery/archive/archivetest"
 	"sierradb/vfs"
@@ -150,10 +150,10 @@ func (c *contest) wantHolding(s *contender) {
 
 func (c *contest) wantFenced(s *contender) {
 	c.Helper()
-	status := s.fence.Status()
-	if s.hasHeld || status.Condition != event.ArchiveRival || !strings.Contains(status.Flaw, "on the host db1") ||
+	fenced := s.fence.Status()
+	if s.hasHeld || fenced.Condition != status.ArchiveRival || !strings.Contains(fenced.Flaw, "on the host db1") ||
 		s.fence.NextHistory(c.rand)%2 == 1 {
-		c.Fatalf("the copy has held the lease: %t; it says %+v", s.hasHeld, status)
+		c.Fatalf("the copy has held the lease: %t; it says %+v", s.hasHeld, fenced)
 	}
 }
 
@@ -321,8 +321,8 @@ func TestFence_ErrorOfAFullTargetLasts(t *testing.T) {
 	c.pass(actor.Second)
 	for c.now < takeoverMax {
 		c.pass(1)
-		if status := s.fence.Status(); status.Condition != event.ArchiveFilling || status.Flaw == "" {
-			t.Fatalf("the server says %+v", status)
+		if fenced := s.fence.Status(); fenced.Condition != status.ArchiveFilling || fenced.Flaw == "" {
+			t.Fatalf("the server says %+v", fenced)
 		}
 	}
 }
@@ -332,26 +332,26 @@ func TestFenceStatus_AddTo(t *testing.T) {
 	f := func(s archive.FenceStatus, history uint64, want archive.Ask) {
 		t.Helper()
 		got := archive.Ask{History: history, Flaw: "earlier", Ships: true}
-		got.State = event.ArchiveState{Condition: event.ArchiveOK, Directory: "a"}
+		got.State = status.ArchiveState{Condition: status.ArchiveOK, Directory: "a"}
 		s.AddTo(&got)
 		want.History = history
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%+v gives %+v, want %+v", s, got, want)
 		}
 	}
-	verdict := func(c event.ArchiveCondition) archive.FenceStatus {
+	verdict := func(c status.ArchiveCondition) archive.FenceStatus {
 		return archive.FenceStatus{Verdict: archive.Verdict{Condition: c, Flaw: "why"}, IsPaused: true, Warning: "w"}
 	}
 	holder := archive.Holder{ID: 1}
 	f(archive.FenceStatus{Holder: holder, Warning: "w"}, 1, archive.Ask{
-		Holder: holder, Flaw: "earlier", Ships: true, State: event.ArchiveState{
-			Condition: event.ArchiveOK, Directory: "a", Warnings: map[event.ArchiveWarning]string{event.ArchiveUpkeep: "w"},
+		Holder: holder, Flaw: "earlier", Ships: true, State: status.ArchiveState{
+			Condition: status.ArchiveOK, Directory: "a", Warnings: map[status.ArchiveWarning]string{status.ArchiveUpkeep: "w"},
 		},
 	})
-	f(verdict(event.ArchiveBroken), 1, archive.Ask{
-		IsPaused: true, Flaw: "why", State: event.ArchiveState{Condition: event.ArchiveBroken, Err: "why", Directory: "a"},
+	f(verdict(status.ArchiveBroken), 1, archive.Ask{
+		IsPaused: true, Flaw: "why", State: status.ArchiveState{Condition: status.ArchiveBroken, Err: "why", Directory: "a"},
 	})
-	for history, c := range map[uint64]event.ArchiveCondition{1: event.ArchiveRival, 2: event.ArchiveUnknown} {
-		f(verdict(c), history, archive.Ask{IsPaused: true, State: event.ArchiveState{Condition: c, Err: "why"}})
+	for history, c := range map[uint64]status.ArchiveCondition{1: status.ArchiveRival, 2: status.ArchiveUnknown} {
+		f(verdict(c), history, archive.Ask{IsPaused: true, State: status.ArchiveState{Condition: c, Err: "why"}})
 	}
 }

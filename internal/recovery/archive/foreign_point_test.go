@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 )
 
@@ -42,14 +42,14 @@ func idleTwins(t *testing.T) (original, snapshot *rig) {
 	snapshot = &rig{T: t, o: original.o, store: original.store, logs: original.logs}
 	snapshot.restartAt(original.now)
 	passBoth(snapshot, original, 5*rigCheckEvery+2*actor.Second) // the snapshot writes the first point
-	original.want(event.ArchiveOK, "")
-	snapshot.want(event.ArchiveOK, "")
+	original.want(status.ArchiveOK, "")
+	snapshot.want(status.ArchiveOK, "")
 	return original, snapshot
 }
 
 func (r *rig) wantForeign() {
 	r.Helper()
-	if !r.writer.IsForeign() || r.ask.State.Condition == event.ArchiveOK {
+	if !r.writer.IsForeign() || r.ask.State.Condition == status.ArchiveOK {
 		r.Errorf("the other history is not noticed: %+v", r.ask)
 	}
 }
@@ -69,7 +69,7 @@ func TestSnapshot_WritesBesideABusyOriginal(t *testing.T) {
 		snapshot.logs, original.logs = branch[1:], original.logs[3:]
 		if !isFirst {
 			original.pass(2 * rigCheckEvery)
-			original.want(event.ArchiveOK, "")
+			original.want(status.ArchiveOK, "")
 		}
 		snapshot.pass(2 * actor.Second)
 		original.pass(rigCheckEvery + 2*actor.Second)
@@ -81,7 +81,7 @@ func TestSnapshot_WithAPrefixOfTheLogLeaves(t *testing.T) {
 	original, snapshot := idleTwins(t)
 	original.logs = original.logs[1:]
 	passBoth(original, snapshot, 2*rigCheckEvery)
-	original.want(event.ArchiveOK, "")
+	original.want(status.ArchiveOK, "")
 	snapshot.wantForeign()
 }
 
@@ -91,8 +91,8 @@ func TestSnapshot_WithTheSameLogIsHarmless(t *testing.T) {
 	passBoth(original, snapshot, 2*rigCheckEvery)
 	doubt := original.ask.Doubt
 	passBoth(original, snapshot, 3*rigCheckEvery)
-	original.want(event.ArchiveOK, "")
-	snapshot.want(event.ArchiveOK, "")
+	original.want(status.ArchiveOK, "")
+	snapshot.want(status.ArchiveOK, "")
 	if original.ask.Doubt != doubt {
 		t.Error("the buckets of an idle store list again and again")
 	}
@@ -116,7 +116,7 @@ func TestPointWriter_ChecksListOnePage(t *testing.T) {
 	}
 	r.restartAt(r.now)
 	r.pass(3 * rigCheckEvery)
-	r.want(event.ArchiveOK, "")
+	r.want(status.ArchiveOK, "")
 	if n := r.store.listedMax; n == 0 || n > 1000 {
 		t.Errorf("a check has listed %d points", n)
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // Whether the archive can be restored now. Each shipper judges the pieces of its bucket. The point writer judges the
@@ -15,23 +15,23 @@ import (
 
 // A Verdict says whether some objects are fit for a restore.
 type Verdict struct {
-	Condition event.ArchiveCondition
+	Condition status.ArchiveCondition
 	Flaw      string // why they are broken, or who the rival is
 }
 
 // worse returns the worse of two verdicts, or the first of two equal ones.
 func (v Verdict) worse(o Verdict) Verdict {
-	order := event.ArchiveConditions()
+	order := status.ArchiveConditions()
 	if slices.Index(order, o.Condition) > slices.Index(order, v.Condition) {
 		return o
 	}
 	return v
 }
 
-var unknown = Verdict{Condition: event.ArchiveUnknown}
+var unknown = Verdict{Condition: status.ArchiveUnknown}
 
 func (o *Options) broken(flaw error) Verdict {
-	return Verdict{Condition: event.ArchiveBroken, Flaw: o.TextOf(flaw)}
+	return Verdict{Condition: status.ArchiveBroken, Flaw: o.TextOf(flaw)}
 }
 
 // A flawError is a failure to read an object that would end a restore, too.
@@ -57,7 +57,7 @@ type Lost struct{}
 
 // Unfinished reports that a node stops without knowing that its last events can be restored from the archive.
 type Unfinished struct {
-	Condition event.ArchiveCondition
+	Condition status.ArchiveCondition
 	Age       actor.Instant // of the archive
 	Err       string        // why it does not work, if that is known
 }
@@ -76,9 +76,9 @@ const versionsText = "the S3 bucket keeps old versions of deleted objects, which
 	"lifecycle rule expires them"
 
 // warnings have the first cause of each kind.
-type warnings map[event.ArchiveWarning]string
+type warnings map[status.ArchiveWarning]string
 
-func (ws *warnings) add(kind event.ArchiveWarning, cause string) {
+func (ws *warnings) add(kind status.ArchiveWarning, cause string) {
 	if cause == "" || (*ws)[kind] != "" {
 		return
 	}
@@ -91,15 +91,15 @@ func (ws *warnings) add(kind event.ArchiveWarning, cause string) {
 // warningsOf returns the warnings for the last errors of deletions and of other upkeep.
 func (o *Options) warningsOf(deleting, other error, hasLost bool) (ws warnings) {
 	if !isFlaw(other) {
-		ws.add(event.ArchiveUpkeep, o.TextOf(other))
+		ws.add(status.ArchiveUpkeep, o.TextOf(other))
 	}
 	if errors.Is(deleting, ErrRefused) {
-		ws.add(event.ArchiveLocked, o.TextOf(deleting))
+		ws.add(status.ArchiveLocked, o.TextOf(deleting))
 	} else {
-		ws.add(event.ArchiveUpkeep, o.TextOf(deleting))
+		ws.add(status.ArchiveUpkeep, o.TextOf(deleting))
 	}
 	if hasLost {
-		ws.add(event.ArchiveLost, o.TextOf(errLost))
+		ws.add(status.ArchiveLost, o.TextOf(errLost))
 	}
 	return ws
 }
@@ -118,7 +118,7 @@ func (s *Shipper) judge() Verdict {
 	case s.flawed.err != nil:
 		return s.o.broken(s.flawed.err)
 	}
-	return Verdict{Condition: event.ArchiveOK}
+	return Verdict{Condition: status.ArchiveOK}
 }
 
 // judge returns the verdict on the whole archive.
@@ -130,7 +130,7 @@ func (w *PointWriter) judge() Verdict {
 		switch {
 		case v.Condition == "":
 			isReported = false
-		case v.Condition == event.ArchiveBroken:
+		case v.Condition == status.ArchiveBroken:
 			v.Flaw = ofBucket(b, v.Flaw)
 		case h.Foreign || w.isSuspect || w.doubt != 0 && h.Doubt != w.doubt:
 			v = unknown
@@ -139,8 +139,8 @@ func (w *PointWriter) judge() Verdict {
 		}
 		worst = worst.worse(v)
 	}
-	if worst == unknown && w.judgePoints().Condition == event.ArchiveFilling { // no listing can change that
-		worst.Condition = event.ArchiveFilling
+	if worst == unknown && w.judgePoints().Condition == status.ArchiveFilling { // no listing can change that
+		worst.Condition = status.ArchiveFilling
 	}
 	if !isReported {
 		worst.Condition = ""
@@ -159,9 +159,9 @@ func (w *PointWriter) judgePoints() Verdict {
 	case !w.isListed:
 		return w.inherited
 	case w.last == nil:
-		return Verdict{Condition: event.ArchiveFilling}
+		return Verdict{Condition: status.ArchiveFilling}
 	}
-	return Verdict{Condition: event.ArchiveOK}
+	return Verdict{Condition: status.ArchiveOK}
 }
 
 // describe fills in how the archive is doing.
@@ -180,15 +180,15 @@ func (w *PointWriter) describe(a *Ask, now actor.Instant) {
 		ws = w.o.warningsOf(w.deleting.err, w.checking.err, now < w.lostUntil)
 	}
 	w.warnOfHistories(&ws)
-	ws.add(event.ArchiveExpiry, w.expiry)
+	ws.add(status.ArchiveExpiry, w.expiry)
 	if w.hasVersions {
-		ws.add(event.ArchiveVersions, versionsText)
+		ws.add(status.ArchiveVersions, versionsText)
 	}
 	for b := range w.buckets {
 		h := &w.buckets[b]
 		s.Shipped += h.Shipped
 		s.Entries += max(h.Entries, h.Shipped)
-		for _, kind := range event.ArchiveWarnings() {
+		for _, kind := range status.ArchiveWarnings() {
 			ws.add(kind, ofBucket(b, h.Warnings[kind]))
 		}
 	}

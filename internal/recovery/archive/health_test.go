@@ -4,19 +4,19 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 )
 
 func TestCondition_OKNeedsAPoint(t *testing.T) {
 	r := newRig(t, 1)
-	r.want(event.ArchiveUnknown, "")
+	r.want(status.ArchiveUnknown, "")
 	r.store.refused = []string{"put log"}
 	r.grow()
-	r.want(event.ArchiveFilling, "bucket 0: node 2: ")
+	r.want(status.ArchiveFilling, "bucket 0: node 2: ")
 	r.store.refused = nil
 	r.grow()
-	r.want(event.ArchiveOK, "")
+	r.want(status.ArchiveOK, "")
 }
 
 func TestCondition_UnreadableObjects(t *testing.T) {
@@ -30,13 +30,13 @@ func TestCondition_UnreadableObjects(t *testing.T) {
 			r.grow()
 			spoil(r.store)
 			r.pass(rigListEvery)
-			r.want(event.ArchiveBroken, "node 2: the object")
+			r.want(status.ArchiveBroken, "node 2: the object")
 			if r.ask.IsFailing() {
 				t.Error("a stop would not wait for its point")
 			}
 			r.store.isCold, r.store.refused = false, nil
 			r.pass(rigCheckEvery + r.o.Interval)
-			r.want(event.ArchiveOK, "")
+			r.want(status.ArchiveOK, "")
 		})
 	}
 }
@@ -50,10 +50,10 @@ func TestCondition_AllObjectsAreLost(t *testing.T) {
 	}
 	r.store.refused = []string{"put log"}
 	r.pass(rigCheckEvery + r.o.Interval)
-	r.want(event.ArchiveBroken, "is missing", event.ArchiveLost)
+	r.want(status.ArchiveBroken, "is missing", status.ArchiveLost)
 	r.store.refused = nil
 	r.pass(rigCheckEvery)
-	r.want(event.ArchiveOK, "", event.ArchiveLost)
+	r.want(status.ArchiveOK, "", status.ArchiveLost)
 	if len(r.objects(archive.OriginName)) != 1 {
 		t.Error("the origin was not written again")
 	}
@@ -91,17 +91,17 @@ func TestCondition_LostPieceHasThePointsChecked(t *testing.T) {
 	r.shipper = archive.NewShipper(r.o, 0, archive.Directory(r.o.Cluster, 0), r.now)
 	r.store.refused = []string{"put points"}
 	r.pass(2 * r.o.PutMax)
-	r.want(event.ArchiveBroken, "the last point is missing", event.ArchiveLost)
+	r.want(status.ArchiveBroken, "the last point is missing", status.ArchiveLost)
 	r.store.refused = nil
 	r.pass(2 * r.o.PutMax)
-	r.want(event.ArchiveOK, "", event.ArchiveLost)
+	r.want(status.ArchiveOK, "", status.ArchiveLost)
 }
 
 func TestCondition_FlawMakesAllBucketsList(t *testing.T) {
-	ok, broken := archive.Verdict{Condition: event.ArchiveOK}, archive.Verdict{Condition: event.ArchiveBroken}
+	ok, broken := archive.Verdict{Condition: status.ArchiveOK}, archive.Verdict{Condition: status.ArchiveBroken}
 	for name, flawed := range map[string]archive.Progress{
 		"verdict":      {Verdict: broken},
-		"only warning": {Verdict: ok, Warnings: map[event.ArchiveWarning]string{event.ArchiveLost: "lost"}},
+		"only warning": {Verdict: ok, Warnings: map[status.ArchiveWarning]string{status.ArchiveLost: "lost"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, 1)
@@ -116,7 +116,7 @@ func TestCondition_FlawMakesAllBucketsList(t *testing.T) {
 				report(flawed)
 				report(archive.Progress{Verdict: ok})
 				r.stepWriter()
-				r.want(event.ArchiveUnknown, "")
+				r.want(status.ArchiveUnknown, "")
 				doubts[r.ask.Doubt] = true
 			}
 			delete(doubts, 0)
@@ -124,7 +124,7 @@ func TestCondition_FlawMakesAllBucketsList(t *testing.T) {
 				t.Errorf("the buckets had to list %d times in the time of 3 checks", len(doubts))
 			}
 			r.pass(rigCheckEvery + r.o.Interval)
-			r.want(event.ArchiveOK, "")
+			r.want(status.ArchiveOK, "")
 		})
 	}
 }
@@ -134,7 +134,7 @@ func TestCondition_OutlastsAChangeOfLeader(t *testing.T) {
 	r.grow()
 	r.changeLeader()
 	for range 16 {
-		r.want(event.ArchiveOK, "")
+		r.want(status.ArchiveOK, "")
 		r.pass(1)
 	}
 }
@@ -152,10 +152,10 @@ func TestWarnings_AreNoErrors(t *testing.T) {
 		r := newRig(t, 5)
 		r.store.refused, r.store.hasVersions = []string{refused}, true
 		r.grow()
-		r.want(event.ArchiveOK, "", event.ArchiveLocked, event.ArchiveVersions)
+		r.want(status.ArchiveOK, "", status.ArchiveLocked, status.ArchiveVersions)
 		r.store.refused = nil
 		r.grow()
-		r.want(event.ArchiveOK, "", event.ArchiveVersions)
+		r.want(status.ArchiveOK, "", status.ArchiveVersions)
 	}
 }
 
@@ -163,10 +163,10 @@ func TestWarnings_Expiry(t *testing.T) {
 	r := newRig(t, 5)
 	r.store.expiry = "a rule"
 	r.grow()
-	r.want(event.ArchiveOK, "", event.ArchiveExpiry)
+	r.want(status.ArchiveOK, "", status.ArchiveExpiry)
 	r.store.expiry = ""
 	r.grow()
-	r.want(event.ArchiveOK, "")
+	r.want(status.ArchiveOK, "")
 }
 
 // One piece of several is unreadable. The listings that have found it stay with it, also through an outage.
@@ -184,7 +184,7 @@ func TestCondition_OneUnreadablePiece(t *testing.T) {
 		probes = r.store.fail("get", name, err)
 		for range 3 {
 			r.pass(rigCheckEvery)
-			r.want(event.ArchiveBroken, archive.ErrRefused.Error())
+			r.want(status.ArchiveBroken, archive.ErrRefused.Error())
 		}
 		if *probes < 2 || *probes > 4 {
 			t.Errorf("the piece was probed %d times in the time of 3 checks", *probes)
@@ -192,7 +192,7 @@ func TestCondition_OneUnreadablePiece(t *testing.T) {
 	}
 	r.store.onRequest = nil
 	r.pass(rigCheckEvery + r.o.Interval)
-	r.want(event.ArchiveOK, "")
+	r.want(status.ArchiveOK, "")
 }
 
 // A bucket that is not listed yet can't make an archive without a point any better, or worse.
@@ -200,13 +200,13 @@ func TestCondition_FillingBeforeTheListings(t *testing.T) {
 	r := newRig(t, 1)
 	r.store.refused = []string{"list log"}
 	r.pass(2 * r.o.Interval)
-	r.want(event.ArchiveFilling, "bucket 0: node 2: ")
+	r.want(status.ArchiveFilling, "bucket 0: node 2: ")
 }
 
 func TestCondition_NamesTheFirstFlawOnce(t *testing.T) {
 	s := newScripted(t)
-	s.buckets[0].Verdict = archive.Verdict{Condition: event.ArchiveBroken, Flaw: "cold"}
-	s.buckets[1].Verdict = archive.Verdict{Condition: event.ArchiveBroken, Flaw: "lost"}
+	s.buckets[0].Verdict = archive.Verdict{Condition: status.ArchiveBroken, Flaw: "cold"}
+	s.buckets[1].Verdict = archive.Verdict{Condition: status.ArchiveBroken, Flaw: "lost"}
 	for failure, want := range map[string]string{"": "bucket 0: cold", "full": "bucket 0: cold; bucket 1: full"} {
 		s.buckets[1].Err = failure
 		s.play(s.o.Interval)
@@ -224,10 +224,10 @@ func TestWarnings_LossIsShownForADay(t *testing.T) {
 		must(t, r.store.Delete(r.objects(kind)[0]))
 		r.writer.Suspect()
 		r.pass(rigCheckEvery)
-		for _, warnings := range [][]event.ArchiveWarning{{event.ArchiveLost}, nil} {
+		for _, warnings := range [][]status.ArchiveWarning{{status.ArchiveLost}, nil} {
 			r.now += 23 * 3600 * actor.Second
 			r.pass(2 * r.o.Interval)
-			r.want(event.ArchiveOK, "", warnings...)
+			r.want(status.ArchiveOK, "", warnings...)
 		}
 	}
 }
@@ -240,18 +240,18 @@ func TestWarnings_EndWithTheirWork(t *testing.T) {
 		must(t, r.store.Put(dir+"a.tmp", nil))
 		r.store.refused = []string{"delete " + kind}
 		r.grow()
-		r.want(event.ArchiveOK, "", event.ArchiveLocked)
+		r.want(status.ArchiveOK, "", status.ArchiveLocked)
 		must(t, r.store.Memory.Delete(dir+"a.tmp"))
 		r.pass(rigListEvery + rigCheckEvery)
-		r.want(event.ArchiveOK, "")
+		r.want(status.ArchiveOK, "")
 	}
 	r := newRig(t, 1)
 	r.grow()
 	r.store.refused = []string{"list log"}
 	r.adjust = func(v *archive.Visit) { v.IsFailing = true }
 	r.pass(rigCheckEvery)
-	r.want(event.ArchiveOK, "", event.ArchiveUpkeep)
+	r.want(status.ArchiveOK, "", status.ArchiveUpkeep)
 	r.adjust = nil
 	r.pass(r.o.Interval)
-	r.want(event.ArchiveOK, "")
+	r.want(status.ArchiveOK, "")
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 )
 
@@ -61,18 +61,18 @@ func TestHistories_OldSiteReturns(t *testing.T) {
 		next := old.restored(ahead)
 		for range 2 * rigLiveFor / actor.Second {
 			next.pass(actor.Second)
-			next.want(event.ArchiveOK, "")
+			next.want(status.ArchiveOK, "")
 		}
 
 		old.restartAt(next.now)
 		passBoth(old, next, actor.Second)
 		if ahead >= 0 {
-			old.want(event.ArchiveRival, strings.TrimSuffix(next.dir(), "/"))
+			old.want(status.ArchiveRival, strings.TrimSuffix(next.dir(), "/"))
 		}
 		for range 10 { // both are idle
 			passBoth(old, next, 2*rigCheckEvery)
-			old.want(event.ArchiveRival, rivalText)
-			next.want(event.ArchiveRival, rivalText)
+			old.want(status.ArchiveRival, rivalText)
+			next.want(status.ArchiveRival, rivalText)
 		}
 		if old.ask.IsFailing() || len(old.objects("beats/")) != 1 {
 			t.Errorf("the old site is told %+v, and has the beats %q", old.ask, old.objects("beats/"))
@@ -82,16 +82,16 @@ func TestHistories_OldSiteReturns(t *testing.T) {
 		next.changeLeader()
 		for range 3 * rigCheckEvery / actor.Second {
 			passBoth(old, next, actor.Second)
-			old.want(event.ArchiveRival, rivalText)
-			next.want(event.ArchiveRival, rivalText)
+			old.want(status.ArchiveRival, rivalText)
+			next.want(status.ArchiveRival, rivalText)
 		}
 		next.pass(rigLiveFor + 2*rigCheckEvery)
-		next.want(event.ArchiveOK, "", event.ArchiveSide)
+		next.want(status.ArchiveOK, "", status.ArchiveSide)
 		for _, name := range old.objects("") {
 			_ = old.store.Delete(name)
 		}
 		next.pass(2 * rigCheckEvery)
-		next.want(event.ArchiveOK, "")
+		next.want(status.ArchiveOK, "")
 	}
 }
 
@@ -103,7 +103,7 @@ func TestHistories_OldSiteIsNeverOKBesideItsSuccessor(t *testing.T) {
 	old.restartAt(next.now)
 	old.isHeld[archive.Upkeep] = true
 	old.pass(rigCheckEvery)
-	old.want(event.ArchiveUnknown, "")
+	old.want(status.ArchiveUnknown, "")
 }
 
 func TestHistories_OlderRelease(t *testing.T) {
@@ -117,12 +117,12 @@ func TestHistories_OlderRelease(t *testing.T) {
 	// The old site is upgraded first, and must not take its successor for replaced.
 	old.restartAt(next.now + rigLiveFor)
 	old.pass(actor.Second)
-	old.want(event.ArchiveOK, "", event.ArchiveSide)
+	old.want(status.ArchiveOK, "", status.ArchiveSide)
 	old.asOfOlderRelease()
 
 	next.restartAt(old.now)
 	next.pass(rigCheckEvery)
-	next.want(event.ArchiveOK, "")
+	next.want(status.ArchiveOK, "")
 	if o, err := archive.FetchOrigin(next.store, next.dir()); err != nil || o.Cause != archive.CauseUnknown {
 		t.Errorf("the origin is %+v: %v", o, err)
 	}
@@ -139,14 +139,14 @@ func TestHistories_OriginComesFirst(t *testing.T) {
 	}
 	r.store.refused = nil
 	r.pass(rigCheckEvery)
-	r.want(event.ArchiveOK, "")
+	r.want(status.ArchiveOK, "")
 
 	// A directory with points goes on without one.
 	r.asOfOlderRelease()
 	r.store.refused = []string{"put origin"}
 	r.restartAt(r.now)
 	r.pass(rigCheckEvery)
-	r.want(event.ArchiveOK, "", event.ArchiveUpkeep)
+	r.want(status.ArchiveOK, "", status.ArchiveUpkeep)
 }
 
 func TestHistories_NotOKWhileRivalsCannotBeSeen(t *testing.T) {
@@ -154,18 +154,18 @@ func TestHistories_NotOKWhileRivalsCannotBeSeen(t *testing.T) {
 	r.pass(rigLiveFor)
 	r.store.refused = []string{"list beats"}
 	r.pass(2 * rigCheckEvery)
-	r.want(event.ArchiveOK, "", event.ArchiveUpkeep)
+	r.want(status.ArchiveOK, "", status.ArchiveUpkeep)
 	r.pass(rigLiveFor)
-	r.want(event.ArchiveUnknown, "", event.ArchiveUpkeep)
+	r.want(status.ArchiveUnknown, "", status.ArchiveUpkeep)
 	r.store.refused = nil
 	r.pass(2 * rigCheckEvery)
-	r.want(event.ArchiveOK, "")
+	r.want(status.ArchiveOK, "")
 
 	// The listing of a new writer has just shown that there is no other directory.
 	r.store.refused = []string{"list beats"}
 	r.restartAt(r.now)
 	r.pass(rigCheckEvery)
-	r.want(event.ArchiveOK, "", event.ArchiveUpkeep)
+	r.want(status.ArchiveOK, "", status.ArchiveUpkeep)
 }
 
 func TestHistories_RefusedOriginMakesNoRival(t *testing.T) {
@@ -176,12 +176,12 @@ func TestHistories_RefusedOriginMakesNoRival(t *testing.T) {
 	next.store.refused = []string{"get origin"}
 	next.restartAt(next.now)
 	next.pass(rigCheckEvery)
-	next.want(event.ArchiveUnknown, "", event.ArchiveUpkeep)
+	next.want(status.ArchiveUnknown, "", status.ArchiveUpkeep)
 	next.pass(rigLiveFor)
-	next.want(event.ArchiveOK, "", event.ArchiveUpkeep)
+	next.want(status.ArchiveOK, "", status.ArchiveUpkeep)
 	next.store.refused = nil
 	next.pass(2 * rigCheckEvery)
-	next.want(event.ArchiveOK, "")
+	next.want(status.ArchiveOK, "")
 }
 
 func TestHistories_RivalBesideARefusedOrigin(t *testing.T) {
@@ -191,5 +191,5 @@ func TestHistories_RivalBesideARefusedOrigin(t *testing.T) {
 	old.restartAt(old.now)
 	next := old.restored(0)
 	passBoth(old, next, 3*rigCheckEvery)
-	old.want(event.ArchiveRival, rivalText)
+	old.want(status.ArchiveRival, rivalText)
 }

@@ -13,6 +13,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 	"sierradb/internal/testkit/storetest"
 )
@@ -226,11 +227,11 @@ func (l *ledger) wantGone(want ...int) {
 }
 
 // wantWait checks why the proofs of all deletions and of the erasures go no further, and whether a purge needs memory.
-func (l *ledger) wantWait(all, erased event.ArchiveWait, wantsPurge bool) {
+func (l *ledger) wantWait(all, erased status.ArchiveWait, wantsPurge bool) {
 	l.Helper()
 	p, end := l.progress.Proof, uint64(deletion.MarkOf(l.logs[0].End()))
 	if p.Why != all || p.ErasedWhy != erased || l.shipper.WantsPurge() != wantsPurge ||
-		(p.Clean == end) != (all == event.ArchiveBehind) || (p.Erased == end) != (erased == event.ArchiveBehind) {
+		(p.Clean == end) != (all == status.ArchiveBehind) || (p.Erased == end) != (erased == status.ArchiveBehind) {
 		l.Fatalf("at %d, the proof for a log up to %d is %+v, and a purge wants memory: %t; expected %d, %d and %t",
 			l.now, end, p, l.shipper.WantsPurge(), all, erased, wantsPurge)
 	}
@@ -241,6 +242,6 @@ func shippedLedger(t *testing.T, events int) *ledger {
 	l := newLedger(t)
 	l.add(strings.Split("abcdefghijklmnop"[:events], "")...)
 	l.run(rigCheckEvery)
-	l.wantWait(event.ArchiveBehind, event.ArchiveBehind, false)
+	l.wantWait(status.ArchiveBehind, status.ArchiveBehind, false)
 	return l
 }

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/internal/base/codec"
 )
 
@@ -20,7 +21,7 @@ type Ask struct {
 	Tick         int64 // of the cut that is wanted, 0 if none is
 	Saved        []End // by bucket: of the last point; nil if there is none
 	SavedTick    int64 // the archive has everything up to this tick
-	State        event.ArchiveState
+	State        status.ArchiveState
 
 	// Doubt gets a new value, other than 0, whenever a point has vanished or a bucket has found a flaw. All shippers
 	// then list their pieces.
@@ -72,13 +73,13 @@ type Progress struct {
 	Least   uint64
 	Foreign bool   // the directory has objects of another history
 	Err     string // why new events are not shipped
-	Proof   event.ArchiveProof
+	Proof   status.ArchiveProof
 
 	// A node of protocol version 7 says none of the following.
 	Verdict
 	Doubt    uint64 // of the last ask before the listing on which the verdict rests
 	Entries  uint64 // of the log
-	Warnings map[event.ArchiveWarning]string
+	Warnings map[status.ArchiveWarning]string
 }
 
 // A Report goes from a node to the point writer.
@@ -148,7 +149,7 @@ func (a *Ask) layout(c *codec.Coder, buckets int) {
 		codec.Numbers(c, &a.Doubt)
 		c.Bool(math.MaxUint64, &a.Ships)
 		codec.Numbers(c, &s.Shipped, &s.Entries)
-		codec.Each(s.Proofs, func(p *event.ArchiveProof) { erasedLayout(c, p) })
+		codec.Each(s.Proofs, func(p *status.ArchiveProof) { erasedLayout(c, p) })
 		healthLayout(c, &s.Condition, &a.Flaw, (*warnings)(&s.Warnings))
 		perBucket(c, buckets, &a.Lost, endLayout)
 	}
@@ -197,24 +198,24 @@ func endLayout(c *codec.Coder, e *End) {
 	codec.Numbers(c, &e.CRC)
 }
 
-func proofLayout(c *codec.Coder, p *event.ArchiveProof) {
+func proofLayout(c *codec.Coder, p *status.ArchiveProof) {
 	codec.Numbers(c, &p.Term, &p.Clean)
 	codec.Numbers(c, &p.Why)
 	codec.Numbers(c, &p.Purged)
 }
 
-func erasedLayout(c *codec.Coder, p *event.ArchiveProof) {
+func erasedLayout(c *codec.Coder, p *status.ArchiveProof) {
 	codec.Numbers(c, &p.Erased)
 	codec.Numbers(c, &p.ErasedWhy)
 }
 
 // healthLayout passes over the conditions and the warnings of a later version.
-func healthLayout(c *codec.Coder, condition *event.ArchiveCondition, flaw *string, ws *warnings) {
+func healthLayout(c *codec.Coder, condition *status.ArchiveCondition, flaw *string, ws *warnings) {
 	codec.Texts(c, (*string)(condition), flaw)
-	if !slices.Contains(event.ArchiveConditions(), *condition) {
+	if !slices.Contains(status.ArchiveConditions(), *condition) {
 		codec.Set(c, condition, "")
 	}
-	kinds := event.ArchiveWarnings()
+	kinds := status.ArchiveWarnings()
 	for i := range c.Length(len(kinds), 1) {
 		var cause string
 		if c.Writes {

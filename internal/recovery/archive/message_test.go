@@ -6,15 +6,15 @@ import (
 	"slices"
 	"testing"
 
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/base/codec"
 )
 
 // A node of another version may know fewer or more warnings, and other conditions. A reader keeps those that it knows,
 // and finds the fields behind them.
 func TestDecode_HealthOfOtherVersions(t *testing.T) {
-	kinds := event.ArchiveWarnings()
-	for _, sent := range slices.Concat(event.ArchiveConditions(), []event.ArchiveCondition{"of a later version"}) {
+	kinds := status.ArchiveWarnings()
+	for _, sent := range slices.Concat(status.ArchiveConditions(), []status.ArchiveCondition{"of a later version"}) {
 		for count := range len(kinds) + 3 {
 			w := codec.Writer(nil)
 			codec.Texts(w, new(string(sent)), new("flaw"))
@@ -29,13 +29,13 @@ func TestDecode_HealthOfOtherVersions(t *testing.T) {
 			codec.Texts(w, new("next"))
 
 			r := codec.Reader(w.Out)
-			var condition event.ArchiveCondition
+			var condition status.ArchiveCondition
 			var flaw, next string
 			var got warnings
 			healthLayout(r, &condition, &flaw, &got)
 			codec.Texts(r, &next)
 			known := sent
-			if !slices.Contains(event.ArchiveConditions(), sent) {
+			if !slices.Contains(status.ArchiveConditions(), sent) {
 				known = ""
 			}
 			if r.Bad || condition != known || flaw != "flaw" || next != "next" || !maps.Equal(got, want) {

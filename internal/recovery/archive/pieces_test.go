@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"sierradb/core/deletion"
-	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 )
 
 func TestPiece_Name(t *testing.T) {
@@ -172,13 +172,13 @@ func TestPieces_ListingMayLackRecentOnes(t *testing.T) {
 var (
 	exampleAsk = &Ask{Term: 1, Serial: 2, History: 3, Ready: true, Tick: 4, Saved: []End{{5, 6}, {7, 8}}, SavedTick: 9,
 		Doubt: 13, Flaw: "f", Ships: true, Lost: []End{{17, 18}, {19, 20}},
-		State: event.ArchiveState{Directory: "d", Age: 10, Err: "e", Others: []string{"o"},
-			Condition: event.ArchiveBroken, Warnings: warnings{event.ArchiveLost: "l"}, Shipped: 14, Entries: 15,
-			Proofs: []event.ArchiveProof{{Term: 11, Clean: 12, Why: event.ArchiveKeeps}, {Erased: 16, ErasedWhy: 1}}}}
+		State: status.ArchiveState{Directory: "d", Age: 10, Err: "e", Others: []string{"o"},
+			Condition: status.ArchiveBroken, Warnings: warnings{status.ArchiveLost: "l"}, Shipped: 14, Entries: 15,
+			Proofs: []status.ArchiveProof{{Term: 11, Clean: 12, Why: status.ArchiveKeeps}, {Erased: 16, ErasedWhy: 1}}}}
 	exampleReport = &Report{Wanted: 1, WantsListing: true, Format: segment.Format7, Buckets: []Progress{{}, {
 		Bucket: 1, Term: 2, History: 3, Tick: 4, Cut: End{5, 6}, TooLate: true, Shipped: 7, Least: 8, Foreign: true,
-		Err: "e", Proof: event.ArchiveProof{Term: 9, Clean: 10, Why: event.ArchivePurging, Purged: 11, Erased: 14},
-		Verdict: Verdict{event.ArchiveBroken, "f"}, Doubt: 12, Entries: 13, Warnings: warnings{event.ArchiveLocked: "l"},
+		Err: "e", Proof: status.ArchiveProof{Term: 9, Clean: 10, Why: status.ArchivePurging, Purged: 11, Erased: 14},
+		Verdict: Verdict{status.ArchiveBroken, "f"}, Doubt: 12, Entries: 13, Warnings: warnings{status.ArchiveLocked: "l"},
 	}}}
 )
 

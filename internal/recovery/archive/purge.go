@@ -9,6 +9,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 )
 
 // A purge removes deleted content from the pieces. A piece owes the deletions behind its clean mark that concern its
@@ -262,20 +263,20 @@ func (v *Visit) lostMark() deletion.Mark {
 
 // prove returns the mark up to which no object has or will get content that was deleted in a scope, and why that is not
 // further on.
-func (s *Shipper) prove(v *Visit, in scope) (clean uint64, why event.ArchiveWait) {
+func (s *Shipper) prove(v *Visit, in scope) (clean uint64, why status.ArchiveWait) {
 	_, next := s.pieces.whole()
 	owing := min(s.purge.lowest.owing[in], s.purge.lowest.obsolete[in])
 	clean = uint64(min(owing, s.purge.lowest.needed[in], s.savedMark))
 	switch {
 	case !v.Log.IsWhole():
-		return 0, event.ArchiveLogCorrupt
+		return 0, status.ArchiveLogCorrupt
 	case !s.isSettled() || len(s.unfinished) > 0 || next > 0:
-		return 0, event.ArchiveUnsettled
+		return 0, status.ArchiveUnsettled
 	case owing >= s.savedMark:
-		return clean, event.ArchiveBehind
+		return clean, status.ArchiveBehind
 	case owing < max(askedIn(v.Log)[in], s.purge.overdue):
-		return clean, event.ArchivePurging
+		return clean, status.ArchivePurging
 	default:
-		return clean, event.ArchiveKeeps
+		return clean, status.ArchiveKeeps
 	}
 }

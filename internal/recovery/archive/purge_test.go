@@ -10,6 +10,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 )
 
@@ -41,8 +42,8 @@ func TestPurge_AgainstALedger(t *testing.T) {
 				}
 			}
 			l.wantGone(deleted...)
-			l.wantWait(event.ArchiveBehind, event.ArchiveBehind, false)
-			l.want(event.ArchiveOK, "")
+			l.wantWait(status.ArchiveBehind, status.ArchiveBehind, false)
+			l.want(status.ArchiveOK, "")
 		})
 	}
 }
@@ -78,12 +79,12 @@ func TestPurge_ByAge(t *testing.T) {
 	l.erase(2)
 	l.run(rigUndo * 14 / 16)
 	l.wantGone()
-	l.wantWait(event.ArchiveKeeps, event.ArchiveKeeps, false)
+	l.wantWait(status.ArchiveKeeps, status.ArchiveKeeps, false)
 	l.run(rigUndo*2/16 + l.o.Interval)
 	l.wantGone(0, 1)
 	l.run(rigUndo + l.o.Interval)
 	l.wantGone(0, 1, 2)
-	l.wantWait(event.ArchiveBehind, event.ArchiveBehind, false)
+	l.wantWait(status.ArchiveBehind, status.ArchiveBehind, false)
 }
 
 func TestPurge_DistrustsTheClock(t *testing.T) {
@@ -113,11 +114,11 @@ func TestPurge_OfErasuresEndsNoUndo(t *testing.T) {
 	l.askFor(deletion.PurgeErased)
 	l.run(rigSoon)
 	l.wantGone(1, 7)
-	l.wantWait(event.ArchiveKeeps, event.ArchiveBehind, false)
+	l.wantWait(status.ArchiveKeeps, status.ArchiveBehind, false)
 	l.askFor(deletion.Purge)
 	l.run(rigSoon)
 	l.wantGone(0, 1, 7)
-	l.wantWait(event.ArchiveBehind, event.ArchiveBehind, false)
+	l.wantWait(status.ArchiveBehind, status.ArchiveBehind, false)
 	if got := l.progress.Proof.Purged; got != uint64(l.asked.Purged) {
 		t.Errorf("the purge records reach %x, expected %x", got, l.asked.Purged)
 	}
@@ -147,7 +148,7 @@ func askedLedger(t *testing.T) *ledger {
 	l.lacksMemory = true
 	l.run(rigSoon)
 	l.wantGone()
-	l.wantWait(event.ArchivePurging, event.ArchiveKeeps, true)
+	l.wantWait(status.ArchivePurging, status.ArchiveKeeps, true)
 	l.lacksMemory = false
 	return l
 }
@@ -178,14 +179,14 @@ func TestPurge_GivesUpItsMemory(t *testing.T) {
 			if l.shipper.WantsPurge() {
 				t.Error("the purge keeps its memory")
 			}
-			if warning := l.progress.Warnings[event.ArchiveUpkeep]; c.log.err != nil && warning == "" {
+			if warning := l.progress.Warnings[status.ArchiveUpkeep]; c.log.err != nil && warning == "" {
 				t.Error("no warning names the error of the log")
 			}
 			l.store.refused, l.wrap = nil, nil
 			l.run(2 * rigSoon)
 			l.wantGone(0)
-			l.wantWait(event.ArchiveBehind, event.ArchiveBehind, false)
-			l.want(event.ArchiveOK, "")
+			l.wantWait(status.ArchiveBehind, status.ArchiveBehind, false)
+			l.want(status.ArchiveOK, "")
 		})
 	}
 }
@@ -271,7 +272,7 @@ func TestPurge_OutlastsALostPiece(t *testing.T) {
 	clear(l.content)
 	l.run(rigListEvery)
 	l.wantGone(0)
-	l.want(event.ArchiveOK, "", event.ArchiveLost)
+	l.want(status.ArchiveOK, "", status.ArchiveLost)
 	if got, want := l.progress.Least, l.logs[0].Applied(); got != want {
 		t.Errorf("a point may end with entry %d, although the tombstones need entry %d", got, want)
 	}
@@ -315,7 +316,7 @@ func TestPurge_RestsWhileNothingIsDue(t *testing.T) {
 	l := shippedLedger(t, 2)
 	var reads, searches int
 	l.wrap = func(log archive.Log) archive.Log { return agingLog{pagedLog{log, &reads, false}, &searches, false} }
-	rest := func(searchesMax int, why event.ArchiveWait) {
+	rest := func(searchesMax int, why status.ArchiveWait) {
 		t.Helper()
 		l.run(2 * l.o.Interval)
 		reads, searches = 0, 0
@@ -327,17 +328,17 @@ func TestPurge_RestsWhileNothingIsDue(t *testing.T) {
 			t.Errorf("after %d reads and %d searches, the proof is %+v", reads, searches, l.progress.Proof)
 		}
 	}
-	rest(0, event.ArchiveBehind)
+	rest(0, status.ArchiveBehind)
 	l.now += 2 * rigUndo
 	l.store.refused = []string{"put points"}
 	l.trim(deletion.Trim, 0)
-	rest(10, event.ArchiveBehind)
+	rest(10, status.ArchiveBehind)
 	l.store.refused = nil
-	rest(10, event.ArchiveKeeps)
+	rest(10, status.ArchiveKeeps)
 	l.askFor(deletion.Purge)
 	l.trim(deletion.Trim, 1)
 	l.run(rigSoon)
-	rest(10, event.ArchiveKeeps)
+	rest(10, status.ArchiveKeeps)
 	l.wantGone(0)
 }
 
@@ -375,7 +376,7 @@ func TestPurge_StopsAtAMisplacedRecord(t *testing.T) {
 	for _, offset := range []int64{own.Offset, own.Offset + segment.FrameAlign} {
 		l.wrap = func(log archive.Log) archive.Log { return misplacingLog{log, offset} }
 		l.run(rigSoon)
-		l.want(event.ArchiveOK, "", event.ArchiveUpkeep)
+		l.want(status.ArchiveOK, "", status.ArchiveUpkeep)
 	}
 	l.wrap = nil
 	l.run(rigSoon)
@@ -427,5 +428,5 @@ func TestPurge_SlowOnesAreNoSlowJoins(t *testing.T) {
 		l.run(rigSoon)
 	}
 	l.wantGone(0, 1)
-	l.want(event.ArchiveOK, "")
+	l.want(status.ArchiveOK, "")
 }

@@ -8,8 +8,8 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/actor"
-	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 	"sierradb/internal/recovery/archive/archivetest"
 )
@@ -246,7 +246,7 @@ func nextAsk(t *testing.T, w *archive.PointWriter, before *archive.Ask, now acto
 	isNew := a.Tick != 0 && a.Tick != before.Tick || a.SavedTick != before.SavedTick || a.Ready != before.Ready ||
 		!slices.Equal(a.Saved, before.Saved) || !slices.Equal(a.State.Others, before.State.Others) ||
 		a.Doubt != before.Doubt || a.State.Condition != before.State.Condition && !w.IsForeign() ||
-		a.State.Warnings[event.ArchiveSide] != before.State.Warnings[event.ArchiveSide]
+		a.State.Warnings[status.ArchiveSide] != before.State.Warnings[status.ArchiveSide]
 	if isNew && !hadNews || w.HasNews() {
 		t.Fatalf("%+v follows %+v; there were news before it: %t, and after it: %t", a, before, hadNews, w.HasNews())
 	}
@@ -273,10 +273,10 @@ func (r *rig) visit() {
 }
 
 // want checks the condition, a part of the error or that there is none, and the kinds of all warnings.
-func (r *rig) want(condition event.ArchiveCondition, failure string, warnings ...event.ArchiveWarning) {
+func (r *rig) want(condition status.ArchiveCondition, failure string, warnings ...status.ArchiveWarning) {
 	r.Helper()
 	s := r.ask.State
-	kinds := slices.DeleteFunc(event.ArchiveWarnings(), func(k event.ArchiveWarning) bool { return s.Warnings[k] == "" })
+	kinds := slices.DeleteFunc(status.ArchiveWarnings(), func(k status.ArchiveWarning) bool { return s.Warnings[k] == "" })
 	if s.Condition != condition || !strings.Contains(s.Err, failure) || failure == "" && s.Err != "" ||
 		!slices.Equal(kinds, warnings) {
 		r.Fatalf("the state is %+v, expected %q with the error %q and the warnings %v", s, condition, failure, warnings)

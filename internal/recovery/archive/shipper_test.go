@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 )
 
@@ -64,7 +65,7 @@ func TestShipper_PiecesShrinkWhilePutsFail(t *testing.T) {
 	if want := []uint64{3, 2, 1, 2, 3, 3}; !slices.Equal(tried, want) {
 		t.Errorf("the Puts have %v frames, expected %v", tried, want)
 	}
-	r.want(event.ArchiveOK, "")
+	r.want(status.ArchiveOK, "")
 }
 
 // faultyLog can't read some of its entries, or says that they stand elsewhere.
@@ -120,7 +121,7 @@ func TestShipper_StopsAtAFaultOfTheLog(t *testing.T) {
 		}
 		r.adjust = nil
 		r.pass(rigCheckEvery)
-		r.want(event.ArchiveOK, "")
+		r.want(status.ArchiveOK, "")
 		if p := r.progress; p.Shipped != 9 || p.Proof.Clean == 0 {
 			t.Errorf("after the error %q, the progress is %+v", c.failure, p)
 		}
@@ -176,7 +177,7 @@ func TestShipper_ReplacesThePieceOfAFork(t *testing.T) {
 		}
 		r.adjust = func(v *archive.Visit) { v.Log = divergedLog{v.Log} }
 		r.pass(rigCheckEvery)
-		r.want(event.ArchiveOK, "", event.ArchiveLost)
+		r.want(status.ArchiveOK, "", status.ArchiveLost)
 		_, err := archive.FetchPiece(r.store, dir, p, segment.Seed(r.o.Salt, 0, p.Segment))
 		must(t, err)
 	}
@@ -195,13 +196,13 @@ func TestShipper_PacesTheReadsOfAFork(t *testing.T) {
 		}
 	}
 	r.pass(4 * r.o.PutLimit())
-	r.want(event.ArchiveOK, "", event.ArchiveUpkeep)
+	r.want(status.ArchiveOK, "", status.ArchiveUpkeep)
 	if reads < 4 || reads > 9 {
 		t.Errorf("the piece was read %d times", reads)
 	}
 	r.adjust, r.store.onRequest = nil, nil
 	r.pass(2 * rigCheckEvery)
-	r.want(event.ArchiveOK, "")
+	r.want(status.ArchiveOK, "")
 }
 
 // A piece may vanish while listings may still lack it. Only its own entries are shipped again.
@@ -215,13 +216,13 @@ func TestShipper_FillsAGap(t *testing.T) {
 	r.store.refused = []string{"put log"}
 	r.writer.Suspect()
 	r.pass(r.o.Interval)
-	r.want(event.ArchiveBroken, "the object with entry 2 is missing")
+	r.want(status.ArchiveBroken, "the object with entry 2 is missing")
 	if err := r.ask.State.Err; !strings.HasSuffix(err, archive.ErrRefused.Error()) || r.progress.Shipped != 1 {
 		t.Errorf("the error is %q, and the progress %+v", err, r.progress)
 	}
 	r.store.refused = nil
 	r.pass(rigCheckEvery)
-	r.want(event.ArchiveOK, "", event.ArchiveLost)
+	r.want(status.ArchiveOK, "", status.ArchiveLost)
 	if got := r.pieceEnds(); !slices.Equal(got, []uint64{1, 2, 3}) || r.lost != 1 {
 		t.Errorf("the pieces end with the entries %v, and %d count as lost", got, r.lost)
 	}
@@ -236,7 +237,7 @@ func TestShipper_AwaitsThePiecesOfItsPredecessor(t *testing.T) {
 	listings := r.store.fail("list", "/log/", nil)
 	for end := r.now + r.o.PutLimit(); r.now < end; {
 		r.pass(1)
-		if r.progress.Condition != event.ArchiveUnknown || len(r.objects("log/")) > 0 {
+		if r.progress.Condition != status.ArchiveUnknown || len(r.objects("log/")) > 0 {
 			t.Fatalf("at %d, the progress is %+v, beside the pieces %q", r.now, r.progress, r.objects("log/"))
 		}
 	}
@@ -244,7 +245,7 @@ func TestShipper_AwaitsThePiecesOfItsPredecessor(t *testing.T) {
 		t.Errorf("the shipper has listed %d times in %d intervals", *listings, want)
 	}
 	r.pass(rigCheckEvery)
-	r.want(event.ArchiveOK, "", event.ArchiveLost)
+	r.want(status.ArchiveOK, "", status.ArchiveLost)
 }
 
 // Pauses keep the work of an interval from holding up appends, but a shipper that is behind has to catch up.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 	"sierradb/vfs"
 )
@@ -57,7 +57,7 @@ func TestHistories_EachRequestFails(t *testing.T) {
 		next.pass(4 * next.o.Interval)
 		next.store.onRequest = nil
 		next.pass(2 * rigCheckEvery)
-		next.want(event.ArchiveOK, "")
+		next.want(status.ArchiveOK, "")
 		next.wantSuccessorOf(old)
 		if got := next.ask.Saved[0].Index; got != next.logs[0].Applied() || len(next.objects("beats/")) != 1 {
 			t.Fatalf("request %d has failed, and the objects are %q", failing, next.objects(""))
@@ -75,15 +75,15 @@ func TestHistories_RefusedNeighbor(t *testing.T) {
 		return nil
 	}
 	next.pass(rigCheckEvery)
-	next.want(event.ArchiveOK, "", event.ArchiveSide)
-	side := next.ask.State.Warnings[event.ArchiveSide]
+	next.want(status.ArchiveOK, "", status.ArchiveSide)
+	side := next.ask.State.Warnings[status.ArchiveSide]
 	if !strings.HasSuffix(side, "(which can't be listed)") || len(next.origin().Found) > 0 {
 		t.Errorf("the warning is %q, and the origin %+v", side, next.origin())
 	}
 	next.store.onRequest = nil
 	next.pass(rigLiveFor + 2*rigCheckEvery)
-	next.want(event.ArchiveOK, "", event.ArchiveSide)
-	if side := next.ask.State.Warnings[event.ArchiveSide]; !strings.HasSuffix(side, "(begun on the host old-host)") {
+	next.want(status.ArchiveOK, "", status.ArchiveSide)
+	if side := next.ask.State.Warnings[status.ArchiveSide]; !strings.HasSuffix(side, "(begun on the host old-host)") {
 		t.Errorf("the warning is %q", side)
 	}
 }
@@ -107,7 +107,7 @@ func TestHistories_SilentNeighborCostsLittle(t *testing.T) {
 			return nil
 		}
 		next.pass(rigListEvery)
-		next.want(event.ArchiveOK, "")
+		next.want(status.ArchiveOK, "")
 		if requests["get "+old.dir()+archive.OriginName] > 0 || requests["get "+next.dir()+archive.OriginName] != 1 ||
 			requests["list "+archive.PointDirectory(old.dir())] != 1 || requests["list "+old.dir()+"beats/"] < 9 {
 			t.Errorf("the requests are %v", requests)
@@ -176,7 +176,7 @@ func TestHistories_Beats(t *testing.T) {
 	}
 	r.store.refused = []string{"delete beats"}
 	r.pass(2 * rigCheckEvery)
-	r.want(event.ArchiveOK, "", event.ArchiveLocked)
+	r.want(status.ArchiveOK, "", status.ArchiveLocked)
 }
 
 func TestHistories_NamesFewOfManyDirectories(t *testing.T) {
@@ -187,7 +187,7 @@ func TestHistories_NamesFewOfManyDirectories(t *testing.T) {
 			must(t, r.store.Put(archive.Directory(r.o.Cluster, history+1)+"notes", nil))
 		}
 		r.pass(rigCheckEvery)
-		if s := r.ask.State; !strings.HasSuffix(s.Warnings[event.ArchiveSide], end) || len(s.Others) != min(others, 8) {
+		if s := r.ask.State; !strings.HasSuffix(s.Warnings[status.ArchiveSide], end) || len(s.Others) != min(others, 8) {
 			t.Errorf("beside %d directories, the state is %+v", others, s)
 		}
 	}

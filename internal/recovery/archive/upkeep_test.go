@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 	"sierradb/vfs"
 )
@@ -60,7 +60,7 @@ func TestUpkeep_HoldsUpNoPoint(t *testing.T) {
 		if got, want := r.ask.Saved[0].Index, r.logs[0].Applied(); got != want {
 			t.Fatalf("the last point ends with entry %d of %d", got, want)
 		}
-		r.want(event.ArchiveOK, "")
+		r.want(status.ArchiveOK, "")
 		r.pass(1)
 	}
 }
@@ -102,7 +102,7 @@ func TestUpkeep_FlawLastsAsLongAsItsCause(t *testing.T) {
 				reads := r.store.fail("get", name, err)
 				for end := r.now + rigListEvery; r.now < end; {
 					r.pass(1)
-					if s := r.ask.State; s.Condition != event.ArchiveBroken || !strings.Contains(s.Err, "corrupt") ||
+					if s := r.ask.State; s.Condition != status.ArchiveBroken || !strings.Contains(s.Err, "corrupt") ||
 						err == nil && len(s.Warnings) > 0 {
 						t.Fatalf("the state is %+v", s)
 					}
@@ -112,7 +112,7 @@ func TestUpkeep_FlawLastsAsLongAsItsCause(t *testing.T) {
 				}
 			}
 			r.store.onRequest = nil
-			warnings := []event.ArchiveWarning{event.ArchiveLost}
+			warnings := []status.ArchiveWarning{status.ArchiveLost}
 			switch remedy {
 			case "put back":
 				must(t, r.store.Put(name, object))
@@ -126,7 +126,7 @@ func TestUpkeep_FlawLastsAsLongAsItsCause(t *testing.T) {
 				r.store.refused = nil
 			}
 			r.pass(2 * rigCheckEvery)
-			r.want(event.ArchiveOK, "", warnings...)
+			r.want(status.ArchiveOK, "", warnings...)
 		})
 	}
 }
@@ -157,7 +157,7 @@ func TestUpkeep_DeletesAllUnfinishedObjects(t *testing.T) {
 			t.Errorf("the object %s exists: %t", name, exists)
 		}
 	}
-	r.want(event.ArchiveOK, "")
+	r.want(status.ArchiveOK, "")
 }
 
 // A request that keeps failing is tried again after pauses, which grow up to a limit.
@@ -224,14 +224,14 @@ func TestUpkeep_JoinsAdaptToTheLink(t *testing.T) {
 		}
 	}
 	r.grow()
-	r.want(event.ArchiveOK, "", event.ArchiveUpkeep)
+	r.want(status.ArchiveOK, "", status.ArchiveUpkeep)
 	for _, want := range [][]uint64{{3, 6, 8, 9, 10, 11, 12, 13}, {3, 6, 8, 9, 11, 12, 13}, {3, 6, 9, 12, 13}} {
 		if got := r.pieceEnds(); !slices.Equal(got, want) {
 			t.Fatalf("at %d, the pieces end with the entries %v, expected %v", r.now, got, want)
 		}
 		r.now += hour
 		r.pass(rigCheckEvery)
-		r.want(event.ArchiveOK, "")
+		r.want(status.ArchiveOK, "")
 	}
 	if want := []bool{true, false, true, true, false, false}; !slices.Equal(mayBeSlow, want) {
 		t.Errorf("the joins may be slow: %v, expected %v", mayBeSlow, want)
@@ -271,7 +271,7 @@ func TestUpkeep_FailingDeletionsAreNoLock(t *testing.T) {
 	r := newRig(t, 4)
 	r.store.fail("delete", "/log/", errOutage)
 	r.grow()
-	r.want(event.ArchiveOK, "", event.ArchiveUpkeep)
+	r.want(status.ArchiveOK, "", status.ArchiveUpkeep)
 }
 
 // A join misses a piece. Only a listing tells whether that is lost, or a late job of an earlier leader has replaced it.
@@ -282,7 +282,7 @@ func TestUpkeep_JoinMissesAPiece(t *testing.T) {
 		r.logs = r.logs[:2]
 		r.grow()
 		must(t, r.store.Delete(r.objects("log/")[1]))
-		warnings := []event.ArchiveWarning{event.ArchiveLost}
+		warnings := []status.ArchiveWarning{status.ArchiveLost}
 		if isReplaced {
 			earlier := &rig{T: t, o: r.o, store: new(refusingStore), logs: r.logs}
 			earlier.restartAt(0)
@@ -294,7 +294,7 @@ func TestUpkeep_JoinMissesAPiece(t *testing.T) {
 		}
 		r.logs = later
 		r.grow()
-		r.want(event.ArchiveOK, "", warnings...)
+		r.want(status.ArchiveOK, "", warnings...)
 		if got := r.pieceEnds(); !slices.Equal(got, []uint64{3, 4}) {
 			t.Errorf("the pieces end with the entries %v", got)
 		}
@@ -308,7 +308,7 @@ func TestUpkeep_ListsTwiceWhileNothingFails(t *testing.T) {
 	count := r.store.fail("list", "/log/", nil)
 	for began := r.now; r.now < began+3*rigCheckEvery; {
 		r.pass(1)
-		if isSettled := r.now > began+2*r.o.PutLimit(); isSettled != (r.progress.Proof.Why != event.ArchiveUnsettled) {
+		if isSettled := r.now > began+2*r.o.PutLimit(); isSettled != (r.progress.Proof.Why != status.ArchiveUnsettled) {
 			t.Fatalf("after %d, the proof is %+v", r.now-began, r.progress.Proof)
 		}
 		if len(r.logs) > 1 && r.now%(2*r.o.Interval) == 0 {

@@ -8,6 +8,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 )
 
 // A PointWriter writes the points of one history, for one term of the leader of bucket 0. It has one round at a time.
@@ -26,7 +27,7 @@ type PointWriter struct {
 	unfinished []string
 	sending    PointName // of the point that is under way, if any
 	last       *Point    // nil if there is none
-	others     []string  // see event.ArchiveState
+	others     []string  // see status.ArchiveState
 
 	// format is the newest of the last point and of all reports. The store of this node is no guide: an upgrade may have
 	// reached only buckets of which it has no replica.
@@ -38,8 +39,8 @@ type PointWriter struct {
 	savedTick int64         // of that round
 	wanted    int64         // see Report.Wanted
 	buckets   []heard
-	hasNews   bool                   // for the nodes
-	told      event.ArchiveCondition // in the last ask
+	hasNews   bool                    // for the nodes
+	told      status.ArchiveCondition // in the last ask
 
 	inherited   Verdict // of the previous writer; it stands for whatever has not been judged since
 	checkAt     actor.Instant
@@ -339,7 +340,7 @@ func (w *PointWriter) IsWaiting() bool { return w.round.tick != 0 }
 // Ask returns what the nodes have to know now. The caller fills in Term and Serial.
 func (w *PointWriter) Ask(now actor.Instant) *Ask {
 	w.hasNews = false
-	a := &Ask{History: w.history, Ready: w.isReady(), SavedTick: w.savedTick, Doubt: w.doubt, State: event.ArchiveState{
+	a := &Ask{History: w.history, Ready: w.isReady(), SavedTick: w.savedTick, Doubt: w.doubt, State: status.ArchiveState{
 		Directory: strings.TrimSuffix(w.dir, "/"), Age: now - w.savedAt, Others: w.others[:min(len(w.others), othersMax)],
 	}}
 	w.describe(a, now)

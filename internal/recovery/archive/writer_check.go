@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/base/split"
 	"sierradb/vfs"
 )
@@ -53,12 +53,12 @@ func (w *PointWriter) isUnexpected(name PointName) bool {
 // isNewFlaw says whether a bucket has found a flaw between two reports, whose cause may have struck other objects too.
 // What it finds while it answers a doubt does not count, because all buckets are listing then.
 func (w *PointWriter) isNewFlaw(before, after *Progress) bool {
-	if before.Condition == event.ArchiveBroken || w.doubt != 0 && before.Doubt != w.doubt {
+	if before.Condition == status.ArchiveBroken || w.doubt != 0 && before.Doubt != w.doubt {
 		return false
 	}
 	// If the report with the flaw has not arrived, only the warning shows the loss.
-	hasLost := before.Warnings[event.ArchiveLost] == "" && after.Warnings[event.ArchiveLost] != ""
-	return after.Condition == event.ArchiveBroken || before.Condition == event.ArchiveOK && hasLost
+	hasLost := before.Warnings[status.ArchiveLost] == "" && after.Warnings[status.ArchiveLost] != ""
+	return after.Condition == status.ArchiveBroken || before.Condition == status.ArchiveOK && hasLost
 }
 
 // Suspect has the points checked at once, and then the pieces, because another server may have written the directory.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 	"sierradb/vfs"
 )
@@ -175,7 +175,7 @@ func TestPointWriter_AnswerToADoubtRaisesNoOther(t *testing.T) {
 	s := newScripted(t)
 	s.writer.Suspect()
 	s.wait(s.o.Interval)
-	s.buckets[1].Condition = event.ArchiveBroken
+	s.buckets[1].Condition = status.ArchiveBroken
 	s.tell(s.answer(0), s.answer(1))
 	if doubts := s.wait(2 * rigCheckEvery); doubts > 0 {
 		t.Error("the buckets had to list again")
@@ -190,7 +190,7 @@ func TestPointWriter_DeletesNothingBesideAnUnexpectedPoint(t *testing.T) {
 	listings := s.store.fail("list", "/points/", nil)
 	for range 8 * rigCheckEvery / s.o.Interval {
 		s.step()
-		if *listings > 1 && s.ask.State.Condition == event.ArchiveOK {
+		if *listings > 1 && s.ask.State.Condition == status.ArchiveOK {
 			t.Fatalf("the writer has found the point, and asks %+v", s.ask)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // histories is what the point writer knows of the other directories of its store. Another directory is replaced if the
@@ -123,7 +124,7 @@ func (w *PointWriter) noteActivity(n *neighbor, time int64, now actor.Instant) {
 	if !h.isSurveyed {
 		silent := min(max(time-n.Time(), 0), int64(w.o.liveFor()/actor.Millisecond))
 		n.liveUntil -= actor.Instant(silent) * actor.Millisecond
-		if w.inherited.Condition == event.ArchiveRival { // its clock may be behind, so the rival gets time for a beat
+		if w.inherited.Condition == status.ArchiveRival { // its clock may be behind, so the rival gets time for a beat
 			n.liveUntil = max(n.liveUntil, now+2*w.o.checkEvery())
 		}
 	}
@@ -156,11 +157,11 @@ func (w *PointWriter) textAbout(names []string, format string) string {
 func (w *PointWriter) judgeHistories() Verdict {
 	switch h := &w.histories; {
 	case h.rival != "":
-		return Verdict{Condition: event.ArchiveRival, Flaw: h.rival}
+		return Verdict{Condition: status.ArchiveRival, Flaw: h.rival}
 	case h.isBlind || h.mayHaveRival:
 		return unknown
 	case h.isSurveyed || len(w.others) == 0:
-		return Verdict{Condition: event.ArchiveOK}
+		return Verdict{Condition: status.ArchiveOK}
 	case h.surveying.err != nil:
 		return unknown
 	}
@@ -169,14 +170,14 @@ func (w *PointWriter) judgeHistories() Verdict {
 
 func (w *PointWriter) warnOfHistories(ws *warnings) {
 	h := &w.histories
-	ws.add(event.ArchiveSide, h.side)
+	ws.add(status.ArchiveSide, h.side)
 	if w.isReady() {
-		ws.add(event.ArchiveUpkeep, w.o.TextOf(h.surveying.err))
+		ws.add(status.ArchiveUpkeep, w.o.TextOf(h.surveying.err))
 	}
 	if errors.Is(h.deleteErr, ErrRefused) {
-		ws.add(event.ArchiveLocked, w.o.TextOf(h.deleteErr))
+		ws.add(status.ArchiveLocked, w.o.TextOf(h.deleteErr))
 	} else {
-		ws.add(event.ArchiveUpkeep, w.o.TextOf(h.deleteErr))
+		ws.add(status.ArchiveUpkeep, w.o.TextOf(h.deleteErr))
 	}
-	ws.add(event.ArchiveUpkeep, h.undecided) // it may last for good, and only the first cause of a kind is shown
+	ws.add(status.ArchiveUpkeep, h.undecided) // it may last for good, and only the first cause of a kind is shown
 }

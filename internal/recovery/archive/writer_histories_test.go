@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 func TestWarnOfHistories_AnUndecidedOriginHidesNoOtherCause(t *testing.T) {
@@ -16,7 +16,7 @@ func TestWarnOfHistories_AnUndecidedOriginHidesNoOtherCause(t *testing.T) {
 		w.histories.deleteErr = err
 		var ws warnings
 		w.warnOfHistories(&ws)
-		if got := ws[event.ArchiveUpkeep]; !strings.Contains(got, want) {
+		if got := ws[status.ArchiveUpkeep]; !strings.Contains(got, want) {
 			t.Errorf("the warning is %q, and lacks %q", got, want)
 		}
 	}

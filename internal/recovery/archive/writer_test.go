@@ -10,6 +10,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 )
 
@@ -25,7 +26,7 @@ func newScripted(t *testing.T) *scripted {
 	s.changeLeader()
 	for b := range s.buckets {
 		s.buckets[b] = archive.Progress{Bucket: event.BucketID(b), Term: uint64(3 - b)}
-		s.buckets[b].Condition = event.ArchiveOK
+		s.buckets[b].Condition = status.ArchiveOK
 		must(t, s.store.Put(s.pieceOf(b), nil))
 	}
 	s.play(2 * s.o.Interval)
@@ -189,18 +190,18 @@ func TestPointWriter_NewOneGivesTheBucketsTimeToReport(t *testing.T) {
 	s.restartAt(rigListEvery)
 	for range 8 {
 		s.step()
-		s.want(event.ArchiveUnknown, "")
+		s.want(status.ArchiveUnknown, "")
 	}
 }
 
 func TestPointWriter_VerdictStandsUntilANewLeaderHasListed(t *testing.T) {
 	s := newScripted(t)
-	s.buckets[1].Verdict = archive.Verdict{Condition: event.ArchiveBroken, Flaw: "cold"}
+	s.buckets[1].Verdict = archive.Verdict{Condition: status.ArchiveBroken, Flaw: "cold"}
 	s.play(s.o.Interval)
 	s.buckets[1].Term++
-	s.buckets[1].Verdict = archive.Verdict{Condition: event.ArchiveUnknown}
+	s.buckets[1].Verdict = archive.Verdict{Condition: status.ArchiveUnknown}
 	s.play(s.o.Interval)
-	s.want(event.ArchiveBroken, "bucket 1: cold")
+	s.want(status.ArchiveBroken, "bucket 1: cold")
 }
 
 // A node that stops waits for one more point, which must not wait for the interval.
@@ -224,19 +225,19 @@ func TestPointWriter_LooksForThePiecesOfANewLeader(t *testing.T) {
 	s.tell(s.answer(0), s.answer(1))
 	must(t, s.store.Delete(s.pieceOf(1)))
 	s.play(3 * s.o.Interval)
-	s.want(event.ArchiveOK, "")
+	s.want(status.ArchiveOK, "")
 
 	s.buckets[1].Term++
 	s.play(s.o.Interval)
 	saved := s.ask.SavedTick
 	s.play(3 * s.o.Interval)
-	s.want(event.ArchiveOK, "bucket 1: its leader has stored entry 1,")
+	s.want(status.ArchiveOK, "bucket 1: its leader has stored entry 1,")
 	if s.ask.SavedTick != saved || !s.ask.IsFailing() {
 		t.Errorf("without the pieces, the writer asks %+v", s.ask)
 	}
 	must(t, s.store.Put(s.pieceOf(1), nil))
 	s.play(3 * s.o.Interval)
-	s.want(event.ArchiveOK, "")
+	s.want(status.ArchiveOK, "")
 }
 
 func TestPointWriter_NamesASilentBucket(t *testing.T) {
@@ -245,14 +246,14 @@ func TestPointWriter_NamesASilentBucket(t *testing.T) {
 	for range 8 * (s.o.Interval + archive.SilenceMax) / s.o.Interval {
 		s.step()
 		s.tell(s.answer(0))
-		s.want(event.ArchiveOK, "")
+		s.want(status.ArchiveOK, "")
 	}
 	s.step()
-	s.want(event.ArchiveOK, "bucket 1 has no leader")
+	s.want(status.ArchiveOK, "bucket 1 has no leader")
 	s.buckets[1].Err, s.buckets[1].Entries = "its disk fails", 1000
 	s.tell(s.answer(1))
 	s.step()
-	s.want(event.ArchiveOK, "bucket 1: its disk fails")
+	s.want(status.ArchiveOK, "bucket 1: its disk fails")
 	if got, first := s.ask.State, s.buckets[0].Shipped; got.Shipped != first+s.buckets[1].Shipped ||
 		got.Entries != first+1000 || len(got.Proofs) != 2 {
 		t.Errorf("the state of the buckets %+v is %+v", s.buckets, got)
@@ -279,7 +280,7 @@ func TestPointWriter_ThinsItsPoints(t *testing.T) {
 			}
 		}
 	}
-	s.want(event.ArchiveOK, "")
+	s.want(status.ArchiveOK, "")
 }
 
 func TestPointWriter_SuspicionLastsUntilAllBucketsHaveListed(t *testing.T) {
@@ -291,7 +292,7 @@ func TestPointWriter_SuspicionLastsUntilAllBucketsHaveListed(t *testing.T) {
 	for range 4 {
 		s.step()
 		s.tell(s.answer(0))
-		s.want(event.ArchiveUnknown, "")
+		s.want(status.ArchiveUnknown, "")
 		if s.writer.HasNews() {
 			t.Fatal("each report causes an ask")
 		}
@@ -299,7 +300,7 @@ func TestPointWriter_SuspicionLastsUntilAllBucketsHaveListed(t *testing.T) {
 	s.tell(s.answer(1))
 	hasNews := s.writer.HasNews()
 	s.step()
-	s.want(event.ArchiveOK, "")
+	s.want(status.ArchiveOK, "")
 	if s.ask.Doubt == 0 || !hasNews {
 		t.Errorf("the writer asks %+v, at once: %t", s.ask, hasNews)
 	}
@@ -314,7 +315,7 @@ func TestPointWriter_BeginsBehindACorruptPoint(t *testing.T) {
 	s.store.refused = []string{"delete points"}
 	s.restartAt(s.now)
 	s.play(2 * s.o.Interval)
-	s.want(event.ArchiveBroken, "is corrupt, and can't be deleted")
+	s.want(status.ArchiveBroken, "is corrupt, and can't be deleted")
 	s.store.refused = nil
 	for i := 0; i < 16 && !s.ask.Ready; i++ {
 		s.step()

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 	"sierradb/node/internal/idle"
 )
@@ -30,7 +30,7 @@ func TestFinish_ReportsWhyItDoesNotWait(t *testing.T) {
 	a.Flush(&env)
 	reported := ""
 	for _, told := range env.Out.Tells {
-		if state, ok := told.Ev.Body.(*event.ArchiveState); ok {
+		if state, ok := told.Ev.Body.(*status.ArchiveState); ok {
 			reported = state.Err
 		}
 	}

@@ -3,6 +3,7 @@ package archiver
 import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 )
 
@@ -18,7 +19,7 @@ func (a *Archiver) stepFence(env *actor.Env) {
 	if history := p.fence.NextHistory(env.Rand); history != 0 {
 		a.appendHistory(env, history)
 	}
-	if a.ask.State.Warnings[event.ArchiveLocked] != "" {
+	if a.ask.State.Warnings[status.ArchiveLocked] != "" {
 		p.fence.NoteLock()
 	}
 	if p.probes == probesMax {

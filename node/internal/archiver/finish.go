@@ -3,6 +3,7 @@ package archiver
 import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 	"sierradb/node/replica"
 )
@@ -39,7 +40,7 @@ func (a *Archiver) beginFinish(env *actor.Env, done func()) {
 // the archive. Ask.Saved will not do: a new point writer has none at first, and then one that is merely listed.
 func (a *Archiver) noteProven(next *archive.Ask) {
 	switch {
-	case next.State.Condition != event.ArchiveOK || next.History != a.ask.History:
+	case next.State.Condition != status.ArchiveOK || next.History != a.ask.History:
 		a.proven = nil
 	case next.SavedTick > a.ask.SavedTick:
 		a.proven = next.Saved
@@ -96,14 +97,14 @@ func (a *Archiver) endFinish(env *actor.Env, f *finishing) {
 	s := a.state(env.Now)
 	hasPoint := a.ask.SavedTick >= f.tick
 	isCovered := !f.isAhead && f.unanswered == 0 && a.proven != nil
-	if !hasPoint && !isCovered || s.Condition == event.ArchiveBroken {
+	if !hasPoint && !isCovered || s.Condition == status.ArchiveBroken {
 		u := &archive.Unfinished{Condition: s.Condition, Age: s.Age, Err: s.Err}
-		if s.Condition == event.ArchiveRival { // a rival does not hold up events
+		if s.Condition == status.ArchiveRival { // a rival does not hold up events
 			u.Err = a.failure(env.Now)
 		}
 		env.Hooks.Observe(u)
 	}
-	if !hasPoint || s.Condition == event.ArchiveBroken {
+	if !hasPoint || s.Condition == status.ArchiveBroken {
 		a.tellReporter(env) // the status must show the failure for which the stop does not wait
 	}
 	f.done()

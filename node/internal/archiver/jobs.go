@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/internal/recovery/archive"
 	"sierradb/node/replica"
 )
@@ -142,7 +143,7 @@ func (a *Archiver) jobEnded(env *actor.Env, token uint64) {
 	case j.Err() == nil:
 		js.fewer = max(js.fewer-1, 0)
 	case errors.Is(j.Err(), event.ErrCorrupt):
-		env.Hooks.Observe(&event.Unreadable{Err: j.Err()})
+		env.Hooks.Observe(&fact.Unreadable{Err: j.Err()})
 		env.Tell(replica.ID(j.bucket.id), actor.Event{Kind: replica.CorruptionFound, Err: j.Err()})
 	case j.Lane == archive.Shipping:
 		js.fewer += (jobsMax - js.fewer) / 2

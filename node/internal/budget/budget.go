@@ -9,8 +9,10 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
-	"sierradb/core/event"
+	"sierradb/core/fact"
+	"sierradb/core/status"
 	"sierradb/internal/base/allowance"
+	"sierradb/internal/base/lending"
 	"sierradb/internal/base/shares"
 	"sierradb/node/internal/router"
 	"sierradb/node/replica"
@@ -22,7 +24,7 @@ import (
 //
 // The budget is a fixed part, and what the other takers leave of the node's pool. When these grow, it recalls loans.
 //
-// A request that can wait (event.Loan.Least) waits in line: the most urgent first (event.Loan.Leaves),
+// A request that can wait (lending.Loan.Least) waits in line: the most urgent first (lending.Loan.Leaves),
 // and of those the smallest. All others are answered at once, with what there is.
 // That alone would let sessions wait for each other for ever, each with a part of the budget. So one
 // session at a time may borrow beyond it: the one that has waited longest. A large command, whose copies
@@ -70,7 +72,7 @@ type borrowed struct {
 // waitingLoan is a request in line.
 type waitingLoan struct {
 	session actor.ID
-	loan    *event.Loan
+	loan    *lending.Loan
 	number  uint64 // in the order of arrival
 	large   bool   // for a large command
 }
@@ -122,13 +124,13 @@ func (m *MemoryBudget) Step(env *actor.Env, ev *actor.Event) {
 		return
 	case replica.SurveyReply:
 		m.indexes.answered(env, &ev.Body.(*replica.Survey).State)
-	case event.LoanRequest:
-		m.request(env, ev.From, ev.Body.(*event.Loan))
-	case event.LoanReturn:
+	case lending.LoanRequest:
+		m.request(env, ev.From, ev.Body.(*lending.Loan))
+	case lending.LoanReturn:
 		m.giveBack(ev.From, int64(ev.Token))
-	case event.LoanWithdrawal:
+	case lending.LoanWithdrawal:
 		m.withdraw(env, ev.From)
-	case event.SessionEnded:
+	case lending.SessionEnded:
 		m.ended(ev.From)
 		m.subscriptions.release(ev.From, math.MaxInt64)
 		m.frames.End(ev.From)
@@ -179,18 +181,18 @@ func (m *MemoryBudget) isOverdrawn() bool { return m.lent-m.Beyond() > m.total }
 func (m *MemoryBudget) Flush(*actor.Env) {}
 
 // free returns how much a request could get now. What is lent beyond the budget takes nothing from the others.
-func (m *MemoryBudget) free(l *event.Loan) int64 {
+func (m *MemoryBudget) free(l *lending.Loan) int64 {
 	return m.total - m.lent + m.Beyond() - m.total/8*l.Leaves
 }
 
 // isLarge says whether a request is for a command that would exceed the budget together with its copies. Each bucket
 // takes one append however large it is, so a budget that an empty pool has enlarged does not count in full.
-func (m *MemoryBudget) isLarge(from actor.ID, l *event.Loan) bool {
+func (m *MemoryBudget) isLarge(from actor.ID, l *lending.Loan) bool {
 	return l.Command && (m.lentTo(from)+l.Least)*(1+shares.QueueCopies) > min(m.total, 2*m.least)
 }
 
 // request answers a request, or puts it in line.
-func (m *MemoryBudget) request(env *actor.Env, from actor.ID, l *event.Loan) {
+func (m *MemoryBudget) request(env *actor.Env, from actor.ID, l *lending.Loan) {
 	free := m.free(l)
 	switch {
 	case l.Least == 0:
@@ -254,7 +256,7 @@ func (m *MemoryBudget) takeTurn() int {
 }
 
 // lend answers a request.
-func (m *MemoryBudget) lend(env *actor.Env, to actor.ID, l *event.Loan, n int64) {
+func (m *MemoryBudget) lend(env *actor.Env, to actor.ID, l *lending.Loan, n int64) {
 	if n > 0 {
 		i, known := m.index[to]
 		if !known {
@@ -266,7 +268,7 @@ func (m *MemoryBudget) lend(env *actor.Env, to actor.ID, l *event.Loan, n int64)
 		m.lent += n
 	}
 	l.Granted, l.Recalled = n, len(m.line) > 0
-	env.Tell(to, actor.Event{Kind: event.LoanReply, Body: l})
+	env.Tell(to, actor.Event{Kind: lending.LoanReply, Body: l})
 }
 
 // withdraw answers the request of a session with nothing, if it is in line.
@@ -318,7 +320,7 @@ func (m *MemoryBudget) ended(session actor.ID) {
 func (m *MemoryBudget) recall(env *actor.Env) {
 	m.short = false
 	for i := range m.loans {
-		env.Tell(m.loans[i].session, actor.Event{Kind: event.LoanRecall})
+		env.Tell(m.loans[i].session, actor.Event{Kind: lending.LoanRecall})
 	}
 }
 
@@ -331,8 +333,8 @@ func (m *MemoryBudget) tickLater(env *actor.Env) {
 }
 
 // State returns how much is lent.
-func (m *MemoryBudget) State() event.MemoryState {
-	return event.MemoryState{Budget: m.total, Lent: m.lent, Waiting: len(m.line),
+func (m *MemoryBudget) State() status.MemoryState {
+	return status.MemoryState{Budget: m.total, Lent: m.lent, Waiting: len(m.line),
 		Deletions: m.indexes.deletions.Taken(), DeletionsMax: m.indexes.deletions.Limit(deletion.Trim)}
 }
 
@@ -381,7 +383,7 @@ func (r *shortageReport) began(env *actor.Env, m *MemoryBudget) {
 	r.quiet = 0
 	if !r.open {
 		r.open = true
-		env.Hooks.Observe(&event.MemoryShort{MemoryState: m.State()})
+		env.Hooks.Observe(&fact.MemoryShort{MemoryState: m.State()})
 	}
 }
 
@@ -393,6 +395,6 @@ func (r *shortageReport) tick(env *actor.Env, m *MemoryBudget) {
 		r.quiet = env.Now
 	case env.Now-r.quiet >= quietFor:
 		*r = shortageReport{}
-		env.Hooks.Observe(&event.MemoryShort{MemoryState: m.State(), Over: true})
+		env.Hooks.Observe(&fact.MemoryShort{MemoryState: m.State(), Over: true})
 	}
 }

@@ -6,7 +6,9 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
-	"sierradb/core/event"
+	"sierradb/core/fact"
+	"sierradb/core/status"
+	"sierradb/internal/base/lending"
 	"sierradb/internal/base/shares"
 )
 
@@ -18,13 +20,13 @@ func TestMemoryBudget_Order(t *testing.T) {
 	step := func(from uint32, kind actor.Kind, least int64, want ...uint32) {
 		t.Helper()
 		ev := actor.Event{From: session(from), Kind: kind, Token: uint64(least)}
-		if kind == event.LoanRequest {
-			ev.Body = &event.Loan{Least: least}
+		if kind == lending.LoanRequest {
+			ev.Body = &lending.Loan{Least: least}
 		}
 		m.Step(env, &ev)
 		var lent []uint32
 		for _, tell := range env.Out.Tells {
-			if tell.Ev.Kind == event.LoanReply {
+			if tell.Ev.Kind == lending.LoanReply {
 				lent = append(lent, tell.To.N)
 			}
 		}
@@ -36,16 +38,16 @@ func TestMemoryBudget_Order(t *testing.T) {
 			t.Errorf("%d lent, %d in loans, %d beyond", m.lent, m.Sum(), m.Beyond())
 		}
 	}
-	step(1, event.LoanRequest, 90, 1)
-	step(2, event.LoanRequest, 80, 2) // beyond the budget: it waits longest
-	step(3, event.LoanRequest, 70)
-	step(4, event.LoanRequest, 60)
-	step(2, event.LoanRequest, 50, 2) // it needs more to finish
-	step(5, event.SessionEnded, 0)    // it had nothing
-	step(2, event.LoanReturn, 130, 3) // the oldest of those that wait
-	step(1, event.LoanReturn, 90, 4)  // what 3 has is beyond the budget
-	step(3, event.SessionEnded, 0)
-	step(4, event.LoanReturn, 60)
+	step(1, lending.LoanRequest, 90, 1)
+	step(2, lending.LoanRequest, 80, 2) // beyond the budget: it waits longest
+	step(3, lending.LoanRequest, 70)
+	step(4, lending.LoanRequest, 60)
+	step(2, lending.LoanRequest, 50, 2) // it needs more to finish
+	step(5, lending.SessionEnded, 0)    // it had nothing
+	step(2, lending.LoanReturn, 130, 3) // the oldest of those that wait
+	step(1, lending.LoanReturn, 90, 4)  // what 3 has is beyond the budget
+	step(3, lending.SessionEnded, 0)
+	step(4, lending.LoanReturn, 60)
 	if m.lent != 0 || len(m.line) != 0 || len(m.loans) != 0 {
 		t.Errorf("%d lent, %d wait, %d loans; want none", m.lent, len(m.line), len(m.loans))
 	}
@@ -57,8 +59,8 @@ func TestMemoryBudget_WriterPassesSubscribers(t *testing.T) {
 	m := &newLender(96 << 20).MemoryBudget
 	env := &actor.Env{Hooks: actor.NoHooks{}}
 	ask := func(session uint32, leaves int64) (granted bool) {
-		l := &event.Loan{Least: 3 << 20, Leaves: leaves}
-		m.Step(env, &actor.Event{From: actor.ID{Role: actor.Session, N: session}, Kind: event.LoanRequest, Body: l})
+		l := &lending.Loan{Least: 3 << 20, Leaves: leaves}
+		m.Step(env, &actor.Event{From: actor.ID{Role: actor.Session, N: session}, Kind: lending.LoanRequest, Body: l})
 		return l.Granted > 0
 	}
 	for n := range uint32(300) {
@@ -88,9 +90,9 @@ func (m *lender) tell(session uint32, kind actor.Kind, body any) {
 	m.Step(&m.env, &actor.Event{From: actor.ID{Role: actor.Session, N: session}, Kind: kind, Body: body})
 }
 
-func (m *lender) ask(session uint32, mib, leaves int64) *event.Loan {
-	l := &event.Loan{Least: mib << 20, Leaves: leaves, Command: leaves == 0}
-	m.tell(session, event.LoanRequest, l)
+func (m *lender) ask(session uint32, mib, leaves int64) *lending.Loan {
+	l := &lending.Loan{Least: mib << 20, Leaves: leaves, Command: leaves == 0}
+	m.tell(session, lending.LoanRequest, l)
 	return l
 }
 
@@ -98,18 +100,18 @@ func (m *lender) ask(session uint32, mib, leaves int64) *event.Loan {
 // that comes back, and the oldest reply still gets its turn beyond the budget.
 func TestMemoryBudget_WriterPassesReaders(t *testing.T) {
 	m := newLender(80 << 20)
-	var readers []*event.Loan
+	var readers []*lending.Loan
 	for n := range uint32(300) {
 		readers = append(readers, m.ask(n, 3, 1))
 	}
 	writer, extra := m.ask(1000, 16, 0), m.extra.N
-	m.tell(0, event.SessionEnded, nil)
-	m.tell(1, event.SessionEnded, nil)
+	m.tell(0, lending.SessionEnded, nil)
+	m.tell(1, lending.SessionEnded, nil)
 	if writer.Granted == 0 {
 		t.Error("the writer waits, although there is memory for it")
 	}
 	m.ask(1001, 16, 0)
-	m.tell(extra, event.SessionEnded, nil)
+	m.tell(extra, lending.SessionEnded, nil)
 	if readers[extra+1].Granted == 0 {
 		t.Error("a writer has taken the turn of the oldest reader")
 	}
@@ -121,16 +123,16 @@ func TestMemoryBudget_OneLargeCommand(t *testing.T) {
 	m := newLender(80 << 20)
 	m.ask(1, 60, 0)
 	m.ask(2, 15, 0)
-	replies := []*event.Loan{m.ask(3, 75, 1), m.ask(4, 75, 1)}
+	replies := []*lending.Loan{m.ask(3, 75, 1), m.ask(4, 75, 1)}
 	second, third := m.ask(2, 15, 0), m.ask(5, 30, 0)
 	if m.ask(6, 1, 0).Granted == 0 {
 		t.Error("a small command waits for large ones")
 	}
-	for i, next := range []*event.Loan{second, replies[0], third, replies[1]} {
+	for i, next := range []*lending.Loan{second, replies[0], third, replies[1]} {
 		if next.Granted > 0 || len(m.line) != 4-i {
 			t.Fatalf("before turn %d: %d bytes are granted, and %d wait", i, next.Granted, len(m.line))
 		}
-		m.tell(m.extra.N, event.SessionEnded, nil)
+		m.tell(m.extra.N, lending.SessionEnded, nil)
 		if next.Granted == 0 {
 			t.Fatalf("turn %d went to session %d", i, m.extra.N)
 		}
@@ -142,8 +144,8 @@ func TestMemoryBudget_Withdrawal(t *testing.T) {
 	m.ask(1, 9, 2)
 	m.ask(2, 9, 2)
 	m.env.Out.Reset()
-	m.tell(1, event.LoanWithdrawal, nil) // it is answered already
-	m.tell(2, event.LoanWithdrawal, nil)
+	m.tell(1, lending.LoanWithdrawal, nil) // it is answered already
+	m.tell(2, lending.LoanWithdrawal, nil)
 	if tells := m.env.Out.Tells; len(tells) != 1 || tells[0].To.N != 2 || len(m.line) != 0 || m.lent != 9<<20 {
 		t.Errorf("%d answers, %d wait, %d bytes are lent", len(tells), len(m.line), m.lent)
 	}
@@ -157,7 +159,7 @@ func TestMemoryBudget_GivesWay(t *testing.T) {
 	isRecalled := func() bool {
 		m.env.Out.Reset()
 		m.tell(0, actor.Tick, nil)
-		return len(m.env.Out.Tells) == 1 && m.env.Out.Tells[0].Ev.Kind == event.LoanRecall
+		return len(m.env.Out.Tells) == 1 && m.env.Out.Tells[0].Ev.Kind == lending.LoanRecall
 	}
 	if l := m.ask(1, 40, 1); l.Granted != 40<<20 || m.Beyond() > 0 || cache != 32<<20 || !m.ticking || isRecalled() {
 		t.Fatalf("%d bytes are lent, %d beyond the budget, and the cache has %d", l.Granted, m.Beyond(), cache)
@@ -169,7 +171,7 @@ func TestMemoryBudget_GivesWay(t *testing.T) {
 	if cache != 0 || !isRecalled() || m.State().Budget != 24<<20 {
 		t.Errorf("beside the connections, the cache has %d bytes, and the budget is %+v", cache, m.State())
 	}
-	m.tell(1, event.SessionEnded, nil)
+	m.tell(1, lending.SessionEnded, nil)
 	if cache != 16<<20 || isRecalled() || m.ticking {
 		t.Errorf("without loans, the cache has %d bytes; the timer is set: %t", cache, m.ticking)
 	}
@@ -181,7 +183,7 @@ type neededHooks struct {
 	bytes int64
 }
 
-func (h *neededHooks) Observe(fact any) { h.bytes = fact.(*event.MemoryNeeded).Bytes }
+func (h *neededHooks) Observe(observed any) { h.bytes = observed.(*fact.MemoryNeeded).Bytes }
 
 // TestIndexMemory_Outside: only what exceeds the parts of indexes and deletions raises the limit of the runtime.
 func TestIndexMemory_Outside(t *testing.T) {
@@ -190,7 +192,7 @@ func TestIndexMemory_Outside(t *testing.T) {
 		x := indexMemory{limit: 256, tables: 16, partMax: 85, indexes: make([]int64, 1), deletions: new(deletion.Memory)}
 		x.deletions.Add(deletions)
 		hooks := new(neededHooks)
-		x.answered(&actor.Env{Hooks: hooks}, &event.BucketState{IndexBytes: index + deletions})
+		x.answered(&actor.Env{Hooks: hooks}, &status.BucketState{IndexBytes: index + deletions})
 		if hooks.bytes != want {
 			t.Errorf("index %d, deletions %d: the process needs %d, want %d", index, deletions, hooks.bytes, want)
 		}

@@ -4,6 +4,8 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/fact"
+	"sierradb/core/status"
 	"sierradb/internal/base/shares"
 	"sierradb/node/replica"
 )
@@ -52,7 +54,7 @@ func (x *indexMemory) indexSum() (sum int64) {
 func (x *indexMemory) observe(env *actor.Env) {
 	deletions := x.deletions.Taken()
 	outside := max(x.indexSum()-deletions-x.tables, 0) + max(deletions-x.partMax, 0)
-	f := event.MemoryNeeded{Bytes: x.limit + outside, Limit: x.limit, Indexes: x.indexSum()}
+	f := fact.MemoryNeeded{Bytes: x.limit + outside, Limit: x.limit, Indexes: x.indexSum()}
 	if x.deletions.IsFull(deletion.Trim) {
 		f.DeletionsNeed = x.deletions.Needs()
 	}
@@ -68,7 +70,7 @@ func (x *indexMemory) ask(env *actor.Env) {
 }
 
 // answered takes the answer of one replica.
-func (x *indexMemory) answered(env *actor.Env, s *event.BucketState) {
+func (x *indexMemory) answered(env *actor.Env, s *status.BucketState) {
 	x.indexes[s.Bucket] = s.IndexBytes
 	x.observe(env)
 }

@@ -5,7 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
-	"sierradb/core/event"
+	"sierradb/internal/base/lending"
 	"sierradb/internal/base/shares"
 	"sierradb/node/internal/router"
 )
@@ -25,5 +25,5 @@ func TestMemoryBudget_SubscriptionsEndWithTheirSession(t *testing.T) {
 	f(router.AdmitRequest, 41, 60, 1) // beyond the limit
 	f(router.AdmitRequest, 40, 100, 1)
 	f(router.AdmitEnded, 60, 40, 1)
-	f(event.SessionEnded, 0, 0, 0)
+	f(lending.SessionEnded, 0, 0, 0)
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 	"sierradb/node/internal/archiver"
 )
@@ -18,10 +18,10 @@ const archiveFailureEvery = time.Minute
 const archiveWarningEvery = time.Hour
 
 // archiveChanged logs that the archive has failed, works again, or has a warning.
-func (j *EventLogger) archiveChanged(s *event.ArchiveState, now time.Time) {
+func (j *EventLogger) archiveChanged(s *status.ArchiveState, now time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for _, kind := range event.ArchiveWarnings() {
+	for _, kind := range status.ArchiveWarnings() {
 		if cause := s.Warnings[kind]; cause != "" && now.Sub(j.archiveWarnedAt[kind]) >= archiveWarningEvery {
 			j.archiveWarnedAt[kind] = now
 			j.log.Warn("the archive has a warning", "kind", string(kind), "cause", cause)
@@ -31,7 +31,7 @@ func (j *EventLogger) archiveChanged(s *event.ArchiveState, now time.Time) {
 	case s.Err == "" && !j.archiveFailedAt.IsZero():
 		j.archiveFailedAt = time.Time{}
 		j.log.Info("the archive works again")
-	case s.Condition == event.ArchiveRival && now.Sub(j.archiveFailedAt) >= archiveFailureEvery:
+	case s.Condition == status.ArchiveRival && now.Sub(j.archiveFailedAt) >= archiveFailureEvery:
 		j.archiveFailedAt = now
 		j.log.Error("the archive has a rival", "error", s.Err)
 	case s.Err != "" && now.Sub(j.archiveFailedAt) >= archiveFailureEvery:
@@ -48,11 +48,11 @@ func (j *EventLogger) archiveLeft(l *archiver.Leaving) {
 // archiveUnfinished gives an age only for an archive that can be restored, since a low one looks like a small loss.
 func (j *EventLogger) archiveUnfinished(u *archive.Unfinished) {
 	text := "the node stops, and the archive may lack its last events"
-	if u.Condition == event.ArchiveFilling || u.Condition == event.ArchiveBroken {
+	if u.Condition == status.ArchiveFilling || u.Condition == status.ArchiveBroken {
 		text += ", and can't be restored at all"
 	}
 	known := slog.String("state", string(u.Condition))
-	if slices.Contains([]event.ArchiveCondition{"", event.ArchiveOK, event.ArchiveRival}, u.Condition) {
+	if slices.Contains([]status.ArchiveCondition{"", status.ArchiveOK, status.ArchiveRival}, u.Condition) {
 		known = slog.String("age", time.Duration(u.Age).Round(time.Second).String())
 	}
 	j.log.Warn(text+": keep its data directory, unless other nodes go on with its buckets", known,

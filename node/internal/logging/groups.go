@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/node/coordinator"
 )
 
@@ -12,12 +12,12 @@ import (
 const fullEvery = time.Minute
 
 // groups logs the troubles of consumer groups.
-func (j *EventLogger) groups(fact any) {
-	switch f := fact.(type) {
-	case *event.Parked:
+func (j *EventLogger) groups(observed any) {
+	switch f := observed.(type) {
+	case *fact.Parked:
 		j.log.Warn("events are parked: EGROUP PARKED shows them", "group", f.Group, "events", f.Events,
 			"partition", f.Last.Partition, "sequence", f.Last.Sequence, "tries", f.Last.Tries, "cause", f.Last.Cause)
-	case *event.ReasonsDropped:
+	case *fact.ReasonsDropped:
 		j.log.Warn("reasons of parked events are dropped: send ECLUSTER UPGRADE while all nodes are up and upgraded",
 			"group", f.Group)
 	case *coordinator.Rewound:
@@ -29,7 +29,7 @@ func (j *EventLogger) groups(fact any) {
 				"shows them; for timeouts, create a group with AFTER", "group", f.Group, "bucket", f.Bucket)
 		}
 	default:
-		j.retention(fact)
+		j.retention(observed)
 	}
 }
 

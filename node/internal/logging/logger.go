@@ -17,8 +17,10 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/index"
 	"sierradb/core/journal"
+	"sierradb/core/status"
 	"sierradb/internal/base/guard"
 	"sierradb/internal/base/mail"
 	"sierradb/internal/base/optional"
@@ -30,7 +32,7 @@ import (
 )
 
 // Meter counts commands. The logger also calls the optional methods that node.Meter describes.
-type Meter interface{ Served(*event.Served) }
+type Meter interface{ Served(*fact.Served) }
 
 // EventLogger is the Hooks of production: it logs what actors observe and an operator
 // should know. Safe for concurrent use.
@@ -60,7 +62,7 @@ type EventLogger struct {
 	full   map[string]time.Time // when a full group was logged, by its name
 
 	archiveFailedAt time.Time // when a failure of the archive was logged; zero if its end was logged since
-	archiveWarnedAt map[event.ArchiveWarning]time.Time
+	archiveWarnedAt map[status.ArchiveWarning]time.Time
 
 	loginsSince    time.Time // when the present loginsEvery began
 	logins         int       // refused since then
@@ -91,20 +93,20 @@ func New(log *slog.Logger, meter Meter, ballast int64) *EventLogger {
 		summaries: summaries{log: log, recent: make(map[routine]*routineWork)},
 		removed:   make(chan struct{}), accepts: make(chan struct{}, 1),
 		accepted: make(map[event.BucketID]bool), faults: make(map[string]time.Time),
-		archiveWarnedAt: make(map[event.ArchiveWarning]time.Time),
+		archiveWarnedAt: make(map[status.ArchiveWarning]time.Time),
 		corrupt:         make(map[corruptPlace]bool), latest: make(map[string]time.Time)}
 }
 
 // Observe logs a fact. The most frequent ones, which are not logged, come first.
-func (j *EventLogger) Observe(fact any) {
-	switch f := fact.(type) {
-	case *event.Applied, *idle.Outcome:
-	case *event.Served:
+func (j *EventLogger) Observe(observed any) {
+	switch f := observed.(type) {
+	case *fact.Applied, *idle.Outcome:
+	case *fact.Served:
 		j.served.Add(1)
 		if j.meter != nil {
 			j.meter.Served(f)
 		}
-	case *event.LoginRefused:
+	case *fact.LoginRefused:
 		j.loginRefused(f, time.Now())
 	case *commands.ModuleFault:
 		j.moduleFault(f, time.Now())
@@ -125,102 +127,102 @@ func (j *EventLogger) Observe(fact any) {
 		if m, ok := j.meter.(optional.ArchiveMeter); ok {
 			m.ArchiveLost()
 		}
-	case *event.ArchiveState:
+	case *status.ArchiveState:
 		j.archiveChanged(f, time.Now())
 	case *journal.Begun:
 		j.log.Info("buckets share a journal: the data directory has at least format 4 until the next graceful shutdown")
-	case *event.FormatRaised:
+	case *fact.FormatRaised:
 		j.log.Warn("the data directory has a newer format now: releases that don't read it can no longer open the store",
 			"format", f.Format)
 	case *journal.Failed:
 		j.log.Warn("the journal has failed: each bucket syncs its own log until the next restart", "error", f.Err)
-	case *event.ClientKilled:
+	case *fact.ClientKilled:
 		j.log.Info("connection killed", "id", f.Client.ID, "user", f.Client.User, "remote", f.Client.Address,
 			"by_user", f.By.User, "by_remote", f.By.Address)
-	case *event.DeletionRecorded:
+	case *fact.DeletionRecorded:
 		j.log.Info("deletion", "command", f.Command, "stream", strings.Clone(f.Stream), "what", f.What, "user", f.User,
 			committedAt(f.Committed))
-	case *event.MadeFinal:
+	case *fact.MadeFinal:
 		j.log.Warn("EDELETED with BACKUP has made all trims up to the position final, also those of a wrong retention "+
 			"policy: to remove only erased events from the archive, send ERASED instead", "position", f.Position)
-	case *event.GroupChanged:
+	case *fact.GroupChanged:
 		j.log.Info("consumer group", "command", f.Command, "group", strings.Clone(f.Group), "what", f.What, "user", f.User)
-	case *event.ClientsDenied:
+	case *fact.ClientsDenied:
 		if f.Err != nil {
 			j.log.Error("no clients are served", "error", f.Err)
 		} else {
 			j.log.Warn("clients are served again, and need no password: no node has users any more")
 		}
-	case *event.Leading:
+	case *fact.Leading:
 		if f.Reason != "" {
 			j.log.Info("this node leads the bucket now", "bucket", f.Bucket, "term", f.Term, "reason", f.Reason)
 			if m, ok := j.meter.(optional.LeaderMeter); ok {
 				m.LeaderChanged()
 			}
 		}
-	case *event.Forming:
+	case *fact.Forming:
 		if f.Replacing {
 			j.log.Info("waiting for a node of the cluster to admit this replacement")
 		} else {
 			j.log.Info("waiting for the other nodes of a new cluster", "missing", f.Missing, "refused", f.Refused)
 		}
-	case *event.Repairing:
+	case *fact.Repairing:
 		j.log.Warn("bucket is corrupt: repairing it from other replicas", "bucket", f.Bucket, "read_mib", f.Bytes>>20)
-	case *event.IndexUpgraded:
+	case *fact.IndexUpgraded:
 		j.log.Info("an index file of an older release has been rebuilt", "bucket", f.Bucket, "files_left", f.Left)
-	case *event.Reading:
+	case *fact.Reading:
 		j.log.Info("reading the whole log of a bucket, because index files are missing or the log is corrupt",
 			"bucket", f.Bucket, "read_mib", f.Bytes>>20)
-	case *event.Repaired:
+	case *fact.Repaired:
 		j.repaired(f)
 	case *bucket.Rebuilt:
-		j.repaired(&event.Repaired{Bucket: f.Bucket, What: f.What})
+		j.repaired(&fact.Repaired{Bucket: f.Bucket, What: f.What})
 	case *replica.Divergence:
 		j.divergence(f)
-	case *event.Amnesia:
+	case *fact.Amnesia:
 		j.amnesia(f)
-	case *event.Waiting:
+	case *fact.Waiting:
 		j.waiting(f)
-	case *event.LossAccepted:
+	case *fact.LossAccepted:
 		j.lossAccepted(f)
-	case *event.Leaderless:
+	case *fact.Leaderless:
 		j.leaderless(f)
-	case *event.ClockOff:
+	case *fact.ClockOff:
 		if f.Over {
 			j.log.Info("the clocks of the nodes agree again", "node", f.Node)
 		} else {
 			j.log.Warn("the clock of another node differs: event timestamps may be wrong; synchronize the clocks with NTP",
 				"node", f.Node, "ahead", time.Duration(f.Ahead).Round(time.Second).String())
 		}
-	case *event.Joined:
+	case *fact.Joined:
 		j.log.Info("this node has caught up with the others, and votes in all buckets")
-	case *event.NodeReplaced:
+	case *fact.NodeReplaced:
 		j.log.Info("a permanently lost node has been replaced", "node", f.Node)
-	case *event.Halted:
+	case *fact.Halted:
 		if f.Replaced {
 			j.log.Error("this node was replaced by another one: stop it, its data directory is not used any more",
 				"bucket", f.Bucket)
 			return
 		}
 		j.log.Error("bucket is read-only until the server restarts", "bucket", f.Bucket, "reason", f.Reason)
-	case *event.Shortage:
+	case *fact.Shortage:
 		j.shortage(f)
-	case *event.MemoryShort:
+	case *fact.MemoryShort:
 		j.memoryShort(f)
-	case *event.MemoryNeeded:
+	case *fact.MemoryNeeded:
 		debug.SetMemoryLimit(f.Bytes + j.ballast - min(headroom, f.Bytes/5))
 		j.memoryOutgrown(f)
-	case *event.Unreadable:
+	case *fact.Unreadable:
 		j.unreadable(f)
 	default:
-		j.placement(fact)
+		j.placement(observed)
 	}
 }
 
 // Served returns how many commands the node has answered.
 func (j *EventLogger) Served() uint64 { return j.served.Load() }
 
-func (j *EventLogger) repaired(f *event.Repaired) {
+func (j *EventLogger) repaired(f *fact.Repaired) {
 	j.log.Warn("bucket repair finished", "bucket", f.Bucket, "what", f.What)
 	if m, ok := j.meter.(optional.RepairMeter); ok && !f.Failed {
 		m.Repaired()
@@ -229,7 +231,7 @@ func (j *EventLogger) repaired(f *event.Repaired) {
 
 // shortage logs the beginning and the end of a shortage. The messages are constant, so that
 // alerts can look for them.
-func (j *EventLogger) shortage(f *event.Shortage) {
+func (j *EventLogger) shortage(f *fact.Shortage) {
 	switch {
 	case f.Err == nil:
 		j.log.Info("bucket has enough space and files again", "bucket", f.Bucket)
@@ -251,7 +253,7 @@ func (j *EventLogger) shortage(f *event.Shortage) {
 }
 
 // leaderless logs the beginning and the end of a time in which requests wait for a leader.
-func (j *EventLogger) leaderless(f *event.Leaderless) {
+func (j *EventLogger) leaderless(f *fact.Leaderless) {
 	if f.Buckets == 0 {
 		j.log.Info("all buckets have a leader again")
 		return
@@ -266,7 +268,7 @@ const (
 	loginsEvery = 10 * time.Second
 )
 
-func (j *EventLogger) loginRefused(f *event.LoginRefused, now time.Time) {
+func (j *EventLogger) loginRefused(f *fact.LoginRefused, now time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if now.Sub(j.loginsSince) >= loginsEvery {
@@ -311,7 +313,7 @@ func (j *EventLogger) likelyMistake(w guard.Warning) {
 }
 
 // memoryShort logs the beginning and the end of a time in which clients wait for memory.
-func (j *EventLogger) memoryShort(f *event.MemoryShort) {
+func (j *EventLogger) memoryShort(f *fact.MemoryShort) {
 	if f.Over {
 		j.log.Info("clients no longer wait for memory", "budget", f.Budget, "lent", f.Lent)
 		return
@@ -322,7 +324,7 @@ func (j *EventLogger) memoryShort(f *event.MemoryShort) {
 // memoryOutgrown warns when the indexes take half of the limit, and again whenever they have grown by a quarter. They
 // grow with the store, and no append is refused for that, so only the operator can make room. It also reports
 // that deletions have reached their limit, since a retention policy has no client that could be told.
-func (j *EventLogger) memoryOutgrown(f *event.MemoryNeeded) {
+func (j *EventLogger) memoryOutgrown(f *fact.MemoryNeeded) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if f.DeletionsNeed > 0 && !j.deletionsFull {
@@ -339,7 +341,7 @@ func (j *EventLogger) memoryOutgrown(f *event.MemoryNeeded) {
 }
 
 // unreadable logs each corrupt place at most once, and other read errors each time.
-func (j *EventLogger) unreadable(f *event.Unreadable) {
+func (j *EventLogger) unreadable(f *fact.Unreadable) {
 	var d *event.CorruptionError
 	if !errors.As(f.Err, &d) {
 		j.log.Error("read failed", "error", f.Err)

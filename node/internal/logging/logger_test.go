@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sierradb/core/event"
+	"sierradb/core/fact"
 )
 
 // TestEventLogger_Corruption: each read of a large corrupt range finds another corrupt place. One line is enough for
@@ -37,7 +38,7 @@ func TestEventLogger_DeletionsFull(t *testing.T) {
 	var log strings.Builder
 	j := New(slog.New(slog.NewTextHandler(&log, nil)), nil, 0)
 	for _, need := range []int64{0, 1001, 1002, 0, 1001} {
-		j.memoryOutgrown(&event.MemoryNeeded{Limit: 1000, DeletionsNeed: need})
+		j.memoryOutgrown(&fact.MemoryNeeded{Limit: 1000, DeletionsNeed: need})
 	}
 	if n := strings.Count(log.String(), "no further stream is trimmed"); n != 2 {
 		t.Errorf("the limit was reached twice, and the log has %q", &log)
@@ -52,7 +53,7 @@ func TestEventLogger_MemoryOutgrown(t *testing.T) {
 		warns   bool
 	}{{0, false}, {500, false}, {600, true}, {600, false}, {400, false}, {750, false}, {751, true}} {
 		log.Reset()
-		j.memoryOutgrown(&event.MemoryNeeded{Limit: 1000, Indexes: step.indexes})
+		j.memoryOutgrown(&fact.MemoryNeeded{Limit: 1000, Indexes: step.indexes})
 		if warns := strings.Contains(log.String(), "limits.memory"); warns != step.warns {
 			t.Errorf("with indexes of %d bytes, the log has %q; a warning is due: %t", step.indexes, &log, step.warns)
 		}
@@ -70,10 +71,10 @@ func (m *countingMeter) Repaired()      { m.repairs++ }
 func TestEventLogger_CountsLeadersAndRepairs(t *testing.T) {
 	m := new(countingMeter)
 	j := New(slog.New(slog.DiscardHandler), m, 0)
-	j.Observe(&event.Leading{Reason: "no word from node 1"})
-	j.Observe(&event.Leading{}) // a replica that is alone
-	j.Observe(&event.Repaired{})
-	j.Observe(&event.Repaired{Failed: true})
+	j.Observe(&fact.Leading{Reason: "no word from node 1"})
+	j.Observe(&fact.Leading{}) // a replica that is alone
+	j.Observe(&fact.Repaired{})
+	j.Observe(&fact.Repaired{Failed: true})
 	if m.leaders != 1 || m.repairs != 1 {
 		t.Errorf("%d changes of leader and %d repairs are counted, want one of each", m.leaders, m.repairs)
 	}
@@ -91,12 +92,12 @@ func TestEventLogger_Retention(t *testing.T) {
 		}
 	}
 	one := event.Rule{Prefix: "cart-1", MaxLength: 2, Exact: true}
-	f("stream=cart-1 max_age_ms=0 max_length=2 streams=1 events=5", &event.RuleApplied{Rule: one, Streams: 1, Events: 5})
-	f("user=ada committed=2023-11-14T22:13:20.007Z\n", &event.DeletionRecorded{User: "ada", Committed: 1_700_000_000_007})
-	f("user=ada\n", &event.DeletionRecorded{User: "ada"})
-	f("overrules=[cart-1]", &event.Overruled{Rule: event.Rule{Prefix: "cart-", MaxLength: 1}, Narrower: []event.Rule{one}})
-	f("compactions=1 events=7", &event.Compacted{Segment: 3, Events: 7})
-	f("format=5", &event.FormatRaised{Format: 5})
+	f("stream=cart-1 max_age_ms=0 max_length=2 streams=1 events=5", &fact.RuleApplied{Rule: one, Streams: 1, Events: 5})
+	f("user=ada committed=2023-11-14T22:13:20.007Z\n", &fact.DeletionRecorded{User: "ada", Committed: 1_700_000_000_007})
+	f("user=ada\n", &fact.DeletionRecorded{User: "ada"})
+	f("overrules=[cart-1]", &fact.Overruled{Rule: event.Rule{Prefix: "cart-", MaxLength: 1}, Narrower: []event.Rule{one}})
+	f("compactions=1 events=7", &fact.Compacted{Segment: 3, Events: 7})
+	f("format=5", &fact.FormatRaised{Format: 5})
 }
 
 type trimMeter struct {
@@ -109,8 +110,8 @@ func (m *trimMeter) Trimmed(events uint64) { m.events += events }
 func TestEventLogger_CountsTrimmedEvents(t *testing.T) {
 	meter := new(trimMeter)
 	j := New(slog.New(slog.DiscardHandler), meter, 0)
-	j.Observe(&event.RuleApplied{Events: 5})
-	j.Observe(&event.StreamTrimmed{Events: 2})
+	j.Observe(&fact.RuleApplied{Events: 5})
+	j.Observe(&fact.StreamTrimmed{Events: 2})
 	if meter.events != 7 {
 		t.Errorf("%d events are counted", meter.events)
 	}
@@ -118,7 +119,7 @@ func TestEventLogger_CountsTrimmedEvents(t *testing.T) {
 
 func TestEventLogger_GivesAReasonForNoLeader(t *testing.T) {
 	var out strings.Builder
-	New(slog.New(slog.NewTextHandler(&out, nil)), nil, 0).Observe(&event.Leaderless{Buckets: 2})
+	New(slog.New(slog.NewTextHandler(&out, nil)), nil, 0).Observe(&fact.Leaderless{Buckets: 2})
 	if !strings.Contains(out.String(), `reason="an election has not ended"`) {
 		t.Errorf("the log has %q", &out)
 	}

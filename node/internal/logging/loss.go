@@ -2,6 +2,7 @@ package logging
 
 import (
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/placement"
 	"sierradb/node/replica"
 )
@@ -9,7 +10,7 @@ import (
 // What is logged when a node may have lost events that it had confirmed.
 
 // amnesia logs the beginning and the end of a replica's doubt about the end of its log.
-func (j *EventLogger) amnesia(f *event.Amnesia) {
+func (j *EventLogger) amnesia(f *fact.Amnesia) {
 	switch {
 	case !f.Over && f.Precaution && f.Unmarked:
 		j.log.Info("the bucket's files don't record how this node was stopped, which is normal after an upgrade from "+
@@ -28,14 +29,14 @@ func (j *EventLogger) amnesia(f *event.Amnesia) {
 	}
 }
 
-func (j *EventLogger) waiting(f *event.Waiting) {
+func (j *EventLogger) waiting(f *fact.Waiting) {
 	j.log.Error("buckets have no leader until this node gets back the events that it may have lost. If no node can "+
 		"supply them, ECLUSTER ACCEPT-LOSS on this node resumes without them, although they may have been acknowledged",
 		"buckets", placement.List(f.Buckets), "reason", f.Reason)
 }
 
 // lossAccepted also passes the order on to the goroutine that repairs buckets.
-func (j *EventLogger) lossAccepted(f *event.LossAccepted) {
+func (j *EventLogger) lossAccepted(f *fact.LossAccepted) {
 	j.log.Warn("ECLUSTER ACCEPT-LOSS: the bucket resumes; acknowledged events may be lost, and deletions undone",
 		"bucket", f.Bucket, "reason", f.Reason)
 	j.mu.Lock()

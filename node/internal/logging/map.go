@@ -1,35 +1,35 @@
 package logging
 
 import (
-	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/placement"
 )
 
 // placement logs what becomes of the nodes of the cluster, and of this node's replicas.
-func (j *EventLogger) placement(fact any) {
-	switch f := fact.(type) {
-	case *event.Remapped:
+func (j *EventLogger) placement(observed any) {
+	switch f := observed.(type) {
+	case *fact.Remapped:
 		j.remapped(f)
-	case *event.MapUnsaved:
+	case *fact.MapUnsaved:
 		j.log.Error("the new placement map can't be stored; retrying", "error", f.Err)
-	case *event.ReplicaFailed:
+	case *fact.ReplicaFailed:
 		j.log.Error("a replica of the bucket can't be created; retrying", "bucket", f.Bucket, "error", f.Err)
-	case *event.ReplicaDropped:
+	case *fact.ReplicaDropped:
 		if f.Err != nil {
 			j.log.Error("the replica of the bucket is no longer needed, but can't be deleted",
 				"bucket", f.Bucket, "error", f.Err)
 		} else {
 			j.log.Info("the replica of the bucket is deleted: other nodes hold the bucket", "bucket", f.Bucket)
 		}
-	case *event.Forced:
+	case *fact.Forced:
 		j.log.Warn("the bucket resumes from this node's replica alone: events that only the lost nodes had are discarded",
 			"bucket", f.Bucket, "last_entry", f.Last, "note", "later events are lost, and later deletions are undone")
 	default:
-		j.groups(fact)
+		j.groups(observed)
 	}
 }
 
-func (j *EventLogger) remapped(f *event.Remapped) {
+func (j *EventLogger) remapped(f *fact.Remapped) {
 	before, m := f.Before, f.Map
 	if before.Known() && before.Factor != m.Factor {
 		j.log.Info("the replication factor has changed", "factor", m.Factor)

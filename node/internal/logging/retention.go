@@ -4,7 +4,8 @@ import (
 	"log/slog"
 	"time"
 
-	"sierradb/core/event"
+	"sierradb/core/fact"
+	"sierradb/core/status"
 	"sierradb/internal/base/optional"
 	"sierradb/internal/base/reserve"
 	"sierradb/node/internal/upkeep"
@@ -14,9 +15,9 @@ import (
 const overruledMax = 10
 
 // retention logs what retention policies and compaction delete, and why they don't.
-func (j *EventLogger) retention(fact any) {
-	switch f := fact.(type) {
-	case *event.CompactionFailed:
+func (j *EventLogger) retention(observed any) {
+	switch f := observed.(type) {
+	case *fact.CompactionFailed:
 		j.log.Error("compaction failed: deleted events are still on disk; retrying", "bucket", f.Bucket, "error", f.Err)
 	case *upkeep.RebuildFailed:
 		j.log.Error("an index file, the saved deletions or the list of segments could not be written; retrying",
@@ -26,39 +27,39 @@ func (j *EventLogger) retention(fact any) {
 			"program can take it")
 	case *upkeep.PackingFailed:
 		j.log.Warn("packing failed: a segment stays uncompressed; retrying", "bucket", f.Bucket, "error", f.Err)
-	case *event.Compacted:
+	case *fact.Compacted:
 		j.summaries.add(routine{message: "compaction has removed deleted events"}, f.Bucket,
 			slog.Uint64("compactions", 1), slog.Uint64("events", f.Events))
-	case *event.ClockDoubted:
-		if f.Doubt == event.ClockTrusted {
+	case *fact.ClockDoubted:
+		if f.Doubt == status.ClockTrusted {
 			j.log.Info("retention by age resumes: the clock is trusted again", "bucket", f.Bucket)
 		} else {
 			j.log.Warn("retention by age is paused, and so are groups with AFTER: "+f.Doubt.Explain(), "bucket", f.Bucket,
 				"clock", time.UnixMilli(f.Clock).UTC(), "expected", time.UnixMilli(f.Expected).UTC())
 		}
-	case *event.CommitsAheadOfClock:
+	case *fact.CommitsAheadOfClock:
 		if f.Millis == 0 {
 			j.log.Info("commit times are no longer ahead of the clock", "bucket", f.Bucket)
 		} else {
-			j.log.Warn("groups with AFTER and retention by age are late: "+event.ClockBehind.Explain(), "bucket", f.Bucket,
+			j.log.Warn("groups with AFTER and retention by age are late: "+status.ClockBehind.Explain(), "bucket", f.Bucket,
 				"ahead_ms", f.Millis)
 		}
-	case *event.Expired:
+	case *fact.Expired:
 		j.summaries.add(routine{"events expire", f.Rule}, f.Bucket,
 			slog.Time("stored_before", time.UnixMilli(f.Before).UTC()), committedAt(f.Committed))
 		if m, ok := j.meter.(optional.ExpiryMeter); ok {
 			m.Expired()
 		}
-	case *event.StreamTrimmed:
+	case *fact.StreamTrimmed:
 		j.countTrimmed(f.Events)
-	case *event.RuleApplied:
+	case *fact.RuleApplied:
 		j.countTrimmed(f.Events)
 		j.summaries.add(routine{"a retention policy has trimmed events", f.Rule}, f.Bucket,
 			slog.Uint64("streams", f.Streams), slog.Uint64("events", f.Events), committedAt(f.Committed))
-	case *event.PrefixIsStream:
+	case *fact.PrefixIsStream:
 		j.log.Warn("the prefix of a retention policy is the id of a stream, and also limits all longer ids: "+
 			"for that stream alone, remove the policy and use EKEEP STREAM", "prefix", f.Rule.Prefix)
-	case *event.ExpiresBeforeDue:
+	case *fact.ExpiresBeforeDue:
 		var names []string
 		for _, g := range f.Groups[:min(len(f.Groups), overruledMax)] {
 			names = append(names, g.Name)
@@ -66,7 +67,7 @@ func (j *EventLogger) retention(fact any) {
 		j.log.Warn("a retention policy deletes events before they are due in groups with AFTER, so their timeouts never "+
 			"fire: raise MAXAGE above AFTER", "prefix", f.Rule.Prefix, "max_age_ms", f.Rule.MaxAge, "missed_by", names,
 			"groups", len(f.Groups))
-	case *event.Overruled:
+	case *fact.Overruled:
 		var narrower []string
 		for _, rule := range f.Narrower[:min(len(f.Narrower), overruledMax)] {
 			narrower = append(narrower, rule.Prefix)

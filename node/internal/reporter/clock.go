@@ -2,7 +2,8 @@ package reporter
 
 import (
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/fact"
+	"sierradb/core/status"
 )
 
 // A report that has waited, as during a pause of either node, looks like that of a clock that is behind. But the next
@@ -31,9 +32,9 @@ func (h *heard) compareClocks(env *actor.Env, node int) {
 	c := &h.clock
 	ahead := actor.Instant(h.report.Wall-env.Wall) * actor.Millisecond
 	switch {
-	case max(ahead, -ahead) <= event.ClockOffMax:
+	case max(ahead, -ahead) <= status.ClockOffMax:
 		if c.off {
-			env.Hooks.Observe(&event.ClockOff{Node: node, Ahead: ahead, Over: true})
+			env.Hooks.Observe(&fact.ClockOff{Node: node, Ahead: ahead, Over: true})
 		}
 		*c = heardClock{}
 	case c.off:
@@ -41,6 +42,6 @@ func (h *heard) compareClocks(env *actor.Env, node int) {
 		*c = heardClock{suspected: true, ahead: ahead, since: env.Now}
 	case env.Now-c.since >= confirmAfter:
 		*c = heardClock{off: true}
-		env.Hooks.Observe(&event.ClockOff{Node: node, Ahead: ahead})
+		env.Hooks.Observe(&fact.ClockOff{Node: node, Ahead: ahead})
 	}
 }

@@ -6,17 +6,18 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/fact"
+	"sierradb/core/status"
 	"sierradb/node/wire"
 )
 
 type clockHooks struct {
 	actor.NoHooks
-	seen []event.ClockOff
+	seen []fact.ClockOff
 }
 
-func (h *clockHooks) Observe(fact any) {
-	if f, ok := fact.(*event.ClockOff); ok {
+func (h *clockHooks) Observe(observed any) {
+	if f, ok := observed.(*fact.ClockOff); ok {
 		h.seen = append(h.seen, *f)
 	}
 }
@@ -31,7 +32,7 @@ func TestReporter_Clock(t *testing.T) {
 		m := wire.Report{Life: 1, Number: uint64(i + 1), ID: uuid.UUID{7}, Wall: env.Wall + ahead}
 		r.Step(env, &actor.Event{Kind: actor.Received, Token: 1, Body: encoded(&m)})
 	}
-	if s := hooks.seen; len(s) != 2 || s[0] != (event.ClockOff{Node: 1, Ahead: -18_000 * actor.Second}) || !s[1].Over {
+	if s := hooks.seen; len(s) != 2 || s[0] != (fact.ClockOff{Node: 1, Ahead: -18_000 * actor.Second}) || !s[1].Over {
 		t.Errorf("the operator hears %+v", s)
 	}
 }
@@ -46,7 +47,7 @@ func TestReporter_ClockAfterPause(t *testing.T) {
 	for i := range int64(13) {
 		m := wire.Report{Life: 1, Number: uint64(i + 1), ID: uuid.UUID{7}, Wall: env.Wall + (i-12)*1000}
 		r.Step(env, &actor.Event{Kind: actor.Received, Token: 1, Body: encoded(&m)})
-		if ahead := r.cluster(env).Ahead(1); -ahead > event.ClockOffMax {
+		if ahead := r.cluster(env).Ahead(1); -ahead > status.ClockOffMax {
 			t.Errorf("after report %d, ECLUSTER shows a difference of %d", i, ahead)
 		}
 	}

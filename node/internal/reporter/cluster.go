@@ -5,34 +5,34 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/node/wire"
 )
 
 // What the reporter tells those who ask about the other nodes.
 
 // condition says how a node is that is not this one.
-func (h *heard) condition(now actor.Instant) event.Condition {
+func (h *heard) condition(now actor.Instant) status.Condition {
 	switch {
 	case h.report.Number == 0:
-		return event.Unheard
+		return status.Unheard
 	case h.report.Stopping:
-		return event.Stopped
+		return status.Stopped
 	case h.lost || now-h.at > silentMax:
-		return event.Lost
+		return status.Lost
 	}
-	return event.Up
+	return status.Up
 }
 
 // isReplaced says whether a report is a late one of the node whose place another one has taken. If that one is gone,
 // an operator may have put the old directory back.
 func (h *heard) isReplaced(m *wire.Report, now actor.Instant) bool {
-	return m.ID == h.former && m.ID != h.report.ID && h.condition(now) == event.Up
+	return m.ID == h.former && m.ID != h.report.ID && h.condition(now) == status.Up
 }
 
 // plausible reports whether all nodes exist that a state names.
-func (r *Reporter) plausible(b *event.BucketState) bool {
-	return b.Leader < len(r.others) && !slices.ContainsFunc(b.Followers, func(f event.Follower) bool {
+func (r *Reporter) plausible(b *status.BucketState) bool {
+	return b.Leader < len(r.others) && !slices.ContainsFunc(b.Followers, func(f status.Follower) bool {
 		return f.Node >= len(r.others)
 	})
 }
@@ -41,18 +41,18 @@ func (h *heard) reason(now actor.Instant) string {
 	switch {
 	case h.why != nil:
 		return h.why.Error()
-	case h.silent && h.condition(now) != event.Up: // its report may come before the news of the connection
+	case h.silent && h.condition(now) != status.Up: // its report may come before the news of the connection
 		return "it takes connections, but says nothing: it may not be able to reach this node"
 	}
 	return ""
 }
 
 // cluster says how all nodes are. What it returns does not change any more.
-func (r *Reporter) cluster(env *actor.Env) *event.Cluster {
+func (r *Reporter) cluster(env *actor.Env) *status.Cluster {
 	now, placed := env.Now, r.followMap(env)
-	c := &event.Cluster{
+	c := &status.Cluster{
 		Map: placed, RepairAfter: r.o.RepairAfter,
-		Node: r.o.Node, Nodes: make([]event.NodeState, len(r.others)), Connections: r.roster.connections,
+		Node: r.o.Node, Nodes: make([]status.NodeState, len(r.others)), Connections: r.roster.connections,
 		Clients: len(r.roster.sessions), Archive: r.archiveState(now), StalledMoves: r.moves.stalled,
 	}
 	for i := range r.others {
@@ -61,8 +61,8 @@ func (r *Reporter) cluster(env *actor.Env) *event.Cluster {
 			n.Speaks = int(env.Peers[i])
 		}
 		if i == c.Node {
-			*n = event.NodeState{
-				Condition: event.Up, ID: r.self.ID, Version: r.self.Version, Address: r.self.Address,
+			*n = status.NodeState{
+				Condition: status.Up, ID: r.self.ID, Version: r.self.Version, Address: r.self.Address,
 				Up: now - r.started, Speaks: wire.Version, Wall: env.Wall, Holes: r.o.CorruptPlaces(),
 				Users: r.o.Policy.Get().Users.Digest(), Free: r.self.Free, Zone: r.self.Zone,
 			}
@@ -79,19 +79,19 @@ func (r *Reporter) cluster(env *actor.Env) *event.Cluster {
 			continue
 		}
 		if r.isGone(placed, i) {
-			*n = event.NodeState{Gone: true}
+			*n = status.NodeState{Gone: true}
 			continue
 		}
 		n.Silent = now - h.seen
 		n.Condition = h.condition(now)
-		n.Refused = n.Condition != event.Up && errors.As(h.why, new(interface{ Refused() }))
-		if n.Refused && n.Condition == event.Stopped {
-			n.Condition = event.Lost // it has been started again
+		n.Refused = n.Condition != status.Up && errors.As(h.why, new(interface{ Refused() }))
+		if n.Refused && n.Condition == status.Stopped {
+			n.Condition = status.Lost // it has been started again
 		}
-		if n.Condition != event.Stopped {
+		if n.Condition != status.Stopped {
 			n.Reason = h.reason(now)
 		}
-		if n.Condition == event.Unheard {
+		if n.Condition == status.Unheard {
 			n.Heard = now - r.started
 			continue
 		}
@@ -106,7 +106,7 @@ func (r *Reporter) cluster(env *actor.Env) *event.Cluster {
 		n.Zone = h.report.Zone
 		n.DiskSize, n.MapUnsaved = h.report.DiskSize, h.report.MapUnsaved
 		n.SlowSync = h.report.SlowSync
-		if n.Condition == event.Up {
+		if n.Condition == status.Up {
 			n.Busiest = h.report.Busiest
 			n.UsersRejected, n.CertificateRejected = h.report.UsersRejected, h.report.CertificateRejected
 			n.CopyAt = h.report.CopyAt
@@ -120,11 +120,11 @@ func (r *Reporter) cluster(env *actor.Env) *event.Cluster {
 }
 
 // archiveState returns how the archive is now, or nil if the node has none.
-func (r *Reporter) archiveState(now actor.Instant) *event.ArchiveState {
+func (r *Reporter) archiveState(now actor.Instant) *status.ArchiveState {
 	if !r.o.HasArchive {
 		return nil
 	}
-	state := event.ArchiveState{Condition: event.ArchiveUnknown}
+	state := status.ArchiveState{Condition: status.ArchiveUnknown}
 	if r.archive != nil {
 		state = *r.archive
 		state.Age += now - r.archiveAt

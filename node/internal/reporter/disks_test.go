@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/node/planner"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -25,8 +26,8 @@ func TestReporter_Disks(t *testing.T) {
 		number++
 		env.Now += actor.Second
 		m := wire.Report{
-			Life: 1, Number: number, ID: uuid.UUID{7}, Buckets: []event.BucketState{
-				{Bucket: 1, Err: err, Leadership: event.Leadership{Leader: -1}},
+			Life: 1, Number: number, ID: uuid.UUID{7}, Buckets: []status.BucketState{
+				{Bucket: 1, Err: err, Leadership: status.Leadership{Leader: -1}},
 			},
 		}
 		r.Step(env, &actor.Event{Kind: actor.Received, Token: 2, Body: encoded(&m)})

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 	"sierradb/node/internal/router"
 	"sierradb/node/planner"
 	"sierradb/node/wire"
@@ -65,10 +65,10 @@ func (r *Reporter) noteHears(env *actor.Env, nodes []int) {
 
 // withReported returns the states of this node's buckets, with what silent nodes had last said of them. If those are
 // lost, the node that an operator asks may have heard less of them.
-func (r *Reporter) withReported(now actor.Instant, m *placement.Map) []event.BucketState {
+func (r *Reporter) withReported(now actor.Instant, m *placement.Map) []status.BucketState {
 	states := slices.Clone(r.self.Buckets)
 	for node := range r.others {
-		if h := &r.others[node]; h.condition(now) != event.Up && !r.isGone(m, node) {
+		if h := &r.others[node]; h.condition(now) != status.Up && !r.isGone(m, node) {
 			for b := range min(len(states), len(h.report.Buckets)) {
 				states[b].Reported = max(states[b].Reported, h.report.Buckets[b].Events)
 			}
@@ -103,7 +103,7 @@ func (r *Reporter) review(env *actor.Env) {
 		r.reviewing = true
 		c := router.WithOwn(r.cluster(env), r.self.Buckets)
 		r.moves.look(c, env.Now)
-		env.Tell(event.Planner, actor.Event{Kind: planner.Review, Body: c})
+		env.Tell(status.Planner, actor.Event{Kind: planner.Review, Body: c})
 	}
 }
 

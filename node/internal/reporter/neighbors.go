@@ -2,7 +2,7 @@ package reporter
 
 import (
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/node/wire"
 )
 
@@ -60,10 +60,10 @@ func (r *Reporter) successions() (all []wire.Succession) {
 
 // addSuccessors says which nodes that are up have the addresses of nodes that are not. A successor does not know that
 // itself, so the reports of other nodes count, too.
-func (r *Reporter) addSuccessors(c *event.Cluster) {
+func (r *Reporter) addSuccessors(c *status.Cluster) {
 	all := r.successions()
 	for node := range r.others {
-		if c.Nodes[node].Condition == event.Up {
+		if c.Nodes[node].Condition == status.Up {
 			all = append(all, r.others[node].report.Successions...)
 		}
 	}
@@ -71,7 +71,7 @@ func (r *Reporter) addSuccessors(c *event.Cluster) {
 		if max(s.Node, s.By) >= len(c.Nodes) {
 			continue
 		}
-		if n := &c.Nodes[s.Node]; !n.Gone && n.Condition != event.Up && c.Nodes[s.By].Condition == event.Up {
+		if n := &c.Nodes[s.Node]; !n.Gone && n.Condition != status.Up && c.Nodes[s.By].Condition == status.Up {
 			n.Successor, n.HasSuccessor = s.By, true
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 const (
@@ -24,19 +24,19 @@ type reconnects struct {
 }
 
 type closedConsumer struct {
-	client  event.Client // its only subscription is the one, or stands for the pages, that stalled
+	client  status.Client // its only subscription is the one, or stands for the pages, that stalled
 	at      actor.Instant
 	isStuck bool
 }
 
-func (c *closedConsumer) progress() *event.Progress { return &c.client.Subscriptions[0] }
+func (c *closedConsumer) progress() *status.Progress { return &c.client.Subscriptions[0] }
 
-func (c *closedConsumer) isNamedLike(o *event.Client) bool {
+func (c *closedConsumer) isNamedLike(o *status.Client) bool {
 	return c.client.Name == o.Name && c.client.User == o.User
 }
 
 // longestStalled returns the progress that has waited longest for the client's confirmation, or nil if none waits.
-func longestStalled(c *event.Client) (longest *event.Progress) {
+func longestStalled(c *status.Client) (longest *status.Progress) {
 	if c.Pulled.Unacked > 0 {
 		longest = &c.Pulled
 	}
@@ -49,7 +49,7 @@ func longestStalled(c *event.Client) (longest *event.Progress) {
 }
 
 // noteClosed takes the last description of a connection.
-func (r *reconnects) noteClosed(now actor.Instant, c *event.Client) {
+func (r *reconnects) noteClosed(now actor.Instant, c *status.Client) {
 	if !c.HasOwnName() || !c.IsConsumer() {
 		return
 	}
@@ -73,14 +73,14 @@ func (r *reconnects) noteClosed(now actor.Instant, c *event.Client) {
 		i := max(slices.IndexFunc(r.closed, func(o closedConsumer) bool { return !o.isStuck }), 0)
 		r.closed = slices.Delete(r.closed, i, i+1)
 	}
-	r.closed = append(r.closed, closedConsumer{at: now, isStuck: isStuck, client: event.Client{
+	r.closed = append(r.closed, closedConsumer{at: now, isStuck: isStuck, client: status.Client{
 		ID: c.ID, Address: c.Address, User: c.User, Name: c.Name, Began: c.Began, LastInput: c.LastInput,
-		Subscriptions: []event.Progress{p}, Stalled: now - p.Since,
+		Subscriptions: []status.Progress{p}, Stalled: now - p.Since,
 	}})
 }
 
 // take removes and returns what is remembered under the name of a client.
-func (r *reconnects) take(now actor.Instant, c *event.Client) (closedConsumer, bool) {
+func (r *reconnects) take(now actor.Instant, c *status.Client) (closedConsumer, bool) {
 	r.closed = slices.DeleteFunc(r.closed, func(o closedConsumer) bool { return now-o.at > rememberedFor })
 	for i, o := range r.closed {
 		if o.isNamedLike(c) {
@@ -99,7 +99,7 @@ func (r *reconnects) sources() (n int) {
 }
 
 // stuck returns the consumers that keep reconnecting, except those that have got further on an open connection.
-func (r *reconnects) stuck(now actor.Instant, open []event.Client) (list []event.Client) {
+func (r *reconnects) stuck(now actor.Instant, open []status.Client) (list []status.Client) {
 	for i := range r.closed {
 		if c := &r.closed[i]; c.isStuck && now-c.at <= listedFor && !c.hasRecoveredIn(open) {
 			list = append(list, c.client)
@@ -108,7 +108,7 @@ func (r *reconnects) stuck(now actor.Instant, open []event.Client) (list []event
 	return list
 }
 
-func (c *closedConsumer) hasRecoveredIn(open []event.Client) bool {
+func (c *closedConsumer) hasRecoveredIn(open []status.Client) bool {
 	for i := range open {
 		o := &open[i]
 		if o.LastInput < c.client.Began || !o.IsConsumer() || !c.isNamedLike(o) {

@@ -6,16 +6,17 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
-func readerAt(name string, origin uint64) *event.Client {
-	page := event.Progress{Sources: make([]event.Source, 1024), Unacked: 3, Origin: origin}
-	return &event.Client{Name: name, Pulled: page}
+func readerAt(name string, origin uint64) *status.Client {
+	page := status.Progress{Sources: make([]event.Source, 1024), Unacked: 3, Origin: origin}
+	return &status.Client{Name: name, Pulled: page}
 }
 
 func TestReconnects_OnlyARepeatedPositionIsStuck(t *testing.T) {
 	var r reconnects
-	f := func(second actor.Instant, closed *event.Client, want string, open ...event.Client) {
+	f := func(second actor.Instant, closed *status.Client, want string, open ...status.Client) {
 		t.Helper()
 		r.noteClosed(second*actor.Second, closed)
 		got := ""
@@ -29,8 +30,8 @@ func TestReconnects_OnlyARepeatedPositionIsStuck(t *testing.T) {
 	f(1, readerAt("a", 1), "")
 	f(2, readerAt("a", 2), "")
 	f(5, readerAt("a", 2), "a 3")
-	f(6, &event.Client{Name: "a"}, "a 3", *readerAt("a", 2), *readerAt("b", 3))
-	f(7, new(event.Client), "", *readerAt("a", 3))
+	f(6, &status.Client{Name: "a"}, "a 3", *readerAt("a", 2), *readerAt("b", 3))
+	f(7, new(status.Client), "", *readerAt("a", 3))
 	f(70, readerAt("sierradb-go", 2), "")
 	f(71, readerAt("sierradb-go", 2), "")
 	f(305, readerAt("a", 2), "a 303")

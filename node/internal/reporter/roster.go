@@ -6,7 +6,9 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/route"
+	"sierradb/core/status"
 	"sierradb/node/internal/router"
 	"sierradb/node/replica"
 )
@@ -23,7 +25,7 @@ type roster struct {
 	isRunning          bool
 	round              uint64 // counts from 1, and is the token of the round's timer
 	unanswered         int    // sessions that the round waits for
-	list               []event.Client
+	list               []status.Client
 	connected          int  // the list begins with so many connections, and ends with the consumers that reconnect
 	unmeasured         int  // buckets that the round waits for
 	isPartial          bool // the lags of the round leave out a bucket
@@ -32,9 +34,9 @@ type roster struct {
 }
 
 type rostered struct {
-	client  *event.Client // as its session described it last
-	askedIn uint64        // the round whose question it has not answered, or 0
-	left    uint64        // the PulledTo from which its consumer went on elsewhere
+	client  *status.Client // as its session described it last
+	askedIn uint64         // the round whose question it has not answered, or 0
+	left    uint64         // the PulledTo from which its consumer went on elsewhere
 }
 
 type asker struct {
@@ -54,8 +56,8 @@ func sessionID(n uint32) actor.ID { return actor.ID{Role: actor.Session, N: n} }
 func (r *roster) ids() []uint32 { return slices.Sorted(maps.Keys(r.sessions)) }
 
 // began adds a session. That may have run already, and missed the news of an access policy which came in between.
-func (r *roster) began(env *actor.Env, c *event.Client) {
-	env.Tell(sessionID(c.ID), actor.Event{Kind: event.PolicyChanged})
+func (r *roster) began(env *actor.Env, c *status.Client) {
+	env.Tell(sessionID(c.ID), actor.Event{Kind: status.PolicyChanged})
 	c.Began, c.LastInput = env.Now, env.Now
 	r.sessions[c.ID] = &rostered{client: c}
 	r.connections++
@@ -72,7 +74,7 @@ func (r *roster) ended(env *actor.Env, id uint32) {
 
 // described takes what a session says of itself. A question that was sent before the session ran is lost, so its first
 // word counts as the answer.
-func (r *roster) described(env *actor.Env, c *event.Client, asked bool) {
+func (r *roster) described(env *actor.Env, c *status.Client, asked bool) {
 	s := r.sessions[c.ID]
 	if s == nil {
 		return
@@ -97,7 +99,8 @@ func (r *roster) answered(env *actor.Env, s *rostered) {
 
 // query takes a query about clients.
 func (r *roster) query(env *actor.Env, from actor.ID, q *event.Query) {
-	q.Clients, q.Reconnecting = nil, nil
+	request := status.ClientsOf(q)
+	request.Clients, request.Reconnecting = nil, nil
 	if q.Kind == event.KillClients {
 		r.kill(env, from, q)
 		return
@@ -121,11 +124,12 @@ func (r *roster) kill(env *actor.Env, from actor.ID, q *event.Query) {
 	if by == nil {
 		return // the client is gone, and the log could not say who it was
 	}
+	request := status.ClientsOf(q)
 	for _, id := range r.ids() {
-		if c := r.sessions[id].client; q.Kill.Matches(c) {
-			q.Clients = append(q.Clients, *c)
-			env.Hooks.Observe(&event.ClientKilled{Client: c, By: by.client})
-			env.Tell(sessionID(id), actor.Event{Kind: event.Kill})
+		if c := r.sessions[id].client; request.Kill.Matches(c) {
+			request.Clients = append(request.Clients, *c)
+			env.Hooks.Observe(&fact.ClientKilled{Client: c, By: by.client})
+			env.Tell(sessionID(id), actor.Event{Kind: status.Kill})
 		}
 	}
 	env.Tell(from, actor.Event{Kind: router.ClientsReply, Body: q})
@@ -143,7 +147,7 @@ func (r *roster) beginRound(env *actor.Env) {
 		if s := r.sessions[id]; s.askedIn == 0 {
 			s.askedIn = r.round
 			r.unanswered++
-			env.Tell(sessionID(id), actor.Event{Kind: event.DescribeRequest})
+			env.Tell(sessionID(id), actor.Event{Kind: status.DescribeRequest})
 		}
 	}
 	env.After(describeMax, r.round)
@@ -176,7 +180,7 @@ func (r *roster) giveUp(env *actor.Env, bucket int) {
 
 // clients returns what is known of all clients. A consumer that has gone on from its position on another connection of
 // its pool counts there alone.
-func (r *roster) clients(now actor.Instant) (list []event.Client) {
+func (r *roster) clients(now actor.Instant) (list []status.Client) {
 	type consumer struct {
 		user, name string
 		at         uint64
@@ -198,7 +202,7 @@ func (r *roster) clients(now actor.Instant) (list []event.Client) {
 		s := r.sessions[id]
 		c := *s.client
 		if s.left == c.PulledTo || moved[consumer{c.User, c.Name, c.PulledTo}] {
-			s.left, c.Pulled = c.PulledTo, event.Progress{}
+			s.left, c.Pulled = c.PulledTo, status.Progress{}
 		}
 		if confirmed[consumer{c.User, c.Name, c.PulledTo}] {
 			c.Pulled.Unacked = 0
@@ -215,8 +219,8 @@ func (r *roster) clients(now actor.Instant) (list []event.Client) {
 type measurement struct {
 	bucket  event.BucketID
 	sources []event.Source
-	next    []uint64        // by source
-	clients []*event.Client // by source
+	next    []uint64         // by source
+	clients []*status.Client // by source
 }
 
 // measure asks the replicas how many events lie ahead of the consumers.
@@ -269,7 +273,8 @@ func (r *roster) endRound(env *actor.Env) {
 		}
 	}
 	for _, a := range r.askers {
-		a.query.Clients, a.query.Reconnecting = slices.Clip(r.list[:r.connected]), r.list[r.connected:]
+		request := status.ClientsOf(a.query)
+		request.Clients, request.Reconnecting = slices.Clip(r.list[:r.connected]), r.list[r.connected:]
 		env.Tell(a.id, actor.Event{Kind: router.ClientsReply, Body: a.query})
 	}
 	r.askers, r.nodes = nil, nil

@@ -7,6 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 	"sierradb/node/internal/timing"
 )
 
@@ -20,7 +21,7 @@ type moveWatch struct {
 }
 
 // look takes the state of the cluster, at least once a second. A node's restart only interrupts the count.
-func (w *moveWatch) look(c *event.Cluster, now actor.Instant) {
+func (w *moveWatch) look(c *status.Cluster, now actor.Instant) {
 	if !c.Map.Known() {
 		return
 	}
@@ -53,7 +54,7 @@ func (w *moveWatch) look(c *event.Cluster, now actor.Instant) {
 }
 
 // moveDigest sums up the members of a bucket and the sizes of its new replicas. It returns 0 if all are in place.
-func moveDigest(c *event.Cluster, bucket int) uint64 {
+func moveDigest(c *status.Cluster, bucket int) uint64 {
 	members, want := c.Leading(bucket).Members, &c.Map.Buckets[bucket]
 	if (&placement.BucketView{Members: members}).Settled(want) {
 		return 0
@@ -74,9 +75,9 @@ func moveDigest(c *event.Cluster, bucket int) uint64 {
 }
 
 // isBlocked says whether a node to which a bucket is assigned has a fault that the status names by itself.
-func isBlocked(c *event.Cluster, bucket int) bool {
+func isBlocked(c *status.Cluster, bucket int) bool {
 	return slices.ContainsFunc(c.Map.Buckets[bucket].Homes, func(node int) bool {
 		n := &c.Nodes[node]
-		return n.Condition != event.Up || n.MapUnsaved || errors.Is(n.Buckets[bucket].Err, event.ErrDiskFull)
+		return n.Condition != status.Up || n.MapUnsaved || errors.Is(n.Buckets[bucket].Err, event.ErrDiskFull)
 	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/node/internal/router"
 	"sierradb/node/planner"
 	"sierradb/node/replica"
@@ -26,7 +27,7 @@ type states struct {
 }
 
 type knownState struct {
-	state   event.BucketState
+	state   status.BucketState
 	at      actor.Instant // when that arrived
 	askedIn uint64        // the round of the last question
 	askedAt actor.Instant
@@ -58,12 +59,12 @@ func newStates(buckets int, lastTurn func(int) actor.Instant) states {
 	return s
 }
 
-func unheardState(bucket int) event.BucketState {
-	return event.BucketState{Bucket: event.BucketID(bucket), Err: errUnheard, Leadership: event.Leadership{Leader: -1}}
+func unheardState(bucket int) status.BucketState {
+	return status.BucketState{Bucket: event.BucketID(bucket), Err: errUnheard, Leadership: status.Leadership{Leader: -1}}
 }
 
 // note takes the answer to any survey of the reporter.
-func (s *states) note(state *event.BucketState, now actor.Instant) {
+func (s *states) note(state *status.BucketState, now actor.Instant) {
 	k := &s.buckets[state.Bucket]
 	k.state, k.at = *state, now
 }
@@ -81,7 +82,7 @@ func (s *states) hungFor(bucket int, now actor.Instant) actor.Instant {
 }
 
 // addHangs lets the states of all buckets say that clients wait for those that hang.
-func (s *states) addHangs(all []event.BucketState, now actor.Instant) {
+func (s *states) addHangs(all []status.BucketState, now actor.Instant) {
 	for b := range all {
 		state := &all[b]
 		state.Hung = max(state.Hung, s.hungFor(b, now))
@@ -90,8 +91,8 @@ func (s *states) addHangs(all []event.BucketState, now actor.Instant) {
 }
 
 // result returns the states at the end of a round.
-func (s *states) result(now actor.Instant) []event.BucketState {
-	all := make([]event.BucketState, len(s.buckets))
+func (s *states) result(now actor.Instant) []status.BucketState {
+	all := make([]status.BucketState, len(s.buckets))
 	for b := range all {
 		k := &s.buckets[b]
 		all[b] = k.state
@@ -126,7 +127,7 @@ func (r *Reporter) askStates(env *actor.Env) {
 	if !r.timed && !r.reviewing { // a single server has no regular reviews, which would tell its free space
 		r.reviewing, s.awaitsDisk = true, true
 		s.unanswered++
-		env.Tell(event.Planner, actor.Event{Kind: planner.Review})
+		env.Tell(status.Planner, actor.Event{Kind: planner.Review})
 	}
 	if s.unanswered == 0 {
 		r.endRound(env)

@@ -8,6 +8,8 @@ import (
 	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
+	"sierradb/core/status"
 )
 
 // The reporter decides whom its node serves. A node with users goes by them alone, so that a password can be revoked
@@ -21,11 +23,11 @@ var errNobodyHeard = fmt.Errorf("%w: no leader is known, since this node has not
 // setPolicy changes the access policy, and wakes the sessions that would not look at it by themselves.
 func (r *Reporter) setPolicy(env *actor.Env, p access.Policy) {
 	if (p.Denied == nil) != (r.o.Policy.Get().Denied == nil) {
-		env.Hooks.Observe(&event.ClientsDenied{Err: p.Denied})
+		env.Hooks.Observe(&fact.ClientsDenied{Err: p.Denied})
 	}
 	r.o.Policy.Set(p)
 	for _, id := range r.roster.ids() {
-		env.Tell(sessionID(id), actor.Event{Kind: event.PolicyChanged})
+		env.Tell(sessionID(id), actor.Event{Kind: status.PolicyChanged})
 	}
 }
 

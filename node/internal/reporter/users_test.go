@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/node/wire"
 )
 
@@ -41,8 +41,8 @@ func TestReporter_UsersOfOthers(t *testing.T) {
 // it.
 func TestReporter_WakesNewSession(t *testing.T) {
 	r, env := reporterOf(t, 3)
-	r.Step(env, &actor.Event{Kind: SessionBegan, Body: &event.Client{ID: 1}})
-	if !slices.Contains(env.Out.Tells, actor.Tell{To: sessionID(1), Ev: actor.Event{Kind: event.PolicyChanged}}) {
+	r.Step(env, &actor.Event{Kind: SessionBegan, Body: &status.Client{ID: 1}})
+	if !slices.Contains(env.Out.Tells, actor.Tell{To: sessionID(1), Ev: actor.Event{Kind: status.PolicyChanged}}) {
 		t.Errorf("the reporter tells %+v", env.Out.Tells)
 	}
 }

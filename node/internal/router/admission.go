@@ -3,6 +3,7 @@ package router
 import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/lending"
 )
 
 // A subscription holds memory for as long as its client likes, so that memory can't be a loan, which the memory budget
@@ -55,7 +56,7 @@ func (r *Router) admit(env *actor.Env, sub *subscription) {
 	}
 	sub.charged = r.subscribed+sub.bytes > subscribedFree
 	if sub.charged {
-		env.Tell(event.MemoryBudget, actor.Event{Kind: AdmitRequest, Token: uint64(sub.bytes), Body: sub})
+		env.Tell(lending.MemoryBudget, actor.Event{Kind: AdmitRequest, Token: uint64(sub.bytes), Body: sub})
 		return
 	}
 	r.subscribed += sub.bytes
@@ -90,7 +91,7 @@ func (r *Router) Charge(env *actor.Env, s *event.Subscription, bytes int, free f
 		g.sub.bytes += g.bytes
 		r.subscribed += g.bytes
 	default:
-		env.Tell(event.MemoryBudget, actor.Event{Kind: AdmitRequest, Token: uint64(bytes), Body: g})
+		env.Tell(lending.MemoryBudget, actor.Event{Kind: AdmitRequest, Token: uint64(bytes), Body: g})
 	}
 }
 
@@ -100,7 +101,7 @@ func (g *growth) admitted(env *actor.Env, refused error) {
 	case refused != nil:
 		g.free()
 	case g.sub.ended:
-		env.Tell(event.MemoryBudget, actor.Event{Kind: AdmitEnded, Token: uint64(g.bytes)})
+		env.Tell(lending.MemoryBudget, actor.Event{Kind: AdmitEnded, Token: uint64(g.bytes)})
 	default:
 		g.sub.grown += g.bytes
 	}
@@ -115,7 +116,7 @@ func (r *Router) discharge(env *actor.Env, sub *subscription) {
 		r.subscribed -= sub.bytes
 	}
 	if admitted > 0 {
-		env.Tell(event.MemoryBudget, actor.Event{Kind: AdmitEnded, Token: uint64(admitted)})
+		env.Tell(lending.MemoryBudget, actor.Event{Kind: AdmitEnded, Token: uint64(admitted)})
 	}
 	sub.bytes, sub.grown, sub.charged = 0, 0, false
 }

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
 	"sierradb/internal/base/allowance"
+	"sierradb/internal/base/lending"
 )
 
 // How a session learns from the memory budget how many bytes of fetched frames and of cursors between pages it may
@@ -54,7 +54,7 @@ func (r *Router) requestAllowance(env *actor.Env, held int) {
 			a.request.Least = int64(c.held)
 		}
 	})
-	env.Tell(event.MemoryBudget, actor.Event{Kind: AllowanceRequest, Body: &a.request})
+	env.Tell(lending.MemoryBudget, actor.Event{Kind: AllowanceRequest, Body: &a.request})
 }
 
 // allowanceGranted gives up what exceeds the new allowance: kept cursors first, and the frames of next events last.
@@ -89,7 +89,7 @@ func (r *Router) renewAllowance(env *actor.Env) {
 		return
 	}
 	r.allowed = nil
-	env.Tell(event.MemoryBudget, actor.Event{Kind: AllowanceEnded})
+	env.Tell(lending.MemoryBudget, actor.Event{Kind: AllowanceEnded})
 }
 
 // eachHolder visits the cursors that hold frames. visit may give up those of its cursor.

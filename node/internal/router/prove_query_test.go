@@ -12,6 +12,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/node/internal/archiver"
 	"sierradb/node/replica"
 )
@@ -44,9 +45,9 @@ func TestProof_AsksTheBucketsAndThenTheNodes(t *testing.T) {
 			r.Deliver(env, &actor.Event{Kind: replica.LookupReply, Body: l})
 		}
 		survey := r.awaited[0].query
-		survey.Err, survey.Cluster = surveyErr, &event.Cluster{Nodes: []event.NodeState{
-			{Condition: event.Up, Buckets: []event.BucketState{{Swept: 10}, {}, {Swept: 12}}},
-			{Condition: event.Up, Buckets: []event.BucketState{{Swept: 10}, {}, {Swept: 11, Unswept: "busy"}}},
+		survey.Err, status.SurveyOf(survey).Cluster = surveyErr, &status.Cluster{Nodes: []status.NodeState{
+			{Condition: status.Up, Buckets: []status.BucketState{{Swept: 10}, {}, {Swept: 12}}},
+			{Condition: status.Up, Buckets: []status.BucketState{{Swept: 10}, {}, {Swept: 11, Unswept: "busy"}}},
 		}}
 		want := []event.CompactedNode{{}, {Node: 1, Left: "bucket 2: busy"}}
 		if surveyErr != nil {
@@ -68,23 +69,23 @@ func TestProof_RefusesAPositionThatItCannotTranslate(t *testing.T) {
 }
 
 // proveInArchive returns the result for one bucket, and what the router has sent.
-func proveInArchive(d event.Deletion, p proof, a event.ArchiveState) (*event.ArchivedDeletions, []actor.Tell) {
+func proveInArchive(d event.Deletion, p proof, a status.ArchiveState) (*event.ArchivedDeletions, []actor.Tell) {
 	env := &actor.Env{Hooks: actor.NoHooks{}, Rand: actor.NewRand(1)}
 	p.deleting = &deleting{Query: &event.Query{Deletion: &d}, format: segment.FormatNewest}
 	p.proofs = []proof{p}
-	New(&Options{Buckets: 1, Partitions: 1}).proveArchived(env, p.deleting, &event.Cluster{Archive: &a})
+	New(&Options{Buckets: 1, Partitions: 1}).proveArchived(env, p.deleting, &status.Cluster{Archive: &a})
 	return d.Archive, env.Out.Tells
 }
 
 // ERASED waits for an archive that gets no new events, but only while it would have to append a record.
 func TestProof_EachStateOfAnErasure(t *testing.T) {
-	for isShipping, states := range map[bool][]event.ArchiveState{
-		true:  {{Condition: event.ArchiveOK}, {Condition: event.ArchiveRival, Directory: "a", Err: "a rival"}},
-		false: {{Condition: event.ArchiveFilling, Directory: "a"}, {Condition: event.ArchiveRival}},
+	for isShipping, states := range map[bool][]status.ArchiveState{
+		true:  {{Condition: status.ArchiveOK}, {Condition: status.ArchiveRival, Directory: "a", Err: "a rival"}},
+		false: {{Condition: status.ArchiveFilling, Directory: "a"}, {Condition: status.ArchiveRival}},
 	} {
 		for n := range 16 {
 			state, p := states[n&1], proof{mark: 9, erased: deletion.Mark(8 + n>>1&1)}
-			shown := event.ArchiveProof{Erased: uint64(8 + n>>2&1), ErasedWhy: event.ArchiveKeeps}
+			shown := status.ArchiveProof{Erased: uint64(8 + n>>2&1), ErasedWhy: status.ArchiveKeeps}
 			want, wantPurges := "being removed", 0
 			switch {
 			case n>>3 == 1:
@@ -97,7 +98,7 @@ func TestProof_EachStateOfAnErasure(t *testing.T) {
 			if isShipping && p.mark == 9 && p.erased == 8 {
 				wantPurges = 1
 			}
-			state.Proofs = []event.ArchiveProof{shown}
+			state.Proofs = []status.ArchiveProof{shown}
 			got, _ := proveInArchive(event.Deletion{PurgeErased: true}, p, state)
 			if !strings.Contains(got.ErasedLeft, want) || (got.ErasedLeft == "") != (want == "") ||
 				got.ErasedPurges != wantPurges {
@@ -108,12 +109,12 @@ func TestProof_EachStateOfAnErasure(t *testing.T) {
 }
 
 func TestProof_TellsWhatElseTheArchiveHas(t *testing.T) {
-	state := event.ArchiveState{Proofs: []event.ArchiveProof{{Why: event.ArchiveKeeps}}}
+	state := status.ArchiveState{Proofs: []status.ArchiveProof{{Why: status.ArchiveKeeps}}}
 	got, _ := proveInArchive(event.Deletion{Purge: true}, proof{mark: 9}, state)
 	if got.HasVersions || !strings.Contains(got.Left, "being removed") {
 		t.Errorf("the query that asks for the purge gets %+v", got)
 	}
-	state.Warnings, state.Others = map[event.ArchiveWarning]string{event.ArchiveVersions: "some"}, []string{"a"}
+	state.Warnings, state.Others = map[status.ArchiveWarning]string{status.ArchiveVersions: "some"}, []string{"a"}
 	got, tells := proveInArchive(event.Deletion{}, proof{mark: 9}, state)
 	if !got.HasVersions || len(tells) != 1 || tells[0].Ev.Kind != archiver.ListRequest {
 		t.Errorf("beside old versions and another archive, the result is %+v, and the requests are %+v", got, tells)

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 )
 
 // A retention policy whose MAXAGE does not exceed the AFTER of a group cancels that group's timeouts. Whichever of the
@@ -27,13 +28,13 @@ func expiresBeforeDue(rule event.Rule, g *event.Group) bool {
 // warnOfGroups is called when the first bucket has stored a record.
 func (f *deleting) warnOfGroups(env *actor.Env) {
 	if d := f.Deletion; d.Kind == event.SetRule && len(d.MissedBy) > 0 {
-		env.Hooks.Observe(&event.ExpiresBeforeDue{Rule: d.Rule, Groups: slices.Clone(d.MissedBy)})
+		env.Hooks.Observe(&fact.ExpiresBeforeDue{Rule: d.Rule, Groups: slices.Clone(d.MissedBy)})
 	}
 }
 
 // warnOfRules warns of the first policy that cancels timeouts of a new group.
 func warnOfRules(env *actor.Env, rules []event.Rule, g *event.Group) {
 	if i := slices.IndexFunc(rules, func(rule event.Rule) bool { return expiresBeforeDue(rule, g) }); i >= 0 {
-		env.Hooks.Observe(&event.ExpiresBeforeDue{Rule: rules[i], Groups: []*event.Group{g}})
+		env.Hooks.Observe(&fact.ExpiresBeforeDue{Rule: rules[i], Groups: []*event.Group{g}})
 	}
 }

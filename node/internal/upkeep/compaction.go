@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/internal/base/job"
 )
 
@@ -119,7 +120,7 @@ func (p *Planner) compactionEnded(env *actor.Env, purpose job.Purpose, err error
 		p.replica.Unreadable(env, err)
 	case p.replica.IsHalted():
 	case purpose == job.Compaction || p.compactor.IsAwaited(env.Wall, p.o.Patience):
-		env.Hooks.Observe(&event.CompactionFailed{Bucket: p.o.Bucket, Err: err})
+		env.Hooks.Observe(&fact.CompactionFailed{Bucket: p.o.Bucket, Err: err})
 	default:
 		env.Hooks.Observe(&RebuildFailed{Bucket: p.o.Bucket, Err: err})
 	}

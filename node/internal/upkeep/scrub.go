@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/internal/base/job"
 	"sierradb/node/internal/timing"
 )
@@ -76,7 +77,7 @@ func (p *Planner) stepScrubbed(env *actor.Env, err error) {
 		p.replica.Unreadable(env, err)
 		p.scrub.hasFailed = p.scrub.hasFailed || !p.replica.IsSingle() // after the repair, the rest of the file can be read
 	} else if err != nil {
-		env.Hooks.Observe(&event.Unreadable{Err: err})
+		env.Hooks.Observe(&fact.Unreadable{Err: err})
 		p.scrub.hasFailed = true
 	}
 	if !p.replica.IsHalted() {
@@ -100,7 +101,7 @@ func (p *Planner) scrubNextFile(env *actor.Env) {
 	p.planScrub(s.began, p.o.ScrubEvery)
 }
 
-// ScrubAge returns [event.BucketState.ScrubAge].
+// ScrubAge returns [status.BucketState.ScrubAge].
 func (p *Planner) ScrubAge(now actor.Instant) actor.Instant {
 	if p.o.ScrubEvery == 0 {
 		return 0

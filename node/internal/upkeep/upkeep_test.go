@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/internal/base/job"
 	"sierradb/vfs"
 )
@@ -166,7 +166,7 @@ func TestPlanner_FailedRebuildNamesDeletionsOnlyIfTheyWait(t *testing.T) {
 		}
 		b.endWork(vfs.ErrNoSpace)
 		_, isOfRebuild := hooks.fact.(*RebuildFailed)
-		_, isOfCompaction := hooks.fact.(*event.CompactionFailed)
+		_, isOfCompaction := hooks.fact.(*fact.CompactionFailed)
 		if isOfCompaction != isAwaited || isOfRebuild == isAwaited {
 			t.Errorf("deletions wait: %t, and the failure is reported as %T", isAwaited, hooks.fact)
 		}

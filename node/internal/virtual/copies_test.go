@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/node/peer"
 )
 
@@ -44,7 +44,7 @@ func (c *cluster) awaitSite(machines []*machine) {
 		c.checkUnmarked(machines)
 		for _, m := range machines {
 			for i, n := range m.view() {
-				if n.Condition != event.Up || time.Duration(n.Heard) >= time.Since(began) {
+				if n.Condition != status.Up || time.Duration(n.Heard) >= time.Since(began) {
 					return fmt.Errorf("%s sees node %d as %s (%s)", m.name, i, n.Condition, n.Reason)
 				}
 			}
@@ -54,7 +54,7 @@ func (c *cluster) awaitSite(machines []*machine) {
 }
 
 // view returns what a node knows of all nodes.
-func (m *machine) view() []event.NodeState {
+func (m *machine) view() []status.NodeState {
 	state, _, err := m.process.db.State(m.cluster.Context())
 	m.cluster.must(err)
 	return state.Nodes

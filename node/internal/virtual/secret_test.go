@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 var oldSecret, newSecret = []byte("the old secret of the cluster"), []byte("the new secret of the cluster")
@@ -40,7 +40,7 @@ func TestSecret_RefusedNodeIsNotStopped(t *testing.T) {
 		c := newCluster(r, 3)
 		c.secret = oldSecret
 		c.start().checkServes()
-		want := func(condition event.Condition, isRefused bool) error {
+		want := func(condition status.Condition, isRefused bool) error {
 			n := c.machines[0].view()[2]
 			if n.Condition != condition || n.Refused != isRefused || strings.Contains(n.Reason, "secrets") != isRefused {
 				return fmt.Errorf("node 2 is %s, refused %t (%s)", n.Condition, n.Refused, n.Reason)
@@ -55,9 +55,9 @@ func TestSecret_RefusedNodeIsNotStopped(t *testing.T) {
 		c.boot(m)
 		for range 6 {
 			time.Sleep(4 * time.Second)
-			r.must(want(event.Lost, true))
+			r.must(want(status.Lost, true))
 		}
 		m.stop()
-		r.eventually(func() error { return want(event.Stopped, false) })
+		r.eventually(func() error { return want(status.Stopped, false) })
 	})
 }

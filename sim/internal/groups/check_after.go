@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
 )
@@ -27,7 +27,7 @@ func (t *Team) restoreTime() bool {
 	if !w.RestoreTime(w.AddClient(world.Choose(t.rand, w.Healthy()...).Index)) {
 		return false
 	}
-	w.Pass(event.ClockOffMax) // REWIND leaves commit times that are no further ahead
+	w.Pass(status.ClockOffMax) // REWIND leaves commit times that are no further ahead
 	t.timeRestoredAt = w.Sched.Now()
 	return true
 }

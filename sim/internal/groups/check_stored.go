@@ -8,6 +8,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	stored "sierradb/core/group"
 	"sierradb/core/segment"
 	"sierradb/internal/base/progress"
@@ -18,7 +19,7 @@ import (
 // What groups store in the buckets' own partitions must be true when it lands: any leader may go on from it.
 
 // applied checks the own events of an entry that are new to the model.
-func (t *Team) applied(m *world.Machine, f *event.Applied) *model.Violation {
+func (t *Team) applied(m *world.Machine, f *fact.Applied) *model.Violation {
 	bucket := int(f.Bucket)
 	if segment.EntryKind(f.Kind) == segment.Transaction && !m.Booting && !m.Renews {
 		if b := m.Served(bucket); b != nil && b.Applied()+1 == f.Index && b.LastIndex() >= f.Index {

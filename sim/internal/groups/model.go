@@ -8,6 +8,7 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	stored "sierradb/core/group"
 	"sierradb/node/coordinator"
 	"sierradb/sim/internal/model"
@@ -170,12 +171,12 @@ func (f *groupFate) mayBeParked() bool {
 
 // observe takes the facts that concern groups. It ignores all facts once the groups are being dropped, or events are
 // lost.
-func (t *Team) observe(m *world.Machine, fact any) {
+func (t *Team) observe(m *world.Machine, observed any) {
 	if t.w.GroupsDropped || t.w.Model.SkipsAfterLoss() || len(m.Files) > 0 {
 		return
 	}
-	switch f := fact.(type) {
-	case *event.Applied:
+	switch f := observed.(type) {
+	case *fact.Applied:
 		t.w.Violate(t.applied(m, f))
 	case *coordinator.Opened:
 		t.opened(t.groups[f.Group], m, f)

@@ -11,6 +11,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 	"sierradb/internal/recovery/archive/archivetest"
 	"sierradb/node"
@@ -30,7 +31,7 @@ type site struct {
 	sched *sched.Sched
 	began actor.Instant // by the world's scheduler
 	isOff bool
-	state event.ArchiveState
+	state status.ArchiveState
 
 	servers   []siteServer
 	processes []*sched.Process   // by the index of the node
@@ -151,7 +152,7 @@ func (s *site) stop() {
 }
 
 func (s *site) stepped(_ *sched.Process, _ actor.ID, ev *actor.Event) {
-	if state, ok := ev.Body.(*event.ArchiveState); ok {
+	if state, ok := ev.Body.(*status.ArchiveState); ok {
 		s.state = *state
 		if saysFenced(state) && !s.wasFenced {
 			s.wasFenced = true

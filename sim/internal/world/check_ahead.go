@@ -7,6 +7,7 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/sim/internal/model"
 )
 
@@ -33,11 +34,11 @@ func (w *World) demandAheadShown(c *Client) bool {
 
 // hiddenAhead describes a bucket whose commit times are ahead without a report, or returns "".
 func (w *World) hiddenAhead(state *resp3.Value) string {
-	const offMax = int64(event.ClockOffMax / actor.Millisecond)
+	const offMax = int64(status.ClockOffMax / actor.Millisecond)
 	for i, b := range FieldList(state, "buckets") {
 		ahead := w.Model.Buckets[i].LastStored() - w.TrueTime(w.Sched.Now())
 		clock, _ := b.Get("clock")
-		if ahead <= offMax || clock.Text() != event.ClockTrusted.String() {
+		if ahead <= offMax || clock.Text() != status.ClockTrusted.String() {
 			continue
 		}
 		w.Checked("D12 late")

@@ -10,7 +10,9 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 	"sierradb/internal/recovery/archive/archivetest"
 	"sierradb/sim/internal/model"
@@ -127,14 +129,14 @@ func (d *directory) logIn(dir string) *archivedLog {
 }
 
 // observe takes the facts of the nodes.
-func (a *Archive) observe(m *Machine, fact any) {
-	if f, ok := fact.(*event.Compacted); ok {
+func (a *Archive) observe(m *Machine, observed any) {
+	if f, ok := observed.(*fact.Compacted); ok {
 		a.w.Violate(a.checkWaited(m, f))
 	}
-	if _, ok := fact.(*archive.Unfinished); ok {
+	if _, ok := observed.(*archive.Unfinished); ok {
 		m.archiveWarnings++
 	}
-	f, ok := fact.(*event.Applied)
+	f, ok := observed.(*fact.Applied)
 	if !ok || a.w.Over() {
 		return
 	}
@@ -151,7 +153,7 @@ func (a *Archive) observe(m *Machine, fact any) {
 func (a *Archive) actorStepped(m *Machine, id actor.ID, ev *actor.Event) {
 	a.ticks.noteStep(m, id, ev)
 	a.noteWork(m, id, ev)
-	if state, ok := ev.Body.(*event.ArchiveState); ok {
+	if state, ok := ev.Body.(*status.ArchiveState); ok {
 		m.archiveState = state
 		if state.Err != "" {
 			m.archiveFailedAt = a.w.Sched.Now()

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
@@ -22,12 +22,12 @@ func isClaim(name string) bool { return strings.HasPrefix(name, archive.ClaimNam
 
 func isOfFence(name string) bool { return isLeaseOf("", name) || isClaim(name) }
 
-func saysFenced(s *event.ArchiveState) bool {
-	return s.Condition == event.ArchiveRival && s.Directory == ""
+func saysFenced(s *status.ArchiveState) bool {
+	return s.Condition == status.ArchiveRival && s.Directory == ""
 }
 
 // checkNotFenced holds at any time, because no site ever gets the lease of a directory of the nodes.
-func (a *Archive) checkNotFenced(m *Machine, s *event.ArchiveState) *model.Violation {
+func (a *Archive) checkNotFenced(m *Machine, s *status.ArchiveState) *model.Violation {
 	a.w.Checked("D15 fence")
 	if !saysFenced(s) {
 		return nil
@@ -75,7 +75,7 @@ func snapshotsOf(machines []*Machine) (servers []siteServer) {
 func (a *Archive) watchShipping() func() bool {
 	w, began := a.w, a.w.Sched.Now()
 	leaders := len(w.Model.Buckets[0].Leaders)
-	isShipping := (w.Healed || w.Plan.Mode == "calm") && a.allSay(event.ArchiveOK)
+	isShipping := (w.Healed || w.Plan.Mode == "calm") && a.allSay(status.ArchiveOK)
 	hasStruck := func(f storeFault) bool {
 		isHarmless := slices.Contains([]plan.FaultKind{plan.StoreLocked, plan.StoreListsLate}, f.Kind)
 		return !isHarmless && f.until+2*w.Knobs.ArchivePutLimit >= began
@@ -115,7 +115,7 @@ func (s *site) outlastFence() bool {
 		return false
 	}
 	w.Pass(actor.Second + a.upTo(6*actor.Second))
-	if s.nodesHaveShipped() && !a.allSay(event.ArchiveOK) {
+	if s.nodesHaveShipped() && !a.allSay(status.ArchiveOK) {
 		w.Violate(model.Violated("D15 fence", "beside a fenced copy, the nodes say %+v", w.Members[0].archiveState))
 	}
 	a.inject(&plan.Fault{Kind: plan.StoreFull, For: ForGood})
@@ -124,5 +124,5 @@ func (s *site) outlastFence() bool {
 	if a.rand.Chance(1, 2) {
 		s.boot()
 	}
-	return await(func() bool { return s.state.Condition == event.ArchiveOK }, "the fenced copy does not ship again")
+	return await(func() bool { return s.state.Condition == status.ArchiveOK }, "the fenced copy does not ship again")
 }

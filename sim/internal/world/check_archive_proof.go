@@ -2,7 +2,7 @@ package world
 
 import (
 	"sierradb/core/deletion"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/sim/internal/model"
 )
 
@@ -33,7 +33,7 @@ type claim struct {
 }
 
 // checkProofs checks what a node is told about the deletions that have reached the archive.
-func (a *Archive) checkProofs(state *event.ArchiveState) *model.Violation {
+func (a *Archive) checkProofs(state *status.ArchiveState) *model.Violation {
 	for b, proof := range state.Proofs {
 		for kind, mark := range [claimKinds]uint64{ofAllDeletions: proof.Clean, ofErasures: proof.Erased} {
 			if mark == 0 {

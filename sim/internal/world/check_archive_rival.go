@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 	"sierradb/sim/internal/model"
 	"sierradb/vfs"
@@ -57,13 +57,13 @@ func (a *Archive) checkOriginFirst(m *Machine, d *directory) *model.Violation {
 
 // checkAlarm checks that a node speaks of a rival or of a side only if another directory was written after its own
 // began, as by the late request of an earlier server.
-func (a *Archive) checkAlarm(m *Machine, s *event.ArchiveState) *model.Violation {
+func (a *Archive) checkAlarm(m *Machine, s *status.ArchiveState) *model.Violation {
 	a.w.Checked("D15 rival")
-	isRival := s.Condition == event.ArchiveRival
+	isRival := s.Condition == status.ArchiveRival
 	if isRival && s.Err == "" {
 		return model.Violated("D15 rival", "node %d says that the archive has a rival, and names no error", m.Index)
 	}
-	if a.siteWrote || !isRival && s.Warnings[event.ArchiveSide] == "" {
+	if a.siteWrote || !isRival && s.Warnings[status.ArchiveSide] == "" {
 		return nil
 	}
 	own := a.directoryOf(s.Directory + "/")
@@ -106,7 +106,7 @@ func (a *Archive) RunSecondSite(meanwhile func()) {
 	if kind == siteTwin { // the nodes first have to find its pieces, and to begin another directory
 		within = 2*within + archive.SilenceMax
 	}
-	areRivals := func() bool { return s.state.Condition == event.ArchiveRival && a.allSay(event.ArchiveRival) }
+	areRivals := func() bool { return s.state.Condition == status.ArchiveRival && a.allSay(status.ArchiveRival) }
 	if a.demandWithin(within, areRivals, s, "not all report a rival") {
 		meanwhile()
 		for end := w.Sched.Now() + 7*archiveCheckEvery; w.Sched.Now() < end && !w.Over(); { // both are idle
@@ -116,7 +116,7 @@ func (a *Archive) RunSecondSite(meanwhile func()) {
 	}
 	s.stop()
 	isSide := func() bool {
-		return a.allSay(event.ArchiveOK) && w.Members[0].archiveState.Warnings[event.ArchiveSide] != ""
+		return a.allSay(status.ArchiveOK) && w.Members[0].archiveState.Warnings[status.ArchiveSide] != ""
 	}
 	// Each survey may come a little late.
 	a.demandWithin(7*archiveCheckEvery+2*slack, isSide, s, "the nodes are not ok with the warning side")
@@ -165,10 +165,10 @@ func (a *Archive) copyStopped(m *Machine) *vfs.Mem {
 // awaitRest waits until the archive is ok, and has all entries.
 func (a *Archive) awaitRest() bool {
 	a.AwaitLateRequests()
-	return a.awaitCondition(event.ArchiveOK, true) && a.Await(func() string { return a.lacks(a.entries(), true) })
+	return a.awaitCondition(status.ArchiveOK, true) && a.Await(func() string { return a.lacks(a.entries(), true) })
 }
 
-func (a *Archive) allSay(condition event.ArchiveCondition) bool {
+func (a *Archive) allSay(condition status.ArchiveCondition) bool {
 	return !slices.ContainsFunc(a.w.Members, func(m *Machine) bool {
 		return m.archiveState == nil || m.archiveState.Condition != condition
 	})

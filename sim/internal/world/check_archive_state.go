@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
 )
@@ -21,22 +21,22 @@ var breakingFaults = []plan.FaultKind{
 }
 
 // checkCondition checks what holds at any time: ok needs a point, and an alarm needs a cause.
-func (a *Archive) checkCondition(m *Machine, s *event.ArchiveState) *model.Violation {
+func (a *Archive) checkCondition(m *Machine, s *status.ArchiveState) *model.Violation {
 	a.w.Checked("D15 state")
-	isBroken := s.Condition == event.ArchiveBroken
+	isBroken := s.Condition == status.ArchiveBroken
 	switch {
-	case s.Condition == event.ArchiveOK && !a.directoryOf(s.Directory+"/").hadPoint:
+	case s.Condition == status.ArchiveOK && !a.directoryOf(s.Directory+"/").hadPoint:
 		return model.Violated("D15 state", "node %d says that %s is ok, which has never had a point", m.Index, s.Directory)
 	case isBroken && s.Err == "":
 		return model.Violated("D15 state", "node %d says that the archive is broken, and names no error", m.Index)
-	case (isBroken || s.Warnings[event.ArchiveLost] != "") && !a.mayLookBroken:
+	case (isBroken || s.Warnings[status.ArchiveLost] != "") && !a.mayLookBroken:
 		return model.Violated("D15 state", "no fault has struck an object, and node %d says %+v", m.Index, s)
 	}
 	return nil
 }
 
 // awaitCondition waits until some node says that the archive has a condition, or until none does.
-func (a *Archive) awaitCondition(condition event.ArchiveCondition, isSaid bool) bool {
+func (a *Archive) awaitCondition(condition status.ArchiveCondition, isSaid bool) bool {
 	says := func(m *Machine) bool { return m.archiveState != nil && m.archiveState.Condition == condition }
 	return a.Await(func() string {
 		switch {
@@ -54,7 +54,7 @@ func (a *Archive) awaitCondition(condition event.ArchiveCondition, isSaid bool) 
 func (a *Archive) CheckState() bool {
 	w := a.w
 	a.AwaitLateRequests()
-	if !a.awaitCondition(event.ArchiveOK, true) {
+	if !a.awaitCondition(status.ArchiveOK, true) {
 		return !w.Over()
 	}
 	w.Counters.Add("archives broken on purpose", 1)
@@ -63,14 +63,14 @@ func (a *Archive) CheckState() bool {
 		a.wipe(d)
 	case w.Knobs.ArchiveListEvery > 0 && d.logs[0].saved > 0:
 		a.inject(&plan.Fault{Kind: plan.StoreCold, For: ForGood})
-		a.awaitCondition(event.ArchiveBroken, true)
+		a.awaitCondition(status.ArchiveBroken, true)
 	default:
 		a.inject(&plan.Fault{Kind: plan.StoreUnreadable, For: ForGood})
-		a.awaitCondition(event.ArchiveBroken, true)
+		a.awaitCondition(status.ArchiveBroken, true)
 	}
-	a.awaitCondition(event.ArchiveOK, false)
+	a.awaitCondition(status.ArchiveOK, false)
 	a.Heal()
-	if a.awaitCondition(event.ArchiveOK, true) {
+	if a.awaitCondition(status.ArchiveOK, true) {
 		if lack := a.lacks(make([]uint64, w.Knobs.Buckets), true); lack != "" {
 			w.Violate(model.Violated("D15 state", "a node says that the archive is ok, but %s", lack))
 		}

@@ -6,6 +6,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/internal/base/job"
 	"sierradb/internal/recovery/inspect"
 	"sierradb/node/gateway"
@@ -57,7 +58,7 @@ func (m *Machine) leadsSince(bucket int, since actor.Instant) bool {
 }
 
 // checkWaited checks a compaction that has removed content.
-func (a *Archive) checkWaited(m *Machine, f *event.Compacted) *model.Violation {
+func (a *Archive) checkWaited(m *Machine, f *fact.Compacted) *model.Violation {
 	w, bucket := a.w, int(f.Bucket)
 	landed, hadToWait := a.landedAtWork[nodeBucket{m.Index, bucket}]
 	if !hadToWait || !w.deletionsAreYoung() {

@@ -9,6 +9,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/journal"
 	"sierradb/core/segment"
 	"sierradb/node/replica"
@@ -68,7 +69,7 @@ func (m *Machine) checkDurableBefore(from actor.ID, s *actor.Send) *model.Violat
 
 // checkLeading checks a replica that begins to lead. A sole voter syncs its term in one slot only, so it wins that term
 // again if the disk loses that write.
-func (m *Machine) checkLeading(f *event.Leading) *model.Violation {
+func (m *Machine) checkLeading(f *fact.Leading) *model.Violation {
 	w := m.World
 	b, r := w.Model.Buckets[f.Bucket], ReplicaAt(m.Process, replica.ID(f.Bucket))
 	isOwnWin := func(l model.Leader) bool { return l.Term == f.Term && l.Node == m.Index }

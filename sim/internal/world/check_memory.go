@@ -3,8 +3,9 @@ package world
 import (
 	"sierradb/commands"
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/base/allowance"
+	"sierradb/internal/base/lending"
 	"sierradb/node"
 	"sierradb/sim/internal/model"
 )
@@ -23,9 +24,9 @@ func (w *World) checkLoans(m *Machine, b *node.MemoryBudget, ev *actor.Event) {
 	m.lent = state.Lent - beyond
 	w.Peak("memory lent, % of the budget", uint64(state.Lent-beyond), uint64(state.Budget))
 	switch {
-	case ev.Kind == event.SessionEnded && b.Knows(ev.From):
+	case ev.Kind == lending.SessionEnded && b.Knows(ev.From):
 		w.Violate(model.Violated("D7 memory", "%s has ended, and still has a loan or waits for one", ev.From))
-	case ev.Kind == event.SessionEnded && b.HasAllowance(ev.From):
+	case ev.Kind == lending.SessionEnded && b.HasAllowance(ev.From):
 		w.Violate(model.Violated("D7 memory", "%s has ended, and still has an allowance", ev.From))
 	case sum != state.Lent:
 		w.Violate(model.Violated("D7 memory", "the budget counts %d bytes as lent, and its loans are %d", state.Lent, sum))
@@ -74,8 +75,8 @@ func (a *allowances) check(w *World, b *node.MemoryBudget, ev *actor.Event) *mod
 // CheckSettled demands that nothing is lent soon after all connections have ended.
 func (w *World) CheckSettled(deadline actor.Instant) {
 	for _, m := range w.Machines {
-		state := func() (s event.MemoryState) { // the node may restart meanwhile
-			if b, ok := m.Process.Actor(event.MemoryBudget).(*node.MemoryBudget); ok {
+		state := func() (s status.MemoryState) { // the node may restart meanwhile
+			if b, ok := m.Process.Actor(lending.MemoryBudget).(*node.MemoryBudget); ok {
 				s = b.State()
 			}
 			return s
@@ -101,7 +102,7 @@ func (w *World) checkShare(cn *Conn, h *commands.Usage, ev *actor.Event, sent in
 	}
 	w.Checked("D7 memory")
 	received := cn.Held.Commands
-	if cn.Held.Claimed > 0 || ev.Kind == event.LoanReply && h.Recalled {
+	if cn.Held.Claimed > 0 || ev.Kind == lending.LoanReply && h.Recalled {
 		received++ // there was memory for this one before others waited for it
 	}
 	taken := h.Commands > received && h.Open > 0 && !h.Ended
@@ -122,8 +123,8 @@ func (w *World) checkShare(cn *Conn, h *commands.Usage, ev *actor.Event, sent in
 // memory back, but for the one that it is receiving with that.
 func (w *World) checkReturn(cn *Conn, h *commands.Usage, ev *actor.Event) *model.Violation {
 	told := cn.toldToReturn
-	cn.toldToReturn = h.Lent > 0 && (told || ev.Kind == event.LoanRecall)
-	receiving := cn.Held.Claimed > 0 || ev.Kind == event.LoanReply // of memory for that command
+	cn.toldToReturn = h.Lent > 0 && (told || ev.Kind == lending.LoanRecall)
+	receiving := cn.Held.Claimed > 0 || ev.Kind == lending.LoanReply // of memory for that command
 	if told && h.Lent > 0 && !receiving && h.Commands > cn.Held.Commands && !h.Ended {
 		return model.Violated("D7 memory", "%s took a command, but others wait for the %d bytes that it has borrowed",
 			cn.ID, h.Lent)

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/segment"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
@@ -82,7 +82,7 @@ func (w *World) checkNotOvertaken(req *Request, got, next *model.Record, begun u
 
 // checkClockPassed checks that a node which has applied an entry will give its effects higher ticks. A recovery applies
 // entries before the clock is set, and one after a repair or a transfer runs beside the other buckets.
-func (m *Machine) checkClockPassed(f *event.Applied) *model.Violation {
+func (m *Machine) checkClockPassed(f *fact.Applied) *model.Violation {
 	head, err := segment.DecodeHead(f.Index, f.Data)
 	if err != nil || segment.EntryKind(f.Kind) != segment.Transaction || m.Node == nil || m.Renews {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/sim/internal/model"
 )
 
@@ -239,7 +240,7 @@ func (w *World) PullFrom(req *Request, p *Pulled, bucket int, until uint64) (fro
 // endsBefore says whether corruption has ended the log before an entry. What comes after that may be back after a
 // repair.
 func (m *Machine) endsBefore(bucket int, entry uint64) bool {
-	hides := func(l event.EntriesLost) bool { return l.First <= entry && l.Last == math.MaxUint64 }
+	hides := func(l fact.EntriesLost) bool { return l.First <= entry && l.Last == math.MaxUint64 }
 	return slices.ContainsFunc(m.Lost[bucket], hides) && m.World.Excuse("events in a corrupt range")
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
 	"sierradb/sim/internal/model"
@@ -50,7 +51,7 @@ func (w *World) MayHaveFormat6() bool {
 
 // checkZonesOfVotes checks that a joint change does not lead from safe voters to unsafe ones on the way to safe ones.
 // Its leader may have gone by any map that asks for the change, so one such map that allows it is enough.
-func (w *World) checkZonesOfVotes(f *event.Regrouped) *model.Violation {
+func (w *World) checkZonesOfVotes(f *fact.Regrouped) *model.Violation {
 	if w.Knobs.Zones == "" || len(f.Leaving) == 0 {
 		return nil
 	}

@@ -9,7 +9,9 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 	"sierradb/node/formation"
 	"sierradb/node/planner"
 	"sierradb/node/replica"
@@ -182,8 +184,8 @@ func (m *Machine) TakeKnock(join *placement.Change) {
 	if m.Process.Actor(id) == nil {
 		m.Process.Add(id, door{m.World})
 	}
-	q := &event.Query{Selection: event.Selection{Kind: event.ChangeCluster}, Change: join}
-	m.Process.Post(event.Planner, actor.Event{From: id, Kind: planner.ChangeRequest, Body: q})
+	q := &event.Query{Selection: event.Selection{Kind: event.ChangeCluster}, Status: &status.ChangeRequest{Change: join}}
+	m.Process.Post(status.Planner, actor.Event{From: id, Kind: planner.ChangeRequest, Body: q})
 }
 
 // door stands for the connection of a machine that knocks.
@@ -191,8 +193,8 @@ type door struct{ w *World }
 
 // Step takes the planner's answer.
 func (d door) Step(_ *actor.Env, ev *actor.Event) {
-	if q, ok := ev.Body.(*event.Query); ok && q.Err == nil && q.Change.Kind == placement.Join {
-		id, placed := q.Change.ID, q.Map
+	if q, ok := ev.Body.(*event.Query); ok && q.Err == nil && status.ChangeOf(q).Change.Kind == placement.Join {
+		id, placed := status.ChangeOf(q).Change.ID, status.ChangeOf(q).Map
 		d.w.Sched.After(d.w.Knobs.LinkDelayMax, func() { d.w.welcome(id, placed) })
 	}
 }
@@ -253,7 +255,7 @@ func (w *World) waitsInVain(m *Machine) bool {
 }
 
 // lossAccepted does what a server does when the order has reached a bucket.
-func (w *World) lossAccepted(m *Machine, f *event.LossAccepted) {
+func (w *World) lossAccepted(m *Machine, f *fact.LossAccepted) {
 	m.Logf("bucket %d waits no more: %s", f.Bucket, f.Reason)
 	w.Counters.Add("waits ended by an operator", 1)
 	if f.Mending {
@@ -275,7 +277,7 @@ func (w *World) AppendInVain(m *Machine, bucket int) {
 }
 
 // forced is called when a replica goes on alone. What it lacks is lost; no other one that is left may have shown it.
-func (w *World) forced(m *Machine, f *event.Forced) *model.Violation {
+func (w *World) forced(m *Machine, f *fact.Forced) *model.Violation {
 	b, kept := int(f.Bucket), 0
 	m.Logf("bucket %d goes on from here, with %d entries", b, f.Last)
 	for entries := w.Model.Buckets[b].Entries; kept < len(entries); kept++ {

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/placement"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
@@ -99,7 +100,7 @@ func (m *Machine) leave() {
 }
 
 // remapped is called when a node goes by a new map. One that hears that it is removed stops, as the program does.
-func (w *World) remapped(m *Machine, f *event.Remapped) {
+func (w *World) remapped(m *Machine, f *fact.Remapped) {
 	m.Logf("it goes by map %d", f.Map.Number)
 	w.Violate(w.checkMap(m, f))
 	w.Violate(m.checkMapStored(f.Map))

@@ -10,6 +10,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/segment"
 	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
@@ -103,7 +104,7 @@ func appendDurably(log *bucket.Bucket, e segment.Entry) error {
 
 // unforged returns what the other nodes apply in place of an entry. So the model keeps the true history, and refuses
 // any reply that shows the forged one.
-func (m *Machine) unforged(f *event.Applied) *event.Applied {
+func (m *Machine) unforged(f *fact.Applied) *fact.Applied {
 	if m.forgery == nil || m.forgery.bucket != f.Bucket {
 		return f
 	}

@@ -2,7 +2,7 @@
 // links between machines, and clients with their connections. It also has the checks that run at each step.
 //
 // A [World] is the environment of the scheduler (package sched), which calls the world whenever a node writes output,
-// syncs a file, crashes, or reports a "fact": a value such as event.Applied that tells the simulator what has just
+// syncs a file, crashes, or reports a "fact": a value such as fact.Applied that tells the simulator what has just
 // happened. The world injects the faults of the plan at these points, hands each applied entry to the model, and each
 // reply to the [Workload] of its request. The first check that fails calls [World.Violate], which ends the run. Time
 // passes only in [World.RunUntil], so a caller can arrange a fault, let the world run until a condition holds, and look

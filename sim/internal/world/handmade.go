@@ -9,6 +9,7 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/segment"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
@@ -94,7 +95,7 @@ func (h *Handmade) Wants(streams ...string) *model.Append {
 }
 
 // EntryOf returns the fact that a node would report if it applied the append as the next entry.
-func (h *Handmade) EntryOf(ap *model.Append) *event.Applied {
+func (h *Handmade) EntryOf(ap *model.Append) *fact.Applied {
 	h.Index++
 	t := event.Transaction{Key: ap.Key, Partition: ap.Partition, Events: ap.Events}
 	t.ID = ap.Events[0].ID
@@ -109,7 +110,7 @@ func (h *Handmade) EntryOf(ap *model.Append) *event.Applied {
 	}
 	data := segment.AppendBody(nil, &t, h.Next, placed, h.Index, h.Index-1)
 	h.Next += event.Sequence(len(ap.Events))
-	return &event.Applied{Index: h.Index, Term: 1, Kind: uint8(segment.Transaction), Data: data}
+	return &fact.Applied{Index: h.Index, Term: 1, Kind: uint8(segment.Transaction), Data: data}
 }
 
 func (h *Handmade) setStep(step uint64) { h.World.Model.Step = step }
@@ -228,7 +229,7 @@ func (h *Handmade) Record(step uint64, r deletion.Record) *model.Violation {
 	t.ID = h.newID()
 	data := segment.CommitTime{Stored: h.Wall}.AppendBody(nil, &t, event.Sequence(own),
 		[]event.Assigned{{ID: t.ID, Version: event.Version(own)}}, h.Index, h.Index-1)
-	return h.World.Model.Apply(0, &event.Applied{Index: h.Index, Term: 1, Kind: uint8(segment.Transaction), Data: data})
+	return h.World.Model.Apply(0, &fact.Applied{Index: h.Index, Term: 1, Kind: uint8(segment.Transaction), Data: data})
 }
 
 // StreamA is the stream "a" of a hand-made history.

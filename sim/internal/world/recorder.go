@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
@@ -281,7 +281,7 @@ func (r *recorder) corrupt(m *Machine, bucket int, err error) {
 }
 
 // applied notes that an entry became visible, and what the model found.
-func (r *recorder) applied(p *sched.Process, f *event.Applied, v *model.Violation) {
+func (r *recorder) applied(p *sched.Process, f *fact.Applied, v *model.Violation) {
 	if r == nil {
 		return
 	}

@@ -2,7 +2,7 @@ package world
 
 import (
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/segment"
 	"sierradb/internal/base/flow"
 	"sierradb/node/feed"
@@ -62,7 +62,7 @@ func (m *Machine) noteRead(op vfs.Op) {
 
 // noteApplied counts the events of an entry that a running replica applies at the end of its turn. In a Step, entries
 // are applied only by a replica that is being opened, which nobody waits for yet.
-func (w *World) noteApplied(f *event.Applied) {
+func (w *World) noteApplied(f *fact.Applied) {
 	t := w.presentTurn()
 	if kind, _ := w.Sched.InStep(); t != nil && kind == 0 && segment.EntryKind(f.Kind) == segment.Transaction {
 		t.appliedLast = segment.CountEvents(f.Index, f.Data)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"sierradb/client"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/health"
 )
 
@@ -34,7 +34,7 @@ func (l *liveReaders) look(db commandSender) {
 func (l *liveReaders) ask(db commandSender) {
 	reply, err := askInTime(db, "ECLUSTER", "READERS")
 	l.askedAt = time.Now()
-	hidesReaders := func(gap client.Value) bool { return !health.HasText(gap, "cause", string(event.ReadersUnmeasured)) }
+	hidesReaders := func(gap client.Value) bool { return !health.HasText(gap, "cause", string(status.ReadersUnmeasured)) }
 	if err != nil {
 		l.gap = "ECLUSTER READERS has failed: " + err.Error()
 	} else if slices.ContainsFunc(health.ListIn(reply, "gaps"), hidesReaders) {

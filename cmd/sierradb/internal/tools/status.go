@@ -15,7 +15,7 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/textfile"
 	"sierradb/commands/resp3"
-	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/internal/health"
 	"sierradb/internal/recovery/archive"
 )
@@ -259,10 +259,10 @@ func (c *statusCall) askState(db commandSender) (client.Value, error) {
 		state, err := askInTime(db, "ECLUSTER", "STATE")
 		condition, hasError := health.ArchiveOf(state)
 		end := began.Add(archiveStartMax)
-		if condition == event.ArchiveUnknown {
+		if condition == status.ArchiveUnknown {
 			end = began.Add(time.Duration(archive.ClaimMax))
 		}
-		isStarting := !hasError && (condition == event.ArchiveUnknown || condition == event.ArchiveFilling)
+		isStarting := !hasError && (condition == status.ArchiveUnknown || condition == status.ArchiveFilling)
 		if err != nil || c.wait > 0 || !isStarting || time.Now().After(end) {
 			return state, err
 		}

@@ -11,6 +11,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 )
 
 // Undo takes back one batch, and nothing of the batch before it, which is not applied yet.
@@ -137,7 +138,7 @@ func TestDropApplied_KeepsTheIDOfALaterEntry(t *testing.T) {
 func TestBatch_IsDroppedWhole(t *testing.T) {
 	for how, drop := range map[string]func(*Evaluator){"Undo": (*Evaluator).Undo, "Reset": (*Evaluator).Reset} {
 		l := newLeader(t, segment.FormatNewest)
-		l.time.Doubt = event.ClocksDisagree
+		l.time.Doubt = status.ClocksDisagree
 		hurry := deletion.Record{Kind: deletion.Hurry}
 		l.e.Begin(0)
 		var holds []uint64

@@ -14,6 +14,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/node/replica/internal/timekeeping"
 	"sierradb/vfs"
 )
@@ -72,7 +73,7 @@ func (m *model) batch(t *rapid.T) {
 	m.e.Begin(uint64(behind))
 	defer m.e.End(one[int64](t, 0, 1<<20))
 	now := today + one[int64](t, 0, 1, 10)*int64(behind) // clocks also go back
-	doubt := one(t, event.ClockTrusted, event.ClockTrusted, event.ClocksDisagree)
+	doubt := one(t, status.ClockTrusted, status.ClockTrusted, status.ClocksDisagree)
 	m.time = timekeeping.Time{Earliest: now, Latest: now + 5, Doubt: doubt}
 	for range one(t, 1, 2, 4) {
 		m.noSpace = one(t, nil, nil, nil, event.ErrDiskFull)
@@ -199,7 +200,7 @@ func (m *model) expect(a entry) (Verdict, *event.Append) {
 	if v, first := m.expectRetry(&a.Transaction); v.Outcome != Undecided {
 		return v, first
 	}
-	if a.record.Kind == deletion.Clock && m.time.Doubt != event.ClockTrusted {
+	if a.record.Kind == deletion.Clock && m.time.Doubt != status.ClockTrusted {
 		return answer(event.ErrUnavailable), nil
 	}
 	if v := m.expectCondition(a.Transaction.Unless); v.Outcome != Undecided {
@@ -268,7 +269,7 @@ func (m *model) needsHold(a entry) bool {
 	for _, earlier := range m.accepted[m.inherited:] {
 		isHolding = earlier.record.Kind == deletion.Hold || isHolding && earlier.record.Kind != deletion.Clock
 	}
-	return m.time.Doubt != event.ClockTrusted && m.getsCommitTime(a) && !isHolding
+	return m.time.Doubt != status.ClockTrusted && m.getsCommitTime(a) && !isHolding
 }
 
 // expectVersions states contract D4: a refusal names the entry that it depends on.
@@ -298,7 +299,7 @@ func (m *model) expectVersions(a entry) (Verdict, *event.Append) {
 	case m.noSpace != nil:
 		return Verdict{Outcome: NoSpace, Err: m.noSpace}, nil
 	case !m.getsCommitTime(a):
-	case m.time.Doubt == event.ClockTrusted:
+	case m.time.Doubt == status.ClockTrusted:
 		a.stored = max(a.stored, m.time.Latest)
 	default:
 		a.stored = max(a.stored, m.time.Earliest)

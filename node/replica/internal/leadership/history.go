@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
+	"sierradb/core/status"
 )
 
 // history is what a replica can tell an operator about the last change of its leader.
@@ -155,17 +155,17 @@ func (p *Policy) LastTerm() uint64 { return p.history.term }
 func (p *Policy) Reason() string { return p.history.reason }
 
 // DescribeLeader tells since when and why the replica on a node leads.
-func (p *Policy) DescribeLeader(now actor.Instant, node uint32) event.Leadership {
+func (p *Policy) DescribeLeader(now actor.Instant, node uint32) status.Leadership {
 	h := &p.history
-	return event.Leadership{Leader: int(node), Term: p.facts.Status().Term, For: now - h.since, Reason: h.reason}
+	return status.Leadership{Leader: int(node), Term: p.facts.Status().Term, For: now - h.since, Reason: h.reason}
 }
 
 // DescribeLeaderless tells since when and why no leader is known.
-func (p *Policy) DescribeLeaderless(now actor.Instant) event.Leadership {
+func (p *Policy) DescribeLeaderless(now actor.Instant) status.Leadership {
 	h := &p.history
 	reason := h.nextReason
 	if reason == "" && h.leader == 0 {
 		reason = "no leader since this node started"
 	}
-	return event.Leadership{Leader: -1, Term: p.facts.Status().Term, For: now - h.goneAt, Reason: reason}
+	return status.Leadership{Leader: -1, Term: p.facts.Status().Term, For: now - h.goneAt, Reason: reason}
 }

@@ -10,6 +10,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/segment"
 	"sierradb/internal/base/job"
 	"sierradb/node/internal/timing"
@@ -140,7 +141,7 @@ func (r *Repairer) requestRepair(env *actor.Env) {
 // headerSynced takes the result of the deferred work for a corrupt header.
 func (r *Repairer) headerSynced(env *actor.Env, err error) {
 	if err != nil {
-		env.Hooks.Observe(&event.Unreadable{Err: err})
+		env.Hooks.Observe(&fact.Unreadable{Err: err})
 		r.found = r.found[1:]
 		r.resetProgress()
 	}
@@ -158,7 +159,7 @@ func (r *Repairer) findCorruptEntries(env *actor.Env) {
 			return
 		}
 		if err != nil {
-			env.Hooks.Observe(&event.Unreadable{Err: err})
+			env.Hooks.Observe(&fact.Unreadable{Err: err})
 		}
 		// The repair of a segment's header needs the end of the segment before it, which no reader may ever ask for.
 		if other := (*event.CorruptionError)(nil); errors.As(err, &other) && other.File != corrupt.File &&
@@ -176,11 +177,11 @@ func (r *Repairer) findCorruptEntries(env *actor.Env) {
 		}
 		// Give up for now, or a bad disk would be rewritten as fast as other nodes answer. The next read tries again.
 		if entry > 0 {
-			env.Hooks.Observe(&event.Unreadable{
+			env.Hooks.Observe(&fact.Unreadable{
 				Err: fmt.Errorf("entry %d of bucket %d was written again, and can't be read: %w", entry, r.bucket, &corrupt),
 			})
 		} else if r.repaired > 0 {
-			env.Hooks.Observe(&event.Repaired{
+			env.Hooks.Observe(&fact.Repaired{
 				Bucket: r.bucket, What: fmt.Sprintf("%v; %d entries repaired from the other nodes", r.found[0],
 					r.repaired),
 			})
@@ -296,7 +297,7 @@ func (r *Repairer) UnpackingEnded(env *actor.Env, err error) {
 }
 
 func (r *Repairer) repairFailed(env *actor.Env, err error) {
-	env.Hooks.Observe(&event.Unreadable{
+	env.Hooks.Observe(&fact.Unreadable{
 		Err: fmt.Errorf("repair entry %d of bucket %d: %w", r.entry, r.bucket, err),
 	})
 }

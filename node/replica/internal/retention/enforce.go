@@ -7,7 +7,9 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/internal/base/progress"
 	"sierradb/node/replica/internal/timekeeping"
 )
@@ -19,7 +21,7 @@ import (
 // the next round.
 func (e *Enforcer) enforce(env *actor.Env, t *task, now *timekeeping.Time) *deletion.Record {
 	ageIsDue := t.MaxAge > 0 && !t.expired
-	t.waits = ageIsDue && now.Doubt != event.ClockTrusted
+	t.waits = ageIsDue && now.Doubt != status.ClockTrusted
 	if t.waits {
 		env.Hooks.Sometimes("keeper: age waits for the time")
 	} else if ageIsDue {
@@ -67,7 +69,7 @@ func (e *Enforcer) applyAge(env *actor.Env, t *task, before int64) *deletion.Rec
 	if !deletes {
 		return nil
 	}
-	e.expiry = &event.Expired{Bucket: e.o.Bucket, Rule: t.Rule, Before: before}
+	e.expiry = &fact.Expired{Bucket: e.o.Bucket, Rule: t.Rule, Before: before}
 	return &deletion.Record{Kind: deletion.Expire, Expiry: expiry}
 }
 
@@ -188,7 +190,7 @@ func (e *Enforcer) countTrims() {
 	if e.trimming.Streams == 0 {
 		return
 	}
-	i := slices.IndexFunc(e.trimmed, func(count event.RuleApplied) bool { return count.Rule == e.trimming.Rule })
+	i := slices.IndexFunc(e.trimmed, func(count fact.RuleApplied) bool { return count.Rule == e.trimming.Rule })
 	if i < 0 {
 		e.trimmed = append(e.trimmed, e.trimming)
 		return
@@ -200,7 +202,7 @@ func (e *Enforcer) countTrims() {
 // reportRounds reports what was trimmed by the retention policies whose rounds are over. A round also ends when its
 // policy is removed or set again, and when the replica stops leading.
 func (e *Enforcer) reportRounds(env *actor.Env, leads bool) {
-	e.trimmed = slices.DeleteFunc(e.trimmed, func(count event.RuleApplied) bool {
+	e.trimmed = slices.DeleteFunc(e.trimmed, func(count fact.RuleApplied) bool {
 		inRound := func(t task) bool { return !t.own && t.Rule == count.Rule && t.after.ID != "" }
 		if leads && slices.ContainsFunc(e.tasks, inRound) {
 			return false

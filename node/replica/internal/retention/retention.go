@@ -9,7 +9,9 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/fact"
 	"sierradb/core/segment"
+	"sierradb/core/status"
 	"sierradb/node/replica/internal/timekeeping"
 )
 
@@ -103,7 +105,7 @@ type Enforcer struct {
 	replica Replica
 
 	termState
-	trimmed []event.RuleApplied // by the policies whose rounds are not reported yet
+	trimmed []fact.RuleApplied // by the policies whose rounds are not reported yet
 }
 
 // termState is the part of an enforcer's state that ends with a term.
@@ -112,13 +114,13 @@ type termState struct {
 	rules     []event.Rule // of the log, as tasks has them
 	tasks     []task       // the one for the bucket's own streams, and one for each rule
 	sent      *event.Append
-	sentFor   task              // the first task as it is once sent is done
-	ruleEntry uint64            // the last one that this leader has proposed and that sets a rule
-	sealAt    actor.Instant     // before it, no seal is appended
-	appliedAt actor.Instant     // the same for the record that ends a round
-	clockAt   actor.Instant     // and for a record of the time
-	expiry    *event.Expired    // what sent does, if it lets events expire
-	trimming  event.RuleApplied // what sent does, if it trims for a retention policy
+	sentFor   task             // the first task as it is once sent is done
+	ruleEntry uint64           // the last one that this leader has proposed and that sets a rule
+	sealAt    actor.Instant    // before it, no seal is appended
+	appliedAt actor.Instant    // the same for the record that ends a round
+	clockAt   actor.Instant    // and for a record of the time
+	expiry    *fact.Expired    // what sent does, if it lets events expire
+	trimming  fact.RuleApplied // what sent does, if it trims for a retention policy
 }
 
 // task is how far a rule is applied.
@@ -189,7 +191,7 @@ func (e *Enforcer) Tick(env *actor.Env, term uint64, isLeader bool) {
 		return
 	}
 	i := slices.IndexFunc(e.tasks, func(t task) bool {
-		isDue := t.at <= env.Now || t.waits && now.Doubt == event.ClockTrusted
+		isDue := t.at <= env.Now || t.waits && now.Doubt == status.ClockTrusted
 		return isDue && (t.own || !e.o.IsPaused)
 	})
 	if i < 0 {
@@ -216,7 +218,7 @@ func (e *Enforcer) timeRecord(now *timekeeping.Time) deletion.Kind {
 	isStale := now.Earliest-e.replica.LastCommitTime() > e.o.ClockJump/clockRecords
 	idle := isStale && e.replica.IsOnlyVoter() && e.time.HasAgeRule()
 	switch {
-	case now.Doubt == event.ClockTrusted && (idle || now.Timeline.IsHeld()):
+	case now.Doubt == status.ClockTrusted && (idle || now.Timeline.IsHeld()):
 		return deletion.Clock
 	case idle:
 		return deletion.Hold
@@ -286,7 +288,7 @@ func (e *Enforcer) TakeAnswer(env *actor.Env, a *event.Append) {
 	} else {
 		e.countTrims()
 	}
-	e.trimming = event.RuleApplied{}
+	e.trimming = fact.RuleApplied{}
 	e.goOn()
 }
 

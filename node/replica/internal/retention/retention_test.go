@@ -9,17 +9,19 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/fact"
+	"sierradb/core/status"
 	"sierradb/node/replica/internal/timekeeping"
 )
 
 // roundHooks collect the reports of rounds.
 type roundHooks struct {
 	actor.NoHooks
-	rounds []event.RuleApplied
+	rounds []fact.RuleApplied
 }
 
-func (h *roundHooks) Observe(fact any) {
-	if round, ok := fact.(*event.RuleApplied); ok {
+func (h *roundHooks) Observe(observed any) {
+	if round, ok := observed.(*fact.RuleApplied); ok {
 		h.rounds = append(h.rounds, *round)
 	}
 }
@@ -115,7 +117,7 @@ func TestEnforce_ReportsEachRoundOnce(t *testing.T) {
 	b.run(env, e, nil)
 	b.streams[7].Last++
 	b.run(env, e, nil)
-	want := []event.RuleApplied{
+	want := []fact.RuleApplied{
 		{Rule: b.rule, Streams: 3 * trimmedMax, Events: 6 * trimmedMax}, {Rule: b.rule, Streams: 1, Events: 1},
 	}
 	if !slices.Equal(hooks.rounds, want) {
@@ -125,7 +127,7 @@ func TestEnforce_ReportsEachRoundOnce(t *testing.T) {
 
 func TestEnforce_ReportsARoundWhoseRuleIsRemoved(t *testing.T) {
 	rule, hooks := event.Rule{Prefix: "s-", MaxLength: 1}, new(roundHooks)
-	k := Enforcer{trimmed: []event.RuleApplied{{Rule: rule, Streams: 1, Events: 9}}}
+	k := Enforcer{trimmed: []fact.RuleApplied{{Rule: rule, Streams: 1, Events: 9}}}
 	k.follow([]event.Rule{rule})
 	k.tasks[1].after.ID = "s-7"
 	k.reportRounds(&actor.Env{Hooks: hooks}, true)
@@ -192,7 +194,7 @@ func (b *agingBucket) Expiry(_ string, millis int64) (deletion.Expiry, bool, err
 // A leader whose own clock is ahead must not let events expire early.
 func TestEnforce_AgeGoesByTheTimeOfTheVoters(t *testing.T) {
 	for _, rule := range []event.Rule{{Prefix: "s-", MaxAge: 1000}, {Prefix: "s-0000", Exact: true, MaxAge: 1000}} {
-		for doubt, want := range map[event.ClockDoubt]int64{event.ClockTrusted: 4000, event.ClocksDisagree: 0} {
+		for doubt, want := range map[status.ClockDoubt]int64{status.ClockTrusted: 4000, status.ClocksDisagree: 0} {
 			b := &agingBucket{bucket: newBucket(1), now: timekeeping.Time{Earliest: 5000, Latest: 6000, Doubt: doubt}}
 			b.rule = rule
 			e := NewEnforcer(b, b, b, Options{Partitions: 4, Every: actor.Second})

@@ -11,6 +11,8 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/fact"
+	"sierradb/core/status"
 	"sierradb/node/internal/timing"
 )
 
@@ -20,7 +22,7 @@ type Time struct {
 	// Without a Doubt, the true time lies between Earliest and Latest. So ages begin at Latest and end at Earliest. With
 	// one, Earliest is a time that has been reached, 0 if none is known, and Latest the highest that a voter shows.
 	Earliest, Latest int64
-	Doubt            event.ClockDoubt
+	Doubt            status.ClockDoubt
 	Timeline         deletion.Timeline // of the applied log
 }
 
@@ -88,10 +90,10 @@ type Keeper struct {
 	own      int64         // offset of this node's clock when it was last read, 0 before
 	steadyAt actor.Instant // reports count from then on
 
-	disagreeTicks int              // for which this replica has led while the voters did not agree
-	shown         event.ClockDoubt // what the operator was told
-	ahead         int64            // see event.BucketState.CommitsAhead
-	isAheadShown  bool             // the operator was told that commit times are ahead
+	disagreeTicks int               // for which this replica has led while the voters did not agree
+	shown         status.ClockDoubt // what the operator was told
+	ahead         int64             // see status.BucketState.CommitsAhead
+	isAheadShown  bool              // the operator was told that commit times are ahead
 }
 
 const (
@@ -113,15 +115,15 @@ func (k *Keeper) NoteSet(now actor.Instant, stored int64) { k.expected = stored 
 // IsCounting says whether the keeper counts the ticks for which the clocks have disagreed.
 func (k *Keeper) IsCounting() bool { return k.disagreeTicks > 0 && k.disagreeTicks < disagreeTicksMax }
 
-// Shown returns the doubt that the operator was told of, and [event.BucketState.CommitsAhead].
-func (k *Keeper) Shown() (doubt event.ClockDoubt, ahead int64) { return k.shown, k.ahead }
+// Shown returns the doubt that the operator was told of, and [status.BucketState.CommitsAhead].
+func (k *Keeper) Shown() (doubt status.ClockDoubt, ahead int64) { return k.shown, k.ahead }
 
 // Time returns the time of the bucket.
 func (k *Keeper) Time(env *actor.Env) Time {
 	g := k.replica.Group()
 	now := millis(env.Now)
 	wall := min(max(env.Wall, 0), event.TimestampMax)
-	if moved := wall - now - k.own; k.own != 0 && max(moved, -moved) > millis(event.ClockOffMax) {
+	if moved := wall - now - k.own; k.own != 0 && max(moved, -moved) > millis(status.ClockOffMax) {
 		// The machine may have been suspended: then what it has heard is old, and so are the reports on their way.
 		k.steadyAt = env.Now + 2*timing.RoundTripMax
 	}
@@ -133,16 +135,16 @@ func (k *Keeper) Time(env *actor.Env) Time {
 	} else if k.HasAgeRule() { // without one, a jump ahead deletes nothing
 		expected = max(expected, k.expected+now)
 		if wall-expected > k.o.Jump {
-			t.Doubt = event.ClockJumped
+			t.Doubt = status.ClockJumped
 		}
 	}
-	if t.Doubt == event.ClockTrusted && expected-t.Latest > k.o.Jump {
-		t.Doubt = event.ClockBehind
+	if t.Doubt == status.ClockTrusted && expected-t.Latest > k.o.Jump {
+		t.Doubt = status.ClockBehind
 	}
 	switch {
-	case t.Doubt == event.ClockTrusted && slices.Contains(g.Voters, g.Self):
+	case t.Doubt == status.ClockTrusted && slices.Contains(g.Voters, g.Self):
 		k.expected = t.Earliest - now
-	case t.Doubt != event.ClockTrusted && g.IsOnlyVoter:
+	case t.Doubt != status.ClockTrusted && g.IsOnlyVoter:
 		t.Earliest, k.expected = expected, expected-now
 	}
 	return t
@@ -157,7 +159,7 @@ func (k *Keeper) HasAgeRule() bool {
 // askVoters returns the lowest and the highest clock of a majority of the voters that agrees. If fewer than half of all
 // clocks are wrong, one of that majority is right. During a change of members, the old and the new voters count as one
 // group.
-func (k *Keeper) askVoters(env *actor.Env, g *Group, own int64) (earliest, latest int64, doubt event.ClockDoubt) {
+func (k *Keeper) askVoters(env *actor.Env, g *Group, own int64) (earliest, latest int64, doubt status.ClockDoubt) {
 	var room [8]int64
 	clocks, voters := room[:0], 0
 	for i, ids := range [...][]uint64{g.Voters, g.Outgoing} {
@@ -176,15 +178,15 @@ func (k *Keeper) askVoters(env *actor.Env, g *Group, own int64) (earliest, lates
 	slices.Sort(clocks)
 	others := voters / 2 // that a clock needs for a majority
 	for i := len(clocks) - 1; i >= others; i-- {
-		if clocks[i]-clocks[i-others] <= millis(event.ClockOffMax) {
-			return clocks[i-others], clocks[i], event.ClockTrusted
+		if clocks[i]-clocks[i-others] <= millis(status.ClockOffMax) {
+			return clocks[i-others], clocks[i], status.ClockTrusted
 		}
 	}
 	latest = own
 	if len(clocks) > others {
 		earliest, latest = clocks[len(clocks)-1-others], clocks[len(clocks)-1]
 	}
-	return earliest, latest, event.ClocksDisagree
+	return earliest, latest, status.ClocksDisagree
 }
 
 // Tick tells the operator when a leader ceases to trust the time, and when it does again. Followers read the time,
@@ -196,28 +198,28 @@ func (k *Keeper) Tick(env *actor.Env, isLeader, isAlone bool) {
 	}
 	t := k.Time(env)
 	k.disagreeTicks++
-	if t.Doubt != event.ClocksDisagree || !isLeader {
+	if t.Doubt != status.ClocksDisagree || !isLeader {
 		k.disagreeTicks = 0
 	}
 	if !isLeader && !isAlone {
-		k.shown, k.ahead = event.ClockTrusted, 0
+		k.shown, k.ahead = status.ClockTrusted, 0
 		k.isAheadShown = false
-		if t.Doubt != event.ClocksDisagree {
+		if t.Doubt != status.ClocksDisagree {
 			k.ahead = max(k.replica.LastCommitTime()-t.Latest, 0)
 		}
 		return
 	}
-	if t.Doubt == event.ClocksDisagree && k.disagreeTicks < disagreeTicksMax {
+	if t.Doubt == status.ClocksDisagree && k.disagreeTicks < disagreeTicksMax {
 		return
 	}
 	k.ahead = max(k.replica.LastCommitTime()-t.Latest, 0)
 	if t.Doubt != k.shown {
 		k.shown = t.Doubt
-		env.Hooks.Observe(&event.ClockDoubted{
+		env.Hooks.Observe(&fact.ClockDoubted{
 			Bucket: k.o.Bucket, Doubt: t.Doubt, Clock: env.Wall, Expected: max(t.Earliest, k.replica.LastCommitTime()),
 		})
 	}
-	if t.Doubt == event.ClockTrusted {
+	if t.Doubt == status.ClockTrusted {
 		k.reportAhead(env)
 	}
 }
@@ -225,9 +227,9 @@ func (k *Keeper) Tick(env *actor.Env, isLeader, isAlone bool) {
 // reportAhead tells the operator when commit times are ahead of a trusted clock, and when that has ended. The two
 // thresholds differ, so that the jitter of the clocks repeats no report.
 func (k *Keeper) reportAhead(env *actor.Env) {
-	isAhead := k.ahead > millis(event.ClockOffMax) || k.isAheadShown && k.ahead > 0
+	isAhead := k.ahead > millis(status.ClockOffMax) || k.isAheadShown && k.ahead > 0
 	if isAhead != k.isAheadShown {
 		k.isAheadShown = isAhead
-		env.Hooks.Observe(&event.CommitsAheadOfClock{Bucket: k.o.Bucket, Millis: k.ahead})
+		env.Hooks.Observe(&fact.CommitsAheadOfClock{Bucket: k.o.Bucket, Millis: k.ahead})
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/status"
 	"sierradb/node/internal/timing"
 )
 
@@ -39,7 +40,7 @@ func newKeeper(others ...int64) *Keeper {
 }
 
 func TestTime_OfSeveralVoters(t *testing.T) {
-	f := func(earliest, latest int64, doubt event.ClockDoubt, own int64, others ...int64) {
+	f := func(earliest, latest int64, doubt status.ClockDoubt, own int64, others ...int64) {
 		t.Helper()
 		k := newKeeper(others...)
 		got := k.Time(&actor.Env{Now: 2 * actor.Second, Wall: own})
@@ -47,27 +48,27 @@ func TestTime_OfSeveralVoters(t *testing.T) {
 			t.Errorf("own clock %d, others %v: %+v, want %d to %d, %s", own, others, got, earliest, latest, doubt)
 		}
 		later := &actor.Env{Now: 2*actor.Second + clockHeardMax, Wall: own + millis(clockHeardMax)}
-		if got := k.Time(later); got.Doubt != event.ClocksDisagree {
+		if got := k.Time(later); got.Doubt != status.ClocksDisagree {
 			t.Errorf("without further reports: %+v", got)
 		}
 	}
-	f(today-1, today, event.ClockTrusted, today, today-1, today-2)
-	f(today-1, today, event.ClockTrusted, today+year, today, today-1)
-	f(today-1, today, event.ClockTrusted, today-year, today, today-1)
-	f(today-4000, today, event.ClockTrusted, today-4000, today, unheard)
-	f(today, today, event.ClockTrusted, today+year, today+year, today, today, today)
-	f(0, today+year, event.ClocksDisagree, today+year, unheard, unheard)
-	f(today, today+year, event.ClocksDisagree, today+year, today, unheard)
-	f(today-year, today, event.ClocksDisagree, today, today-year)
-	f(today, today+year, event.ClocksDisagree, today+year, today+year, today, today)
-	f(today-year, today-year, event.ClockBehind, today-year, today-year, today)
+	f(today-1, today, status.ClockTrusted, today, today-1, today-2)
+	f(today-1, today, status.ClockTrusted, today+year, today, today-1)
+	f(today-1, today, status.ClockTrusted, today-year, today, today-1)
+	f(today-4000, today, status.ClockTrusted, today-4000, today, unheard)
+	f(today, today, status.ClockTrusted, today+year, today+year, today, today, today)
+	f(0, today+year, status.ClocksDisagree, today+year, unheard, unheard)
+	f(today, today+year, status.ClocksDisagree, today+year, today, unheard)
+	f(today-year, today, status.ClocksDisagree, today, today-year)
+	f(today, today+year, status.ClocksDisagree, today+year, today+year, today, today)
+	f(today-year, today-year, status.ClockBehind, today-year, today-year, today)
 }
 
 // A leader that was paused has only old reports, until the next ones arrive.
 func TestTick_PauseIsNoDisagreement(t *testing.T) {
 	k := newKeeper(today, today)
 	env := &actor.Env{Now: 2 * actor.Second, Wall: today, Hooks: actor.NoHooks{}}
-	tickAfter := func(d actor.Instant) event.ClockDoubt {
+	tickAfter := func(d actor.Instant) status.ClockDoubt {
 		env.Now += d
 		env.Wall += millis(d)
 		k.Tick(env, true, false)
@@ -75,13 +76,13 @@ func TestTick_PauseIsNoDisagreement(t *testing.T) {
 		return shown
 	}
 	tickAfter(timing.TickEvery)
-	if shown := tickAfter(12 * actor.Second); shown != event.ClockTrusted {
+	if shown := tickAfter(12 * actor.Second); shown != status.ClockTrusted {
 		t.Errorf("after the pause, the operator is told %s", shown)
 	}
 	for range disagreeTicksMax {
 		tickAfter(timing.TickEvery)
 	}
-	if shown := tickAfter(timing.TickEvery); shown != event.ClocksDisagree {
+	if shown := tickAfter(timing.TickEvery); shown != status.ClocksDisagree {
 		t.Errorf("without further reports, the operator is told %s", shown)
 	}
 }
@@ -92,13 +93,13 @@ func TestTime_AfterASuspendNeedsNewReports(t *testing.T) {
 	env := &actor.Env{Now: 2 * actor.Second, Wall: today}
 	k.Time(env)
 	env.Wall += day
-	if got := k.Time(env); got.Doubt != event.ClocksDisagree {
+	if got := k.Time(env); got.Doubt != status.ClocksDisagree {
 		t.Errorf("with the reports from before the suspend: %+v", got)
 	}
 	env.Now += 2 * timing.RoundTripMax
 	env.Wall += millis(2 * timing.RoundTripMax)
 	k.o.Clocks.Note(1, env.Wall, env.Now)
-	if got := k.Time(env); got.Doubt != event.ClockTrusted || got.Earliest != env.Wall {
+	if got := k.Time(env); got.Doubt != status.ClockTrusted || got.Earliest != env.Wall {
 		t.Errorf("with a new report: %+v, want the time %d", got, env.Wall)
 	}
 }

@@ -1,10 +1,11 @@
-package event
+package status
 
 import (
 	"errors"
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/core/placement"
 )
 
@@ -94,7 +95,7 @@ func (c *Cluster) View(nodes int) *placement.View {
 			}
 			there := &c.Nodes[m.Node].Buckets[b]
 			// A replica on a full disk still stores changes of members, and only moves can relieve it.
-			isFull := errors.Is(there.Err, ErrDiskFull)
+			isFull := errors.Is(there.Err, event.ErrDiskFull)
 			v.Buckets[b].Full = v.Buckets[b].Full || isFull
 			return there.Err != nil && !isFull || there.Absent || there.Voteless
 		})
@@ -115,7 +116,7 @@ func (c *Cluster) bookReplaced(v *placement.View, b int) {
 
 // Recovery says how a bucket went on that had lost its majority.
 type Recovery struct {
-	Bucket BucketID
+	Bucket event.BucketID
 	Node   int    // whose replica was the best
 	Events uint64 // that it has
 	// Reported is the most events that any node had reported of the bucket, a second before it was last heard or sooner.

@@ -1,4 +1,4 @@
-package event
+package status
 
 import (
 	"cmp"
@@ -9,12 +9,13 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/core/placement"
 )
 
 // BucketState says how a bucket is doing on one node.
 type BucketState struct {
-	Bucket BucketID
+	Bucket event.BucketID
 	// Err is why the bucket takes no appends, or none that need more space: ErrCorrupt or
 	// ErrUnavailable if it is not served at all, ErrReadOnly, ErrDiskFull. Nil: it takes them.
 	Err    error
@@ -88,11 +89,11 @@ func (b *BucketState) Name() string {
 	switch {
 	case b.Err == nil:
 		return "ok"
-	case errors.Is(b.Err, ErrDiskFull):
+	case errors.Is(b.Err, event.ErrDiskFull):
 		return "full"
-	case errors.Is(b.Err, ErrReadOnly):
+	case errors.Is(b.Err, event.ErrReadOnly):
 		return "read_only"
-	case errors.Is(b.Err, ErrCorrupt):
+	case errors.Is(b.Err, event.ErrCorrupt):
 		return "damaged"
 	}
 	return "unavailable"
@@ -228,7 +229,7 @@ func (c *Cluster) Lacks() string {
 		for i := range c.Nodes {
 			if n := &c.Nodes[i]; n.Condition == Up {
 				events = max(events, n.Buckets[b].Events)
-				if err := n.Buckets[b].Err; err != nil && (!errors.Is(err, ErrUnavailable) || c.Size() == 1) {
+				if err := n.Buckets[b].Err; err != nil && (!errors.Is(err, event.ErrUnavailable) || c.Size() == 1) {
 					broken++
 				}
 			}

@@ -1,4 +1,5 @@
-package event
+// Package lending has the messages by which sessions borrow memory from the budget of their node, and give it back.
+package lending
 
 import "sierradb/core/actor"
 
@@ -29,14 +30,4 @@ type Loan struct {
 
 	Recalled bool // others wait: give it back soon
 	Granted  int64
-}
-
-// MemoryState is how much memory is lent, in bytes.
-type MemoryState struct {
-	Budget  int64 // the most that is lent, but for one loan beyond it; 0: there is no limit
-	Lent    int64
-	Waiting int // sessions that wait for memory
-
-	Deletions    int64 // what trimmed streams and erased events take
-	DeletionsMax int64 // from here on no further stream is trimmed; 0: there is no limit
 }

@@ -1,17 +1,18 @@
-package event
+// Package fact has the facts that actors report to [actor.Hooks.Observe], from which come the log, the metrics and the
+// checks of the simulator. A fact is always passed as a pointer, and what it points to is valid only during the call.
+package fact
 
 import (
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/status"
 )
-
-// The facts that replicas pass to [actor.Hooks.Observe], always as pointers. What they point
-// to is valid only during the call.
 
 // Applied reports that an entry of a bucket's log became visible, either live or when recovery
 // indexed it.
 type Applied struct {
-	Bucket BucketID
+	Bucket event.BucketID
 	Index  uint64
 	Term   uint64
 	Kind   uint8 // segment.EntryKind
@@ -20,56 +21,56 @@ type Applied struct {
 
 // Reading reports how much of a bucket's log a start has read, now and then: it has to read a lot.
 type Reading struct {
-	Bucket BucketID
+	Bucket event.BucketID
 	Bytes  int64
 }
 
 // IndexUpgraded reports that an index file of an older release was rebuilt, and how many such files are left.
 type IndexUpgraded struct {
-	Bucket BucketID
+	Bucket event.BucketID
 	Left   int
 }
 
 // Skipped reports that recovery begins behind an entry that the index files have: all entries up to it are visible.
 type Skipped struct {
-	Bucket BucketID
+	Bucket event.BucketID
 	Last   uint64
 }
 
 // EntriesLost reports that recovery stepped over corrupt entries of a bucket's log. The next one
 // that is applied is Last+1.
 type EntriesLost struct {
-	Bucket      BucketID
+	Bucket      event.BucketID
 	First, Last uint64
 }
 
 // Repairing reports that a node reads a corrupt bucket, to repair it from the other nodes.
 type Repairing struct {
-	Bucket BucketID
+	Bucket event.BucketID
 	Bytes  int64 // that were read so far
 }
 
 // Repaired reports that some corruption of a bucket is gone, or why it is not.
 type Repaired struct {
-	Bucket BucketID
+	Bucket event.BucketID
 	What   string
 	Failed bool // the corruption is still there
 }
 
 // Reopened reports that a bucket is recovered once more: what was applied before is applied again.
 type Reopened struct {
-	Bucket  BucketID
+	Bucket  event.BucketID
 	Changed bool // since its files were repaired
 }
 
 // ReplicaMade reports that a node begins an empty replica of a bucket.
 type ReplicaMade struct {
-	Bucket BucketID
+	Bucket event.BucketID
 }
 
 // ReplicaDropped reports that a node has deleted its replica of a bucket, which the bucket's leader does without.
 type ReplicaDropped struct {
-	Bucket BucketID
+	Bucket event.BucketID
 	Err    error // why files are left
 }
 
@@ -77,7 +78,7 @@ type ReplicaDropped struct {
 type Parked struct {
 	Group  string
 	Events int
-	Last   Dealt
+	Last   event.Dealt
 }
 
 // ReasonsDropped reports that a group has parked events without their reasons, since the store is not of format 5.
@@ -85,23 +86,23 @@ type ReasonsDropped struct{ Group string }
 
 // ReplicaFailed reports that a replica of a bucket can't be made. It is tried again.
 type ReplicaFailed struct {
-	Bucket BucketID
+	Bucket event.BucketID
 	Err    error
 }
 
 // Forced reports that a replica goes on alone, since a majority of its bucket is gone for good.
 type Forced struct {
-	Bucket BucketID
+	Bucket event.BucketID
 	Last   uint64 // entry of its log: what was committed behind it is lost
 }
 
 // Regrouped reports that a replica has applied a change of members.
 type Regrouped struct {
-	Bucket  BucketID
+	Bucket  event.BucketID
 	Index   uint64 // of the entry
-	Voters  []Member
-	Leaving []Member // voters before a change that is not complete
-	Others  []Member // members without a vote
+	Voters  []event.Member
+	Leaving []event.Member // voters before a change that is not complete
+	Others  []event.Member // members without a vote
 }
 
 // Remapped reports that a node goes by a new map.
@@ -117,7 +118,7 @@ type MapUnsaved struct {
 
 // Leading reports that a replica has begun to lead its bucket.
 type Leading struct {
-	Bucket BucketID
+	Bucket event.BucketID
 	Term   uint64
 	First  uint64 // index of the first entry of the term
 	Reason string // why the leader changed, "" for a replica that is alone
@@ -134,7 +135,7 @@ type Forming struct {
 // Amnesia reports that a replica may have lost the last entries that it had confirmed to others, or that
 // this is over.
 type Amnesia struct {
-	Bucket     BucketID
+	Bucket     event.BucketID
 	Precaution bool // nothing shows a loss: the machine has restarted without an orderly stop
 	Over       bool
 	Known      bool // if Over: the replica has all entries that were committed. Else nobody could tell
@@ -150,14 +151,14 @@ type Waiting struct {
 
 // LossAccepted reports that an operator has ended that wait for a bucket.
 type LossAccepted struct {
-	Bucket  BucketID
+	Bucket  event.BucketID
 	Reason  string // of the wait
 	Mending bool   // the bucket is under repair, and its replica is not running yet
 }
 
 // Halted reports that a replica stopped for the rest of this process (rule S5).
 type Halted struct {
-	Bucket   BucketID
+	Bucket   event.BucketID
 	Reason   string
 	Replaced bool // another node has its place: no start will help
 }
@@ -187,14 +188,14 @@ type NodeReplaced struct {
 // Shortage reports that a bucket ran out of disk space or of file descriptors, or that it has
 // enough again.
 type Shortage struct {
-	Bucket BucketID
+	Bucket event.BucketID
 	Err    error // what there is too little of; nil: it is over
 	Alone  bool  // no other node has the bucket
 }
 
 // MemoryShort reports that sessions wait for memory, or that none has waited for a while.
 type MemoryShort struct {
-	MemoryState
+	status.MemoryState
 	Over bool
 }
 
@@ -215,7 +216,7 @@ type Unreadable struct {
 
 // CompactionFailed reports that deleted events could not be taken out of a file. It is tried again.
 type CompactionFailed struct {
-	Bucket BucketID
+	Bucket event.BucketID
 	Err    error
 }
 
@@ -230,7 +231,7 @@ type DeletionRecorded struct {
 	User, Command string
 	Stream        string // or the prefix of a policy
 	What          string
-	Committed     int64 // see [Deletion.Committed]
+	Committed     int64 // see [event.Deletion.Committed]
 }
 
 // MadeFinal reports that a user has sent EDELETED with BACKUP, after which no restore undoes the trims and expiries
@@ -240,12 +241,12 @@ type MadeFinal struct{ Position string }
 // Overruled reports that a user has set a retention policy, after which a wide policy deletes events that narrower ones
 // would keep.
 type Overruled struct {
-	Rule     Rule
-	Narrower []Rule
+	Rule     event.Rule
+	Narrower []event.Rule
 }
 
 // PrefixIsStream reports that a user has set a retention policy whose prefix is the id of a stream.
-type PrefixIsStream struct{ Rule Rule }
+type PrefixIsStream struct{ Rule event.Rule }
 
 // StreamTrimmed reports that a client of this node has trimmed a stream.
 type StreamTrimmed struct {
@@ -255,15 +256,15 @@ type StreamTrimmed struct {
 // RuleApplied reports what a retention policy has trimmed in a bucket in one round, or until it was changed or the
 // leader was. Events that expire by a prefix are not counted here: see [Expired] and [Compacted].
 type RuleApplied struct {
-	Bucket          BucketID
-	Rule            Rule
+	Bucket          event.BucketID
+	Rule            event.Rule
 	Streams, Events uint64
 	Committed       int64 // the commit time of the first of these trims
 }
 
 // Compacted reports that the content of deleted events of clients has left a segment of this node.
 type Compacted struct {
-	Bucket  BucketID
+	Bucket  event.BucketID
 	Segment uint64
 	Events  uint64
 }

@@ -1,9 +1,10 @@
-package event
+package status
 
 import (
 	"errors"
 	"fmt"
 
+	"sierradb/core/event"
 	"sierradb/core/placement"
 )
 
@@ -45,7 +46,7 @@ func (c *Cluster) isBlockedByFullDisks(bucket int) bool {
 		voters++
 		if m.Node < len(c.Nodes) && c.Nodes[m.Node].Condition == Up {
 			there := &c.Nodes[m.Node].Buckets[bucket]
-			if errors.Is(there.Err, ErrDiskFull) && there.LastIndex < leader.LastIndex {
+			if errors.Is(there.Err, event.ErrDiskFull) && there.LastIndex < leader.LastIndex {
 				stuck++
 			}
 		}

@@ -1,8 +1,10 @@
-package event
+package status
 
 import (
 	"strings"
 	"testing"
+
+	"sierradb/core/event"
 )
 
 func TestCluster_FullDisks(t *testing.T) {
@@ -14,7 +16,7 @@ func TestCluster_FullDisks(t *testing.T) {
 		}
 	}
 	for node := range 3 {
-		c.Nodes[node].Buckets[0].Err = ErrDiskFull
+		c.Nodes[node].Buckets[0].Err = event.ErrDiskFull
 	}
 	if b := c.View(4).Buckets[0]; b.Weak || !b.Full {
 		t.Errorf("full disks must be known, and must not keep replicas from moving: %+v", b)

@@ -1,4 +1,4 @@
-package event
+package status
 
 import (
 	"slices"
@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
 )
 
 // The kinds of event between sessions and the [Reporter].
@@ -60,7 +61,7 @@ func (c *Client) IsConsumer() bool { return len(c.Subscriptions)+len(c.Pulled.So
 
 // Progress says how far a consumer is.
 type Progress struct {
-	Sources []Source
+	Sources []event.Source
 	Next    []uint64 // by source: the version or sequence that is delivered next
 	Unacked uint64   // events that were delivered and wait for their acknowledgement, or for the request of the next page
 
@@ -92,22 +93,3 @@ func (f *ClientFilter) Matches(c *Client) bool {
 	return c.ID != f.NotID && (f.ID == 0 || f.ID == c.ID) && (f.Address == "" || f.Address == c.Address) &&
 		(f.User == "" || f.User == c.User || slices.Contains(c.EarlierUsers, f.User))
 }
-
-// Served is the fact that a command was answered. It is valid during Observe only.
-type Served struct {
-	Command string // as its module calls it; "" if there is no such command
-	Code    string // of the error, "" without one
-	Took    actor.Instant
-}
-
-// LoginRefused is the fact that a client gave a wrong name or password.
-type LoginRefused struct {
-	User    string // "" if there is no such user: the name might be a password
-	Address string
-}
-
-// ClientKilled is the fact that one client has closed the connection of another.
-type ClientKilled struct{ Client, By *Client }
-
-// ClientsDenied is the fact that a node serves no clients because of Err, or does so again if that is nil.
-type ClientsDenied struct{ Err error }

@@ -1,10 +1,11 @@
-package event
+package status
 
 import (
 	"slices"
 	"strings"
 	"testing"
 
+	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/sim/mutants"
 )
@@ -77,7 +78,7 @@ func TestCluster_View(t *testing.T) {
 		"is not known":   func(c *Cluster) { c.Nodes = c.Nodes[:2] },
 		"has no copy":    func(c *Cluster) { c.Nodes[2].Buckets[0].Absent = true },
 		"has a new disk": func(c *Cluster) { c.Nodes[2].Buckets[0].Voteless = true },
-		"has halted":     func(c *Cluster) { c.Nodes[2].Buckets[0].Err = ErrReadOnly },
+		"has halted":     func(c *Cluster) { c.Nodes[2].Buckets[0].Err = event.ErrReadOnly },
 	} {
 		c := fourNodes()
 		change(c)
