@@ -15,7 +15,7 @@ import (
 	"sierradb/node"
 )
 
-// TestReadModels in cmd/sierradb/e2e has the cases that need a database driver.
+// TestReadModels in cmd/sierradb/e2e/clients has the cases that need a database driver.
 
 func ExampleNewReadModel() {
 	db, ctx, stop := exampleClient()

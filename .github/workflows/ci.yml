@@ -84,7 +84,7 @@ jobs:
         with:
           node-version: 20
       - run: go test ./client/clienttest
-      - run: go test -run '^Test(InRoot_|OS_LockAndOtherProcess|EverySystem)' ./vfs ./cmd/sierradb/e2e
+      - run: go test -run '^Test(InRoot_|OS_LockAndOtherProcess|EverySystem)' ./vfs ./cmd/sierradb/e2e/smoke
       - run: go install ./cmd/sierradb
       - name: The fixture for Python
         run: |

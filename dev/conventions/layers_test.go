@@ -82,7 +82,8 @@ var layers = []struct {
 	}},
 	{"programs for developers", []string{
 		"dev/bench/internal/bulk dev/chaos/internal/strace",
-		"dev/chaos/internal/replay",
+		"dev/chaos/internal/replay client/examples/saga",
+		"cmd/sierradb/e2e",
 		"dev/... cmd/sierradb/e2e/... examples/... client/examples/...",
 	}},
 }
@@ -121,14 +122,15 @@ var dependencies = []dependency{
 	{path: "github.com/pelletier/go-toml/v2", folders: []string{"cmd/sierradb/cli", "cmd/sierradb/internal/setup"}},
 	{path: "github.com/KimMachineGun/automemlimit", folders: []string{"cmd/sierradb/cli"}},
 	{path: "github.com/coreos/go-systemd/v22", folders: []string{"cmd/sierradb/cli"}},
-	{path: "github.com/minio/minio-go/v7", folders: []string{"cmd/sierradb/internal/objectstore", "cmd/sierradb/e2e"}},
+	{path: "github.com/minio/minio-go/v7", folders: []string{"cmd/sierradb/internal/objectstore",
+		"cmd/sierradb/e2e/..."}},
 	{path: "github.com/prometheus/client_golang", folders: []string{"node/web"}},
 	{path: "golang.org/x/sync", folders: []string{"node/internal/runner", "cmd/sierradb/internal/tools"}},
 	{path: "golang.org/x/sys", folders: []string{"vfs", "node/internal/loop", "dev/bench",
 		"cmd/sierradb/internal/hugepages"}},
 	{path: "pgregory.net/rapid", folders: []string{"sim/...", "internal/testkit/..."}, tests: true},
 	{path: "github.com/anishathalye/porcupine", folders: []string{"sim/..."}, tests: true},
-	{path: "github.com/redis/go-redis/v9", folders: []string{"cmd/sierradb/e2e"}},
+	{path: "github.com/redis/go-redis/v9", folders: []string{"cmd/sierradb/e2e/..."}},
 }
 
 // linesMax is the largest number of lines of a Go file.

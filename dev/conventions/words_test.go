@@ -34,7 +34,7 @@ var replacedWords = []replacedWord{
 	{forms: forms("errands?"), use: "request"},
 	{forms: forms("(un)?stamp(s|ed|ing)?"), use: "commit time"},
 	{forms: forms("shells?"), use: "tombstone", except: []string{
-		"cmd/sierradb/e2e", "cmd/sierradb/internal/datadir", "cmd/simrun"}},
+		"cmd/sierradb/e2e/...", "cmd/sierradb/internal/datadir", "cmd/simrun"}},
 	{forms: forms("guests?"), use: "read server"},
 	{forms: forms("wish(es|ed)?"), use: "change request"},
 }

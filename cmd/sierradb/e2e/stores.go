@@ -1,0 +1,60 @@
+package e2e
+
+import (
+	"archive/zip"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"sierradb/client"
+)
+
+// StoreContents is all that clients can read of a store of testdata/stores.
+type StoreContents struct {
+	Events   [][]client.Event // by partition
+	Streams  []client.ListedStream
+	First    map[string]uint64 // the first version that is kept, by stream
+	Rules    []client.ListedPolicy
+	Tagged   map[string][]uuid.UUID // the events that a filter finds, by tag
+	Group    *GroupContents
+	Exact    []client.ListedPolicy // the retention policies for single streams
+	Filtered []client.Group        // the groups whose filters need format 6
+	// Position is one that the release gave to a consumer of all events, and Behind the number of events after it.
+	Position string
+	Behind   int
+}
+
+type GroupContents struct {
+	Lag     uint64
+	Parked  []client.Event
+	Reasons []string // of the parked events that have one, each after its cause
+}
+
+func UnpackStore(t *testing.T, name string) (dir string, want StoreContents) {
+	t.Helper()
+	archive, err := zip.OpenReader("../testdata/stores/" + name + ".zip")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Close()
+	dir = t.TempDir()
+	text, err := fs.ReadFile(archive, "contents.json")
+	if err := errors.Join(err, json.Unmarshal(text, &want), os.CopyFS(dir, archive)); err != nil {
+		t.Fatal(err)
+	}
+	dir = filepath.Join(dir, "data")
+	// The port of the node that was removed may belong to anybody by now.
+	if peers, err := os.ReadFile(filepath.Join(dir, "peers.json")); err == nil {
+		peers = regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAll(peers, []byte(FreeAddr(t)))
+		if err := os.WriteFile(filepath.Join(dir, "peers.json"), peers, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir, want
+}
