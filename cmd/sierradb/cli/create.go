@@ -222,11 +222,7 @@ func (r *creation) compareEnds(fs vfs.FS, id core.Identity, own completeness.Dir
 	}
 	r.oldFactor = completeness.Factor(old)
 	err = completeness.Prove(fs, id, own, old)
-	r.isProved = err == nil && completeness.AreExact(old)
-	if err == nil && !r.isProved {
-		r.log.Warn("release 0.9.0 has printed the ends, so they can't show that the last deletions are missing if the " +
-			"source of the restore was a restored store or a former leader: for an exact proof, print ends with this release")
-	}
+	r.isProved = err == nil
 	if err == nil && r.c.Keep.Paused { // no record says whether a client or a policy has trimmed
 		r.log.Warn("the proof leaves out the trims that a retention policy would repeat, but keep.paused holds the " +
 			"policies back: if clients have trimmed streams of a policy just before the old nodes stopped, trim them again")

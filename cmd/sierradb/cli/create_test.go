@@ -126,8 +126,8 @@ func TestCreateCluster_GuardsARestore(t *testing.T) {
 	}
 }
 
-// The ends of release 0.9.0 have no checksum. They are accepted, but a missing erasure can pass them.
-func TestCreateCluster_ClaimsNoExactProofFromOlderEnds(t *testing.T) {
+// A log that has grown by other entries must not pass for one that has the erasure.
+func TestCreateCluster_FindsAMissingErasureInALongerLog(t *testing.T) {
 	inCluster(t)
 	appendTo(t, "old", 2)
 	wantRun(t, cmdline.ExitOK, "", "restore", "old", "started")
@@ -138,13 +138,7 @@ func TestCreateCluster_ClaimsNoExactProofFromOlderEnds(t *testing.T) {
 	wantRun(t, cmdline.ExitOK, "", "restore", "started", "new")
 	ends := wantRun(t, cmdline.ExitOK, "last_change_crc", "stats", "--ends", "--dir", "old").stdout
 	save(t, "ends", ends)
-	save(t, "released", strings.ReplaceAll(ends, "last_change_crc", "unknown"))
-
 	wantRun(t, cmdline.ExitError, "lacks a deletion", "create-cluster", "--dir", "new", "--ends", "ends")
-	got := wantRun(t, cmdline.ExitOK, "is node 0", "create-cluster", "--dir", "new", "--ends", "released")
-	if strings.Contains(got.stdout, "has every event") || !strings.Contains(got.stderr, "for an exact proof") {
-		t.Errorf("got %+v", got)
-	}
 }
 
 // An undo changes no checksum. It must pass the proof, which must not claim the deletions then.
@@ -255,7 +249,7 @@ func TestCreateCluster_KeepsTheReplicationFactor(t *testing.T) {
 	wantRun(t, cmdline.ExitOK, "", "create-cluster", "--dir", "old", "--set", "replication.factor=5")
 	ends := wantRun(t, cmdline.ExitOK, `"replication_factor":5`, "stats", "--ends", "--dir", "old").stdout
 	save(t, "ends", ends)
-	save(t, "released", strings.Replace(ends, `"replication_factor":5`, `"unknown":5`, 1))
+	save(t, "no-factor", strings.Replace(ends, `"replication_factor":5`, `"unknown":5`, 1))
 	for dir, c := range map[string]struct {
 		flags           []string
 		factor, warning string
@@ -263,7 +257,7 @@ func TestCreateCluster_KeepsTheReplicationFactor(t *testing.T) {
 		"kept":    {[]string{"--ends", "ends"}, "5", ""},
 		"same":    {[]string{"--ends", "ends", "--set", "replication.factor=5"}, "5", ""},
 		"lowered": {[]string{"--ends", "ends", "--set", "replication.factor=3"}, "3", "ECLUSTER FACTOR 5"},
-		"unknown": {[]string{"--ends", "released"}, "3", ""},
+		"unknown": {[]string{"--ends", "no-factor"}, "3", ""},
 	} {
 		wantRun(t, cmdline.ExitOK, "", "restore", "old", dir)
 		got := wantRun(t, cmdline.ExitOK, c.warning, append([]string{"create-cluster", "--dir", dir}, c.flags...)...)

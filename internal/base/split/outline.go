@@ -121,12 +121,6 @@ func (o Outline) Has(index uint64, crc uint32) (bool, error) {
 	return m.Index == index && m.CRC == crc, err
 }
 
-// LastIndex returns the index of the last entry that the old log had.
-func (o Outline) LastIndex() (uint64, error) {
-	m, err := o.search(func(Frame) bool { return false })
-	return m.Index, err
-}
-
 // A match is the last frame that a search accepts. The frame is zero if there is none.
 type match struct {
 	Frame

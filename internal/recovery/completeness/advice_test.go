@@ -26,19 +26,3 @@ func TestParse_NamesBothLines(t *testing.T) {
 		}
 	}
 }
-
-// A log without a change needs no checksum. Incomplete ends prove nothing at all.
-func TestAreExact(t *testing.T) {
-	for _, c := range []struct {
-		change uint64
-		crc    uint32
-		voters []uint32
-		want   bool
-	}{{0, 0, []uint32{0}, true}, {1, 7, []uint32{0}, true}, {1, 0, []uint32{0}, false}, {1, 7, []uint32{0, 1}, false}} {
-		d := dir(0, 1, 1, 1, c.voters)
-		d.Replicas[0].LastChange, d.Replicas[0].LastChangeCRC = c.change, c.crc
-		if AreExact([]Directory{d}) != c.want {
-			t.Errorf("%+v: got %t", c, !c.want)
-		}
-	}
-}

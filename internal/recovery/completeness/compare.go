@@ -72,9 +72,7 @@ func bestReplicas(old []Directory) ([]Replica, error) {
 	for _, d := range old {
 		for _, r := range d.Replicas {
 			b := &best[r.Bucket]
-			// Of two equal logs, the one with a checksum counts: during an upgrade, some nodes print none.
-			order := cmp.Or(cmp.Compare(r.Term, b.Term), cmp.Compare(r.Index, b.Index))
-			if order > 0 || order == 0 && !b.isExact() {
+			if cmp.Or(cmp.Compare(r.Term, b.Term), cmp.Compare(r.Index, b.Index)) >= 0 {
 				*b = r
 			}
 			present[r.Bucket] = append(present[r.Bucket], d.Node)

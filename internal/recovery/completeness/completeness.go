@@ -43,14 +43,10 @@ type Replica struct {
 	Voters [][]uint32     `json:"voters"` // see [replica.VoterSets]
 	// Next has the sequence of the next event of each partition that has events.
 	Next map[event.PartitionID]event.Sequence `json:"next_sequences"`
-	// LastChange is the last entry that a client would miss, and LastChangeCRC the checksum of its frame. Release 0.9.0
-	// prints no checksum, and takes the trims of retention policies for changes.
+	// LastChange is the last entry that a client would miss, and LastChangeCRC the checksum of its frame.
 	LastChange    uint64 `json:"last_change"`
 	LastChangeCRC uint32 `json:"last_change_crc,omitempty"`
 }
-
-// isExact reports whether the last change is named by its checksum.
-func (r *Replica) isExact() bool { return r.LastChangeCRC != 0 }
 
 // Read returns the ends of a directory that no server uses. fs must show what its journal holds.
 func Read(fs vfs.FS, id core.Identity) (Directory, error) {

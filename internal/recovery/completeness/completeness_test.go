@@ -56,23 +56,6 @@ func TestCompareEvents(t *testing.T) {
 	}
 }
 
-// Release 0.9.0 prints no checksum, and takes the trim of a retention policy for the last change.
-func TestBestReplicas_EndsOfTwoReleases(t *testing.T) {
-	older, newer := dir(0, 1, 9, 5), dir(1, 1, 9, 5)
-	older.Replicas[0].LastChange = 9
-	newer.Replicas[0].LastChange = 7
-	newer.Replicas[0].LastChangeCRC = 1234
-	for _, old := range [][]Directory{{older, newer}, {newer, older}} {
-		if best, err := bestReplicas(old); err != nil || best[0].LastChange != 7 {
-			t.Errorf("with node %d first: got %+v, %v", old[0].Node, best, err)
-		}
-	}
-	older.Replicas[0].Index++
-	if best, err := bestReplicas([]Directory{older, newer}); err != nil || best[0].LastChange != 9 {
-		t.Errorf("the longer log does not count: got %+v, %v", best, err)
-	}
-}
-
 func TestParse(t *testing.T) {
 	line := func(d Directory) string {
 		text, _ := json.Marshal(d)
@@ -150,8 +133,8 @@ func TestCompareUndos(t *testing.T) {
 	if err := compareUndos(&Directory{Cluster: undoneAgain.Cluster, Buckets: 4}, old); !errors.Is(err, ErrUndone) {
 		t.Errorf("a second undo: %v", err)
 	}
-	if err := compareUndos(&Directory{Cluster: fresh.Cluster, Buckets: 8}, old); err != nil {
-		t.Errorf("a split by release 0.9.0: %v", err)
+	if err := compareUndos(&Directory{Cluster: fresh.Cluster, Buckets: 8}, old); err == nil {
+		t.Error("a split that has no revision passes for one with the undo")
 	}
 	if err := compareUndos(&Directory{Cluster: fresh.Cluster, Buckets: 4}, old); err == nil || errors.Is(err, ErrUndone) {
 		t.Errorf("the directory from before the undo: %v", err)

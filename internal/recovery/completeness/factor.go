@@ -36,7 +36,7 @@ func (d *Directory) readFactor(fs vfs.FS, id core.Identity) error {
 }
 
 // Factor returns the replication factor of the old cluster, from the newest placement map that any of its nodes has. It
-// returns 0 if the ends have none, like those of a single server or of release 0.9.0. old is a result of [Parse].
+// returns 0 if the ends have none, like those of a single server. old is a result of [Parse].
 func Factor(old []Directory) int {
 	return slices.MaxFunc(old, func(a, b Directory) int {
 		return cmp.Or(cmp.Compare(a.Map, b.Map), cmp.Compare(a.Factor, b.Factor))

@@ -3,11 +3,9 @@ package completeness
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"sierradb/core"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 	"sierradb/internal/recovery/inspect"
 	"sierradb/vfs"
 )
@@ -32,7 +30,7 @@ func Prove(fs vfs.FS, id core.Identity, restored Directory, old []Directory) err
 	for _, r := range best {
 		var has bool
 		if restored.Buckets == old[0].Buckets {
-			has, err = logHas(fs, id, &old[0], &r)
+			has, err = logHas(fs, id, &r)
 		} else {
 			has, err = outlineHas(fs, id, &old[0], &r)
 		}
@@ -40,7 +38,8 @@ func Prove(fs vfs.FS, id core.Identity, restored Directory, old []Directory) err
 			return err
 		}
 		if !has {
-			return lackingChangeError(&r)
+			return fmt.Errorf("the database lacks a deletion, or another change of a client, that the old nodes have in "+
+				"bucket %d. %s", r.Bucket, repeatAdvice)
 		}
 	}
 	return compareUndos(&restored, &old[0])
@@ -53,45 +52,18 @@ func compareUndos(restored, old *Directory) error {
 		return nil
 	case revision != "":
 		return ErrUndone
-	case restored.Buckets != old.Buckets && !core.HasRevisionMark(restored.Cluster):
-		return nil // an older release has made the split, and has dropped the revision
 	}
 	return errors.New("the database lacks an undo that the old nodes have had, so it lacks the events which that has " +
 		"brought back. Its source is from before the undo: restore from the old nodes' own archive or directories")
 }
 
-// AreExact reports whether [Prove] compares histories with these ends. With those of release 0.9.0 it compares indexes,
-// which the entries of another history can satisfy. old is a result of [Parse].
-func AreExact(old []Directory) bool {
-	best, err := bestReplicas(old)
-	return err == nil && !slices.ContainsFunc(best, func(r Replica) bool { return r.LastChange > 0 && !r.isExact() })
-}
-
-func lackingChangeError(r *Replica) error {
-	advice := repeatAdvice
-	if !r.isExact() {
-		advice = "But release 0.9.0 has printed these ends, and it also counts the trims of retention policies: print " +
-			"them again with this release, and repeat this command. If it still fails, follow the advice that it gives then"
-	}
-	return fmt.Errorf("the database lacks a deletion, or another change of a client, that the old nodes have in "+
-		"bucket %d. %s", r.Bucket, advice)
-}
-
 // logHas reports whether a store with the same buckets has the last change of an old log.
-func logHas(fs vfs.FS, id core.Identity, old *Directory, r *Replica) (bool, error) {
+func logHas(fs vfs.FS, id core.Identity, r *Replica) (bool, error) {
 	if r.LastChange == 0 {
 		return true, nil
 	}
-	if r.LastChangeCRC != 0 {
-		crc, _, err := inspect.FrameCRC(fs, id, r.Bucket, r.LastChange)
-		return crc == r.LastChangeCRC, err
-	}
-	// Without a checksum, at least those entries don't count that the store has got since it was restored.
-	isRestored := id.Cluster != old.Cluster && id.RestoredAt() > 0
-	reached, err := inspect.FindLast(fs, id, r.Bucket, func(f *segment.Frame) bool {
-		return !isRestored || f.Entry.Term <= id.RestoredAt()
-	})
-	return reached >= r.LastChange, err
+	crc, found, err := inspect.FrameCRC(fs, id, r.Bucket, r.LastChange)
+	return found && crc == r.LastChangeCRC, err
 }
 
 // outlineHas reports whether the source of a split had the last change of an old log.
@@ -102,9 +74,8 @@ func outlineHas(fs vfs.FS, id core.Identity, old *Directory, r *Replica) (bool, 
 		return false, err
 	case ancestor.Buckets == 0:
 		return false, ErrOnlyEvents
-	case r.LastChangeCRC != 0:
-		return outline.Has(r.LastChange, r.LastChangeCRC)
+	case r.LastChange == 0:
+		return true, nil
 	}
-	reached, err := outline.LastIndex()
-	return reached >= r.LastChange, err
+	return outline.Has(r.LastChange, r.LastChangeCRC)
 }

@@ -293,15 +293,6 @@ func restore(t *testing.T, from *vfs.Mem, buckets, starts int) store {
 	return readStore(t, fs)
 }
 
-// withoutChecksums returns the ends as release 0.9.0 prints them.
-func withoutChecksums(d Directory) Directory {
-	d.Replicas = slices.Clone(d.Replicas)
-	for i := range d.Replicas {
-		d.Replicas[i].LastChangeCRC = 0
-	}
-	return d
-}
-
 // countMissed returns how many events and other changes some steps have, without the trims that are repeated.
 func countMissed(steps []*moment, isRepeated func(deletion.First, int64) bool) (events, changes int) {
 	for _, m := range steps {
@@ -344,8 +335,7 @@ func TestProve_Model(t *testing.T) {
 				events, changes := countMissed(moments[i+1:j+1], moments[j].repeats)
 				proofs := []error{restored.prove(olds[j].ends)}
 				if !isSibling {
-					proofs = append(proofs, restored.prove(withoutChecksums(olds[j].ends)), olds[i].prove(olds[j].ends),
-						olds[i].prove(withoutChecksums(olds[j].ends)))
+					proofs = append(proofs, olds[i].prove(olds[j].ends))
 				}
 				for n, err := range proofs {
 					want := "<nil>"
@@ -419,27 +409,21 @@ func TestProve_EndsOfTheDirectoryItself(t *testing.T) {
 	s := newScript(t, 1)
 	s.step(1)
 	once := restore(t, s.now().fs, buckets, 2)
-	own := withoutChecksums(once.ends)
-	for i := range own.Replicas {
-		own.Replicas[i].LastChange = own.Replicas[i].Index
-	}
+	own := once.ends
 	must(t, once.prove(own), restore(t, once.fs, buckets, 1).prove(own), restore(t, once.fs, 2*buckets, 1).prove(own))
-	must(t, readStore(t, s.now().fs).prove(withoutChecksums(once.ends)))
+	must(t, readStore(t, s.now().fs).prove(own))
 }
 
-// Release 0.9.0 takes the trim of a retention policy for a change. A further restore would lack such a trim again.
-func TestProve_AdvisesToPrintOlderEndsAgain(t *testing.T) {
+// A missing checksum is 0, and so is that of a frame which the restored log lacks.
+func TestProve_EndsWithoutAChecksum(t *testing.T) {
 	s := newScript(t, 1)
 	s.step(1)
 	restored := restore(t, s.now().fs, buckets, 0)
 	s.record(0, deletion.Record{Kind: deletion.Erase})
 	old := readStore(t, s.now().fs).ends
-	for want, err := range map[string]error{
-		repeatAdvice: restored.prove(old), "print them again with this release": restored.prove(withoutChecksums(old)),
-	} {
-		if !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("got %v, want %q", err, want)
-		}
+	old.Replicas[0].LastChangeCRC = 0
+	if err := restored.prove(old); !strings.Contains(fmt.Sprint(err), repeatAdvice) {
+		t.Errorf("got %v, want %q", err, repeatAdvice)
 	}
 }
 
