@@ -41,8 +41,6 @@ spec:
   # There is no replicas, because each apply would undo kubectl scale.
   podManagementPolicy: Parallel # A new cluster waits for all of its nodes.
   # A rolling update would stop a pod while another one is down, so kubernetes-update restarts them.
-  # Don't add "rollingUpdate: null". Without it, Kubernetes refuses this for a set that still has rolling updates. Such
-  # a set was applied with replicas, and would shrink to one pod: see docs/operating/older-releases.md.
   updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {app: sierradb}
@@ -86,7 +84,6 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
-            # Not SIERRADB_: an older image refuses such a variable if it does not know it.
             - {name: SIERRA_NODE_JOIN_BEYOND_COUNT, value: "true"}
             - name: SIERRA_NODE_ZONE # Kubernetes 1.35 copies this label from the machine. Without it, the value is empty.
               valueFrom:

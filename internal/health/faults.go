@@ -50,11 +50,9 @@ func All(v resp3.Value, list string, well func(resp3.Value) bool) bool {
 	return !slices.ContainsFunc(ListIn(v, list), func(e resp3.Value) bool { return !well(e) })
 }
 
-// IsRecent reports whether all replicas have what was committed a moment ago, and are where they should be. Older
-// nodes don't say the latter, and move nothing.
+// IsRecent reports whether all replicas have what was committed a moment ago, and are where they should be.
 func IsRecent(state resp3.Value) bool {
-	settled, said := state.Get("settled")
-	return (!said || settled.Int == 1) && All(state, "buckets", func(b resp3.Value) bool {
+	return NumberIn(state, "settled") == 1 && All(state, "buckets", func(b resp3.Value) bool {
 		return All(b, "replicas", func(r resp3.Value) bool {
 			entries, _ := r.Get("entries_behind")
 			return !entries.IsNull() && (entries.Int == 0 || NumberIn(r, "behind_ms") < BehindMax.Milliseconds())
@@ -145,18 +143,15 @@ func ArchiveFails(state resp3.Value) bool {
 	return hasError || condition != "" && condition != status.ArchiveOK
 }
 
-// ArchiveOf returns what a node says about its archive. Older nodes name no condition.
+// ArchiveOf returns what a node says about its archive. A node without an archive names no condition.
 func ArchiveOf(state resp3.Value) (_ status.ArchiveCondition, hasError bool) {
 	backup, _ := state.Get("backup")
 	failure, said := backup.Get("error")
 	return status.ArchiveCondition(TextIn(backup, "state")), said && !failure.IsNull()
 }
 
-// TrustsClock reports whether the leader of a bucket knows the time. Older nodes don't say that.
-func TrustsClock(bucket resp3.Value) bool {
-	clock, said := bucket.Get("clock")
-	return !said || clock.Text() == "ok"
-}
+// TrustsClock reports whether the leader of a bucket knows the time.
+func TrustsClock(bucket resp3.Value) bool { return HasText(bucket, "clock", "ok") }
 
 // IsDrained reports whether nothing counts on a node any more, so that it need not be up.
 func IsDrained(node resp3.Value) bool { return HasText(node, "role", "drained") }
@@ -167,7 +162,7 @@ func hasCorruptRanges(node resp3.Value) bool {
 	return ok && !corruptRanges.IsNull() && corruptRanges.Int > 0
 }
 
-// Exceeds reports whether a time that is known is longer than most. Older nodes don't tell all.
+// Exceeds reports whether a time that is known is longer than most.
 func Exceeds(v resp3.Value, field string, most time.Duration) bool {
 	got, ok := v.Get(field)
 	return ok && !got.IsNull() && time.Duration(got.Int)*time.Millisecond > most

@@ -45,7 +45,6 @@ var gapTexts = []struct {
 	text  string
 }{
 	{status.ReadersDown, "the readers of %s are not known, because of an outage or a lost connection"},
-	{status.ReadersOlder, "the readers of %s are not known, because a release before 0.9.0 runs there"},
 	{status.ReadersLate, "the readers of %s are not known, because no answer came in time"},
 	{status.ReadersCut, "only the worst readers of %s are listed"},
 	{status.ReadersUnmeasured, "the lags at %s may be too low, because a bucket did not answer"},

@@ -185,13 +185,6 @@ type consumersPage struct {
 	From      uint64
 	Limits    access.Streams
 	Consumers consumerList
-	Older     []olderNode
-}
-
-// An olderNode lists its readers only on its own page Cluster.
-type olderNode struct {
-	Index   int64
-	Address string
 }
 
 func parseConsumers(q *query) page {
@@ -211,28 +204,6 @@ func (p *consumersPage) load(ctx context.Context, v *visit) error {
 	if err != nil {
 		return err
 	}
-	p.Limits, p.Older = v.limits(), nil
-	for _, n := range field(g.state, "nodes").Elems {
-		isOlder := health.HasText(n, "state", "up") && field(n, "protocol").Int < listsReaders
-		if address := textOf(n, "address"); user.Admin && isOlder && address != "" {
-			p.Older = append(p.Older, olderNode{field(n, "node").Int, address})
-		}
-	}
+	p.Limits = v.limits()
 	return p.Consumers.refresh(ctx, v, &g, user)
-}
-
-// listsReaders is the version of the peer protocol from which a node names its readers to the others.
-const listsReaders = 11
-
-// Rows returns the consumers of this page.
-func (p *consumersPage) Rows() []consumer {
-	return firstRows(p.Consumers.All[min(p.From, uint64(len(p.Consumers.All))):])
-}
-
-// Next is the link to the next consumers, or "".
-func (p *consumersPage) Next() string {
-	if next := p.From + rowsMax; next < uint64(len(p.Consumers.All)) {
-		return link("consumers", "from", next)
-	}
-	return ""
 }

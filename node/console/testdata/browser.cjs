@@ -194,7 +194,7 @@ async function fewRights(page) {
 }
 
 async function main() {
-  const nodes = await startCluster(Array(3).fill('./sierradb'));
+  const nodes = await startCluster(3);
   const db = await connect(nodes[0], 'invoicing');
   const open = (username, options) => openPage(nodes[0], username, options);
   const append = (stream, name, payload, metadata = {}) => db.sendCommand(['EAPPEND', stream, name,

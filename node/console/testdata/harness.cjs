@@ -39,10 +39,10 @@ function status(node, ...flags) {
   });
 }
 
-// startCluster starts a node with each program, and returns the processes, each with its address.
-async function startCluster(programs, settings = '') {
+// startCluster starts some nodes, and returns the processes, each with its address.
+async function startCluster(count, settings = '') {
   // Each node gets two ports. One that chose its own could take a port that is meant for another node.
-  const probes = [...programs, ...programs].map(() => net.createServer().listen(0, '127.0.0.1'));
+  const probes = Array.from({ length: 2 * count }, () => net.createServer().listen(0, '127.0.0.1'));
   await Promise.all(probes.map((probe) => events.once(probe, 'listening')));
   const addresses = probes.map((probe) => `127.0.0.1:${probe.address().port}`);
   await Promise.all(probes.map((probe) => events.once(probe.close(), 'close')));
@@ -50,11 +50,11 @@ async function startCluster(programs, settings = '') {
   const home = fs.mkdtempSync(`${dir}/nodes-`);
   fs.writeFileSync(`${dir}/secret`, password, { mode: 0o600 });
   fs.writeFileSync(`${home}/config.toml`, `cluster.name = "production-${randomUUID().slice(0, 6)}"\n${settings}`);
-  const nodes = programs.map((program, i) => {
-    const flags = `--config ${home}/config.toml --dir ${home}/${i} --node-index ${i} --node-count ${programs.length}
+  const nodes = Array.from({ length: count }, (_, i) => {
+    const flags = `--config ${home}/config.toml --dir ${home}/${i} --node-index ${i} --node-count ${count}
       --users ${dir}/users --secret-file ${dir}/secret --client-address ${addresses[i]}
-      --cluster-address ${addresses[programs.length + i]}`;
-    const node = spawn(program, flags.split(/\s+/), { stdio: [0, 1, fs.openSync(`node${i}.log`, 'w')] });
+      --cluster-address ${addresses[count + i]}`;
+    const node = spawn('./sierradb', flags.split(/\s+/), { stdio: [0, 1, fs.openSync(`node${i}.log`, 'w')] });
     return Object.assign(node, { address: addresses[i] });
   });
   started.push(...nodes);

@@ -1,7 +1,6 @@
 // Uses the overview and the list of consumers of six nodes in Chromium. .ci/pages runs it.
 const assert = require('node:assert/strict');
 const { execSync } = require('node:child_process');
-const events = require('node:events');
 const { setTimeout: pause } = require('node:timers/promises');
 const {
   click, connect, hostile, isInert, look, openPage, password, run, sees, startCluster, state, status,
@@ -233,28 +232,8 @@ async function broken(page, nodes) {
   await look(page, 'overview-offline');
 }
 
-async function mixed(older) {
-  const nodes = await startCluster(['./sierradb', './sierradb', older]);
-  const db = await connect(nodes[2], 'writer');
-  await db.sendCommand(['EAPPEND', 'order-1', 'OrderPlaced']);
-  const stop = failOnEvents(nodes[1], 'sales', '0');
-  const page = await openPage(nodes[0], 'admin');
-  await page.goto('/');
-  await agree(page, nodes[0], /^healthy$/);
-  await rowOf(page, /sales.*stuck.*OrderPlaced/s).waitFor();
-  await sees(page, 'The readers of node 2 are not known, because a release before 0.9.0');
-  await look(page, 'overview-mixed', true);
-  await click(page, 'All consumers');
-  await sees(page, 'lists its own readers');
-  await look(page, 'consumers-mixed');
-  assert.equal((await status(nodes[2], '--wait', '2m')).code, 0);
-  await Promise.all([stop(), page.close(), db.close()]);
-  await Promise.all(nodes.map((node) => node.kill('SIGKILL') && events.once(node, 'exit')));
-}
-
 async function main() {
-  if (process.env.OLDER_SERVER) await mixed(process.env.OLDER_SERVER);
-  const nodes = await startCluster(Array(6).fill('./sierradb'), 'bucket.count = 8\nreplication.factor = 3\n');
+  const nodes = await startCluster(6, 'bucket.count = 8\nreplication.factor = 3\n');
   const db = await connect(nodes[0], 'checkout');
   await db.sendCommand(['ECLUSTER', 'UPGRADE']);
   const page = await openPage(nodes[0], 'admin');

@@ -320,7 +320,7 @@ func (c *pruneCall) watch(old archive.Activity) error {
 	now, err := archive.ReadActivity(c.kept.store, c.kept.dir)
 	if err == nil && now.Beat <= kept.Beat {
 		err = fmt.Errorf("no server has written a beat to %s in three minutes, so nothing is deleted: keep the archive "+
-			"that 'sierradb status' names, and upgrade its servers if they run an older release", c.kept)
+			"that 'sierradb status' names", c.kept)
 	}
 	return err
 }

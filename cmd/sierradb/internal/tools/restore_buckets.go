@@ -86,7 +86,7 @@ func describeBuckets(p *backup.Plan) (notes []string) {
 			whyLeft = "the source lacks their list, or no segment has room for it with so many buckets"
 		}
 		notes = append(notes, fmt.Sprintf("%s: %s go on from where the source ends", counts, kept),
-			"earlier trims can't be undone in the new database, and no release before 0.8.0 may run on it")
+			"earlier trims can't be undone in the new database")
 	}
 	if p.LeftGroups {
 		notes = append(notes, "consumer groups are not restored, since "+whyLeft+": create them again",

@@ -39,8 +39,6 @@ const (
 	crowdedWork = 100
 	// crowdedConnections are too many for one process. Processes with the same user, name and host count as one client.
 	crowdedConnections = 20
-	// reportsClients is the version of the peer protocol from which a node names its busiest clients.
-	reportsClients = 9
 )
 
 // clientLoad is the sum over some busy clients.
@@ -60,9 +58,7 @@ func (l clientLoad) isNearlyAllOf(total clientLoad) bool {
 
 // spreadAdvice names a node that serves nearly all busy clients. busiest is the reply to ECLUSTER CLIENTS.
 func spreadAdvice(state, busiest client.Value) []string {
-	nodes := workingNodes(state)
-	isOlder := func(n client.Value) bool { return health.NumberIn(n, "protocol") < reportsClients }
-	if len(nodes) < 2 || slices.ContainsFunc(nodes, isOlder) {
+	if len(workingNodes(state)) < 2 {
 		return nil
 	}
 	var total clientLoad

@@ -10,7 +10,7 @@ import (
 
 // clusterOf is the state of a cluster with four buckets, so many active nodes, and further ones.
 func clusterOf(active int, further ...client.Value) client.Value {
-	nodes := slices.Repeat([]client.Value{mapOf("state", "up", "role", "active", "protocol", 9)}, active)
+	nodes := slices.Repeat([]client.Value{mapOf("state", "up", "role", "active")}, active)
 	return mapOf("nodes", listOf(append(nodes, further...)...), "buckets", listOf(make([]client.Value, 4)...))
 }
 
@@ -46,5 +46,5 @@ func TestStatus_NamesACrowdedNode(t *testing.T) {
 	f(three, "", at(1, 2, 20), at(1, 2, 20))
 	f(three, "", at(1, 2, 90_000), app, at(0, 2, 500), at(2, 2, 500)) // an import beside clients that are spread
 	f(clusterOf(1), "", app, app)
-	f(clusterOf(2, mapOf("state", "up", "role", "active", "protocol", 8)), "", app, app)
+
 }

@@ -14,7 +14,7 @@ const (
 )
 
 // askBusiest returns the reply to ECLUSTER CLIENTS, and false if there is none. A node refuses it to a user who is no
-// admin, and an older release to everybody, which says nothing about the health of the cluster.
+// admin, which says nothing about the health of the cluster.
 func askBusiest(db commandSender) (client.Value, bool) {
 	busiest, err := askInTime(db, "ECLUSTER", "CLIENTS")
 	return busiest, err == nil

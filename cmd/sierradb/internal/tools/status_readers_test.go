@@ -12,13 +12,13 @@ func TestStatus_NamesStuckReadersAndWhatItLacks(t *testing.T) {
 		return mapOf("user", "app", "name", name, "state", state, "nodes", listOf(valueOf(4)), "lag", 3,
 			"stalled_ms", 61_200, "event_id", "e1")
 	}
-	gaps := listOf(mapOf("node", 1, "cause", "older"), mapOf("node", 5, "cause", "older"))
+	gaps := listOf(mapOf("node", 1, "cause", "late"), mapOf("node", 5, "cause", "late"))
 	readers := listOf(reader("sales", "reconnecting"), reader("mail", "ok"))
 	got := readerLines(mapOf("readers", readers, "gaps", gaps), false)
 	want := []string{
 		"stuck reader: user app, name sales, at node 4; 3 events behind, no progress for 1m1s, keeps reconnecting; " +
 			"it has not got past event e1",
-		"note: the readers of nodes 1, 5 are not known, because a release before 0.9.0 runs there",
+		"note: the readers of nodes 1, 5 are not known, because no answer came in time",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

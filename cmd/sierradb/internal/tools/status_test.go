@@ -51,7 +51,7 @@ func TestStatus_Whole(t *testing.T) {
 		t.Helper()
 		replica := mapOf(slices.Concat([]any{"state", "ok", "partitions_damaged", 0}, more)...)
 		state := mapOf("nodes", listOf(mapOf("state", "up")), "buckets",
-			listOf(mapOf("state", "ok", "replicas", listOf(replica))))
+			listOf(bucketOf("state", "ok", "replicas", listOf(replica))))
 		if got := health.IsWhole(state); got != want {
 			t.Errorf("with %v all is well: %v, expected %v", more, got, want)
 		}
@@ -64,7 +64,8 @@ func TestStatus_Whole(t *testing.T) {
 	f(false, "reads_wait_ms", 6000)
 	for state, want := range map[string]bool{"filling": true, "standby": true, "leaving": true, "voteless": false} {
 		replica := mapOf("state", state, "behind_ms", 20000)
-		if got := health.IsWhole(mapOf("buckets", listOf(mapOf("state", "ok", "replicas", listOf(replica))))); got != want {
+		bucket := bucketOf("state", "ok", "replicas", listOf(replica))
+		if got := health.IsWhole(mapOf("buckets", listOf(bucket))); got != want {
 			t.Errorf("with a copy that is %s all is well: %v, expected %v", state, got, want)
 		}
 	}
@@ -85,8 +86,8 @@ func TestStatus_Whole(t *testing.T) {
 }
 
 func TestStatus_WaitsForMoves(t *testing.T) {
-	if older, settled := health.IsRecent(mapOf()), health.IsRecent(mapOf("settled", 1)); !older || !settled {
-		t.Errorf("it goes on with an older node: %t, and when nothing moves: %t", older, settled)
+	if !health.IsRecent(mapOf("settled", 1)) {
+		t.Error("it waits although nothing moves")
 	}
 	if health.IsRecent(mapOf("settled", 0)) {
 		t.Error("it does not wait while copies move")
@@ -94,7 +95,7 @@ func TestStatus_WaitsForMoves(t *testing.T) {
 }
 
 func TestStatus_StalledWorkFailsOnlyWithoutWait(t *testing.T) {
-	state := mapOf("stalled", listOf(mapOf()))
+	state := mapOf("settled", 1, "stalled", listOf(mapOf()))
 	plain, _ := new(statusCall).judge(state, "")
 	waiting, _ := (&statusCall{wait: statusMax}).judge(state, "")
 	if plain != cmdline.ExitCorruption || waiting != cmdline.ExitOK {

@@ -2,6 +2,7 @@ package tools
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +10,14 @@ import (
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
 )
+
+// bucketOf returns a bucket of ECLUSTER STATE, whose clock is trusted unless the fields say otherwise.
+func bucketOf(fields ...any) client.Value {
+	if !slices.Contains(fields, "clock") {
+		fields = append(fields, "clock", "ok")
+	}
+	return mapOf(fields...)
+}
 
 func TestStatus_Verdict(t *testing.T) {
 	f := func(c *statusCall, state client.Value, want string) {
@@ -18,7 +27,7 @@ func TestStatus_Verdict(t *testing.T) {
 			t.Errorf("with --wait %v: %q, want %q", c.wait, got, want)
 		}
 	}
-	bucket := func(fields ...any) client.Value { return mapOf("buckets", listOf(mapOf(fields...))) }
+	bucket := func(fields ...any) client.Value { return mapOf("settled", 1, "buckets", listOf(bucketOf(fields...))) }
 	plain, waiting := new(statusCall), &statusCall{wait: time.Minute}
 	for _, c := range []*statusCall{plain, waiting} {
 		f(c, bucket("state", "ok"), "healthy")
@@ -35,7 +44,8 @@ func TestStatus_Verdict(t *testing.T) {
 		f(c, node("certificate_rejected", 1), down+"with a rejected certificate")
 		f(c, node("copy_at", "10.0.0.1"), down+"in contact with another copy")
 		f(c, node("other_store_at", "10.0.0.1"), down+"called by the members of another store")
-		f(c, mapOf("nodes", listOf(mapOf("state", "up", "copy_at", nil, "certificate_rejected", nil))), "healthy")
+		well := mapOf("state", "up", "copy_at", nil, "certificate_rejected", nil)
+		f(c, mapOf("settled", 1, "nodes", listOf(well)), "healthy")
 		f(c, bucket("state", "ok", "replicas", listOf(mapOf("state", "ok", "behind_ms", 20000))),
 			"degraded: 1 of 1 buckets with a replica that is far behind")
 		f(c, mapOf("stalled", listOf(mapOf())), "degraded: work is stalled")
@@ -47,7 +57,7 @@ func TestStatus_Verdict(t *testing.T) {
 	f(waiting, tooFew, "not settled: the factor is 3")
 	up, ok := mapOf("state", "up"), mapOf("state", "ok")
 	growing := func(nodes client.Value, replicas ...client.Value) client.Value {
-		buckets := listOf(mapOf("state", "ok", "replicas", listOf(replicas...)))
+		buckets := listOf(bucketOf("state", "ok", "replicas", listOf(replicas...)))
 		return mapOf("settled", 0, "factor", 3, "nodes", nodes, "buckets", buckets)
 	}
 	f(plain, growing(listOf(up), ok), "healthy")
@@ -69,7 +79,7 @@ func TestStatus_MissingReplicas(t *testing.T) {
 			held = append(held, mapOf("state", state, "entries_behind", 0))
 		}
 		state := mapOf("settled", 1, "factor", factor, "nodes", listOf(nodes...),
-			"buckets", listOf(mapOf("state", "ok", "replicas", listOf(held...))))
+			"buckets", listOf(bucketOf("state", "ok", "replicas", listOf(held...))))
 		if code, _ := new(statusCall).judge(state, ""); (code == cmdline.ExitCorruption) != isLacking {
 			t.Errorf("factor %d, nodes %q, replicas %q: the exit code is %d", factor, roles, replicas, code)
 		}
@@ -95,7 +105,7 @@ func TestStatus_MissingReplicas(t *testing.T) {
 }
 
 func TestStatus_FurtherCheck(t *testing.T) {
-	state := mapOf("factor", 3, "nodes", listOf(mapOf("state", "up")))
+	state := mapOf("settled", 1, "factor", 3, "nodes", listOf(mapOf("state", "up")))
 	check := func(nodes, factor int) (faults, notes []string) {
 		return []string{fmt.Sprint(nodes, " of ", factor)}, []string{"a note"}
 	}
@@ -121,16 +131,16 @@ func TestStatus_VerdictNamesTheNodeThatCausesIt(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	up, well := node(3, "up", "db2:9090"), mapOf("state", "ok")
-	f(up, mapOf("state", "ok", "leader", 0, "replicas", listOf(replica(0, "ok"), replica(3, "read_only"))),
+	up, well := node(3, "up", "db2:9090"), bucketOf("state", "ok")
+	f(up, bucketOf("state", "ok", "leader", 0, "replicas", listOf(replica(0, "ok"), replica(3, "read_only"))),
 		"1 of 1 buckets with a replica that can't write to its disk, on node 3 (db2)")
-	f(up, mapOf("state", "full", "leader", 3), "1 of 1 buckets out of service for appends, led by node 3 (db2)")
-	f(up, mapOf("state", "ok", "leader", 3, "clock", "jumped"),
+	f(up, bucketOf("state", "full", "leader", 3), "1 of 1 buckets out of service for appends, led by node 3 (db2)")
+	f(up, bucketOf("state", "ok", "leader", 3, "clock", "jumped"),
 		"1 of 1 buckets without a trusted clock, led by node 3 (db2)")
 	f(up, well, "work is stalled, on node 3 (db2)",
 		"stalled", listOf(valueOf("the compaction of buckets 1, 2 on node 3 has made no progress for a minute")))
 	leaderless := listOf(replica(0, "unavailable"), replica(3, "unavailable"))
-	f(node(3, "lost", "[::1]:9090"), mapOf("state", "unavailable", "leader", nil, "replicas", leaderless),
+	f(node(3, "lost", "[::1]:9090"), bucketOf("state", "unavailable", "leader", nil, "replicas", leaderless),
 		"1 of 1 buckets out of service for appends; 1 of 2 nodes down or unreachable: node 3 (::1); "+
 			"1 of 1 buckets with an unavailable replica, on node 3 (::1)")
 	f(node(3, "lost", "healthy-food:9090"), well, "1 of 2 nodes down or unreachable: node 3")
