@@ -48,12 +48,11 @@ Each run derives these files from those above:
   NODE/install     installs the node; it has the files that node.toml names in
                    /etc/sierradb, from NODE/ or from DIR
   admin.sh         logs the tools and redis-cli in as the admin
-  ssh.sh           shell functions that call 'sierradb cluster'
   .revisions       the history by which the nodes refuse an outdated copy of DIR
   prometheus.yaml, alerts.yaml, dashboard.json
 
-If you edit ssh.sh or one of the three files for monitoring, setup keeps your
-version, and writes any newer one beside it, with the suffix .new.
+If you edit one of the three files for monitoring, setup keeps your version, and
+writes any newer one beside it, with the suffix .new.
 docs/operating/production.md shows all procedures.
 
 setup refuses three mistakes: a certificate that ca.crt does not trust, a line

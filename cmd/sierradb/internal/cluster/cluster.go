@@ -106,9 +106,6 @@ func (o *Operator) prepare(isNeeded func(host string) bool, paths ...string) err
 			o.plan = m.plan
 		}
 	}
-	if err := o.refuseEarlierScript(); err != nil {
-		return err
-	}
 	restored, err := o.restoredSettings()
 	if err != nil {
 		return err
@@ -136,23 +133,6 @@ func (o *Operator) prepareAll(paths ...string) error {
 
 func allHosts(string) bool { return true }
 func noHost(string) bool   { return false }
-
-// refuseEarlierScript finds the marks of a restore that has no plan, because the ssh.sh of 0.9.0 has begun it.
-func (o *Operator) refuseEarlierScript() error {
-	for _, m := range o.machines {
-		isUnexplained := !o.plan.isOpen() && !m.plan.isOpen() && (o.plan.Stage == none || m.dir == o.plan.dir())
-		if !m.isLocked() || !isUnexplained {
-			continue
-		}
-		if _, err := o.Setup(setup.Request{}); err != nil { // it keeps that script under its new name
-			return err
-		}
-		return fmt.Errorf("%s is locked by a restore that the script of 0.9.0 has begun. In the copy of the directory "+
-			"where it began, load %s into bash, or ssh.sh if you have edited that. Then repeat that restore, or run "+
-			"cancel_restore", m.host, setup.EarlierScript)
-	}
-	return nil
-}
 
 // restoredSettings returns the settings that only a restore changes, as the nodes have them.
 func (o *Operator) restoredSettings() (map[string]string, error) {
@@ -184,7 +164,8 @@ func (o *Operator) findDir() string {
 	if slices.ContainsFunc(o.machines, func(m *machine) bool { return m.dir == o.plan.dir() }) {
 		return o.plan.dir()
 	}
-	// The script of 0.9.0 leaves no plan. So this takes the directory of most machines, unless it has been replaced.
+	// Only the machines that were there at a restore have its plan. Without one, this takes the directory of most
+	// machines, unless it has been replaced.
 	votes := make(map[string]int)
 	stores := o.machinesWith(func(m *machine) bool { return m.hasStore() && m.settings != "" })
 	for _, m := range stores {

@@ -72,9 +72,9 @@ var scenarios = []scenario{
 	{name: "push", prepare: func() (*fakeCopy, verb) {
 		d := threeNodes()
 		d.Users += "billing b\n"
-		return d, func(o *Operator) error { return o.Push(nil, []byte("0.9.0")) }
+		return d, func(o *Operator) error { return o.Push(nil, []byte("old")) }
 	}, isDone: func(d *fakeCopy) bool {
-		isOld := func(m *fakeMachine) bool { return m.files.Users != d.Users || m.program != "0.9.0" }
+		isOld := func(m *fakeMachine) bool { return m.files.Users != d.Users || m.program != "old" }
 		return !slices.ContainsFunc(d.machines, isOld)
 	}},
 	{name: "push to a machine that has missed a restore", prepare: func() (*fakeCopy, verb) {
@@ -179,14 +179,6 @@ var faultsOfMachines = append([]fault{
 	{"the disks are too full for replicas", func(t *trial, _ call, do func(bool) error) error {
 		for _, m := range t.machines {
 			m.isFull = true
-		}
-		return do(false)
-	}},
-	{"0.9.0 pushes from an older copy", func(t *trial, _ call, do func(bool) error) error {
-		for _, m := range t.machines {
-			if len(m.files.Revisions.IDs) > 0 && m.dir() == t.Settings["dir"] {
-				m.pushWithEarlierScript()
-			}
 		}
 		return do(false)
 	}},
@@ -432,6 +424,5 @@ func TestEnumeration_FindsPlantedBugs(t *testing.T) {
 	tried = faultsOfMachines // to save time
 	f("status counts no replicas", "split", "must not fail")
 	f("status counts no machines", "split", "must not fail")
-	f("the script of 0.9.0 leaves no trace", "roll", "accepts a revoked password")
 	f("only the recorded directory counts", "push to a running machine that has missed a restore", "a live directory")
 }

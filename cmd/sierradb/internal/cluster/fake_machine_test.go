@@ -20,7 +20,6 @@ type fakeMachine struct {
 	isDead, isRunning, isEnabled bool
 	lacksDisk                    bool
 	isFull                       bool // no replica moves to it
-	hasEarlierScript             bool
 
 	files           installation
 	plan            string
@@ -84,24 +83,12 @@ func (w *fakeSite) dirOf(m *fakeMachine) string {
 	return m.dir()
 }
 
-// pushWithEarlierScript installs the files of a copy from before a password was revoked, as 0.9.0 does.
-func (m *fakeMachine) pushWithEarlierScript() {
-	m.files.Users += revokedUser
-	m.program = "0.9.0"
-	m.hasEarlierScript = true
-}
-
-const revokedUser = "revoked r\n"
-
 func (w *fakeSite) look(m *fakeMachine) string {
 	lines := []string{
 		"state inactive", "dir " + w.dirOf(m), "program sierradb " + m.program + " (go)",
 		"checksum " + setup.Checksum([]byte(m.program)) + " sierradb",
 		"checksum " + setup.Checksum([]byte(m.files.Users)) + " users",
 		"checksum " + m.files.Revisions.Files["cluster.secret"] + " cluster.secret",
-	}
-	if m.hasEarlierScript && !w.has("the script of 0.9.0 leaves no trace") {
-		lines = append(lines, "earlier-script")
 	}
 	if m.isRunning {
 		lines[0] = "state active"
@@ -148,8 +135,6 @@ func (w *fakeSite) operate(m *fakeMachine, c call, isHalf bool) (output string, 
 			taken = fakeStoreKiB
 		}
 		return fmt.Sprintln(11*fakeStoreKiB, free, taken, 0), true
-	case "help":
-		return map[string]string{"0.8.0": "", "0.9.0": "--ends", "new": "--ends --check"}[m.program], true
 	case "download":
 		return m.program, true
 	case "upload":
@@ -254,10 +239,7 @@ func (m *fakeMachine) writesOf(files installation, program string) []func() {
 			m.files.Settings = files.Settings
 		},
 		func() { m.program, m.staged = program, "" },
-		func() {
-			delete(m.behind, dropIn)
-			m.hasEarlierScript = false
-		},
+		func() { delete(m.behind, dropIn) },
 		func() { delete(m.behind, recordedSettings) },
 		func() { delete(m.behind, recordedDir) },
 	}

@@ -68,17 +68,17 @@ func TestCopies(t *testing.T) {
 	inVirtualTime(t, "two copies change different things", func(d *fakeCopy) {
 		other := d.clone()
 		d.Users += "billing b\n"
-		other.program = "0.9.0"
+		other.program = "old"
 		d.must(push("db3"))
 		other.wantRefusal(push("db1"), "db3 has got newer files from another copy. These differ: program, users")
 	})
 	inVirtualTime(t, "a copy with the same files needs no history and no program", func(d *fakeCopy) {
-		d.program = "0.9.0"
+		d.program = "old"
 		d.must(push())
 		bare := d.clone()
 		bare.Revisions.IDs, bare.Revisions.Files, bare.program = nil, nil, ""
 		bare.must(push())
-		d.check(bare.program == "0.9.0" && d.machine("db1").program == "0.9.0", "the rollback is undone")
+		d.check(bare.program == "old" && d.machine("db1").program == "old", "the rollback is undone")
 		d.Users += "billing b\n"
 		d.must(push())
 		bare.Users = d.Users
@@ -148,13 +148,9 @@ func TestRefusalsBeforeTheOutage(t *testing.T) {
 	for _, v := range []verb{split, retire("db3"), retire("2")} {
 		f("not confirmed", v, func(d *fakeCopy) { d.refuses = true })
 	}
-	for _, v := range []verb{cancel, clean(dir1)} {
-		f("script of 0.9.0", v, func(d *fakeCopy) { d.machine("db2").own().isLocked = true })
-	}
 	f("name a new one", restore(Restore{Dir: dir1}), nothing)
 	f("must be a multiple of 4", restore(Restore{Dir: dir2, Buckets: 6}), nothing)
 	f("restore has failed. This run has stopped no node", restore(Restore{Dir: dir2, From: "s3://other"}), nothing)
-	f("needs 0.9.0 or later", split, func(d *fakeCopy) { d.program = "0.8.0" })
 	f("db3 has files in", split, func(d *fakeCopy) { d.machine("db3").at(dir2).hasRest = true })
 	f("db1 has no disk mounted", split, func(d *fakeCopy) {
 		m := d.machine("db1")
@@ -313,9 +309,9 @@ func TestLostDisks(t *testing.T) {
 	})
 }
 
-// TestMissedRestoreOfEarlierScript has no plan that tells which machine is right, and a copy that sides with the wrong
+// TestMissedRestoreWithoutAPlan has no plan that tells which machine is right, and a copy that sides with the wrong
 // one.
-func TestMissedRestoreOfEarlierScript(t *testing.T) {
+func TestMissedRestoreWithoutAPlan(t *testing.T) {
 	inVirtualTime(t, "db1", func(d *fakeCopy) {
 		old := d.clone()
 		d.machine("db1").isDead = true
@@ -344,13 +340,13 @@ func (d *fakeCopy) add(hosts ...string) {
 }
 
 func TestMachineOfAnotherCluster(t *testing.T) {
-	for _, release := range []string{"0.9.0", "new"} {
-		inVirtualTime(t, release, func(d *fakeCopy) {
+	for _, installed := range []string{"by hand", "by a push"} {
+		inVirtualTime(t, installed, func(d *fakeCopy) {
 			staging := newFakeCluster("db4")
 			staging.secret = "staging"
 			staging.must(push())
 			foreign := staging.machine("db4").files
-			if release == "0.9.0" {
+			if installed == "by hand" {
 				foreign.Revisions.IDs = nil
 			}
 			d.must(split)
@@ -406,7 +402,7 @@ func TestMachineOfALostSite(t *testing.T) {
 		d.checkHealthy()
 	})
 	for _, others := range [][]string{nil, {"db2", "db3"}} {
-		inVirtualTime(t, fmt.Sprint("restored by the script of 0.9.0, with ", others), func(d *fakeCopy) {
+		inVirtualTime(t, fmt.Sprint("without a plan, with ", others), func(d *fakeCopy) {
 			loseSite(d, dir3)
 			d.add(others...)
 			for _, host := range append(others, "db1") {

@@ -21,9 +21,8 @@ type machine struct {
 	revisions setup.Revisions
 	plan      plan
 
-	files            setup.Checksums // of those that it has, by their names without a folder, but without its settings
-	release          string          // of the installed program, or ""
-	hasEarlierScript bool            // the last installation there was not made by 0.10.0 or later
+	files   setup.Checksums // of those that it has, by their names without a folder, but without its settings
+	release string          // of the installed program, or ""
 
 	stores, locked, used []string // the directories that have a database, the mark superseded, or anything
 }
@@ -94,7 +93,6 @@ func (o *Operator) look(host, operation string, paths ...string) (*machine, erro
 	m.settings = file("sierradb.toml")
 	m.users = file("users")
 	m.revisions = setup.ParseRevisions(file("revisions"))
-	m.hasEarlierScript = len(lines["earlier-script"]) > 0
 	m.release, _, _ = strings.Cut(strings.TrimPrefix(strings.Join(lines["program"], ""), "sierradb "), " ")
 	for _, line := range lines["checksum"] {
 		checksum, name, _ := strings.Cut(line, " ")

@@ -1,6 +1,6 @@
 #!/bin/sh
 # The operations of "sierradb cluster" on one machine: OPERATION TOKEN ARGUMENT... Each call sends this script, because
-# the machine may have an older program, or none.
+# the machine may have another release of the program, or none.
 #
 # TOKEN is the first line of the plan that the caller has seen here, or empty. No change is made once that line differs,
 # so a run that has written its own plan has ended all earlier runs, also their calls that arrive late.
@@ -51,8 +51,7 @@ do_look() { # PATH...: further directories to describe
 	done
 	sha256sum "$etc"/* "$program" 2>/dev/null | sed 's|^|checksum |; s|  .*/| |'
 	echo "program $("$program" version 2>/dev/null)"
-	grep -qs SIERRA_NODE_HOST "$drop_ins/10-setup.conf" || echo earlier-script
-	# A machine that 0.9.0 has installed has no revisions, so only its secret tells to which cluster it belongs.
+	# A machine that was installed by hand has no revisions, so only its secret tells to which cluster it belongs.
 	[ -e "$installed/revisions" ] || [ ! -e "$etc/cluster.secret" ] ||
 		echo "revisions $(sha256sum <"$etc/cluster.secret" | sed 's/ .*/ cluster.secret/; s/^/file /' | base64 -w 0)"
 }
@@ -67,8 +66,6 @@ do_room() { # OLD NEW
 }
 
 taken_by() { { du -sk "$1/" 2>/dev/null | cut -f 1 && echo 0; } | head -n 1; }
-
-do_help() { "$program" help restore && "$program" help stats; }
 
 do_download() { cat "$program"; }
 

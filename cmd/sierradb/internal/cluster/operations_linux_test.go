@@ -163,16 +163,15 @@ func testLook(t *testing.T, root string, o *Operator) {
 		t.Errorf("settings that were edited by hand make %s the directory", m.dir)
 	}
 	write(dir1+"/superseded", "")
-	if m := peek(); m.dir != root+dir3 || !m.hasEarlierScript {
+	if m := peek(); m.dir != root+dir3 {
 		t.Errorf("after an installation that was cut short, look finds %+v", m)
 	}
 	os.Remove(root + dir1 + "/superseded")
 
-	const program = "#!/bin/sh\necho 'sierradb 0.9.0 (go1.26, linux/amd64)'"
+	const program = "#!/bin/sh\necho 'sierradb 1.2.3 (go1.26, linux/amd64)'"
 	write("/usr/local/bin/sierradb", program)
 	write("/etc/sierradb/users", "admin a\n")
-	write("/etc/systemd/system/sierradb.service.d/10-setup.conf", "Environment=SIERRA_NODE_HOST=db1\n")
-	if m := peek(); m.release != "0.9.0" || m.hasEarlierScript ||
+	if m := peek(); m.release != "1.2.3" ||
 		m.files["users"] != setup.Checksum([]byte("admin a\n")) ||
 		m.files[setup.ProgramFile] != setup.Checksum([]byte(program)) {
 		t.Errorf("look finds %+v", m)

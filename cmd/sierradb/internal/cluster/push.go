@@ -62,10 +62,6 @@ func (o *Operator) leaveOldStore(m *machine) error {
 	if err == nil && isLeftover {
 		err = o.do(m, "discard", o.dir())
 	}
-	if err == nil && o.plan.Stage == none {
-		// Without a plan, a locked machine would pass for one that the script of 0.9.0 is restoring.
-		o.plan = plan{Stage: finished, Old: m.dir, New: o.dir()}
-	}
 	if err == nil {
 		err = o.note(o.plan, m)
 	}

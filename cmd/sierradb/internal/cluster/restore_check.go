@@ -141,35 +141,24 @@ func (o *Operator) confirmRestore(p, earlier plan, lackOfRoom string) error {
 		strings.Join(append([]string{p.Source}, p.Flags...), " "), text+lackOfRoom)
 }
 
-// checkSource lets the first node read the archive with the keys of the service. It returns the size of the logs there,
-// or 0 if the node's release does not tell it.
+// checkSource lets the first node read the archive with the keys of the service. It returns the size of the logs there.
 func (o *Operator) checkSource(p plan, r Restore, state State) (size int64, _ error) {
-	first := o.machines[0]
-	help, err := o.call(first, nil, "help")
-	switch {
-	case err != nil:
-		return 0, err
-	case !strings.Contains(help, "--ends"):
-		return 0, errors.New("a restore needs 0.9.0 or later on the nodes: run 'sierradb cluster push --program FILE'")
+	// The new directory itself may have what an interrupted run has left.
+	paths := []string{p.Source, p.New + ".check"}
+	args := slices.Concat([]string{"restore", "--check", "--json"}, o.flagsToCheck(p, state), paths)
+	output, err := o.call(o.machines[0], nil, "tool", args...)
+	if errors.Is(err, errRefused) && p.Source == o.Cluster.Settings["backup.to"] {
+		return 0, fmt.Errorf("%w. To name one of several archives, add --from URL", err)
 	}
-	counts := struct {
+	if err != nil {
+		return 0, err
+	}
+	var counts struct {
 		Buckets, Partitions int
 		Bytes               int64
-	}{o.count("bucket.count"), o.count("partition.count"), 0}
-	if strings.Contains(help, "--check") { // 0.9.0 lacks it
-		// The new directory itself may have what an interrupted run has left.
-		paths := []string{p.Source, p.New + ".check"}
-		args := slices.Concat([]string{"restore", "--check", "--json"}, o.flagsToCheck(p, state), paths)
-		output, err := o.call(first, nil, "tool", args...)
-		if errors.Is(err, errRefused) && p.Source == o.Cluster.Settings["backup.to"] {
-			return 0, fmt.Errorf("%w. To name one of several archives, add --from URL", err)
-		}
-		if err == nil {
-			err = json.Unmarshal([]byte(output), &counts)
-		}
-		if err != nil {
-			return 0, err
-		}
+	}
+	if err := json.Unmarshal([]byte(output), &counts); err != nil {
+		return 0, err
 	}
 	if r.Buckets%max(counts.Buckets, 1) != 0 || r.Buckets > counts.Partitions {
 		return 0, fmt.Errorf("bucket.count must be a multiple of %d, up to partition.count, which is %d", counts.Buckets,

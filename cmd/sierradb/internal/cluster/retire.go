@@ -106,8 +106,8 @@ func (o *Operator) retireMachine(host string, leaving []*machine, state State, s
 	return o.update(map[string]string{"cluster.join": strings.Join(join, ",")})
 }
 
-// memberOn finds the node that runs on a machine. It asks the machine, because a node of 0.9.0 may report another
-// host, and because the node of a dead disk has the same host as its successor.
+// memberOn finds the node that runs on a machine. It asks the machine, because the node of a dead disk has the same
+// host as its successor.
 func (o *Operator) memberOn(host string, leaving []*machine, state State) (_ Member, isMember bool, _ error) {
 	if own, err := o.ask(leaving, o.Cluster.ClientPorts); err == nil {
 		self, _ := own.member(func(n Member) bool { return n.Index == own.Self })

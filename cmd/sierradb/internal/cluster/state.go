@@ -26,7 +26,7 @@ type State struct {
 	Blocked   []string // why moves are blocked, each with its remedy
 
 	HasArchive   bool
-	Archive      string // its location; "" while unknown, and before 0.9.0
+	Archive      string // its location; "" while unknown
 	ArchiveWorks bool
 	ArchiveAge   time.Duration
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -63,11 +62,8 @@ func (o *Operator) countPushedMachines() (count int) {
 	return min(count, len(o.Cluster.Nodes))
 }
 
-// compareFiles returns the files that a push would change. It fails if a machine has files from another copy.
-//
-// The script install of 0.9.0 knows no revisions, and leaves those of a later release in place. So what it has
-// installed is from another copy if it matches neither these revisions nor this copy. Without a trace of that script,
-// such a file was edited on the machine, which is the operator's business.
+// compareFiles returns the files that a push would change. It fails if a machine has a revision from another copy. A
+// file that was edited on the machine is the operator's business, and only counts as not pushed.
 func (o *Operator) compareFiles(own setup.Copy) (unpushed []string, _ error) {
 	_, err := own.Revisions.Next(own.Files, own.Files, o.installedRevisions(), false)
 	if _, isOutdated := errors.AsType[*setup.OutdatedError](err); isOutdated {
@@ -79,14 +75,7 @@ func (o *Operator) compareFiles(own setup.Copy) (unpushed []string, _ error) {
 		if settings, err := o.ReadSettings(m.host, []byte(m.settings)); err == nil {
 			maps.Copy(m.files, setup.SettingsChecksums(settings))
 		}
-		differing := own.Differences(m.host, m.files)
-		unpushed = append(unpushed, differing...)
-		isRecorded := func(name string) bool { return m.files[path.Base(name)] == m.revisions.Files[name] }
-		foreign := slices.DeleteFunc(differing, isRecorded)
-		if m.hasEarlierScript && len(m.revisions.IDs) > 0 && len(foreign) > 0 {
-			return nil, fmt.Errorf("%s has files that 0.9.0 has pushed from another copy of the directory. These differ: %s. "+
-				"Run 'sierradb cluster push' to install those of this copy", m.host, strings.Join(foreign, ", "))
-		}
+		unpushed = append(unpushed, own.Differences(m.host, m.files)...)
 	}
 	return slices.Compact(slices.Sorted(slices.Values(unpushed))), nil
 }

@@ -8,14 +8,6 @@ import (
 )
 
 func TestStatus(t *testing.T) {
-	inVirtualTime(t, "a push with 0.9.0", func(d *fakeCopy) {
-		d.machine("db2").pushWithEarlierScript()
-		for _, v := range []verb{status, roll} {
-			d.wantRefusal(v, "db2 has files that 0.9.0 has pushed from another copy of the directory. These differ: program, "+
-				"users. Run 'sierradb cluster push'")
-		}
-		d.must(push(), status, roll)
-	})
 	inVirtualTime(t, "an outdated copy", func(d *fakeCopy) {
 		old := d.clone()
 		d.Users += "billing b\n"
@@ -33,18 +25,6 @@ func TestStatus(t *testing.T) {
 	const unpushed = "these files are not pushed to all nodes yet: "
 	f("an edit", unpushed+"users", func(d *fakeCopy) { d.Users += "billing b\n" })
 	f("an edit on a machine", unpushed+"users", func(d *fakeCopy) { d.machine("db1").files.Users = "admin b\n" })
-	f("an edit after a harmless push with 0.9.0", unpushed+"users", func(d *fakeCopy) {
-		d.machine("db1").hasEarlierScript = true
-		d.Users += "billing b\n"
-	})
-	f("an edit of a cluster that only 0.9.0 has installed", unpushed+"users", func(d *fakeCopy) {
-		for _, m := range d.machines {
-			m.hasEarlierScript = true
-			m.files.Revisions.IDs = nil
-			delete(m.files.Revisions.Files, "users")
-		}
-		d.Users += "billing b\n"
-	})
 	f("ECLUSTER FACTOR", "the replication factor is 5: write replication.factor = 5", func(*fakeCopy) {})
 
 	inVirtualTime(t, "a third machine", func(d *fakeCopy) {
@@ -63,10 +43,10 @@ func TestStatus(t *testing.T) {
 func TestRoll_SaysWhatItDoes(t *testing.T) {
 	inVirtualTime(t, "a rollback", func(d *fakeCopy) {
 		d.refuses = true // it must ask nothing
-		d.program = "0.9.0"
+		d.program = "old"
 		d.must(push("db1", "db3"), roll)
-		d.wantOutput("db1: the release 0.9.0 replaces new\ndb2: keeps the release new\n" +
-			"db3: the release 0.9.0 replaces new\ndb1: restarting")
+		d.wantOutput("db1: the release old replaces new\ndb2: keeps the release new\n" +
+			"db3: the release old replaces new\ndb1: restarting")
 	})
 	inVirtualTime(t, "the node of a replaced disk", func(d *fakeCopy) {
 		clear(d.machine("db1").dirs)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// wantFault wants that a change is refused, but that a directory which 0.9.0 has left so only gets warnings.
+// wantFault wants that a change is refused, but that a directory which has lived with it only gets warnings.
 func (c *cluster) wantFault(says string) {
 	c.t.Helper()
 	c.wantRefusal(Request{}, says)
@@ -93,7 +93,7 @@ func TestRun_GitGetsNoSecret(t *testing.T) {
 	c.run(Request{Program: []byte("a program")})
 	got := c.bash("git init --quiet 2> /dev/null && git ls-files --others --exclude-per-directory=.gitignore", "git")
 	const want = ".generated .gitignore admin.sh alerts.yaml ca.crt dashboard.json db1/node.crt db2/node.crt node.toml " +
-		"prometheus.yaml ssh.sh users"
+		"prometheus.yaml users"
 	if strings.Join(strings.Fields(got), " ") != want {
 		t.Errorf("git gets\n%s", got)
 	}

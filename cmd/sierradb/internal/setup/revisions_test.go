@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -55,7 +54,7 @@ func TestRun_OutdatedCopy(t *testing.T) {
 
 func TestRun_CopyWithTheSameFiles(t *testing.T) {
 	c := newCluster(t)
-	c.run(Request{Names: []string{"balancer"}, Program: []byte("0.9.0")})
+	c.run(Request{Names: []string{"balancer"}, Program: []byte("another build")})
 	bare := c.copy()
 	bare.remove(revisionsFile)
 	bare.put("node.toml", "# mine\n"+bare.read("node.toml"))
@@ -70,36 +69,16 @@ func TestRun_CopyWithTheSameFiles(t *testing.T) {
 	c.wantRefusal(bare.asNode(), "These differ: db1/node.crt, db2/node.crt")
 }
 
-func TestRun_KeepsTheEarlierScript(t *testing.T) {
-	const earlier = "make_new_cluster() { :; }\n"
+// A directory may have files that an earlier release has generated, such as the ssh.sh of 0.11.0.
+func TestRun_LeavesFilesThatItNoLongerGenerates(t *testing.T) {
+	const script = "push() { sierradb cluster push; }\n"
 	c := newCluster(t)
-	c.put("ssh.sh", earlier)
-	c.wantWritten(Request{}, "")
-	c.put(offeredFile, Checksum([]byte(earlier))+"  ssh.sh\n")
-	c.wantWritten(Request{}, "ssh-0.9.0.sh ssh.sh")
-	if c.read(EarlierScript) != earlier {
-		t.Errorf("%s has %q", EarlierScript, c.read(EarlierScript))
-	}
-}
-
-// TestScripts_Functions puts a program that prints its arguments in place of sierradb.
-func TestScripts_Functions(t *testing.T) {
-	c := newCluster(t)
-	c.put("../bin/sierradb", "#!/bin/sh\n"+`shift 3; echo "$@"; [ "$1" != roll ] || sh -c "$SIERRA_SSH db1 true"`)
-	got := c.bash(`chmod +x ../bin/*; PATH=$PWD/../bin:$PATH; . ./ssh.sh; on() { echo "mine: $*"; }
-push db1; patience=5m roll; retire 3; from=URL accept_loss=yes restore DIR --before ID; cancel_restore
-cd ` + Quote(filepath.Clean(newCluster(t).dir)) + `; push 2>&1 | cut -c 1-23; each true 2>&1 | cut -c 1-23`)
-	const want = `push --patience 1h db1
-roll --patience 5m
-mine: db1 sh -c true
-retire --patience 1h --yes 3
-restore --patience 1h --yes --from URL --no-proof DIR --before ID
-cancel --patience 1h --yes
-start --patience 1h
-these functions work on
-these functions work on
-`
-	if got != want {
-		t.Errorf("the functions run\n%s", got)
+	c.put("ssh.sh", script)
+	c.put(offeredFile, c.read(offeredFile)+Checksum([]byte(script))+"  ssh.sh\n")
+	revisions := c.read(revisionsFile)
+	report := c.wantWritten(c.asNode(), "")
+	if len(report.Warnings) > 0 || c.read("ssh.sh") != script || c.read(revisionsFile) != revisions {
+		t.Errorf("ssh.sh has %q, the revisions are %q, and the warnings %q", c.read("ssh.sh"), c.read(revisionsFile),
+			report.Warnings)
 	}
 }

@@ -24,8 +24,6 @@ var (
 	installScript string
 	//go:embed scripts/node.tmpl
 	nodeTemplate string
-	//go:embed scripts/ssh.sh
-	sshScript string
 	//go:embed scripts/sierradb-run
 	runScript string
 )
@@ -66,21 +64,13 @@ func (r *run) writeScripts() error {
 		return err
 	}
 	list := "targets: [" + strings.Join(targets, ", ") + "]"
-	earlier := r.read("ssh.sh")
 	r.offer(map[string]string{
-		"ssh.sh":          sshScript,
 		"prometheus.yaml": targetList.ReplaceAllLiteralString(deploy.Prometheus, list),
 		"alerts.yaml":     deploy.Alerts,
 		"dashboard.json":  deploy.Dashboard,
 	})
-	if bytes.Contains(earlier, []byte("make_new_cluster()")) && r.text("ssh.sh") == sshScript {
-		r.changes = slices.Insert(r.changes, 0, change{name: EarlierScript, content: earlier})
-	}
 	return nil
 }
-
-// EarlierScript keeps the ssh.sh of 0.9.0, which alone can finish or cancel a restore that it has begun.
-const EarlierScript = "ssh-0.9.0.sh"
 
 var targetList = regexp.MustCompile(`targets: \[.*\]`)
 
@@ -105,7 +95,6 @@ func (r *run) earlierPorts() (ports []string) {
 }
 
 func (r *run) writeAdmin(addresses []string) error {
-	const name = "admin.sh"
 	anyAddress := slices.Clone(addresses)
 	for _, port := range r.earlierPorts() {
 		for _, host := range r.nodes {
@@ -130,15 +119,12 @@ func (r *run) writeAdmin(addresses []string) error {
 	if err != nil {
 		return err
 	}
-	if r.has(name) && !strings.Contains(r.text(name), "sierradb setup") { // it was written by hand
-		r.write(name+".old", r.read(name))
-	}
-	r.write(name, script)
+	r.write("admin.sh", script)
 	return nil
 }
 
 // A packedFile is part of a script install. Its folder says what the script does with it: "etc" goes to machineFolder,
-// "own" has places of its own, and "earlier" is what the machine has got by hand from this directory.
+// and "own" has places of its own.
 type packedFile struct {
 	Name    string
 	Content []byte
@@ -158,9 +144,6 @@ func (r *run) writeInstall(host string) error {
 		{"own/sierradb.service", []byte(deploy.Unit)},
 		{"own/sierradb-run", []byte(runScript)},
 		{"own/revisions", []byte(r.revisions.String())},
-	}
-	if name := path.Join(host, "sierradb.toml"); r.has(name) {
-		files = append(files, packedFile{"earlier/sierradb.toml", r.read(name)})
 	}
 	if r.has(keysFile) {
 		files = append(files, packedFile{"etc/" + keysFile, []byte(r.text(keysFile))})

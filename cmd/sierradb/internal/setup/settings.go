@@ -44,17 +44,10 @@ func (r *run) updateSettings() error {
 		text = []byte(r.text(settingsFile))
 	}
 	original := text
-	var hosts []string
-	if _, found := findValue(text, "dir"); !found {
-		// The directory was made by hand. Its unit has had --dir, and cluster.join lacks the nodes that came later.
-		text = withSetting(text, Setting{"dir", strconv.Quote(machineDisk)})
-		if !slices.ContainsFunc(r.Settings, func(s Setting) bool { return s.Key == joinKey }) {
-			hosts = r.adoptedHosts()
-		}
-	}
 	for _, s := range r.Settings {
 		text = withSetting(text, s)
 	}
+	var hosts []string
 	for _, node := range r.Nodes {
 		hosts = append(hosts, node.Host)
 	}
@@ -78,15 +71,6 @@ func (r *run) updateSettings() error {
 		r.write(settingsFile, text)
 	}
 	return nil
-}
-
-func (r *run) adoptedHosts() (hosts []string) {
-	for _, folder := range r.nodeFolders() {
-		if host, err := ParseHost(folder); err == nil {
-			hosts = append(hosts, host)
-		}
-	}
-	return hosts
 }
 
 // plainPath matches the paths that a unit of systemd takes as they are.

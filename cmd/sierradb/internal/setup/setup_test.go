@@ -297,12 +297,13 @@ func TestRun_ChangesTheAuthority(t *testing.T) {
 
 func TestRun_KeepsEdits(t *testing.T) {
 	c := newCluster(t)
-	for _, name := range []string{"ssh.sh", "prometheus.yaml"} {
+	for _, name := range []string{"alerts.yaml", "prometheus.yaml"} {
 		c.put(name, c.read(name)+"# mine\n")
 	}
 	c.wantWritten(Request{}, "")
 	report := c.run(Request{Nodes: []Node{{Host: "db3"}}})
-	if !strings.HasSuffix(c.read("ssh.sh"), "# mine\n") || !strings.HasSuffix(c.read("prometheus.yaml"), "# mine\n") ||
+	if !strings.HasSuffix(c.read("alerts.yaml"), "# mine\n") ||
+		!strings.HasSuffix(c.read("prometheus.yaml"), "# mine\n") ||
 		!strings.Contains(c.read("prometheus.yaml.new"), "db3:9090") || len(report.Warnings) != 1 {
 		t.Errorf("the run has written %q, with the warnings %q", report.Written, report.Warnings)
 	}
@@ -313,31 +314,28 @@ func TestRun_KeepsEdits(t *testing.T) {
 	}
 }
 
-// handMade is how a directory was made before there was a command for it. db4 has joined later.
+// handMade makes an authority and the certificates of two nodes without setup.
 const handMade = `
 openssl ecparam -name prime256v1 -genkey -noout -out ca.key
 openssl req -x509 -key ca.key -days 3650 -subj '/CN=SierraDB CA' -addext keyUsage=critical,keyCertSign -out ca.crt
 openssl rand -hex 32 > cluster.secret
 for node in db1 db4; do
-  mkdir -p $node && cp node.toml $node/sierradb.toml
+  mkdir -p $node
   openssl ecparam -name prime256v1 -genkey -noout -out $node/node.key
   openssl req -x509 -key $node/node.key -CA ca.crt -CAkey ca.key -days 365 -subj /CN=$node \
     -addext basicConstraints=critical,CA:FALSE -addext subjectAltName=DNS:$node,DNS:balancer -out $node/node.crt
 done`
 
-func TestRun_Adopts(t *testing.T) {
+func TestRun_RenewsCertificatesOfOpenSSL(t *testing.T) {
 	c := emptyCluster(t)
-	c.put("node.toml", "cluster.join = \"db1\" # mine\ntls.cert = \"/etc/sierradb/node.crt\"\n")
-	c.put("admin.sh", "nodes=db1\n")
+	c.put("node.toml", "cluster.join = \"db1,db4\"\ntls.cert = \"/etc/sierradb/node.crt\"\n")
 	if !strings.HasPrefix(c.bash("openssl version", "openssl"), "OpenSSL 3") {
 		t.Skip("this test needs OpenSSL 3")
 	}
 	c.bash(handMade)
-	c.wantWritten(Request{}, "node.toml db1/install db4/install admin.sh.old admin.sh alerts.yaml dashboard.json "+
-		"prometheus.yaml ssh.sh")
-	if got := c.bash(`. ./ssh.sh; echo "$nodes $data_dir"`); got != "db1 db4 /var/lib/sierradb\n" {
-		t.Errorf("the nodes and their directory are %q", got)
-	}
+	c.wantRefusal(Request{}, `dir is "", but must be an absolute path`)
+	c.wantWritten(Request{Settings: []Setting{{"dir", `"/var/lib/sierradb"`}}},
+		"node.toml db1/install db4/install admin.sh alerts.yaml dashboard.json prometheus.yaml")
 	c.now = c.now.Add(300 * day)
 	c.wantWritten(Request{}, "db1/node.crt db4/node.crt db1/install db4/install")
 	c.wantValid("db4", c.read("ca.crt"), "balancer")
@@ -354,10 +352,9 @@ func TestScripts_Quote(t *testing.T) {
 	c.run(Request{Nodes: []Node{{Host: "fd00::1"}}, Settings: []Setting{
 		{"backup.to", literal}, {"network.client_address", `":9191"`},
 	}})
-	c.put("ssh", "#!/bin/sh\n"+`echo "$1"; sh -c "$2"`)
-	got := c.bash(`. ./ssh.sh; chmod +x ssh; PATH=.:$PATH; on "$nodes" printf %s "$archive" "$addresses"`)
-	if want := "root@fd00::1\n" + odd + "[fd00::1]:9191"; got != want {
-		t.Errorf("the machine gets %q, want %q", got, want)
+	got := c.bash(`. ./admin.sh; printf %s "$nodes" "$archive" "$addresses"`)
+	if want := "fd00::1" + odd + "[fd00::1]:9191"; got != want {
+		t.Errorf("admin.sh has %q, want %q", got, want)
 	}
 	got = c.bash(`eval "$(sed '$d' fd00::1/install)"; stage=stage; mkdir -p stage/{etc,own}; unpack_all; printf %s "$dir"`)
 	files := c.files()
@@ -401,7 +398,7 @@ func TestDropIn_Archive(t *testing.T) {
 		c.run(Request{Settings: []Setting{{"backup.to", fmt.Sprintf("%q", target)}}})
 		functions, _, _ := strings.Cut(c.files()["db1/install"], "\n{ main ")
 		sh := exec.Command("sh")
-		sh.Stdin = strings.NewReader(functions + "\nis_recent=yes\nwrite_drop_in\n")
+		sh.Stdin = strings.NewReader(functions + "\nwrite_drop_in\n")
 		dropIn, err := sh.Output()
 		c.must(err)
 		if strings.Contains(string(dropIn), target) || strings.Contains(string(dropIn), "ProtectSystem=full") != mayWrite {
