@@ -28,7 +28,7 @@ const (
 
 	imageVariable   = "SIERRA_MACHINES_IMAGE"   // the root of a system with systemd and sshd
 	groupsVariable  = "SIERRA_MACHINES_CGROUPS" // the control groups below which it boots
-	releaseVariable = "SIERRA_MACHINES_RELEASE" // the program, deploy and production.md of an earlier release
+	releaseVariable = "SIERRA_MACHINES_RELEASE" // the program and production.md of the last release
 )
 
 func hasSystemd() bool { return os.Getenv(imageVariable) != "" }

@@ -97,7 +97,7 @@ const editor = `edit() {
   sed -i 's/_KEY_ID=$/&YOUR_KEY/; s/_ACCESS_KEY=$/&YOUR_SECRET/' "$1"
   [ "$` + imageVariable + `" ] || sierradb setup . --set bucket.count=4 --set backup.interval_ms=500
 }
-EDITOR=edit patience=2m`
+EDITOR=edit`
 
 // answers stands in for the operator who confirms each question. The test's own logins are those of root.
 const answers = `sierradb() {
@@ -105,6 +105,35 @@ const answers = `sierradb() {
   command sierradb "$@"
 }
 `
+
+// shorthands are for the test's own steps, which run in the cluster's directory.
+const shorthands = `push() { sierradb cluster push "$@"; }
+start() { sierradb cluster start; }
+roll() { sierradb cluster roll "$@"; }
+restore() { sierradb cluster restore "$@"; }
+on() { local words=("${@:2}"); ssh "root@$1" "${words[*]@Q}"; }
+each() {
+  local node; . ./admin.sh
+  for node in $nodes; do on "$node" "$@" < /dev/null || return; done
+}
+settle() {
+  local address; . ./admin.sh
+  for address in $addresses; do sierradb status "$address" --wait 2m > /dev/null || return; done
+}
+`
+
+// awaitPoint waits until the archive has all events that were appended before the call.
+func (o *operator) awaitPoint() {
+	o.t.Helper()
+	began := time.Now()
+	var waited time.Duration // before the next question
+	awaitOutput(o.t, o.Shell, "state age_ms", func(out string) bool {
+		age, err := strconv.ParseInt(strings.TrimSpace(out), 10, 64)
+		isLater := err == nil && age < waited.Milliseconds()
+		waited = time.Since(began)
+		return isLater
+	})
+}
 
 // TestProductionPage runs each command of docs/operating/production.md twice, and those of other pages for that
 // cluster, on a network with only IPv6. Nothing in the pages is replaced. The procedures mostly wait, so two clusters
@@ -125,9 +154,8 @@ func TestProductionPage(t *testing.T) {
 			if o == nil {
 				return
 			}
-			o.do(answers + editor + "\nmkdir ~/release && cp \"$(type -P sierradb)\" ~/release")
+			o.do(answers + shorthands + editor + "\nmkdir ~/release && cp \"$(type -P sierradb)\" ~/release")
 			o.wantAgain(setUp, "db1: unchanged\ndb2: unchanged\ndb3: unchanged\n")
-			o.do(". ./ssh.sh")
 			o.wantEvents(3)
 			before(o)
 			for _, step := range steps {
@@ -191,7 +219,7 @@ func (o *operator) followPage(step e2e.PageStep) {
 		o.wantEvents(3)
 	case has("drill"):
 		o.wantEvents(3)
-		o.do("await_point")
+		o.awaitPoint()
 		o.wantAgain(step, fmt.Sprintf("%d events in 1 stream", o.events))
 	case has("bucket.count=64"):
 		o.twice(step)
@@ -218,7 +246,7 @@ func (o *operator) restore(step e2e.PageStep) {
 	o.wantEvents(3)
 
 	o.want(`interrupt_at "*'enable'*" `+command, "interrupted")
-	o.wantFailure("cancel_restore", "too late")
+	o.wantFailure("sierradb cluster cancel", "too late")
 	o.do(command + " -C ../copy")
 	o.twice(step)
 	o.wantEvents(3)
@@ -242,15 +270,14 @@ func (o *operator) wantRefusals() {
 func (o *operator) wantGuards() {
 	mistake := func(commands, says string) {
 		o.t.Helper()
-		o.wantFailure("(rm -rf ../copy && cp -r . ../copy && cd ../copy && . ./ssh.sh && "+commands+" && push db2)",
-			says)
+		o.wantFailure("(rm -rf ../copy && cp -r . ../copy && cd ../copy && "+commands+" && push db2)", says)
 	}
 	const byHand = " && on db2 sh < db2/install"
 	mistake("sierradb setup . --set dir=/var/lib/sierradb/9"+byHand, "the server runs in /var/lib/sierradb/1")
 	mistake("sierradb setup . --set bucket.count=16"+byHand, "the server would not start")
 	mistake("sierradb setup . --set cluster.old_secret_file=/etc/sierradb/none", "the server would not start")
 	mistake("rm cluster.secret && sierradb password cluster.secret", "cluster.secret differs")
-	mistake("use /bin/true", "is no build of sierradb")
+	mistake("cp /bin/true program", "is no build of sierradb")
 
 	o.do(`on db2 sh -c 'echo "limits.connections = 99" >> /etc/sierradb/sierradb.toml'`)
 	o.wantFailure("push db2", "has lines that node.toml lacks: limits.connections.")
@@ -266,11 +293,8 @@ func (o *operator) wantGuards() {
 	o.do(`on db2 sh -c 'echo /var/lib/sierradb/0 > /etc/sierradb/.installed/dir'`)
 	o.want("push", "db2: changed")
 
-	// This is what the script install of 0.9.0 leaves.
-	o.do("on db2 sed -i /SIERRA_NODE_HOST/d " + unit + ".d/10-setup.conf && on db2 sed -i /^app/d /etc/sierradb/users")
-	for _, verb := range []string{"status", "roll"} {
-		o.wantFailure("sierradb cluster "+verb, "from another copy of the directory. These differ: users. Run")
-	}
+	o.do("on db2 sed -i /^app/d /etc/sierradb/users")
+	o.want("sierradb cluster status || true", "these files are not pushed to all nodes yet: users")
 	o.do("push && sierradb cluster status --wait 1m --users users")
 }
 
@@ -346,14 +370,15 @@ func (o *operator) changeSecret() {
 }
 
 func (o *operator) loseSite() {
-	o.do("await_point && last=$(current_archive) && each systemctl stop sierradb && each umount /var/lib/sierradb")
+	o.awaitPoint()
+	o.do("last=$(current_archive) && each systemctl stop sierradb && each umount /var/lib/sierradb")
 	for _, machine := range []string{"db1", "db2", "db3"} {
 		mountDisk(o.t, o.Shell, machine)
 	}
 	o.wantFailure("push && on db1 sierradb-run create-cluster", "sierradb create-cluster: ")
 	o.wantFailure("restore /var/lib/sierradb/1", "after a lost site, add --no-proof")
-	o.wantFailure("accept_loss=yes restore /var/lib/sierradb/1", "add --from URL")
-	o.twice(e2e.PageStep{Script: `push && from=$last accept_loss=yes restore /var/lib/sierradb/1`})
+	o.wantFailure("restore /var/lib/sierradb/1 --no-proof", "add --from URL")
+	o.twice(e2e.PageStep{Script: `push && restore /var/lib/sierradb/1 --no-proof --from "$last"`})
 	o.wantEvents(3)
 }
 

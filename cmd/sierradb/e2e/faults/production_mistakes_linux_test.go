@@ -14,7 +14,7 @@ const interrupt = `interrupt_at() {
 func (o *operator) rollMistakes() {
 	o.do("cp node.toml ../right.toml")
 	o.do("sierradb setup . --set network.client_address=127.0.0.1:9090 && push")
-	o.wantFailure("patience=1s roll", "after waiting for 1s")
+	o.wantFailure("roll --patience 1s", "after waiting for 1s")
 	o.do("sierradb setup . --set network.client_address=:6380 && push && roll")
 	o.do("cp ../right.toml node.toml && push && roll")
 	o.wantEvents(3)
@@ -48,7 +48,7 @@ func (o *operator) interruptTool() {
 	if left := o.do(units); left != "" {
 		o.t.Fatalf("the tool still runs: %s", left)
 	}
-	o.do("cancel_restore")
+	o.do("sierradb cluster cancel && start")
 	o.wantEvents(3)
 }
 
