@@ -74,7 +74,7 @@ replace-node, and keep the flags.
 
 // writeHelp prints the help of the program.
 func writeHelp(w io.Writer) {
-	fmt.Fprint(w, helpHead, new(invocation).flags().FlagUsagesWrapped(cmdline.Columns), helpTail)
+	fmt.Fprint(w, helpHead, cmdline.FlagHelp(new(invocation).flags()), helpTail)
 }
 
 // help is the subcommand "help". topic is "config", "commands" or a tool, or the name of a

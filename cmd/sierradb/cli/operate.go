@@ -136,7 +136,7 @@ func runCluster(args []string, stdin *os.File, stdout, stderr io.Writer) int {
 	run, err := c.parse(args)
 	if c.help {
 		c.help = false // it would be shown as the default
-		fmt.Fprint(stdout, clusterAbout, "\nFlags:\n", c.flags("").FlagUsagesWrapped(cmdline.Columns), clusterNotes)
+		fmt.Fprint(stdout, clusterAbout, "\nFlags:\n", cmdline.FlagHelp(c.flags("")), clusterNotes)
 		return cmdline.ExitOK
 	}
 	if err != nil {

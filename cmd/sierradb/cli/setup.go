@@ -82,7 +82,7 @@ func runSetup(args []string, stdout, stderr io.Writer) int {
 	fs := c.flags()
 	err := cmdline.ParseFlags(fs, args)
 	if err == nil && c.help {
-		fmt.Fprint(stdout, setupAbout, "\nFlags:\n", fs.FlagUsagesWrapped(cmdline.Columns), setupNotes)
+		fmt.Fprint(stdout, setupAbout, "\nFlags:\n", cmdline.FlagHelp(fs), setupNotes)
 		return cmdline.ExitOK
 	}
 	var request setup.Request

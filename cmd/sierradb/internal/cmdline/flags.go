@@ -21,6 +21,16 @@ func NewFlagSet(command string) *pflag.FlagSet {
 	return fs
 }
 
+// FlagHelp returns the part of a help that lists the flags.
+func FlagHelp(fs *pflag.FlagSet) string {
+	fs.VisitAll(func(f *pflag.Flag) {
+		if f.Value.Type() == "bool" {
+			f.Value = struct{ pflag.Value }{f.Value} // without IsBoolFlag, pflag adds no "[=true|false]"
+		}
+	})
+	return fs.FlagUsagesWrapped(Columns)
+}
+
 // BadUsage reports an invalid command line of a command such as "sierradb tail", and returns the exit code.
 func BadUsage(stderr io.Writer, command, text string) int {
 	fmt.Fprintf(stderr, "%s: %s\nRun '%[1]s --help' for usage.\n", command, HideKeys(strings.TrimSpace(text)))

@@ -90,7 +90,7 @@ func (f *tailOptions) flags() *pflag.FlagSet {
 }
 
 func writeTailHelp(w io.Writer) {
-	fmt.Fprint(w, tailHead, new(tailOptions).flags().FlagUsagesWrapped(cmdline.Columns), tailTail)
+	fmt.Fprint(w, tailHead, cmdline.FlagHelp(new(tailOptions).flags()), tailTail)
 }
 
 // tail runs the subcommand until ctx ends and returns the exit code.

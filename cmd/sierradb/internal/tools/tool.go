@@ -132,7 +132,7 @@ func (t *tool) flagSet(c *toolCall, r toolRun) (fs *pflag.FlagSet, help *bool) {
 func (t *tool) writeHelp(w io.Writer) {
 	c := new(toolCall)
 	fs, _ := t.flagSet(c, t.newRun(c))
-	fmt.Fprint(w, t.about, "\nFlags:\n", fs.FlagUsagesWrapped(cmdline.Columns), t.notes,
+	fmt.Fprint(w, t.about, "\nFlags:\n", cmdline.FlagHelp(fs), t.notes,
 		cmp.Or(t.exitCodes, toolExitCodes))
 }
 
