@@ -52,12 +52,15 @@ var errOpenCluster = errors.New("auth.users with several nodes needs a secret in
 	"(--secret-file), or cluster.tls_cert: otherwise any program could pose as a node, and read everything")
 
 // noNetwork is that of a node which is alone, and stays so.
-type noNetwork struct{}
+type noNetwork struct{ nodes int }
 
 func (noNetwork) Send(actor.ID, []actor.Send)   {}
 func (noNetwork) SetCluster(uuid.UUID)          {}
 func (noNetwork) Files(uint32) node.RemoteFiles { return nil }
 func (noNetwork) Close() error                  { return nil }
+
+// Versions says that no node has been connected.
+func (n noNetwork) Versions() actor.Versions { return make(actor.Versions, n.nodes) }
 
 // connectWith returns how a node reaches the others of its cluster. One that is alone needs none of them to serve, so
 // it goes on if it can't listen for them. isCopy gets at most one error: see [peer.Options.OnCopy].
@@ -69,7 +72,7 @@ func connectWith(c *config, metrics *web.Metrics, log *slog.Logger, isCopy chan<
 		n, err := connect(c, &self, inbox, alone, metrics, log, isCopy)
 		if err != nil && alone && !errors.Is(err, peer.ErrCopy) {
 			log.Warn("no other node can join this one", "reason", err)
-			return noNetwork{}, nil
+			return noNetwork{self.Nodes}, nil
 		}
 		return n, err
 	}

@@ -271,8 +271,8 @@ func (r *creation) storeMap(ctx context.Context, target node.ArchiveStore) error
 	o.Logger = r.log
 	o.Archive = target
 	o.KeepPaused = true // the operator may want to review the policies of a restored store first
-	o.Connect = func(node.Self, interface{ Post(actor.ID, actor.Event) }) (node.Network, error) {
-		return noNetwork{}, nil
+	o.Connect = func(self node.Self, _ interface{ Post(actor.ID, actor.Event) }) (node.Network, error) {
+		return noNetwork{self.Nodes}, nil
 	}
 	db, err := node.OpenContext(ctx, r.c.Dir, o)
 	if err != nil {
