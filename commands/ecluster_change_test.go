@@ -99,14 +99,14 @@ func drainingCluster() *status.Cluster {
 		n := status.NodeState{Condition: status.Up, Version: "1", Free: 1 << 40}
 		for b := range members {
 			n.Buckets = append(n.Buckets, status.BucketState{
-				Served: true, Ordered: true, Format6: true, Format: 7, Leadership: c.Leaders[b], Members: members[b],
+				Served: true, Format: 7, Leadership: c.Leaders[b], Members: members[b],
 				Bytes: 4 << 20, Events: 10,
 			})
 		}
 		c.Nodes = append(c.Nodes, n)
 	}
 	c.Nodes[1] = status.NodeState{Gone: true}
-	c.Nodes[2].Buckets[0] = status.BucketState{Served: true, Ordered: true, Format6: true, Format: 7, Absent: true}
+	c.Nodes[2].Buckets[0] = status.BucketState{Served: true, Format: 7, Absent: true}
 	c.Nodes[4].Buckets[1].Bytes, c.Nodes[4].Buckets[1].Voteless = 1<<20, true
 	return c
 }

@@ -22,8 +22,6 @@ func clusterOfOne(buckets []status.BucketState) *status.Cluster {
 		},
 	}
 	for b := range buckets {
-		buckets[b].Ordered = true
-		buckets[b].Format6 = true
 		buckets[b].Format = 7
 		c.Leaders = append(c.Leaders, status.Leadership{Term: 3, For: 64 * actor.Second, Reason: "first start"})
 	}
@@ -33,8 +31,8 @@ func clusterOfOne(buckets []status.BucketState) *status.Cluster {
 // troubledCluster has lost node 2 and the leader of bucket 1; node 1 has no space, and node 0 repairs corruption.
 func troubledCluster() *status.Cluster {
 	ok := []status.BucketState{
-		{Bucket: 0, Served: true, Ordered: true, Format6: true, Format: 7, Mending: true},
-		{Bucket: 1, Served: true, Ordered: true, Format6: true, Format: 7},
+		{Bucket: 0, Served: true, Format: 7, Mending: true},
+		{Bucket: 1, Served: true, Format: 7},
 	}
 	full := []status.BucketState{
 		{Bucket: 0, Served: true, Err: fmt.Errorf("bucket 0: %w", event.ErrDiskFull)},
@@ -79,7 +77,7 @@ advice: make room on the disk of node 1, or add nodes`
 func TestECluster_Service(t *testing.T) {
 	c := &status.Cluster{Leaders: []status.Leadership{{}}, Nodes: []status.NodeState{
 		{Condition: status.Up, Version: "1", Wall: 1e9,
-			Buckets: []status.BucketState{{Served: true, Ordered: true, Format6: true, Format: 7, ReadsWait: actor.Second}}},
+			Buckets: []status.BucketState{{Served: true, Format: 7, ReadsWait: actor.Second}}},
 		{Condition: status.Up, Version: "1", Wall: 1e9 + 5*3600*1000,
 			Buckets: []status.BucketState{{Served: true, AppendsWait: 7 * actor.Second}}},
 		{Condition: status.Up, Version: "1", Wall: 1e9 - 4000, Buckets: []status.BucketState{{Served: true}}},
@@ -145,16 +143,16 @@ func TestECluster_Ordered(t *testing.T) {
 		}
 	}
 	old := status.BucketState{Served: true}
-	upgraded := status.BucketState{Served: true, Ordered: true, Format6: true, Format: 7}
+	upgraded := status.BucketState{Served: true, Format: 7}
 	f("", ":1 :1 :1", upgraded, upgraded)
 	f("", ":1 $-1 $-1", upgraded, status.BucketState{Err: event.ErrCorrupt})
 	f("the store has a format before 5: readers may get an effect before its cause", ":0 :0 :0", old, old)
 	f("the store has a format before 5: erasing an event may leave a checksum", ":0 :0", old)
 	f("the leaders of bucket 1 have a format before 5", ":1 :0 :0", upgraded, old)
-	format5 := status.BucketState{Served: true, Ordered: true, Format: 5}
+	format5 := status.BucketState{Served: true, Format: 5}
 	f("the store has format 5: a retention policy can't be set for a single stream", ":1 :1", format5)
 	f("the leaders of bucket 0 have format 5", ":1 :1 :1", format5, upgraded)
-	format6 := status.BucketState{Served: true, Ordered: true, Format6: true, Format: 6}
+	format6 := status.BucketState{Served: true, Format: 6}
 	f("the store has format 6: features that need a later format are refused. ECLUSTER UPGRADE moves it to format 7",
 		":1 :1", format6)
 	f("the leaders of bucket 1 have format 6", ":1 :1 :1", upgraded, format6)

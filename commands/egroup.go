@@ -264,7 +264,7 @@ func (c *egroup) Done(call *Call) {
 	switch {
 	case c.isPaged():
 		c.endPage(call)
-	case errors.Is(c.query.Err, event.ErrNotUpgraded), errors.Is(c.query.Err, event.ErrPartly):
+	case errors.Is(c.query.Err, event.ErrPartly):
 		call.Fail(Errorf(Err, "%v", c.query.Err))
 	case errors.Is(c.query.Err, guard.ErrOtherPrefixes):
 		call.Fail(errPrefixStays)

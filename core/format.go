@@ -1,6 +1,7 @@
 package core
 
 import (
+	"fmt"
 	"sync"
 	"sync/atomic"
 
@@ -42,15 +43,18 @@ func (f *format) raiseLogs(to segment.StoreFormat) error {
 	return nil
 }
 
+// upgrade raises a store of an older format to the oldest in which the engine runs. Frames are never converted, and each
+// bucket rebuilds its old index files in the background, so the upgrade is complete with this one write.
+func (s *Store) upgrade() error {
+	if err := s.format.raiseLogs(segment.FormatMin); err != nil {
+		return fmt.Errorf("upgrade the store to format %d: %w", segment.FormatMin, err)
+	}
+	s.identity = s.identityFile.id
+	return nil
+}
+
 // RaiseFormat raises the store to a format. Call it before frames of that format are written to the store's files.
 func (s *Store) RaiseFormat(to segment.StoreFormat) error { return s.format.raiseLogs(to) }
-
-// HasCommitTimes reports whether the store is of format 3 or later. In older formats no bucket has commit times, or an
-// own partition: the extra partition for the bucket's records, such as deletions.
-func (s *Store) HasCommitTimes() bool { return s.format.ofLogs() >= segment.FormatCommitTimes }
-
-// Upgraded says whether the store is of format 5 or later.
-func (s *Store) Upgraded() bool { return s.format.ofLogs() >= segment.FormatUpgraded }
 
 // Format returns the format of the store.
 func (s *Store) Format() segment.StoreFormat { return s.format.ofLogs() }

@@ -34,7 +34,7 @@ const MembersMax = 7
 // NewFounding makes a founding for a cluster of n nodes. Raft ids are random, so that none is
 // ever used again.
 func NewFounding(r *actor.Rand, n int) *Founding {
-	f := &Founding{Cluster: newCluster(r), Salt: r.Uint64()}
+	f := &Founding{Cluster: newCluster(r), Salt: r.Uint64(), Format: segment.FormatNewest}
 	for i := range n {
 		f.Members = append(f.Members, event.Member{ID: NewRaftID(r), Node: uint32(i)})
 	}
@@ -73,7 +73,7 @@ func (f *Founding) validate(node int, id uint64) error {
 	case node < 0 || node >= n && id == 0:
 		return fmt.Errorf("%w: the index of a node must be 0 to %d in a cluster of %d nodes, got %d",
 			event.ErrInvalid, n-1, n, node)
-	case f.Format != 0 && (f.Format < segment.FormatUpgraded || f.Format > segment.FormatNewest):
+	case f.Format > segment.FormatNewest:
 		return fmt.Errorf("%w: the cluster has format %d, which this version does not know", event.ErrInvalid, f.Format)
 	case f.Cluster == uuid.Nil:
 		return fmt.Errorf("%w: a founding needs the id of the cluster", event.ErrInvalid)

@@ -294,6 +294,7 @@ func (f *identityFile) create(o Options) error {
 		id.group = foundingGroup(o.Node, o.Founding)
 		id.group.joinedID, id.logs = o.RaftID, o.Founding.Format
 	}
+	id.logs = max(id.logs, segment.FormatMin)
 	if o.Map != nil {
 		id.placed, id.bucketsMade = true, true
 		if err := markAwaited(f.fs, o.Map, int(o.Node)); err != nil {

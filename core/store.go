@@ -64,7 +64,7 @@ type Options struct {
 	// Founding is what the nodes of a new cluster agreed on. If Founding is nil, a new store belongs to a single node,
 	// and an existing store keeps the founding that it has.
 	Founding *Founding
-	// Format is the format of a new store without a Founding; 0: the oldest format.
+	// Format is the format of a new store without a Founding; 0: [segment.FormatMin].
 	Format segment.StoreFormat
 	// RaftID is the Raft id of a new store whose node joins a cluster that exists; else 0.
 	RaftID uint64
@@ -194,6 +194,11 @@ func (s *Store) open(fs vfs.FS, o Options) error {
 	s.Warnings = append(s.Warnings, f.warnings...)
 	if err := s.checkFixed(o); err != nil {
 		return err
+	}
+	if !o.ReadOnly {
+		if err := s.upgrade(); err != nil {
+			return err
+		}
 	}
 	if err := s.openJournal(); err != nil {
 		return err
@@ -378,11 +383,9 @@ func (s *Store) Members() []event.Member { return s.identity.group.list() }
 
 // Founding returns what the nodes of the cluster agreed on.
 func (s *Store) Founding() *Founding {
-	f := &Founding{Cluster: s.Cluster(), Salt: s.Salt(), Members: s.Members(), RestoredAt: s.RestoredAt()}
-	if s.Upgraded() { // a node that joins may lead a bucket before any frame has raised its store
-		f.Format = s.format.ofLogs()
+	return &Founding{
+		Cluster: s.Cluster(), Salt: s.Salt(), Members: s.Members(), RestoredAt: s.RestoredAt(), Format: s.Format(),
 	}
-	return f
 }
 
 // RaftID returns the Raft id of a node that joined its cluster after the founding, else 0.

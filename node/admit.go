@@ -77,7 +77,7 @@ func Join(ctx context.Context, dir string, o Options, knock Knock) (index int, e
 // knockEvery is the pause before a node asks again.
 const knockEvery = 500 * time.Millisecond
 
-// reportedFormat returns the newest format that some node reports, from format 5 on. The store of a node without
+// reportedFormat returns the newest format that some node reports. The store of a node without
 // replicas is no guide: it never gets the entries that raise the format.
 func reportedFormat(c *status.Cluster) (format segment.StoreFormat) {
 	for i := range c.Nodes {

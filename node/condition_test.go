@@ -84,16 +84,10 @@ func TestCondition_LongSearch(t *testing.T) {
 	}
 }
 
-func TestTags_RaiseTheFormat(t *testing.T) {
+func TestTags_InAnUpgradedStore(t *testing.T) {
 	c := openReleased(t, 2)
 	c.want("", "ETAPPEND UNLESS TAG a {k} k Made")
-	if c.db.node.Store().Upgraded() {
-		t.Error("a condition, which is not stored, has raised the format")
-	}
 	c.want("", "EAPPEND k Made TAG a")
-	if !c.db.node.Store().Upgraded() {
-		t.Error("the store has a tag, and not format 5")
-	}
 	c.want("MATCHED the event with sequence 1 ", "ETAPPEND UNLESS TAG a {k} k Made")
 }
 

@@ -168,7 +168,7 @@ func (db *DB) Groups(ctx context.Context) (reports []event.GroupReport) {
 		return &event.Query{Selection: event.Selection{Kind: event.UseGroup}, Group: &event.GroupRequest{Op: op, Group: g}}
 	}
 	list := queryFor(event.ListGroups, event.Group{})
-	if !db.node.store.HasCommitTimes() || db.survey(ctx, list) != nil {
+	if db.survey(ctx, list) != nil {
 		return nil
 	}
 	for groups := range slices.Chunk(list.Group.Groups, describedAtOnce) {

@@ -48,9 +48,6 @@ func TestOrder_AfterUpgrade(t *testing.T) {
 	c := openReleased(t, 4)
 	old := c.appendChain("old", 30)
 	_, _, position := c.readAll(t, []string{"0"})
-	if c.db.node.Store().Upgraded() {
-		t.Fatal("the store has format 5 before ECLUSTER UPGRADE")
-	}
 	c.do("ECLUSTER", "UPGRADE")
 	want := c.appendChain("new", 50)
 	if got, _, _ := c.readAll(t, []string{position}, "COUNT", "9"); !slices.Equal(got, want) {

@@ -8,7 +8,6 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/route"
-	"sierradb/internal/base/feature"
 )
 
 // What recovery has found, for the operator.
@@ -49,29 +48,6 @@ func lastTick(store *core.Store) (tick int64) {
 		}
 	}
 	return tick
-}
-
-// formatWarnings returns warnings of what a store of an older format lacks. A node without replicas gives none, because
-// it never sees the entries that raise the format.
-func formatWarnings(store *core.Store, packs bool) (warnings []string) {
-	hasReplicas := false
-	for i := range store.Buckets() {
-		_, err := store.Bucket(event.BucketID(i))
-		hasReplicas = hasReplicas || err != core.ErrNoReplica
-	}
-	if hasReplicas && packs && store.Format() < feature.Packing.Format {
-		warnings = append(warnings, "pack.after_segments has no effect until the store has format 6: run ECLUSTER UPGRADE "+
-			"once all nodes run this release")
-	}
-	if store.Upgraded() || !hasReplicas {
-		return warnings
-	}
-	lacks := "erasing an event may leave a checksum of its content"
-	if store.Buckets() > 1 {
-		lacks = "readers may get an effect before its cause in another bucket, and " + lacks
-	}
-	return append(warnings, "the store has a format before 5: "+lacks+". ECLUSTER UPGRADE ends that for new events "+
-		"once all nodes run this release; earlier releases can't open the store afterwards")
 }
 
 // repaired returns warnings of what recovery has rebuilt or cut off by itself, so that nothing is left to repair.

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
-	"sierradb/core/segment"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
 	"sierradb/sim/plan"
@@ -23,7 +22,7 @@ func (w *runner) checkArchive() bool {
 		return false
 	}
 	switch r := actor.NewRand(actor.Mix(w.Plan.Seed) + 0xa5c2); {
-	case len(w.Proofs) > 0 && w.Knobs.ErasuresOnly && w.hasFormat7() && r.Chance(3, 4):
+	case len(w.Proofs) > 0 && w.Knobs.ErasuresOnly && w.allAreUp() && r.Chance(3, 4):
 		return w.purgeArchive(w.AskErased, "erased_done") && a.Check()
 	case len(w.Proofs) > 0 && !w.Knobs.ErasuresOnly && r.Chance(1, 2):
 		return w.purgeArchive(w.AskPurge, "backup_done") && a.Check()
@@ -39,10 +38,8 @@ func (w *runner) checkArchive() bool {
 	return !w.Over()
 }
 
-func (w *runner) hasFormat7() bool {
-	return !slices.ContainsFunc(w.Members, func(m *world.Machine) bool {
-		return !m.Up() || m.Node.Store().Format() < segment.Format7
-	})
+func (w *runner) allAreUp() bool {
+	return !slices.ContainsFunc(w.Members, func(m *world.Machine) bool { return !m.Up() })
 }
 
 // purgeArchive sends EDELETED for the last deletion until a field of its reply is true. It returns false when the run

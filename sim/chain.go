@@ -63,7 +63,7 @@ func carryTicks(clients []*world.Client) {
 // bucket, which the leader takes in another order than that of their ticks. It returns false when the run is over.
 func (w *runner) chainBesideSlowLink() bool {
 	lag := w.Knobs.ChainLag
-	if lag == 0 || !w.Model.Ordered || w.Plan.Script != nil || w.HasScenario || w.BeyondRepair {
+	if lag == 0 || w.Plan.Script != nil || w.HasScenario || w.BeyondRepair {
 		return true
 	}
 	slow := w.LeaderOf(0)

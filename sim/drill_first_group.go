@@ -14,7 +14,7 @@ import (
 // createFirstGroup demands that a new store takes its first group while one node is down, although no running node has
 // heard which release that node has. Then it demands the warnings about a policy that cancels the group's timeouts.
 func (w *runner) createFirstGroup(*world.Client) {
-	if len(w.Machines) < 3 || w.IsSpread() || !w.IsFoundedInFormat7() || w.HasGroups {
+	if len(w.Machines) < 3 || w.IsSpread() || w.HasGroups {
 		return
 	}
 	w.HasGroups = true

@@ -7,7 +7,6 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/base/feature"
 	"sierradb/internal/base/sorted"
 )
 
@@ -31,10 +30,6 @@ func (b *Bucket) Format() segment.StoreFormat {
 	}
 	return max(b.opts.Format, b.opts.CurrentFormat())
 }
-
-// Upgraded says whether the store is of format 5 or later. Events without ticks rank below all others. So once any
-// bucket writes ticks, all buckets must, or an effect could be ordered before its cause.
-func (b *Bucket) Upgraded() bool { return b.Format() >= feature.Ticks.Format }
 
 // raiseFormat raises the store to a format, unless the store has that format already.
 func (b *Bucket) raiseFormat(to segment.StoreFormat) error {
@@ -65,7 +60,7 @@ func (r *recovery) findCommitTimes() error {
 	b := r.b
 	_, used := b.own()
 	lacksStored := used && b.stored == 0
-	lacks := lacksStored || b.Upgraded() && b.tick == 0
+	lacks := lacksStored || b.Format() >= segment.FormatUpgraded && b.tick == 0
 	for i, step := b.applied, uint64(1); i > 0 && lacks; i -= min(i, step) {
 		e, err := b.Entry(i)
 		if err != nil { // a bad read must not make commit times go back

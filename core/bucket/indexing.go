@@ -9,7 +9,6 @@ import (
 	"sierradb/core/fact"
 	"sierradb/core/index"
 	"sierradb/core/segment"
-	"sierradb/internal/base/feature"
 	"sierradb/internal/base/job"
 	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
@@ -34,7 +33,7 @@ func (b *Bucket) indexOptions() index.Options {
 	o.TableBytes = b.opts.TableBytes
 	o.Names = b.opts.Names
 	o.Cache = b.opts.Keys
-	o.IsFormat7 = func() bool { return b.Format() >= feature.Tables.Format }
+	o.IsFormat7 = func() bool { return b.Format() >= segment.Format7 }
 	if b.hasSmallIndex {
 		o.Small, o.Cache = true, sorted.NewCache(3*sorted.BlockSize)
 	}

@@ -2,7 +2,6 @@ package bucket
 
 import (
 	"sierradb/core/segment"
-	"sierradb/internal/base/feature"
 	"sierradb/internal/base/job"
 )
 
@@ -13,7 +12,7 @@ import (
 func (c *compactor) NextPacking() *job.Job {
 	b := c.b
 	older := len(b.segs) - b.opts.PlainSegments
-	if b.opts.PlainSegments == 0 || older <= 0 || b.Format() < feature.Packing.Format || !c.mayWork() ||
+	if b.opts.PlainSegments == 0 || older <= 0 || b.Format() < segment.Format6 || !c.mayWork() ||
 		b.frozen != nil || len(b.CorruptRanges()) > 0 {
 		return nil
 	}

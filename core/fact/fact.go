@@ -81,9 +81,6 @@ type Parked struct {
 	Last   event.Dealt
 }
 
-// ReasonsDropped reports that a group has parked events without their reasons, since the store is not of format 5.
-type ReasonsDropped struct{ Group string }
-
 // ReplicaFailed reports that a replica of a bucket can't be made. It is tried again.
 type ReplicaFailed struct {
 	Bucket event.BucketID

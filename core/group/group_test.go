@@ -12,7 +12,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/group"
-	"sierradb/internal/base/feature"
 	"sierradb/sim/mutants"
 )
 
@@ -646,13 +645,8 @@ func TestDecodeProgress_RefusesNumbersOutOfOrder(t *testing.T) {
 	}
 }
 
-func TestCatalog_FeaturesAndLostGroups(t *testing.T) {
+func TestCatalog_ExtensionsAndLostGroups(t *testing.T) {
 	groups := []*event.Group{{ID: 1, Name: "a"}, {ID: 2, Name: "b", After: actor.Second}, {ID: 3, Name: "c", Revision: 1}}
-	for i, want := range []feature.Feature{{}, feature.GroupAfter, feature.Refilter} {
-		if got := group.FeatureOf(groups[i]); got != want {
-			t.Errorf("group %s needs %+v, want %+v", groups[i].Name, got, want)
-		}
-	}
 	isLost := func(id uint32, stream string) bool { return id == 1 && stream == group.ProgressStream(groups[0]) }
 	catalog, dropped, err := group.WithoutLost(group.EncodeCatalog(groups), isLost)
 	kept, _ := group.DecodeCatalog(catalog)

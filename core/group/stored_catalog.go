@@ -6,26 +6,13 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/base/feature"
 	"sierradb/internal/base/varint"
 )
 
-// This file encodes and decodes the catalog: the settings of all groups. The settings that need a later store format
-// follow after all groups, in one extension for each group that has such settings.
+// This file encodes and decodes the catalog: the settings of all groups. Some settings follow after all groups, in one
+// extension for each group that has such settings.
 
-// FeatureOf returns the newest feature that a group uses. Releases before its format would deliver the wrong events or
-// deliver events early, and would drop the extensions when they edit the catalog.
-func FeatureOf(g *event.Group) feature.Feature {
-	switch {
-	case g.After > 0:
-		return feature.GroupAfter
-	case !g.Filter.IsSimple():
-		return feature.GroupFilter
-	case g.Revision > 0:
-		return feature.Refilter
-	}
-	return feature.Feature{}
-}
+func hasExtension(g *event.Group) bool { return g.After > 0 || !g.Filter.IsSimple() || g.Revision > 0 }
 
 // EncodeCatalog returns groups as they are stored.
 func EncodeCatalog(groups []*event.Group) []byte {
@@ -41,7 +28,7 @@ func EncodeCatalog(groups []*event.Group) []byte {
 		}
 	}
 	for i, g := range groups {
-		if FeatureOf(g).Format > 0 {
+		if hasExtension(g) {
 			b = varint.Append(b, uint64(i))
 			b = varint.AppendBytes(b, encodeExtension(g))
 		}

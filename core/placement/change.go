@@ -20,9 +20,9 @@ const (
 	Remove                          // Nodes, which have no replicas, leave for good
 	SetFactor                       // the replication factor becomes Factor
 	Abandon                         // Nodes are gone for good, whatever they had
-	Create                          // the cluster gets a map, if it has none; since version 6 of the protocol
-	Demote                          // Nodes lead only where no other can; since version 7
-	Undemote                        // Nodes lead their share again; since version 7
+	Create                          // the cluster gets a map, if it has none
+	Demote                          // Nodes lead only where no other can
+	Undemote                        // Nodes lead their share again
 )
 
 // Change is an operator's change request. It is idempotent, so it is repeated until a map shows it.

@@ -1,7 +1,6 @@
 package placement
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 )
@@ -42,9 +41,6 @@ func (m *Map) checkDemotion(nodes []int, v *View) error {
 			return fmt.Errorf("node %d has the only vote of bucket %s, so no other node can lead there: a bucket has more "+
 				"voters with three nodes and ECLUSTER FACTOR 3", node, List(buckets))
 		}
-	}
-	if !v.Format6 {
-		return errors.New("DEMOTE needs format 6: send ECLUSTER UPGRADE, after which earlier releases can't open the store")
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func (m *Map) layout(c *codec.Coder) {
 	})
 	c.Require(len(m.Buckets) > 0)
 	demoted := m.Demoted()
-	if c.More(m.Zoned() || len(demoted) > 0) { // since format 6
+	if c.More(m.Zoned() || len(demoted) > 0) {
 		codec.Each(m.Nodes, func(n *Node) {
 			codec.Texts(c, &n.Zone)
 			c.Require(IsZone(n.Zone))

@@ -46,7 +46,7 @@ type Node struct {
 	ID uuid.UUID
 	// Zone is the last one that the node has said. It is empty while the node is Joining.
 	Zone string
-	// Demoted says that the node leads only where no other can; since format 6.
+	// Demoted says that the node leads only where no other can.
 	Demoted bool
 }
 
@@ -60,7 +60,7 @@ const (
 	Drain           // its node is drained, or was removed
 	Loss            // nobody has heard its node for long
 	Shortage        // the bucket has fewer replicas than the replication factor
-	Crowding        // one zone has too many replicas of the bucket; since format 6
+	Crowding        // one zone has too many replicas of the bucket
 )
 
 func (r Reason) String() string {

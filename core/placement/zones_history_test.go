@@ -16,7 +16,6 @@ func drawZone(t *rapid.T, zones int) string {
 func drawCluster(t *rapid.T, zones, bucketsMax int) *cluster {
 	founders := rapid.SampledFrom([]int{1, 3, 5}).Draw(t, "founders")
 	c := newCluster(t, founders, rapid.IntRange(1, bucketsMax).Draw(t, "buckets"), 3)
-	c.v.Format6 = true
 	for i := range c.v.Nodes {
 		c.v.Nodes[i].Zone = drawZone(t, zones)
 	}

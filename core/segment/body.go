@@ -463,6 +463,7 @@ const (
 	Format6           StoreFormat = 6 // retention policies for one stream, and segments packed by zstd
 	Format7           StoreFormat = 7 // own transactions that name their format
 
+	FormatMin    = Format7 // the oldest in which a store runs; opening an older store raises it
 	FormatNewest = Format7 // that of a new store
 )
 

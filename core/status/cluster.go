@@ -82,9 +82,6 @@ func (c *Cluster) View(nodes int) *placement.View {
 			continue
 		}
 		v.Buckets[b] = placement.BucketView{Members: l.Members, Placed: l.Placed, Bytes: l.OnDisk()}
-		if b == 0 {
-			v.Format6 = l.Format6
-		}
 		c.bookReplaced(v, b)
 		v.Buckets[b].Weak = slices.ContainsFunc(l.Members, func(m placement.Member) bool {
 			if m.Role != placement.Voter {

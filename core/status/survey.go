@@ -26,9 +26,7 @@ type BucketState struct {
 	// Waiting says that the bucket has no leader because this node may have lost acknowledged events, and waits for the
 	// nodes that Reason names. ECLUSTER ACCEPT-LOSS ends that.
 	Waiting bool
-	Ordered bool // the replica gives new events ticks when it leads, so that readers get causes before effects
-	Format6 bool // the store of the node has format 6 or a later one
-	Format  int  // of the store of the node, if Ordered; else 0
+	Format  int // of the store of the node; 0 if that is below 5, or the node has no replica
 	// ScrubAge is the time since the last whole round of the scrub began, or else since the replica started. It is 0 if
 	// the scrub does not repeat. A node says that only of itself.
 	ScrubAge   actor.Instant

@@ -38,7 +38,7 @@ var layers = []struct {
 	}},
 	{"storage engine", []string{
 		"core/segment core/journal core/deletion",
-		"core/index internal/base/feature internal/base/split",
+		"core/index internal/base/split",
 		"core/bucket core/group",
 		"core",
 	}},

@@ -25,7 +25,8 @@ func (t *table) carryOut(env *actor.Env, req *Request) {
 		req.Answer.Count = uint64(t.group.Timeout() / actor.Millisecond)
 		t.takeReceipts(env, req)
 	case wire.OpPostpone:
-		t.postpone(env, req)
+		req.Answer.Count = 1
+		t.takeReceipts(env, req)
 	case wire.OpLeave:
 		t.leave(env, req)
 	case wire.OpParked:
@@ -70,16 +71,6 @@ func (t *table) takeReceipts(env *actor.Env, req *Request) {
 		}
 	}
 	t.answer(env, req, nil)
-}
-
-// postpone answers an OpPostpone. The operation needs format 7, and a Count of 0 says that the store lacks that format.
-func (t *table) postpone(env *actor.Env, req *Request) {
-	if !t.usesBatches {
-		t.answer(env, req, nil)
-		return
-	}
-	req.Answer.Count = 1
-	t.takeReceipts(env, req)
 }
 
 // leave answers an OpLeave, and the waiting asks of the connection that was closed.

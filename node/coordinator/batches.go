@@ -16,7 +16,7 @@ import (
 	"sierradb/node/wire"
 )
 
-// From format 7 on, all tables of a bucket store their progress in one stream of batches (decision 0245). A batch has
+// All tables of a bucket store their progress in one stream of batches (decision 0245). A batch has
 // the progress of the groups that have changed. It also repeats the progress of groups that have long been idle, so
 // that old batches can be trimmed.
 
@@ -105,29 +105,6 @@ func (c *Coordinator) releaseBatches() {
 	c.batches = nil
 }
 
-// fence prepares a table that was loaded before the first batch for storing batches. The expected version of a batch
-// does not show whether another leader has appended to the group's own stream since the table has read that stream. But
-// no leader appends to that stream after the first batch, so fence reads the stream again once that batch exists.
-func (t *table) fence(k *await.Task) {
-	t.isWriting = true
-	switch stored, err := t.findInBatches(k); {
-	case err != nil:
-		t.endWrite(k.Env, err)
-	case stored != nil: // another leader has stored a newer progress
-		t.reopen(k.Env)
-	case t.batches.next == 0:
-		t.isWriting = false
-		t.batches.isOwed = true
-	default:
-		_, next, err := t.readOwnStream(k)
-		t.endWrite(k.Env, err)
-		t.isFenced = err == nil
-		if t.isFenced && next != t.nextVersion {
-			t.reopen(k.Env)
-		}
-	}
-}
-
 // saveBatch begins the append of a batch, if a batch is due.
 func (c *Coordinator) saveBatch(env *actor.Env) {
 	b := c.batches
@@ -159,7 +136,7 @@ func (c *Coordinator) saveBatch(env *actor.Env) {
 // awaitingBatch returns the tables whose progress waits for a batch, in the order in which the tables began to wait.
 func (c *Coordinator) awaitingBatch() (tables []*table) {
 	for _, t := range c.tables {
-		if t.progress != nil && t.isFenced && !t.closed {
+		if t.progress != nil && !t.closed {
 			tables = append(tables, t)
 		}
 	}
@@ -253,7 +230,7 @@ func (c *Coordinator) batchCommitted(env *actor.Env) {
 	b.isOwed = false
 	for _, t := range batch.tables {
 		if !t.closed {
-			t.saved(env, nil)
+			t.saved(env)
 		} else if successor := c.tableOf(t.id); successor != nil {
 			successor.reopen(env) // the successor was loaded from the previous progress
 		}

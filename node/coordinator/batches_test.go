@@ -356,7 +356,7 @@ func TestCompose_Properties(t *testing.T) {
 			for id := range uint32(groups) {
 				p := &group.Progress{Open: make([]group.Open, rand.Intn(3))}
 				if rand.Chance(1, 4) {
-					s := saving{progress: p, isFenced: true, savedAt: actor.Instant(rand.Intn(100))}
+					s := saving{progress: p, savedAt: actor.Instant(rand.Intn(100))}
 					c.tables = append(c.tables, &table{Coordinator: c, id: id, saving: s})
 				}
 			}

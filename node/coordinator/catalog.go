@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,10 +9,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/group"
-	"sierradb/core/segment"
-	"sierradb/internal/base/feature"
 	"sierradb/node/internal/await"
-	"sierradb/node/replica"
 )
 
 // Catalog is a request that asks which groups there are, and may change these groups first. All groups are stored in
@@ -32,26 +28,12 @@ type Catalog struct {
 	Err     error
 }
 
-// ErrLacksFormat is the answer to a Catalog whose change needs a later format. The session adds the remedy.
-var ErrLacksFormat = errors.New("the store lacks the format for this group")
-
 const (
 	// catalogMax is the largest size of the catalog in bytes. Each connection of a consumer reads the catalog once.
 	catalogMax = 256 << 10
 	// catalogOverhead is more than a transaction needs in addition to the catalog, in bytes.
 	catalogOverhead = 256
 )
-
-// Feature returns the newest feature that the change uses.
-func (c *Catalog) Feature() feature.Feature {
-	switch {
-	case c.Create != nil:
-		return group.FeatureOf(c.Create)
-	case c.Refilter:
-		return feature.Refilter
-	}
-	return feature.Feature{}
-}
 
 // Find searches groups that are sorted by name. It returns the group with a name or nil, and the index for that name.
 func Find(groups []*event.Group, name string) (*event.Group, int) {
@@ -70,9 +52,7 @@ func (c *Coordinator) readCatalog(k *await.Task) (groups []*event.Group, version
 		return nil, 0, err
 	}
 	payload, version, err := c.readLast(k, 0, group.CatalogStream)
-	if errors.Is(err, event.ErrInvalid) {
-		err = fmt.Errorf("bucket 0: %w: groups need a newer program on the nodes that have it", event.ErrUnavailable)
-	} else if err == nil && version > 0 {
+	if err == nil && version > 0 {
 		groups, err = group.DecodeCatalog(payload)
 	}
 	return groups, version, err
@@ -110,27 +90,5 @@ func (c *Coordinator) storeCatalog(k *await.Task, req *Catalog) error {
 		return fmt.Errorf("%w: the names, filters and beginnings of all groups may take %d bytes, and %d groups would "+
 			"take %d: drop one, or use shorter filters", event.ErrTooLarge, bytesMax, len(req.Groups), len(payload))
 	}
-	if format := req.Feature().Format; format > 0 {
-		if err := c.checkFormat(k, format); err != nil {
-			return err
-		}
-	}
 	return c.appendOwn(k, 0, group.CatalogStream, "groups", req.Version, event.NewTransactionID(k.Rand), payload)
-}
-
-// checkFormat asks all buckets whether they have a format. The leader of bucket 0 checks the format of that bucket,
-// too, but a leader of an older release would not.
-func (c *Coordinator) checkFormat(k *await.Task, format segment.StoreFormat) (err error) {
-	for b := range c.opts.Buckets {
-		l := &replica.Lookup{Owner: k, Selection: event.Selection{Kind: event.AskDeletions}}
-		k.Tell(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.LookupRequest, Body: l})
-	}
-	for range c.opts.Buckets {
-		l := k.Next().(*replica.Lookup)
-		if l.Err == nil && l.Format < format {
-			err = ErrLacksFormat
-		}
-		err = cmp.Or(err, l.Err)
-	}
-	return err
 }

@@ -129,7 +129,7 @@ func TestChannel_MessagesHaveTheirSize(t *testing.T) {
 		{GroupAsk: wire.GroupAsk{Op: wire.OpFail, Reason: text}},
 		{GroupAsk: wire.GroupAsk{Op: wire.OpAck, Receipts: slices.Repeat([]event.Receipt{receipt}, 40)}},
 		{Answer: wire.GroupAnswer{Dealt: slices.Repeat([]event.Dealt{{Receipt: receipt}}, 40)}},
-		{Answer: wire.GroupAnswer{Format6: true, Dealt: []event.Dealt{{Reason: text, Consumer: text}}}},
+		{Answer: wire.GroupAnswer{HasDetails: true, Dealt: []event.Dealt{{Reason: text, Consumer: text}}}},
 		{Answer: consumers(event.Consumer{Name: text}, 1)},
 		{Answer: consumers(event.Consumer{Pending: 1 << 60, Idle: 1 << 50}, 40)},
 	} {

@@ -40,7 +40,6 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/core/status"
-	"sierradb/internal/base/feature"
 	"sierradb/internal/base/shares"
 	"sierradb/node/feed"
 	"sierradb/node/internal/await"
@@ -91,8 +90,6 @@ type Coordinator struct {
 	// What the last survey has said.
 	lead        status.Leadership
 	time        replica.Time
-	upgraded    bool   // the store has format 5
-	usesBatches bool   // the store has format 7
 	surveys     uint64 // how many surveys the gateway has answered
 	knowsLead   bool   // lead was right one tick ago at the most
 	isSurveying bool   // the gateway has not answered the last survey yet
@@ -285,7 +282,7 @@ func (c *Coordinator) tick(env *actor.Env) {
 	}
 }
 
-// survey asks the gateway for the leader, the time and the format of the bucket, unless a survey is under way.
+// survey asks the gateway for the leader and the time of the bucket, unless a survey is under way.
 func (c *Coordinator) survey(env *actor.Env) {
 	if !c.isSurveying {
 		c.isSurveying = true
@@ -300,8 +297,6 @@ func (c *Coordinator) takeSurvey(env *actor.Env, s *replica.Survey) {
 	c.lead = s.State.Leadership
 	c.knowsLead = c.hasTimer || c.isBusy() // without a timer, no tick would notice that lead is old
 	c.time = s.Time
-	c.upgraded = s.Upgraded
-	c.usesBatches = c.usesBatches || s.Format >= feature.Batches.Format
 	if previous.Leader != c.lead.Leader || previous.Term != c.lead.Term {
 		c.leaderChanged(env)
 	}

@@ -87,7 +87,6 @@ func (g *gateway) Step(env *actor.Env, ev *actor.Event) {
 			}
 		}
 		s.Deletions = g.Replica.Deletions()
-		s.Upgraded, s.State.Format6 = g.Replica.Upgraded(), g.Replica.State(env.Now).Format6
 		g.SurveyProgress(s)
 		s.BatchIsGivenUp = g.givenUp
 		env.Tell(ev.From, actor.Event{Kind: replica.SurveyReply, Body: s})

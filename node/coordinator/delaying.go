@@ -146,7 +146,7 @@ func (t *table) dueIn(s *replica.Survey, ev *group.Event) int64 {
 // readFirstCommit reads the first event of the bucket's own partition, with which commit times begin. That event exists
 // once the group has stored a progress.
 func (t *table) readFirstCommit(env *actor.Env) {
-	if t.firstCommit.stored != 0 || t.readsFirstCommit || !t.hasStoredProgress() {
+	if t.firstCommit.stored != 0 || t.readsFirstCommit || !t.hasStoredProgress {
 		return
 	}
 	t.readsFirstCommit = true

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"errors"
 	"fmt"
 	"testing"
 
@@ -42,18 +41,6 @@ func newDelayedRig(t *testing.T, prefix string) *rig {
 }
 
 func (r *rig) state() event.GroupState { return r.ask(wire.GroupAsk{Op: wire.OpState}).Answer.State }
-
-func TestAfter_NeedsFormat7(t *testing.T) {
-	r := newRig6(t)
-	if err := r.createDelayed(""); !errors.Is(err, ErrLacksFormat) {
-		t.Errorf("a group with AFTER: %v", err)
-	}
-	wait := about(wire.OpPostpone, r.deal(0, 1, 2)[0])
-	wait.Time = after
-	if r.ask(wait).Answer.Count != 0 || r.state().Pending != 3 {
-		t.Errorf("a wait is carried out: %+v", r.state())
-	}
-}
 
 func TestAfter_DeliversWhenDue(t *testing.T) {
 	r := newDelayedRig(t, "t")

@@ -82,7 +82,7 @@ func TestUnpark_Limits(t *testing.T) {
 		if want == nil {
 			parked -= len(named)
 		}
-		if !errors.Is(a.Err, want) || a.Upgraded != (want == nil) || r.state().Parked != uint64(parked) {
+		if !errors.Is(a.Err, want) || a.IsDone != (want == nil) || r.state().Parked != uint64(parked) {
 			t.Fatalf("operation %d for %d events: %+v, want %v and %d parked events", op, len(named), a, want, parked)
 		}
 	}
@@ -105,11 +105,11 @@ func TestUnpark_NeedsFormat5(t *testing.T) {
 	fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
 	fail.Park = true
 	r.ask(fail)
-	if a := r.ask(wire.GroupAsk{Op: wire.OpDiscard}).Answer; a.Upgraded || r.state().Parked != 1 {
+	if a := r.ask(wire.GroupAsk{Op: wire.OpDiscard}).Answer; a.IsDone || r.state().Parked != 1 {
 		t.Errorf("before the upgrade, the answer is %+v", a)
 	}
 	r.record(deletion.Record{Kind: deletion.Upgrade})
-	if a := r.ask(wire.GroupAsk{Op: wire.OpDiscard}).Answer; !a.Upgraded || a.Count != 1 {
+	if a := r.ask(wire.GroupAsk{Op: wire.OpDiscard}).Answer; !a.IsDone || a.Count != 1 {
 		t.Errorf("after the upgrade, the answer is %+v", a)
 	}
 }

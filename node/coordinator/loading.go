@@ -77,8 +77,9 @@ func (t *table) update(version uint64, timeout actor.Instant, tries int) {
 func (t *table) load(k *await.Task) {
 	var p *group.Progress
 	payload, next, err := t.readProgress(k)
-	t.nextVersion = next
-	if err == nil && t.hasStoredProgress() {
+	t.ownVersions = next
+	t.hasStoredProgress = next > 0 || t.loadedBatch > 0
+	if err == nil && t.hasStoredProgress {
 		p, err = group.DecodeProgress(payload)
 	}
 	if err == nil && p != nil && p.Revision > t.def.Revision { // the filter has changed since the catalog was read
@@ -95,14 +96,10 @@ func (t *table) load(k *await.Task) {
 	}
 }
 
-// readProgress reads the group's newest progress. The group's own stream counts only if no batch has the group; next is
+// readProgress reads the group's newest progress. Stores before format 7 kept it in the group's own stream, which counts only if no batch has the group; next is
 // how many events were found there.
 func (t *table) readProgress(k *await.Task) (payload []byte, next uint64, err error) {
-	if !t.usesBatches {
-		return t.readLast(k, t.opts.Bucket, group.ProgressStream(t.def))
-	}
 	stored, err := t.findInBatches(k)
-	t.isFenced = t.batches.next > 0
 	switch {
 	case err != nil:
 		return nil, 0, err
@@ -141,7 +138,7 @@ func (t *table) restore(k *await.Task, p *group.Progress) error {
 	t.group = g
 	t.loadedAt = k.Now
 	k.Hooks.Observe(&Opened{
-		Bucket: t.opts.Bucket, Group: t.id, Saved: t.nextVersion, Batch: t.loadedBatch, Term: t.lead.Term,
+		Bucket: t.opts.Bucket, Group: t.id, Saved: t.ownVersions, Batch: t.loadedBatch, Term: t.lead.Term,
 	})
 	return nil
 }

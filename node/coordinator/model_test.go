@@ -446,7 +446,7 @@ func (m *model) comparePending() {
 	same := func(d event.Dealt, j *job) bool {
 		return d.Sequence == j.Sequence && d.Tries == j.tries && d.Reason == j.reason && d.Due == j.due-m.env.Now
 	}
-	if !a.Format6 || a.Count != uint64(len(all)) || !slices.EqualFunc(a.Dealt, pageOf(all, skip, ask.Count), same) {
+	if !a.HasDetails || a.Count != uint64(len(all)) || !slices.EqualFunc(a.Dealt, pageOf(all, skip, ask.Count), same) {
 		m.Fatalf("the ask %+v lists %+v, of %d pending events", ask, a, len(all))
 	}
 }
@@ -464,7 +464,7 @@ func (m *model) compareParked() {
 	same := func(d event.Dealt, j *job) bool {
 		return d.Sequence == j.Sequence && d.Tries == j.tries && d.Cause == j.cause && d.Reason == j.reason
 	}
-	if want := m.inState(jobParked); !a.Upgraded || !slices.EqualFunc(bySequence, want, same) {
+	if want := m.inState(jobParked); !a.IsDone || !slices.EqualFunc(bySequence, want, same) {
 		m.Fatalf("parked are %+v, want %d events", a, len(want))
 	}
 	if len(a.Dealt) == 0 {

@@ -88,7 +88,7 @@ func (t *table) listParked(k *await.Task, req *Request) error {
 	_ = t.recall(k, page.reasonRefs, func(i int, ev group.Event) { // a corrupt reason must not hide the list
 		page.events[page.reasonIndexes[i]].Reason = string(ev.Payload)
 	})
-	req.Answer = wire.GroupAnswer{Count: count - before, Dealt: page.events, Upgraded: t.upgraded}
+	req.Answer = wire.GroupAnswer{Count: count - before, Dealt: page.events, IsDone: true}
 	return nil
 }
 

@@ -10,14 +10,11 @@ import (
 
 // This file has the asks by which an operator sees what a group waits for, and ends delays.
 
-// inspect answers an OpPending, an OpRetry or an OpConsumers. Before format 6 the answer is empty, like the answer of a
-// leader that runs an older release.
+// inspect answers an OpPending, an OpRetry or an OpConsumers.
 func (t *table) inspect(k *await.Task, req *Request) error {
-	s := t.askGateway(k, nil)
-	req.Answer.Format6 = s.State.Format6
-	t.pruneTrimmed(s)
+	t.pruneTrimmed(t.askGateway(k, nil))
+	req.Answer.HasDetails = true
 	switch {
-	case !s.State.Format6:
 	case req.Op == wire.OpPending:
 		t.listPending(k.Env, req)
 	case req.Op == wire.OpConsumers:

@@ -232,17 +232,3 @@ func TestReasons_EachGetsAllItsTries(t *testing.T) {
 		}
 	}
 }
-
-// TestReasons_LossIsReported: the operator hears of it if and only if the store's format has no room for reasons.
-func TestReasons_LossIsReported(t *testing.T) {
-	for _, r := range []*rig{newRig(t), newRig6(t)} {
-		reports := observe[fact.ReasonsDropped](r)
-		fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
-		fail.Park, fail.Reason = true, "why"
-		r.ask(fail)
-		reason := r.ask(wire.GroupAsk{Op: wire.OpParked, Count: 1}).Answer.Dealt[0].Reason
-		if (reason != "") != r.log.Upgraded() || (len(reports.all) > 0) != (reason == "") {
-			t.Errorf("format %d: the reason is %q, and the reports are %v", r.log.Format(), reason, reports.all)
-		}
-	}
-}

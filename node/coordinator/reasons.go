@@ -6,7 +6,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/fact"
 	"sierradb/core/group"
 	"sierradb/node/internal/await"
 	"sierradb/node/replica"
@@ -57,10 +56,6 @@ func (t *table) storeReasons(k *await.Task) {
 	t.isWriting = true
 	s := t.askGateway(k, nil)
 	t.isWriting = false
-	t.upgraded = s.Upgraded
-	if !s.Upgraded {
-		k.Hooks.Observe(&fact.ReasonsDropped{Group: t.def.Name})
-	}
 	if stream, reasons := t.nextReasons(s); len(reasons) > 0 {
 		t.appendReasons(k, stream, reasons)
 	} else {
@@ -93,7 +88,7 @@ func (t *table) nextReasons(s *replica.Survey) (stream event.StreamKey, reasons 
 
 // mustDrop reports whether an event has to be recorded without its reason.
 func (t *table) mustDrop(r *group.Reason, s *replica.Survey) bool {
-	if !s.Upgraded || t.reasonFailures >= reasonTries {
+	if t.reasonFailures >= reasonTries {
 		return true
 	}
 	isDeleted, _ := r.Subject.IsDeletedIn(s.Deletions.Fate) // after an error, the leader refuses the append

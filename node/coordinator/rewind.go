@@ -26,7 +26,6 @@ func (t *table) rewind(env *actor.Env, fork event.Place, lost []uint64) {
 	}
 	t.dropOpenFrom(p, lost)
 	t.progress = p
-	t.progressID = event.NewTransactionID(env.Rand)
 	t.isRewound = true
 }
 

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/google/uuid"
-
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/fact"
@@ -18,15 +16,14 @@ import (
 // saving is the part of a table that stores the group's progress, and the reasons and records of parked events. A table
 // has one such write under way at a time. For a parked event, the order is: its reason, a progress, its record.
 type saving struct {
-	nextVersion uint64 // the version that the next progress gets in the group's own stream
-	loadedBatch uint64 // 1 + the version of the batch from which the group was loaded; 0: none
-	isFenced    bool   // the group's own stream gets no more progress, so the table may use batches: see fence
+	ownVersions       uint64 // how many events the group's own stream had, if the group was loaded from there
+	loadedBatch       uint64 // 1 + the version of the batch from which the group was loaded; 0: none
+	hasStoredProgress bool   // the table has loaded or stored a progress
 
-	isDue      bool            // a round has asked for the next progress
-	progress   *group.Progress // not known to be stored yet; the progress is repeated until the outcome is known
-	progressID uuid.UUID       // the id of the event with that progress
-	isRewound  bool            // that progress is before the group's head, so the group is loaded again afterwards
-	savedAt    actor.Instant   // when the last progress was begun
+	isDue     bool            // a round has asked for the next progress
+	progress  *group.Progress // not known to be stored yet; the progress is repeated until the outcome is known
+	isRewound bool            // that progress is before the group's head, so the group is loaded again afterwards
+	savedAt   actor.Instant   // when the last progress was begun
 
 	isWriting     bool // a write, or a request that prepares a write, is under way
 	writeFailed   bool // the last write was not confirmed
@@ -51,9 +48,6 @@ const (
 	// recordBytes is more than the record of a parked event takes in a transaction.
 	recordBytes = 320
 )
-
-// hasStoredProgress reports whether the table has loaded or stored any progress.
-func (s *saving) hasStoredProgress() bool { return s.nextVersion > 0 || s.loadedBatch > 0 }
 
 // awaitProgress lets a request that has changed the group wait until a progress with that change is stored.
 func (t *table) awaitProgress(env *actor.Env, req *Request) {
@@ -127,30 +121,11 @@ func (c *Coordinator) answerSaveRequests(env *actor.Env) {
 	c.saveRequests = nil
 }
 
-// save begins the table's next write, if a write is due. From format 7 on, saveBatch appends the progress.
+// save begins the table's next write, if a write is due. A progress then waits for saveBatch.
 func (t *table) save(env *actor.Env) {
-	if !t.mayWrite(env) {
-		return
-	}
-	if t.progress == nil {
+	if t.mayWrite(env) && t.progress == nil {
 		t.prepareProgress(env)
 	}
-	switch {
-	case t.progress == nil:
-	case !t.usesBatches:
-		t.start(env, t.appendProgress)
-	case !t.isFenced:
-		t.start(env, t.fence)
-	}
-}
-
-// appendProgress appends the progress to the group's own stream.
-func (t *table) appendProgress(k *await.Task) {
-	t.isWriting = true
-	t.savedAt = k.Now
-	stream := group.ProgressStream(t.def)
-	err := t.appendOwn(k, t.opts.Bucket, stream, "progress", t.nextVersion, t.progressID, t.progress.Encode())
-	t.saved(k.Env, err)
 }
 
 func (t *table) mayWrite(env *actor.Env) bool {
@@ -182,7 +157,6 @@ func (t *table) prepareProgress(env *actor.Env) {
 	t.waitedForReasons = false
 	t.isDue = false
 	t.progress = t.group.Progress(env.Now, t.savedTime(env))
-	t.progressID = event.NewTransactionID(env.Rand)
 	t.savedAt = env.Now
 	t.awaitingThisSave = t.awaitingNextSave
 	t.awaitingNextSave = nil
@@ -193,7 +167,7 @@ func (t *table) isProgressDue(env *actor.Env) bool {
 		return true
 	}
 	changed, _, parked := t.group.Unsaved()
-	savesAtOnce := t.isStopping || !t.hasStoredProgress()
+	savesAtOnce := t.isStopping || !t.hasStoredProgress
 	if changed && (savesAtOnce || env.Hooks.Buggify("dealer/save-at-once")) {
 		return true
 	}
@@ -216,29 +190,24 @@ func (t *table) endWrite(env *actor.Env, err error) {
 	t.writeFailedAt = env.Now
 }
 
-// saved takes the answer to the append of the table's progress.
-func (t *table) saved(env *actor.Env, err error) {
-	t.endWrite(env, err)
-	switch {
-	case errors.Is(err, event.ErrWrongVersion):
-		env.Hooks.Sometimes("coordinator: another one has saved the group")
+// saved notes that a batch with the table's progress is committed.
+func (t *table) saved(env *actor.Env) {
+	t.endWrite(env, nil)
+	if t.isRewound {
 		t.reopen(env)
-	case err != nil: // the same progress is appended again after a pause
-	case t.isRewound:
-		t.reopen(env)
-	default:
-		t.group.Stored(t.progress)
-		for _, req := range t.awaitingThisSave {
-			if req.Op == wire.OpUpdate || req.Op == wire.OpRetry {
-				t.start(env, func(k *await.Task) { t.answerIfLeading(k, req) })
-			} else {
-				t.answer(env, req, nil)
-			}
-		}
-		t.nextVersion++
-		t.progress = nil
-		t.awaitingThisSave = nil
+		return
 	}
+	t.group.Stored(t.progress)
+	for _, req := range t.awaitingThisSave {
+		if req.Op == wire.OpUpdate || req.Op == wire.OpRetry {
+			t.start(env, func(k *await.Task) { t.answerIfLeading(k, req) })
+		} else {
+			t.answer(env, req, nil)
+		}
+	}
+	t.hasStoredProgress = true
+	t.progress = nil
+	t.awaitingThisSave = nil
 }
 
 // appendRecords appends as many records of parked events as fit into a transaction. first is the number of the first

@@ -61,16 +61,11 @@ func (t *table) revive(k *await.Task, from uint64, n int) {
 	t.pauseOnError(k.Env, err)
 }
 
-// unpark carries out an OpRevive or an OpDiscard. Both need format 5, because earlier releases would take the events
-// for still parked.
+// unpark carries out an OpRevive or an OpDiscard.
 func (t *table) unpark(k *await.Task, req *Request) error {
-	t.upgraded = t.askGateway(k, nil).Upgraded
-	switch {
-	case !t.upgraded:
-		return nil
-	case len(req.Receipts) == 0 && req.Op == wire.OpDiscard:
+	if len(req.Receipts) == 0 && req.Op == wire.OpDiscard {
 		req.Answer.Count += t.group.Discard()
-	default:
+	} else {
 		_, all, _ := t.group.Parked()
 		numbers, events, err := t.findParked(k, req.Receipts, all)
 		if err != nil {
@@ -81,7 +76,7 @@ func (t *table) unpark(k *await.Task, req *Request) error {
 		}
 		req.Answer.Count += uint64(len(numbers))
 	}
-	req.Answer.Upgraded = true
+	req.Answer.IsDone = true
 	t.awaitProgress(k.Env, req)
 	return nil
 }

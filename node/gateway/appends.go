@@ -84,7 +84,7 @@ func (g *Gateway) offer(env *actor.Env, r *flow.Request) {
 // mayAdmit says whether the present side should get an append that waits. A side that would refuse it needs no room.
 func (g *Gateway) mayAdmit(env *actor.Env) bool {
 	switch {
-	case g.queue.IsEmpty() || g.away != g.shouldBeAway(env):
+	case g.queue.IsEmpty() || g.away != g.shouldBeAway():
 		return false
 	case g.queue.HasRoom(env.Now):
 		return true

@@ -40,7 +40,7 @@ func (t *Transport) askPeers() error {
 	if t.identity().Cluster == uuid.Nil {
 		return nil
 	}
-	addresses := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.Addresses(), t.o.Seeds))))
+	addresses := t.knownAddresses()
 	patience, cancel := context.WithTimeout(t.undialed, firstByteWait)
 	defer cancel()
 	type question struct {
@@ -73,6 +73,11 @@ func (t *Transport) askPeers() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.notes.err()
+}
+
+// knownAddresses returns where other nodes may be, by the notes and by the settings.
+func (t *Transport) knownAddresses() []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.Addresses(), t.o.Seeds))))
 }
 
 // ask makes a handshake that commits neither side to anything. isHeard, unless it is nil, is set at the first byte.

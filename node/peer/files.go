@@ -23,7 +23,7 @@ const (
 	askNames = 1
 	askSize  = 2
 	askPart  = 3
-	// Since version 6, the same two about a file as it is stored.
+	// The same two about a file as it is stored.
 	askStoredSize = 4
 	askStoredPart = 5
 

@@ -88,10 +88,8 @@ func newHello(self Node, peer uint32, p purpose) *hello {
 
 // setSpeaks makes a hello say which version its sender speaks.
 func (h *hello) setSpeaks(version uint8) {
-	if version > 1 {
-		h.random[randomSize-1] = version
-		copy(h.random[speaksAt:], speaksMark)
-	}
+	h.random[randomSize-1] = version
+	copy(h.random[speaksAt:], speaksMark)
 }
 
 // speaksOf returns which version the sender of a hello speaks.

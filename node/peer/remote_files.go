@@ -36,10 +36,7 @@ type RemoteFiles struct {
 
 var errReadOnly = errors.New("files of another node can only be read")
 
-// errRefused is wrapped by the error of a question that the other node has answered with a failure.
-var errRefused = errors.New("the node answers")
-
-// PreferStored makes Open return packed files as they are stored, unless the other node is too old for that. Sequential
+// PreferStored makes Open return packed files as they are stored. Sequential
 // reads of a file then read ahead, so they may return bytes from any time since it was opened. PreferStored must be
 // called before the first question.
 func (r *RemoteFiles) PreferStored() { r.stored = true }
@@ -69,7 +66,7 @@ func (r *RemoteFiles) ask(name string, questions []question) error {
 		if q.status == answerNone {
 			return fmt.Errorf("read %s of node %d: %w", name, r.node, vfs.ErrNotExist)
 		} else if q.status != answerDone {
-			return fmt.Errorf("read %s of node %d: %w: %w: %s", name, r.node, vfs.ErrIO, errRefused, q.answer)
+			return fmt.Errorf("read %s of node %d: %w: the node answers: %s", name, r.node, vfs.ErrIO, q.answer)
 		}
 	}
 	return nil
@@ -173,8 +170,7 @@ func (r *RemoteFiles) dial() error {
 	for try := 0; try < 3 && remote != nil && remote.isReached(); try++ {
 		c, _, dialErr := r.t.dialAny(r.t.ctx, remote.address(try), r.node, files)
 		if dialErr == nil {
-			r.conn = c
-			r.unwatch = context.AfterFunc(r.t.ctx, func() { closeNow(c) })
+			r.use(c)
 			return nil
 		}
 		err = dialErr
@@ -182,20 +178,24 @@ func (r *RemoteFiles) dial() error {
 	return err
 }
 
+// use takes a connection whose handshake is over.
+func (r *RemoteFiles) use(c net.Conn) {
+	r.conn = c
+	r.unwatch = context.AfterFunc(r.t.ctx, func() { closeNow(c) })
+}
+
 // Open implements [vfs.FS].
 func (r *RemoteFiles) Open(name string, flag vfs.Flag) (vfs.File, error) {
 	if flag != vfs.Read {
 		return nil, errReadOnly
 	}
-	f := &remoteFile{r: r, name: name, part: askStoredPart}
-	var err error
+	f := &remoteFile{r: r, name: name, part: askPart}
+	what := byte(askSize)
 	if r.stored {
-		f.size, err = f.askSize(askStoredSize)
+		f.part, what = askStoredPart, askStoredSize
 	}
-	if !r.stored || errors.Is(err, errRefused) {
-		f.part = askPart
-		f.size, err = f.askSize(askSize)
-	}
+	var err error
+	f.size, err = f.askSize(what)
 	return f, err
 }
 

@@ -44,7 +44,6 @@ func newRig() *rig {
 	current := new(placement.Current)
 	current.Set(r.stored)
 	r.Planner = New(Options{Buckets: 2, Founders: 3, MapMax: 1 << 10, Disk: r, Current: current})
-	r.o.Format = func() segment.StoreFormat { return r.format }
 	r.cluster = &status.Cluster{Map: r.stored, Leaders: make([]status.Leadership, 2), RepairAfter: 3600 * actor.Second}
 	for range 3 {
 		state := status.BucketState{Served: true, LastTerm: 1, LastIndex: 10, Placed: 1, Members: []placement.Member{

@@ -5,7 +5,6 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/segment"
-	"sierradb/internal/base/feature"
 	"sierradb/internal/recovery/archive"
 )
 
@@ -18,7 +17,7 @@ func (r *Replica) ShipsLog() bool {
 
 // unshipped returns the first entry that this replica should keep whole for the archive, or 0.
 func (r *Replica) unshipped() uint64 {
-	if !r.o.Archived || !r.ShipsLog() || r.log.Format() < feature.Archive.Format {
+	if !r.o.Archived || !r.ShipsLog() {
 		return 0
 	}
 	return r.cuts.FirstUnshipped()

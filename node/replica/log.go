@@ -81,8 +81,6 @@ type indexLog interface {
 type formatLog interface {
 	// Format is that of the store.
 	Format() segment.StoreFormat
-	// Upgraded says whether the store is of format 5 or later.
-	Upgraded() bool
 	// LastTick is a tick that no transaction of the log exceeds, unless corruption hides it.
 	LastTick() int64
 	// DeletionBytes estimates the memory that the deletions take.

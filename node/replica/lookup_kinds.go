@@ -34,7 +34,8 @@ type (
 // DryRunLookup returns the lookup for a dry run. Its answer is read with [Lookup.Excess].
 func DryRunLookup(owner any, d DryRun) *Lookup {
 	l := &Lookup{Owner: owner, Selection: event.Selection{
-		Kind: CountExcess, Prefix: d.Prefix, Stream: d.After, Limit: d.Limit, To: d.MaxLength, Reverse: d.MayEndEarly,
+		Kind: CountExcess, Prefix: d.Prefix, Stream: d.After, Limit: d.Limit, To: d.MaxLength,
+		Reverse: true, // a node of 0.11.0 ends its answer early only if this is set
 	}}
 	l.Since = d.Before
 	l.From, l.deletions = uint64(d.At.End), d.At.Deletions
@@ -43,7 +44,7 @@ func DryRunLookup(owner any, d DryRun) *Lookup {
 
 func (l *Lookup) dryRun() DryRun {
 	return DryRun{
-		Prefix: l.Prefix, After: l.Stream, Limit: l.Limit, MayEndEarly: l.Reverse, MaxLength: l.To, Before: l.Since,
+		Prefix: l.Prefix, After: l.Stream, Limit: l.Limit, MaxLength: l.To, Before: l.Since,
 		At: deletion.Moment{End: deletion.Mark(l.From), Deletions: l.deletions},
 	}
 }

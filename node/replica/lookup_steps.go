@@ -96,7 +96,7 @@ func (r *Replica) listStreams(env *actor.Env, l *Lookup) {
 	had := p.done
 	r.noteStep(p, len(x.Streams), readsBefore)
 	hasMore := err == nil && p.done < l.Limit && (x.HasEndedEarly || len(x.Streams) == d.Limit)
-	x.HasEndedEarly = hasMore && d.MayEndEarly && p.reads >= retention.ReadsMax
+	x.HasEndedEarly = hasMore && p.reads >= retention.ReadsMax
 	p.isPaused = hasMore && !x.HasEndedEarly
 	l.Streams, l.Err = append(l.Streams, x.Streams...), err
 	if l.Kind == CountExcess {

@@ -84,7 +84,7 @@ func TestLookup_ListingEndsWithItsReplica(t *testing.T) {
 
 func TestDryRunLookup_CarriesAnEarlyEnd(t *testing.T) {
 	for _, isEarly := range []bool{false, true} {
-		ask := DryRun{Prefix: "s-", Limit: 2, MayEndEarly: isEarly}
+		ask := DryRun{Prefix: "s-", Limit: 2}
 		l := DryRunLookup(nil, ask)
 		l.setExcess(Excess{Streams: make([]event.StreamEnd, 1), HasEndedEarly: isEarly}, nil)
 		if l.dryRun() != ask || l.Excess().HasEndedEarly != isEarly {
@@ -157,11 +157,10 @@ func TestLookup_OfManyStreamsPausesAtTheBudget(t *testing.T) {
 			t.Errorf("a listing of up to %d streams has %v", limit, l.Streams)
 		}
 	}
-	for mayEndEarly, want := range map[bool]int{true: 4 * retention.ReadsMax / TurnLookupReads, false: len(log.all)} {
-		x := answer(DryRunLookup(nil, DryRun{Limit: 1000, MayEndEarly: mayEndEarly}), 2*TurnLookupReads).Excess()
-		if !slices.Equal(x.Streams, log.all[:want]) || len(x.Losses) != want || x.HasEndedEarly != mayEndEarly {
-			t.Errorf("a dry run finds %+v, want %d streams", x, want)
-		}
+	const want = 4 * retention.ReadsMax / TurnLookupReads
+	x := answer(DryRunLookup(nil, DryRun{Limit: 1000}), 2*TurnLookupReads).Excess()
+	if !slices.Equal(x.Streams, log.all[:want]) || len(x.Losses) != want || !x.HasEndedEarly {
+		t.Errorf("a dry run finds %+v, want %d streams", x, want)
 	}
 	l := answer(log.subscription(), (firstStepStreams+4)*TurnLookupReads/4)
 	if l.Subscriber == nil || slices.Contains(l.Next, event.Latest) {

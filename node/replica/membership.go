@@ -86,9 +86,6 @@ func (r *Replica) stepJoin(env *actor.Env, node uint32, join *wire.Join) {
 	m := event.Member{ID: join.Replica, Node: node}
 	r.noteStranger(m)
 	if join.Nonce == r.readNonce {
-		if join.Replica == 0 {
-			r.amnesia.noteWithoutReplica(node)
-		}
 		r.noteNewcomer(env, node, join.Last)
 	}
 	r.admit(env, m)

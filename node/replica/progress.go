@@ -11,7 +11,6 @@ import (
 
 // SurveyProgress fills in what a coordinator needs to know for its batches, and for the state of a group.
 func (r *Replica) SurveyProgress(s *Survey) {
-	s.Format = r.log.Format()
 	if commit := r.raft.BasicStatus().GetCommit(); commit > r.log.Applied() {
 		s.Unapplied = r.lastApplied()
 		s.Unapplied.Index = commit

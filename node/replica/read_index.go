@@ -11,8 +11,8 @@ import (
 // term after the read began. Among three voters, the follower that asks and the leader are such a majority. So the
 // follower names its term in the request, and the leader answers at once. Decision 0240 has the proof.
 
-// nameTerm puts this replica's present term into its own request for a read index. Raft has no use for that field, and
-// neither has an older node. A replica with amnesia names no term, because it may have forgotten a later one, and no
+// nameTerm puts this replica's present term into its own request for a read index. Raft has no use for that field.
+// A replica with amnesia names no term, because it may have forgotten a later one, and no
 // replica names a term that its disk lacks.
 func (r *Replica) nameTerm(m *pb.Message) {
 	isOwn := m.GetFrom() == r.group.self // Raft also passes on the requests of others

@@ -67,7 +67,7 @@ func (r *Replica) lastShared() *uint64 {
 }
 
 // forkField is the protobuf field in which the change that makes a replica the only member has the result of
-// lastShared. Older releases skip a field that they don't know, whereas they would misread a longer context.
+// lastShared. Raft keeps a field that it does not know.
 const forkField protowire.Number = 100
 
 // unknownFork is the value of forkField for a fork that is nil.

@@ -7,7 +7,6 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/placement"
-	"sierradb/core/segment"
 	"sierradb/core/status"
 	"sierradb/internal/base/logpoint"
 	"sierradb/internal/recovery/archive"
@@ -21,10 +20,6 @@ type Survey struct {
 	Time  Time // zero if the node has no replica
 	// Deletions tells the fate of events; nil if the node has no replica.
 	Deletions *deletion.Current
-	// Upgraded says whether the store of its replica is of format 5.
-	Upgraded bool
-	// Format is that of this store; 0 if the node has no replica.
-	Format segment.StoreFormat
 	// Batch, unless it is nil, is the version of a batch with the progress of groups that can't be read. BatchIsGivenUp
 	// says whether an operator has accepted its loss.
 	Batch          *uint64
@@ -45,9 +40,6 @@ type Survey struct {
 
 // Deletions returns what tells the fate of the bucket's events.
 func (r *Replica) Deletions() *deletion.Current { return r.log.Deletions() }
-
-// Upgraded says whether the store is of format 5.
-func (r *Replica) Upgraded() bool { return r.log.Upgraded() }
 
 // ErrLeaderless is the state of a bucket of which a node has known no leader for a while.
 var ErrLeaderless = fmt.Errorf("%w: no leader is known", event.ErrUnavailable)
@@ -73,13 +65,10 @@ func (r *Replica) State(now actor.Instant) status.BucketState {
 		Bucket: r.o.Bucket, Served: true, Voteless: !r.Votes(), Mending: isRepairing && r.halted == "",
 		QueueBytes: r.queuedBytes, IndexBytes: r.log.IndexBytes() + r.log.DeletionBytes(), Leadership: r.leadershipAt(now),
 		Bytes: r.log.Bytes(), LastTerm: end.term, LastIndex: end.index, Applied: r.log.Applied(), Members: r.members(),
-		Ordered: r.log.Upgraded(), Format6: r.log.Format() >= segment.Format6, Stored: r.log.StoredBytes(),
+		Format: int(r.log.Format()), Stored: r.log.StoredBytes(),
 		KeepPaused: r.o.KeepPaused, ScrubAge: r.upkeep.ScrubAge(now), OldIndexFiles: r.log.OldIndexFiles(),
 		DiffersAt: r.divergence.FirstEntry(), Diverged: r.divergence.HasDiverged(),
 		Uncompared: r.divergence.IsUncompared(), Hung: r.postponed.hungFor(),
-	}
-	if s.Ordered {
-		s.Format = int(r.log.Format())
 	}
 	if r.o.Map != nil {
 		s.Placed = r.o.Map.Number

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -52,12 +51,12 @@ func (m *Metrics) sample(ctx context.Context, n Node, viewer *access.User) (acti
 }
 
 // revisionOf sums up how far all replicas have applied their logs. The end of a log would not do, since it moves before
-// the commit, but older nodes report nothing else.
+// the commit.
 func revisionOf(c *status.Cluster) (sum uint64) {
 	for i := range c.Nodes {
 		for b := range c.Nodes[i].Buckets {
 			state := &c.Nodes[i].Buckets[b]
-			sum += cmp.Or(state.Applied, state.LastIndex)
+			sum += state.Applied
 		}
 	}
 	return sum

@@ -56,11 +56,8 @@ type Numbered struct {
 //	tags         with their length before them; only with eventTagged
 //	from, filter the condition of the append; only with eventUnless, which only the first event may have
 //
-// A node before version 6 takes the last two flags for an unknown kind of expectation, and refuses the message. It
-// would ignore a condition at the end.
-//
-// Since version 6, a zero and the tick of each append follow the last one. Since version 9, a byte for each append
-// may follow those: 1 if it has a heavy sender.
+// A zero and the tick of each append follow the last one. A byte for each append may follow those: 1 if it has a heavy
+// sender.
 const (
 	eventGivenID = 1 << iota
 	eventGivenTime
@@ -155,7 +152,7 @@ func appendEvent(dst []byte, ev *event.NewEvent) []byte {
 func DecodeForward(b []byte) (Forward, error) {
 	r := readerOf(b)
 	f := Forward{Stream: r.stream(), Oldest: r.Uint()}
-	for len(r.Rest) > 0 && r.Rest[0] != 0 { // what follows a zero came with a later version
+	for len(r.Rest) > 0 && r.Rest[0] != 0 { // a zero ends the list
 		n := Numbered{Number: r.Uint(), Left: r.left(), Append: new(event.Append)}
 		r.transaction(&n.Append.Transaction)
 		f.Appends = append(f.Appends, n)

@@ -26,15 +26,15 @@ const (
 	OpReplay                       // hand them out again
 	OpDropped                      // the group is gone
 	OpPass                         // of Receipts: their events are trimmed
-	OpExtend                       // of Receipts: their leases begin again; since version 6
-	OpUpdate                       // to the timeout Time and Count tries, of catalog version Skip; since version 6
-	OpRevive                       // the parked events of Receipts are handed out again; since version 6
-	OpDiscard                      // the parked events of Receipts, or without any all, are given up; since version 6
-	OpPending                      // Count leased and delayed events, without the first Skip; since version 7
-	OpRetry                        // the delays of Receipts, or without any all delays, end; since version 7
-	OpConsumers                    // who holds events, or has asked for some; since version 7
-	OpPostpone                     // as OpReturn, and the events come again after Time; since version 8
-	OpPeek                         // as OpDeal, but it only tells whether there are events; since version 8
+	OpExtend                       // of Receipts: their leases begin again
+	OpUpdate                       // to the timeout Time and Count tries, of catalog version Skip
+	OpRevive                       // the parked events of Receipts are handed out again
+	OpDiscard                      // the parked events of Receipts, or without any all, are given up
+	OpPending                      // Count leased and delayed events, without the first Skip
+	OpRetry                        // the delays of Receipts, or without any all delays, end
+	OpConsumers                    // who holds events, or has asked for some
+	OpPostpone                     // as OpReturn, and the events come again after Time
+	OpPeek                         // as OpDeal, but it only tells whether there are events
 )
 
 // GroupAsk is a request about a group.
@@ -45,11 +45,11 @@ type GroupAsk struct {
 	Consumer     string
 	Count, Bytes int
 	First, Park  bool // First: the reply of the consumer has no events yet
-	Orderly      bool // OpLeave: its node stops in order, and the consumer may go on at another one; since version 6
+	Orderly      bool // OpLeave: its node stops in order, and the consumer may go on at another one
 	Time         actor.Instant
 	Skip         uint64
 	Receipts     []event.Receipt
-	Reason       string // OpFail; since version 6
+	Reason       string // OpFail
 }
 
 func (m *GroupAsk) layout(c *codec.Coder) {
@@ -73,22 +73,37 @@ type GroupAnswer struct {
 	Err   error
 	Gone  bool // there is no such group
 	Alone bool // OpDeal: the consumer must get no other event with this one
-	// Upgraded says that the store is of format 5, without which no OpRevive or OpDiscard is carried out. OpParked sets
-	// it, too.
-	Upgraded bool
-	// Format6 says that an OpPending, OpRetry or OpConsumers was carried out, which needs that format.
-	Format6 bool
+	// IsDone says that an OpRevive, OpDiscard or OpParked was carried out.
+	IsDone bool
+	// HasDetails says the same of an OpPending, OpRetry or OpConsumers, whose answers describe events and consumers.
+	HasDetails bool
 	// Count is, for OpWatch, the events that are ready; for OpParked, those from its number on; for OpPending, all;
-	// for OpExtend, the timeout in milliseconds, or 0 from an older node; for OpPostpone, 1 if the store has the format
-	// for it; for OpPeek, 1 if there are no events; else the events that were concerned.
+	// for OpExtend, the timeout in milliseconds; for OpPostpone, 1; for OpPeek, 1 if there are no events; else the events
+	// that were concerned.
 	Count   uint64
 	Dealt   []event.Dealt // for OpExtend: those that the consumer still has
 	State   event.GroupState
-	Through *event.Place // OpState: all events up to it are done or parked; nil before version 6
+	Through *event.Place // OpState: all events up to it are done or parked
+}
+
+// IsIgnored reports whether the leader has done nothing for an operation, although it has given no error. A node of
+// 0.11.0 answers so while its store has a format before 7. Its peers refuse to be upgraded then, unless it is out of
+// their reach when they start.
+func (m *GroupAnswer) IsIgnored(op GroupOp) bool {
+	if m.Err != nil || m.Gone {
+		return false
+	}
+	switch op {
+	case OpRevive, OpDiscard:
+		return !m.IsDone
+	case OpPending, OpRetry, OpConsumers:
+		return !m.HasDetails
+	}
+	return op == OpPostpone && m.Count == 0
 }
 
 func (m *GroupAnswer) layout(c *codec.Coder) {
-	c.Bits(&m.Gone, &m.Alone, &m.Upgraded, &m.Format6)
+	c.Bits(&m.Gone, &m.Alone, &m.IsDone, &m.HasDetails)
 	failure(c, &m.Err)
 	codec.Numbers(c, &m.Count)
 	codec.List(c, &m.Dealt, 6, func(d *event.Dealt) {
@@ -104,7 +119,7 @@ func (m *GroupAnswer) layout(c *codec.Coder) {
 		codec.Numbers(c, &consumer.Pending)
 	})
 	switch {
-	case m.Format6: // since version 7: pending events, and consumers
+	case m.HasDetails: // pending events, and consumers
 		codec.Each(m.Dealt, func(d *event.Dealt) {
 			codec.Set(c, &d.Pending, true)
 			codec.Fixed(c, &d.Cause)
@@ -112,7 +127,7 @@ func (m *GroupAnswer) layout(c *codec.Coder) {
 			codec.Numbers(c, &d.Due)
 		})
 		codec.Each(s.Consumers, func(consumer *event.Consumer) { codec.Numbers(c, &consumer.Idle) })
-	case len(m.Dealt) == 0: // since version 6: more of the state
+	case len(m.Dealt) == 0: // more of the state
 		if c.More(m.Through != nil || s.Age > 0) {
 			codec.Numbers(c, &s.Age)
 		}
@@ -120,12 +135,12 @@ func (m *GroupAnswer) layout(c *codec.Coder) {
 			place(c, codec.Alloc(c, &m.Through))
 			codec.Numbers(c, &s.Missed)
 		}
-		if c.More(m.Through != nil && (s.Due > 0 || s.Full > 0)) { // since version 8
+		if c.More(m.Through != nil && (s.Due > 0 || s.Full > 0)) {
 			codec.Numbers(c, &s.Due)
 			codec.Numbers(c, &s.Full)
 		}
 	case c.More(slices.ContainsFunc(m.Dealt, func(d event.Dealt) bool { return d.Number != 0 })):
-		codec.Each(m.Dealt, func(d *event.Dealt) { // since version 6: parked events
+		codec.Each(m.Dealt, func(d *event.Dealt) { // parked events
 			codec.Numbers(c, &d.Number)
 			codec.Fixed(c, &d.Cause)
 			codec.Texts(c, &d.Reason)
@@ -142,7 +157,7 @@ type Talk struct {
 	Numbers      []uint64
 	Asks         []GroupAsk    // by index in Numbers, or else
 	Answers      []GroupAnswer // the same
-	Term         uint64        // of asks: the term of the leader that they are for; 0 before version 6
+	Term         uint64        // of asks: the term of the leader that they are for
 }
 
 func (m *Talk) layout(c *codec.Coder) {

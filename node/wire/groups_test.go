@@ -43,7 +43,7 @@ var talks = []struct {
 	{Talk{Conversation: 5, Floor: 2, Numbers: []uint64{4}, Asks: []GroupAsk{{Op: OpLeave, Orderly: true}}},
 		"000502010c040704000000000000000000"},
 	{Talk{Conversation: 5, IsAnswer: true, Numbers: []uint64{4}, Answers: []GroupAnswer{{
-		Format6: true, Dealt: []event.Dealt{{Cause: event.Failed, Reason: "no", Pending: true, Consumer: "w", Due: 9}},
+		HasDetails: true, Dealt: []event.Dealt{{Cause: event.Failed, Reason: "no", Pending: true, Consumer: "w", Due: 9}},
 		State: event.GroupState{Consumers: []event.Consumer{{Name: "w", Pending: 3, Idle: 7}}},
 	}}}, "010500011c040800000100000000000000000000000101770301026e6f01770907"},
 	{Talk{Conversation: 5, Floor: 2, Term: 3}, "0005020003"},

@@ -8,28 +8,24 @@ const (
 	KindStopped                 // a Stopped
 	// nothing, or OnlySlow: the sender does not take the leadership, or wants to be rid of it
 	KindDeclined
-	KindJoin       // a Join
-	KindAskEnd     // an AskEnd
-	KindRemoved    // a Removed
-	KindEnd        // an End
-	KindAskEntries // an AskEntries
-	KindEntries    // an Entries
-	KindAskVotes   // an AskVotes
-
-	// Since version 3.
-	KindAskLeader // nothing
-	KindLeader    // a Leader
-	KindAskFates  // a Forward: appends that an earlier leader was given
-	KindAnswers   // answers to a relay, see AppendAnswers
-	KindFates     // the same, to a KindAskFates
-	KindLeave     // a Leave
-	KindForce     // a Force
-	KindReplies   // a Packet with replies, from a read server
-
-	// Since version 8.
+	KindJoin           // a Join
+	KindAskEnd         // an AskEnd
+	KindRemoved        // a Removed
+	KindEnd            // an End
+	KindAskEntries     // an AskEntries
+	KindEntries        // an Entries
+	KindAskVotes       // an AskVotes
+	KindAskLeader      // nothing
+	KindLeader         // a Leader
+	KindAskFates       // a Forward: appends that an earlier leader was given
+	KindAnswers        // answers to a relay, see AppendAnswers
+	KindFates          // the same, to a KindAskFates
+	KindLeave          // a Leave
+	KindForce          // a Force
+	KindReplies        // a Packet with replies, from a read server
 	KindAskFingerprint // an AskFingerprint
 	KindFingerprint    // a Fingerprint
 )
 
-// OnlySlow follows KindDeclined, since version 7, if the sender's disk is slow and nothing else keeps it from leading.
+// OnlySlow follows KindDeclined if the sender's disk is slow and nothing else keeps it from leading.
 const OnlySlow = 1

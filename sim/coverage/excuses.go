@@ -87,9 +87,6 @@ var excuses = []Excuse{
 	{Name: "pause beside damage", Property: "I15 errors", Budget: 1, Strict: true,
 		Page:     "reference/exceptions.md",
 		Sentence: "A bucket with unrepaired corruption may be unable to record the pause. It then refuses appends"},
-	{Name: "rewind while a node is away", Property: "D11 liveness", Budget: 1.5, Strict: true,
-		Page:     "reference/exceptions.md",
-		Sentence: "refused until all nodes run a release that reads that format, and the leader has heard from each."},
 	{Name: "copy refilled after its sweep", Property: "D11 swept", Budget: 2.5, Strict: true, Skips: true,
 		Page: "reference/exceptions.md",
 		Sentence: "A node may later receive log entries from other nodes, for a new replica or a repair. That node is " +

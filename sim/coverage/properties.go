@@ -64,7 +64,7 @@ var properties = []Property{
 	{"D13 moment", "A restore to a moment has a prefix of each log, no effect without its cause, and later erasures."},
 	{"D13 read index", "A read index from the tables of other nodes covers all that was visible before the question."},
 	{"D13 same", "Readings from the beginning agree on the order of events with ticks, on any node and with any COUNT."},
-	{"D13 ticks", "A store of format 5 has ticks that ascend in each log, and no clock is behind an applied tick."},
+	{"D13 ticks", "Ticks ascend in each log, and no clock is behind an applied tick."},
 	{"D13 whole", "A reader of several buckets gets no other event between those of a transaction."},
 	{"D14 condition", "An append with a condition lands only where no event from its FROM on matches it."},
 	{"D14 matched", "A condition is refused only for a committed event that matches and was not deleted before the " +
@@ -222,11 +222,10 @@ var properties = []Property{
 	{"invariants", "After each turn, the fields of a replica and of its log keep what their comments promise."},
 	{"liveness", "A run comes to an end: actors do not keep each other busy for ever."},
 	{"one leader", "A term of a bucket is won at most once, also by the same node."},
-	{"packing", "Only a store of format 6 gets a segment that zstd has compressed, older segments get packed, " +
-		"and a packed segment has no event that its label counts as removed."},
+	{"packing", "Older segments get packed, and a packed segment has no event that its label counts as removed."},
 	{"phantom", "Nothing is in the log that no client sent, and nothing is changed on the way."},
 	{"replies", "There is one well-formed reply for each request, in order, in the form of the connection's protocol."},
 	{"routing", "An event lands in the partition that its key chooses."},
 	{"shutdown", "An orderly stop ends without an error."},
-	{"versions", "A node gets no message that its version of the protocol can't read."},
+	{"versions", "Each transaction of an own partition names the format of its store."},
 }

@@ -48,7 +48,7 @@ func (p *Plan) drawClockFaults(r *actor.Rand) {
 // groups may have AFTER. No node doubts such clocks.
 func (p *Plan) AddClockErrors() {
 	d := faultGen{actor.NewRand(actor.Mix(p.Seed) + 0xaf7e), &p.Knobs}
-	if p.Mode == "calm" || d.k.Workers == 0 || !d.k.Ordered || p.Has(WrongClock, Suspend) || d.Chance(2, 3) {
+	if p.Mode == "calm" || d.k.Workers == 0 || p.Has(WrongClock, Suspend) || d.Chance(2, 3) {
 		return
 	}
 	millis := choose[int64](d.Rand, -Day/12, 3000, 60_000, Day/12, Day/2)

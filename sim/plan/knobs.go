@@ -29,7 +29,6 @@ type Knobs struct {
 	KeepEvery           actor.Instant // so often retention policies are applied; 0: the default
 	ScrubEvery          actor.Instant // from one round of the scrub to the next; 0: the default
 	PlainSegments       int           // most nodes pack all but so many of the newest segments; 0: none packs
-	Ordered             bool          // the store is founded in format 6 or 7, unless some nodes have old programs
 	TickSkew            int64         // milliseconds by which the clocks for ticks of neighbouring nodes start apart
 	TickStep            actor.Instant // the resolution of those clocks; 0: a nanosecond
 

@@ -16,7 +16,7 @@ var tickClass = FaultClass{"tick-clock", "the clock for ticks runs too fast, too
 // drawOrder draws what concerns the order across buckets.
 func (p *Plan) drawOrder(r *actor.Rand) {
 	k := &p.Knobs
-	k.Ordered, k.TickSkew = r.Chance(3, 4), choose[int64](r, 0, 5, 5000, 365*Day)
+	k.TickSkew = choose[int64](r, 0, 5, 5000, 365*Day)
 	if k.Buckets > 1 {
 		k.Chain = choose(r, 0, 20, 40)
 	}

@@ -27,7 +27,7 @@ var profiles = []Profile{
 	{
 		Name: "tables", Meaning: "tables of deletions are corrupt while clients read, trim and erase",
 		Shares: Shares{Single: 2},
-		Knobs: "Ordered=true SweepAfter=200ms|3600s DeletionMemory=0 DeletionTables=true Buckets=1|2 Streams=30 " +
+		Knobs: "SweepAfter=200ms|3600s DeletionMemory=0 DeletionTables=true Buckets=1|2 Streams=30 " +
 			"PayloadMax=40 Depth=1|4 ThinkMax=100ms Workers=0 ScrubEvery=0s|3s",
 		Weights: "EAPPEND=120 ETRIM=60 EERASE=30 ESCAN=60 EPSCAN=60 EGET=30",
 		Faults:  []string{"table-corruption", "process-death"},
@@ -71,7 +71,7 @@ var profiles = []Profile{
 	{
 		Name: "archive", Meaning: "the archive loses pieces beside deletions; then readers resume after a restore",
 		Shares: Shares{Single: 6, Cluster: 1}, Archive: true,
-		Knobs: "SweepAfter=200ms ArchiveInterval=100ms|300ms ArchiveUndo=2s ArchiveListEvery=0s Ordered=true " +
+		Knobs: "SweepAfter=200ms ArchiveInterval=100ms|300ms ArchiveUndo=2s ArchiveListEvery=0s " +
 			"ThinkMax=20ms|100ms Workers=0 Drill=restore",
 		Weights: "ETRIM=10 EERASE=10 EDELETED=10",
 		Faults:  []string{"lost-objects", "backup", "orderly-stop"},
@@ -83,7 +83,7 @@ var profiles = []Profile{
 		Shares: Shares{Single: 2, Cluster: 2}, Archive: true,
 		Knobs: "ErasuresOnly=true SweepAfter=3600s ArchiveUndo=3600s|3600s|2s ArchiveInterval=100ms|300ms " +
 			"ArchivePutLimit=1s ArchivePiece=700|3000|8388608 SegmentSize=4096|5000 Buckets=1|2 Streams=3|8 " +
-			"PayloadMax=200 Ordered=true DeletionMemory=0 Depth=1|4 ThinkMax=100ms Workers=0|0|2",
+			"PayloadMax=200 DeletionMemory=0 Depth=1|4 ThinkMax=100ms Workers=0|0|2",
 		Weights: "EAPPEND=120 ETRIM=25 EERASE=15 EKEEP=2 EDELETED=25",
 		Faults:  []string{"leader-cut", "process-death"},
 		Within:  4 * actor.Second,
@@ -92,7 +92,7 @@ var profiles = []Profile{
 		Name: "outage", Meaning: "the archive's store is down while leaders compact and pack; then a clone starts",
 		Shares: Shares{Single: 4, Cluster: 2}, Archive: true,
 		Knobs: "SweepAfter=3600s PlainSegments=0|1|1 ArchiveInterval=100ms ArchiveListEvery=2s ArchivePutLimit=1s " +
-			"ArchivePiece=3000|8388608 SegmentSize=4096|4096|65536 Buckets=1|2 Streams=3 PayloadMax=200 Ordered=true " +
+			"ArchivePiece=3000|8388608 SegmentSize=4096|4096|65536 Buckets=1|2 Streams=3 PayloadMax=200 " +
 			"DeletionMemory=0 Depth=1|4 ThinkMax=100ms Workers=0 Drill=clone",
 		Weights: "ETRIM=40 EDELETED=0 EAPPEND=120",
 		Faults:  []string{"store-outage", "leader-cut"},
@@ -102,7 +102,7 @@ var profiles = []Profile{
 	{
 		Name: "backups", Meaning: "segments are corrupted between backups, while the archive and filters read them",
 		Shares: Shares{Single: 4, Cluster: 2}, Archive: true,
-		Knobs: "SweepAfter=0s|200ms|3600s PlainSegments=0|1 ArchiveInterval=300ms|1s Tags=5 Buckets=1|2 Ordered=true " +
+		Knobs: "SweepAfter=0s|200ms|3600s PlainSegments=0|1 ArchiveInterval=300ms|1s Tags=5 Buckets=1|2 " +
 			"Depth=1|4 ThinkMax=100ms Workers=0 Sites=bucket/early-seal,recovery/read-all",
 		Weights: "EPREAD=40 EPSUB=15 EPSCAN=40",
 		Faults:  []string{"corrupt-backups"},
@@ -128,7 +128,7 @@ var profiles = []Profile{
 	{
 		Name: "bad-sectors", Meaning: "sectors of index files and tables stay unreadable; then on a full disk",
 		Shares: Shares{Single: 2, Cluster: 2},
-		Knobs: "Ordered=true SweepAfter=200ms|3600s|3600s DeletionMemory=0 DeletionTables=true Buckets=1|2 Streams=30 " +
+		Knobs: "SweepAfter=200ms|3600s|3600s DeletionMemory=0 DeletionTables=true Buckets=1|2 Streams=30 " +
 			"Tags=0|5 PayloadMax=40 Depth=1|4 ThinkMax=100ms|300ms Workers=0|0|2 ScrubEvery=0s|3s " +
 			"Sites=bucket/early-seal,replica/short-search Drill=rebuilds",
 		Weights: "EAPPEND=120 ETRIM=40 EERASE=20 ESCAN=40 EPSCAN=60 EPREAD=30 EGET=30",
@@ -138,7 +138,7 @@ var profiles = []Profile{
 	{
 		Name: "aged", Meaning: "index files have many levels and deep trees, and are purged while clients delete and list",
 		Shares: Shares{Single: 2, Cluster: 1},
-		Knobs: "Ordered=true SweepAfter=200ms KeepEvery=1s DeletionMemory=0 Buckets=1|2 Streams=30|100 Skew=0 Tags=5|20 " +
+		Knobs: "SweepAfter=200ms KeepEvery=1s DeletionMemory=0 Buckets=1|2 Streams=30|100 Skew=0 Tags=5|20 " +
 			"PayloadMax=40 Depth=4|16 ThinkMax=100ms Workers=0 " +
 			"SegmentSize=4096|5000 Sites=bucket/early-seal,index/small-shapes,indexer/small-steps,bucket/save-inventory",
 		Weights: "EAPPEND=120 EMAPPEND=120 ETRIM=40 EERASE=20 EDELETED=15 ESTREAMS=30 EPREAD=30 ESVER=20 EGET=20",
@@ -148,7 +148,7 @@ var profiles = []Profile{
 	{
 		Name: "listings", Meaning: "listings and dry runs take many turns, between which appends and trims are applied",
 		Shares: Shares{Single: 1, Cluster: 1, Spread: 1},
-		Knobs: "ColdOneIn=2|8 LoadMax=2ms AppendTimeout=10s Ordered=true SweepAfter=200ms DeletionMemory=0 Buckets=1|2 " +
+		Knobs: "ColdOneIn=2|8 LoadMax=2ms AppendTimeout=10s SweepAfter=200ms DeletionMemory=0 Buckets=1|2 " +
 			"Streams=30 Tags=0 PayloadMax=40 Clients=5 Depth=1|4 ThinkMax=0s|1ms Workers=0 ChunkMax=0 TellMax=200us|2ms " +
 			"SyncMin=100us SyncMax=1ms " +
 			"Sites=bucket/early-seal,index/small-shapes,replica/slow-listing,router/dry-run-few-streams",
@@ -159,7 +159,7 @@ var profiles = []Profile{
 	{
 		Name: "cold", Meaning: "reads of the index and the log are cold, and feeds apply the filters of waiting readers",
 		Shares: Shares{Single: 1, Cluster: 1, Spread: 1},
-		Knobs: "ColdOneIn=1|2|8 LoadMax=100us|2ms AppendTimeout=10s Ordered=true SweepAfter=0s|200ms DeletionMemory=0 " +
+		Knobs: "ColdOneIn=1|2|8 LoadMax=100us|2ms AppendTimeout=10s SweepAfter=0s|200ms DeletionMemory=0 " +
 			"Buckets=1|2|4 Streams=5|30 Tags=0|5 PayloadMax=40 Depth=4|16 ThinkMax=100ms Workers=0|0|2 " +
 			"SegmentSize=4096|5000 Sites=bucket/early-seal,index/small-shapes,subscription/filter-in-feed," +
 			"replica/postpone-fetch",
@@ -180,7 +180,7 @@ var profiles = []Profile{
 	{
 		Name: "workers", Meaning: "many workers hold leases while nodes stop in order, leaders change and filters change",
 		Shares: Shares{Single: 3, Cluster: 4},
-		Knobs: "Workers=4|6 Buckets=1|1|2|2|4|4|16|32 Streams=30 SweepAfter=0s|0s|3s Ordered=true Drill=groups " +
+		Knobs: "Workers=4|6 Buckets=1|1|2|2|4|4|16|32 Streams=30 SweepAfter=0s|0s|3s Drill=groups " +
 			"DialogueOneIn=5|30 Sites=router/keep-watches,router/peek-early,router/short-round",
 		Faults: []string{"orderly-stop", "orderly-stop", "leader-cut", "link-clog", "pause"},
 		Within: 3 * actor.Second,
@@ -188,7 +188,7 @@ var profiles = []Profile{
 	{
 		Name: "idle-buckets", Meaning: "readers merge buckets that are mostly idle, beside slow links and coarse clocks",
 		Shares: Shares{Cluster: 5},
-		Knobs: "Buckets=4|4|4|16 Ordered=true Streams=1|3 Keys=1 Chain=40 ChainLag=40ms|150ms TickStep=0s|1s TellMax=2ms " +
+		Knobs: "Buckets=4|4|4|16 Streams=1|3 Keys=1 Chain=40 ChainLag=40ms|150ms TickStep=0s|1s TellMax=2ms " +
 			"SweepAfter=0s Workers=0 Drill=first-group",
 		Weights: "EPSUB=20 EPREAD=30",
 		Faults:  []string{"link-clog", "leader-cut", "tick-clock"},
@@ -212,7 +212,7 @@ var profiles = []Profile{
 	{
 		Name: "sleep", Meaning: "clients are so slow that replicas sleep, and faults strike then",
 		Shares: Shares{Cluster: 4, Spread: 3},
-		Knobs: "Buckets=4|4|4|4|4|16 Ordered=true ThinkMax=1s|3s Requests=16 Depth=1 Chain=0 ChainLag=0s " +
+		Knobs: "Buckets=4|4|4|4|4|16 ThinkMax=1s|3s Requests=16 Depth=1 Chain=0 ChainLag=0s " +
 			"Workers=0|2 Sites=idle/sleep-soon",
 		Weights: "EPSUB=30 EPREAD=30",
 		Faults:  []string{"pause", "link-cut", "link-clog", "leader-cut"},
@@ -229,7 +229,7 @@ var profiles = []Profile{
 	{
 		Name: "overload", Meaning: "flow control holds pipelines back beside faults; then work costs time, and is too much",
 		Shares: Shares{Single: 1, Cluster: 1, Spread: 1},
-		Knobs: "EventWork=32 EventCost=200us ReadCost=20us Buckets=1|2 SegmentSize=262144 Ordered=true Depth=40|200 " +
+		Knobs: "EventWork=32 EventCost=200us ReadCost=20us Buckets=1|2 SegmentSize=262144 Depth=40|200 " +
 			"SweepAfter=0s Workers=0 MemoryBudget=0 FreeBytes=0 ChunkMax=0 ReadMax=0 TellMax=20us|200us TurnMax=10us|100us " +
 			"BatchMax=64 LateOneIn=0 SyncMin=50us SyncMax=2ms LinkDelayMax=200us|2ms LinkLateOneIn=0 LinkBytes=0 " +
 			"LinkInOrder=true Drill=overload",
@@ -240,7 +240,7 @@ var profiles = []Profile{
 	{
 		Name: "moves", Meaning: "replicas move back and forth between zones, slowly, and nodes stop or are demoted",
 		Shares: Shares{Spread: 16},
-		Knobs: "Buckets=4|4|4|4|4|4|4|16 Zones=|abc|aab Ordered=true NoTransfers=false|false|false|true " +
+		Knobs: "Buckets=4|4|4|4|4|4|4|16 Zones=|abc|aab NoTransfers=false|false|false|true " +
 			"SweepAfter=0s Workers=0|0|2 Sites=indexer/slow-transfer",
 		Faults: []string{
 			"join-and-stop", "drain-taken-back", "factor-twice", "starved-copy", "demote", "zones", "map-corruption",
@@ -258,7 +258,7 @@ var profiles = []Profile{
 	{
 		Name: "read-models", Meaning: "read models lack buckets beside moves and partitions; then their messages are counted",
 		Shares: Shares{Spread: 6},
-		Knobs: "Buckets=4|8 Ordered=true Clients=2 Requests=16 Depth=4 ThinkMax=100ms NeverReads=false Chain=0 ChainLag=0s " +
+		Knobs: "Buckets=4|8 Clients=2 Requests=16 Depth=4 ThinkMax=100ms NeverReads=false Chain=0 ChainLag=0s " +
 			"SweepAfter=0s|0s|3600s Workers=0 ScrubEvery=3600s MemoryBudget=0 FreeBytes=0 ChunkMax=0 ReadMax=0 " +
 			"TellMax=20us|200us LateOneIn=0 SyncMin=50us SyncMax=2ms LinkDelayMax=2ms|5ms LinkLateOneIn=0 LinkInOrder=true " +
 			"LinkCopyOneIn=0 Drill=read-models",

@@ -43,9 +43,7 @@ var zoneClass = FaultClass{ZoneClassName,
 // drawZones puts the machines of half of the spread clusters into one to five zones of unequal sizes.
 func (p *Plan) drawZones(r *actor.Rand) {
 	k := &p.Knobs
-	// Such clients may upgrade the store at any time, so replicas would move after the cluster has settled.
-	mayUpgrade := !k.Ordered && (k.Deletes() || k.Workers > 0)
-	if r.Chance(1, 2) || mayUpgrade {
+	if r.Chance(1, 2) {
 		return
 	}
 	zones := choose(r, 1, 2, 3, 3, 3, 3, 4, 5)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -32,6 +33,7 @@ func checkConfig(c *config, stdout, stderr io.Writer) int {
 	code := cmdline.ExitOK
 	for _, err := range []error{
 		checkCredentials(c, log), checkPeerFiles(c, log), archiveErr, checkDirectory(c), c.checkJoin(),
+		checkUpgrade(context.Background(), c),
 	} {
 		if err != nil {
 			fmt.Fprintf(stderr, "sierradb config: %v%s\n", err, datadir.AccessAdvice(c.Dir, err))
@@ -66,6 +68,17 @@ func checkPeerFiles(c *config, log *slog.Logger) error {
 		o.Files = files
 	}
 	return peer.CheckFiles(o)
+}
+
+// checkUpgrade refuses a rolling upgrade of a cluster whose store has too old a format. Other checks report files that
+// can't be read.
+func checkUpgrade(ctx context.Context, c *config) error {
+	files, _, err := readIdentity(c.Dir)
+	o := peer.Options{Files: files, Seeds: joinAddresses(c.Cluster.Join), Logger: slog.New(slog.DiscardHandler)}
+	if err != nil || secure(c, &o) != nil || peer.CheckFiles(o) != nil {
+		return nil
+	}
+	return peer.CheckUpgrade(ctx, o)
 }
 
 // checkDirectory returns why the directory does not fit the settings, as far as store.state and the map tell.

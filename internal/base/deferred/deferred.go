@@ -15,8 +15,6 @@ type Work struct {
 	Run func() error
 	// Done runs in a step of the actor. It takes the result of Run, and returns that of the operation. It may be nil.
 	Done func(error) error
-
-	hasRun bool
 }
 
 // Error implements error.
@@ -38,36 +36,25 @@ func Then(err error, next func(error) error) error {
 	if w == nil {
 		return next(err)
 	}
-	return &Work{Run: w.Run, Done: func(err error) error { return next(w.done(err)) }}
+	return &Work{Run: w.Run, Done: func(err error) error { return next(w.End(err)) }}
 }
 
 // Wait returns the result of an operation, and runs its deferred work if there is any. It is for callers that may
 // block.
 func Wait(err error) error {
 	if w := Of(err); w != nil {
-		return w.End(nil)
+		return w.End(w.Run())
 	}
 	return err
 }
 
 // Barrier returns the barrier that runs the work.
 func (w *Work) Barrier(token uint64) actor.Barrier {
-	return actor.Barrier{Token: token, Work: func() error {
-		w.hasRun = true
-		return w.Run()
-	}}
+	return actor.Barrier{Token: token, Work: w.Run}
 }
 
-// End takes the result of that barrier, and returns the result of the operation. A node.Host that was written for an
-// earlier release ignores the work of barriers, so End runs the work if nobody has.
+// End takes the result of that barrier, and returns the result of the operation.
 func (w *Work) End(err error) error {
-	if err == nil && !w.hasRun {
-		err = w.Run()
-	}
-	return w.done(err)
-}
-
-func (w *Work) done(err error) error {
 	if w.Done == nil {
 		return err
 	}

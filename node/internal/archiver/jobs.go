@@ -134,10 +134,6 @@ func (a *Archiver) jobEnded(env *actor.Env, token uint64) {
 	i := slices.IndexFunc(js.running, func(j job) bool { return j.token == token })
 	j := js.running[i]
 	js.running = slices.Delete(js.running, i, i+1)
-	// A node.Host that was written for an earlier release ignores the work of a barrier. The actor then has to wait.
-	if !j.HasRun() {
-		j.Run(j.store)
-	}
 	switch {
 	case j.bucket == nil:
 	case j.Err() == nil:

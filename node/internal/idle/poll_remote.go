@@ -21,7 +21,7 @@ type remotePoll struct {
 
 // AddRemote is [Poll.Add] for a bucket that the node reads from other nodes.
 func (p *Poll) AddRemote(env *actor.Env, id event.BucketID, m *placement.Map) bool {
-	if !m.Known() || !speaks(env, p.node) {
+	if !m.Known() || !env.Peers.HasMet(p.node) {
 		return false
 	}
 	p.begin(env)
@@ -29,7 +29,7 @@ func (p *Poll) AddRemote(env *actor.Env, id event.BucketID, m *placement.Map) bo
 	asked := make([]uint32, 0, len(homes))
 	for _, node := range homes {
 		switch {
-		case uint32(node) == p.node || !speaks(env, uint32(node)) || m.State(node) == placement.Removed:
+		case uint32(node) == p.node || !env.Peers.HasMet(uint32(node)) || m.State(node) == placement.Removed:
 		case p.peers[node].isLate:
 			p.peers[node].isWanted = true
 		default:

@@ -193,7 +193,7 @@ func (s *Sleeper) FallsAsleep(env *actor.Env, isHeard bool) bool {
 // allSpeak says whether the nodes of all voters know shared heartbeats.
 func (r *Row) allSpeak(env *actor.Env) bool {
 	for _, m := range r.Voters.members {
-		if !speaks(env, m.Node) && !r.isAlone() {
+		if !env.Peers.HasMet(m.Node) && !r.isAlone() {
 			return false
 		}
 	}

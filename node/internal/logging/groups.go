@@ -17,9 +17,6 @@ func (j *EventLogger) groups(observed any) {
 	case *fact.Parked:
 		j.log.Warn("events are parked: EGROUP PARKED shows them", "group", f.Group, "events", f.Events,
 			"partition", f.Last.Partition, "sequence", f.Last.Sequence, "tries", f.Last.Tries, "cause", f.Last.Cause)
-	case *fact.ReasonsDropped:
-		j.log.Warn("reasons of parked events are dropped: send ECLUSTER UPGRADE while all nodes are up and upgraded",
-			"group", f.Group)
 	case *coordinator.Rewound:
 		j.log.Warn("a consumer group has its progress from a diverged replica, and goes on before the first difference",
 			"group", f.Group, "bucket", f.Bucket)

@@ -130,7 +130,7 @@ func (j *EventLogger) Observe(observed any) {
 	case *status.ArchiveState:
 		j.archiveChanged(f, time.Now())
 	case *journal.Begun:
-		j.log.Info("buckets share a journal: the data directory has at least format 4 until the next graceful shutdown")
+		j.log.Info("buckets share a journal until the next graceful shutdown")
 	case *fact.FormatRaised:
 		j.log.Warn("the data directory has a newer format now: releases that don't read it can no longer open the store",
 			"format", f.Format)

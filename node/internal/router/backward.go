@@ -7,7 +7,7 @@ import (
 )
 
 // A backward scan of a partition with a filter reads only the candidates that the replica's index names, and applies
-// the filter to them. A replica that does not use its index, such as one of an older release, names all events.
+// the filter to them. A replica that does not use its index names all events.
 
 // searchCost is what a search in the index counts towards PassedMax if it has used up its lookups, about 1,000.
 const searchCost = 1024 * lookupBytes

@@ -52,7 +52,7 @@ func (r *Router) peekAhead(env *actor.Env, c *groupCall) {
 	}
 }
 
-// take takes the answer to a peek. After an error, or the answer of an older node, the round asks that bucket as usual.
+// take takes the answer to a peek. After an error, the round asks that bucket as usual.
 func (p *groupPeeks) take(e *coordinator.Request) { p.isEmpty[e.Bucket] = e.Answer.Count > 0 }
 
 // noteEmpty notes whether a bucket of the round is empty.

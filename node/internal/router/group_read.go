@@ -6,7 +6,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/group"
-	"sierradb/internal/base/feature"
 	"sierradb/node/coordinator"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -50,7 +49,7 @@ const (
 )
 
 // firstCursor is the lowest FROM of EGROUP PARKED that names a bucket and a number in its list. Lower ones count the
-// events to leave out, so they would skip some once earlier ones are discarded; but older releases know no others.
+// events to leave out, so they would skip some once earlier ones are discarded.
 // JavaScript has exact numbers up to twice as much.
 const firstCursor = 1 << 52
 
@@ -206,9 +205,6 @@ func (r *Router) takeAnswer(env *actor.Env, c *groupCall, e *coordinator.Request
 	case a.Err != nil && c.isListing():
 		r.finishGroupCall(env, c, a.Err)
 		return
-	case e.Op == wire.OpPending && !a.Format6:
-		r.finishGroupCall(env, c, r.lacksFormat(env, feature.Pending))
-		return
 	case a.Err != nil:
 		c.failed = a.Err
 	}
@@ -221,7 +217,7 @@ func (r *Router) takeAnswer(env *actor.Env, c *groupCall, e *coordinator.Request
 			c.left = 0
 		}
 		c.skip -= min(c.skip, a.Count)
-		c.numbered = c.numbered || a.Upgraded
+		c.numbered = c.req.Op == event.ListParked
 	case a.Alone:
 		c.left = 0
 		r.keepTurn(env, c)

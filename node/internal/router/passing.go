@@ -16,7 +16,7 @@ const (
 	// passedAfterClose takes the place of PassedMax once the client has closed its side of the connection.
 	passedAfterClose = 256 << 10
 	// passingMax is for how long a page with BLOCK does so. Trimmed events come without their content, whose size is
-	// therefore unknown, but cost as much to read. Without BLOCK there is no such limit: released Go clients, which
+	// therefore unknown, but cost as much to read. Without BLOCK there is no such limit: Go clients of 0.11.0, which
 	// never send it, take an empty page with has_more for an error.
 	passingMax = 5 * actor.Second
 	// passedEach is what an event counts in that, beyond its content.

@@ -11,7 +11,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 	"sierradb/core/status"
 	"sierradb/node/internal/archiver"
 	"sierradb/node/replica"
@@ -71,7 +70,7 @@ func TestProof_RefusesAPositionThatItCannotTranslate(t *testing.T) {
 // proveInArchive returns the result for one bucket, and what the router has sent.
 func proveInArchive(d event.Deletion, p proof, a status.ArchiveState) (*event.ArchivedDeletions, []actor.Tell) {
 	env := &actor.Env{Hooks: actor.NoHooks{}, Rand: actor.NewRand(1)}
-	p.deleting = &deleting{Query: &event.Query{Deletion: &d}, format: segment.FormatNewest}
+	p.deleting = &deleting{Query: &event.Query{Deletion: &d}}
 	p.proofs = []proof{p}
 	New(&Options{Buckets: 1, Partitions: 1}).proveArchived(env, p.deleting, &status.Cluster{Archive: &a})
 	return d.Archive, env.Out.Tells

@@ -5,13 +5,12 @@ import (
 	"slices"
 
 	"sierradb/core/deletion"
-	"sierradb/core/segment"
 	"sierradb/internal/base/progress"
 	"sierradb/node/coordinator"
 	"sierradb/sim/internal/model"
 )
 
-// From format 7 on, progress is stored in batches. A leader reads back to the From of the last one, and has to find the
+// Progress is stored in batches. A leader reads back to the From of the last one, and has to find the
 // newest progress of each group there.
 
 // batched says that a batch has a progress of a group.
@@ -27,12 +26,6 @@ func (t *Team) checkBatch(bucket int, r *model.Record) *model.Violation {
 	batch, err := progress.Decode(&r.Event)
 	if err != nil {
 		return undecodable(r, err)
-	}
-	if t.w.Format() < segment.Format7 {
-		return model.Violated("versions", "bucket %d has a batch before format 7", bucket)
-	}
-	if _, has := t.from[bucket]; !has && t.hasOwnStreams[bucket] {
-		t.w.Counters.Add("buckets whose groups went on in batches", 1)
 	}
 	t.from[bucket] = batch.From
 	for _, e := range batch.Entries {
@@ -64,15 +57,6 @@ func (t *Team) checkBatchesKept(bucket int, r *model.Record) *model.Violation {
 			return model.Violated("D12 batches", "bucket %d trims its batches before %d, and needs those from %d on", bucket,
 				f.Version, t.from[bucket])
 		}
-	}
-	return nil
-}
-
-// checkBeforeBatches demands that an event of a group's own stream stands before all batches.
-func (t *Team) checkBeforeBatches(bucket int, r *model.Record) *model.Violation {
-	t.hasOwnStreams[bucket] = true
-	if _, has := t.from[bucket]; has {
-		return model.Violated("D12 batches", "version %d of %q stands behind a batch", r.Version, r.Stream)
 	}
 	return nil
 }

@@ -26,19 +26,6 @@ func (t *Team) newReason(h *handed) []string {
 	return []string{"REASON", text}
 }
 
-// checkAllowed demands that an operator has asked for the format which a reason needs, or a client has sent a tag. An
-// uncommitted entry raises it, too.
-func (t *Team) checkAllowed(r *model.Record) *model.Violation {
-	asks := func(req *world.Request) bool {
-		return len(req.Args) > 1 && world.IsOption(req.Args[0], "ECLUSTER") && req.Deletion != nil ||
-			req.Append != nil && req.Append.HasTags()
-	}
-	if t.w.Model.Ordered || t.upgradeSent || slices.ContainsFunc(t.w.History, asks) {
-		return nil
-	}
-	return model.Violated("D12 parked once", "entry %d has a reason, and no operator has allowed format 5", r.Index)
-}
-
 // parkedIn checks a page of parked events that was asked for at a step, and adds them to those of earlier pages.
 func (t *Team) parkedIn(g *groupModel, page *resp3.Value, asked uint64, listed []parkedEvent) []parkedEvent {
 	w := t.w

@@ -50,7 +50,7 @@ func (t *Team) checkStored(bucket int, r *model.Record) *model.Violation {
 		return undecodable(r, err)
 	}
 	if r.Subject != nil {
-		return t.checkAllowed(r)
+		return nil
 	}
 	if r.Stream == progress.Stream {
 		return t.checkBatch(bucket, r)
@@ -61,7 +61,7 @@ func (t *Team) checkStored(bucket int, r *model.Record) *model.Violation {
 	for _, g := range t.made {
 		switch r.Stream {
 		case stored.ProgressStream(g.Group):
-			return cmp.Or(t.checkBeforeBatches(bucket, r), t.addProgress(g, bucket, r, r.Payload))
+			return model.Violated("D12 batches", "version %d of %q has a progress outside a batch", r.Version, r.Stream)
 		case stored.ParkedStream(g.Group):
 			d, err := stored.DecodeParked(r.Payload)
 			g.parked[bucket] = append(g.parked[bucket], d)

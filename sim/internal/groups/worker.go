@@ -32,10 +32,6 @@ func (k *worker) connect() {
 	}
 	l := k.dial()
 	k.line = l
-	if k.upgrades {
-		k.upgradeSent = k.upgradeSent || !l.Lost()
-		l.Send(func(reply resp3.Value) { k.upgrades = k.upgrades && reply.IsError() }, "ECLUSTER", "UPGRADE")
-	}
 	words := []string{"EGROUP", "LIST"}
 	if k.needsCreate(k.group) {
 		words = k.group.create()
@@ -254,7 +250,7 @@ func (k *worker) release(l *world.Line, h *handed) *world.Order {
 	h.untried = true
 	words := []string{"EGRELEASE", k.group.name}
 	d := delay{since: k.w.Sched.Now()}
-	if k.w.IsFoundedInFormat7() && k.rand.Chance(1, 2) {
+	if k.rand.Chance(1, 2) {
 		millis := world.Choose(k.rand, 20, 300, 4000)
 		words = append(words, "DELAY", strconv.Itoa(millis))
 		d.until = d.since + actor.Instant(millis)*actor.Millisecond

@@ -102,7 +102,7 @@ type Showing struct {
 }
 
 // checkTick checks the first event of a new transaction. Ranks ascend in a log, where an own event may repeat the last
-// one. A store that was founded in format 5 has them from its first event.
+// one.
 func (m *Model) checkTick(b *BucketLog, r *Record) *Violation {
 	least := int64(0)
 	for _, e := range slices.Backward(b.Entries[:r.Index-1]) {
@@ -111,7 +111,7 @@ func (m *Model) checkTick(b *BucketLog, r *Record) *Violation {
 			break
 		}
 	}
-	if !m.isOwn(r.Partition) && (least > 0 || m.Ordered) {
+	if !m.isOwn(r.Partition) {
 		least++
 	}
 	if least == 0 || m.orderLost {

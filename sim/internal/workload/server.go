@@ -267,8 +267,8 @@ func checkCluster(w *world.World, req *world.Request) *model.Violation {
 		return model.Violated("S26 cluster", "%s at node %d of %d, with %d buckets, is answered %s",
 			req, asked, len(w.Machines), len(w.Model.Buckets), r)
 	}
-	if ordered, _ := r.Get("ordered"); w.Model.Ordered && !ordered.IsNull() && ordered.Int != 1 {
-		return model.Violated("S26 cluster", "%s says that a store which was founded in format 5 is not ordered: %s", req, r)
+	if ordered, _ := r.Get("ordered"); !ordered.IsNull() && ordered.Int != 1 {
+		return model.Violated("S26 cluster", "%s says that the store is not ordered: %s", req, r)
 	}
 	for b := range buckets {
 		term := world.Field64(&buckets[b], "term")

@@ -30,7 +30,7 @@ func (a *Archive) noteWork(m *Machine, id actor.ID, ev *actor.Event) {
 	a.mayBeCompacted[int(id.N)] = true
 	at := nodeBucket{m.Index, int(id.N)}
 	delete(a.landedAtWork, at)
-	if !m.leadsSince(at.bucket, a.w.Sched.Sent()) || !a.w.isOrdered() || m.spaceWasShort(0) {
+	if !m.leadsSince(at.bucket, a.w.Sched.Sent()) || m.spaceWasShort(0) {
 		return
 	}
 	a.landedAtWork[at] = 0

@@ -25,15 +25,6 @@ func (w *World) checkTrimmedIsErased(req *Request) *model.Violation {
 		records[0])
 }
 
-// needsFormat7 says whether the events of an entry are a record that earlier formats lack.
-func needsFormat7(records []*model.Record) bool {
-	if len(records) == 0 || records[0].Append != nil || !deletion.IsRecord(&records[0].Event) {
-		return false
-	}
-	kind := deletion.Kind(records[0].Name)
-	return kind == deletion.TrimErase || kind == deletion.PurgeErased
-}
-
 // isErasurePurged says whether EDELETED with ERASED has asked for the removal of an event whose erasure a point has.
 func (a *Archive) isErasurePurged(l *archivedLog, r *model.Record) bool {
 	by := r.Erasure()

@@ -9,7 +9,6 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 	"sierradb/internal/recovery/backup"
 	"sierradb/internal/recovery/completeness"
 	"sierradb/sim/internal/model"
@@ -69,9 +68,6 @@ type lateRequest struct {
 // prepareLateRequest sets policies that the paused server does not apply yet, and draws a request. It returns false if
 // the store has too many policies.
 func (c *revisionCheck) prepareLateRequest(s *sideServer) (_ lateRequest, ok bool) {
-	if s.format < segment.Format7 {
-		s.do("ECLUSTER", "UPGRADE")
-	}
 	var id string
 	for _, stream := range []string{"proof-long", "proof-long", "proof-long", "proof-old", "proof-young"} {
 		id = FieldText(s.do("EAPPEND", stream, "Noted"), "event_id")

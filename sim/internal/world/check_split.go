@@ -73,9 +73,6 @@ func (c *splitCheck) restore(from []backup.Source, o backup.PlanOptions) (*vfs.M
 func (c *splitCheck) useHalfway(disk *vfs.Mem) *vfs.Mem {
 	s := c.startSideServer("the server before a split", disk, c.rand.Uint64(), c.wall, paused)
 	defer s.sched.Close()
-	if s.format < segment.Format7 {
-		s.do("ECLUSTER", "UPGRADE")
-	}
 	const stream = "before-split"
 	appended := s.do("EMAPPEND", "WITHPOSITION", "{"+stream+"}", stream, "First", stream, "Second")
 	s.do("EAPPEND", stream, "Third")

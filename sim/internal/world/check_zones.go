@@ -3,11 +3,9 @@ package world
 import (
 	"slices"
 
-	"sierradb/core"
 	"sierradb/core/event"
 	"sierradb/core/fact"
 	"sierradb/core/placement"
-	"sierradb/core/segment"
 	"sierradb/sim/internal/model"
 )
 
@@ -17,9 +15,6 @@ func (w *World) checkZonesOfMap(m *placement.Map) *model.Violation {
 		return nil
 	}
 	w.Checked("S28 zones")
-	if m.Zoned() && !w.Placed.Zoned() && !w.MayHaveFormat6() {
-		return model.Violated("S28 zones", "map %d has zones, and no store has format 6", m.Number)
-	}
 	for node, n := range m.Nodes {
 		takesPart := n.State == placement.Active || n.State == placement.Draining
 		if m.Zoned() && takesPart && n.Zone != w.Knobs.Zone(node) {
@@ -40,13 +35,6 @@ func (w *World) checkZonesOfMap(m *placement.Map) *model.Violation {
 		}
 	}
 	return nil
-}
-
-func (w *World) MayHaveFormat6() bool {
-	return w.isOrdered() || w.format >= segment.Format6 || slices.ContainsFunc(w.Machines, func(m *Machine) bool {
-		id, _, err := core.ReadIdentity(m.Disk.Mem)
-		return err == nil && id.Format >= segment.Format6
-	})
 }
 
 // checkZonesOfVotes checks that a joint change does not lead from safe voters to unsafe ones on the way to safe ones.

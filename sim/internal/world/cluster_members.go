@@ -26,7 +26,7 @@ func (w *World) grows() bool {
 }
 
 func (w *World) grow() {
-	w.founding = w.newFounding(w.Rand.Fork(14), 1)
+	w.founding = core.NewFounding(w.Rand.Fork(14), 1)
 	w.founding.Members[0].ID = 1 // as that of every node that was made alone
 	first := w.Machines[0]
 	w.alone = true

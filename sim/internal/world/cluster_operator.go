@@ -59,7 +59,7 @@ func (w *World) order(f *plan.Fault) {
 	case f.Kind == plan.Factor:
 		o.Factor, o.Single = int(f.Arg), o.Single || f.Arg == 1
 		undo(func() { o.Factor = w.Knobs.Copies })
-	case f.Kind == plan.Demote && w.isOrdered():
+	case f.Kind == plan.Demote:
 		o.Demotes[m.Index] = true
 		undo(func() { o.Demotes[m.Index] = false })
 	case f.Kind == plan.Drain && mayGo && !m.diskLost:

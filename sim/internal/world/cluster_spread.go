@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/fact"
@@ -44,7 +45,7 @@ func (w *World) Found() {
 	}
 	w.Groups, w.inMove = make([]RaftGroup, k.Buckets), make(map[int]*plan.Fault)
 	w.starving = make(map[int]*plan.Fault)
-	w.founding = w.newFounding(w.Rand.Fork(14), k.Founders)
+	w.founding = core.NewFounding(w.Rand.Fork(14), k.Founders)
 	if k.Founders == 1 {
 		w.founding.Members[0].ID = 1 // as that of every node that was made alone
 	}

@@ -207,8 +207,8 @@ func (w *World) unreplacedInZone(missed int) string {
 	return ""
 }
 
-// awaitsZones says whether the map has to take zones yet, since all of its nodes have one in a store of format 6.
+// awaitsZones says whether the map has to take zones yet, since all of its nodes have one.
 func (w *World) awaitsZones() bool {
-	return w.isOrdered() && !w.Placed.Zoned() && !slices.ContainsFunc(w.Machines, (*Machine).IsMissed) &&
+	return !w.Placed.Zoned() && !slices.ContainsFunc(w.Machines, (*Machine).IsMissed) &&
 		!slices.ContainsFunc(w.Members, func(m *Machine) bool { return m.zone == "" })
 }

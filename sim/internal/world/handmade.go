@@ -50,7 +50,6 @@ func NewHandmade(t tester, traffic *Traffic) *Handmade {
 	p.Knobs.Partitions = 1
 	p.Knobs.SegmentSize = 4096
 	p.Knobs.QueueBytes = 64 << 20
-	p.Knobs.Ordered = false
 	p.Knobs.Tags = 0
 	w := New(p, traffic, Options{})
 	w.Model.BeginLife(0)

@@ -283,10 +283,6 @@ func (w *World) RestoreTime(c *Client) bool {
 		m.setClock(w.TrueTime(w.Sched.Now()))
 	}
 	w.CorrectedAt = w.TrueTime(w.Sched.Now())
-	if len(w.Healthy()) < len(w.Machines) &&
-		slices.ContainsFunc(w.Model.Buckets, func(b *model.BucketLog) bool { return len(b.Own) == 0 }) {
-		return false // the commands go to all buckets, and only all nodes together begin format 3
-	}
 	w.Pass(3 * actor.Second) // the reports count again, and the shortest retention policies are due for all events
 	if !w.needsOperator() {
 		return true
@@ -298,13 +294,6 @@ func (w *World) RestoreTime(c *Client) bool {
 	c.Queue = []*Request{c.Gen.Understood("ECLUSTER", "ACCEPT-CLOCK"), c.Gen.Understood("ECLUSTER", "REWIND")}
 	return w.RunClient(c, "D8 liveness", "ACCEPT-CLOCK or REWIND is not answered") &&
 		w.Insist(c, c.Gen.Understood("ECLUSTER", "REWIND"))
-}
-
-// rewindHasToWait says whether REWIND is refused for a node that is away. That may begin with any try: a new leader
-// need not have seen the node, though the last one had.
-func (w *World) rewindHasToWait(req *Request) bool {
-	return len(w.Healthy()) < len(w.Machines) && req.Deletion != nil && req.Deletion.SetsTime && req.needsFormat(5) &&
-		w.Excuse("rewind while a node is away")
 }
 
 // isClockRefusal says whether ACCEPT-CLOCK or REWIND may be refused for the state of the clocks. That it succeeds when

@@ -2,7 +2,6 @@ package world
 
 import (
 	"slices"
-	"strings"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -82,8 +81,7 @@ func (m *Machine) crashed(f *plan.Fault) {
 func (m *Machine) bucketHalted(bucket int, reason string) {
 	m.IsHalted[bucket], m.HaltedStep[bucket] = true, m.World.Model.Step
 	m.World.Checked("D8 halts")
-	notRaised := m.failuresOf(-1).changes && strings.Contains(reason, "store.state") // to format 3
-	if !m.failuresOf(bucket).changes && !notRaised &&
+	if !m.failuresOf(bucket).changes &&
 		!(len(m.World.Machines) > 1 && m.HasCorruptRanges(bucket) && m.World.Excuse("events in a corrupt range")) {
 		// With a corrupt range, no segment may begin.
 		m.World.Violate(model.Violated("D8 halts", "bucket %d halts though no change and no sync of its files failed",

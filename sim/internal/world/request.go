@@ -169,12 +169,6 @@ func (req *Request) isStrictRefusal() bool {
 	return req.Reply.IsError() && strings.HasPrefix(req.Reply.Text(), "INVALIDARG STRICT:")
 }
 
-// needsFormat says whether the request is refused for a format that the store lacks. The client packages look for the
-// same words.
-func (req *Request) needsFormat(format int) bool {
-	return req.Reply.IsError() && strings.Contains(req.Reply.Text(), fmt.Sprintf("needs format %d", format))
-}
-
 // NotFoundIsRight says whether NOTFOUND is the only or a possible answer to an EACK or
 // EUNSUB: the connection has no such subscription, or the node ended it.
 func (req *Request) NotFoundIsRight() bool {

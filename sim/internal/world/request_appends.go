@@ -202,9 +202,6 @@ func (w *World) Insist(c *Client, req *Request) bool {
 		if req.Outcome == model.Done || req.Code() == "NOTFOUND" {
 			return true // NOTFOUND: an earlier try has ended the retention policy
 		}
-		if w.rewindHasToWait(req) {
-			return false
-		}
 		w.Pass(500 * actor.Millisecond)
 	}
 	w.Violate(model.Violated("D8 liveness", "%s is answered %s again and again, though all faults are over",

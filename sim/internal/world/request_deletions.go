@@ -90,7 +90,7 @@ func (w *World) ageStreams() {
 	}
 	rules := [][]string{{"PREFIX", "aged", "MAXAGE", Choose(r, "1500", "2000")}, {"PREFIX", "aged-1", "MAXAGE", "1000"}}
 	streams := []string{"aged-0", "aged-1", "aged-1"}
-	if w.isOrdered() && r.Chance(1, 3) {
+	if r.Chance(1, 3) {
 		rules[1][0] = "STREAM"
 		streams[0] = "aged-10"
 	}

@@ -4,7 +4,6 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core"
 	"sierradb/core/actor"
-	"sierradb/core/segment"
 	"sierradb/node"
 	"sierradb/node/wire"
 	"sierradb/sim/internal/model"
@@ -52,7 +51,6 @@ type sideServer struct {
 	process *sched.Process
 	session actor.ID
 	output  []byte
-	format  segment.StoreFormat // at the start
 }
 
 // retentionMode says whether a side server applies its retention policies.
@@ -86,7 +84,6 @@ func (w *World) startSideServerWith(name string, disk *vfs.Mem, seed uint64, wal
 			return
 		}
 		s.session = n.Connect()
-		s.format = id.Format
 	})
 	s.do("HELLO", "3")
 	return s

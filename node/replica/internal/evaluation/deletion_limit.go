@@ -8,7 +8,7 @@ import (
 	"sierradb/core/event"
 )
 
-// Each trimmed stream and each erased event takes memory until it moves to a table, which needs format 7 and room on
+// Each trimmed stream and each erased event takes memory until it moves to a table, which needs room on
 // the disk. At the limit, the leader accepts no record that would take more. A follower applies what is committed,
 // whatever its own limit is.
 

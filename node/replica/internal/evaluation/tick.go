@@ -5,22 +5,15 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/base/feature"
 )
 
-// How a leader gives logical ticks to transactions, in the manner of a Lamport clock (contract D13). It does so in a
-// store of format 5, which every node of the cluster reads. A replica raises the format of its store before it writes
-// an entry with a tick, so every later leader continues to give ticks. In an older store, the first tag raises the
-// format, so ticks begin with that tag.
+// How a leader gives logical ticks to transactions, in the manner of a Lamport clock (contract D13).
 
-// assignTick returns the logical tick of the next transaction, or 0 if it gets none. The transaction keeps the tick
+// assignTick returns the logical tick of the next transaction. The transaction keeps the tick
 // that it came with, unless the log has passed that tick. An event of the own partition repeats the last tick: no
 // reader merges those events, and a higher tick could push the next append of a pipeline behind its successor in
 // another bucket.
 func (e *Evaluator) assignTick(env *actor.Env, t *event.Transaction) int64 {
-	if e.log.Format() < feature.Ticks.Format && e.commitTimes.tick == 0 && !t.HasTags() {
-		return 0
-	}
 	last := max(e.commitTimes.tick, e.log.LastTick())
 	if event.IsOwn(t.Partition, e.o.Partitions) {
 		e.replica.OwnEventProposed(env)

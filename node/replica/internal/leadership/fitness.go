@@ -68,5 +68,5 @@ func (p *Policy) IsSlow() bool {
 // NoteRelief notes that the leader has asked for relief, which makes this replica willing to lead unless it is unfit.
 func (p *Policy) NoteRelief() {
 	p.fitness.restsUntil = 0
-	p.fitness.slowUntil = 0 // a leader of an older release does not ask slow replicas
+	p.fitness.slowUntil = 0
 }

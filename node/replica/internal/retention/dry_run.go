@@ -12,9 +12,6 @@ type DryRun struct {
 	Prefix string
 	After  event.StreamKey // the streams behind this one are counted
 	Limit  int             // the most streams
-	// MayEndEarly lets the answer end after ReadsMax reads. Older nodes don't set it, since they would take a short answer
-	// for the last one.
-	MayEndEarly bool
 
 	MaxLength uint64 // a stream keeps so many events; 0: all
 	// Before is a time in milliseconds: a stream loses the events that were stored before it. It is no age, so that the
@@ -32,7 +29,7 @@ type Excess struct {
 
 	HasEndedEarly bool // further streams follow, although these are fewer than the limit
 
-	At deletion.Moment // for which the answer holds; zero if an older release has given it
+	At deletion.Moment // for which the answer holds
 }
 
 // Count answers the dry run, and ends early after readsMax reads. It goes on behind a stream with an error, so that the
