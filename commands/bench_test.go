@@ -6,6 +6,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/route"
+	"sierradb/internal/base/flow"
 )
 
 // benchStore answers every append at once and remembers nothing.
@@ -14,7 +15,8 @@ type benchStore struct {
 	answers []actor.Event
 }
 
-func (b *benchStore) Append(_ *actor.Env, a *event.Append) {
+func (b *benchStore) AppendWith(_ *actor.Env, a *event.Append, note flow.Note) {
+	b.oweCredits(a, note)
 	a.Transaction.Partition = route.PartitionOf(a.Transaction.Key, 32)
 	for range a.Transaction.Events {
 		a.Assigned = append(a.Assigned, event.Assigned{ID: a.Transaction.Key, Version: 12345, Timestamp: 1760745600000})
@@ -40,8 +42,13 @@ func benchAppend(tb testing.TB, depth int) (run func(), wire int) {
 	// The runner's buffers are its own: only what the session does counts.
 	input := actor.Event{Kind: actor.Input, Body: p}
 	sent := actor.Event{Kind: actor.Sent}
+	var credit actor.Event
 	return func() {
 		s.Step(env, &input)
+		for _, tell := range store.takeCredits() {
+			credit = tell.Ev
+			s.Step(env, &credit)
+		}
 		for i := range store.answers {
 			s.Step(env, &store.answers[i])
 		}

@@ -12,6 +12,8 @@ import (
 	"sierradb/core/placement"
 	"sierradb/core/route"
 	"sierradb/core/status"
+	"sierradb/internal/base/flow"
+	"sierradb/internal/base/load"
 )
 
 const (
@@ -43,6 +45,11 @@ type fakeStore struct {
 
 	started []string // what was asked, for tests of order
 	idled   int      // calls of Idle
+
+	scale        flow.Scale
+	queue        *flow.Queue // knows the credits that are owed
+	gateway      actor.Env
+	holdsCredits bool // the test returns them itself
 }
 
 var _ Store = (*fakeStore)(nil)
@@ -53,10 +60,22 @@ func newFakeStore() *fakeStore {
 		buckets:    4,
 		streams:    make(map[event.StreamKey][]*event.Event),
 		parts:      make([][]*event.Event, 32),
+		queue:      flow.NewQueue(1, 0, actor.Second),
 	}
 }
 
-func (f *fakeStore) Append(env *actor.Env, a *event.Append) {
+func (f *fakeStore) Scale() flow.Scale { return f.scale }
+
+// takeCredits returns the events by which a gateway returns the credits that it owes. They are valid until the next
+// call.
+func (f *fakeStore) takeCredits() []actor.Tell {
+	f.gateway.Out.Reset()
+	f.queue.Flush(&f.gateway)
+	return f.gateway.Out.Tells
+}
+
+func (f *fakeStore) AppendWith(env *actor.Env, a *event.Append, note flow.Note) {
+	f.oweCredits(a, note)
 	t := &a.Transaction
 	for i := range t.Events {
 		n := &t.Events[i]
@@ -73,6 +92,10 @@ func (f *fakeStore) Append(env *actor.Env, a *event.Append) {
 	}
 	f.started = append(f.started, "append "+t.Events[0].Stream)
 	f.pending = append(f.pending, actor.Event{Kind: event.AppendReply, Body: a})
+}
+
+func (f *fakeStore) oweCredits(a *event.Append, note flow.Note) {
+	f.queue.ReturnCredits(&flow.Request{Note: note, Append: a})
 }
 
 func (f *fakeStore) Query(_ *actor.Env, q *event.Query) {
@@ -154,6 +177,18 @@ func (f *fakeStore) Unsubscribe(_ *actor.Env, fo *event.Subscription) {
 }
 
 func (f *fakeStore) Idle() { f.idled++ }
+
+func (f *fakeStore) Meter() *load.Meter { return load.NewLedger(nil).Open(0, "") }
+
+// The store has no usage, no buckets that answer separately, and no memory for subscriptions.
+
+func (f *fakeStore) Usage() []InfoSection                                                { return nil }
+func (f *fakeStore) Stopping()                                                           {}
+func (f *fakeStore) InputClosed()                                                        {}
+func (f *fakeStore) AbandonReads(*actor.Env)                                             {}
+func (f *fakeStore) CheckAnswers(func(*event.Query, uint64) bool)                        {}
+func (f *fakeStore) CheckSearches(func(*event.Query, int) bool, func(*event.Query) bool) {}
+func (f *fakeStore) Charge(*actor.Env, *event.Subscription, int, func())                 {}
 
 func (f *fakeStore) CancelWaits(_ *actor.Env, forGood bool) {
 	f.hurried = f.hurried || forGood

@@ -89,6 +89,17 @@ func (h *harness) step(ev actor.Event) {
 	if sent > 0 && !h.stuck {
 		h.step(actor.Event{Kind: actor.Sent, Token: uint64(sent)})
 	}
+	if !h.store.holdsCredits {
+		h.returnCredits()
+	}
+}
+
+// returnCredits gives the session the credits that the store owes it.
+func (h *harness) returnCredits() {
+	h.t.Helper()
+	for _, tell := range h.store.takeCredits() {
+		h.step(tell.Ev)
+	}
 }
 
 // input sends bytes.

@@ -8,7 +8,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/status"
-	"sierradb/internal/base/optional"
 )
 
 // InfoText is the INFO module: it describes the node as text, for people and for client
@@ -143,12 +142,7 @@ func infoSections(call *Call, survey *status.Survey) []InfoSection {
 			{"clients_waiting_for_memory", strconv.Itoa(m.Waiting)},
 		}})
 	}
-	more := slices.Clone(info.Sections)
-	if store, ok := call.s.store.(optional.Store); ok {
-		for _, f := range store.Usage() {
-			more = append(more, InfoSection{Name: f.Section, Fields: [][2]string{{f.Name, f.Value}}})
-		}
-	}
+	more := slices.Concat(info.Sections, call.s.store.Usage())
 	own := len(sections)
 next:
 	for _, added := range more {

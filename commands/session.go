@@ -7,7 +7,6 @@ import (
 	"sierradb/core/status"
 	"sierradb/internal/base/flow"
 	"sierradb/internal/base/lending"
-	"sierradb/internal/base/optional"
 )
 
 // Session is the actor of one client connection. It receives bytes as [actor.Input], sends bytes with
@@ -45,9 +44,7 @@ type Session struct {
 	pipeline    // commands in flight
 	memory      // what is borrowed from the memory budget, and the limits that follow
 
-	flowStore   flow.Store // the store, if it has flow control
-	credits     flow.Credits
-	ordersReads bool // the store calls acceptsAnswer
+	credits flow.Credits
 
 	// Subscriptions.
 	subs           subscriptions
@@ -85,13 +82,9 @@ func NewSession(set *Set, store Store, o Options) *Session {
 		reader: resp3.NewReader(o.Limits),
 		spare:  make([][]Command, len(set.modules)),
 	}
-	s.meter = meterOf(store, o.Address)
-	s.flowStore, _ = store.(flow.Store)
-	if store, ok := store.(optional.Store); ok {
-		store.CheckAnswers(s.acceptsAnswer)
-		store.CheckSearches(s.allowsSearch, s.hasMissed)
-		s.ordersReads = true
-	}
+	s.meter = store.Meter()
+	store.CheckAnswers(s.acceptsAnswer)
+	store.CheckSearches(s.allowsSearch, s.hasMissed)
 	s.conn.reset(&s.o)
 	s.limited = s.o.Budget
 	if s.limited {
@@ -160,9 +153,7 @@ func (s *Session) handle(ev *actor.Event) {
 		s.draining = true
 		s.closeSubscriptions(errClosing)
 		s.store.CancelWaits(s.env, true)
-		if store, ok := s.store.(optional.Store); ok {
-			store.Stopping()
-		}
+		s.store.Stopping()
 	case ev.Kind == actor.Tick && ev.Token == timerToken:
 		s.timerSet = false
 		s.checkOutput()

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"sierradb/core/actor"
-	"sierradb/internal/base/optional"
 )
 
 // A client that has timed out closes its connection, and sends the command again on another one. If its first reads ran
@@ -23,13 +22,9 @@ const (
 // noteClosed shortens the reads of a client that sends nothing more. at is when the runner has seen that; 0: now.
 func (s *Session) noteClosed(at actor.Instant) {
 	s.hasGivenUp = cmp.Or(at, s.env.Now)-s.lastInput >= gaveUpAfter
-	store, ok := s.store.(optional.Store)
-	if !ok {
-		return
-	}
-	store.InputClosed()
+	s.store.InputClosed()
 	if s.hasGivenUp && s.awaitsOnlyReads() {
-		store.AbandonReads(s.env)
+		s.store.AbandonReads(s.env)
 	}
 }
 

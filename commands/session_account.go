@@ -8,7 +8,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/base/load"
-	"sierradb/internal/base/optional"
 )
 
 // account is what a session needs to count its work, and to keep its user's limit of connections.
@@ -22,14 +21,6 @@ type account struct {
 	isSurplus bool
 	lookups   int           // that the last condition took of which that is known
 	slowAt    actor.Instant // the batch in which a command was last added to the slow log
-}
-
-// meterOf returns the meter that a node has given to a store. Programs implement Store without one.
-func meterOf(store Store, address string) *load.Meter {
-	if metered, ok := store.(optional.Store); ok && metered.Meter() != nil {
-		return metered.Meter()
-	}
-	return load.NewLedger(nil).Open(0, address)
 }
 
 // tooManyClients are the words of Redis, which client libraries know.

@@ -5,33 +5,28 @@ import (
 	"sierradb/internal/base/flow"
 )
 
-// The session's part of flow control: see package flow. A store that a program has implemented itself returns no
-// credits, so its sessions spend none.
+// The session's part of flow control: see package flow.
 
 // sendAppend sends the append of c, and pays for it.
 func (s *Session) sendAppend(c *Call) {
 	a := c.req.append
-	if s.flowStore == nil {
-		s.store.Append(s.env, a)
-		return
-	}
 	note := flow.Note{SenderBytes: s.bytes}
 	if a.Transaction.Unless != nil {
 		note.Search = s.credits.OpenCondition()
 	}
-	work := s.flowStore.Scale().WorkOf(&a.Transaction) + note.Search
+	work := s.store.Scale().WorkOf(&a.Transaction) + note.Search
 	note.WantsCredit = s.credits.Spend(s.env.Now, work)
 	if !note.WantsCredit {
 		c.req.refund = work
 		note.IsLight = s.reader.Buffered() == 0
 	}
-	s.flowStore.AppendWith(s.env, a, note)
+	s.store.AppendWith(s.env, a, note)
 }
 
 // refund settles the credits of a request that is answered.
 func (s *Session) refund(r *request) {
 	s.credits.Refund(r.refund)
-	if s.flowStore != nil && r.append != nil && r.append.Transaction.Unless != nil {
+	if r.append != nil && r.append.Transaction.Unless != nil {
 		s.credits.CloseCondition(r.append)
 	}
 }

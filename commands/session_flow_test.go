@@ -9,25 +9,13 @@ import (
 	"sierradb/internal/base/flow"
 )
 
-// creditStore owes credits until a test returns them. Two events use up those that a session has at first.
-type creditStore struct {
-	*fakeStore
-	queue *flow.Queue
-}
-
-func (creditStore) Scale() flow.Scale { return 128 }
-
-func (s creditStore) AppendWith(env *actor.Env, a *event.Append, n flow.Note) {
-	s.queue.ReturnCredits(&flow.Request{Note: n, Append: a})
-	s.Append(env, a)
-}
-
-func (s creditStore) returnCredits(h *harness) {
-	var gateway actor.Env
-	s.queue.Flush(&gateway)
-	for _, tell := range gateway.Out.Tells {
-		h.step(tell.Ev)
-	}
+// newCreditStore returns a store that owes credits until a test returns them. Two events use up those that a session
+// has at first.
+func newCreditStore() *fakeStore {
+	store := newFakeStore()
+	store.scale, store.holdsCredits = 128, true
+	store.queue = flow.NewQueue(1, store.scale, actor.Second)
+	return store
 }
 
 func TestSession_AppendsWaitForCredits(t *testing.T) {
@@ -38,15 +26,13 @@ func TestSession_AppendsWaitForCredits(t *testing.T) {
 	}, func(c *Call) { c.Simple("OK") }))
 	f := func(first, command string) {
 		t.Helper()
-		h := newHarness(t, set, newFakeStore(), Options{})
-		store := creditStore{h.store, flow.NewQueue(1, creditStore{}.Scale(), actor.Second)}
-		h.s.flowStore = store
+		h := newHarness(t, set, newCreditStore(), Options{})
 		h.input(lines(first) + strings.Repeat(lines(command), 10))
 		if first != "PING" {
 			h.answer(0)
 		}
 		before := len(h.store.pending)
-		store.returnCredits(h)
+		h.returnCredits()
 		if after := len(h.store.pending); before != 2 || after != 10 {
 			t.Errorf("%s behind %s: %d are sent, and %d after the credits; want 2 and 10", command, first, before, after)
 		}
@@ -57,8 +43,7 @@ func TestSession_AppendsWaitForCredits(t *testing.T) {
 }
 
 func TestSession_OldestAppendNeedsNoCredits(t *testing.T) {
-	h := newHarness(t, Builtin(), newFakeStore(), Options{})
-	h.s.flowStore = creditStore{h.store, flow.NewQueue(1, creditStore{}.Scale(), actor.Second)}
+	h := newHarness(t, Builtin(), newCreditStore(), Options{})
 	toOtherBucket := lines("EAPPEND users Made")
 	h.input(lines("ESVER orders") + lines("EAPPEND orders Made") + toOtherBucket + toOtherBucket)
 	before := len(h.store.pending)
@@ -82,12 +67,10 @@ func TestSession_CountsParsedEvents(t *testing.T) {
 }
 
 func TestSession_HasFewConditionsOpen(t *testing.T) {
-	h := newHarness(t, Builtin(), newFakeStore(), Options{})
-	store := creditStore{h.store, flow.NewQueue(1, creditStore{}.Scale(), actor.Second)}
-	h.s.flowStore = store
+	h := newHarness(t, Builtin(), newCreditStore(), Options{})
 	h.input(strings.Repeat(lines("ETAPPEND UNLESS TAG seat {k} seats-{k} Taken"), 100))
 	for range 100 {
-		store.returnCredits(h)
+		h.returnCredits()
 	}
 	before := len(h.store.pending)
 	h.answer(0)

@@ -5,7 +5,6 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/base/optional"
 )
 
 // Memory for replies and pushes, and what happens to clients that keep it from others.
@@ -119,7 +118,7 @@ func (s *Session) searchSize(r *request) int {
 	buckets := len(s.requests.reads)
 	switch {
 	case r.query.Kind == event.ListStreams:
-		return buckets*(lookupSize+(optional.ListingSlack+1)*listedSize) + 3*(r.listed+1)*listedSize
+		return buckets*(lookupSize+(ListingSlack+1)*listedSize) + 3*(r.listed+1)*listedSize
 	case r.hasMissed:
 		return buckets * lookupSize
 	}
@@ -129,14 +128,14 @@ func (s *Session) searchSize(r *request) int {
 // planListing decides for how many streams a listing reserves at first. One that continues after a long reply is
 // probably long, too, and saves the buckets the short list.
 func (s *Session) planListing(r *request) {
-	r.hasMissed = r.query.Stream.ID != "" && s.expectedReply > optional.ShortListing*listedSize
-	r.listed = min(r.query.Limit, optional.ShortListing)
+	r.hasMissed = r.query.Stream.ID != "" && s.expectedReply > ShortListing*listedSize
+	r.listed = min(r.query.Limit, ShortListing)
 	if r.hasMissed {
 		r.listed = min(r.query.Limit, listedMax)
 	}
 }
 
-// allowsSearch is a function for [optional.Store.CheckSearches]. Most ids name the partition of their event, and most
+// allowsSearch is a function for [Store.CheckSearches]. Most ids name the partition of their event, and most
 // listings are short, so the session reserves for more only now. Without that memory, requestDone holds the query back.
 func (s *Session) allowsSearch(q *event.Query, streams int) bool {
 	if s.disconnected {

@@ -256,7 +256,15 @@ func TestSession_BorrowsForSearches(t *testing.T) {
 	for _, hasMemory := range []bool{true, false} {
 		h := newHarness(t, Builtin(), newFakeStore(), Options{Budget: true, FreeBytes: 600})
 		h.s.expectedReply = 5
-		h.input(strings.Repeat(lines("ESTREAMS COUNT 0"), searches))
+		h.input(strings.Repeat(lines("EGET 00000000-0000-4000-8000-000000000001"), searches))
+		for _, ev := range h.store.pending { // the partition that the id names lacks the event
+			if h.s.allowsSearch(ev.Body.(*event.Query), 0) {
+				t.Fatal("a search begins without a loan")
+			}
+		}
+		for range searches {
+			h.answer(0)
+		}
 		most := 0
 		for answered := 0; answered < len(h.loans) || len(h.store.pending) > 0; {
 			switch {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestProgress_ReadingAheadConfirmsNothing(t *testing.T) {
-	s := &Session{env: new(actor.Env)}
+	s := &Session{store: newFakeStore(), env: new(actor.Env)}
 	at := func(offset int64) event.Position {
 		return event.Position{Places: []event.Place{{Segment: 1, Offset: offset}}}
 	}
@@ -32,7 +32,7 @@ func TestProgress_ReadingAheadConfirmsNothing(t *testing.T) {
 }
 
 func TestProgress_KnowsTheOldestUnconfirmedEvent(t *testing.T) {
-	s := &Session{env: new(actor.Env)}
+	s := &Session{store: newFakeStore(), env: new(actor.Env)}
 	for _, page := range []struct{ from, oldest byte }{{1, 1}, {2, 1}, {3, 2}, {1, 1}, {2, 1}, {3, 1}, {4, 3}} {
 		at := func(offset byte) event.Position {
 			return event.Position{Places: []event.Place{{Offset: int64(offset)}}}
@@ -62,7 +62,7 @@ func TestProgress_KnowsTheOldestUnconfirmedEvent(t *testing.T) {
 func TestSubscription_JoinedRunsNeverKeepTheWindowClosed(t *testing.T) {
 	const events = 100
 	for cursor := range uint64(3 * events) {
-		u := &subscription{s: &Session{env: new(actor.Env)}, single: true, window: events}
+		u := &subscription{s: &Session{store: newFakeStore(), env: new(actor.Env)}, single: true, window: events}
 		u.request.Next = []uint64{0}
 		for ; u.sent < events; u.sent++ {
 			u.request.Next[0] = 3 * u.sent

@@ -38,9 +38,9 @@ type readOrder struct {
 // appliedUnknown stands for the log of a read that needed several answers, or got one from an older release.
 const appliedUnknown = math.MaxUint64
 
-// scopeOf returns the scope of a request. A store that a program has implemented keeps its own order.
+// scopeOf returns the scope of a request.
 func (s *Session) scopeOf(r *request) readScope {
-	if !s.ordersReads || r.query.Wait || r.goesAlone() {
+	if r.query.Wait || r.goesAlone() {
 		return unordered
 	}
 	return kindOf(r.query).scope
@@ -105,7 +105,7 @@ func (o *readOrder) noteSent() {
 	}
 }
 
-// acceptsAnswer is the function for [optional.Store.CheckAnswers].
+// acceptsAnswer is the function for [Store.CheckAnswers].
 func (s *Session) acceptsAnswer(q *event.Query, applied uint64) bool {
 	if q.Token < s.head || q.Token >= s.tail {
 		return true

@@ -6,10 +6,9 @@ import (
 	"sierradb/core/event"
 )
 
-// pipelineOfReads returns a session that orders its reads, and has taken some.
+// pipelineOfReads returns a session that has taken some reads.
 func pipelineOfReads(t *testing.T, reads ...string) *harness {
 	h := newHarness(t, Builtin(), newFakeStore(), Options{})
-	h.s.ordersReads = true
 	h.s.expectedReply = 1
 	for _, read := range reads {
 		h.input(lines(read))

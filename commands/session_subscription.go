@@ -9,7 +9,6 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/base/optional"
 )
 
 // subscription is what ESUB and EPSUB start: it sends events to the client as pushes. It
@@ -101,9 +100,7 @@ func (u *subscription) joinRuns(n int) {
 
 // charge counts memory that the subscription has allocated since it was opened. If there is none left, free is called.
 func (u *subscription) charge(bytes int, free func()) {
-	if store, ok := u.s.store.(optional.Store); ok {
-		store.Charge(u.s.env, &u.request, bytes, free)
-	}
+	u.s.store.Charge(u.s.env, &u.request, bytes, free)
 }
 
 const (

@@ -63,11 +63,15 @@ func TestSession_ReadWaitsForEarlierAppendsOfItsBucket(t *testing.T) {
 		t.Fatalf("started %q, want %q", h.store.started, want)
 	}
 	h.answer(0)
-	want = append(want, "query orders", "query ", "query orders")
+	want = append(want, "query orders")
 	if !slices.Equal(h.store.started, want) {
 		t.Fatalf("started %q, want %q", h.store.started, want)
 	}
 	h.settle()
+	want = append(want, "query ", "query orders") // a search for an id also waits for earlier reads
+	if !slices.Equal(h.store.started, want) {
+		t.Fatalf("started %q, want %q", h.store.started, want)
+	}
 	if got := h.frames()[1:]; !slices.Equal(got, []string{":0\r\n", "$-1\r\n", "$-1\r\n", ":0\r\n"}) {
 		t.Fatalf("got %q", got)
 	}
@@ -206,9 +210,9 @@ func TestSession_ScansBeginInOrder(t *testing.T) {
 		EAPPEND orders Paid
 		ESCAN orders - +
 		ESCAN user-1 - +
-		ESVER user-1
+		ESVER user-2
 		EGET 550e8400-e29b-41d4-a716-446655440000`))
-	want := []string{"append orders", "append orders", "query user-1"}
+	want := []string{"append orders", "append orders", "query user-2"}
 	step := func(answered int, more ...string) {
 		t.Helper()
 		if answered >= 0 {
@@ -223,7 +227,8 @@ func TestSession_ScansBeginInOrder(t *testing.T) {
 	step(2)
 	step(1)
 	step(0, "query orders")
-	step(0, "query user-1", "query ")
+	step(0, "query user-1")
+	step(0, "query ")
 	h.settle()
 	if got := len(h.frames()); got != 6 {
 		t.Fatalf("%d replies, want 6", got)

@@ -100,14 +100,22 @@ type Options struct {
 	Meter  Meter        // of Open; nil: nothing is counted
 }
 
-// Meter counts what a node does. It is called by many goroutines, and must not block. If it has a method
-// Expired(), that is called each time that a retention policy lets events of a bucket expire. Likewise
-// LeaderChanged() is called when the node begins to lead a bucket that has other replicas, and Repaired() when it has
-// repaired corruption from other replicas. ArchiveLost() is called for each lost object of the archive that the node
-// replaces, and Trimmed(events uint64) for what ETRIM or a retention policy has trimmed through this node.
+// Meter counts what a node does. It is called by many goroutines, and must not block.
 type Meter interface {
+	// Served is called for each command that was answered.
 	Served(*fact.Served)
+	// Synced is called for each sync of a file.
 	Synced(took time.Duration)
+	// Expired is called each time that a retention policy lets events of a bucket expire.
+	Expired()
+	// Trimmed is called for what ETRIM or a retention policy has trimmed through this node.
+	Trimmed(events uint64)
+	// LeaderChanged is called when the node begins to lead a bucket that has other replicas.
+	LeaderChanged()
+	// Repaired is called when the node has repaired corruption from other replicas.
+	Repaired()
+	// ArchiveLost is called for each lost object of the archive that the node replaces.
+	ArchiveLost()
 }
 
 // Defaults and bounds of Options.

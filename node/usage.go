@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"sync/atomic"
 
+	"sierradb/commands"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/base/optional"
 	"sierradb/node/internal/router"
 )
 
@@ -26,7 +26,7 @@ type countingStore struct {
 	blocking int32  // queries with Wait that are in progress
 }
 
-var _ optional.Store = (*countingStore)(nil)
+var _ commands.Store = (*countingStore)(nil)
 
 // Query implements commands.Store.
 func (s *countingStore) Query(env *actor.Env, q *event.Query) {
@@ -51,15 +51,15 @@ func (s *countingStore) Deliver(env *actor.Env, ev *actor.Event) (*event.Append,
 	return a, q
 }
 
-// Usage implements [optional.Store].
-func (s *countingStore) Usage() []optional.InfoField {
+// Usage implements [commands.Store].
+func (s *countingStore) Usage() []commands.InfoSection {
 	if s.usage == nil {
 		return nil
 	}
-	field := func(section, name string, value uint64) optional.InfoField {
-		return optional.InfoField{Section: section, Name: name, Value: strconv.FormatUint(value, 10)}
+	field := func(section, name string, value uint64) commands.InfoSection {
+		return commands.InfoSection{Name: section, Fields: [][2]string{{name, strconv.FormatUint(value, 10)}}}
 	}
-	return []optional.InfoField{
+	return []commands.InfoSection{
 		field("clients", "blocked_clients", uint64(s.usage.blocked.Load())),
 		field("clients", "client_event_loops", uint64(s.usage.loops.Load())),
 		field("memory", "used_memory", usedMemory()),

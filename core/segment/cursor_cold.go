@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"sierradb/core/event"
-	"sierradb/internal/base/optional"
 	"sierradb/vfs"
 )
 
@@ -92,12 +91,9 @@ func (c *Cursor) coldFate(pos Position, ev *event.Event) (fate event.Fate, err e
 
 // wait calls read, which asks the disk for so many reads at once.
 func (c *Cursor) wait(reads int, read func()) {
-	switch turn := c.Turn.(type) {
-	case nil:
+	if c.Turn == nil {
 		read()
-	case optional.ReadTurn:
-		turn.WaitForReads(c.held(), reads, read)
-	default:
-		turn.Wait(c.held(), read)
+		return
 	}
+	c.Turn.Wait(c.held(), reads, read)
 }

@@ -32,7 +32,7 @@ func (d *coldDisk) Before(op vfs.Op) vfs.Verdict {
 func (*coldDisk) After(vfs.Op) {}
 func (*coldDisk) Use(int, int) {}
 
-func (d *coldDisk) Wait(_ int, read func()) {
+func (d *coldDisk) Wait(_, _ int, read func()) {
 	d.waits++
 	d.isWaiting = true
 	read()

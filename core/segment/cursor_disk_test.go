@@ -44,9 +44,7 @@ func (d *pagedDisk) Use(size, held int) {
 	d.held = max(d.held, held)
 }
 
-func (d *pagedDisk) Wait(held int, read func()) { d.WaitForReads(held, 1, read) }
-
-func (d *pagedDisk) WaitForReads(held, reads int, read func()) {
+func (d *pagedDisk) Wait(held, reads int, read func()) {
 	d.waits.add(reads)
 	d.held = max(d.held, held)
 	d.isWaiting = true
@@ -186,7 +184,7 @@ func readThrough(t *testing.T, d *pagedDisk, c *Cursor, pos Position, ev *event.
 		if c.Attempt == nil || c.Attempt.Misses() == 0 {
 			return err
 		}
-		d.WaitForReads(0, c.Attempt.Misses(), c.Attempt.Load)
+		d.Wait(0, c.Attempt.Misses(), c.Attempt.Load)
 	}
 	t.Fatalf("the event at %d stays cold", pos.Offset)
 	return nil

@@ -30,7 +30,7 @@ var layers = []struct {
 		"core/status",
 		"core/fact",
 		"internal/base/flow internal/base/guard internal/base/load internal/base/mail internal/base/progress",
-		"internal/base/sorted internal/base/optional internal/health",
+		"internal/base/sorted internal/health",
 	}},
 	{"client", []string{
 		"client/internal/jsondata",

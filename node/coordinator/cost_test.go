@@ -104,7 +104,7 @@ type readCounter struct{ reads int }
 
 func (c *readCounter) Use(int, int) { c.reads++ }
 
-func (c *readCounter) Wait(_ int, read func()) { read() }
+func (c *readCounter) Wait(_, _ int, read func()) { read() }
 
 // TestCost_NeighboursShareARead: however a coordinator has found some adjacent events, it reads them together, and
 // counts that read in its turn.

@@ -14,7 +14,6 @@ import (
 	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/fact"
-	"sierradb/internal/base/optional"
 )
 
 // Metrics counts what a node does, as its node.Meter. All else is asked for with each scrape.
@@ -37,8 +36,6 @@ type Metrics struct {
 	bytes    prometheus.Counter
 	series   sync.Map // from an outcome to its *series, since finding them by their labels takes longer
 }
-
-var _ optional.Meter = (*Metrics)(nil)
 
 type outcome struct{ command, code string }
 

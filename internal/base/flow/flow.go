@@ -97,14 +97,6 @@ func NoteOf(token uint64) Note {
 	}
 }
 
-// Store is a store whose appends reach a gateway. A session has flow control only with such a store.
-type Store interface {
-	// Scale returns the scale of the gateways.
-	Scale() Scale
-	// AppendWith starts an append.
-	AppendWith(env *actor.Env, a *event.Append, n Note)
-}
-
 // Request is an append on its way through a gateway.
 type Request struct {
 	Note

@@ -23,7 +23,6 @@ import (
 	"sierradb/core/status"
 	"sierradb/internal/base/guard"
 	"sierradb/internal/base/mail"
-	"sierradb/internal/base/optional"
 	"sierradb/internal/recovery/archive"
 	"sierradb/node/internal/archiver"
 	"sierradb/node/internal/idle"
@@ -31,8 +30,15 @@ import (
 	"sierradb/vfs"
 )
 
-// Meter counts commands. The logger also calls the optional methods that node.Meter describes.
-type Meter interface{ Served(*fact.Served) }
+// Meter is the part of node.Meter that the logger calls.
+type Meter interface {
+	Served(*fact.Served)
+	ArchiveLost()
+	Expired()
+	LeaderChanged()
+	Repaired()
+	Trimmed(events uint64)
+}
 
 // EventLogger is the Hooks of production: it logs what actors observe and an operator
 // should know. Safe for concurrent use.
@@ -124,8 +130,8 @@ func (j *EventLogger) Observe(observed any) {
 	case *archive.Unfinished:
 		j.archiveUnfinished(f)
 	case *archive.Lost:
-		if m, ok := j.meter.(optional.ArchiveMeter); ok {
-			m.ArchiveLost()
+		if j.meter != nil {
+			j.meter.ArchiveLost()
 		}
 	case *status.ArchiveState:
 		j.archiveChanged(f, time.Now())
@@ -156,8 +162,8 @@ func (j *EventLogger) Observe(observed any) {
 	case *fact.Leading:
 		if f.Reason != "" {
 			j.log.Info("this node leads the bucket now", "bucket", f.Bucket, "term", f.Term, "reason", f.Reason)
-			if m, ok := j.meter.(optional.LeaderMeter); ok {
-				m.LeaderChanged()
+			if j.meter != nil {
+				j.meter.LeaderChanged()
 			}
 		}
 	case *fact.Forming:
@@ -224,8 +230,8 @@ func (j *EventLogger) Served() uint64 { return j.served.Load() }
 
 func (j *EventLogger) repaired(f *fact.Repaired) {
 	j.log.Warn("bucket repair finished", "bucket", f.Bucket, "what", f.What)
-	if m, ok := j.meter.(optional.RepairMeter); ok && !f.Failed {
-		m.Repaired()
+	if j.meter != nil && !f.Failed {
+		j.meter.Repaired()
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"sierradb/core/fact"
 	"sierradb/core/status"
-	"sierradb/internal/base/optional"
 	"sierradb/internal/base/reserve"
 	"sierradb/node/internal/upkeep"
 )
@@ -47,8 +46,8 @@ func (j *EventLogger) retention(observed any) {
 	case *fact.Expired:
 		j.summaries.add(routine{"events expire", f.Rule}, f.Bucket,
 			slog.Time("stored_before", time.UnixMilli(f.Before).UTC()), committedAt(f.Committed))
-		if m, ok := j.meter.(optional.ExpiryMeter); ok {
-			m.Expired()
+		if j.meter != nil {
+			j.meter.Expired()
 		}
 	case *fact.StreamTrimmed:
 		j.countTrimmed(f.Events)
@@ -90,7 +89,7 @@ func committedAt(millis int64) slog.Attr {
 }
 
 func (j *EventLogger) countTrimmed(events uint64) {
-	if m, ok := j.meter.(optional.TrimMeter); ok {
-		m.Trimmed(events)
+	if j.meter != nil {
+		j.meter.Trimmed(events)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"sierradb/commands"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/base/optional"
+	"sierradb/internal/base/load"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
 )
@@ -25,12 +25,11 @@ type pipeline struct {
 // nodeStore completes a router to the store that a node gives its sessions.
 type nodeStore struct{ *Router }
 
-var _ optional.Store = nodeStore{}
-
-func (nodeStore) Usage() []optional.InfoField { return nil }
+func (nodeStore) Usage() []commands.InfoSection { return nil }
 
 func newPipeline(reads ...string) *pipeline {
 	r := New(&Options{Buckets: 1, Partitions: 1, Info: commands.Info{Buckets: 1, Partitions: 1}})
+	r.SetMeter(load.NewLedger(nil).Open(0, ""))
 	p := &pipeline{
 		session: commands.NewSession(commands.Builtin(), nodeStore{r}, commands.Options{}),
 		env:     actor.Env{Self: actor.ID{Role: actor.Session, N: 1}, Rand: actor.NewRand(1), Hooks: actor.NoHooks{}},

@@ -131,7 +131,7 @@ func TestColdReads_DoNotPayForOtherCausesOfSlowSyncs(t *testing.T) {
 	}
 }
 
-func TestWaitForReads_HoldsBackNoReaderThatOthersWaitFor(t *testing.T) {
+func TestWait_HoldsBackNoReaderThatOthersWaitFor(t *testing.T) {
 	for _, c := range []struct {
 		name       string
 		conn       Conn
@@ -151,7 +151,7 @@ func TestWaitForReads_HoldsBackNoReaderThatOthersWaitFor(t *testing.T) {
 			r.syncs.reads.syncedAt = began
 			turn := pageTurn{w: &worker{runner: r, conn: c.conn, frame: frameTurn{held: c.frame}}}
 			for range 2 {
-				turn.WaitForReads(c.held, 32, func() {})
+				turn.Wait(c.held, 32, func() {})
 			}
 			if waited := time.Since(began); (waited > 0) != c.isHeldBack {
 				t.Errorf("%s has waited for %v", c.name, waited)

@@ -116,9 +116,9 @@ func TestRunner_ShortReadPasses(t *testing.T) {
 		turn.Use(shortBytes+1, 1<<20)
 		block()
 	})
-	f("cold reads", true, 20, func(turn actor.ReadTurn, block func()) { turn.Wait(1<<20, block) })
+	f("cold reads", true, 20, func(turn actor.ReadTurn, block func()) { turn.Wait(1<<20, 1, block) })
 	f("cold reads whose buffers fill their memory", false, 20, func(turn actor.ReadTurn, block func()) {
-		turn.Wait(pausedMax/2, block)
+		turn.Wait(pausedMax/2, 1, block)
 	})
 }
 
