@@ -23,7 +23,6 @@ var Auth = Module{
 		Returns:  "OK.",
 		Examples: []string{"AUTH default secret"},
 		Errors:   []Code{Syntax, InvalidArg, WrongPass, Err},
-		History:  []Change{{"0.2.0", "A node that has users checks the password."}},
 	},
 	New: immediate(func(a *Args) func(*Call) {
 		named, user := a.Left() > 1, access.DefaultName

@@ -48,11 +48,6 @@ var Client = Module{
 			"the name, or null. All others: OK. docs/reference/commands.md has the fields.",
 		Examples: []string{"CLIENT SETNAME projector", "CLIENT GETNAME", "CLIENT LIST", "CLIENT KILL USER app"},
 		Errors:   []Code{Syntax, InvalidArg, Err},
-		History: []Change{
-			{"0.2.0", "Added the subcommands KILL and KEEP-SUBSCRIPTIONS."},
-			{"0.7.0", "Added the subcommand CONSUMERS, and work and the totals in the reply of LIST."},
-			{"0.8.0", "Added TYPE and ID to LIST."},
-		},
 	},
 	New: func() Command { return new(client) },
 }

@@ -42,8 +42,7 @@ var EAppend = Module{
 			`EAPPEND my-stream UserCreated PAYLOAD '{"name":"john"}' METADATA '{"source":"api"}'`,
 			`EAPPEND orders OrderPlaced EVENT_ID 550e8400-e29b-41d4-a716-446655440000 EXPECTED_VERSION empty`,
 		},
-		Errors:  inTableOrder([]Code{Syntax, InvalidArg, WrongKey}, appendErrors),
-		History: []Change{{"0.2.0", "Added TAG and WITHPOSITION."}, {"0.5.0", "Added AFTER_TICK."}},
+		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongKey}, appendErrors),
 	},
 	New: func() Command { return new(eappend) },
 }

@@ -65,13 +65,6 @@ var ECluster = Module{
 		},
 		Returns: "Lines of text, also for ACCEPT-LOSS and RECOVER. STATE and READERS: a map. CLIENTS: a list of maps. " +
 			"All others: OK. docs/reference/commands.md has the fields.",
-		History: []Change{
-			{"0.5.0", "Added DEMOTE and UNDEMOTE."},
-			{"0.6.0", "UPGRADE goes up to format 7. Added state and warnings to backup in the reply of STATE."},
-			{"0.7.0", "Added CLIENTS, and stalled and commit_time_ahead_ms in the reply of STATE."},
-			{"0.9.0", "Added READERS, and certificate_rejected, copy_at, other_store_at, successor, location and " +
-				"other_locations in the reply of STATE."},
-		},
 		Examples: []string{"ECLUSTER", "ECLUSTER STATE"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, Err}, recordErrors),
 	},

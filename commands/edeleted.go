@@ -44,10 +44,6 @@ var EDeleted = Module{
 			"docs/reference/commands.md has the fields.",
 		Examples: []string{"EDELETED AgAAAAAGASQAAAAJ NOW"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, recordErrors),
-		History: []Change{
-			{"0.5.0", "Added BACKUP, and backup_done and backup_reason in the reply."},
-			{"0.6.0", "Added ERASED, and erased_done, erased_reason and backup_versions in the reply."},
-		},
 	},
 	New: func() Command { return new(edeleted) },
 }

@@ -29,7 +29,6 @@ var EErase = Module{
 		Returns:  "A map with stream_id, stream_version and position.",
 		Examples: []string{"EERASE 550e8400-e29b-41d4-a716-446655440000"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, NotFound}, recordErrors),
-		History:  []Change{{"0.6.0", "Also erases a trimmed event."}},
 	},
 	New: func() Command { return new(eerase) },
 }

@@ -32,10 +32,6 @@ var EGet = Module{
 		Returns:  "The event, or null if it doesn't exist. " + returnsEvent,
 		Examples: []string{"EGET 550e8400-e29b-41d4-a716-446655440000"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg}, readErrors),
-		History: []Change{
-			{"0.5.0", "A user without `read=*` can get the events of the streams that the user may read."},
-			{"0.6.0", "Added PARTITION_KEY."},
-		},
 	},
 	New: func() Command { return new(eget) },
 }

@@ -93,11 +93,6 @@ var EGroup = Module{
 			"EGROUP DISCARD billing ALL", "EGROUP DROP billing",
 		},
 		Errors: inTableOrder([]Code{Err, WrongPos, TooLarge, Busy, DiskFull, ReadOnly, Timeout}, groupErrors),
-		History: []Change{
-			{"0.5.0", "Added CONSUMERS, PENDING and RETRY. CREATE also takes TAG, OR, several prefixes and " +
-				"REFILTER, and UPDATE takes PREFIX, EVENTS, TAG, OR, ALLEVENTS and DROPTAGS."},
-			{"0.6.0", "CREATE takes AFTER, and STATE may have `after_ms`, `due_ms` and `full_buckets`."},
-		},
 	},
 	New: func() Command { return new(egroup) },
 }

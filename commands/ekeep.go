@@ -21,7 +21,7 @@ var EKeep = Module{
 		Flags:   Write,
 		Right:   NeedsDelete,
 		Args: []Arg{
-			{Name: "list", Token: "LIST", Type: "pure-token", Optional: true, About: "list all policies"},
+			{Name: "list", Token: "LIST", Type: "pure-token", Optional: true, About: "list all policies; the default"},
 			{Name: "prefix", Token: "PREFIX", Type: "string", Optional: true,
 				About: "the policy applies to streams whose ids begin with this; * is not a wildcard, and \"\" means all " +
 					"streams"},
@@ -47,8 +47,6 @@ var EKeep = Module{
 				"moment.",
 			"To set a policy, the user needs the right to delete in all streams that the policy can match. LIST shows only " +
 				"the policies that apply to some stream in which the user may delete.",
-			"EKEEP without arguments is deprecated. It replies like LIST, but leaves out the policies for single streams, and " +
-				"the fields stream and overruled_by.",
 			"A policy trims right after the reply, and then every hour, or every tenth of MAXAGE if that is shorter. An " +
 				"expired event stays readable until the next of these trims. Its age counts from its [commit " +
 				"time](../guides/deletion-and-retention.md#commit-times). MAXAGE deletes nothing while the server [suspects a " +
@@ -61,16 +59,12 @@ var EKeep = Module{
 			"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000 STRICT", "EKEEP STREAM cart-1 MAXLEN 100", "EKEEP LIST",
 			"EKEEP PREFIX sensor-",
 		},
-		Errors:  inTableOrder([]Code{Syntax, InvalidArg, NotFound}, recordErrors),
-		History: []Change{{"0.5.0", "Added LIST, STREAM, STRICT and DRYRUN."}, {"0.7.0", "DRYRUN returns missed_by."}},
+		Errors: inTableOrder([]Code{Syntax, InvalidArg, NotFound}, recordErrors),
 	},
 	New: func() Command { return new(ekeep) },
 }
 
-type ekeep struct {
-	deleting
-	list bool // the command has the option LIST
-}
+type ekeep struct{ deleting }
 
 var ekeepOptions = Keywords{"PREFIX", "STREAM", "MAXAGE", "MAXLEN", "STRICT", "DRYRUN", "LIST"}
 
@@ -79,10 +73,9 @@ const ageMin = 1000
 
 func (c *ekeep) Parse(a *Args) error {
 	c.init(event.ShowRules)
-	c.list = false
 	d := &c.deletion
 	var options, scopes int
-	var dryRun bool
+	var dryRun, list bool
 	for ; a.Option(ekeepOptions); options++ {
 		switch a.Keyword {
 		case "PREFIX":
@@ -104,15 +97,15 @@ func (c *ekeep) Parse(a *Args) error {
 		case "DRYRUN":
 			dryRun = true
 		case "LIST":
-			c.list = true
+			list = true
 		}
 	}
 	a.Keyword = ""
 	switch {
 	case options == 0 || a.err != nil:
-	case c.list && options > 1:
+	case list && options > 1:
 		a.badUsage("LIST takes no other option")
-	case c.list:
+	case list:
 	case scopes == 0:
 		a.badUsage(`missing PREFIX <prefix>, which is "" for all streams, or STREAM <stream_id>`)
 	case scopes > 1:
@@ -151,10 +144,8 @@ func refuseWildcard(a *Args, rule event.Rule) {
 func (c *ekeep) Done(call *Call) {
 	switch d := &c.deletion; {
 	case call.Failed(c.req.Err):
-	case c.list:
-		replyRules(call, d.AllRules, true)
 	case d.Kind == event.ShowRules:
-		replyRules(call, d.Rules, false)
+		replyRules(call, d.Rules)
 	case d.Kind == event.TryRule:
 		replyDryRun(call, d)
 	case !c.req.Found:
@@ -169,8 +160,8 @@ func (c *ekeep) Done(call *Call) {
 // noSuchRule returns the error for the removal of a retention policy that does not exist.
 func noSuchRule(d *event.Deletion) error {
 	remedy := "a new one needs MAXAGE or MAXLEN"
-	if i := slices.IndexFunc(d.AllRules, func(o event.ShownRule) bool { return o.Prefix == d.Rule.Prefix }); i >= 0 {
-		remedy = "there is one for " + d.AllRules[i].Scope()
+	if i := slices.IndexFunc(d.Rules, func(o event.ShownRule) bool { return o.Prefix == d.Rule.Prefix }); i >= 0 {
+		remedy = "there is one for " + d.Rules[i].Scope()
 	}
 	if d.Rule.Exact {
 		return Errorf(NotFound, "there is no policy for the stream %q to remove: %s", d.Rule.Prefix, remedy)
@@ -191,10 +182,10 @@ func logRule(call *Call, d *event.Deletion) {
 	if d.PrefixIsStream {
 		call.Env().Hooks.Observe(&fact.PrefixIsStream{Rule: d.Rule})
 	}
-	if narrower := overruledRules(d.Rule, d.AllRules); len(narrower) > 0 {
+	if narrower := overruledRules(d.Rule, d.Rules); len(narrower) > 0 {
 		call.Env().Hooks.Observe(&fact.Overruled{Rule: d.Rule, Narrower: narrower})
 	}
-	for _, wider := range overrulingRules(d.Rule, d.AllRules) {
+	for _, wider := range overrulingRules(d.Rule, d.Rules) {
 		call.Env().Hooks.Observe(&fact.Overruled{Rule: wider, Narrower: []event.Rule{d.Rule}})
 	}
 }

@@ -26,27 +26,20 @@ func overruledRules(rule event.Rule, listed []event.ShownRule) (narrower []event
 	return narrower
 }
 
-// replyRules writes the reply of EKEEP LIST, or without inFull that of EKEEP alone.
-func replyRules(call *Call, rules []event.ShownRule, inFull bool) {
+// replyRules writes the reply of EKEEP LIST.
+func replyRules(call *Call, rules []event.ShownRule) {
 	call.Array(len(rules))
 	for _, rule := range rules {
-		if inFull {
-			call.Map(6)
-			replyScope(call, "prefix", rule.Prefix, !rule.Exact)
-			replyScope(call, "stream", rule.Prefix, rule.Exact)
-		} else {
-			call.Map(4)
-			replyScope(call, "prefix", rule.Prefix, true)
-		}
+		call.Map(6)
+		replyScope(call, "prefix", rule.Prefix, !rule.Exact)
+		replyScope(call, "stream", rule.Prefix, rule.Exact)
 		call.Simple("max_age")
 		call.intOrNull(rule.MaxAge, rule.MaxAge > 0)
 		call.Simple("max_length")
 		call.intOrNull(int64(rule.MaxLength), rule.MaxLength > 0)
 		call.Simple("complete")
 		call.Bool(rule.Complete)
-		if inFull {
-			replyPrefixes(call, "overruled_by", overrulingRules(rule.Rule, rules))
-		}
+		replyPrefixes(call, "overruled_by", overrulingRules(rule.Rule, rules))
 	}
 }
 
@@ -78,8 +71,8 @@ func replyDryRun(call *Call, d *event.Deletion) {
 	for _, id := range run.Examples {
 		call.BulkString(id)
 	}
-	replyPrefixes(call, "overrules", overruledRules(d.Rule, d.AllRules))
-	replyPrefixes(call, "overruled_by", overrulingRules(d.Rule, d.AllRules))
+	replyPrefixes(call, "overrules", overruledRules(d.Rule, d.Rules))
+	replyPrefixes(call, "overruled_by", overrulingRules(d.Rule, d.Rules))
 	call.Simple("complete")
 	call.Bool(run.Complete)
 	call.Simple("missed_by")

@@ -50,7 +50,7 @@ var EMAppend = Module{
 			`EMAPPEND 550e8400-e29b-41d4-a716-446655440000 stream1 EventA PAYLOAD '{"data":"value1"}' stream2 EventB PAYLOAD '{"data":"value2"}'`,
 		},
 		Errors:  inTableOrder([]Code{Syntax, InvalidArg}, appendErrors),
-		History: []Change{{"0.2.0", "Added WITHPOSITION."}, {"0.5.0", "Added AFTER_TICK."}, addedPacked},
+		History: []Change{addedPacked},
 	},
 	New: func() Command { return new(emappend) },
 }

@@ -14,7 +14,7 @@ import (
 const notePackedAppend = "With PACKED directly before the partition key, all events are one binary argument, and the " +
 	"reply is shorter. Such a [packed append](packed-pages.md#packed-appends) is meant for client libraries."
 
-// addedPacked is what clients look for in the reply to COMMAND DOCS.
+// addedPacked has to stay in the history: the Go client of 0.11.0 sends PACKED only if COMMAND DOCS has this text.
 var addedPacked = Change{"0.10.0", "Added PACKED."}
 
 var (

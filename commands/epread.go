@@ -52,8 +52,6 @@ var EPRead = Module{
 			"EPREAD {school} FROM 0 PREFIX {school} TAG course:1 OR EVENTS Joined TAG student:7",
 		},
 		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, readErrors),
-		History: []Change{{"0.2.0", "Added PREFIX, EVENTS, TAG, OR, PACKED and reads of several partitions. FROM also " +
-			"takes a position, LATEST or TIME."}, {"0.5.0", "Added RESUME and REFILTER."}},
 	},
 	New: func() Command { return new(epread) },
 }

@@ -35,8 +35,7 @@ var EPScan = Module{
 			"EPSCAN 31 100 200 COUNT 50", "EPSCAN 550e8400-e29b-41d4-a716-446655440000 - + COUNT 100",
 			"EPSCAN {shop} + - PREFIX {shop} TAG invoice COUNT 1",
 		},
-		Errors:  inTableOrder([]Code{Syntax, InvalidArg}, readErrors),
-		History: []Change{{"0.5.0", "Added PREFIX, EVENTS, TAG and OR."}},
+		Errors: inTableOrder([]Code{Syntax, InvalidArg}, readErrors),
 	},
 	New: func() Command { return new(epscan) },
 }

@@ -41,8 +41,7 @@ var EPSub = Module{
 			"EPSUB *", "EPSUB * FROM 1000 WINDOW 100", "EPSUB 5 FROM 100 WINDOW 50",
 			"EPSUB 1,2,3 FROM MAP 1=100 2=200 DEFAULT 0 WINDOW 500", "EPSUB * FROM 0 PREFIX order- EVENTS OrderPaid",
 		},
-		Errors:  inTableOrder([]Code{Syntax, InvalidArg, WrongPos, Busy}, readErrors),
-		History: []Change{{"0.2.0", "Added PREFIX, EVENTS, TAG and OR. FROM also takes a position or TIME."}},
+		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongPos, Busy}, readErrors),
 	},
 	New: func() Command { return new(epsub) },
 }

@@ -38,9 +38,6 @@ var ERead = Module{
 		Returns:  "A map with has_more and events. " + returnsEvent,
 		Examples: []string{"EREAD my-stream FROM 0 COUNT 50", "EREAD my-stream FROM 51 BLOCK 5000"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongKey, WrongPos}, readErrors),
-		History: []Change{
-			{"0.2.0", "Added PACKED. FROM also takes a position, LATEST or TIME."}, {"0.5.0", "Added RESUME."},
-		},
 	},
 	New: func() Command { return new(eread) },
 }

@@ -39,8 +39,7 @@ var ESub = Module{
 			"ESUB user-123", "ESUB user-123 FROM 50 WINDOW 100",
 			"ESUB user-1 user-2 user-3 FROM MAP user-1=10 user-2=20 user-3=30 WINDOW 50",
 		},
-		Errors:  inTableOrder([]Code{Syntax, InvalidArg, WrongKey, WrongPos, Busy}, readErrors),
-		History: []Change{{"0.2.0", "FROM also takes a position or TIME."}},
+		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongKey, WrongPos, Busy}, readErrors),
 	},
 	New: func() Command { return new(esub) },
 }

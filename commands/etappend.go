@@ -71,7 +71,7 @@ var ETAppend = Module{
 			`ETAPPEND UNLESS STRICT PREFIX {school} TAG course:1 OR EVENTS Joined TAG student:7 FROM 1 {school} {school}log Joined TAG course:1 TAG student:7`,
 		},
 		Errors:  inTableOrder([]Code{Syntax, InvalidArg, WrongPos, Matched}, appendErrors),
-		History: []Change{{"0.5.0", "Added STRICT and AFTER_TICK."}, addedPacked},
+		History: []Change{addedPacked},
 	},
 	New: func() Command { return &emappend{tagged: true} },
 }

@@ -40,7 +40,6 @@ var ETrim = Module{
 			"remains; trimmed, the number of deleted events; and position.",
 		Examples: []string{"ETRIM my-stream MAXLEN 100", "ETRIM my-stream MINVERSION 1"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongKey, NotFound}, recordErrors),
-		History:  []Change{{"0.6.0", "Added ERASE."}},
 	},
 	New: func() Command { return new(etrim) },
 }

@@ -331,10 +331,9 @@ func (f *fakeStore) deleteEvents(q *event.Query) {
 			f.rules = append(f.rules, event.ShownRule{Rule: d.Rule, Complete: true})
 		}
 	case event.ShowRules:
-		d.Rules = slices.DeleteFunc(slices.Clone(f.rules), func(r event.ShownRule) bool { return r.Exact })
-		d.AllRules = f.rules
+		d.Rules = f.rules
 	case event.TryRule:
-		d.AllRules = f.rules
+		d.Rules = f.rules
 		d.DryRun = event.DryRun{Matched: 3, Streams: 2, Events: 9, Examples: []string{"a", "b", "c"}, Complete: true}
 		if d.Rule.MaxAge > 0 {
 			d.MissedBy = []*event.Group{{Name: "expire", Filter: event.Filter{Prefix: "a"}}}

@@ -24,7 +24,7 @@ type Steps struct {
 	*Call
 	failure     error // of the last request that has failed
 	hasAppended bool
-	read        *keysRead   // a pointer, so that Steps is comparable
+	read        keysRead
 	unwinding   guard.Watch // of the deferred calls, if the command has ended during a request
 }
 
@@ -155,7 +155,7 @@ func (f *funcCommand) Run(c *Call) {
 	c.stopTask() // a module that wraps this one may have run another function before
 	c.s.tasks++
 	task.Go(c.Env(), func(k *task.Task) {
-		steps := &Steps{Call: c, read: new(keysRead)}
+		steps := &Steps{Call: c}
 		hasReturned := false
 		defer func() {
 			if steps.unwinding != nil {

@@ -38,7 +38,7 @@ func (r *keysRead) noteQuery(q *event.Query) {
 }
 
 func (s *Steps) noteEvent(ev *event.Event) {
-	switch r := s.read; {
+	switch r := &s.read; {
 	case r.hasMore, ev.Stream == "", ev.Key == s.s.args.defaultKeyOf(ev.Stream):
 	case slices.Contains(r.streams, event.StreamKey{ID: ev.Stream, Key: ev.Key}):
 	case len(r.streams) >= keysReadMax:
@@ -106,7 +106,7 @@ func (s *Steps) deriveKey(t *event.Transaction) error {
 }
 
 // CheckCondition is [Call.CheckCondition] with the partition key that [Steps.Append] would use.
-func (s Steps) CheckCondition(t *event.Transaction) error {
+func (s *Steps) CheckCondition(t *event.Transaction) error {
 	keyed := *t
 	if err := s.deriveKey(&keyed); err != nil && t.Unless != nil {
 		return err

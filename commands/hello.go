@@ -31,7 +31,6 @@ var Hello = Module{
 			"packed_pages is 1: the node has [packed pages](packed-pages.md).",
 		Examples: []string{"HELLO 3"},
 		Errors:   []Code{Syntax, InvalidArg, NoProto, WrongPass},
-		History:  []Change{{"0.2.0", "A node that has users checks the password of AUTH."}},
 	},
 	New: immediate(parseHello),
 }

@@ -33,7 +33,7 @@ func (c *Call) copyRequest() {
 	q.Filter = guard.CopyFilter(q.Filter) // a replica may read it after the query is done
 	q.Timeout = min(q.Timeout, waitMax)
 	q.Status = copyStatus(nil, q.Status)
-	if scansAsPage(&q) && q.To == 0 { // modules of earlier releases did not have to set it
+	if scansAsPage(&q) && q.To == 0 { // docs/reference/modules.md promises that such a scan reads to the end
 		q.To = event.NoVersion
 	}
 	if q.Pull != nil {
@@ -47,7 +47,6 @@ func (c *Call) copyRequest() {
 	}
 	if d := q.Deletion; d != nil { // the store adds to these
 		d.Rules = nil
-		d.AllRules = nil
 		d.Nodes = nil
 	}
 	r.ownQuery = r.query

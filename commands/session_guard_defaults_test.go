@@ -312,7 +312,7 @@ func TestGuard_RepeatedRequestHasOneAnswer(t *testing.T) {
 	}
 }
 
-func TestGuard_RulesHasOnlyPrefixes(t *testing.T) {
+func TestGuard_RulesHasAllPolicies(t *testing.T) {
 	n := newModuleNode(t, nil)
 	prefix, exact := event.Rule{Prefix: "log-", MaxLength: 9}, event.Rule{Prefix: "cart-1", MaxLength: 9, Exact: true}
 	n.wantNames(deleteEvents(event.Deletion{Kind: event.SetRule, Rule: prefix}), "")
@@ -321,11 +321,8 @@ func TestGuard_RulesHasOnlyPrefixes(t *testing.T) {
 		q := deleteEvents(event.Deletion{Kind: kind, Rule: prefix})
 		n.wantNames(q, "")
 		d := q.Deletion
-		if len(d.Rules) != 1 || d.Rules[0].Rule != prefix {
+		if len(d.Rules) != 2 || d.Rules[0].Rule != exact || d.Rules[1].Rule != prefix {
 			t.Errorf("after kind %d, Rules is %v", kind, d.Rules)
-		}
-		if len(d.AllRules) != 2 || d.AllRules[0].Rule != exact {
-			t.Errorf("after kind %d, AllRules is %v", kind, d.AllRules)
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"sierradb/internal/base/guard"
 )
 
-// A module that forgets the partition key names a stream under the key of all zeros. That is a valid key, and modules
-// of earlier releases may keep their streams under it. So the session mostly just logs a warning.
+// A module that forgets the partition key names a stream under the key of all zeros. That is a valid key, under which a
+// store may have streams. So the session mostly just logs a warning.
 
 // missingKey refuses an append whose partition key is not set, since no other command would find its events. Only
 // Sequential commands are checked, which could never append under that key.

@@ -35,7 +35,7 @@ type readOrder struct {
 	isRefused bool   // the answer was out of order
 }
 
-// appliedUnknown stands for the log of a read that needed several answers, or got one from an older release.
+// appliedUnknown stands for the log of a read that needed several answers, or got one without an index.
 const appliedUnknown = math.MaxUint64
 
 // scopeOf returns the scope of a request.

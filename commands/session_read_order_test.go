@@ -62,5 +62,5 @@ func TestReadOrder_AnswersOutOfOrderAreRepeated(t *testing.T) {
 	f("shorter log", answer{0, 5, 2}, answer{0, 6, 1}, answer{0, 5, 1}, answer{0, 6, 0})
 	f("failure between", answer{0, 6, 2}, answer{0, fails, 1}, answer{0, 5, 1}, answer{0, 6, 0})
 	f("early failure", answer{1, fails, 2}, answer{1, 5, 1}, answer{0, 6, 1}, answer{0, 6, 0})
-	f("older release", answer{0, 0, 2}, answer{0, 0, 2}, answer{0, 0, 1}, answer{0, 0, 1}, answer{0, 0, 0})
+	f("answers without an index", answer{0, 0, 2}, answer{0, 0, 2}, answer{0, 0, 1}, answer{0, 0, 1}, answer{0, 0, 0})
 }

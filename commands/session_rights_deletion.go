@@ -50,7 +50,6 @@ func (c *Call) hideForeignRules() {
 	d, own := c.req.query.Deletion, c.user.Deletable()
 	isForeign := func(shown event.ShownRule) bool { return !own.Overlap(scopeOf(shown.Rule)) }
 	d.Rules = slices.DeleteFunc(d.Rules, isForeign)
-	d.AllRules = slices.DeleteFunc(d.AllRules, isForeign)
 	d.MissedBy = slices.DeleteFunc(d.MissedBy, func(g *event.Group) bool {
 		return !c.user.MayInspectGroup(g.Name) || partitionRefusal(c.user, &g.Filter) != nil
 	})

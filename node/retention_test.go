@@ -94,8 +94,8 @@ func TestKeep_Strict(t *testing.T) {
 	if want := []string{"l/:", "log-/:l", "/log-:l", "log-audit-/:l"}; !slices.Equal(overruled, want) {
 		t.Errorf("the policies are %q, want %q", overruled, want)
 	}
-	if plain := c.want("", "EKEEP"); len(plain.Elems) != 3 {
-		t.Errorf("the plain list is %s", &plain)
+	if plain := c.want("", "EKEEP"); len(plain.Elems) != 4 {
+		t.Errorf("EKEEP without arguments lists %s", &plain)
 	}
 	c.want(`NOTFOUND there is no policy for the stream "l" to remove: there is one for PREFIX "l"`, "EKEEP STREAM l")
 	c.want("", "EKEEP STREAM log-")

@@ -22,7 +22,6 @@ type Deletion struct {
 	Rule   *event.Rule // of an EKEEP that sets one
 	Tried  *event.Rule // of an EKEEP with DRYRUN
 	Strict bool        // EKEEP has STRICT, or STREAM
-	Lists  bool        // it is EKEEP LIST
 	UpTo   []uint64    // of EDELETED, by bucket: an entry that its position has reached
 
 	Writes       bool // it may append to the log

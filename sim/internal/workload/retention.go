@@ -65,8 +65,7 @@ func policyWords(g *world.Gen) (words []string) {
 func readKeep(req *world.Request, _ *plan.Knobs) (err error) {
 	d := new(model.Deletion)
 	req.Deletion = d
-	d.Lists = len(req.Args) == 2 && world.IsOption(req.Args[1], "LIST")
-	if len(req.Args) == 1 || d.Lists {
+	if len(req.Args) == 1 || len(req.Args) == 2 && world.IsOption(req.Args[1], "LIST") {
 		return nil
 	}
 	r, tries := new(event.Rule), false
@@ -145,14 +144,10 @@ func unlessHidden(w *world.World, req *world.Request, v *model.Violation) *model
 }
 
 func compareRules(w *world.World, req *world.Request) *model.Violation {
-	fields := 4
-	if req.Deletion.Lists {
-		fields = 6
-	}
 	var listed []event.Rule
 	for i := range req.Reply.Elems {
 		e := &req.Reply.Elems[i]
-		if v := world.WantMap(req, e, fields); v != nil {
+		if v := world.WantMap(req, e, 6); v != nil {
 			return v
 		}
 		r := listedRule(e)
@@ -174,8 +169,7 @@ func compareRules(w *world.World, req *world.Request) *model.Violation {
 	}
 	for i, b := range w.Model.Buckets {
 		for _, r := range b.RulesNow() {
-			isShown := !r.Exact || req.Deletion.Lists
-			if isShown && b.KeptRule(r, req.Call) && !slices.Contains(listed, r) {
+			if b.KeptRule(r, req.Call) && !slices.Contains(listed, r) {
 				return model.Violated("D11 acknowledged", "%s lacks the rule %+v of bucket %d: %s", req, r, i, &req.Reply)
 			}
 		}
