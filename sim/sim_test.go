@@ -289,7 +289,7 @@ func TestBurst_IsMade(t *testing.T) {
 // TestScripted_Subscriptions: a run's requests for subscriptions, and what they say of their ids, outlive the run
 // as a script. The requests of the last phase are not compared, since a script has none of them.
 func TestScripted_Subscriptions(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Long(t)
 	succeeded := func(r *Result, sum map[string]int) {
 		t.Helper()
 		if r.Violation != nil {

@@ -7,12 +7,14 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"sierradb/internal/testkit/testenv"
 )
 
 // TestGiveDir: what stands where root has just made a directory may be something else by now. That stays root's.
 func TestGiveDir(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("only root can give files to others")
+		testenv.Missing(t, "only root can give files to others")
 	}
 	top := t.TempDir()
 	at := func(name string) string { return filepath.Join(top, name) }

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"sierradb/internal/testkit/testenv"
 	"sierradb/vfs"
 )
 
@@ -134,7 +135,7 @@ func TestOS_Errors(t *testing.T) {
 // TestOS_DiskFull writes to a device that is always full.
 func TestOS_DiskFull(t *testing.T) {
 	if _, err := os.Stat("/dev/full"); err != nil {
-		t.Skip("there is no /dev/full here")
+		testenv.Missing(t, "there is no /dev/full here")
 	}
 	root := t.TempDir()
 	if err := os.Symlink("/dev/full", filepath.Join(root, "f")); err != nil {

@@ -8,13 +8,14 @@ import (
 	"syscall"
 	"testing"
 
+	"sierradb/internal/testkit/testenv"
 	"sierradb/vfs"
 )
 
 // TestOS_RootKeepsOwner: what root writes into the directory of another user belongs to that user.
 func TestOS_RootKeepsOwner(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("only root can give files to others")
+		testenv.Missing(t, "only root can give files to others")
 	}
 	const uid, gid = 65534, 65533
 	top := t.TempDir()

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"sierradb/internal/testkit/testenv"
 )
 
 func createIn(t *testing.T, dir, name string) File {
@@ -65,7 +67,7 @@ func TestPreallocate_OnXFS(t *testing.T) {
 	image, dir := filepath.Join(t.TempDir(), "image"), t.TempDir()
 	const script = `truncate -s 320M "$0" && mkfs.xfs -q -K "$0" && mount -o loop "$0" "$1"`
 	if out, err := exec.Command("sh", "-c", script, image, dir).CombinedOutput(); err != nil {
-		t.Skipf("XFS can't be mounted here, which needs root and mkfs.xfs: %v: %s", err, out)
+		testenv.Missing(t, "XFS can't be mounted here, which needs root and mkfs.xfs: %v: %s", err, out)
 	}
 	t.Cleanup(func() {
 		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {

@@ -14,7 +14,7 @@ import (
 // TestWriteACommand does what docs/internals/add-a-command.md says, in a copy of the files that it names, and lets the
 // simulator use the new command.
 func TestWriteACommand(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Long(t)
 	page, err := os.ReadFile("../../docs/internals/add-a-command.md")
 	if err != nil {
 		t.Fatal(err)

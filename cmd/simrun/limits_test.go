@@ -44,7 +44,7 @@ func TestLimits(t *testing.T) {
 
 // TestLimits_CountAnew: the time is that of one run, not that of the process.
 func TestLimits_CountAnew(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Long(t)
 	fl := planted(t, "none")
 	fl.cpu = 2 * time.Second
 	fl.jobs = 1

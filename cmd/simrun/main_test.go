@@ -100,7 +100,7 @@ func TestOneSeed(t *testing.T) {
 
 // TestTimeline: a clean run shows its timeline when it is asked to.
 func TestTimeline(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Long(t)
 	_, quiet := call("--seed", "7")
 	if strings.Contains(quiet, "t(ms)") {
 		t.Errorf("a clean run prints a timeline that nobody asked for:\n%s", quiet)

@@ -205,7 +205,7 @@ func everyBit(t tester, hint uint64, naming bool, named uint64) {
 		off += segment.FrameSize(len(e.Data))
 		ends = append(ends, off)
 	}
-	for bit := 0; bit < len(data)*8; bit += slowtest.Size(1, 29) {
+	for bit := 0; bit < len(data)*8; bit += slowtest.LongSize(1, 29) {
 		c2 := fs.Clone()
 		must(t, c2.FlipBit(seg1, int64(bit/8), uint8(bit%8)))
 		hit := uint64(1) // index of the entry that is hit; header and table count to the first

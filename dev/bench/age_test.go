@@ -11,7 +11,7 @@ import (
 
 // TestRun_Age measures two small stores with the real server, which gives the expected replies to all questions.
 func TestRun_Age(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Long(t)
 	status, stdout, stderr := runBench(t, "--redis", "none", "--rows", "age", "--dir", t.TempDir(),
 		"--age-sizes", "10000,12000", "--seconds", "0.02", "--rounds", "1")
 	if status != 0 || !strings.Contains(stdout, "| events | 10,000 | 12,000 | old over young |") ||

@@ -11,7 +11,7 @@ import (
 
 // The rows check their own results. Where SeaweedFS is missing, the archive is a directory.
 func TestRun_Archive(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Long(t)
 	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"} {
 		t.Setenv(name, "must not reach the server")
 	}

@@ -78,7 +78,7 @@ func TestRun_RealServer(t *testing.T) {
 }
 
 func TestRun_Move(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Long(t)
 	status, stdout, stderr := runBench(t, "--rows", "move", "--dir", t.TempDir(), "--move-bytes", "3000000",
 		"--seconds", "0.05", "--rounds", "1")
 	if status != 0 {

@@ -9,7 +9,7 @@ import (
 )
 
 func TestRun_Messages(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Long(t)
 	status, stdout, stderr := runBench(t, "--rows", "messages", "--cluster-sizes", "4", "--seconds", "0.01",
 		"--events", "10000", "--dir", t.TempDir())
 	if status != 0 {

@@ -10,7 +10,7 @@ import (
 
 // The other loads need root, or replies within seconds.
 func TestRun_Overload(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Long(t)
 	status, stdout, stderr := runBench(t, "--rows", "overload", "--overloads", "pipelines,handshakes,rates",
 		"--nodes", "1", "--overload-scale", "0.01", "--seconds", "0.01", "--warmup", "0", "--rounds", "1",
 		"--set", "limits.memory=2GiB", "--set", "append.timeout_ms=60000", "--dir", t.TempDir())

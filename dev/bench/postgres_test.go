@@ -26,7 +26,7 @@ func TestSampleOfLog(t *testing.T) {
 
 // The rows check their own results. Where PostgreSQL is missing, only those of SierraDB run.
 func TestRun_BesidePostgres(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Long(t)
 	dir := t.TempDir()
 	for _, d := range []string{dir, filepath.Dir(dir)} { // PostgreSQL may run as another user
 		if err := os.Chmod(d, 0o711); err != nil {

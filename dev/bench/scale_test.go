@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"sierradb/internal/testkit/slowtest"
+	"sierradb/internal/testkit/testenv"
 )
 
 func TestRun_Scale(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Long(t)
 	status, stdout, stderr := runBench(t, "--rows", "scale", "--cluster-sizes", "3", "--seconds", "0.01", "--rounds", "1")
 	if strings.Contains(stdout, "needs root") {
-		t.Skip("the table needs root, and the cpu controller of cgroups")
+		testenv.Missing(t, "the table needs root, and the cpu controller of cgroups")
 	}
 	if status != 0 {
 		t.Fatalf("status %d, errors\n%s", status, stderr)

@@ -14,6 +14,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/dev/chaos/internal/strace"
+	"sierradb/internal/testkit/testenv"
 	"sierradb/sim/linear"
 )
 
@@ -152,7 +153,7 @@ func TestPowerTotal_Add_Interrupted(t *testing.T) {
 
 func TestPowerCuts_ServerExits(t *testing.T) {
 	if err := checkStrace(t.Context()); err != nil {
-		t.Skip(err)
+		testenv.Missing(t, "%v", err)
 	}
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)
@@ -163,7 +164,7 @@ func TestPowerCuts_ServerExits(t *testing.T) {
 	var out strings.Builder
 	code := run(t.Context(), []string{"--power-cuts", "1", "--binary", server}, &out, &out)
 	if strings.Contains(out.String(), "--power-cuts needs a") {
-		t.Skip(&out)
+		testenv.Missing(t, "%v", &out)
 	}
 	for _, want := range []string{"a server exited while it started: no such setting", "files are kept in " + dir} {
 		if code != exitError || !strings.Contains(out.String(), want) {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"sierradb/core/actor"
+	"sierradb/internal/testkit/testenv"
 	"sierradb/node/peer"
 
 	"github.com/google/uuid"
@@ -435,7 +436,7 @@ func TestMulticast(t *testing.T) {
 	t.Parallel()
 	lo, err := net.InterfaceByName("lo")
 	if err != nil {
-		t.Skip("no interface is called lo")
+		testenv.Missing(t, "no interface is called lo")
 	}
 	start := func(port int, cluster string) *multicast {
 		m, err := newMulticast(lo, cluster, Node{ID: uuid.New(), Peer: fmt.Sprint("127.0.0.1:", port)},

@@ -17,7 +17,7 @@ func TestScripts(t *testing.T) {
 	for _, name := range []string{"replica", "backup-appends"} {
 		short = append(short, scripts[slices.IndexFunc(scripts, func(s crashenum.Script) bool { return s.Name == name })])
 	}
-	for _, s := range slowtest.Size(scripts, short) {
+	for _, s := range slowtest.LongSize(scripts, short) {
 		t.Run(s.Name, func(t *testing.T) {
 			r := crashenum.Run(s, crashenum.Quick)
 			if r.Violation != nil {

@@ -1,7 +1,3 @@
-// These tests need the simulator to be compiled once more, so "make test" leaves this file out.
-
-//go:build !short
-
 package timeline_test
 
 import (

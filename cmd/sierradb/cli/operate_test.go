@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"sierradb/internal/testkit/testenv"
 )
 
 // TestCluster_Mistakes wants each refused before any login.
@@ -53,7 +55,7 @@ func TestCluster_Mistakes(t *testing.T) {
 
 func TestCluster_On(t *testing.T) {
 	if runtime.GOOS == "windows" {
-		t.Skip("this test needs sh")
+		testenv.Missing(t, "this test needs sh")
 	}
 	at(t)
 	runWith(nil, "setup", ".", "db1")

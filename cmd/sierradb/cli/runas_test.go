@@ -6,11 +6,13 @@ import (
 	"os"
 	"syscall"
 	"testing"
+
+	"sierradb/internal/testkit/testenv"
 )
 
 func TestGiveIfEmpty(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("only root can give files to others")
+		testenv.Missing(t, "only root can give files to others")
 	}
 	const service = 1 << 20
 	t.Chdir(t.TempDir())

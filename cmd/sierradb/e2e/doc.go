@@ -4,17 +4,19 @@
 //
 // Each package builds cmd/sierradb once, unless SIERRADB_E2E_BINARY names the program. The tests give each server a
 // directory and a port of its own, so the packages can run side by side, and end only the processes that they started.
-// What they need beyond Go they skip without, and say so:
+// A test that lacks one of these is skipped, or fails with CI=true:
 //
 //   - redis-cli, for the examples of the manual
 //   - weed, the server of SeaweedFS, for the archive in S3; SIERRADB_E2E_WEED names it if it is not on the PATH
 //   - minio, for S3 buckets with versioning and Object Lock
 //   - SIERRADB_UPGRADE=1, for the upgrade of a cluster from old releases, which are built from the history of the
 //     repository
+//   - root, for namespaces and small disks; with SIERRADB_E2E_SUDO=1, the tests get their namespaces through sudo
 //   - SIERRADB_E2E_CLIENTS=1, for the client libraries of other languages;
 //     .ci/clients installs those and says which variables to set
 //
-// With -short, the tests that take seconds are skipped. SIERRADB_KILL_ROUNDS sets the rounds of the kill -9 tests:
+// With -short, the tests that take seconds are skipped, and LONG_TESTS=1 adds those that take minutes.
+// SIERRADB_KILL_ROUNDS sets the rounds of the kill -9 tests:
 //
 //	SIERRADB_KILL_ROUNDS=50 go test -run TestKillNine -v ./cmd/sierradb/e2e/smoke
 //

@@ -16,11 +16,8 @@ import (
 	"time"
 
 	"sierradb/internal/testkit/servertest"
+	"sierradb/internal/testkit/testenv"
 )
-
-// ClientsWanted says whether the client libraries of other languages are
-// installed and have to work.
-func ClientsWanted() bool { return os.Getenv("SIERRADB_E2E_CLIENTS") == "1" }
 
 // PagePorts has a free port for each port of a page.
 type PagePorts map[string]string
@@ -41,10 +38,8 @@ func NeedPrograms(t *testing.T, programs ...string) {
 	t.Helper()
 	RedisCLI(t)
 	for _, program := range programs {
-		if _, err := exec.LookPath(program); err != nil && ClientsWanted() {
-			t.Fatal(err)
-		} else if err != nil {
-			t.Skip(err)
+		if _, err := exec.LookPath(program); err != nil {
+			testenv.Missing(t, "%v", err)
 		}
 	}
 }

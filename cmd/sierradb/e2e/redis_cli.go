@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"sierradb/internal/testkit/testenv"
 )
 
 // placeholders stand in expected output for what differs from run to run.
@@ -22,12 +24,9 @@ var placeholders = strings.NewReplacer(
 // RedisCLI finds a redis-cli that has the option --json, which the manual uses.
 func RedisCLI(t *testing.T) string {
 	t.Helper()
-	const program, missing = "redis-cli", "redis-cli 7 or newer is not installed (package redis-tools)"
+	const program = "redis-cli"
 	if exec.Command(program, "--json", "--version").Run() != nil {
-		if ClientsWanted() {
-			t.Fatal(missing)
-		}
-		t.Skip(missing)
+		testenv.Missing(t, "redis-cli 7 or newer is not installed (package redis-tools)")
 	}
 	return program
 }

@@ -8,16 +8,23 @@ import (
 	"testing"
 
 	"sierradb/internal/testkit/servertest"
+	"sierradb/internal/testkit/testenv"
 )
 
 // SagaPrograms has the command of each language's saga. clients/typescript/examples/saga-main.ts has their contract.
 type SagaPrograms map[string][]string
 
+// NeedClients ends a test unless the libraries and tools of the other languages are installed.
+func NeedClients(t *testing.T) {
+	t.Helper()
+	if os.Getenv("SIERRADB_E2E_CLIENTS") != "1" {
+		testenv.Missing(t, "SIERRADB_E2E_CLIENTS is not 1: .ci/clients installs the libraries of the other languages")
+	}
+}
+
 // ClientTool returns a path that .ci/clients has printed.
 func ClientTool(t *testing.T, name string) string {
-	if !ClientsWanted() {
-		t.Skip("SIERRADB_E2E_CLIENTS is not 1: .ci/clients installs the tools of all four languages")
-	}
+	NeedClients(t)
 	path := os.Getenv("SIERRADB_E2E_" + name)
 	if path == "" {
 		t.Fatalf("SIERRADB_E2E_%s is not set: .ci/clients prints the settings", name)

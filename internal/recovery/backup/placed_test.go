@@ -129,7 +129,7 @@ func TestCopy_MovesMeanwhile(t *testing.T) {
 		"filling":   func() error { return n.Fill(0, log[:11], 10) },
 		"caught up": func() error { return n.Get(0, log[:25], 25) },
 	} {
-		for op := 1; ; op += slowtest.Size(1, 11) {
+		for op := 1; ; op += slowtest.LongSize(1, 11) {
 			must(t, n.Get(0, log[:25], 25))
 			from, moved := storetest.Meanwhile(n.FS, op, func() { must(t, move()) })
 			out := older.Clone()

@@ -11,9 +11,7 @@ import (
 
 // TestAnalystsGuide runs the manual's export and its query for DuckDB, while the shape of an event changes twice.
 func TestAnalystsGuide(t *testing.T) {
-	if !e2e.ClientsWanted() {
-		t.Skip("SIERRADB_E2E_CLIENTS is not 1: .ci/clients installs DuckDB")
-	}
+	e2e.NeedClients(t)
 	page, err := os.ReadFile("../../../../docs/guides/import-export.md")
 	if err != nil {
 		t.Fatal(err)

@@ -37,9 +37,7 @@ func TestClients(t *testing.T) {
 		{"jedis", []string{"java", "Jedis.java"}},
 	} {
 		t.Run(client.name, func(t *testing.T) {
-			if !e2e.ClientsWanted() {
-				t.Skip("SIERRADB_E2E_CLIENTS is not 1: .ci/clients installs the client libraries of other languages")
-			}
+			e2e.NeedClients(t)
 			if client.command[0] == "" {
 				t.Skip("SIERRADB_E2E_RUST is not set: .ci/clients builds the program for .ci/long, where " +
 					"there is a Rust toolchain of 2024 or later")

@@ -15,6 +15,7 @@ import (
 	"sierradb/client"
 	"sierradb/cmd/sierradb/e2e"
 	"sierradb/internal/testkit/proxytest"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // TestConnections runs clients/cases/connections.json with all clients.
@@ -39,7 +40,7 @@ func TestConnections(t *testing.T) {
 		for language := range programs {
 			run := func(t *testing.T) {
 				if c.Long {
-					skipUnlessLong(t)
+					slowtest.Long(t) // it waits for the timeouts of the clients
 				}
 				b := &faultyBalancer{conns: map[*proxytest.Conn]*balancedConn{}}
 				group := client.Group{Name: uuid.NewString(), Tries: 1, Timeout: time.Hour}
@@ -52,12 +53,6 @@ func TestConnections(t *testing.T) {
 			}
 			runs.Go(func() { t.Run(language+"/"+c.Name, run) })
 		}
-	}
-}
-
-func skipUnlessLong(t *testing.T) {
-	if os.Getenv("SIERRADB_E2E_LONG") == "" {
-		t.Skip("SIERRADB_E2E_LONG is not set: the test waits for the timeouts of the clients")
 	}
 }
 

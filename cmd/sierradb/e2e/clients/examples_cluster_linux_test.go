@@ -10,7 +10,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +21,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/e2e"
+	"sierradb/internal/testkit/slowtest"
 )
 
 var exampleKills = flag.Int("example-kills", 30, "rounds of TestExamples_ShareCluster")
@@ -46,9 +46,7 @@ type school struct {
 // TestExamples_ShareCluster kills a node and an instance in each round. Callers repeat a request at any instance until
 // it is answered. In the end the log must agree with the answers and keep all rules, and the tables must equal it.
 func TestExamples_ShareCluster(t *testing.T) {
-	if os.Getenv("SIERRADB_E2E_LONG") == "" {
-		t.Skip("SIERRADB_E2E_LONG is not set")
-	}
+	slowtest.Long(t)
 	pg, c := startPostgres(t), e2e.StartCluster(t)
 	addresses := c.Nodes[0].Addr + "," + c.Nodes[1].Addr + "," + c.Nodes[2].Addr
 	settings := []string{

@@ -13,12 +13,16 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/e2e"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // TestExamples tests the web service of each language from outside. All must behave alike.
 func TestExamples(t *testing.T) {
 	for _, language := range exampleLanguages {
 		t.Run(language, func(t *testing.T) {
+			if language != "python" {
+				slowtest.Long(t) // their libraries take minutes to install and to compile
+			}
 			e2e.ClientTool(t, "PYTHON")
 			t.Parallel()
 			p := buildExample(t, language)

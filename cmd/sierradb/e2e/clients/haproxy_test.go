@@ -17,6 +17,7 @@ import (
 	"sierradb/cmd/sierradb/e2e"
 	"sierradb/internal/testkit/proxytest"
 	"sierradb/internal/testkit/servertest"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // All connections go to the first node that is ready, and node 0 does not come back, so the test knows the node in use.
@@ -40,7 +41,7 @@ listen sierradb
 // TestHAProxy measures how soon the clients are served again if they have only the address of a load balancer. Each
 // language has a cluster of its own, so that no other one does its work.
 func TestHAProxy(t *testing.T) {
-	skipUnlessLong(t)
+	slowtest.Long(t)
 	sagas, services := buildSagaPrograms(t), buildCaseServices(t)
 	patched := filepath.Join(t.TempDir(), "sierradb")
 	overlay, err := servertest.Detours.Overlay(t.Context(), t.TempDir(), "")

@@ -206,9 +206,7 @@ func (p *stepper) awaitLags(s *e2e.GuardedServer, want ...string) {
 }
 
 func (p *stepper) runScript(command []string) {
-	if !e2e.ClientsWanted() {
-		p.t.Skip("SIERRADB_E2E_CLIENTS is not 1: .ci/clients installs the packages")
-	}
+	e2e.NeedClients(p.t)
 	cmd := exec.CommandContext(p.t.Context(), command[0], command[1:]...)
 	cmd.Dir, cmd.Stderr = filepath.Join("../testdata", "clients"), os.Stderr
 	in, inErr := cmd.StdinPipe()

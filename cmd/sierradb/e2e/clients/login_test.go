@@ -39,9 +39,7 @@ func outputOf(t *testing.T, s *e2e.GuardedServer, command ...string) string {
 
 // TestLogin_Libraries runs scripts that log in by each URL, and print the user that CLIENT LIST shows.
 func TestLogin_Libraries(t *testing.T) {
-	if !e2e.ClientsWanted() {
-		t.Skip("SIERRADB_E2E_CLIENTS is not 1: .ci/clients installs the client libraries of other languages")
-	}
+	e2e.NeedClients(t)
 	for name, command := range map[string][]string{
 		"redis-py":   {os.Getenv("SIERRADB_E2E_PYTHON"), "redis_py_login.py"},
 		"node-redis": {"node", "node_redis_login.cjs"},

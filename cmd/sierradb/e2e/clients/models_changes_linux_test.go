@@ -3,7 +3,6 @@ package clients
 import (
 	"fmt"
 	"maps"
-	"os"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -27,9 +26,6 @@ var (
 
 // deploymentOrders returns orders in which the old release runs twice, the new one once, and a writer appends a Two.
 func deploymentOrders() []string {
-	if os.Getenv("SIERRADB_E2E_LONG") == "" {
-		return []string{"wono", "owno", "onwo"}
-	}
 	return strings.Fields("oonw oown onow onwo owon owno noow nowo nwoo woon wono wnoo")
 }
 

@@ -14,6 +14,7 @@ import (
 	"sierradb/client"
 	"sierradb/cmd/sierradb/e2e"
 	"sierradb/internal/testkit/servertest"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // modelsPatience only ends a test that is stuck.
@@ -24,16 +25,25 @@ func TestReadModels(t *testing.T) {
 	e2e.ClientTool(t, "POSTGRES")
 	t.Parallel()
 	programs := buildModelPrograms(t)
+	run := func(name string, test func(*testing.T, modelPrograms, *postgresServer)) {
+		t.Run(name, func(t *testing.T) { test(t, programs, startPostgres(t)) })
+	}
+	runLong := func(name string, test func(*testing.T, modelPrograms, *postgresServer)) {
+		t.Run(name, func(t *testing.T) {
+			slowtest.Long(t)
+			test(t, programs, startPostgres(t))
+		})
+	}
 	var parts sync.WaitGroup
-	parts.Go(func() { t.Run("cases", func(t *testing.T) { runModelCases(t, programs, startPostgres(t)) }) })
-	parts.Go(func() { t.Run("faults", func(t *testing.T) { runModelFaults(t, programs, startPostgres(t)) }) })
+	parts.Go(func() { run("cases", runModelCases) })
+	parts.Go(func() { runLong("faults", runModelFaults) })
 	parts.Go(func() {
-		t.Run("changes", func(t *testing.T) { runModelChanges(t, programs, startPostgres(t)) })
-		t.Run("recipe", func(t *testing.T) { runModelRecipe(t, programs, startPostgres(t)) })
+		runLong("changes", runModelChanges)
+		run("recipe", runModelRecipe)
 	})
 	parts.Wait()
-	t.Run("frameworks", func(t *testing.T) { runModelFrameworks(t, programs, startPostgres(t)) })
-	t.Run("split", func(t *testing.T) { runSplitDrill(t, programs, startPostgres(t)) })
+	runLong("frameworks", runModelFrameworks)
+	runLong("split", runSplitDrill)
 }
 
 // clientDrivers has one driver for each client.

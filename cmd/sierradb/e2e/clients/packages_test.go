@@ -27,9 +27,7 @@ func TestPackages(t *testing.T) {
 		{"emmett", filepath.Join(typescript, "../emmett"), []string{"npm", "test"}},
 	} {
 		t.Run(pkg.name, func(t *testing.T) {
-			if !e2e.ClientsWanted() {
-				t.Skip("SIERRADB_E2E_CLIENTS is not 1: .ci/clients installs the packages")
-			}
+			e2e.NeedClients(t)
 			t.Parallel()
 			ctx, cancel := context.WithTimeout(t.Context(), 35*e2e.Patience)
 			defer cancel()

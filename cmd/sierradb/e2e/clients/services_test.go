@@ -30,25 +30,20 @@ type service struct {
 // serviceKills is how often the server is killed, and each read model.
 const serviceKills = 10
 
-// serviceEvents is how many events each service writes: in a long run they make over 100,000 together.
-var serviceEvents = func() int {
-	if os.Getenv("SIERRADB_E2E_LONG") != "" {
-		return 34_000
-	}
-	return 9_000
-}()
+// serviceEvents is how many events each service writes, which makes over 100,000 together.
+const serviceEvents = 34_000
 
 // TestServices runs them all against one server. Every 500th reply on their wire is lost with its connection. The
 // server and the read models are killed ten times. In the end each event is stored once, and counted once.
 func TestServices(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Long(t)
 	e2e.SkipUnderRace(t)
 	t.Parallel()
 	services := []service{
 		{name: "orders in Go", command: []string{e2e.Program(t, "../testdata/clients/counts")}, write: "take",
 			prefix: "order-"},
 	}
-	if e2e.ClientsWanted() {
+	if os.Getenv("SIERRADB_E2E_CLIENTS") == "1" {
 		services = append(services,
 			service{
 				name: "carts in Python", command: []string{os.Getenv("SIERRADB_E2E_PYTHON"),

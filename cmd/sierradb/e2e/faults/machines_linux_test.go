@@ -17,6 +17,7 @@ import (
 
 	"sierradb/cmd/sierradb/e2e"
 	"sierradb/internal/testkit/servertest"
+	"sierradb/internal/testkit/testenv"
 )
 
 // The operator and each machine have a network namespace, because a client on loopback is exempt from TLS. Scripts
@@ -53,14 +54,11 @@ func awaitOutput(t *testing.T, sh *e2e.Shell, command string, isWanted func(outp
 // reaches nothing else, and all processes and files of the run end with it.
 func rerunInNamespaces(t *testing.T) {
 	isolate := []string{"unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"}
-	if os.Geteuid() != 0 && e2e.ClientsWanted() {
+	if os.Geteuid() != 0 && os.Getenv("SIERRADB_E2E_SUDO") == "1" {
 		isolate = append([]string{"sudo", "--non-interactive"}, isolate...)
 	}
 	if out, err := exec.Command(isolate[0], append(isolate[1:], "true")...).CombinedOutput(); err != nil {
-		if e2e.ClientsWanted() {
-			t.Fatalf("this test needs root or sudo, and namespaces: %v: %s", err, out)
-		}
-		t.Skipf("this test needs root and namespaces: %v: %s", err, out)
+		testenv.Missing(t, "this test needs root and namespaces: %v: %s", err, out)
 	}
 	self, err := os.Executable()
 	if err != nil {
@@ -70,7 +68,7 @@ func rerunInNamespaces(t *testing.T) {
 	// The shell stays as the first process, which has to collect the servers that have ended.
 	args := slices.Concat(isolate[1:], []string{
 		"env", "-i", "PATH=" + os.Getenv("PATH"), "HOME=" + dir, "TMPDIR=" + dir, machinesVariable + "=" + dir,
-		"SIERRADB_E2E_CLIENTS=1", "SIERRADB_E2E_BINARY=" + e2e.Binary(t),
+		"CI=" + os.Getenv("CI"), "SIERRADB_E2E_BINARY=" + e2e.Binary(t),
 		imageVariable + "=" + os.Getenv(imageVariable), groupsVariable + "=" + os.Getenv(groupsVariable),
 		releaseVariable + "=" + os.Getenv(releaseVariable),
 		"bash", "-c", `mount -t tmpfs tmpfs "$HOME" && "$@"; exit`, "bash",

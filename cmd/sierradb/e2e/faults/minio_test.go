@@ -12,6 +12,7 @@ import (
 	"sierradb/cmd/sierradb/e2e"
 	"sierradb/internal/testkit/servertest"
 	"sierradb/internal/testkit/slowtest"
+	"sierradb/internal/testkit/testenv"
 )
 
 // startMinIO starts an S3 server on loopback whose only user is "writer", and returns its address and a client.
@@ -19,7 +20,7 @@ func startMinIO(t *testing.T) (string, *minio.Client) {
 	t.Helper()
 	program, err := exec.LookPath("minio")
 	if err != nil {
-		t.Skipf("MinIO is not installed (minio-server in conda-forge); .ci/long runs this test: %v", err)
+		testenv.Missing(t, "MinIO is not installed (minio-server in conda-forge); .ci/long runs this test: %v", err)
 	}
 	dir, addr := t.TempDir(), e2e.FreeAddr(t)
 	cmd := exec.Command(program, "server", "--quiet", "--address", addr, filepath.Join(dir, "objects"))
@@ -45,7 +46,7 @@ func startMinIO(t *testing.T) (string, *minio.Client) {
 
 // TestMinIO has what SeaweedFS does not show: old versions, and Object Lock.
 func TestMinIO(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Long(t)
 	t.Parallel()
 	addr, s3 := startMinIO(t)
 	keys := e2e.WithKeys("writer", e2e.S3Secret)

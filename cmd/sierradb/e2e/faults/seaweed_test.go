@@ -15,6 +15,7 @@ import (
 
 	"sierradb/cmd/sierradb/e2e"
 	"sierradb/internal/testkit/servertest"
+	"sierradb/internal/testkit/testenv"
 )
 
 // seaweed is an S3 server on loopback. It has the bucket "events", and the users "writer" and "reader".
@@ -26,10 +27,8 @@ type seaweed struct {
 func startSeaweed(t *testing.T) seaweed {
 	t.Helper()
 	weed, err := exec.LookPath(cmp.Or(os.Getenv("SIERRADB_E2E_WEED"), "weed"))
-	if err != nil && e2e.ClientsWanted() {
-		t.Fatal(err)
-	} else if err != nil {
-		t.Skipf("SeaweedFS is not installed (seaweedfs in conda-forge): %v", err)
+	if err != nil {
+		testenv.Missing(t, "SeaweedFS is not installed (seaweedfs in conda-forge): %v", err)
 	}
 	users := fmt.Sprintf(`{"identities": [
 		{"name": "writer", "credentials": [{"accessKey": "writer", "secretKey": %[1]q}],

@@ -12,6 +12,7 @@ import (
 
 	"sierradb/cmd/sierradb/e2e"
 	"sierradb/internal/testkit/servertest"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // wrongClock gives the actors of a server a clock that is CLOCK_DAYS days ahead.
@@ -32,9 +33,7 @@ var clockAhead = clockDays * 86_400_000
 
 // TestClock follows "Wrong clocks" in docs/operating/troubleshooting.md.
 func TestClock(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it builds another server")
-	}
+	slowtest.Long(t)
 	e2e.SkipUnderRace(t)
 	program := filepath.Join(t.TempDir(), "sierradb")
 	overlay, err := wrongClock.Overlay(context.Background(), t.TempDir(), "")

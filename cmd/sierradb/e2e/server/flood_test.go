@@ -15,6 +15,7 @@ import (
 	"sierradb/cmd/sierradb/e2e"
 	"sierradb/internal/testkit/servertest"
 	"sierradb/internal/testkit/slowtest"
+	"sierradb/internal/testkit/testenv"
 )
 
 // floodedLimit is limits.memory of the node that gets more than it can store. Its resident memory may exceed that by
@@ -27,7 +28,7 @@ const (
 // TestFloodedNode lets two nodes with much memory send twice floodedLimit to a third one, faster than that can store
 // it. The third node must stay within its limit, and catch up afterwards.
 func TestFloodedNode(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Long(t)
 	e2e.SkipUnderRace(t)
 	for _, test := range []struct {
 		name         string
@@ -84,12 +85,12 @@ func delayCalls(t *testing.T, s *e2e.Server, calls, delay string) *servertest.Pr
 	tracer, err := servertest.Start(exec.Command("strace", "-f", "-o", os.DevNull, "-p", pid,
 		"-e", "trace="+calls, "-e", "inject="+calls+":delay_enter="+delay), log)
 	if err != nil {
-		t.Skipf("strace can't be started: %v", err)
+		testenv.Missing(t, "strace can't be started: %v", err)
 	}
 	t.Cleanup(tracer.Kill)
 	e2e.Eventually(t, "strace has attached", func() bool {
 		if tracer.Ended(0) {
-			t.Skipf("strace can't trace the server: %s", tracer.LastWords())
+			testenv.Missing(t, "strace can't trace the server: %s", tracer.LastWords())
 		}
 		said, _ := os.ReadFile(log)
 		return strings.Contains(string(said), "attached")

@@ -18,6 +18,7 @@ import (
 
 	"sierradb/cmd/sierradb/e2e"
 	"sierradb/internal/testkit/slowtest"
+	"sierradb/internal/testkit/testenv"
 )
 
 // logTo returns the wrapper for [launchIn] with which a server logs to a file.
@@ -136,7 +137,7 @@ func TestLog_ReaderIsGone(t *testing.T) {
 // TestLog_DiskFull logs to a device that is always full.
 func TestLog_DiskFull(t *testing.T) {
 	if _, err := os.Stat("/dev/full"); err != nil {
-		t.Skip("there is no /dev/full here")
+		testenv.Missing(t, "there is no /dev/full here")
 	}
 	s := e2e.LaunchIn(t, logTo("/dev/full"), e2e.FreeAddr(t), filepath.Join(t.TempDir(), "data"))
 	s.AwaitPing(t)

@@ -10,6 +10,7 @@ import (
 	"sierradb/cmd/sierradb/e2e"
 	"sierradb/commands/resp3"
 	"sierradb/internal/testkit/slowtest"
+	"sierradb/internal/testkit/testenv"
 )
 
 // memoryLimit is the setting limits.memory of these tests, and what the server's resident memory may
@@ -27,7 +28,7 @@ func startLimited(t *testing.T) *e2e.Server {
 	}
 	s := e2e.Start(t, "", "--set", "limits.memory=512MiB")
 	if _, err := s.Memory("VmHWM"); err != nil {
-		t.Skipf("memory can't be measured: %v", err)
+		testenv.Missing(t, "memory can't be measured: %v", err)
 	}
 	return s
 }

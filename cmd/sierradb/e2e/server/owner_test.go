@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"sierradb/cmd/sierradb/e2e"
+	"sierradb/internal/testkit/testenv"
 )
 
 // owner is a user other than root who needs no entry in /etc/passwd.
@@ -46,7 +47,7 @@ func wantOwner(t *testing.T, dir string) {
 // restores. All files are still that user's, and so are those of the copies.
 func TestOwner_Root(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("this needs root")
+		testenv.Missing(t, "this needs root")
 	}
 	e2e.SkipUnderRace(t)
 	dir := filepath.Join(t.TempDir(), "data")
@@ -77,10 +78,10 @@ func TestOwner_Root(t *testing.T) {
 // TestOwner_Denied: a server that may not use its directory says whose it is, and what to type.
 func TestOwner_Denied(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("only root can start a server as another user")
+		testenv.Missing(t, "only root can start a server as another user")
 	}
 	if _, err := os.Stat("/usr/bin/setpriv"); err != nil {
-		t.Skip("there is no setpriv here")
+		testenv.Missing(t, "there is no setpriv here")
 	}
 	dir := t.TempDir()
 	program, data := filepath.Join(dir, "sierradb"), filepath.Join(dir, "data")
@@ -112,7 +113,7 @@ func TestOwner_Denied(t *testing.T) {
 // huge ones. Whether it gets any depends on the machine's free memory.
 func TestOwner_HugePages(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("only root can start a server as another user")
+		testenv.Missing(t, "only root can start a server as another user")
 	}
 	hasPagemap := func(user int) bool {
 		dir := t.TempDir()
@@ -126,7 +127,7 @@ func TestOwner_HugePages(t *testing.T) {
 		return slices.ContainsFunc(links, func(link string) bool {
 			file, err := os.Readlink(link)
 			if errors.Is(err, fs.ErrPermission) {
-				t.Skip("root may not see the files of other users' processes here")
+				testenv.Missing(t, "root may not see the files of other users' processes here")
 			}
 			return filepath.Base(file) == "pagemap"
 		})

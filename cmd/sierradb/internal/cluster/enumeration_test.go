@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"sierradb/internal/testkit/slowtest"
 )
 
 // The enumeration runs each verb once for each of its calls and each fault at that call. Then machines reboot, clients
@@ -399,6 +401,7 @@ func (d *fakeCopy) plant(c *call) bool {
 }
 
 func TestEnumeration_FindsPlantedBugs(t *testing.T) {
+	slowtest.Long(t)
 	tried := faults
 	f := func(bug, name, violation string) {
 		t.Helper()

@@ -9,11 +9,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"sierradb/internal/testkit/testenv"
 )
 
 func TestAccessAdvice(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("only root can give files to others")
+		testenv.Missing(t, "only root can give files to others")
 	}
 	dir := t.TempDir()
 	secret, data := filepath.Join(dir, "the secret"), filepath.Join(dir, "data")
@@ -55,7 +57,7 @@ func TestAccessAdvice(t *testing.T) {
 // TestOwnAs: a copy of somebody's database gets its owner, but nothing does that others may have put in its place.
 func TestOwnAs(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("only root can give files to others")
+		testenv.Missing(t, "only root can give files to others")
 	}
 	const service, stranger = 1 << 20, 1<<20 + 1
 	top := t.TempDir()

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"sierradb/internal/testkit/testenv"
 )
 
 // wantFault wants that a change is refused, but that a directory which has lived with it only gets warnings.
@@ -68,7 +70,7 @@ func TestRun_Chains(t *testing.T) {
 		c := emptyCluster(t)
 		c.run(Request{Nodes: []Node{{Host: "db1"}}})
 		if !strings.HasPrefix(c.bash("openssl version", "openssl"), "OpenSSL 3") {
-			t.Skip("this test needs OpenSSL 3")
+			testenv.Missing(t, "this test needs OpenSSL 3")
 		}
 		c.bash(company + commands)
 		c.now = c.now.Add(day)

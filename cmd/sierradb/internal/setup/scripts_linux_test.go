@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"unsafe"
+
+	"sierradb/internal/testkit/testenv"
 )
 
 // The cat of uutils 0.8 waits for a terminal inside splice, which holds the lock of the pipe that it writes. The one
@@ -35,7 +37,7 @@ func TestRunScriptAtTerminal(t *testing.T) {
 func terminalWith(t *testing.T, typed string) *os.File {
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	if err != nil {
-		t.Skipf("this test needs a pseudoterminal: %v", err)
+		testenv.Missing(t, "this test needs a pseudoterminal: %v", err)
 	}
 	t.Cleanup(func() { keyboard.Close() })
 	var number uint32 // the zero unlocks the terminal, and the second request returns its number

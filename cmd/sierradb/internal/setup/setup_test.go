@@ -18,6 +18,7 @@ import (
 
 	"sierradb/cmd/sierradb/internal/textfile"
 	"sierradb/core/access"
+	"sierradb/internal/testkit/testenv"
 )
 
 // A cluster is a directory under test, with a clock.
@@ -158,7 +159,7 @@ func (c *cluster) bash(commands string, programs ...string) string {
 	c.t.Helper()
 	for _, program := range append(programs, "bash") {
 		if _, err := exec.LookPath(program); err != nil || runtime.GOOS == "windows" {
-			c.t.Skipf("this test needs Unix and %s", program)
+			testenv.Missing(c.t, "this test needs Unix and %s", program)
 		}
 	}
 	cmd := exec.Command("bash", "-ec", commands)
@@ -330,7 +331,7 @@ func TestRun_RenewsCertificatesOfOpenSSL(t *testing.T) {
 	c := emptyCluster(t)
 	c.put("node.toml", "cluster.join = \"db1,db4\"\ntls.cert = \"/etc/sierradb/node.crt\"\n")
 	if !strings.HasPrefix(c.bash("openssl version", "openssl"), "OpenSSL 3") {
-		t.Skip("this test needs OpenSSL 3")
+		testenv.Missing(t, "this test needs OpenSSL 3")
 	}
 	c.bash(handMade)
 	c.wantRefusal(Request{}, `dir is "", but must be an absolute path`)
@@ -391,7 +392,7 @@ func TestWithSetting(t *testing.T) {
 // TestDropIn_Archive wants that no mount of an archive is needed for a start.
 func TestDropIn_Archive(t *testing.T) {
 	if runtime.GOOS == "windows" {
-		t.Skip("this test needs sh")
+		testenv.Missing(t, "this test needs sh")
 	}
 	for target, mayWrite := range map[string]bool{"/mnt/backup/sierradb": true, "s3://events/production": false} {
 		c := newCluster(t)
