@@ -33,7 +33,7 @@ func (w *runner) checkArchive() bool {
 	case r.Chance(1, 4):
 		a.AwaitSilence()
 	case r.Chance(2, 3):
-		return a.CheckState()
+		return a.Restores.CheckState()
 	}
 	return !w.Over()
 }
@@ -50,7 +50,7 @@ func (w *runner) purgeArchive(ask func(world.Proof) *world.Request, done string)
 		return true
 	}
 	for bucket, entry := range p.UpTo { // only a single server goes on with frames in wrong places
-		if entry > 0 && len(w.Machines) == 1 && w.ExcusesPlaces(bucket) {
+		if entry > 0 && len(w.Machines) == 1 && w.Checkers.Positions.ExcusesPlaces(bucket) {
 			return true
 		}
 	}
@@ -82,7 +82,7 @@ func (w *runner) startClone() {
 	if !w.Archive.CanWork() || len(w.Machines) > 1 || w.HasGroups || w.Model.SkipsAfterLoss() || m.SkipsCopy() {
 		return
 	}
-	replace := m.CopyDirectory()
+	replace := m.World.Restores.CopyDirectory(m)
 	c := w.AddClient(0)
 	if !w.AwaitStart() || !w.AppendThrough(c, m, "lost-") {
 		return
@@ -106,8 +106,8 @@ func (w *runner) runSecondSite() {
 	if r.Chance(2, 3) || w.Knobs.Drills || !w.Archive.CanWork() || w.Model.SkipsAfterLoss() {
 		return
 	}
-	w.Archive.RunSecondSite(func() {
-		if m := w.Members[0]; len(m.Files) == 0 { // with users, a client would have to log in
+	w.Archive.SecondSites.RunSecondSite(func() {
+		if m := w.Members[0]; len(m.Users.Files) == 0 { // with users, a client would have to log in
 			w.AppendThrough(w.AddClient(m.Index), m, "rival-")
 		}
 	})

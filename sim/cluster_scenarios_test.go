@@ -181,7 +181,7 @@ func TestCluster_CutOffHearsLateCopies(t *testing.T) {
 	leader := w.LeaderOf(0)
 	w.Net.Echo(leader.Index, w.Sched.Now()+deposedMax, deposedMax)
 	w.Pass(deposedMax)
-	w.CutOff(leader)
+	w.Links.CutOff(leader)
 	if !w.askCutOff(leader, 0) {
 		t.Fatal(w.Violation)
 	}

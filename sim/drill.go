@@ -54,7 +54,7 @@ func (w *runner) replaceCorrupt(c *world.Client) bool {
 		if len(w.Machines) > 1 && w.Plan.Corrupts(m.Index) {
 			m.LoseDisk()
 			m.BeginAnew()
-			if !w.AwaitWell(c) || !w.AwaitStart() {
+			if !w.Operator.AwaitWell(c) || !w.AwaitStart() {
 				return false
 			}
 		}
@@ -76,7 +76,7 @@ func (w *runner) drillCluster(c *world.Client) bool {
 	case which < 5:
 		return w.loseMajority(c)
 	}
-	return w.RestoreAll() && w.readEverything(c)
+	return w.Restores.RestoreAll() && w.readEverything(c)
 }
 
 // flipBitOfIndex corrupts the records of an index file, searches with filters, and asks for all ids and versions: the
@@ -126,16 +126,16 @@ func searchRequests(g *world.Gen) (requests []*world.Request) {
 // show every entry that the disk proves to be committed. Then the bit is restored and
 // everything must be there.
 func (w *runner) flipBitAtRest(m *world.Machine) {
-	m.BackUpNow()
+	m.Backups.BackUpNow()
 	m.Kill("to flip a bit at rest")
 	if m.Rand.Chance(1, 2) {
 		// Drop what was only in the page cache. Then the frames are the only evidence of what is committed.
 		m.LoseUnsynced()
 	}
-	m.CorruptAtRest(&plan.Fault{Kind: plan.BitFlip, Node: m.Index, Arg: int64(w.Rand.Uint64() >> 1)})
-	w.Violate(m.AcceptLoss())
+	m.Corrupter.CorruptAtRest(&plan.Fault{Kind: plan.BitFlip, Node: m.Index, Arg: int64(w.Rand.Uint64() >> 1)})
+	w.Violate(m.Checkers.AcceptedLoss.AcceptLoss())
 	if len(w.Machines) == 1 {
-		m.BackUpNow() // what the older backup has must stay right
+		m.Backups.BackUpNow() // what the older backup has must stay right
 	}
 	m.RebootIn(m.Downtime())
 	w.Counters.Add("drills", 1)

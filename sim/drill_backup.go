@@ -6,7 +6,7 @@ import "sierradb/sim/internal/world"
 // before. The backup must end at a cut (contract D15). It returns false when the run is over.
 func (w *runner) backUpBesideChain(c *world.Client) bool {
 	m := w.Machines[0]
-	if !m.HasCuts() || w.BeyondRepair {
+	if !m.Checkers.Backups.HasCuts() || w.BeyondRepair {
 		return true
 	}
 	buckets := w.Knobs.Buckets
@@ -24,7 +24,7 @@ func (w *runner) backUpBesideChain(c *world.Client) bool {
 		buckets--
 	}
 	calls := 0
-	m.BackUpBetween(func() {
+	m.Backups.BackUpBetween(func() {
 		calls++
 		switch {
 		case calls > 8*w.Knobs.Buckets || w.Over() || w.Rand.Chance(1, 4):

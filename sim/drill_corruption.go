@@ -57,7 +57,7 @@ func (w *runner) misplaceEntry(c *world.Client) bool {
 		return false
 	}
 	m.Kill("to misplace an entry")
-	m.MisplaceEntry(bucket, records[0].Index, records[1].Index)
+	m.Corrupter.MisplaceEntry(bucket, records[0].Index, records[1].Index)
 	m.Boot()
 	return w.AwaitStart() && w.readUntilRepaired(c, m, bucket, records)
 }
@@ -84,8 +84,8 @@ func (w *runner) corruptTwoNodes(c *world.Client) bool {
 	}
 	first.Kill("to corrupt two of its entries")
 	second.Kill("to corrupt another entry")
-	first.CorruptEntries(bucket, shared[0].Index, later[0].Index)
-	second.CorruptEntries(bucket, later[2].Index)
+	first.Corrupter.CorruptEntries(bucket, shared[0].Index, later[0].Index)
+	second.Corrupter.CorruptEntries(bucket, later[2].Index)
 	w.Counters.Add("clusters with two corrupt nodes", 1)
 	lagging.Boot()
 	first.Boot()

@@ -55,7 +55,7 @@ func (w *runner) insistOnLine(words ...string) {
 	w.Checked("D8 liveness")
 	var last resp3.Value
 	for end := w.Sched.Now() + world.ServeMax; !w.Over(); w.Pass(100 * actor.Millisecond) {
-		l := w.Dial(w.Rand)
+		l := w.Lines.Dial(w.Rand)
 		o := l.Send(func(reply resp3.Value) { last = reply }, words...)
 		w.RunUntil(end, func() bool { return o.Done || l.Lost() })
 		l.Close()

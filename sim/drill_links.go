@@ -32,11 +32,11 @@ func (w *runner) isolateLeader(c *world.Client) bool {
 	if refused {
 		w.Pass(actor.Instant(w.Rand.Range(10, 300)) * actor.Millisecond)
 	}
-	w.CutOff(first)
+	w.Links.CutOff(first)
 	w.RunUntil(w.Sched.Now()+world.StableMax, func() bool { return w.LeaderOf(bucket) != first })
 	leader := w.LeaderOf(bucket)
 	if leader == first { // nobody was elected in time
-		return w.Rejoin(inside)
+		return w.Links.Rejoin(inside)
 	}
 	c.Disconnect()
 	c.At = leader.Index
@@ -50,7 +50,7 @@ func (w *runner) isolateLeader(c *world.Client) bool {
 		return false
 	}
 	leader = w.LeaderOf(bucket) // it may have handed over
-	return (refused || w.loseEnd(w.Machines[3-first.Index-leader.Index], leader, bucket, known)) && w.Rejoin(inside)
+	return (refused || w.loseEnd(w.Machines[3-first.Index-leader.Index], leader, bucket, known)) && w.Links.Rejoin(inside)
 }
 
 // loseEnd lets a node lose all of a bucket but the entries up to known. The leader is cut off instead of the one before
@@ -63,12 +63,12 @@ func (w *runner) loseEnd(m, leader *world.Machine, bucket int, known uint64) boo
 	if how >= 2 {
 		m.LoseUnsynced() // and with it the notes of what it has confirmed
 	}
-	m.CorruptEnd(bucket, known+1, how == 3 || how < 2 && w.Rand.Chance(1, 2))
+	m.Corrupter.CorruptEnd(bucket, known+1, how == 3 || how < 2 && w.Rand.Chance(1, 2))
 	if how == 1 { // it knows no more than that it has lost how it voted
-		m.CorruptState(bucket)
+		m.Corrupter.CorruptState(bucket)
 		m.Boot()
 	}
-	w.CutOff(leader)
+	w.Links.CutOff(leader)
 	m.Boot()
 	switch {
 	case how == 3: // nothing may show the loss, so a longer absence would be outside the fault model
@@ -159,7 +159,7 @@ func (w *runner) askCutOff(m *world.Machine, bucket int) bool {
 
 // checkAnswerCutOff checks the answer to such a request.
 func (w *runner) checkAnswerCutOff(req *world.Request) *model.Violation {
-	if req.Code() == "BUSY" && w.QueueWasFull(req) {
+	if req.Code() == "BUSY" && w.Checkers.Errors.QueueWasFull(req) {
 		return nil // with what the node took while it still led
 	}
 	if waited := req.ReturnAt - req.CallAt; req.Code() != "UNAVAILABLE" || waited > cutOffMax {
@@ -183,7 +183,7 @@ type badLinks struct {
 }
 
 var allBadLinks = []badLinks{
-	{"all links are slow", func(w *world.World, until actor.Instant, _, _ *world.Machine) { w.SlowAllLinks(until) },
+	{"all links are slow", func(w *world.World, until actor.Instant, _, _ *world.Machine) { w.Links.SlowAllLinks(until) },
 		true, 15 * actor.Second, 4},
 	{"only small messages pass between all nodes", func(w *world.World, until actor.Instant, _, _ *world.Machine) {
 		for _, m := range w.Machines {

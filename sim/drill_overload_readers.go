@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/node/replica"
+	"sierradb/sim/internal/checker"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
 )
@@ -80,7 +81,7 @@ func checkNoSubscriberLeft(o *overload) *model.Violation {
 	o.RunUntil(o.Sched.Now()+world.ServeMax, func() bool { return !slices.ContainsFunc(o.heavy, isWaiting) })
 	o.Pass(actor.Second)
 	for _, l := range o.heavy {
-		if r := world.ReplicaAt(l.Machine.Process, replica.ID(0)); r != nil && r.HasSubscriber(l.ID) {
+		if r := checker.ReplicaAt(l.Machine.Process, replica.ID(0)); r != nil && r.HasSubscriber(l.ID) {
 			return o.violated("%s has got all replies, and still has a subscriber", l.ID)
 		}
 	}
@@ -159,7 +160,7 @@ func checkLongListing(o *overload) *model.Violation {
 // early.
 func checkAbandoned(o *overload) *model.Violation {
 	for _, m := range o.Members {
-		m.SyncsWait = 2 * slowSync
+		m.Faults.SyncsWait = 2 * slowSync
 	}
 	l := o.Members[0].Dial()
 	l.Send(nil, "HELLO", "3")

@@ -105,7 +105,7 @@ type readerDrill struct {
 }
 
 func (w *runner) drillReadModels(*world.Client) {
-	if !w.IsSpread() || !w.AwaitSettled() || w.Model.SkipsAfterLoss() || len(w.Holders(0)) < 3 {
+	if !w.IsSpread() || !w.Operator.AwaitSettled() || w.Model.SkipsAfterLoss() || len(w.Holders(0)) < 3 {
 		return
 	}
 	d := &readerDrill{runner: w}

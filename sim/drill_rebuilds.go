@@ -35,18 +35,19 @@ func (w *runner) breakIndexOnFullDisk(c *world.Client) bool {
 
 func (w *runner) breakOnFullDisk(c *world.Client, isChosen func(name string) bool) bool {
 	m := w.Machines[0]
-	m.FillDisk()
+	m.Faults.FillDisk()
 	w.Pass(2 * actor.Second)
 	for _, name := range m.Disk.Names() {
 		if isChosen(name) {
-			m.BreakSectors(name, 0, math.MaxInt64)
+			m.BadSectors.BreakSectors(name, 0, math.MaxInt64)
 		}
 	}
 	c.Queue = slices.DeleteFunc(readBackRequests(&c.Gen), func(req *world.Request) bool {
 		req.NoExcuse = false
 		return req.Selection.Kind != event.ScanPartition
 	})
-	isRebuilt := w.RunClient(c, "D8 liveness", "reading beside unreadable files does not end") && w.DemandRebuilds()
+	isRebuilt := w.RunClient(c, "D8 liveness", "reading beside unreadable files does not end") &&
+		w.Checkers.Files.DemandRebuilds()
 	w.emptyDisks()
 	return isRebuilt
 }
@@ -57,7 +58,7 @@ func (w *runner) loseTermsFiles() bool {
 	m.Kill("to lose its terms files")
 	for _, name := range m.Disk.Names() {
 		if index.IsTerms(name) {
-			m.BreakSectors(name, 0, math.MaxInt64)
+			m.BadSectors.BreakSectors(name, 0, math.MaxInt64)
 		}
 	}
 	m.RebootIn(m.Downtime())

@@ -35,7 +35,7 @@ func (w *runner) loseMajority(c *world.Client) bool {
 	w.Counters.Add("clusters that lost a majority", 1)
 	for _, m := range left {
 		if w.Rand.Chance(2, 3) {
-			w.CutOff(m)
+			w.Links.CutOff(m)
 			w.AppendInVain(m, bucket)
 			w.AppendInVain(lost[0], bucket)
 		}
@@ -119,7 +119,7 @@ func (w *runner) abandon(c *world.Client, lost []*world.Machine) bool {
 		}
 		if req.Outcome == model.Done {
 			w.Violate(w.checkLossNamed(req, try == 0))
-			return w.AwaitSettled()
+			return w.Operator.AwaitSettled()
 		}
 		w.Logf("%s is answered %s", req, req.Reply)
 		w.Pass(world.HeardWithin)
@@ -130,7 +130,7 @@ func (w *runner) abandon(c *world.Client, lost []*world.Machine) bool {
 
 // checkLossNamed checks that the answer names each bucket that went on from a replica, unless an earlier one may have.
 func (w *runner) checkLossNamed(req *world.Request, first bool) *model.Violation {
-	for b, g := range w.Groups {
+	for b, g := range w.Checkers.Placement.Groups {
 		if g.ForcedOn == nil || !first {
 			continue
 		}
@@ -204,5 +204,5 @@ func (w *runner) acceptLoss(m, leader *world.Machine, bucket int, known uint64) 
 		return false
 	}
 	leader.BeginAnew()
-	return w.AwaitWell(c)
+	return w.Operator.AwaitWell(c)
 }

@@ -56,7 +56,7 @@ func (w *runner) restoreOlder(c *world.Client) {
 		for _, r := range readers {
 			r.isInDoubt = true
 		}
-		restore := w.BackUpAlone()
+		restore := w.Restores.BackUpAlone()
 		for n := range 1 + 3*left { // the places of sleeping readers lie beyond the second fork
 			if !w.AppendThrough(c, m, fmt.Sprintf("lost-%d-%d-", left, n)) {
 				return
@@ -170,7 +170,7 @@ func (w *runner) take(r *readModel, page *resp3.Value) (more bool) {
 // it has forked.
 func (w *runner) resumeRecovered(readers []*readModel) bool {
 	var kept []uint64
-	for _, g := range w.Groups {
+	for _, g := range w.Checkers.Placement.Groups {
 		for _, r := range readers {
 			r.isInDoubt = r.isInDoubt || g.ForcedAgain
 		}

@@ -28,8 +28,8 @@ func (w *runner) slowDownDisk() bool {
 	}
 	w.Pass(5 * actor.Second) // the preferred leaders take over
 	slow, began := w.LeaderOf(w.Rand.Intn(w.Knobs.Buckets)), w.Sched.Now()
-	slow.SyncsWait = actor.Instant(w.Rand.Range(1300, 2800)) * actor.Millisecond
-	slow.Logf("each sync takes %s", model.Seconds(slow.SyncsWait))
+	slow.Faults.SyncsWait = actor.Instant(w.Rand.Range(1300, 2800)) * actor.Millisecond
+	slow.Logf("each sync takes %s", model.Seconds(slow.Faults.SyncsWait))
 	w.Counters.Add("clusters with a slow disk", 1)
 	w.SettledAt = 0
 	probes := make([]*probe, w.Knobs.Buckets)
@@ -48,7 +48,7 @@ func (w *runner) slowDownDisk() bool {
 	if len(w.Machines) == 3 && len(w.Members) == 3 && !w.IsSpread() && !w.Over() && w.Rand.Chance(1, 2) {
 		w.Violate(w.electWithSlowDisk(slow, probes[0]))
 	}
-	slow.SyncsWait = 0
+	slow.Faults.SyncsWait = 0
 	w.RunUntil(w.Sched.Now()+world.ServeMax, w.ClientsDone)
 	w.AwaitLeaders()
 	return !w.Over()
@@ -70,10 +70,10 @@ func (w *runner) electWithSlowDisk(slow *world.Machine, p *probe) *model.Violati
 	w.Checked("D8 slow disk")
 	if !hasSuccessor() {
 		return model.Violated("D8 slow disk", "bucket 0 elects no leader within %s, while the syncs of node %d take %s",
-			model.Seconds(slowElectionMax), slow.Index, model.Seconds(slow.SyncsWait))
+			model.Seconds(slowElectionMax), slow.Index, model.Seconds(slow.Faults.SyncsWait))
 	}
-	slowSync := slow.SyncsWait
-	slow.SyncsWait = 0
+	slowSync := slow.Faults.SyncsWait
+	slow.Faults.SyncsWait = 0
 	w.Pass(slowSync) // the sync in flight ends
 	leader.Boot()
 	w.AwaitStart()
@@ -94,7 +94,7 @@ func (w *runner) checkSlowLeader(slow *world.Machine, since actor.Instant) *mode
 			}
 			if l.Node == slow.Index && until > since+slowLeaderMax {
 				return model.Violated("D8 slow disk", "node %d leads bucket %d %s after its syncs began to take %s",
-					slow.Index, b, model.Seconds(until-since), model.Seconds(slow.SyncsWait))
+					slow.Index, b, model.Seconds(until-since), model.Seconds(slow.Faults.SyncsWait))
 			}
 		}
 	}

@@ -50,17 +50,19 @@ var outages = []outage{
 		}
 	}},
 	{"stands still", (*world.Machine).Pause},
-	{"has syncs that hang", func(m *world.Machine, until actor.Instant) { m.SyncsHang, m.StalledUntil = true, until }},
-	{"has a full disk", func(m *world.Machine, _ actor.Instant) { m.FillDisk() }},
+	{"has syncs that hang", func(m *world.Machine, until actor.Instant) {
+		m.Faults.SyncsHang, m.StalledUntil = true, until
+	}},
+	{"has a full disk", func(m *world.Machine, _ actor.Instant) { m.Faults.FillDisk() }},
 	{"gets and sends only small messages", func(m *world.Machine, until actor.Instant) {
-		m.LosesBulk = true
+		m.Faults.LosesBulk = true
 		m.EachLink(func(from, to int) { m.World.Net.CutBulk(from, to, until) })
 	}},
 	{"has thin links", func(m *world.Machine, until actor.Instant) {
 		// Thin links cost seconds, which is too long for short timeouts. And the time limit of this phase does not
 		// include the time that a lagging node needs to catch up.
 		if m.World.Knobs.AppendTimeout >= 10*actor.Second && !slices.ContainsFunc(m.World.Healthy(), (*world.Machine).Lags) {
-			m.LosesBulk = true
+			m.Faults.LosesBulk = true
 			m.EachLink(func(from, to int) { m.World.Net.Thin(from, to, until, 1) })
 		}
 	}},
@@ -80,7 +82,7 @@ func (w *runner) demandLiveness() bool {
 		o.strike(m, w.Sched.Now()+world.ForGood)
 		w.Checked("D8 majority")
 	}
-	if !w.DemandRebuilds() {
+	if !w.Checkers.Files.DemandRebuilds() {
 		return false
 	}
 	if !w.Strict && !w.repairOnlyReplica() {
@@ -89,7 +91,7 @@ func (w *runner) demandLiveness() bool {
 	if !w.demandService(w.Healthy()) {
 		return false
 	}
-	w.FinishSubscriptions(true)
+	w.Checkers.Delivery.FinishSubscriptions(true)
 	if len(minority) > 0 && w.Rand.Chance(1, 3) && !w.crashInMajority() {
 		return false
 	}
@@ -142,11 +144,11 @@ func (w *runner) mayNeedHelp(m *world.Machine) bool {
 func (w *runner) crashInMajority() bool {
 	m := world.Choose(w.Rand, w.Healthy()...)
 	if w.Rand.Chance(2, 3) {
-		m.DiesInWrite = true
+		m.Faults.DiesInWrite = true
 	} else if m.Process.Alive() {
 		m.CutPower(&plan.Fault{Kind: plan.Power, Node: m.Index, Cut: vfs.CutKeepsAll.String()}, "in the majority")
 	}
-	defer func() { m.DiesInWrite = false }()
+	defer func() { m.Faults.DiesInWrite = false }()
 	return w.demandService(w.Healthy())
 }
 
@@ -205,7 +207,7 @@ func (w *runner) demandService(nodes []*world.Machine) bool {
 	w.Checked("D8 liveness")
 	// A node notices that large messages get lost only when it has requests. With that outage, the time limit of a
 	// bucket counts from its first request. A probe asks one bucket after the other, so the limits add up.
-	addsUp := slices.ContainsFunc(w.Machines, func(m *world.Machine) bool { return m.Faulty && m.LosesBulk })
+	addsUp := slices.ContainsFunc(w.Machines, func(m *world.Machine) bool { return m.Faulty && m.Faults.LosesBulk })
 	for until := actor.Instant(0); len(probes) > 0 && until < began+world.ServedWithin; {
 		until = began + world.ServedWithin
 		w.RunUntil(until, func() bool {

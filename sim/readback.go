@@ -21,9 +21,9 @@ import (
 func (w *runner) heal(minority []*world.Machine) {
 	w.Healed, w.SettledAt = true, 0
 	w.Logf("the faults end")
-	w.LiftDeletionLimit()
+	w.Checkers.Deletions.LiftDeletionLimit()
 	for _, m := range w.Machines {
-		m.Faulty, m.CutAfterBoot = slices.Contains(minority, m), nil
+		m.Faulty, m.Faults.CutAfterBoot = slices.Contains(minority, m), nil
 		if !m.Faulty {
 			m.Heal()
 		}
@@ -70,7 +70,7 @@ func (w *runner) healMinority() bool {
 	if w.Net != nil {
 		w.Net.Heal()
 	}
-	return w.demandService(minority) && (!w.IsSpread() || w.Settle()) && w.AwaitStart()
+	return w.demandService(minority) && (!w.IsSpread() || w.Operator.Settle()) && w.AwaitStart()
 }
 
 // healAll heals the minority too, tries the loss of a zone, runs the second burst if the run has drills, and ends all
@@ -85,7 +85,7 @@ func (w *runner) healAll() bool {
 		w.Pass(2 * actor.Second) // what clients left in queues is done
 		w.runSecondBurst()
 	}
-	w.DemandFlowSettled()
+	w.Checkers.Flow.DemandFlowSettled()
 	w.Archive.CatchUp()
 	if !w.Over() {
 		w.endConnections(burst && w.Rand.Chance(2, 3))
@@ -95,7 +95,7 @@ func (w *runner) healAll() bool {
 
 // readBack restarts all nodes and reads everything. It returns false when the run is over.
 func (w *runner) readBack() bool {
-	if !w.restart() || !w.EndDemotions() {
+	if !w.restart() || !w.Operator.EndDemotions() {
 		return false
 	}
 	c := w.AddClient(w.AnyMachine().Index)
@@ -109,12 +109,12 @@ func (w *runner) checkFiles() bool {
 	sample := w.Rand.Intn(3 * len(w.Members))
 	for i, m := range w.Members {
 		if w.Knobs.Drills || i == sample {
-			w.CheckIndexes(m)
+			w.Checkers.Files.CheckIndexes(m)
 		}
 	}
 	if len(w.Machines) > 1 && !w.Over() {
 		w.AwaitLeaders() // all nodes have caught up
-		w.Violate(w.CheckSegments())
+		w.Violate(w.Checkers.Files.CheckSegments())
 	}
 	return !w.Over()
 }
@@ -217,7 +217,7 @@ func readBackRequests(g *world.Gen) []*world.Request {
 // missed a wake-up. No fault excuses an error, and all requests must be answered in time.
 func (w *runner) runSecondBurst() bool {
 	w.InSecondBurst = true
-	w.WatchForStalls()
+	w.Checkers.Delivery.WatchForStalls()
 	for _, c := range w.Clients[:w.Knobs.Clients] {
 		c.ToMake = w.Knobs.Requests / 4
 		c.Wake(0)
@@ -228,7 +228,7 @@ func (w *runner) runSecondBurst() bool {
 		w.Violate(model.Violated("D8 liveness", "the second burst does not end: %s", w.NameUnfinished()))
 	}
 	if w.Violation == nil {
-		w.FinishSubscriptions(true)
+		w.Checkers.Delivery.FinishSubscriptions(true)
 	}
 	w.InSecondBurst = false
 	w.Counters.Add("second bursts", 1)
@@ -239,7 +239,7 @@ func (w *runner) runSecondBurst() bool {
 // disconnect.
 func (w *runner) endConnections(stop bool) {
 	w.Leaving = true
-	w.Counters.Add("watches at the end", uint64(w.CountWatches()))
+	w.Counters.Add("watches at the end", uint64(w.Checkers.Delivery.CountWatches()))
 	if stop {
 		w.stopNode()
 		return
@@ -254,7 +254,7 @@ func (w *runner) stopNode() {
 	for _, c := range w.Clients {
 		if cn := c.Conn; cn != nil && !cn.Closing && cn.Machine == m {
 			cn.Send(blockingRead(&c.Gen))
-			w.Pass(w.DeliveryMax(cn, 0))
+			w.Pass(w.Checkers.Delivery.DeliveryMax(cn, 0))
 		}
 	}
 	life := m.Process.Life
@@ -295,10 +295,10 @@ func (w *runner) disconnectClients() {
 		deadline += readServerMax + w.Net.Longest()
 	}
 	w.Checked("D5 watches")
-	w.RunUntil(deadline, func() bool { return w.CountWatches() == 0 })
+	w.RunUntil(deadline, func() bool { return w.Checkers.Delivery.CountWatches() == 0 })
 	if w.Violation == nil {
-		w.Violate(world.CheckWatches(w.CountWatches()))
-		w.CheckSettled(deadline)
+		w.Violate(world.CheckWatches(w.Checkers.Delivery.CountWatches()))
+		w.Checkers.Flow.DemandMemoryReturned(deadline)
 	}
 }
 
@@ -347,10 +347,10 @@ func (w *runner) askCluster(c *world.Client) bool {
 
 // wrongInState says what is wrong in a reply to ECLUSTER STATE of a cluster that has settled, or "".
 func (w *runner) wrongInState(state *resp3.Value, down *world.Machine) string {
-	if wrong := w.WrongInCluster(state, down); wrong != "" {
+	if wrong := w.Checkers.Status.WrongInCluster(state, down); wrong != "" {
 		return wrong
 	}
-	return w.WrongLag(state, down)
+	return w.Checkers.Status.WrongLag(state, down)
 }
 
 // leaderless returns the buckets that have no leader in a reply to ECLUSTER STATE.

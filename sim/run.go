@@ -27,7 +27,7 @@ func (w *runner) runPhases() {
 	w.Start()
 	w.team.Begin()
 	w.scenario.begin()
-	w.WatchClocks()
+	w.ClockOperator.WatchClocks()
 	w.writeChain()
 	w.runReadModels()
 	w.StartClients()
@@ -36,11 +36,11 @@ func (w *runner) runPhases() {
 	w.team.End()
 	w.scenario.end()
 	if w.Violation == nil && w.Plan.Mode == "calm" {
-		w.FinishSubscriptions(false)
+		w.Checkers.Delivery.FinishSubscriptions(false)
 		w.awaitPacking()
 	}
 	if !w.Over() && w.demandLiveness() && w.healAll() && w.readBack() && w.scenario.check() &&
-		w.CheckRevisions() && w.CheckCorruptBackup() && w.checkArchive() {
+		w.CheckRevisions() && w.Restores.CheckCorruptBackup() && w.checkArchive() {
 		if w.Knobs.Drills {
 			w.drill()
 		} else if w.Knobs.Drill != "" {

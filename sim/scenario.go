@@ -106,7 +106,7 @@ func (s *scenarioRun) done() bool { return s == nil || s.working == 0 }
 func (s *scenarioRun) end() {
 	if s != nil {
 		s.ended = true
-		s.w.CloseLines()
+		s.w.Lines.Close()
 	}
 }
 
@@ -151,7 +151,7 @@ func (c *scenarioClient) act() {
 		c.working--
 		return
 	case c.line.Lost():
-		c.line, c.conn = c.w.Dial(c.rand), c.conns
+		c.line, c.conn = c.w.Lines.Dial(c.rand), c.conns
 		c.conns++
 	case !busy:
 		c.left--

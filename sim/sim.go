@@ -22,6 +22,7 @@ package sim
 
 import (
 	"sierradb/core/actor"
+	"sierradb/sim/internal/checker"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
 	"sierradb/sim/plan"
@@ -64,10 +65,10 @@ func ParseLevel(name string) (Level, error) { return world.ParseLevel(name) }
 type Violation = model.Violation
 
 // Counters count what happened in a run: without them a run that did nothing would look clean.
-type Counters = world.Counters
+type Counters = checker.Counters
 
 // CheckedToTheEnd is the counter of runs that have passed all of their phases. A run that ends earlier has not passed.
-const CheckedToTheEnd = world.CheckedToTheEnd
+const CheckedToTheEnd = checker.CheckedToTheEnd
 
 // Result is the outcome of a run.
 type Result struct {
@@ -94,5 +95,5 @@ func Run(p *plan.Plan, o Options) *Result {
 // [Run] because it starts goroutines and reads the real clock. undecided counts the partitions for which porcupine ran
 // out of time.
 func (r *Result) CheckLinear() (v *Violation, undecided int) {
-	return r.world.CheckLinear()
+	return r.world.Checkers.Linear.CheckLinear()
 }

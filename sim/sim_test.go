@@ -11,6 +11,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/internal/testkit/slowtest"
 	"sierradb/sim/coverage"
+	"sierradb/sim/internal/checker"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/workload"
 	"sierradb/sim/internal/world"
@@ -29,7 +30,7 @@ func options(t *testing.T) Options {
 // TestSim runs a few fixed seeds; simrun runs any number.
 func TestSim(t *testing.T) {
 	modes := map[string]int{}
-	sum := make(world.Counters)
+	sum := make(checker.Counters)
 	for seed := range slowtest.Size[uint64](30, 8) {
 		p := NewPlan(seed)
 		r := Run(p, options(t))
@@ -56,7 +57,7 @@ func TestSim(t *testing.T) {
 		"crashes in recovery", "sectors torn",
 		"bits flipped", "damage reported", "retries acknowledged", "connections cut", "replies WRONGVER",
 		"replies IDCONFLICT",
-		"malformed requests", world.CheckedToTheEnd, "mark log rolled"} {
+		"malformed requests", checker.CheckedToTheEnd, "mark log rolled"} {
 		if sum[name] == 0 {
 			t.Errorf("30 seeds never counted %q", name)
 		}

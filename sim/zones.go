@@ -11,7 +11,7 @@ import (
 // other nodes must serve all buckets: at once, and also after the lost ones were given up. Then the zone returns. It
 // returns false when the run is over.
 func (w *runner) loseZone() bool {
-	if w.Plan.Mode == "calm" || !w.Placed.Zoned() || !w.SurvivesZone() {
+	if w.Plan.Mode == "calm" || !w.Placed.Zoned() || !w.Checkers.Balance.SurvivesZone() {
 		return true
 	}
 	zone := w.Knobs.Zone(w.AnyMachine().Index)
@@ -27,7 +27,7 @@ func (w *runner) loseZone() bool {
 		}
 	}
 	w.Counters.Add("zones lost", 1)
-	w.Unsettle()
+	w.Operator.Unsettle()
 	w.heal(lost)
 	outage := world.Choose(w.Rand, outageDown, outageCutOff)
 	for _, m := range lost {

@@ -74,6 +74,7 @@ var layers = []struct {
 		"sim/timeline sim/linear sim/internal/damage sim/internal/fullscan",
 		"sim/internal/model",
 		"sim/coverage",
+		"sim/internal/checker",
 		"sim/internal/world",
 		"sim/internal/workload sim/internal/groups sim/crashenum",
 		"sim",

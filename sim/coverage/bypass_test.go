@@ -85,7 +85,7 @@ var knownWords = []string{
 
 // TestChecks_ReadNoProse: a check that knows a cause by its wording stops working when a message is improved.
 func TestChecks_ReadNoProse(t *testing.T) {
-	searches := strings.Fields("Contains HasPrefix HasSuffix Cut CutPrefix CutSuffix Index Sscanf markedSince")
+	searches := strings.Fields("Contains HasPrefix HasSuffix Cut CutPrefix CutSuffix Index Sscanf MarkedSince")
 	eachFunction(t, func(name string, body *ast.BlockStmt) {
 		ast.Inspect(body, func(n ast.Node) bool {
 			call, isCall := n.(*ast.CallExpr)

@@ -10,6 +10,7 @@ package damage
 import (
 	"errors"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -113,4 +114,13 @@ func filesOf(disk *vfs.Mem, bucket int) map[string][]byte {
 		}
 	}
 	return files
+}
+
+// IsLastSegment says whether a file is the last segment of its bucket.
+func (d *Disk) IsLastSegment(file string) bool {
+	_, _, isSegment := d.Segment(file)
+	return isSegment && !slices.ContainsFunc(d.Names(), func(name string) bool {
+		_, _, ok := d.Segment(name)
+		return ok && name > file && path.Dir(name) == path.Dir(file)
+	})
 }

@@ -21,10 +21,10 @@ func millis(d actor.Instant) int64 { return int64(d / actor.Millisecond) }
 func (t *Team) restoreTime() bool {
 	w := t.w
 	isDelayed := func(g *demand) bool { return g.after > 0 }
-	if t.timeRestoredAt > 0 || !w.ClocksMayStayInDoubt() || !slices.ContainsFunc(t.demands, isDelayed) {
+	if t.timeRestoredAt > 0 || !w.ClockOperator.ClocksMayStayInDoubt() || !slices.ContainsFunc(t.demands, isDelayed) {
 		return true
 	}
-	if !w.RestoreTime(w.AddClient(world.Choose(t.rand, w.Healthy()...).Index)) {
+	if !w.ClockOperator.RestoreTime(w.AddClient(world.Choose(t.rand, w.Healthy()...).Index)) {
 		return false
 	}
 	w.Pass(status.ClockOffMax) // REWIND leaves commit times that are no further ahead
@@ -40,13 +40,13 @@ func (t *Team) checkNotEarly(g *groupModel, r *model.Record) *model.Violation {
 	}
 	w.Checked("D12 early")
 	log := w.Model.Buckets[w.Model.BucketOf(r.Partition)]
-	age, isTooYoung := w.IsYoungerThan(r, after)
-	if w.ClocksMayStayInDoubt() && (t.timeRestoredAt == 0 || r.Append.FirstSentAt() < t.timeRestoredAt) {
+	age, isTooYoung := w.Checkers.CommitTimes.IsYoungerThan(r, after)
+	if w.ClockOperator.ClocksMayStayInDoubt() && (t.timeRestoredAt == 0 || r.Append.FirstSentAt() < t.timeRestoredAt) {
 		// A wrong clock may be trusted, so the event need only be due by some clock.
-		isDueByNoClock := len(log.Own) > 0 && log.StoredAt(r) > w.LatestTimeSince(r.At)-after
+		isDueByNoClock := len(log.Own) > 0 && log.StoredAt(r) > w.Time.LatestTimeSince(r.At)-after
 		isTooYoung = isDueByNoClock || isTooYoung && !w.Excuse("timeout by a wrong clock")
 	}
-	if isTooYoung || len(log.Own) == 0 || log.StoredAt(r) > w.LatestTime()-after {
+	if isTooYoung || len(log.Own) == 0 || log.StoredAt(r) > w.Time.LatestTime()-after {
 		return model.Violated("D12 early", "group %s has AFTER %d, and hands out %s, which was sent %d ms ago", g.Name,
 			after, r.Name, age)
 	}

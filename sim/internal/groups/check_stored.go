@@ -213,7 +213,7 @@ func (t *Team) isUnsaved(g *groupModel, bucket int, r *model.Record) bool {
 // upTo returns the events of a bucket that are known to stand at a place or before it.
 func (t *Team) upTo(bucket int, head event.Place) (records []*model.Record) {
 	// A node without peers serves frames from where its disk has put them, and the known places are the intended ones.
-	if len(t.w.Machines) == 1 && slices.Contains(t.w.Machines[0].StrayIn, bucket) &&
+	if len(t.w.Machines) == 1 && slices.Contains(t.w.Machines[0].Corrupter.StrayIn, bucket) &&
 		t.w.Excuse("positions beside corruption") {
 		return nil
 	}

@@ -172,7 +172,7 @@ func (f *groupFate) mayBeParked() bool {
 // observe takes the facts that concern groups. It ignores all facts once the groups are being dropped, or events are
 // lost.
 func (t *Team) observe(m *world.Machine, observed any) {
-	if t.w.GroupsDropped || t.w.Model.SkipsAfterLoss() || len(m.Files) > 0 {
+	if t.w.GroupsDropped || t.w.Model.SkipsAfterLoss() || len(m.Users.Files) > 0 {
 		return
 	}
 	switch f := observed.(type) {
@@ -207,7 +207,7 @@ func (t *Team) opened(g *groupModel, m *world.Machine, f *coordinator.Opened) {
 		return
 	}
 	p, seen := g.progress[b][table.saved-1], make(map[event.StreamKey]bool)
-	ago := actor.Instant(min(max(t.w.LatestTime()-p.Saved, 0), 1<<32)) * actor.Millisecond
+	ago := actor.Instant(min(max(t.w.Time.LatestTime()-p.Saved, 0), 1<<32)) * actor.Millisecond
 	for _, o := range p.Open {
 		if o.Rest {
 			continue
@@ -359,7 +359,7 @@ func (t *Team) received(
 func showsRecord(w *world.World, ev *resp3.Value, r *model.Record, asked uint64) bool {
 	payload, _ := ev.Get("payload")
 	name, before := world.FieldText(ev, "event_name"), world.Horizon{Step: asked, Excuses: func(entry uint64) bool {
-		return len(w.Machines) == 1 && w.Machines[0].IsLost(w.Model.BucketOf(r.Partition), entry) &&
+		return len(w.Machines) == 1 && w.Machines[0].Checkers.Ranges.IsLost(w.Model.BucketOf(r.Partition), entry) &&
 			w.Excuse("deletion in a corrupt range")
 	}}
 	whole := name == r.Name && bytes.Equal(payload.Str, r.Payload) && !before.Sees(r.Erased)

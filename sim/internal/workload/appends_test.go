@@ -76,7 +76,8 @@ func TestCheckMatched(t *testing.T) {
 		t.Helper()
 		m, req := withClaim(t, unless, trimmed)
 		req.Reply = world.ErrorReply(fmt.Sprintf(world.MatchedText, sequence))
-		if v := m.World.CheckMatched(req); (v == nil) != right || v != nil && v.Property != "D14 matched" {
+		if v := m.World.Checkers.Conditions.CheckMatched(req); (v == nil) != right ||
+			v != nil && v.Property != "D14 matched" {
 			t.Errorf("UNLESS %s, sequence %d: %v", unless, sequence, v)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 
 // newDialogue starts a dialogue of some kind.
 func newDialogue(g *world.Gen) world.Dialogue {
-	if len(g.Client.Conn.Machine.Lost) > 0 && g.Chance(1, 2) {
+	if len(g.Client.Conn.Machine.Checkers.Ranges.Lost) > 0 && g.Chance(1, 2) {
 		return newProjection(g)
 	}
 	if g.Knobs.Tags > 0 && g.Chance(1, 3) {

@@ -195,7 +195,7 @@ type projection struct {
 func newProjection(g *world.Gen) *projection {
 	p := &projection{limit: g.Range(1, world.Choose(g.Rand, 4, 40)), triesLeft: 5}
 	p.pollsLeft = world.Choose(g.Rand, 0, 4, 12)
-	if len(g.Client.Conn.Machine.Lost) == 0 {
+	if len(g.Client.Conn.Machine.Checkers.Ranges.Lost) == 0 {
 		p.filter = drawFilter(g)
 	}
 	return p

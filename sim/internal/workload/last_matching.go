@@ -38,8 +38,8 @@ func drawSearchForLost(g *world.Gen) *world.Request {
 	}
 	var lost []*model.Record
 	for _, p := range g.World.Model.Partitions {
-		if m := g.Client.Conn.Machine; m.HasCorruptRanges(p.Bucket) {
-			isWhole := func(r *model.Record) bool { return !m.IsLost(p.Bucket, r.Index) }
+		if m := g.Client.Conn.Machine; m.Checkers.Ranges.HasCorruptRanges(p.Bucket) {
+			isWhole := func(r *model.Record) bool { return !m.Checkers.Ranges.IsLost(p.Bucket, r.Index) }
 			lost = append(lost, slices.DeleteFunc(slices.Clone(p.Records), isWhole)...)
 		}
 	}

@@ -163,7 +163,7 @@ func checkPoll(w *world.World, req *world.Request) *model.Violation {
 	empty := len(world.FieldList(&req.Reply, "events")) == 0
 	if landed != nil && len(w.Model.VisibleOn(req.Conn.Machine.Index, w.Model.BucketOf(landed.Partition),
 		[]*model.Record{landed})) > 0 && req.Conn.Machine.VisibleSince(landed) < req.LeftAt {
-		if v := w.CheckWoken(req, landed); v != nil {
+		if v := w.Checkers.Delivery.CheckWoken(req, landed); v != nil {
 			return v
 		}
 	}

@@ -225,12 +225,13 @@ func checkPull(w *world.World, req *world.Request) *model.Violation {
 	for b := range records {
 		read[b] = world.ReadBy(w.Model, b, p)
 		records[b] = p.Filter.Of(read[b])
-		at.Places[b] = w.PullFrom(req, p, b, req.Return)
+		at.Places[b] = w.Checkers.Positions.PullFrom(req, p, b, req.Return)
 	}
 	for i := range events {
 		b := w.Model.BucketOf(event.PartitionID(world.Field64(&events[i], "partition_id")))
 		r, v := comesNext(req, read[b], &events[i], at.Places[b])
-		if v != nil && p.From != nil && at.Places[b] == p.From.Places[b] && req.Conn.Machine.MayTakeStalePlace(req, b) &&
+		if v != nil && p.From != nil && at.Places[b] == p.From.Places[b] &&
+			w.Checkers.Positions.MayTakeStalePlace(req.Conn.Machine, req, b) &&
 			w.Excuse("position in a damaged log") {
 			return nil
 		} else if v != nil {
@@ -238,7 +239,7 @@ func checkPull(w *world.World, req *world.Request) *model.Violation {
 		}
 		for other, place := range at.Places {
 			if rest := place.Hi.Rest(records[other]); other != b && len(rest) > 0 {
-				if v := w.CheckMerge(req, r, rest[0], place.Hi.Entry); v != nil {
+				if v := w.Checkers.Order.CheckMerge(req, r, rest[0], place.Hi.Entry); v != nil {
 					return v
 				}
 			}
@@ -249,7 +250,7 @@ func checkPull(w *world.World, req *world.Request) *model.Violation {
 			continue // its events have no positions
 		}
 		text := world.FieldText(&events[i], "position")
-		if v := w.CheckReaches(req, text, r, at.Places[b].Hi.Rest(records[b])); v != nil {
+		if v := w.Checkers.Positions.CheckReaches(req, text, r, at.Places[b].Hi.Rest(records[b])); v != nil {
 			return v
 		}
 		w.Positions.Note(text, at)
@@ -260,7 +261,7 @@ func checkPull(w *world.World, req *world.Request) *model.Violation {
 	}
 	left := false // there may be events behind the page
 	for b := range records {
-		if v := w.CheckNotBehind(req, text, at.Places[b].Hi.Rest(records[b])); v != nil {
+		if v := w.Checkers.Positions.CheckNotBehind(req, text, at.Places[b].Hi.Rest(records[b])); v != nil {
 			return v
 		}
 		for _, r := range read[b] {
@@ -270,7 +271,7 @@ func checkPull(w *world.World, req *world.Request) *model.Violation {
 			left = true
 			had := p.Filter.Wants(r) && at.Places[b].Hi.IsBefore(r) && req.MustSee(w.Model, r)
 			if had && !more && req.Selection.Limit > 0 &&
-				!(req.Conn.Machine.CorruptRangeIn(r.Partition) && w.Excuse("events in a corrupt range")) {
+				!(req.Conn.Machine.Checkers.Ranges.CorruptRangeIn(r.Partition) && w.Excuse("events in a corrupt range")) {
 				return model.Violated("D3 positions", "%s ends before entry %d of bucket %d, which was visible when it was "+
 					"sent, and says that there is no more", req, r.Index, b)
 			}
@@ -278,7 +279,8 @@ func checkPull(w *world.World, req *world.Request) *model.Violation {
 	}
 	hadCorruptRange := func(p *model.PartitionLog) bool { return p.HadCorruptRange }
 	mayFail := slices.ContainsFunc(w.Model.Partitions, hadCorruptRange) ||
-		!req.NoExcuse && !w.IsQuiet(req) && (w.FaultExplains(req, "UNAVAILABLE") || w.ClusterExplains(req, "UNAVAILABLE"))
+		!req.NoExcuse && !w.IsQuiet(req) &&
+			(w.Checkers.Errors.FaultExplains(req, "UNAVAILABLE") || w.Checkers.Errors.ClusterExplains(req, "UNAVAILABLE"))
 	if more && !left && !(mayFail && w.Excuse("more before an error")) {
 		return model.Violated("D3 positions", "%s says that there are more events, and there are none", req)
 	}

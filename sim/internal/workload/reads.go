@@ -211,7 +211,7 @@ func checkLast(w *world.World, req *world.Request) *model.Violation {
 	last, some := world.IsInt(&req.Reply)
 	for _, n := range lengths {
 		if n == 0 && wantNull(req, &req.Reply) {
-			return w.CheckEmpty(req)
+			return w.Checkers.Keys.CheckEmpty(req)
 		}
 		if some && n > 0 && last == uint64(n-1) {
 			return nil
@@ -242,12 +242,13 @@ func checkScan(w *world.World, req *world.Request) *model.Violation {
 	for _, n := range world.LengthsIn(records, req.StepRange(w.Model)) {
 		want := model.InRange(records[:n], &req.Selection)
 		last = isSelected(req, want, events.Elems, yes)
-		if last != nil && yes && len(events.Elems) > 0 && req.Conn.Machine.CorruptRangeIn(req.Selection.Partition) &&
+		if last != nil && yes && len(events.Elems) > 0 &&
+			req.Conn.Machine.Checkers.Ranges.CorruptRangeIn(req.Selection.Partition) &&
 			isSelected(req, want, events.Elems, false) == nil && w.Excuse("more before an error") {
 			last, req.EndsAtCorruptRange = nil, true // more events may be lost: the next page says so
 		}
 		if last == nil && n == 0 && req.Selection.From <= req.Selection.To && req.Selection.Limit > 0 {
-			return w.CheckEmpty(req)
+			return w.Checkers.Keys.CheckEmpty(req)
 		} else if last == nil {
 			return nil
 		}
@@ -288,7 +289,7 @@ func checkGet(w *world.World, req *world.Request) *model.Violation {
 	iv := req.StepRange(m)
 	records := m.Candidates(&req.Selection)
 	if wantNull(req, &req.Reply) {
-		return w.CheckAbsent(req, records)
+		return w.Checkers.Replies.CheckAbsent(req, records)
 	}
 	w.Checked("D6 reads")
 	var last *model.Violation
@@ -313,7 +314,8 @@ func checkGet(w *world.World, req *world.Request) *model.Violation {
 // only when the bucket of the first may have been unable to answer.
 func checkFirst(w *world.World, req *world.Request, records []*model.Record, shown *model.Record) *model.Violation {
 	if len(records) == 1 || !req.NoExcuse && !req.InSecondBurst &&
-		(w.FaultExplains(req, "UNAVAILABLE") || w.FaultExplains(req, "READERR") || w.ClusterExplains(req, "UNAVAILABLE")) {
+		(w.Checkers.Errors.FaultExplains(req, "UNAVAILABLE") || w.Checkers.Errors.FaultExplains(req, "READERR") ||
+			w.Checkers.Errors.ClusterExplains(req, "UNAVAILABLE")) {
 		return nil
 	}
 	m := w.Model

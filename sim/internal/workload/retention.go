@@ -137,7 +137,7 @@ func checkRules(w *world.World, req *world.Request) *model.Violation {
 
 // unlessHidden returns a violation, unless a corrupt range excuses it.
 func unlessHidden(w *world.World, req *world.Request, v *model.Violation) *model.Violation {
-	if v != nil && w.ExcusesHidden(req) {
+	if v != nil && w.Checkers.Deletions.ExcusesHidden(req) {
 		return nil
 	}
 	return v
@@ -197,13 +197,13 @@ func checkStrictAcceptance(w *world.World, req *world.Request) *model.Violation 
 	w.Checked("D11 strict")
 	for i, b := range w.Model.Buckets {
 		for _, r := range b.RulesNow() {
-			if world.RulesConflict(want, r) && b.KeptRule(r, req.Call) && !w.ExcusesHidden(req) {
+			if world.RulesConflict(want, r) && b.KeptRule(r, req.Call) && !w.Checkers.Deletions.ExcusesHidden(req) {
 				return model.Violated("D11 strict", "%s is accepted, though bucket %d has the rule %+v", req, i, r)
 			}
 		}
 		for r := range b.Events {
 			isThere := r.Append != nil && r.Step <= req.Call && !r.Trimmed.Happened()
-			if isThere && !want.Exact && r.Stream == want.Prefix && !w.ExcusesHidden(req) {
+			if isThere && !want.Exact && r.Stream == want.Prefix && !w.Checkers.Deletions.ExcusesHidden(req) {
 				return model.Violated("D11 strict", "%s is accepted, though its prefix is the stream of %s", req, r)
 			}
 		}

@@ -167,7 +167,7 @@ var etickWork = &world.Workload{
 		if v := world.WantMap(req, &req.Reply, 1); v != nil {
 			return v
 		}
-		return w.CheckTick(req)
+		return w.Checkers.Order.CheckTick(req)
 	},
 }
 
@@ -192,7 +192,7 @@ func checkSurvey(w *world.World, req *world.Request, info string) *model.Violati
 		case m.IsHalted[b] && m.HaltedStep[b] < req.Call:
 			readOnly++
 			readOnlyMax++
-		case m.IsHalted[b] || m.HasCorruptRanges(b) && w.Excuse("events in a corrupt range"):
+		case m.IsHalted[b] || m.Checkers.Ranges.HasCorruptRanges(b) && w.Excuse("events in a corrupt range"):
 			readOnlyMax++ // the bucket has halted meanwhile, or its log can't go on after the corruption
 		}
 	}
@@ -201,7 +201,7 @@ func checkSurvey(w *world.World, req *world.Request, info string) *model.Violati
 	}
 	// Where the end of a log is corrupt, nobody knows how many events are lost.
 	mayCountFewer := func(bucket int) bool {
-		return m.HadCorruptRanges(bucket, req.CallAt) && w.Excuse("events in a corrupt range")
+		return m.Checkers.Ranges.HadCorruptRanges(bucket, req.CallAt) && w.Excuse("events in a corrupt range")
 	}
 	least, most := 0, 0
 	for p := range w.Model.Partitions {
@@ -272,7 +272,7 @@ func checkCluster(w *world.World, req *world.Request) *model.Violation {
 	}
 	for b := range buckets {
 		term := world.Field64(&buckets[b], "term")
-		if known := w.TermKnown(req, b); term < known {
+		if known := w.Checkers.Status.TermKnown(req, b); term < known {
 			return model.Violated("S26 cluster",
 				"%s shows the leader of bucket %d in term %d, but the node knew the one of term %d: %s", req, b, term, known, r)
 		}
@@ -288,7 +288,8 @@ func checkCluster(w *world.World, req *world.Request) *model.Violation {
 
 // checkClusterLines checks what ECLUSTER says for people.
 func checkClusterLines(w *world.World, req *world.Request) *model.Violation {
-	if n := 1 + min(w.Nodes(), w.VotesMin()) + len(w.Model.Buckets); len(req.Reply.Elems) < n { // advice may follow
+	// Advice may follow.
+	if n := 1 + min(w.Founder.Nodes(), w.VotesMin()) + len(w.Model.Buckets); len(req.Reply.Elems) < n {
 		return model.Violated("replies", "%s is answered with %d lines, expected %d at least", req, len(req.Reply.Elems), n)
 	}
 	for i := range req.Reply.Elems {

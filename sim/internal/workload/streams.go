@@ -106,7 +106,7 @@ func checkStreams(w *world.World, req *world.Request) *model.Violation {
 		most := lengths[len(lengths)-1]
 		isExcused := func() bool {
 			bucket := w.Model.BucketOf(route.PartitionOf(name.Key, w.Knobs.Partitions))
-			return req.Conn.Machine.HasCorruptRanges(bucket) && w.Excuse("events in a corrupt range")
+			return req.Conn.Machine.Checkers.Ranges.HasCorruptRanges(bucket) && w.Excuse("events in a corrupt range")
 		}
 		shown := next < len(got) && world.WantField(req, &got[next], "stream_id", world.BulkValue(name.ID)) == nil &&
 			world.WantField(req, &got[next], "partition_key", world.SimpleValue(name.Key.String())) == nil

@@ -73,7 +73,7 @@ func (a *Archive) startSite(kind siteKind, servers []siteServer, ahead int64) *s
 	w.Logf("a second site starts on %s", kind)
 	w.Counters.Add("second sites on "+string(kind), 1)
 	s := &site{a: a, kind: kind, began: w.Sched.Now(), isIdle: kind == siteTwin, servers: servers}
-	s.nodesHaveShipped = a.watchShipping()
+	s.nodesHaveShipped = a.SecondSites.watchShipping()
 	s.faultless = faultless{w, "the second site"}
 	s.sched = s.newSched(a.rand.Uint64(), sched.Options{Environment: s, Stepped: s.stepped})
 	for range w.Machines {
@@ -173,8 +173,8 @@ func (s *site) change(method, name string) bool {
 		return false
 	}
 	a.w.Checked("D15 own directory")
-	a.siteWrote = true
-	i := slices.IndexFunc(a.directories, func(d *directory) bool { return strings.HasPrefix(name, d.name) })
+	a.SecondSites.siteWrote = true
+	i := slices.IndexFunc(a.Checker.directories, func(d *directory) bool { return strings.HasPrefix(name, d.name) })
 	if i >= 0 && s.kind != siteTwin {
 		a.w.Violate(model.Violated("D15 own directory", "a server on %s changes %s", s.kind, name))
 	}

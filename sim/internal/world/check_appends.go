@@ -7,34 +7,36 @@ import (
 
 	"github.com/google/uuid"
 
-	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/sim/internal/checker"
 	"sierradb/sim/internal/model"
 )
 
-// An append that was acknowledged is in the log, in the place that the reply names
-// (rule D1). Appends of one connection to one bucket land in the order in which they were
-// sent (rule S15).
+// appendChecker compares the refusals of appends with the model. Its properties are "D4 once", "D4 difference" and
+// "D4 expected version".
+type appendChecker struct {
+	*checker.Run
+}
 
 // tooLarge says whether an append may be refused for its size: the largest frame that the append may get does not fit
 // into a new segment, together with the header and the table of that segment.
-func (w *World) tooLarge(ap *model.Append) bool {
+func (ck *appendChecker) tooLarge(ap *model.Append) bool {
 	t := event.Transaction{ID: uuid.Max, Key: ap.Key, Events: ap.Events}
 	return segment.FrameSize(segment.BodyMax(&t))+segment.HeaderSize+
-		segment.TableSize(w.Knobs.Partitions) > w.Knobs.SegmentSize
+		segment.TableSize(ck.Knobs.Partitions) > ck.Knobs.SegmentSize
 }
 
 // An append is refused for a taken event id only when the partition has an event with
 // this id and other content (rules D4, S13).
 
 // checkConflict checks IDCONFLICT.
-func (w *World) checkConflict(req *Request) *model.Violation {
-	m, ap := w.Model, req.Append
+func (ck *appendChecker) checkConflict(req *Request) *model.Violation {
+	m, ap := ck.Model, req.Append
 	if ap == nil {
 		return model.Violated("D4 once", "%s is answered %s, but appends nothing", req, req.Reply)
 	}
-	w.Checked("D4 once")
+	ck.Checked("D4 once")
 	for i := range ap.Events {
 		id := ap.Events[i].ID
 		if !ap.Events[i].GivenID || !strings.Contains(req.Reply.Text(), id.String()) {
@@ -42,7 +44,7 @@ func (w *World) checkConflict(req *Request) *model.Violation {
 		}
 		for _, r := range m.ByID[id] {
 			if r.Partition == ap.Partition && r.Append != ap {
-				return w.checkDifference(req, &ap.Events[i], r)
+				return ck.checkDifference(req, &ap.Events[i], r)
 			}
 		}
 	}
@@ -51,9 +53,9 @@ func (w *World) checkConflict(req *Request) *model.Violation {
 }
 
 // checkDifference checks how an IDCONFLICT says that its append differs from the record that has the id of an event.
-func (w *World) checkDifference(req *Request, ev *event.NewEvent, r *model.Record) *model.Violation {
+func (ck *appendChecker) checkDifference(req *Request, ev *event.NewEvent, r *model.Record) *model.Violation {
 	ap := req.Append
-	stored := w.Model.Buckets[w.Model.BucketOf(r.Partition)].Entries[r.Index-1].Records
+	stored := ck.Model.Buckets[ck.Model.BucketOf(r.Partition)].Entries[r.Index-1].Records
 	isSame := func(want event.NewEvent, have *model.Record) bool {
 		return want.GivenID && want.ID == have.ID && want.Stream == have.Stream
 	}
@@ -71,63 +73,11 @@ func (w *World) checkDifference(req *Request, ev *event.NewEvent, r *model.Recor
 	case slices.ContainsFunc(stored, (*model.Record).IsDeleted): // its content can't be compared
 		allowed = append(allowed, "metadata")
 	}
-	w.Checked("D4 difference")
+	ck.Checked("D4 difference")
 	if _, said, _ := strings.Cut(req.Reply.Text(), "; it differs in: "); !slices.Contains(allowed, said) {
 		return model.Violated("D4 difference", "%s is answered %s, expected %v: %s", req, req.Reply, allowed, r.Append)
 	}
 	return nil
-}
-
-// A bucket whose queue has a limit of a few bytes answers an append with BUSY only
-// while another one waits there (rule D7). One that is answered or visible has left the
-// queue.
-
-// settleMax is how long an append may stay in the queue after its client has given it
-// up, when nothing is paused.
-const settleMax = 2 * actor.Second
-
-// QueueWasFull says whether BUSY is right: another append may have waited in the
-// bucket's queue between call and return.
-func (w *World) QueueWasFull(req *Request) bool {
-	if w.Knobs.QueueBytes >= 1<<20 {
-		return false
-	}
-	bucket := w.Model.BucketOf(req.Append.Partition)
-	wasStalled := slices.ContainsFunc(w.Machines, func(m *Machine) bool { return m.StalledUntil > req.CallAt })
-	hasOwnAppends := len(w.Model.Buckets[bucket].Own) > 0 || w.HasGroups // the leader may append at any time
-	if wasStalled || hasOwnAppends || w.HasScenario {
-		return true
-	}
-	for i := len(w.History) - 1; i >= 0; i-- {
-		a := w.History[i]
-		if a.Conn.life != req.Conn.life && len(w.Machines) == 1 {
-			break
-		}
-		writes := a.Append != nil || a.Deletion != nil
-		if a == req || !writes || !a.concerns(w.Model, bucket) {
-			continue
-		}
-		// Another node may count an append until that node has heard of the commit.
-		if !a.overBefore(req) || len(w.Machines) > 1 && a.ReturnAt+linksMax(w.Knobs) > req.CallAt {
-			return true
-		}
-	}
-	return false
-}
-
-// overBefore says whether an append had certainly left the queue when a later one was
-// sent.
-func (req *Request) overBefore(later *Request) bool {
-	switch ap := req.Append; req.Outcome {
-	case model.Pending:
-		return false
-	case model.Unknown:
-		// An append stays in the queue until it is visible, even if its client has given up. A retry of a visible append
-		// leaves the queue when the retry is evaluated.
-		wasVisible := ap != nil && ap.Landed != nil && ap.Step < later.Call
-		return wasVisible && req.ReturnAt+settleMax < later.CallAt
-	}
-	return req.Return < later.Call
 }
 
 // A refusal for a wrong version is right if it fits some state between call and return
@@ -135,15 +85,15 @@ func (req *Request) overBefore(later *Request) bool {
 // tells.
 
 // checkWrongVersion checks WRONGVER.
-func (w *World) checkWrongVersion(req *Request) *model.Violation {
-	m, ap := w.Model, req.Append
+func (ck *appendChecker) checkWrongVersion(req *Request) *model.Violation {
+	m, ap := ck.Model, req.Append
 	if ap == nil {
 		return model.Violated("D4 expected version", "%s is answered %s, but appends nothing", req, req.Reply)
 	}
-	if v := w.checkNoRetry(req); v != nil {
+	if v := ck.checkNoRetry(req); v != nil {
 		return v
 	}
-	w.Checked("D4 expected version")
+	ck.Checked("D4 expected version")
 	records := m.Partitions[ap.Partition].Records
 	told := req.Reply.Text()
 	var seen []string
@@ -159,10 +109,10 @@ func (w *World) checkWrongVersion(req *Request) *model.Violation {
 }
 
 // checkNoRetry demands that an append which is refused for the state of its partition has no event id that had landed.
-func (w *World) checkNoRetry(req *Request) *model.Violation {
+func (ck *appendChecker) checkNoRetry(req *Request) *model.Violation {
 	ap := req.Append
 	for i := range ap.Events {
-		for _, r := range w.Model.ByID[ap.Events[i].ID] {
+		for _, r := range ck.Model.ByID[ap.Events[i].ID] {
 			if ap.Events[i].GivenID && r.Partition == ap.Partition && r.Step <= req.Call {
 				return model.Violated("D4 once", "%s is answered %s, but its event id %s landed before, at entry %d",
 					req, req.Reply, r.ID, r.Index)

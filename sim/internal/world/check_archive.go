@@ -15,15 +15,19 @@ import (
 	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
 	"sierradb/internal/recovery/archive/archivetest"
+	"sierradb/sim/internal/checker"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
 )
 
+// ArchiveChecker checks what the nodes write to the archive, and what they say of it (contract D15).
+//
 // Each object is compared with the model when a node sends it, and each change of the store is checked when it takes
 // effect. So the archive is known to be restorable after every single request, at whichever one a process dies.
+type ArchiveChecker struct {
+	*checker.Run
+	a *Archive
 
-// archiveChecks is what the checks know.
-type archiveChecks struct {
 	directories []*directory
 	histories   []uint64 // that bucket 0 has ever named
 	ticks       archiveTicks
@@ -31,9 +35,13 @@ type archiveChecks struct {
 	landedAtWork   map[nodeBucket]uint64
 	mayBeCompacted map[int]bool // by bucket: some node has begun to rewrite a segment
 	mayLookBroken  bool         // one of breakingFaults has begun
+}
 
-	beganAt   map[string]actor.Instant // by directory: when a node first sent a request for it
-	siteWrote bool                     // a second site has changed the target
+func newArchiveChecker(a *Archive) ArchiveChecker {
+	return ArchiveChecker{
+		Run: a.w.Run, a: a, histories: []uint64{0}, ticks: newArchiveTicks(a.w), landedAtWork: make(map[nodeBucket]uint64),
+		mayBeCompacted: make(map[int]bool),
+	}
 }
 
 // directory has one history of the logs.
@@ -93,28 +101,20 @@ type objectContent struct {
 	isOrigin bool
 }
 
-func newArchiveChecks(w *World) archiveChecks {
-	return archiveChecks{
-		histories: []uint64{0}, ticks: newArchiveTicks(w), landedAtWork: make(map[nodeBucket]uint64),
-		beganAt:        make(map[string]actor.Instant),
-		mayBeCompacted: make(map[int]bool),
-	}
-}
-
 // directoryOf returns the directory that has an object.
-func (a *Archive) directoryOf(name string) *directory {
+func (ck *ArchiveChecker) directoryOf(name string) *directory {
 	name = strings.SplitAfter(name, "/")[0]
-	if i := slices.IndexFunc(a.directories, func(d *directory) bool { return d.name == name }); i >= 0 {
-		return a.directories[i]
+	if i := slices.IndexFunc(ck.directories, func(d *directory) bool { return d.name == name }); i >= 0 {
+		return ck.directories[i]
 	}
 	d := &directory{name: name}
-	for b := range a.w.Knobs.Buckets {
+	for b := range ck.Knobs.Buckets {
 		d.logs = append(d.logs, &archivedLog{
 			bucket: b, frames: make(map[archive.End]*archivedFrame), starts: make(map[uint64]int64),
 			known: make(map[life]uint64), listed: make(map[life]uint64), stored: make(map[life]map[uint64]bool),
 		})
 	}
-	a.directories = append(a.directories, d)
+	ck.directories = append(ck.directories, d)
 	return d
 }
 
@@ -129,47 +129,48 @@ func (d *directory) logIn(dir string) *archivedLog {
 }
 
 // observe takes the facts of the nodes.
-func (a *Archive) observe(m *Machine, observed any) {
+func (ck *ArchiveChecker) observe(m *Machine, observed any) {
 	if f, ok := observed.(*fact.Compacted); ok {
-		a.w.Violate(a.checkWaited(m, f))
+		ck.a.w.Violate(ck.checkWaited(m, f))
 	}
 	if _, ok := observed.(*archive.Unfinished); ok {
-		m.archiveWarnings++
+		m.Checkers.archiveStop.warnings++
 	}
 	f, ok := observed.(*fact.Applied)
-	if !ok || a.w.Over() {
+	if !ok || ck.a.w.Over() {
 		return
 	}
-	e := &a.w.Model.Buckets[f.Bucket].Entries[f.Index-1]
-	a.ticks.noteVisible(m, f, e.Step)
+	e := &ck.Model.Buckets[f.Bucket].Entries[f.Index-1]
+	ck.ticks.noteVisible(m, f, e.Step)
 	if len(e.Records) > 0 && e.Append == nil && deletion.IsRecord(&e.Records[0].Event) {
 		if d := deletion.Decode(&e.Records[0].Event); d.Kind == deletion.History {
-			a.histories = append(a.histories, d.Archival.History)
+			ck.histories = append(ck.histories, d.Archival.History)
 		}
 	}
 }
 
 // actorStepped looks at what the actors of a node tell each other.
-func (a *Archive) actorStepped(m *Machine, id actor.ID, ev *actor.Event) {
-	a.ticks.noteStep(m, id, ev)
-	a.noteWork(m, id, ev)
+func (ck *ArchiveChecker) actorStepped(m *Machine, id actor.ID, ev *actor.Event) {
+	a := ck.a
+	ck.ticks.noteStep(m, id, ev)
+	ck.noteWork(m, id, ev)
 	if state, ok := ev.Body.(*status.ArchiveState); ok {
 		m.archiveState = state
 		if state.Err != "" {
-			m.archiveFailedAt = a.w.Sched.Now()
+			m.Checkers.archiveStop.failedAt = ck.Sched.Now()
 		}
-		a.w.Violate(a.checkProofs(state))
-		a.w.Violate(a.checkCondition(m, state))
-		a.w.Violate(a.checkNotFenced(m, state))
-		a.w.Violate(a.checkAlarm(m, state))
+		a.w.Violate(ck.checkProofs(state))
+		a.w.Violate(a.Restores.checkCondition(m, state))
+		a.w.Violate(a.SecondSites.checkNotFenced(m, state))
+		a.w.Violate(a.SecondSites.checkAlarm(m, state))
 	}
 }
 
 // checkOwn checks that a node changes only a directory of its cluster, and of a history that the log has named.
-func (a *Archive) checkOwn(m *Machine, name string) *model.Violation {
-	a.w.Checked("D15 own directory")
+func (ck *ArchiveChecker) checkOwn(m *Machine, name string) *model.Violation {
+	ck.Checked("D15 own directory")
 	cluster := m.Node.Store().Cluster()
-	if slices.ContainsFunc(a.histories, func(h uint64) bool {
+	if slices.ContainsFunc(ck.histories, func(h uint64) bool {
 		dir := archive.Directory(cluster, h)
 		return strings.HasPrefix(name, dir) || isLeaseOf(dir, name) || strings.HasPrefix(name, archive.ClaimName(dir))
 	}) {
@@ -179,15 +180,15 @@ func (a *Archive) checkOwn(m *Machine, name string) *model.Violation {
 }
 
 // checkPut checks an object that a node is about to send, and notes what it has.
-func (a *Archive) checkPut(m *Machine, name string, o *object) *model.Violation {
-	if v := a.checkOwn(m, name); v != nil || isOfFence(name) {
+func (ck *ArchiveChecker) checkPut(m *Machine, name string, o *object) *model.Violation {
+	if v := ck.checkOwn(m, name); v != nil || isOfFence(name) {
 		return v
 	}
-	o.dir = a.directoryOf(name)
+	o.dir = ck.directoryOf(name)
 	dir, base := path.Split(name)
 	o.log = o.dir.logIn(dir)
 	if p, ok := archive.ParsePiece(base); ok && o.log != nil {
-		return cmp.Or(a.checkOriginFirst(m, o.dir), a.checkPiece(m, p, o))
+		return cmp.Or(ck.a.SecondSites.checkOriginFirst(m, o.dir), ck.checkPiece(m, p, o))
 	}
 	if isOriginOrBeat(name) {
 		o.isOrigin = base == archive.OriginName
@@ -202,13 +203,13 @@ func (a *Archive) checkPut(m *Machine, name string, o *object) *model.Violation 
 	if err != nil {
 		return model.Violated("D15 shipped", "node %d stores %s, which is no piece and no point: %v", m.Index, name, err)
 	}
-	return a.checkPoint(m, o.dir, o.point)
+	return ck.checkPoint(m, o.dir, o.point)
 }
 
 // checkPiece checks that a piece has committed entries, with no tombstone that it should not have.
-func (a *Archive) checkPiece(m *Machine, p archive.Piece, o *object) (v *model.Violation) {
-	w, l := a.w, o.log
-	w.Checked("D15 shipped")
+func (ck *ArchiveChecker) checkPiece(m *Machine, p archive.Piece, o *object) (v *model.Violation) {
+	l := o.log
+	ck.Checked("D15 shipped")
 	content, err := archive.DecodePiece(p, segment.Seed(m.Disk.Salt, event.BucketID(l.bucket), p.Segment), o.data)
 	if err == nil {
 		if p.Offset == 0 {
@@ -218,7 +219,7 @@ func (a *Archive) checkPiece(m *Machine, p archive.Piece, o *object) (v *model.V
 		err = content.Walk(func(off int64, f *segment.Frame) error {
 			if v == nil {
 				mark := deletion.MarkOf(event.Place{Segment: p.Segment, Offset: l.starts[p.Segment] + p.Offset + off})
-				v = a.checkFrame(o, f, mark, isRewritten)
+				v = ck.checkFrame(o, f, mark, isRewritten)
 			}
 			return nil
 		})
@@ -234,13 +235,15 @@ func (a *Archive) checkPiece(m *Machine, p archive.Piece, o *object) (v *model.V
 }
 
 // checkFrame checks the next frame of a piece. isRewritten says that its node knows another piece with that frame.
-func (a *Archive) checkFrame(o *object, f *segment.Frame, mark deletion.Mark, isRewritten bool) *model.Violation {
+func (ck *ArchiveChecker) checkFrame(
+	o *object, f *segment.Frame, mark deletion.Mark, isRewritten bool,
+) *model.Violation {
 	l, index := o.log, f.Entry.Index
-	entries := a.w.Model.Buckets[l.bucket].Entries
+	entries := ck.Model.Buckets[l.bucket].Entries
 	if index > uint64(len(entries)) || entries[index-1].Term != f.Entry.Term ||
-		!a.w.Model.IsEntry(&entries[index-1], index, f.Entry.Data) {
+		!ck.Model.IsEntry(&entries[index-1], index, f.Entry.Data) {
 		return model.Violated("D15 shipped", "entry %d of term %d is not committed: %s", index, f.Entry.Term,
-			a.w.Model.Describe(index, f.Entry.Data))
+			ck.Model.Describe(index, f.Entry.Data))
 	}
 	e, end := &entries[index-1], archive.End{Index: index, CRC: f.CRC}
 	frame := l.frames[end]
@@ -278,8 +281,8 @@ func (a *Archive) checkFrame(o *object, f *segment.Frame, mark deletion.Mark, is
 			continue
 		}
 		needs = max(needs, by.Entry)
-		if (isRewritten || isNew && a.shipsAllContent(l)) && fate > frame.fates[i] {
-			if v := a.checkPurged(l, r, by); v != nil {
+		if (isRewritten || isNew && ck.shipsAllContent(l)) && fate > frame.fates[i] {
+			if v := ck.checkPurged(l, r, by); v != nil {
 				return v
 			}
 		}
@@ -291,23 +294,24 @@ func (a *Archive) checkFrame(o *object, f *segment.Frame, mark deletion.Mark, is
 
 // checkPurged checks that the archive may give up the content of an event. It keeps that for an undo, unless a leader
 // has compacted the event before it shipped it.
-func (a *Archive) checkPurged(l *archivedLog, r *model.Record, by model.Deleter) *model.Violation {
-	w := a.w
-	w.Checked("D15 undo")
-	b := w.Model.Buckets[l.bucket]
+func (ck *ArchiveChecker) checkPurged(l *archivedLog, r *model.Record, by model.Deleter) *model.Violation {
+	w := ck.a.w
+	ck.Checked("D15 undo")
+	b := ck.Model.Buckets[l.bucket]
 	record := b.Entries[by.Entry-1].Records[0]
-	now := w.LatestTime()
-	if w.mayVoteAlone() && w.Plan.Has(plan.WrongClock) { // nobody contradicts the clock with which a single voter starts
-		now = max(now, w.Model.LatestWall())
+	now := w.Time.LatestTime()
+	// Nobody contradicts the clock with which a single voter starts.
+	if w.ClockOperator.mayVoteAlone() && ck.Plan.Has(plan.WrongClock) {
+		now = max(now, ck.Model.LatestWall())
 	}
 	age := now - min(record.Commit, record.Stored)
 	switch {
 	case r.Append == nil && r.Subject == nil:
 		return model.Violated("D15 undo", "it gives up %s, which a restore to an earlier moment needs", r)
-	case a.isErasurePurged(l, r):
+	case ck.isErasurePurged(l, r):
 	case by.Entry > l.saved:
 		return model.Violated("D15 undo", "it gives up %s, and no point has entry %d, which deletes that", r, by.Entry)
-	case age < int64(w.Knobs.ArchiveUndo/actor.Millisecond) && by.Entry > b.Purged():
+	case age < int64(ck.Knobs.ArchiveUndo/actor.Millisecond) && by.Entry > b.Purged():
 		return model.Violated("D15 undo", "it gives up %s, which entry %d has deleted only %d ms ago", r, by.Entry, age)
 	}
 	return nil
@@ -315,7 +319,7 @@ func (a *Archive) checkPurged(l *archivedLog, r *model.Record, by model.Deleter)
 
 // noteStored notes that a node is told that its Put has succeeded. It knows that piece then, and the earlier ones
 // unless a listing has found a gap before it.
-func (a *Archive) noteStored(m *Machine, o *object) {
+func (ck *ArchiveChecker) noteStored(m *Machine, o *object) {
 	if len(o.frames) == 0 {
 		return
 	}
@@ -332,11 +336,11 @@ func (a *Archive) noteStored(m *Machine, o *object) {
 }
 
 // noteListed notes a listing, in ascending order. A node may forget the pieces that it lacks.
-func (a *Archive) noteListed(m *Machine, dir string, names []string) {
+func (ck *ArchiveChecker) noteListed(m *Machine, dir string, names []string) {
 	if m == nil || !strings.Contains(dir, "/log/") {
 		return
 	}
-	l, stillStored := a.directoryOf(dir).logIn(dir), make(map[uint64]bool)
+	l, stillStored := ck.directoryOf(dir).logIn(dir), make(map[uint64]bool)
 	var reached uint64
 	for _, name := range names {
 		p, ok := archive.ParsePiece(name)
@@ -353,7 +357,7 @@ func (a *Archive) noteListed(m *Machine, dir string, names []string) {
 }
 
 // noteLost notes that a fault strikes an object.
-func (a *Archive) noteLost(o *object) {
+func (ck *ArchiveChecker) noteLost(o *object) {
 	for _, f := range o.frames {
 		f.objects--
 		f.wasLost = true
@@ -368,7 +372,7 @@ func (a *Archive) noteLost(o *object) {
 }
 
 // checkLanded checks an object that has just appeared.
-func (a *Archive) checkLanded(name string, o *object) *model.Violation {
+func (ck *ArchiveChecker) checkLanded(name string, o *object) *model.Violation {
 	if isOfFence(name) {
 		return nil
 	}
@@ -387,28 +391,28 @@ func (a *Archive) checkLanded(name string, o *object) *model.Violation {
 }
 
 // checkRemoved checks that a node has deleted or replaced an object that no restore needs.
-func (a *Archive) checkRemoved(name string, o *object) *model.Violation {
-	a.w.Checked("D15 restorable")
+func (ck *ArchiveChecker) checkRemoved(name string, o *object) *model.Violation {
+	ck.Checked("D15 restorable")
 	for _, f := range o.frames {
 		f.objects--
-		if f.objects == 0 && !(f.wasLost && a.w.Excuse("object lost in the archive")) {
+		if f.objects == 0 && !(f.wasLost && ck.Excuse("object lost in the archive")) {
 			return model.Violated("D15 restorable", "a node deletes %s, and no other object has entry %d", name, f.Index)
 		}
 	}
 	if o.point == nil {
 		return nil
 	}
-	last := a.lastPoint(o.dir)
+	last := ck.lastPoint(o.dir)
 	isLast := last == nil || last.Entries < o.point.Entries
-	if isLast && !(o.dir.hasLostPoint && a.w.Excuse("object lost in the archive")) {
+	if isLast && !(o.dir.hasLostPoint && ck.Excuse("object lost in the archive")) {
 		return model.Violated("D15 restorable", "a node deletes %s, which is the last point", name)
 	}
 	return nil
 }
 
 // lastPoint returns the intact point of a directory that has the most entries, or nil.
-func (a *Archive) lastPoint(d *directory) (last *archive.Point) {
-	for _, o := range a.objects { //det:ok the highest
+func (ck *ArchiveChecker) lastPoint(d *directory) (last *archive.Point) {
+	for _, o := range ck.a.objects { //det:ok the highest
 		if p := o.point; p != nil && o.dir == d &&
 			(last == nil || cmp.Or(cmp.Compare(p.Entries, last.Entries), cmp.Compare(p.Tick, last.Tick)) > 0) {
 			last = p
@@ -418,16 +422,21 @@ func (a *Archive) lastPoint(d *directory) (last *archive.Point) {
 }
 
 // isInModel says whether the log that ends with a frame is a beginning of the model's log, which a loss may have cut.
-func (a *Archive) isInModel(l *archivedLog, f *archivedFrame) bool {
-	entries := a.w.Model.Buckets[l.bucket].Entries
+func (ck *ArchiveChecker) isInModel(l *archivedLog, f *archivedFrame) bool {
+	entries := ck.Model.Buckets[l.bucket].Entries
 	for ; f != nil; f = f.prev {
 		if f.Index > uint64(len(entries)) || entries[f.Index-1].Term != f.term {
 			return false
 		}
 		// A recovery may show an entry to the model for the first time when it has tombstones.
-		if e := &entries[f.Index-1]; !bytes.Equal(e.Data, f.data) && !a.w.Model.IsEntry(e, f.Index, f.data) {
+		if e := &entries[f.Index-1]; !bytes.Equal(e.Data, f.data) && !ck.Model.IsEntry(e, f.Index, f.data) {
 			return false
 		}
 	}
 	return true
+}
+
+// hasSaved says whether any point has had an entry of a bucket.
+func (ck *ArchiveChecker) hasSaved(bucket int, entry uint64) bool {
+	return slices.ContainsFunc(ck.directories, func(d *directory) bool { return d.logs[bucket].saved >= entry })
 }

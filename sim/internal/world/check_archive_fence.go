@@ -27,8 +27,8 @@ func saysFenced(s *status.ArchiveState) bool {
 }
 
 // checkNotFenced holds at any time, because no site ever gets the lease of a directory of the nodes.
-func (a *Archive) checkNotFenced(m *Machine, s *status.ArchiveState) *model.Violation {
-	a.w.Checked("D15 fence")
+func (ck *SecondSiteChecker) checkNotFenced(m *Machine, s *status.ArchiveState) *model.Violation {
+	ck.Checked("D15 fence")
 	if !saysFenced(s) {
 		return nil
 	}
@@ -72,17 +72,17 @@ func snapshotsOf(machines []*Machine) (servers []siteServer) {
 }
 
 // watchShipping returns a function that says whether the nodes have been shipping from now on without a break.
-func (a *Archive) watchShipping() func() bool {
-	w, began := a.w, a.w.Sched.Now()
-	leaders := len(w.Model.Buckets[0].Leaders)
-	isShipping := (w.Healed || w.Plan.Mode == "calm") && a.allSay(status.ArchiveOK)
+func (ck *SecondSiteChecker) watchShipping() func() bool {
+	w, began := ck.a.w, ck.Sched.Now()
+	leaders := len(ck.Model.Buckets[0].Leaders)
+	isShipping := (w.Healed || ck.Plan.Mode == "calm") && ck.allSay(status.ArchiveOK)
 	hasStruck := func(f storeFault) bool {
 		isHarmless := slices.Contains([]plan.FaultKind{plan.StoreLocked, plan.StoreListsLate}, f.Kind)
-		return !isHarmless && f.until+2*w.Knobs.ArchivePutLimit >= began
+		return !isHarmless && f.until+2*ck.Knobs.ArchivePutLimit >= began
 	}
 	return func() bool {
-		return isShipping && a.CanWork() && leaders == len(w.Model.Buckets[0].Leaders) &&
-			!slices.ContainsFunc(a.faults, hasStruck) && (w.Healed || !w.Plan.Has(plan.LoseObject))
+		return isShipping && ck.a.CanWork() && leaders == len(ck.Model.Buckets[0].Leaders) &&
+			!slices.ContainsFunc(ck.a.faults, hasStruck) && (w.Healed || !ck.Plan.Has(plan.LoseObject))
 	}
 }
 
@@ -92,7 +92,7 @@ func (s *site) mayChange(name string) bool {
 	a := s.a
 	a.w.Checked("D15 fence")
 	concerns := func(d *directory) bool { return strings.HasPrefix(name, d.name) || isLeaseOf(d.name, name) }
-	isOfNodes := slices.ContainsFunc(a.directories, concerns)
+	isOfNodes := slices.ContainsFunc(a.Checker.directories, concerns)
 	switch {
 	case s.hasEnded:
 	case isOfNodes && s.wasFenced:
@@ -109,14 +109,16 @@ func (s *site) mayChange(name string) bool {
 func (s *site) outlastFence() bool {
 	a, w := s.a, s.a.w
 	await := func(holds func() bool, otherwise string) bool {
-		return a.demandWithin(CatchUpMax, func() bool { return s.hasEnded || holds() }, s, otherwise) && !s.hasEnded
+		return a.SecondSites.demandWithin(CatchUpMax, func() bool { return s.hasEnded || holds() }, s, otherwise) &&
+			!s.hasEnded
 	}
 	if !await(func() bool { return s.wasFenced }, "the copy is not fenced") {
 		return false
 	}
 	w.Pass(actor.Second + a.upTo(6*actor.Second))
-	if s.nodesHaveShipped() && !a.allSay(status.ArchiveOK) {
-		w.Violate(model.Violated("D15 fence", "beside a fenced copy, the nodes say %+v", w.Members[0].archiveState))
+	if s.nodesHaveShipped() && !a.SecondSites.allSay(status.ArchiveOK) {
+		w.Violate(model.Violated("D15 fence", "beside a fenced copy, the nodes say %+v",
+			w.Members[0].archiveState))
 	}
 	a.inject(&plan.Fault{Kind: plan.StoreFull, For: ForGood})
 	defer a.Heal()

@@ -33,14 +33,14 @@ type claim struct {
 }
 
 // checkProofs checks what a node is told about the deletions that have reached the archive.
-func (a *Archive) checkProofs(state *status.ArchiveState) *model.Violation {
+func (ck *ArchiveChecker) checkProofs(state *status.ArchiveState) *model.Violation {
 	for b, proof := range state.Proofs {
 		for kind, mark := range [claimKinds]uint64{ofAllDeletions: proof.Clean, ofErasures: proof.Erased} {
 			if mark == 0 {
 				continue
 			}
-			l := a.directoryOf(state.Directory + "/").logs[b]
-			if v := a.checkMark(l, claimKind(kind), deletion.Mark(mark)); v != nil {
+			l := ck.directoryOf(state.Directory + "/").logs[b]
+			if v := ck.checkMark(l, claimKind(kind), deletion.Mark(mark)); v != nil {
 				return v
 			}
 		}
@@ -48,7 +48,7 @@ func (a *Archive) checkProofs(state *status.ArchiveState) *model.Violation {
 	return nil
 }
 
-func (a *Archive) checkMark(l *archivedLog, kind claimKind, mark deletion.Mark) *model.Violation {
+func (ck *ArchiveChecker) checkMark(l *archivedLog, kind claimKind, mark deletion.Mark) *model.Violation {
 	if mark <= l.claims[kind].mark {
 		return nil
 	}
@@ -59,14 +59,14 @@ func (a *Archive) checkMark(l *archivedLog, kind claimKind, mark deletion.Mark) 
 			last = f
 		}
 	}
-	if last == nil || !a.isInModel(l, last) {
+	if last == nil || !ck.isInModel(l, last) {
 		return nil
 	}
 	if last.Index > l.saved {
 		return model.Violated("D15 erased", "a node is told that the archive is done with the %s up to entry %d of "+
 			"bucket %d, which no point has", kind, last.Index, l.bucket)
 	}
-	return a.checkProved(l, kind, model.Deleter{Entry: last.Index, Step: last.step})
+	return ck.checkProved(l, kind, model.Deleter{Entry: last.Index, Step: last.step})
 }
 
 // CheckDone checks what a reply to EDELETED says about the archive.
@@ -74,32 +74,36 @@ func (a *Archive) CheckDone(req *Request) *model.Violation {
 	if a == nil {
 		return nil
 	}
-	if v := a.checkReplied(req, ofAllDeletions, "backup"); v != nil || !req.Deletion.PurgesErased {
+	return a.Checker.checkDone(req)
+}
+
+func (ck *ArchiveChecker) checkDone(req *Request) *model.Violation {
+	if v := ck.checkReplied(req, ofAllDeletions, "backup"); v != nil || !req.Deletion.PurgesErased {
 		return v
 	}
-	return a.checkReplied(req, ofErasures, "erased")
+	return ck.checkReplied(req, ofErasures, "erased")
 }
 
 // checkReplied checks the two fields of a reply whose names begin with a word.
-func (a *Archive) checkReplied(req *Request, kind claimKind, word string) *model.Violation {
+func (ck *ArchiveChecker) checkReplied(req *Request, kind claimKind, word string) *model.Violation {
 	isDone := FieldBool(&req.Reply, word+"_done")
 	if isDone != (FieldText(&req.Reply, word+"_reason") == "") {
 		return model.Violated("replies", "%s is answered %s, expected a reason exactly if the archive is not done", req,
 			&req.Reply)
 	}
-	if !isDone || a.w.Model.SkipsAfterLoss() {
+	if !isDone || ck.Model.SkipsAfterLoss() {
 		return nil
 	}
-	a.w.Counters.Add(kind.String()+" proved in the archive", 1)
+	ck.Counters.Add(kind.String()+" proved in the archive", 1)
 	for b, entry := range req.Deletion.UpTo {
 		if entry == 0 {
 			continue
 		}
-		upTo := model.Deleter{Entry: entry, Step: a.w.Model.Buckets[b].Entries[entry-1].Step}
+		upTo := model.Deleter{Entry: entry, Step: ck.Model.Buckets[b].Entries[entry-1].Step}
 		var saved uint64
-		for _, d := range a.directories {
+		for _, d := range ck.directories {
 			saved = max(saved, d.logs[b].saved)
-			if v := a.checkProved(d.logs[b], kind, upTo); v != nil {
+			if v := ck.checkProved(d.logs[b], kind, upTo); v != nil {
 				return v
 			}
 		}
@@ -112,17 +116,17 @@ func (a *Archive) checkReplied(req *Request, kind claimKind, word string) *model
 }
 
 // checkProved checks the claim that no object of a log has or will get what was deleted up to an entry.
-func (a *Archive) checkProved(l *archivedLog, kind claimKind, upTo model.Deleter) *model.Violation {
-	a.w.Checked("D15 erased")
+func (ck *ArchiveChecker) checkProved(l *archivedLog, kind claimKind, upTo model.Deleter) *model.Violation {
+	ck.Checked("D15 erased")
 	if upTo.Entry <= l.claims[kind].proved.Entry {
 		return nil
 	}
 	l.claims[kind].proved = upTo
-	if !a.w.Knobs.Deletes() {
+	if !ck.Knobs.Deletes() {
 		return nil
 	}
-	for _, name := range a.names() {
-		if o := a.objects[name]; o.log == l {
+	for _, name := range ck.a.names() {
+		if o := ck.a.objects[name]; o.log == l {
 			if v := checkClean(name, o); v != nil {
 				return v
 			}

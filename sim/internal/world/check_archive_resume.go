@@ -30,7 +30,7 @@ type tightDisk struct{ vfs.FS }
 
 func (tightDisk) Free(string) (uint64, error) { return 0, nil }
 
-func (a *Archive) runRestore(r restoreRun, disk vfs.FS) (kept uint64, _ error) {
+func (ck *ArchiveRestoreChecker) runRestore(r restoreRun, disk vfs.FS) (kept uint64, _ error) {
 	p, err := backup.NewPlan([]backup.Source{{Name: "archive", FS: r.from}}, backup.PlanOptions{Compact: r.compacts})
 	if err != nil {
 		return 0, err
@@ -38,7 +38,7 @@ func (a *Archive) runRestore(r restoreRun, disk vfs.FS) (kept uint64, _ error) {
 	if r.isTight {
 		disk = tightDisk{disk}
 	}
-	made, _, err := p.Restore(disk, a.rand, nil)
+	made, _, err := p.Restore(disk, ck.a.rand, nil)
 	for _, b := range made {
 		kept += uint64(b.Kept)
 	}
@@ -47,20 +47,21 @@ func (a *Archive) runRestore(r restoreRun, disk vfs.FS) (kept uint64, _ error) {
 
 // checkResumed interrupts a restore, which may have had an earlier point, other pieces or other options, and resumes
 // it. whole is the directory at its last point.
-func (a *Archive) checkResumed(d *directory, whole *archivefs.FS) *model.Violation {
+func (ck *ArchiveRestoreChecker) checkResumed(d *directory, whole *archivefs.FS) *model.Violation {
+	a := ck.a
 	second := restoreRun{from: whole, compacts: a.rand.Chance(1, 2), isTight: a.rand.Chance(1, 4)}
 	first := second
 	first.compacts = second.compacts != a.rand.Chance(1, 4)
 	switch a.rand.Uint64() % 3 {
 	case 0:
-		first.from = a.atEarlierPoint(d, whole)
+		first.from = ck.atEarlierPoint(d, whole)
 	case 1:
-		first.from = a.inPastState(d, whole)
+		first.from = ck.inPastState(d, whole)
 	}
-	a.w.Checked("D15 restorable")
-	disk, err := a.interrupt(first)
+	ck.Checked("D15 restorable")
+	disk, err := ck.interrupt(first)
 	if err == nil {
-		err = a.resume(first, second, disk)
+		err = ck.resume(first, second, disk)
 	}
 	if err != nil {
 		return model.Violated("D15 restorable", "a restore of the point %s (compact: %t) is resumed with %s (compact: "+
@@ -71,9 +72,9 @@ func (a *Archive) checkResumed(d *directory, whole *archivefs.FS) *model.Violati
 
 // atEarlierPoint opens a directory without some of its last points. Only the last point is sure to have its pieces, so
 // it may return whole.
-func (a *Archive) atEarlierPoint(d *directory, whole *archivefs.FS) *archivefs.FS {
-	store := a.snapshot(d)
-	for _, p := range whole.Points[1+a.rand.Uint64()%uint64(len(whole.Points)):] {
+func (ck *ArchiveRestoreChecker) atEarlierPoint(d *directory, whole *archivefs.FS) *archivefs.FS {
+	store := ck.a.snapshot(d)
+	for _, p := range whole.Points[1+ck.a.rand.Uint64()%uint64(len(whole.Points)):] {
 		_ = store.Delete(archive.PointDirectory(d.name) + p.String()) // it never fails
 	}
 	return d.openOr(store, whole)
@@ -86,24 +87,24 @@ type pastStates struct {
 }
 
 // keepPastState is called before an object is deleted.
-func (a *Archive) keepPastState(name string, d *directory) {
+func (ck *ArchiveRestoreChecker) keepPastState(name string, d *directory) {
 	if d == nil || !strings.Contains(name, "/log/") {
 		return
 	}
 	d.past.deletions++
 	if d.past.deletions == 1<<len(d.past.stores) {
-		d.past.stores = append(d.past.stores, a.snapshot(d))
+		d.past.stores = append(d.past.stores, ck.a.snapshot(d))
 	}
 }
 
 // inPastState opens a directory as it was before some joins and purges. It may return whole.
-func (a *Archive) inPastState(d *directory, whole *archivefs.FS) *archivefs.FS {
+func (ck *ArchiveRestoreChecker) inPastState(d *directory, whole *archivefs.FS) *archivefs.FS {
 	if len(d.past.stores) == 0 {
 		return whole
 	}
-	store := d.past.stores[a.rand.Uint64()%uint64(len(d.past.stores))]
+	store := d.past.stores[ck.a.rand.Uint64()%uint64(len(d.past.stores))]
 	// A piece that was shipped again under its name may have more tombstones than that name promises.
-	for name, o := range a.objects { //det:ok the store has no order
+	for name, o := range ck.a.objects { //det:ok the store has no order
 		if data, err := store.Get(name); err == nil && !bytes.Equal(data, o.data) {
 			_ = store.Put(name, o.data) // it never fails
 		}
@@ -124,14 +125,15 @@ func (d *directory) openOr(store archive.Store, whole *archivefs.FS) *archivefs.
 }
 
 // interrupt returns a disk on which a run was killed, or has lost power, at any operation before it was complete.
-func (a *Archive) interrupt(r restoreRun) (*vfs.Mem, error) {
+func (ck *ArchiveRestoreChecker) interrupt(r restoreRun) (*vfs.Mem, error) {
+	a := ck.a
 	var count vfs.Counter
-	if _, err := a.runRestore(r, vfs.Inject(vfs.NewMem(vfs.MemOptions{}), &count)); err != nil {
+	if _, err := ck.runRestore(r, vfs.Inject(vfs.NewMem(vfs.MemOptions{}), &count)); err != nil {
 		return nil, err
 	}
 	disk := vfs.NewMem(vfs.MemOptions{})
 	op := 1 + int(a.rand.Uint64()%uint64(count.Ops-1)) // the last one syncs the complete store
-	_, err := a.runRestore(r, vfs.Inject(disk, vfs.On().From(op, vfs.Verdict{Err: vfs.ErrIO})))
+	_, err := ck.runRestore(r, vfs.Inject(disk, vfs.On().From(op, vfs.Verdict{Err: vfs.ErrIO})))
 	if err == nil {
 		return nil, fmt.Errorf("the first run succeeds without its operations from %d on", op)
 	}
@@ -142,13 +144,13 @@ func (a *Archive) interrupt(r restoreRun) (*vfs.Mem, error) {
 	return disk, nil
 }
 
-func (a *Archive) resume(first, second restoreRun, disk *vfs.Mem) error {
-	kept, err := a.runRestore(second, disk)
+func (ck *ArchiveRestoreChecker) resume(first, second restoreRun, disk *vfs.Mem) error {
+	kept, err := ck.runRestore(second, disk)
 	if err != nil {
 		return err
 	}
-	a.w.Counters.Add("segments that a resumed restore has kept", kept)
-	disk.PowerCut(a.rand, vfs.CutLosesAll)
+	ck.Counters.Add("segments that a resumed restore has kept", kept)
+	disk.PowerCut(ck.a.rand, vfs.CutLosesAll)
 	logs, err := openRestored(disk)
 	if err != nil {
 		return err

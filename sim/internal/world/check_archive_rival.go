@@ -8,12 +8,23 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/status"
 	"sierradb/internal/recovery/archive"
+	"sierradb/sim/internal/checker"
 	"sierradb/sim/internal/model"
 	"sierradb/vfs"
 )
 
+// SecondSiteChecker starts other servers on the same archive, and checks what they and the nodes may write
+// (contract D15).
+//
 // Two running servers of one store both report a rival, and a server that runs alone does not. The bounds are those of
 // the manual, with archiveCheckEvery in place of a minute.
+type SecondSiteChecker struct {
+	*checker.Run
+	a *Archive
+
+	beganAt   map[string]actor.Instant // by directory: when a node first sent a request for it
+	siteWrote bool                     // a second site has changed the target
+}
 
 // activity is what the checks know of the life of a directory.
 type activity struct {
@@ -23,10 +34,10 @@ type activity struct {
 }
 
 // noteRequest notes that a node names an object or a directory.
-func (a *Archive) noteRequest(m *Machine, name string) {
+func (ck *SecondSiteChecker) noteRequest(m *Machine, name string) {
 	dir := strings.SplitAfter(name, "/")[0]
-	if _, isBegun := a.beganAt[dir]; m != nil && !isBegun {
-		a.beganAt[dir] = a.w.Sched.Now()
+	if _, isBegun := ck.beganAt[dir]; m != nil && !isBegun {
+		ck.beganAt[dir] = ck.Sched.Now()
 	}
 }
 
@@ -38,7 +49,8 @@ func (d *directory) noteWritten(o *object) {
 
 // isSurveying says whether a request is one of those with which even an idle node watches for rivals.
 func isSurveying(m *Machine, name string) bool {
-	isElsewhere := m != nil && m.archiveState != nil && !strings.HasPrefix(name, m.archiveState.Directory)
+	isElsewhere := m != nil && m.archiveState != nil &&
+		!strings.HasPrefix(name, m.archiveState.Directory)
 	return isElsewhere || isOriginOrBeat(name)
 }
 
@@ -47,8 +59,8 @@ func isOriginOrBeat(name string) bool {
 }
 
 // checkOriginFirst checks that a directory gets its origin before any piece.
-func (a *Archive) checkOriginFirst(m *Machine, d *directory) *model.Violation {
-	a.w.Checked("D15 rival")
+func (ck *SecondSiteChecker) checkOriginFirst(m *Machine, d *directory) *model.Violation {
+	ck.Checked("D15 rival")
 	if d.hasOrigin {
 		return nil
 	}
@@ -57,18 +69,19 @@ func (a *Archive) checkOriginFirst(m *Machine, d *directory) *model.Violation {
 
 // checkAlarm checks that a node speaks of a rival or of a side only if another directory was written after its own
 // began, as by the late request of an earlier server.
-func (a *Archive) checkAlarm(m *Machine, s *status.ArchiveState) *model.Violation {
-	a.w.Checked("D15 rival")
+func (ck *SecondSiteChecker) checkAlarm(m *Machine, s *status.ArchiveState) *model.Violation {
+	ck.Checked("D15 rival")
 	isRival := s.Condition == status.ArchiveRival
 	if isRival && s.Err == "" {
 		return model.Violated("D15 rival", "node %d says that the archive has a rival, and names no error", m.Index)
 	}
-	if a.siteWrote || !isRival && s.Warnings[status.ArchiveSide] == "" {
+	if ck.siteWrote || !isRival && s.Warnings[status.ArchiveSide] == "" {
 		return nil
 	}
-	own := a.directoryOf(s.Directory + "/")
-	isLater := func(d *directory) bool { return d != own && d.writtenAt >= a.beganAt[own.name] }
-	if slices.ContainsFunc(a.directories, isLater) || own.hasLostOrigin && a.w.Excuse("object lost in the archive") {
+	own := ck.a.Checker.directoryOf(s.Directory + "/")
+	isLater := func(d *directory) bool { return d != own && d.writtenAt >= ck.beganAt[own.name] }
+	if slices.ContainsFunc(ck.a.Checker.directories, isLater) ||
+		own.hasLostOrigin && ck.Excuse("object lost in the archive") {
 		return nil
 	}
 	return model.Violated("D15 rival", "no other directory was written since %s began, and node %d says %+v",
@@ -78,12 +91,13 @@ func (a *Archive) checkAlarm(m *Machine, s *status.ArchiveState) *model.Violatio
 // RunSecondSite starts another server of the store beside healthy nodes, and switches it off again. meanwhile runs
 // while both report a rival. Afterwards the target has objects that the model does not know, so no other check of the
 // archive may follow.
-func (a *Archive) RunSecondSite(meanwhile func()) {
+func (ck *SecondSiteChecker) RunSecondSite(meanwhile func()) {
+	a := ck.a
 	w := a.w
-	if !a.awaitRest() {
+	if !ck.awaitRest() {
 		return
 	}
-	kind, servers := a.siteServers()
+	kind, servers := ck.siteServers()
 	if w.Over() || len(servers) == 0 {
 		return
 	}
@@ -98,32 +112,34 @@ func (a *Archive) RunSecondSite(meanwhile func()) {
 			s.stop()
 			return
 		}
-		w.Counters.Add("late appends at a second site", 1)
+		ck.Counters.Add("late appends at a second site", 1)
 	}
 	// A survey takes some requests for each directory, and the nodes hear of it with the next ask.
-	slack := actor.Second + w.Knobs.ArchiveInterval + actor.Instant(20*len(a.directories)+40)*w.Knobs.StoreDelayMax
+	slack := actor.Second + ck.Knobs.ArchiveInterval +
+		actor.Instant(20*len(a.Checker.directories)+40)*ck.Knobs.StoreDelayMax
 	within := 3*archiveCheckEvery + slack
 	if kind == siteTwin { // the nodes first have to find its pieces, and to begin another directory
 		within = 2*within + archive.SilenceMax
 	}
-	areRivals := func() bool { return s.state.Condition == status.ArchiveRival && a.allSay(status.ArchiveRival) }
-	if a.demandWithin(within, areRivals, s, "not all report a rival") {
+	areRivals := func() bool { return s.state.Condition == status.ArchiveRival && ck.allSay(status.ArchiveRival) }
+	if ck.demandWithin(within, areRivals, s, "not all report a rival") {
 		meanwhile()
-		for end := w.Sched.Now() + 7*archiveCheckEvery; w.Sched.Now() < end && !w.Over(); { // both are idle
+		for end := ck.Sched.Now() + 7*archiveCheckEvery; ck.Sched.Now() < end && !w.Over(); { // both are idle
 			w.Pass(archiveCheckEvery / 2)
-			a.demandWithin(slack, areRivals, s, "not all go on to report a rival")
+			ck.demandWithin(slack, areRivals, s, "not all go on to report a rival")
 		}
 	}
 	s.stop()
 	isSide := func() bool {
-		return a.allSay(status.ArchiveOK) && w.Members[0].archiveState.Warnings[status.ArchiveSide] != ""
+		return ck.allSay(status.ArchiveOK) && w.Members[0].archiveState.Warnings[status.ArchiveSide] != ""
 	}
 	// Each survey may come a little late.
-	a.demandWithin(7*archiveCheckEvery+2*slack, isSide, s, "the nodes are not ok with the warning side")
+	ck.demandWithin(7*archiveCheckEvery+2*slack, isSide, s, "the nodes are not ok with the warning side")
 }
 
 // siteServers returns the servers of a second site, or none if the run is over.
-func (a *Archive) siteServers() (siteKind, []siteServer) {
+func (ck *SecondSiteChecker) siteServers() (siteKind, []siteServer) {
+	a := ck.a
 	w, d := a.w, a.current()
 	kind := Choose(a.rand, siteRestored, siteBackup, siteSnapshot, siteSnapshot, siteTwin)
 	if kind != siteRestored && slices.ContainsFunc(w.Machines, (*Machine).SkipsCopy) {
@@ -140,11 +156,11 @@ func (a *Archive) siteServers() (siteKind, []siteServer) {
 	}
 	if kind != siteRestored && len(w.Machines) == 1 && !w.IsSpread() && !w.HasGroups {
 		if kind == siteTwin {
-			return kind, alone(a.copyStopped(w.Machines[0]))
+			return kind, alone(ck.copyStopped(w.Machines[0]))
 		}
 		return kind, alone(w.Machines[0].Disk.Clone())
 	}
-	_, disk, err := a.copyToDisk(a.snapshot(d), d, false)
+	_, disk, err := a.Restores.copyToDisk(a.snapshot(d), d, false)
 	if err != nil {
 		w.Violate(model.Violated("D15 restorable", "%s can't be restored: %v", d.name, err))
 	}
@@ -152,43 +168,45 @@ func (a *Archive) siteServers() (siteKind, []siteServer) {
 }
 
 // copyStopped restarts a single server, and returns the disk on which it has started, or nil if the run is over.
-func (a *Archive) copyStopped(m *Machine) *vfs.Mem {
+func (ck *SecondSiteChecker) copyStopped(m *Machine) *vfs.Mem {
 	m.Kill("to copy its directory")
 	disk := m.Disk.Clone()
 	m.Boot()
-	if !a.w.AwaitStart() || !a.awaitRest() {
+	if !ck.a.w.AwaitStart() || !ck.awaitRest() {
 		return nil
 	}
 	return disk
 }
 
 // awaitRest waits until the archive is ok, and has all entries.
-func (a *Archive) awaitRest() bool {
+func (ck *SecondSiteChecker) awaitRest() bool {
+	a := ck.a
 	a.AwaitLateRequests()
-	return a.awaitCondition(status.ArchiveOK, true) && a.Await(func() string { return a.lacks(a.entries(), true) })
+	return a.Restores.awaitCondition(status.ArchiveOK, true) &&
+		a.Await(func() string { return a.lacks(a.entries(), true) })
 }
 
-func (a *Archive) allSay(condition status.ArchiveCondition) bool {
-	return !slices.ContainsFunc(a.w.Members, func(m *Machine) bool {
+func (ck *SecondSiteChecker) allSay(condition status.ArchiveCondition) bool {
+	return !slices.ContainsFunc(ck.a.w.Members, func(m *Machine) bool {
 		return m.archiveState == nil || m.archiveState.Condition != condition
 	})
 }
 
 // demandWithin waits for a condition. The limit begins again with each leader of bucket 0, which measures anew. It
 // returns false when the run is over, or the nodes can't keep an archive.
-func (a *Archive) demandWithin(limit actor.Instant, holds func() bool, s *site, otherwise string) bool {
-	w, began := a.w, a.w.Sched.Now()
-	w.Checked("D15 rival")
-	leaders := len(w.Model.Buckets[0].Leaders)
-	for a.CanWork() {
-		if n := len(w.Model.Buckets[0].Leaders); n != leaders {
-			leaders, began = n, w.Sched.Now()
+func (ck *SecondSiteChecker) demandWithin(limit actor.Instant, holds func() bool, s *site, otherwise string) bool {
+	w, began := ck.a.w, ck.Sched.Now()
+	ck.Checked("D15 rival")
+	leaders := len(ck.Model.Buckets[0].Leaders)
+	for ck.a.CanWork() {
+		if n := len(ck.Model.Buckets[0].Leaders); n != leaders {
+			leaders, began = n, ck.Sched.Now()
 		}
 		if holds() {
-			w.Peak("time until a rival is reported or over, % of its bound", uint64(w.Sched.Now()-began), uint64(limit))
+			ck.Peak("time until a rival is reported or over, % of its bound", uint64(ck.Sched.Now()-began), uint64(limit))
 			return true
 		}
-		if w.Sched.Now() > began+limit {
+		if ck.Sched.Now() > began+limit {
 			w.Violate(model.Violated("D15 rival", "after %s, %s; node %d is told %+v, and the server on %s %+v",
 				model.Seconds(limit), otherwise, w.Members[0].Index, w.Members[0].archiveState, s.kind, s.state))
 		}

@@ -22,20 +22,20 @@ import (
 type nodeBucket struct{ node, bucket int }
 
 // noteWork notes how much of a log the archive has when an indexer takes work that has to wait for it.
-func (a *Archive) noteWork(m *Machine, id actor.ID, ev *actor.Event) {
+func (ck *ArchiveChecker) noteWork(m *Machine, id actor.ID, ev *actor.Event) {
 	j, isJob := ev.Body.(*job.Job)
 	if !isJob || id.Role != actor.Indexer || j.Purpose != job.Compaction && j.Purpose != job.Packing {
 		return
 	}
-	a.mayBeCompacted[int(id.N)] = true
+	ck.mayBeCompacted[int(id.N)] = true
 	at := nodeBucket{m.Index, int(id.N)}
-	delete(a.landedAtWork, at)
-	if !m.leadsSince(at.bucket, a.w.Sched.Sent()) || m.spaceWasShort(0) {
+	delete(ck.landedAtWork, at)
+	if !m.leadsSince(at.bucket, ck.Sched.Sent()) || m.Checkers.causes.spaceWasShort(0) {
 		return
 	}
-	a.landedAtWork[at] = 0
-	for _, d := range a.directories {
-		a.landedAtWork[at] = max(a.landedAtWork[at], d.logs[at.bucket].landed)
+	ck.landedAtWork[at] = 0
+	for _, d := range ck.directories {
+		ck.landedAtWork[at] = max(ck.landedAtWork[at], d.logs[at.bucket].landed)
 	}
 }
 
@@ -58,9 +58,9 @@ func (m *Machine) leadsSince(bucket int, since actor.Instant) bool {
 }
 
 // checkWaited checks a compaction that has removed content.
-func (a *Archive) checkWaited(m *Machine, f *fact.Compacted) *model.Violation {
-	w, bucket := a.w, int(f.Bucket)
-	landed, hadToWait := a.landedAtWork[nodeBucket{m.Index, bucket}]
+func (ck *ArchiveChecker) checkWaited(m *Machine, f *fact.Compacted) *model.Violation {
+	w, bucket := ck.a.w, int(f.Bucket)
+	landed, hadToWait := ck.landedAtWork[nodeBucket{m.Index, bucket}]
 	if !hadToWait || !w.deletionsAreYoung() {
 		return nil
 	}
@@ -75,11 +75,11 @@ func (a *Archive) checkWaited(m *Machine, f *fact.Compacted) *model.Violation {
 		}
 		last = frame.Entry.Index
 	}
-	if isHurried(w.Model.Buckets[bucket], first) {
+	if isHurried(ck.Model.Buckets[bucket], first) {
 		return nil
 	}
-	w.Checked("D15 waits")
-	if last <= landed || m.skipsLog(bucket) || w.Model.SkipsAfterLoss() {
+	ck.Checked("D15 waits")
+	if last <= landed || m.skipsLog(bucket) || ck.Model.SkipsAfterLoss() {
 		return nil
 	}
 	return model.Violated("D15 waits", "node %d leads bucket %d and removes %d events from %s, which ends with entry %d; "+
@@ -88,7 +88,7 @@ func (a *Archive) checkWaited(m *Machine, f *fact.Compacted) *model.Violation {
 
 // deletionsAreYoung says whether no deletion is old enough for a compaction, by any clock of the run.
 func (w *World) deletionsAreYoung() bool {
-	return w.Sched.Now() < w.Knobs.SweepAfter/2 && w.Knobs.SweepAfter > 10*60*actor.Second && !w.clocksAreWild() &&
+	return w.Sched.Now() < w.Knobs.SweepAfter/2 && w.Knobs.SweepAfter > 10*60*actor.Second && !w.Time.clocksAreWild() &&
 		!w.Plan.Has(plan.WrongClock, plan.Suspend)
 }
 

@@ -17,40 +17,39 @@ type writeTimes struct {
 }
 
 // HasCuts says whether the backups of the machine promise a cut, which concerns all of its logs.
-func (m *Machine) HasCuts() bool {
-	w := m.World
-	return len(w.Machines) == 1 && w.Knobs.Buckets > 1 && !m.AnyFile(m.skipsLog) && !w.Model.SkipsOrder()
+func (ck *BackupChecker) HasCuts() bool {
+	w := ck.m.World
+	return len(w.Machines) == 1 && ck.Knobs.Buckets > 1 && !ck.m.AnyFile(ck.m.skipsLog) && !ck.Model.SkipsOrder()
 }
 
 // noteWrites looks at the ends of the logs while a backup does so.
-func (m *Machine) noteWrites(run *backupRun) {
-	if !m.HasCuts() || len(run.copy.Buckets) > 0 {
+func (ck *BackupChecker) noteWrites(run *backupRun) {
+	if !ck.HasCuts() || len(run.copy.Buckets) > 0 {
 		return
 	}
 	t := &run.writes
 	if t.after == nil {
-		t.after = make([][]uint64, m.World.Knobs.Buckets)
+		t.after = make([][]uint64, ck.Knobs.Buckets)
 	}
 	for b := range t.after {
-		for n := len(m.Disk.Log(b)); len(t.after[b]) < n; {
+		for n := len(ck.m.Disk.Log(b)); len(t.after[b]) < n; {
 			t.after[b] = append(t.after[b], t.looked)
 		}
 	}
-	t.looked = m.World.Sched.Steps()
+	t.looked = ck.Sched.Steps()
 }
 
 // checkBackupCut checks the logs that a complete backup restores to.
-func (m *Machine) checkBackupCut(run *backupRun, logs []restoredLog) *model.Violation {
+func (ck *BackupChecker) checkBackupCut(run *backupRun, logs []restoredLog) *model.Violation {
 	isRefused := func(b backup.Bucket) bool { return b.Err != nil }
-	if !m.HasCuts() || run.copy.Uncut && m.World.Excuse("backup outrun by compactions") ||
+	if !ck.HasCuts() || run.copy.Uncut && ck.Excuse("backup outrun by compactions") ||
 		slices.ContainsFunc(run.copy.Buckets, isRefused) {
 		return nil
 	}
-	w := m.World
-	w.Checked("D15 cut")
+	ck.Checked("D15 cut")
 	var lacking []*model.Record // the first event of each transaction of a client that the backup lacks
 	for b, log := range logs {
-		entries := w.Model.Buckets[b].Entries
+		entries := ck.Model.Buckets[b].Entries
 		for _, e := range entries[min(len(log.entries), len(entries)):] {
 			if e.Append != nil && len(e.Records) > 0 {
 				lacking = append(lacking, e.Records[0])
@@ -58,11 +57,11 @@ func (m *Machine) checkBackupCut(run *backupRun, logs []restoredLog) *model.Viol
 		}
 	}
 	if len(lacking) > 0 {
-		w.Counters.Add("backups that end before the log", 1)
+		ck.Counters.Add("backups that end before the log", 1)
 	}
 	for b, log := range logs {
 		for _, cause := range lacking {
-			if v := m.checkEffects(run, b, log, cause); v != nil {
+			if v := ck.checkEffects(run, b, log, cause); v != nil {
 				return v
 			}
 		}
@@ -71,11 +70,13 @@ func (m *Machine) checkBackupCut(run *backupRun, logs []restoredLog) *model.Viol
 }
 
 // checkEffects checks that a restored log has nothing that an event may have caused.
-func (m *Machine) checkEffects(run *backupRun, bucket int, log restoredLog, cause *model.Record) *model.Violation {
-	entries := m.World.Model.Buckets[bucket].Entries
+func (ck *BackupChecker) checkEffects(
+	run *backupRun, bucket int, log restoredLog, cause *model.Record,
+) *model.Violation {
+	entries := ck.Model.Buckets[bucket].Entries
 	isBehindClients := true // no transaction of a client follows the entry
 	for at := len(log.entries) - 1; at >= 0; at-- {
-		if at >= len(entries) || !m.isRestored(bucket, log, at) {
+		if at >= len(entries) || !ck.isRestored(bucket, log, at) {
 			isBehindClients = false // it is not committed, and may be of a client
 			continue
 		}

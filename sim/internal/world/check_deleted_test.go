@@ -37,7 +37,7 @@ func TestModel_DeletesWhatIsAsked(t *testing.T) {
 			WantBroken(t, m.Record(4, deletion.Record{Kind: deletion.Keep, Rule: *asked.Rule}), "")
 		}
 		m.World.Model.LatestWall = func() int64 { return WallStart + 100 }
-		m.World.suspends = []plan.Fault{{Arg: passed}}
+		m.World.Time.suspends = []plan.Fault{{Arg: passed}}
 		WantBroken(t, m.Record(5, r), property)
 	}
 	expire := deletion.Record{Kind: deletion.Expire, Expiry: deletion.Expiry{Prefix: "a", Through: 2}}
@@ -99,8 +99,8 @@ func TestCheck_Compacted(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		WantBroken(t, m.Conn.Machine.CheckCompacted(&Request{Conn: m.Conn, Deletion: &model.Deletion{UpTo: []uint64{4}}}),
-			property)
+		WantBroken(t, m.Conn.Machine.Checkers.Compaction.CheckCompacted(&Request{Conn: m.Conn,
+			Deletion: &model.Deletion{UpTo: []uint64{4}}}), property)
 	}
 	f(func(d *vfs.Mem, f vfs.File) []error { return []error{f.Close(), d.Remove("left"), d.SyncDir(".")} }, "")
 	f(func(_ *vfs.Mem, f vfs.File) []error { return []error{f.Close()} }, "D11 swept")

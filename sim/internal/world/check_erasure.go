@@ -12,32 +12,19 @@ import (
 // An erasure also applies to trimmed events, and no restore undoes an erasure. After erased events have been removed
 // from the archive, trims can still be undone.
 
-// checkTrimmedIsErased checks an EERASE that has found nothing. A trimmed event with that id must be erased now.
-func (w *World) checkTrimmedIsErased(req *Request) *model.Violation {
-	records := w.Model.ByID[*req.Deletion.ID]
-	existed := slices.ContainsFunc(records, func(r *model.Record) bool { return r.Step <= req.Call })
-	isErased := slices.ContainsFunc(records, func(r *model.Record) bool { return r.Erased.Happened() })
-	mayComeBack := existed && !isErased
-	if !mayComeBack || w.ExcusesHidden(req) || w.Model.SkipsAfterLoss() {
-		return nil
-	}
-	return model.Violated("D11 acknowledged", "%s is answered %s, and an undo would bring %s back", req, &req.Reply,
-		records[0])
-}
-
 // isErasurePurged says whether EDELETED with ERASED has asked for the removal of an event whose erasure a point has.
-func (a *Archive) isErasurePurged(l *archivedLog, r *model.Record) bool {
+func (ck *ArchiveChecker) isErasurePurged(l *archivedLog, r *model.Record) bool {
 	by := r.Erasure()
-	return by.Holds() && by.Entry <= min(l.saved, a.w.Model.Buckets[l.bucket].ErasuresPurged())
+	return by.Holds() && by.Entry <= min(l.saved, ck.Model.Buckets[l.bucket].ErasuresPurged())
 }
 
 // shipsAllContent says whether even the first piece with a frame must have its trimmed events: no log has lost them,
 // and neither their age nor BACKUP can have asked for their removal.
-func (a *Archive) shipsAllContent(l *archivedLog) bool {
-	w := a.w
-	logIsIntact := len(w.Machines) == 1 && !a.mayBeCompacted[l.bucket] && len(a.directories) == 1
-	undoLasts := w.Knobs.ArchiveUndo > w.Sched.Now()+600*actor.Second
-	return logIsIntact && undoLasts && w.Knobs.ErasuresOnly && w.deletionsAreYoung()
+func (ck *ArchiveChecker) shipsAllContent(l *archivedLog) bool {
+	w := ck.a.w
+	logIsIntact := len(w.Machines) == 1 && !ck.mayBeCompacted[l.bucket] && len(ck.directories) == 1
+	undoLasts := ck.Knobs.ArchiveUndo > ck.Sched.Now()+600*actor.Second
+	return logIsIntact && undoLasts && ck.Knobs.ErasuresOnly && w.deletionsAreYoung()
 }
 
 // erasingTrimsBehind returns the trims with ERASE behind the first entries of a log.

@@ -2,128 +2,131 @@ package world
 
 import (
 	"slices"
+	"strings"
 
-	"sierradb/commands"
 	"sierradb/core/actor"
-	"sierradb/sim/coverage"
+	"sierradb/core/event"
+	"sierradb/sim/internal/checker"
 	"sierradb/sim/internal/model"
+	"sierradb/sim/plan"
 )
 
-// This file checks error replies. A well-formed request may fail only if a fault explains the error (rule I15). A
+// ErrorChecker checks error replies. Its properties are "I15 errors", "S28 planned" and "D6 no false damage".
+//
+// A well-formed request may fail only if a fault explains the error (rule I15). A
 // request with NoExcuse, such as those that read everything back, is sent after the faults and has to succeed.
-
+//
 // No fault can meet a request in a calm run, whose plan has no faults, or in the second burst, which clients send after
 // all faults have ended. There only the settings can explain an error: a full queue of a few bytes, or a timeout of a
 // fraction of a second.
+type ErrorChecker struct {
+	*checker.Run
+	w *World
+}
 
-// checkError checks an error in reply to a well-formed request. An error that makes a claim about the log, such as
+// check checks an error in reply to a well-formed request. An error that makes a claim about the log, such as
 // WRONGVER, is compared with the model. Any other error needs a fault, a setting or an excuse that explains it.
-func (w *World) checkError(req *Request) *model.Violation {
-	w.Checked("I15 errors")
-	if v := w.checkNoSkip(req); v != nil {
+func (ck *ErrorChecker) check(req *Request) *model.Violation {
+	ck.Checked("I15 errors")
+	if v := ck.checkNoSkip(req); v != nil {
 		return v
 	}
-	v := w.checkCause(req)
-	if v == nil || !w.keyWasUnreadable(req) {
+	v := ck.checkCause(req)
+	if v == nil || !ck.keyWasUnreadable(req) {
 		return v
 	}
 	if req.NoExcuse {
-		w.Clients[req.Client].askAgain(req)
+		ck.w.Clients[req.Client].askAgain(req)
 	}
 	return nil
 }
 
 // checkCause looks for the cause of an error among those that concern the request's own buckets.
-func (w *World) checkCause(req *Request) *model.Violation {
+func (ck *ErrorChecker) checkCause(req *Request) *model.Violation {
+	w := ck.w
 	m := req.Conn.Machine
 	code := req.Code()
 	switch code {
 	case "WRONGKEY":
-		return w.checkElsewhere(req)
+		return w.Checkers.Keys.checkElsewhere(req)
 	case "WRONGVER":
-		return w.checkWrongVersion(req)
+		return w.Checkers.appends.checkWrongVersion(req)
 	case "IDCONFLICT":
-		return w.checkConflict(req)
+		return w.Checkers.appends.checkConflict(req)
 	case "MATCHED":
-		return w.CheckMatched(req)
+		return w.Checkers.Conditions.CheckMatched(req)
 	case "TOOLARGE":
-		if req.Append != nil && w.tooLarge(req.Append) || w.searchWasLong(req) {
+		if req.Append != nil && w.Checkers.appends.tooLarge(req.Append) || w.Checkers.Conditions.searchWasLong(req) {
 			return nil
 		}
 		return model.Violated("I15 errors", "%s is answered %s, but it fits a segment of %d bytes",
-			req, req.Reply, w.Knobs.SegmentSize)
+			req, req.Reply, ck.Knobs.SegmentSize)
 	}
 	switch {
 	case req.Unless != nil && req.isStrictRefusal():
-		return w.checkBlind(req)
+		return w.Checkers.Conditions.checkBlind(req)
 	case code == "WRONGPOS" && req.Unless != nil:
-		return w.checkWrongFrom(req)
-	case code == "UNAVAILABLE" && w.tagsHadToWait(req):
+		return w.Checkers.Conditions.checkWrongFrom(req)
+	case code == "UNAVAILABLE" && ck.tagsHadToWait(req):
 		return nil
 	case req.Pulled != nil && req.Pulled.Unknown && (code == "WRONGPOS" || code == "INVALIDARG"):
 		return nil
-	case code == "WRONGPOS" && w.positionMayBeLost(req):
+	case code == "WRONGPOS" && ck.positionMayBeLost(req):
 		return nil
-	case code == "READERR" && (req.NoExcuse || w.IsQuiet(req)) && m.excusesMovedPosition(req):
+	case code == "READERR" && (req.NoExcuse || w.IsQuiet(req)) && m.Checkers.causes.excusesMovedPosition(req):
 		return nil
 	case req.calledBack(code):
 		return nil
 	case code == "BUSY" && req.Sub != nil:
-		if w.subscriptionsWereFull(req.Sub) || req.Conn.refusedByPool {
+		if w.Checkers.subscriptions.subscriptionsWereFull(req.Sub) || req.Conn.refusedByPool {
 			return nil
 		}
-	case code == "READONLY" && req.Append != nil && w.leaderHasCorruptRange(req.Append.Partition):
+	case code == "READONLY" && req.Append != nil && ck.leaderHasCorruptRange(req.Append.Partition):
 		return nil
-	case w.holdMayFail(req) && w.Excuse("pause beside damage"):
+	case ck.holdMayFail(req) && ck.Excuse("pause beside damage"):
 		return nil
-	case w.IsQuiet(req) && w.refusalWasLost(req) && w.Excuse("refusal lost with its leader"):
+	case w.IsQuiet(req) && ck.refusalWasLost(req) && ck.Excuse("refusal lost with its leader"):
 		return nil
-	case w.Plan.Mode == "calm" && w.IsSpread() && !w.Healed:
-		return w.checkPlanned(req)
+	case ck.Plan.Mode == "calm" && w.IsSpread() && !w.Healed:
+		return ck.checkPlanned(req)
 	case !req.NoExcuse && !w.IsQuiet(req):
-		if w.FaultExplains(req, code) || w.ClusterExplains(req, code) {
-			return w.checkPulledError(req)
+		if ck.FaultExplains(req, code) || ck.ClusterExplains(req, code) {
+			return w.Checkers.Positions.checkPulledError(req)
 		}
-	case w.settingsExplain(req, code) && !req.NoExcuse:
+	case ck.settingsExplain(req, code) && !req.NoExcuse:
 		return nil
-	case w.settingsExplain(req, code) && req.Append == nil, // leaders are still handed over after the start
-		w.failsUntilRepaired(req, code):
+	case ck.settingsExplain(req, code) && req.Append == nil, // leaders are still handed over after the start
+		ck.failsUntilRepaired(req, code):
 		if req.NoExcuse {
 			w.Clients[req.Client].askAgain(req)
 		}
 		return nil
 	}
 	return model.Violated("I15 errors", "%s is answered %s, and nothing in the world explains it (failed operations %v, "+
-		"space short %v, halted %v)", req, req.Reply, m.failures, m.SpaceShort, m.IsHalted)
+		"space short %v, halted %v)", req, req.Reply, m.failures.byBucket, m.SpaceShort, m.IsHalted)
 }
 
 // positionMayBeLost says whether a fault explains why a node does not find a position that the store has given out.
 // The excuse comes last, so that it is counted only where nothing else explains the error.
-func (w *World) positionMayBeLost(req *Request) bool {
+func (ck *ErrorChecker) positionMayBeLost(req *Request) bool {
 	m := req.Conn.Machine
-	if w.Model.SkipsAfterLoss() || m.failuresExplainRead(req) {
+	if ck.Model.SkipsAfterLoss() || m.Checkers.causes.failuresExplainRead(req) {
 		return true
 	}
-	return m.wasCorrupt() && w.Excuse("position in a damaged log")
+	return m.wasCorrupt() && ck.Excuse("position in a damaged log")
 }
 
 // failsUntilRepaired says whether a request has met corruption that its node had not found before, and is repairing
 // now.
-func (w *World) failsUntilRepaired(req *Request, code string) bool {
-	return (code == "READERR" || code == "UNAVAILABLE") && len(w.Machines) > 1 && w.corruptionExplains(req) &&
-		w.Excuse("error until mended")
-}
-
-// IsQuiet says whether a request was sent to a settled cluster in a calm run or in the second burst, so that no fault
-// can have met it.
-func (w *World) IsQuiet(req *Request) bool {
-	return (req.InSecondBurst || w.Plan.Mode == "calm") && w.SettledSince(req.CallAt)
+func (ck *ErrorChecker) failsUntilRepaired(req *Request, code string) bool {
+	return (code == "READERR" || code == "UNAVAILABLE") && len(ck.w.Machines) > 1 && ck.corruptionExplains(req) &&
+		ck.Excuse("error until mended")
 }
 
 // checkPlanned checks an error in a cluster to which nothing happens but what an operator has planned (rule S28). A
 // node that is removed sends its clients away.
-func (w *World) checkPlanned(req *Request) *model.Violation {
-	if req.Conn.Machine.Off || w.refusalWasLost(req) && w.Excuse("refusal lost with its leader") {
+func (ck *ErrorChecker) checkPlanned(req *Request) *model.Violation {
+	if req.Conn.Machine.Off || ck.refusalWasLost(req) && ck.Excuse("refusal lost with its leader") {
 		return nil
 	}
 	return model.Violated("S28 planned", "%s is answered %s, though nothing has failed", req, req.Reply)
@@ -131,28 +134,28 @@ func (w *World) checkPlanned(req *Request) *model.Violation {
 
 // refusalWasLost says whether a node has lost the refusal of a former leader since an append was sent, and its bucket
 // has indeed got a new leader.
-func (w *World) refusalWasLost(req *Request) bool {
+func (ck *ErrorChecker) refusalWasLost(req *Request) bool {
 	if req.Append == nil || req.Code() != "UNAVAILABLE" ||
-		!w.markedSince("replica: refusal lost with its leader", req.CallAt) {
+		!ck.MarkedSince("replica: refusal lost with its leader", req.CallAt) {
 		return false
 	}
-	leaders := w.Model.Buckets[w.Model.Partitions[req.Append.Partition].Bucket].Leaders
+	leaders := ck.Model.Buckets[ck.Model.Partitions[req.Append.Partition].Bucket].Leaders
 	return leaders[len(leaders)-1].Since >= req.CallAt
 }
 
 // settingsExplain says whether the settings of the run explain an error. A read that needs the leader on another node
 // waits for that leader no longer than an append would.
-func (w *World) settingsExplain(req *Request, code string) bool {
-	late := w.Knobs.AppendTimeout < 10*actor.Second && req.ReturnAt-req.CallAt > w.Knobs.AppendTimeout
-	if reads := req.Append == nil || w.catchUpReads(req) > 0; reads && code == "UNAVAILABLE" {
-		return late && len(w.Machines) > 1
+func (ck *ErrorChecker) settingsExplain(req *Request, code string) bool {
+	late := ck.Knobs.AppendTimeout < 10*actor.Second && req.ReturnAt-req.CallAt > ck.Knobs.AppendTimeout
+	if reads := req.Append == nil || ck.w.Checkers.latency.catchUpReads(req) > 0; reads && code == "UNAVAILABLE" {
+		return late && len(ck.w.Machines) > 1
 	}
-	return req.Append != nil && (code == "TIMEOUT" && late || code == "BUSY" && w.QueueWasFull(req))
+	return req.Append != nil && (code == "TIMEOUT" && late || code == "BUSY" && ck.QueueWasFull(req))
 }
 
 // checkLost checks a request that got no reply. In the second burst no connection is
 // lost, except after bytes that are no request.
-func (w *World) checkLost(req *Request) *model.Violation {
+func (ck *ErrorChecker) checkLost(req *Request) *model.Violation {
 	if !req.InSecondBurst || req.Conn.notRequestSent || req.Conn.Held.Ended {
 		return nil
 	}
@@ -160,132 +163,163 @@ func (w *World) checkLost(req *Request) *model.Violation {
 }
 
 // FaultExplains says whether a fault on any machine that may have served a request explains its error code.
-func (w *World) FaultExplains(req *Request, code string) bool {
-	return slices.ContainsFunc(w.servers(req), func(m *Machine) bool { return m.faultExplains(req, code) })
+func (ck *ErrorChecker) FaultExplains(req *Request, code string) bool {
+	return slices.ContainsFunc(ck.w.servers(req), func(m *Machine) bool {
+		return m.Checkers.causes.faultExplains(req, code)
+	})
 }
 
-func (m *Machine) faultExplains(req *Request, code string) bool {
-	w := m.World
-	touched := func(flags []bool) bool {
-		for i, yes := range flags {
-			if yes && req.concerns(w.Model, i) {
-				return true
-			}
-		}
+// A bucket whose queue has a limit of a few bytes answers an append with BUSY only
+// while another one waits there (rule D7). One that is answered or visible has left the
+// queue.
+
+// settleMax is how long an append may stay in the queue after its client has given it
+// up, when nothing is paused.
+const settleMax = 2 * actor.Second
+
+// QueueWasFull says whether BUSY is right: another append may have waited in the
+// bucket's queue between call and return.
+func (ck *ErrorChecker) QueueWasFull(req *Request) bool {
+	w := ck.w
+	if ck.Knobs.QueueBytes >= 1<<20 {
 		return false
 	}
-	write := req.Append != nil
-	// A full disk and a halted bucket hold up appends. Reads go on.
-	slow := req.ReturnAt-req.CallAt > w.Knobs.AppendTimeout || m.StalledUntil > req.CallAt ||
-		write && m.spaceWasShort(req.CallAt)
-	switch code {
-	case "BUSY":
-		return write && w.QueueWasFull(req)
-	case "DISKFULL":
-		return m.spaceWasShort(req.CallAt) && (write || touched(m.CorruptBuckets))
-	case "READONLY":
-		return write && (touched(m.IsHalted) || m.CorruptRangeIn(req.Append.Partition))
-	case "TIMEOUT":
-		// Unless the bucket has halted, nobody may give up before the timeout.
-		return write && (touched(m.IsHalted) || slow && req.ReturnAt-req.CallAt >= w.Knobs.AppendTimeout)
-	case "UNAVAILABLE":
-		return touched(m.CorruptBuckets) || write && touched(m.IsHalted) || m.Stopping || m.failuresExplainRead(req) ||
-			m.badSectorExplains(req) || slow && req.ReturnAt-req.CallAt >= w.Knobs.AppendTimeout ||
-			(m.rebuildExplains(req) || m.missingTermsExplain(req)) && w.Excuse("file being rebuilt")
-	case "READERR":
-		return touched(m.CorruptBuckets) || m.failuresExplainRead(req) || m.corruptionExplains(req) ||
-			req.Code() == code && (req.Sub != nil || req.Pulled != nil) && m.logIsCorrupt(req) &&
-				w.Excuse("position in a damaged log")
-	case "DBOPFAILED":
-		return m.failuresExplainRead(req) || touched(m.CorruptBuckets)
+	bucket := ck.Model.BucketOf(req.Append.Partition)
+	wasStalled := slices.ContainsFunc(w.Machines, func(m *Machine) bool { return m.StalledUntil > req.CallAt })
+	hasOwnAppends := len(ck.Model.Buckets[bucket].Own) > 0 || w.HasGroups // the leader may append at any time
+	if wasStalled || hasOwnAppends || w.HasScenario {
+		return true
 	}
-	return false
-}
-
-// excusesMovedPosition excuses a request that reads from a position in a log that has gone on behind a misdirected
-// write. The end of the faults does not repair that.
-func (m *Machine) excusesMovedPosition(req *Request) bool {
-	for b := range m.World.Knobs.Buckets {
-		isRead := (req.Sub != nil || req.Pulled != nil) && req.concerns(m.World.Model, b)
-		if isRead && slices.Contains(m.StrayIn, b) && m.Disk.IsBeyondRepair(b) &&
-			m.World.Excuse("position in a damaged log") {
+	for i := len(w.History) - 1; i >= 0; i-- {
+		a := w.History[i]
+		if a.Conn.life != req.Conn.life && len(w.Machines) == 1 {
+			break
+		}
+		writes := a.Append != nil || a.Deletion != nil
+		if a == req || !writes || !a.concerns(ck.Model, bucket) {
+			continue
+		}
+		// Another node may count an append until that node has heard of the commit.
+		if !a.overBefore(req) || len(w.Machines) > 1 && a.ReturnAt+linksMax(ck.Knobs) > req.CallAt {
 			return true
 		}
 	}
 	return false
 }
 
-// logIsCorrupt says whether a log that a request may need is corrupt.
-func (m *Machine) logIsCorrupt(req *Request) bool {
-	for i := range m.CorruptBuckets {
-		if m.Disk.LogIsCorrupt(i) && req.concerns(m.World.Model, i) {
-			return true
-		}
+// overBefore says whether an append had certainly left the queue when a later one was
+// sent.
+func (req *Request) overBefore(later *Request) bool {
+	switch ap := req.Append; req.Outcome {
+	case model.Pending:
+		return false
+	case model.Unknown:
+		// An append stays in the queue until it is visible, even if its client has given up. A retry of a visible append
+		// leaves the queue when the retry is evaluated.
+		wasVisible := ap != nil && ap.Landed != nil && ap.Step < later.Call
+		return wasVisible && req.ReturnAt+settleMax < later.CallAt
 	}
-	return false
+	return req.Return < later.Call
 }
 
-// spaceWasShort says whether space was short at t or shortly before: a replica that waits for space checks the free
-// space only when its timer fires.
-func (m *Machine) spaceWasShort(t actor.Instant) bool {
-	return m.SpaceShort || m.spaceShortAt > 0 && max(m.spaceShortAt, m.StalledUntil)+600*actor.Millisecond > t
+// tagsHadToWait says whether an append is refused because some node may not have said that it knows tags: it has an old
+// program, or the node that decides has not met it.
+func (ck *ErrorChecker) tagsHadToWait(req *Request) bool {
+	if req.Append == nil || req.Unless == nil && !req.Append.HasTags() ||
+		!ck.MarkedSince("replica: tags have to wait", req.CallAt) {
+		return false
+	}
+	return !ck.w.SettledSince(req.CallAt - HeardWithin)
 }
 
-// A session ends its connection only for a reason that its client gave, or because the node stops (rule I15). Lost
-// connections and dead processes are not the session's doing and are not checked here.
-
-// checkEnd checks that a session may hang up after its output, or at once (abort).
-//
-// The session may hang up after QUIT, after bytes that are no request, when its client has closed its side, and when
-// the node stops. The session may abort when its output has waited for OutputTimeout. That time goes by what the
-// session knows: it learns only at its next Step that the client has read something. The session may do either when
-// other sessions have waited for its memory.
-func (w *World) checkEnd(cn *Conn, hangup, abort bool) *model.Violation {
-	if abort {
-		w.Checked("I15 errors")
-		if cn.silentFor >= w.Knobs.OutputTimeout || cn.Held.Ended {
-			return nil
-		}
-		return model.Violated("I15 errors", "%s is cut off with %d bytes unsent, %s after it heard that some were read: "+
-			"expected none to be cut off before %s", cn.ID, cn.unsent, model.Seconds(cn.silentFor),
-			model.Seconds(w.Knobs.OutputTimeout))
+// keyWasUnreadable says whether a node may have been unable to look up the key of a stream. The index file may
+// be one of any bucket.
+func (ck *ErrorChecker) keyWasUnreadable(req *Request) bool {
+	if req.Code() != "UNAVAILABLE" || len(req.keyless()) == 0 ||
+		!ck.MarkedSince("replica: key of a stream is unreadable", req.CallAt) {
+		return false
 	}
-	if !hangup {
-		return nil
-	}
-	w.Checked("I15 errors")
-	if v := cn.checkEnded(); v != nil {
-		return v
-	}
-	if cn.Closing || cn.CloseTold || cn.Machine.Stopping || cn.Held.Ended {
-		return nil
-	}
-	return model.Violated("I15 errors",
-		"%s hangs up: its client neither said QUIT nor sent bytes that are no request nor "+
-			"closed its side, and the node does not stop", cn.ID)
+	failed := func(f ioFailures) bool { return f.ever && f.readAt >= req.CallAt }
+	return slices.ContainsFunc(ck.w.Machines, func(m *Machine) bool {
+		return slices.ContainsFunc(m.failures.byBucket,
+			failed)
+	}) ||
+		ck.keysHadBadSector(req.CallAt) ||
+		slices.ContainsFunc(ck.w.Machines, (*Machine).wasCorrupt) && ck.Excuse("namesake that can't be read")
 }
 
-// builtin are the commands of a node. The set never changes.
-var builtin = commands.Builtin()
+// ClusterExplains says whether faults of other nodes, or of links, explain an error. While they strike, a cluster owes
+// its clients only a true answer in time. The liveness phase demands service.
+func (ck *ErrorChecker) ClusterExplains(req *Request, code string) bool {
+	some := func(is func(*Machine) bool) bool { return slices.ContainsFunc(ck.w.Machines, is) }
+	switch {
+	case len(ck.w.Machines) == 1:
+		return false
+	case code == "UNAVAILABLE":
+		return true
+	case req.Append == nil:
+		return false
+	case code == "DBOPFAILED": // the leader reads what an append repeats
+		return some(func(m *Machine) bool { return m.Checkers.causes.failuresExplainRead(req) })
+	case code == "READERR":
+		return ck.corruptionExplains(req) || some(func(m *Machine) bool { return m.Checkers.causes.failuresExplainRead(req) })
+	case code == "DISKFULL":
+		return some(func(m *Machine) bool { return m.Checkers.causes.spaceWasShort(req.CallAt - HeardWithin) })
+	}
+	return code == "BUSY" || code == "TIMEOUT" || code == "READONLY"
+}
 
-// checkDeclared counts an error under its command and code, and demands that the Spec of the command lists that code.
-func (w *World) checkDeclared(req *Request, code string) *model.Violation {
-	if len(req.Args) == 0 {
+// corruptionExplains says whether corruption on any node that may have served a request explains its failure.
+func (ck *ErrorChecker) corruptionExplains(req *Request) bool {
+	if req.Append == nil {
+		return slices.ContainsFunc(ck.w.servers(req), func(m *Machine) bool {
+			return m.Checkers.causes.corruptionExplains(req)
+		})
+	}
+	return slices.ContainsFunc(ck.w.Machines, func(m *Machine) bool {
+		// A follower keeps the answer until earlier ones have theirs. The leader may have been repaired by then.
+		return m.Checkers.causes.corruptionExplains(req) ||
+			m.Checkers.causes.corruptUntil[ck.Model.BucketOf(req.Append.Partition)] > req.CallAt
+	})
+}
+
+// leaderHasCorruptRange says whether a replica that may lead has lost events of a partition to corruption, so that
+// it takes no appends for it.
+func (ck *ErrorChecker) leaderHasCorruptRange(p event.PartitionID) bool {
+	return len(ck.w.Machines) > 1 && slices.ContainsFunc(ck.w.Machines, func(m *Machine) bool {
+		return m.Checkers.Ranges.CorruptRangeIn(p)
+	})
+}
+
+// keysHadBadSector says whether the lookup of a stream's key, which asks all buckets, may have met one since a time.
+func (ck *ErrorChecker) keysHadBadSector(since actor.Instant) bool {
+	return slices.ContainsFunc(ck.w.Machines, func(m *Machine) bool {
+		return m.AnyFile(func(bucket int) bool { return m.BadSectors.hadBadSector(bucket, since) })
+	})
+}
+
+// checkNoSkip demands that no reader is told to skip events while the plan leaves all logs intact.
+func (ck *ErrorChecker) checkNoSkip(req *Request) *model.Violation {
+	if ck.w.Healed || ck.Plan.HasAmnesia() {
 		return nil
 	}
-	m, known := builtin.Lookup(req.Args[0])
-	if !known || code == "ERR" && (slices.Contains(w.Traffic.AfterMulti, req.Workload) || len(req.refusing) > 0) {
-		return nil // any command may get this after MULTI, or beside a subscription
+	ck.Checked("D6 no false damage")
+	if strings.Contains(req.Reply.Text(), goOnFrom) {
+		return model.Violated("D6 no false damage", "%s is told to skip intact events: %s", req, req.Reply)
 	}
-	if req.calledBack(code) {
-		return nil
-	}
-	w.Counters.Add(coverage.Answer(m.Spec.Name, code), 1)
-	for _, declared := range m.Spec.Errors {
-		if string(declared) == code {
-			return nil
-		}
-	}
-	return model.Violated("replies", "%s is answered %s, a code that %s does not declare",
-		req, Shorten(req.Reply.String()), m.Spec.Name)
+	return nil
+}
+
+// goOnFrom comes before the place at which a reader may resume, in the text of an error.
+const goOnFrom = ", go on from "
+
+// holdMayFail says whether an append is refused since corruption keeps a leader from recording a pause of retention. A
+// cluster may pause without a wrong clock, while the clocks of other nodes are not heard.
+func (ck *ErrorChecker) holdMayFail(req *Request) bool {
+	return req.Append != nil && req.Code() == "UNAVAILABLE" &&
+		ck.MarkedSince("replica: corruption prevents a hold", req.CallAt) &&
+		(len(ck.w.Machines) > 1 || ck.w.Time.clocksAreWild() || ck.Plan.Has(plan.WrongClock, plan.Suspend)) &&
+		slices.ContainsFunc(ck.w.Machines, func(m *Machine) bool {
+			return m.Checkers.Ranges.HadCorruptRanges(ck.Model.Partitions[req.Append.Partition].Bucket, req.CallAt)
+		})
 }

@@ -4,17 +4,26 @@ import (
 	"sierradb/commands"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/base/flow"
+	"sierradb/core/status"
+	"sierradb/internal/base/lending"
+	"sierradb/node"
 	"sierradb/node/gateway"
 	"sierradb/node/replica"
+	"sierradb/sim/internal/checker"
 	"sierradb/sim/internal/model"
 )
 
+// FlowChecker checks that no work and no memory is counted once the requests have ended ("D7 flow", "D7 memory").
+//
 // The accounts of flow control return to zero (rule D7). A small leak delays nobody in a short run, but in a real
 // server it grows until the bucket or the connection takes no append any more.
+type FlowChecker struct {
+	*checker.Run
+	w *World
+}
 
 // checkOpenWork checks, after a step of a gateway, that it counts no work if neither of its sides has an append.
-func (m *Machine) checkOpenWork(id actor.ID, g *gateway.Gateway) *model.Violation {
+func (ck *FlowChecker) checkOpenWork(m *Machine, id actor.ID, g *gateway.Gateway) *model.Violation {
 	work := g.Queue().OpenWork()
 	if r := g.Replica(); work == 0 || r != nil && r.QueuedBytes() > 0 {
 		return nil
@@ -26,19 +35,20 @@ func (m *Machine) checkOpenWork(id actor.ID, g *gateway.Gateway) *model.Violatio
 }
 
 // DemandFlowSettled demands that all accounts become zero, once the faults are over and the clients are done.
-func (w *World) DemandFlowSettled() {
-	w.Checked("D7 flow")
-	deadline := w.Sched.Now() + ServeMax
+func (ck *FlowChecker) DemandFlowSettled() {
+	w := ck.w
+	ck.Checked("D7 flow")
+	deadline := ck.Sched.Now() + ServeMax
 	for _, m := range w.Machines {
-		w.RunUntil(deadline, func() bool { return m.checkFlowSettled() == nil })
+		w.RunUntil(deadline, func() bool { return ck.checkFlowSettled(m) == nil })
 		if !w.Over() {
-			w.Violate(m.checkFlowSettled())
+			w.Violate(ck.checkFlowSettled(m))
 		}
 	}
 }
 
-func (m *Machine) checkFlowSettled() *model.Violation {
-	for b := range m.World.Knobs.Buckets {
+func (ck *FlowChecker) checkFlowSettled(m *Machine) *model.Violation {
+	for b := range ck.Knobs.Buckets {
 		g, ok := m.Process.Actor(replica.ID(event.BucketID(b))).(*gateway.Gateway)
 		if !ok {
 			continue
@@ -69,43 +79,21 @@ func (m *Machine) checkFlowSettled() *model.Violation {
 	return nil
 }
 
-// backlog is what is known of the appends that wait for their turn in a gateway.
-type backlog struct {
-	exists    bool            // at the end of the gateway's last turn
-	decidedAt actor.Instant   // as the gateway has said then, by the clock of its process
-	decisions []actor.Instant // when its bucket has decided an append while others waited
-}
-
-// noteBacklog looks at a gateway at the end of its turn.
-func (m *Machine) noteBacklog(id actor.ID, q *flow.Queue) {
-	if m.backlogs == nil {
-		m.backlogs = make(map[actor.ID]*backlog)
-	}
-	b := m.backlogs[id]
-	if b == nil {
-		b = new(backlog)
-		m.backlogs[id] = b
-	}
-	if at := q.DecidedAt(); at > 0 && at != b.decidedAt && (b.exists || !q.IsEmpty()) {
-		b.decisions = append(b.decisions, m.World.Sched.Now())
-	}
-	b.exists = !q.IsEmpty()
-	b.decidedAt = q.DecidedAt()
-}
-
-// waitForTurn returns for how long since t an append may have waited for its turn, which is no part of its timeout.
-// That wait has ended when the bucket has decided nothing for longer than pauseMax.
-func (m *Machine) waitForTurn(req *Request, t, pauseMax actor.Instant) actor.Instant {
-	if req.Append == nil || len(m.backlogs) == 0 {
-		return 0
-	}
-	end := t
-	if b := m.backlogs[replica.ID(event.BucketID(m.World.Model.BucketOf(req.Append.Partition)))]; b != nil {
-		for _, at := range b.decisions {
-			if at > end && at-end <= pauseMax {
-				end = at
+// DemandMemoryReturned demands that nothing is lent soon after all connections have ended.
+func (ck *FlowChecker) DemandMemoryReturned(deadline actor.Instant) {
+	w := ck.w
+	for _, m := range w.Machines {
+		state := func() (s status.MemoryState) { // the node may restart meanwhile
+			if b, ok := m.Process.Actor(lending.MemoryBudget).(*node.MemoryBudget); ok {
+				s = b.State()
 			}
+			return s
+		}
+		ck.Checked("D7 memory")
+		w.RunUntil(deadline, func() bool { return state().Lent == 0 && state().Waiting == 0 })
+		if s := state(); w.Violation == nil && (s.Lent > 0 || s.Waiting > 0) {
+			w.Violate(model.Violated("D7 memory", "all connections have ended, and %d bytes are lent by node %d, "+
+				"%d sessions wait for memory", s.Lent, m.Index, s.Waiting))
 		}
 	}
-	return end - t
 }

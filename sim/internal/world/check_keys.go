@@ -8,11 +8,18 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/route"
+	"sierradb/sim/internal/checker"
 	"sierradb/sim/internal/model"
 )
 
-// Where a stream lives if nobody gives a partition key, and when a node must say that it lives elsewhere. The simulator
-// has the rule of docs/reference/commands.md a second time, so that a mistake in the node's shows.
+// KeyChecker checks the replies to requests that name a stream without its partition key ("D3 namesakes").
+//
+// It knows where such a stream lives, and when a node must say that it lives elsewhere. The simulator has the rule of
+// docs/reference/commands.md a second time, so that a mistake in the node's shows.
+type KeyChecker struct {
+	*checker.Run
+	w *World
+}
 
 // KeyIn parses a partition key: a UUID, or a stream id in braces.
 func KeyIn(s string) uuid.UUID {
@@ -67,15 +74,15 @@ func hasKey(words [][]byte, from, to int) bool {
 }
 
 // checkElsewhere checks WRONGKEY: a stream that is named without a key may have been empty, and has a namesake.
-func (w *World) checkElsewhere(req *Request) *model.Violation {
-	w.Checked("D3 namesakes")
+func (ck *KeyChecker) checkElsewhere(req *Request) *model.Violation {
+	ck.Checked("D3 namesakes")
 	for _, name := range req.keyless() {
 		var records []*model.Record
-		if s := w.Model.Streams[name]; s != nil {
+		if s := ck.Model.Streams[name]; s != nil {
 			records = s.Records
 		}
-		step := w.Model.Namesake(name)
-		if step > 0 && step <= req.Return && slices.Contains(LengthsIn(records, req.StepRange(w.Model)), 0) {
+		step := ck.Model.Namesake(name)
+		if step > 0 && step <= req.Return && slices.Contains(LengthsIn(records, req.StepRange(ck.Model)), 0) {
 			return nil
 		}
 	}
@@ -84,33 +91,20 @@ func (w *World) checkElsewhere(req *Request) *model.Violation {
 		req, req.Reply)
 }
 
-// keyWasUnreadable says whether a node may have been unable to look up the key of a stream. The index file may
-// be one of any bucket.
-func (w *World) keyWasUnreadable(req *Request) bool {
-	if req.Code() != "UNAVAILABLE" || len(req.keyless()) == 0 ||
-		!w.markedSince("replica: key of a stream is unreadable", req.CallAt) {
-		return false
-	}
-	failed := func(f ioFailures) bool { return f.ever && f.readAt >= req.CallAt }
-	return slices.ContainsFunc(w.Machines, func(m *Machine) bool { return slices.ContainsFunc(m.failures, failed) }) ||
-		w.keysHadBadSector(req.CallAt) ||
-		slices.ContainsFunc(w.Machines, (*Machine).wasCorrupt) && w.Excuse("namesake that can't be read")
-}
-
 // CheckEmpty is called when a node has taken a stream for empty. That was wrong if no key was given and an event of a
 // namesake was visible before. Several nodes know that from each other a moment later, and corruption hides it.
-func (w *World) CheckEmpty(req *Request) *model.Violation {
-	if len(w.Machines) > 1 {
+func (ck *KeyChecker) CheckEmpty(req *Request) *model.Violation {
+	if len(ck.w.Machines) > 1 {
 		return nil
 	}
 	for _, name := range req.keyless() {
-		w.Checked("D3 namesakes")
-		s := w.Model.Streams[name]
+		ck.Checked("D3 namesakes")
+		s := ck.Model.Streams[name]
 		if req.Append == nil && s != nil && len(s.Records) > 0 && s.Records[0].Step <= req.Return {
 			continue // it got its first event meanwhile
 		}
-		if step := w.Model.Namesake(name); step > 0 && step <= req.Call &&
-			!((w.Machines[0].wasCorrupt() || w.Machines[0].IsHurt()) && w.Excuse("namesake that can't be read")) {
+		if step := ck.Model.Namesake(name); step > 0 && step <= req.Call &&
+			!((ck.w.Machines[0].wasCorrupt() || ck.w.Machines[0].IsHurt()) && ck.Excuse("namesake that can't be read")) {
 			return model.Violated("D3 namesakes", "%s takes stream %q for empty, though it lives under a key of its own: %s",
 				req, name.ID, req.Reply)
 		}

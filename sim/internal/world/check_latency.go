@@ -1,21 +1,25 @@
 package world
 
 import (
-	"cmp"
-	"fmt"
-
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/netsim"
 	"sierradb/node/replica"
+	"sierradb/sim/internal/checker"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
 )
 
+// latencyChecker checks how long requests and output wait ("D8 liveness").
+//
 // Without faults each request is answered in a time that follows from the settings
 // (rule D8): in calm seeds from the first request on, in all others in the second burst.
 // Time that bytes need on the network, or wait for a slow reader, does not count: the
 // clock runs while nothing is on its way on the connection.
+type latencyChecker struct {
+	*checker.Run
+	w *World
+}
 
 // idleTimer measures how long nothing is on its way on a connection.
 type idleTimer struct {
@@ -59,38 +63,23 @@ func (wr *idleTimer) at(now actor.Instant) actor.Instant {
 }
 
 // checkLatency checks how long the node let a request wait.
-func (w *World) checkLatency(req *Request) *model.Violation {
+func (ck *latencyChecker) checkLatency(req *Request) *model.Violation {
 	wr := &req.Conn.idle
-	wr.eventsShown += len(FieldList(&req.Reply, "events")) + req.ToPass(w.Model)
-	if !w.IsQuiet(req) || req.blockedAhead < 0 {
+	wr.eventsShown += len(FieldList(&req.Reply, "events")) + req.ToPass(ck.Model)
+	if !ck.w.IsQuiet(req) || req.blockedAhead < 0 {
 		return nil
 	}
-	w.Checked("D8 liveness")
-	waited, most := wr.at(w.Sched.Now())-req.idleBefore,
-		LatencyMax(w.Knobs, wr.eventsShown-req.eventsBefore, wr.posted-req.takenBefore)+req.blockedAhead
-	most += actor.Instant(w.catchUpReads(req)) * LatencyMax(w.Knobs, 0, 0)
-	most += actor.Instant(wr.pieces-req.piecesBefore) * 2 * hopMax(w.Knobs) // each is asked for, and answered
-	w.Peak("latency, % of its bound", uint64(waited), uint64(most))
+	ck.Checked("D8 liveness")
+	waited, most := wr.at(ck.Sched.Now())-req.idleBefore,
+		LatencyMax(ck.Knobs, wr.eventsShown-req.eventsBefore, wr.posted-req.takenBefore)+req.blockedAhead
+	most += actor.Instant(ck.catchUpReads(req)) * LatencyMax(ck.Knobs, 0, 0)
+	most += actor.Instant(wr.pieces-req.piecesBefore) * 2 * hopMax(ck.Knobs) // each is asked for, and answered
+	ck.Peak("latency, % of its bound", uint64(waited), uint64(most))
 	if waited > most {
 		return model.Violated("D8 liveness", "%s is answered after %s in which nothing else was to do on its connection, "+
 			"expected at most %s", req, model.Seconds(waited), model.Seconds(most))
 	}
 	return nil
-}
-
-// NameUnfinished names a client that is not done.
-func (w *World) NameUnfinished() string {
-	for _, c := range w.Clients {
-		if !c.Finished() {
-			waiting := 0
-			if c.Conn != nil {
-				waiting = len(c.Conn.Waiting)
-			}
-			return fmt.Sprintf("client %d has %d requests to make and %d to be answered",
-				c.N, c.ToMake+len(c.Retries)+len(c.Queue), waiting)
-		}
-	}
-	return "all clients are done"
 }
 
 // LatencyMax bounds how long a request may wait.
@@ -173,30 +162,31 @@ const ChangeMax = 30 * actor.Second
 // checkWait checks how long the oldest request of a connection waited while nothing was
 // on its way there. A read by event id may take twice as long: it asks one bucket, then
 // all others. So may a read that has to borrow memory for what it found: it starts again.
-func (w *World) checkWait(req *Request) *model.Violation {
+func (ck *latencyChecker) checkWait(req *Request) *model.Violation {
+	w := ck.w
 	cn := req.Conn
 	if cn.Machine.Stopping || req.Blocks && req.BlockFor == 0 {
 		return nil // a session that stops answers no new requests
 	}
-	w.Checked("D8 liveness")
-	waited := cn.idle.at(w.Sched.Now()) - cn.oldestIdle
-	most := w.Knobs.AppendTimeout + ReplicaTick
+	ck.Checked("D8 liveness")
+	waited := cn.idle.at(ck.Sched.Now()) - cn.oldestIdle
+	most := ck.Knobs.AppendTimeout + ReplicaTick
 	if len(w.Machines) > 1 {
 		most += readIndexTicks * ReplicaTick
 	}
-	catchUp := actor.Instant(w.catchUpReads(req)) * (2*most + backlogMax(w.Knobs, 0, 0))
+	catchUp := actor.Instant(ck.catchUpReads(req)) * (2*most + backlogMax(ck.Knobs, 0, 0))
 	rechecked := actor.Instant(0)
 	if req.Pulled != nil && len(w.Machines) > 1 { // each check is a read, and one that fails is followed by another
 		rechecked = 2 * most * actor.Instant(cn.idle.checks-cn.oldestChecks)
 	}
 	if req.Append == nil {
 		most *= 2
-		if len(w.Machines) > 1 && w.Knobs.MemoryBudget > 0 {
+		if len(w.Machines) > 1 && ck.Knobs.MemoryBudget > 0 {
 			most *= 2
 		}
 	}
 	if req.Deletion != nil {
-		most += w.Knobs.AppendTimeout + ReplicaTick // it reads first, and then appends
+		most += ck.Knobs.AppendTimeout + ReplicaTick // it reads first, and then appends
 	}
 	if remote := w.IsSpread() || len(w.servers(req)) > 1; req.Pulled != nil && remote {
 		most += conversationMax
@@ -208,24 +198,25 @@ func (w *World) checkWait(req *Request) *model.Violation {
 	}
 	events := cn.idle.eventsShown - req.eventsBefore
 	if req.Return == 0 && req.Append == nil { // a scan that has not ended may have read everything
-		for _, p := range w.Model.Partitions {
+		for _, p := range ck.Model.Partitions {
 			events += len(p.Records)
 		}
 	}
-	most += req.BlockFor + backlogMax(w.Knobs, events, cn.idle.posted-cn.oldestTaken) + cn.Machine.pausedSince(cn.oldest)
+	most += req.BlockFor + backlogMax(ck.Knobs, events, cn.idle.posted-cn.oldestTaken) +
+		cn.Machine.Checkers.delays.pausedSince(cn.oldest)
 	piece := remotePieceMax
-	if cn.oldest < w.SlowUntil { // each is asked for, and answered
+	if cn.oldest < w.Links.SlowUntil { // each is asked for, and answered
 		piece += replica.RoundTripMax
 	}
-	most += cn.Machine.undecidedSince(cn.oldest) + actor.Instant(cn.idle.pieces-cn.oldestPieces)*piece
-	most += cn.Machine.catchingUpSince(cn.oldest) + rechecked + catchUp
+	most += cn.Machine.Checkers.delays.undecidedSince(cn.oldest) + actor.Instant(cn.idle.pieces-cn.oldestPieces)*piece
+	most += cn.Machine.Checkers.delays.catchingUpSince(cn.oldest) + rechecked + catchUp
 	if waited > most {
-		waited -= cn.Machine.waitForTurn(req, cn.oldest, most+max(w.Sched.Now()-cn.oldest-waited, 0))
+		waited -= cn.Machine.Checkers.delays.waitForTurn(req, cn.oldest, most+max(ck.Sched.Now()-cn.oldest-waited, 0))
 		waited = max(waited, 0)
 	}
-	w.Peak("wait while faults strike, % of its bound", uint64(waited), uint64(most))
+	ck.Peak("wait while faults strike, % of its bound", uint64(waited), uint64(most))
 	mayBeCounting := req.Deletion != nil && req.Deletion.Tried != nil && waited <= most+dryRunMax
-	if waited > most && !(mayBeCounting && w.Excuse("dry run that counts")) {
+	if waited > most && !(mayBeCounting && ck.Excuse("dry run that counts")) {
 		return model.Violated("D8 liveness", "%s waited for %s in which nothing was on its connection and no request was "+
 			"before it, expected at most %s", req, model.Seconds(waited), model.Seconds(most))
 	}
@@ -234,21 +225,6 @@ func (w *World) checkWait(req *Request) *model.Violation {
 
 // dryRunMax is for how long a dry run begins further reads.
 const dryRunMax = 5 * actor.Second
-
-// UndecidedMax is how long a node without users holds requests back after its start, until it hears of another node.
-// Their time-outs begin after that.
-const UndecidedMax = 3 * actor.Second
-
-func (m *Machine) noteHeard() {
-	if m.heardAt == 0 && m.Node != nil && !m.Node.Policy().Undecided && m.Node.Policy().Unavailable == nil {
-		m.heardAt = max(1, m.World.Sched.Now())
-	}
-}
-
-// undecidedSince is how long the node has held requests back for that reason since t.
-func (m *Machine) undecidedSince(t actor.Instant) actor.Instant {
-	return max(0, min(cmp.Or(m.heardAt, m.World.Sched.Now()), m.startedAt+UndecidedMax+m.pausedSince(m.startedAt))-t)
-}
 
 // noteOldest notes the time at which another request became the oldest.
 func (cn *Conn) noteOldest() {
@@ -260,14 +236,14 @@ func (cn *Conn) noteOldest() {
 
 // checkCutOff demands that a client which read nothing for longer than OutputTimeout
 // was cut off. It is called when the client reads again, and when the connection ends.
-func (w *World) checkCutOff(cn *Conn) *model.Violation {
+func (ck *latencyChecker) checkCutOff(cn *Conn) *model.Violation {
 	if len(cn.in) == 0 {
 		return nil
 	}
-	w.Checked("D8 liveness")
-	waited, most := w.Sched.Now()-cn.lastTakenAt, w.Knobs.OutputTimeout+backlogMax(w.Knobs, 0,
-		max(cn.postedSince, cn.idle.posted-cn.idle.taken))+cn.Machine.pausedSince(cn.lastTakenAt)
-	w.Peak("wait of output, % of its bound", uint64(waited), uint64(most))
+	ck.Checked("D8 liveness")
+	waited, most := ck.Sched.Now()-cn.lastTakenAt, ck.Knobs.OutputTimeout+backlogMax(ck.Knobs, 0,
+		max(cn.postedSince, cn.idle.posted-cn.idle.taken))+cn.Machine.Checkers.delays.pausedSince(cn.lastTakenAt)
+	ck.Peak("wait of output, % of its bound", uint64(waited), uint64(most))
 	if waited > most {
 		return model.Violated("D8 liveness", "%s is not cut off: its client left %d bytes of output unread for %s, "+
 			"expected at most %s", cn.ID, len(cn.in), model.Seconds(waited), model.Seconds(most))
@@ -297,23 +273,10 @@ func eventMax(k *plan.Knobs) actor.Instant {
 // lateTimes is how much longer than usual a late delay is at most.
 const lateTimes = 21
 
-// pausePeriod is a time in which the process was paused.
-type pausePeriod struct{ from, until actor.Instant }
-
-// pausedSince is how long the process was paused since t.
-func (m *Machine) pausedSince(t actor.Instant) (sum actor.Instant) {
-	for _, p := range m.pauses {
-		sum += max(0, min(p.until, m.World.Sched.Now())-max(p.from, t))
+// catchUpReads is how many reads the node may make, one after the other, before it runs the request.
+func (ck *latencyChecker) catchUpReads(req *Request) int {
+	if req.named == 0 {
+		return 0
 	}
-	return sum
-}
-
-// catchingUpSince bounds how long the replicas have been working off, since t, the messages that other nodes had sent
-// during pauses: about one of each node for each tick.
-func (m *Machine) catchingUpSince(t actor.Instant) (sum actor.Instant) {
-	for _, p := range m.pauses {
-		takes := (p.until - p.from) / ReplicaTick * actor.Instant(len(m.World.Machines)-1) * eventMax(m.World.Knobs)
-		sum += max(0, min(p.until+takes, m.World.Sched.Now())-max(p.until, t))
-	}
-	return sum
+	return ck.Knobs.Buckets
 }

@@ -21,7 +21,7 @@ func TestCheck_Wait(t *testing.T) {
 		}
 		m.Conn.idle.total, m.Conn.oldestIdle = idle+7, 7
 		world(m)
-		WantBroken(t, m.World.checkWait(req), property)
+		WantBroken(t, m.World.Checkers.latency.checkWait(req), property)
 	}
 	same := func(*Handmade) {}
 	f(limit, false, "", same)
@@ -35,7 +35,7 @@ func TestCheck_Wait(t *testing.T) {
 	m.World.RunUntil(10, func() bool { return false })
 	m.World.Machines[0].pauses = []pausePeriod{{1, 3}, {5, 8}, {9, 20}}
 	for since, want := range map[actor.Instant]actor.Instant{0: 6, 2: 5, 5: 4, 10: 0} {
-		if got := m.World.Machines[0].pausedSince(since); got != want {
+		if got := m.World.Machines[0].Checkers.delays.pausedSince(since); got != want {
 			t.Errorf("at 10 the process stood still for %d since %d, expected %d", got, since, want)
 		}
 	}
@@ -48,13 +48,13 @@ func TestCheck_CutOff(t *testing.T) {
 	limit := k.OutputTimeout + backlogMax(k, 0, 0)
 	m.World.RunUntil(limit, func() bool { return false })
 	m.Conn.in = []byte("+OK")
-	WantBroken(t, m.World.checkCutOff(m.Conn), "")
+	WantBroken(t, m.World.Checkers.latency.checkCutOff(m.Conn), "")
 	m.Conn.lastTakenAt = -1
-	WantBroken(t, m.World.checkCutOff(m.Conn), "D8 liveness")
+	WantBroken(t, m.World.Checkers.latency.checkCutOff(m.Conn), "D8 liveness")
 	m.World.Machines[0].pauses = []pausePeriod{{1, 2}}
-	WantBroken(t, m.World.checkCutOff(m.Conn), "")
+	WantBroken(t, m.World.Checkers.latency.checkCutOff(m.Conn), "")
 	m.World.Machines[0].pauses, m.Conn.in = nil, nil
-	WantBroken(t, m.World.checkCutOff(m.Conn), "")
+	WantBroken(t, m.World.Checkers.latency.checkCutOff(m.Conn), "")
 }
 
 // TestCheck_SecondBurst: when everything has healed no fault is an excuse, only
@@ -66,7 +66,7 @@ func TestCheck_SecondBurst(t *testing.T) {
 		req := m.Attempt(1, 2, m.Wants("a"))
 		req.InSecondBurst = true
 		m.World.Machines[0].IsHalted[0], m.World.Machines[0].SpaceShort = true, true
-		*m.World.Machines[0].failuresOf(0) = ioFailures{changes: true, reads: true, readAt: req.CallAt}
+		*m.World.Machines[0].failures.of(0) = ioFailures{changes: true, reads: true, readAt: req.CallAt}
 		world(m.World, req)
 		WantBroken(t, m.Answer(req, ErrorReply(reply)), property)
 	}
@@ -92,11 +92,11 @@ func TestCheck_SecondBurst(t *testing.T) {
 
 	m := newHandmade(t)
 	req := m.Attempt(1, 2, m.Wants("a"))
-	WantBroken(t, m.World.checkLost(req), "")
+	WantBroken(t, m.World.Checkers.Errors.checkLost(req), "")
 	req.InSecondBurst = true
-	WantBroken(t, m.World.checkLost(req), "I15")
+	WantBroken(t, m.World.Checkers.Errors.checkLost(req), "I15")
 	req.Conn.notRequestSent = true
-	WantBroken(t, m.World.checkLost(req), "")
+	WantBroken(t, m.World.Checkers.Errors.checkLost(req), "")
 }
 
 // TestCheck_Latency: a request waits too long when nothing is on the wire.
@@ -108,7 +108,7 @@ func TestCheck_Latency(t *testing.T) {
 		req := m.Request(1, 2, "PING")
 		req.InSecondBurst = second
 		m.Conn.idle.total = idle
-		WantBroken(t, m.World.checkLatency(req), property)
+		WantBroken(t, m.World.Checkers.latency.checkLatency(req), property)
 	}
 	limit := LatencyMax(newHandmade(t).World.Knobs, 0, 0)
 	f(limit, true, "")

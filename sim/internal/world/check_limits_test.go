@@ -18,7 +18,7 @@ func TestCheck_Mail(t *testing.T) {
 		t.Helper()
 		m := newHandmade(t)
 		m.World.Knobs.Inflight, m.World.Knobs.Depth, m.World.Knobs.Buckets = 4, 16, 2
-		m.World.checkMailbox(m.World.Machines[0].Process, to, from, n)
+		m.World.Checkers.queues.checkMailbox(m.World.Machines[0].Process, to, from, n)
 		WantBroken(t, m.World.Violation, property)
 	}
 	f(re, se, 21, "")
@@ -67,8 +67,8 @@ func TestCheck_Queue(t *testing.T) {
 		m.World.Knobs.QueueBytes = 1024
 		r := queuing(t, m, limit, payloads...)
 		id := actor.ID{Role: actor.Replica, N: 7}
-		WantBroken(t, m.World.checkQueue(id, r), property)
-		WantBroken(t, m.World.checkHeld(id, r), "")
+		WantBroken(t, m.World.Checkers.queues.checkQueue(id, r), property)
+		WantBroken(t, m.World.Checkers.queues.checkHeld(id, r), "")
 	}
 	f(1024, "", 100, 100, 100)
 	f(1024, "", 2000)
@@ -85,12 +85,12 @@ func TestCheck_Session(t *testing.T) {
 	k := m.World.Knobs
 	k.OutputMax, k.Inflight, k.Depth, k.ReplyMax, k.InflightBytes = 500, 2, 16, 1500, 700
 	m.World.Model.Largest.Add(m.Wants("a")) // of about 600 bytes in a reply
-	push := m.World.pushMax(m.Conn)
+	push := m.Conn.checker.pushMax()
 	most := 500 + 2*model.SmallReplyMax + 2*(m.World.Model.Largest.AllEvents+128) + push
 	f := func(before, after commands.Usage, sent int, property string) {
 		t.Helper()
 		m.Conn.Held = before
-		WantBroken(t, m.World.checkSession(m.Conn, &after, sent), property)
+		WantBroken(t, m.Conn.checker.checkSession(&after, sent), property)
 	}
 	f(commands.Usage{}, commands.Usage{Open: 2}, 0, "")
 	f(commands.Usage{}, commands.Usage{Open: 3}, 0, "D7 limits")
@@ -106,9 +106,9 @@ func TestCheck_Session(t *testing.T) {
 	f(commands.Usage{}, commands.Usage{Complete: 1, Unsent: most}, 0, "D7 limits")
 
 	m.Conn.Held, m.Conn.unsent = commands.Usage{Complete: 9, Unsent: 5}, 5
-	WantBroken(t, m.World.checkUnsent(m.Conn), "")
+	WantBroken(t, m.Conn.checker.checkUnsent(), "")
 	m.Conn.unsent = 4
-	WantBroken(t, m.World.checkUnsent(m.Conn), "D7 limits")
+	WantBroken(t, m.Conn.checker.checkUnsent(), "D7 limits")
 }
 
 func TestCheck_Size(t *testing.T) {
@@ -117,7 +117,7 @@ func TestCheck_Size(t *testing.T) {
 	f := func(req *Request, size int, property string) {
 		t.Helper()
 		req.ReplySize = size
-		WantBroken(t, m.World.checkSize(req), property)
+		WantBroken(t, m.Conn.checker.checkSize(req), property)
 	}
 	f(m.Scan(1, 2, ""), 2000, "")
 	f(m.Scan(1, 2, ""), 3000, "D7 limits")
@@ -134,7 +134,7 @@ func TestPeak(t *testing.T) {
 	for _, n := range []uint64{1, 26, 25} {
 		m.World.Peak("of it", n, 50)
 	}
-	if got := m.World.allCounters()["most of it"]; got != 52 {
+	if got := m.World.AllCounters()["most of it"]; got != 52 {
 		t.Errorf("the most of 50 is %d %%, expected 52", got)
 	}
 }

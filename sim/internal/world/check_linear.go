@@ -7,9 +7,16 @@ import (
 
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
+	"sierradb/sim/internal/checker"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/linear"
 )
+
+// LinearChecker hands the history of requests to package linear, which knows nothing of the model ("D4 linearizable").
+type LinearChecker struct {
+	*checker.Run
+	w *World
+}
 
 // linearBudget bounds the search in one partition, in real time. The result does not go
 // into the trace.
@@ -17,27 +24,27 @@ const linearBudget = time.Second
 
 // CheckLinear asks package linear for a second opinion on a run that is over. undecided counts the partitions for which
 // the time was too short.
-func (w *World) CheckLinear() (v *model.Violation, undecided int) {
-	if w.unchecked["D4 linearizable"] || w.HasScenario { // package linear must know each append
+func (ck *LinearChecker) CheckLinear() (v *model.Violation, undecided int) {
+	if ck.IsOff("D4 linearizable") || ck.w.HasScenario { // package linear must know each append
 		return nil, 0
 	}
-	history := w.plainHistory()
+	history := ck.plainHistory()
 	parts, err := linear.Split(history)
 	if err != nil {
 		return model.Violated("D4 linearizable", "%v", err), 0
 	}
 	for i, p := range parts {
-		if history.Lost[i] || w.ReadBackFrom == 0 {
+		if history.Lost[i] || ck.w.ReadBackFrom == 0 {
 			// Events are gone that were seen, or nobody read everything back: what was
 			// not seen may have been there.
-			w.Counters.Add("partitions that porcupine can't judge", 1)
+			ck.Counters.Add("partitions that porcupine can't judge", 1)
 			continue
 		}
 		err := p.Check(linearBudget)
 		if err != nil && !errors.Is(err, linear.ErrUndecided) {
 			return model.Violated("D4 linearizable", "%v", err), undecided
 		}
-		w.checkedAfterRun("D4 linearizable")
+		ck.checkedAfterRun("D4 linearizable")
 		if err != nil {
 			undecided++
 		}
@@ -46,25 +53,25 @@ func (w *World) CheckLinear() (v *model.Violation, undecided int) {
 }
 
 // checkedAfterRun counts a check that is made after the run.
-func (w *World) checkedAfterRun(property string) { w.Counters.Add("checked "+property, 1) }
+func (ck *LinearChecker) checkedAfterRun(property string) { ck.Counters.Add("checked "+property, 1) }
 
 // skipsGap says whether a partition is not judged, because events of it are lost, or were hidden from the last read by
 // corruption beyond repair.
-func (w *World) skipsGap(id event.PartitionID) bool {
-	p := w.Model.Partitions[id]
-	return w.Model.SkipsAfterLossIn(id) || w.BeyondRepair &&
-		(p.HadCorruptRange || w.Machines[0].CorruptBuckets[p.Bucket]) && w.Excuse("damage beyond repair")
+func (ck *LinearChecker) skipsGap(id event.PartitionID) bool {
+	p := ck.Model.Partitions[id]
+	return ck.Model.SkipsAfterLossIn(id) || ck.w.BeyondRepair &&
+		(p.HadCorruptRange || ck.w.Machines[0].CorruptBuckets[p.Bucket]) && ck.Excuse("damage beyond repair")
 }
 
 // plainHistory is what clients asked and were answered, without anything that the world
 // or the model knows besides, but for which of several variants landed, and the events that the read-back can't show.
-func (w *World) plainHistory() *linear.History {
-	h := &linear.History{Partitions: w.Knobs.Partitions, Deleted: make(map[string]bool)}
-	for id := range w.Model.Partitions {
-		h.Lost = append(h.Lost, w.skipsGap(event.PartitionID(id)))
+func (ck *LinearChecker) plainHistory() *linear.History {
+	h := &linear.History{Partitions: ck.Knobs.Partitions, Deleted: make(map[string]bool)}
+	for id := range ck.Model.Partitions {
+		h.Lost = append(h.Lost, ck.skipsGap(event.PartitionID(id)))
 	}
 	plain := make(map[*model.Append]*linear.Append)
-	for ap := range w.Model.AllAppends {
+	for ap := range ck.Model.AllAppends {
 		a := &linear.Append{Stringer: ap, Number: ap.N, Key: ap.Key, Partition: ap.Partition, Events: ap.Events}
 		plain[ap] = a
 		for _, req := range requestsOf(ap.Attempts) {
@@ -74,15 +81,15 @@ func (w *World) plainHistory() *linear.History {
 			h.Appends = append(h.Appends, a)
 		}
 	}
-	for _, ap := range w.Model.Appends {
+	for _, ap := range ck.Model.Appends {
 		h.Landed = append(h.Landed, plain[ap.WhichLanded()])
 	}
-	for _, req := range w.History {
+	for _, req := range ck.w.History {
 		if req.Bad || req.Outcome != model.Done || req.Selection.Kind == 0 || req.Selection.Kind == event.ListStreams ||
 			req.Pulled != nil {
 			continue
 		}
-		if read := plainRequest(req); w.Model.MeetsDeleted(&req.Selection) {
+		if read := plainRequest(req); ck.Model.MeetsDeleted(&req.Selection) {
 			h.Others = append(h.Others, slices.DeleteFunc(read.Events, func(e linear.Event) bool {
 				return e.Name == model.ErasedName
 			})...)
@@ -90,10 +97,10 @@ func (w *World) plainHistory() *linear.History {
 			h.Reads = append(h.Reads, read)
 		}
 	}
-	for _, p := range w.Model.Partitions {
+	for _, p := range ck.Model.Partitions {
 		for _, r := range p.Records {
 			h.Deleted[r.Name] = r.IsDeleted()
-			if r.IsDeleted() || r.Step >= w.ReadBackFrom {
+			if r.IsDeleted() || r.Step >= ck.w.ReadBackFrom {
 				h.Others = append(h.Others, linear.Event{Name: r.Name, ID: r.ID.String(), Partition: uint64(r.Partition),
 					Sequence: uint64(r.Sequence), Version: uint64(r.Version)})
 			}

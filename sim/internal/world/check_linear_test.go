@@ -85,7 +85,7 @@ func TestCheck_Linear(t *testing.T) {
 		t.Helper()
 		s := newHistory(t)
 		spoil(s)
-		v, undecided := s.World.CheckLinear()
+		v, undecided := s.World.Checkers.Linear.CheckLinear()
 		if undecided > 0 {
 			t.Errorf("%s: porcupine gave up on a history of %d requests", what, len(s.World.History))
 		}

@@ -20,7 +20,7 @@ const newArchiveEvery = 8
 func (c *revisionCheck) checkNewArchive(disk *vfs.Mem) *model.Violation {
 	store := new(archivetest.Memory)
 	o := node.Options{KeepPaused: true, Archive: store, ArchiveInterval: node.ArchiveIntervalMin}
-	s := c.startSideServerWith("the server after an undo", disk, c.Plan.Seed, c.LatestTime(), o)
+	s := c.startSideServerWith("the server after an undo", disk, c.Plan.Seed, c.Time.LatestTime(), o)
 	defer s.sched.Close()
 	s.pass(2 * actor.Second)
 	dirs, _ := archivefs.Directories(store) // this store never fails

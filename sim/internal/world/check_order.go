@@ -3,15 +3,26 @@ package world
 import (
 	"slices"
 
+	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/fact"
 	"sierradb/core/segment"
+	"sierradb/internal/base/ticks"
+	"sierradb/sim/internal/checker"
 	"sierradb/sim/internal/model"
-	"sierradb/sim/plan"
 )
 
+// OrderChecker checks the order of events across buckets. Its properties are "D13 whole", "D13 merge", "D13 cause" and
+// "D13 ticks".
+//
 // A reader of several buckets gets a cause before its effect, and each transaction in one piece (contract D13). The
 // tick that a node has given to a transaction is called its rank here.
+type OrderChecker struct {
+	*checker.Run
+	w *World
+
+	toldTicks []*Request // those that have got a tick
+}
 
 // noteShown notes that a connection gets the event now.
 func noteShown(r *model.Record, cn *Conn) {
@@ -40,38 +51,39 @@ type clockLag struct {
 
 // CheckMerge checks that a reader may get an event while next, of another bucket, is due to it. begun is the entry of
 // the last event that the reader has got of that bucket.
-func (w *World) CheckMerge(req *Request, got, next *model.Record, begun uint64) *model.Violation {
-	if w.Model.SkipsOrder() {
+func (ck *OrderChecker) CheckMerge(req *Request, got, next *model.Record, begun uint64) *model.Violation {
+	if ck.Model.SkipsOrder() {
 		return nil
 	}
-	v := w.checkNotOvertaken(req, got, next, begun)
-	if v == nil || len(w.Machines) > 1 {
+	v := ck.checkNotOvertaken(req, got, next, begun)
+	if v == nil || len(ck.w.Machines) > 1 {
 		return v
 	}
 	// next may be in a corrupt range. A reader that skipped one may also have begun this transaction before a repair
 	// brought next back, and must finish it.
-	mustFinish := v.Property == "D13 cause" && !w.Model.BeginsEntry(got)
-	if (w.corruptRangesFor(req) || mustFinish && w.Machines[0].wasCorrupt()) && w.Excuse("cause in a corrupt range") {
+	mustFinish := v.Property == "D13 cause" && !ck.Model.BeginsEntry(got)
+	if (ck.w.Checkers.Deletions.corruptRangesFor(req) || mustFinish && ck.w.Machines[0].wasCorrupt()) &&
+		ck.Excuse("cause in a corrupt range") {
 		return nil
 	}
 	return v
 }
 
-func (w *World) checkNotOvertaken(req *Request, got, next *model.Record, begun uint64) *model.Violation {
-	w.Checked("D13 whole")
+func (ck *OrderChecker) checkNotOvertaken(req *Request, got, next *model.Record, begun uint64) *model.Violation {
+	ck.Checked("D13 whole")
 	if next.Index == begun {
 		return model.Violated("D13 whole", "%s gets %s in the middle of %s", req, got.Append, next.Append)
 	}
 	// This is more than D13 promises, and what the promise rests on: it holds for concurrent appends and any clocks.
-	w.Checked("D13 merge")
-	if next.Rank > 0 && next.Rank < got.Rank && next.Step < got.Step && w.Model.BeginsEntry(got) {
+	ck.Checked("D13 merge")
+	if next.Rank > 0 && next.Rank < got.Rank && next.Step < got.Step && ck.Model.BeginsEntry(got) {
 		return model.Violated("D13 merge", "%s gets %s before %s, which has a lower tick and was committed first",
 			req, got, next)
 	}
 	if got.Rank == 0 || got.Append == nil || next.Append == nil || len(got.Append.Variants) > 0 || got.Append.Variant > 0 {
 		return nil
 	}
-	w.Checked("D13 cause")
+	ck.Checked("D13 cause")
 	mayBeConcurrent := func(sent *Request) bool { return sent.Call <= got.Step && !isCauseOf(next, sent) }
 	if len(got.Append.Attempts) > 0 && !AnyRequest(got.Append.Attempts, mayBeConcurrent) {
 		return model.Violated("D13 cause", "%s gets %s before %s, which was acknowledged or shown before that was sent",
@@ -82,12 +94,12 @@ func (w *World) checkNotOvertaken(req *Request, got, next *model.Record, begun u
 
 // checkClockPassed checks that a node which has applied an entry will give its effects higher ticks. A recovery applies
 // entries before the clock is set, and one after a repair or a transfer runs beside the other buckets.
-func (m *Machine) checkClockPassed(f *fact.Applied) *model.Violation {
+func (ck *OrderChecker) checkClockPassed(m *Machine, f *fact.Applied) *model.Violation {
 	head, err := segment.DecodeHead(f.Index, f.Data)
 	if err != nil || segment.EntryKind(f.Kind) != segment.Transaction || m.Node == nil || m.Renews {
 		return nil
 	}
-	m.World.Checked("D13 ticks")
+	ck.Checked("D13 ticks")
 	if m.Process.ClockShows() < head.Tick && !m.excusesState() {
 		return model.Violated("D13 ticks",
 			"node %d has applied entry %d of bucket %d with the tick %d, and its clock shows %d",
@@ -120,20 +132,20 @@ func wasToldBefore(r *model.Record, sent *Request, byAnyNode bool) bool {
 }
 
 // checkMerged checks an event that is pushed against what the other buckets of its subscription have.
-func (w *World) checkMerged(sub *Subscription, got *model.Record) *model.Violation {
+func (ck *OrderChecker) checkMerged(sub *Subscription, got *model.Record) *model.Violation {
 	for _, s := range sub.Sources {
-		bucket := w.Model.BucketOf(s.Partition)
-		if bucket == w.Model.BucketOf(got.Partition) || !s.decided() {
+		bucket := ck.Model.BucketOf(s.Partition)
+		if bucket == ck.Model.BucketOf(got.Partition) || !s.decided() {
 			continue
 		}
-		records := s.records(w.Model)
-		n := s.wantedFrom(s.next, w.Model)
+		records := s.records(ck.Model)
+		n := s.wantedFrom(s.next, ck.Model)
 		begun := uint64(0)
 		if last := sub.last[bucket]; last != nil {
 			begun = last.Index
 		}
 		if n < uint64(len(records)) {
-			if v := w.CheckMerge(sub.Request, got, records[n], begun); v != nil {
+			if v := ck.CheckMerge(sub.Request, got, records[n], begun); v != nil {
 				return v
 			}
 		}
@@ -141,42 +153,25 @@ func (w *World) checkMerged(sub *Subscription, got *model.Record) *model.Violati
 	return nil
 }
 
-// Commit times, and what the true time says of them (rule S29). The model does not use deletion.Timeline.
-
-// checkTrueCommitTime checks that no wrong clock has put a commit time ahead.
-func (w *World) checkTrueCommitTime(r *model.Record) *model.Violation {
-	now := w.LatestTime()
-	if r.Stored <= now || w.mayHaveLostRule() {
+// CheckTick checks the tick in a successful reply, if there should be one, and notes it.
+func (ck *OrderChecker) CheckTick(req *Request) *model.Violation {
+	if !req.getsTick {
 		return nil
 	}
-	return model.Violated("S29 true time", "entry %d has a stamp that is %d ms ahead", r.Index, r.Stored-now)
-}
-
-// checkTrueAge checks that an event which expires by a retention policy is as old as that says.
-func (w *World) checkTrueAge(r *model.Record, maxAge int64) *model.Violation {
-	if w.clocksAreWild() {
-		return nil
+	tick, _ := req.Reply.Get("tick")
+	if tick.Kind != resp3.KindInt || tick.Int <= 0 {
+		return model.Violated("replies", "%s is answered without a tick: %s", req, &req.Reply)
 	}
-	w.Checked("S29 true time")
-	if age, isTooYoung := w.IsYoungerThan(r, maxAge); isTooYoung {
-		return model.Violated("S29 true time", "%s expires by a rule of %d ms, and was sent %d ms ago", r, maxAge, age)
+	ck.Checked("D13 ticks")
+	if tick.Int >= ticks.Max {
+		return model.Violated("D13 ticks", "%s is answered with the tick %d, so a client has set the clock", req, tick.Int)
+	}
+	req.told = tick.Int
+	if carrier := req.Conn.client.Gen.Carrier; carrier != nil {
+		carrier.tick = tick.Int
+	}
+	if !req.lag.mixed {
+		ck.toldTicks = append(ck.toldTicks, req)
 	}
 	return nil
-}
-
-// IsYoungerThan returns the milliseconds since an event was sent, and whether no node may take it for so old yet.
-func (w *World) IsYoungerThan(r *model.Record, millis int64) (age int64, isYounger bool) {
-	// A node may take a clock for behind by as long as its report was on the way.
-	late := int64(0)
-	if len(w.Machines) > 1 && w.Plan.Mode != "calm" {
-		late = int64(plan.WorkPhase / actor.Millisecond)
-	}
-	age = w.TrueTime(w.Sched.Now()) - w.TrueTime(r.Append.FirstSentAt()-1)
-	return age, age+late < millis && !w.mayHaveLostRule()
-}
-
-// mayHaveLostRule says whether corruption may have taken the retention policy with MAXAGE from the only replica, which
-// then follows its clock.
-func (w *World) mayHaveLostRule() bool {
-	return w.Model.SkipsAfterLoss() && w.Excuse("last batches lost")
 }

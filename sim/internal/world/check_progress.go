@@ -7,13 +7,20 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/replica"
+	"sierradb/sim/internal/checker"
 	"sierradb/sim/internal/model"
 )
 
+// DeliveryChecker checks that subscriptions and blocked reads get their events in time ("D5 liveness").
+//
 // Subscriptions never stall (rule D5). When nothing else is in the way, a visible event
 // is sent in bounded time, and in the end every subscription has got all that it
 // selects, as far as its window allows. A client that does not read or acknowledge
 // holds up nobody else.
+type DeliveryChecker struct {
+	*checker.Run
+	w *World
+}
 
 // DeliveryMax bounds how long a session whose connection is idle may take to send what
 // is visible.
@@ -22,30 +29,25 @@ import (
 // Answers for all of its subscriptions may be ahead in its mailbox, and requests of all
 // connections in those of the replicas. Events may be read in pieces of two. Delays are
 // random, so the bound is three times the sum.
-func (w *World) DeliveryMax(cn *Conn, events int) actor.Instant {
-	k := w.Knobs
+func (ck *DeliveryChecker) DeliveryMax(cn *Conn, events int) actor.Instant {
+	k := ck.Knobs
 	tell, turn := lateFactor(k)*k.TellMax, lateFactor(k)*k.TurnMax
 	event := turn / actor.Instant((1+k.BatchMax)/2)
 	one := 6*tell + 12*turn + actor.Instant(len(cn.Subs))*(tell+event) + actor.Instant(events+1)/2*pieceMax(k)
 	return linksMax(k) + 3*(5*actor.Millisecond+one+actor.Instant(8*k.Clients*k.Depth+cn.idle.posted-cn.idle.taken)*event)
 }
 
-// undisturbed says whether there are no faults now.
-func (w *World) undisturbed() bool {
-	return (w.InSecondBurst || w.Plan.Mode == "calm") && w.SettledSince(w.Sched.Now())
-}
-
 // checkDelay checks how long an event that is sent now was visible while the connection
 // was idle. Too long means that the session missed a wake-up and was woken by something
 // later.
-func (w *World) checkDelay(sub *Subscription, r *model.Record) *model.Violation {
-	if !w.undisturbed() {
+func (ck *DeliveryChecker) checkDelay(sub *Subscription, r *model.Record) *model.Violation {
+	if !ck.w.undisturbed() {
 		return nil
 	}
-	w.Checked("D5 liveness")
-	late, most := w.Sched.Now()-max(sub.Conn.Machine.VisibleSince(r), sub.Conn.activeAt),
-		w.DeliveryMax(sub.Conn, sub.toPass(w.Model))
-	w.Peak("delay of a push, % of its bound", uint64(max(0, late)), uint64(most))
+	ck.Checked("D5 liveness")
+	late, most := ck.Sched.Now()-max(sub.Conn.Machine.VisibleSince(r), sub.Conn.activeAt),
+		ck.DeliveryMax(sub.Conn, sub.toPass(ck.Model))
+	ck.Peak("delay of a push, % of its bound", uint64(max(0, late)), uint64(most))
 	if late > most {
 		return model.Violated("D5 liveness", "%s gets an event that was visible for %s while nothing was to do on its "+
 			"connection, expected at most %s", sub.Request, model.Seconds(late), model.Seconds(most))
@@ -55,14 +57,14 @@ func (w *World) checkDelay(sub *Subscription, r *model.Record) *model.Violation 
 
 // CheckWoken checks how long a read that waited took to see the event that ended the
 // wait.
-func (w *World) CheckWoken(req *Request, landed *model.Record) *model.Violation {
-	if !w.undisturbed() {
+func (ck *DeliveryChecker) CheckWoken(req *Request, landed *model.Record) *model.Violation {
+	if !ck.w.undisturbed() {
 		return nil
 	}
-	w.Checked("D5 liveness")
+	ck.Checked("D5 liveness")
 	late, most := req.LeftAt-max(req.Conn.Machine.VisibleSince(landed), req.activeBefore, req.CallAt),
-		w.DeliveryMax(req.Conn, len(FieldList(&req.Reply, "events"))+req.ToPass(w.Model))
-	w.Peak("delay of a long poll, % of its bound", uint64(max(0, late)), uint64(most))
+		ck.DeliveryMax(req.Conn, len(FieldList(&req.Reply, "events"))+req.ToPass(ck.Model))
+	ck.Peak("delay of a long poll, % of its bound", uint64(max(0, late)), uint64(most))
 	if late > most {
 		return model.Violated("D5 liveness", "%s is answered %s after what it waits for was visible, expected at most %s",
 			req, model.Seconds(late), model.Seconds(most))
@@ -72,22 +74,22 @@ func (w *World) CheckWoken(req *Request, landed *model.Record) *model.Violation 
 
 // checkStalled finds a subscription that should have got an event long ago: its
 // connection was idle, and its client reads.
-func (w *World) checkStalled() *model.Violation {
-	now := w.Sched.Now()
-	for _, c := range w.Clients {
+func (ck *DeliveryChecker) checkStalled() *model.Violation {
+	now := ck.Sched.Now()
+	for _, c := range ck.w.Clients {
 		cn := c.Conn
 		if cn == nil || cn.dead || cn.unsent > 0 || len(cn.in) > 0 || c.ReadsNothingUntil > now || cn.lacksMemory() {
 			continue
 		}
 		for _, sub := range cn.Subs {
-			if !sub.Alive() || sub.mayBeEnding() || sub.overdue(w.Model) == 0 {
+			if !sub.Alive() || sub.mayBeEnding() || sub.overdue(ck.Model) == 0 {
 				continue
 			}
-			idle, most := now-max(cn.activeAt, sub.overdueSince(w.Model)), w.DeliveryMax(cn, sub.toPass(w.Model))
+			idle, most := now-max(cn.activeAt, sub.overdueSince(ck.Model)), ck.DeliveryMax(cn, sub.toPass(ck.Model))
 			if idle > most {
 				return model.Violated("D5 liveness", "the subscription of %s is stalled: %d events are visible and were "+
 					"not sent, nothing was to do on its connection for %s, expected at most %s",
-					sub.Request, sub.overdue(w.Model), model.Seconds(idle), model.Seconds(most))
+					sub.Request, sub.overdue(ck.Model), model.Seconds(idle), model.Seconds(most))
 			}
 		}
 	}
@@ -121,21 +123,22 @@ func (sub *Subscription) overdueSince(m *model.Model) (at actor.Instant) {
 }
 
 // WatchForStalls looks for stalled subscriptions as long as there are no faults.
-func (w *World) WatchForStalls() {
-	w.Sched.After(50*actor.Millisecond, func() {
+func (ck *DeliveryChecker) WatchForStalls() {
+	w := ck.w
+	ck.Sched.After(50*actor.Millisecond, func() {
 		if w.undisturbed() && !w.Leaving && w.Violation == nil {
-			w.Violate(w.checkStalled())
-			w.WatchForStalls()
+			w.Violate(ck.checkStalled())
+			ck.WatchForStalls()
 		}
 	})
 }
 
 // subscriptionsDone says whether all subscriptions have got everything and all
 // acknowledgements are answered.
-func (w *World) subscriptionsDone() bool {
-	for _, c := range w.Clients {
+func (ck *DeliveryChecker) subscriptionsDone() bool {
+	for _, c := range ck.w.Clients {
 		cn := c.Conn
-		if cn == nil || cn.dead || cn.Closing || c.ReadsNothingUntil > w.Sched.Now() ||
+		if cn == nil || cn.dead || cn.Closing || c.ReadsNothingUntil > ck.Sched.Now() ||
 			len(cn.Subs) == 0 && slices.ContainsFunc(cn.Waiting, isOperators) {
 			continue
 		}
@@ -143,7 +146,7 @@ func (w *World) subscriptionsDone() bool {
 			return false
 		}
 		for _, sub := range cn.Subs {
-			if sub.Alive() && (sub.overdue(w.Model) > 0 || sub.ackQueued || w.owesPosition(sub)) {
+			if sub.Alive() && (sub.overdue(ck.Model) > 0 || sub.ackQueued || ck.w.Checkers.Positions.owesPosition(sub)) {
 				return false
 			}
 		}
@@ -157,32 +160,34 @@ func isOperators(req *Request) bool { return req.Workload == ChangeWork }
 // FinishSubscriptions waits until all subscriptions have got everything. Each event may
 // need an acknowledgement first. With strict it is a violation if some are not done in
 // time; slow readers may need longer.
-func (w *World) FinishSubscriptions(strict bool) {
-	w.Checked("D5 liveness")
-	live, owed := w.countUndelivered()
-	w.Counters.Add("subscriptions followed to the end", live)
+func (ck *DeliveryChecker) FinishSubscriptions(strict bool) {
+	w := ck.w
+	ck.Checked("D5 liveness")
+	live, owed := ck.countUndelivered()
+	ck.Counters.Add("subscriptions followed to the end", live)
 	most := ServeMax + actor.Instant(owed)*actor.Second/2
-	for end := w.Sched.Now() + most; !w.Over() && w.Sched.Now() < end && !w.subscriptionsDone(); w.Pass(ReplicaTick / 10) {
+	for end := ck.Sched.Now() + most; !w.Over() && ck.Sched.Now() < end &&
+		!ck.subscriptionsDone(); w.Pass(ReplicaTick / 10) {
 		if w.undisturbed() {
-			w.Violate(w.checkStalled())
+			w.Violate(ck.checkStalled())
 		}
 	}
-	if strict && w.Violation == nil && !w.subscriptionsDone() {
+	if strict && w.Violation == nil && !ck.subscriptionsDone() {
 		w.Violate(model.Violated("D5 liveness", "the subscriptions do not come to their end within %s: %s",
-			model.Seconds(most), w.nameUndelivered()))
+			model.Seconds(most), ck.nameUndelivered()))
 	}
 }
 
 // countUndelivered counts the live subscriptions and the events that they have not got.
-func (w *World) countUndelivered() (live, owed uint64) {
-	for _, c := range w.Clients {
+func (ck *DeliveryChecker) countUndelivered() (live, owed uint64) {
+	for _, c := range ck.w.Clients {
 		if c.Conn == nil {
 			continue
 		}
 		live += uint64(c.Conn.LiveSubscriptions())
 		for _, sub := range c.Conn.Subs {
 			if sub.Alive() {
-				owed += sub.undelivered(w.Model)
+				owed += sub.undelivered(ck.Model)
 			}
 		}
 	}
@@ -190,15 +195,15 @@ func (w *World) countUndelivered() (live, owed uint64) {
 }
 
 // nameUndelivered says what is not done.
-func (w *World) nameUndelivered() string {
-	for _, c := range w.Clients {
+func (ck *DeliveryChecker) nameUndelivered() string {
+	for _, c := range ck.w.Clients {
 		if c.Conn == nil {
 			continue
 		}
 		for _, sub := range c.Conn.Subs {
-			if n := sub.overdue(w.Model); sub.Alive() && n > 0 {
+			if n := sub.overdue(ck.Model); sub.Alive() && n > 0 {
 				return sub.Request.String() + " is owed events"
-			} else if sub.Alive() && w.owesPosition(sub) {
+			} else if sub.Alive() && ck.w.Checkers.Positions.owesPosition(sub) {
 				return sub.Request.String() + " is not told how far it is"
 			}
 		}
@@ -222,10 +227,10 @@ func CheckWatches(n int) *model.Violation {
 }
 
 // CountWatches adds up what all replicas watch.
-func (w *World) CountWatches() (n int) {
-	for _, m := range w.Members {
-		for b := range w.Knobs.Buckets {
-			if r := ReplicaAt(m.Process, replica.ID(event.BucketID(b))); r != nil {
+func (ck *DeliveryChecker) CountWatches() (n int) {
+	for _, m := range ck.w.Members {
+		for b := range ck.Knobs.Buckets {
+			if r := checker.ReplicaAt(m.Process, replica.ID(event.BucketID(b))); r != nil {
 				n += r.Watches()
 			}
 		}

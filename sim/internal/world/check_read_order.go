@@ -37,36 +37,36 @@ func (req *Request) entryShownBefore(p event.PartitionID) (index uint64) {
 }
 
 // checkInOrder checks a successful reply, and notes what it has shown.
-func (w *World) checkInOrder(req *Request) *model.Violation {
-	v := req.Workload.Check(w, req)
+func (ck *ReplyChecker) checkInOrder(req *Request) *model.Violation {
+	v := req.Workload.Check(ck.w, req)
 	if !req.isOrderedRead() {
 		return v
 	}
 	if req.entryShownBefore(req.Selection.Partition) > 0 {
-		w.Checked("D4 read order")
+		ck.Checked("D4 read order")
 	}
 	if v == nil {
-		w.noteShownEntries(req)
+		ck.noteShownEntries(req)
 		return nil
 	}
 	clear(req.Conn.shownEntries)
-	if req.Workload.Check(w, req) == nil {
+	if req.Workload.Check(ck.w, req) == nil {
 		return model.Violated("D4 read order", "%s is answered %s, which is older than an earlier reply of its pipeline",
 			req, Shorten(req.Reply.String()))
 	}
 	return v
 }
 
-func (w *World) noteShownEntries(req *Request) {
+func (ck *ReplyChecker) noteShownEntries(req *Request) {
 	events := FieldList(&req.Reply, "events")
 	switch last, isNumber := IsInt(&req.Reply); {
 	case req.Selection.Kind == event.GetEvent && !req.Reply.IsNull():
 		events = []resp3.Value{req.Reply}
 	case isNumber && (req.Selection.Kind == event.LastVersion || req.Selection.Kind == event.LastSequence):
-		req.noteShownEntry(w.Model.RecordsOf(&req.Selection), last)
+		req.noteShownEntry(ck.Model.RecordsOf(&req.Selection), last)
 	}
 	for i := range events {
-		p := w.Model.Partitions[Field64(&events[i], "partition_id")]
+		p := ck.Model.Partitions[Field64(&events[i], "partition_id")]
 		req.noteShownEntry(p.Records, Field64(&events[i], "partition_sequence"))
 	}
 }

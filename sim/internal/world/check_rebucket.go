@@ -17,7 +17,7 @@ func (c *revisionCheck) checkRebucket() *model.Violation {
 	if buckets == c.Knobs.Buckets {
 		return nil
 	}
-	p, err := backup.NewPlan(c.sources, backup.PlanOptions{Buckets: buckets, Now: c.LatestTime()})
+	p, err := backup.NewPlan(c.sources, backup.PlanOptions{Buckets: buckets, Now: c.Time.LatestTime()})
 	var logs []*frameList
 	if err == nil {
 		logs, err = c.restoreLogs(p)

@@ -19,10 +19,10 @@ func TestCheckRename(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 { // the check itself syncs nothing
-		WantBroken(t, m.checkRename(rename), "D1 renames")
+		WantBroken(t, m.Checkers.fileOps.CheckRename(rename), "D1 renames")
 	}
 	if err := f.Sync(); err != nil {
 		t.Fatal(err)
 	}
-	WantBroken(t, m.checkRename(rename), "")
+	WantBroken(t, m.Checkers.fileOps.CheckRename(rename), "")
 }

@@ -1,66 +1,67 @@
 package world
 
 import (
-	"bytes"
 	"slices"
 
-	"sierradb/commands/resp3"
-	"sierradb/core/actor"
+	"sierradb/commands"
 	"sierradb/core/event"
-	"sierradb/node/gateway"
+	"sierradb/sim/coverage"
+	"sierradb/sim/internal/checker"
 	"sierradb/sim/internal/model"
 )
 
+// ReplyChecker checks what all replies have in common, and hands each one on: an error to the checker of errors, and
+// any other reply to the [Workload] of its command. Its properties are "replies", "D1 reads", "D4 refused",
+// "D4 read order", "D5 RESP2" and "D7 malformed".
+//
 // Each request gets one reply, in order, in the encoding of the connection's protocol.
-
-// SimpleValue returns a simple string.
-func SimpleValue(s string) resp3.Value { return resp3.Value{Kind: resp3.KindSimple, Str: []byte(s)} }
-
-// BulkValue returns a bulk string.
-func BulkValue(s string) resp3.Value { return resp3.Value{Kind: resp3.KindBulk, Str: []byte(s)} }
-
-// NumberValue returns an integer.
-func NumberValue(n uint64) resp3.Value { return resp3.Value{Kind: resp3.KindInt, Int: int64(n)} }
-
-// WantValue compares a reply or a part of it.
-func WantValue(req *Request, what string, got *resp3.Value, want resp3.Value) *model.Violation {
-	if isSame(*got, want) {
-		return nil
-	}
-	return model.Violated("replies", "%s: %s is %s, expected %s", req, what, Shorten(got.String()), Shorten(want.String()))
+type ReplyChecker struct {
+	*checker.Run
+	w *World
 }
 
-func isSame(a, b resp3.Value) bool {
-	return a.Kind == b.Kind && bytes.Equal(a.Str, b.Str) && a.Int == b.Int && slices.EqualFunc(a.Elems, b.Elems, isSame)
-}
-
-// WantField compares one value of a map.
-func WantField(req *Request, m *resp3.Value, key string, want resp3.Value) *model.Violation {
-	got, ok := m.Get(key)
-	if !ok {
-		return model.Violated("replies", "%s is answered without %s: %s", req, key, Shorten(m.String()))
+// check judges a reply and settles what the client knows now.
+func (ck *ReplyChecker) check(req *Request) *model.Violation {
+	code := req.Code()
+	switch {
+	case code == "":
+		req.Outcome = model.Done
+	case OutcomeOf(code) == commands.Unknown:
+		req.Outcome = model.Unknown
+	default:
+		req.Outcome = model.NotDone
 	}
-	return WantValue(req, key, &got, want)
-}
-
-// WantMap demands a map of n pairs, in the form of the protocol.
-func WantMap(req *Request, r *resp3.Value, n int) *model.Violation {
-	kind := byte(resp3.KindMap)
-	if req.Proto == resp3.RESP2 {
-		kind = resp3.KindArray
+	if req.Bad {
+		return ck.checkRefused(req)
 	}
-	if r.Kind != kind || len(r.Elems) != 2*n {
-		return model.Violated("replies", "%s is answered %s, expected a map of %d pairs in protocol %d",
-			req, Shorten(r.String()), n, req.Proto)
+	if ap := req.Append; ap != nil && ap.Landed != nil && ap.AllRefused() {
+		return model.Violated("D4 refused", "%s is answered %s, but it landed at entry %d, and no other attempt of it may "+
+			"have done it", req, req.Reply, ap.Index)
 	}
-	return nil
+	if refused, v := ck.checkBesideEvents(req); refused || v != nil {
+		return v
+	}
+	if code != "" {
+		if req.Workload.Fails != nil && req.Workload.Fails(req) {
+			return nil
+		}
+		if req.Deletion != nil {
+			return ck.w.Checkers.Deletions.checkDeletionError(req)
+		}
+		return ck.w.Checkers.Errors.check(req)
+	}
+	if req.Workload.Fails != nil && req.Workload.Fails(req) {
+		return model.Violated("D7 malformed", "%s is answered %s, expected an error", req, Shorten(req.Reply.String()))
+	}
+	ck.Counters.Add("ok "+req.Workload.Name, 1)
+	return ck.checkInOrder(req)
 }
 
 // checkRefused checks the reply to a malformed request (rule D7): it must be an error which
 // says that nothing was done.
-func (w *World) checkRefused(req *Request) *model.Violation {
-	w.Counters.Add("malformed requests", 1)
-	w.Checked("D7 malformed")
+func (ck *ReplyChecker) checkRefused(req *Request) *model.Violation {
+	ck.Counters.Add("malformed requests", 1)
+	ck.Checked("D7 malformed")
 	code := req.Code()
 	if req.calledBack(code) {
 		return nil
@@ -75,95 +76,6 @@ func (w *World) checkRefused(req *Request) *model.Violation {
 	}
 	return model.Violated("D7 malformed", "%s is answered %s, expected an error that says what is wrong",
 		req, Shorten(req.Reply.String()))
-}
-
-// WantEvent compares an event in a reply with the log.
-func WantEvent(req *Request, got *resp3.Value, r *model.Record) *model.Violation {
-	fields := 11
-	if r.Tags != "" && FieldText(got, "event_name") != model.ErasedName {
-		fields++
-	}
-	if req.Pulled != nil && !req.Pulled.Numbered && req.Form() != PackedAlone {
-		fields++ // its position
-	}
-	if v := WantMap(req, got, fields); v != nil {
-		return v
-	}
-	noteShown(r, req.Conn)
-	r, v := req.asShown(FieldText(got, "event_name"), r)
-	if v != nil {
-		return v
-	}
-	for _, f := range eventFields(r) {
-		if v := WantField(req, got, f.key, f.val); v != nil {
-			return v
-		}
-	}
-	if !req.Filter().Takes(r) {
-		return model.Violated("replies", "%s gets %s as %s, which its filter does not want", req, r, r.Name)
-	}
-	return nil
-}
-
-type field struct {
-	key string
-	val resp3.Value
-}
-
-// eventFields are the fields of an event in a reply.
-func eventFields(r *model.Record) []field {
-	fields := []field{
-		{"event_id", SimpleValue(r.ID.String())},
-		{"partition_key", SimpleValue(r.Key.String())},
-		{"partition_id", NumberValue(uint64(r.Partition))},
-		{"transaction_id", SimpleValue(r.Transaction.String())},
-		{"partition_sequence", NumberValue(uint64(r.Sequence))},
-		{"stream_version", NumberValue(uint64(r.Version))},
-		{"timestamp", NumberValue(uint64(r.Timestamp))},
-		{"stream_id", BulkValue(r.Stream)},
-		{"event_name", BulkValue(r.Name)},
-		{"metadata", BulkValue(string(r.Metadata))},
-		{"payload", BulkValue(string(r.Payload))},
-	}
-	if r.Tags != "" {
-		tags := resp3.Value{Kind: resp3.KindArray}
-		for tag := range r.Tags.All() {
-			tags.Elems = append(tags.Elems, BulkValue(tag))
-		}
-		fields = append(fields, field{"tags", tags})
-	}
-	return fields
-}
-
-// IsInt returns an integer of a reply, and false for anything else.
-func IsInt(r *resp3.Value) (uint64, bool) {
-	return uint64(r.Int), r.Kind == resp3.KindInt && r.Int >= 0
-}
-
-// Field64 returns a field of a map as a number. Like the functions below, it is for a reply whose form was checked
-// before.
-func Field64(r *resp3.Value, key string) uint64 {
-	v, _ := r.Get(key)
-	return uint64(v.Int)
-}
-
-// FieldText returns a field of a map as text.
-func FieldText(r *resp3.Value, key string) string {
-	v, _ := r.Get(key)
-	return v.Text()
-}
-
-// FieldBool returns a field of a map as a boolean.
-func FieldBool(r *resp3.Value, key string) bool {
-	v, _ := r.Get(key)
-	yes, _ := v.Bool()
-	return yes
-}
-
-// FieldList returns the elements of a field of a map.
-func FieldList(r *resp3.Value, key string) []resp3.Value {
-	v, _ := r.Get(key)
-	return v.Elems
 }
 
 // StepRange says when a request may have looked at the log: after all steps up to from
@@ -230,10 +142,10 @@ func (req *Request) MustSee(m *model.Model, r *model.Record) bool {
 }
 
 // CheckAbsent checks the answer that no event has an id. records are those that have it.
-func (w *World) CheckAbsent(req *Request, records []*model.Record) *model.Violation {
-	w.Checked("D1 reads")
+func (ck *ReplyChecker) CheckAbsent(req *Request, records []*model.Record) *model.Violation {
+	ck.Checked("D1 reads")
 	for _, r := range records {
-		if !r.Trimmed.Happened() && req.MustSee(w.Model, r) {
+		if !r.Trimmed.Happened() && req.MustSee(ck.Model, r) {
 			return model.Violated("D1 reads", "%s finds nothing, but the event is in partition %d at sequence %d: %s",
 				req, r.Partition, r.Sequence, r.Append)
 		}
@@ -241,31 +153,74 @@ func (w *World) CheckAbsent(req *Request, records []*model.Record) *model.Violat
 	return nil
 }
 
-// VisibleSince is when a record was first visible on the machine's node. It must have been.
-func (m *Machine) VisibleSince(r *model.Record) actor.Instant {
-	log := m.Log(m.World.Model.BucketOf(r.Partition))
-	if len(m.World.Machines) == 1 || log.Away || r.Index > log.Shown() {
-		return r.At
-	}
-	return log.Seen[r.Index-1]
-}
+// builtin are the commands of a node. The set never changes.
+var builtin = commands.Builtin()
 
-// noteSide notes who serves the sessions of the machine's node for a bucket.
-func (m *Machine) noteSide(bucket int, h *gateway.Gateway) {
-	log := m.Log(bucket)
-	log.Away, log.WasAway = h.Away(), log.WasAway || h.Away()
-	if h.Replica() != nil {
-		log.ID = h.Replica().ID()
+// checkDeclared counts an error under its command and code, and demands that the Spec of the command lists that code.
+func (ck *ReplyChecker) checkDeclared(req *Request, code string) *model.Violation {
+	if len(req.Args) == 0 {
+		return nil
 	}
-}
-
-// servers returns the machines whose disks may have served a request.
-func (w *World) servers(req *Request) []*Machine {
-	m := req.Conn.Machine
-	for b := range w.Model.Buckets {
-		if m.Log(b).WasAway && req.concerns(w.Model, b) {
-			return w.Machines
+	m, known := builtin.Lookup(req.Args[0])
+	if !known || code == "ERR" && (slices.Contains(ck.w.Traffic.AfterMulti, req.Workload) || len(req.refusing) > 0) {
+		return nil // any command may get this after MULTI, or beside a subscription
+	}
+	if req.calledBack(code) {
+		return nil
+	}
+	ck.Counters.Add(coverage.Answer(m.Spec.Name, code), 1)
+	for _, declared := range m.Spec.Errors {
+		if string(declared) == code {
+			return nil
 		}
 	}
-	return []*Machine{m}
+	return model.Violated("replies", "%s is answered %s, a code that %s does not declare",
+		req, Shorten(req.Reply.String()), m.Spec.Name)
+}
+
+// checkBesideEvents says whether a request was refused because of a RESP2 subscription. It returns a violation if the
+// node ran a request that it had to refuse.
+func (ck *ReplyChecker) checkBesideEvents(req *Request) (refused bool, v *model.Violation) {
+	if len(req.refusing) == 0 {
+		return false, nil
+	}
+	ck.Checked("D5 RESP2")
+	if req.Code() == "ERR" {
+		ck.Counters.Add("requests refused beside events", 1)
+		return true, nil
+	}
+	if req.mustRefuse && !req.calledBack(req.Code()) {
+		return false, model.Violated("D5 RESP2", "%s is answered %s, but its client speaks RESP2 and could take an event "+
+			"for the reply: expected an error", req, Shorten(req.Reply.String()))
+	}
+	return false, nil
+}
+
+// checkCode checks the code of a reply.
+func (ck *ReplyChecker) checkCode(o *Order) *model.Violation {
+	code := o.Code()
+	spec, known := ck.w.Commands.Lookup([]byte(o.Words[0]))
+	if !known {
+		return model.Violated("replies", "%s is no command of the nodes", o)
+	}
+	if code != "" {
+		ck.Counters.Add(coverage.Answer(o.Words[0], code), 1)
+	}
+	blamesClient := slices.Contains([]string{"SYNTAX", "INVALIDARG", "NOTFOUND", "WRONGPOS", "TOOLARGE"}, code)
+	switch {
+	case code == o.Expect || o.MeetsParkedLimit() || ck.Model.SkipsAfterLoss():
+	case code != "" && !slices.ContainsFunc(spec.Spec.Errors, func(c commands.Code) bool { return string(c) == code }):
+		if code != "BUSY" { // any command may find too little memory
+			return model.Violated("replies", "%s is answered %s, a code that it does not declare", o, o.Reply.String())
+		}
+	case o.OfScenario:
+	case code == "" || blamesClient && !ck.w.GroupsDropped || ck.mustServeAll():
+		return model.Violated("I15 errors", "%s is answered %s, expected %q", o, Shorten(o.Reply.String()), o.Expect)
+	}
+	return nil
+}
+
+// mustServeAll says whether nothing in the run can explain that a request fails.
+func (ck *ReplyChecker) mustServeAll() bool {
+	return ck.Plan.Mode == "calm" && !ck.w.IsSpread() && !ck.w.Healed
 }

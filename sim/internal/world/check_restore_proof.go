@@ -106,7 +106,7 @@ func (c *revisionCheck) prepareLateRequest(s *sideServer) (_ lateRequest, ok boo
 // checkProofs takes the source of a restore from a store, which then applies its policies and gets one more request.
 func (c *revisionCheck) checkProofs() *model.Violation {
 	c.Checked("D6 proof")
-	r := &splitCheck{revisionCheck: c, wall: max(c.LatestTime(), 1)}
+	r := &splitCheck{revisionCheck: c, wall: max(c.Time.LatestTime(), 1)}
 	old, err := r.restore(c.sources, backup.PlanOptions{})
 	if err == nil {
 		err = c.checkEndsOfNodes(old)

@@ -102,7 +102,7 @@ func (c *revisionCheck) gather() bool {
 		return false
 	}
 	for _, m := range c.Members {
-		if disk := m.backups.disk; disk != nil && c.rand.Chance(3, 4) {
+		if disk := m.Backups.state.disk; disk != nil && c.rand.Chance(3, 4) {
 			if id, _, err := core.ReadIdentity(disk); err == nil && id.Cluster == own.Cluster {
 				c.older = append(c.older, backup.Source{Name: "backup " + strconv.Itoa(m.Index), FS: disk})
 			}
@@ -227,7 +227,7 @@ func (p *placedEntry) events() (list []event.Event) {
 // newPlan plans a restore that accepts lost content. It checks that the restore is refused otherwise, if and only if
 // there is any.
 func (c *revisionCheck) newPlan(property string, o backup.PlanOptions) (*backup.Plan, *model.Violation, error) {
-	o.Older, o.Now = c.older, c.LatestTime()
+	o.Older, o.Now = c.older, c.Time.LatestTime()
 	p, err := backup.NewPlan(c.sources, o)
 	var content *backup.ContentError
 	isRefused := errors.As(err, &content)

@@ -44,7 +44,7 @@ func (c *revisionCheck) checkSplit() *model.Violation {
 	if 2*buckets > partitions {
 		return nil
 	}
-	s := &splitCheck{revisionCheck: c, wall: max(c.LatestTime(), 1)}
+	s := &splitCheck{revisionCheck: c, wall: max(c.Time.LatestTime(), 1)}
 	disk, err := s.restore(c.sources, backup.PlanOptions{})
 	for round := 0; round < 2 && 2*buckets <= partitions && err == nil && !c.Over(); round++ {
 		buckets *= c.rand.Range(2, min(partitions/buckets, 4))

@@ -9,16 +9,24 @@ import (
 
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
+	"sierradb/sim/internal/checker"
 	"sierradb/sim/internal/model"
 )
 
+// subscriptionChecker checks each push. Its properties are "D5 pushes", "D5 events", "D5 committed", "D5 order",
+// "D5 window" and "D5 closed".
+//
 // A subscription delivers every event that it selects, from its start on, each once and
 // in the order of its source, and only committed ones. It ends only with a message that
 // says why and where to continue (rule D5). Each push is checked when it leaves the session.
+type subscriptionChecker struct {
+	*checker.Run
+	w *World
+}
 
 // checkForm demands that a push is encoded for the connection's protocol. own is the
 // map in it, nil for none.
-func (w *World) checkForm(f *frame, own *resp3.Value) *model.Violation {
+func (ck *subscriptionChecker) checkForm(f *frame, own *resp3.Value) *model.Violation {
 	cn := f.sub.Conn
 	want := cn.pushForm()
 	kind, inner := byte(resp3.KindPush), byte(resp3.KindMap)
@@ -51,7 +59,7 @@ func wantParts(f *frame, n int) *model.Violation {
 // checkAnnouncement checks the push after the reply to ESUB and EPSUB, which tells how
 // many subscriptions the connection has. Commands that are not answered yet may have
 // changed that number.
-func (w *World) checkAnnouncement(f *frame) *model.Violation {
+func (ck *subscriptionChecker) checkAnnouncement(f *frame) *model.Violation {
 	sub := f.sub
 	cn := sub.Conn
 	if sub.State != subReplied || cn.announcing != sub {
@@ -61,7 +69,7 @@ func (w *World) checkAnnouncement(f *frame) *model.Violation {
 	if v := wantParts(f, 3); v != nil {
 		return v
 	}
-	if v := w.checkForm(f, nil); v != nil {
+	if v := ck.checkForm(f, nil); v != nil {
 		return v
 	}
 	least, most := cn.LiveSubscriptions(), cn.LiveSubscriptions()
@@ -88,7 +96,8 @@ func (w *World) checkAnnouncement(f *frame) *model.Violation {
 }
 
 // checkMessage checks the push of an event.
-func (w *World) checkMessage(f *frame) *model.Violation {
+func (ck *subscriptionChecker) checkMessage(f *frame) *model.Violation {
+	w := ck.w
 	sub := f.sub
 	parts := 4
 	if sub.at != nil {
@@ -98,7 +107,7 @@ func (w *World) checkMessage(f *frame) *model.Violation {
 		return v
 	}
 	ev, cursor := &f.value.Elems[3], uint64(f.value.Elems[2].Int)
-	if v := w.checkForm(f, ev); v != nil {
+	if v := ck.checkForm(f, ev); v != nil {
 		return v
 	}
 	key, err := uuid.Parse(FieldText(ev, "partition_key"))
@@ -110,13 +119,13 @@ func (w *World) checkMessage(f *frame) *model.Violation {
 	if s.wholePartition {
 		pos = Field64(ev, "partition_sequence")
 	}
-	w.Counters.Add("events pushed", 1)
+	ck.Counters.Add("events pushed", 1)
 	w.recorder.pushed(sub, s, pos, cursor)
-	if v := w.checkNext(sub, s, pos); v != nil {
+	if v := ck.checkNext(sub, s, pos); v != nil {
 		return v
 	}
-	w.Checked("D5 committed")
-	records, log := s.records(w.Model), sub.Conn.Machine.Log(w.Model.BucketOf(s.Partition))
+	ck.Checked("D5 committed")
+	records, log := s.records(ck.Model), sub.Conn.Machine.Log(ck.Model.BucketOf(s.Partition))
 	if pos >= uint64(len(records)) || records[pos].Index >= log.Next && !log.WasAway {
 		return model.Violated("D5 committed", "%s gets event %d of %s, which is not visible yet: %s",
 			sub.Request, pos, s.name, Shorten(ev.String()))
@@ -130,23 +139,23 @@ func (w *World) checkMessage(f *frame) *model.Violation {
 		return model.Violated("D5 events", "%s gets event %d of %s with cursor %d, expected %d",
 			sub.Request, pos, s.name, cursor, want)
 	}
-	w.Checked("D5 window")
+	ck.Checked("D5 window")
 	if done := sub.acked(); sub.window > 0 && sub.sent-done >= sub.window {
 		return model.Violated("D5 window", "%s gets event %d of %s, the window is %d, and of %d messages before it %d were "+
 			"acknowledged at most", sub.Request, pos, s.name, sub.window, sub.sent, done)
 	}
-	if v := w.checkDelay(sub, records[pos]); v != nil {
+	if v := w.Checkers.Delivery.checkDelay(sub, records[pos]); v != nil {
 		return v
 	}
-	if v := w.checkOrder(sub, records[pos]); v != nil {
+	if v := ck.checkOrder(sub, records[pos]); v != nil {
 		return v
 	}
-	if v := w.checkMerged(sub, records[pos]); v != nil {
+	if v := w.Checkers.Order.checkMerged(sub, records[pos]); v != nil {
 		return v
 	}
 	if sub.at != nil {
 		text := f.value.Elems[4].Text()
-		if v := w.CheckReaches(sub.Request, text, records[pos], s.filter.Of(records[pos+1:])); v != nil {
+		if v := w.Checkers.Positions.CheckReaches(sub.Request, text, records[pos], s.filter.Of(records[pos+1:])); v != nil {
 			return v
 		}
 		sub.passed(w, records[pos], text)
@@ -159,12 +168,12 @@ func (w *World) checkMessage(f *frame) *model.Violation {
 }
 
 // checkOrder demands that the events of a bucket come in the order of its log, whatever their sources.
-func (w *World) checkOrder(sub *Subscription, r *model.Record) *model.Violation {
-	w.Checked("D5 order")
+func (ck *subscriptionChecker) checkOrder(sub *Subscription, r *model.Record) *model.Violation {
+	ck.Checked("D5 order")
 	if sub.last == nil {
-		sub.last = make([]*model.Record, w.Knobs.Buckets)
+		sub.last = make([]*model.Record, ck.Knobs.Buckets)
 	}
-	last := &sub.last[w.Model.BucketOf(r.Partition)]
+	last := &sub.last[ck.Model.BucketOf(r.Partition)]
 	if l := *last; l != nil && (r.Index < l.Index || r.Index == l.Index && r.Sequence <= l.Sequence) {
 		return model.Violated("D5 order", "%s gets an event of entry %d behind one of entry %d", sub.Request,
 			r.Index, l.Index)
@@ -176,15 +185,15 @@ func (w *World) checkOrder(sub *Subscription, r *model.Record) *model.Violation 
 // checkNext demands that a source continues with the next position, or begins with the
 // requested one. LATEST begins where the source ended at one point between the request
 // and its reply.
-func (w *World) checkNext(sub *Subscription, s *source, pos uint64) *model.Violation {
-	w.Checked("D5 events")
+func (ck *subscriptionChecker) checkNext(sub *Subscription, s *source, pos uint64) *model.Violation {
+	ck.Checked("D5 events")
 	switch {
-	case s.mayResumeAt(pos, w.Model):
+	case s.mayResumeAt(pos, ck.Model):
 		s.starts = nil
 		return nil
 	case s.decided():
 		return model.Violated("D5 events", "%s gets event %d of %s, expected %d: %d messages were sent before",
-			sub.Request, pos, s.name, s.wantedFrom(s.next, w.Model), sub.sent)
+			sub.Request, pos, s.name, s.wantedFrom(s.next, ck.Model), sub.sent)
 	}
 	return model.Violated("D5 events", "%s gets event %d of %s first, but its beginning was one of %v",
 		sub.Request, pos, s.name, s.starts)
@@ -192,22 +201,22 @@ func (w *World) checkNext(sub *Subscription, s *source, pos uint64) *model.Viola
 
 // checkClosed checks the push with which the node ends a subscription: it has a reason,
 // and for each source the position to continue from.
-func (w *World) checkClosed(f *frame) *model.Violation {
+func (ck *subscriptionChecker) checkClosed(f *frame) *model.Violation {
 	sub := f.sub
-	w.Checked("D5 closed")
-	w.Counters.Add("subscriptions closed by the node", 1)
-	sub.State, sub.endedAt = subClosed, w.Sched.Steps()
+	ck.Checked("D5 closed")
+	ck.Counters.Add("subscriptions closed by the node", 1)
+	sub.State, sub.endedAt = subClosed, ck.Sched.Steps()
 	if v := wantParts(f, 5); v != nil {
 		return v
 	}
-	if v := w.checkForm(f, nil); v != nil {
+	if v := ck.checkForm(f, nil); v != nil {
 		return v
 	}
 	cursor := uint64(f.value.Elems[2].Int)
 	reason := &f.value.Elems[3]
 	list := &f.value.Elems[4]
 	if sub.at != nil {
-		return w.checkClosedAt(f)
+		return ck.checkClosedAt(f)
 	}
 	if list.Kind != resp3.KindArray || len(list.Elems) != len(sub.Sources) {
 		return model.Violated("D5 closed", "%s is closed with %s, expected a position for each of its %d sources",
@@ -215,7 +224,7 @@ func (w *World) checkClosed(f *frame) *model.Violation {
 	}
 	for i, at := range sub.matched(list.Elems) {
 		s := sub.Sources[i]
-		if at == nil || !s.mayResumeAt(*at, w.Model) {
+		if at == nil || !s.mayResumeAt(*at, ck.Model) {
 			return model.Violated("D5 closed", "%s is closed with %s: for %s expected position %d %v",
 				sub.Request, Shorten(f.value.String()), s.name, s.next, s.starts)
 		}
@@ -226,39 +235,41 @@ func (w *World) checkClosed(f *frame) *model.Violation {
 			return model.Violated("D5 closed", "%s is closed with cursor %d, expected %d", sub.Request, cursor, want)
 		}
 	}
-	return w.checkReason(sub, reason)
+	return ck.checkReason(sub, reason)
 }
 
 // checkClosedAt checks the end of a subscription that began at a position: it names the one that the last event had.
-func (w *World) checkClosedAt(f *frame) *model.Violation {
+func (ck *subscriptionChecker) checkClosedAt(f *frame) *model.Violation {
 	sub := f.sub
 	reason := &f.value.Elems[3]
 	position := &f.value.Elems[4]
 	if text := position.Text(); position.Kind != resp3.KindBulk ||
-		sub.sent > 0 && !sub.passesOver(w.Model) && text != sub.position {
+		sub.sent > 0 && !sub.passesOver(ck.Model) && text != sub.position {
 		return model.Violated("D5 closed", "%s is closed with %s, expected the position %s of the last event",
 			sub.Request, Shorten(f.value.String()), sub.position)
 	}
 	for _, s := range sub.Sources {
-		if v := w.CheckNotBehind(sub.Request, position.Text(), s.due(w.Model, sub.Conn.Machine.Index)); v != nil {
+		if v := ck.w.Checkers.Positions.CheckNotBehind(sub.Request, position.Text(),
+			s.due(ck.Model, sub.Conn.Machine.Index)); v != nil {
 			return v
 		}
 	}
-	w.Positions.Note(position.Text(), sub.at)
-	if v := w.checkReason(sub, reason); v != nil {
+	ck.w.Positions.Note(position.Text(), sub.at)
+	if v := ck.checkReason(sub, reason); v != nil {
 		return v
 	}
-	_, v := sub.Conn.Machine.checkSkip(reason.Text(), sub.pulled(w.Knobs.Partitions), position.Text(), sub.at)
+	_, v := ck.w.Checkers.Positions.checkSkip(sub.Conn.Machine, reason.Text(), sub.pulled(ck.Knobs.Partitions),
+		position.Text(), sub.at)
 	return v
 }
 
 // checkReason demands that something in the world explains why the node ended a subscription.
-func (w *World) checkReason(sub *Subscription, reason *resp3.Value) *model.Violation {
+func (ck *subscriptionChecker) checkReason(sub *Subscription, reason *resp3.Value) *model.Violation {
 	code, _, _ := strings.Cut(reason.Text(), " ")
-	if reason.Kind != resp3.KindBulk || !w.mayClose(sub, code) {
+	if reason.Kind != resp3.KindBulk || !ck.mayClose(sub, code) {
 		return model.Violated("D5 closed", "%s is closed with %s, and nothing in the world explains it", sub.Request, reason)
 	}
-	w.Counters.Add("closed "+code, 1)
+	ck.Counters.Add("closed "+code, 1)
 	return nil
 }
 
@@ -297,7 +308,8 @@ func (s *source) mayResumeAt(pos uint64, m *model.Model) bool {
 
 // mayClose says whether the node had a reason to end a subscription: it stops, the
 // client has closed its side, or a fault explains it.
-func (w *World) mayClose(sub *Subscription, code string) bool {
+func (ck *subscriptionChecker) mayClose(sub *Subscription, code string) bool {
+	w := ck.w
 	if sub.Conn.Machine.Stopping && code == "UNAVAILABLE" ||
 		(sub.Conn.notRequestSent || sub.Conn.CloseTold) && code == "ERR" || sub.Conn.Held.Ended && code == "BUSY" {
 		return true
@@ -306,26 +318,26 @@ func (w *World) mayClose(sub *Subscription, code string) bool {
 		return false
 	}
 	if code == "WRONGPOS" { // another replica checks the position when it takes over
-		return w.Model.SkipsAfterLoss() ||
-			slices.ContainsFunc(w.Machines, (*Machine).wasCorrupt) && w.Excuse("position in a damaged log")
+		return ck.Model.SkipsAfterLoss() ||
+			slices.ContainsFunc(w.Machines, (*Machine).wasCorrupt) && ck.Excuse("position in a damaged log")
 	}
 	req := *sub.Request
-	req.ReturnAt = w.Sched.Now()
+	req.ReturnAt = ck.Sched.Now()
 	if w.undisturbed() {
-		return w.failsUntilRepaired(&req, code)
+		return w.Checkers.Errors.failsUntilRepaired(&req, code)
 	}
 	switch code {
 	case "UNAVAILABLE", "READERR", "DBOPFAILED":
-		return w.FaultExplains(&req, code) || w.ClusterExplains(&req, code)
+		return w.Checkers.Errors.FaultExplains(&req, code) || w.Checkers.Errors.ClusterExplains(&req, code)
 	}
 	return false
 }
 
 // checkSubscriptions checks that the connection may have another subscription; it had
 // live ones.
-func (w *World) checkSubscriptions(sub *Subscription, live int) *model.Violation {
-	w.Checked("D7 limits")
-	if n := w.Knobs.SubscriptionsMax; n > 0 && live >= n {
+func (ck *subscriptionChecker) checkSubscriptions(sub *Subscription, live int) *model.Violation {
+	ck.Checked("D7 limits")
+	if n := ck.Knobs.SubscriptionsMax; n > 0 && live >= n {
 		return model.Violated("D7 limits",
 			"%s is answered with a subscription, but its connection had %d, expected at most %d",
 			sub.Request, live, n)
@@ -335,14 +347,14 @@ func (w *World) checkSubscriptions(sub *Subscription, live int) *model.Violation
 
 // subscriptionsWereFull says whether the connection may have had its maximum of
 // subscriptions while a request for another one waited.
-func (w *World) subscriptionsWereFull(sub *Subscription) bool {
+func (ck *subscriptionChecker) subscriptionsWereFull(sub *Subscription) bool {
 	n := 0
 	for _, other := range sub.Conn.Subs {
 		if other != sub && other.number < sub.number && (other.Alive() || other.endedAt >= sub.Request.Call) {
 			n++
 		}
 	}
-	return w.Knobs.SubscriptionsMax > 0 && n >= w.Knobs.SubscriptionsMax
+	return ck.Knobs.SubscriptionsMax > 0 && n >= ck.Knobs.SubscriptionsMax
 }
 
 // checkEnded demands that a session which hangs up because the node stops has ended

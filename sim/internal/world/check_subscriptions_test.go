@@ -196,7 +196,7 @@ func TestCheck_BehindCorruption(t *testing.T) {
 		s := newSubscriber(t, Argv("EPSUB", "0", "FROM", "0"), "a", "a", "a", "a")
 		records := s.World.Model.Partitions[0].Records
 		s.sub.beginAt(&PullPosition{Places: []PlaceRange{{PlaceBehind(records[0]), PlaceBehind(records[1])}}}, s.World.Model)
-		WantBroken(t, s.World.checkNext(s.sub, s.sub.Sources[0], uint64(first)), property)
+		WantBroken(t, s.World.Checkers.subscriptions.checkNext(s.sub, s.sub.Sources[0], uint64(first)), property)
 	}
 }
 
@@ -403,42 +403,42 @@ func TestCheck_Stalls(t *testing.T) {
 	m := newSubscriber(t, all("FROM", "0", "WINDOW", "1"), "a", "a")
 	m.World.Plan.Mode = "calm"
 	m.opened()
-	late := m.World.DeliveryMax(m.Conn, 0)
+	late := m.World.Checkers.Delivery.DeliveryMax(m.Conn, 0)
 	m.Conn.activeAt = 0
 	pass := func(d actor.Instant) {
 		m.World.Sched.After(d, func() {})
 		m.World.Sched.Next()
 	}
-	WantBroken(t, m.World.checkStalled(), "")
+	WantBroken(t, m.World.Checkers.Delivery.checkStalled(), "")
 	pass(late)
-	WantBroken(t, m.World.checkStalled(), "")
+	WantBroken(t, m.World.Checkers.Delivery.checkStalled(), "")
 	pass(1)
-	WantBroken(t, m.World.checkStalled(), "D5 liveness")
+	WantBroken(t, m.World.Checkers.Delivery.checkStalled(), "D5 liveness")
 	m.Conn.unsent = 1
-	WantBroken(t, m.World.checkStalled(), "") // its client does not read
+	WantBroken(t, m.World.Checkers.Delivery.checkStalled(), "") // its client does not read
 	m.Conn.unsent = 0
 	r := m.World.Model.Partitions[0].Records[0]
-	WantBroken(t, m.World.checkDelay(m.sub, r), "D5 liveness")
+	WantBroken(t, m.World.Checkers.Delivery.checkDelay(m.sub, r), "D5 liveness")
 	m.Conn.activeAt = 1
-	WantBroken(t, m.World.checkDelay(m.sub, r), "")
+	WantBroken(t, m.World.Checkers.Delivery.checkDelay(m.sub, r), "")
 	m.World.Plan.Mode = "all"
-	WantBroken(t, m.World.checkDelay(m.sub, r), "")
+	WantBroken(t, m.World.Checkers.Delivery.checkDelay(m.sub, r), "")
 	m.out(m.event(0, 0))
 	m.Conn.activeAt = 0
-	WantBroken(t, m.World.checkStalled(), "") // the window is full
-	if !m.World.ClientsDone() && m.World.subscriptionsDone() {
+	WantBroken(t, m.World.Checkers.Delivery.checkStalled(), "") // the window is full
+	if !m.World.ClientsDone() && m.World.Checkers.Delivery.subscriptionsDone() {
 		t.Error("requests are not answered, and all is done")
 	}
 	WantBroken(t, m.World.Violation, "")
 
 	req := m.Request(1, 2, "EREAD")
 	req.CallAt, req.LeftAt = 0, 10+late
-	WantBroken(t, m.World.CheckWoken(req, &model.Record{At: 10}), "")
+	WantBroken(t, m.World.Checkers.Delivery.CheckWoken(req, &model.Record{At: 10}), "")
 	m.World.Plan.Mode = "calm"
-	WantBroken(t, m.World.CheckWoken(req, &model.Record{At: 10}), "")
-	WantBroken(t, m.World.CheckWoken(req, &model.Record{At: 9}), "D5 liveness")
+	WantBroken(t, m.World.Checkers.Delivery.CheckWoken(req, &model.Record{At: 10}), "")
+	WantBroken(t, m.World.Checkers.Delivery.CheckWoken(req, &model.Record{At: 9}), "D5 liveness")
 	req.activeBefore = 10 // something was to do
-	WantBroken(t, m.World.CheckWoken(req, &model.Record{At: 9}), "")
+	WantBroken(t, m.World.Checkers.Delivery.CheckWoken(req, &model.Record{At: 9}), "")
 }
 
 // TestCheck_Follow: subscriptions that are owed events in the end are noticed.
@@ -446,7 +446,7 @@ func TestCheck_Follow(t *testing.T) {
 	m := newSubscriber(t, all("FROM", "0"), "a")
 	m.opened()
 	m.Conn.Waiting, m.World.Clients[0].Resubscribe = nil, nil
-	m.World.FinishSubscriptions(true)
+	m.World.Checkers.Delivery.FinishSubscriptions(true)
 	WantBroken(t, m.World.Violation, "D5 liveness")
 
 	m = newSubscriber(t, all("FROM", "0"), "a")
@@ -456,7 +456,7 @@ func TestCheck_Follow(t *testing.T) {
 	for _, c := range m.World.Clients {
 		c.Resubscribe = nil
 	}
-	m.World.FinishSubscriptions(true)
+	m.World.Checkers.Delivery.FinishSubscriptions(true)
 	WantBroken(t, m.World.Violation, "")
 }
 
@@ -472,7 +472,7 @@ func TestCheck_Crowded(t *testing.T) {
 		if m.World.Violation == nil && second.IsError() {
 			req := m.Conn.Subs[1].Request
 			req.Conn, req.Proto, req.Reply = m.Conn, resp3.RESP3, second
-			m.World.Violation = m.World.checkReply(req)
+			m.World.Violation = m.World.Checkers.Replies.check(req)
 		}
 		WantBroken(t, m.World.Violation, property)
 	}

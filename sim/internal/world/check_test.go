@@ -223,7 +223,7 @@ func TestCheck_Corruption(t *testing.T) {
 	m := newHandmade(t)
 	b := m.World.Machines[0]
 	err := errors.New("buckets/00000/0000000001.seg: corrupt at offset 100")
-	WantBroken(t, b.checkCorruptionReport(0, err), "D6 no false damage")
+	WantBroken(t, b.Checkers.recovery.checkCorruptionReport(0, err), "D6 no false damage")
 
 	const name = "buckets/00000/0000000001.seg"
 	if err := errors.Join(b.Disk.MkdirAll("buckets/00000"), vfs.WriteFile(b.Disk, name, make([]byte, 500))); err != nil {
@@ -235,14 +235,14 @@ func TestCheck_Corruption(t *testing.T) {
 	at := func(off int64) error {
 		return fmt.Errorf("open: %w", &event.CorruptionError{File: name, Offset: off, Reason: "x"})
 	}
-	WantBroken(t, b.checkCorruptionReport(0, at(200)), "")
-	WantBroken(t, b.checkCorruptionReport(0, at(208)), "D6 damage is named")
-	WantBroken(t, b.checkCorruptionReport(0, err), "D6 damage is named")
-	WantBroken(t, b.checkCorruptionReport(0, errors.New("something is wrong")), "D6 damage is named")
+	WantBroken(t, b.Checkers.recovery.checkCorruptionReport(0, at(200)), "")
+	WantBroken(t, b.Checkers.recovery.checkCorruptionReport(0, at(208)), "D6 damage is named")
+	WantBroken(t, b.Checkers.recovery.checkCorruptionReport(0, err), "D6 damage is named")
+	WantBroken(t, b.Checkers.recovery.checkCorruptionReport(0, errors.New("something is wrong")), "D6 damage is named")
 	if err := vfs.WriteFile(b.Disk, name, make([]byte, 500)); err != nil {
 		t.Fatal(err)
 	}
-	WantBroken(t, b.checkCorruptionReport(0, at(200)), "D6 damage is left alone")
+	WantBroken(t, b.Checkers.recovery.checkCorruptionReport(0, at(200)), "D6 damage is left alone")
 }
 
 // TestCheck_End: a session ends its connection only for a reason.
@@ -251,7 +251,7 @@ func TestCheck_End(t *testing.T) {
 		t.Helper()
 		m := newHandmade(t)
 		world(m)
-		WantBroken(t, m.World.checkEnd(m.Conn, true, false), property)
+		WantBroken(t, m.Conn.checker.checkEnd(true, false), property)
 	}
 	hangup("I15", func(*Handmade) {})
 	hangup("I15", func(m *Handmade) { m.Conn.writeClosed = true }) // the session was not told
@@ -263,21 +263,21 @@ func TestCheck_End(t *testing.T) {
 		t.Helper()
 		m := newHandmade(t)
 		m.World.Knobs.OutputTimeout = actor.Second
-		m.Conn.silentFor, m.Conn.Closing = silent, true
-		WantBroken(t, m.World.checkEnd(m.Conn, true, true), property)
+		m.Conn.checker.silentFor, m.Conn.Closing = silent, true
+		WantBroken(t, m.Conn.checker.checkEnd(true, true), property)
 	}
 	abort(actor.Second, "")
 	abort(actor.Second-1, "I15")
 	abort(0, "I15") // it did not look at the clock
 
 	m := newHandmade(t)
-	WantBroken(t, m.World.checkEnd(m.Conn, false, false), "")
+	WantBroken(t, m.Conn.checker.checkEnd(false, false), "")
 }
 
 // TestOff_ThrowsVerdictsAway: the world does not end on a property that is off.
 func TestOff_ThrowsVerdictsAway(t *testing.T) {
 	m := newHandmade(t)
-	m.World.disableProperties([]string{"D3 reads"})
+	m.World.Disable([]string{"D3 reads"})
 	m.World.Violate(model.Violated("D3 reads", "made up"))
 	if m.World.Violation != nil {
 		t.Errorf("the verdict was kept: %v", m.World.Violation)

@@ -184,7 +184,7 @@ func (c *revisionCheck) checkLeftDeleted(
 		}
 		c.Counters.Add("events that an undo left to a retention policy", 1)
 		isTooOld := func(rule event.Rule) bool {
-			return model.LimitsStream(rule, r.Stream) && rule.MaxAge > 0 && c.LatestTime()-r.Commit > rule.MaxAge
+			return model.LimitsStream(rule, r.Stream) && rule.MaxAge > 0 && c.Time.LatestTime()-r.Commit > rule.MaxAge
 		}
 		if !r.Trimmed.Happened() || !c.isTooLong(want.rules, r) && !slices.ContainsFunc(want.rules, isTooOld) {
 			return model.Violated("D11 undo", "the undo %+v deletes %s, although the policies are %+v", *u, r, want.rules)

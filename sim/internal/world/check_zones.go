@@ -10,28 +10,28 @@ import (
 )
 
 // checkZonesOfMap checks a new map: it has the zones of all nodes or of none, and gives up no safety that it can keep.
-func (w *World) checkZonesOfMap(m *placement.Map) *model.Violation {
-	if w.Knobs.Zones == "" {
+func (ck *PlacementChecker) checkZonesOfMap(m *placement.Map) *model.Violation {
+	if ck.Knobs.Zones == "" {
 		return nil
 	}
-	w.Checked("S28 zones")
+	ck.Checked("S28 zones")
 	for node, n := range m.Nodes {
 		takesPart := n.State == placement.Active || n.State == placement.Draining
-		if m.Zoned() && takesPart && n.Zone != w.Knobs.Zone(node) {
+		if m.Zoned() && takesPart && n.Zone != ck.Knobs.Zone(node) {
 			return model.Violated("S28 zones", "map %d has zones, and node %d in %q instead of %q",
-				m.Number, node, n.Zone, w.Knobs.Zone(node))
+				m.Number, node, n.Zone, ck.Knobs.Zone(node))
 		}
 	}
-	i := slices.IndexFunc(w.Maps, func(known *placement.Map) bool { return known.Number+1 == m.Number })
+	i := slices.IndexFunc(ck.Maps, func(known *placement.Map) bool { return known.Number+1 == m.Number })
 	if i < 0 || !hasSafePlacement(m, activeNodes(m), m.Factor) {
 		return nil
 	}
 	for b, k := range m.Buckets {
-		before := &w.Maps[i].Buckets[b]
+		before := &ck.Maps[i].Buckets[b]
 		isTakenBack := before.Move.Why != placement.NoMove && !m.IsHome(b, before.Move.To)
 		if survivesZone(m, before.Voting()) && !survivesZone(m, k.Voting()) && !isTakenBack {
 			return model.Violated("S28 zones", "map %d moves bucket %d from the nodes %v to %v, in the zones %s",
-				m.Number, b, before.Homes, k.Homes, w.Knobs.Zones)
+				m.Number, b, before.Homes, k.Homes, ck.Knobs.Zones)
 		}
 	}
 	return nil
@@ -39,14 +39,14 @@ func (w *World) checkZonesOfMap(m *placement.Map) *model.Violation {
 
 // checkZonesOfVotes checks that a joint change does not lead from safe voters to unsafe ones on the way to safe ones.
 // Its leader may have gone by any map that asks for the change, so one such map that allows it is enough.
-func (w *World) checkZonesOfVotes(f *fact.Regrouped) *model.Violation {
-	if w.Knobs.Zones == "" || len(f.Leaving) == 0 {
+func (ck *PlacementChecker) checkZonesOfVotes(f *fact.Regrouped) *model.Violation {
+	if ck.Knobs.Zones == "" || len(f.Leaving) == 0 {
 		return nil
 	}
-	w.Checked("S28 zones")
+	ck.Checked("S28 zones")
 	before, after := nodesOfMembers(f.Leaving), nodesOfMembers(f.Voters)
 	isForbidden := false
-	for _, m := range w.Maps {
+	for _, m := range ck.Maps {
 		wanted := m.Buckets[f.Bucket].Voting()
 		strays := func(node int) bool {
 			votes := slices.Contains(after, node)
@@ -62,7 +62,7 @@ func (w *World) checkZonesOfVotes(f *fact.Regrouped) *model.Violation {
 	}
 	if isForbidden {
 		return model.Violated("S28 zones", "the votes of bucket %d go from the nodes %v to %v, in the zones %s",
-			f.Bucket, before, after, w.Knobs.Zones)
+			f.Bucket, before, after, ck.Knobs.Zones)
 	}
 	return nil
 }

@@ -201,7 +201,7 @@ func (c *Client) next() *Request {
 	case c.ToMake > 0 && !c.QueueOnly:
 		c.ToMake--
 		n := c.World.Knobs.DialogueOneIn
-		if len(c.Conn.Machine.Lost) > 0 {
+		if len(c.Conn.Machine.Checkers.Ranges.Lost) > 0 {
 			n = 5 // few runs have something to read around
 		}
 		if n > 0 && c.Rand.Chance(1, n) {
@@ -252,6 +252,7 @@ func (c *Client) connect() bool {
 	c.Conn = &Conn{w: c.World, client: c, Machine: m, ID: id, life: m.Process.Life, Proto: resp3.RESP2,
 		protoNow: resp3.RESP2, activeAt: c.World.Sched.Now(),
 		AckedStep: make([]uint64, c.World.Knobs.Buckets), AckedIndex: make([]uint64, c.World.Knobs.Buckets)}
+	c.Conn.checker = sessionChecker{Run: c.World.Run, cn: c.Conn}
 	m.Conns[id] = c.Conn
 	c.World.Counters.Add("connections", 1)
 	c.World.recorder.connected(c.Conn)
@@ -300,7 +301,7 @@ func (c *Client) stopReading(d actor.Instant) {
 // what was in flight on it.
 func (c *Client) connectionLost() {
 	if len(c.Conn.Waiting) > 0 {
-		c.World.Violate(c.World.checkWait(c.Conn.Waiting[0]))
+		c.World.Checkers.waitEnded(c.Conn.Waiting[0])
 	}
 	for _, req := range c.Conn.Waiting {
 		req.Return = c.World.Sched.Steps()
@@ -308,7 +309,7 @@ func (c *Client) connectionLost() {
 		req.Outcome = model.Unknown
 		c.World.Counters.Add("requests lost", 1)
 		c.World.recorder.requestLost(req)
-		c.World.Violate(c.World.checkLost(req))
+		c.World.Checkers.requestLost(req)
 		c.queueRetry(req)
 		c.dialogueAnswered(req)
 	}
@@ -333,11 +334,8 @@ func (c *Client) answered(req *Request) {
 	w.Counters.Add("replies", 1)
 	if code := req.Code(); code != "" {
 		w.Counters.Add("replies "+code, 1)
-		w.Violate(w.checkDeclared(req, code))
 	}
-	v := w.checkReply(req)
-	w.recorder.requestAnswered(req)
-	w.Violate(v)
+	w.Checkers.requestAnswered(req)
 	if req.Outcome == model.Unknown || req.Code() == "DISKFULL" && c.Rand.Chance(2, 3) {
 		c.queueRetry(req)
 	}

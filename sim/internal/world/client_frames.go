@@ -134,7 +134,7 @@ func (cn *Conn) subscriptionOpened(sub *Subscription, v *resp3.Value) *model.Vio
 		if s.latest {
 			s.starts = LengthsIn(s.records(cn.w.Model), cn.stepsOf(sub.Request, cn.w.Model.BucketOf(s.Partition)))
 			for n := range s.records(cn.w.Model) {
-				if cn.Machine.CorruptRangeIn(s.Partition) && cn.w.Excuse("events in a corrupt range") {
+				if cn.Machine.Checkers.Ranges.CorruptRangeIn(s.Partition) && cn.w.Excuse("events in a corrupt range") {
 					s.starts = append(s.starts, n)
 				}
 			}
@@ -144,7 +144,7 @@ func (cn *Conn) subscriptionOpened(sub *Subscription, v *resp3.Value) *model.Vio
 		sub.opened(cn.w)
 	}
 	cn.w.Counters.Add("subscriptions", 1)
-	return cn.w.checkSubscriptions(sub, live)
+	return cn.w.Checkers.subscriptions.checkSubscriptions(sub, live)
 }
 
 // stepsOf returns the steps in which the session may have looked at a bucket for a
@@ -193,17 +193,7 @@ func (cn *Conn) pushLeft(f *frame) *model.Violation {
 		return model.Violated("D5 pushes", "%s pushes %s, but the client ended the subscription of %s, and was told so",
 			cn.ID, what, f.sub.Request)
 	}
-	switch kind {
-	case "subscribe":
-		return w.checkAnnouncement(f)
-	case "message":
-		return w.checkMessage(f)
-	case "passed":
-		return w.checkPassed(f)
-	case "closed":
-		return w.checkClosed(f)
-	}
-	return model.Violated("D5 pushes", "%s pushes %s, which is no kind of push", cn.ID, what)
+	return w.Checkers.pushLeft(f, kind)
 }
 
 // runAcks notes which acknowledgements the session has run. A command runs when it is cut from the input, and EACK
@@ -266,10 +256,8 @@ func (cn *Conn) replyArrived(f *frame) {
 	w.Sched.Note(func() string {
 		return "<- " + req.Name() + " " + Shorten(f.value.String())
 	}, sched.NoteReply, uint64(req.Client), uint64(req.N))
-	w.Violate(w.checkLatency(req))
-	w.Violate(w.checkWait(req))
+	w.Checkers.replyArrived(req)
 	cn.noteOldest()
-	w.Violate(w.checkSize(req))
 	cn.client.answered(req)
 }
 
@@ -442,24 +430,6 @@ func (req *Request) noteMustRefuse() {
 	for _, sub := range req.refusing {
 		req.mustRefuse = req.mustRefuse || sub.Alive()
 	}
-}
-
-// checkBesideEvents says whether a request was refused because of a RESP2 subscription. It returns a violation if the
-// node ran a request that it had to refuse.
-func (w *World) checkBesideEvents(req *Request) (refused bool, v *model.Violation) {
-	if len(req.refusing) == 0 {
-		return false, nil
-	}
-	w.Checked("D5 RESP2")
-	if req.Code() == "ERR" {
-		w.Counters.Add("requests refused beside events", 1)
-		return true, nil
-	}
-	if req.mustRefuse && !req.calledBack(req.Code()) {
-		return false, model.Violated("D5 RESP2", "%s is answered %s, but its client speaks RESP2 and could take an event "+
-			"for the reply: expected an error", req, Shorten(req.Reply.String()))
-	}
-	return false, nil
 }
 
 // SpeakRESP3 usually switches a client that is about to subscribe to RESP3, in which pushes differ from replies.

@@ -271,8 +271,8 @@ func (c *Client) afterClose(f *frame) (words []string) {
 	if f.sub.ownPosition && !f.sub.at.IsExact() {
 		return nil // nobody knows with which events it would go on; pages are checked from there
 	}
-	behind, _ := f.sub.Conn.Machine.checkSkip(f.value.Elems[3].Text(), f.sub.pulled(c.World.Knobs.Partitions),
-		f.value.Elems[4].Text(), f.sub.at)
+	behind, _ := f.sub.Conn.Machine.World.Checkers.Positions.checkSkip(f.sub.Conn.Machine, f.value.Elems[3].Text(),
+		f.sub.pulled(c.World.Knobs.Partitions), f.value.Elems[4].Text(), f.sub.at)
 	if behind != "" && c.Rand.Chance(1, 2) {
 		return []string{behind}
 	}

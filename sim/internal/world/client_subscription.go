@@ -248,7 +248,7 @@ func (sub *Subscription) opened(w *World) {
 	p.Since, p.Latest = sub.since, sub.Sources[0].latest
 	sub.at = p.At(make([]PlaceRange, w.Knobs.Buckets))
 	for b := range sub.at.Places {
-		sub.at.Places[b] = w.PullFrom(sub.Request, p, b, w.Sched.Steps())
+		sub.at.Places[b] = w.Checkers.Positions.PullFrom(sub.Request, p, b, w.Sched.Steps())
 	}
 	if sub.since == 0 {
 		return

@@ -27,7 +27,7 @@ func TestDeclared(t *testing.T) {
 		m := newHandmade(t)
 		req := m.Request(1, 2, "PING")
 		req.Args, req.Reply = Argv(command), ErrorReply(reply)
-		WantBroken(t, m.World.checkDeclared(req, req.Code()), property)
+		WantBroken(t, m.World.Checkers.Replies.checkDeclared(req, req.Code()), property)
 	}
 	f("EAPPEND", "WRONGVER x", "")
 	f("eget", "READERR x", "")
@@ -41,7 +41,7 @@ func TestDeclared(t *testing.T) {
 	m := newHandmade(t)
 	afterMulti := m.Request(1, 2, "EGET")
 	afterMulti.Workload = m.World.Traffic.AfterMulti[0]
-	WantBroken(t, m.World.checkDeclared(afterMulti, "ERR"), "")
+	WantBroken(t, m.World.Checkers.Replies.checkDeclared(afterMulti, "ERR"), "")
 }
 
 // TestCheck_BesideEvents: in RESP2 a request is refused while a subscription surely goes on, and may be
@@ -62,7 +62,7 @@ func TestCheck_BesideEvents(t *testing.T) {
 		meanwhile(s)
 		s.out(reply)
 		req.Reply = reply
-		refused, v := s.World.checkBesideEvents(req)
+		refused, v := s.World.Checkers.Replies.checkBesideEvents(req)
 		WantBroken(t, v, property)
 		if refused != (reply.IsError() && len(req.refusing) > 0) {
 			t.Errorf("%v counts as refused: %v", reply, refused)

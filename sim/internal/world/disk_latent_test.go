@@ -9,10 +9,10 @@ import (
 // To lose such a write would put its old bytes into the next file with that name.
 func TestKeepWrite_DropsTheWritesToARemovedFile(t *testing.T) {
 	for _, op := range []vfs.Op{{Kind: vfs.OpRemove, Name: "removed"}, {Kind: vfs.OpRename, Name: "new", To: "removed"}} {
-		m := &Machine{unsynced: []unsyncedWrite{{name: "removed"}, {name: "kept"}}}
-		m.keepWrite(op)
-		if len(m.unsynced) != 1 || m.unsynced[0].name != "kept" {
-			t.Errorf("after %v, the writes that can be lost are %+v", op, m.unsynced)
+		faults := FaultInjector{unsynced: []unsyncedWrite{{name: "removed"}, {name: "kept"}}}
+		faults.keepWrite(op)
+		if len(faults.unsynced) != 1 || faults.unsynced[0].name != "kept" {
+			t.Errorf("after %v, the writes that can be lost are %+v", op, faults.unsynced)
 		}
 	}
 }

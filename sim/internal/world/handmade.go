@@ -59,10 +59,12 @@ func NewHandmade(t tester, traffic *Traffic) *Handmade {
 }
 
 func (h *Handmade) newConn() *Conn {
-	return &Conn{
+	cn := &Conn{
 		w: h.World, client: h.World.Clients[0], Machine: h.World.Machines[0], Proto: resp3.RESP3, protoNow: resp3.RESP3,
 		AckedStep: make([]uint64, 1), AckedIndex: make([]uint64, 1),
 	}
+	cn.checker = sessionChecker{Run: h.World.Run, cn: cn}
+	return cn
 }
 
 // newID returns an id that the history has not had yet.
@@ -217,7 +219,7 @@ func WantBroken(t tester, v *model.Violation, property string) {
 // Answer gives a request its reply, and returns the verdict of the checks that a run makes of that reply.
 func (h *Handmade) Answer(req *Request, reply resp3.Value) *model.Violation {
 	req.Reply = reply
-	return h.World.checkReply(req)
+	return h.World.Checkers.Replies.check(req)
 }
 
 // Record makes a deletion record the next entry of the log at a step, and returns the verdict of the model.

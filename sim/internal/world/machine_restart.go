@@ -8,7 +8,6 @@ import (
 	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
-	"sierradb/sim/sched"
 	"sierradb/vfs"
 )
 
@@ -16,18 +15,12 @@ import (
 
 // endProcess removes the process with its actors, connections and open files.
 func (m *Machine) endProcess() {
-	for _, d := range slices.Concat(m.remote, m.transfers) {
-		d.hangUp()
-	}
+	m.peerRepair.hangUp()
 	m.Process.End()
 	m.downSince = m.World.Sched.Now()
-	for b := range m.corruptUntil {
-		if m.Disk.LogIsCorrupt(b) {
-			m.corruptUntil[b] = m.downSince
-		}
-	}
+	m.Checkers.lifeEnded()
 	m.dropConns() // what still arrives is judged by the node that said it
-	m.Node, m.Visitors = nil, nil
+	m.Node, m.Users.Visitors = nil, nil
 	m.tellPeers()
 }
 
@@ -39,15 +32,12 @@ func (m *Machine) Kill(why string) {
 	m.Disk.Kill()
 }
 
-// crashAt is the panic that kills the process at an operation.
-func (m *Machine) crashAt(f *plan.Fault) *sched.Crash { return &sched.Crash{Why: f.String(), Fault: f} }
-
 // CutPower ends the process and loses what was not synced.
 func (m *Machine) CutPower(f *plan.Fault, why string) {
 	w := m.World
 	w.recorder.faultStruck(f)
 	m.endProcess()
-	m.interruptBackup()
+	m.Backups.interruptBackup()
 	r := m.Disk.PowerCut(m.Rand, f.CutMode())
 	m.Logf("power is lost %s: %v", why, r)
 	w.Counters.Add("power cuts", 1)
@@ -64,7 +54,7 @@ func (m *Machine) crashed(f *plan.Fault) {
 	m.World.recorder.faultStruck(f)
 	where := "in a step"
 	if m.Booting {
-		where, m.diedBooting = "in recovery", true
+		where, m.Checkers.recovery.diedBooting = "in recovery", true
 		m.World.Counters.Add("crashes in recovery", 1)
 	}
 	m.World.Counters.Add("crashes at operations", 1)
@@ -78,15 +68,8 @@ func (m *Machine) crashed(f *plan.Fault) {
 
 // bucketHalted is called when a bucket has halted. An operator restarts the process
 // after a while.
-func (m *Machine) bucketHalted(bucket int, reason string) {
+func (m *Machine) bucketHalted(bucket int) {
 	m.IsHalted[bucket], m.HaltedStep[bucket] = true, m.World.Model.Step
-	m.World.Checked("D8 halts")
-	if !m.failuresOf(bucket).changes &&
-		!(len(m.World.Machines) > 1 && m.HasCorruptRanges(bucket) && m.World.Excuse("events in a corrupt range")) {
-		// With a corrupt range, no segment may begin.
-		m.World.Violate(model.Violated("D8 halts", "bucket %d halts though no change and no sync of its files failed",
-			bucket))
-	}
 	life := m.Process.Life
 	m.World.Sched.After(m.Downtime()+100*actor.Millisecond, func() {
 		if m.Process.Life == life && m.Process.Alive() {
@@ -123,10 +106,10 @@ func (m *Machine) Stop() {
 	}
 	finish := stopReplicas
 	if m.World.Archive != nil {
-		finish = func() { m.finishArchive(after(0, stopReplicas)) }
+		finish = func() { m.Checkers.archiveStop.finishArchive(after(0, stopReplicas)) }
 	}
 	n.PrepareStop(true, after(0, func() {
-		m.World.stopLines(m)
+		m.World.Lines.stop(m)
 		for _, cn := range m.openConns() {
 			m.Process.Post(cn.ID, actor.Event{Kind: actor.Stop})
 		}
@@ -143,7 +126,7 @@ func (m *Machine) closeNode() {
 		return
 	}
 	m.World.Checked("shutdown")
-	if err != nil && m.noChangeFailed() {
+	if err != nil && m.failures.noChangeFailed() {
 		m.World.Violate(model.Violated("shutdown", "the node does not close: %v", err))
 	}
 	m.endProcess()
@@ -157,16 +140,16 @@ const ServeMax = 20 * actor.Second
 // Heal ends all faults of a machine. Only a restart ends a sync that hangs.
 func (m *Machine) Heal() {
 	now := m.World.Sched.Now()
-	m.EmptyDisk()
+	m.Faults.EmptyDisk()
 	m.Process.Pause(0)
 	if n := len(m.pauses); n > 0 {
 		m.pauses[n-1].until = min(m.pauses[n-1].until, now+actor.Second)
 	}
-	if m.Process.Alive() && (m.SyncsHang || m.syncEndsAt > now+actor.Second) {
+	if m.Process.Alive() && (m.Faults.SyncsHang || m.syncEndsAt > now+actor.Second) {
 		m.Kill("to end a sync that hangs")
 	}
 	m.Faulty = false
-	m.SyncsHang = false
+	m.Faults.SyncsHang = false
 	m.GoneUntil = 0
 	m.StalledUntil = min(m.StalledUntil, now+actor.Second)
 	m.RebootIn(m.Downtime())
@@ -200,7 +183,7 @@ func (m *Machine) Restart() {
 		m.CutPower(&plan.Fault{Kind: plan.Power, Node: m.Index, Cut: m.lastCut()}, "for the last phase")
 	}
 	if len(m.World.Machines) == 1 {
-		m.repair("last phase")
+		m.Repairs.repair("last phase")
 	}
 }
 
@@ -220,6 +203,6 @@ func (m *Machine) lastCut() string {
 
 // LoseUnsynced cuts the power of a machine whose node is down. A backup that runs there ends, too.
 func (m *Machine) LoseUnsynced() {
-	m.interruptBackup()
+	m.Backups.interruptBackup()
 	m.Disk.PowerCut(m.Rand, vfs.CutLosesAll)
 }

@@ -34,6 +34,7 @@ func TestMachine_LastWords(t *testing.T) {
 			w: w, client: c, Machine: m, life: m.Process.Life, Proto: resp3.RESP3, protoNow: resp3.RESP3,
 			in: []byte("+PONG\r\n"),
 		}
+		c.Conn.checker = sessionChecker{Run: c.World.Run, cn: c.Conn}
 		c.Conn.Waiting = []*Request{{Workload: wl, Conn: c.Conn, Args: Argv("PING")}}
 		c.Conn.frames = []*frame{{value: SimpleValue("PONG"), size: len(c.Conn.in), replyTo: c.Conn.Waiting[0]}}
 		m.Conns[c.Conn.ID] = c.Conn
@@ -116,15 +117,13 @@ func TestFailures(t *testing.T) {
 		t.Helper()
 		m := newHandmade(t)
 		b := m.World.Machines[0]
-		b.failures = make([]ioFailures, 3)
-		b.diskErrors, b.readErrors = 1, 1
+		b.failures.byBucket = make([]ioFailures, 3)
+		b.Faults.diskErrors, b.Faults.readErrors = 1, 1
 		for _, op := range ops {
-			b.noteFailure(op)
+			b.failures.noteFailure(op)
 		}
-		WantBroken(t, b.checkCorruptionReport(bucket, errors.New("x")), start)
-		b.IsHalted, b.HaltedStep = make([]bool, 2), make([]uint64, 2)
-		b.bucketHalted(bucket, "")
-		WantBroken(t, m.World.Violation, halt)
+		WantBroken(t, b.Checkers.recovery.checkCorruptionReport(bucket, errors.New("x")), start)
+		WantBroken(t, b.Checkers.recovery.checkHalt(bucket), halt)
 	}
 	f(nil, 0, "D8 halts", "D6")
 	f([]vfs.Op{read}, 0, "D8 halts", "")
@@ -137,7 +136,7 @@ func TestFailures(t *testing.T) {
 		t.Helper()
 		m := newHandmade(t)
 		if hit {
-			m.World.Machines[0].noteFailure(read)
+			m.World.Machines[0].failures.noteFailure(read)
 		}
 		req := m.Attempt(1, 2, m.Wants("a"))
 		req.CallAt = call

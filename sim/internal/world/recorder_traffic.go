@@ -273,7 +273,7 @@ func (r *recorder) requestOf(cn *Conn, ask *replica.Lookup) *Request {
 // injector makes spans of file operations, on which the machine decides.
 func (r *recorder) injector(m *Machine) vfs.Injector {
 	if r == nil {
-		return m
+		return &m.Faults
 	}
 	return &fileWatch{m: m, r: r}
 }
@@ -288,7 +288,7 @@ type fileWatch struct {
 // Before implements [vfs.Injector].
 func (f *fileWatch) Before(op vfs.Op) vfs.Verdict {
 	m := f.m
-	if m.inspected || m.looksForJournal(op) {
+	if m.inspected || m.Faults.looksForJournal(op) {
 		return vfs.Verdict{}
 	}
 	s := f.r.add(f.r.nodes[m.Index].lane(timeline.Disk, diskOf(op.Name)), timeline.File, op.String(),
@@ -298,7 +298,7 @@ func (f *fileWatch) Before(op vfs.Op) vfs.Verdict {
 	}
 	f.last = s
 	s.Outcome = timeline.Died
-	v := m.Before(op)
+	v := m.Faults.Before(op)
 	s.Outcome = ""
 	switch {
 	case v.Crash:
@@ -317,7 +317,7 @@ func (f *fileWatch) Before(op vfs.Op) vfs.Verdict {
 	if s.Outcome != "" {
 		f.r.tagFault(s)
 	}
-	s.Detail("operation", "number %d of life %d", m.fileOps, m.Process.Life)
+	s.Detail("operation", "number %d of life %d", m.Faults.fileOps, m.Process.Life)
 	return v
 }
 
@@ -325,7 +325,7 @@ func (f *fileWatch) Before(op vfs.Op) vfs.Verdict {
 func (f *fileWatch) After(op vfs.Op) {
 	before := f.last.Outcome
 	f.last.Outcome = timeline.Died
-	f.m.After(op)
+	f.m.Faults.After(op)
 	f.last.Outcome = before
 }
 

@@ -208,3 +208,37 @@ func (w *World) Insist(c *Client, req *Request) bool {
 		req, &req.Reply))
 	return false
 }
+
+// AppendThrough demands that a node takes an append to each bucket.
+func (w *World) AppendThrough(c *Client, m *Machine, prefix string) bool {
+	if w.Violation != nil {
+		return false
+	}
+	c.Disconnect()
+	c.At = m.Index
+	c.Queue = c.Gen.appendToEachBucket(prefix)
+	return w.RunClient(c, "D8 liveness",
+		"a node does not take an append to each bucket when another was replaced, or is going to be")
+}
+
+// AppendInVain appends to a bucket through a node, whether that works or not.
+func (w *World) AppendInVain(m *Machine, bucket int) {
+	c := w.AddClient(m.Index)
+	for range 3 {
+		c.Queue = append(c.Queue, c.Gen.AppendTo(c.Gen.SharedStream(bucket).ID, event.Expected{}))
+	}
+	c.Wake(0)
+	w.Pass(4 * actor.Second)
+	c.Queue = nil
+	c.Disconnect()
+	c.Retries = nil
+}
+
+// AppendOnce lets a new client append to a bucket through a node, whether that works or not.
+func (w *World) AppendOnce(m *Machine, bucket int) {
+	if w.Plan.Script == nil {
+		c := w.AddClient(m.Index)
+		c.Queue = []*Request{c.Gen.AppendTo(c.Gen.SharedStream(bucket).ID, event.Expected{})}
+		c.Wake(0)
+	}
+}

@@ -85,7 +85,7 @@ func (p *Pulled) MustFail(req *Request) bool {
 		return p != nil && p.Foreign
 	}
 	m := req.Conn.Machine
-	return req.Code() != "" || !m.failuresExplainRead(req) &&
+	return req.Code() != "" || !m.Checkers.causes.failuresExplainRead(req) &&
 		!(m.wasCorrupt() && m.World.Excuse("position in a damaged log"))
 }
 

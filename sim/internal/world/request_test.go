@@ -94,16 +94,16 @@ func TestVariant(t *testing.T) {
 // variant is acknowledged that did not land.
 func TestVariant_Linear(t *testing.T) {
 	s := newHistory(t)
-	if v, _ := s.World.CheckLinear(); v != nil {
+	if v, _ := s.World.Checkers.Linear.CheckLinear(); v != nil {
 		t.Fatalf("a good history is refused: %v", v)
 	}
 	req := s.Attempt(9, 12, s.varied(s.two))
 	s.setReply(req, ErrorReply(conflictText(s.two.Events[0].ID.String())))
-	if v, _ := s.World.CheckLinear(); v != nil {
+	if v, _ := s.World.Checkers.Linear.CheckLinear(); v != nil {
 		t.Fatalf("a good history is refused: %v", v)
 	}
 	s.setReply(req, TransactionReply(s.two))
-	v, _ := s.World.CheckLinear()
+	v, _ := s.World.Checkers.Linear.CheckLinear()
 	WantBroken(t, v, "D4 linearizable")
 }
 

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strconv"
 
-	"sierradb/commands/resp3"
-	"sierradb/internal/base/ticks"
 	"sierradb/sim/internal/model"
 )
 
@@ -53,41 +51,10 @@ func (req *Request) ReadTick(at int) [][]byte {
 	return slices.Delete(slices.Clone(req.Args), at, at+2)
 }
 
-// CheckTick checks the tick in a successful reply, if there should be one, and notes it.
-func (w *World) CheckTick(req *Request) *model.Violation {
-	if !req.getsTick {
-		return nil
-	}
-	tick, _ := req.Reply.Get("tick")
-	if tick.Kind != resp3.KindInt || tick.Int <= 0 {
-		return model.Violated("replies", "%s is answered without a tick: %s", req, &req.Reply)
-	}
-	w.Checked("D13 ticks")
-	if tick.Int >= ticks.Max {
-		return model.Violated("D13 ticks", "%s is answered with the tick %d, so a client has set the clock", req, tick.Int)
-	}
-	req.told = tick.Int
-	if carrier := req.Conn.client.Gen.Carrier; carrier != nil {
-		carrier.tick = tick.Int
-	}
-	if !req.lag.mixed {
-		w.toldTicks = append(w.toldTicks, req)
-	}
-	return nil
-}
-
 // namesTickOf says whether a request has named a tick that stands for the event, or a higher one.
 func namesTickOf(r *model.Record, sent *Request) bool {
-	return sent.named > 0 && slices.ContainsFunc(sent.Conn.w.toldTicks, func(earlier *Request) bool {
+	return sent.named > 0 && slices.ContainsFunc(sent.Conn.w.Checkers.Order.toldTicks, func(earlier *Request) bool {
 		return earlier.Return < sent.Call && earlier.told <= sent.named &&
 			(earlier.Append == r.Append || wasToldBefore(r, earlier, false))
 	})
-}
-
-// catchUpReads is how many reads the node may make, one after the other, before it runs the request.
-func (w *World) catchUpReads(req *Request) int {
-	if req.named == 0 {
-		return 0
-	}
-	return w.Knobs.Buckets
 }

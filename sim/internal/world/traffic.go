@@ -25,7 +25,7 @@ type Workload struct {
 	// the words need no understanding.
 	Read func(req *Request, k *plan.Knobs) error
 	// Check judges a successful reply to a well-formed request. All checks of one command's replies belong here. Error
-	// replies go to [World.checkError].
+	// replies go to [ErrorChecker].
 	Check func(w *World, req *Request) *model.Violation
 	// Sent is called when the request goes out; nil for most.
 	Sent func(cn *Conn, req *Request)
@@ -85,43 +85,6 @@ func (w *World) WorkloadOf(name string) *Workload {
 
 // WorkloadOf returns the workload of a command.
 func (g *Gen) WorkloadOf(name string) *Workload { return g.World.WorkloadOf(name) }
-
-// checkReply judges a reply and settles what the client knows now.
-func (w *World) checkReply(req *Request) *model.Violation {
-	code := req.Code()
-	switch {
-	case code == "":
-		req.Outcome = model.Done
-	case OutcomeOf(code) == commands.Unknown:
-		req.Outcome = model.Unknown
-	default:
-		req.Outcome = model.NotDone
-	}
-	if req.Bad {
-		return w.checkRefused(req)
-	}
-	if ap := req.Append; ap != nil && ap.Landed != nil && ap.AllRefused() {
-		return model.Violated("D4 refused", "%s is answered %s, but it landed at entry %d, and no other attempt of it may "+
-			"have done it", req, req.Reply, ap.Index)
-	}
-	if refused, v := w.checkBesideEvents(req); refused || v != nil {
-		return v
-	}
-	if code != "" {
-		if req.Workload.Fails != nil && req.Workload.Fails(req) {
-			return nil
-		}
-		if req.Deletion != nil {
-			return w.checkDeletionError(req)
-		}
-		return w.checkError(req)
-	}
-	if req.Workload.Fails != nil && req.Workload.Fails(req) {
-		return model.Violated("D7 malformed", "%s is answered %s, expected an error", req, Shorten(req.Reply.String()))
-	}
-	w.Counters.Add("ok "+req.Workload.Name, 1)
-	return w.checkInOrder(req)
-}
 
 // OutcomeOf is what the table of codes says about an error.
 func OutcomeOf(code string) commands.Outcome {

@@ -9,56 +9,57 @@ import (
 // replicas all the same. Only then do the disks get room, and the other nodes join.
 
 // outgrowsDisks says whether the cluster of this run begins like that.
-func (w *World) outgrowsDisks() bool {
-	k := w.Knobs
-	fits := k.Founders == 3 && k.Copies == 3 && w.Operator.Nodes > 3 && k.Zones == ""
-	return fits && w.Plan.Mode != "calm" && w.Plan.Script == nil && actor.Mix(w.Plan.Seed+0xf011)%2 == 0
+func (fo *Founder) outgrowsDisks() bool {
+	k := fo.Knobs
+	fits := k.Founders == 3 && k.Copies == 3 && fo.w.Operator.Nodes > 3 && k.Zones == ""
+	return fits && fo.Plan.Mode != "calm" && fo.Plan.Script == nil && actor.Mix(fo.Plan.Seed+0xf011)%2 == 0
 }
 
 // growOnFullDisks does that with three founders that have no map yet, and sets the operator to work.
-func (w *World) growOnFullDisks(c *Client) {
+func (fo *Founder) growOnFullDisks(c *Client) {
+	w := fo.w
 	if !w.RunClient(c, "D8 liveness", "the first appends are not answered") {
 		return
 	}
 	w.Pass(2 * actor.Second) // the reserves are filled
-	w.Counters.Add("full clusters grown", 1)
+	fo.Counters.Add("full clusters grown", 1)
 	for _, m := range w.Members {
-		m.FillDisk()
-		m.Disk.SetCapacity(m.Disk.Used() + uint64(w.hollowBytes()))
+		m.Faults.FillDisk()
+		m.Disk.SetCapacity(m.Disk.Used() + uint64(fo.hollowBytes()))
 	}
-	for bucket := range w.Knobs.Buckets {
-		w.fillBucket(c, bucket)
+	for bucket := range fo.Knobs.Buckets {
+		fo.fillBucket(c, bucket)
 	}
 	nodes := w.Operator.Nodes
 	w.Operator.Nodes = len(w.Members) + 1 // with a fifth node, bucket 0 would need more replicas on the full disks
-	w.operate()
-	w.awaitMoves() // a full follower may lag
+	w.Operator.operate()
+	w.Operator.awaitMoves() // a full follower may lag
 	for _, m := range w.Machines {
-		m.EmptyDisk()
+		m.Faults.EmptyDisk()
 	}
 	w.Operator.Nodes = nodes
 	w.SettledAt = 0
 }
 
 // hollowBytes returns the size of a reserve that holds no space. Only the appends of clients compete for that space.
-func (w *World) hollowBytes() int64 {
-	if !w.Knobs.HollowReserve {
+func (fo *Founder) hollowBytes() int64 {
+	if !fo.Knobs.HollowReserve {
 		return 0
 	}
-	return max(w.Knobs.SegmentSize, 256<<10, int64(w.Knobs.Buckets)*32<<10)
+	return max(fo.Knobs.SegmentSize, 256<<10, int64(fo.Knobs.Buckets)*32<<10)
 }
 
 // fillBucket appends to a bucket until the space that it has preallocated is used up.
-func (w *World) fillBucket(c *Client, bucket int) {
-	payload := w.Knobs.SegmentSize / 8
-	for range (3*w.Knobs.SegmentSize + w.hollowBytes()) / payload {
+func (fo *Founder) fillBucket(c *Client, bucket int) {
+	payload := fo.Knobs.SegmentSize / 8
+	for range (3*fo.Knobs.SegmentSize + fo.hollowBytes()) / payload {
 		ap := c.Gen.AppendTo(c.Gen.SharedStream(bucket).ID, event.Expected{}).Append
 		ev := &ap.Events[0]
 		ev.ID, ev.GivenID = c.Gen.FreshID(ap.Key), true
 		ev.Payload = make([]byte, payload)
 		req := c.Gen.Attempt(ap)
 		c.Queue = []*Request{req}
-		if !w.RunClient(c, "D8 liveness", "an append is not answered while disks are full") || req.Code() != "" {
+		if !fo.w.RunClient(c, "D8 liveness", "an append is not answered while disks are full") || req.Code() != "" {
 			return
 		}
 	}

@@ -12,10 +12,10 @@ import (
 // The operator of some spread clusters demotes nodes. Some stay demoted until all nodes have restarted.
 
 // demotionDue returns the next command about a demotion, nil if the map shows all that the operator wants.
-func (w *World) demotionDue() []string {
-	for node, demotes := range w.Operator.Demotes {
+func (o *operator) demotionDue() []string {
+	for node, demotes := range o.Demotes {
 		switch {
-		case !w.Placed.State(node).Belongs() || w.Placed.Nodes[node].Demoted == demotes:
+		case !o.w.Placed.State(node).Belongs() || o.w.Placed.Nodes[node].Demoted == demotes:
 		case demotes:
 			return []string{"DEMOTE", strconv.Itoa(node)}
 		default:
@@ -26,13 +26,13 @@ func (w *World) demotionDue() []string {
 }
 
 // spareOnlyVoters lets the operator give up each demotion that the cluster refuses.
-func (w *World) spareOnlyVoters() {
-	if !w.Placed.Known() {
+func (o *operator) spareOnlyVoters() {
+	if !o.w.Placed.Known() {
 		return
 	}
-	for _, b := range w.Placed.Buckets {
-		if voting := b.Voting(); len(voting) == 1 && !w.Placed.Nodes[voting[0]].Demoted {
-			w.Operator.Demotes[voting[0]] = false
+	for _, b := range o.w.Placed.Buckets {
+		if voting := b.Voting(); len(voting) == 1 && !o.w.Placed.Nodes[voting[0]].Demoted {
+			o.Demotes[voting[0]] = false
 		}
 	}
 }
@@ -48,31 +48,21 @@ func rightfulLeader(m *placement.Map, bucket int) int {
 	return append(undemotedVoters(m, bucket), m.Buckets[bucket].Homes[0])[0]
 }
 
-// ledByDemoted returns a bucket that a demoted node leads though a voter with an intact disk is not demoted, else -1.
-func (w *World) ledByDemoted() int {
-	isIntact := func(node int) bool { return !w.Plan.Corrupts(node) }
-	for b := range w.Placed.Buckets {
-		if w.Placed.Nodes[w.LeaderOf(b).Index].Demoted && slices.ContainsFunc(undemotedVoters(w.Placed, b), isIntact) {
-			return b
-		}
-	}
-	return -1
-}
-
 // EndDemotions demands that the demoted nodes give up their leaderships, and then undemotes them. All nodes must have
 // restarted, so that no replica declines to lead because of an earlier fault. It returns false when the run is over.
-func (w *World) EndDemotions() bool {
-	if !slices.Contains(w.Operator.Demotes, true) {
+func (o *operator) EndDemotions() bool {
+	w := o.w
+	if !slices.Contains(o.Demotes, true) {
 		return true
 	}
 	w.Pass(7 * actor.Second) // the preferred leaders take over
-	w.RunUntil(w.Sched.Now()+MovesMax, func() bool { return w.ledByDemoted() < 0 })
-	w.Checked("S28 demoted")
-	if b := w.ledByDemoted(); b >= 0 {
+	w.RunUntil(o.Sched.Now()+MovesMax, func() bool { return w.Checkers.Balance.ledByDemoted() < 0 })
+	o.Checked("S28 demoted")
+	if b := w.Checkers.Balance.ledByDemoted(); b >= 0 {
 		w.Violate(model.Violated("S28 demoted", "node %d is demoted, and leads bucket %d for %s without faults",
 			w.LeaderOf(b).Index, b, model.Seconds(MovesMax)))
 	}
-	clear(w.Operator.Demotes)
-	w.Unsettle()
-	return !w.Over() && w.Settle()
+	clear(o.Demotes)
+	o.Unsettle()
+	return !w.Over() && o.Settle()
 }

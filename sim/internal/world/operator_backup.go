@@ -11,13 +11,21 @@ import (
 	"sierradb/core/segment"
 	"sierradb/internal/recovery/backup"
 	"sierradb/internal/recovery/inspect"
+	"sierradb/sim/internal/checker"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
 	"sierradb/vfs"
 )
 
-// backups is what an operator does: takes backups to another disk while the node works and
-// faults strike, and repairs corruption from them.
+// BackupOperator takes backups of one machine to another disk, while the node works and faults strike.
+type BackupOperator struct {
+	*checker.Run
+	m *Machine
+
+	state backups
+}
+
+// backups is what the operator has of a machine, and what is known of it.
 type backups struct {
 	disk    *vfs.Mem      // of the backups; nil: there is none yet
 	least   []uint64      // by bucket: entries that the last complete backup must have
@@ -47,36 +55,37 @@ type backupRun struct {
 }
 
 // backUp begins a backup, whose steps are taken while the node goes on.
-func (m *Machine) backUp(f *plan.Fault) {
-	if m.backups.running == nil {
-		m.stepBackup(m.beginBackup(actor.NewRand(uint64(f.Arg))))
+func (bo *BackupOperator) backUp(f *plan.Fault) {
+	if bo.state.running == nil {
+		bo.stepBackup(bo.beginBackup(actor.NewRand(uint64(f.Arg))))
 	}
 }
 
 // BackUpNow takes a whole backup at once.
-func (m *Machine) BackUpNow() {
-	for run := m.beginBackup(m.Rand); run != nil && m.copySegment(run); {
+func (bo *BackupOperator) BackUpNow() {
+	for run := bo.beginBackup(bo.m.Rand); run != nil && bo.copySegment(run); {
 	}
 }
 
 // BackUpBetween takes a whole backup, and calls between twice after each of its steps.
-func (m *Machine) BackUpBetween(between func()) {
-	for run := m.beginBackup(m.Rand); run != nil && m.backups.running == run && m.copySegment(run); {
+func (bo *BackupOperator) BackUpBetween(between func()) {
+	for run := bo.beginBackup(bo.m.Rand); run != nil && bo.state.running == run && bo.copySegment(run); {
 		between()
-		m.noteWrites(run)
+		bo.m.Checkers.Backups.noteWrites(run)
 		between()
 	}
 }
 
 // beginBackup begins a backup, in the place of the older one or in a new one. It returns nil if
 // there is nothing to back up.
-func (m *Machine) beginBackup(r *actor.Rand) *backupRun {
-	k := &m.backups
+func (bo *BackupOperator) beginBackup(r *actor.Rand) *backupRun {
+	m := bo.m
+	k := &bo.state
 	if m.Disk.Salt == 0 {
 		return nil // the store was never complete
 	}
 	if k.disk == nil || r.Chance(1, 3) {
-		buckets := m.World.Knobs.Buckets
+		buckets := bo.Knobs.Buckets
 		*k = backups{
 			disk: vfs.NewMem(vfs.MemOptions{}), least: make([]uint64, buckets), warned: make([]bool, buckets),
 			costly: k.costly,
@@ -91,13 +100,13 @@ func (m *Machine) beginBackup(r *actor.Rand) *backupRun {
 		c, err = backup.New(left.Files, k.disk, backup.Options{})
 	}
 	if err != nil {
-		if !(m.Disk.IsCorrupt(-1) && m.World.Excuse("backup of a damaged log")) {
+		if !(m.Disk.IsCorrupt(-1) && bo.Excuse("backup of a damaged log")) {
 			m.World.Violate(model.Violated("D6 backup", "no backup can be taken: %v", err))
 		}
 		return nil
 	}
-	k.running = &backupRun{copy: c, compacted: slices.Clone(m.compacted)}
-	for i := range m.World.Model.Buckets {
+	k.running = &backupRun{copy: c, compacted: slices.Clone(m.Checkers.Compaction.compacted)}
+	for i := range bo.Model.Buckets {
 		least, lacks := m.Log(i).Shown(), false
 		if len(m.World.Machines) > 1 { // what it has lost before or after a sync, it gets back from the others
 			stored := uint64(0)
@@ -106,7 +115,7 @@ func (m *Machine) beginBackup(r *actor.Rand) *backupRun {
 			}
 			least = min(least, stored)
 			lacks = k.had != nil && stored < k.had[i].commit ||
-				k.partial && stored < uint64(len(m.World.Model.Buckets[i].Entries))
+				k.partial && stored < uint64(len(bo.Model.Buckets[i].Entries))
 		}
 		k.running.least, k.running.lacks = append(k.running.least, least), append(k.running.lacks, lacks)
 	}
@@ -115,18 +124,19 @@ func (m *Machine) beginBackup(r *actor.Rand) *backupRun {
 }
 
 // stepBackup copies the next segment, and the others later.
-func (m *Machine) stepBackup(run *backupRun) {
-	if run != nil && m.backups.running == run && m.copySegment(run) {
-		m.World.Sched.After(actor.Instant(m.Rand.Uint64n(uint64(m.backups.step)+1)), func() { m.stepBackup(run) })
+func (bo *BackupOperator) stepBackup(run *backupRun) {
+	if run != nil && bo.state.running == run && bo.copySegment(run) {
+		bo.Sched.After(actor.Instant(bo.m.Rand.Uint64n(uint64(bo.state.step)+1)), func() { bo.stepBackup(run) })
 	}
 }
 
 // copySegment copies the next segment. It returns false after the last one, when the backup was
 // checked.
-func (m *Machine) copySegment(run *backupRun) (more bool) {
-	k := &m.backups
-	m.noteCostly()
-	m.noteWrites(run)
+func (bo *BackupOperator) copySegment(run *backupRun) (more bool) {
+	m := bo.m
+	k := &bo.state
+	bo.noteCostly()
+	m.Checkers.Backups.noteWrites(run)
 	more, err := run.copy.Step()
 	for i := range run.copy.Buckets {
 		k.warned[i] = k.warned[i] || len(run.copy.Buckets[i].Corruption) > 0
@@ -139,7 +149,7 @@ func (m *Machine) copySegment(run *backupRun) (more bool) {
 	}
 	k.running, k.least = nil, run.least
 	k.disk.PowerCut(m.Rand, vfs.CutLosesAll) // a complete backup must not depend on the page cache
-	m.World.Counters.Add("backups", 1)
+	bo.Counters.Add("backups", 1)
 	m.Logf("the backup is complete: %d bytes were copied", run.copy.Bytes)
 	for i := range run.copy.Buckets {
 		b := &run.copy.Buckets[i]
@@ -151,34 +161,35 @@ func (m *Machine) copySegment(run *backupRun) (more bool) {
 		} else {
 			k.warned[i] = false
 		}
-		m.World.Counters.Add("segments that a backup had", uint64(b.Kept))
+		bo.Counters.Add("segments that a backup had", uint64(b.Kept))
 		if (b.Err != nil || len(b.Corruption) > 0) && !k.costly[i] && !run.lacks[i] {
 			m.World.Violate(model.Violated("D6 backup", "a backup finds damage in bucket %d, but nobody damaged it: %v %v",
 				i, b.Err, b.Corruption))
 		}
 	}
-	m.World.Violate(m.checkBackup())
-	m.World.Violate(m.checkBackupCut(run, k.had))
-	m.World.Violate(m.checkBackupCompacted(run.compacted))
+	m.World.Violate(m.Checkers.Backups.checkBackup())
+	m.World.Violate(m.Checkers.Backups.checkBackupCut(run, k.had))
+	m.World.Violate(m.Checkers.Compaction.checkBackupCompacted(run.compacted))
 	return false
 }
 
 // interruptBackup ends a backup together with the machine. The older one must still be there.
-func (m *Machine) interruptBackup() {
-	if m.backups.running == nil {
+func (bo *BackupOperator) interruptBackup() {
+	if bo.state.running == nil {
 		return
 	}
-	m.backups.running, m.backups.partial = nil, true
-	m.Logf("the backup is interrupted")
-	m.World.Counters.Add("backups interrupted", 1)
-	m.World.Violate(m.checkBackup())
+	bo.state.running, bo.state.partial = nil, true
+	bo.m.Logf("the backup is interrupted")
+	bo.Counters.Add("backups interrupted", 1)
+	bo.m.World.Violate(bo.m.Checkers.Backups.checkBackup())
 }
 
 // noteCostly notes which buckets are corrupt, or were.
-func (m *Machine) noteCostly() {
-	k := &m.backups
+func (bo *BackupOperator) noteCostly() {
+	m := bo.m
+	k := &bo.state
 	if k.costly == nil {
-		k.costly = make([]bool, m.World.Knobs.Buckets)
+		k.costly = make([]bool, bo.Knobs.Buckets)
 	}
 	// Corruption of the last batch of the journal can't be told from a crash. Only a node of a cluster gets such
 	// corruption.
@@ -186,114 +197,6 @@ func (m *Machine) noteCostly() {
 	for b := range k.costly {
 		k.costly[b] = k.costly[b] || mayLackBatch || m.Disk.WasCorrupt(b)
 	}
-}
-
-// checkBackup restores the last complete backup and opens it. Each bucket must have the
-// beginning of the log, with everything that was acknowledged before the backup began.
-func (m *Machine) checkBackup() *model.Violation {
-	k := &m.backups
-	if _, err := k.disk.ReadFile("store.state"); errors.Is(err, vfs.ErrNotExist) {
-		return nil // the first one was interrupted
-	}
-	m.noteCostly()
-	m.World.Checked("D6 backup")
-	logs, err := restore(m.Rand, backup.PlanOptions{AcceptLoss: m.World.IsSpread()}, k.disk)
-	if err != nil {
-		return model.Violated("D6 backup", "a backup can't be restored: %v", err)
-	}
-	older := k.had
-	k.had = logs
-	for i, log := range logs {
-		if older != nil {
-			if index := m.firstLacking(i, log, older[i]); index > 0 {
-				return model.Violated("D6 backup", "a backup lacks entry %d of bucket %d, which the older one in its place had",
-					index, i)
-			}
-		}
-		if v := m.checkRestored(i, log); v != nil && !(m.mayBeFlawed(i, log) && m.World.Excuse("backup of a damaged log")) {
-			return v
-		}
-	}
-	return nil
-}
-
-// firstLacking returns the first committed entry that one restored log lacks and another one has, or 0.
-func (m *Machine) firstLacking(bucket int, log, other restoredLog) uint64 {
-	for at := range min(other.commit, uint64(len(other.entries))) {
-		if m.isRestored(bucket, other, int(at)) && !m.isRestored(bucket, log, int(at)) {
-			return at + 1
-		}
-	}
-	return 0
-}
-
-// isRestored says whether a restored log has the entry that the model has at a position, counted from 0.
-func (m *Machine) isRestored(bucket int, log restoredLog, at int) bool {
-	entries := m.World.Model.Buckets[bucket].Entries
-	return at < min(len(log.entries), len(entries)) && log.entries[at].Term == entries[at].Term &&
-		m.World.Model.IsEntry(&entries[at], uint64(at)+1, log.entries[at].Data)
-}
-
-// mayBeFlawed says whether corruption of the store explains a flaw of a restored log. The store may lose its last
-// entries unnoticed. But the backup may be corrupt only if it has said so, or if an operator has accepted the loss.
-func (m *Machine) mayBeFlawed(bucket int, log restoredLog) bool {
-	k := &m.backups
-	return k.costly[bucket] && (log.err == nil || k.warned[bucket] || log.accepted || m.World.Model.SkipsAfterLoss())
-}
-
-// checkRestored checks one bucket of a restored backup.
-func (m *Machine) checkRestored(i int, log restoredLog) *model.Violation {
-	entries, least := m.World.Model.Buckets[i].Entries, m.backups.least[i]
-	if log.err != nil {
-		return model.Violated("D6 backup", "bucket %d of a backup can't be opened: %v", i, log.err)
-	}
-	if n := uint64(len(log.entries)); n < least {
-		return model.Violated("D6 backup", "a backup has %d entries of bucket %d, but %d were visible before it began", n, i,
-			least)
-	}
-	for at, e := range log.entries[:min(max(log.commit, least), uint64(len(log.entries)), uint64(len(entries)))] {
-		if !m.isRestored(i, log, at) {
-			return model.Violated("D6 backup", "entry %d of bucket %d is %s in a backup, and %s in the log", at+1, i,
-				m.World.Model.Describe(e.Index, e.Data), m.World.Model.Describe(e.Index, entries[at].Data))
-		}
-	}
-	return nil
-}
-
-// RestoreAll backs up each node of a cluster, some of which have missed the last appends. Together these backups must
-// have all that was acknowledged.
-func (w *World) RestoreAll() bool {
-	bucket := w.Rand.Intn(w.Knobs.Buckets)
-	cut := w.LeaderOf(bucket)
-	w.CutOff(cut)
-	w.AppendInVain(cut, bucket) // its log may be the longest
-	w.AppendInVain(w.NextMember(cut, 1), bucket)
-	var disks []*vfs.Mem
-	for _, m := range w.Members {
-		m.backups = backups{}
-		m.BackUpNow()
-		disks = append(disks, m.backups.disk)
-	}
-	w.Checked("D6 backup")
-	w.Counters.Add("clusters restored from all nodes", 1)
-	logs, err := restore(w.Rand, backup.PlanOptions{}, disks...)
-	if err != nil {
-		w.Violate(model.Violated("D6 backup", "the backups of all nodes can't be restored: %v", err))
-	}
-	for i, log := range logs {
-		for at, e := range w.Model.Buckets[i].Entries {
-			if at >= len(log.entries) || log.entries[at].Term != e.Term ||
-				!w.Model.IsEntry(&e, uint64(at)+1, log.entries[at].Data) {
-				w.Violate(model.Violated("D6 backup", "restored from the backups of all nodes, bucket %d lacks entry %d: %v",
-					i, at+1, log.err))
-			}
-		}
-	}
-	if !w.Rejoin(w.AddClient(cut.Index)) {
-		return false
-	}
-	w.Pass(2 * actor.Second) // what its clients left in queues is done
-	return !w.Over()
 }
 
 // restoredLog is the log of a bucket in a restored backup.
