@@ -76,7 +76,7 @@ func unexcusedFacts(body *ast.BlockStmt) (facts []string) {
 
 // knownWords are the words of replies that checks may look for, since programs or operators have to do so, too.
 var knownWords = []string{
-	"INVALIDARG STRICT:", "needs format %d", "ECLUSTER UPGRADE", // the client packages parse these and the next ones
+	"INVALIDARG STRICT:", // the client packages parse this and the next ones
 	"WRONGVER current stream version is ", "current stream version is ", "MATCHED the event with sequence %d",
 	"; it differs in: ",
 	"# Store\r\n",   // a section of INFO

@@ -15,8 +15,6 @@ type Process struct {
 	s    *Sched
 	ID   int
 	Life int // counts starts from 1; 0 before the first
-	// Speaks is the version of the protocol between nodes that the program of the next life speaks.
-	Speaks uint8
 	// ClockSkew is how many milliseconds from the wall clock the clock for ticks starts in each life.
 	ClockSkew int64
 	ClockStep actor.Instant // the resolution of that clock; 0: a nanosecond

@@ -47,7 +47,6 @@ type site struct {
 type siteServer struct {
 	disk     *vfs.Mem
 	original node.Options // zero for a single server
-	speaks   uint8
 }
 
 // siteKind says what a site's data directory is made from.
@@ -100,7 +99,6 @@ func (s *site) boot() {
 			p.End()
 			server.disk.Kill()
 		}
-		p.Speaks = server.speaks
 		p.Start()
 		o := node.Options{
 			Buckets: k.Buckets, Partitions: k.Partitions, SegmentSize: k.SegmentSize, JournalSize: -1, Archive: s,

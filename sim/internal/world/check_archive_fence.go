@@ -65,7 +65,7 @@ func (a *Archive) StopCopies() {
 func snapshotsOf(machines []*Machine) (servers []siteServer) {
 	for _, m := range machines {
 		if m.Up() {
-			servers = append(servers, siteServer{disk: m.Disk.Clone(), original: m.options(), speaks: m.Process.Speaks})
+			servers = append(servers, siteServer{disk: m.Disk.Clone(), original: m.options()})
 		}
 	}
 	return servers

@@ -152,7 +152,7 @@ func (ck *SecondSiteChecker) siteServers() (siteKind, []siteServer) {
 		if disk == nil {
 			return nil
 		}
-		return []siteServer{{disk: disk, speaks: w.Members[0].Process.Speaks}}
+		return []siteServer{{disk: disk}}
 	}
 	if kind != siteRestored && len(w.Machines) == 1 && !w.IsSpread() && !w.HasGroups {
 		if kind == siteTwin {

@@ -67,8 +67,6 @@ func (ck *ErrorChecker) checkCause(req *Request) *model.Violation {
 		return w.Checkers.Conditions.checkBlind(req)
 	case code == "WRONGPOS" && req.Unless != nil:
 		return w.Checkers.Conditions.checkWrongFrom(req)
-	case code == "UNAVAILABLE" && ck.tagsHadToWait(req):
-		return nil
 	case req.Pulled != nil && req.Pulled.Unknown && (code == "WRONGPOS" || code == "INVALIDARG"):
 		return nil
 	case code == "WRONGPOS" && ck.positionMayBeLost(req):
@@ -220,16 +218,6 @@ func (req *Request) overBefore(later *Request) bool {
 		return wasVisible && req.ReturnAt+settleMax < later.CallAt
 	}
 	return req.Return < later.Call
-}
-
-// tagsHadToWait says whether an append is refused because some node may not have said that it knows tags: it has an old
-// program, or the node that decides has not met it.
-func (ck *ErrorChecker) tagsHadToWait(req *Request) bool {
-	if req.Append == nil || req.Unless == nil && !req.Append.HasTags() ||
-		!ck.MarkedSince("replica: tags have to wait", req.CallAt) {
-		return false
-	}
-	return !ck.w.SettledSince(req.CallAt - HeardWithin)
 }
 
 // keyWasUnreadable says whether a node may have been unable to look up the key of a stream. The index file may

@@ -42,12 +42,7 @@ func shownAt(r *model.Record, cn *Conn) uint64 {
 }
 
 // clockLag bounds how far the clock of a node was behind all others when it was sent an append, and since when.
-type clockLag struct {
-	most, since actor.Instant
-	// mixed says that some node had an old program, whose messages carry no ticks. A real one could not be in a cluster of
-	// format 5, but those of the simulator differ in their messages only, and may raise the format as leaders.
-	mixed bool
-}
+type clockLag struct{ most, since actor.Instant }
 
 // CheckMerge checks that a reader may get an event while next, of another bucket, is due to it. begun is the entry of
 // the last event that the reader has got of that bucket.
@@ -112,7 +107,7 @@ func (ck *OrderChecker) checkClockPassed(m *Machine, f *fact.Applied) *model.Vio
 // the event. If another node had, it is so if the append names a tick for the event, or once the clock of its node
 // can't be behind the rank of the event any more.
 func isCauseOf(r *model.Record, sent *Request) bool {
-	if sent.Conn == nil || sent.lag.mixed {
+	if sent.Conn == nil {
 		return false
 	}
 	caughtUp := r.At > sent.lag.since && sent.CallAt-r.At-actor.Microsecond > sent.lag.most
@@ -170,8 +165,6 @@ func (ck *OrderChecker) CheckTick(req *Request) *model.Violation {
 	if carrier := req.Conn.client.Gen.Carrier; carrier != nil {
 		carrier.tick = tick.Int
 	}
-	if !req.lag.mixed {
-		ck.toldTicks = append(ck.toldTicks, req)
-	}
+	ck.toldTicks = append(ck.toldTicks, req)
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/node"
-	"sierradb/node/wire"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/sched"
 	"sierradb/vfs"
@@ -69,7 +68,6 @@ func (w *World) startSideServerWith(name string, disk *vfs.Mem, seed uint64, wal
 	knobs := sched.Knobs{SitesOff: []string{"dealer/small-window"}}
 	s.sched = s.newSched(seed, sched.Options{Knobs: knobs, Environment: s})
 	s.process = s.sched.NewProcess(wall)
-	s.process.Speaks = wire.Version
 	s.process.Start()
 	s.process.Guard(func() {
 		id, _, _ := core.ReadIdentity(disk) // the node reports the error
