@@ -109,7 +109,7 @@ func (h *Handmade) EntryOf(ap *model.Append) *fact.Applied {
 		placed = append(placed, event.Assigned{ID: ev.ID, Version: h.Vers[ev.Stream], Timestamp: h.Wall})
 		h.Vers[ev.Stream]++
 	}
-	data := segment.AppendBody(nil, &t, h.Next, placed, h.Index, h.Index-1)
+	data := segment.CommitTime{Tick: int64(h.Index)}.AppendBody(nil, &t, h.Next, placed, h.Index, h.Index-1)
 	h.Next += event.Sequence(len(ap.Events))
 	return &fact.Applied{Index: h.Index, Term: 1, Kind: uint8(segment.Transaction), Data: data}
 }
@@ -228,7 +228,7 @@ func (h *Handmade) Record(step uint64, r deletion.Record) *model.Violation {
 	h.Index++
 	own, t := len(h.World.Model.Buckets[0].Own), r.Transaction(1)
 	t.ID = h.newID()
-	data := segment.CommitTime{Stored: h.Wall}.AppendBody(nil, &t, event.Sequence(own),
+	data := segment.CommitTime{Stored: h.Wall, Tick: int64(h.Index)}.AppendBody(nil, &t, event.Sequence(own),
 		[]event.Assigned{{ID: t.ID, Version: event.Version(own)}}, h.Index, h.Index-1)
 	return h.World.Model.Apply(0, &fact.Applied{Index: h.Index, Term: 1, Kind: uint8(segment.Transaction), Data: data})
 }
