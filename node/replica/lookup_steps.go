@@ -96,7 +96,8 @@ func (r *Replica) listStreams(env *actor.Env, l *Lookup) {
 	had := p.done
 	r.noteStep(p, len(x.Streams), readsBefore)
 	hasMore := err == nil && p.done < l.Limit && (x.HasEndedEarly || len(x.Streams) == d.Limit)
-	x.HasEndedEarly = hasMore && p.reads >= retention.ReadsMax
+	// Only the answer to a dry run can say that it has ended early. A short listing would pass for a complete one.
+	x.HasEndedEarly = hasMore && l.Kind == CountExcess && p.reads >= retention.ReadsMax
 	p.isPaused = hasMore && !x.HasEndedEarly
 	l.Streams, l.Err = append(l.Streams, x.Streams...), err
 	if l.Kind == CountExcess {
