@@ -44,7 +44,6 @@ type ReaderGapCause string
 // The causes of a [ReaderGap].
 const (
 	ReadersDown       ReaderGapCause = "down"       // the node is not up
-	ReadersOlder      ReaderGapCause = "older"      // its release can't be asked
 	ReadersLate       ReaderGapCause = "late"       // it has not answered in time
 	ReadersCut        ReaderGapCause = "cut"        // it has named only its worst readers
 	ReadersUnmeasured ReaderGapCause = "unmeasured" // a bucket has not answered it, so its lags may be too low

@@ -259,5 +259,5 @@ func WaitingBuckets(states []BucketState) (buckets []int, reason string) {
 	return buckets, reason
 }
 
-// OnDisk returns the bytes that the replica takes on disk, or the size of its log if an older release has reported.
+// OnDisk returns the bytes that the replica takes on disk, or the size of its log if those are not known.
 func (b *BucketState) OnDisk() int64 { return cmp.Or(b.Stored, b.Bytes) }

@@ -56,9 +56,6 @@ func (j *Job) Run(store Store) {
 	}
 }
 
-// HasRun reports whether Run has returned. A job that has not run may be given back as well, and changes nothing.
-func (j *Job) HasRun() bool { return j.ran }
-
 // Err returns why the job has failed, or nil.
 func (j *Job) Err() error { return j.err }
 

@@ -199,13 +199,13 @@ func (r *rig) start(running *archive.Jobs, next archive.Jobs) {
 		if job == nil {
 			continue
 		}
-		if job.Lane != archive.Lane(lane) || running[lane] != nil || job.HasRun() {
+		if job.Lane != archive.Lane(lane) || running[lane] != nil {
 			r.Fatalf("the lane %d gets the job %+v beside %+v", lane, job, running[lane])
 		}
 		r.store.pieceBytes = 0
 		job.Run(r.store)
 		running[lane] = job
-		if !job.HasRun() || job.Bytes < 2*r.store.pieceBytes { // it holds the frames, and the object
+		if job.Bytes < 2*r.store.pieceBytes { // it holds the frames, and the object
 			r.Fatalf("the job %+v has had a piece of %d bytes", job, r.store.pieceBytes)
 		}
 		if r.onJob != nil {
