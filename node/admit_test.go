@@ -21,9 +21,9 @@ func TestReportedFormat(t *testing.T) {
 	}
 }
 
-func TestAdmit_RefusesTheLastRelease(t *testing.T) {
-	const knock = `{"Kind":"join","Node":"550e8400-e29b-41d4-a716-446655440000","Speaks":7}`
-	if answer := openFiltered(t, 1).db.admit(t.Context(), []byte(knock)); !strings.Contains(string(answer), "format 7") {
+func TestAdmit_RefusesAnOlderProtocol(t *testing.T) {
+	const knock = `{"Kind":"join","Node":"550e8400-e29b-41d4-a716-446655440000","Speaks":11}`
+	if answer := openFiltered(t, 1).db.admit(t.Context(), []byte(knock)); !strings.Contains(string(answer), "too old") {
 		t.Errorf("the answer is %s", answer)
 	}
 }

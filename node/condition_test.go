@@ -84,13 +84,6 @@ func TestCondition_LongSearch(t *testing.T) {
 	}
 }
 
-func TestTags_InAnUpgradedStore(t *testing.T) {
-	c := openReleased(t, 2)
-	c.want("", "ETAPPEND UNLESS TAG a {k} k Made")
-	c.want("", "EAPPEND k Made TAG a")
-	c.want("MATCHED the event with sequence 1 ", "ETAPPEND UNLESS TAG a {k} k Made")
-}
-
 func TestDB_Condition(t *testing.T) {
 	dir := t.TempDir()
 	db, err := Open(dir, Options{Buckets: 1, Partitions: 1})

@@ -51,23 +51,6 @@ func TestGroup_AfterAnnouncesNoErasedEvent(t *testing.T) {
 	}
 }
 
-func TestGroup_DelaysNeedFormat7(t *testing.T) {
-	c := openReleased(t, 2)
-	c.want("", "EAPPEND a Made")
-	c.want("", "EGROUP CREATE g")
-	lines := []string{"EGROUP CREATE late AFTER 5", "EGRELEASE g DELAY 5 " + c.take("a@0 Made")[0]}
-	for _, line := range lines {
-		refusal := c.want("UNAVAILABLE", line)
-		if !strings.Contains(refusal.Text(), "needs format 7: send ECLUSTER UPGRADE") {
-			t.Errorf("%s is answered %s", line, &refusal)
-		}
-	}
-	c.want("", "ECLUSTER UPGRADE")
-	for _, line := range lines {
-		c.want("", line)
-	}
-}
-
 func TestGet_InOnePartition(t *testing.T) {
 	c := openFiltered(t, 2)
 	const id = "8c0f3c1e-5d0b-4a53-9f0e-2f1d6a7b9c44"

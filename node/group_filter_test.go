@@ -149,25 +149,6 @@ func TestGroup_TagsAndPrefixes(t *testing.T) {
 	c.do(words...)
 }
 
-func TestGroup_NeedsFormat6(t *testing.T) {
-	c := openReleased(t, 2)
-	c.want("", "EAPPEND s E TAG a")
-	c.want("", "EGROUP CREATE g")
-	lines := []string{
-		"CREATE tagged TAG a", "CREATE two PREFIX a PREFIX b", "UPDATE g EVENTS A", "PENDING g", "CONSUMERS g", "RETRY g ALL",
-	}
-	for _, line := range lines {
-		if refusal := c.want("UNAVAILABLE", "EGROUP "+line); !strings.Contains(refusal.Text(), "ECLUSTER UPGRADE") {
-			t.Errorf("%s is answered %s", line, &refusal)
-		}
-	}
-	c.want("", "EGROUP UPDATE g TRIES 9")
-	c.want("", "ECLUSTER UPGRADE")
-	for _, line := range lines {
-		c.want("", "EGROUP "+line)
-	}
-}
-
 // pending returns the pending events of group g as "stream state consumer tries cause reason", and their receipts.
 func (c *talker) pending() (list []string, receipts map[string]string) {
 	receipts = make(map[string]string)

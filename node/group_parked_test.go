@@ -76,9 +76,8 @@ func TestGroup_ParkedSingly(t *testing.T) {
 	c.wantState("lag", 0)
 }
 
-// TestGroup_ParkedBeforeUpgrade: no worker and no request about a group closes the way back to release 1d05653.
-func TestGroup_ParkedBeforeUpgrade(t *testing.T) {
-	c := openReleased(t, 1)
+func TestGroup_ParkedForEachCause(t *testing.T) {
+	c := openFiltered(t, 1)
 	c.do("EGROUP", "CREATE", "g", "TRIES", "1")
 	c.do("EAPPEND", "a", "Made")
 	gone := connect(t, c.db)
@@ -91,17 +90,10 @@ func TestGroup_ParkedBeforeUpgrade(t *testing.T) {
 	c.take("c@0 Made", "COUNT", "1", "BLOCK", "0")
 	c.do("EGROUP", "UPDATE", "g", "TIMEOUT", "3600000")
 	c.take("c@1 Sent", "BLOCK", "0")
-	var receipts map[string]string
-	for list := []string(nil); len(list) < 3 || list[1] != "b failed"; { // until the coordinator has dropped the reason
-		receipts, list = c.parked()
+	for list := []string(nil); len(list) < 3; {
+		_, list = c.parked()
 	}
-	c.wantParked("a disconnected", "b failed", "c timeout")
-	for _, sub := range []string{"REPLAY", "DISCARD"} {
-		c.send("EGROUP", sub, "g", receipts["b"])
-		if text := c.next().Text(); !strings.HasPrefix(text, "ERR") || !strings.Contains(text, "ECLUSTER UPGRADE") {
-			t.Errorf("%s is answered %q", sub, text)
-		}
-	}
+	c.wantParked("a disconnected", "b failed Alice", "c timeout")
 	c.wantCount(1, "EGACK", "g", late)
 	c.wantCount(2, "EGROUP", "REPLAY", "g")
 }

@@ -1,27 +1,46 @@
 package node
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"testing"
 
 	"sierradb/core"
-	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/segment"
-	"sierradb/node/replica"
+	"sierradb/internal/testkit/storetest"
 )
 
-// openReleased opens a new store in the format in which release 1d05653 made one.
-func openReleased(t *testing.T, buckets int) *talker {
-	founding := core.NewFounding(actor.NewRand(1), 1)
-	founding.Members[0].ID = 1
-	db, err := Open(t.TempDir(), Options{Buckets: buckets, Partitions: 8, SegmentSize: 16 << 20, Founding: founding})
+// openUpgraded opens a store of the oldest format, whose log has some transactions without ticks. It also returns their
+// payloads by stream.
+func openUpgraded(t *testing.T, buckets, events int) (*talker, map[string][]string) {
+	s, err := storetest.New(1, buckets, 8)
+	if err != nil {
+		t.Fatal(err)
+	}
+	payloads := make(map[string][]string)
+	for i := range events {
+		stream, payload := "s-"+strconv.Itoa(i*7%23), "old"+strconv.Itoa(i)
+		payloads[stream] = append(payloads[stream], payload)
+		s.MoveClock(int64(i%3-1) * 1000) // so that timestamps give no order
+		if _, err := s.AppendEvent(event.NewEvent{Stream: stream, Name: "E", Payload: []byte(payload)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(s.SaveCommits(), s.Close()); err != nil {
+		t.Fatal(err)
+	}
+	id, _, err := core.ReadIdentity(s.FS)
+	id.Format = 0
+	if err := errors.Join(err, core.WriteIdentity(s.FS, id)); err != nil {
+		t.Fatal(err)
+	}
+	db, err := openIn(t.Context(), s.FS, "", Options{Buckets: buckets, Partitions: 8, SegmentSize: storetest.SegmentSize})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { db.Close() })
-	return connect(t, db)
+	return connect(t, db), payloads
 }
 
 // appendChain appends n events, one after the other, to streams of all buckets. Their timestamps descend, so that no
@@ -44,35 +63,27 @@ func TestOrder_NewStore(t *testing.T) {
 	}
 }
 
+// The events without ticks keep their order, whatever the size of a page, and come before all events with ticks.
 func TestOrder_AfterUpgrade(t *testing.T) {
-	c := openReleased(t, 4)
-	old := c.appendChain("old", 30)
-	_, _, position := c.readAll(t, []string{"0"})
-	c.do("ECLUSTER", "UPGRADE")
-	want := c.appendChain("new", 50)
-	if got, _, _ := c.readAll(t, []string{position}, "COUNT", "9"); !slices.Equal(got, want) {
-		t.Errorf("behind a position from before the upgrade are %q", got)
+	const oldEvents = 60
+	c, byStream := openUpgraded(t, 4, oldEvents)
+	old, _, position := c.readAll(t, []string{"0"})
+	if len(old) != oldEvents {
+		t.Fatalf("the old events are %q", old)
 	}
-	got, _, _ := c.readAll(t, []string{"0"}, "COUNT", "9")
-	if len(got) != len(old)+len(want) || !slices.Equal(got[len(old):], want) {
-		t.Errorf("the old events do not all come before the new ones: %q", got)
+	for stream, want := range byStream {
+		got := slices.DeleteFunc(slices.Clone(old), func(payload string) bool { return !slices.Contains(want, payload) })
+		if !slices.Equal(got, want) {
+			t.Errorf("stream %s is read as %q, want %q", stream, got, want)
+		}
 	}
-}
-
-// An UPGRADE may reach only some buckets. The others must have ticks, too, or their events would come first.
-func TestOrder_UpgradeOfOneBucket(t *testing.T) {
-	c := openReleased(t, 4)
-	store := c.db.node.Store()
-	if err := store.RaiseFormat(segment.FormatUpgraded); err != nil {
-		t.Fatal(err)
+	added := c.appendChain("new", 50)
+	if got, _, _ := c.readAll(t, []string{position}, "COUNT", "9"); !slices.Equal(got, added) {
+		t.Errorf("behind the position of the old events are %q", got)
 	}
-	c.appendChain("link", 50)
-	c.db.runner.Quiesce()
-	for id := range event.BucketID(4) {
-		c.db.runner.Inspect(replica.ID(id), func(actor.Actor) {
-			if b, err := store.Bucket(id); err != nil || b.LastTick() == 0 {
-				t.Errorf("bucket %d has no ticks: %v", id, err)
-			}
-		})
+	for _, count := range []string{"1", "7", "1000"} {
+		if got, _, _ := c.readAll(t, []string{"0"}, "COUNT", count); !slices.Equal(got, slices.Concat(old, added)) {
+			t.Errorf("pages of %s have %q, want %q and then the new events", count, got, old)
+		}
 	}
 }

@@ -37,7 +37,6 @@ func reopenIndexed(t *testing.T, d *failingDisk) *talker {
 	}
 	db := open(files)
 	c := connect(t, db)
-	c.want("", "ECLUSTER UPGRADE")
 	for range 3 {
 		c.want("", "EMAPPEND {k}"+strings.Repeat(" k Made", 500))
 	}

@@ -177,17 +177,6 @@ func TestKeep_PausedIsReported(t *testing.T) {
 	}
 }
 
-func TestKeep_StreamNeedsFormat6(t *testing.T) {
-	c := openReleased(t, 2)
-	c.want("", "EAPPEND s E TAG a")
-	c.want("", "EKEEP PREFIX other- MAXLEN 1 STRICT")
-	c.dryRun("STREAM s MAXLEN 1", 1, 0, 0)
-	c.want("UNAVAILABLE", "EKEEP STREAM s MAXLEN 1")
-	c.want("NOTFOUND", "EKEEP STREAM s")
-	c.want("", "ECLUSTER UPGRADE")
-	c.want("", "EKEEP STREAM s MAXLEN 1")
-}
-
 func TestDryRun_WarnsThatCommitTimesBeginOnlyNow(t *testing.T) {
 	f := func(wantsWarning bool, lines ...string) {
 		t.Helper()

@@ -10,7 +10,6 @@ import (
 func demote(nodes ...int) Change { return Change{Kind: Demote, Nodes: nodes} }
 
 func TestDemote_Refused(t *testing.T) {
-	wantRefused(t, spread(t, 3), demote(1), "needs format 6: send ECLUSTER UPGRADE")
 	wantRefused(t, grown(t, " ", 2), demote(0), "node 0 has the only vote of bucket 0, 1")
 	c := grown(t, "  ", 2)
 	wantRefused(t, c, demote(1, 0), "node 0 has the only vote")

@@ -9,18 +9,16 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/group"
-	"sierradb/core/segment"
 	"sierradb/internal/base/progress"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
 
-// newBatchRig returns a rig of format 7 with some groups, which have acknowledged all events.
+// newBatchRig returns a rig with some groups, which have acknowledged all events.
 func newBatchRig(t *testing.T, n int) (*rig, []*event.Group) {
-	r := newRigOf(t, segment.Format7)
+	r := newRig(t)
 	groups := []*event.Group{r.group}
 	for len(groups) < n {
 		groups = r.create("g"+strconv.Itoa(len(groups)), 5).Groups
@@ -104,12 +102,14 @@ func (r *rig) storeBatch(b progress.Batch) {
 	r.storeOwn(progress.Stream, b.Encode())
 }
 
-func (r *rig) upgrade() {
+// storeInOwnStream stores a progress as a store before format 7 did, in the group's own stream. The group is done with
+// the events before a sequence.
+func (r *rig) storeInOwnStream(g *event.Group, next event.Sequence) {
 	r.Helper()
-	r.record(deletion.Record{Kind: deletion.Upgrade})
-	if r.log.Format() != segment.Format7 {
-		r.Fatalf("the store has format %d", r.log.Format())
-	}
+	twin := newRig(r.T) // its events are in the same places
+	twin.ask(about(wire.OpAck, twin.deal(0, 1, 2)[next-1]))
+	twin.pass(2 * saveEvery)
+	r.storeOwn(group.ProgressStream(g), twin.leader().batches.newest[twin.group.ID].Progress)
 }
 
 func TestBatches_OneASecondForAllGroups(t *testing.T) {
@@ -211,13 +211,12 @@ func (r *rig) loseLastBatch() {
 }
 
 func TestBatches_AcceptedLossSparesOwnStreams(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	groups := r.create("idle", 5).Groups
-	r.work(groups[1])
-	r.upgrade()
+	r.storeInOwnStream(groups[1], 2)
 	r.keepBusy(3, groups[0])
 	r.loseLastBatch()
-	r.wantNext(groups[1], 3)
+	r.wantNext(groups[1], 2)
 }
 
 func TestBatches_AcceptedLossSparesLaterGroups(t *testing.T) {
@@ -249,81 +248,34 @@ func TestBatches_RefusedOneIsNotRepeated(t *testing.T) {
 	}
 }
 
-func TestBatches_UpgradeKeepsLeasesAndProgress(t *testing.T) {
-	r := newRig6(t)
+func TestBatches_GroupOfAnOlderFormatGoesOnFromItsOwnStream(t *testing.T) {
+	r := newRig(t)
 	groups := r.create("idle", 5).Groups
-	r.work(groups[1])
-	r.group = groups[0]
-	dealt := r.deal(0, 1, 2)
-	r.upgrade()
-	r.ask(about(wire.OpAck, dealt[1])) // the coordinator has not noticed yet, so its append is refused
+	r.storeInOwnStream(groups[0], 1)
+	r.storeInOwnStream(groups[0], 2)
+	r.storeInOwnStream(groups[1], 1)
+	r.startCoordinator(ID(0))
+	batches := r.noteBatches()
+	r.ask(about(wire.OpAck, r.deal(2)[0]))
 	r.pass(2 * saveEvery)
-	r.deal()
-	if _, next := r.keptBatches(); next != 2 {
-		t.Errorf("%d batches, want an empty one and one with the group", next)
+	if got := *batches; len(got) != 1 || len(got[0].Entries) != 1 || got[0].Entries[0].Group != groups[0].ID {
+		t.Errorf("the batches are %+v, want one with the group", got)
+	}
+	own := r.leader().ownStream(group.ProgressStream(groups[0]))
+	if next, err := r.log.NextVersion(own.Partition, own.Stream); next != 2 || err != nil {
+		t.Errorf("the group's own stream has %d events, want the 2 old ones: %v", next, err)
 	}
 	r.appendTo("s")
 	r.startCoordinator(ID(0))
-	r.wantNext(groups[0], 2)
-	r.wantNext(groups[1], 3)
+	r.wantNext(groups[0], 3)
+	r.wantNext(groups[1], 1)
 }
 
-// A former leader stores a progress just before the upgrade, when the new leader has loaded the group already.
-func TestBatches_UpgradeKeepsTheFence(t *testing.T) {
-	r, former := newRig6(t), ID(1)
-	r.deal(0, 1, 2)
-	r.pass(2 * saveEvery)
-	r.startCoordinator(former)
-	r.askAt(former, about(wire.OpAck, r.askAt(former, dealing(10)).Answer.Dealt[2]))
-	r.pass(2 * saveEvery)
-	r.upgrade()
-	r.pass(tickEvery)
-	r.ask(wire.GroupAsk{Op: wire.OpLeave})
-	r.pass(2 * saveEvery)
-	r.deal()
-}
-
-// While the gateway is slow, the table does not ask for its own stream again and again.
-func TestBatches_FenceReadsOnce(t *testing.T) {
-	r := newRig6(t)
-	dealt := r.deal(0, 1, 2)
-	r.upgrade()
-	reads := 0
-	release := r.hold(func(m actor.Tell) bool {
-		l, ok := m.Ev.Body.(*replica.Lookup)
-		isFence := ok && group.IsProgressStream(l.Stream.ID)
-		if isFence {
-			reads++
-		}
-		return isFence
-	})
-	r.ask(about(wire.OpAck, dealt[1]))
-	r.pass(3 * saveEvery)
-	release()
-	r.startCoordinator(ID(0))
-	r.deal(2)
-	if reads != 1 {
-		t.Errorf("the own stream is read %d times", reads)
-	}
-}
-
-// A leader of an older release may append to a group's own stream until there is a batch. So even a table that is
-// loaded after the upgrade reads that stream again once the first batch exists.
-func TestBatches_FirstOneIsEmpty(t *testing.T) {
-	r := newRigOf(t, segment.Format7)
-	batches := r.noteBatches()
-	r.deal(0, 1, 2)
-	if got := *batches; len(got) != 2 || len(got[0].Entries) != 0 || len(got[1].Entries) != 1 {
-		t.Errorf("the batches are %+v, want an empty one and one with the group", got)
-	}
-}
-
-// The table is loaded before the upgrade and has stored nothing, when another leader accepts the loss of a batch.
+// The table is loaded and has stored nothing, when another leader accepts the loss of a batch.
 func TestBatches_AcceptedLossFailsAnOpenTable(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	release := r.hold(func(m actor.Tell) bool { return appendedName(m) != "" })
 	r.deal(0, 1, 2)
-	r.upgrade()
 	r.storeBatch(progress.Batch{LostBefore: r.env.Wall + 1})
 	release()
 	req := r.ask(wire.GroupAsk{Op: wire.OpReplay})

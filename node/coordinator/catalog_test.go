@@ -11,7 +11,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/group"
-	"sierradb/core/segment"
 	"sierradb/internal/base/guard"
 	"sierradb/node/replica"
 )
@@ -94,7 +93,7 @@ func drawCatalogRequest(rand *actor.Rand, m *catalogModel) *Catalog {
 }
 
 func TestCatalog_AgainstModel(t *testing.T) {
-	r, rand := newRigOf(t, segment.Format7), actor.NewRand(1)
+	r, rand := newRig(t), actor.NewRand(1)
 	r.tell(ID(0), CatalogRequest, &Catalog{Drop: r.group.ID})
 	m := &catalogModel{version: 2}
 	describe := func(g *event.Group) string {
@@ -132,7 +131,7 @@ func TestCatalog_AgainstModel(t *testing.T) {
 
 // TestCatalog_OthersChangeItMeanwhile: no change is lost, and a request that keeps losing ends at its deadline.
 func TestCatalog_OthersChangeItMeanwhile(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	var requests []*Catalog
 	var mail []actor.Tell
 	for i := range 5 {
@@ -165,7 +164,7 @@ func TestCatalog_OthersChangeItMeanwhile(t *testing.T) {
 func TestCatalog_Refusals(t *testing.T) {
 	f := func(want string, c *Catalog, arrange func(*rig)) {
 		t.Helper()
-		r := newRig6(t)
+		r := newRig(t)
 		arrange(r)
 		if c.Update != nil {
 			c.Update.ID = r.group.ID
@@ -176,19 +175,14 @@ func TestCatalog_Refusals(t *testing.T) {
 			t.Errorf("the answer is %+v, want the error %q", c, want)
 		}
 	}
-	failLookups := func(ofCatalog bool, err error) func(*rig) {
-		return func(r *rig) {
-			r.intercept = func(m actor.Tell) bool {
-				if l, ok := m.Ev.Body.(*replica.Lookup); ok && m.To == ID(0) && isCatalogRead(l) == ofCatalog {
-					l.Err = err
-				}
-				return false
+	f(event.ErrUnavailable.Error(), new(Catalog), func(r *rig) {
+		r.intercept = func(m actor.Tell) bool {
+			if l, ok := m.Ev.Body.(*replica.Lookup); ok && m.To == ID(0) && isCatalogRead(l) {
+				l.Err = event.ErrUnavailable
 			}
+			return false
 		}
-	}
-	f("a newer program", new(Catalog), failLookups(true, event.ErrInvalid))
-	otherNames := &Catalog{Refilter: true, Update: &event.Group{Filter: event.Filter{Names: []string{"other"}}}}
-	f(event.ErrUnavailable.Error(), otherNames, failLookups(false, event.ErrUnavailable))
+	})
 	f("partition.count", new(Catalog), func(r *rig) { r.leader().opts.Partitions = 1 << 16 })
 	otherPrefix := &Catalog{Refilter: true, Update: &event.Group{Filter: event.Filter{Prefix: "other"}}}
 	f(guard.ErrOtherPrefixes.Error(), otherPrefix, func(*rig) {})
@@ -196,7 +190,7 @@ func TestCatalog_Refusals(t *testing.T) {
 
 // TestCatalog_TakesExactlyItsBytes: a new filter may fill the catalog to the last byte.
 func TestCatalog_TakesExactlyItsBytes(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	r.setNames("a")
 	c := new(Catalog)
 	r.tell(ID(0), CatalogRequest, c)
@@ -228,7 +222,7 @@ func TestCatalog_IDsDiffer(t *testing.T) {
 
 // TestCatalog_PlainChangesNeedOnlyBucket0: a change that needs no newer format succeeds while another bucket is silent.
 func TestCatalog_PlainChangesNeedOnlyBucket0(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	r.leader().opts.Buckets = 2
 	for _, c := range []*Catalog{{Update: &event.Group{ID: r.group.ID, Tries: 1}}, {Drop: r.group.ID}} {
 		r.tell(ID(0), CatalogRequest, c)

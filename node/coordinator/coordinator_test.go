@@ -122,21 +122,17 @@ var session = actor.ID{Role: actor.Session, N: 1}
 
 const timeout = 2 * actor.Second
 
-func newRig(t *testing.T) *rig { return newRigOf(t, 0) }
-
-func newRig6(t *testing.T) *rig { return newRigOf(t, segment.Format6) }
-
-func newRigOf(t *testing.T, format segment.StoreFormat) *rig { return newForkedRig(t, format, 0) }
+func newRig(t *testing.T) *rig { return newForkedRig(t, 0) }
 
 // newForkedRig returns a rig whose log has differed from another one at an entry, unless that is 0.
-func newForkedRig(t *testing.T, format segment.StoreFormat, fork uint64) *rig {
+func newForkedRig(t *testing.T, fork uint64) *rig {
 	r := &rig{T: t, env: actor.Env{Rand: actor.NewRand(1), Hooks: actor.NoHooks{}}, actors: map[actor.ID]actor.Actor{}}
 	r.subscribers = make(map[*feed.Subscriber]actor.ID)
 	r.answers = make(map[*Request]int)
 	r.senders = make(map[*Request]actor.ID)
 	r.fetches = make(map[*table]*feed.Fetch)
 	store, err := core.Open(vfs.NewMem(vfs.MemOptions{}), core.Options{
-		Buckets: 1, Partitions: 1, SegmentSize: 64 << 10, Rand: r.env.Rand, Format: format,
+		Buckets: 1, Partitions: 1, SegmentSize: 64 << 10, Rand: r.env.Rand,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -213,7 +209,11 @@ func (r *rig) carryOut(id actor.ID, out *actor.Effects) {
 		}
 	}
 	for _, b := range out.Barriers {
-		if done := (actor.Tell{To: id, Ev: actor.Event{Kind: actor.BarrierDone, Token: b.Token}}); r.slow {
+		done := actor.Tell{To: id, Ev: actor.Event{Kind: actor.BarrierDone, Token: b.Token}}
+		if b.Work != nil {
+			done.Ev.Err = b.Work()
+		}
+		if r.slow {
 			r.unsynced = append(r.unsynced, done)
 		} else {
 			r.mail = append(r.mail, done)

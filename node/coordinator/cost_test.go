@@ -7,7 +7,6 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 	"sierradb/node/feed"
 	"sierradb/node/internal/idle"
 	"sierradb/node/replica"
@@ -17,7 +16,7 @@ import (
 // TestCost_CatalogChecks: the leader reads the catalog for the first ask and then once in checkEvery. A coordinator
 // that only forwards asks never reads the catalog.
 func TestCost_CatalogChecks(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	r.startFollower()
 	r.network = func(from actor.ID, s actor.Send) { r.mail = append(r.mail, arrival(from, s)) }
 	r.pass(checkEvery / 2)
@@ -41,7 +40,7 @@ func TestCost_CatalogChecks(t *testing.T) {
 func TestCost_CatalogReadWakesNoReplica(t *testing.T) {
 	for _, table := range []*idle.Table{nil, idle.NewTable(1)} {
 		for nodes := range 3 {
-			r := newRig6(t)
+			r := newRig(t)
 			r.leader().opts.Table = table
 			r.env.Peers = slices.Repeat(actor.Versions{255}, nodes)
 			var got []actor.ID
@@ -72,7 +71,7 @@ func TestCost_CatalogReadWakesNoReplica(t *testing.T) {
 // another survey, for each fetch that has events. No survey is sent while one is under way.
 func TestCost_Surveys(t *testing.T) {
 	for perEvent := range uint64(2) {
-		r := newRigOf(t, segment.Format7)
+		r := newRig(t)
 		delay := actor.Instant(perEvent) * after
 		c := &Catalog{Create: &event.Group{
 			Name: "new", Filter: event.Filter{Prefix: "t"}, Timeout: idleMax, Tries: 1, After: delay,
@@ -143,7 +142,7 @@ func TestCost_NeighboursShareARead(t *testing.T) {
 // TestCost_FeedSkipsUnwantedEvents: the coordinator does not read the events that the index can rule out.
 func TestCost_FeedSkipsUnwantedEvents(t *testing.T) {
 	const events = 50
-	r := newRig6(t)
+	r := newRig(t)
 	r.setNames("wanted")
 	for i := range events {
 		r.appendTo(fmt.Sprint("t", i))
@@ -198,7 +197,7 @@ func TestCost_PageOfParkedEvents(t *testing.T) {
 
 // TestCost_IdleCoordinator: the tick that finds nothing left to do takes no survey, and frees the buffer for reads.
 func TestCost_IdleCoordinator(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	r.deal(0, 1, 2)
 	r.ask(wire.GroupAsk{Op: wire.OpDropped})
 	c := r.leader()

@@ -7,7 +7,6 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -129,7 +128,7 @@ func TestWatches_OfOtherNodesEndTogether(t *testing.T) {
 func TestDeal_WaitsForEachKindOfReading(t *testing.T) {
 	for _, reading := range []string{"subscription", "refill", "replay"} {
 		for _, end := range []string{"answer", "time", "leave"} {
-			r := newRig6(t)
+			r := newRig(t)
 			var held []actor.Tell
 			hold := func(m actor.Tell) bool {
 				l, ok := m.Ev.Body.(*replica.Lookup)
@@ -186,7 +185,7 @@ func (r *rig) beginReading(replays bool, intercept func(actor.Tell) bool) {
 
 // TestAsks_WaitForReadingOnlySoLong: a new table serves after readWaitMax, even if it has read nothing.
 func TestAsks_WaitForReadingOnlySoLong(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	r.pass(actor.Second)
 	r.hold(func(m actor.Tell) bool { return m.Ev.Kind == feed.FetchRequest })
 	requests := []*Request{r.ask(wire.GroupAsk{Op: wire.OpAck}), r.ask(dealing(1))}
@@ -204,7 +203,7 @@ func TestAsks_WaitForReadingOnlySoLong(t *testing.T) {
 // TestDeal_WaitsOnlyForMissingEvents: while an event is on its way, an ask that the ready events fill does not wait.
 func TestDeal_WaitsOnlyForMissingEvents(t *testing.T) {
 	for _, count := range []int{3, 4} {
-		r := newRig6(t)
+		r := newRig(t)
 		r.state()
 		release := r.hold(func(m actor.Tell) bool { return m.To == ID(0) })
 		r.appendTo("s")
@@ -220,7 +219,7 @@ func TestDeal_WaitsOnlyForMissingEvents(t *testing.T) {
 // TestDeal_EventWithoutADelayIsReadyAtOnce: a waiting consumer hears of the event in the step that takes it back.
 func TestDeal_EventWithoutADelayIsReadyAtOnce(t *testing.T) {
 	for _, op := range []wire.GroupOp{wire.OpFail, wire.OpPostpone} {
-		r := newRigOf(t, segment.Format7)
+		r := newRig(t)
 		r.pass(actor.Second)
 		dealt := r.deal(0, 1, 2)
 		r.ask(about(wire.OpAck, dealt[1]))
@@ -234,7 +233,7 @@ func TestDeal_EventWithoutADelayIsReadyAtOnce(t *testing.T) {
 
 // TestDeal_NextTableNeedsNoSurveyOfTheLastOne: the term changes while an ask waits for a survey.
 func TestDeal_NextTableNeedsNoSurveyOfTheLastOne(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	r.env.Hooks = rarePath{site: "dealer/small-window"} // the next table is full, and needs no survey of its own
 	r.state()
 	r.hold(func(m actor.Tell) bool { return m.To == ID(0) })
@@ -250,7 +249,7 @@ func TestDeal_NextTableNeedsNoSurveyOfTheLastOne(t *testing.T) {
 
 // TestDeal_UsesTheRoomOfAnAcknowledgement: both asks arrive together, while the group has no room for fetched events.
 func TestDeal_UsesTheRoomOfAnAcknowledgement(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	r.env.Hooks = rarePath{site: "dealer/small-window"}
 	r.ask(about(wire.OpAck, r.deal(0, 1, 2)[2]))
 	r.appendMany("s", smallWindow+2)

@@ -7,7 +7,6 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/fact"
-	"sierradb/core/segment"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -68,7 +67,7 @@ func TestAfter_ClockIsCorrected(t *testing.T) {
 func TestAfter_NotWhileCommitTimesAreHeld(t *testing.T) {
 	f := func(prefix string, want ...event.Sequence) {
 		t.Helper()
-		r := newRigOf(t, segment.Format7)
+		r := newRig(t)
 		if err := r.createDelayed(prefix); err != nil {
 			t.Fatal(err)
 		}

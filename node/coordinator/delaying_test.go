@@ -8,7 +8,6 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/group"
-	"sierradb/core/segment"
 	"sierradb/core/status"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -31,7 +30,7 @@ func (r *rig) createDelayed(prefix string) error {
 }
 
 func newDelayedRig(t *testing.T, prefix string) *rig {
-	r := newRigOf(t, segment.Format7)
+	r := newRig(t)
 	if err := r.createDelayed(prefix); err != nil {
 		t.Fatal(err)
 	}
@@ -193,7 +192,7 @@ func TestAfter_PendingEventsCostNothing(t *testing.T) {
 }
 
 func TestPostpone(t *testing.T) {
-	r := newRigOf(t, segment.Format7)
+	r := newRig(t)
 	r.ask(about(wire.OpAck, r.deal(0, 1, 2)[2]))
 	r.appendTo("t")
 	r.appendTo("t")
@@ -224,7 +223,7 @@ func TestPostpone(t *testing.T) {
 
 func TestFull(t *testing.T) {
 	const dataMax = 1024
-	r := newRig6(t)
+	r := newRig(t)
 	reports := observe[Full](r)
 	r.pass(fullMax)
 	r.start(ID(0), New(Options{Buckets: 1, Partitions: 1, DataMax: dataMax, Timeout: timeout}))
@@ -253,7 +252,7 @@ func TestFull(t *testing.T) {
 
 func TestFull_NotOfABacklog(t *testing.T) {
 	const dataMax = 1024
-	r := newRig6(t)
+	r := newRig(t)
 	r.start(ID(0), New(Options{Buckets: 1, Partitions: 1, DataMax: dataMax, Timeout: timeout}))
 	for range group.WindowFor(dataMax) {
 		r.appendTo("s")

@@ -7,7 +7,6 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -78,22 +77,20 @@ type faultyRun struct {
 // with its reason, and leaves no task and no subscription behind.
 func TestFaults(t *testing.T) {
 	for i, fault := range []gatewayFault{refuseRequest, spoilAnswer, delayAnswer} {
-		for _, format := range []segment.StoreFormat{segment.Format6, segment.Format7} {
-			t.Run(fmt.Sprintf("fault %d, format %d", i, format), func(t *testing.T) {
-				for n, seen := 1, 1; n <= seen; n++ {
-					f := &faultyRun{rig: newRigOf(t, format)}
-					seen = 0
-					f.intercept = func(m actor.Tell) bool {
-						if m.To != ID(0) && m.Ev.From != ID(0) || !fault(f, m, seen+1 == n) {
-							return false
-						}
-						seen++
-						return seen == n
+		t.Run(fmt.Sprint("fault ", i), func(t *testing.T) {
+			for n, seen := 1, 1; n <= seen; n++ {
+				f := &faultyRun{rig: newRig(t)}
+				seen = 0
+				f.intercept = func(m actor.Tell) bool {
+					if m.To != ID(0) && m.Ev.From != ID(0) || !fault(f, m, seen+1 == n) {
+						return false
 					}
-					f.doAllWork(fmt.Sprint("event ", n))
+					seen++
+					return seen == n
 				}
-			})
-		}
+				f.doAllWork(fmt.Sprint("event ", n))
+			}
+		})
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 	"sierradb/core/status"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -16,46 +15,44 @@ import (
 // acknowledges all events and old progress is trimmed. The load succeeds, and never brings back an acknowledged event
 // for good.
 func TestLeaders_OtherOneSavesDuringALoad(t *testing.T) {
-	for _, format := range []segment.StoreFormat{segment.Format6, segment.Format7} {
-		for n, seen := 1, 1; n <= seen; n++ {
-			r, other := newRigOf(t, format), ID(1)
-			r.ask(about(wire.OpAck, r.deal(0, 1, 2)[0]))
+	for n, seen := 1, 1; n <= seen; n++ {
+		r, other := newRig(t), ID(1)
+		r.ask(about(wire.OpAck, r.deal(0, 1, 2)[0]))
+		r.pass(2 * saveEvery)
+		r.startCoordinator(other)
+		r.startCoordinator(ID(0))
+		r.leader().opts.Timeout = idleMax
+		seen = 0
+		release := r.hold(func(m actor.Tell) bool {
+			if _, ok := m.Ev.Body.(*replica.Lookup); !ok || m.To != ID(0) && m.Ev.From != ID(0) {
+				return false
+			}
+			seen++
+			return seen == n
+		})
+		req := r.ask(wire.GroupAsk{Op: wire.OpPeek, Count: 1})
+		for range 2 {
+			r.askAt(other, about(wire.OpAck, r.askAt(other, dealing(1)).Answer.Dealt[0]))
 			r.pass(2 * saveEvery)
-			r.startCoordinator(other)
-			r.startCoordinator(ID(0))
-			r.leader().opts.Timeout = idleMax
-			seen = 0
-			release := r.hold(func(m actor.Tell) bool {
-				if _, ok := m.Ev.Body.(*replica.Lookup); !ok || m.To != ID(0) && m.Ev.From != ID(0) {
-					return false
-				}
-				seen++
-				return seen == n
-			})
-			req := r.ask(wire.GroupAsk{Op: wire.OpPeek, Count: 1})
-			for range 2 {
-				r.askAt(other, about(wire.OpAck, r.askAt(other, dealing(1)).Answer.Dealt[0]))
-				r.pass(2 * saveEvery)
-			}
-			isLast := seen < n
-			release()
-			if !req.answered || req.Answer.Err != nil || req.Answer.Gone {
-				t.Fatalf("format %d, event %d: the answer is %+v, if any", format, n, req.Answer)
-			}
-			r.ask(dealing(10))
-			r.ask(wire.GroupAsk{Op: wire.OpLeave})
-			r.pass(2 * saveEvery)
-			r.deal()
-			if !isLast {
-				seen = n + 1
-			}
+		}
+		isLast := seen < n
+		release()
+		if !req.answered || req.Answer.Err != nil || req.Answer.Gone {
+			t.Fatalf("event %d: the answer is %+v, if any", n, req.Answer)
+		}
+		r.ask(dealing(10))
+		r.ask(wire.GroupAsk{Op: wire.OpLeave})
+		r.pass(2 * saveEvery)
+		r.deal()
+		if !isLast {
+			seen = n + 1
 		}
 	}
 }
 
 // TestLeaders_OtherOneParksMore: the records of the first coordinator arrive after those of a later one.
 func TestLeaders_OtherOneParksMore(t *testing.T) {
-	r, other := newRig6(t), ID(1)
+	r, other := newRig(t), ID(1)
 	park := func(at actor.ID) {
 		fail := about(wire.OpFail, r.askAt(at, dealing(1)).Answer.Dealt[0])
 		fail.Park = true
@@ -148,7 +145,7 @@ func TestLeaders_DelayNeverEndsEarly(t *testing.T) {
 	const delay, downtime = 5 * actor.Second, 2 * actor.Second
 	f := func(want actor.Instant, atSave func(*replica.Time)) {
 		t.Helper()
-		r := newRig6(t)
+		r := newRig(t)
 		r.pass(actor.Second)
 		trueTime := func(t *replica.Time) {
 			t.Earliest += hourMillis

@@ -8,10 +8,8 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/group"
-	"sierradb/core/segment"
 	"sierradb/internal/base/shares"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -39,7 +37,7 @@ func (r *rig) failAll(n int, park bool, reason func(i int) string) (receipts []e
 
 // newEmptyRig returns a rig whose group has no open events, and whose transactions have up to dataMax bytes.
 func newEmptyRig(t *testing.T, dataMax int) *rig {
-	r := newRigOf(t, segment.Format7)
+	r := newRig(t)
 	r.start(ID(0), New(Options{Buckets: 1, Partitions: 1, DataMax: dataMax, Timeout: timeout}))
 	r.ask(about(wire.OpAck, r.deal(0, 1, 2)[2]))
 	return r
@@ -99,21 +97,6 @@ func TestUnpark_Limits(t *testing.T) {
 	f(wire.OpDiscard, rest[:1], nil)
 }
 
-// TestUnpark_NeedsFormat5: a discard changes nothing before the upgrade, and succeeds right after it.
-func TestUnpark_NeedsFormat5(t *testing.T) {
-	r := newRig(t)
-	fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
-	fail.Park = true
-	r.ask(fail)
-	if a := r.ask(wire.GroupAsk{Op: wire.OpDiscard}).Answer; a.IsDone || r.state().Parked != 1 {
-		t.Errorf("before the upgrade, the answer is %+v", a)
-	}
-	r.record(deletion.Record{Kind: deletion.Upgrade})
-	if a := r.ask(wire.GroupAsk{Op: wire.OpDiscard}).Answer; !a.IsDone || a.Count != 1 {
-		t.Errorf("after the upgrade, the answer is %+v", a)
-	}
-}
-
 // TestSave_TransactionsKeepToTheirSize: many events are parked at once, with reasons of all lengths.
 func TestSave_TransactionsKeepToTheirSize(t *testing.T) {
 	const dataMax, count = 1700, 16
@@ -165,43 +148,41 @@ func TestSave_TransactionsKeepToTheirSize(t *testing.T) {
 // the reasons, and keeps no node from stopping.
 func TestSave_RetriesPause(t *testing.T) {
 	prefixes := map[string]string{"reason": "reason", "parked": "parked/", "progress": event.LatestPrefix}
-	for _, format := range []segment.StoreFormat{segment.Format6, segment.Format7} {
-		for _, kind := range []string{"reason", "parked", "progress"} {
-			r := newRigOf(t, format)
-			dealt := r.deal(0, 1, 2)
-			r.pass(2 * saveEvery)
-			var tries []actor.Instant
-			r.intercept = func(m actor.Tell) bool {
-				a, ok := m.Ev.Body.(*event.Append)
-				if !ok || m.Ev.From != ID(0) || !strings.Contains(a.Transaction.Events[0].Stream, prefixes[kind]) {
-					return false
-				}
-				tries = append(tries, r.env.Now)
-				a.Err = event.ErrUnavailable
-				r.mail = append(r.mail, actor.Tell{To: ID(0), Ev: actor.Event{Kind: event.AppendReply, Body: a}})
-				return true
+	for _, kind := range []string{"reason", "parked", "progress"} {
+		r := newRig(t)
+		dealt := r.deal(0, 1, 2)
+		r.pass(2 * saveEvery)
+		var tries []actor.Instant
+		r.intercept = func(m actor.Tell) bool {
+			a, ok := m.Ev.Body.(*event.Append)
+			if !ok || m.Ev.From != ID(0) || !strings.Contains(a.Transaction.Events[0].Stream, prefixes[kind]) {
+				return false
 			}
-			fail := about(wire.OpFail, dealt[0])
-			fail.Park, fail.Reason = true, "why"
-			r.ask(fail)
-			r.pass(2 * reasonTries * retryAfter)
-			for i := 1; i < len(tries); i++ {
-				if tries[i]-tries[i-1] != retryAfter {
-					t.Fatalf("format %d: the appends of a %s are tried at %v", format, kind, tries)
-				}
+			tries = append(tries, r.env.Now)
+			a.Err = event.ErrUnavailable
+			r.mail = append(r.mail, actor.Tell{To: ID(0), Ev: actor.Event{Kind: event.AppendReply, Body: a}})
+			return true
+		}
+		fail := about(wire.OpFail, dealt[0])
+		fail.Park, fail.Reason = true, "why"
+		r.ask(fail)
+		r.pass(2 * reasonTries * retryAfter)
+		for i := 1; i < len(tries); i++ {
+			if tries[i]-tries[i-1] != retryAfter {
+				t.Fatalf("the appends of a %s are tried at %v", kind, tries)
 			}
-			stop := &Request{Owner: r}
-			r.tell(ID(0), SaveRequest, stop)
-			if len(tries) < reasonTries || (len(tries) == reasonTries) != (kind == "reason") || !stop.answered {
-				t.Errorf("format %d: %d tries for a %s; the node may stop: %t", format, len(tries), kind, stop.answered)
-			}
-			r.intercept = nil
-			r.pass(retryAfter)
-			r.startCoordinator(ID(0))
-			parked := r.ask(wire.GroupAsk{Op: wire.OpParked, Count: 1}).Answer.Dealt
-			if len(parked) != 1 || (parked[0].Reason == "") != (kind == "reason") {
-				t.Errorf("format %d: after the failures of a %s, parked are %+v", format, kind, parked)
-			}
+		}
+		stop := &Request{Owner: r}
+		r.tell(ID(0), SaveRequest, stop)
+		if len(tries) < reasonTries || (len(tries) == reasonTries) != (kind == "reason") || !stop.answered {
+			t.Errorf("%d tries for a %s; the node may stop: %t", len(tries), kind, stop.answered)
+		}
+		r.intercept = nil
+		r.pass(retryAfter)
+		r.startCoordinator(ID(0))
+		parked := r.ask(wire.GroupAsk{Op: wire.OpParked, Count: 1}).Answer.Dealt
+		if len(parked) != 1 || (parked[0].Reason == "") != (kind == "reason") {
+			t.Errorf("after the failures of a %s, parked are %+v", kind, parked)
 		}
 	}
 }
@@ -211,7 +192,7 @@ func TestSave_RetriesPause(t *testing.T) {
 func TestAsks_EndAtTheirDeadline(t *testing.T) {
 	f := func(silentAbout actor.Kind, isLoaded bool, want error, ops ...wire.GroupOp) {
 		t.Helper()
-		r := newRig6(t)
+		r := newRig(t)
 		if isLoaded {
 			fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
 			fail.Park = true
@@ -275,7 +256,7 @@ func TestRead_KeepsToTheHardLimit(t *testing.T) {
 	const memory = 40 * eventBytes
 	f := func(part *shares.Part, want int) {
 		t.Helper()
-		r := newRig6(t)
+		r := newRig(t)
 		r.start(ID(0), New(Options{
 			Buckets: 1, Partitions: 1, DataMax: 60 << 10, Timeout: timeout, Memory: memory, Part: part, ReadAhead: memory,
 		}))

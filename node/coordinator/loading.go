@@ -96,8 +96,8 @@ func (t *table) load(k *await.Task) {
 	}
 }
 
-// readProgress reads the group's newest progress. Stores before format 7 kept it in the group's own stream, which counts only if no batch has the group; next is
-// how many events were found there.
+// readProgress reads the group's newest progress. Stores before format 7 kept it in the group's own stream, which
+// counts only if no batch has the group; next is how many events were found there.
 func (t *table) readProgress(k *await.Task) (payload []byte, next uint64, err error) {
 	stored, err := t.findInBatches(k)
 	switch {

@@ -8,7 +8,6 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 	"sierradb/node/feed"
 	"sierradb/node/internal/idle"
 	"sierradb/node/wire"
@@ -79,7 +78,7 @@ func TestModel(t *testing.T) {
 }
 
 func newModel(t *testing.T, seed uint64) *model {
-	m := &model{rig: newRigOf(t, segment.Format6+segment.StoreFormat(seed&1)), rand: actor.NewRand(seed), entry: ID(0)}
+	m := &model{rig: newRig(t), rand: actor.NewRand(seed), entry: ID(0)}
 	if seed&2 != 0 {
 		m.table = idle.NewTable(1)
 		m.table.Publish(0, idle.Row{State: idle.Asleep})
@@ -210,10 +209,6 @@ func (m *model) settle() {
 		count = int(m.timeout / actor.Millisecond)
 		m.renew(j)
 	case wire.OpPostpone:
-		if m.log.Format() < segment.Format7 {
-			count = 0
-			break
-		}
 		j.giveBack()
 		j.isSuspect = false
 		m.delay(j, ask.Time, true)

@@ -22,7 +22,7 @@ func (r *rig) wantConsumers(want ...event.Consumer) {
 }
 
 func TestConsumers(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	for _, name := range []string{"busy", "idle"} {
 		ask := dealing(10)
 		ask.Consumer = name
@@ -41,7 +41,7 @@ func TestConsumers(t *testing.T) {
 }
 
 func TestConsumers_NamesOfOneConnection(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	r.deal(0, 1, 2)
 	for i := range 3 * namesMax {
 		ask := dealing(10)
@@ -56,7 +56,7 @@ func TestConsumers_NamesOfOneConnection(t *testing.T) {
 }
 
 func TestRetry_AnswerNeedsTheLead(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
 	fail.Time = 10 * idleMax
 	r.ask(fail)
@@ -72,7 +72,7 @@ func TestRetry_AnswerNeedsTheLead(t *testing.T) {
 }
 
 func TestPending_ReasonKeepsItsTable(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
 	fail.Time, fail.Reason = 10*idleMax, "no mailbox"
 	r.ask(fail)
@@ -99,7 +99,7 @@ func TestPending_ReasonKeepsItsTable(t *testing.T) {
 }
 
 func TestPending_ReasonsLeaveRoomForParkedEvents(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	for i := range reasonBytesMin/event.ReasonMax + 1 {
 		r.appendTo(fmt.Sprint("s", i))
 	}

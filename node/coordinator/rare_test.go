@@ -36,7 +36,7 @@ func TestRarePaths_Batches(t *testing.T) {
 }
 
 func TestRarePaths_SmallFetch(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	r.env.Hooks = rarePath{site: "dealer/small-fetch"}
 	r.intercept = func(m actor.Tell) bool {
 		if f, ok := m.Ev.Body.(*feed.Fetch); ok && len(f.Events) > 1 {

@@ -7,7 +7,6 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 	"sierradb/internal/base/shares"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -188,7 +187,7 @@ func TestRead_OnlyConsumersGetTheWholeLimit(t *testing.T) {
 		wire.OpDeal: most, wire.OpPeek: most, wire.OpWatch: most,
 		wire.OpState: most / 2, wire.OpAck: most / 2, wire.OpParked: most / 2,
 	} {
-		r := newRig6(t)
+		r := newRig(t)
 		r.leader().opts.Memory = most * eventBytes
 		for range most {
 			r.appendTo("s")
@@ -207,7 +206,7 @@ func TestRead_OnlyConsumersGetTheWholeLimit(t *testing.T) {
 
 // TestRead_BeginsByTimeIfTheStartIsLost: bucket 0 was restored to a later state than the group's bucket.
 func TestRead_BeginsByTimeIfTheStartIsLost(t *testing.T) {
-	r := newRigOf(t, segment.Format7)
+	r := newRig(t)
 	r.appendTo("earlier")
 	r.pass(actor.Second)
 	start := []event.Place{{Segment: 1, Offset: 1 << 15, CRC: 1}}

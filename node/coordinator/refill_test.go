@@ -33,7 +33,7 @@ func TestRefill(t *testing.T) {
 }
 
 func checkRefill(t *testing.T, left, trimmed int) {
-	r := newRig6(t)
+	r := newRig(t)
 	r.env.Hooks = rarePath{site: "dealer/small-window"}
 	first := r.deal(0, 1, 2)
 	r.ask(about(wire.OpAck, first[1]))

@@ -25,7 +25,7 @@ func (r *rig) setNames(names ...string) wire.GroupAsk {
 
 // TestRefilter_FeedSkipsByTheNewFilter: for so many events at once, the feed asks the index.
 func TestRefilter_FeedSkipsByTheNewFilter(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	r.setNames("old")
 	r.deal()
 	r.ask(r.setNames("e"))
@@ -35,7 +35,7 @@ func TestRefilter_FeedSkipsByTheNewFilter(t *testing.T) {
 
 // TestRefilter_FormerLeaderStoresNothing: a coordinator that has not heard of the update passes the new events.
 func TestRefilter_FormerLeaderStoresNothing(t *testing.T) {
-	r, former := newRig6(t), ID(1)
+	r, former := newRig(t), ID(1)
 	r.setNames("old")
 	r.startCoordinator(former)
 	r.askAt(former, dealing(10))
@@ -50,14 +50,15 @@ func TestRefilter_FormerLeaderStoresNothing(t *testing.T) {
 
 // TestRefilter_UpdateWhileATableLoads: the table has read the catalog before the update, and the progress after it.
 func TestRefilter_UpdateWhileATableLoads(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	r.setNames("old")
 	stale := *r.group
 	stale.Filter.Names, stale.Revision = []string{"old"}, 1
 	r.ask(r.setNames("e"))
 	r.startCoordinator(ID(0))
 	c := r.actors[ID(0)].(*Coordinator)
-	late := &table{Coordinator: c, id: stale.ID, def: &stale}
+	late := c.openTable(&r.env, stale.ID)
+	late.def = &stale
 	r.env.Out = actor.Effects{}
 	late.start(&r.env, late.load)
 	r.mail = nil
@@ -69,7 +70,7 @@ func TestRefilter_UpdateWhileATableLoads(t *testing.T) {
 }
 
 func TestRefilter_AnswerNeedsTheLead(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	r.deal(0, 1, 2)
 	update := r.setNames("e")
 	r.slow = true
@@ -86,7 +87,7 @@ func TestRefilter_AnswerNeedsTheLead(t *testing.T) {
 // TestRefilter_RevisionIsGivenAgain: the table has a filter that the catalog has lost, with the revision of the next
 // one.
 func TestRefilter_RevisionIsGivenAgain(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	r.deal(0, 1, 2)
 	open := r.actors[ID(0)].(*Coordinator).tables[0]
 	lost := *open.def

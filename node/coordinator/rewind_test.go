@@ -6,7 +6,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/group"
-	"sierradb/core/segment"
 	"sierradb/internal/base/progress"
 	"sierradb/node/wire"
 )
@@ -16,8 +15,7 @@ import (
 func TestRewind_OpenEventOfAnotherHistory(t *testing.T) {
 	const firstEvents = 2 // the entry behind the first one of the term
 	for i, fork := range []uint64{firstEvents, 0, firstEvents, 0, firstEvents} {
-		format := segment.Format6 + segment.StoreFormat(i/2%2)
-		r := newForkedRig(t, format, fork)
+		r := newForkedRig(t, fork)
 		foreign := group.Progress{
 			Head: event.Place{Segment: 1, Offset: 1 << 15, CRC: 1},
 			Open: []group.Open{{Tries: 2}, {Ref: event.Ref{Sequence: 7}}},
@@ -25,7 +23,7 @@ func TestRewind_OpenEventOfAnotherHistory(t *testing.T) {
 		if i == 4 { // the group can be loaded as it is
 			foreign.Open = foreign.Open[:1]
 		}
-		if format == segment.Format7 {
+		if isInBatch := i/2%2 == 1; isInBatch {
 			r.storeBatch(progress.Batch{Entries: []progress.Entry{{Group: r.group.ID, Progress: foreign.Encode()}}})
 		} else {
 			r.storeOwn(group.ProgressStream(r.group), foreign.Encode())
@@ -46,13 +44,13 @@ func TestRewind_OpenEventOfAnotherHistory(t *testing.T) {
 // TestRewind_GoesBackNoFurtherThanNecessary: the group gets the events after the fork, but none from before its start.
 // It is rewound once, however long the disk takes.
 func TestRewind_GoesBackNoFurtherThanNecessary(t *testing.T) {
-	twin := newRigOf(t, segment.Format7)
+	twin := newRig(t)
 	twin.appendTo("s")
 	twin.appendTo("s")
 	fork := twin.log.LastIndex() + 1 // the entry that gets the sequence 5
 	f := func(startsAfter event.Sequence, want ...event.Sequence) {
 		t.Helper()
-		r := newForkedRig(t, segment.Format7, fork)
+		r := newForkedRig(t, fork)
 		var start event.Place
 		for sequence := event.Sequence(3); sequence <= 6; sequence++ {
 			if place := r.appendTo("s"); sequence == startsAfter {

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/segment"
 	"sierradb/internal/base/progress"
 	"sierradb/node/wire"
 )
@@ -25,7 +24,7 @@ func (r *rig) passOver(d actor.Instant, asks bool) uint64 {
 }
 
 func newPassingRig(t *testing.T) *rig {
-	r := newRig6(t)
+	r := newRig(t)
 	r.ask(r.setNames("never"))
 	r.pass(2 * saveEvery)
 	return r
@@ -88,7 +87,7 @@ func (r *rig) parkEachTick(reason string, isStopping bool) (names []string, save
 	var held []actor.Tell
 	r.intercept = func(m actor.Tell) bool {
 		name := appendedName(m)
-		isProgress := name == "progress" || name == progress.EventName
+		isProgress := name == progress.EventName
 		if isProgress {
 			saves = append(saves, r.env.Now)
 		}
@@ -118,18 +117,16 @@ func (r *rig) parkEachTick(reason string, isStopping bool) (names []string, save
 // TestSave_WhileEventsKeepBeingParked: without reasons, a progress is saved once in parkEvery. Reasons go before a
 // progress, but hold it up only for saveEvery, and only for one append if the node stops.
 func TestSave_WhileEventsKeepBeingParked(t *testing.T) {
-	for _, format := range []segment.StoreFormat{segment.Format6, segment.Format7} {
-		r := newRigOf(t, format)
-		_, saves := r.parkEachTick("", false)
-		r.wantPace(saves, 16, parkEvery)
-		names, saves := newRigOf(t, format).parkEachTick("why", false)
-		r.wantPace(saves, 2, saveEvery)
-		if names[0] != "reason" {
-			t.Errorf("format %d: the appends are %v", format, names)
-		}
-		names, _ = newRigOf(t, format).parkEachTick("why", true)
-		if len(names) < 6 || names[0] != "reason" || len(slices.Compact(slices.Clone(names))) != len(names) {
-			t.Errorf("format %d: before a stop, the appends are %v", format, names)
-		}
+	r := newRig(t)
+	_, saves := r.parkEachTick("", false)
+	r.wantPace(saves, 16, parkEvery)
+	names, saves := newRig(t).parkEachTick("why", false)
+	r.wantPace(saves, 2, saveEvery)
+	if names[0] != "reason" {
+		t.Errorf("the appends are %v", names)
+	}
+	names, _ = newRig(t).parkEachTick("why", true)
+	if len(names) < 6 || names[0] != "reason" || len(slices.Compact(slices.Clone(names))) != len(names) {
+		t.Errorf("before a stop, the appends are %v", names)
 	}
 }

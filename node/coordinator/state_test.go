@@ -7,7 +7,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 	"sierradb/internal/base/logpoint"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -37,7 +36,7 @@ func (r *rig) record(record deletion.Record) {
 func TestTrimmed_CountsAsMissedOnce(t *testing.T) {
 	places := []string{"unread", "ready", "leased", "delayed", "parked"}
 	for i, where := range slices.Repeat(places, 2) {
-		r := newRigOf(t, segment.Format7)
+		r := newRig(t)
 		var first event.Dealt
 		if where != "unread" {
 			first = r.ask(dealing(1)).Answer.Dealt[0]
@@ -93,7 +92,7 @@ func TestTrimmed_IsNotAnnounced(t *testing.T) {
 
 // TestExpired_CountsOnlyEventsOfTheGroup: the events of other streams before an expired one are not missed.
 func TestExpired_CountsOnlyEventsOfTheGroup(t *testing.T) {
-	r := newRigOf(t, segment.Format7)
+	r := newRig(t)
 	c := &Catalog{Create: &event.Group{
 		Name: "new", Filter: event.Filter{Prefix: "t"}, Timeout: idleMax, Tries: 1, Start: []event.Place{{}},
 	}}
@@ -110,7 +109,7 @@ func TestExpired_CountsOnlyEventsOfTheGroup(t *testing.T) {
 
 // TestState_WithoutDeletions: the node has lost its replica since the last survey.
 func TestState_WithoutDeletions(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	r.intercept = func(m actor.Tell) bool {
 		if s, ok := m.Ev.Body.(*replica.Survey); ok {
 			s.Deletions = nil
@@ -126,7 +125,7 @@ func TestState_WithoutDeletions(t *testing.T) {
 // readWaitMax. Without such entries it sends no lookup.
 func TestState_WaitsForCommittedEntries(t *testing.T) {
 	for _, end := range []string{"nothing to apply", "applied", "time"} {
-		r := newRig6(t)
+		r := newRig(t)
 		r.state()
 		committed := logpoint.Point{Term: 1, Leader: 1, Index: r.log.Applied() + 1}
 		release := r.hold(func(m actor.Tell) bool {

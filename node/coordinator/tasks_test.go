@@ -13,7 +13,7 @@ import (
 
 func TestTasks_AreLimited(t *testing.T) {
 	for _, op := range []wire.GroupOp{wire.OpPending, wire.OpState} {
-		r := newRig6(t)
+		r := newRig(t)
 		ack := &Request{GroupAsk: about(wire.OpAck, r.deal(0, 1, 2)[0])}
 		ack.Group = r.group.ID
 		c := r.actors[ID(0)].(*Coordinator)
@@ -40,7 +40,7 @@ func TestTasks_AreLimited(t *testing.T) {
 }
 
 func TestTasks_CatalogRequestsWaitUntilTheirDeadline(t *testing.T) {
-	r := newRig6(t)
+	r := newRig(t)
 	r.env.Out = actor.Effects{}
 	requests := make([]Catalog, tasksMax+1)
 	for i := range requests {

@@ -238,7 +238,7 @@ func (u *unreadableRun) spoil(m actor.Tell) (isTaken bool) {
 // TestRead_UnreadableFirstCommit: the delay of events without a commit time counts from an event that can't be read for
 // a while. The coordinator has one read under way, and pauses after each failure.
 func TestRead_UnreadableFirstCommit(t *testing.T) {
-	r := newRigOf(t, segment.Format7)
+	r := newRig(t)
 	if err := r.createDelayed("s"); err != nil {
 		t.Fatal(err)
 	}

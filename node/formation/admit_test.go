@@ -14,6 +14,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
+	"sierradb/node/wire"
 )
 
 // formedTown has a cluster whose nodes are all there.
@@ -142,35 +143,21 @@ func TestFounder_Admits(t *testing.T) {
 		}
 		return w
 	}
-	old := func(nodes int) func(*Options) {
-		return func(o *Options) { o.Settings.Nodes, o.ID = nodes, uuid.Nil }
-	}
 	f("a fourth that names the cluster", three(-1), process{node: 3, options: counting(4, true)}, "joins by the map")
 	f("one that has found it by chance", three(-1), process{node: 3, options: counting(4, false)},
 		"node-count = 4, the others with 3; to make that cluster larger, name one of its nodes with --join")
-	f("one with an older program", three(-1), process{node: 3, options: old(5)}, "node-count = 5, the others with 3")
 	f("node 0 is gone", three(0, removed, active, active), process{node: 3, options: counting(4, true)},
 		"joins by the map")
 	f("an index that is taken", three(1, active, active, active), process{node: 1}, "a node of index 1 has been part")
 	f("an index that was removed", three(1, active, removed, active), process{node: 1}, "no index is given twice")
 
-	f("a new disk", three(1), process{node: 1, replaces: true}, "joins all buckets")
-	deleting := func(noQuorum bool, speak ...uint8) *town {
-		w := three(1)
-		for _, p := range w.processes {
-			w.noQuorum, p.store.hasCommitTimes, p.env.Peers = noQuorum, true, speak
-		}
-		return w
-	}
-	f("a new disk after deletions", deleting(false, 6, 6, 6), process{node: 1, replaces: true}, "joins by the map")
-	f("beside an older program", deleting(false, 6, 6, 5), process{node: 1, replaces: true}, "joins all buckets")
-	f("while bucket 0 has no leader", deleting(true, 6, 6, 6), process{node: 1, replaces: true}, "joins all buckets")
-	again := deleting(true, 6, 6, 6)
-	f("the first try", again, process{node: 1, replaces: true}, "joins all buckets")
+	f("a new disk", three(1), process{node: 1, replaces: true}, "joins by the map")
+	again := three(1)
+	again.noQuorum = true
+	f("while bucket 0 has no leader", again, process{node: 1, replaces: true}, "joins all buckets")
 	again.lose(2)
 	again.noQuorum = false
 	f("a second try with a leader", again, process{node: 1, replaces: true}, "joins by the map")
-	f("a new disk with an older program", three(1), process{node: 1, replaces: true, options: old(3)}, "joins all buckets")
 	f("a new disk with too low a count", three(1), process{node: 1, replaces: true, options: counting(2, true)},
 		"node-count = 2, the others with 3")
 	f("a new disk of a node in the map", three(1, active, active, active),
@@ -186,10 +173,8 @@ func TestFounder_Admits(t *testing.T) {
 		return w
 	}
 	f("one grows to five", grown(5, 0), process{node: 1}, "joins all buckets")
-	f("with an older program", grown(3, 0), process{node: 1, options: old(3)}, "joins all buckets")
 	f("to five with three copies", grown(5, 3), process{node: 1}, "joins by the map")
 	f("to four", grown(4, 0), process{node: 1}, "joins by the map")
-	f("to four with an older program", grown(4, 0), process{node: 1, options: old(4)}, "upgrade it")
 	f("a node alone that is named", grown(1, 0), process{node: 1, options: counting(2, true)}, "joins by the map")
 	f("a node alone that is not meant", grown(1, 0), process{node: 1, options: func(o *Options) {
 		o.Settings.Nodes, o.Settings.Buckets = 3, 8
@@ -200,24 +185,23 @@ func TestFounder_Admits(t *testing.T) {
 		"joins by the map")
 }
 
-// TestFounder_SegmentSize: who names none takes that of the cluster, unless it runs a program that can't.
+// TestFounder_SegmentSize: who names none takes that of the cluster.
 func TestFounder_SegmentSize(t *testing.T) {
-	f := func(size int64, id uuid.UUID, fate string) *memStore {
+	f := func(size int64, fate string) *memStore {
 		t.Helper()
 		w := emptyTown(1, 3, 0)
 		w.settings.SegmentSize = 8192
 		w.add(&process{node: 0})
 		w.add(&process{node: 1})
-		p := w.add(&process{node: 2, options: func(o *Options) { o.Settings.SegmentSize, o.ID = size, id }})
+		p := w.add(&process{node: 2, options: func(o *Options) { o.Settings.SegmentSize = size }})
 		w.calm()
 		expect(t, fmt.Sprint("segments of ", size), p, fate)
 		return p.store
 	}
-	if s := f(0, uuid.Max, "founder"); s.segments != 8192 {
+	if s := f(0, "founder"); s.segments != 8192 {
 		t.Errorf("its segments have %d bytes", s.segments)
 	}
-	f(4096, uuid.Max, "segment.size_bytes = 4096, the others with 8192")
-	f(0, uuid.Nil, "segment.size_bytes = 268435456, the others with 8192")
+	f(4096, "segment.size_bytes = 4096, the others with 8192")
 }
 
 func TestKnock(t *testing.T) {
@@ -273,18 +257,53 @@ func TestKnock_Refused(t *testing.T) {
 	f(encode(message{Kind: "found", Founding: founding, Map: []byte{1}}), false, "no index")
 }
 
-// A released program would get a place in the map, and could then never connect.
+// An older program would get a place in the map, and could then never connect.
 func TestKnock_OlderProgram(t *testing.T) {
 	r, id := actor.NewRand(1), uuid.UUID{1}
 	founding := core.NewFounding(r, 3)
-	founding.Format = segment.FormatUpgraded
-	answer := Answer(encode(message{Kind: "join", Node: id}), founding, Settings{},
+	answer := Answer(encode(message{Kind: "join", Node: id, Speaks: wire.Oldest - 1}), founding, Settings{},
 		func(*placement.Change) (*placement.Map, error) {
 			t.Error("the knock has reached the planner")
 			return nil, event.ErrTimeout
 		})
 	_, _, err := Answered(answer, id, r)
-	if !errors.Is(err, event.ErrInvalid) || !strings.Contains(err.Error(), "format 5") {
+	if !errors.Is(err, event.ErrInvalid) || !strings.Contains(err.Error(), "its release is too old") {
 		t.Errorf("the answer is %v", err)
+	}
+}
+
+// olderFormats are what the founding of a cluster of 0.11.0 may say before ECLUSTER UPGRADE.
+var olderFormats = []segment.StoreFormat{0, segment.FormatUpgraded, segment.Format6}
+
+const upgradeAdvice = "send it ECLUSTER UPGRADE"
+
+func TestKnock_ClusterOfAnOlderFormat(t *testing.T) {
+	for _, format := range olderFormats {
+		w, id := formedTown(3, 0), uuid.UUID{1}
+		door := w.processes[1]
+		door.store.founding.Format = format
+		plan := func(c *placement.Change) (*placement.Map, error) { return w.plan(door, c) }
+		_, _, err := Answered(Answer(Knock(id, Settings{}), door.store.founding, w.settings, plan), id, w.rand)
+		if !errors.Is(err, event.ErrInvalid) || !strings.Contains(err.Error(), upgradeAdvice) {
+			t.Errorf("a cluster of format %d is answered %v", format, err)
+		}
+	}
+}
+
+func TestFounder_ClusterOfAnOlderFormat(t *testing.T) {
+	for _, format := range olderFormats {
+		for _, p := range []process{{node: 1, replaces: true}, {node: 3, options: counting(4, true)}} {
+			w := formedTown(3, 0)
+			w.lose(1)
+			for _, member := range w.processes {
+				member.store.founding.Format = format
+			}
+			added := w.add(&p)
+			w.wait()
+			expect(t, fmt.Sprint("format ", format), added, upgradeAdvice)
+			if added.store.founding != nil {
+				t.Errorf("node %d has stored a founding of format %d", added.node, format)
+			}
+		}
 	}
 }

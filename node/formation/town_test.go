@@ -17,19 +17,17 @@ import (
 
 // memStore is a data directory in memory.
 type memStore struct {
-	founding       *core.Founding
-	formed         bool
-	hasCommitTimes bool
-	id             uint64 // of a node that joined
-	joined         int    // node that has joined since; 0: none
-	placed         *placement.Map
-	segments       int64 // their size, as the node was told
-	onFormed       func()
+	founding *core.Founding
+	formed   bool
+	id       uint64 // of a node that joined
+	joined   int    // node that has joined since; 0: none
+	placed   *placement.Map
+	segments int64 // their size, as the node was told
+	onFormed func()
 }
 
 func (s *memStore) Founding() *core.Founding { return s.founding }
 func (s *memStore) Formed() bool             { return s.formed }
-func (s *memStore) HasCommitTimes() bool     { return s.hasCommitTimes }
 func (s *memStore) Map() *placement.Map      { return s.placed }
 func (s *memStore) Joined(node int) bool     { return node > 0 && node == s.joined }
 

@@ -13,12 +13,12 @@ import (
 	"sierradb/core/placement"
 )
 
-// The original keeps its control connections, whether it can be dialed or not. It needs no new version for its proof.
+// The original keeps its control connections, whether it can be dialed or not.
 func TestCopy_OriginalWins(t *testing.T) {
 	inEachWay(t, func(t *testing.T, start way) {
 		for _, canBeDialed := range []bool{true, false} {
 			a := start(t, 0, nil)
-			original := start(t, 1, func(o *Options) { o.Self.speaks = 9 })
+			original := start(t, 1, nil)
 			original.SetAddress(0, a.address)
 			if canBeDialed {
 				a.SetAddress(1, original.address)
@@ -43,7 +43,7 @@ func TestCopy_OriginalWins(t *testing.T) {
 				}
 			}
 
-			// A copy of an older release goes on after its refusal.
+			// A copy that has not believed its refusal goes on.
 			original.Close()
 			awaitTrue(t, "the end of the original's connections", func() bool { return !a.isRival(testIdentity(1)) })
 			if got := a.checkCopy(hello{Node: duplicate.identity()}, duplicate.address); got != stillRuns(1) {
@@ -55,22 +55,19 @@ func TestCopy_OriginalWins(t *testing.T) {
 
 // This node has met process 7 of node 0 in life 5: in its own present life, or in an earlier one.
 func TestCheckCopy_EachDirectory(t *testing.T) {
-	for n := range 3 << 6 {
+	for n := range 3 << 5 {
 		has := func(bit int) bool { return n>>bit&1 == 1 }
-		isNoted, wasConnected, isRemoved, isSameProcess, isOldRelease := has(0), has(1), has(2), has(3), has(4)
-		them := hello{Node: processOf(0, uint64(4+n>>6), 8)}
+		isNoted, wasConnected, isRemoved, isSameProcess := has(0), has(1), has(2), has(3)
+		them := hello{Node: processOf(0, uint64(4+n>>5), 8)}
 		if isSameProcess {
 			them.process = 7
 		}
-		if isOldRelease {
-			them.speaks--
-		}
-		if has(5) {
+		if has(4) {
 			them.purpose = stream
 		}
 		want := ""
 		switch {
-		case !isNoted && !wasConnected, isRemoved, isOldRelease && them.purpose == stream:
+		case !isNoted && !wasConnected, isRemoved:
 		case them.Life < 5:
 			want = "(life 4 after 5)"
 		case them.Life == 5 && !isSameProcess:

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"encoding/binary"
 	"testing"
 
 	"sierradb/core"
@@ -9,7 +10,7 @@ import (
 	"sierradb/vfs"
 )
 
-// A node of an older version has to read store.state to repair its files, and refuses format 4.
+// Another node reads store.state to repair its files. It gets no journal, so the file must not name one.
 func TestShelf_HidesTheJournal(t *testing.T) {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	store, err := core.Open(fs, core.Options{
@@ -31,7 +32,17 @@ func TestShelf_HidesTheJournal(t *testing.T) {
 		t.Fatal(err)
 	}
 	id, warnings, err := core.ReadIdentity(copied)
-	if err != nil || len(warnings) > 0 || id.Node != store.ID() || file[8] != 1 || file[4096+8] != 1 {
-		t.Errorf("formats %d and %d, node %s, %q, %v", file[8], file[4096+8], id.Node, warnings, err)
+	if err != nil || len(warnings) > 0 || id.Node != store.ID() {
+		t.Errorf("node %s, %q, %v", id.Node, warnings, err)
+	}
+	stored, _ := fs.ReadFile("store.state")
+	journalsOf := func(state []byte) (ids [2]uint32) {
+		for slot := range ids {
+			ids[slot] = binary.LittleEndian.Uint32(state[slot*core.IdentitySize/2+88:]) >> 2
+		}
+		return ids
+	}
+	if journalsOf(stored) == [2]uint32{} || journalsOf(file) != [2]uint32{} {
+		t.Errorf("the slots name the journals %v on disk, and %v for others", journalsOf(stored), journalsOf(file))
 	}
 }

@@ -84,8 +84,8 @@ func TestFiles_PackedSegmentIsPlain(t *testing.T) {
 	}
 }
 
-// A node of version 5 knows no question about stored files. It gets all questions of a read before it answers one.
-func TestFiles_OlderNodeAndOneRoundTrip(t *testing.T) {
+// The other node gets all questions of a read before it answers one.
+func TestFiles_OneRoundTrip(t *testing.T) {
 	here, there := net.Pipe()
 	defer here.Close()
 	go func() {
@@ -95,9 +95,8 @@ func TestFiles_OlderNodeAndOneRoundTrip(t *testing.T) {
 			what, count byte
 			answer      string
 		}{
-			{askStoredSize, 1, "\x02\x00\x00\x00\x02\x00\x00\x00no"},
-			{askSize, 1, "\x00\x00\x00\x00\x08\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00"},
-			{askPart, 3, "\x00\x00\x00\x00\x02\x00\x00\x00ab" + strings.Repeat("\x00", 2*answerSize)},
+			{askStoredSize, 1, "\x00\x00\x00\x00\x08\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00"},
+			{askStoredPart, 3, "\x00\x00\x00\x00\x02\x00\x00\x00ab" + strings.Repeat("\x00", 2*answerSize)},
 		} {
 			if _, err := io.ReadFull(there, questions[:step.count*(questionSize+1)]); err != nil || questions[0] != step.what {
 				return

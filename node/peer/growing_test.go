@@ -44,7 +44,7 @@ func TestGrowing(t *testing.T) {
 			b.SetAddress(0, a.address)
 			sendUntil(t, b, a, 0, "here I am")
 		}
-		if got, want := a.Versions(), (actor.Versions{wire.Version, 1, 1, 1, wire.Version}); !slices.Equal(got, want) ||
+		if got, want := a.Versions(), (actor.Versions{wire.Version, 0, 0, 0, wire.Version}); !slices.Equal(got, want) ||
 			len(before) != 3 {
 			t.Errorf("the nodes speak %v after %v, want %v", got, before, want)
 		}

@@ -92,7 +92,7 @@ func TestHostile_LyingMember(t *testing.T) {
 	f := func(f frame, spoil func([]byte), text string) {
 		t.Helper()
 		n.resetLog()
-		c, a := liar(t, n, testIdentity(1))
+		c, a := liar(t, n, processOf(1, 1, 1))
 		b := append(f.appendHead(nil, a.seed), f.body...)
 		if spoil != nil {
 			spoil(b)
@@ -117,11 +117,11 @@ func TestHostile_LyingMember(t *testing.T) {
 	f(message, func(b []byte) { b[12]++ }, "wrong checksum")
 
 	// A frame of another connection is none of this one.
-	c1, a1 := liar(t, n, testIdentity(1))
+	c1, a1 := liar(t, n, processOf(1, 1, 1))
 	c1.Write(message.appendHead(nil, a1.seed))
 	n.inbox.await(t, "a message", isKind(actor.Received))
 	n.resetLog()
-	c2, _ := liar(t, n, testIdentity(1))
+	c2, _ := liar(t, n, processOf(1, 1, 1))
 	c2.Write(message.appendHead(nil, a1.seed))
 	n.awaitLog(t, "wrong checksum")
 }

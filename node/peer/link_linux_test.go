@@ -61,7 +61,7 @@ func TestLink_InputArrivesInPieces(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := handshake{self: testIdentity(1), secret: n.o.Secret, check: func(hello) refusal { return "" }}
+	h := handshake{self: processOf(1, 1, 1), secret: n.o.Secret, check: func(hello) refusal { return "" }}
 	agreed, err := h.dial(c, binding, 0, control)
 	if err != nil {
 		t.Fatal(err)

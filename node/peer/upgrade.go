@@ -30,7 +30,7 @@ var ErrRollingUpgrade = errors.New("this node can't be upgraded while the others
 // that still run in an older format. It writes nothing, so the previous program can start again. Of the other options
 // it uses Seeds, and those of security.
 //
-// Only an older release runs in an older format. If no node answers, the whole cluster is being upgraded at once. And if
+// Only an older release runs in an older format. If no node answers, the whole cluster is being upgraded at once. If
 // some node has the newer format, so has the cluster: a node that was down or has no replica misses ECLUSTER UPGRADE.
 func CheckUpgrade(ctx context.Context, o Options) error {
 	own, _, err := core.ReadIdentity(o.Files)

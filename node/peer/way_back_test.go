@@ -40,16 +40,13 @@ func TestWayBack_NoAddress(t *testing.T) {
 	sendUntil(t, a, b, 1, "back")
 }
 
-// TestWayBack_OldNode: an old node takes no messages on connections that it has made. The reporter hears that, and why.
-func TestWayBack_OldNode(t *testing.T) {
+// The reporter hears that a node can't be reached, and why.
+func TestWayBack_None(t *testing.T) {
 	a := startNode(t, 0, func(o *Options) { o.Actors = append(o.Actors, actor.ID{Role: actor.Reporter}) })
 	a.SetAddress(1, porttest.Closed(t))
-	b := startNode(t, 1, func(o *Options) { o.Self.speaks = 1 })
-	b.SetAddress(0, a.address)
-	sendUntil(t, b, a, 0, "there")
 	ev, _ := a.inbox.await(t, "the reason", func(p posted) bool { return p.Kind == actor.PeerUnreached && p.Err != nil })
 	if ev.Token != 1 || a.remote(1).wayBack(control) != nil {
-		t.Errorf("node %d can't be reached, or is sent what it does not take", ev.Token)
+		t.Errorf("node %d can't be reached, or node 1 has a way back", ev.Token)
 	}
 	a.awaitLog(t, "node not reached")
 }

@@ -8,7 +8,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
-	"sierradb/core/segment"
 	"sierradb/core/status"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -23,7 +22,6 @@ type rig struct {
 	stored  *placement.Map
 	diskErr error
 	hangs   bool // no sync ends
-	format  segment.StoreFormat
 }
 
 func (r *rig) SaveMap(m *placement.Map) error {
@@ -64,11 +62,12 @@ func (r *rig) step(kind actor.Kind, body any) actor.Effects {
 	return r.env.Out
 }
 
-// endBarriers ends the barriers that were asked for, as a host of an earlier release does: without their work.
+// endBarriers does the work of the barriers that were asked for, and ends them.
 func (r *rig) endBarriers() {
 	for len(r.env.Out.Barriers) > 0 && !r.hangs {
-		r.env.Out.Barriers = nil
-		r.Step(&r.env, &actor.Event{Kind: actor.BarrierDone})
+		barrier := r.env.Out.Barriers[0]
+		r.env.Out.Barriers = r.env.Out.Barriers[1:]
+		r.Step(&r.env, &actor.Event{Kind: actor.BarrierDone, Token: barrier.Token, Err: barrier.Work()})
 	}
 }
 

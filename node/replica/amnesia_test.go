@@ -116,11 +116,12 @@ func TestAmnesia_StaleMembers(t *testing.T) {
 	}
 }
 
-// besideOlderNodes returns a replica that has waited for long and knows some voters, and a function that gives it the
-// answer of an earlier release: the log of a replica is longer than its own by some entries.
-func besideOlderNodes(t *testing.T, voters ...int) (*cluster, *Replica, func(node uint32, id, more uint64) position) {
+// knowingVoters returns a replica that has waited for long and knows some voters, and a function that gives it the
+// answer of a replica which names all three voters, and whose log is longer than its own by some entries.
+func knowingVoters(t *testing.T, voters ...int) (*cluster, *Replica, func(node uint32, id, more uint64) position) {
 	c := leaveOneReplica(t)
 	r := c.nodes[1].replica
+	all := c.nodes[2].replica.toldVoters()
 	r.group.conf = &pb.ConfState{}
 	for _, node := range voters {
 		r.group.conf.Voters = append(r.group.conf.Voters, c.nodes[node].replica.ID())
@@ -128,14 +129,16 @@ func besideOlderNodes(t *testing.T, voters ...int) (*cluster, *Replica, func(nod
 	r.amnesia.answers, r.amnesia.waited = nil, int(WaitingAfter/tickEvery)
 	return c, r, func(node uint32, id, more uint64) position {
 		end := position{r.logEnd().term, r.logEnd().index + more}
-		r.stepEnd(c.nodes[1].env, node, &wire.End{Nonce: r.readNonce, Replica: id, Term: end.term, Index: end.index})
+		r.stepEnd(c.nodes[1].env, node, &wire.End{
+			Nonce: r.readNonce, Replica: id, Term: end.term, Index: end.index, Voters: all,
+		})
 		return end
 	}
 }
 
 // The replica knows only one of the two other voters.
-func TestAmnesia_OlderNodes(t *testing.T) {
-	c, r, answer := besideOlderNodes(t, 2)
+func TestAmnesia_WaitsForAVoterThatOthersName(t *testing.T) {
+	c, r, answer := knowingVoters(t, 2)
 	shorter := answer(2, c.nodes[2].replica.ID(), 1)
 	if r.mayVote(shorter) || !slices.Equal(r.awaited(), []int{0}) {
 		t.Fatalf("after one answer, node 1 votes: %t, and waits for %v", r.mayVote(shorter), r.awaited())
@@ -145,55 +148,12 @@ func TestAmnesia_OlderNodes(t *testing.T) {
 	}
 }
 
-func TestAmnesia_OlderNodeWithoutReplica(t *testing.T) {
-	c, r, answer := besideOlderNodes(t, 1, 2)
-	answer(2, c.nodes[2].replica.ID(), 1)
-	c.links = [nodeCount][nodeCount][]actor.Send{}
-	c.isolate(0, false)
-	c.tick(1, 1)
-	if !slices.ContainsFunc(c.links[1][0], func(s actor.Send) bool { return s.Body[0] == wire.KindAskVotes }) {
-		t.Error("node 0 gets no question that it would answer without a replica")
-	}
-	r.stepJoin(c.nodes[1].env, 0, &wire.Join{Nonce: r.readNonce})
-	if end := answer(2, c.nodes[2].replica.ID(), 1); !r.mayVote(end) || r.Waits() {
-		t.Errorf("all nodes have answered, but node 1 votes: %t, and waits for %v", r.mayVote(end), r.awaited())
-	}
-}
-
 // The empty replica on a new disk does not answer for the voter that the node had.
-func TestAmnesia_OlderNodeAndReplacedDisk(t *testing.T) {
-	c, r, answer := besideOlderNodes(t, 0, 1, 2)
+func TestAmnesia_ReplacedDiskDoesNotAnswer(t *testing.T) {
+	c, r, answer := knowingVoters(t, 0, 1, 2)
 	answer(0, 77, 0)
 	if end := answer(2, c.nodes[2].replica.ID(), 1); r.mayVote(end) || !slices.Equal(r.awaited(), []int{0}) {
 		t.Errorf("node 1 votes: %t, and waits for %v", r.mayVote(end), r.awaited())
-	}
-}
-
-// ACCEPT-LOSS gives up only the longest log: the next one may be that of a voter which is not known here.
-func TestAmnesia_OlderLearnerAndHiddenVoter(t *testing.T) {
-	c, r, answer := besideOlderNodes(t, 1, 2)
-	answer(0, 77, 3)
-	answer(2, c.nodes[2].replica.ID(), 1)
-	hidden := position{r.logEnd().term, r.logEnd().index + 2}
-	r.amnesia.answers = append(r.amnesia.answers, endAnswer{replica: 78, node: 3, end: hidden, tick: r.ticks})
-	r.AcceptLoss(c.nodes[1].env)
-	answer(0, 77, 3)
-	if end := answer(2, c.nodes[2].replica.ID(), 1); r.mayVote(end) || !r.mayVote(hidden) {
-		t.Errorf("node 1 votes for logs from %v on, want %v", r.amnesia.lostUpTo, hidden)
-	}
-}
-
-// A learner with the longest log is never elected. The wait for it is reported, and an operator can end it.
-func TestAmnesia_OlderLearner(t *testing.T) {
-	c, r, answer := besideOlderNodes(t, 1, 2)
-	answer(0, 77, 2)
-	if end := answer(2, c.nodes[2].replica.ID(), 1); r.mayVote(end) || !slices.Equal(r.awaited(), []int{0}) {
-		t.Fatalf("node 1 votes: %t, and waits for %v", r.mayVote(end), r.awaited())
-	}
-	r.AcceptLoss(c.nodes[1].env)
-	answer(0, 77, 2)
-	if end := answer(2, c.nodes[2].replica.ID(), 1); !r.mayVote(end) || r.mayVote(r.logEnd()) {
-		t.Errorf("node 1 votes for logs from %v on, want %v", r.amnesia.lostUpTo, end)
 	}
 }
 
@@ -368,7 +328,7 @@ func TestAmnesia_TwoVotersAndALearner(t *testing.T) {
 		},
 		"the voters were forced": func(r, _ *Replica) { r.disk.saved.Amnesia += ForceTerms },
 	} {
-		c, r, _ := besideOlderNodes(t, 1, 2)
+		c, r, _ := knowingVoters(t, 1, 2)
 		learner, partner, env := c.nodes[0].replica, c.nodes[2].replica, c.nodes[1].env
 		r.group.conf.Learners = []uint64{learner.ID()}
 		learner.group.conf, partner.group.conf = r.group.conf, r.group.conf

@@ -329,12 +329,12 @@ func (c *cluster) sync(i int, err error) {
 	if len(n.barrier) == 0 {
 		return
 	}
-	token := n.barrier[0].Token
+	barrier := n.barrier[0]
 	n.barrier = nil
 	if err == nil {
 		n.durable = n.pending
 	}
-	c.turn(i, actor.Event{Kind: actor.BarrierDone, Token: token, Err: err})
+	c.turn(i, endOf(barrier, err))
 }
 
 func (c *cluster) tick(i, times int) {

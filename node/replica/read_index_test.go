@@ -65,7 +65,7 @@ var readIndexScripts = []messageScript{
 	{"the leader hands over", "direct-read-during-transfer", byHeartbeats, askAfter(func(leader, _ *Replica) {
 		leader.raft.TransferLeader(13)
 	})},
-	{"an older node names no term", "", byHeartbeats, func(c *cluster) string {
+	{"the follower names no term", "", byHeartbeats, func(c *cluster) string {
 		m := readIndexRequest(12, 11, 0)
 		m.LogTerm = nil
 		c.turn(0, received(1, m))

@@ -59,6 +59,14 @@ func (b *bench) turn(events ...actor.Event) {
 	out.Reset()
 }
 
+// endOf returns the event for a barrier whose syncs have ended with err. Like a host, it first does the barrier's work.
+func endOf(b actor.Barrier, err error) actor.Event {
+	if err == nil && b.Work != nil {
+		err = b.Work()
+	}
+	return actor.Event{Kind: actor.BarrierDone, Token: b.Token, Err: err}
+}
+
 // sync completes the oldest barrier, and gives the replica the turn in which it saves its commit index.
 func (b *bench) sync(err error) {
 	b.t.Helper()
@@ -68,9 +76,9 @@ func (b *bench) sync(err error) {
 	if len(b.barrier) > 1 {
 		b.t.Fatal("two barriers of one bucket are in flight")
 	}
-	token := b.barrier[0].Token
+	barrier := b.barrier[0]
 	b.barrier = nil
-	b.turn(actor.Event{Kind: actor.BarrierDone, Token: token, Err: err})
+	b.turn(endOf(barrier, err))
 	i := slices.IndexFunc(b.answers, func(ev actor.Event) bool { return ev.Kind == resume })
 	if i >= 0 && b.r.disk.hasUnsavedCommit() && len(b.r.disk.applies) == 0 {
 		b.answers = slices.Delete(b.answers, i, i+1)
@@ -472,9 +480,9 @@ func BenchmarkAppend(b *testing.B) {
 		}
 		r.Flush(env)
 		for len(env.Out.Barriers) > 0 {
-			token := env.Out.Barriers[0].Token
+			done := endOf(env.Out.Barriers[0], nil)
 			env.Out.Reset()
-			r.Step(env, &actor.Event{Kind: actor.BarrierDone, Token: token})
+			r.Step(env, &done)
 			r.Flush(env)
 		}
 		env.Out.Reset()

@@ -29,7 +29,6 @@ func TestRevision_ChangesWhenAnErasureIsApplied(t *testing.T) {
 	f("after a slow sync", apply)
 	f("on a node without a replica", apply, status.BucketState{Absent: true})
 	f("beside the longer log of a dead node", apply, status.BucketState{LastIndex: 20, Applied: 20})
-	f("when the log of an older node grows", func(b *status.BucketState) { b.Applied, b.LastIndex = 0, 9 })
 }
 
 func TestSample(t *testing.T) {

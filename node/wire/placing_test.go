@@ -128,7 +128,7 @@ var placing = []struct {
 		"0a 02 09 00 40 05 06", []int{5, 6}},
 	{"preview", replyCodec, Reply{ID: 9, Broken: true, PreviewSource: 1, Preview: &segment.Preview{
 		Place: event.Place{Segment: 1, Offset: 72, Item: 3}, Partition: 2, Sequence: 7, Rank: -1,
-	}}, "09 02 00  00 00 00  00000000 00000000  00 00 00  0000  01 01480300 01 02 07 ffffffffffffffffff01", []int{17, 19}},
+	}}, "09 02 00  00 00 00  00000000 00000000  00 00 00  0000  01 01480300 01 02 07 ffffffffffffffffff01", []int{19}},
 	{"filter", askCodec, Ask{ID: 9, Kind: AskLookup, Filter: &event.Filter{Prefix: "p", Tags: []string{"t"}}},
 		"09 01 00 00 00  00 00 00 00 00 " + id16("00") + id16("00") + " 00 00  00 00  00 00 00  01 0170 01 00 01 0174",
 		[]int{46, 47, 48, 49}},
@@ -145,17 +145,17 @@ var placing = []struct {
 		"09 01 00 00 00  00 00 00 00 00 " + id16("00") + id16("00") + " 00 00  00 00  00 00 00  00  03 02 0b ac02",
 		[]int{46, 47, 48, 49, 50}},
 	{"fetched", replyCodec, Reply{ID: 9, Fetched: logpoint.Point{Term: 2, Leader: 11, Index: 300}, MayOutlastPage: true},
-		"09 00 00  00 00 00  00000000 00000000  00 00 00  0000  09 02 0b ac02 01", []int{17, 19}},
+		"09 00 00  00 00 00  00000000 00000000  00 00 00  0000  09 02 0b ac02 01", []int{19}},
 	{"applied", replyCodec, Reply{ID: 9, Applied: 300},
-		"09 00 00  00 00 00  00000000 00000000  00 00 00  0000  08 ac02", []int{17, 19}},
+		"09 00 00  00 00 00  00000000 00000000  00 00 00  0000  08 ac02", []int{19}},
 	{"erased", replyCodec, Reply{ID: 9, Erased: 300},
-		"09 00 00  00 00 00  00000000 00000000  00 00 00  0000  07 ac02", []int{17, 19}},
+		"09 00 00  00 00 00  00000000 00000000  00 00 00  0000  07 ac02", []int{19}},
 	{"purged", replyCodec, Reply{ID: 9, Purged: 300},
-		"09 00 00  00 00 00  00000000 00000000  00 00 00  0000  05 ac02", []int{17, 19}},
+		"09 00 00  00 00 00  00000000 00000000  00 00 00  0000  05 ac02", []int{19}},
 	{"resumed", replyCodec, Reply{ID: 9, Lost: []uint64{300, 0}},
-		"09 00 00  00 00 00  00000000 00000000  00 00 00  0000  04 02 ac02 00", []int{17, 19}},
+		"09 00 00  00 00 00  00000000 00000000  00 00 00  0000  04 02 ac02 00", []int{19}},
 	{"skips", replyCodec, Reply{ID: 9, Events: []Located{{Segment: 2, Offset: 80}}, Skips: []Skip{{300, 4}}},
-		"09 00 00  00 00 00  00000000 00000000  00 00  02 50 00 00 00  00  0000  02 01 ac02 04", []int{22, 24}},
+		"09 00 00  00 00 00  00000000 00000000  00 00  02 50 00 00 00  00  0000  02 01 ac02 04", []int{24}},
 	{"forget", askCodec, Ask{ID: 11, Kind: AskDrop, Subscriber: 9}, "0b 03 09 00 00", nil},
 	{"reply", replyCodec, Reply{
 		First: 41, Rules: []event.Rule{{Prefix: "p", MaxAge: 1000, MaxLength: 5}},
@@ -166,14 +166,14 @@ var placing = []struct {
 			{Segment: 2, Offset: 80, Item: 4, Source: 1, Frame: []byte("frame")}, {Segment: 2, Offset: 80, Item: 5},
 		},
 	}, "09 01 ac02  00 00 00  01 48 03 04  02 50 05 06  01 07  01 " + keyHex + " 02 03" +
-		"  02 50 04 01 056672616d65  02 50 05 00 00  00  29 01 0170 e807 05", []int{54}},
+		"  02 50 04 01 056672616d65  02 50 05 00 00  00  29 01 0170 e807 05", nil},
 	{"errors", replyCodec, Reply{
 		ID: 9, Broken: true, Err: &Error{Text: "a", Cause: event.ErrWrongPosition},
 		EndLost:  &Error{Text: "b", Cause: vfs.ErrIO},
 		FetchErr: &event.LostError{What: "c", Next: "7", Why: &Error{Text: "d", Cause: event.ErrCorrupt}},
-	}, "09 02 00  0f 0161  10 0162  ff 0163 0137 0b 0164  00000000 00000000  00 00 00  0000", []int{28}},
+	}, "09 02 00  0f 0161  10 0162  ff 0163 0137 0b 0164  00000000 00000000  00 00 00  0000", nil},
 	{"lost without a cause", replyCodec, Reply{ID: 9, Err: &event.LostError{What: "c", Next: "7"}},
-		"09 00 00  ff 0163 0137 00  00 00  00000000 00000000  00 00 00  0000", []int{22}},
+		"09 00 00  ff 0163 0137 00  00 00  00000000 00000000  00 00 00  0000", nil},
 }
 
 func TestPlacing_Golden(t *testing.T) {

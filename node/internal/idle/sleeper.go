@@ -175,7 +175,7 @@ func (s *Sleeper) FallsAsleep(env *actor.Env, isHeard bool) bool {
 		return false
 	case !s.row.leads() && !isHeard || !s.replica.IsSettled(env.Now+WorkEvery):
 		return false
-	case s.row.leads() && !(s.row.allSpeak(env) && s.replica.AreFollowersCurrent()):
+	case s.row.leads() && !(s.row.hasMetAll(env) && s.replica.AreFollowersCurrent()):
 		s.state = Awake
 		return false
 	case !isHeard:
@@ -190,8 +190,8 @@ func (s *Sleeper) FallsAsleep(env *actor.Env, isHeard bool) bool {
 	return true
 }
 
-// allSpeak says whether the nodes of all voters know shared heartbeats.
-func (r *Row) allSpeak(env *actor.Env) bool {
+// hasMetAll says whether the nodes of all voters have been connected since this node started.
+func (r *Row) hasMetAll(env *actor.Env) bool {
 	for _, m := range r.Voters.members {
 		if !env.Peers.HasMet(m.Node) && !r.isAlone() {
 			return false

@@ -9,6 +9,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
+	"sierradb/internal/base/logpoint"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -470,5 +471,15 @@ func TestReader_EndsASubscriberWithTheNextPacketOrTick(t *testing.T) {
 		if got := r.there.Out.Tells; len(got) == 0 || got[0].Ev.Kind != feed.Unsubscribe {
 			t.Errorf("after a %s the replica is told %v, want the end of the subscriber", name, got)
 		}
+	}
+}
+
+func TestReader_PassesAReadIndexOn(t *testing.T) {
+	point := logpoint.Point{Term: 2, Leader: 11, Index: 7}
+	r := newRig()
+	r.lookUp().SetReadIndex(logpoint.ReadIndex{Point: point, Tick: 100})
+	r.toReadServer()
+	if got := r.there.Out.Tells[0].Ev.Body.(*replica.Lookup).ReadIndex(); got != (logpoint.ReadIndex{Point: point}) {
+		t.Errorf("the replica gets %v, want %v", got, point)
 	}
 }

@@ -43,7 +43,6 @@ func TestDeleting_Refused(t *testing.T) {
 	for refusing := range 3 {
 		f(3, refusing, event.ErrBusy, event.ErrTimeout, "router: record in only some buckets")
 	}
-	f(1, 0, event.ErrInvalid, event.ErrUnavailable, "router: older node refuses a deletion")
 }
 
 func upgradeQuery() *event.Query {

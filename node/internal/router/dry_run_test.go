@@ -1,8 +1,6 @@
 package router
 
 import (
-	"errors"
-	"fmt"
 	"testing"
 
 	"sierradb/core/actor"
@@ -32,14 +30,6 @@ func TestDryRun_StopsAtItsTimeLimit(t *testing.T) {
 	q := dryRunWith(l, dryRunTime)
 	if q == nil || q.Err != nil || q.Deletion.DryRun.Complete || q.Deletion.DryRun.Events != 3 {
 		t.Errorf("the answer is %+v", q)
-	}
-}
-
-func TestDryRun_OnAnOlderNode(t *testing.T) {
-	l := &replica.Lookup{Err: fmt.Errorf("%w: unknown kind of query 254", event.ErrInvalid)}
-	q := dryRunWith(l, 0)
-	if !errors.Is(q.Err, event.ErrUnavailable) {
-		t.Errorf("the error is %v", q.Err)
 	}
 }
 

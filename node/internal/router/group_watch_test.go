@@ -22,7 +22,7 @@ type watchStage struct {
 	failure  error         // the answer to each OpDeal
 	dealTime actor.Instant // how long that answer takes
 	reports  []string
-	isEmpty  func(bucket int) bool // the answer to each OpPeek; nil: that of an older node
+	isEmpty  func(bucket int) bool // the answer to each OpPeek; nil: no bucket is empty
 	peeks    int
 }
 

@@ -44,13 +44,12 @@ type entry struct {
 	stored int64           // its commit time
 }
 
-func (*model) AdmitOwnEvent(*actor.Env, *event.Transaction) error { return nil }
-func (*model) OwnEventProposed(*actor.Env)                        {}
-func (*model) IsOnlyVoter() bool                                  { return false }
-func (m *model) Pending(index uint64) *event.Append               { return m.accepted[index-1].Append }
-func (m *model) Reserve(*actor.Env, int, int64, bool) error       { return m.noSpace }
-func (m *model) Time(*actor.Env) timekeeping.Time                 { return m.time }
-func (*model) NoteSet(actor.Instant, int64)                       {}
+func (*model) OwnEventProposed(*actor.Env)                  {}
+func (*model) IsOnlyVoter() bool                            { return false }
+func (m *model) Pending(index uint64) *event.Append         { return m.accepted[index-1].Append }
+func (m *model) Reserve(*actor.Env, int, int64, bool) error { return m.noSpace }
+func (m *model) Time(*actor.Env) timekeeping.Time           { return m.time }
+func (*model) NoteSet(actor.Instant, int64)                 {}
 
 func TestEvaluate_Model(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -10,8 +10,8 @@ import (
 	"sierradb/core/segment"
 )
 
-// HasCommitTimes says whether transactions get commit times. They do once the own partition has an event, or this leader
-// has proposed one. If corruption may hide those events, a commit time on any other event proves the same.
+// HasCommitTimes says whether transactions get commit times. They do once the own partition has an event, or this
+// leader has proposed one. If corruption may hide those events, a commit time on any other event proves the same.
 func (e *Evaluator) HasCommitTimes() bool {
 	own := event.PartitionID(e.o.Partitions)
 	if !event.IsOwn(own, e.o.Partitions) {
