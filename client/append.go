@@ -131,8 +131,7 @@ func keyOfFirst(events []NewEvent) (key uuid.UUID, word string) {
 }
 
 // Commit is [Client.AppendAll], or [Client.AppendTransaction] if the first event has a PartitionKey. It also returns
-// the position behind the last event, for [Reached]. That is empty if the append was repeated, and the leader is a node
-// of an older version.
+// the position behind the last event, for [Reached].
 func (c *Client) Commit(ctx context.Context, events ...NewEvent) (_ []Appended, position string, _ error) {
 	key, word := keyOfFirst(events)
 	return c.appendAll(ctx, key, word, newTransaction(events).word("WITHPOSITION"), events)
@@ -153,7 +152,8 @@ func (c *Client) AppendTransaction(ctx context.Context, key uuid.UUID, events ..
 	return placed, err
 }
 
-// newTransaction begins the command that appends events. Without tags it is EMAPPEND, which older nodes know too.
+// newTransaction begins the command that appends events. Without tags it is EMAPPEND, which also takes a stream with
+// the id TAG in any place.
 func newTransaction(events []NewEvent) *command {
 	cmd := newCommand()
 	cmd.takesTags = slices.ContainsFunc(events, func(e NewEvent) bool { return len(e.Tags) > 0 })
@@ -339,7 +339,6 @@ func (c *Client) append(ctx context.Context, key uuid.UUID, cmd *command, events
 		return Value{}, err
 	}
 	cmd.late = 0
-	cmd.seeksNewer = true
 	cmd.takesTick = true
 	atLeader, stored := c.appendAtLeader(ctx, key, cmd)
 	if stored {
@@ -350,8 +349,7 @@ func (c *Client) append(ctx context.Context, key uuid.UUID, cmd *command, events
 		a.n++
 		a.uncertain = true
 	}
-	mayBeOlder := isUnknownToNode(err) // than the node that may have stored the events
-	if err == nil || !a.uncertain || !mayBeOlder && provesNotAppended(err, cmd, events) {
+	if err == nil || !a.uncertain || provesNotAppended(err, cmd, events) {
 		return v, err
 	}
 	return v, &UnknownError{IDs: idsOf(events), Attempts: a.n, Err: err}
@@ -370,10 +368,8 @@ func idsOf(events []NewEvent) []uuid.UUID {
 // event ids first, versions only grow, and the event that matches a condition refuses every later attempt too.
 func provesNotAppended(err error, cmd *command, events []NewEvent) bool {
 	switch codeOf(err) {
-	case "SYNTAX", "IDCONFLICT", "MATCHED":
+	case "INVALIDARG", "IDCONFLICT", "MATCHED":
 		return true
-	case "INVALIDARG":
-		return !cmd.check.refusedLate()
 	case "TOOLARGE":
 		return !cmd.conditional // the work of a condition depends on the state of the leader's index
 	}

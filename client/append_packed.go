@@ -25,13 +25,14 @@ var encodingRooms = sync.Pool{New: func() any { return new(encodingRoom) }}
 // the form never decides whether a node refuses it.
 func (c *command) suitsPacking(n *Node) bool {
 	size := encodedSize(c.events)
-	return (len(c.events) >= packedEventsMin || c.isPipelined) && n.PackedPages && size <= n.ArgumentMax &&
+	return (len(c.events) >= packedEventsMin || c.isPipelined) && size <= n.ArgumentMax &&
 		len(c.body)+3*size <= n.CommandMax &&
 		!slices.ContainsFunc(c.events, func(e NewEvent) bool { return len(e.Tags) > packedTagsMax })
 }
 
-// askForPacking finds out whether the node takes packed transactions. Nobody waits for the answer, and a refusal is a
-// no. The question follows the first transaction that suits packing, so other connections never ask it.
+// askForPacking finds out whether the node takes packed transactions, since a server may have a module of its own in
+// place of either command. Nobody waits for the answer, and a refusal is a no. The question follows the first
+// transaction that suits packing, so other connections never ask it.
 func (n *conn) askForPacking() {
 	question := newCommand("COMMAND", "DOCS", "emappend", "etappend")
 	question.hasTick = true // the program learns nothing from the reply

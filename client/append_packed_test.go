@@ -24,7 +24,7 @@ import (
 type packingProxy struct {
 	addr              string
 	packed, questions atomic.Int64
-	isOlder           atomic.Bool // the node seems to be of an older release
+	isPlain           atomic.Bool // the node seems to have modules of its own, which take no packed appends
 	dropsReply        atomic.Bool // the next one, with its connection
 }
 
@@ -38,7 +38,7 @@ func newPackingProxy(t *testing.T, server string) *packingProxy {
 		case p.dropsReply.Swap(false):
 			c.Close()
 			return nil
-		case p.isOlder.Load():
+		case p.isPlain.Load():
 			return bytes.ReplaceAll(data, []byte("PACKED"), []byte("OTHERS"))
 		}
 		return data
@@ -76,9 +76,9 @@ func TestPackedAppends_GiveTheResultsOfPlainOnes(t *testing.T) {
 		}
 		return events
 	}
-	run := func(isOlder, usesTicks bool) (results []string, p *packingProxy) {
+	run := func(isPlain, usesTicks bool) (results []string, p *packingProxy) {
 		p, ctx := newPackingProxy(t, serve(t).addr), within(t)
-		p.isOlder.Store(isOlder)
+		p.isPlain.Store(isPlain)
 		db := open(t, p.addr, func(o *client.Options) { o.RouteReads = usesTicks })
 		defer db.Close()
 		learnForm(t, db)
@@ -119,17 +119,17 @@ func TestPackedAppends_GiveTheResultsOfPlainOnes(t *testing.T) {
 		}
 		return results, p
 	}
-	plain, older := run(true, false)
-	if older.packed.Load() != 0 || older.questions.Load() != 1 {
-		t.Errorf("an older node got %d packed appends and %d questions", older.packed.Load(), older.questions.Load())
+	plain, p := run(true, false)
+	if p.packed.Load() != 0 || p.questions.Load() != 1 {
+		t.Errorf("a node without packed appends got %d packed appends and %d questions", p.packed.Load(), p.questions.Load())
 	}
 	if stored := strings.Count(strings.Join(plain, "\n"), "<nil> <nil>"); stored != 7 {
 		t.Errorf("%d appends have succeeded, want 7: %q", stored, plain)
 	}
 	for _, usesTicks := range []bool{false, true} {
-		packed, newer := run(false, usesTicks)
-		if newer.packed.Load() != 16 || newer.questions.Load() != 1 {
-			t.Errorf("a node got %d packed appends and %d questions", newer.packed.Load(), newer.questions.Load())
+		packed, p := run(false, usesTicks)
+		if p.packed.Load() != 16 || p.questions.Load() != 1 {
+			t.Errorf("a node got %d packed appends and %d questions", p.packed.Load(), p.questions.Load())
 		}
 		if !slices.Equal(packed, plain) {
 			t.Errorf("packed:\n%s\nplain:\n%s", strings.Join(packed, "\n"), strings.Join(plain, "\n"))
@@ -137,12 +137,12 @@ func TestPackedAppends_GiveTheResultsOfPlainOnes(t *testing.T) {
 	}
 }
 
-// Behind one address, the next connection may lead to a node of another release.
+// Behind one address, the next connection may lead to a node with other modules.
 func TestPackedAppends_AreRetriedInTheFormOfTheNextNode(t *testing.T) {
 	p, ctx := newPackingProxy(t, serve(t).addr), within(t)
 	db := open(t, p.addr)
 	learnForm(t, db)
-	p.isOlder.Store(true)
+	p.isPlain.Store(true)
 	p.dropsReply.Store(true)
 	placed, err := db.AppendAll(ctx, fourEvents("s")...)
 	if err != nil || placed[3].Version != 3 || p.packed.Load() != 1 {

@@ -96,55 +96,34 @@ func (c *Client) Cluster(ctx context.Context) (Cluster, error) {
 	return clusterFrom(v)
 }
 
-// clusterFrom reads a reply. A node that does not tell the factor is of a release in which each node has all buckets.
 func clusterFrom(v Value) (Cluster, error) {
 	r := &fieldReader{v: v}
-	_, placed := v.Get("factor")
-	out := Cluster{Node: int(r.count("node")), Factor: len(r.get("nodes").Elems), Settled: true}
-	if placed {
-		out.Factor, out.Settled = int(r.count("factor")), r.count("settled") == 1
-		for _, text := range r.get("waiting").Elems {
-			out.Waiting = append(out.Waiting, text.Text())
-		}
+	out := Cluster{
+		Node: int(r.count("node")), Factor: int(r.count("factor")), Settled: r.count("settled") == 1,
+		Waiting: r.texts("waiting"),
 	}
 	if backup, has := v.Get("backup"); has {
 		r.nested(backup, func(b *fieldReader) {
 			out.Backup = &ClusterBackup{
 				Age: b.millis("age_ms"), Error: b.maybeText("error"), Directory: b.maybeText("directory"),
+				OtherDirectories: b.texts("other_directories"), State: b.maybeText("state"), Warnings: make(map[string]string),
 			}
-			for _, other := range b.get("other_directories").Elems {
-				out.Backup.OtherDirectories = append(out.Backup.OtherDirectories, other.Text())
-			}
-			if _, isSaid := backup.Get("state"); isSaid {
-				out.Backup.State = b.maybeText("state")
-				out.Backup.Warnings = make(map[string]string)
-				b.list("warnings", func(w *fieldReader) { out.Backup.Warnings[w.text("kind")] = w.text("cause") })
-			}
+			b.list("warnings", func(w *fieldReader) { out.Backup.Warnings[w.text("kind")] = w.text("cause") })
 		})
 	}
 	r.list("nodes", func(n *fieldReader) {
 		node := ClusterNode{Index: int(n.count("node")), State: n.text("state"), ID: n.maybeUUID("node_id"),
 			Address: n.maybeText("address"), Version: n.maybeText("version"),
 			Up: n.millis("up_ms"), Heard: n.millis("heard_ms"), Leads: int(n.count("leads")), Reason: n.maybeText("reason"),
-			Role: "active", Copies: len(r.get("buckets").Elems), Zone: n.laterText("zone")}
-		if placed {
-			node.Role = n.text("role")
-			node.Copies = int(n.count("copies"))
-			node.Bytes = int64(n.count("bytes"))
-			if !n.isNull("free_bytes") {
-				node.FreeBytes = int64(n.count("free_bytes"))
-			}
-		}
-		if _, sent := n.v.Get("demoted"); sent {
-			node.Demoted = n.count("demoted") == 1
-		}
+			Role: n.text("role"), Copies: int(n.count("copies")), Zone: n.maybeText("zone"), Demoted: n.count("demoted") == 1,
+			Bytes: int64(n.count("bytes")), FreeBytes: int64(n.countOrNull("free_bytes"))}
 		out.Nodes = append(out.Nodes, node)
 	})
 	r.list("buckets", func(b *fieldReader) {
 		bucket := ClusterBucket{Bucket: int(b.count("bucket")), State: b.text("state"), Leader: b.maybeInt("leader"),
 			LeaderFor: b.millis("leader_ms"), Term: b.count("term"), Reason: b.maybeText("reason"),
-			ZoneAtRisk: b.laterText("zone_at_risk")}
-		if placed && !b.isNull("move") {
+			ZoneAtRisk: b.maybeText("zone_at_risk")}
+		if !b.isNull("move") {
 			b.nested(b.get("move"), func(m *fieldReader) {
 				bucket.Move = &ClusterMove{From: m.maybeInt("from"), To: int(m.count("to")), Reason: m.text("reason"),
 					Bytes: int64(m.count("bytes")), BytesDone: int64(m.count("bytes_done"))}
@@ -190,14 +169,6 @@ func (r *fieldReader) maybeText(name string) string {
 		return ""
 	}
 	return r.text(name)
-}
-
-// laterText is maybeText for a field that older servers don't send.
-func (r *fieldReader) laterText(name string) string {
-	if _, sent := r.v.Get(name); !sent {
-		return ""
-	}
-	return r.maybeText(name)
 }
 
 func (r *fieldReader) maybeUUID(name string) uuid.UUID {

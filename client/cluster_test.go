@@ -33,11 +33,9 @@ func TestCluster(t *testing.T) {
 
 // TestCluster_Unknown: null is not zero where that would say that all is well.
 func TestCluster_Unknown(t *testing.T) {
-	const reply = "%3\r\n+node\r\n:0\r\n+nodes\r\n*1\r\n%9\r\n+node\r\n:1\r\n+state\r\n+unheard\r\n+node_id\r\n_\r\n" +
-		"+address\r\n_\r\n+version\r\n_\r\n+up_ms\r\n:0\r\n+heard_ms\r\n:9\r\n+leads\r\n:0\r\n+reason\r\n_\r\n" +
-		"+buckets\r\n*1\r\n%7\r\n+bucket\r\n:0\r\n+state\r\n+unavailable\r\n+leader\r\n_\r\n+leader_ms\r\n:5\r\n" +
-		"+term\r\n:2\r\n+reason\r\n_\r\n" +
-		"+replicas\r\n*1\r\n%4\r\n+node\r\n:0\r\n+state\r\n+ok\r\n+entries_behind\r\n_\r\n+behind_ms\r\n_\r\n"
+	reply := strings.ReplaceAll("%6 +node :0 +nodes *0 +factor :1 +settled :1 +waiting *0 +buckets *1 "+
+		"%9 +bucket :0 +state +unavailable +leader _ +leader_ms :5 +term :2 +reason _ +zone_at_risk _ +move _ "+
+		"+replicas *1 %4 +node :0 +state +ok +entries_behind _ +behind_ms _ ", " ", "\r\n")
 	answer := func(text string) func(*fakeConn) {
 		return func(c *fakeConn) {
 			c.want("ECLUSTER", "STATE")
@@ -48,9 +46,6 @@ func TestCluster_Unknown(t *testing.T) {
 	if err != nil || c.Buckets[0].Leader != -1 || c.Buckets[0].Replicas[0].EntriesBehind != -1 ||
 		c.Buckets[0].Replicas[0].Behind != -1 {
 		t.Errorf("got %+v, %v", c, err)
-	}
-	if c.Factor != 1 || !c.Settled || c.Nodes[0].Role != "active" || c.Nodes[0].Copies != 1 {
-		t.Errorf("in a release that tells no factor, each node has all and nothing moves; got %+v", c)
 	}
 	_, err = play(t, answer(strings.Replace(reply, "+term", "+turn", 1))).client().Cluster(t.Context())
 	if err == nil || errors.Is(err, client.ErrClosed) || !strings.Contains(err.Error(), "term") {

@@ -19,8 +19,6 @@ type command struct {
 	read    replyReader // nil: the reply becomes a Value
 	late    int         // for an append, how often the client has left a node that did not answer; otherwise -1
 
-	packed *command // is sent in place of this command to a node that has packed pages; nil: there is none
-
 	// Of a transaction, whose body ends before the key: see withEvents.
 	keyWord     string
 	events      []NewEvent
@@ -28,8 +26,6 @@ type command struct {
 
 	takesTags   bool // the command is ETAPPEND
 	conditional bool // the command has UNLESS
-	seeksNewer  bool // if a node does not know the command, the other nodes are asked
-	hasFallback bool // the caller can do without the command, and does not wait for an upgrade
 	takesTick   bool // the command gets AFTER_TICK on a connection that uses ticks
 	hasTick     bool // a tick comes with the reply, or right behind it
 
@@ -41,12 +37,6 @@ type command struct {
 type replyReader func(r *messageReader, reply []byte) bool
 
 func newCommand(words ...string) *command { return (&command{late: -1}).words(words) }
-
-func (c *command) clone() *command {
-	other := *c
-	other.body = slices.Clip(c.body)
-	return &other
-}
 
 func (c *command) word(s string) *command {
 	c.n++

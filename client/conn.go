@@ -30,14 +30,11 @@ type conn struct {
 	node   Node          // the reply to HELLO
 	events messageReader // for replyReaders; owned by readLoop
 
-	usesTicks bool // the client sends commands to the leaders, and the node knows AFTER_TICK
-
 	credits chan struct{} // one element for each command without a reply
 	load    atomic.Int64  // number of commands without a reply
 	retired atomic.Bool   // no more commands come: see retire
 	pooled  atomic.Bool   // its failures make the client leave the node
 
-	lacksStrict atomic.Bool // the node does not know UNLESS STRICT
 	takesPacked atomic.Bool // the node has said that it takes packed transactions
 	packingAsk  sync.Once
 
@@ -96,7 +93,7 @@ func newConn(c *Client, nc net.Conn, addr string, turn uint64, f *pushQueue) (*c
 // do sends a command and waits for its reply. If there is an error, sent says whether the node
 // may have received the command.
 func (n *conn) do(ctx context.Context, cmd *command) (v Value, sent bool, err error) {
-	if cmd.takesTick && n.usesTicks {
+	if cmd.takesTick && n.c.o.routes() {
 		return n.doAfterTick(ctx, cmd)
 	}
 	reply, err := n.begin(ctx, cmd)
@@ -201,9 +198,6 @@ func (n *conn) send(cmd *command, reply chan result, isHasty bool) error {
 
 // enqueue passes a command to writeLoop. The caller holds mu.
 func (n *conn) enqueue(cmd *command, reply chan result, isHasty bool) {
-	if cmd.packed != nil && n.node.PackedPages {
-		cmd = cmd.packed
-	}
 	before := len(n.out)
 	n.out = cmd.appendTo(n.out)
 	n.queued += uint64(len(n.out) - before)

@@ -87,10 +87,6 @@ func (c *Client) AppendUnless(
 	if err == nil && cmd.check.verdict != "" {
 		c.warnOnce(cmd.check.verdict)
 	}
-	if cmd.check.refuses && cmd.check.skipped {
-		c.logOnce("a strict client has sent a condition unchecked",
-			"a node before 0.5.0 can't check conditions; upgrade the node")
-	}
 	return placed, position, err
 }
 

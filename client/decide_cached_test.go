@@ -2,7 +2,6 @@ package client_test
 
 import (
 	"errors"
-	"strconv"
 	"sync"
 	"testing"
 
@@ -61,23 +60,6 @@ func TestDecideCached_FailedEventIsNotCountedTwice(t *testing.T) {
 	failsAt = ""
 	if _, _, err := client.DecideCached(ctx, c, "{s}", seats, cache, decide); err != nil {
 		t.Error(err)
-	}
-}
-
-func TestFindLast_OlderNodeIsReadForward(t *testing.T) {
-	page := "%3\r\n+has_more\r\n#f\r\n+next_sequence\r\n:9\r\n+events\r\n*3\r\n"
-	for sequence := range 3 {
-		page += eventAt(strconv.Itoa(sequence))
-	}
-	older := play(t, func(c *fakeConn) {
-		for _, reply := range []string{"-SYNTAX unexpected \"TAG\"\r\n", page} {
-			c.next()
-			c.write(reply)
-		}
-	})
-	found, err := open(t, older.addr).FindLast(within(t), "{s}", seats, 2)
-	if err != nil || len(found.Events) != 2 || found.Events[0].Sequence != 1 || found.NextSequence != 9 {
-		t.Errorf("got %+v, %v", found, err)
 	}
 }
 

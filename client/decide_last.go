@@ -7,7 +7,7 @@ import (
 )
 
 // FindLast is [Client.Find] for only the last n events that match the whole query, oldest first. It takes as long
-// however many earlier events match. A node before 0.5.0 can't search backward, so the client then reads them all.
+// however many earlier events match.
 func (c *Client) FindLast(ctx context.Context, key string, q Query, n int) (Found, error) {
 	if n < 1 {
 		return Found{}, &Error{Code: "INVALIDARG", Text: fmt.Sprintf("last must be at least 1, got %d", n)}
@@ -16,19 +16,10 @@ func (c *Client) FindLast(ctx context.Context, key string, q Query, n int) (Foun
 	if err != nil {
 		return Found{}, err
 	}
-	found, err := c.searchBackward(ctx, partition, filter, n)
-	if isUnknownToNode(err) {
-		found, err = c.Find(ctx, key, q, 0)
-		found.Events = slices.Clone(found.Events[max(len(found.Events)-n, 0):])
-	}
-	return found, err
-}
-
-func (c *Client) searchBackward(ctx context.Context, p Partition, filter []string, n int) (Found, error) {
 	var found Found
 	for start := "+"; ; {
 		count := min(n-len(found.Events), pageDefault)
-		cmd := newCommand("EPSCAN", p.selector(), start, "-").words(filter).word("COUNT").number(uint64(count))
+		cmd := newCommand("EPSCAN", partition.selector(), start, "-").words(filter).word("COUNT").number(uint64(count))
 		v, _, err := c.run(ctx, retryRead, cmd)
 		if err != nil {
 			return Found{}, err

@@ -62,7 +62,7 @@ func TestDecide_EndsWithRetry(t *testing.T) {
 
 // refusesAsTooLarge answers a search that finds nothing, and the append that follows it.
 func refusesAsTooLarge(c *fakeConn, next int) {
-	c.want("EPREAD", "", "FROM", "0", "TAG", "seat", "COUNT", "")
+	c.want("EPREAD", "", "FROM", "0", "TAG", "seat", "COUNT", "", "PACKED")
 	c.write(fmt.Sprintf("%%3\r\n+has_more\r\n#f\r\n+next_sequence\r\n:%d\r\n+events\r\n*0\r\n", next))
 	c.want("ETAPPEND", "WITHPOSITION", "UNLESS", "STRICT", "TAG", "seat", "FROM", strconv.Itoa(next), "{s}",
 		"{s}log", "Taken", "EVENT_ID", "", "TAG", "seat")

@@ -100,7 +100,6 @@ func (c *Client) dialNode(
 	}
 	if err == nil && c.o.routes() {
 		c.leaders.notePartitions(n.node.Partitions)
-		n.usesTicks, err = n.knowsTicks(ctx)
 	}
 	if err != nil {
 		n.close(err)

@@ -72,7 +72,7 @@ var (
 	ErrDatabase error = &Error{Code: "DBOPFAILED"}
 	// ErrNotFound is returned when what the command names does not exist.
 	ErrNotFound error = &Error{Code: "NOTFOUND"}
-	// ErrNoProto is returned by a node that does not support RESP3.
+	// ErrNoProto is returned for a node that does not support RESP3, or that is too old for this client.
 	ErrNoProto error = &Error{Code: "NOPROTO"}
 	// ErrWrongPass is returned when there is no such user, or the password is wrong.
 	ErrWrongPass error = &Error{Code: "WRONGPASS"}

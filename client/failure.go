@@ -11,8 +11,6 @@ import (
 const (
 	// reasonMax is how many bytes of a reason a node keeps. A longer reason might exceed the limit for an argument.
 	reasonMax = 1024
-	// reasonsPause is how long a worker sends no reasons after a node has refused one. The node may be upgraded by then.
-	reasonsPause = 10 * time.Minute
 	// delayMax caps the delay before the next try. EGFAIL refuses a DELAY above 2^31-1 milliseconds, about 24.9 days.
 	delayMax = 24 * 24 * time.Hour
 	// laterMin is the shortest wait after Later, so that a handler which always names a past time does not spin.
@@ -79,31 +77,15 @@ func (w *working) giveBack(j *Job, why error) error {
 	return w.fail(j, why, "DELAY", millisOf(min(delay, delayMax)))
 }
 
-// postpone has an event delivered again later. In a store that can't do that, the wait costs a try.
+// postpone has an event delivered again later.
 func (w *working) postpone(j *Job, later *LaterError) error {
 	delay := millisOf(min(max(time.Until(later.Time), laterMin), delayMax))
-	cmd := newCommand("EGRELEASE", w.Group, "DELAY", delay, j.Receipt)
-	cmd.hasFallback = true
-	_, err := w.ask(w.ctx, cmd)
-	// An older node takes the word DELAY for a receipt, and refuses that receipt as invalid.
-	if !needsUpgrade(err) && !errors.Is(err, ErrInvalidArg) && !isUnknownToNode(err) {
-		return err
-	}
-	w.c.logOnce("Later uses up a try",
-		fmt.Sprintf("Later needs store format 7; upgrade all nodes, and send ECLUSTER UPGRADE: %v", err))
-	return w.fail(j, later, "DELAY", delay)
+	_, err := w.ask(w.ctx, newCommand("EGRELEASE", w.Group, "DELAY", delay, j.Receipt))
+	return err
 }
 
 func (w *working) fail(j *Job, why error, how ...string) error {
-	cmd := newCommand("EGFAIL", w.Group, j.Receipt).words(how)
-	if time.Now().After(w.reasonsFrom) {
-		_, err := w.ask(w.ctx, cmd.clone().word("REASON").word(reasonOf(why)))
-		if !errors.Is(err, ErrSyntax) {
-			return err
-		}
-		w.reasonsFrom = time.Now().Add(reasonsPause) // the node runs an older release, and has done nothing
-	}
-	_, err := w.ask(w.ctx, cmd)
+	_, err := w.ask(w.ctx, newCommand("EGFAIL", w.Group, j.Receipt).words(how).word("REASON").word(reasonOf(why)))
 	return err
 }
 

@@ -145,11 +145,12 @@ func (c *fakeConn) hello() bool {
 }
 
 // describe answers HELLO.
-func (c *fakeConn) describe() {
-	c.write("%9\r\n$6\r\nserver\r\n$8\r\nsierradb\r\n$7\r\nversion\r\n$1\r\n0\r\n$5\r\nproto\r\n:3\r\n$2\r\nid\r\n:7\r\n" +
-		"$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n$7\r\n" +
-		"peer_id\r\n$1\r\nx\r\n" +
-		fmt.Sprintf("$14\r\nnum_partitions\r\n:%d\r\n", fakePartitions))
+func (c *fakeConn) describe() { c.write(description("0.11.0", "x", fakePartitions)) }
+
+// description is a reply to HELLO.
+func description(version, id string, partitions int) string {
+	return fields("server", "sierradb", "version", version, "proto", 3, "id", 7, "mode", "standalone", "role", "master",
+		"peer_id", id, "num_partitions", partitions, "max_argument_bytes", 64<<20, "max_command_bytes", 64<<20)
 }
 
 // next reads a command; ok is false when the client has closed.
@@ -241,9 +242,9 @@ func messageFrame(cursor int, event string) string {
 		subscription, cursor, event, len(position), position)
 }
 
-// page answers EPREAD with a position and no event.
+// page answers a read with a position and no event.
 func (c *fakeConn) page(position string) {
-	c.write(fmt.Sprintf("%%3\r\n+has_more\r\n#f\r\n+events\r\n*0\r\n+position\r\n$%d\r\n%s\r\n", len(position), position))
+	c.write(fields("has_more", 0, "position", position, "head_size", 36, "heads", ""))
 }
 
 // hasVersion1 is the connection on which a feed asks whether the event that was left out is trimmed.

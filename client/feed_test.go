@@ -94,6 +94,20 @@ func TestFollow_ResumesBehindTheLastEvent(t *testing.T) {
 	}
 }
 
+// A newer node may add fields to an event, which the fast reader of pushes then leaves to the decoder.
+func TestFollow_EventWithAnotherField(t *testing.T) {
+	node := play(t, func(c *fakeConn) {
+		c.want("ESUB", "s", "FROM", behind(0), "WINDOW", "1024")
+		c.subscribed()
+		c.message(1, strings.Replace(of(1), "%11\r\n", "%12\r\n+future\r\n:1\r\n", 1))
+		c.awaitClose()
+	})
+	e := collect(t, node.client(), client.Streams("s"), behind(0), 1)[0]
+	if e.Version != 1 || string(e.Payload) != "payload 1" || e.Position != behind(1) {
+		t.Errorf("got %+v", e)
+	}
+}
+
 // LATEST is asked for once. A loop that has got nothing yet begins, after an interruption, where it would have begun.
 func TestFollow_LatestIsOnePlace(t *testing.T) {
 	one, key := route.PartitionOf(route.KeyOf("a"), fakePartitions), uuid.Nil

@@ -72,7 +72,7 @@ func (r *fieldReader) texts(name string) []string {
 	return texts
 }
 
-// textIfAny reads a field that may be null, and that an older release lacks.
+// textIfAny reads a field that may be null, or that a reply may lack.
 func (r *fieldReader) textIfAny(name string) string {
 	if v, has := r.v.Get(name); !has || v.IsNull() {
 		return ""

@@ -11,7 +11,7 @@ import (
 //
 // The order across streams is that of the node: an event that was appended after the reply to another one, or after
 // reading it, comes after that one, and nothing comes between the events of a transaction. Across buckets, the first
-// holds for events that were stored in format 5. So that it does, the loop pauses while a bucket is unavailable.
+// holds unless the events were stored before format 5. So that it does, the loop pauses while a bucket is unavailable.
 //
 // Store the Position of each event together with what you make of the event, and begin there the next time: then each
 // event counts once, wherever the program ends. A position goes with what was selected, or less of it. A store that was

@@ -22,7 +22,7 @@ type Group struct {
 	Tries   int           // after so many an event is parked, 5
 	Query   Query         // takes the place of Prefix and Events, for tags, several items or several prefixes
 	// After has the group deliver each event only that long after it was stored, which makes timeouts. It can't be
-	// changed, and needs store format 7.
+	// changed.
 	After time.Duration
 }
 
@@ -225,7 +225,7 @@ type GroupState struct {
 	Pending uint64        // those of them that workers have
 	Delayed uint64        // those that wait for their next try
 	Parked  uint64
-	Missed  uint64 // events that were trimmed or expired before they were handled; 0 from an older release
+	Missed  uint64 // events that were trimmed or expired before they were handled
 	// Due is the time until the next event, while a group with After waits for one, and otherwise 0.
 	Due time.Duration
 	// FullBuckets counts the buckets in which leased and delayed events take all the room of the group, so that it
@@ -242,7 +242,7 @@ func (c *Client) GroupState(ctx context.Context, name string) (GroupState, error
 	r := fieldReader{v: v}
 	s := GroupState{
 		Lag: r.count("lag"), Behind: time.Duration(r.count("lag_ms")) * time.Millisecond, Pending: r.count("pending"),
-		Delayed: r.count("delayed"), Parked: r.count("parked"), Missed: r.countIfAny("missed"),
+		Delayed: r.count("delayed"), Parked: r.count("parked"), Missed: r.count("missed"),
 		Due: time.Duration(r.countIfAny("due_ms")) * time.Millisecond, FullBuckets: r.countIfAny("full_buckets"),
 	}
 	return s, r.err

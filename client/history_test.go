@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/google/uuid"
-
 	"sierradb/client"
 )
 
@@ -50,15 +48,5 @@ func TestLoad_SameEventsAsAScan(t *testing.T) {
 	noError(t, err)
 	if len(loaded) != 500 || !reflect.DeepEqual(loaded, page.Events) {
 		t.Errorf("the %d events of a load differ from the %d of a scan", len(loaded), len(page.Events))
-	}
-}
-
-func TestLoad_NodeWithoutPackedPages(t *testing.T) {
-	db := play(t, func(c *fakeConn) {
-		c.want("ESCAN", "s", "0", "+", "COUNT", "1000")
-		c.write("%2\r\n+has_more\r\n#f\r\n+events\r\n*1\r\n" + eventFrame("s", uuid.Nil, 1, 0, 0, "data"))
-	}).client()
-	if events := loadEvents(t, db, "s"); len(events) != 1 || string(events[0].Payload) != "data" {
-		t.Errorf("got %+v", events)
 	}
 }

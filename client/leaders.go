@@ -158,15 +158,12 @@ func (c *Client) askForLeaders() (addrs []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	if !home.usesTicks {
-		return nil, errors.New("the node can't order its appends after those at other nodes")
-	}
 	v, err := home.ask(ctx, newCommand("ECLUSTER", "STATE"))
 	if err != nil {
 		return nil, err
 	}
 	cluster, err := clusterFrom(v)
-	if err != nil || home.node.Partitions == 0 {
+	if err != nil {
 		return nil, err
 	}
 	ids := make([]string, len(cluster.Buckets))
@@ -220,7 +217,7 @@ func (l *leaders) adopt(n *conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	id := n.node.PeerID
-	if id == "" || !n.usesTicks || !slices.Contains(l.ids, id) || l.conns[id] != nil {
+	if id == "" || !slices.Contains(l.ids, id) || l.conns[id] != nil {
 		return false
 	}
 	l.conns[id] = n

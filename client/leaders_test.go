@@ -35,7 +35,6 @@ type pair struct {
 }
 
 type pairNode struct {
-	isOld    bool   // it does not know ticks
 	refusal  string // of a cause
 	clock    int64
 	named    int64 // by the last command with AFTER_TICK
@@ -98,11 +97,13 @@ func (p *pair) dial(_ context.Context, _, addr string) (net.Conn, error) {
 	return near, nil
 }
 
-// fields encodes a map. A value is a number, a text, or a list of encoded values.
+// fields encodes a map. A value is nil, a number, a text, or a list of encoded values.
 func fields(pairs ...any) string {
 	text := fmt.Sprintf("%%%d\r\n", len(pairs)/2)
 	for _, v := range pairs {
 		switch v := v.(type) {
+		case nil:
+			text += "_\r\n"
 		case string:
 			text += string(resp3.AppendBulkString(nil, v))
 		case []string:
@@ -123,11 +124,12 @@ func (p *pair) state() string {
 	}
 	for i := range 2 {
 		nodes = append(nodes, fields("node", i, "state", "up", "node_id", pairNodeID(i), "address", fmt.Sprint("node:", i),
-			"version", "0", "up_ms", 1, "heard_ms", 1, "leads", 1, "reason", ""))
+			"version", "0.11.0", "up_ms", 1, "heard_ms", 1, "leads", 1, "reason", "", "role", "active", "copies", 1,
+			"zone", "", "demoted", 0, "bytes", 0, "free_bytes", 0))
 		buckets = append(buckets, fields("bucket", i, "state", "ok", "leader", i, "leader_ms", 1, "term", 1, "reason", "",
-			"replicas", replicas))
+			"replicas", replicas, "zone_at_risk", "", "move", nil))
 	}
-	return fields("node", 0, "nodes", nodes, "buckets", buckets)
+	return fields("node", 0, "nodes", nodes, "buckets", buckets, "factor", 1, "settled", 1, "waiting", []string{})
 }
 
 func (p *pair) answer(index int, c *fakeConn, cmd []string) string {
@@ -137,9 +139,7 @@ func (p *pair) answer(index int, c *fakeConn, cmd []string) string {
 	node.commands[cmd[0]]++
 	at := slices.Index(cmd, "AFTER_TICK")
 	switch {
-	case node.isOld && cmd[0] == "ETICK":
-		return "-ERR unknown command 'ETICK'\r\n"
-	case at >= 0 && (node.isOld || at != 1 && cmd[0] != "EAPPEND" || at < 3 && cmd[0] == "EAPPEND"):
+	case at >= 0 && (at != 1 && cmd[0] != "EAPPEND" || at < 3 && cmd[0] == "EAPPEND"):
 		p.t.Errorf("node %d can't parse %q", index, cmd)
 	case at >= 0:
 		node.named, _ = strconv.ParseInt(cmd[at+1], 10, 64)
@@ -148,8 +148,7 @@ func (p *pair) answer(index int, c *fakeConn, cmd []string) string {
 	node.clock++
 	switch cmd[0] {
 	case "HELLO":
-		return fields("server", "sierradb", "version", "0", "proto", 3, "id", 1, "mode", "cluster", "role", "master",
-			"peer_id", pairNodeID(index), "num_partitions", 2)
+		return description("0.11.0", pairNodeID(index), 2)
 	case "ECLUSTER":
 		return p.state()
 	case "ETICK":
@@ -157,7 +156,7 @@ func (p *pair) answer(index int, c *fakeConn, cmd []string) string {
 	case "ESVER":
 		p.showCause(node)
 		return ":0\r\n"
-	case "ESCAN":
+	case "EREAD":
 		p.showCause(node)
 		if node.refusal != "" {
 			return "-" + node.refusal + "\r\n"
@@ -349,25 +348,6 @@ func TestAppendToLeaders_DropsATickThatNoClockReaches(t *testing.T) {
 	})
 }
 
-func TestAppendToLeaders_OlderNodeMeansTheUsualWay(t *testing.T) {
-	for old := range 2 {
-		t.Run(fmt.Sprint("node ", old), func(t *testing.T) {
-			p := newPair(t, func(p *pair) { p.nodes[old].isOld = true })
-			for range appendsBeforeRefresh {
-				p.mustAppend(1, "Plain")
-			}
-			eventually(t, func() bool {
-				p.mustAppend(1, "Plain")
-				return !strings.Contains(stacks(), "refreshLeaders") && !strings.Contains(stacks(), "WaitGroup).Go")
-			})
-			p.mustAppend(1, "Plain")
-			if n := p.count(1, "EAPPEND"); n > 0 {
-				t.Errorf("the leader has got %d appends", n)
-			}
-		})
-	}
-}
-
 // The connections to the leaders may be why a node has no room for one that the client needs more.
 func TestAppendToLeaders_FailedDialGivesUpTheConnections(t *testing.T) {
 	p := routedPair(t)
@@ -390,7 +370,7 @@ func TestRouteReads_ReadBeforeEffect(t *testing.T) {
 	for name, effect := range pairEffects {
 		t.Run(name, func(t *testing.T) {
 			p := newPair(t, func(p *pair) { p.onlyReads = true })
-			eventually(t, func() bool { return p.scan() == nil && p.count(1, "ESCAN") > 0 })
+			eventually(t, func() bool { return p.scan() == nil && p.count(1, "EREAD") > 0 })
 			if err := effect(p); err != nil {
 				t.Fatal(err)
 			}
@@ -420,7 +400,7 @@ func TestRouteReads_OwnNodeServes(t *testing.T) {
 			if err := errors.Join(p.scan(), p.scan()); err != nil {
 				t.Fatal(err)
 			}
-			if own, leader := p.count(0, "ESCAN"), p.count(1, "ESCAN"); own != 2 || leader != c.atLeader {
+			if own, leader := p.count(0, "EREAD"), p.count(1, "EREAD"); own != 2 || leader != c.atLeader {
 				t.Errorf("the own node has got %d scans and the leader %d, want 2 and %d", own, leader, c.atLeader)
 			}
 		})

@@ -28,9 +28,6 @@ type working struct {
 	ctx        context.Context
 	ask, aside asker        // the second is for extensions, which must not wait behind an acknowledgement
 	timeout    atomic.Int64 // of the group, in nanoseconds; 0 until a node has told it
-	isOlder    atomic.Bool  // the last extension was refused by an older release, so timeout is a guess
-
-	reasonsFrom time.Time // before it, EGFAIL has no REASON
 }
 
 // batch is the events of one reply. A goroutine extends their leases until the worker is through with all of them.
@@ -70,8 +67,7 @@ func (w *working) handle(stop context.Context, jobs []Job) error {
 		if err := b.confirm(); err != nil {
 			return err
 		}
-		// A node without EGRELEASE would count a try for each event that is left.
-		if stop.Err() != nil && !b.isOlder.Load() {
+		if stop.Err() != nil {
 			b.mu.Lock()
 			b.giveUp(jobs[i:])
 			b.mu.Unlock()
@@ -161,7 +157,7 @@ func (b *batch) watch() {
 		b.expiry.Stop()
 	}
 	switch left := time.Duration(b.timeout.Load()) - time.Since(b.renewed); {
-	case b.interrupt == nil || b.isOlder.Load():
+	case b.interrupt == nil:
 	case left <= 0 || b.lost[b.jobs[b.running].Receipt]:
 		b.interrupt(ErrLeaseLost)
 	default:
@@ -203,9 +199,7 @@ func (b *batch) keepAlive(ctx context.Context) {
 			return
 		}
 		if b.renew(ctx, b.aside) == nil {
-			if !b.isOlder.Load() { // such a node has no EGRELEASE either, so the events would wait for their timeout
-				b.giveUpAfter(slowAfter)
-			}
+			b.giveUpAfter(slowAfter)
 			_ = b.settle(ctx, b.aside)
 		}
 	}
@@ -237,10 +231,7 @@ func (b *batch) settle(ctx context.Context, ask asker) error {
 	if err := b.ack(ctx, ask); err != nil {
 		return err
 	}
-	if err := b.tell(ctx, ask, "EGRELEASE", &b.unwanted); !b.isOlder.Load() || !errors.Is(err, ErrGeneric) {
-		return err
-	}
-	return nil // the leases run out
+	return b.tell(ctx, ask, "EGRELEASE", &b.unwanted)
 }
 
 func (b *batch) ack(ctx context.Context, ask asker) error { return b.tell(ctx, ask, "EGACK", &b.done) }
@@ -268,24 +259,18 @@ func (b *batch) tell(ctx context.Context, ask asker, name string, list *[]string
 func (b *batch) renew(ctx context.Context, ask asker) error {
 	sent, receipts := time.Now(), receiptsOf(b.jobs)
 	v, err := ask(ctx, b.about("EGEXTEND", receipts))
+	r := fieldReader{v: v, err: err}
+	timeout := time.Duration(r.count("timeout_ms")) * time.Millisecond
 	held := make(map[string]bool)
-	if codeOf(err) == "ERR" && !isFull(err) { // an older release can't tell
-		b.timeout.CompareAndSwap(0, int64(3*renewEvery))
-		receipts = nil
-	} else {
-		r := fieldReader{v: v, err: err}
-		timeout := time.Duration(r.count("timeout_ms")) * time.Millisecond
-		for _, receipt := range r.get("receipts").Elems {
-			held[receipt.Text()] = true
-		}
-		if r.err != nil {
-			return r.err
-		}
-		b.timeout.Store(int64(timeout))
+	for _, receipt := range r.get("receipts").Elems {
+		held[receipt.Text()] = true
 	}
+	if r.err != nil {
+		return r.err
+	}
+	b.timeout.Store(int64(timeout))
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.isOlder.Store(receipts == nil)
 	for _, receipt := range receipts {
 		b.lost[receipt] = b.lost[receipt] || !held[receipt]
 	}

@@ -31,22 +31,20 @@ type workerCase struct {
 	Fails, Loses  []int
 	Error         string
 	Times         int
-	Older, Silent bool
+	Silent        bool
 	SlowAck       bool `json:"slow_ack"`
 	Later         *int64
 	Parks, Panics bool
 	Returns       bool // a handler in Go always returns its failure
-	OlderStore    bool `json:"older_store"`
 	ReleaseFails  bool `json:"release_fails"`
 	workerOutcome
 }
 
 type workerOutcome struct {
 	Handled, Acked, Released, Told []int
-	Reasons, Refused               []int
-	WithoutReason                  []int `json:"without_reason"`
+	Reasons                        []int
 	Postponed, Parked              []int
-	Delayed, Warnings              int
+	Delayed                        int
 }
 
 // playedNode answers a worker as a case says.
@@ -57,11 +55,9 @@ type playedNode struct {
 	isSlow bool          // the handler has come to its slow event
 	heard  chan struct{} // has a value once the handler may go on
 	acking chan struct{} // of an EGACK that waits for an EGEXTEND
-
-	hasRefused bool // an EGEXTEND while the handler is at its slow event
 }
 
-func (n *playedNode) ask(ctx context.Context, cmd *command) (_ Value, err error) {
+func (n *playedNode) ask(ctx context.Context, cmd *command) (Value, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	request, _, _ := resp3.Parse(cmd.appendTo(nil))
@@ -99,24 +95,17 @@ func (n *playedNode) ask(ctx context.Context, cmd *command) (_ Value, err error)
 		n.got.Delayed = numbers[2]
 		return Value{}, n.fail(numbers[0], request.Elems[5:])
 	case name == "EGRELEASE" && request.Elems[2].Text() == "DELAY":
-		return Value{}, n.postpone(numbers[2], numbers[1])
+		n.got.Postponed = append(n.got.Postponed, numbers[2])
+		n.got.Delayed = numbers[1]
+		return Value{}, nil
 	case name == "EGRELEASE" && n.ReleaseFails:
 		n.ReleaseFails = false
 		return Value{}, &Error{Code: "ERR", Text: "try again"}
-	case n.Older:
-		err = &Error{Code: "ERR", Text: "unknown command"}
-		if n.isSlow && name == "EGEXTEND" && !n.hasRefused {
-			n.hasRefused = true
-			return Value{}, err
-		}
 	case name == "EGRELEASE":
 		n.got.Released = slices.Compact(slices.Sorted(slices.Values(append(n.got.Released, numbers...))))
 	}
 	if n.isSlow && len(n.heard) == 0 && (name == "EGEXTEND" && n.Released == nil || name == "EGRELEASE") {
 		n.heard <- struct{}{}
-	}
-	if err != nil {
-		return Value{}, err
 	}
 	numbers = slices.DeleteFunc(numbers, func(i int) bool { return n.isSlow && slices.Contains(n.Loses, i) })
 	for _, i := range numbers {
@@ -131,30 +120,10 @@ func (n *playedNode) ask(ctx context.Context, cmd *command) (_ Value, err error)
 	return v, err
 }
 
-func (n *playedNode) postpone(i, delay int) error {
-	switch {
-	case n.Older:
-		return &Error{Code: "INVALIDARG", Text: `expected a receipt, got "DELAY"`}
-	case n.OlderStore:
-		return &Error{Code: "UNAVAILABLE", Text: "EGRELEASE with DELAY needs format 7: send ECLUSTER UPGRADE"}
-	}
-	n.got.Postponed = append(n.got.Postponed, i)
-	n.got.Delayed = delay
-	return nil
-}
-
 // fail takes the words of an EGFAIL that follow its delay or PARK.
 func (n *playedNode) fail(i int, more []Value) error {
-	if len(more) == 0 {
-		n.got.WithoutReason = append(n.got.WithoutReason, i)
-		return nil
-	}
-	if n.Older {
-		n.got.Refused = append(n.got.Refused, i)
-		return &Error{Code: "SYNTAX"}
-	}
 	reason := more[1].Text()
-	if len(reason) > 1024 || !utf8.ValidString(reason) || n.Later == nil && !strings.HasSuffix(reason, n.Error) {
+	if len(reason) > 1024 || !utf8.ValidString(reason) || !strings.HasSuffix(reason, n.Error) {
 		return fmt.Errorf("the reason is %q", reason)
 	}
 	n.got.Reasons = append(n.got.Reasons, i)
@@ -223,7 +192,9 @@ func (c workerCase) run(t *testing.T) {
 	var log strings.Builder
 	db := &Client{shared: &shared{givenLog: slog.New(slog.NewTextHandler(&log, nil))}}
 	err := (&working{Worker: w, c: db, ctx: t.Context(), ask: n.ask, aside: n.ask}).handle(t.Context(), jobs)
-	n.got.Warnings = strings.Count(log.String(), " reason=")
+	if strings.Contains(log.String(), " reason=") {
+		t.Errorf("the worker warns of a mistake: %s", &log)
+	}
 	if err != nil || !reflect.DeepEqual(n.got, c.workerOutcome) {
 		t.Errorf("%+v, %v", n.got, err)
 	}

@@ -105,10 +105,6 @@ func (c *Client) lostByStream(
 // lostOf sends a read with RESUME, and returns the first lost sequences and the position of the reply.
 func lostOf(ctx context.Context, ask asker, read *command) (lost map[PartitionID]uint64, position string, err error) {
 	v, err := ask(ctx, read.word("COUNT").number(0).word("RESUME"))
-	if isUnknownToNode(err) {
-		return nil, "", &Error{Code: "WRONGPOS", Text: "the events before this position are lost, and the server is too " +
-			"old to say which: restore and run the store with release 0.5.0 or later, or read again from the start"}
-	}
 	if err != nil {
 		return nil, "", err
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -44,15 +43,6 @@ func failureOfResuming(t *testing.T, reply string, discard func(map[client.Parti
 		t.Fatalf("three loops yield %v", errs)
 	}
 	return errs
-}
-
-func TestOnLost_NamesTheRemedyForAnOlderServer(t *testing.T) {
-	discard := func(map[client.PartitionID]uint64) error { return errors.New("the callback was called") }
-	for _, err := range failureOfResuming(t, "-SYNTAX unexpected \"RESUME\"\r\n", discard) {
-		if !errors.Is(err, client.ErrWrongPosition) || !strings.Contains(err.Error(), "release 0.5.0") {
-			t.Errorf("got %v", err)
-		}
-	}
 }
 
 // The error is one that the loop would outwait if it came from a node.

@@ -11,7 +11,7 @@ import (
 func TestFeed_More(t *testing.T) {
 	pushes := newPushQueue()
 	f := feed{
-		c: &Client{shared: &shared{life: t.Context()}}, window: window, what: All(), next: make(map[source]uint64),
+		c: &Client{shared: &shared{life: t.Context()}}, what: All(), next: make(map[source]uint64),
 		link: &link{conn: new(conn), pushes: pushes},
 	}
 	sent := uint64(0)

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"regexp"
 	"strconv"
 	"time"
 
@@ -15,10 +16,9 @@ type Node struct {
 	PeerID     string // survives a restart of the node
 	Partitions int    // number of partitions
 	Connection uint64 // number of the connection
-	// A connection that sends a larger argument or command is closed. 0: the node does not say.
+	// A connection that sends a larger argument or command is closed.
 	ArgumentMax, CommandMax int
 	Mode, Role              string
-	PackedPages             bool // EREAD and EPREAD take PACKED
 }
 
 // Hello returns the node's description of itself.
@@ -30,8 +30,17 @@ func (c *Client) Hello(ctx context.Context) (Node, error) {
 	return nodeFrom(v)
 }
 
+// tooOld matches the versions before 0.11.0. Such a server lacks options and fields on which the client relies.
+var tooOld = regexp.MustCompile(`^0\.(\d|10)\.`)
+
 func nodeFrom(v Value) (Node, error) {
 	r := fieldReader{v: v}
+	if version := r.text("version"); tooOld.MatchString(version) {
+		return Node{}, &Error{
+			Code: "NOPROTO",
+			Text: "the server runs SierraDB " + version + ", and this client needs 0.11.0 or newer: upgrade the servers first",
+		}
+	}
 	n := Node{
 		Server:     r.text("server"),
 		Version:    r.text("version"),
@@ -40,13 +49,10 @@ func nodeFrom(v Value) (Node, error) {
 		Connection: r.count("id"),
 		Mode:       r.text("mode"),
 		Role:       r.text("role"),
+
+		ArgumentMax: int(r.count("max_argument_bytes")),
+		CommandMax:  int(r.count("max_command_bytes")),
 	}
-	argument, _ := v.Get("max_argument_bytes")
-	command, _ := v.Get("max_command_bytes")
-	packed, _ := v.Get("packed_pages")
-	n.PackedPages = packed.Int > 0
-	n.ArgumentMax = int(argument.Int)
-	n.CommandMax = int(command.Int)
 	if proto, ok := v.Get("proto"); r.err == nil && (!ok || proto.Int != 3) {
 		r.fail("proto 3")
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -72,6 +73,12 @@ func saysLeave(err error) bool {
 	code := codeOf(err)
 	return code == "UNAVAILABLE" || code == "LOADING" || code == "TIMEOUT" || code == "DENIED" || errors.Is(err, errSilent)
 }
+
+var upgradeText = regexp.MustCompile(`^UNAVAILABLE .*\bneeds? (format|version) \d`)
+
+// needsUpgrade reports whether a command needs a store format or a release that some node lacks. No other node would
+// serve it either.
+func needsUpgrade(err error) bool { return upgradeText.MatchString(err.Error()) }
 
 // quietMax is how long a node may be silent before the client looks whether it is still there, and how long it may then
 // take to say anything. It matters only if there is another address.

@@ -191,7 +191,7 @@ func decideOnce[T any](
 	})
 }
 
-// differsIn reports whether err is an IDCONFLICT that names this kind of difference. An older node names none.
+// differsIn reports whether err is an IDCONFLICT that names this kind of difference.
 func differsIn(err error, kind string) bool {
 	return errors.Is(err, ErrIDConflict) && strings.Contains(err.Error(), "; it differs in: "+kind)
 }
@@ -202,9 +202,6 @@ func (o *Once) isStored(ctx context.Context, in scope) (bool, error) {
 	for n := 0; ; n++ {
 		id := o.cause.idOf(o.step, n)
 		e, found, err := o.c.get(ctx, id, in.key)
-		if errors.Is(err, ErrSyntax) { // an older node searches all partitions
-			e, found, err = o.c.Get(ctx, id)
-		}
 		if errors.Is(err, ErrNoPerm) { // a user who may read only some streams gets that in place of null
 			return false, nil
 		}

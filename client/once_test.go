@@ -14,7 +14,7 @@ import (
 	"sierradb/client/clienttest"
 )
 
-// The shared cases have what all clients do. These tests are about mistakes in Go, and about older nodes.
+// The shared cases have what all clients do. These tests are about mistakes in Go.
 
 func wantError(t *testing.T, err, kind error, text string) {
 	t.Helper()
@@ -80,32 +80,6 @@ func TestOnce_KeepsItsStepAfterAnUnknownOutcome(t *testing.T) {
 	wantError(t, err, client.ErrInvalidArg, "is taken by an earlier call")
 }
 
-// An older node names no difference, and searches all partitions for an id.
-func TestOnce_OnAnOlderNode(t *testing.T) {
-	const conflict = "-IDCONFLICT event id is taken by another event or another transaction\r\n"
-	key, e := uuid.New(), client.NewEvent{Stream: "a", Name: "N"}
-	once := play(t, func(c *fakeConn) {
-		c.next()
-		c.write(conflict)
-		c.next()
-		c.write("%2\r\n+has_more\r\n#f\r\n+events\r\n*0\r\n")
-		c.next()
-		c.write(conflict)
-		c.want("EGET", "", "PARTITION_KEY", key.String())
-		c.write("-SYNTAX unexpected \"PARTITION_KEY\"\r\n")
-		c.want("EGET", "")
-		c.write(eventFrame("a", key, 0, 0, 0, ""))
-		c.awaitClose()
-	}).client().OnceForRequest(uuid.New())
-	_, err := once.Commit(within(t), e)
-	wantError(t, err, client.ErrIDConflict, "")
-	outcome, err := once.DecideStream(within(t), client.StreamID{ID: "a", PartitionKey: key},
-		func([]client.Event) ([]client.NewEvent, error) { return []client.NewEvent{e}, nil })
-	if err != nil || !outcome.Repeated {
-		t.Errorf("got %+v and %v, want a repeat", outcome, err)
-	}
-}
-
 func TestWork_ReportsMistakesOfHandlers(t *testing.T) {
 	var log strings.Builder
 	db, ctx := open(t, serve(t).addr, loggingTo(&log)), within(t)
@@ -146,35 +120,11 @@ func TestWork_ReportsMistakesOfHandlers(t *testing.T) {
 	}
 }
 
-// Other commands wait for the node that is not upgraded yet.
-func TestLater_DoesNotWaitForAnUpgrade(t *testing.T) {
-	var log strings.Builder
-	ctx, stop := context.WithCancel(within(t))
-	defer stop()
-	db := play(t, func(c *fakeConn) {
-		c.next()
-		job := strings.Replace(eventFrame("a", uuid.New(), 0, 0, 0, ""), "%11", "%13", 1)
-		c.write("%1\r\n+events\r\n*1\r\n" + job + "+receipt\r\n+r\r\n+tries\r\n:1\r\n")
-		c.want("EGEXTEND", "g", "r")
-		c.write("%2\r\n+timeout_ms\r\n:3600000\r\n+receipts\r\n*1\r\n+r\r\n")
-		c.want("EGRELEASE", "g", "DELAY", "100", "r")
-		c.write("-UNAVAILABLE EGRELEASE with DELAY needs format 7, and node 2 has not said that it reads that\r\n")
-		c.want("EGFAIL", "g", "r", "DELAY", "100", "REASON", "")
-		c.write(":1\r\n")
-		c.awaitClose()
-	}).client(loggingTo(&log))
-	err := db.Work(ctx, client.Worker{Group: "g", Handle: func(context.Context, client.Job) error {
-		stop()
-		return fmt.Errorf("the bank is busy: %w", client.Later(time.Now()))
-	}})
-	wantError(t, err, context.Canceled, "")
-	wantLog(t, &log, "Later uses up a try")
-}
-
 func TestGroupState_HasTheDueTimeAndFullBuckets(t *testing.T) {
 	db := play(t, func(c *fakeConn) {
 		c.next()
-		c.write(fields("lag", 1, "lag_ms", 0, "pending", 0, "delayed", 0, "parked", 0, "due_ms", 2, "full_buckets", 3))
+		c.write(fields("lag", 1, "lag_ms", 0, "pending", 0, "delayed", 0, "parked", 0, "missed", 0,
+			"due_ms", 2, "full_buckets", 3))
 		c.awaitClose()
 	}).client()
 	got, err := db.GroupState(within(t), "g")

@@ -6,10 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
-
-	"github.com/google/uuid"
 
 	"sierradb/client"
 	"sierradb/client/clienttest"
@@ -209,27 +206,6 @@ func TestPages_EndsWithAnError(t *testing.T) {
 	}
 	f(ctx, cancel, context.Canceled)
 	f(within(t), func() { db.Close() }, client.ErrClosed)
-}
-
-// A node whose HELLO does not offer packed pages gets no PACKED, also after a reconnection.
-func TestPages_OlderNode(t *testing.T) {
-	page := func(c *fakeConn, from, to, more string, version int) {
-		c.want("EPREAD", "*", "FROM", from, "COUNT", "1000", "BLOCK", "1")
-		e := eventFrame("s", uuid.Nil, 1, version, version, "data")
-		e = strings.Replace(e, "%11\r\n", "%12\r\n+position\r\n$2\r\n"+to+"\r\n", 1)
-		c.write("%3\r\n+has_more\r\n#" + more + "\r\n+position\r\n$2\r\n" + to + "\r\n+events\r\n*1\r\n" + e)
-	}
-	db := play(t,
-		func(c *fakeConn) { c.want("HELLO"); c.describe() }, // on the shared connection
-		func(c *fakeConn) { page(c, "A0", "A1", "t", 0) },
-		func(c *fakeConn) { page(c, "A1", "A2", "f", 1) },
-	).client()
-	events, end := allPages(t, db, client.All(), "A0")
-	if len(events) != 2 || end != "A2" || slices.ContainsFunc(events, func(e client.Event) bool {
-		return e.Position != "" || string(e.Payload) != "data"
-	}) {
-		t.Errorf("got %+v up to %s", events, end)
-	}
 }
 
 // EPREAD returns all streams of a partition, so the client has to leave out the others.

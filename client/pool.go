@@ -37,42 +37,30 @@ func newPool(c *Client, n int) pool {
 	return p
 }
 
-// An attempt is the result of sending a command once.
-type attempt struct {
-	result
-	turn uint64 // of the node that got the command
-}
-
 // do sends a command on the least busy connection and returns its reply.
-func (p *pool) do(ctx context.Context, cmd *command) attempt {
+func (p *pool) do(ctx context.Context, cmd *command) (r result) {
 	var lateAfter time.Duration
 	if cmd.late >= 0 && len(p.c.nodes.addrs) > 1 {
 		lateAfter = 2 * p.c.o.quiet() << cmd.late
 	}
 	n, err := p.connection(ctx, lateAfter)
 	if err != nil {
-		return attempt{result: result{err: err}}
+		return result{err: err}
 	}
 	if lateAfter > 0 {
 		limited, stop := n.untilLate(ctx, lateAfter)
 		defer stop()
 		ctx = limited
 	}
-	a := attempt{turn: n.turn}
 	ahead := n.load.Load()
 	began := time.Now()
-	a.v, a.sent, a.err = cmd.sendOn(ctx, n)
-	p.admission.note(ahead, began, a.err)
-	if errors.Is(a.err, errLate) {
+	r.v, r.sent, r.err = cmd.sendOn(ctx, n)
+	p.admission.note(ahead, began, r.err)
+	if errors.Is(r.err, errLate) {
 		cmd.late++
 		p.c.nodes.leave(n.turn)
 	}
-	if a.err == nil && a.v.IsError() && cmd.hasFallback {
-		if refusal := parseError(a.v.Text()); needsUpgrade(refusal) {
-			a.err = errors.New(refusal.Error()) // an error without a code is not retried
-		}
-	}
-	return a
+	return r
 }
 
 // hastyKey marks the context of an attempt that can be repeated with the full Options.ReplyTimeout.
@@ -80,26 +68,14 @@ type hastyKey struct{}
 
 // run sends a command on the pool, and retries it until it succeeds or fails for good.
 func (p *pool) run(ctx context.Context, k retryMode, cmd *command) (Value, attempts, error) {
-	older, began := olderNodes{}, time.Now()
+	began := time.Now()
 	return p.c.runBy(ctx, k, func() (Value, bool, error) {
 		ctx := ctx
 		if k != retryUnsent && time.Since(began) < p.c.firstTimeout/2 {
 			ctx = context.WithValue(ctx, hastyKey{}, true)
 		}
-		for {
-			a := p.do(ctx, cmd)
-			if a.err != nil || !a.v.IsError() {
-				return a.v, a.sent, a.err
-			}
-			refusal := parseError(a.v.Text())
-			if !older.passesOver(refusal, cmd, len(p.c.nodes.addrs)) {
-				return a.v, a.sent, nil
-			}
-			p.c.nodes.leave(a.turn)
-			if older.waiting != nil {
-				return Value{}, false, older.waiting
-			}
-		}
+		r := p.do(ctx, cmd)
+		return r.v, r.sent, r.err
 	})
 }
 

@@ -22,7 +22,7 @@ type puller struct {
 // pulled is the reply to one request, or the reason why there is none.
 type pulled struct {
 	page   Page
-	packed Value // holds the events if the page is packed
+	packed Value // holds the events
 	err    error
 }
 
@@ -49,7 +49,7 @@ func (p *puller) pages(ctx context.Context, at string) iter.Seq2[Page, error] {
 				r.err = context.Cause(ctx)
 			case p.c.life.Err() != nil:
 				r.err = ErrClosed
-			case r.packed.Kind != 0:
+			default:
 				r.page.Events, r.err = unpack(r.packed)
 			}
 			if r.err != nil {
@@ -92,8 +92,8 @@ func (p *puller) readAhead(ctx context.Context, at string, to chan<- pulled) {
 	}
 }
 
-// request asks for the page behind a position. It leaves the events of a packed page to the loop, so that the next
-// request does not wait for them.
+// request asks for the page behind a position. It leaves the events to the loop, so that the next request does not wait
+// for them.
 func (p *puller) request(ctx context.Context, at string) pulled {
 	var cmd *command
 	if len(p.what.streams) == 1 {
@@ -106,27 +106,20 @@ func (p *puller) request(ctx context.Context, at string) pulled {
 	return p.send(ctx, cmd)
 }
 
-// send sends a read in the packed form, if the node has that.
+// send sends a read in the packed form.
 func (p *puller) send(ctx context.Context, cmd *command) (r pulled) {
-	plain := new(Page)
-	cmd.read = plain.read
-	cmd.packed = cmd.clone().word("PACKED")
+	cmd.word("PACKED")
 	if p.positions {
-		cmd.packed.word("WITHPOSITIONS")
+		cmd.word("WITHPOSITIONS")
 	}
+	// A reader that takes nothing has the connection parse a copy of the reply, and keep its large buffer.
+	cmd.read = func(*messageReader, []byte) bool { return false }
 	v, err := p.ask(ctx, cmd)
-	_, isPacked := v.Get("heads")
-	switch {
-	case err != nil:
+	if err != nil {
 		return pulled{err: err}
-	case v.Kind == 0:
-		r.page = *plain
-	case isPacked:
-		r.packed = v
-		r.page, r.err = pageHeadFrom(v)
-	default:
-		r.page, r.err = pageFrom(v)
 	}
+	r.packed = v
+	r.page, r.err = pageHeadFrom(v)
 	// A read from a version has no positions. Follow can do without them if no further page is needed.
 	if r.err == nil && r.page.Position == "" && (r.page.More || !p.isFollow) {
 		r.err = unexpected("a page with a position", v)

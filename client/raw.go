@@ -45,7 +45,6 @@ func (c *Client) DoRepeatable(ctx context.Context, words ...any) (Value, error) 
 		return Value{}, err
 	}
 	cmd.late = 0
-	cmd.seeksNewer = true
 	v, a, err := c.run(ctx, retryRead, cmd)
 	if err != nil && a.uncertain {
 		err = &UnknownError{Attempts: a.n, Err: err}

@@ -148,7 +148,7 @@ func (b *modelBacklog) read(ctx context.Context, selector, at string, count uint
 func (m *ReadModel) readPage(ctx context.Context, cmd *command) (Page, error) {
 	from := puller{ask: m.probe, positions: true}
 	r := from.send(ctx, cmd)
-	if r.err == nil && r.packed.Kind != 0 {
+	if r.err == nil {
 		r.page.Events, r.err = unpack(r.packed)
 	}
 	return r.page, r.err

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -31,14 +30,10 @@ func (c *Client) SetPolicy(ctx context.Context, p Policy) error {
 	if err != nil {
 		return err
 	}
-	remedy := ""
-	if p.Stream != "" {
-		remedy = "a policy for one stream needs release 0.5.0: upgrade the node"
-	} else if c.strictness == refuseMistakes && (p.MaxAge != 0 || p.MaxLength != 0) {
+	if p.Stream == "" && c.strictness == refuseMistakes && (p.MaxAge != 0 || p.MaxLength != 0) {
 		cmd.word("STRICT")
-		remedy = "the check of a strict client needs release 0.5.0: upgrade the node, or use WithStrict(false)"
 	}
-	_, tries, err := c.runKeep(ctx, cmd, remedy)
+	_, tries, err := c.run(ctx, retryRead, cmd)
 	if err == nil && p.MaxAge != 0 {
 		c.checkSnapshotsUnder(ctx, p)
 	}
@@ -72,7 +67,7 @@ func (c *Client) DryRun(ctx context.Context, p Policy) (PolicyEffect, error) {
 	if p.MaxAge == 0 && p.MaxLength == 0 {
 		return PolicyEffect{}, &Error{Code: "INVALIDARG", Text: "a dry run needs a limit: set MaxAge or MaxLength"}
 	}
-	v, _, err := c.runKeep(ctx, cmd.word("DRYRUN"), "a dry run needs release 0.5.0: upgrade the node")
+	v, _, err := c.run(ctx, retryRead, cmd.word("DRYRUN"))
 	if err != nil {
 		return PolicyEffect{}, err
 	}
@@ -80,10 +75,7 @@ func (c *Client) DryRun(ctx context.Context, p Policy) (PolicyEffect, error) {
 	effect := PolicyEffect{
 		Streams: r.count("streams"), Events: r.count("events"), Matched: r.count("matched"),
 		Examples: r.texts("examples"), Overrules: r.texts("overrules"), OverruledBy: r.texts("overruled_by"),
-		Complete: r.flag("complete"),
-	}
-	if _, has := v.Get("missed_by"); has {
-		effect.MissedBy = r.texts("missed_by")
+		Complete: r.flag("complete"), MissedBy: r.texts("missed_by"),
 	}
 	return effect, r.err
 }
@@ -97,16 +89,10 @@ type ListedPolicy struct {
 
 // Policies returns the retention policies.
 func (c *Client) Policies(ctx context.Context) ([]ListedPolicy, error) {
-	const remedy = "the list of all policies needs release 0.5.0: upgrade the node, or call Rules"
-	v, _, err := c.runKeep(ctx, newCommand("EKEEP", "LIST"), remedy)
+	v, _, err := c.run(ctx, retryRead, newCommand("EKEEP", "LIST"))
 	if err != nil {
 		return nil, err
 	}
-	return policiesFrom(v)
-}
-
-// policiesFrom parses the reply to EKEEP LIST, or that to EKEEP alone, which has neither stream nor overruled_by.
-func policiesFrom(v Value) ([]ListedPolicy, error) {
 	if v.Kind != resp3.KindArray {
 		return nil, unexpected("a list of policies", v)
 	}
@@ -115,14 +101,12 @@ func policiesFrom(v Value) ([]ListedPolicy, error) {
 	for _, elem := range v.Elems {
 		r := fieldReader{v: elem}
 		p := ListedPolicy{Complete: r.flag("complete")}
-		p.Prefix = r.textIfAny("prefix")
-		p.Stream = r.textIfAny("stream")
+		p.Prefix = r.maybeText("prefix")
+		p.Stream = r.maybeText("stream")
 		p.AllStreams = p.Prefix == "" && p.Stream == ""
 		p.MaxAge = time.Duration(min(r.countOrNull("max_age"), longest)) * time.Millisecond
 		p.MaxLength = r.countOrNull("max_length")
-		if _, has := elem.Get("overruled_by"); has {
-			p.OverruledBy = r.texts("overruled_by")
-		}
+		p.OverruledBy = r.texts("overruled_by")
 		if r.err != nil {
 			return nil, r.err
 		}
@@ -158,14 +142,4 @@ func (c *Client) policyCommand(p Policy) (*command, error) {
 		cmd.word("MAXLEN").number(p.MaxLength)
 	}
 	return cmd, nil
-}
-
-// runKeep sends EKEEP. If the command has words that older nodes don't know, remedy is added to their error.
-func (c *Client) runKeep(ctx context.Context, cmd *command, remedy string) (Value, attempts, error) {
-	cmd.seeksNewer = true
-	v, tries, err := c.run(ctx, retryRead, cmd)
-	if remedy != "" && errors.Is(err, ErrSyntax) {
-		err = fmt.Errorf("%w; %s", err, remedy)
-	}
-	return v, tries, err
 }

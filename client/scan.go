@@ -66,29 +66,27 @@ func (c *Client) ScanPartition(ctx context.Context, p Partition, o ScanOptions) 
 // StreamPage returns the first page of the range that o selects of a stream.
 func (c *Client) StreamPage(ctx context.Context, stream string, o ScanOptions) (Page, error) {
 	return readStream(c, StreamID{ID: stream, PartitionKey: o.PartitionKey}, func(ask asker) (Page, error) {
-		cmd := newCommand("ESCAN", stream)
-		cmd.packed = newCommand("EREAD", stream)
-		return c.page(ctx, ask, cmd, o, o.PartitionKey, versionOf)
+		return c.page(ctx, ask, o.command("EREAD", "ESCAN", stream).key(o.PartitionKey), o, versionOf)
 	})
 }
 
 // PartitionPage returns the first page of the range that o selects of a partition.
 func (c *Client) PartitionPage(ctx context.Context, p Partition, o ScanOptions) (Page, error) {
-	cmd := newCommand("EPSCAN", p.selector())
-	cmd.packed = newCommand("EPREAD", p.selector())
-	return c.page(ctx, c.askOwnNode, cmd, o, uuid.Nil, sequenceOf)
+	return c.page(ctx, c.askOwnNode, o.command("EPREAD", "EPSCAN", p.selector()), o, sequenceOf)
 }
 
 func versionOf(e *Event) uint64  { return e.Version }
 func sequenceOf(e *Event) uint64 { return e.Sequence }
 
-// page completes a scan, and the read that is its packed form, and sends one of them.
-func (c *Client) page(
-	ctx context.Context, ask asker, cmd *command, o ScanOptions, key uuid.UUID, position func(*Event) uint64,
-) (Page, error) {
-	if err := c.suspect(o.mistake()); err != nil {
-		return Page{}, err
+// needsScan reports whether a range has a direction or an end, which a read does not take. Only a read can be packed.
+func (o *ScanOptions) needsScan() bool { return o.Backwards || o.Before > 0 }
+
+// command begins the read or the scan of a range in a stream or a partition.
+func (o *ScanOptions) command(readName, scanName, target string) *command {
+	if !o.needsScan() {
+		return newCommand(readName, target, "FROM").number(o.From)
 	}
+	cmd := newCommand(scanName, target)
 	if !o.Backwards {
 		cmd.number(o.From)
 	}
@@ -100,6 +98,16 @@ func (c *Client) page(
 	if o.Backwards {
 		cmd.word("-") // two numbers are never read backwards
 	}
+	return cmd
+}
+
+// page completes the command for a range, and sends it.
+func (c *Client) page(
+	ctx context.Context, ask asker, cmd *command, o ScanOptions, position func(*Event) uint64,
+) (Page, error) {
+	if err := c.suspect(o.mistake()); err != nil {
+		return Page{}, err
+	}
 	count := o.Page
 	if count <= 0 {
 		count = pageDefault
@@ -107,15 +115,14 @@ func (c *Client) page(
 	if o.Limit > 0 {
 		count = min(count, o.Limit)
 	}
+	cmd.word("COUNT").number(uint64(count))
 	p := new(Page)
-	cmd.read = p.read
-	if o.Backwards || o.Before > 0 { // only a scan has a direction and an end
-		cmd.packed = nil
+	if o.needsScan() {
+		cmd.read = p.read
 	} else {
-		cmd.packed.word("FROM").number(o.From).key(key).word("COUNT").number(uint64(count)).word("PACKED")
-		cmd.packed.read = p.readPacked
+		cmd.word("PACKED").read = p.readPacked
 	}
-	v, err := ask(ctx, cmd.key(key).word("COUNT").number(uint64(count)))
+	v, err := ask(ctx, cmd)
 	if err != nil {
 		return Page{}, err
 	}

@@ -41,14 +41,12 @@ func (c *Client) filteredPage(
 	ctx context.Context, p Partition, filter []string, from uint64, count int,
 ) (_ Page, next uint64, _ error) {
 	cmd := newCommand("EPREAD", p.selector(), "FROM").number(from).words(filter)
-	cmd.seeksNewer = true
-	cmd.word("COUNT").number(uint64(count))
+	cmd.word("COUNT").number(uint64(count)).word("PACKED")
 	var direct struct { // the connection fills it, perhaps after ctx has ended
 		page Page
 		next uint64
 	}
-	cmd.packed = cmd.clone().word("PACKED")
-	cmd.packed.read = func(_ *messageReader, reply []byte) bool {
+	cmd.read = func(_ *messageReader, reply []byte) bool {
 		page, v, ok := detachedPage(reply)
 		direct.page, direct.next = page, sequenceAfter(v, page, from)
 		return ok

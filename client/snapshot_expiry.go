@@ -54,8 +54,7 @@ func (c *Client) checkSnapshotsUnder(ctx context.Context, p Policy) {
 
 // checkSnapshotsExpire takes streams that have snapshots.
 func (c *Client) checkSnapshotsExpire(ctx context.Context, streams []string) {
-	v, _, _ := c.run(ctx, retryRead, newCommand("EKEEP", "LIST"))
-	policies, _ := policiesFrom(v)
+	policies, _ := c.Policies(ctx)
 	expires := func(stream string) bool {
 		return slices.ContainsFunc(policies, func(p ListedPolicy) bool {
 			return p.MaxAge != 0 && (p.Stream == stream || p.Stream == "" && strings.HasPrefix(stream, p.Prefix))

@@ -97,32 +97,21 @@ func (c *Client) logOnce(message, text string) {
 // A conditionCheck has the node check the condition of an append, with UNLESS STRICT.
 type conditionCheck struct {
 	refuses bool   // a verdict is the result of the append
-	verdict string // of a node, if it has refused the condition
-	skipped bool   // an attempt was sent without STRICT
+	verdict string // of a node, if that was only a warning
 }
 
-// do is [conn.do] for an append with STRICT. It sends the append without that word if the node does not know it, or
-// if the node's verdict is only a warning.
+// do is [conn.do] for an append with STRICT. If the node's verdict is only a warning, it sends the append again without
+// that word.
 func (k *conditionCheck) do(ctx context.Context, n *conn, strict *command) (v Value, sent bool, err error) {
-	if !n.lacksStrict.Load() {
-		v, sent, err = n.do(ctx, strict)
-		if err != nil || !v.IsError() {
-			return v, sent, err
-		}
-		verdict, isVerdict := strings.CutPrefix(v.Text(), "INVALIDARG "+verdictMark)
-		switch {
-		case isVerdict:
-			k.verdict = verdict
-			if k.refuses {
-				return v, sent, nil
-			}
-		case strings.HasPrefix(v.Text(), "INVALIDARG ") && strings.Contains(v.Text(), `got "STRICT"`):
-			n.lacksStrict.Store(true)
-		default:
-			return v, sent, nil
-		}
+	v, sent, err = n.do(ctx, strict)
+	if err != nil || !v.IsError() {
+		return v, sent, err
 	}
-	k.skipped = true
+	verdict, isVerdict := strings.CutPrefix(v.Text(), "INVALIDARG "+verdictMark)
+	if !isVerdict || k.refuses {
+		return v, sent, nil
+	}
+	k.verdict = verdict
 	return n.do(ctx, withoutStrict(strict))
 }
 
@@ -132,9 +121,4 @@ func withoutStrict(strict *command) *command {
 	plain.body = bytes.Replace(strict.body, newCommand("STRICT").body, nil, 1)
 	plain.n--
 	return &plain
-}
-
-// refusedLate reports whether a node has refused an append that an older node may have stored before.
-func (k *conditionCheck) refusedLate() bool {
-	return k != nil && k.refuses && k.skipped && k.verdict != ""
 }

@@ -54,15 +54,6 @@ func newTickRequest() *command {
 	return cmd
 }
 
-// knowsTicks asks whether the node's release has ETICK and AFTER_TICK.
-func (n *conn) knowsTicks(ctx context.Context) (bool, error) {
-	_, err := n.ask(ctx, newCommand("ETICK"))
-	if isUnknownToNode(err) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
 // doAfterTick is [conn.do] for a command that names the highest tick.
 func (n *conn) doAfterTick(ctx context.Context, cmd *command) (v Value, sent bool, err error) {
 	named := n.c.ticks.get()
@@ -77,9 +68,6 @@ func (n *conn) doAfterTick(ctx context.Context, cmd *command) (v Value, sent boo
 // events that were read, and costs no round trip.
 func (n *conn) readWithTick(ctx context.Context, cmd *command) (Value, error) {
 	cmd.hasTick = true
-	if cmd.packed != nil {
-		cmd.packed.hasTick = true
-	}
 	reply, err := n.begin(ctx, cmd)
 	if err != nil {
 		return Value{}, err
@@ -121,7 +109,7 @@ func (c *Client) askForTick(ctx context.Context) bool {
 	}
 	noted := received.noted.Load()
 	n := c.pool.leastBusy()
-	if n == nil || !n.usesTicks {
+	if n == nil {
 		return false
 	}
 	if _, err := n.ask(ctx, newTickRequest()); err != nil {
@@ -139,8 +127,7 @@ func (c *Client) tellTick(ctx context.Context) error {
 	if appends.covered.Load() >= noted {
 		return nil
 	}
-	// The client meets a node without ETICK only after a failover, across which no order is promised.
-	if _, _, err := c.run(ctx, retryRead, newTickRequest()); err != nil && !isUnknownToNode(err) {
+	if _, _, err := c.run(ctx, retryRead, newTickRequest()); err != nil {
 		return err
 	}
 	appends.covered.Store(noted)

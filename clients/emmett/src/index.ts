@@ -66,7 +66,7 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
     const first = Math.max(Number(read?.from ?? 1n) - 1, 0);
     const end = Math.min(Number(read?.to ?? Infinity), first + Number(read?.maxCount ?? Infinity));
     const events: SierraDBReadEvent<P>[] = [];
-    // The name is exact. An older client warns of the option, so only a name that looks like a pattern gets it.
+    // The name is exact, even if it looks like a pattern.
     for await (const e of this.db.read(streamName, first, streamName.endsWith('*') ? { strict: false } : {})) {
       if (e.version >= end) break;
       events.push(toReadEvent<P>(e));

@@ -82,7 +82,7 @@ def test_old_application_stays_old_when_all_is_trimmed(old_store: str) -> None:
 
 @pytest.mark.skipif(not shutil.which("jq"), reason="needs jq")
 def test_move_of_the_manual(old_store: str, other_server: str, recorder: SierraDBDCBRecorder) -> None:
-    page = (HERE.parents[2] / "docs/operating/older-releases.md").read_text()
+    page = (HERE.parent / "README.md").read_text()
     (script,) = re.findall(r"```sh\n(sierradb export.*?)```", page, re.DOTALL)
     script = script.replace("sierradb ", '"$0" ').replace("old:9090", old_store).replace("new:9090", other_server)
     subprocess.run(["bash", "-o", "pipefail", "-c", script.replace("Shop", "School"), BINARY], check=True)
@@ -130,20 +130,11 @@ def test_head_covers_no_event_that_was_not_read(
         recorder.append([event], DCBAppendCondition(tagged("a"), response.head))
 
 
-def test_server_without_tags_gets_the_old_layout(
-    recorder: SierraDBDCBRecorder, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    execute = recorder.datastore.db.execute
-    assert recorder.stream.endswith("}tagged")
-    monkeypatch.setattr(recorder.datastore.db, "execute", lambda _: execute("NOSUCHCOMMAND"))
-    assert recorder.stream.endswith("}decisions")
-
-
 def test_head_of_an_empty_application_holds_in_either_layout(recorder: SierraDBDCBRecorder) -> None:
     datastore, event = recorder.datastore, DCBEvent("Claimed", b"", ["a"])
     datastore.db.append(datastore.partition + "other", "Noted")
     condition = DCBAppendCondition(tagged("a"), recorder.read(tagged("a")).head)
-    UntaggedLog(datastore).append([event], None)  # a rival whose node has no tags yet
+    UntaggedLog(datastore).append([event], None)  # a rival with version 0.1 of the module
     with pytest.raises(IntegrityError):
         recorder.append([event], condition)
 
@@ -205,7 +196,7 @@ def test_decision_costs_what_it_reads(recorder: SierraDBDCBRecorder, monkeypatch
         reply = parse(node, connection, name)
         if name == "EPREAD":
             sent.append((name, len(reply[b"heads"]) // reply[b"head_size"]))
-        elif name != "HELLO":  # a connection asks once whether the node has packed pages
+        else:
             sent.append((name, len(reply[b"events"])))
         return reply
 

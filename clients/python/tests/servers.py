@@ -20,8 +20,7 @@ BINARY = os.environ.get("SIERRADB", "sierradb")
 
 
 class Server:
-    """A server on a free port, and behind `url` a wire that loses every third reply to an append. With `older`,
-    the wire also hides packed pages and repeated prefixes, which the last release lacks."""
+    """A server on a free port, and behind `url` a wire that loses every third reply to an append."""
 
     def __init__(self, dir: Path, *settings: str) -> None:
         self.dir, self.port, self.settings = dir, free_port(), settings
@@ -31,7 +30,6 @@ class Server:
             tool("status", f"127.0.0.1:{self.port}", "--wait", "60s")
         self.wire = socket.create_server(("127.0.0.1", 0))
         self.appends = self.packed_reads = 0
-        self.older = False
         threading.Thread(target=self.accept, daemon=True).start()
         self.url = f"redis://127.0.0.1:{self.wire.getsockname()[1]}"
 
@@ -71,9 +69,6 @@ class Server:
                     if self.appends % 3 == 0:
                         lose.set()
                 self.packed_reads += up and b"PACKED" in data
-                if self.older:
-                    data = data.replace(b"packed_pages", b"unknown_name").replace(b"PACKED", b"PECKED")
-                    data = data.replace(b"PREFIX", b"PREFAX", max(0, data.count(b"PREFIX") - 1))
                 if not up and lose.is_set():
                     break  # the server has done it, nobody hears of it
                 sink.sendall(data)
@@ -128,9 +123,9 @@ class Mock:
                 pass  # the client has gone
 
 
-def greeting(words: list[bytes]) -> bytes:
+def greeting(words: list[bytes], version: bytes = b"0.11.0") -> bytes:
     """What a node answers to a client that connects."""
-    return b"%1\r\n+proto\r\n:3\r\n" if words[0] == b"HELLO" else b"+OK\r\n"
+    return b"%%2\r\n+proto\r\n:3\r\n+version\r\n+%b\r\n" % version if words[0] == b"HELLO" else b"+OK\r\n"
 
 
 # Neither outgoing connections nor the other test suites use these, so a port stays free while its server is down.

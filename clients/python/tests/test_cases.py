@@ -345,9 +345,6 @@ class Run:
 
         return [line(p) for p in self.db.policies()]
 
-    def rules(self) -> list[str]:
-        return [f"{r.prefix}/{round(1000 * (r.max_age or 0))}/{r.max_length or 0}" for r in self.db.rules()]
-
     def cluster(self) -> dict[str, int]:
         c = self.db.cluster()
         replicas = sum(len(bucket.replicas) for bucket in c.buckets)
@@ -422,11 +419,6 @@ class Run:
             return events
         assert len(events) == len({e.id for e in events}) == count
         return None
-
-    def upgrade(self) -> None:
-        with redis.Redis.from_url(self.url) as node:
-            self.db.version("s")  # waits until the server is there
-            node.execute_command("ECLUSTER", "UPGRADE")
 
     def create_group(
         self, query: Any = None, after: str = "start", tries: int = 1, group: str = "g", after_ms: int = 0

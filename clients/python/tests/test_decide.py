@@ -48,7 +48,11 @@ def test_too_large() -> None:
 
     def answer(words: list[bytes]) -> bytes:
         if words[0] == b"EPREAD":
-            return b"%%3\r\n+has_more\r\n#f\r\n+next_sequence\r\n:%d\r\n+events\r\n*0\r\n" % (5 * len(conditions) + 5)
+            empty = b"".join(b"+%b\r\n$0\r\n\r\n" % column for column in (b"heads", b"data", b"texts", b"tags"))
+            head = b"%%7\r\n+has_more\r\n#f\r\n+next_sequence\r\n:%d\r\n+head_size\r\n:36\r\n" % (
+                5 * len(conditions) + 5
+            )
+            return head + empty
         if words[0] == b"ETAPPEND":
             conditions.append(int(words[words.index(b"FROM") + 1]))
             return TOO_LARGE

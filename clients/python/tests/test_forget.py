@@ -9,7 +9,7 @@ import pytest
 import sierradb
 import sierradb.asyncio
 from servers import Server
-from sierradb import ERASED, New, Rule
+from sierradb import ERASED, New, Policy
 
 
 def test_readers_pass_over_what_is_deleted(server):
@@ -69,13 +69,13 @@ def test_backup(server, tmp_path):
         db.deleted(db.end(), backup=True)
 
 
-def test_rules(server):
+def test_policies(server):
     async def run():
         async with sierradb.asyncio.SierraDB(server.url) as db:
             await db.keep("sensor-", max_age=timedelta(hours=1), max_length=3)
-            assert await db.rules() == [Rule("sensor-", 3600, 3, True)]
+            assert await db.policies() == [Policy("sensor-", None, timedelta(hours=1), 3, True, [])]
             await db.keep("sensor-")
-            assert await db.rules() == []
+            assert await db.policies() == []
             with pytest.raises(ValueError, match="max_age must be"):
                 await db.keep("sensor-", max_age="30d")
 

@@ -46,7 +46,7 @@ def test_work(server):
                 if len(versions) == 3:
                     await adb.close()
 
-            assert await adb.replay("billing") == 2
+            assert await adb.replay_all("billing") == 2
             await adb.work("billing", note)
         return versions
 

@@ -1,4 +1,4 @@
-"""`once`, aggregates and workers: mistakes of this language, and older nodes. clients/cases has what all share."""
+"""`once`, aggregates and workers: mistakes of this language. clients/cases has what all share."""
 
 import asyncio
 import copy
@@ -12,27 +12,13 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, ClassVar
 
 import pytest
-import redis
 from opentelemetry import trace
 from opentelemetry.sdk.trace import TracerProvider
 
 import sierradb.asyncio
 from awaited import Awaited
 from servers import BINARY, Mock, greeting
-from sierradb import (
-    Aggregate,
-    Cache,
-    Event,
-    Job,
-    Later,
-    New,
-    Query,
-    SierraDB,
-    SierraError,
-    TraceContext,
-    _core,
-    _groups,
-)
+from sierradb import Aggregate, Cache, Event, Job, Later, New, Query, SierraDB, SierraError, TraceContext, _groups
 from sierradb.otel import tracing
 from sierradb.testing import TemporaryServer
 
@@ -289,36 +275,8 @@ def test_a_conflict_of_another_append_in_a_decider_is_no_repeat(store: Temporary
         db.once(uuid.uuid4()).decide_stream(stream, decider)
 
 
-def test_an_older_node_names_no_difference_and_searches_all_partitions() -> None:
-    asked = []
-
-    def answer(words: list[bytes]) -> bytes:
-        if words[0] == b"EMAPPEND":
-            return b"-IDCONFLICT event id is taken by another event or another transaction\r\n"
-        if words[0] == b"EREAD":
-            return b"%2\r\n+has_more\r\n#f\r\n+events\r\n*0\r\n"
-        if words[0] == b"EGET":
-            asked.append(len(words))
-            return b'-SYNTAX unexpected "PARTITION_KEY"\r\n' if len(words) > 2 else b"_\r\n"
-        return greeting(words)
-
-    with SierraDB(Mock(answer).address) as db:
-        once, events = db.once(uuid.uuid4()), [New("a", "Placed")]
-        for call in lambda: once.commit(events), lambda: once.decide_stream("a", lambda _: events):
-            with pytest.raises(SierraError, match=r"^IDCONFLICT"):
-                call()
-    assert asked == [4, 2]
-
-
-def test_later_does_not_wait_for_a_node_to_be_upgraded() -> None:
-    steps = _core.Commands(3600, nodes=3).ask(["EGRELEASE"], endless=True, has_fallback=True)
-    next(steps)
-    with pytest.raises(SierraError, match="needs format 7"):
-        steps.throw(redis.ResponseError("UNAVAILABLE DELAY needs format 7, and node 2 has not said that it reads that"))
-
-
 def test_the_state_of_a_group_shows_full_buckets() -> None:
-    reply = {b"lag": 1, b"lag_ms": 2000, b"pending": 0, b"delayed": 3, b"parked": 0, b"full_buckets": 4}
+    reply = {b"lag": 1, b"lag_ms": 2000, b"pending": 0, b"delayed": 3, b"parked": 0, b"missed": 0, b"full_buckets": 4}
     assert _groups.state_of(reply) == sierradb.GroupState(1, 2, 0, 3, 0, full_buckets=4)
 
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 import sierradb.asyncio
-from servers import Mock, Server, greeting
+from servers import Server
 from sierradb import Cache, Event, New, Query, QueryItem, SierraDB
 
 SEATS = Query([QueryItem(tags=["seat"])], ["{s}"])
@@ -88,15 +88,3 @@ def test_last_with_a_start_and_with_mistakes(server: Server) -> None:
             db.find("{s}", SEATS, last=True)
         with pytest.raises(ValueError, match="not both"):
             db.decide("{s}", SEATS, take_one_of(9), **wrong)
-
-
-def test_older_node_is_read_forward() -> None:
-    def answer(words: list[bytes]) -> bytes:
-        if words[0] == b"EPSCAN":
-            return b'-SYNTAX unexpected "PREFIX"\r\n'
-        if words[0] == b"EPREAD":
-            return b"%3\r\n+has_more\r\n#f\r\n+next_sequence\r\n:9\r\n+events\r\n*0\r\n"
-        return greeting(words)
-
-    with SierraDB(Mock(answer).address) as db:
-        assert db.find("{s}", SEATS, last=1).next_sequence == 9

@@ -1,4 +1,4 @@
-"""Pages, in the packed form and in the plain form of older nodes. clients/cases has what all clients share."""
+"""Packed pages. clients/cases has what all clients share."""
 
 import dataclasses
 import pickle
@@ -27,43 +27,38 @@ def fields(events: Any) -> list[dict[str, Any]]:
 
 
 @either_client
-def test_both_forms_give_the_same_events(server: Server, client: Any) -> None:
+def test_packed_pages_have_the_events_that_get_returns(server: Server, client: Any) -> None:
     with direct(server) as db:
         db.append("Käufe 🍵", "Größe", {"n": 2**70}, metadata={"by": "Zoë"}, tags=["a", "語"], time=1.5)
         db.append_all([New("a", "Empty"), New("a", "Bytes", b"\0\xff", metadata=b"\0", tags=["b"]), New("a", "Last")])
         db.append("keyed", "Keyed", 1, partition_key=KEY)
-    forms = []
-    for server.older in False, True:
-        server.packed_reads, db = 0, client(server.url)
-        followed = list(db.follow(until_end=True))
-        paged = [e for page in db.pages(until_end=True) for e in page.events]
-        assert fields(paged) == fields(dataclasses.replace(e, position="", more=False) for e in followed)
-        assert fields(db.read("a")) == fields(db.read_partition("{a}")) == fields(paged[1:4])
-        found = db.find("{a}", Query([QueryItem(tags=["b"])]), strict=False)
-        assert (fields(found.events), found.next_sequence) == (fields(paged[2:3]), paged[3].sequence + 1)
-        assert server.packed_reads == (0 if server.older else 5)
-        assert fields(followed) == fields(Event(**vars(e)) for e in followed)
-        assert pickle.loads(pickle.dumps(followed)) == followed
-        forms.append(fields(followed))
-        db.close()
-    assert forms[0] == forms[1]
-    assert [e["more"] for e in forms[0]] == [True, True, True, True, False]
+    server.packed_reads, db = 0, client(server.url)
+    followed = list(db.follow(until_end=True))
+    paged = [e for page in db.pages(until_end=True) for e in page.events]
+    assert fields(paged) == fields(dataclasses.replace(e, position="", more=False) for e in followed)
+    assert fields(db.read("a")) == fields(db.read_partition("{a}")) == fields(paged[1:4])
+    found = db.find("{a}", Query([QueryItem(tags=["b"])]), strict=False)
+    assert (fields(found.events), found.next_sequence) == (fields(paged[2:3]), paged[3].sequence + 1)
+    assert server.packed_reads == 5
+    assert fields(followed) == fields(Event(**vars(e)) for e in followed)
+    assert pickle.loads(pickle.dumps(followed)) == followed
+    assert fields(paged) == fields(db.get(e.id) for e in paged)
+    assert [e.more for e in followed] == [True, True, True, True, False]
+    db.close()
 
 
 @either_client
-def test_a_loop_goes_on_with_a_node_of_another_release(server: Server, client: Any) -> None:
+def test_a_loop_goes_on_after_a_restart(server: Server, client: Any) -> None:
     db = client(server.url)
     pages = db.pages(streams=["a", "d"])
-    for version, older in enumerate([False, True, False]):
+    for version in range(2):
         server.kill()
-        server.older, server.packed_reads = older, 0
         server.start()
         tool("status", f"127.0.0.1:{server.port}", "--wait", "60s")
         with direct(server) as writer:
             writer.append("b", "SamePartition")
             writer.append("a", "Wanted")
         assert [(e.stream, e.version) for e in next(pages).events] == [("a", version)]
-        assert (server.packed_reads == 0) == older
     pages.close()
     db.close()
 

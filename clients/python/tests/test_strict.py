@@ -1,4 +1,4 @@
-"""Strict clients, nodes of older releases, and calls that are probably mistakes."""
+"""Strict clients, servers that are too old, and calls that are probably mistakes."""
 
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
@@ -10,14 +10,12 @@ import redis
 import sierradb
 from awaited import Awaited
 from servers import Mock, Server, greeting
-from sierradb import New, Query, QueryItem, _core
+from sierradb import New, Query, QueryItem
 
 both = pytest.mark.parametrize("client", [sierradb.SierraDB, Awaited])
 SEATS = Query([QueryItem(tags=["seat"])], ["{s}"])
 SOLD = [New("{s}log", "Sold", tags=["seat"])]
-UNKNOWN_STRICT = b'-INVALIDARG expected PREFIX, EVENTS, TAG, OR, FROM or the partition key, got "STRICT"\r\n'
-MATCHED = b"-MATCHED the event with sequence 0 matches the condition\r\n"
-WAITING = b"-UNAVAILABLE tags need format 5, and node 1 has not said that it reads that: start or upgrade it\r\n"
+WAITING = b"-UNAVAILABLE STREAM needs format 8, and node 1 has not said that it reads that: upgrade it\r\n"
 SYNTAX = b'-SYNTAX unexpected "TAG"\r\n'
 
 
@@ -44,67 +42,29 @@ def logged(caplog: pytest.LogCaptureFixture) -> list[str]:
 
 
 @both
-def test_strict_is_omitted_on_the_connection_to_an_older_node(client: Any, caplog: pytest.LogCaptureFixture) -> None:
-    address, got = scripted(UNKNOWN_STRICT, MATCHED, None, MATCHED)
-    db = client(address, strict=True)
-    for _ in range(2):
-        with pytest.raises(sierradb.Matched):
-            db.append_unless("{s}", SEATS, SOLD)
-    assert [b"STRICT" in words for words in got] == [True, False, False, True]
-    assert [word for word in got[0] if word != b"STRICT"] == got[1]
-    assert ["can't check conditions" in text for text in logged(caplog)] == [True]
+@pytest.mark.parametrize("version", [b"0.1.0", b"0.9.0", b"0.10.3", b"0.11.0", b"0.100.0", b"1.0.0"])
+def test_a_server_that_is_too_old_gets_no_command(client: Any, version: bytes) -> None:
+    got: list[bytes] = []
 
+    def answer(words: list[bytes]) -> bytes:
+        got.append(words[0])
+        return b"%1\r\n+stream_version\r\n:0\r\n" if words[0] == b"EAPPEND" else greeting(words, version)
 
-@both
-def test_verdict_after_an_older_node_may_have_stored(client: Any) -> None:
-    address, _ = scripted(UNKNOWN_STRICT, None, b"-INVALIDARG STRICT: the condition has no prefix; add one\r\n")
-    with pytest.raises(sierradb.Unknown):
-        client(address, strict=True).append_unless("{s}", SEATS, SOLD)
+    db = client(Mock(answer).address)
+    if version in (b"0.11.0", b"0.100.0", b"1.0.0"):
+        assert db.append("s", "N") == 0
+    else:
+        with pytest.raises(sierradb.SierraError, match=r"^NOPROTO .*upgrade the servers first"):
+            db.append("s", "N")
+        assert b"EAPPEND" not in got
 
 
 @both
 def test_keep_does_not_wait_for_an_operator(client: Any) -> None:
-    address, got = scripted(WAITING, b"-UNAVAILABLE STREAM needs format 7: send ECLUSTER UPGRADE\r\n", b"+OK\r\n")
+    address, got = scripted(WAITING, b"-UNAVAILABLE STREAM needs format 8: send ECLUSTER UPGRADE\r\n", b"+OK\r\n")
     with pytest.raises(sierradb.SierraError, match="ECLUSTER UPGRADE"):
         client(address).keep(stream="a", max_length=2)
     assert len(got) == 2
-
-
-@both
-def test_keep_stays_strict_on_an_older_node(client: Any) -> None:
-    address, got = scripted(SYNTAX, b"+OK\r\n")
-    db = client(address, strict=True)
-    with pytest.raises(sierradb.SierraError, match="upgrade the node, or call keep with strict=False"):
-        db.keep("log-", max_length=2)
-    db.keep("log-")
-    assert [b" ".join(words) for words in got] == [b"EKEEP PREFIX log- MAXLEN 2 STRICT", b"EKEEP PREFIX log-"]
-
-
-@both
-@pytest.mark.parametrize(
-    ("first", "second", "code"),
-    [
-        (WAITING, SYNTAX, "UNAVAILABLE"),
-        (SYNTAX, WAITING, "UNAVAILABLE"),
-        (WAITING, b"-ERR unknown command 'ETAPPEND'\r\n", "UNAVAILABLE"),
-        (SYNTAX, SYNTAX, "SYNTAX"),
-    ],
-)
-def test_older_node_does_not_hide_who_waits_for_it(client: Any, first: bytes, second: bytes, code: str) -> None:
-    db = client(f"{scripted(first)[0]},{scripted(second)[0]}", patience=0.05)
-    with pytest.raises(sierradb.SierraError, match=f"^{code} "):
-        db.append_all(SOLD)
-
-
-def test_node_that_is_down_does_not_prolong_the_search_for_a_newer_one() -> None:
-    steps = _core.Commands(3600, nodes=2).commit(SOLD)
-    older = redis.ResponseError("SYNTAX unknown option")
-    for error in older, redis.ConnectionError("Error 111 connecting to db2:9090. Connection refused."):
-        next(steps)
-        steps.throw(error)
-    next(steps)
-    with pytest.raises(sierradb.SierraError, match=r"^SYNTAX "):
-        steps.throw(older)
 
 
 @both
@@ -118,8 +78,9 @@ def test_wait_for_cluster_outwaits_loading(client: Any) -> None:
 
 
 @both
-def test_older_node_proves_nothing_about_a_lost_try(client: Any) -> None:
-    db = client(f"{scripted(None, SYNTAX)[0]},{scripted(SYNTAX)[0]}")
+def test_a_syntax_error_proves_nothing_about_a_lost_try(client: Any) -> None:
+    """During an upgrade, the node that refuses a word may be another than the one that has stored the events."""
+    db = client(scripted(None, SYNTAX)[0])
     with pytest.raises(sierradb.Unknown):
         db.commit(SOLD)
 

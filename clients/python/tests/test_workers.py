@@ -16,10 +16,10 @@ import sierradb.asyncio
 from servers import wait_for
 
 CASES = json.loads((Path(__file__).parents[2] / "cases" / "workers.json").read_text("utf-8"))
-LISTS = "handled", "acked", "released", "postponed", "parked", "told", "reasons", "without_reason", "refused"
+LISTS = "handled", "acked", "released", "postponed", "parked", "told", "reasons"
 FIELDS = {
     *LISTS, "name", "streams", "tries", "delay", "max_lease", "fails", "later", "parks", "panics", "returns", "error",
-    "times", "slow", "slow_ack", "loses", "silent", "release_fails", "older", "older_store", "delayed", "warnings",
+    "times", "slow", "slow_ack", "loses", "silent", "release_fails", "delayed",
 }  # fmt: skip
 
 
@@ -30,7 +30,6 @@ class Node:
         self.case, self.got = case, {name: [] for name in LISTS} | {"delayed": None}
         self.error = case.get("error", "no such customer")
         self.dealt = self.slow = False
-        self.refusals = 0  # since the handler has come to its slow event
         self.heard, self.extended = threading.Event(), threading.Event()
         self.slow_ack = case.get("slow_ack")
         self.release_fails = case.get("release_fails")
@@ -49,11 +48,6 @@ class Node:
         if name == "EGRELEASE" and self.release_fails:
             self.release_fails = False
             raise redis.ResponseError("try again")
-        if name != "EGACK" and self.case.get("older"):
-            self.refusals += self.slow
-            if name == "EGRELEASE" or self.refusals == 2:
-                self.heard.set()
-            raise redis.ResponseError(f"unknown command '{name}'")
         if name != "EGEXTEND":
             which = "acked" if name == "EGACK" else "released"
             self.got[which] = sorted({*self.got[which], *map(int, words)})
@@ -68,10 +62,6 @@ class Node:
         return {b"timeout_ms": 30 if self.case.get("silent") else 3_600_000, b"receipts": held}
 
     def postpone(self, delay: int, receipt: str) -> None:
-        if self.case.get("older"):
-            raise redis.ResponseError('INVALIDARG expected a receipt, got "DELAY"')
-        if self.case.get("older_store"):
-            raise redis.ResponseError("UNAVAILABLE EGRELEASE with DELAY needs format 7: send ECLUSTER UPGRADE")
         self.got["delayed"] = delay
         self.got["postponed"].append(int(receipt))
 
@@ -80,11 +70,8 @@ class Node:
             self.got["parked"].append(int(receipt))
         else:
             self.got["delayed"], *more = more
-        which = "without_reason" if not more else "refused" if self.case.get("older") else "reasons"
-        self.got[which].append(int(receipt))
-        if which == "refused":
-            raise redis.ResponseError("SYNTAX unexpected REASON")
-        assert not more or (len(more[1].encode()) <= 1024 and ("later" in self.case or more[1].endswith(self.error)))
+        self.got["reasons"].append(int(receipt))
+        assert more[0] == "REASON" and len(more[1].encode()) <= 1024 and more[1].endswith(self.error)
 
     def ends(self, job: sierradb.Job) -> Exception | None:
         """Returns what the handler returns."""
@@ -119,7 +106,7 @@ class Node:
     def begins(self, job):
         """Says whether the handler has to wait."""
         self.got["handled"].append(job.version)
-        takes_long = ("released" in self.case or "older" in self.case) and "max_lease" not in self.case
+        takes_long = "released" in self.case and "max_lease" not in self.case
         if job.version == self.case.get("slow") and takes_long:
             sierradb._worker.SLOW_AFTER = 0  # as if a second had passed
         self.slow = self.slow or job.version == self.case.get("slow")
@@ -175,4 +162,4 @@ def test_worker(case, client, monkeypatch, caplog):
     monkeypatch.setattr(sierradb._worker, "RENEW_EVERY", 0.01)
     node = client(case, {name: case[name] / 1000 for name in ("delay", "max_lease") if name in case})
     assert node.got == {name: case.get(name, None if name == "delayed" else []) for name in node.got}
-    assert sum(text.startswith("probably a mistake") for text in caplog.messages) == case.get("warnings", 0)
+    assert not any(text.startswith("probably a mistake") for text in caplog.messages)

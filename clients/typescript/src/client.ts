@@ -183,7 +183,7 @@ export class SierraDB<E extends Events = Events> {
       // EREAD gives other meanings to a start that is no version.
       if (!backwards && /^\d+$/.test(String(from))) return streamPage(this.#shared, { stream, partitionKey: options.partitionKey }, from, most);
       const reply = await this.#shared.ask<Scanned>(['ESCAN', stream, from, backwards ? '-' : '+', 'COUNT', most, ...keyed(options)]);
-      return { ...reply, events: reply.events.map((e) => undecoded(e)) };
+      return { ...reply, events: reply.events.map(undecoded) };
     };
     for (let more = true; more && left !== 0; count = Math.min(10 * count, page)) {
       const reply = await scan(at, Math.min(count, left));
@@ -228,8 +228,8 @@ export class SierraDB<E extends Events = Events> {
     checkHashTags(this.#mistakes, partition, filter, filter);
     checkUndefined(this.#mistakes, filter);
     for (let more = true; more && start < stop; ) {
-      const words = ['EPREAD', partition, 'FROM', start, 'COUNT', Math.min(page, stop - start), ...narrowing(filter)];
-      const reply = await this.#shared.askPageInOrder<Reply>(words);
+      const words = ['EPREAD', partition, 'FROM', start, 'COUNT', Math.min(page, stop - start), ...narrowing(filter), 'PACKED'];
+      const reply = await this.#shared.ask<Reply>(words);
       const events = eventsOf(reply, true);
       for (const e of events) if (e.sequence < stop) yield decoded(e);
       start = reply.next_sequence ?? (events.at(-1)?.sequence ?? start) + 1;
@@ -277,7 +277,7 @@ export class SierraDB<E extends Events = Events> {
    * Every event behind a position, then each new one, for ever: of the whole store, a stream, several streams or a partition.
    * With `untilEnd` the loop ends when it has had all. `signal` and `close` end it, too.
    *
-   * In a store of format 5, an event that was appended after the reply to another one, or after reading it, comes after
+   * An event that was appended after the reply to another one, or after reading it, comes after
    * that one, whatever their streams.
    */
   follow(position?: string, what: Following = {}): AsyncGenerator<Event<E>> {
@@ -426,15 +426,6 @@ export class SierraDB<E extends Events = Events> {
   }
 
   /**
-   * The retention policies of prefixes.
-   *
-   * @deprecated Use `policies`, which also returns the policies of single streams.
-   */
-  rules(): Promise<retention.Rule[]> {
-    return retention.rules(this.#shared);
-  }
-
-  /**
    * Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once.
    * With `erased`, they also remove the erasures from the archive. With `backup`, they remove all deletions from it,
    * and no restore can undo any of them.
@@ -551,13 +542,6 @@ export class SierraDB<E extends Events = Events> {
   async replayAll(group: string, ...more: unknown[]): Promise<number> {
     checkNoMore(more, 'replayAll takes only a group, and replays all parked events: pass receipts to replayEvents');
     return this.#shared.ask(['EGROUP', 'REPLAY', group]);
-  }
-
-  /** @deprecated Use `replayAll`, whose name says what it does. */
-  replay(group: string): Promise<number>;
-  async replay(group: string, ...more: unknown[]): Promise<number> {
-    checkNoMore(more, 'replay takes only a group, and replays all parked events: pass receipts to replayEvents');
-    return this.replayAll(group);
   }
 
   /** `replayAll` for the parked events with some receipts. Without receipts it does nothing. */

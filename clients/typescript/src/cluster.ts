@@ -63,23 +63,22 @@ type Fields = Record<string, unknown>;
 const number = (value: unknown) => (value ?? undefined) as number | undefined;
 const text = (value: unknown) => (value as Buffer | string | null | undefined)?.toString();
 
-/** A node that reports no factor is of a release in which each node has all buckets. */
 export async function clusterOf(node: { ask<Reply>(words: Word[]): Promise<Reply> }): Promise<Cluster> {
-  const s = await node.ask<Fields & { nodes: Fields[]; buckets: Fields[]; waiting?: Buffer[] }>(['ECLUSTER', 'STATE']);
+  const s = await node.ask<Fields & { nodes: Fields[]; buckets: Fields[]; waiting: Buffer[] }>(['ECLUSTER', 'STATE']);
   return {
     node: Number(s.node),
-    nodes: s.nodes.map((n) => nodeOf(n, s.buckets.length)),
+    nodes: s.nodes.map(nodeOf),
     buckets: s.buckets.map(bucketOf),
-    factor: number(s.factor) ?? s.nodes.length,
-    settled: Boolean(s.settled ?? true),
-    waiting: s.waiting?.map(String) ?? [],
+    factor: Number(s.factor),
+    settled: Boolean(s.settled),
+    waiting: s.waiting.map(String),
   };
 }
 
-const nodeOf = (n: Fields, buckets: number): ClusterNode => ({
+const nodeOf = (n: Fields): ClusterNode => ({
   index: Number(n.node),
   state: String(n.state),
-  role: text(n.role) ?? 'active',
+  role: String(n.role),
   id: text(n.node_id),
   address: text(n.address),
   version: text(n.version),
@@ -87,8 +86,8 @@ const nodeOf = (n: Fields, buckets: number): ClusterNode => ({
   heard: number(n.heard_ms),
   reason: text(n.reason),
   leads: Number(n.leads),
-  copies: number(n.copies) ?? buckets,
-  bytes: number(n.bytes) ?? 0,
+  copies: Number(n.copies),
+  bytes: Number(n.bytes),
   freeBytes: number(n.free_bytes),
 });
 

@@ -17,10 +17,9 @@ const elsewhere = ['UNAVAILABLE', 'LOADING', 'TIMEOUT', 'DENIED']; // perhaps no
 const refused = ['DENIED', 'CERTIFICATE']; // final once each node has had its turn
 const untrusted = /CERT|CRL|LEAF_SIGNATURE|INVALID_CA|INVALID_PURPOSE|PATH_LENGTH/; // codes of Node.js, which has no type for them
 const unsure = ['TIMEOUT', 'DBOPFAILED']; // it may have been done, or may still be
-const sure = ['SYNTAX', 'INVALIDARG', 'TOOLARGE', 'IDCONFLICT', 'MATCHED']; // true of the tries before, too
-const unparsed = ['SYNTAX', 'ERR']; // what an older node answers to a newer command
+const sure = ['INVALIDARG', 'TOOLARGE', 'IDCONFLICT', 'MATCHED']; // true of the tries before, too
 // The command needs a store format or a release that some node lacks. No other node would serve it either.
-export const needsUpgrade = /^UNAVAILABLE .*\bneeds? (format|version) \d/;
+const needsUpgrade = /^UNAVAILABLE .*\bneeds? (format|version) \d/;
 const needsOperator = /^UNAVAILABLE .*\bneeds format \d+: send ECLUSTER UPGRADE/; // no retry can end it
 const errors: Record<string, typeof SierraError> = { WRONGVER: WrongVersion, MATCHED: Matched };
 const firstContact = 2000; // milliseconds after which a wrong address shows
@@ -32,16 +31,12 @@ type Request = {
   once?: boolean; // a command that may have been carried out is not sent again
   isRaw?: boolean;
   spare?: Connection; // takes the command if the node has no room for a link of this connection
-  packed?: Word[];
-  inOrder?: boolean; // the request does not wait to learn whether the node has packed pages
   check?: StrictCheck | undefined;
   key?: string; // of a transaction
-  seeksNewer?: boolean; // if a node does not know the command, the other nodes are asked
   awaitsNode?: boolean; // the patience applies even if no node has ever answered
-  hasFallback?: boolean; // the caller does without the command, and does not wait for an upgrade
   stop?: AbortSignal | undefined; // after it, a failed try closes the connection
   effect?: string | undefined; // what the error says if the command may have been carried out
-  refusal?: ErrorReply;
+  awaitsUpgrade?: boolean; // a node has answered with `needsUpgrade`
 };
 
 /** Asks one node after the other, until there is an answer. */
@@ -92,12 +87,12 @@ export class Connection {
 
   /** Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events have ids. */
   ask<Reply>(words: Word[], events: Sent[] = []): Promise<Reply> {
-    return this.#ask({ words, events, seeksNewer: events.length > 0 });
+    return this.#ask({ words, events });
   }
 
   /** `ask` for a command of the program, which may be sent twice only if it is `repeatable`. */
   askRaw<Reply>(words: Word[], repeatable: boolean): Promise<Reply> {
-    return this.#ask({ words, events: [], once: !repeatable, seeksNewer: repeatable, isRaw: true });
+    return this.#ask({ words, events: [], once: !repeatable, isRaw: true });
   }
 
   /** `ask`, but on `spare` if the node has no room for another connection. */
@@ -105,12 +100,9 @@ export class Connection {
     return this.#ask({ words, events: [], spare });
   }
 
-  /**
-   * `ask` for a command that an older node may not know, while another node of the cluster does. `effect` is added to
-   * the error if the command may have been carried out.
-   */
-  askNewer<Reply>(words: Word[], effect?: string): Promise<Reply> {
-    return this.#ask({ words, events: [], seeksNewer: true, effect });
+  /** `ask` for a change. `effect` is added to the error if the command may have been carried out. */
+  askChange<Reply>(words: Word[], effect: string): Promise<Reply> {
+    return this.#ask({ words, events: [], effect });
   }
 
   /**
@@ -126,7 +118,7 @@ export class Connection {
       if (waited > stopSeconds) this.close(stop?.reason);
     }, 1000);
     try {
-      return await this.#ask({ words, events: [], stop: reads ? stop : undefined, hasFallback: words[0] === 'EGRELEASE' });
+      return await this.#ask({ words, events: [], stop: reads ? stop : undefined });
     } finally {
       clearInterval(timer);
     }
@@ -139,19 +131,9 @@ export class Connection {
 
   /** `ask` for a transaction under a partition key, which may have a condition to check. */
   async askChecked<Reply>(words: Word[], events: Sent[], key: string, check: StrictCheck | undefined): Promise<Reply> {
-    const reply = await this.#ask<Reply>({ words, events, key, check, seeksNewer: true });
+    const reply = await this.#ask<Reply>({ words, events, key, check });
     check?.warn(this.mistakes);
     return reply;
-  }
-
-  /** `ask` for a page of events. The words of `packed` are added if the node has packed pages. */
-  askPage<Reply>(words: Word[], packed: Word[]): Promise<Reply> {
-    return this.#ask({ words, events: [], packed });
-  }
-
-  /** `askPage` for a read that later calls must not overtake. The first pages of a link are plain. */
-  askPageInOrder<Reply>(words: Word[], { seeksNewer = false } = {}): Promise<Reply> {
-    return this.#ask({ words, events: [], packed: ['PACKED'], inOrder: true, seeksNewer });
   }
 
   async #ask<Reply>(request: Request): Promise<Reply> {
@@ -167,12 +149,11 @@ export class Connection {
   }
 
   async #insist(request: Request, limit: Limit, place: Place | undefined): Promise<unknown> {
-    const { words, events, once, check, seeksNewer, awaitsNode, stop, effect } = request;
+    const { words, events, once, awaitsNode, stop, effect } = request;
     const began = performance.now();
     let landed = false; // for all we know
     let error: unknown;
     let code = '';
-    let olderNodes = 0; // refusals by nodes that don't know the command
     const refusing = new Set<number>();
     for (let tries = 1, pause = 10; ; tries++, pause = Math.min(2 * pause, 1000)) {
       let turn = this.#nodes.turn;
@@ -187,22 +168,18 @@ export class Connection {
         landed ||= e instanceof Lost ? e.sent : unsure.includes(codeOf(e));
       }
       if (request.spare && isFull(error)) return request.spare.ask(words);
-      if (request.hasFallback && request.refusal) throw error;
       const node = turn % this.#nodes.count;
       if (refused.includes(code)) refusing.add(node);
       else refusing.delete(node);
-      if (isUnknownToNode(error)) olderNodes++;
-      const passesOver = seeksNewer && isUnknownToNode(error) && olderNodes < this.#nodes.count;
-      if (passesOver) this.#nodes.leave(turn, false);
       // A retry could hide that a module has failed after its write.
       const mayPass = isTransient(error, code) && !(request.isRaw && code === 'DBOPFAILED');
       const final = refusing.has(node) ? refusing.size === this.#nodes.count : code && !mayPass;
       const patience = this.#nodes.met || awaitsNode ? this.#patience : firstContact;
       // Time alone says nothing: the program may have been busy with other things.
       const late = performance.now() - began > patience && tries > (this.#nodes.met ? 1 : this.#nodes.choices);
-      if (!(this.closed || limit.over || (once && landed)) && (passesOver || !(late || final))) {
+      if (!(this.closed || limit.over || (once && landed) || late || final)) {
         // An append that waits for an upgrade must not hold up those that need none.
-        if (place && request.refusal) this.#retries.leave(place);
+        if (place && request.awaitsUpgrade) this.#retries.leave(place);
         else if (place) this.#retries.join(place);
         const isHeld = place !== undefined && this.#retries.isHeld(place);
         if (!stop?.aborted && !isHeld) await this.pause(Math.ceil(pause * this.#jitter));
@@ -212,8 +189,7 @@ export class Connection {
       if (this.closed) error = this.#end.signal.reason;
       else if (!awaitsNode) this.#adviseWaiting(error, code);
       if (request.isRaw && landed) throw unknownOutcome(error, once || !code || unsure.includes(code));
-      const mayBeOlder = isUnknownToNode(error); // than the node that may have stored the events
-      const certain = isSure(code, words) && !mayBeOlder && !check?.wasEscaped(error);
+      const certain = isSure(code, words);
       if (events.length > 0 && landed && !certain && !passed(error, events)) throw new Unknown(events.map((e) => e.id), error);
       throw effect && landed && !certain ? withEffect(error, effect) : error;
     }
@@ -255,10 +231,10 @@ export class Connection {
   }
 
   async #send(request: Request, limit: Limit): Promise<unknown> {
-    const { packed, check } = request;
+    const { words, check } = request;
     const overdue = limit.reached;
     const silence = this.#nodes.silence(this.#patience, this.#extra);
-    const leases = request.words[0] === 'EGREAD';
+    const leases = words[0] === 'EGREAD';
     if (leases) this.#endLeases();
     const link = !this.#link || this.#isSpent(this.#link, silence) ? this.#replaceLink(silence) : this.#link;
     const turn = this.#turn;
@@ -267,8 +243,6 @@ export class Connection {
     this.#sending++;
     limit.watch(link.traffic);
     try {
-      const packs = packed && (request.inOrder ? link.isKnownToPack(overdue) : await link.packs(overdue));
-      const words = packs ? [...request.words, ...packed] : request.words;
       sent = this.#order.send(link, words, overdue, () => keyOf(request), check);
       if (request.events.length > 0) this.#appends.set(sent, link);
       const reply = await sent;
@@ -284,17 +258,15 @@ export class Connection {
         throw e;
       }
       if (e instanceof ErrorReply && needsUpgrade.test(e.message)) {
-        request.refusal = e;
+        request.awaitsUpgrade = true;
         throw e;
       }
-      // An older node can't parse what another has refused until the upgrade, and only that refusal names the cause.
-      const error = request.refusal && unparsed.includes(codeOf(e)) ? request.refusal : e;
       // If the only address takes no new connection, the present ones are the best there are.
-      const leaves = error instanceof Lost ? error.sent || this.#nodes.count > 1 : elsewhere.includes(codeOf(error));
+      const leaves = e instanceof Lost ? e.sent || this.#nodes.count > 1 : elsewhere.includes(codeOf(e));
       if (link.dead || leaves) link.noteFailure();
-      if (leaves) this.#nodes.leave(turn, error instanceof Lost && error.sent);
+      if (leaves) this.#nodes.leave(turn, e instanceof Lost && e.sent);
       if (leaves && link === this.#link) this.#failed = link;
-      throw error;
+      throw e;
     } finally {
       this.#sending--;
       limit.watch(undefined);
@@ -330,10 +302,6 @@ const isTransient = (error: unknown, code: string): boolean =>
   isFull(error) || (passing.includes(code) && !needsOperator.test((error as Error).message));
 
 const codeOf = (e: unknown): string => (e instanceof ErrorReply ? e.message.split(' ', 1)[0]! : '');
-
-/** Whether a node has refused a command, or one of its words, that it does not know. */
-const isUnknownToNode = (error: unknown): boolean =>
-  error instanceof SierraError && (error.code === 'SYNTAX' || error.message.startsWith('ERR unknown command'));
 
 /** An error as the caller gets it, and its code, unless the node was only out of reach. */
 function explained(e: unknown): [error: unknown, code: string] {

@@ -42,11 +42,7 @@ export async function find<E extends Events>(
   if (last !== undefined) {
     if (!Number.isInteger(last)) throw new TypeError(`last must be a number of events, as in { last: 1 }, got ${kindOf(last)}`);
     if (last < 1) throw new SierraError(`INVALIDARG last must be at least 1, got ${last}`);
-    try {
-      return await findBackward(connection, key, only, start, last);
-    } catch (e) {
-      if (!(e instanceof SierraError) || e.code !== 'SYNTAX') throw e; // that is the answer of a node before 0.5.0
-    }
+    return findBackward(connection, key, only, start, last);
   }
   const events: Event<E>[] = [];
   for (let more = true; more; ) {
@@ -55,7 +51,7 @@ export async function find<E extends Events>(
     start = matching.next;
     more = matching.more;
   }
-  return { events: last ? events.slice(-last) : events, nextSequence: start };
+  return { events, nextSequence: start };
 }
 
 /** The filter of a search. */
@@ -67,7 +63,7 @@ function searchOf(connection: Connection, key: string, query: Query, options: St
 }
 
 async function readPage<E extends Events>(connection: Connection, key: string, only: Word[], start: number): Promise<MatchingPage<E>> {
-  const reply = await connection.askPageInOrder<Reply>(['EPREAD', key, 'FROM', start, ...only, 'COUNT', page], { seeksNewer: true });
+  const reply = await connection.ask<Reply>(['EPREAD', key, 'FROM', start, ...only, 'COUNT', page, 'PACKED']);
   const events = eventsOf(reply, true).map((e) => decoded<E>(e));
   return { events, next: reply.next_sequence ?? (events.at(-1)?.sequence ?? start - 1) + 1, more: reply.has_more };
 }

@@ -161,7 +161,6 @@ export type Stored = {
   transaction_id: string;
   partition_id: number;
   partition_sequence: number;
-  position?: Buffer;
 };
 
 /** An event whose payload and metadata are still only bytes. */
@@ -171,7 +170,7 @@ export type Undecoded = Pick<Event, 'id' | 'stream' | 'name' | 'version' | 'time
   transaction: string;
 };
 
-export const undecoded = (e: Stored, position = ''): Undecoded => ({
+export const undecoded = (e: Stored): Undecoded => ({
   id: e.event_id,
   key: e.partition_key,
   transaction: e.transaction_id,
@@ -184,7 +183,7 @@ export const undecoded = (e: Stored, position = ''): Undecoded => ({
   rawMetadata: e.metadata,
   payload: e.payload,
   tags: e.tags?.map(String),
-  position,
+  position: '',
 });
 
 export function decoded<E extends Events>(e: Undecoded, more = false): Event<E> {

@@ -3,7 +3,7 @@ import { SierraError } from './errors.js';
 import type { Undecoded } from './event.js';
 import type { Word } from './link.js';
 import { eventsOf, type Reply } from './page.js';
-import { SINCE, unfiltered } from './position.js';
+import { SINCE } from './position.js';
 import type { Selected, Selection } from './selection.js';
 
 /**
@@ -26,10 +26,7 @@ export type Batch = { events: Undecoded[]; position: string; more: boolean; pass
 /** Whether each event of a page has its own position, and its own copy of its bytes. */
 export type Form = { positions: boolean; copies: boolean };
 
-type Node = {
-  ask<Answer>(words: Word[]): Promise<Answer>;
-  askPage(words: Word[], packed: Word[]): Promise<Reply>;
-};
+type Node = { ask<Answer>(words: Word[]): Promise<Answer> };
 
 const count = 1000; // events that are asked for at once
 
@@ -49,20 +46,16 @@ export async function* behind(node: Node, position = '', what: Paging & Selectio
   // With BLOCK, a node answers in time however many trimmed events it has to pass over.
   const options = ['COUNT', count, 'BLOCK', untilEnd ? 1 : 2000];
   const packed = positions ? ['PACKED', 'WITHPOSITIONS'] : ['PACKED'];
-  for (let only = filter, more = false; ; ) {
+  for (let more = false; ; ) {
     let reply: Reply;
     try {
-      reply = await node.askPage([...command, 'FROM', at, ...options, ...only], packed);
+      reply = await node.ask([...command, 'FROM', at, ...options, ...filter, ...packed]);
     } catch (e) {
-      if (e instanceof SierraError && e.code === 'WRONGPOS' && what.onLost) {
-        const { from, position } = await lostOf(node, [...command, 'FROM', at, ...only], e);
-        await what.onLost(from);
-        [at, more] = [position, true];
-        yield { events: [], position, more, passed: true };
-        continue;
-      }
-      if (!(e instanceof SierraError && e.code === 'SYNTAX' && picks && only.length > 0)) throw e;
-      [at, only] = [unfiltered(at), []]; // an older node takes only one prefix
+      if (!(e instanceof SierraError && e.code === 'WRONGPOS' && what.onLost)) throw e;
+      const { from, position } = await lostOf(node, [...command, 'FROM', at, ...filter], e);
+      await what.onLost(from);
+      [at, more] = [position, true];
+      yield { events: [], position, more, passed: true };
       continue;
     }
     const all = eventsOf(reply, copies);
@@ -78,14 +71,8 @@ export async function* behind(node: Node, position = '', what: Paging & Selectio
 
 /** Asks what is lost of the position that a read was refused for, and where to go on. */
 async function lostOf(node: Node, read: Word[], refusal: SierraError): Promise<{ from: Map<number, number>; position: string }> {
-  let reply: { position: Buffer; lost: { partition_id: number; sequence: number }[] };
-  try {
-    reply = await node.ask([...read, 'COUNT', 0, 'RESUME']);
-  } catch (e) {
-    if (!(e instanceof SierraError && e.code === 'SYNTAX')) throw e;
-    throw new SierraError('WRONGPOS the events before this position are lost, and the server is too old to say which: '
-      + 'restore and run the store with release 0.5.0 or later, or read again from the start');
-  }
+  type Resumed = { position: Buffer; lost: { partition_id: number; sequence: number }[] };
+  const reply = await node.ask<Resumed>([...read, 'COUNT', 0, 'RESUME']);
   if (reply.lost.length === 0) throw refusal;
   return { from: new Map(reply.lost.map((lost) => [lost.partition_id, lost.sequence])), position: reply.position.toString() };
 }
@@ -100,7 +87,7 @@ const positionAt = async (node: Node, command: Word[], ...from: string[]): Promi
 async function* behindVersion(node: Node, command: Word[], next: number, copies: boolean): AsyncGenerator<Batch, string> {
   const [, stream, ...key] = command;
   for (;;) {
-    const reply = await node.askPage([...command, 'FROM', next, 'COUNT', count], ['PACKED']);
+    const reply = await node.ask<Reply>([...command, 'FROM', next, 'COUNT', count, 'PACKED']);
     const position = await positionAt(node, command, LATEST);
     const end = ((await node.ask<number | null>(['ESVER', stream!, ...key])) ?? -1) + 1;
     if (next > end) throw new SierraError(`WRONGPOS version ${next} of stream ${String(stream)} was not there yet, it ends before ${end}: it may have been restored`);

@@ -26,7 +26,7 @@ export type GroupConsumer = { name: string; pending: number; idle: number };
 /**
  * `lag` counts the events that are neither done nor parked, and the oldest was stored `behind` milliseconds ago. Workers have
  * `pending` of them, and `delayed` wait for their next try. `missed` events were trimmed or expired before they
- * were handled; an older release does not say.
+ * were handled.
  */
 export type GroupState = {
   lag: number;
@@ -34,7 +34,7 @@ export type GroupState = {
   pending: number;
   delayed: number;
   parked: number;
-  missed?: number;
+  missed: number;
   /** The milliseconds until the next event is due, while a group with `after` waits for one. */
   due?: number;
   /** In so many buckets, if any, leased and delayed events take all the room of the group, which delivers no others there. */
@@ -173,16 +173,14 @@ export async function consumersOf(ask: Ask, group: string): Promise<GroupConsume
 }
 
 export async function positionOf(ask: Ask, group: string): Promise<string> {
-  const { position } = await ask<{ position?: Buffer | null }>('EGROUP', 'STATE', group);
-  if (!position) throw new SierraError('ERR a group has no position while a node of an older release leads');
+  const { position } = await ask<{ position: Buffer }>('EGROUP', 'STATE', group);
   return position.toString();
 }
 
 export async function stateOf(ask: Ask, group: string): Promise<GroupState> {
   type Reply = Omit<GroupState, 'behind'> & { lag_ms: number; due_ms?: number; full_buckets?: number };
   const { lag, lag_ms, pending, delayed, parked, missed, due_ms, full_buckets } = await ask<Reply>('EGROUP', 'STATE', group);
-  const state: GroupState = { lag, behind: lag_ms, pending, delayed, parked };
-  if (missed !== undefined) state.missed = missed;
+  const state: GroupState = { lag, behind: lag_ms, pending, delayed, parked, missed };
   if (due_ms !== undefined) state.due = due_ms;
   if (full_buckets !== undefined) state.fullBuckets = full_buckets;
   return state;

@@ -20,7 +20,7 @@ const page = 1000; // events that are asked for at once
 export async function streamPage(
   connection: Connection, source: Source, start: Word, count: number,
 ): Promise<{ events: Undecoded[]; has_more: boolean; first_version?: number }> {
-  const reply = await connection.askPageInOrder<Reply>(['EREAD', source.stream, 'FROM', start, 'COUNT', count, ...keyed(source)]);
+  const reply = await connection.ask<Reply>(['EREAD', source.stream, 'FROM', start, 'COUNT', count, 'PACKED', ...keyed(source)]);
   return { ...reply, events: eventsOf(reply, true) };
 }
 

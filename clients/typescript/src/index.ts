@@ -28,7 +28,7 @@ export type { Projection } from './projection.js';
 export type { ReadModel, Waiting } from './read-model.js';
 export { batched, evolver, ignore, on, projection, worker, type Case, type Named } from './readers.js';
 export type { Query, QueryItem } from './query.js';
-export type { DryRun, Limits, Policy, Retention, Rule, Target } from './retention.js';
+export type { DryRun, Policy, Retention, Target } from './retention.js';
 export type { Filter, Selected } from './selection.js';
 export type { TracedCall } from './spans.js';
 export type { Appended } from './transaction.js';

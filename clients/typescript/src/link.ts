@@ -24,6 +24,7 @@ export class Lost extends Error {
 }
 
 const pingEvery = 3000; // milliseconds; less than the idle timeout of a load balancer
+const tooOld = /^0\.(\d|10)\./; // such a server lacks options and fields on which the client relies
 const settled = () => {};
 // These are given with each command, because some versions forget them otherwise. The time-out of node-redis 6 would end a command
 // that waits behind a slow write.
@@ -43,13 +44,9 @@ export class Link {
   readonly traffic = new Traffic();
   /** Makes the next link to the node begin with another IP address of its name. */
   readonly noteFailure: () => void;
-  /** False once the node has refused the word STRICT. A node that is upgraded gets new links. */
-  mayKnowStrict = true;
   #owed = 0; // replies
   #heard = 0; // when the last one came, or the first of those that are owed was asked for
   #last: Promise<unknown> = Promise.resolve(); // settles when nothing is owed
-  #packs?: boolean; // whether the node has packed pages, once it was asked
-  #isAsked = false; // by isKnownToPack
 
   /** A node that owes a reply, and neither sends nor takes bytes for `silence` milliseconds counts as lost. */
   constructor({ host, port, ...url }: Address, login: Login, silence: number, lookup: LookupFunction, noteFailure: () => void) {
@@ -67,7 +64,7 @@ export class Link {
       disableOfflineQueue: true,
       pingInterval: Math.min(silence / 3, pingEvery), // an idle connection is one on which nothing comes, too
     }).on('error', settled); // whoever has asked hears of it
-    this.#opened = this.traffic.capture(() => this.#client.connect());
+    this.#opened = this.traffic.capture(() => this.#client.connect()).then(() => this.#checkVersion());
     this.#opened.catch(settled);
   }
 
@@ -105,16 +102,16 @@ export class Link {
     }
   }
 
-  /** Whether the node has packed pages. In a cluster of mixed releases, that differs from link to link. */
-  async packs(overdue: Promise<never>): Promise<boolean> {
-    return (this.#packs ??= Boolean(((await this.send(['HELLO'], overdue)) as { packed_pages?: number }).packed_pages));
-  }
-
-  /** `packs` without waiting. The first call asks the node, for the sake of later ones. */
-  isKnownToPack(overdue: Promise<never>): boolean {
-    if (!this.#isAsked) this.packs(overdue).catch(() => (this.#isAsked = false));
-    this.#isAsked = true;
-    return this.#packs ?? false;
+  /** It sends HELLO again, because node-redis does not keep the reply to its own. */
+  async #checkVersion(): Promise<void> {
+    try {
+      const version = String((await this.#client.sendCommand<{ version: Buffer }>(['HELLO'], commandOptions)).version);
+      if (!tooOld.test(version)) return;
+      throw new ErrorReply(`NOPROTO the server runs SierraDB ${version}, and this client needs 0.11.0 or newer: upgrade the servers first`);
+    } catch (e) {
+      this.close();
+      throw e;
+    }
   }
 
   /** Closes the connection once it owes nothing. */

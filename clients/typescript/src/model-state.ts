@@ -29,7 +29,7 @@ export class ModelState {
   }
 
   async read(from: Connection, partitions: string, at: string, ...options: Word[]): Promise<{ events: Undecoded[]; position: string; more: boolean }> {
-    const reply = await from.askPage<Reply>(['EPREAD', partitions, 'FROM', at || 0, ...options], ['PACKED', 'WITHPOSITIONS']);
+    const reply = await from.ask<Reply>(['EPREAD', partitions, 'FROM', at || 0, ...options, 'PACKED', 'WITHPOSITIONS']);
     return { events: eventsOf(reply), position: reply.position.toString(), more: reply.has_more };
   }
 }

@@ -230,7 +230,7 @@ export class Once<E extends Events = Events> {
 
 const strictly = <Options extends Strictness>(options: Options): Options => ({ ...options, strict: strictOf(options) ?? true });
 
-/** What an IDCONFLICT says that the events differ in. That is empty if an older node has answered, and undefined for other errors. */
+/** What an IDCONFLICT says that the events differ in. That is empty if it does not say, and undefined for other errors. */
 function differenceOf(e: unknown): string | undefined {
   if (!(e instanceof SierraError && e.code === 'IDCONFLICT')) return undefined;
   return /; it differs in: (\w+)/.exec(e.message)?.[1] ?? '';
@@ -239,10 +239,7 @@ function differenceOf(e: unknown): string | undefined {
 /** The event with an id in the partition of a key. A user who may read only some streams gets NOPERM in place of null. */
 async function lookUp(connection: Connection, id: string, key: string): Promise<Stored | null> {
   try {
-    return await connection.ask<Stored | null>(['EGET', id, 'PARTITION_KEY', key]).catch((e: unknown) => {
-      if (!(e instanceof SierraError && e.code === 'SYNTAX')) throw e;
-      return connection.ask<Stored | null>(['EGET', id]); // an older node searches all partitions
-    });
+    return await connection.ask<Stored | null>(['EGET', id, 'PARTITION_KEY', key]);
   } catch (e) {
     if (e instanceof SierraError && e.code === 'NOPERM') return null;
     throw e;

@@ -17,11 +17,11 @@ export class Order {
   /** Makes one try of a command. `key` returns its partition key, and is called only if the key matters. */
   send(link: Link, words: Word[], overdue: Promise<never>, key: () => string, check: StrictCheck | undefined): Promise<unknown> {
     const send = () => (check ? check.send(link, words, overdue) : link.send(words, overdue));
-    const mayRepeat = check?.mayRepeat(link);
+    const mayRepeat = check?.mayRepeat();
     if (!mayRepeat && this.#waiting.size === 0) return send();
     const name = normalized(key());
     const queue = this.#waiting.get(name);
-    if (queue) return enqueue(queue, overdue, () => this.send(link, words, overdue, key, this.#afterWaiting(link, check)));
+    if (queue) return enqueue(queue, overdue, () => this.send(link, words, overdue, key, this.#afterWaiting(check)));
     if (!check || !mayRepeat) return send();
     return this.#holdOthers(name, async (release) => {
       const doubt = check.doubt();
@@ -35,8 +35,8 @@ export class Order {
    * An append that has waited keeps its check only if that may give a new warning. Otherwise each append of a burst would
    * wait for the commit of the one before.
    */
-  #afterWaiting(link: Link, check: StrictCheck | undefined): StrictCheck | undefined {
-    return check?.mayRepeat(link) && this.#settled.has(check.doubt()) ? undefined : check;
+  #afterWaiting(check: StrictCheck | undefined): StrictCheck | undefined {
+    return check?.mayRepeat() && this.#settled.has(check.doubt()) ? undefined : check;
   }
 
   /** Lets the commands with a key wait until `send` calls its argument, or has ended. */

@@ -1,5 +1,5 @@
-/** Pages of events, and how they are read from replies in the plain form and in the packed one. */
-import { undecoded, type Event, type Events, type Stored, type Undecoded } from './event.js';
+/** Pages of events, and how they are read from packed replies. */
+import type { Event, Events, Undecoded } from './event.js';
 import { printable, valueOf } from './values.js';
 
 /**
@@ -8,18 +8,19 @@ import { printable, valueOf } from './values.js';
  */
 export type Page<E extends Events = Events> = { events: Event<E>[]; position: string; more: boolean };
 
-type Packed = { data: Buffer; head_size: number; heads: Buffer; texts: Buffer; tags: Buffer; positions?: Buffer };
-
-/** What EREAD and EPREAD return. */
-export type Reply = { has_more: boolean; position: Buffer; first_version?: number; next_sequence?: number } & ({ events: Stored[] } | Packed);
-
-/**
- * The events of a reply. If it is packed, their bytes are parts of one Buffer. With `copies` they are not, so a program that
- * keeps an event does not keep the whole page.
- */
-export function eventsOf(reply: Reply, copies = false): Undecoded[] {
-  return 'events' in reply ? reply.events.map((e) => undecoded(e, e.position?.toString())) : unpack(reply, copies);
-}
+/** What EREAD and EPREAD return with PACKED. */
+export type Reply = {
+  has_more: boolean;
+  position: Buffer;
+  first_version?: number;
+  next_sequence?: number;
+  data: Buffer;
+  head_size: number;
+  heads: Buffer;
+  texts: Buffer;
+  tags: Buffer;
+  positions?: Buffer;
+};
 
 /** An event as `pages` gives it. */
 export const lazy = <E extends Events>(e: Undecoded, position: string): Event<E> => new LazyEvent(e, position) as unknown as Event<E>;
@@ -106,7 +107,11 @@ class Texts {
 
 const noBytes = Buffer.alloc(0);
 
-function unpack(page: Packed, copies: boolean): Undecoded[] {
+/**
+ * The events of a reply. Their bytes are parts of one Buffer. With `copies` they are not, so a program that keeps an event does
+ * not keep the whole page.
+ */
+export function eventsOf(page: Reply, copies = false): Undecoded[] {
   const { data, heads, head_size } = page;
   const [texts, tags, positions] = [new Texts(page.texts), new Texts(page.tags), page.positions && new Texts(page.positions)];
   const view = new DataView(heads.buffer, heads.byteOffset, heads.length);

@@ -39,11 +39,8 @@ export function refilter(position: string | undefined): string {
   const plain = splitCheckpoint(position ?? '').position;
   if (!plain.startsWith('A')) return plain;
   parse(plain);
-  return unfiltered(plain);
+  return digestOf(plain) ? withDigest(plain, '') : plain;
 }
-
-/** The position of a filtered read, as a read of the same partitions without the filter takes it. */
-export const unfiltered = (position: string): string => (digestOf(position) ? withDigest(position, '') : position);
 
 /** The digest of the filter that a position is for, in hex, or nothing. */
 export function digestOf(position: string): string {

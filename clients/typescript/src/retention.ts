@@ -14,17 +14,11 @@ export type Target = string | Scope | { allStreams: true };
 
 type Scope = { prefix: string; stream?: never } | { stream: string; prefix?: never };
 
-/** How much of a stream is kept: `maxAge` counts milliseconds since an event was stored. */
-export type Limits = { maxAge?: number | undefined; maxLength?: number | undefined };
-
 /**
  * How much of a stream is kept: the events that were stored within `maxAge`, and at most the last `maxLength`. A number
  * as `maxAge` counts milliseconds. It is accepted, with a warning, only if the target is a string and the client is not strict.
  */
 export type Retention = { maxAge?: Duration | number | undefined; maxLength?: number | undefined } & Strictness;
-
-/** What `keep` has set for a prefix. Unless it is `complete`, only some buckets have it, and that call has to be repeated. */
-export type Rule = Limits & { prefix: string; complete: boolean };
 
 /**
  * A policy that the store has, with either a `prefix` or a `stream`. Unless it is `complete`, only some buckets have
@@ -57,12 +51,18 @@ export type DryRun = {
   missedBy?: string[];
 };
 
-type Listed = { prefix: Buffer | null; max_age: number | null; max_length: number | null; complete: boolean };
+type Listed = {
+  prefix: Buffer | null;
+  stream: Buffer | null;
+  max_age: number | null;
+  max_length: number | null;
+  complete: boolean;
+  overruled_by: Buffer[];
+};
 
 /** The milliseconds that the server may take for a dry run. */
 export const dryRunTime = 5000;
 
-/** A deletion is final, so the command is not repeated without STRICT for a node that does not know the word. */
 export async function keep(node: Connection, target: Target, retention: Retention): Promise<void> {
   const scope = scopeOf('keep', target);
   const limits = limitsOf('keep', target, retention, node.mistakes);
@@ -74,57 +74,39 @@ export async function keep(node: Connection, target: Target, retention: Retentio
   }
   const effect = `the policy may have been ${limits.length > 0 ? 'set' : 'removed'}: repeat the call, or look at policies()`;
   const strict = limits.length > 0 && (strictOf(retention) ?? node.mistakes.strict);
-  try {
-    await node.askNewer(['EKEEP', ...scope, ...limits, ...(strict ? ['STRICT'] : [])], effect);
-  } catch (e) {
-    if (scope[0] === 'STREAM') throw explained(e, 'a policy for one stream');
-    throw strict ? explained(e, 'a strict policy', ', or pass { strict: false } to keep') : e;
-  }
+  await node.askChange(['EKEEP', ...scope, ...limits, ...(strict ? ['STRICT'] : [])], effect);
   if (retention.maxAge !== undefined && strictOf(retention) !== false) await checkSnapshotsUnder(node, String(scope[1]));
 }
 
 /** It sends no STRICT, because its result names the policies that would be overruled. */
 export async function dryRun(node: Connection, target: Target, retention: Retention): Promise<DryRun> {
-  type Lists = { examples: Buffer[]; overrules: Buffer[]; overruled_by: Buffer[]; missed_by?: Buffer[] };
+  type Lists = { examples: Buffer[]; overrules: Buffer[]; overruled_by: Buffer[]; missed_by: Buffer[] };
   type Reply = Pick<DryRun, 'streams' | 'events' | 'matched' | 'complete'> & Lists;
   const scope = scopeOf('dryRun', target);
   const limits = limitsOf('dryRun', target, retention, node.mistakes);
   if (limits.length === 0) throw new SierraError('INVALIDARG a dry run needs a policy with maxAge or maxLength');
-  try {
-    const reply = await node.askNewer<Reply>(['EKEEP', ...scope, ...limits, 'DRYRUN']);
-    return {
-      streams: reply.streams,
-      events: reply.events,
-      matched: reply.matched,
-      examples: reply.examples.map(String),
-      overrules: reply.overrules.map(String),
-      overruledBy: reply.overruled_by.map(String),
-      complete: reply.complete,
-      ...(reply.missed_by?.length ? { missedBy: reply.missed_by.map(String) } : {}),
-    };
-  } catch (e) {
-    throw explained(e, 'a dry run');
-  }
+  const reply = await node.ask<Reply>(['EKEEP', ...scope, ...limits, 'DRYRUN']);
+  return {
+    streams: reply.streams,
+    events: reply.events,
+    matched: reply.matched,
+    examples: reply.examples.map(String),
+    overrules: reply.overrules.map(String),
+    overruledBy: reply.overruled_by.map(String),
+    complete: reply.complete,
+    ...(reply.missed_by.length > 0 ? { missedBy: reply.missed_by.map(String) } : {}),
+  };
 }
 
 export async function policies(node: Connection): Promise<Policy[]> {
-  try {
-    const reply = await node.askNewer<(Listed & { stream: Buffer | null; overruled_by: Buffer[] })[]>(['EKEEP', 'LIST']);
-    return reply.map((p) => ({
-      ...(p.stream ? { stream: p.stream.toString() } : { prefix: String(p.prefix) }),
-      maxAge: p.max_age === null ? undefined : { milliseconds: p.max_age },
-      maxLength: p.max_length ?? undefined,
-      complete: p.complete,
-      overruledBy: p.overruled_by.map(String),
-    }));
-  } catch (e) {
-    throw explained(e, 'policies()', ', or call rules()');
-  }
-}
-
-export async function rules(node: Connection): Promise<Rule[]> {
-  const reply = await node.ask<Listed[]>(['EKEEP']);
-  return reply.map((r) => ({ prefix: String(r.prefix), maxAge: r.max_age ?? undefined, maxLength: r.max_length ?? undefined, complete: r.complete }));
+  const reply = await node.ask<Listed[]>(['EKEEP', 'LIST']);
+  return reply.map((p) => ({
+    ...(p.stream ? { stream: p.stream.toString() } : { prefix: String(p.prefix) }),
+    maxAge: p.max_age === null ? undefined : { milliseconds: p.max_age },
+    maxLength: p.max_length ?? undefined,
+    complete: p.complete,
+    overruledBy: p.overruled_by.map(String),
+  }));
 }
 
 const isAllStreams = (target: Target): boolean => (target as { allStreams?: unknown } | undefined)?.allStreams === true;
@@ -156,11 +138,4 @@ function limitsOf(call: string, target: Target, retention: Retention, mistakes: 
   if (maxAge !== undefined) words.push('MAXAGE', typeof maxAge === 'object' || needsUnit ? millisecondsOf('maxAge', maxAge) : maxAge);
   if (maxLength !== undefined) words.push('MAXLEN', maxLength);
   return words;
-}
-
-/** The client builds only commands that a current node can parse, so SYNTAX comes from an older node. */
-function explained(e: unknown, feature: string, alternative = ''): unknown {
-  if (!(e instanceof SierraError && e.code === 'SYNTAX')) return e;
-  const text = `SYNTAX ${feature} needs SierraDB 0.5.0, and the node runs an older release: upgrade the node${alternative}`;
-  return Object.assign(new SierraError(text), { cause: e });
 }

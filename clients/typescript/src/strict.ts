@@ -7,8 +7,7 @@ import { canonical, hasHashTag, isInBraces, keyOf } from './selection.js';
 
 const wordIndex = 3; // STRICT follows ETAPPEND WITHPOSITION UNLESS
 
-const isVerdict = (e: unknown): boolean => e instanceof Error && e.message.startsWith('INVALIDARG STRICT:');
-const isUnknownWord = (e: Error): boolean => !isVerdict(e) && /^INVALIDARG .*got "STRICT"/.test(e.message);
+const isVerdict = (e: unknown): e is ErrorReply => e instanceof ErrorReply && e.message.startsWith('INVALIDARG STRICT:');
 
 /**
  * Names the demands of STRICT that an append seems to miss, or returns the empty string. It only tells which appends are
@@ -30,14 +29,13 @@ export function doubtAbout(key: string, query: Query, events: Candidate[]): stri
 /** Asks the nodes to check the condition of one append, and repeats the append without the check where it must. */
 export class StrictCheck {
   #verdict?: string;
-  #skipped = false;
 
   /** `doubt` returns the result of `doubtAbout` for the append. */
   constructor(readonly failsOnVerdict: boolean, readonly doubt: () => string) {}
 
-  /** Whether a try on a link may be refused and then repeated without STRICT, although the client is not strict. */
-  mayRepeat(link: Link): boolean {
-    return !this.failsOnVerdict && this.#verdict === undefined && link.mayKnowStrict;
+  /** Whether a try may be refused and then repeated without STRICT, although the client is not strict. */
+  mayRepeat(): boolean {
+    return !this.failsOnVerdict && this.#verdict === undefined;
   }
 
   /**
@@ -45,32 +43,21 @@ export class StrictCheck {
    * without the word to the link.
    */
   async send(link: Link, words: Word[], overdue: Promise<never>, onRepeat?: () => void): Promise<unknown> {
-    if (this.#verdict === undefined && link.mayKnowStrict) {
+    if (this.#verdict === undefined) {
       try {
         return await link.send([...words.slice(0, wordIndex), 'STRICT', ...words.slice(wordIndex)], overdue);
       } catch (e) {
-        if (!(e instanceof ErrorReply)) throw e;
-        if (isUnknownWord(e)) link.mayKnowStrict = false;
-        else if (isVerdict(e) && !this.failsOnVerdict) this.#verdict = e.message.slice('INVALIDARG '.length);
-        else throw e;
+        if (!isVerdict(e) || this.failsOnVerdict) throw e;
+        this.#verdict = e.message.slice('INVALIDARG '.length);
       }
     }
-    this.#skipped = true;
     const reply = link.send(words, overdue);
     onRepeat?.();
     return reply;
   }
 
-  /** Whether an error is a verdict that an earlier try has escaped, because it was sent without the word. */
-  wasEscaped(error: unknown): boolean {
-    return this.#skipped && isVerdict(error);
-  }
-
-  /** Logs the verdict, or that a strict append went unchecked. The caller has seen the append succeed. */
+  /** Logs the verdict, if there is one. The caller has seen the append succeed. */
   warn(mistakes: Mistakes): void {
-    if (this.failsOnVerdict && this.#skipped) {
-      mistakes.warn("a node before 0.5.0 can't check the condition of a strict append; the events were appended without the check: upgrade the node");
-    }
     if (this.#verdict === undefined) return;
     mistakes.warn(`${this.#verdict}. The events were appended. A client with { strict: true } refuses such appends, and ` +
       '{ strict: false } marks a call whose condition is intended');

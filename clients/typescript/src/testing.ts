@@ -3,7 +3,6 @@ import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import { createRequire } from 'node:module';
 import type { Socket } from 'node:net';
 import { devNull } from 'node:os';
-import { dirname } from 'node:path';
 import { createInterface } from 'node:readline';
 import { brand } from './brand.js';
 import { SierraDB } from './client.js';
@@ -63,7 +62,7 @@ export class TemporaryServer {
       server.#process.on('error', (cause) => reject(new Error(whyMissing(named, program, cause), { cause })));
     });
     const address = await server.#inTime(Promise.race([line, server.#ended]));
-    if (!address) throw new Error(`${program} did not start, or is older than 0.5.0. Its log:\n${server.#log}`);
+    if (!address) throw new Error(`${program} did not start. Its log:\n${server.#log}`);
     server.#address = address;
     for (const handle of server.#handles) handle.unref(); // a test that forgets `close` still ends, and the server with it
     return server;
@@ -115,12 +114,10 @@ const platformPackage = `sierradb-server-${process.platform}-${process.arch}`;
 
 function packagedProgram(): string | undefined {
   const paths = [process.cwd(), __dirname];
-  // The package sierradb-server knows the checksum of its release's program, except in 0.5.0.
+  // The package sierradb-server knows the checksum of its release's program.
   const finder = resolved('sierradb-server/program.cjs', paths);
   if (finder) return (createRequire(finder)(finder) as { findProgram(): string | undefined }).findProgram();
-  // pnpm lets only sierradb-server see the packages that it depends on.
-  const parent = resolved('sierradb-server/package.json', paths);
-  return resolved(`${platformPackage}/sierradb`, parent ? [dirname(parent)] : paths);
+  return resolved(`${platformPackage}/sierradb`, paths);
 }
 
 function resolved(file: string, paths: string[]): string | undefined {

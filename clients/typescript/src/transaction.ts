@@ -9,7 +9,7 @@ import type { StrictCheck } from './strict.js';
 
 /**
  * Where the events of `commit` stand. `sequence` is that of the first one in their partition. `position` is behind the
- * last one, for `reached`; it is empty if a leader of an older version has answered a retry.
+ * last one, for `reached`.
  */
 export type Appended = { versions: number[]; partition: number; sequence: number; position: string };
 
@@ -46,7 +46,7 @@ export async function transaction<E extends Events>(
   const merged = events.map((e, i) => withSchemaInMetadata(e, `events[${i}].`));
   merged.forEach((e, i) => checkEvent(connection.mistakes, 'appendAll', e, ['stream', 'name', 'data'], `events[${i}].`, how));
   const all = (asEffects?.(merged) ?? merged).map((e, i) => sent(e, `events[${i}].`, warnOfChange(connection.mistakes, { strict: e.strict ?? how?.strict })));
-  // Older servers know only EMAPPEND.
+  // EMAPPEND also takes a stream named TAG in any place.
   const takesTags = options.includes('UNLESS') || all.some((one) => one.tagged);
   const reserved = takesTags ? [...keywords, 'TAG'] : keywords;
   const odd = events.find(({ stream }, i) => i > 0 && reserved.includes(`${stream}`.toUpperCase()));

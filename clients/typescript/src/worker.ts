@@ -1,8 +1,6 @@
 import { hostname } from 'node:os';
 import { inspect } from 'node:util';
 import { asCause } from './cause.js';
-import { needsUpgrade } from './connection.js';
-import { SierraError, isFull } from './errors.js';
 import type { Events } from './event.js';
 import { groupsOf, jobOf, stateOf, type Ask, type Dealt, type Job, type Leased } from './groups.js';
 import type { Tracing } from './lineage.js';
@@ -54,15 +52,12 @@ const ackEvery = 100; // for which acknowledgements are gathered while a worker 
 const renewEvery = 1000; // between extensions of the leases, unless that is more than a third of the time-out
 const delays = [1000, 10_000, 100_000, 600_000]; // after the first tries; the last is that after all further ones
 const reasonMax = 1024; // bytes of a reason that a server keeps; more might exceed its limit for an argument
-const reasonsPause = 600_000; // without reasons after a server has refused one; it may be upgraded by then
 
 /** What the batches of a worker share. */
 type Shared = Client & {
   group: string;
   maxLease: number;
   timeout: number; // 0 until a node has told it
-  older: boolean; // the last extension was refused by an older release, so the time-out is a guess
-  reasonsFrom: number; // before this time, EGFAIL has no REASON
 };
 
 /** Handles events until the signal or the end comes, or a request fails for good. */
@@ -71,7 +66,7 @@ export async function work<E extends Events>(client: Client, group: string, hand
   const { name = `${hostname().slice(0, 100)}-${process.pid}`, count = 10, delay, maxLease = 600_000, signal, untilEnd, idsOf = group } = how;
   if (typeof idsOf !== 'string' || idsOf === '') throw new TypeError('idsOf must be the name of a group');
   const onError = how.onError ?? ((error, job) => console.error(`event ${job.id} of group ${group} has failed in try ${job.tries}:`, error));
-  const shared = { ...client, group, maxLease, timeout: 0, older: false, reasonsFrom: 0 };
+  const shared = { ...client, group, maxLease, timeout: 0 };
   await checkCases(client, group, (handle as Partial<Named>).names);
   while (!signal?.aborted) {
     const { events } = await client.ask<{ events: Dealt[] }>('EGREAD', group, name, 'COUNT', count, 'BLOCK', untilEnd ? waitUntilEnd : wait);
@@ -207,33 +202,16 @@ class Batch {
     if (performance.now() - this.#acked >= ackEvery) await this.ack(this.#worker.ask);
   }
 
-  /** Has an event delivered again later. In a store that can't do that, the wait costs a try. */
+  /** Has an event delivered again later. */
   async postpone(e: Dealt, later: Later): Promise<void> {
-    const { ask, group, mistakes } = this.#worker;
     this.#dropStream(e);
     const delay = Math.min(Math.max(later.time.getTime() - Date.now(), laterMin), laterMax);
-    try {
-      await ask('EGRELEASE', group, 'DELAY', delay, e.receipt);
-    } catch (error) {
-      // An older node takes DELAY for a receipt.
-      if (!(error instanceof SierraError && (error.code === 'INVALIDARG' || needsUpgrade.test(error.message)))) throw error;
-      mistakes.warn(`Later uses up a try, because it needs store format 7; upgrade all nodes, and send ECLUSTER UPGRADE: ${error.message}`);
-      await this.fail(e, ['DELAY', delay], reasonOf(later));
-    }
+    await this.#worker.ask('EGRELEASE', this.#worker.group, 'DELAY', delay, e.receipt);
   }
 
   async fail(e: Dealt, how: (string | number)[], reason: string): Promise<void> {
     this.#dropStream(e);
-    const words = ['EGFAIL', this.#worker.group, e.receipt, ...how];
-    if (performance.now() >= this.#worker.reasonsFrom) {
-      try {
-        return await this.#worker.ask(...words, 'REASON', reason);
-      } catch (error) {
-        if (!(error instanceof SierraError && error.code === 'SYNTAX')) throw error;
-        this.#worker.reasonsFrom = performance.now() + reasonsPause; // an older release, which has done nothing
-      }
-    }
-    await this.#worker.ask(...words);
+    await this.#worker.ask('EGFAIL', this.#worker.group, e.receipt, ...how, 'REASON', reason);
   }
 
   async ack(ask: Ask): Promise<void> {
@@ -247,12 +225,7 @@ class Batch {
   async settle(ask: Ask): Promise<void> {
     await this.ack(ask);
     const told = new Set(this.#unwanted);
-    try {
-      if (told.size > 0) await ask('EGRELEASE', this.#worker.group, ...told);
-    } catch (error) {
-      // An older release lacks the command, and the events go back when their leases end.
-      if (!(this.#worker.older && error instanceof SierraError && error.code === 'ERR')) throw error;
-    }
+    if (told.size > 0) await ask('EGRELEASE', this.#worker.group, ...told);
     this.#unwanted = this.#unwanted.filter((receipt) => !told.has(receipt));
   }
 
@@ -276,7 +249,7 @@ class Batch {
   /** Tells the handler if its lease has ended, and else looks again when it will have: an extension may wait longer. */
   #watch(lost = false): void {
     clearTimeout(this.#expiry);
-    if (!this.#running || this.#worker.older) return;
+    if (!this.#running) return;
     const left = this.#renewed + this.#worker.timeout - performance.now();
     if (lost || left <= 0) this.#running.lease.abort(new Error('the lease has ended'));
     else this.#expiry = setTimeout(() => this.#watch(), Math.min(left, 2 ** 31 - 1)).unref();
@@ -290,8 +263,7 @@ class Batch {
       const overdue = hasTaken(maxLease);
       try {
         if (!overdue) await this.#renew(aside);
-        const isSlow = hasTaken(this.#worker.slowAfter?.() ?? slowAfter) && !this.#worker.older; // a node without EGEXTEND can't take events back either
-        if (overdue || isSlow) this.#giveUp();
+        if (overdue || hasTaken(this.#worker.slowAfter?.() ?? slowAfter)) this.#giveUp();
         await this.settle(aside);
       } catch {
         // The next tick tries again.
@@ -304,19 +276,11 @@ class Batch {
   /** Extends the leases, and forgets the waiting events whose leases have ended. */
   async #renew(ask: Ask): Promise<void> {
     const sent = performance.now();
-    let lost = false; // the lease of the running event
-    try {
-      const reply = await ask<{ timeout_ms: number; receipts: Buffer[] }>('EGEXTEND', this.#worker.group, ...this.#receipts);
-      const held = new Set(reply.receipts.map(String));
-      this.#waiting = this.#waiting.filter((e) => held.has(String(e.receipt)));
-      lost = this.#running !== undefined && !held.has(this.#running.receipt);
-      [this.#worker.timeout, this.#worker.older] = [reply.timeout_ms, false];
-    } catch (error) {
-      if (!(error instanceof SierraError && error.code === 'ERR') || isFull(error)) throw error;
-      this.#worker.timeout ||= 3 * renewEvery; // an older release can't tell
-      this.#worker.older = true;
-    }
+    const reply = await ask<{ timeout_ms: number; receipts: Buffer[] }>('EGEXTEND', this.#worker.group, ...this.#receipts);
+    const held = new Set(reply.receipts.map(String));
+    this.#waiting = this.#waiting.filter((e) => held.has(String(e.receipt)));
+    this.#worker.timeout = reply.timeout_ms;
     this.#renewed = Math.max(this.#renewed, sent);
-    this.#watch(lost);
+    this.#watch(this.#running !== undefined && !held.has(this.#running.receipt));
   }
 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { Cache, SierraDB } from 'sierradb';
-import { Server, wire } from './server.js';
+import { Server } from './server.js';
 
 const seats = { prefixes: ['{s}'], items: [{ tags: ['seat'] }] };
 const take = [{ stream: '{s}log', name: 'Taken', tags: ['seat'] }];
@@ -27,15 +27,12 @@ test('rivals share a cache, and a failed event is not counted twice', async (t) 
   assert.deepEqual(cache.snapshot().state, [0, 1, 2, 3, 4]);
 });
 
-test('last takes a start, and an older node is read forward', async (t) => {
-  const server = await Server.start(t);
-  const older = await wire(t, server, (request) => (request.includes('EPSCAN') ? '-SYNTAX unexpected "PREFIX"\r\n' : undefined));
-  await open(t, server.url).appendAll([...take, ...take, ...take]);
-  for (const db of [open(t, server.url), open(t, older)]) {
-    for (const [start, last, sequences] of [[0, 2, [1, 2]], [2, 5, [2]], [7, 1, []]] as const) {
-      const found = await db.find('{s}', seats, start, { last });
-      assert.deepEqual([found.events.map((e) => e.sequence), found.nextSequence], [sequences, Math.max(start, 3)]);
-    }
-    await assert.rejects(db.find('{s}', seats, { last: 1 } as never), /the sequence comes before the options/);
+test('last takes a start', async (t) => {
+  const db = open(t, (await Server.start(t)).url);
+  await db.appendAll([...take, ...take, ...take]);
+  for (const [start, last, sequences] of [[0, 2, [1, 2]], [2, 5, [2]], [7, 1, []]] as const) {
+    const found = await db.find('{s}', seats, start, { last });
+    assert.deepEqual([found.events.map((e) => e.sequence), found.nextSequence], [sequences, Math.max(start, 3)]);
   }
+  await assert.rejects(db.find('{s}', seats, { last: 1 } as never), /the sequence comes before the options/);
 });

@@ -4,7 +4,6 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createClient } from 'redis';
 import { Aggregate, Cache, Later, LATEST, Matched, reached, refilter, SierraDB, since, WrongVersion } from 'sierradb';
 import type { Appended, Event, Expected, Handled, Job, Once, Options, Query, Retention, Target, TraceContext, Tracing } from 'sierradb';
 import { valueOf } from '../src/values.js';
@@ -288,8 +287,6 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
       return shared.spans;
     case 'warnings':
       return shared.warnings;
-    case 'rules':
-      return (await db.rules()).map((r) => [r.prefix, r.maxAge ?? 0, r.maxLength ?? 0].join('/'));
     case 'cluster': {
       const { buckets, factor, nodes } = await db.cluster();
       return { buckets: buckets.length, factor, nodes: nodes.length, replicas: buckets.flatMap((b) => b.replicas).length };
@@ -361,14 +358,8 @@ async function runWorker(db: SierraDB, shared: Run, step: Step): Promise<number[
 }
 
 async function runInGroup(db: SierraDB, shared: Run, { do: what, ...step }: Step): Promise<unknown> {
-  const { url, kept } = shared;
+  const { kept } = shared;
   switch (what) {
-    case 'upgrade': {
-      await db.version('s'); // waits until the server is there
-      const node = await createClient({ url }).connect();
-      await node.sendCommand(['ECLUSTER', 'UPGRADE']);
-      return node.destroy();
-    }
     case 'create_group':
       return db.createGroup(step.group ?? 'g', {
         ...(step.query && { query: step.query }),

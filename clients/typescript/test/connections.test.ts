@@ -8,7 +8,7 @@ import { SierraDB, Unknown } from 'sierradb';
 import { Connection } from '../src/connection.js';
 import { connected, list, Server, wire } from './server.js';
 
-const needsUpgrade = '-UNAVAILABLE bucket 0: tags and conditions need format 5, and node 1 has not said that it reads that\r\n';
+const needsUpgrade = '-UNAVAILABLE bucket 0: the policy needs format 8, and node 1 has not said that it reads that\r\n';
 
 function open(t: TestContext, url: string, patience = 60_000): SierraDB {
   const db = new SierraDB(url, { strict: true, patience });
@@ -86,29 +86,11 @@ test('LOADING names the remedy', async (t) => {
 test('the end of the patience does not hide why the node has refused', async (t) => {
   const db = open(t, await wire(t, await Server.start(t), (request) => (request.includes('EKEEP') ? needsUpgrade : undefined)), 2500);
   await connected(db);
-  await assert.rejects(db.keep('a', { maxLength: 1 }), { code: 'UNAVAILABLE', message: /need format 5/ });
+  await assert.rejects(db.keep('a', { maxLength: 1 }), { code: 'UNAVAILABLE', message: /needs format 8/ });
 });
 
-test('the SYNTAX of an older node does not hide that an upgrade is needed', async (t) => {
-  const server = await Server.start(t);
-  const replies = [needsUpgrade, needsUpgrade, '-UNAVAILABLE the node is closing\r\n', '-READONLY the test ends here\r\n'] as const;
-  const asked: string[] = [];
-  let tries = 0;
-  const newer = await wire(t, server, (request) => {
-    if (!request.includes('EAPPEND')) return undefined;
-    asked.push('newer');
-    return replies[tries++];
-  });
-  const older = await wire(t, server, (request) => {
-    if (!request.includes('EAPPEND')) return undefined;
-    asked.push('older');
-    return '-SYNTAX unknown option TAG\r\n';
-  });
-  await assert.rejects(open(t, `${newer},${older}`).append('a', 'Sold', 1, { tags: ['seat'] }), { code: 'READONLY' });
-  assert.deepEqual(asked, ['newer', 'newer', 'newer', 'older', 'newer']);
-});
-
-test('the SYNTAX of an older node proves nothing about a lost try', async (t) => {
+// During an upgrade, the node that refuses a word may be another than the one that has stored the events.
+test('SYNTAX proves nothing about a lost try', async (t) => {
   const server = await Server.start(t);
   let tries = 0;
   const node = () => wire(t, server, (request) => {
@@ -119,19 +101,7 @@ test('the SYNTAX of an older node proves nothing about a lost try', async (t) =>
   const db = open(t, `${await node()},${await node()}`);
   await assert.rejects(db.append('a', 'Sold', 1, { tags: ['seat'] }), Unknown);
   await assert.rejects(db.append('a', 'Sold', 1, { tags: ['seat'] }), { code: 'SYNTAX' });
-  assert.equal(tries, 5);
-});
-
-test('a command that the first node does not know goes to the next', async (t) => {
-  const server = await Server.start(t);
-  const older = await wire(t, server, (request) => (/EKEEP|TAG/.test(request.toString()) ? '-SYNTAX unknown option\r\n' : undefined));
-  const db = () => open(t, `${older},${server.url}`);
-  await db().keep('log-', { maxLength: 2 });
-  assert.equal((await db().policies()).length, 1);
-  assert.equal(await db().append('{s}a', 'Sold', 1, { tags: ['seat'] }), 0);
-  const reader = db();
-  await reader.read('{s}a').next(); // the first read also sends HELLO, whose reply the wire would take for that of the search
-  assert.equal((await reader.find('{s}', { items: [{ tags: ['seat'] }] })).events.length, 1);
+  assert.equal(tries, 3);
 });
 
 // node-redis serializes its options to look for a class with its commands, and builds a new class if they differ.
@@ -146,10 +116,10 @@ test('a connection with other options builds no new class', async (t) => {
 });
 
 /** A node that answers the greeting and PING, and shows each command to `serve`. Returns its address. */
-async function fakeNode(t: TestContext, serve: (command: string, socket: Socket) => void): Promise<string> {
+async function fakeNode(t: TestContext, serve: (command: string, socket: Socket) => void, version = '0.11.0'): Promise<string> {
   const node = createServer((socket) => socket.on('error', () => {}).on('data', (data) => {
     for (const [, command = ''] of data.toString().matchAll(/\*\d+\r\n\$\d+\r\n(\w+)/g)) {
-      if (!command.startsWith('E')) socket.write(command === 'HELLO' ? '%1\r\n+proto\r\n:3\r\n' : '+OK\r\n');
+      if (!command.startsWith('E')) socket.write(command === 'HELLO' ? `%2\r\n+proto\r\n:3\r\n+version\r\n+${version}\r\n` : '+OK\r\n');
       serve(command, socket);
     }
   }));
@@ -157,6 +127,18 @@ async function fakeNode(t: TestContext, serve: (command: string, socket: Socket)
   t.after(() => node.close());
   return `127.0.0.1:${(node.address() as AddressInfo).port}`;
 }
+
+test('a server that is too old gets no command', async (t) => {
+  for (const [version, isRefused] of Object.entries({ '0.1.0': true, '0.9.0': true, '0.10.3': true, '0.11.0': false, '0.100.0': false, '1.0.0': false })) {
+    let appends = 0;
+    const db = open(t, await fakeNode(t, (command, socket) => {
+      if (command === 'EAPPEND') socket.write(`%1\r\n+stream_version\r\n:${appends++}\r\n`);
+    }, version));
+    if (isRefused) await assert.rejects(db.append('a', 'Sold'), { name: 'SierraError', code: 'NOPROTO', message: /upgrade the servers first/ });
+    else await db.append('a', 'Sold');
+    assert.equal(appends, isRefused ? 0 : 1);
+  }
+});
 
 test('a worker closes the link of a refused read', { timeout: 20_000 }, async (t) => {
   let closed: Promise<unknown> | undefined;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { LATEST, SierraDB, SierraError } from 'sierradb';
-import { connected, folder, list, Server, tool, wire } from './server.js';
+import { connected, folder, list, Server, tool } from './server.js';
 
 const versions = async (events: AsyncIterable<{ version: number }>) => (await list(events)).map((e) => e.version);
 
@@ -92,13 +92,6 @@ test('after a restore', async (t) => {
     await assert.rejects(other.follow(position, { stream: 'account' }).next(), (e) => e instanceof SierraError && e.code === 'WRONGPOS');
   }
   assert.deepEqual(await versions(other.follow(all[3]!.position, { stream: 'account', untilEnd: true })), [4, 5, 6, 7, 8, 9, 10, 11]);
-});
-
-test('onLost with an older server', async (t) => {
-  const url = await wire(t, await Server.start(t), (request) => (request.includes('RESUME') ? '-SYNTAX unexpected RESUME\r\n' : undefined));
-  const db = new SierraDB(url);
-  t.after(() => db.close());
-  await assert.rejects(db.follow('AQAAAAEAAAEa-_--AQ', { onLost: () => assert.fail() }).next(), { code: 'WRONGPOS', message: /release 0\.5\.0/ });
 });
 
 test('until the end, without a server', async (t) => {

@@ -54,11 +54,11 @@ test('deletions', async (t) => {
   for (const end = Date.now() + 30_000; !(await db.deleted(erased.position, { now: true })).done; ) assert.ok(Date.now() < end);
 
   await db.keep('sensor-', { maxLength: 3 });
-  assert.deepEqual(await db.rules(), [{ prefix: 'sensor-', maxAge: undefined, maxLength: 3, complete: true }]);
+  assert.deepEqual(await db.policies(), [{ prefix: 'sensor-', maxAge: undefined, maxLength: 3, complete: true, overruledBy: [] }]);
   await assert.rejects(db.keep('sensor-', { maxLen: 3 } as never), /keep takes/);
   await assert.rejects(db.trim('a{1}', 3 as never), /trim takes/);
   await db.keep('sensor-');
-  assert.deepEqual(await db.rules(), []);
+  assert.deepEqual(await db.policies(), []);
 });
 
 test('the erasure of snapshots that cannot exist covers the erasure before it', async (t) => {

@@ -1,4 +1,4 @@
-// `once`, aggregates and workers: mistakes of this language, and older nodes. clients/cases has what all clients share.
+// `once`, aggregates and workers: mistakes of this language. clients/cases has what all clients share.
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test, type TestContext } from 'node:test';
@@ -126,30 +126,9 @@ test('another worker gets the streams that wait behind a slow event', async (t) 
   assert.deepEqual([done.slice(0, 2).sort(), done.slice(2)], [['b', 'c'], ['slow/0/1/false', 'slow/1/1/false']]);
 });
 
-test('an older node names no difference, searches all partitions, and has no Later', async (t) => {
-  const warnings = warningsOf(t);
-  const conflict = '-IDCONFLICT event id is taken by another event or another transaction\r\n';
-  const db = open(t, await wire(t, await Server.start(t), (request) => {
-    if (/EGET.*PARTITION_KEY/s.test(String(request))) return '-SYNTAX unexpected "PARTITION_KEY"\r\n';
-    if (request.includes('EGRELEASE')) return '-UNAVAILABLE EGRELEASE with DELAY needs format 7, and node 2 has not said that it reads that\r\n';
-    return request.includes('Other') ? conflict : undefined;
-  }));
-  const request = randomUUID();
-  await db.once(request).commit([{ stream: 'a', name: 'Placed' }]);
-  await assert.rejects(db.once(request).commit([{ stream: 'a', name: 'Other' }]), { code: 'IDCONFLICT' });
-  assert.deepEqual(await db.once(request).decideStream('a', () => [{ stream: 'a', name: 'Other' }]), { repeated: true });
-  await db.createGroup('g');
-  const stop = new AbortController();
-  await db.work('g', () => {
-    stop.abort();
-    return new Later({ hours: 1 });
-  }, { signal: stop.signal });
-  assert.match(warnings.join(), /^Later uses up a try/);
-});
-
 test('the state of a group shows full buckets', async () => {
-  const ask = (() => Promise.resolve({ lag: 1, lag_ms: 2, pending: 0, delayed: 3, parked: 0, full_buckets: 4 })) as Ask;
-  assert.deepEqual(await stateOf(ask, 'g'), { lag: 1, behind: 2, pending: 0, delayed: 3, parked: 0, fullBuckets: 4 });
+  const ask = (() => Promise.resolve({ lag: 1, lag_ms: 2, pending: 0, delayed: 3, parked: 0, missed: 0, full_buckets: 4 })) as Ask;
+  assert.deepEqual(await stateOf(ask, 'g'), { lag: 1, behind: 2, pending: 0, delayed: 3, parked: 0, missed: 0, fullBuckets: 4 });
 });
 
 test('Later takes a duration that has run out', () => {

@@ -28,7 +28,7 @@ test('loops and workers live with a limit of connections', async (t) => {
   let greetings = 0;
   let onExtension = () => {};
   const url = await wire(t, server, (request) => {
-    if (request.includes('HELLO') && ++greetings === 4) holder.close();
+    if (request.includes('HELLO\r\n$1\r\n3') && ++greetings === 4) holder.close();
     if (request.includes('EGEXTEND')) onExtension();
     return undefined;
   });

@@ -1,4 +1,4 @@
-// Pages, in the packed form and in the plain form of older nodes. clients/cases has what all clients share.
+// Packed pages. clients/cases has what all clients share.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -18,62 +18,35 @@ function client(t: TestContext, url: string): SierraDB {
   return db;
 }
 
-/** A node that lacks packed pages and repeated prefixes while it is `older`, as the last release does. */
-async function changing(t: TestContext, server: Server) {
-  const node = { older: false, packedReads: 0, url: '' };
-  node.url = await wire(t, server, (request) => {
-    if (request.includes('PACKED')) node.packedReads++;
-    if (!node.older) return undefined;
-    if (request.includes('HELLO')) return 'unpacked';
-    return /PACKED|PREFIX.*PREFIX/s.test(request.toString()) ? '-SYNTAX unknown option\r\n' : undefined;
-  });
-  return node;
-}
-
-test('both forms give the same events', async (t) => {
-  const server = await Server.start(t);
-  const [db, node] = [client(t, server.url), await changing(t, server)];
+test('packed pages have the events that get returns', async (t) => {
+  const db = client(t, (await Server.start(t)).url);
   await db.append('Käufe 🍵', 'Größe', { n: 2n ** 70n }, { metadata: { by: 'Zoë' }, tags: ['a', '語'], time: 1500 });
   const bytes = { data: Buffer.from([0, 255]), metadata: Buffer.from([0]), tags: ['b'] };
   await db.appendAll([{ stream: 'a', name: 'Empty' }, { stream: 'a', name: 'Bytes', ...bytes }, { stream: 'a', name: 'Last' }]);
   await db.append('keyed', 'Keyed', 2n ** 60n, { partitionKey: key });
-  const forms = [];
-  for (node.older of [false, true]) {
-    node.packedReads = 0;
-    const reader = client(t, node.url);
-    const followed = await list(reader.follow('', { untilEnd: true }));
-    const paged = (await list(reader.pages('', { untilEnd: true, strict: false }))).flatMap((page) => page.events);
-    const stored = await Promise.all(followed.map((e) => db.get(e.id)));
-    assert.deepEqual(followed.map((e) => ({ ...e, position: '', more: false })), stored);
-    assert.deepEqual(JSON.parse(JSON.stringify(paged)), JSON.parse(JSON.stringify(stored)));
-    assert.deepEqual(paged.map((e) => ({ ...e })), stored);
-    assert.equal(node.packedReads, node.older ? 0 : 2);
-    const placed = (await list(reader.pages('', { untilEnd: true }))).flatMap((page) => page.events);
-    assert.deepEqual(placed.map((e) => e.position), followed.map((e) => e.position));
-    forms.push(followed);
-  }
-  assert.deepEqual(forms[0], forms[1]);
+  const followed = await list(db.follow('', { untilEnd: true }));
+  const paged = (await list(db.pages('', { untilEnd: true, strict: false }))).flatMap((page) => page.events);
+  const stored = await Promise.all(followed.map((e) => db.get(e.id)));
+  assert.deepEqual(followed.map((e) => ({ ...e, position: '', more: false })), stored);
+  assert.deepEqual(JSON.parse(JSON.stringify(paged)), JSON.parse(JSON.stringify(stored)));
+  assert.deepEqual(paged.map((e) => ({ ...e })), stored);
+  const placed = (await list(db.pages('', { untilEnd: true }))).flatMap((page) => page.events);
+  assert.deepEqual(placed.map((e) => e.position), followed.map((e) => e.position));
 });
 
 const history = new Aggregate<Event[]>({ initial: [], evolve: (events, e) => [...events, e] });
 
-test('loads and reads are packed once the node has offered that', async (t) => {
-  const server = await Server.start(t);
-  const [db, node] = [client(t, server.url), await changing(t, server)];
+test('loads and reads have the events of a scan', async (t) => {
+  const db = client(t, (await Server.start(t)).url);
   const options = { partitionKey: key };
   await db.appendAll(['Größe', 'Größe', 'Größer', 'Grö'].map((name) => ({ stream: 'a', name, data: name, tags: [name], ...options })));
   const stored = (await list(db.read('a', undefined, { backwards: true, ...options }))).reverse();
-  for (node.older of [false, true]) {
-    node.packedReads = 0;
-    const reader = client(t, node.url);
-    for (let n = 0; n < 2; n++) assert.deepEqual((await reader.load('a', history, options)).state, stored);
-    assert.deepEqual(await list(reader.read('a', 1, options)), stored.slice(1));
-    assert.deepEqual(await list(reader.read('a', 9, options)), []);
-    assert.deepEqual(await list(reader.readPartition(key, 1, 3)), stored.slice(1, 3));
-    const found = await reader.find(key, { items: [{ tags: ['Größe'] }] }, 1, { strict: false });
-    assert.deepEqual(found, { events: stored.slice(1, 2), nextSequence: 4 });
-    assert.equal(node.packedReads, node.older ? 0 : 5);
-  }
+  assert.deepEqual((await db.load('a', history, options)).state, stored);
+  assert.deepEqual(await list(db.read('a', 1, options)), stored.slice(1));
+  assert.deepEqual(await list(db.read('a', 9, options)), []);
+  assert.deepEqual(await list(db.readPartition(key, 1, 3)), stored.slice(1, 3));
+  const found = await db.find(key, { items: [{ tags: ['Größe'] }] }, 1, { strict: false });
+  assert.deepEqual(found, { events: stored.slice(1, 2), nextSequence: 4 });
 });
 
 test('a later call does not overtake a load', async (t) => {
@@ -99,20 +72,18 @@ test('data is parsed once, when it is first used', async (t) => {
   assert.deepEqual((await list(db.read('copy')))[0]!.data, { sku: 'coffee' });
 });
 
-test('a loop goes on with a node of another release', async (t) => {
+test('a loop goes on after a restart', async (t) => {
   const server = await Server.start(t);
-  const [writer, node] = [client(t, server.url), await changing(t, server)];
-  const pages = client(t, node.url).pages('', { streams: ['a', 'd'] });
-  for (const [version, older] of [false, true, false].entries()) {
+  const writer = client(t, server.url);
+  const pages = client(t, server.url).pages('', { streams: ['a', 'd'] });
+  for (const version of [0, 1]) {
     await server.kill();
-    [node.older, node.packedReads] = [older, 0];
     server.run();
     await server.ready();
     await writer.append('b', 'SamePartition');
     await writer.append('a', 'Wanted');
     const { events } = (await pages.next()).value as Page;
     assert.deepEqual(events.map((e) => [e.stream, e.version]), [['a', version]]);
-    assert.equal(node.packedReads === 0, older);
   }
   const waiting = pages.next();
   await pages.return(undefined);

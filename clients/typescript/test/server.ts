@@ -88,8 +88,8 @@ export class Server {
   }
 }
 
-/** What becomes of the reply to a request: it is lost with the connection, it never comes, it offers no packed pages, or it is another one. */
-type Trouble = 'lost' | 'silent' | 'unpacked' | `-${string}\r\n` | undefined;
+/** What becomes of the reply to a request: it is lost with the connection, it never comes, or it is another one. */
+type Trouble = 'lost' | 'silent' | `-${string}\r\n` | undefined;
 
 /** A wire to a server, on which there is trouble. Returns its URL. */
 export async function wire(t: TestContext, { port }: Server, trouble: (request: Buffer) => Trouble): Promise<string> {
@@ -102,7 +102,6 @@ export async function wire(t: TestContext, { port }: Server, trouble: (request: 
     });
     node.on('data', (data) => {
       if (now === 'lost') client.destroy(); // done, and nobody hears of it
-      else if (now === 'unpacked') client.write(data.toString('latin1').replace('packed_pages', 'unknown_name'), 'latin1');
       else if (now !== 'silent') client.write(now ?? data);
       if (now !== 'silent') now = undefined;
     });

@@ -1,13 +1,12 @@
-// Likely mistakes, and strict calls on nodes of an older release. The shared cases cover those on current nodes.
+// Likely mistakes, and strict calls. clients/cases has what all clients share.
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { SierraDB, since, Unknown, type Strictness } from 'sierradb';
+import { SierraDB, since, type Strictness } from 'sierradb';
 import { Link } from '../src/link.js';
 import { list, Server, wire } from './server.js';
 
 const seat = { prefixes: ['{s}'], items: [{ tags: ['seat'] }] };
-const blind = [{ stream: '{s}log', name: 'Sold' }]; // the server behind a wire refuses it, too, if it has STRICT
-const unknownWord = '-INVALIDARG expected PREFIX, EVENTS, TAG, OR, FROM or the partition key, got "STRICT"\r\n';
+const blind = [{ stream: '{s}log', name: 'Sold' }]; // the server refuses it if it has STRICT
 
 function open(t: TestContext, url: string, strict = true): SierraDB {
   const db = new SierraDB(url, { strict, patience: 60_000 });
@@ -15,48 +14,21 @@ function open(t: TestContext, url: string, strict = true): SierraDB {
   return db;
 }
 
-test('an older node gets the word once per connection', async (t) => {
-  const warn = t.mock.method(process, 'emitWarning', () => {});
-  const withWord: boolean[] = [];
-  const db = open(t, await wire(t, await Server.start(t), (request) => {
-    if (!request.includes('ETAPPEND')) return undefined;
-    withWord.push(request.includes('STRICT'));
-    if (request.includes('STRICT')) return unknownWord;
-    return withWord.length === 4 ? 'lost' : undefined;
-  }));
-  for (let version = 0; version < 3; version++) assert.deepEqual((await db.appendUnless('{s}', seat, blind)).versions, [version]);
-  assert.deepEqual(withWord, [true, false, false, false, true, false]);
-  assert.equal(warn.mock.callCount(), 1);
-  assert.match(String(warn.mock.calls[0]!.arguments[0]), /can't check the condition/);
-});
-
-test('a verdict says nothing about a try without the word', async (t) => {
-  const replies = [unknownWord, 'lost', undefined, 'lost'] as const;
-  let appends = 0;
-  const db = open(t, await wire(t, await Server.start(t), (request) => (request.includes('ETAPPEND') ? replies[appends++] : undefined)));
-  await assert.rejects(db.appendUnless('{s}', seat, blind), Unknown);
-  await assert.rejects(db.appendUnless('{s}', seat, blind), { message: /^INVALIDARG STRICT:/ });
-  assert.equal(await db.version('{s}log'), 0);
-});
-
 test('later calls with the same key do not overtake a repeat without the word', async (t) => {
   t.mock.method(process, 'emitWarning', () => {});
-  const server = await Server.start(t);
-  const older = await wire(t, server, (request) => (request.includes('STRICT') ? unknownWord : undefined));
-  for (const [stream, url] of [['{s}current', server.url], ['{s}older', older]] as const) {
-    const db = open(t, url, false);
-    await db.append('{s}key', 'Opened');
-    const { key } = (await list(db.streams('{s}key')))[0]!;
-    const results = await Promise.all([
-      db.appendUnless('{s}', seat, [{ stream, name: 'Shipped', expected: 'empty' }]),
-      db.append(stream, 'Billed', null, { expected: 0 }),
-      db.appendUnless(key.toUpperCase(), seat, [{ stream, name: 'Paid', expected: 1 }]),
-      db.appendAll([{ stream, name: 'Rated', expected: 2 }]),
-      db.append(stream, 'Closed', null, { expected: 3, partitionKey: key }),
-      db.version(stream),
-    ]);
-    assert.equal(results.at(-1), 4);
-  }
+  const db = open(t, (await Server.start(t)).url, false);
+  const stream = '{s}order';
+  await db.append('{s}key', 'Opened');
+  const { key } = (await list(db.streams('{s}key')))[0]!;
+  const results = await Promise.all([
+    db.appendUnless('{s}', seat, [{ stream, name: 'Shipped', expected: 'empty' }]),
+    db.append(stream, 'Billed', null, { expected: 0 }),
+    db.appendUnless(key.toUpperCase(), seat, [{ stream, name: 'Paid', expected: 1 }]),
+    db.appendAll([{ stream, name: 'Rated', expected: 2 }]),
+    db.append(stream, 'Closed', null, { expected: 3, partitionKey: key }),
+    db.version(stream),
+  ]);
+  assert.equal(results.at(-1), 4);
 });
 
 test('an append that waits behind another gets its warning, and a burst does not wait for each commit', async (t) => {
@@ -84,21 +56,6 @@ test('other keys and strict clients do not wait for a checked append', async (t)
     db.close();
     await calls;
   }
-});
-
-test('a strict policy is not repeated on an older node', async (t) => {
-  let commands = 0;
-  const db = open(t, await wire(t, await Server.start(t), (request) => {
-    if (request.includes('EKEEP')) commands++;
-    return /STRICT|STREAM|DRYRUN|LIST/.test(request.toString()) ? '-SYNTAX unknown option\r\n' : undefined;
-  }));
-  await assert.rejects(db.keep('log-', { maxLength: 2 }), /upgrade the node, or pass \{ strict: false \}/);
-  await assert.rejects(db.keep({ stream: 'log-1' }, { maxLength: 2 }), /upgrade the node/);
-  await assert.rejects(db.dryRun('log-', { maxLength: 2 }), /upgrade the node/);
-  await assert.rejects(db.policies(), /upgrade the node/);
-  await db.keep('log-', { maxLength: 2, strict: false });
-  await db.keep('log-');
-  assert.equal(commands, 6);
 });
 
 test('a dry run names streams and policies', async (t) => {
@@ -134,7 +91,7 @@ test('an age needs its unit', async (t) => {
     await assert.rejects(lenient.keep(target as never), /either \{ prefix \} or \{ stream \}/);
   }
   await assert.rejects(lenient.keep('a-', new Date() as never), /keep takes/);
-  assert.deepEqual((await strict.rules()).map((rule) => rule.maxAge), [88_200_000, 5000]);
+  assert.deepEqual((await strict.policies()).map((policy) => policy.maxAge?.milliseconds), [88_200_000, 5000]);
 });
 
 test('a likely mistake throws in a strict client, and otherwise gets one warning', async (t) => {
@@ -219,13 +176,13 @@ test('a destructive call refuses further arguments', async (t) => {
   await db.createGroup('g');
   const untyped = db as unknown as Record<string, (...values: unknown[]) => Promise<unknown>>;
   const dry = { dryRun: true };
-  const calls = { keep: ['a', { maxLength: 1 }, dry], trim: ['a', { keep: 0 }, dry], erase: ['id', dry], replay: ['g', 'r'], discardAll: ['g', ['r']], dropGroup: ['g', 'h'] };
+  const calls = { keep: ['a', { maxLength: 1 }, dry], trim: ['a', { keep: 0 }, dry], erase: ['id', dry], replayAll: ['g', 'r'], discardAll: ['g', ['r']], dropGroup: ['g', 'h'] };
   for (const [name, values] of Object.entries(calls)) await assert.rejects(untyped[name]!(...values), new RegExp(`^TypeError: ${name} takes`));
-  assert.deepEqual(await Promise.all(['g'].map(db.replay.bind(db))), [0]);
+  assert.deepEqual(await Promise.all(['g'].map(db.replayAll.bind(db))), [0]);
 });
 
 test('a policy says when its reply was lost, and does not wait for an operator', async (t) => {
-  const needsOperator = '-UNAVAILABLE bucket 0: a policy for one stream needs format 6: send ECLUSTER UPGRADE\r\n';
+  const needsOperator = '-UNAVAILABLE bucket 0: a policy for one stream needs format 8: send ECLUSTER UPGRADE\r\n';
   const replies = [needsOperator, 'lost', needsOperator] as const;
   let tries = 0;
   const db = open(t, await wire(t, await Server.start(t), (request) => (request.includes('EKEEP') ? replies[tries++] : undefined)));

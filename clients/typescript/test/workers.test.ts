@@ -9,8 +9,8 @@ import { Mistakes } from '../src/mistakes.js';
 import { Later, Park } from '../src/outcome.js';
 import { work } from '../src/worker.js';
 
-const lists = ['handled', 'acked', 'released', 'postponed', 'parked', 'told', 'reasons', 'without_reason', 'refused'] as const;
-type Outcome = Record<(typeof lists)[number], number[]> & { delayed: number; warnings: number };
+const lists = ['handled', 'acked', 'released', 'postponed', 'parked', 'told', 'reasons'] as const;
+type Outcome = Record<(typeof lists)[number], number[]> & { delayed: number };
 type Case = Partial<Outcome> & {
   name: string;
   streams: string;
@@ -23,18 +23,16 @@ type Case = Partial<Outcome> & {
   silent?: boolean;
   slow?: number;
   loses?: number[];
-  older?: boolean;
   slow_ack?: boolean;
   later?: number;
   parks?: boolean;
   returns?: boolean;
   panics?: boolean;
-  older_store?: boolean;
   release_fails?: boolean;
 };
 
 const outcome = (c: Partial<Outcome>) =>
-  ({ ...Object.fromEntries(lists.map((name) => [name, c[name] ?? []])), delayed: c.delayed ?? 0, warnings: c.warnings ?? 0 }) as Outcome;
+  ({ ...Object.fromEntries(lists.map((name) => [name, c[name] ?? []])), delayed: c.delayed ?? 0 }) as Outcome;
 
 /** What the handler throws or returns for the events of `fails`. */
 function failureOf(c: Case, text: string): unknown {
@@ -47,10 +45,9 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
   test(`worker: ${c.name}`, async (t) => {
     const got = outcome({});
     const error = c.error ?? 'no such customer';
-    t.mock.method(process, 'emitWarning', () => got.warnings++);
+    const warn = t.mock.method(process, 'emitWarning', () => {});
     let releaseFails = c.release_fails;
     let slow = false; // the handler has come to its slow event
-    let refusals = 0; // of EGEXTEND since then
     let reads = 0;
     const over = new AbortController();
     let heard: (() => void) | undefined;
@@ -66,16 +63,13 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
         return { events: [...c.streams].map((s, i) => ({ ...empty, receipt: Buffer.from(`${i}`), stream_version: i, stream_id: Buffer.from(s) })) };
       }
       if (name === 'EGFAIL') {
-        const reason = words.includes('REASON') ? (words.at(-1) as string) : undefined;
-        got[reason === undefined ? 'without_reason' : c.older ? 'refused' : 'reasons'].push(numbers[0]!);
-        if (reason !== undefined && c.older) throw new SierraError('SYNTAX unexpected REASON');
-        assert.ok(reason === undefined || (Buffer.byteLength(reason) <= 1024 && (c.later || reason.endsWith(error))), reason);
+        const reason = words.at(-1) as string;
+        got.reasons.push(numbers[0]!);
+        assert.ok(words.at(-2) === 'REASON' && Buffer.byteLength(reason) <= 1024 && reason.endsWith(error), reason);
         if (words[1] === 'PARK') return got.parked.push(numbers[0]!);
         return (got.delayed = numbers[2]!);
       }
       if (name === 'EGRELEASE' && words[0] === 'DELAY') {
-        if (c.older) throw new SierraError('INVALIDARG expected a receipt, got "DELAY"');
-        if (c.older_store) throw new SierraError('UNAVAILABLE EGRELEASE with DELAY needs format 7: send ECLUSTER UPGRADE');
         got.delayed = numbers[1]!;
         return got.postponed.push(numbers[2]!);
       }
@@ -89,8 +83,6 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
       }
       if (c.silent && slow) return new Promise(() => {});
       extended?.();
-      if (c.older && slow && (name === 'EGRELEASE' || ++refusals === 2)) heard?.();
-      if (c.older) throw new SierraError(`ERR unknown command '${String(name)}'`);
       if (name === 'EGRELEASE') got.released = [...new Set([...got.released, ...numbers])].sort();
       if (name === (c.released ? 'EGRELEASE' : 'EGEXTEND')) heard?.();
       const receipts = numbers.filter((i) => !(slow && c.loses?.includes(i))).map((i) => Buffer.from(`${i}`));
@@ -100,7 +92,7 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
     const alive = setInterval(() => {}, 1000); // as a connection would keep the process alive
     t.after(() => clearInterval(alive));
     const how = { signal: over.signal, onError: () => {}, ...(c.delay && { delay: c.delay }), ...(c.max_lease && { maxLease: c.max_lease }) };
-    const slowAfter = () => (slow && !c.max_lease && (c.released || c.older) ? 0 : Infinity);
+    const slowAfter = () => (slow && !c.max_lease && c.released ? 0 : Infinity);
     await work({ ask, aside: ask, mistakes: new Mistakes(true), slowAfter }, 'g', async (job) => {
       got.handled.push(job.version);
       if (c.fails?.includes(job.version)) {
@@ -115,5 +107,6 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
       if (job.signal.aborted) got.told.push(job.version);
     }, how);
     assert.deepEqual(got, outcome(c));
+    assert.equal(warn.mock.callCount(), 0);
   });
 }

@@ -24,17 +24,6 @@ class TaggedLog:
     def __init__(self, datastore: SierraDBDatastore) -> None:
         self.datastore, self.key, self.stream = datastore, datastore.partition, datastore.partition + TAGGED
 
-    def is_supported(self) -> bool:
-        """Without arguments the command stores nothing, and its error tells whether the server knows it."""
-        try:
-            self.datastore.db.execute("ETAPPEND")
-        except SierraError as e:
-            if "unknown command" in str(e):
-                return False
-            if e.code not in ("ERR", "SYNTAX", "NOPERM"):
-                raise
-        return True
-
     def _query(self, query: DCBQuery | None) -> Query:
         items = [QueryItem(item.types, item.tags) for item in query.items] if query else []
         return Query([] if QueryItem() in items else items, [self.stream])  # an empty item matches every event

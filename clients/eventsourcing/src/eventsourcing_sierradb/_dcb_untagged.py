@@ -1,4 +1,4 @@
-"""How version 0.1 of this module stored dynamic consistency boundaries. Deprecated: new applications use `TaggedLog`.
+"""How version 0.1 of this module stored dynamic consistency boundaries. New applications use `TaggedLog`.
 
 The stream {application}decisions holds all events, with their tags as metadata. Its versions are the positions, and an
 expected version makes one step of checking a condition and appending.

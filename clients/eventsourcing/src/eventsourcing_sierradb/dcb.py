@@ -47,7 +47,7 @@ class SierraDBDCBRecorder(DCBRecorder):
 
     def _log(self) -> TaggedLog | UntaggedLog:
         """An application stays with the layout that it has. One without events is looked at again, because an import
-        or an older version of this module may still give it some. A server without tags gets the old layout."""
+        or an older version of this module may still give it some."""
         if self._known is None:
             tagged, untagged = TaggedLog(self.datastore), UntaggedLog(self.datastore)
             used = [log for log in (tagged, untagged) if self.datastore.db.version(log.stream) is not None]
@@ -57,7 +57,7 @@ class SierraDBDCBRecorder(DCBRecorder):
                     "stop the programs with an older version of this module, and move the tags as its README describes"
                 )
             if not used:
-                return tagged if tagged.is_supported() else untagged
+                return tagged
             self._known = used[0]
         return self._known
 

@@ -72,7 +72,7 @@ from ._positions import reached, refilter, since
 from ._projection import Apply, ApplyBatch, Projection, query_of
 from ._query import Query, QueryItem, narrowing
 from ._read_model import ReadModel
-from ._retention import Policy, PolicyEffect, Rule
+from ._retention import Policy, PolicyEffect
 from ._selection import select
 from ._spans import CallTracing, Spans, TracedCall, first_stream
 from ._state import State
@@ -122,7 +122,6 @@ __all__ = [
     "Query",
     "QueryItem",
     "ReadModel",
-    "Rule",
     "SierraDB",
     "SierraError",
     "Stream",
@@ -413,7 +412,7 @@ class SierraDB:
         With `on_lost`, the loop goes on from a position whose events a restore or a recovery has removed. The callback
         gets the first lost sequence of each affected partition, and must discard what the program has from there on.
 
-        In a store of format 5, an event that was appended after the reply to another one, or after reading it, comes
+        An event that was appended after the reply to another one, or after reading it, comes
         after that one, whatever their streams."""
         refuse_deferred("on_passed", on_passed)
         refuse_deferred("on_lost", on_lost)
@@ -579,11 +578,6 @@ class SierraDB:
         policies: list[Policy] = next(self._drive(_retention.policies(self._commands)))
         return policies
 
-    def rules(self) -> list[Rule]:
-        """Deprecated: use `policies`, which also returns the policies for single streams."""
-        rules: list[Rule] = next(self._drive(_retention.rules(self._commands)))
-        return rules
-
     def create_group(
         self,
         group: str,
@@ -743,10 +737,6 @@ class SierraDB:
     def parked(self, group: str) -> Iterator[Job]:
         """The events that a group has given up."""
         return self._drive(_groups.parked(self._commands, group))
-
-    def replay(self, group: str) -> int:
-        """Deprecated: use `replay_all`, whose name says what it does."""
-        return self.replay_all(group)
 
     def replay_events(self, group: str, *receipts: str) -> int:
         """`replay_all` for the parked events with some receipts. Without receipts it does nothing."""

@@ -11,13 +11,13 @@ from typing import Any, TypeAlias
 
 from ._core import LATEST
 from ._events import Event
-from ._pages import PACKED_WITH_POSITIONS, Page, events_of
+from ._pages import Page, events_of
 from ._positions import places_of
 
 _PAGE = 100
 _LONGEST_SHARE = 1.0  # seconds for which a probe holds up other calls at most, since its connection may be dead
 
-Ask: TypeAlias = Callable[[list[Any], tuple[str, ...]], Awaitable[Any]]  # takes a command, and the words that pack it
+Ask: TypeAlias = Callable[[list[Any]], Awaitable[Any]]  # takes a command
 
 
 @dataclass
@@ -48,7 +48,7 @@ class Backlog:
             self.ends[bucket] = places_of(last.position)[bucket]
 
     async def read_ends(self) -> None:
-        reply = await self.ask(["EPREAD", self.partitions, "FROM", self.until, "COUNT", 0], ())
+        reply = await self.ask(["EPREAD", self.partitions, "FROM", self.until, "COUNT", 0])
         self.ends = places_of(reply[b"position"].decode())
         self.is_exact = False
 
@@ -69,7 +69,7 @@ class Backlog:
                 self.first = missing
                 return missing
             if self.partitions == "*":
-                total = total or (await self.ask(["HELLO"], ()))[b"num_partitions"]
+                total = total or (await self.ask(["HELLO"]))[b"num_partitions"]
                 listed = [str(p) for p in range(total) if p % len(places) in unread]
                 partitions = ",".join([*listed, listed[0]])  # of a list, the server returns positions
             at, count = page.position, _PAGE
@@ -87,12 +87,12 @@ class Backlog:
         return places_of(e.position)[bucket] <= self.ends[bucket]
 
     async def _read(self, partitions: str, at: str, count: int) -> Page:
-        words = ["EPREAD", partitions, "FROM", at or 0, *self.filter, "COUNT", count]
-        return page_of(await self.ask(words, PACKED_WITH_POSITIONS))
+        words = ["EPREAD", partitions, "FROM", at or 0, *self.filter, "COUNT", count, "PACKED", "WITHPOSITIONS"]
+        return page_of(await self.ask(words))
 
 
 def page_of(reply: dict[bytes, Any]) -> Page:
-    return Page(events_of(reply, positions=True), reply[b"position"].decode(), reply[b"has_more"])
+    return Page(events_of(reply, with_positions=True), reply[b"position"].decode(), reply[b"has_more"])
 
 
 def described(e: Event) -> str:

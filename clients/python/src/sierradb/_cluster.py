@@ -76,9 +76,9 @@ def state(commands: Commands) -> Steps:
     """A node that reports no factor is of a release in which each node has all buckets."""
     s = _Fields((yield from commands.ask(["ECLUSTER", "STATE"])))
     buckets = [_bucket(_Fields(b)) for b in s("buckets")]
-    nodes = [_node(_Fields(n), len(buckets)) for n in s("nodes")]
-    waiting = [text.decode() for text in s("waiting", [])]
-    yield Give(Cluster(s("node"), nodes, buckets, s("factor", len(nodes)), bool(s("settled", True)), waiting))
+    nodes = [_node(_Fields(n)) for n in s("nodes")]
+    waiting = [text.decode() for text in s("waiting")]
+    yield Give(Cluster(s("node"), nodes, buckets, s("factor"), bool(s("settled")), waiting))
 
 
 class _Fields:
@@ -87,18 +87,18 @@ class _Fields:
     def __init__(self, reply: dict[bytes, Any]) -> None:
         self._reply = reply
 
-    def __call__(self, name: str, default: Any = None) -> Any:
-        value = self._reply.get(name.encode(), default)
+    def __call__(self, name: str) -> Any:
+        value = self._reply[name.encode()]
         if isinstance(value, bytes):
             return value.decode(errors="replace")
         return value / 1000 if name.endswith("_ms") and value is not None else value
 
 
-def _node(n: _Fields, buckets: int) -> ClusterNode:
+def _node(n: _Fields) -> ClusterNode:
     return ClusterNode(
         index=n("node"),
         state=n("state"),
-        role=n("role", "active"),
+        role=n("role"),
         id=n("node_id"),
         address=n("address"),
         version=n("version"),
@@ -106,8 +106,8 @@ def _node(n: _Fields, buckets: int) -> ClusterNode:
         heard=n("heard_ms"),
         reason=n("reason"),
         leads=n("leads"),
-        copies=n("copies", buckets),
-        bytes=n("bytes", 0),
+        copies=n("copies"),
+        bytes=n("bytes"),
         free_bytes=n("free_bytes"),
     )
 

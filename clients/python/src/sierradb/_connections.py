@@ -4,6 +4,7 @@ Both clients share these coroutines. With the blocking classes of redis-py they 
 """
 
 import os
+import re
 import time
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
@@ -17,12 +18,12 @@ import redis
 from ._core import LOST, Commands, Full, Result, Send, is_full, unmet, unsent
 from ._events import Closed
 from ._idle import Idle
-from ._pages import offers_packed
 from ._spread import resolve
 
 PING_EVERY = 3.0  # seconds; less than the idle timeout of a load balancer
 FULL_FOR = 5.0  # seconds for which a pool makes do with its connections after a node has refused another one
 _UNSENT = "Closed before connecting to the server"  # `unsent` knows these words
+_TOO_OLD = re.compile(r"0\.(\d|10)\.")  # such a server lacks options and fields on which the client relies
 
 Greet: TypeAlias = Callable[[Any], Coroutine[Any, Any, None]]
 
@@ -47,7 +48,6 @@ class _State:
 
     node: int  # `Commands.node` at that time
     owed: int = 0  # replies; it rises before a command is sent, so that no interrupt can hide one
-    packs: bool | None = None  # whether the node has packed pages, once it was asked
 
 
 @dataclass
@@ -131,14 +131,14 @@ class Connections:
             raise redis.ConnectionError(_UNSENT)
 
     async def _greet(self, connection: Any) -> None:
-        """What redis-py does with a new connection. Nothing was sent if it fails."""
+        """What redis-py does with a new connection, and the check of the version. Nothing was sent if it fails."""
         self._states.pop(connection, None)
-        self._commands.strictness.older.discard(connection)  # the node may now be of another release
         self._spared[connection] = self._commands.is_in_handler()
         self._check_open()
         state = _State(self._commands.node)
         try:
             await _done(connection.on_connect())
+            await _check_version(connection)
         except LOST as e:
             raise unmet(e) from e
         self._states[connection] = state
@@ -244,6 +244,15 @@ class Connections:
                 self._idle.put(connection)
 
 
+async def _check_version(connection: Any) -> None:
+    """It sends HELLO again, because not all releases of redis-py keep the reply to their own."""
+    await _done(connection.send_command("HELLO"))
+    version = (await _done(connection.read_response()))[b"version"].decode()
+    if _TOO_OLD.match(version):
+        needs = "this client needs 0.11.0 or newer: upgrade the servers first"
+        raise redis.ResponseError(f"NOPROTO the server runs SierraDB {version}, and {needs}")
+
+
 async def _is_quiet(connection: Any) -> bool:
     """Whether the node has neither closed an idle connection nor sent anything on it."""
     can_read = getattr(connection, "can_read", None) or connection.can_read_destructive  # in asyncio before redis-py 8
@@ -254,7 +263,7 @@ async def _is_quiet(connection: Any) -> bool:
 
 
 async def _converse(node: Any, connection: Any, state: _State, step: Send) -> Any:
-    """Sends a command in the form that the node knows."""
+    """Sends a command, with the check of its condition if it has one."""
 
     async def exchange(words: list[Any]) -> Any:
         state.owed += 1
@@ -269,13 +278,11 @@ async def _converse(node: Any, connection: Any, state: _State, step: Send) -> An
 
     if step.check:
         try:
-            return await exchange(step.check.words(step.words, connection))
+            return await exchange(step.check.words(step.words))
         except redis.ResponseError as e:
-            if not step.check.repeats(e, connection):
+            if not step.check.repeats(e):
                 raise
-    if step.packed and state.packs is None:
-        state.packs = offers_packed(await exchange(["HELLO"]))
-    return await exchange([*step.words, *step.packed] if state.packs else step.words)
+    return await exchange(step.words)
 
 
 class WorkerConnections:

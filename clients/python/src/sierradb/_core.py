@@ -41,7 +41,7 @@ from ._events import (
     texts,
     words,
 )
-from ._pages import PACKED, events_of
+from ._pages import events_of
 from ._query import check_prefix
 from ._spans import Spans
 from ._spread import Host
@@ -62,7 +62,6 @@ class Send(NamedTuple):
     waits: bool = False  # for events that may come, and holds up its connection
     hasty: bool = False  # another node may answer sooner
     since: float = 0.0  # when its first try began to wait
-    packed: Sequence[str] = ()  # further words if the connection has packed pages
     check: ConditionCheck | None = None  # of the condition that `words` have
 
 
@@ -83,7 +82,7 @@ LOST = (redis.ConnectionError, redis.TimeoutError)
 PASSING = {"BUSY", "UNAVAILABLE", "LOADING", "NOTLEADER", "TIMEOUT"}  # worth another try
 ELSEWHERE = {"", "UNAVAILABLE", "LOADING", "TIMEOUT"}  # perhaps not at another node
 REFUSED = {"DENIED", CertificateRefused.code}  # final once each node has had its turn
-SURE = {"SYNTAX", "INVALIDARG", "TOOLARGE", "IDCONFLICT", "MATCHED"}  # true of the tries before, too
+SURE = {"INVALIDARG", "TOOLARGE", "IDCONFLICT", "MATCHED"}  # true of the tries before, too
 ERRORS: dict[str, type[SierraError]] = {"WRONGVER": WrongVersion, "MATCHED": Matched}
 # Answers for which redis-py has types, some of them among LOST, and whose codes it leaves out.
 STRIPPED = {
@@ -120,25 +119,6 @@ class Full(redis.RedisError):
         super().__init__(refusal)
         self.refusal = refusal
         self.stays = stays
-
-
-class _OlderNodes:
-    """Follows the tries of one command in a cluster that is being upgraded. An upgraded node either carries the command
-    out or says which node it waits for, so the refusal of an older node is not the last word."""
-
-    def __init__(self, chances: int) -> None:
-        self._chances = chances  # how often the command may be refused; a node that is down must not prolong that
-        self._refusals = 0
-        self.waiting: Exception | None = None  # the UNAVAILABLE of a node that waits for the upgrade of another
-
-    def passes_over(self, code: str, error: Exception) -> bool:
-        """Takes the error of a try, and says whether the client should leave the node as too old."""
-        if code == "UNAVAILABLE" and "upgrade" in str(error).lower():
-            self.waiting = error
-        if not _is_unknown(code, error):
-            return False
-        self._refusals += 1
-        return self.waiting is not None or self._refusals < self._chances
 
 
 class Commands:
@@ -206,23 +186,18 @@ class Commands:
         follows: bool = False,
         conditional: bool = False,
         once: bool = False,
-        packed: Sequence[str] = (),
         check: ConditionCheck | None = None,
-        seeks_newer: bool = False,
         timeout: float | None = None,
         effect: str = "",
-        has_fallback: bool = False,
         is_raw: bool = False,
     ) -> Asked:
         """Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events
-        have ids. With `once`, a command that may have been carried out is not sent again. With
-        `seeks_newer`, a command that a node does not know is sent to the other nodes, and so is every append.
-        A `timeout` replaces the patience, also before a server has answered. `effect` is added to the error if a try
-        may have been carried out. A caller that `has_fallback` does not wait for an upgrade."""
+        have ids. With `once`, a command that may have been carried out is not sent again. A `timeout` replaces the
+        patience, also before a server has answered. `effect` is added to the error if a try may have been carried
+        out."""
         tries, began, pause, landed, silence = 0, 0.0, 0.01, False, 0.0
         has_logged = False  # other calls may get replies while this one gets none
         refusing: set[int] = set()
-        older = _OlderNodes(self.nodes if seeks_newer or events else 1)
         since = time.monotonic() if timeout is None and not endless else math.inf
 
         def outcome(error: Exception) -> Exception:
@@ -234,7 +209,7 @@ class Commands:
             node, asked = self.node, time.monotonic()
             hasty = self.nodes > 1 and not (landed or follows or once)
             try:
-                reply = yield Send(words, waits, hasty, since, packed=packed, check=check)
+                reply = yield Send(words, waits, hasty, since, check)
                 self.met, self.silent_since, self._has_logged_outage = True, math.inf, False
                 return reply
             except Overdue as e:
@@ -251,15 +226,10 @@ class Commands:
                 if _is_answer(e):
                     self.met, self.silent_since = True, math.inf
                 landed = landed or code in ("TIMEOUT", "DBOPFAILED") or not (code or unsent(e))
-            if code in ELSEWHERE | REFUSED and not needs_upgrade(error) and not self.has_ended(endless):
+            if code in ELSEWHERE | REFUSED and not _needs_upgrade(error) and not self.has_ended(endless):
                 self._leave(node, error)
-            if (once and landed) or (has_fallback and needs_upgrade(error)):
+            if once and landed:
                 raise outcome(error) if is_raw else error
-            if older.passes_over(code, error):
-                code, error = "UNAVAILABLE", older.waiting or error
-                self._leave(node, error)
-            elif landed and events and self._may_differ(code, error, check):
-                raise Unknown([str(e.id) for e in events], error)
             refusing.discard(node % self.nodes)
             if code in REFUSED:
                 refusing.add(node % self.nodes)
@@ -299,10 +269,6 @@ class Commands:
     def _patience_now(self) -> float:
         return self.patience if self.met else min(self.patience, FIRST_CONTACT)
 
-    def _may_differ(self, code: str, error: Exception, check: ConditionCheck | None) -> bool:
-        """Whether a node of another release may have stored an append that this node refuses."""
-        return _is_unknown(code, error) or (check is not None and check.refused_late)
-
     def _check_new(self, new: New, strict: bool | None) -> None:
         self.strictness.check_list("tags", new.tags, strict)
         self.strictness.check_tags(texts("tags", new.tags), strict)
@@ -333,7 +299,7 @@ class Commands:
             self._check_new(new, strict)
         events = [named(new) for new in (effects(events) if effects else events)]
         conditional = "UNLESS" in options
-        takes_tags = conditional or any(new.tags for new in events)  # older servers know only EMAPPEND
+        takes_tags = conditional or any(new.tags for new in events)  # EMAPPEND also takes a stream named TAG
         check_order(events, takes_tags)
         head = ["ETAPPEND" if takes_tags else "EMAPPEND", *options, key_of(events, key)]
         arguments = [word for new in events for word in words(new)]
@@ -360,10 +326,11 @@ class Commands:
             count = min(count, limit or count)
             if backwards:
                 page = yield from self.ask(["ESCAN", stream, at, "-", "COUNT", count, *keyed(key)])
+                events = [event(e) for e in page[b"events"]]
             else:
                 at = 0 if at == "-" else at  # EREAD has no word for the first version
-                page = yield from self.ask(["EREAD", stream, "FROM", at, "COUNT", count, *keyed(key)], packed=PACKED)
-            events = events_of(page)
+                page = yield from self.ask(["EREAD", stream, "FROM", at, "COUNT", count, *keyed(key), "PACKED"])
+                events = events_of(page)
             wanted = [e for e in events if stop is None or (e.version > stop if backwards else e.version < stop)]
             yield GiveEach(wanted)
             count, limit = min(10 * count, PAGE), limit and limit - len(events)
@@ -388,7 +355,7 @@ class Commands:
         yield Give((yield from self.ask(["EPREAD", "*", "FROM", LATEST, "COUNT", 0]))[b"position"].decode())
 
     def execute(self, words: Sequence[Any], repeatable: bool = False) -> Steps:
-        yield Give((yield from self.ask(list(words), once=not repeatable, seeks_newer=repeatable, is_raw=True)))
+        yield Give((yield from self.ask(list(words), once=not repeatable, is_raw=True)))
 
     def streams(self, prefix: str) -> Steps:
         check_prefix(prefix)
@@ -419,7 +386,7 @@ def is_outage(e: Exception) -> bool:
     return isinstance(e, (*LOST, Unknown)) or (isinstance(e, SierraError) and e.code in PASSING)
 
 
-def needs_upgrade(e: Exception) -> bool:
+def _needs_upgrade(e: Exception) -> bool:
     """Whether a command needs a store format or a release that some node lacks."""
     return bool(re.match(r"UNAVAILABLE .*\bneeds? (format|version) \d", str(e)))
 
@@ -453,11 +420,6 @@ def _wrong_type(words: list[Any]) -> Exception | None:
 def _may_pass(code: str, error: Exception) -> bool:
     """Whether another try may succeed. Only an operator can upgrade the format of a store."""
     return code in PASSING and ": send ECLUSTER UPGRADE" not in str(error)
-
-
-def _is_unknown(code: str, error: Exception) -> bool:
-    """Whether a node has refused a command, or one of its words, that it does not know."""
-    return code == "SYNTAX" or str(error).startswith("ERR unknown command")
 
 
 def _is_answer(e: Exception) -> bool:

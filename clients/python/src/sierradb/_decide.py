@@ -14,7 +14,7 @@ from ._cache import Cache, Checkpoint
 from ._callbacks import refuse_unfinished
 from ._core import PAGE, Asked, Asking, Commands, Effects, Give, Steps
 from ._events import Appended, Event, New, SierraError, event, listed
-from ._pages import PACKED, events_of
+from ._pages import events_of
 from ._query import Query, checked_filter, has_prefix_of, matches
 from ._state import CHANGED, SHARED, State, watch
 from ._strict import ConditionCheck, Strictness
@@ -219,17 +219,13 @@ def _find(commands: Commands, key: str, only: list[str], start: int, last: int |
             raise TypeError(f"last is a {type(last).__name__}, expected a number of events, as in last=1")
         if last < 1:
             raise SierraError(f"INVALIDARG last must be at least 1, got {last}")
-        try:
-            return (yield from _find_backward(commands, key, only, start, last))
-        except SierraError as e:
-            if e.code != "SYNTAX":  # that is the answer of a node before 0.5.0
-                raise
+        return (yield from _find_backward(commands, key, only, start, last))
     events: list[Event] = []
     more = True
     while more:
         page, start, more = yield from _page(commands, key, only, start)
         events += page
-    return Found(events[-last:] if last else events, start)
+    return Found(events, start)
 
 
 def _filter(only: list[str]) -> list[str]:
@@ -239,8 +235,8 @@ def _filter(only: list[str]) -> list[str]:
 
 def _page(commands: Commands, key: str, only: list[str], start: int) -> Asked:
     """Gives the next matching events, the sequence after them, and whether there may be more."""
-    words = ["EPREAD", key, "FROM", start, *_filter(only), "COUNT", PAGE]
-    page = yield from commands.ask(words, seeks_newer=True, packed=PACKED)
+    words = ["EPREAD", key, "FROM", start, *_filter(only), "COUNT", PAGE, "PACKED"]
+    page = yield from commands.ask(words)
     events = events_of(page)
     return events, page.get(b"next_sequence", events[-1].sequence + 1 if events else start), bool(page[b"has_more"])
 

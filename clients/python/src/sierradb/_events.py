@@ -90,7 +90,7 @@ class New:
 @dataclass(frozen=True)
 class Appended:
     """Where the events of `commit` stand. `sequence` is that of the first one in their partition. `position` is behind
-    the last one, for `reached`; it is empty if a leader of an older version has answered a retry."""
+    the last one, for `reached`."""
 
     versions: list[int]
     partition: int

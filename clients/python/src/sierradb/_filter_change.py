@@ -110,7 +110,7 @@ class FilterCheck:
 async def _fits(only: list[str], position: str, ask: Ask, partitions: str) -> bool:
     """It asks only for the caller's partitions, since a wait for one stream must not need the other buckets."""
     try:
-        await ask(["EPREAD", partitions, "FROM", position, *only, "COUNT", 0], ())
+        await ask(["EPREAD", partitions, "FROM", position, *only, "COUNT", 0])
     except SierraError as e:
         if "another PREFIX, EVENTS or TAG" not in str(e):
             raise

@@ -7,8 +7,8 @@ from typing import Any, NamedTuple, TypeAlias
 
 from ._core import LATEST, PAGE, WAIT, Asked, Commands, Give, GiveEach, Steps
 from ._events import Closed, SierraError, event
-from ._pages import PACKED, PACKED_WITH_POSITIONS, Page, events_of
-from ._positions import SINCE, check_since, refilter
+from ._pages import Page, events_of
+from ._positions import SINCE, check_since
 from ._selection import Selection
 
 OnLost: TypeAlias = Callable[[dict[int, int]], object]
@@ -27,7 +27,7 @@ def read_partition(
     more = True
     while more and limit != 0 and (stop is None or start < stop):
         count = min(PAGE, limit or PAGE, PAGE if stop is None else stop - start)
-        page = yield from commands.ask(["EPREAD", partition, "FROM", start, "COUNT", count, *only], packed=PACKED)
+        page = yield from commands.ask(["EPREAD", partition, "FROM", start, "COUNT", count, *only, "PACKED"])
         events = events_of(page)
         yield GiveEach([e for e in events if stop is None or e.sequence < stop])
         limit = limit and limit - len(events)
@@ -57,7 +57,7 @@ def pages(
     if numbered:
         command = ["EPREAD", str(what.partition)]
     ask = partial(commands.ask, endless=not until_end, follows=True)
-    packed = PACKED_WITH_POSITIONS if positions and not numbered else PACKED
+    packed = ["PACKED", "WITHPOSITIONS"] if positions and not numbered else ["PACKED"]
     try:
         if place == LATEST or place.startswith(SINCE):  # a lost connection must not move it
             place = (yield from ask([*command, "FROM", *place.split(), "COUNT", 0]))[b"position"].decode()
@@ -68,15 +68,12 @@ def pages(
         more = False
         while True:
             try:
-                reply = yield from ask([*command, "FROM", place, *options, *only], waits=not until_end, packed=packed)
+                reply = yield from ask([*command, "FROM", place, *options, *only, *packed], waits=not until_end)
             except SierraError as e:
-                if e.code == "WRONGPOS" and on_lost:
-                    place = yield from _resume(ask, [*command, "FROM", place, *only], e, on_lost)
-                    more = True
-                    continue
-                if not (e.code == "SYNTAX" and what.streams and only):
+                if e.code != "WRONGPOS" or not on_lost:
                     raise
-                place, only = refilter(place), []  # an older node takes only one prefix
+                place = yield from _resume(ask, [*command, "FROM", place, *only], e, on_lost)
+                more = True
                 continue
             page = _by_sequence(reply, place, positions) if numbered else _by_position(reply, what, positions)
             # A program that goes by the `more` of pages has to learn that the loop has caught up.
@@ -92,15 +89,7 @@ def pages(
 
 def _resume(ask: Callable[[list[Any]], Asked], read: list[Any], refusal: SierraError, on_lost: OnLost) -> Asked:
     """Tells the program what is lost of the position that a read was refused for, and returns where to go on."""
-    try:
-        reply = yield from ask([*read, "COUNT", 0, "RESUME"])
-    except SierraError as e:
-        if e.code != "SYNTAX":
-            raise
-        raise SierraError(
-            "WRONGPOS the events before this position are lost, and the server is too old to say which: "
-            "restore and run the store with release 0.5.0 or later, or read again from the start"
-        ) from refusal
+    reply = yield from ask([*read, "COUNT", 0, "RESUME"])
     if not reply[b"lost"]:
         raise refusal
     yield Give(Loss(on_lost, {lost[b"partition_id"]: lost[b"sequence"] for lost in reply[b"lost"]}))

@@ -72,7 +72,7 @@ class GroupConsumer:
 class GroupState:
     """`lag` counts the events that are neither done nor parked, and the oldest was stored `behind` seconds ago.
     Workers have `pending` of them, and `delayed` wait for their next try. `missed` events were trimmed or expired
-    before they were handled; an older release says 0.
+    before they were handled.
 
     `due` is the seconds until the next event is due, while a group with `after` waits for one. In `full_buckets`
     buckets, leased and delayed events take all the room of the group, which delivers no others there."""
@@ -229,10 +229,7 @@ def consumers(commands: Commands, group: str) -> Steps:
 
 
 def position(commands: Commands, group: str) -> Steps:
-    at = (yield from commands.ask(["EGROUP", "STATE", group])).get(b"position")
-    if at is None:
-        raise SierraError("ERR a group has no position while a node of an older release leads")
-    yield Give(at.decode())
+    yield Give((yield from commands.ask(["EGROUP", "STATE", group]))[b"position"].decode())
 
 
 def order(commands: Commands, subcommand: str, group: str, *which: str) -> Steps:
@@ -257,7 +254,7 @@ def group_state(commands: Commands, group: str) -> Asking[GroupState]:
 
 
 def state_of(s: dict[bytes, Any]) -> GroupState:
-    counts = s[b"pending"], s[b"delayed"], s[b"parked"], s.get(b"missed", 0)
+    counts = s[b"pending"], s[b"delayed"], s[b"parked"], s[b"missed"]
     due = s[b"due_ms"] / 1000 if b"due_ms" in s else None
     return GroupState(s[b"lag"], s[b"lag_ms"] / 1000, *counts, due, s.get(b"full_buckets", 0))
 

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from ._core import PAGE, Asked, Commands
 from ._events import Event, Key, keyed
 from ._forget import ERASED
-from ._pages import PACKED, events_of
+from ._pages import events_of
 
 
 class Anchor(NamedTuple):
@@ -39,7 +39,7 @@ def visit(
 
     while True:
         count = int(min(PAGE, until + 1 - start))
-        page = yield from commands.ask(["EREAD", stream, "FROM", start, "COUNT", count, *keyed(key)], packed=PACKED)
+        page = yield from commands.ask(["EREAD", stream, "FROM", start, "COUNT", count, *keyed(key), "PACKED"])
         events = events_of(page)
         if anchor:
             if not events or (events[0].version, events[0].id) != anchor or events[0].name == ERASED:

@@ -82,8 +82,8 @@ class Model:
         await backlog.read_ends()
         return backlog
 
-    async def probe(self, words: list[Any], packed: tuple[str, ...], patience: float | None = None) -> Any:
-        asking = self.client.commands.ask(words, packed=packed, timeout=patience)
+    async def probe(self, words: list[Any], patience: float | None = None) -> Any:
+        asking = self.client.commands.ask(words, timeout=patience)
         return await self.client.ask(asking, self.client.probes())
 
 
@@ -134,7 +134,7 @@ class Wait:
 
     async def _exists(self, stream: str, key: Key) -> bool:
         try:
-            return await self._ask(["ESVER", stream, *keyed(key)], ()) is not None
+            return await self._ask(["ESVER", stream, *keyed(key)]) is not None
         except SierraError as e:
             if e.code != "WRONGKEY":
                 raise
@@ -193,9 +193,9 @@ class Wait:
     def _look_time(self) -> float:
         return max(self._time_left(), _LAST_LOOK)  # a blocking driver may have used up the time
 
-    async def _ask(self, words: list[Any], packed: tuple[str, ...]) -> Any:
+    async def _ask(self, words: list[Any]) -> Any:
         left = self._look_time()
-        asking = self._model.probe(words, packed, patience=1.2 * left)  # so that BEHIND comes first
+        asking = self._model.probe(words, patience=1.2 * left)  # so that BEHIND comes first
         if self._awaits:
             return await asking
         reply = _in_thread(asking)  # a silent connection holds its thread for the timeout of its socket

@@ -306,7 +306,7 @@ def _strictly(strict: bool | None) -> bool:
 
 
 def _difference(e: SierraError) -> str:
-    """What an IDCONFLICT says that the events differ in. An older node does not say."""
+    """What an IDCONFLICT says that the events differ in."""
     found = re.search(r"; it differs in: (\w+)", str(e))
     return found[1] if found and e.code == "IDCONFLICT" else ""
 
@@ -314,12 +314,7 @@ def _difference(e: SierraError) -> str:
 def _look_up(commands: Commands, id: str, key: str) -> Asked:
     """The event with an id in the partition of a key. A user who may read only some streams gets NOPERM for none."""
     try:
-        try:
-            return (yield from commands.ask(["EGET", id, "PARTITION_KEY", key]))
-        except SierraError as e:
-            if e.code != "SYNTAX":
-                raise
-        return (yield from commands.ask(["EGET", id]))  # an older node searches all partitions
+        return (yield from commands.ask(["EGET", id, "PARTITION_KEY", key]))
     except SierraError as e:
         if e.code != "NOPERM":
             raise

@@ -1,4 +1,4 @@
-"""Pages of events, and how they are read from replies in the plain form and in the packed one."""
+"""Pages of events, and how they are read from packed replies."""
 
 import struct
 from collections.abc import Iterable
@@ -6,10 +6,7 @@ from dataclasses import dataclass
 from itertools import islice, repeat
 from typing import Any
 
-from ._events import Event, event, event_with, value_of
-
-PACKED = ("PACKED",)
-PACKED_WITH_POSITIONS = ("PACKED", "WITHPOSITIONS")
+from ._events import Event, event_with, value_of
 
 _HEAD = "<QQQIIHH"  # later versions of the format may add to it
 
@@ -24,21 +21,8 @@ class Page:
     more: bool
 
 
-def offers_packed(hello: dict[bytes, Any]) -> bool:
-    return bool(hello.get(b"packed_pages"))
-
-
-def events_of(reply: dict[bytes, Any], positions: bool = False) -> list[Event]:
-    """The events of a reply. With `positions`, each has its position, and says whether another one follows."""
-    if b"heads" in reply:
-        return _unpack(reply, positions)
-    if not positions:
-        return [event(e) for e in reply[b"events"]]
-    last = len(reply[b"events"]) - 1  # has_more does not say that another event comes
-    return [event(e, e[b"position"].decode(), i < last) for i, e in enumerate(reply[b"events"])]
-
-
-def _unpack(reply: dict[bytes, Any], with_positions: bool) -> list[Event]:
+def events_of(reply: dict[bytes, Any], with_positions: bool = False) -> list[Event]:
+    """The events of a reply to PACKED. With positions, each event also says whether another one follows."""
     heads = struct.iter_unpack(f"{_HEAD}{reply[b'head_size'] - struct.calcsize(_HEAD)}x", reply[b"heads"])
     texts, tags = (iter(reply[column].decode().split("\0")) for column in (b"texts", b"tags"))
     positions: Iterable[str] = reply[b"positions"].decode().split("\0") if with_positions else repeat("")

@@ -4,8 +4,8 @@ from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import Any
 
-from ._core import Asked, Commands, Give, Steps
-from ._events import OMITTED, Duration, SierraError
+from ._core import Commands, Give, Steps
+from ._events import OMITTED, Duration
 from ._query import check_prefix
 from ._snapshot_expiry import check_snapshots_under
 
@@ -43,16 +43,6 @@ class PolicyEffect:
     missed_by: list[str] = field(default_factory=list)
 
 
-@dataclass(frozen=True)
-class Rule:
-    """Deprecated: what `rules` returns in place of a `Policy`."""
-
-    prefix: str
-    max_age: float | None  # seconds
-    max_length: int | None
-    complete: bool
-
-
 def keep(
     commands: Commands,
     prefix: str | None,
@@ -68,14 +58,10 @@ def keep(
     if not limits and None in (max_age, max_length):
         mistake = "a limit of None removes the policy; check that the setting exists, or leave out the limits"
         commands.strictness.suspect(mistake, strict)
-    remedy = ""
-    if stream is not None:
-        remedy = "a policy for one stream needs release 0.5.0: upgrade the node"
-    elif commands.strictness.refuses(strict) and limits:
+    if stream is None and commands.strictness.refuses(strict) and limits:
         limits.append("STRICT")
-        remedy = "the check of a strict client needs release 0.5.0: upgrade the node, or call keep with strict=False"
     effect = f"the policy may have been {'set' if limits else 'removed'} by a try without a reply: look at policies()"
-    yield from _ask(commands, [*words, *limits], remedy, effect)
+    yield from commands.ask(["EKEEP", *words, *limits], effect=effect)
     if age is not None and strict is not False:
         yield from check_snapshots_under(commands, words[1])
     yield Give(None)
@@ -88,7 +74,7 @@ def dry_run(
     limits = _limits(commands, max_age, max_length, None)
     if not limits:
         raise ValueError("dry_run needs a limit: give max_age or max_length")
-    r = yield from _ask(commands, [*words, *limits, "DRYRUN"], "a dry run needs release 0.5.0: upgrade the node")
+    r = yield from commands.ask(["EKEEP", *words, *limits, "DRYRUN"])
     effect = PolicyEffect(
         streams=r[b"streams"],
         events=r[b"events"],
@@ -97,7 +83,7 @@ def dry_run(
         overrules=_texts(r[b"overrules"]),
         overruled_by=_texts(r[b"overruled_by"]),
         complete=bool(r[b"complete"]),
-        missed_by=_texts(r.get(b"missed_by", [])),
+        missed_by=_texts(r[b"missed_by"]),
     )
     yield Give(effect)
 
@@ -108,18 +94,8 @@ def policies(commands: Commands) -> Steps:
         age = p[b"max_age"] and timedelta(milliseconds=min(p[b"max_age"], _LONGEST))
         return Policy(prefix, stream, age, p[b"max_length"], bool(p[b"complete"]), _texts(p[b"overruled_by"]))
 
-    remedy = "the list of all policies needs release 0.5.0: upgrade the node, or call rules"
-    listed = yield from _ask(commands, ["LIST"], remedy)
+    listed = yield from commands.ask(["EKEEP", "LIST"])
     yield Give([policy(p) for p in listed])
-
-
-def rules(commands: Commands) -> Steps:
-    def rule(r: dict[bytes, Any]) -> Rule:
-        age = r[b"max_age"]
-        return Rule(r[b"prefix"].decode(), age and age / 1000, r[b"max_length"], bool(r[b"complete"]))
-
-    listed = yield from _ask(commands, [], "")
-    yield Give([rule(r) for r in listed])
 
 
 def _streams(prefix: str | None, stream: str | None) -> list[Any]:
@@ -142,16 +118,6 @@ def _limits(commands: Commands, max_age: Duration | None, max_length: int | None
     if max_length is not None:
         words += ["MAXLEN", max_length]
     return words
-
-
-def _ask(commands: Commands, words: list[Any], remedy: str, effect: str = "") -> Asked:
-    """Sends EKEEP. If it has words that older nodes don't know, `remedy` is added to their error."""
-    try:
-        return (yield from commands.ask(["EKEEP", *words], seeks_newer=True, effect=effect))
-    except SierraError as e:
-        if remedy and e.code == "SYNTAX":
-            raise SierraError(f"{e}; {remedy}") from None
-        raise
 
 
 def _texts(values: list[bytes]) -> list[str]:

@@ -15,7 +15,6 @@ from ._events import Closed, Event, SierraError
 from ._filter_change import Checked
 from ._forks import ForkGuard
 from ._model import Model
-from ._pages import PACKED_WITH_POSITIONS
 from ._positions import digest_of, split_checkpoint
 from ._projection import Work
 from ._strict import log
@@ -86,9 +85,8 @@ class Runner:
         block, patience = (1, None) if self._until_end else (_BLOCK, 1.0)
         while not self._has_ended():
             words = ["EPREAD", "*", "FROM", position or 0, *only, "COUNT", PAGE, "BLOCK", block]
-            asking = self._client.commands.ask(
-                words, waits=True, follows=True, packed=PACKED_WITH_POSITIONS, timeout=patience
-            )
+            words += ["PACKED", "WITHPOSITIONS"]
+            asking = self._client.commands.ask(words, waits=True, follows=True, timeout=patience)
             page = page_of(await self._client.ask(asking, own))
             events, position = held + page.events, page.position
             cut = _start_of_transaction(events, len(events) - 1) if page.more and events else len(events)

@@ -4,7 +4,6 @@ import logging
 import re
 from collections.abc import Iterable, Sequence
 from typing import Any
-from weakref import WeakSet
 
 from ._events import SierraError, hash_tag, lacks_zone
 
@@ -25,7 +24,6 @@ class Strictness:
         self.revisions: dict[tuple[str, str], int] = {}  # the aggregates of recent loads, by stream and revision
         self.removed_fields: set[tuple[Any, ...]] = set()  # revisions, with the keys of a field that evolve removes
         self.snapshot_kinds: set[tuple[str, str]] = set()  # those that were compared with the retention policies
-        self.older: WeakSet[Any] = WeakSet()  # the connections to nodes that don't know UNLESS STRICT
 
     def refuses(self, strict: bool | None) -> bool:
         return self._strict if check_flag("strict", strict) is None else bool(strict)
@@ -141,44 +139,20 @@ class ConditionCheck:
     """Has the server check the condition of one append, with UNLESS STRICT."""
 
     def __init__(self, strictness: Strictness, strict: bool | None) -> None:
-        self._strictness = strictness
-        self._older = strictness.older
         self._refuses = strictness.refuses(strict)
-        self._skipped = False  # a try was sent without STRICT
-        self.verdict = ""
+        self.verdict = ""  # of the server, if that was only a warning
 
-    def words(self, plain: list[Any], connection: Any) -> list[Any]:
-        """The command to send first on a connection."""
-        if connection in self._older:
-            self._skip()
-            return plain
+    def words(self, plain: list[Any]) -> list[Any]:
+        """The command to send first."""
         at = plain.index("UNLESS") + 1
         return [*plain[:at], "STRICT", *plain[at:]]
 
-    def repeats(self, error: Exception, connection: Any) -> bool:
+    def repeats(self, error: Exception) -> bool:
         """Whether the append is sent again without STRICT after the server has refused it."""
-        text = str(error)
-        if text.startswith(VERDICT):
-            self.verdict = text.removeprefix(VERDICT)
-            if self._refuses:
-                return False
-        elif text.startswith("INVALIDARG ") and 'got "STRICT"' in text:
-            self._older.add(connection)
-        else:
+        if self._refuses or not str(error).startswith(VERDICT):
             return False
-        self._skip()
+        self.verdict = str(error).removeprefix(VERDICT)
         return True
-
-    def _skip(self) -> None:
-        self._skipped = True
-        if self._refuses:  # then only an older node is the reason
-            reason = "a node before 0.5.0 can't check conditions; upgrade the node"
-            self._strictness.warn_once(reason, "a strict client has sent a condition unchecked")
-
-    @property
-    def refused_late(self) -> bool:
-        """Whether a node has refused an append that an older node may have stored before."""
-        return self._refuses and self._skipped and bool(self.verdict)
 
 
 def _home_of(key: str) -> str | None:

@@ -4,7 +4,6 @@ A client calls `take`, runs the handler inside `handling`, and calls `settle`. B
 `keep_alive`, from a thread or a task.
 """
 
-import math
 import os
 import socket
 import threading
@@ -16,7 +15,7 @@ from typing import Any
 import redis
 
 from ._cases import Cases
-from ._core import Asked, Commands, Give, Send, Steps, is_full, is_outage, needs_upgrade
+from ._core import Asked, Commands, Give, Send, Steps, is_outage
 from ._events import Closed, Duration, SierraError, Unknown, cut, seconds
 from ._groups import Job, Lease, groups_of, job, state_of
 from ._lineage import Tracing
@@ -32,7 +31,6 @@ ACK_EVERY = 0.1  # seconds for which acknowledgements are gathered while a worke
 RENEW_EVERY = 1.0  # seconds between extensions of the leases, unless that is more than a third of the time-out
 DELAYS = (1, 10, 100, 600)  # seconds after the first tries; the last is that after all further ones
 REASON_MAX = 1024  # bytes of a reason that a server keeps; more might exceed its limit for an argument
-REASONS_PAUSE = 600  # seconds without reasons after a server has refused one; it may be upgraded by then
 
 Dealt = dict[bytes, Any]
 
@@ -98,8 +96,6 @@ class Worker:
         self._read = ["EGREAD", group, name, "COUNT", count, "BLOCK", WAIT_UNTIL_END if until_end else WAIT]
         self._batch = _Batch([], kept=False)
         self._timeout = 0.0  # of the group; 0 until a node has told it
-        self._older = False  # the last extension was refused by an older release, so the time-out is a guess
-        self._reasons_from = -math.inf  # before this time, EGFAIL has no REASON
         self.stopping = False  # its task is canceled
 
     @property
@@ -170,8 +166,7 @@ class Worker:
             else:
                 yield from self._renew(b, endless=False)
             with b.lock:
-                # A node that can't extend leases can't release events either.
-                if b.has_taken(self._max_lease if self._older else min(SLOW_AFTER, self._max_lease)):
+                if b.has_taken(min(SLOW_AFTER, self._max_lease)):
                     b.give_up(b.next)
             yield from self._ack(b, endless=False)
             yield from self._release(b, endless=False)
@@ -199,7 +194,8 @@ class Worker:
                     log.warning(text + ": %s", failed.id, self._group, failed.tries, _reason(error))
                 else:
                     log.warning(text, failed.id, self._group, failed.tries, exc_info=error)
-                yield from self._fail(failed, self._failure(failed, error), error)
+                how = self._failure(failed, error)
+                yield from self._ask(["EGFAIL", self._group, failed.receipt, *how, "REASON", _reason(error)])
             elif time.monotonic() - b.acked >= ACK_EVERY:
                 yield from self._ack(b)
 
@@ -224,19 +220,15 @@ class Worker:
         state = state_of((yield from self._ask(["EGROUP", "STATE", self._group])))
         return state.lag == 0 and state.delayed == 0 and state.due is None
 
-    def _ask(self, words: list[Any], endless: bool = True, has_fallback: bool = False) -> Asked:
+    def _ask(self, words: list[Any], endless: bool = True) -> Asked:
         """After `close` there is one try."""
         if self._commands.closed:
             try:
                 return (yield Send(words, waits=True))
             except redis.RedisError as e:
-                if str(e).startswith("SYNTAX") or (has_fallback and _lacks_delay(e)):
-                    raise SierraError(str(e)) from e
                 raise Closed from e
         endless = endless and not self._until_end
-        return (
-            yield from self._commands.ask(words, endless=endless, follows=True, waits=True, has_fallback=has_fallback)
-        )
+        return (yield from self._commands.ask(words, endless=endless, follows=True, waits=True))
 
     def _ack(self, b: _Batch, endless: bool = True) -> Asked:
         if done := b.done.copy():
@@ -248,27 +240,17 @@ class Worker:
     def _release(self, b: _Batch, endless: bool = True) -> Asked:
         if not (told := b.unwanted.copy()):
             return
-        try:
-            yield from self._ask(["EGRELEASE", self._group, *told], endless)
-        except SierraError as e:
-            if not (self._older and e.code == "ERR"):  # there, the events go back when their leases end
-                raise
+        yield from self._ask(["EGRELEASE", self._group, *told], endless)
         with b.lock:
             b.unwanted = [receipt for receipt in b.unwanted if receipt not in told]
 
     def _renew(self, b: _Batch, endless: bool = True) -> Asked:
         """Extends the leases, and notes which ones have ended."""
         sent, receipts = time.monotonic(), [e[b"receipt"] for e in b.events]
-        try:
-            reply = yield from self._ask(["EGEXTEND", self._group, *receipts], endless)
-            self._timeout, self._older = reply[b"timeout_ms"] / 1000, False
-            with b.lock:
-                b.lost.update(set(receipts) - set(reply[b"receipts"]))
-        except SierraError as e:
-            if e.code != "ERR" or is_full(e):
-                raise
-            self._timeout, self._older = self._timeout or 3 * RENEW_EVERY, True  # an older release can't tell
+        reply = yield from self._ask(["EGEXTEND", self._group, *receipts], endless)
+        self._timeout = reply[b"timeout_ms"] / 1000
         with b.lock:
+            b.lost.update(set(receipts) - set(reply[b"receipts"]))
             b.renewed = max(b.renewed, sent)
             self._note_lease(b)
 
@@ -279,30 +261,11 @@ class Worker:
         if b.events[b.next - 1][b"receipt"] in b.lost:
             b.lease.end = b.began
         else:
-            b.lease.end = math.inf if self._older else b.renewed + self._timeout
+            b.lease.end = b.renewed + self._timeout
 
     def _postpone(self, waiting: Job, later: Later) -> Asked:
-        """Has an event delivered again later. In a store that can't do that, the wait costs a try."""
-        delay = ["DELAY", min(max(round(1000 * (later.time - time.time())), LATER_MIN), LATER_MAX)]
-        try:
-            yield from self._ask(["EGRELEASE", self._group, *delay, waiting.receipt], has_fallback=True)
-        except SierraError as e:
-            if not _lacks_delay(e):
-                raise
-            cause = "Later uses up a try, because it needs store format 7"
-            self._commands.strictness.doubt(f"{cause}; upgrade all nodes, and send ECLUSTER UPGRADE: {e}")
-            yield from self._fail(waiting, delay, later)
-
-    def _fail(self, failed: Job, then: list[Any], error: Exception) -> Asked:
-        words = ["EGFAIL", self._group, failed.receipt, *then]
-        if time.monotonic() >= self._reasons_from:
-            try:
-                return (yield from self._ask([*words, "REASON", _reason(error)]))
-            except SierraError as e:
-                if e.code != "SYNTAX":
-                    raise
-            self._reasons_from = time.monotonic() + REASONS_PAUSE  # an older release, which has done nothing
-        return (yield from self._ask(words))
+        delay = min(max(round(1000 * (later.time - time.time())), LATER_MIN), LATER_MAX)
+        yield from self._ask(["EGRELEASE", self._group, "DELAY", delay, waiting.receipt])
 
     def _failure(self, failed: Job, error: Exception) -> list[Any]:
         before = failed.tries - 1
@@ -318,11 +281,6 @@ def _reason(error: Exception) -> str:
     with suppress(Exception):  # of its __str__
         text += f": {error}" if str(error) else ""
     return cut(text, REASON_MAX)
-
-
-def _lacks_delay(error: Exception) -> bool:
-    """Whether a store can't postpone an event. An older node takes DELAY for a receipt, or knows no EGRELEASE."""
-    return needs_upgrade(error) or str(error).startswith(("INVALIDARG", "ERR unknown command"))
 
 
 def _stream(e: Dealt) -> tuple[bytes, bytes]:

@@ -52,7 +52,7 @@ from ._places import Places
 from ._projection import Apply, ApplyBatch, Projection, query_of
 from ._query import Query, narrowing
 from ._read_model import AsyncReadModel
-from ._retention import Policy, PolicyEffect, Rule
+from ._retention import Policy, PolicyEffect
 from ._selection import select
 from ._spans import Spans, first_stream
 from ._state import State
@@ -394,10 +394,6 @@ class SierraDB:
         policies: list[Policy] = await anext(self._drive(_retention.policies(self._commands)))
         return policies
 
-    async def rules(self) -> list[Rule]:
-        rules: list[Rule] = await anext(self._drive(_retention.rules(self._commands)))
-        return rules
-
     async def create_group(
         self,
         group: str,
@@ -541,10 +537,6 @@ class SierraDB:
 
     def parked(self, group: str) -> AsyncIterator[Job]:
         return self._drive(_groups.parked(self._commands, group))
-
-    async def replay(self, group: str) -> int:
-        """Deprecated: use `replay_all`, whose name says what it does."""
-        return await self.replay_all(group)
 
     async def replay_events(self, group: str, *receipts: str) -> int:
         count: int = await anext(self._drive(_groups.unpark(self._commands, "REPLAY", group, receipts)))

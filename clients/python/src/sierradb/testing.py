@@ -72,9 +72,7 @@ class TemporaryServer:
             if not self.address:
                 self.close()
                 log.seek(0)
-                raise RuntimeError(
-                    f"{program} did not start, or is older than 0.5.0. Its log:\n{log.read().decode(errors='replace')}"
-                )
+                raise RuntimeError(f"{program} did not start. Its log:\n{log.read().decode(errors='replace')}")
 
     def connect(self, **options: Any) -> SierraDB:
         """A strict client, which is closed with the server. The options are those of `SierraDB`. Its decisions

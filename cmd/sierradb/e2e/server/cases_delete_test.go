@@ -71,29 +71,22 @@ func (s *caseStep) runRetention(t *testing.T, db *client.Client) (any, error) {
 	if s.Stream != nil {
 		policy.Stream = string(*s.Stream)
 	}
-	lines := []string{}
 	switch s.Do {
 	case "retain":
 		return nil, db.SetPolicy(ctx, policy)
 	case "dry_run":
 		effect, err := db.DryRun(ctx, policy)
 		return []uint64{effect.Streams, effect.Events}, err
-	case "policies":
-		policies, err := db.Policies(ctx)
-		for _, p := range policies {
-			streams := "prefix:" + p.Prefix
-			if p.Stream != "" {
-				streams = "stream:" + p.Stream
-			}
-			overruledBy := strings.Join(p.OverruledBy, ",")
-			lines = append(lines,
-				fmt.Sprintf("%s/%d/%d/%s", streams, p.MaxAge.Milliseconds(), p.MaxLength, overruledBy))
-		}
-		return lines, err
 	}
-	rules, err := db.Policies(ctx)
-	for _, r := range rules {
-		lines = append(lines, fmt.Sprintf("%s/%d/%d", r.Prefix, r.MaxAge.Milliseconds(), r.MaxLength))
+	lines := []string{}
+	policies, err := db.Policies(ctx)
+	for _, p := range policies {
+		streams := "prefix:" + p.Prefix
+		if p.Stream != "" {
+			streams = "stream:" + p.Stream
+		}
+		overruledBy := strings.Join(p.OverruledBy, ",")
+		lines = append(lines, fmt.Sprintf("%s/%d/%d/%s", streams, p.MaxAge.Milliseconds(), p.MaxLength, overruledBy))
 	}
 	return lines, err
 }

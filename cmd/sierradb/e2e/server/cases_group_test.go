@@ -18,9 +18,6 @@ import (
 func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 	ctx := t.Context()
 	switch s.Do {
-	case "upgrade":
-		_, err := db.Do(ctx, "ECLUSTER", "UPGRADE")
-		return nil, err
 	case "create_group":
 		g := client.Group{
 			Name: cmp.Or(s.Group, "g"), Tries: max(s.Tries, 1), Timeout: time.Hour, From: s.kept[s.After],

@@ -287,7 +287,7 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 	case "first_version", "trim", "erase", "erase_snapshots", "forget", "deleted", "await_deleted", "purge_erased",
 		"verify_erased":
 		return s.runDeletion(t, db)
-	case "retain", "dry_run", "policies", "rules":
+	case "retain", "dry_run", "policies":
 		return s.runRetention(t, db)
 	case "decide_stream":
 		return s.decideStream(t, db, key)

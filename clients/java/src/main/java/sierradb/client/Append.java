@@ -3,7 +3,6 @@ package sierradb.client;
 import static sierradb.client.SierraException.IDCONFLICT;
 import static sierradb.client.SierraException.INVALIDARG;
 import static sierradb.client.SierraException.MATCHED;
-import static sierradb.client.SierraException.SYNTAX;
 import static sierradb.client.SierraException.TOOLARGE;
 
 import java.util.List;
@@ -18,7 +17,7 @@ final class Append {
     private static final Set<String> OPTIONS =
             Set.of("EVENT_ID", "PARTITION_KEY", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA");
     // These errors also prove that no earlier try was stored.
-    private static final Set<String> CERTAIN = Set.of(SYNTAX, INVALIDARG, TOOLARGE, IDCONFLICT, MATCHED);
+    private static final Set<String> CERTAIN = Set.of(INVALIDARG, TOOLARGE, IDCONFLICT, MATCHED);
 
     private final List<NewEvent> given;
     private final List<NewEvent> events;
@@ -45,7 +44,7 @@ final class Append {
         NewEvent first = events.get(0);
         String key = first.partitionKey() == null ? "{" + first.stream() + "}" : first.partitionKey().toString();
         if (events.size() > 1) {
-            boolean tagged = events.stream().anyMatch(NewEvent::hasTags); // older releases have only EMAPPEND
+            boolean tagged = events.stream().anyMatch(NewEvent::hasTags); // EMAPPEND also takes a stream named TAG
             return transact(pool, new Command(tagged ? "ETAPPEND" : "EMAPPEND", "WITHPOSITION"), key, false);
         }
         Command command = new Command("EAPPEND");
@@ -87,23 +86,19 @@ final class Append {
 
     private Commit commit(Reply reply, List<Long> versions, String sequenceField) {
         return new Commit(events.stream().map(NewEvent::id).toList(), versions, reply.get("partition_id").integer(),
-                reply.get(sequenceField).number(),
-                reply.get("position").optional(Reply::position).orElse(Position.LATEST));
+                reply.get(sequenceField).number(), reply.get("position").position());
     }
 
     private Reply send(Pool pool, Command command, String key, boolean conditional) {
         given.forEach(event -> event.check(pool.mistakes(), strictness));
-        Call call = new Call(pool, command.seekNewer().takeTick(), Call.Kind.APPEND,
+        Call call = new Call(pool, command.takeTick(), Call.Kind.APPEND,
                 check == null ? Connection::exchange : check::exchange);
         try {
             return call.runAppend(key);
         } catch (SierraException e) {
             // How long the search for a condition takes depends on the leader's index, so another try may have passed.
             boolean mayVary = conditional && e.is(TOOLARGE);
-            // A node that does not know the command may be older than the one that has stored the events.
-            boolean mayBeOlder = Call.isUnknownToNode(e);
-            boolean certain = CERTAIN.contains(e.code()) && !mayVary && !mayBeOlder
-                    && !(check != null && check.wasEscaped(e));
+            boolean certain = CERTAIN.contains(e.code()) && !mayVary;
             throw call.isUncertain() && !certain && !isOvertaken(e) ? new UnknownOutcomeException(events, e) : e;
         }
     }

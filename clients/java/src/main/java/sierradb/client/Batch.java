@@ -107,9 +107,7 @@ final class Batch {
         receipts.forEach(unacknowledged::remove);
     }
 
-    /**
-     * Notes the reply to a renewal: when it was sent, which leases last, and until when, or null if that is unknown.
-     */
+    /** Notes the reply to a renewal: when it was sent, which leases last, and until when. */
     synchronized void renewed(long sent, Collection<String> receipts, Deadline end) {
         Set<String> held = new HashSet<>(receipts);
         waiting.removeIf(job -> !held.contains(job.receipt()));

@@ -5,11 +5,9 @@ import static sierradb.client.SierraException.CERTIFICATE;
 import static sierradb.client.SierraException.CONNECTION;
 import static sierradb.client.SierraException.DBOPFAILED;
 import static sierradb.client.SierraException.DENIED;
-import static sierradb.client.SierraException.ERR;
 import static sierradb.client.SierraException.INTERRUPTED;
 import static sierradb.client.SierraException.LOADING;
 import static sierradb.client.SierraException.NOTLEADER;
-import static sierradb.client.SierraException.SYNTAX;
 import static sierradb.client.SierraException.TIMEOUT;
 import static sierradb.client.SierraException.UNAVAILABLE;
 
@@ -85,8 +83,6 @@ final class Call {
     private Connection tried; // by the last try, or null if that has got none
     private boolean uncertain;
     private boolean uncertainAtLeader;
-    private SierraException needsUpgrade;
-    private int olderRefusals;
 
     Call(Pool pool, Command command, Kind kind) {
         this(pool, command, kind, Connection::exchange);
@@ -175,17 +171,14 @@ final class Call {
             long generation = pool.generation();
             try {
                 return attempt(generation);
-            } catch (SierraException failure) {
+            } catch (SierraException e) {
                 pool.checkOpen();
-                if (failure.is(INTERRUPTED)) {
-                    throw failure;
+                if (e.is(INTERRUPTED)) {
+                    throw e;
                 }
-                note(generation, failure);
-                SierraException e = isFromOlderNode(failure) ? needsUpgrade : failure;
+                note(generation, e);
                 boolean late = deadline.passed() || (!pool.wasAnswered() && contact.passed());
-                if (seeksNewerAfter(e)) {
-                    pool.leave(generation);
-                } else if (isFinal(e) || (late && tries > pool.nodes() && !keepsWaiting(e))) {
+                if (isFinal(e) || (late && tries > pool.nodes() && !keepsWaiting(e))) {
                     throw explained(e);
                 }
                 SierraDB.LOG.log(Level.DEBUG, () -> "retrying " + command.name() + " after " + e.getMessage());
@@ -244,16 +237,11 @@ final class Call {
         } else {
             refusing.remove(node);
         }
-        if (isUnknownToNode(e)) {
-            olderRefusals++;
-        }
-        if (needsUpgrade(e)) {
-            needsUpgrade = e;
-        } else if (e.isFull()) {
+        if (e.isFull()) {
             if (!pool.makeRoom(generation) && pool.nodes() > 1 && kind != Kind.SINGLE_TRY) {
                 pool.leave(generation);
             }
-        } else if (refusing.contains(node) || FAIL_OVER.contains(e.code()) || isFromOlderNode(e)) {
+        } else if (refusing.contains(node) || (FAIL_OVER.contains(e.code()) && !needsUpgrade(e))) {
             leave(generation);
         }
         if (answered) {
@@ -271,23 +259,8 @@ final class Call {
         }
     }
 
-    static boolean needsUpgrade(SierraException e) {
+    private static boolean needsUpgrade(SierraException e) {
         return NEEDS_UPGRADE.matcher(e.getMessage()).find();
-    }
-
-    /** Returns whether a node has refused a command, or one of its words, that it does not know. */
-    static boolean isUnknownToNode(SierraException e) {
-        return e.is(SYNTAX) || (e.is(ERR) && e.text().startsWith("unknown command"));
-    }
-
-    /** Returns whether another node of a cluster that is being upgraded may know the command. */
-    private boolean seeksNewerAfter(SierraException e) {
-        return command.seeksNewer() && isUnknownToNode(e) && olderRefusals < pool.nodes();
-    }
-
-    /** Returns whether a node can't parse the command that another node has refused until the upgrade is complete. */
-    private boolean isFromOlderNode(SierraException e) {
-        return needsUpgrade != null && (e.is(SYNTAX) || e.is(ERR));
     }
 
     /** Names all nodes that were out of reach, and tells a program that starts during an outage how to wait. */
@@ -308,7 +281,7 @@ final class Call {
         if (kind == Kind.SINGLE_TRY || (kind == Kind.AT_MOST_ONCE && uncertain)) {
             return true;
         }
-        if (NEEDS_OPERATOR.matcher(e.getMessage()).find() || (command.hasFallback() && needsUpgrade(e))) {
+        if (NEEDS_OPERATOR.matcher(e.getMessage()).find()) {
             return true;
         }
         if (REFUSALS.contains(e.code())) {

@@ -80,23 +80,18 @@ public record ClusterState(int node, List<Node> nodes, List<Bucket> buckets, int
     public record Move(OptionalInt from, int to, String reason, long bytes, long bytesDone) {
     }
 
-    /** Decodes a reply. A release that reports no factor has every bucket on every node. */
     static ClusterState of(Reply r) {
-        List<Bucket> buckets = r.get("buckets").list(ClusterState::bucket);
-        List<Node> nodes = r.get("nodes").list(n -> node(n, buckets.size()));
-        return new ClusterState(r.get("node").integer(), nodes, buckets,
-                r.get("factor").optionalInteger().orElse(nodes.size()), r.get("settled").numberOr(1) == 1,
-                r.get("waiting").optional(texts -> texts.list(Reply::text)).orElse(List.of()));
+        return new ClusterState(r.get("node").integer(), r.get("nodes").list(ClusterState::node),
+                r.get("buckets").list(ClusterState::bucket), r.get("factor").integer(), r.get("settled").isTrue(),
+                r.get("waiting").list(Reply::text));
     }
 
-    private static Node node(Reply n, int buckets) {
-        return new Node(n.get("node").integer(), n.get("state").text(),
-                n.get("role").optional(Reply::text).orElse("active"),
+    private static Node node(Reply n) {
+        return new Node(n.get("node").integer(), n.get("state").text(), n.get("role").text(),
                 n.get("node_id").optional(Reply::uuid), n.get("address").textOrEmpty(), n.get("version").textOrEmpty(),
                 n.get("up_ms").optional(Reply::millis), n.get("heard_ms").optional(Reply::millis),
-                n.get("reason").textOrEmpty(), n.get("leads").integer(),
-                n.get("copies").optionalInteger().orElse(buckets),
-                n.get("bytes").numberOr(0), n.get("free_bytes").optionalNumber());
+                n.get("reason").textOrEmpty(), n.get("leads").integer(), n.get("copies").integer(),
+                n.get("bytes").number(), n.get("free_bytes").optionalNumber());
     }
 
     private static Bucket bucket(Reply b) {

@@ -11,10 +11,7 @@ import java.util.Objects;
 /** The words of a request. */
 final class Command {
     private final List<byte[]> words = new ArrayList<>();
-    private List<byte[]> packing = List.of();
     private int blockMillis;
-    private boolean seeksNewer;
-    private boolean hasFallback;
     private boolean takesTick;
 
     Command(Object... first) {
@@ -54,7 +51,6 @@ final class Command {
     Command with(int index, String word) {
         Command copy = new Command(words).takesUpTo(blockMillis);
         copy.words.add(index, encode(word));
-        copy.packing = packing;
         copy.takesTick = takesTick;
         return copy;
     }
@@ -75,30 +71,9 @@ final class Command {
         return new Command(words.subList(0, index), "AFTER_TICK", tick, words.subList(index, words.size()));
     }
 
-    /** Asks for a packed page from each node that offers it. */
+    /** Asks for a packed page. */
     Command packed(boolean withPositions) {
-        packing = (withPositions ? new Command("PACKED", "WITHPOSITIONS") : new Command("PACKED")).words;
-        return this;
-    }
-
-    /** Lets the other nodes of the cluster be asked if one does not know the command. */
-    Command seekNewer() {
-        seeksNewer = true;
-        return this;
-    }
-
-    boolean seeksNewer() {
-        return seeksNewer;
-    }
-
-    /** Says that the caller can do without the command, and so does not wait for an upgrade of the store. */
-    Command withFallback() {
-        hasFallback = true;
-        return this;
-    }
-
-    boolean hasFallback() {
-        return hasFallback;
+        return withPositions ? add("PACKED", "WITHPOSITIONS") : add("PACKED");
     }
 
     int blockMillis() {
@@ -109,13 +84,8 @@ final class Command {
         return new String(words.get(0), UTF_8).toUpperCase(Locale.ROOT);
     }
 
-    List<byte[]> words(boolean nodePacks) {
-        if (!nodePacks || packing.isEmpty()) {
-            return words;
-        }
-        List<byte[]> all = new ArrayList<>(words);
-        all.addAll(packing);
-        return all;
+    List<byte[]> words() {
+        return words;
     }
 
     /** Returns as much of a text as fits into a number of bytes of UTF-8. */

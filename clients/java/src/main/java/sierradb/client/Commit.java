@@ -10,8 +10,7 @@ import java.util.UUID;
  * @param versions the version of each event in its stream
  * @param partition the id of their partition
  * @param sequence the sequence of the first event; the others follow it without a gap
- * @param position the position after the last event, for {@link Follower#await} and {@link Position#reached}; it is
- *     {@link Position#LATEST} if a leader of an older release has answered a retry
+ * @param position the position after the last event, for {@link Follower#await} and {@link Position#reached}
  */
 public record Commit(List<UUID> ids, List<Long> versions, int partition, long sequence, Position position) {
     /** Returns the version of the last event. */

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.regex.Pattern;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLSocket;
@@ -31,6 +32,8 @@ final class Connection {
     private static final int UNBLOCKED_BYTES = 8 << 10;
     private static final int DRAIN_MAX_MILLIS = 60_000;
     private static final int WORD_FRAMING = 16;
+    // Such a server lacks options and fields on which the client relies.
+    private static final Pattern TOO_OLD = Pattern.compile("^0\\.(\\d|10)\\.");
 
     private final Host host;
     private final Address address;
@@ -45,9 +48,7 @@ final class Connection {
     private Wire wire;
     private String nodeId = "";
     private int partitions;
-    private boolean packs;
     private boolean usesTicks;
-    private boolean mayKnowStrict = true;
     private long argumentMax = Long.MAX_VALUE;
     private long commandMax = Long.MAX_VALUE;
 
@@ -58,7 +59,7 @@ final class Connection {
         address = host.address();
     }
 
-    /** Connects and logs in. What the node offers is asked each time, since its release may have changed. */
+    /** Connects, logs in, and checks the version of the node. */
     void open(Options options, int timeoutMillis) {
         try {
             connect(Math.min(timeoutMillis, CONNECT_MILLIS));
@@ -75,27 +76,20 @@ final class Connection {
             hello.add("AUTH", address.user().isEmpty() ? "default" : address.user(), address.password());
         }
         Reply node = exchange(hello.option("SETNAME", options.name().isEmpty() ? null : options.name()), timeoutMillis);
-        nodeId = node.get("peer_id").textOrEmpty();
-        partitions = node.get("num_partitions").optionalInteger().orElse(0);
-        packs = node.get("packed_pages").numberOr(0) >= 1;
-        argumentMax = node.get("max_argument_bytes").numberOr(Long.MAX_VALUE);
-        commandMax = node.get("max_command_bytes").numberOr(Long.MAX_VALUE);
-        usesTicks = (options.appendsToLeaders() || options.routesReads()) && knowsTicks(timeoutMillis);
-    }
-
-    private boolean knowsTicks(int timeoutMillis) {
-        try {
-            exchange(new Command("ETICK"), timeoutMillis);
-            return true;
-        } catch (SierraException e) {
-            if (Call.isUnknownToNode(e)) {
-                return false;
-            }
-            throw e;
+        String version = node.get("version").text();
+        if (TOO_OLD.matcher(version).find()) {
+            close();
+            throw new SierraException(SierraException.NOPROTO, "the server runs SierraDB " + version
+                    + ", and this client needs 0.11.0 or newer: upgrade the servers first");
         }
+        nodeId = node.get("peer_id").text();
+        partitions = node.get("num_partitions").integer();
+        argumentMax = node.get("max_argument_bytes").number();
+        commandMax = node.get("max_command_bytes").number();
+        usesTicks = options.appendsToLeaders() || options.routesReads();
     }
 
-    /** Returns whether the client sends commands to the leaders, and the node knows AFTER_TICK. */
+    /** Returns whether the client sends commands to the leaders, and so names ticks. */
     boolean usesTicks() {
         return usesTicks;
     }
@@ -145,15 +139,6 @@ final class Connection {
         host.noteFailure(ip);
     }
 
-    /** Returns false once the node has refused the word STRICT. A node that is upgraded gets new connections. */
-    boolean mayKnowStrict() {
-        return mayKnowStrict;
-    }
-
-    void noteUnknownStrict() {
-        mayKnowStrict = false;
-    }
-
     private Socket handshake(SSLContext context) throws IOException {
         SSLSocket tls = (SSLSocket) context.getSocketFactory()
                 .createSocket(socket, address.host(), address.port(), true);
@@ -192,7 +177,7 @@ final class Connection {
     }
 
     private Reply transmit(Command command, boolean asksForTick, int timeoutMillis) {
-        List<byte[]> words = command.words(packs);
+        List<byte[]> words = command.words();
         long size = checkSize(words);
         boolean answered = false;
         inUse.lock();
@@ -201,7 +186,7 @@ final class Connection {
             readPings();
             if (asksForTick) {
                 wire.buffer(words);
-                wire.send(new Command("ETICK").words(false));
+                wire.send(new Command("ETICK").words());
                 unreadPings++; // if the read is refused, the tick is skipped like the reply to a PING
             } else if (size > UNBLOCKED_BYTES) {
                 writeLarge(words, timeoutMillis);
@@ -236,7 +221,7 @@ final class Connection {
         }
         try {
             if (hasServed && !closed) {
-                wire.send(new Command("PING").words(false));
+                wire.send(new Command("PING").words());
                 unreadPings++;
             }
         } catch (JedisConnectionException e) {

@@ -68,19 +68,6 @@ final class Decisions {
             throw SierraException.invalid("last must be at least 1, got " + count);
         }
         List<String> filter = filter(strictness).words();
-        try {
-            return searchBackward(filter, count);
-        } catch (SierraException e) {
-            if (!e.is(SierraException.SYNTAX)) { // that is the answer of a node before 0.5.0
-                throw e;
-            }
-        }
-        Found all = find(0, Integer.MAX_VALUE, strictness);
-        int size = all.events().size();
-        return new Found(List.copyOf(all.events().subList(Math.max(size - count, 0), size)), all.nextSequence());
-    }
-
-    private Found searchBackward(List<String> filter, int count) {
         Reply page = pool.call(new Command("EPSCAN", key, "+", "-", filter, "COUNT", Math.min(count, Paged.PAGE)));
         long end = page.get("next_sequence").number(); // later pages end earlier
         List<Event> events = new ArrayList<>(Events.ofPage(page, false));

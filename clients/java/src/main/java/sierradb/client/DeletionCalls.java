@@ -35,7 +35,7 @@ abstract class DeletionCalls {
 
     /**
      * Does the same as {@link #trim}, as an erasure: no restore undoes it, and {@link #purgeErased} removes it from the
-     * archive. It also covers the events that were trimmed before, and needs store format 7.
+     * archive. It also covers the events that were trimmed before.
      */
     public Trimmed trimAndErase(StreamId stream, long keep) {
         return Trimmed.of(pool.call(stream.command("ETRIM", "MAXLEN", keep, "ERASE")));
@@ -129,16 +129,6 @@ abstract class DeletionCalls {
     }
 
     /**
-     * Sets the retention policy of a prefix, or removes it if the policy has no limit.
-     *
-     * @deprecated Use {@link #keep(Policy)}.
-     */
-    @Deprecated(since = "0.5.0")
-    public void keep(RetentionPolicy policy) {
-        keep(policy.toPolicy());
-    }
-
-    /**
      * Counts what a policy would delete now, which can take 5 seconds. It stores and deletes nothing. It logs a warning
      * if events would expire before they are due in a group with a delay.
      */
@@ -149,16 +139,6 @@ abstract class DeletionCalls {
     /** Returns all retention policies. */
     public List<PolicyState> policies() {
         return Retention.list(pool);
-    }
-
-    /**
-     * Returns the retention policies of prefixes.
-     *
-     * @deprecated Use {@link #policies()}, which also returns the policies of single streams.
-     */
-    @Deprecated(since = "0.5.0")
-    public List<RetentionPolicy> retentionPolicies() {
-        return pool.call(new Command("EKEEP")).list(RetentionPolicy::decode);
     }
 
     /**
@@ -185,7 +165,7 @@ abstract class DeletionCalls {
 
     /**
      * Starts the compaction, and removes the erasures up to a position from the archive at once. Trims can still be
-     * undone. Repeat the call until its result is done. It needs {@code backup.to} and store format 7.
+     * undone. Repeat the call until its result is done. It needs {@code backup.to}.
      *
      * @param position as for {@link #deleted}
      */

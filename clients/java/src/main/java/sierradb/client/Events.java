@@ -25,7 +25,7 @@ final class Events {
 
     static List<Event> ofPage(Reply page, boolean withPositions) {
         if (page.get("heads").isNull()) {
-            return page.get("events").list(e -> plain(e, withPositions));
+            return page.get("events").list(Events::plain);
         }
         try {
             return packed(page, withPositions);
@@ -35,17 +35,12 @@ final class Events {
     }
 
     static Event plain(Reply e) {
-        return plain(e, false);
-    }
-
-    private static Event plain(Reply e, boolean withPosition) {
         Reply tags = e.get("tags");
         return new Event(e.get("event_id").uuid(), e.get("stream_id").text(), e.get("event_name").text(),
                 e.get("stream_version").number(), Instant.ofEpochMilli(e.get("timestamp").number()),
                 e.get("payload").bytes(), e.get("metadata").bytes(), tags.isNull() ? List.of() : tags.list(Reply::text),
                 e.get("partition_key").uuid(), e.get("partition_id").integer(), e.get("partition_sequence").number(),
-                e.get("transaction_id").uuid(),
-                withPosition ? Optional.of(e.get("position").position()) : Optional.empty());
+                e.get("transaction_id").uuid(), Optional.empty());
     }
 
     private static List<Event> packed(Reply page, boolean withPositions) {

@@ -70,7 +70,7 @@ public final class Group {
 
     /**
      * Like {@link #create(GroupSettings, Position)}, for a group that delivers each event only some time after it was
-     * stored, which makes timeouts. That delay can't be changed, and needs store format 7.
+     * stored, which makes timeouts. That delay can't be changed.
      */
     public Group createDelayed(GroupSettings settings, Duration after, Position from) {
         return createWith(settings, millisOf(after), from);

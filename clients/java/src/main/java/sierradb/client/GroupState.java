@@ -16,7 +16,7 @@ import java.util.stream.Collectors;
  * @param parked the number of parked events
  * @param missed the number of events that were trimmed before the group processed them
  * @param consumers for each worker that holds events, their number
- * @param position all events before it are acknowledged or parked; none while a node of an older release leads a bucket
+ * @param position all events before it are acknowledged or parked; it is always present
  */
 public record GroupState(GroupSettings settings, long lag, Duration behind, long pending, long delayed, long parked,
         long missed, Map<String, Long> consumers, Optional<Position> position) {
@@ -25,6 +25,6 @@ public record GroupState(GroupSettings settings, long lag, Duration behind, long
                 Collectors.toUnmodifiableMap(c -> c.get("consumer").text(), c -> c.get("pending").number(), Long::sum));
         return new GroupState(GroupSettings.of(s), s.get("lag").number(), s.get("lag_ms").millis(),
                 s.get("pending").number(), s.get("delayed").number(), s.get("parked").number(),
-                s.get("missed").numberOr(0), consumers, s.get("position").optional(Reply::position));
+                s.get("missed").number(), consumers, Optional.of(s.get("position").position()));
     }
 }

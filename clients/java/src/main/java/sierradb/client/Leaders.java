@@ -114,10 +114,6 @@ final class Leaders {
         void run() {
             Call call = new Call(pool, new Command("ECLUSTER", "STATE"), Call.Kind.SINGLE_TRY, this::exchange);
             ClusterState state = ClusterState.of(call.run());
-            if (!home.usesTicks()) {
-                throw new SierraException(SierraException.ERR,
-                        "node " + home.address() + " can't order its appends after those at other nodes");
-            }
             Map<String, String> reported = new LinkedHashMap<>(); // addresses by id
             List<String> ids = new ArrayList<>();
             for (ClusterState.Bucket bucket : state.buckets()) {
@@ -168,7 +164,7 @@ final class Leaders {
             try {
                 Connection connection = pool.connect(host, PROBE_MILLIS);
                 String id = connection.nodeId();
-                if (id.isEmpty() || !connection.usesTicks() || !table.ids().contains(id) || links.containsKey(id)) {
+                if (!table.ids().contains(id) || links.containsKey(id)) {
                     pool.discard(connection);
                     return;
                 }
@@ -200,10 +196,9 @@ final class Leaders {
                 return unused;
             }
             Connection connection = pool.connect(host, PATIENCE_MILLIS);
-            if (!connection.nodeId().equals(id) || !connection.usesTicks()) {
+            if (!connection.nodeId().equals(id)) {
                 pool.discard(connection);
-                throw new SierraException(SierraException.CONNECTION,
-                        "another node or an older release is at " + host.address() + " now");
+                throw new SierraException(SierraException.CONNECTION, "another node is at " + host.address() + " now");
             }
             return connection;
         }

@@ -17,7 +17,6 @@ final class Leases {
     private final long renewalNanos;
     private volatile Batch current;
     private volatile long timeoutNanos; // of the group; 0 until a node has told it
-    private volatile boolean guessed; // an older release can't tell the timeout
     private boolean started;
 
     Leases(Pool pool, Pool reading, String group, Duration renewal) {
@@ -30,7 +29,7 @@ final class Leases {
     /** Returns the jobs as a batch, whose leases are renewed from now on. */
     Batch keep(List<Job> jobs) {
         Batch batch = new Batch(jobs);
-        if (timeoutNanos > 0 && !guessed) {
+        if (timeoutNanos > 0) {
             batch.assume(timeoutNanos);
         }
         current = batch;
@@ -76,16 +75,9 @@ final class Leases {
     void settle(Batch batch, Function<Command, Reply> node) {
         acknowledge(batch, node);
         List<String> receipts = batch.unreleased();
-        if (receipts.isEmpty()) {
-            return;
-        }
-        try {
+        if (!receipts.isEmpty()) {
             node.apply(new Command("EGRELEASE", group, receipts));
             batch.released(receipts);
-        } catch (SierraException e) {
-            if (!e.is(SierraException.ERR)) { // an older release lacks the command, and lets the leases expire
-                throw e;
-            }
         }
     }
 
@@ -106,9 +98,7 @@ final class Leases {
                     batch.giveUp();
                 } else {
                     renew(batch, node);
-                    if (!guessed) { // a release without EGEXTEND can't take events back either
-                        batch.dropWaitingIfSlow();
-                    }
+                    batch.dropWaitingIfSlow();
                 }
                 settle(batch, node);
             } catch (SierraException e) {
@@ -134,18 +124,8 @@ final class Leases {
 
     private void renew(Batch batch, Function<Command, Reply> node) {
         long sent = System.nanoTime();
-        try {
-            Reply reply = node.apply(new Command("EGEXTEND", group, batch.receipts()));
-            timeoutNanos = reply.get("timeout_ms").millis().toNanos();
-            guessed = false;
-            batch.renewed(sent, reply.get("receipts").list(Reply::text), new Deadline(sent + timeoutNanos));
-        } catch (SierraException e) {
-            if (!e.is(SierraException.ERR) || e.isFull()) {
-                throw e;
-            }
-            timeoutNanos = timeoutNanos == 0 ? 3 * renewalNanos : timeoutNanos;
-            guessed = true;
-            batch.renewed(sent, batch.receipts(), null);
-        }
+        Reply reply = node.apply(new Command("EGEXTEND", group, batch.receipts()));
+        timeoutNanos = reply.get("timeout_ms").millis().toNanos();
+        batch.renewed(sent, reply.get("receipts").list(Reply::text), new Deadline(sent + timeoutNanos));
     }
 }

@@ -251,14 +251,11 @@ public final class Once {
         }
     }
 
-    /** An older node searches all partitions. A user who may read only some streams gets NOPERM in place of null. */
+    /** A user who may read only some streams gets NOPERM in place of null. */
     private Optional<Event> lookUp(UUID id, UUID key) {
         try {
             return pool.call(new Command("EGET", id).option("PARTITION_KEY", key)).optional(Events::plain);
         } catch (SierraException e) {
-            if (e.is(SierraException.SYNTAX) && key != null) {
-                return lookUp(id, null);
-            }
             if (e.is(SierraException.NOPERM)) {
                 return Optional.empty();
             }
@@ -294,7 +291,6 @@ public final class Once {
         return e instanceof SierraException refusal && refusal.is(SierraException.IDCONFLICT);
     }
 
-    /** An older node names no difference. */
     private static boolean differsIn(Exception e, String part) {
         return isConflict(e) && e.getMessage().contains("; it differs in: " + part);
     }

@@ -19,7 +19,7 @@ public final class Pages implements Iterable<Page>, AutoCloseable {
 
     private final Pool pool;
     private final Consumer<Pages> onClose;
-    private Selection selection;
+    private final Selection selection;
     private Position position;
     private Position reported;
     private boolean ended;
@@ -103,7 +103,7 @@ public final class Pages implements Iterable<Page>, AutoCloseable {
     private Reply call(Supplier<Command> read, Call.Kind kind) {
         while (true) {
             try {
-                return send(read, kind);
+                return new Call(pool, read.get(), kind).run();
             } catch (SierraException e) {
                 if (!e.is(SierraException.WRONGPOS) || selection.onLost().isEmpty()) {
                     throw e;
@@ -115,17 +115,7 @@ public final class Pages implements Iterable<Page>, AutoCloseable {
 
     /** Tells the program what is lost of the position that a node has refused, and moves back before that. */
     private void resume(SierraException refusal, Call.Kind kind) {
-        Reply reply;
-        try {
-            reply = new Call(pool, selection.read(position, 0).add("RESUME"), kind).run();
-        } catch (SierraException e) {
-            if (!e.is(SierraException.SYNTAX)) {
-                throw e;
-            }
-            throw new SierraException(SierraException.WRONGPOS, "the events before this position are lost, and the "
-                    + "server is too old to say which: restore and run the store with release 0.5.0 or later, or read "
-                    + "again from the start", refusal);
-        }
+        Reply reply = new Call(pool, selection.read(position, 0).add("RESUME"), kind).run();
         Map<Integer, Long> from = new TreeMap<>();
         for (Reply lost : reply.get("lost").list()) {
             from.put((int) lost.get("partition_id").number(), lost.get("sequence").number());
@@ -135,17 +125,6 @@ public final class Pages implements Iterable<Page>, AutoCloseable {
         }
         selection.onLost().orElseThrow().accept(from);
         position = reply.get("position").position();
-    }
-
-    /** Sends a read. A node of an older release takes only one prefix, so it gets several streams without a filter. */
-    private Reply send(Supplier<Command> read, Call.Kind kind) {
-        try {
-            return new Call(pool, read.get(), kind).run();
-        } catch (SierraException e) {
-            selection = selection.withoutPrefixes().filter(older -> e.is(SierraException.SYNTAX)).orElseThrow(() -> e);
-            position = position.refilter();
-            return new Call(pool, read.get(), kind).run();
-        }
     }
 
     /** Returns whether the program should get a page: it has events, or a position that the program does not have. */

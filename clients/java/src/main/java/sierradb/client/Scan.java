@@ -43,7 +43,7 @@ final class Scan extends Paged<Event> {
         }
         return new Scan(pool, pool::call, range, Event::sequence, from -> range.isBackwards()
                 ? new Command("EPSCAN", partition, from, "-")
-                : new Command("EPREAD", partition, "FROM", from, filter).packed(false).seekNewer());
+                : new Command("EPREAD", partition, "FROM", from, filter).packed(false));
     }
 
     /** Returns the first number that has not been read or skipped. */

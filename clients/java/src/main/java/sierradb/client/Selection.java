@@ -184,13 +184,6 @@ public final class Selection {
                 : events.stream().filter(e -> streams.contains(new StreamId(e.stream(), e.partitionKey()))).toList();
     }
 
-    /** Returns the same selection for a release that takes only one prefix, if there is such a form. */
-    Optional<Selection> withoutPrefixes() {
-        return streams.size() < 2 || query.prefixes().size() < 2 ? Optional.empty()
-                : Optional.of(
-                        new Selection(streams, partitions, Query.all(), untilEnd, eventPositions, mistake, onLost));
-    }
-
     private String selector() {
         return partitions.isEmpty() ? "*"
                 : partitions.stream().map(Object::toString).distinct().collect(Collectors.joining(","));

@@ -364,7 +364,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
 
     /**
      * Returns the last events that match a query in the partition of a key, oldest first. It takes as long however many
-     * earlier events match. A node before 0.5.0 can't search backward, so the client then reads them all.
+     * earlier events match.
      *
      * @param count the most events to return
      */
@@ -445,7 +445,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
 
     /** Sends a command that only reads, or carries the ids of its events, and retries it as an append. */
     public Reply executeRepeatable(String command, Object... arguments) {
-        return pool.execute(new Command(command).add(arguments).seekNewer(), Call.Kind.RAW_REPEATABLE);
+        return pool.execute(new Command(command).add(arguments), Call.Kind.RAW_REPEATABLE);
     }
 
     /**

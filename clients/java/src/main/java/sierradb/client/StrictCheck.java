@@ -8,7 +8,6 @@ final class StrictCheck {
 
     private final boolean failsOnVerdict;
     private String verdict;
-    private boolean skipped;
 
     StrictCheck(boolean failsOnVerdict) {
         this.failsOnVerdict = failsOnVerdict;
@@ -16,41 +15,24 @@ final class StrictCheck {
 
     /** Makes one try of the append, whose command does not have the word STRICT. */
     Reply exchange(Connection connection, Command append, int timeoutMillis) {
-        if (verdict == null && connection.mayKnowStrict()) {
+        if (verdict == null) {
             try {
                 return connection.exchange(append.with(WORD_INDEX, "STRICT"), timeoutMillis);
             } catch (SierraException e) {
-                if (isVerdict(e) && !failsOnVerdict) {
-                    verdict = e.text();
-                } else if (!isVerdict(e) && e.is(SierraException.INVALIDARG) && e.text().contains("got \"STRICT\"")) {
-                    connection.noteUnknownStrict();
-                } else {
+                if (failsOnVerdict || !e.getMessage().startsWith(VERDICT)) {
                     throw e;
                 }
+                verdict = e.text();
             }
         }
-        skipped = true;
         return connection.exchange(append, timeoutMillis);
     }
 
-    /** Returns whether an error is a verdict that an earlier try has escaped, because it was sent without the word. */
-    boolean wasEscaped(SierraException e) {
-        return skipped && isVerdict(e);
-    }
-
-    /** Logs the verdict, or that a strict append went unchecked. The caller has seen the append succeed. */
+    /** Logs the verdict, if there is one. The caller has seen the append succeed. */
     void warn(Mistakes mistakes) {
-        if (failsOnVerdict && skipped) {
-            mistakes.warn("a node before 0.5.0 can't check the condition of a strict append; the events were appended "
-                    + "without the check: upgrade the node");
-        }
         if (verdict != null) {
             mistakes.warn(verdict + ". The events were appended. Options.strict(true) refuses such appends, and "
                     + "Strictness.LENIENT marks a call whose condition is intended");
         }
-    }
-
-    private static boolean isVerdict(SierraException e) {
-        return e.getMessage().startsWith(VERDICT);
     }
 }

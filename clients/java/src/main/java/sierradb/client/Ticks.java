@@ -62,7 +62,10 @@ final class Ticks {
             throw SierraException.interrupted(e);
         }
         try {
-            return covered.get() >= needed || askCurrentNode(pool);
+            if (covered.get() < needed) {
+                askCurrentNode(pool);
+            }
+            return true;
         } catch (SierraException e) {
             if (e.is(SierraException.INTERRUPTED)) {
                 throw e;
@@ -74,20 +77,17 @@ final class Ticks {
         }
     }
 
-    private boolean askCurrentNode(Pool pool) {
+    private void askCurrentNode(Pool pool) {
         long generation = pool.generation();
         Connection connection = pool.take(generation, Leaders.PATIENCE_MILLIS);
         try {
-            if (connection.usesTicks()) {
-                ask(connection, request(), Leaders.PATIENCE_MILLIS);
-            }
-            return connection.usesTicks();
+            ask(connection, request(), Leaders.PATIENCE_MILLIS);
         } finally {
             pool.giveBack(pool.node(generation), connection);
         }
     }
 
-    /** Sends a {@link #request} to the current node. An older node refuses it. */
+    /** Sends a {@link #request} to the current node. */
     Reply ask(Connection connection, Command request, int timeoutMillis) {
         long noted = received.get();
         Reply reply = connection.exchange(request, timeoutMillis);

@@ -19,8 +19,6 @@ public final class Worker implements AutoCloseable {
     // While more jobs wait, acknowledgements are gathered for this long.
     private static final Duration ACKNOWLEDGE_EVERY = Duration.ofMillis(100);
     private static final int REASON_BYTES_MAX = 1024;
-    // A node that has refused a reason may be upgraded after this time.
-    private static final Duration REASONS_PAUSE = Duration.ofMinutes(10);
 
     private final Pool pool;
     private final String group;
@@ -30,7 +28,6 @@ public final class Worker implements AutoCloseable {
     private final boolean untilEnd;
     private final Leases leases;
     private final Loop loop;
-    private Deadline reasonsResume = Deadline.after(Duration.ZERO);
 
     Worker(Pool shared, String group, WorkerOptions options, Handler<Job> handler, boolean untilEnd) {
         this.group = group;
@@ -152,21 +149,10 @@ public final class Worker implements AutoCloseable {
         }
     }
 
-    /** Has an event delivered again later. In a store that can't do that, the wait costs a try. */
+    /** Has an event delivered again later. */
     private void postpone(Batch batch, Job job, LaterException later) {
         batch.fail();
-        List<?> delay = List.of("DELAY", later.delayMillis());
-        try {
-            call(new Command("EGRELEASE", group, delay, job.receipt()).withFallback());
-        } catch (SierraException e) {
-            // An older node takes DELAY for a receipt.
-            if (!e.is(SierraException.INVALIDARG) && !Call.needsUpgrade(e) && !Call.isUnknownToNode(e)) {
-                throw e;
-            }
-            pool.mistakes().warn("LaterException uses up a try, because it needs store format 7; upgrade all nodes, "
-                    + "and send ECLUSTER UPGRADE: " + e.getMessage());
-            sendFailure(job, delay, later);
-        }
+        call(new Command("EGRELEASE", group, "DELAY", later.delayMillis(), job.receipt()));
     }
 
     private void fail(Batch batch, Job job, Throwable error) {
@@ -175,22 +161,7 @@ public final class Worker implements AutoCloseable {
                 "event " + job.event().id() + " of group " + group + " has failed in try " + job.tries(), error);
         List<?> outcome = error instanceof ParkException ? List.of("PARK")
                 : List.of("DELAY", options.delayMillis(job.tries()));
-        sendFailure(job, outcome, error);
-    }
-
-    private void sendFailure(Job job, List<?> outcome, Throwable error) {
-        if (reasonsResume.passed()) {
-            try {
-                call(new Command("EGFAIL", group, job.receipt(), outcome, "REASON", reason(error)));
-                return;
-            } catch (SierraException e) {
-                if (!e.is(SierraException.SYNTAX)) {
-                    throw e;
-                }
-                reasonsResume = Deadline.after(REASONS_PAUSE); // an older release, which has done nothing
-            }
-        }
-        call(new Command("EGFAIL", group, job.receipt(), outcome));
+        call(new Command("EGFAIL", group, job.receipt(), outcome, "REASON", reason(error)));
     }
 
     /** Returns the type and message of an error, cut between two characters. */

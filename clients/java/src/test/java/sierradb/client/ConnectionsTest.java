@@ -18,7 +18,6 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledForJreRange;
@@ -29,8 +28,8 @@ import org.junit.jupiter.api.condition.OS;
 /** Which node and which connections the client blames for a failure. */
 class ConnectionsTest {
     private static final Options PATIENT = Options.defaults().patience(Servers.LONG);
-    private static final String NEEDS_UPGRADE = "UNAVAILABLE bucket 0: bucket is unavailable: tags and conditions need "
-            + "format 5, and node 1 has not said that it reads that: start or upgrade it";
+    private static final String NEEDS_UPGRADE = "UNAVAILABLE bucket 0: bucket is unavailable: the command needs "
+            + "format 8, and node 1 has not said that it reads that: start or upgrade it";
 
     @Test
     void allAddressesOfANameAreTried() throws IOException {
@@ -101,32 +100,39 @@ class ConnectionsTest {
     }
 
     @Test
-    void aCallThatNeedsAnUpgradeStaysAwayFromTheOlderNode() throws IOException {
+    void aCallThatNeedsAnUpgradeStaysAtItsNode() throws IOException {
         AtomicInteger tries = new AtomicInteger();
-        try (Listener newer = FakeNode.start(
+        try (Listener first = FakeNode.start(
                 words -> tries.incrementAndGet() < 3 ? FakeNode.error(NEEDS_UPGRADE) : FakeNode.encode(7));
-                Listener older = FakeNode.start(words -> FakeNode.error("SYNTAX unknown option TAG"));
-                SierraDB db = SierraDB.connect(newer.address() + "," + older.address(), PATIENT)) {
+                Listener second = FakeNode.start(words -> FakeNode.encode(8));
+                SierraDB db = SierraDB.connect(first.address() + "," + second.address(), PATIENT)) {
             assertEquals(OptionalLong.of(7), db.version("s"));
-            assertEquals(0, older.connections());
+            assertEquals(0, second.connections());
         }
     }
 
     @Test
-    void theSyntaxErrorOfAnOlderNodeDoesNotHideThatAnUpgradeIsNeeded() throws IOException {
-        AtomicInteger tries = new AtomicInteger();
-        try (Listener newer = FakeNode.start(
-                words -> FakeNode.error(tries.incrementAndGet() == 1 ? NEEDS_UPGRADE : "UNAVAILABLE it is closing"));
-                Listener older = FakeNode.start(words -> FakeNode.error("SYNTAX unknown option TAG"));
-                SierraDB db = SierraDB.connect(newer.address() + "," + older.address(),
-                        Options.defaults().patience(Duration.ZERO))) {
-            assertEquals(SierraException.UNAVAILABLE,
-                    assertThrows(SierraException.class, () -> db.append(NewEvent.of("s", "N").tags("t"))).code());
+    void aServerThatIsTooOldGetsNoCommand() throws IOException {
+        for (String version : List.of("0.1.0", "0.9.0", "0.10.3", "0.11.0", "0.100.0", "1.0.0")) {
+            AtomicInteger commands = new AtomicInteger();
+            FakeNode.Script counting = words -> FakeNode.encode(commands.incrementAndGet());
+            try (Listener node = new Listener(socket -> FakeNode.serve(socket, FakeNode.hello(version, "x"), counting));
+                    SierraDB db = SierraDB.connect(node.address(), PATIENT)) {
+                if (List.of("0.11.0", "0.100.0", "1.0.0").contains(version)) {
+                    assertEquals(OptionalLong.of(1), db.version("s"));
+                } else {
+                    SierraException e = assertThrows(SierraException.class, () -> db.version("s"));
+                    assertEquals(SierraException.NOPROTO, e.code());
+                    assertTrue(e.text().endsWith("upgrade the servers first"), e.text());
+                    assertEquals(0, commands.get());
+                }
+            }
         }
     }
 
+    /** During an upgrade, the node that refuses a word may be another than the one that has stored the events. */
     @Test
-    void theSyntaxErrorOfAnOlderNodeProvesNothingAboutALostTry() throws IOException {
+    void aSyntaxErrorProvesNothingAboutALostTry() throws IOException {
         AtomicInteger tries = new AtomicInteger();
         String syntax = FakeNode.error("SYNTAX unknown option TAG");
         NewEvent event = NewEvent.of("s", "N").tags("t");
@@ -135,24 +141,6 @@ class ConnectionsTest {
                 SierraDB db = SierraDB.connect(first.address() + "," + second.address(), PATIENT)) {
             assertThrows(UnknownOutcomeException.class, () -> db.append(event));
             assertEquals(SierraException.SYNTAX, assertThrows(SierraException.class, () -> db.append(event)).code());
-        }
-    }
-
-    @Test
-    void aCommandThatTheFirstNodeDoesNotKnowGoesToTheNext() throws IOException {
-        List<Consumer<SierraDB>> calls = List.of(SierraDB::policies,
-                db -> db.keep(Policy.ofPrefix("log-").maxLength(2), Strictness.STRICT),
-                db -> db.dryRun(Policy.ofPrefix("log-").maxLength(2)),
-                db -> db.append(NewEvent.of("s", "N").tags("t")),
-                db -> db.find("{s}", Query.all().tags("t")));
-        try (Listener older = FakeNode.start(words -> FakeNode.error("SYNTAX unknown option"));
-                Listener newer = FakeNode.start(words -> FakeNode.error("NOPERM the newer node was asked"))) {
-            for (Consumer<SierraDB> call : calls) {
-                try (SierraDB db = SierraDB.connect(older.address() + "," + newer.address(), PATIENT)) {
-                    assertEquals(SierraException.NOPERM,
-                            assertThrows(SierraException.class, () -> call.accept(db)).code());
-                }
-            }
         }
     }
 

@@ -25,7 +25,7 @@ final class FakeNode {
     }
 
     static void serve(Socket socket, Script script) throws IOException, InterruptedException {
-        serve(socket, Map.of("proto", 3), script);
+        serve(socket, hello("0.11.0", "x"), script);
     }
 
     static void serve(Socket socket, Map<String, ?> hello, Script script) throws IOException, InterruptedException {
@@ -38,6 +38,12 @@ final class FakeNode {
             }
             socket.getOutputStream().write(reply.getBytes(UTF_8));
         }
+    }
+
+    /** Returns the reply to HELLO. */
+    static Map<String, Object> hello(String version, String id) {
+        return Map.of("proto", 3, "version", version, "peer_id", id, "num_partitions", 2,
+                "max_argument_bytes", Long.MAX_VALUE, "max_command_bytes", Long.MAX_VALUE);
     }
 
     static String error(String line) {

@@ -8,7 +8,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.google.gson.Gson;
 import java.io.IOException;
-import java.net.InetAddress;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -24,7 +23,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 
-/** Once, aggregates and workers: the mistakes of this language, and older nodes. Each test has streams of its own. */
+/** Once, aggregates and workers: the mistakes of this language. Each test has streams of its own. */
 class HandlersTest extends WithServer {
     private static final Aggregate<Integer> COUNT = new Aggregate<>(() -> 0, (count, e) -> count + 1);
 
@@ -282,24 +281,6 @@ class HandlersTest extends WithServer {
     }
 
     @Test
-    void anOlderNodeNamesNoDifferenceAndSearchesAllPartitions() throws IOException {
-        List<String> sent = new CopyOnWriteArrayList<>();
-        try (Listener older = FakeNode.start(words -> {
-            sent.add(words.get(0));
-            return switch (words.get(0)) {
-                case "EREAD" -> FakeNode.encode(Map.of("has_more", 0, "events", List.of()));
-                case "EGET" -> words.size() > 2 ? FakeNode.error("SYNTAX unexpected PARTITION_KEY") : "_\r\n";
-                default -> FakeNode.error("IDCONFLICT event id is taken by another event or another transaction");
-            };
-        }); SierraDB client = SierraDB.connect(older.address())) {
-            Once once = client.once(UUID.randomUUID());
-            assertFails("IDCONFLICT", () -> once.append(NewEvent.of("a", "Placed")));
-            assertFails("IDCONFLICT", () -> once.decideStream("a", events -> List.of(NewEvent.of("a", "Placed"))));
-            assertEquals(List.of("EAPPEND", "EREAD", "EAPPEND", "EGET", "EGET"), sent);
-        }
-    }
-
-    @Test
     void waitForClusterOutlastsThePatienceAndAStateShowsFullBuckets() throws IOException {
         AtomicInteger tries = new AtomicInteger();
         try (Listener node = FakeNode.start(words -> tries.incrementAndGet() < 5 ? FakeNode.error("LOADING wait")
@@ -307,18 +288,6 @@ class HandlersTest extends WithServer {
                 SierraDB client = SierraDB.connect(node.address(), Options.defaults().patience(Duration.ZERO))) {
             client.waitForCluster(Servers.LONG);
             assertEquals(4, client.group("g").fullBuckets());
-        }
-    }
-
-    @Test
-    void aCommandWithAFallbackDoesNotWaitForAnUpgrade() throws IOException {
-        AtomicInteger tries = new AtomicInteger();
-        try (Listener node = FakeNode.start(words -> tries.incrementAndGet() > 1 ? FakeNode.encode(1)
-                : FakeNode.error("UNAVAILABLE DELAY needs format 7, and node 2 has not said that it reads that"))) {
-            Host host = new Host(Address.parseAll(node.address()).get(0), InetAddress::getAllByName);
-            Pool pool = new Pool(List.of(host), Options.defaults());
-            assertFails("needs format", () -> pool.call(new Command("EGRELEASE").withFallback()));
-            pool.close();
         }
     }
 

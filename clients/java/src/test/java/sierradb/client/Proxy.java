@@ -8,16 +8,13 @@ import java.net.Socket;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.UnaryOperator;
 
-/** A connection to a real node that can lose a reply, or make the node look like one of an older release. */
+/** A connection to a real node that can lose a reply, or change it. */
 final class Proxy implements AutoCloseable {
     private final AtomicBoolean loseNextAppend = new AtomicBoolean();
-    private final AtomicInteger packedReads = new AtomicInteger();
     private final Map<String, String> replaced = new ConcurrentHashMap<>();
     private final Listener listener;
-    private volatile boolean older;
 
     Proxy(int port) throws IOException {
         listener = new Listener(client -> serve(client, port));
@@ -40,34 +37,20 @@ final class Proxy implements AutoCloseable {
         return !loseNextAppend.get();
     }
 
-    int packedReads() {
-        return packedReads.get();
-    }
-
-    /** Acts like a node that was restarted. An older one has no packed pages, and takes only one prefix. */
-    void restartAs(boolean olderRelease) {
-        older = olderRelease;
-    }
-
     private void serve(Socket client, int port) throws IOException {
         AtomicBoolean lose = new AtomicBoolean();
-        boolean wasOlder = older;
         try (Socket node = new Socket(InetAddress.getLoopbackAddress(), port)) {
             node.setTcpNoDelay(true);
             Listener.beside(() -> pump(client, node, request -> {
-                if (older != wasOlder) {
-                    return null;
-                }
-                packedReads.addAndGet(request.contains("PACKED") ? 1 : 0);
                 lose.compareAndSet(false, request.contains("APPEND") && loseNextAppend.getAndSet(false));
-                return older && request.split("PREFIX").length > 2 ? request.replace("PREFIX", "FUTURE") : request;
+                return request;
             }));
             pump(node, client, reply -> lose.get() ? null : rewrite(reply));
         }
     }
 
     private String rewrite(String reply) {
-        String text = older ? reply.replace("packed_", "future_") : reply;
+        String text = reply;
         for (Map.Entry<String, String> pair : replaced.entrySet()) {
             text = text.replace(pair.getKey(), pair.getValue());
         }

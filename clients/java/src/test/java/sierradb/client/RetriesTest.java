@@ -10,7 +10,6 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Queue;
@@ -53,18 +52,6 @@ class RetriesTest {
     }
 
     @Test
-    void onLostNamesTheRemedyForAnOlderServer() throws IOException {
-        try (Listener node = FakeNode.start(words -> FakeNode.error(words.contains("RESUME") ? "SYNTAX" : "WRONGPOS"));
-                SierraDB db = SierraDB.connect(node.address())) {
-            Selection resuming = Selection.all().onLost(from -> assertEquals(null, from));
-            SierraException e = assertThrows(SierraException.class,
-                    () -> db.pages(resuming, Position.parse("AQAAAAEAAAEa-_--AQ")).close());
-            assertEquals("WRONGPOS", e.code());
-            assertTrue(e.getMessage().contains("release 0.5.0"), e.getMessage());
-        }
-    }
-
-    @Test
     void onlyTheConnectionWithLeasesOutlastsAFailover() throws IOException {
         List<Connection> used = new ArrayList<>();
         Call.Exchange noting = (connection, command, timeout) -> {
@@ -100,7 +87,7 @@ class RetriesTest {
     void aLargeAppendToANodeThatReadsNothingEnds() throws IOException {
         CountDownLatch never = new CountDownLatch(1);
         try (Listener node = new Listener(socket -> {
-            socket.getOutputStream().write(FakeNode.encode(Map.of("proto", 3)).getBytes(UTF_8));
+            socket.getOutputStream().write(FakeNode.encode(FakeNode.hello("0.11.0", "x")).getBytes(UTF_8));
             never.await();
         }); SierraDB db = SierraDB.connect(node.address(), Options.defaults().patience(Duration.ZERO))) {
             assertThrows(SierraException.class, () -> db.append(NewEvent.of("s", "N", new byte[64 << 20])));

@@ -53,42 +53,19 @@ class SierraDBTest {
     }
 
     @Test
-    void plainAndPackedPagesAgreeAndEachConnectionAsksAnew() throws IOException {
+    void packedPagesHaveTheEventsThatGetReturns() {
         db.append(NewEvent.of("{forms}ü", "Größe", new byte[] {0, -1}).metadata("m").tags("a", "🍵"),
                 NewEvent.of("{forms}b", "B"));
         db.append(Collections.nCopies(2500, NewEvent.of("{forms}c", "C", "payload")));
         Selection selection = Selection.all().prefixes("{forms}").withEventPositions().untilEnd();
         List<Event> packed = db.pages(selection, Position.START).stream().flatMap(p -> p.events().stream()).toList();
-        try (Proxy proxy = new Proxy(server.port(0)); SierraDB mixed = SierraDB.connect(proxy.address())) {
-            proxy.restartAs(true);
-            Iterator<Page> pages = mixed.pages(selection, Position.START).iterator();
-            List<Event> events = new ArrayList<>(pages.next().events());
-            assertEquals(0, proxy.packedReads());
-            proxy.restartAs(false);
-            events.addAll(pages.next().events());
-            assertEquals(1, proxy.packedReads());
-            proxy.restartAs(true);
-            pages.forEachRemaining(page -> events.addAll(page.events()));
-            assertEquals(1, proxy.packedReads());
-            assertEquals(2502, events.size());
-            assertEquals(packed.stream().map(Judge::content).toList(), events.stream().map(Judge::content).toList());
-            assertEquals(List.of("Größe", "B"), names(events.stream().limit(2)));
-            assertEquals(events.get(1),
-                    db.pages(selection, events.get(0).position().orElseThrow()).iterator().next().events().get(0));
+        assertEquals(2502, packed.size());
+        assertEquals(List.of("Größe", "B"), names(packed.stream().limit(2)));
+        for (int i : List.of(0, 1, 2, 2501)) {
+            assertEquals(Judge.content(db.get(packed.get(i).id()).orElseThrow()), Judge.content(packed.get(i)));
         }
-    }
-
-    @Test
-    void severalStreamsContinueOnAnOlderNode() throws IOException {
-        db.append(NewEvent.of("{several}a", "A"));
-        try (Proxy proxy = new Proxy(server.port(0)); SierraDB mixed = SierraDB.connect(proxy.address())) {
-            Iterator<Event> events = mixed.pages(Selection.streams("{several}a", "{several}b"), Position.START).stream()
-                    .flatMap(page -> page.events().stream()).iterator();
-            assertEquals("A", events.next().name());
-            proxy.restartAs(true);
-            db.append(NewEvent.of("{several}c", "C"), NewEvent.of("{several}b", "B"));
-            assertEquals("B", events.next().name());
-        }
+        assertEquals(packed.get(1),
+                db.pages(selection, packed.get(0).position().orElseThrow()).iterator().next().events().get(0));
     }
 
     @Test

@@ -127,10 +127,8 @@ final class Steps implements AutoCloseable {
             case "retain" -> nothing(() -> retain(s));
             case "dry_run" -> describe(db.dryRun(Arguments.policy(s)));
             case "policies" -> db.policies().stream().map(Steps::describe).toList();
-            case "rules" -> rules();
             case "execute" ->
                     nothing(() -> db.execute(s.texts("words").get(0), s.texts("words").stream().skip(1).toList()));
-            case "upgrade" -> nothing(() -> db.execute("ECLUSTER", "UPGRADE"));
             case "cluster" -> describe(db.cluster());
             case "kill_node" -> nothing(() -> servers.kill(db.cluster().node()));
             case "backup" -> {
@@ -271,11 +269,6 @@ final class Steps implements AutoCloseable {
         } else {
             db.keep(Arguments.policy(s));
         }
-    }
-
-    @SuppressWarnings("deprecation")
-    private List<String> rules() {
-        return db.retentionPolicies().stream().map(p -> describe(p.toPolicy())).toList();
     }
 
     private Trimmed trim(Fields s) {

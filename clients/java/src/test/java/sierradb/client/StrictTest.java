@@ -24,35 +24,17 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Likely mistakes, and strict calls on nodes of an older release. The shared cases cover those on current nodes. */
+/** Likely mistakes, and strict calls. clients/cases has what all clients share. */
 class StrictTest {
     private static final Options STRICT = Options.defaults().patience(Servers.LONG).strict(true);
     private static final Query SEAT = Query.all().prefixes("{s}").tags("seat");
     private static final List<NewEvent> SOLD = List.of(NewEvent.of("{s}log", "Sold"));
-    private static final String STORED = FakeNode.encode(
-            Map.of("events", List.of(Map.of("stream_version", 0)), "partition_id", 1, "first_partition_sequence", 0));
-    private static final String UNKNOWN_WORD = FakeNode.error(
-            "INVALIDARG expected PREFIX, EVENTS, TAG, OR, FROM or the partition key, got \"STRICT\"");
+    private static final String STORED = FakeNode.encode(Map.of("events", List.of(Map.of("stream_version", 0)),
+            "partition_id", 1, "first_partition_sequence", 0, "position", "A"));
     private static final String VERDICT = FakeNode.error("INVALIDARG STRICT: no new event matches; add the tag");
     private static final String LOST = "";
 
     private final List<List<String>> sent = new CopyOnWriteArrayList<>();
-
-    @Test
-    void anOlderNodeGetsTheWordOncePerConnection() throws IOException {
-        try (Warnings warnings = new Warnings();
-                Listener node = answering(UNKNOWN_WORD, STORED, STORED, LOST, STORED);
-                SierraDB db = SierraDB.connect(node.address(), STRICT)) {
-            for (int i = 0; i < 3; i++) {
-                db.appendUnless("{s}", SEAT, 0, SOLD);
-            }
-            assertEquals(List.of(true, false, false, false, true),
-                    sent.stream().map(words -> words.get(3).equals("STRICT")).toList());
-            assertEquals(sent.get(1), sent.get(0).stream().filter(word -> !word.equals("STRICT")).toList());
-            assertEquals(1, warnings.texts().size());
-            assertTrue(warnings.texts().get(0).contains("can't check the condition"));
-        }
-    }
 
     @Test
     void aDryRunWarnsOfGroupsThatWouldMissEvents() throws IOException {
@@ -63,32 +45,6 @@ class StrictTest {
                 SierraDB db = SierraDB.connect(node.address(), STRICT)) {
             db.dryRun(Policy.ofPrefix("trial-").maxAge(Duration.ofDays(14)));
             assertTrue(warnings.texts().get(0).contains("end-trial"));
-        }
-    }
-
-    @Test
-    void aVerdictSaysNothingAboutATryWithoutTheWord() throws IOException {
-        try (Listener node = answering(UNKNOWN_WORD, LOST, VERDICT, LOST, VERDICT);
-                SierraDB db = SierraDB.connect(node.address(), STRICT)) {
-            assertThrows(UnknownOutcomeException.class, () -> db.appendUnless("{s}", SEAT, 0, SOLD));
-            assertFails("INVALIDARG STRICT:", () -> db.appendUnless("{s}", SEAT, 0, SOLD));
-        }
-    }
-
-    @Test
-    void aStrictPolicyIsNotRepeatedOnAnOlderNode() throws IOException {
-        String syntax = FakeNode.error("SYNTAX unknown option");
-        Policy policy = Policy.ofPrefix("log-").maxLength(2);
-        try (Listener node = answering(syntax, syntax, syntax, syntax, "+OK\r\n", "+OK\r\n");
-                SierraDB db = SierraDB.connect(node.address(), STRICT)) {
-            assertFails("upgrade the node, or pass Strictness.LENIENT", () -> db.keep(policy));
-            assertFails("upgrade the node", () -> db.keep(Policy.ofStream("log-1").maxLength(2)));
-            assertFails("upgrade the node", () -> db.dryRun(policy));
-            assertFails("upgrade the node", db::policies);
-            db.keep(policy, Strictness.LENIENT);
-            db.keep(Policy.ofPrefix("log-"));
-            assertEquals(List.of("EKEEP PREFIX log- MAXLEN 2", "EKEEP PREFIX log-"),
-                    sent.stream().skip(4).map(words -> String.join(" ", words)).toList());
         }
     }
 
@@ -224,7 +180,7 @@ class StrictTest {
 
     @Test
     void aRefusalThatOnlyAnOperatorCanEndIsNotRetried() throws IOException {
-        String refusal = FakeNode.error("UNAVAILABLE the policy needs format 6: send ECLUSTER UPGRADE");
+        String refusal = FakeNode.error("UNAVAILABLE the policy needs format 8: send ECLUSTER UPGRADE");
         try (Listener node = answering(refusal, "+OK\r\n");
                 SierraDB db = SierraDB.connect(node.address(), STRICT)) {
             assertFails("ECLUSTER UPGRADE", () -> db.keep(Policy.ofStream("log-1").maxLength(2)));

@@ -39,7 +39,7 @@ class TicksTest {
     Stream<DynamicTest> aCauseComesBeforeItsEffect() {
         return CAUSES.keySet().stream().flatMap(cause -> EFFECTS.keySet().stream()
                 .map(effect -> DynamicTest.dynamicTest(cause + ", then " + effect, () -> {
-                    try (Pair pair = new Pair(-1)) {
+                    try (Pair pair = new Pair()) {
                         pair.awaitRouting();
                         CAUSES.get(cause).accept(pair.db);
                         EFFECTS.get(effect).accept(pair.db);
@@ -51,7 +51,7 @@ class TicksTest {
     @Test
     void aReadGoesToANodeThatHasTheStream() throws IOException, InterruptedException {
         for (boolean isMirrored : List.of(false, true)) {
-            try (Pair pair = new Pair(-1)) {
+            try (Pair pair = new Pair()) {
                 pair.isMirrored = isMirrored;
                 pair.awaitRouting();
                 assertEquals(0, pair.db.version(streamIn(1) + "unknown").orElseThrow()); // which the leader fails
@@ -64,7 +64,7 @@ class TicksTest {
 
     @Test
     void appendsAloneAskForNoTick() throws IOException, InterruptedException {
-        try (Pair pair = new Pair(-1)) {
+        try (Pair pair = new Pair()) {
             pair.awaitRouting();
             IntStream.range(0, 100).forEach(i -> pair.db.append(eventIn(i % 2, "Plain")));
             // Each connection and each refresh of the leaders asks once.
@@ -84,7 +84,7 @@ class TicksTest {
 
     @Test
     void fewAppendsAskForNoLeaders() throws IOException, InterruptedException {
-        try (Pair pair = new Pair(-1)) {
+        try (Pair pair = new Pair()) {
             for (int i = 1; i < 8; i++) { // a refresh needs four for each partition
                 pair.db.append(eventIn(1, "Plain"));
             }
@@ -96,25 +96,10 @@ class TicksTest {
         }
     }
 
-    @Test
-    void anOlderNodeMeansTheUsualWay() throws IOException, InterruptedException {
-        for (int old = 0; old < 2; old++) {
-            try (Pair pair = new Pair(old)) {
-                Servers.waitFor(() -> {
-                    pair.db.append(eventIn(1, "Plain"));
-                    return pair.count(0, "ECLUSTER") > 0 && Thread.getAllStackTraces().keySet().stream()
-                            .noneMatch(thread -> thread.getName().equals("sierradb-leaders"));
-                });
-                pair.db.append(eventIn(1, "Plain"));
-                assertEquals(0, pair.count(1, "EAPPEND"));
-            }
-        }
-    }
-
     /** The connections to the leaders may be why a node has no room for one that the client needs more. */
     @Test
     void aFailedDialGivesUpTheConnectionsToTheLeaders() throws IOException, InterruptedException {
-        try (Pair pair = new Pair(-1)) {
+        try (Pair pair = new Pair()) {
             pair.awaitRouting();
             pair.isFull = true;
             Listener.beside(() -> pair.db.execute("PING")); // which does not have the leaders refreshed
@@ -143,7 +128,6 @@ class TicksTest {
     private static final class Pair implements AutoCloseable {
         private final List<Listener> nodes = new ArrayList<>();
         private final AtomicInteger openAtLeader = new AtomicInteger();
-        private final int old; // the node that does not know ticks
         private final SierraDB db;
         private final Map<String, Integer> commands = new HashMap<>(); // guarded by this, as are the ticks
         private final long[] clocks = new long[2];
@@ -152,10 +136,9 @@ class TicksTest {
         private volatile boolean isFull; // node 0 closes each connection
         private volatile boolean isMirrored; // node 0 has a replica of both buckets
 
-        Pair(int old) throws IOException {
-            this.old = old;
+        Pair() throws IOException {
             for (int node : List.of(0, 1)) {
-                Map<String, Object> hello = Map.of("proto", 3, "peer_id", id(node), "num_partitions", 2);
+                Map<String, Object> hello = FakeNode.hello("0.11.0", id(node));
                 nodes.add(new Listener(socket -> {
                     openAtLeader.addAndGet(node);
                     try {
@@ -192,10 +175,7 @@ class TicksTest {
             String name = words.get(0);
             commands.merge(node + name, 1, Integer::sum);
             int at = words.indexOf("AFTER_TICK");
-            if (node == old && name.equals("ETICK")) {
-                return FakeNode.error("ERR unknown command 'ETICK'");
-            }
-            if (at >= 0 && (node == old || (name.equals("EAPPEND") ? at < 3 : at != 1))) {
+            if (at >= 0 && (name.equals("EAPPEND") ? at < 3 : at != 1)) {
                 return FakeNode.error("SYNTAX unexpected AFTER_TICK");
             }
             clocks[node] = Math.max(clocks[node], at < 0 ? 0 : Long.parseLong(words.get(at + 1))) + 1;
@@ -212,14 +192,16 @@ class TicksTest {
                 case "ECLUSTER" -> state();
                 case "ESVER" -> 0;
                 default -> Map.of("partition_id", 0, "partition_sequence", 0, "first_partition_sequence", 0,
-                        "stream_version", 0, "events", List.of(Map.of("stream_version", 0)), "tick", clocks[node]);
+                        "stream_version", 0, "events", List.of(Map.of("stream_version", 0)), "tick", clocks[node],
+                        "position", "A");
             });
         }
 
         private Map<String, Object> state() {
-            return Map.of("node", 0,
+            return Map.of("node", 0, "factor", 1, "settled", 1, "waiting", List.of(),
                     "nodes", Stream.of(0, 1).map(i -> Map.of("node", i, "state", "up", "node_id", id(i),
-                            "address", nodes.get(i).address(), "leads", 1)).toList(),
+                            "address", nodes.get(i).address(), "leads", 1, "role", "active", "copies", 1, "bytes", 0))
+                            .toList(),
                     "buckets", Stream.of(0, 1).map(i -> Map.of("bucket", i, "state", "ok", "leader", i, "term", 1,
                             "replicas", List.of(Map.of("node", isMirrored ? 0 : i, "state", "ok")))).toList());
         }

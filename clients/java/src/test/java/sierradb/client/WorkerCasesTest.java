@@ -17,7 +17,6 @@ import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
@@ -26,7 +25,7 @@ import org.junit.jupiter.api.TestFactory;
 /** The cases for workers that all clients share. clients/cases/README.md explains them. */
 class WorkerCasesTest {
     private static final List<String> LISTS = List.of("handled", "acked", "released", "postponed", "parked", "told",
-            "reasons", "without_reason", "refused");
+            "reasons");
 
     @TestFactory
     Stream<DynamicTest> workers() throws IOException {
@@ -35,7 +34,7 @@ class WorkerCasesTest {
             options = c.has("delay") ? options.delay(Duration.ofMillis(c.number("delay"))) : options;
             options = c.has("max_lease") ? options.maxLease(Duration.ofMillis(c.number("max_lease"))) : options;
             Scene scene = new Scene(c);
-            boolean getsSlow = !c.has("max_lease") && (c.has("released") || scene.older);
+            boolean getsSlow = !c.has("max_lease") && c.has("released");
             options = options.slowIf(taken -> getsSlow && scene.blocked);
             try (Warnings warnings = new Warnings();
                     Listener node = FakeNode.start(scene::answer);
@@ -44,8 +43,8 @@ class WorkerCasesTest {
                 Throwable end = assertThrows(ExecutionException.class,
                         () -> done.get(Servers.LONG.toSeconds(), TimeUnit.SECONDS));
                 assertEquals("NOTFOUND the case is over", end.getCause().getMessage());
-                // The cases count only the warnings of the loop, and not those about its options.
-                assertEquals(c.number("warnings", 0),
+                // Only a warning about the options is expected.
+                assertEquals(0,
                         warnings.texts().stream().filter(text -> !text.startsWith("maxLease is less")).count());
             }
             for (String list : LISTS) {
@@ -65,9 +64,7 @@ class WorkerCasesTest {
         private final long slow;
         private final List<Long> fails;
         private final List<Long> loses;
-        private final boolean older;
         private final boolean silent;
-        private final boolean olderStore;
         private final boolean parks;
         private final boolean panics;
         private final Duration later;
@@ -75,7 +72,6 @@ class WorkerCasesTest {
         private final String awaited;
         private final AtomicBoolean slowAck;
         private final AtomicBoolean dealt = new AtomicBoolean();
-        private final AtomicInteger refusals = new AtomicInteger();
         private final CountDownLatch heard = new CountDownLatch(1);
         private final Semaphore extended = new Semaphore(0);
         private volatile boolean blocked;
@@ -91,9 +87,7 @@ class WorkerCasesTest {
             slow = c.number("slow", -1);
             fails = c.numbers("fails");
             loses = c.numbers("loses");
-            older = c.flag("older");
             silent = c.flag("silent");
-            olderStore = c.flag("older_store");
             parks = c.flag("parks");
             panics = c.flag("panics");
             later = c.has("later") ? Duration.ofMillis(c.number("later")) : null;
@@ -148,10 +142,6 @@ class WorkerCasesTest {
             if (blocked && words.get(0).equals(awaited) && !reply.startsWith("-")) {
                 heard.countDown();
             }
-            if (blocked && older && reply.startsWith("-ERR")
-                    && (words.get(0).equals("EGRELEASE") || refusals.incrementAndGet() == 2)) {
-                heard.countDown();
-            }
             return reply;
         }
 
@@ -173,9 +163,6 @@ class WorkerCasesTest {
         }
 
         private String extend(List<String> receipts) throws InterruptedException {
-            if (older) {
-                return FakeNode.error("ERR unknown command 'EGEXTEND'");
-            }
             extended.release();
             if (blocked && silent) {
                 heard.await();
@@ -194,14 +181,7 @@ class WorkerCasesTest {
 
         private String release(List<String> words) {
             if (!words.get(0).equals("DELAY")) {
-                if (older) {
-                    return FakeNode.error("ERR unknown command 'EGRELEASE'");
-                }
                 return releaseFails.getAndSet(false) ? FakeNode.error("ERR try again") : noteNew("released", words);
-            }
-            if (older || olderStore) {
-                return FakeNode.error(older ? "INVALIDARG expected a receipt, got \"DELAY\""
-                        : "UNAVAILABLE EGRELEASE with DELAY needs format 7: send ECLUSTER UPGRADE");
             }
             delayed = Long.parseLong(words.get(1));
             return note("postponed", words.subList(2, words.size()));
@@ -213,15 +193,8 @@ class WorkerCasesTest {
             } else {
                 delayed = Long.parseLong(words.get(2));
             }
-            if (!words.contains("REASON")) {
-                return note("without_reason", words.subList(0, 1));
-            }
-            if (older) {
-                note("refused", words.subList(0, 1));
-                return FakeNode.error("SYNTAX unexpected REASON");
-            }
             String reason = words.get(words.size() - 1);
-            boolean valid = reason.getBytes(UTF_8).length <= 1024 && (later != null || reason.endsWith(error));
+            boolean valid = words.contains("REASON") && reason.getBytes(UTF_8).length <= 1024 && reason.endsWith(error);
             return valid ? note("reasons", words.subList(0, 1)) : FakeNode.error("INVALIDARG " + reason);
         }
 

@@ -61,7 +61,7 @@ public final class TemporaryServer implements AutoCloseable {
             String log = address == null ? new String(process.getErrorStream().readAllBytes(), UTF_8) : "";
             started.complete(null);
             if (address == null) {
-                throw new IllegalStateException(program + " did not start, or is older than 0.5.0. Its log:\n" + log);
+                throw new IllegalStateException(program + " did not start. Its log:\n" + log);
             }
             return new TemporaryServer(process, address);
         } catch (IOException e) {
