@@ -44,8 +44,10 @@ def readers(hint, default):
     with_field = create_model("Invoice", credit_cents=(hint, Field(default, serialization_alias="creditCents")))
     config = ConfigDict(alias_generator=AliasGenerator(serialization_alias=to_camel))
     with_generator = create_model("Invoice", __config__=config, credit_cents=(hint, default))
-    plain = type("Invoice", (), {"__annotations__": {"credit_cents": hint}, "credit_cents": default})
-    as_dataclass = pydantic.dataclasses.dataclass(plain, config=ConfigDict(alias_generator=to_camel))
+    # An alias_generator would not do: pydantic 2.11 leaves it out of the signature, so the client reads the value.
+    aliased = Field(default, alias="creditCents")
+    plain = type("Invoice", (), {"__annotations__": {"credit_cents": hint}, "credit_cents": aliased})
+    as_dataclass = pydantic.dataclasses.dataclass(plain)
     by_hand = Codec(lambda credit: {"creditCents": credit}, lambda value: value.get("credit_cents", default))
     return {
         "field": (with_field, {}),
