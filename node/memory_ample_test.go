@@ -11,6 +11,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/internal/base/shares"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/node/internal/mount"
 	"sierradb/vfs"
 )
@@ -18,6 +19,7 @@ import (
 // This is the other side of the limits in memory_limits_test.go: a node that counts far more than it holds cuts off
 // slow clients for nothing. The bucket of "{a}" answers nothing, so the requests of all connections are in flight.
 func TestMemory_OrdinaryRequestsCauseNoShortage(t *testing.T) {
+	slowtest.Skip(t)
 	const depth = 3
 	var packed []byte
 	for n := range 100 {

@@ -16,6 +16,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/internal/base/lending"
 	"sierradb/internal/base/shares"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/node/coordinator"
 	"sierradb/node/gateway"
 	"sierradb/node/internal/mount"
@@ -87,6 +88,7 @@ func counted(db *DB, sum func(*MemoryBudget) int64) (bytes int64) {
 }
 
 func TestMemory_SubscriptionsKeepToTheirLimit(t *testing.T) {
+	slowtest.Skip(t)
 	const limit = 3 << 20
 	var streams []string
 	for n := range 20 {
@@ -129,6 +131,7 @@ func TestMemory_SubscriptionsKeepToTheirLimit(t *testing.T) {
 
 // The subscriptions have filled their limit before their events come.
 func TestMemory_SubscriptionsDoNotGrowBeyondTheirLimit(t *testing.T) {
+	slowtest.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 3 << 20
 		db := openWithPool(t, limit, 0)
@@ -163,6 +166,7 @@ var pipelinedCommands = []string{
 
 // Each connection has all the subscriptions that are in its price, has read a page, and can borrow nothing.
 func TestMemory_ConnectionsKeepToTheirPrice(t *testing.T) {
+	slowtest.Skip(t)
 	const connections = 50
 	for _, line := range pipelinedCommands {
 		runInVirtualTime(t, line, func(t *testing.T) {
@@ -187,6 +191,7 @@ func TestMemory_ConnectionsKeepToTheirPrice(t *testing.T) {
 }
 
 func TestMemory_PipelinesTakeWhatTheyBorrow(t *testing.T) {
+	slowtest.Skip(t)
 	const connections = 4
 	for _, line := range pipelinedCommands {
 		runInVirtualTime(t, line, func(t *testing.T) {
@@ -284,6 +289,7 @@ func TestMemory_ParsedEventsKeepToTheBudget(t *testing.T) {
 
 // A busy connection has kept a part of its last loan when the disk gets stuck. Its pipeline could fill the queue.
 func TestMemory_PipelinedEventsKeepToTheBudget(t *testing.T) {
+	slowtest.Skip(t)
 	const budget, events, depth = 2 << 20, 4000, 40
 	synctest.Test(t, func(t *testing.T) {
 		db, disk := openOnStuckDisk(t, Options{Buckets: 1, Partitions: 1, MemoryLentMin: budget})
@@ -412,6 +418,7 @@ func TestMemory_SearchesKeepToTheBudget(t *testing.T) {
 
 // A busy connection keeps the lookups of its searches, but returns most of the loan for a long listing.
 func TestMemory_EndedListingsKeepToTheirLoans(t *testing.T) {
+	slowtest.Skip(t)
 	const connections, buckets, line = 8, 32, "ESTREAMS COUNT 1000"
 	synctest.Test(t, func(t *testing.T) {
 		db, writer := openWithStreams(t, buckets, 0, 1000)

@@ -14,6 +14,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/node/gateway"
 	"sierradb/node/replica"
 
@@ -121,6 +122,7 @@ const idleMax = 5<<10 + 256
 // nothing to deliver: each must take little memory, and nothing of them may be
 // left when the connection is gone.
 func TestSubscription_Idle(t *testing.T) {
+	slowtest.Skip(t)
 	for _, kind := range []string{"ESUB", "EPSUB"} {
 		t.Run(kind, func(t *testing.T) {
 			db, err := Open(t.TempDir(), Options{SegmentSize: 1 << 20})

@@ -22,7 +22,7 @@ var tutorialStep = regexp.MustCompile("(?s)`(\\w+\\(store\\.Client\\))`|```(\\w+
 // TestTutorial follows the page in a module outside of the repository. Only the ports and the path of the clone differ,
 // and the libraries have the versions of the example, so that a new release of one of them changes nothing here.
 func TestTutorial(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Long(t) // it compiles SQLite, and the store once more as a dependency
 	e2e.SkipUnderRace(t)
 	e2e.NeedPrograms(t, "bash", "curl")
 	t.Parallel()
