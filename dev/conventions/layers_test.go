@@ -126,6 +126,7 @@ var dependencies = []dependency{
 	{path: "github.com/minio/minio-go/v7", folders: []string{"cmd/sierradb/internal/objectstore",
 		"cmd/sierradb/e2e/..."}},
 	{path: "github.com/prometheus/client_golang", folders: []string{"node/web"}},
+	{path: "golang.org/x/text", folders: []string{"cmd/sierradb/internal/textfile"}},
 	{path: "golang.org/x/sync", folders: []string{"node/internal/runner", "cmd/sierradb/internal/tools"}},
 	{path: "golang.org/x/sys", folders: []string{"vfs", "node/internal/loop", "dev/bench",
 		"cmd/sierradb/internal/hugepages"}},

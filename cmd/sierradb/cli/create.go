@@ -216,7 +216,11 @@ func (r *creation) compareEnds(fs vfs.FS, id core.Identity, own completeness.Dir
 	if err != nil {
 		return fmt.Errorf("--ends: %w", err)
 	}
-	old, err := completeness.Parse(textfile.Plain(text))
+	text, err = textfile.Decode(text)
+	if err != nil {
+		return fmt.Errorf("--ends %s: %w", r.in.ends, err)
+	}
+	old, err := completeness.Parse(text)
 	if err != nil {
 		return fmt.Errorf("--ends %s: %w", r.in.ends, err)
 	}

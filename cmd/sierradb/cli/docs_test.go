@@ -115,7 +115,7 @@ are those that Kubernetes makes for a service called sierradb, such as ^SIERRADB
 - **A relative path** begins at the server's working directory, even if it stands in a file. ^~^ is the home directory.
 - **Quotes and blanks around a value are ignored**, because ^docker --env-file^ passes them on. Only in ^cluster.name^
   do they count as part of the value.
-- **The file** may be in UTF-8 or UTF-16, with the line ends of any system.
+- **The file** may be in UTF-8, or in UTF-16 with a byte order mark. It may have the line ends of any system.
 
 ## Settings
 

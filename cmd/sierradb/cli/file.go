@@ -58,7 +58,11 @@ func readFile(path string) (name string, entries []entry, problems []problem) {
 	if len(data) > fileMax {
 		return refuse(fmt.Errorf("it is longer than %s", sizeText(fileMax)))
 	}
-	entries, problems = parseFile(name, textfile.Plain(data))
+	text, err := textfile.Decode(data)
+	if err != nil {
+		return refuse(err)
+	}
+	entries, problems = parseFile(name, text)
 	return name, entries, problems
 }
 

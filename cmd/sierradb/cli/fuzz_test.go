@@ -26,7 +26,10 @@ func FuzzConfig(f *testing.F) {
 		if len(data) > fileMax {
 			return // readFile refuses it
 		}
-		data = textfile.Plain(data)
+		data, err := textfile.Decode(data)
+		if err != nil {
+			return // and this
+		}
 		entries, problems := parseFile("f", data)
 		lines := strings.Count(string(data), "\n") + 1
 		for _, p := range problems {

@@ -55,7 +55,13 @@ func (d *directory) read(name string) []byte {
 func (d *directory) has(name string) bool { return d.read(name) != nil }
 
 // text reads a file that a person may have saved.
-func (d *directory) text(name string) string { return string(textfile.Plain(d.read(name))) }
+func (d *directory) text(name string) string {
+	text, err := textfile.Decode(d.read(name))
+	if err != nil {
+		d.readErr = cmp.Or(d.readErr, fmt.Errorf("%s: %w", d.path(name), err))
+	}
+	return string(text)
+}
 
 // create adds a file that is never replaced.
 func (d *directory) create(name string, content []byte) {

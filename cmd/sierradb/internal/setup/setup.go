@@ -4,6 +4,7 @@
 package setup
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
@@ -194,7 +195,8 @@ func (r *run) checkSecrets() error {
 			return err
 		}
 	}
-	if r.has(secretFile) && strings.TrimSpace(r.text(secretFile)) == "" {
+	secret, err := textfile.Decode(r.read(secretFile)) // a secret need not be a text
+	if err == nil && r.has(secretFile) && len(bytes.TrimSpace(secret)) == 0 {
 		return fmt.Errorf("%s is empty: bring it back from your copy of the directory", r.path(secretFile))
 	}
 	for i, line := range strings.Split(r.text(keysFile), "\n") {

@@ -1,5 +1,5 @@
-// Package textfile reads the files that people write for the server and the tools, in whichever encoding an editor has
-// saved them.
+// Package textfile reads the files that people write for the server and the tools, in UTF-8, or in UTF-16 with a byte
+// order mark.
 package textfile
 
 import (
@@ -14,10 +14,17 @@ import (
 // textMax is the size of the largest file of users, certificates or passwords.
 const textMax = 1 << 20
 
-// Read reads a small text file, however an editor has saved it.
+// Read reads and decodes a small text file.
 func Read(name string) ([]byte, error) {
 	data, err := ReadRaw(name)
-	return Plain(data), err
+	if err != nil {
+		return nil, err
+	}
+	text, err := Decode(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return text, nil
 }
 
 // ReadRaw reads a file of up to textMax bytes.
@@ -48,7 +55,11 @@ func ReadUsers(name string) (*access.Users, error) {
 
 // ParseUsers parses the bytes of a file of users. Its errors begin with the name of the file.
 func ParseUsers(name string, data []byte) (*access.Users, error) {
-	users, err := access.Parse(string(Plain(data)))
+	text, err := Decode(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	users, err := access.Parse(string(text))
 	if err != nil {
 		return nil, fmt.Errorf("%s:%w", name, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/binary"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"sierradb/client"
+	"sierradb/cmd/sierradb/internal/textfile"
 	"sierradb/core/event"
 )
 
@@ -123,5 +125,11 @@ func TestImport_FilesAsTheyAreSaved(t *testing.T) {
 		if got != "🌍🌍" {
 			t.Errorf("%s: %q", name, got)
 		}
+	}
+	var last error
+	for _, last = range transactionsIn(bytes.NewReader(wide.Bytes()[2:]), frameCheck{}) {
+	}
+	if !errors.Is(last, textfile.ErrZeroByte) {
+		t.Errorf("UTF-16 without a byte order mark: %v", last)
 	}
 }

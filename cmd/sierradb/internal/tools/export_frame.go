@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/cmd/sierradb/internal/textfile"
 )
 
 // A framed export begins with a header line and ends with a line that counts its events, so that an import can tell
@@ -141,6 +142,9 @@ func (f *frameCheck) finish() error {
 // explain returns the error for an invalid line. An export that was killed may end within a line, and the header of
 // a file that was joined to it then continues that line.
 func (f *frameCheck) explain(invalid error, text []byte, isLast bool) error {
+	if f.header == 0 && bytes.IndexByte(text, 0) >= 0 {
+		return textfile.ErrZeroByte
+	}
 	if f.header > 0 && !json.Valid(text) && (isLast || bytes.Contains(text, []byte(`{"export":{`))) {
 		return f.errTruncated()
 	}

@@ -84,7 +84,7 @@ func (r *transactionReader) next() (complete *lineGroup, err error) {
 			return nil, err
 		}
 		return r.open, io.EOF
-	case errors.Is(err, io.ErrUnexpectedEOF): // within a block of gzip, or a character of UTF-16
+	case errors.Is(err, io.ErrUnexpectedEOF): // within a block of gzip
 		err = errors.New("the file is truncated: " + exportAgain)
 	case err == nil && len(text) > 0:
 		complete, err = r.take(text, isLast)
@@ -254,15 +254,12 @@ func textReader(file io.Reader) (*bufio.Reader, error) {
 			return nil, err
 		}
 		in = bufio.NewReaderSize(unpacked, 1<<20)
-		head, _ = in.Peek(2)
+		in.Peek(2) // it fills the buffer
 	}
 	if format := archiveFormat(in); format != "" {
 		return nil, fmt.Errorf("expected JSON Lines, plain or compressed by gzip, got a %s file: unpack it first", format)
 	}
-	if order := textfile.UTF16Order(head); order != nil {
-		in = bufio.NewReaderSize(textfile.NewUTF16Reader(in, order), 1<<20)
-	}
-	return in, nil
+	return bufio.NewReaderSize(textfile.NewReader(in), 1<<20), nil
 }
 
 // archiveFormat names the archive or compression with which the input begins, or returns "".
