@@ -84,6 +84,20 @@ func TestCodec_GoodBlockAfterBadOne(t *testing.T) {
 	})
 }
 
+func TestCodec_RefusesACutBlock(t *testing.T) {
+	for codec := range codecs {
+		var out bytes.Buffer
+		must(t, codec.compress(&out, content(3, blockSize)))
+		data := make([]byte, blockSize)
+		rapid.Check(t, func(t *rapid.T) {
+			cut := out.Bytes()[:rapid.IntRange(0, out.Len()*9/10).Draw(t, "length")]
+			if codec.decompress(data, append(bytes.Clone(cut), "crc."...)) {
+				t.Fatalf("codec %d accepts %d of %d bytes", codec, len(cut), out.Len())
+			}
+		})
+	}
+}
+
 func TestOpen_UnknownCodecIsLost(t *testing.T) {
 	if _, ok := parseSummary(summary{size: 1, codec: codecs}.append(nil)); ok {
 		t.Error("the summary is accepted")
