@@ -6,7 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
+
+	"sierradb/internal/base/wording"
 )
 
 // absent is the text of a cell without a measurement.
@@ -69,21 +70,5 @@ func thousands(v float64) string {
 	return out
 }
 
-// wrap breaks a paragraph into lines of the manual's width. It indents the further lines of a list's item.
-func wrap(paragraph string) string {
-	const columnsMax = 120
-	separator := "\n"
-	if strings.HasPrefix(paragraph, "- ") {
-		separator = "\n  "
-	}
-	var lines []string
-	for word := range strings.FieldsSeq(paragraph) {
-		last := len(lines) - 1
-		if last >= 0 && utf8.RuneCountInString(lines[last]+word+separator) <= columnsMax {
-			lines[last] += " " + word
-		} else {
-			lines = append(lines, word)
-		}
-	}
-	return strings.Join(lines, separator)
-}
+// wrap breaks a paragraph into lines of the manual's width.
+func wrap(paragraph string) string { return wording.Wrap(paragraph, 120) }

@@ -22,6 +22,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/dev/chaos/internal/replay"
 	"sierradb/dev/chaos/internal/strace"
+	"sierradb/internal/base/shell"
 	"sierradb/internal/testkit/servertest"
 	"sierradb/sim/linear"
 	"sierradb/vfs"
@@ -164,16 +165,14 @@ func (c *cluster) script(pidsFile string) string {
 	var b strings.Builder
 	for _, s := range c.servers {
 		for _, word := range slices.Concat([]string{"env", "TMPDIR=" + s.temp}, s.command) {
-			b.WriteString(quoted(word) + " ")
+			b.WriteString(shell.Quote(word) + " ")
 		}
 		b.WriteString("& pids=\"$pids $!\"\n")
 	}
-	b.WriteString("echo $pids >" + quoted(pidsFile) + "\n")
+	b.WriteString("echo $pids >" + shell.Quote(pidsFile) + "\n")
 	b.WriteString("read -r line; kill $pids; status=0; for pid in $pids; do wait $pid || status=$?; done; exit $status")
 	return b.String()
 }
-
-func quoted(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
 
 func (rec *recording) pidsPath() string  { return filepath.Join(rec.dir, "pids") }
 func (rec *recording) tracePath() string { return filepath.Join(rec.dir, "trace") }

@@ -21,7 +21,7 @@ var layers = []struct {
 	{"foundations", []string{
 		"vfs core/route core/access commands/resp3 deploy",
 		"internal/base/bisect internal/base/logpoint internal/base/shares internal/base/shell internal/base/task",
-		"internal/base/varint vfs/packed",
+		"internal/base/varint internal/base/wording vfs/packed",
 		"core/actor internal/base/codec internal/base/job internal/base/reserve",
 		"core/placement internal/base/allowance internal/base/deferred internal/base/ticks netsim",
 	}},
@@ -126,6 +126,7 @@ var dependencies = []dependency{
 	{path: "github.com/minio/minio-go/v7", folders: []string{"cmd/sierradb/internal/objectstore",
 		"cmd/sierradb/e2e/..."}},
 	{path: "github.com/prometheus/client_golang", folders: []string{"node/web"}},
+	{path: "github.com/dustin/go-humanize", folders: []string{"internal/base/wording"}},
 	{path: "golang.org/x/text", folders: []string{"cmd/sierradb/internal/textfile"}},
 	{path: "golang.org/x/sync", folders: []string{"node/internal/runner", "cmd/sierradb/internal/tools"}},
 	{path: "golang.org/x/sys", folders: []string{"vfs", "node/internal/loop", "dev/bench",

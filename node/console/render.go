@@ -12,6 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"sierradb/internal/base/wording"
 	"sierradb/internal/health"
 )
 
@@ -29,7 +30,7 @@ var templates = sync.OnceValue(func() map[string]*template.Template {
 	funcs := template.FuncMap{
 		"text": text, "plain": plain, "link": link, "number": number, "count": count, "span": span,
 		"sentence": sentence, "stateWord": stateWord, "host": health.HostOf,
-		"size": size[int], "size64": size[int64],
+		"size": wording.Size[int], "size64": wording.Size[int64],
 	}
 	all := make(map[string]*template.Template)
 	const names = "overview streams stream latest search event related consumers groups group cluster failure"
@@ -104,17 +105,6 @@ func count(n any, noun string) string {
 // sentence makes one of a clause that begins with an ASCII letter.
 func sentence(clause string) string {
 	return strings.ToUpper(clause[:1]) + strings.TrimSuffix(clause[1:], ".") + "."
-}
-
-func size[N int | int64](n N) string {
-	if n < 1<<10 {
-		return fmt.Sprintf("%d B", n)
-	}
-	v, unit := float64(n)/(1<<10), 0
-	for ; v >= 1<<10 && unit < 3; unit++ {
-		v /= 1 << 10
-	}
-	return fmt.Sprintf("%.1f %ciB", v, "KMGT"[unit])
 }
 
 // span rounds a time down to one unit, which stays on the line of its number.

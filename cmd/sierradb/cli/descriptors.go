@@ -5,10 +5,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/objectstore"
 	"sierradb/core"
 	"sierradb/core/placement"
+	"sierradb/internal/base/wording"
 	"sierradb/vfs"
 )
 
@@ -93,9 +93,9 @@ func (d descriptors) check() error {
 	if d.limit == 0 || d.limit >= needed {
 		return nil
 	}
-	what := cmdline.Plural(d.replicas, "bucket")
+	what := wording.Plural(d.replicas, "bucket")
 	if d.peers > 0 {
-		what += ", " + cmdline.Plural(d.peers, "other node")
+		what += ", " + wording.Plural(d.peers, "other node")
 	}
 	if d.archive > 0 {
 		what += ", the archive"

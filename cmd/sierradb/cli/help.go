@@ -9,6 +9,7 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/tools"
 	"sierradb/commands"
+	"sierradb/internal/base/wording"
 )
 
 const helpHead = `SierraDB is an event store that speaks the Redis protocol.
@@ -246,16 +247,5 @@ func writeArgs(w io.Writer, indent string, args []commands.Arg) {
 
 // writeWrapped prints a paragraph, wrapped and indented.
 func writeWrapped(w io.Writer, indent, paragraph string) {
-	line := indent
-	for _, word := range strings.Fields(paragraph) {
-		if len(line) > len(indent) && len(line)+1+len(word) > cmdline.Columns {
-			fmt.Fprintln(w, line)
-			line = indent
-		}
-		if len(line) > len(indent) {
-			line += " "
-		}
-		line += word
-	}
-	fmt.Fprintln(w, line)
+	fmt.Fprintln(w, wording.Wrap(indent+paragraph, cmdline.Columns))
 }

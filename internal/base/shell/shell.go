@@ -8,5 +8,8 @@ func Word(s string) string {
 	if !strings.ContainsAny(s, " \t\n'\"\\$`*?[]{}()<>|&;!#~") {
 		return s
 	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+	return Quote(s)
 }
+
+// Quote makes one word of any text, also of an empty one.
+func Quote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

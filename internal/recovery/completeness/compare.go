@@ -10,6 +10,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/internal/base/split"
+	"sierradb/internal/base/wording"
 )
 
 const repeatAdvice = "Start the old cluster without its writers, wait until 'sierradb status' shows a later point of " +
@@ -33,20 +34,14 @@ func compareEvents(restored Directory, old []Directory) ([]Replica, error) {
 	want := nextSequences(best)
 	has := nextSequences(restored.Replicas)
 	if missing := excess(want, has); missing > 0 {
-		return nil, fmt.Errorf("the database lacks %s of the old nodes. %s", eventsText(missing), repeatAdvice)
+		return nil, fmt.Errorf("the database lacks %s of the old nodes. %s",
+			wording.Plural(missing, "event"), repeatAdvice)
 	}
 	if surplus := excess(has, want); surplus > 0 {
-		return nil, errors.New("the database has " + eventsText(surplus) + " that the ends don't show, so they are " +
-			"outdated or of other directories: stop all old nodes, and print the ends of each again")
+		return nil, fmt.Errorf("the database has %s that the ends don't show, so they are outdated or of other "+
+			"directories: stop all old nodes, and print the ends of each again", wording.Plural(surplus, "event"))
 	}
 	return best, nil
-}
-
-func eventsText(count uint64) string {
-	if count == 1 {
-		return "1 event"
-	}
-	return fmt.Sprintf("%d events", count)
 }
 
 // excess returns how many events a has beyond those of b.

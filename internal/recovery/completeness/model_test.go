@@ -16,6 +16,7 @@ import (
 	"sierradb/core/group"
 	"sierradb/core/route"
 	"sierradb/core/segment"
+	"sierradb/internal/base/wording"
 	"sierradb/internal/recovery/backup"
 	"sierradb/internal/recovery/inspect"
 	"sierradb/internal/testkit/storetest"
@@ -340,7 +341,7 @@ func TestProve_Model(t *testing.T) {
 				for n, err := range proofs {
 					want := "<nil>"
 					if events > 0 {
-						want = "lacks " + eventsText(uint64(events))
+						want = "lacks " + wording.Plural(events, "event")
 					} else if changes > 0 {
 						want = "lacks a deletion"
 					}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"sierradb/cmd/sierradb/internal/setup"
+	"sierradb/internal/base/shell"
 )
 
 // System is the real [World]: the directory on this machine, ssh, the client port and the terminal.
@@ -53,7 +54,7 @@ func Command(host string, words ...string) *exec.Cmd {
 func command(ctx context.Context, sshFlags []string, host string, words ...string) *exec.Cmd {
 	var quoted []string
 	for _, word := range slices.Concat(asRoot, words) {
-		quoted = append(quoted, setup.Quote(word))
+		quoted = append(quoted, shell.Quote(word))
 	}
 	line := strings.Join(quoted, " ")
 	if login := os.Getenv(loginVariable); login != "" {

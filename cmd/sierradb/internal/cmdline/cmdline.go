@@ -4,7 +4,6 @@ package cmdline
 
 import (
 	"cmp"
-	"fmt"
 	"io"
 	"regexp"
 	"strings"
@@ -33,17 +32,6 @@ func (o *Output) Write(p []byte) (int, error) {
 	n, err := o.To.Write(p)
 	o.Err = cmp.Or(o.Err, err)
 	return n, err
-}
-
-// Plural formats a number with a noun. The plural is given if it is not made with an s.
-func Plural[N int | uint64](n N, noun string, other ...string) string {
-	switch {
-	case n == 1:
-		return "1 " + noun
-	case len(other) > 0:
-		return fmt.Sprintf("%d %s", n, other[0])
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 var (

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"sierradb/deploy"
+	"sierradb/internal/base/shell"
 )
 
 var (
@@ -28,9 +29,6 @@ var (
 	runScript string
 )
 
-// Quote makes one word of a text for a shell.
-func Quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
-
 // base64Lines carries any bytes through a here-document, whose end no such line can imitate.
 func base64Lines(content []byte) string {
 	var lines strings.Builder
@@ -41,7 +39,7 @@ func base64Lines(content []byte) string {
 }
 
 func render(text string, values any) ([]byte, error) {
-	t, err := template.New("").Funcs(template.FuncMap{"quote": Quote, "base64": base64Lines}).Parse(text)
+	t, err := template.New("").Funcs(template.FuncMap{"quote": shell.Quote, "base64": base64Lines}).Parse(text)
 	if err != nil {
 		return nil, err
 	}

@@ -11,11 +11,11 @@ import (
 
 	"github.com/google/uuid"
 
-	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/datadir"
 	"sierradb/cmd/sierradb/internal/objectstore"
 	"sierradb/core"
 	"sierradb/internal/base/split"
+	"sierradb/internal/base/wording"
 	"sierradb/internal/recovery/archive"
 	"sierradb/internal/recovery/archive/archivefs"
 	"sierradb/vfs"
@@ -187,7 +187,7 @@ func (a *openedArchive) chooseDirectory(cluster uuid.UUID) error {
 }
 
 func describePoint(p archive.PointName) string {
-	entries := cmdline.Plural(p.Entries, "entry", "entries")
+	entries := wording.Plural(p.Entries, "entry", "entries")
 	switch {
 	case p == archive.PointName{}:
 		return "it has no point, and can't be restored"

@@ -7,10 +7,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/datadir"
 	"sierradb/core"
 	"sierradb/core/event"
+	"sierradb/internal/base/wording"
 	"sierradb/internal/recovery/backup"
 	"sierradb/internal/recovery/inspect"
 	"sierradb/vfs"
@@ -223,8 +223,8 @@ func (result *copied) report(c *toolCall, buckets []backup.Bucket, notes []strin
 	for _, line := range append(lines, notes...) {
 		c.printf("%s", line)
 	}
-	c.printf("%s: %s in %s copied (%s), %s kept", to, cmdline.Plural(entries, "entry", "entries"),
-		cmdline.Plural(copied, "segment"), bytesText(result.Bytes), cmdline.Plural(kept, "segment"))
+	c.printf("%s: %s in %s copied (%s), %s kept", to, wording.Plural(entries, "entry", "entries"),
+		wording.Plural(copied, "segment"), wording.Size(result.Bytes), wording.Plural(kept, "segment"))
 	return code, nil
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/internal/base/wording"
 )
 
 // doubtfulLines finds lines of an import that are valid, but probably not what their author meant.
@@ -74,7 +74,7 @@ func (d *doubtfulLines) take(g *lineGroup) {
 func (d *doubtfulLines) warnings() (warnings []string) {
 	add := func(of doubt, noun, text string) {
 		if of.count > 0 {
-			warnings = append(warnings, fmt.Sprintf("%s, from line %d on: %s", cmdline.Plural(of.count, noun), of.line, text))
+			warnings = append(warnings, fmt.Sprintf("%s, from line %d on: %s", wording.Plural(of.count, noun), of.line, text))
 		}
 	}
 	add(d.future, "event", "the time is more than a day in the future: check its year and its unit")

@@ -7,9 +7,9 @@ import (
 
 	"github.com/google/uuid"
 
-	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/internal/base/wording"
 )
 
 // dumpedTombstone is what a compaction has left of an event.
@@ -40,7 +40,7 @@ func tombstoneOf(ev *event.Event) dumpedTombstone {
 }
 
 func ownOf(ev *event.Event) dumpedOwn {
-	own := dumpedOwn{ev.Stream, ev.Version, fmt.Sprintf("%s, %s", ev.Name, cmdline.Plural(len(ev.Payload), "byte"))}
+	own := dumpedOwn{ev.Stream, ev.Version, fmt.Sprintf("%s, %s", ev.Name, wording.Plural(len(ev.Payload), "byte"))}
 	if ev.Fate != event.Kept {
 		own.Says = fateNames[ev.Fate]
 	} else if deletion.IsRecord(ev) {

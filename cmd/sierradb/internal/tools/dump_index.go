@@ -10,6 +10,7 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/event"
 	"sierradb/core/index"
+	"sierradb/internal/base/wording"
 )
 
 // dumpedRecord is a line of JSON: a record of an index file.
@@ -47,11 +48,11 @@ func (c *toolCall) dumpIndex(o index.Options, name string) (int, error) {
 		return 0, err
 	}
 	if !c.json && index.IsTerms(name) {
-		c.printf("names and tags of the entries %d to %d, %s, format %d", s.First, s.Last, bytesText(s.Size), s.Format)
+		c.printf("names and tags of the entries %d to %d, %s, format %d", s.First, s.Last, wording.Size(s.Size), s.Format)
 	} else if !c.json {
 		c.printf("entries %d to %d, %s, at most %s and %s, merged %s, %s, format %d",
-			s.First, s.Last, cmdline.Plural(s.Events, "event"), cmdline.Plural(s.Streams, "stream"),
-			cmdline.Plural(s.Terms, "term"), cmdline.Plural(s.Level, "time"), bytesText(s.Size), s.Format)
+			s.First, s.Last, wording.Plural(s.Events, "event"), wording.Plural(s.Streams, "stream"),
+			wording.Plural(s.Terms, "term"), wording.Plural(s.Level, "time"), wording.Size(s.Size), s.Format)
 	}
 	return cmdline.ExitOK, nil
 }

@@ -8,8 +8,8 @@ import (
 	"io"
 	"time"
 
-	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/textfile"
+	"sierradb/internal/base/wording"
 )
 
 // A framed export begins with a header line and ends with a line that counts its events, so that an import can tell
@@ -108,7 +108,7 @@ func (f *frameCheck) takeFrameLine(l frameLine, line int) error {
 	case l.End.Events != f.events:
 		return fmt.Errorf("the export that begins in line %d was written with %s, but has %d: %s; if you have "+
 			"edited it on purpose, remove its header and end lines",
-			f.header, cmdline.Plural(int(l.End.Events), "event"), f.events, exportAgain)
+			f.header, wording.Plural(int(l.End.Events), "event"), f.events, exportAgain)
 	default:
 		f.header = 0
 		f.filtered = false
@@ -156,5 +156,5 @@ func (f *frameCheck) explain(invalid error, text []byte, isLast bool) error {
 
 func (f *frameCheck) errTruncated() error {
 	return fmt.Errorf("the export that begins in line %d is truncated after %s, since it has no end line: %s",
-		f.header, cmdline.Plural(int(f.events), "event"), exportAgain)
+		f.header, wording.Plural(int(f.events), "event"), exportAgain)
 }

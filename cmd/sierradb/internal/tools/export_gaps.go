@@ -11,8 +11,8 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/client"
-	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/route"
+	"sierradb/internal/base/wording"
 )
 
 // An import renumbers the events of a stream, so its target does not show that some are missing, and an aggregate
@@ -52,7 +52,7 @@ func (l gapList) String() string {
 	if more := l.Count - len(names); more > 0 {
 		names = append(names, fmt.Sprintf("%d not shown", more))
 	}
-	return fmt.Sprintf("%s (%s)", cmdline.Plural(l.Count, "stream"), strings.Join(names, ", "))
+	return fmt.Sprintf("%s (%s)", wording.Plural(l.Count, "stream"), strings.Join(names, ", "))
 }
 
 // A gapFinder follows the versions of all streams through a read. It knows a stream by a hash, to save memory.

@@ -17,7 +17,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/client"
-	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/internal/base/wording"
 	"sierradb/vfs"
 )
 
@@ -48,12 +48,12 @@ func (c *exportCall) exportRows(ctx context.Context, reader *boundedReader) erro
 		c.warnOfUnused(w.unused, int64(w.rows), 0, c.filter.isSet())
 	}
 	if w.notJSON > 0 {
-		c.warnf("the data of %s is not JSON, so a query finds no fields in it", cmdline.Plural(w.notJSON, "row"))
+		c.warnf("the data of %s is not JSON, so a query finds no fields in it", wording.Plural(w.notJSON, "row"))
 	}
 	if c.json {
 		return c.printJSON(map[string]int{"rows": w.rows, "files": files.Files - before})
 	}
-	c.printf("exported %s in %s", cmdline.Plural(w.rows, "row"), cmdline.Plural(files.Files-before, "new file"))
+	c.printf("exported %s in %s", wording.Plural(w.rows, "row"), wording.Plural(files.Files-before, "new file"))
 	return nil
 }
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/internal/base/wording"
 	"sierradb/internal/recovery/inspect"
 )
 
@@ -25,9 +25,9 @@ func (hs holdings) buckets(h inspect.Holding) []int {
 // count says how many buckets were read: "8 buckets", or "3 of 8 buckets".
 func (hs holdings) count() string {
 	if without := len(hs.buckets(inspect.ReplicaAbsent)) + len(hs.buckets(inspect.ReplicaLost)); without > 0 {
-		return fmt.Sprintf("%d of %s", len(hs)-without, cmdline.Plural(len(hs), "bucket"))
+		return fmt.Sprintf("%d of %s", len(hs)-without, wording.Plural(len(hs), "bucket"))
 	}
-	return cmdline.Plural(len(hs), "bucket")
+	return wording.Plural(len(hs), "bucket")
 }
 
 // lines name the buckets that the node has no whole replica of. A lost replica counts as corruption, and is reported as

@@ -14,6 +14,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/internal/base/wording"
 )
 
 var importTool = tool{
@@ -191,7 +192,7 @@ func (c *toolCall) printImported(im *importer) {
 	c.printf("%s", im.summary())
 	if im.Completed > 0 {
 		c.printf("%s completed: the store had only the beginning, as after the import of a truncated file, and the rest "+
-			"is now a transaction of its own", cmdline.Plural(im.Completed, "transaction"))
+			"is now a transaction of its own", wording.Plural(im.Completed, "transaction"))
 	}
 	if im.Deleted > 0 {
 		c.printf("%d of those already there have been deleted in this store, and stay so: import into a new store to "+
@@ -199,16 +200,16 @@ func (c *toolCall) printImported(im *importer) {
 	}
 	if im.Behind > 0 {
 		c.printf("%s had other events before, such as %q: the imported events follow them",
-			cmdline.Plural(im.Behind, "stream"), im.Example)
+			wording.Plural(im.Behind, "stream"), im.Example)
 	}
 	if im.Overtaken > 0 {
 		c.printf("up to %s stored after later lines of the file, because of other writers, a refusal or an "+
 			"interruption: each stream is in order, but for the order across streams, import into a new store that nobody "+
-			"else writes", cmdline.Plural(im.Overtaken, "event"))
+			"else writes", wording.Plural(im.Overtaken, "event"))
 	}
 	if im.Late > 0 {
 		c.printf("%s stored after newer ones: a read with FROM TIME may skip events of this store",
-			cmdline.Plural(im.Late, "event"))
+			wording.Plural(im.Late, "event"))
 	}
 	if im.NotInFile > 0 {
 		c.printUnmatched(im)
@@ -220,7 +221,7 @@ func (c *toolCall) printImported(im *importer) {
 func (c *toolCall) printUnmatched(im *importer) {
 	const examples = 10
 	c.printf("the store has %s that the file lacks, in %s imported before:",
-		cmdline.Plural(im.NotInFile, "event"), cmdline.Plural(len(im.unmatched), "stream"))
+		wording.Plural(im.NotInFile, "event"), wording.Plural(len(im.unmatched), "stream"))
 	for _, u := range im.unmatched[:min(len(im.unmatched), examples)] {
 		c.printf("  %q: %d, the first at version %d with id %s", u.stream.ID, u.count, u.version, u.id)
 	}

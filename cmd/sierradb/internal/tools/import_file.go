@@ -18,6 +18,7 @@ import (
 	"sierradb/cmd/sierradb/internal/textfile"
 	"sierradb/core/event"
 	"sierradb/core/route"
+	"sierradb/internal/base/wording"
 )
 
 // lineMax is the longest line of an import, and the most bytes of a transaction.
@@ -186,7 +187,7 @@ func (g *lineGroup) add(e client.NewEvent, size int) error {
 		return fmt.Errorf("stream %q can only be that of a transaction's first event", e.Stream)
 	case len(g.events) == event.EventsMax || g.size > lineMax:
 		return fmt.Errorf("a transaction may have %d events and %s: leave transaction out",
-			event.EventsMax, bytesText(lineMax))
+			event.EventsMax, wording.Size(lineMax))
 	}
 	g.events = append(g.events, e)
 	return nil
@@ -286,7 +287,7 @@ func readLine(in *bufio.Reader) (text []byte, isLast bool, err error) {
 	line, err := in.ReadSlice('\n')
 	for ; errors.Is(err, bufio.ErrBufferFull); line, err = in.ReadSlice('\n') {
 		if len(long)+len(line) > lineMax {
-			return nil, false, fmt.Errorf("expected one event a line, and no line longer than %s", bytesText(lineMax))
+			return nil, false, fmt.Errorf("expected one event a line, and no line longer than %s", wording.Size(lineMax))
 		}
 		long = append(long, line...)
 	}

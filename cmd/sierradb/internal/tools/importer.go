@@ -13,7 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/client"
-	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/internal/base/wording"
 )
 
 // An importer appends transactions in pipelines on one connection, which keep their order across buckets unless other
@@ -79,7 +79,7 @@ func newImporter(db *client.Client) *importer {
 
 func (im *importer) summary() string {
 	return fmt.Sprintf("%s appended and %d already there, in %s",
-		cmdline.Plural(im.Appended, "event"), im.Found, cmdline.Plural(im.Streams, "stream"))
+		wording.Plural(im.Appended, "event"), im.Found, wording.Plural(im.Streams, "stream"))
 }
 
 // importAll appends all transactions up to the first error.

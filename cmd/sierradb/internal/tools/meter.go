@@ -6,6 +6,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"sierradb/internal/base/wording"
 )
 
 // meter shows how far a tool is: on a terminal a line that is rewritten, elsewhere a line now
@@ -90,12 +92,12 @@ func (m *meter) add(n int64) {
 func (m *meter) line(now time.Time) string {
 	rate := float64(m.done) / max(now.Sub(m.began).Seconds(), 0.001)
 	if m.total <= 0 || rate <= 0 {
-		return fmt.Sprintf("%s: %s, %s/s%s", m.name, bytesText(m.done), bytesText(int64(rate)), m.detail)
+		return fmt.Sprintf("%s: %s, %s/s%s", m.name, wording.Size(m.done), wording.Size(int64(rate)), m.detail)
 	}
 	done := min(m.done, m.total)
 	left := time.Duration(float64(m.total-done) / rate * float64(time.Second)).Round(time.Second)
 	return fmt.Sprintf("%s: %d %%, %s of %s, %s/s, %s left",
-		m.name, 100*done/m.total, bytesText(done), bytesText(m.total), bytesText(int64(rate)), left)
+		m.name, 100*done/m.total, wording.Size(done), wording.Size(m.total), wording.Size(int64(rate)), left)
 }
 
 // clear removes the line from the terminal.
@@ -106,17 +108,4 @@ func (m *meter) clear() {
 		fmt.Fprint(m.w, "\r\x1b[K")
 		m.shown = false
 	}
-}
-
-// bytesText formats a number of bytes for people.
-func bytesText(n int64) string {
-	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
-	v, unit := float64(n), 0
-	for v >= 1024 && unit < len(units)-1 {
-		v, unit = v/1024, unit+1
-	}
-	if unit == 0 || v >= 100 {
-		return fmt.Sprintf("%.0f %s", v, units[unit])
-	}
-	return fmt.Sprintf("%.1f %s", v, units[unit])
 }

@@ -14,6 +14,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/base/split"
+	"sierradb/internal/base/wording"
 	"sierradb/internal/recovery/archive"
 	"sierradb/internal/recovery/archive/archivefs"
 	"sierradb/vfs"
@@ -337,7 +338,7 @@ func (c *pruneCall) report(result *pruned) error {
 	for _, loss := range result.GivenUp {
 		c.printf("accepted for %s: %s", c.old, loss)
 	}
-	objects := cmdline.Plural(result.Objects, "object")
+	objects := wording.Plural(result.Objects, "object")
 	if !c.yes {
 		c.printf("nothing is deleted: with --yes, prune watches both archives, and then deletes %s of %s", objects, c.old)
 		c.printf("after that, no restore can undo a deletion whose events only that archive has, which this check does " +

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sort"
 
-	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/wording"
 	"sierradb/internal/recovery/archive"
 	"sierradb/internal/recovery/completeness"
 	"sierradb/internal/recovery/inspect"
@@ -31,8 +31,8 @@ const lackingBytesMax = 256 << 20
 func (l *lacking) isLoss() bool { return l.Events > 0 || l.Changes > 0 || l.isPartial }
 
 func (l *lacking) String() string {
-	counts := fmt.Sprintf("%s of clients, and %s", cmdline.Plural(l.Events, "event"),
-		cmdline.Plural(l.Changes, "deletion or other change", "deletions or other changes"))
+	counts := fmt.Sprintf("%s of clients, and %s", wording.Plural(l.Events, "event"),
+		wording.Plural(l.Changes, "deletion or other change", "deletions or other changes"))
 	if l.isPartial {
 		counts = "not all could be read; those that were read have " + counts
 	}

@@ -10,6 +10,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/internal/base/wording"
 	"sierradb/internal/recovery/archive"
 	"sierradb/node"
 )
@@ -203,7 +204,7 @@ func TestPrune_FinishesAfterAnInterruption(t *testing.T) {
 		for _, name := range order[:deleted] {
 			must(t, os.Remove(name))
 		}
-		wantRun(t, prune, cmdline.ExitOK, "deleted "+cmdline.Plural(len(order)-deleted, "object"))
+		wantRun(t, prune, cmdline.ExitOK, "deleted "+wording.Plural(len(order)-deleted, "object"))
 		wantRun(t, "verify --dir to", cmdline.ExitOK, "21 events")
 		wantRun(t, prune, cmdline.ExitError, "is deleted already")
 		must(t, os.CopyFS(old, os.DirFS("whole")))

@@ -13,6 +13,7 @@ import (
 	"sierradb/cmd/sierradb/internal/datadir"
 	"sierradb/core"
 	"sierradb/core/event"
+	"sierradb/internal/base/wording"
 	"sierradb/internal/recovery/inspect"
 	"sierradb/internal/recovery/repair"
 	"sierradb/vfs"
@@ -247,7 +248,7 @@ func printRepair(c *repairCall, p *repair.Plan, lost *givenUp) {
 	for _, a := range p.Actions {
 		line := fmt.Sprintf("%s: %s, %s", a.Error(), verb, a.How)
 		if a.Entries > 0 {
-			line += " (" + cmdline.Plural(a.Entries, "entry", "entries") + ")"
+			line += " (" + wording.Plural(a.Entries, "entry", "entries") + ")"
 		}
 		if a.Note != "" {
 			line += "; " + a.Note

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"sierradb/internal/base/wording"
 	"sierradb/internal/recovery/archive"
 	"sierradb/internal/recovery/archive/archivefs"
 	"sierradb/internal/recovery/backup"
@@ -80,7 +81,7 @@ func (c *restoreCall) warnOfOtherArchives() {
 func (c *restoreCall) warnOfSpace(p *backup.Plan, target vfs.FS) {
 	if free, err := backup.Room(target); err == nil && len(c.restored) > 0 && uint64(p.Bytes) > free {
 		c.warnf("the logs have %s before compression, and the disk has %s free: if the restore runs out of space, %s",
-			bytesText(p.Bytes), bytesText(int64(free)), c.spaceAdvice())
+			wording.Size(p.Bytes), wording.Size(int64(free)), c.spaceAdvice())
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/internal/base/wording"
 	"sierradb/internal/recovery/backup"
 	"sierradb/vfs"
 )
@@ -72,7 +72,7 @@ func splitRemedy(p *backup.Plan, why error) string {
 
 // describeBuckets returns the notes about another number of buckets.
 func describeBuckets(p *backup.Plan) (notes []string) {
-	counts := fmt.Sprintf("%s instead of %d", cmdline.Plural(p.Buckets, "bucket"), p.Identity.Buckets)
+	counts := fmt.Sprintf("%s instead of %d", wording.Plural(p.Buckets, "bucket"), p.Identity.Buckets)
 	whyLeft := "their progress and parked events refer to positions in the old logs"
 	switch {
 	case p.Buckets == p.Identity.Buckets:

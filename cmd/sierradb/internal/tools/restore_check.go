@@ -9,6 +9,7 @@ import (
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core"
+	"sierradb/internal/base/wording"
 	"sierradb/internal/recovery/archive/archivefs"
 	"sierradb/internal/recovery/inspect"
 	"sierradb/vfs"
@@ -70,14 +71,14 @@ func (c *restoreCall) checkSources(from []string, to string) (int, error) {
 	}
 	if free, err := vfs.FreeSpace(to); err == nil && uint64(size) > uint64(free) {
 		c.warnf("the logs have %s before compression, and the disk has %s free: if the restore runs out of space, %s",
-			bytesText(size), bytesText(int64(free)), c.spaceAdvice())
+			wording.Size(size), wording.Size(int64(free)), c.spaceAdvice())
 	}
 	if c.json {
 		counts := map[string]any{"buckets": first.Buckets, "partitions": first.Partitions, "bytes": size}
 		return cmdline.ExitOK, c.printJSON(counts)
 	}
-	c.printf("%s can be read, and has %s and %s", from[0], cmdline.Plural(first.Buckets, "bucket"),
-		cmdline.Plural(first.Partitions, "partition"))
+	c.printf("%s can be read, and has %s and %s", from[0], wording.Plural(first.Buckets, "bucket"),
+		wording.Plural(first.Partitions, "partition"))
 	return cmdline.ExitOK, nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"sierradb/cmd/sierradb/internal/datadir"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/internal/base/wording"
 	"sierradb/internal/recovery/backup"
 )
 
@@ -94,7 +95,7 @@ func (c *restoreCall) describeRevision(r *backup.Revised) (lines []string) {
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	lines = describeRecords(r.Records)
 	if r.Unrelated > 0 {
-		add("spared, since the prefix does not match: %s", cmdline.Plural(r.Unrelated, "record"))
+		add("spared, since the prefix does not match: %s", wording.Plural(r.Unrelated, "record"))
 	}
 	add("events that are back: %d", r.Revived-r.Lost.Events)
 	if r.Lost.Events > 0 {
@@ -136,7 +137,7 @@ func (c *restoreCall) describeRevision(r *backup.Revised) (lines []string) {
 			shared.Tag, shared.Name, shared.Partition)
 	}
 	if more := len(r.SharedTags) - namedMax; more > 0 {
-		add("not shown: %s (--json lists all)", cmdline.Plural(more, "other shared tag"))
+		add("not shown: %s (--json lists all)", wording.Plural(more, "other shared tag"))
 	}
 	switch last := r.Last; {
 	case c.undo != nil:
@@ -184,7 +185,7 @@ func describeRecords(records []backup.Reviewed) (lines []string) {
 		}
 		counts[r.Verdict]++
 		if line != "" && others > 0 {
-			line += ", and the same in " + cmdline.Plural(others, "other bucket")
+			line += ", and the same in " + wording.Plural(others, "other bucket")
 		}
 		if line != "" {
 			lines = append(lines, line)
@@ -193,7 +194,7 @@ func describeRecords(records []backup.Reviewed) (lines []string) {
 	for verdict, count := range counts {
 		if count > namedMax {
 			lines = append(lines, fmt.Sprintf("not shown: %s, %s (sierradb dump prints all records of the source)",
-				cmdline.Plural(count-namedMax, "later record"), verdictTexts[verdict]))
+				wording.Plural(count-namedMax, "later record"), verdictTexts[verdict]))
 		}
 	}
 	return lines
@@ -219,7 +220,7 @@ func describeOthers(length int, noun string) string {
 	if length <= namedMax {
 		return ""
 	}
-	return " and " + cmdline.Plural(length-namedMax, "other "+noun)
+	return " and " + wording.Plural(length-namedMax, "other "+noun)
 }
 
 func commitTimeText(millis int64) string {
@@ -340,13 +341,13 @@ func describePurged(lost *backup.Lost) string {
 }
 
 func describeEvents(count uint64, streams []string) string {
-	return cmdline.Plural(count, "event") + " of " + quotedList(streams, "stream")
+	return wording.Plural(count, "event") + " of " + quotedList(streams, "stream")
 }
 
 func describeNothing(e *backup.NothingToUndoError) string {
 	text := "check the time and the prefix"
 	if e.Unrelated > 0 {
-		text += fmt.Sprintf(" (other streams have %s)", cmdline.Plural(e.Unrelated, "record"))
+		text += fmt.Sprintf(" (other streams have %s)", wording.Plural(e.Unrelated, "record"))
 	}
 	if e.JustBefore != nil {
 		text += "\n" + describeMissed(e.JustBefore)

@@ -9,6 +9,7 @@ import (
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/event"
+	"sierradb/internal/base/wording"
 	"sierradb/internal/recovery/inspect"
 )
 
@@ -141,8 +142,8 @@ func (c *statsCall) run() (int, error) {
 	if c.json {
 		return code, c.printJSON(r)
 	}
-	c.printf("%s in %s, %s, %s", cmdline.Plural(r.Events, "event"), cmdline.Plural(r.Streams, "stream"),
-		has.count(), bytesText(r.Bytes))
+	c.printf("%s in %s, %s, %s", wording.Plural(r.Events, "event"), wording.Plural(r.Streams, "stream"),
+		has.count(), wording.Size(r.Bytes))
 	c.printHoldings(has)
 	if r.Streams > 0 {
 		c.printf("events of a stream: median %d, 99th percentile %d, most %d",
@@ -150,7 +151,7 @@ func (c *statsCall) run() (int, error) {
 		c.printf("the longest:")
 	}
 	for _, s := range r.Longest {
-		c.printf("  %-12s %s (partition key %s)", cmdline.Plural(s.Events, "event"),
+		c.printf("  %-12s %s (partition key %s)", wording.Plural(s.Events, "event"),
 			appendPrintable(nil, []byte(s.Stream)), s.Key)
 	}
 	c.printCategories(&r)

@@ -3,7 +3,7 @@ package tools
 import (
 	"cmp"
 
-	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/internal/base/wording"
 	"sierradb/internal/recovery/inspect"
 )
 
@@ -36,9 +36,9 @@ func (c *statsCall) printCategories(r *measured) {
 	if r.IsEstimate {
 		how = ", estimated"
 	}
-	c.printf("the largest categories, of %s before compression%s:", bytesText(r.ContentBytes), how)
+	c.printf("the largest categories, of %s before compression%s:", wording.Size(r.ContentBytes), how)
 	for _, m := range r.Categories {
-		c.printf("  %-12s %3d %%  %s (%s)", bytesText(m.Bytes), 100*m.Bytes/r.ContentBytes,
-			appendPrintable(nil, []byte(cmp.Or(m.Category, "streams without a category"))), cmdline.Plural(m.Events, "event"))
+		c.printf("  %-12s %3d %%  %s (%s)", wording.Size(m.Bytes), 100*m.Bytes/r.ContentBytes,
+			appendPrintable(nil, []byte(cmp.Or(m.Category, "streams without a category"))), wording.Plural(m.Events, "event"))
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"sierradb/client"
-	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/internal/base/wording"
 	"sierradb/internal/health"
 )
 
@@ -28,7 +28,7 @@ func splitAdvice(state client.Value) []string {
 	return []string{fmt.Sprintf("advice: the store has %s for %d nodes, so some nodes have no bucket to lead. Split the "+
 		"buckets early if partition.count allows it, because that needs an outage which grows with the store: "+
 		"see docs/operating/more-buckets.md",
-		cmdline.Plural(len(buckets.Elems), "bucket"), nodes)}
+		wording.Plural(len(buckets.Elems), "bucket"), nodes)}
 }
 
 const (

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"sierradb/client"
-	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/internal/base/wording"
 )
 
 const (
@@ -40,7 +40,7 @@ func clientLines(busiest client.Value, showsAll bool) (lines []string) {
 			who += ", from " + host.Text()
 		}
 		line := fmt.Sprintf("busy client: %s, %s to node %d; a second: work %d, events appended %d, read %d", who,
-			cmdline.Plural(connections, "connection"), field("node").Int, field("work").Int, field("appended").Int,
+			wording.Plural(connections, "connection"), field("node").Int, field("work").Int, field("appended").Int,
 			field("read").Int)
 		if len(limit) > 0 {
 			line += fmt.Sprintf("; limited by %s= in the users file", strings.ReplaceAll(string(limit), ",", "= and "))

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"sierradb/client"
-	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/internal/base/wording"
 	"sierradb/internal/health"
 )
 
@@ -31,7 +31,7 @@ func readerLines(reply client.Value, showsAll bool) (lines []string) {
 		if r.Name != "" {
 			line += ", name " + r.Name
 		}
-		line += fmt.Sprintf(", at %s; %s behind, no progress for %s", r.Nodes, cmdline.Plural(int(r.Lag), "event"),
+		line += fmt.Sprintf(", at %s; %s behind, no progress for %s", r.Nodes, wording.Plural(int(r.Lag), "event"),
 			r.Stalled.Round(time.Second))
 		if r.Reconnects {
 			line += ", keeps reconnecting"

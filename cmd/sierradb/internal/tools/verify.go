@@ -8,11 +8,11 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/internal/base/split"
+	"sierradb/internal/base/wording"
 	"sierradb/internal/recovery/archive/archivefs"
 	"sierradb/internal/recovery/backup"
 	"sierradb/internal/recovery/inspect"
@@ -301,7 +301,7 @@ func (c *verifyCall) printFindings(fs vfs.FS, found *findings) {
 	for _, b := range found.Buckets {
 		if b.TicksBack > 0 {
 			c.printf("bucket %d: ticks descend at %s, first at entry %d: no event is lost, but readers may get some before "+
-				"their causes in other buckets", b.Bucket, cmdline.Plural(b.TicksBack, "place"), b.FirstTickBack)
+				"their causes in other buckets", b.Bucket, wording.Plural(b.TicksBack, "place"), b.FirstTickBack)
 		}
 	}
 	if lists := backup.RereadLists(fs, found.corruption); len(lists) > 0 {
@@ -327,15 +327,15 @@ func (f *findings) summary() string {
 		all.Tombstones += b.Tombstones
 		all.Bytes += b.Bytes
 	}
-	counted := cmdline.Plural(all.Events, "event")
+	counted := wording.Plural(all.Events, "event")
 	if all.Tombstones > 0 {
 		counted += fmt.Sprintf(" (%d deleted and compacted)", all.Tombstones)
 	}
 	verdict := "no corruption"
 	if len(f.corruption) > 0 {
-		verdict = cmdline.Plural(len(f.corruption), "corrupt range")
+		verdict = wording.Plural(len(f.corruption), "corrupt range")
 	}
-	return fmt.Sprintf("%s, %s, %s: %s", f.has.count(), counted, bytesText(all.Bytes), verdict)
+	return fmt.Sprintf("%s, %s, %s: %s", f.has.count(), counted, wording.Size(all.Bytes), verdict)
 }
 
 // deletedUpTo returns the position of --deleted or --erased; without one, that before all events.
@@ -371,7 +371,7 @@ func (c *verifyCall) printRemnants(files []jsonRemnant, corrupt bool) {
 	}
 	switch position, flag := c.sought(); {
 	case len(files) > 0:
-		c.printf("what was %s up to the position is or may be in %s", flag, cmdline.Plural(len(files), noun))
+		c.printf("what was %s up to the position is or may be in %s", flag, wording.Plural(len(files), noun))
 	case position != "" && corrupt:
 		c.printf("nothing %s was found, but corrupt entries may have been deletions", flag)
 	case position != "":
