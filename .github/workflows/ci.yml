@@ -25,7 +25,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # old releases are built from the history
+          fetch-depth: 0 # the last release is built from the history
       - uses: ./.github/actions/tools
         with:
           python: ${{ matrix.python }}

@@ -22,12 +22,30 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # old releases are built from the history
+          fetch-depth: 0 # the last release is built from the history
       - uses: ./.github/actions/tools
       - run: sudo apt-get update -qq && sudo apt-get install -y -qq haproxy
       - run: .github/as-root .ci/long ${{ matrix.part }}
         env:
           CI_SEEDS: ${{ matrix.seeds }}
+
+  dependencies:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [go, python, typescript, java]
+        versions: [lowest, newest]
+        include:
+          - part: vulnerabilities
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/tools
+      - run: sudo apt-get update -qq && sudo apt-get install -y -qq redis-tools
+      - run: .ci/dependencies ${{ matrix.part }}
+        env:
+          CI_VERSIONS: ${{ matrix.versions }}
 
   debian:
     runs-on: ubuntu-24.04

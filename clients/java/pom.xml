@@ -16,6 +16,7 @@
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
+    <jackson.version>3.3.1</jackson.version>
     <jedis.version>8.0.2</jedis.version>
     <opentelemetry.version>1.55.0</opentelemetry.version>
   </properties>
@@ -43,7 +44,7 @@
     <dependency>
       <groupId>tools.jackson.core</groupId>
       <artifactId>jackson-databind</artifactId>
-      <version>3.3.1</version>
+      <version>${jackson.version}</version>
       <optional>true</optional>
     </dependency>
     <!-- Only SierraDBExtension needs it, so projects without JUnit don't get it. -->
