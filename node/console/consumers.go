@@ -207,3 +207,16 @@ func (p *consumersPage) load(ctx context.Context, v *visit) error {
 	p.Limits = v.limits()
 	return p.Consumers.refresh(ctx, v, &g, user)
 }
+
+// Rows returns the consumers of this page.
+func (p *consumersPage) Rows() []consumer {
+	return firstRows(p.Consumers.All[min(p.From, uint64(len(p.Consumers.All))):])
+}
+
+// Next is the link to the next consumers, or "".
+func (p *consumersPage) Next() string {
+	if next := p.From + rowsMax; next < uint64(len(p.Consumers.All)) {
+		return link("consumers", "from", next)
+	}
+	return ""
+}
