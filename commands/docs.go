@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"sierradb/internal/base/wording"
 )
 
 // Markdown prints the reference of a set's commands and the table of error codes.
@@ -230,32 +232,8 @@ func wrapUsage(line string) string {
 	return text
 }
 
-const markdownWidth = 118
-
-// wrap breaks a paragraph, or an item of a list, into lines of at most markdownWidth bytes.
-func wrap(text string) string {
-	item := strings.TrimLeft(text, " ")
-	lead := text[:len(text)-len(item)]
-	hang := lead
-	if strings.HasPrefix(item, "- ") {
-		hang += "  "
-	}
-	var b strings.Builder
-	b.WriteString(lead)
-	length := len(lead)
-	for i, word := range strings.Fields(item) {
-		if i > 0 && length+1+len(word) > markdownWidth && len(word) > 1 { // a lone - or + would begin a list
-			b.WriteString("\n" + hang)
-			length = len(hang)
-		} else if i > 0 {
-			b.WriteByte(' ')
-			length++
-		}
-		b.WriteString(word)
-		length += len(word)
-	}
-	return b.String()
-}
+// wrap breaks a paragraph, or an item of a list, into the lines of a page.
+func wrap(text string) string { return wording.Wrap(text, 118) }
 
 // usageLine is the command's name and arguments.
 func (s *Spec) usageLine() string { return strings.TrimSpace(s.Name + " " + s.Usage) }

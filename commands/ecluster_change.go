@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/placement"
 	"sierradb/core/status"
+	"sierradb/internal/base/wording"
 )
 
 // The subcommands of ECLUSTER that change the cluster.
@@ -48,7 +49,7 @@ func recoveryLines(nodes []int, recovered []status.Recovery) (lines []string) {
 	}
 	for _, r := range recovered {
 		line := fmt.Sprintf("bucket %d: resumes from the replica on node %d, with %s; ",
-			r.Bucket, r.Node, counted(int(r.Events), "event", "events"))
+			r.Bucket, r.Node, wording.Plural(int(r.Events), "event"))
 		if r.Reported > r.Events {
 			line += fmt.Sprintf("another node had reported %d, so the loss is at least %d", r.Reported, r.Reported-r.Events)
 		} else {

@@ -9,6 +9,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/placement"
 	"sierradb/core/status"
+	"sierradb/internal/base/wording"
 )
 
 // clusterLines describes a cluster for people: a line in all, one for each node and one for each
@@ -65,7 +66,7 @@ func oldIndexLines(c *status.Cluster) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("note: %s of an older format left to rebuild, on %s; such files take memory outside "+
-		"limits.memory", counted(files, "index file", "index files"), numbered("node", nodes))}
+		"limits.memory", wording.Plural(files, "index file"), numbered("node", nodes))}
 }
 
 // formatLacks says what each format lacks, from format 5 to the one before the newest.
@@ -138,7 +139,7 @@ func roleText(c *status.Cluster, node int, outlook *status.Outlook) string {
 	replicas, bytes := replicasOn(c, node)
 	text := ", has no replicas"
 	if replicas > 0 {
-		text = fmt.Sprintf(", has %s (%s)", counted(replicas, "replica", "replicas"), sizeText(bytes))
+		text = fmt.Sprintf(", has %s (%s)", wording.Plural(replicas, "replica"), wording.Size(bytes))
 	}
 	if role := c.Role(node, outlook); role != placement.Active.String() {
 		text += ", " + role
@@ -168,7 +169,7 @@ func nodeLine(c *status.Cluster, node int, outlook *status.Outlook) string {
 	}
 	line += zoneText(c, node) + roleText(c, node, outlook)
 	if n.Condition == status.Up && n.Free > 0 {
-		line += ", " + sizeText(n.Free) + " free"
+		line += ", " + wording.Size(n.Free) + " free"
 	}
 	if n.Address != "" {
 		line += ", clients connect to " + n.Address
@@ -282,7 +283,7 @@ func placeText(c *status.Cluster, bucket int) string {
 
 func progressText(c *status.Cluster, bucket, node int) string {
 	done, all := c.Progress(bucket, node)
-	return fmt.Sprintf(": %s of %s", sizeText(done), sizeText(all))
+	return fmt.Sprintf(": %s of %s", wording.Size(done), wording.Size(all))
 }
 
 // numbered names things by their numbers: "node 3", "nodes 3, 4".
@@ -291,22 +292,6 @@ func numbered(noun string, numbers []int) string {
 		noun += "s"
 	}
 	return noun + " " + placement.List(numbers)
-}
-
-func counted(n int, one, several string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, several)
-}
-
-// sizeText formats bytes for people.
-func sizeText(bytes int64) string {
-	size, unit := float64(bytes)/(1<<10), 0
-	for ; size >= 1<<10 && unit < 3; unit++ {
-		size /= 1 << 10
-	}
-	return fmt.Sprintf("%.1f %ciB", size, "KMGT"[unit])
 }
 
 func inParentheses(reason string) string {

@@ -8,6 +8,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/base/load"
+	"sierradb/internal/base/wording"
 )
 
 // SlowLog is the SLOWLOG module: it lists the commands that have taken long.
@@ -84,7 +85,7 @@ func replySlow(call *Call, e *load.SlowCommand) {
 	}
 	remark := "... (user " + e.User
 	if e.Events > 0 {
-		remark += ", " + counted(e.Events, "event", "events")
+		remark += ", " + wording.Plural(e.Events, "event")
 	}
 	call.Array(6)
 	call.Uint(e.ID)
