@@ -176,7 +176,7 @@ func TestPagesKeepLittleOfLargeEvents(t *testing.T) {
 	}
 	before := heap()
 	for range 8 {
-		s.live("/stream?stream=large")("16.0 MiB")
+		s.live("/stream?stream=large")("16 MiB")
 	}
 	// What was read for the pages may still be on its way to the collector.
 	for end := time.Now().Add(20 * time.Second); heap()-before > 64<<20; {

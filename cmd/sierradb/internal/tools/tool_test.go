@@ -88,7 +88,7 @@ func TestMeter(t *testing.T) {
 	now = now.Add(time.Second)
 	m.add(1)
 	m.clear()
-	if want := "verify: 25 %, 256 MiB of 1.0 GiB, 16.0 MiB/s, 48s left\n"; out.String() != want {
+	if want := "verify: 25 %, 256 MiB of 1.0 GiB, 16 MiB/s, 48s left\n"; out.String() != want {
 		t.Errorf("got %q, want %q", out.String(), want)
 	}
 	out.Reset()
@@ -96,7 +96,7 @@ func TestMeter(t *testing.T) {
 	now = now.Add(15 * time.Second)
 	m.add(256<<20 - 1)
 	m.clear()
-	if want := "\r\x1b[Kverify: 50 %, 512 MiB of 1.0 GiB, 16.0 MiB/s, 32s left\r\x1b[K"; out.String() != want {
+	if want := "\r\x1b[Kverify: 50 %, 512 MiB of 1.0 GiB, 16 MiB/s, 32s left\r\x1b[K"; out.String() != want {
 		t.Errorf("on a terminal %q, want %q", out.String(), want)
 	}
 }
