@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -62,10 +61,6 @@ type Setter interface {
 
 // usageError adds a suggestion to an error of pflag.
 func usageError(fs *pflag.FlagSet, err error) error {
-	var invalid *pflag.InvalidValueError
-	if errors.As(err, &invalid) {
-		return valueError(invalid)
-	}
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) || unknown.GetSpecifiedShortnames() != "" {
 		return err
@@ -82,24 +77,6 @@ func usageError(fs *pflag.FlagSet, err error) error {
 		}
 	}
 	return err
-}
-
-// valueError replaces the words of Go's parsers, which don't say what a flag takes.
-func valueError(invalid *pflag.InvalidValueError) error {
-	name, value := invalid.GetFlag().Name, Clip(invalid.GetValue())
-	switch kind := invalid.GetFlag().Value.Type(); {
-	case kind == "duration":
-		return fmt.Errorf("--%s: %q is no time such as 10s or 5m", name, value)
-	case errors.Is(invalid, strconv.ErrRange):
-		return fmt.Errorf("--%s: %s is out of range: give a number nearer to 0", name, value)
-	case !errors.Is(invalid, strconv.ErrSyntax):
-		return invalid
-	case kind == "bool":
-		return fmt.Errorf("--%s: %q is neither true nor false: give the flag without a value, or leave it out", name, value)
-	case strings.HasPrefix(kind, "uint"):
-		return fmt.Errorf("--%s: %q is negative or no whole number: give a number such as 10", name, value)
-	}
-	return fmt.Errorf("--%s: %q is no whole number: give a number such as 10", name, value)
 }
 
 // Nearest returns the candidate that is most similar to a misspelled name, the first of

@@ -54,9 +54,10 @@ func TestTools_BadArguments(t *testing.T) {
 		"restore", "--set", "partition.count=64", "empty", "new")
 	f(cmdline.ExitUsage, "unknown flag: --bucket-count; there is --set bucket.count=...", "restore", "--bucket-count", "8")
 	f(cmdline.ExitUsage, "unknown flag: --bucket-count\n", "verify", "--bucket-count", "8")
-	f(cmdline.ExitUsage, `--last: "-1" is negative or no whole number: give`, "tail", "--last", "-1", "a")
-	f(cmdline.ExitUsage, "--last: 99999999999999999999 is out of range", "tail", "--last", "99999999999999999999", "a")
-	f(cmdline.ExitUsage, `--json: "yes" is neither true nor false`, "verify", "--json=yes")
+	f(cmdline.ExitUsage, `invalid argument "-1" for "--last" flag: must be a non-negative`, "tail", "--last", "-1", "a")
+	f(cmdline.ExitUsage, `invalid argument "99999999999999999999" for "--last"`,
+		"tail", "--last", "99999999999999999999", "a")
+	f(cmdline.ExitUsage, `invalid argument "yes" for "-j, --json" flag: must be true or false`, "verify", "--json=yes")
 	f(cmdline.ExitUsage, "FILE is expected", "dump")
 	f(cmdline.ExitUsage, `unexpected argument "x"`, "verify", "--dir", "empty", "x")
 	f(cmdline.ExitUsage, "unknown flag: --form; did you mean --from?", "repair", "--form", "x")
@@ -112,7 +113,7 @@ func TestStatus_NobodyThere(t *testing.T) {
 // What is wrong with a flag is said with an example.
 func TestStatus_Usage(t *testing.T) {
 	for _, c := range [][3]string{
-		{"--wait", "10", `--wait: "10" is no time such as 10s or 5m`},
+		{"--wait", "10", `flag: must be a duration like "30s" or "5m"`},
 		{"-wait", "10s", "-wait: flags with long names have two dashes: --wait"},
 	} {
 		if got := runTool("status", c[0], c[1]); got.code != cmdline.ExitUsage || !strings.Contains(got.stderr, c[2]) {
