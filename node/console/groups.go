@@ -5,7 +5,6 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -148,7 +147,6 @@ type groupPage struct {
 	Group           group
 	Pending, Parked groupList
 	Terminal        terminal
-	Unavailable     string // why the store can't list pending events and idle consumers
 }
 
 func parseGroup(q *query) page {
@@ -187,20 +185,12 @@ func (p *groupPage) load(ctx context.Context, v *visit) error {
 	if err := p.Parked.refresh(ctx, v, "PARKED", p.name, g.Parked != p.Group.Parked); err != nil {
 		return err
 	}
-	p.Unavailable = ""
-	if err := p.loadPending(ctx, v, &g); lacksUpgrade(err) {
-		p.Unavailable = err.Error()
-	} else if err != nil {
+	if err := p.loadPending(ctx, v, &g); err != nil {
 		return err
 	}
 	p.Group = g
 	p.Terminal = terminalFor(ctx, v)
 	return nil
-}
-
-// lacksUpgrade says whether an error is that of a store which is older than a command.
-func lacksUpgrade(err error) bool {
-	return codeOf(err) == "UNAVAILABLE" && strings.Contains(err.Error(), "ECLUSTER UPGRADE")
 }
 
 func (p *groupPage) loadPending(ctx context.Context, v *visit, g *group) error {

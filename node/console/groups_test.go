@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"sierradb/client"
-	"sierradb/core"
-	"sierradb/core/actor"
 )
 
 func (s site) do(words ...any) client.Value {
@@ -39,9 +37,8 @@ func TestGroup(t *testing.T) {
 		last = s.append(client.NewEvent{Stream: "order-1", Name: "Placed"})
 	}
 	s.park(name)
-	s.get(path, 200, "failed", "Reasons need <code>ECLUSTER UPGRADE</code>")
+	s.get(path, 200, "failed", "No reason is stored.")
 
-	s.do("ECLUSTER", "UPGRADE")
 	await := s.live(path)
 	for i := range rowsMax + 2 {
 		s.park(name, "REASON", fmt.Sprintf("<i>reason %d\r\u202e", i))
@@ -66,13 +63,9 @@ func TestGroup(t *testing.T) {
 }
 
 func TestGroup_Pending(t *testing.T) {
-	older := core.NewFounding(actor.NewRand(1), 1)
-	older.Members[0].ID = 1
-	s := newFoundedSite(t, "", older)
+	s := newSite(t, "")
 	const path = "/group?name=g"
 	s.do("EGROUP", "CREATE", "g", "TIMEOUT", 3600000)
-	s.get(path, 200, "needs format 6")
-	s.do("ECLUSTER", "UPGRADE")
 	s.get(path, 200, "No consumer is connected.", "No event is leased or delayed.")
 	var last string
 	for i := range rowsMax + 1 {

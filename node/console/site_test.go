@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"sierradb/client"
-	"sierradb/core"
 	"sierradb/core/access"
 	"sierradb/node"
 	"sierradb/node/tcp"
@@ -54,10 +53,8 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func newSite(t *testing.T, users string) site { return newFoundedSite(t, users, nil) }
-
-func newFoundedSite(t *testing.T, users string, founding *core.Founding) site {
-	db, err := node.OpenMemory(node.Options{SegmentSize: 32 << 20, Users: usersWith(t, users), Founding: founding})
+func newSite(t *testing.T, users string) site {
+	db, err := node.OpenMemory(node.Options{SegmentSize: 32 << 20, Users: usersWith(t, users)})
 	check(t, err)
 	ln := tcp.NewLocal()
 	pages := New(ln.Dial, func() *access.Users { return db.Policy().Users })

@@ -124,12 +124,11 @@ async function groups(page, db, append) {
   await sees(page, 'Its lease expired');
   await send('EGROUP', 'UPDATE', 'billing', 'TIMEOUT', 3_600_000);
   await park('billing');
-  await sees(page, 'Reasons need ECLUSTER UPGRADE');
+  await sees(page, 'No reason is stored');
   const leaving = await db.duplicate().connect();
   await take('billing', 'leaving', leaving);
   leaving.destroy();
   await sees(page, 'The connection of its consumer closed');
-  await send('ECLUSTER', 'UPGRADE');
   for (let n = 0; n < 5; n++) await append('order-1044', 'OrderPlaced', {});
   await park('billing', 'REASON', 'ValueError: no such customer: 1044');
   await take('billing', 'invoicing-7');

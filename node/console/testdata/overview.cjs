@@ -235,7 +235,6 @@ async function broken(page, nodes) {
 async function main() {
   const nodes = await startCluster(6, 'bucket.count = 8\nreplication.factor = 3\n');
   const db = await connect(nodes[0], 'checkout');
-  await db.sendCommand(['ECLUSTER', 'UPGRADE']);
   const page = await openPage(nodes[0], 'admin');
   await empty(page, nodes[0]);
   for (const path of ['/', '/consumers']) await ages(nodes[0], path);
