@@ -98,7 +98,7 @@ func (rs *ReadServer) Step(env *actor.Env, ev *actor.Event) {
 		rs.lookedUp(env, ev.Body.(*replica.Lookup))
 	case feed.FetchReply:
 		f := ev.Body.(*feed.Fetch)
-		f.Owner.(*request).takeFetch(env, f).done()
+		f.Owner.(*request).takeFetch(f).done()
 	case actor.Loaded:
 		ev.Body.(*request).loaded()
 	case replica.SurveyReply:
@@ -267,12 +267,12 @@ func (rs *ReadServer) lookedUp(env *actor.Env, l *replica.Lookup) {
 		req.events = append(req.events, feed.FetchedEvent{Position: p})
 	}
 	if l.Fetch != nil {
-		req.takeFetch(env, l.Fetch)
+		req.takeFetch(l.Fetch)
 	}
 	req.done()
 }
 
-func (req *request) takeFetch(env *actor.Env, f *feed.Fetch) *request {
+func (req *request) takeFetch(f *feed.Fetch) *request {
 	for i := range f.Events {
 		f.Events[i].Recent = nil // it would be kept in memory while the line is full
 	}
