@@ -43,10 +43,11 @@ func (f *format) raiseLogs(to segment.StoreFormat) error {
 	return nil
 }
 
-// upgrade raises a store of an older format to the oldest in which the engine runs. Frames are never converted, and each
-// bucket rebuilds its old index files in the background, so the upgrade is complete with this one write.
+// upgrade raises a store of an older format to the oldest in which the engine runs. Frames are never converted, and
+// each bucket rebuilds its old index files in the background, so the upgrade is complete with this one write.
 func (s *Store) upgrade() error {
-	if err := s.format.raiseLogs(segment.FormatMin); err != nil {
+	// The write is in place, but a file system that copies on write needs space for it.
+	if err := s.reserve.Lend(func() error { return s.format.raiseLogs(segment.FormatMin) }); err != nil {
 		return fmt.Errorf("upgrade the store to format %d: %w", segment.FormatMin, err)
 	}
 	s.identity = s.identityFile.id

@@ -21,7 +21,7 @@ type Identity struct {
 	SegmentSize   int64  // in bytes
 	Salt          uint64 // secret: see [Store.Salt]
 	Complete      bool   // all buckets were created, so a missing bucket is corruption
-	// Placed says that the store has a placement map (from format 2 on), and so may have only some of the buckets. See
+	// Placed says that the store has a placement map, and so may have only some of the buckets. See
 	// [ReadReplicaInfo].
 	Placed bool
 	// Format is the newest format of frames that the logs may contain.

@@ -283,7 +283,7 @@ func (f *identityFile) create(o Options) error {
 	}
 	id := identity{
 		seq: 1, cluster: newCluster(o.Rand), node: newUUID(o.Rand), salt: o.Rand.Uint64(),
-		buckets: o.Buckets, partitions: o.Partitions, segmentSize: o.SegmentSize, logs: o.Format,
+		buckets: o.Buckets, partitions: o.Partitions, segmentSize: o.SegmentSize, logs: segment.FormatNewest,
 	}
 	if o.ID != uuid.Nil {
 		id.node = o.ID

@@ -15,7 +15,7 @@ import (
 
 // The journal is a redo log: it has synced writes that may not be durable in the segments yet (package core/journal).
 // The journal's file exists only while the store is open, and after a crash. For just that time store.state names the
-// journal, which makes the store one of format 4 at least.
+// journal.
 
 // journalSeed returns the seed of the journal's checksums, which makes a journal from another node invalid.
 func (id *identity) journalSeed() uint32 {
@@ -67,8 +67,7 @@ func (s *Store) prepareJournal() {
 	s.fs = s.journal
 }
 
-// endJournal removes the journal, which leaves the store in the lowest format that its files need. After an error, the
-// next start does so.
+// endJournal removes the journal. After an error, the next start does so.
 func (s *Store) endJournal() error {
 	j := s.journal
 	if j == nil {
@@ -272,8 +271,8 @@ func RedoJournal(fs vfs.FS, acceptLoss bool) error {
 	return left.Redo(acceptLoss)
 }
 
-// ReadIdentityFile returns the bytes of store.state for another node, without the id of the journal. That node may be
-// too old for format 4, and does not need the journal: while a store runs, reads of its segments return all that the
+// ReadIdentityFile returns the bytes of store.state for another node, without the id of the journal. That node does
+// not need the journal: while a store runs, reads of its segments return all that the
 // journal has.
 func ReadIdentityFile(fs vfs.FS) ([]byte, error) {
 	file, err := vfs.ReadFile(fs, stateName, IdentitySize)

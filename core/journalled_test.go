@@ -72,20 +72,23 @@ func lastIndex(t *testing.T, s *Store) uint64 {
 	return b.LastIndex()
 }
 
-// formatOf returns the format that both slots of store.state name.
-func formatOf(t *testing.T, fs *vfs.Mem) byte {
+// namesJournal says whether both slots of store.state name a journal.
+func namesJournal(t *testing.T, fs *vfs.Mem) bool {
 	t.Helper()
 	data, err := fs.Durable(stateName)
-	if err != nil || data[8] != data[slotSize+8] {
-		t.Fatalf("the slots differ, or can't be read: %v", err)
+	must(t, err)
+	first, _, _ := decodeIdentity(data[:slotSize])
+	second, _, _ := decodeIdentity(data[slotSize:])
+	if first.seq == 0 || second.seq == 0 || first.journal != second.journal {
+		t.Fatalf("the slots are %+v and %+v", first, second)
 	}
-	return data[8]
+	return first.journal != 0
 }
 
-func TestJournal_FormatLastsUntilAnOrderlyEnd(t *testing.T) {
+func TestJournal_IsNamedUntilAnOrderlyEnd(t *testing.T) {
 	fs := cutOff(t, journalled(1))
-	if got := formatOf(t, fs); got != formatJournal {
-		t.Errorf("format %d after a crash: an older program would start without what the journal has", got)
+	if !namesJournal(t, fs) {
+		t.Error("after a crash, store.state names no journal")
 	}
 	for _, o := range []Options{journalled(1), settings(1)} {
 		disk := fs.Clone()
@@ -93,8 +96,8 @@ func TestJournal_FormatLastsUntilAnOrderlyEnd(t *testing.T) {
 		if got := lastIndex(t, s); got != 3 {
 			t.Errorf("the log ends at %d, want 3", got)
 		}
-		if err := s.Close(); err != nil || formatOf(t, disk) != formatWhole || slices.Contains(disk.Names(), journal.Name) {
-			t.Errorf("after an orderly end: %v, format %d, files %q", err, formatOf(t, disk), disk.Names())
+		if err := s.Close(); err != nil || namesJournal(t, disk) || slices.Contains(disk.Names(), journal.Name) {
+			t.Errorf("after an orderly end: %v, files %q", err, disk.Names())
 		}
 	}
 }
@@ -106,7 +109,7 @@ func TestJournal_ReadersChangeNothing(t *testing.T) {
 	if got := lastIndex(t, open(t, fs, Options{ReadOnly: true})); got != 3 {
 		t.Errorf("a reader's log ends at %d, want 3", got)
 	}
-	if after, err := fs.ReadFile(name); err != nil || !bytes.Equal(before, after) || formatOf(t, fs) != formatJournal {
+	if after, err := fs.ReadFile(name); err != nil || !bytes.Equal(before, after) || !namesJournal(t, fs) {
 		t.Errorf("a reader has changed the store: %v", err)
 	}
 }
@@ -160,8 +163,8 @@ func TestJournal_LostBatchRefusesTheStartOfANodeAlone(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		if err := RedoJournal(fs, true); err != nil || formatOf(t, fs) != formatWhole {
-			t.Fatalf("%s, with the loss accepted: %v, format %d", name, err, formatOf(t, fs))
+		if err := RedoJournal(fs, true); err != nil || namesJournal(t, fs) {
+			t.Fatalf("%s, with the loss accepted: %v", name, err)
 		}
 		if b, err := open(t, fs, journalled(1)).Bucket(0); err != nil || b.HardState().Amnesia != 0 {
 			t.Errorf("%s: %v, state %+v", name, err, b.HardState())
@@ -205,7 +208,7 @@ func TestJournal_LostBatchRefusesTheStartOfAnOnlyReplica(t *testing.T) {
 	}
 }
 
-// A crash between the writes of the two slots leaves one that an older program refuses.
+// A crash between the writes of the two slots leaves one that names a journal which is gone.
 func TestJournal_OlderSlotIsRewritten(t *testing.T) {
 	fs := cutOff(t, journalled(1))
 	before, err := fs.ReadFile(stateName)
@@ -214,8 +217,8 @@ func TestJournal_OlderSlotIsRewritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	open(t, fs, settings(1))
-	if formatOf(t, fs) != formatWhole {
-		t.Errorf("format %d", formatOf(t, fs))
+	if namesJournal(t, fs) {
+		t.Error("store.state still names the journal")
 	}
 }
 

@@ -46,12 +46,10 @@ func (s *Store) loadMap() error {
 	return nil
 }
 
-// Map returns the map that the store had when it was opened: nil in format 1, the zero Map if it is lost.
+// Map returns the map that the store had when it was opened: nil if it had none, the zero Map if it is lost.
 func (s *Store) Map() *placement.Map { return s.mapAtOpen }
 
-// SaveMap stores a map durably. The first map raises the store to format 2. Older releases refuse that format, because
-// they would take a bucket that has moved away for a lost bucket. One goroutine at a time may call SaveMap, even while
-// the buckets are in use.
+// SaveMap stores a map durably. One goroutine at a time may call it, even while the buckets are in use.
 func (s *Store) SaveMap(m *placement.Map) error {
 	write := func() error { return writeMap(s.fs, s.identity.salt, m) }
 	if err := s.reserve.Lend(write); err != nil || s.hasMap {

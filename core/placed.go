@@ -10,7 +10,7 @@ import (
 	"sierradb/vfs"
 )
 
-// This file lets tools read the map and the member files (from format 2 on) without opening the store.
+// This file lets tools read the map and the member files without opening the store.
 
 // The names of the file with a node's map, and of the file with the [ReplicaInfo] in each bucket's directory.
 const (

@@ -19,7 +19,7 @@ import (
 	"sierradb/vfs"
 )
 
-// In a store with a map (from format 2 on), replicas come and go. Each replica has a Raft id of its own, in the file
+// In a store with a map, replicas come and go. Each replica has a Raft id of its own, in the file
 // "member" of its directory. That file is written last when a replica is made. To delete a replica, the store first
 // renames "member" to "removed", which needs no disk space, and deletes "removed" last.
 

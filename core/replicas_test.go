@@ -92,7 +92,7 @@ func filesOf(fs *vfs.Mem, b event.BucketID) []string {
 	return slices.DeleteFunc(fs.Names(), func(name string) bool { return !strings.HasPrefix(name, bucketDir(b)) })
 }
 
-// TestOpen_StaysWhole: without a map a store gets nothing that an older program would refuse, or not know.
+// TestOpen_StaysWhole: without a map a store gets none of the files that go with one.
 func TestOpen_StaysWhole(t *testing.T) {
 	fs := wholeDisk(t, 0)
 	s := open(t, fs, settings(1))
@@ -103,8 +103,8 @@ func TestOpen_StaysWhole(t *testing.T) {
 	}
 	must(t, s.Close())
 	state, err := fs.ReadFile(stateName)
-	if err != nil || state[8] != 1 || state[slotSize+8] != 1 || s.Map() != nil || len(s.Warnings) > 0 {
-		t.Errorf("formats %d and %d, map %v, warnings %q, %v", state[8], state[slotSize+8], s.Map(), s.Warnings, err)
+	if err != nil || state[88]&1 != 0 || state[slotSize+88]&1 != 0 || s.Map() != nil || len(s.Warnings) > 0 {
+		t.Errorf("placed %d and %d, map %v, warnings %q, %v", state[88], state[slotSize+88], s.Map(), s.Warnings, err)
 	}
 	for _, name := range fs.Names() {
 		if name != "LOCK" && !strings.HasSuffix(name, ".state") && !strings.HasSuffix(name, ".seg") {

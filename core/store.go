@@ -64,8 +64,6 @@ type Options struct {
 	// Founding is what the nodes of a new cluster agreed on. If Founding is nil, a new store belongs to a single node,
 	// and an existing store keeps the founding that it has.
 	Founding *Founding
-	// Format is the format of a new store without a Founding; 0: [segment.FormatMin].
-	Format segment.StoreFormat
 	// RaftID is the Raft id of a new store whose node joins a cluster that exists; else 0.
 	RaftID uint64
 	// Map is the placement map of the cluster that a new store joins, or nil. With a map, the store begins without

@@ -241,9 +241,6 @@ func (t *Transfer) checkPacked(name string) error {
 	if flaw != nil || !packed.Is(l.source) || l.end == start || l.end != l.scan.Size() {
 		return fmt.Errorf("%s after entry %d: %w", name, l.last.Index, errOtherLog)
 	}
-	if err := t.store.RaiseFormat(segment.FormatOfFile(l.source)); err != nil {
-		return err
-	}
 	t.store.o.Hooks.Sometimes("transfer: packed segment")
 	l.closeSource()
 	return t.fs.Rename(name+vfs.TempSuffix, name)

@@ -7,7 +7,7 @@ import (
 	"sierradb/internal/base/deferred"
 )
 
-// BackupBatch is the count of a batch that a backup is appending to its target, in format 6. Unlike any other batch
+// BackupBatch is the count of a batch that a backup is appending to its target. Unlike any other batch
 // note, it does not show that the bucket has had other voters.
 const BackupBatch = math.MaxUint32
 

@@ -20,9 +20,6 @@ func (b *Bucket) LastTick() int64 { return b.tick }
 // Timeline returns the commit times of the applied transactions.
 func (b *Bucket) Timeline() deletion.Timeline { return b.deletions.state.Timeline() }
 
-// hasCommitTimes says whether the store is of format 3 or later.
-func (b *Bucket) hasCommitTimes() bool { return b.opts.Format >= segment.FormatCommitTimes }
-
 // Format returns the format of the store, also if another bucket has raised it.
 func (b *Bucket) Format() segment.StoreFormat {
 	if b.opts.CurrentFormat == nil {
@@ -54,8 +51,6 @@ func (b *Bucket) own() (p event.PartitionID, used bool) {
 }
 
 // findCommitTimes finds the latest stored time and tick, which may be in the part of the log that recovery has skipped.
-// It also raises the store's format to what the log needs: the format may be too low if the files were brought from
-// elsewhere.
 func (r *recovery) findCommitTimes() error {
 	b := r.b
 	_, used := b.own()
@@ -85,13 +80,6 @@ func (r *recovery) findCommitTimes() error {
 		// The corruption is reported to whoever needs the entry. The time of an earlier entry is better than none. The
 		// steps grow, since a corrupt range may be long.
 		step = max((b.applied-i)/2, 1)
-	}
-	switch {
-	case b.opts.ReadOnly:
-	case b.tick > 0:
-		return b.raiseFormat(segment.FormatUpgraded)
-	case used:
-		return b.raiseFormat(segment.FormatCommitTimes)
 	}
 	return nil
 }

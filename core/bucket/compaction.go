@@ -113,7 +113,7 @@ func (b *Bucket) Compacted() (through deletion.Mark, why string) {
 	c, d := &b.compactor, &b.deletions
 	through = deletion.MarkOf(b.End())
 	switch {
-	case !b.IsWhole() && (b.hasCommitTimes() || d.state.Any()):
+	case !b.IsWhole():
 		return 0, fmt.Sprintf("entries are lost in %s, which is not compacted: repair it", b.corruptRanges[0].File)
 	case c.left != "" && d.state.Any() || NamesMisfiled(c.left):
 		return 0, c.left

@@ -52,8 +52,8 @@ func (b *Bucket) addCorruptRange(cr event.CorruptRange) {
 		b.suspects = make([]int32, len(b.nextSequences))
 	}
 	for p, n := range b.suspects {
-		if p == b.opts.Partitions && !b.hasCommitTimes() {
-			continue // the own partition is unused, and older releases must not find it in a table of sequences
+		if p == b.opts.Partitions && b.opts.Format < segment.FormatCommitTimes {
+			continue // a tool reads a store whose format has no own partition
 		}
 		if n == 0 || !cr.Accepted && b.corruptRanges[n-1].Accepted { // else events are missing since an earlier one
 			b.suspects[p] = int32(len(b.corruptRanges))

@@ -392,9 +392,6 @@ func (r *recovery) loadDeletions() error {
 		return fmt.Errorf("%w: the disk, its cable or the memory is failing: %v", event.ErrUnavailable, err)
 	}
 	b.publishDeletions()
-	if _, exact := deletion.SplitRules(d.state.Rules()); err == nil && len(exact) > 0 && !b.opts.ReadOnly {
-		return b.raiseFormat(segment.Format6) // the files may have been brought from another store
-	}
 	return err
 }
 

@@ -25,15 +25,15 @@ const DeletionsName = "deletions"
 //
 //	records | mark and crc of the last one | hurry | count of rounds | count of segments
 //	for each round: from | to
-//	for each segment: compacted | first | last | since | dead | expired
+//	for each segment: compacted | first | last | since | dead | expired | erased
 //
-// Format 7 has another magic, the number erased for each segment, and then the tables. The state follows, as package
-// deletion encodes it. Last comes a crc of 4 bytes over all of that, seeded like raft.state.
+// The tables and the state follow, as package deletion encodes them. Last comes a crc of 4 bytes over all of that,
+// seeded like raft.state. A file from before format 7 has another magic, and lacks the number erased and the tables.
 const (
-	deletionsMagic = "SIERRADL"
-	format7Magic   = "SIERRADE"
-	deletionsHead  = 6
-	debtNumbers    = 6
+	deletionsMagic    = "SIERRADE"
+	oldDeletionsMagic = "SIERRADL"
+	deletionsHead     = 6
+	debtNumbers       = 7
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -43,12 +43,11 @@ type SavedDeletions struct {
 	Last   event.Place // of the last record
 	Tables []deletion.TableInfo
 
-	isFormat7 bool
-	records   uint64
-	hurry     deletion.Mark
-	rounds    []round
-	debts     []savedDebt
-	state     []byte
+	records uint64
+	hurry   deletion.Mark
+	rounds  []round
+	debts   []savedDebt
+	state   []byte
 }
 
 // savedDebt is the debt of a segment whose file reflected the records up to compacted.
@@ -68,9 +67,6 @@ func (s *SavedDeletions) State(partitions int) (_ *deletion.State, records uint6
 // Encode returns the file. seed is that of raft.state.
 func (s *SavedDeletions) Encode(seed uint32) []byte {
 	data := []byte(deletionsMagic)
-	if s.isFormat7 {
-		data = []byte(format7Magic)
-	}
 	add := func(numbers ...uint64) {
 		for _, n := range numbers {
 			data = binary.LittleEndian.AppendUint64(data, n)
@@ -86,15 +82,9 @@ func (s *SavedDeletions) Encode(seed uint32) []byte {
 		if o.expired {
 			expired = 1
 		}
-		add(uint64(o.compacted), uint64(o.first), uint64(o.last), uint64(o.since), o.dead, expired)
-		if s.isFormat7 {
-			add(uint64(o.erased))
-		}
+		add(uint64(o.compacted), uint64(o.first), uint64(o.last), uint64(o.since), o.dead, expired, uint64(o.erased))
 	}
-	if s.isFormat7 {
-		data = deletion.AppendTables(data, s.Tables)
-	}
-	data = append(data, s.state...)
+	data = append(deletion.AppendTables(data, s.Tables), s.state...)
 	return binary.LittleEndian.AppendUint32(data, crc32.Update(seed, castagnoli, data))
 }
 
@@ -111,12 +101,12 @@ func decodeDeletions(data []byte, seed uint32) *SavedDeletions {
 	}
 	mark := func() deletion.Mark { return deletion.Mark(number()) }
 	s := &SavedDeletions{records: number(), Last: mark().Place(uint32(number())), hurry: mark()}
-	s.isFormat7 = magic == format7Magic
+	isOld := magic == oldDeletionsMagic
 	rounds := number()
 	debts := number()
 	each := uint64(debtNumbers)
-	if s.isFormat7 {
-		each++
+	if isOld {
+		each--
 	}
 	if room := uint64(len(data) / 8); rounds > room || debts > room || 2*rounds+each*debts > room {
 		return nil
@@ -128,13 +118,13 @@ func decodeDeletions(data []byte, seed uint32) *SavedDeletions {
 		o := savedDebt{compacted: mark()}
 		o.debt = debt{first: mark(), last: mark(), since: int64(number()), dead: number(), expired: number() > 0}
 		o.erased = o.last // any record may have been an erasure
-		if s.isFormat7 {
+		if !isOld {
 			o.erased = mark()
 		}
 		s.debts = append(s.debts, o)
 	}
-	isValid := magic == deletionsMagic
-	if s.isFormat7 {
+	isValid := isOld
+	if magic == deletionsMagic {
 		s.Tables, data, isValid = deletion.DecodeTables(data)
 	}
 	if !isValid {

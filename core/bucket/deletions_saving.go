@@ -6,7 +6,6 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/index"
-	"sierradb/core/segment"
 	"sierradb/internal/base/job"
 	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
@@ -72,11 +71,10 @@ func (s *saver) fillsTable() bool {
 	return s.d.state.Bytes() >= max(1, cmp.Or(s.b.opts.TableBytes, tableBytesDefault)/tableShare)
 }
 
-// needsTable says whether trims and erasures have to leave the memory. Before format 7 they stay, and count against
-// their limit, since another replica may be an older release that keeps all of them in memory.
+// needsTable says whether trims and erasures have to leave the memory.
 func (s *saver) needsTable() bool {
 	b, set := s.b, s.d.state
-	if b.Format() < segment.Format7 || set.Bytes() == 0 {
+	if set.Bytes() == 0 {
 		return false
 	}
 	isFull := s.fillsTable()
@@ -121,7 +119,6 @@ func (s *saver) newWrite(merge *deletion.Merge) func(*job.Pace) error {
 	b, d := s.b, s.d
 	set := d.state.Snapshot()
 	saved := SavedDeletions{Last: d.last, records: d.records, hurry: d.hurry, rounds: slices.Clone(d.rounds)}
-	saved.isFormat7 = b.Format() >= segment.Format7 || len(d.state.Tables()) > 0
 	saved.debts = make([]savedDebt, len(d.debts))
 	for i, o := range d.debts {
 		saved.debts[i] = savedDebt{b.segs[i].compacted, o}

@@ -21,7 +21,7 @@ import (
 // tableOptions let a bucket keep about 10 trims in memory.
 func tableOptions() bucket.Options {
 	o := options
-	o.Format, o.TableBytes, o.DeletionMemory = segment.Format7, 4000, new(deletion.Memory)
+	o.TableBytes, o.DeletionMemory = 4000, new(deletion.Memory)
 	return o
 }
 
@@ -94,17 +94,6 @@ func TestTables_BoundTheMemory(t *testing.T) {
 	f.record(hurry, seal)
 	f.wantWork()
 	f.wantGone(3, true)
-}
-
-func TestTables_NotBeforeFormat7(t *testing.T) {
-	f, o := newDeletingLog(t), tableOptions()
-	o.Format = segment.Format6
-	f.reopenWith(f.fs, o)
-	f.trimOthers(0, 20)
-	f.wantWork()
-	if len(f.tables()) > 0 || o.DeletionMemory.Taken() < 20*deletion.TrimBytes {
-		t.Errorf("the tables are %v, and %d bytes count", f.tables(), o.DeletionMemory.Taken())
-	}
 }
 
 // readsAsKept says whether the first event of "a" is read with its content.

@@ -33,7 +33,7 @@ func (b *Bucket) indexOptions() index.Options {
 	o.TableBytes = b.opts.TableBytes
 	o.Names = b.opts.Names
 	o.Cache = b.opts.Keys
-	o.IsFormat7 = func() bool { return b.Format() >= segment.Format7 }
+	o.Fits = b.opts.Reserve.Fits
 	if b.hasSmallIndex {
 		o.Small, o.Cache = true, sorted.NewCache(3*sorted.BlockSize)
 	}
@@ -279,9 +279,6 @@ func (b *Bucket) NextIndexJob(merges bool) *index.Job {
 		return nil
 	}
 	if j := b.index.NextFlush(); j != nil || !merges {
-		if j != nil && b.opts.Hooks.Buggify("bucket/index-format-1") && j.UseFormat1() {
-			b.opts.Hooks.Sometimes("index: a file without terms")
-		}
 		return j
 	}
 	if before, found := b.index.Corrupt(); found && b.suspected {

@@ -10,6 +10,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
+	"sierradb/internal/base/job"
 	"sierradb/vfs"
 )
 
@@ -47,32 +48,34 @@ func doJobs(b *bucket.Bucket) (n int, errs error) {
 // TestIndex_MadeAnew corrupts a block of each index file. Lookups fail with the file's name, and work again once the
 // file was made anew from the log, also if there is no room for all in one table. Entries without events end the log.
 func TestIndex_MadeAnew(t *testing.T) {
-	fs, _, log := written(t, 40, 40, 300, true)
+	fs, _, log := written(t, 400, 400, 30, true)
 	b := open(t, fs)
 	for range 3 {
 		log = append(log, segment.Entry{Kind: segment.Empty, Index: uint64(len(log)) + 1, Term: 1})
 	}
-	must(t, b.Append(log[40:]))
+	must(t, b.Append(log[400:]))
 	syncAll(t, fs, b)
-	for _, e := range log[40:] {
+	for _, e := range log[400:] {
 		must(t, b.Apply(e))
 	}
-	must(t, b.SaveState(segment.State{Term: 1, Vote: 1, Commit: 43}, true))
+	must(t, b.SaveState(segment.State{Term: 1, Vote: 1, Commit: 403}, true))
 	must(t, b.Close())
 	for _, tableEvents := range []int{1000, 7} {
 		fs := fs.Clone()
 		must(t, openIndexed(t, fs).Close())
 		files := indexFiles(t, fs)
-		if len(files) != 1 {
-			t.Fatalf("there are the index files %v, want one", files)
+		if len(files) != 2 {
+			t.Fatalf("there are the index files %v, want one with its terms file", files)
 		}
 		o := options
 		o.TableEvents = tableEvents
 		b, err := bucket.Open(fs, dir, o)
 		must(t, err)
-		must(t, fs.FlipBit(files[0], 100, 1))
-		id := events(log[0])[0].ID
-		_, _, err = b.Find(id, events(log[0])[0].Partition, false)
+		must(t, fs.FlipBit(files[0], 4096+100, 1)) // the start has read the first block
+		for i := 0; i < 400 && err == nil; i++ {
+			ev := events(log[i])[0]
+			_, _, err = b.Find(ev.ID, ev.Partition, false)
+		}
 		var d *event.CorruptionError
 		if !errors.As(err, &d) || d.File != files[0] {
 			t.Fatalf("a lookup in a damaged index file returned %v", err)
@@ -96,22 +99,22 @@ func TestIndex_MadeAnew(t *testing.T) {
 	}
 }
 
-// TestIndex_CorruptParts corrupts each block behind the records before a start. If the file still says what it covers,
-// the start does not read that again; if not, it does. In both cases everything can be read in the end.
+// TestIndex_CorruptParts corrupts each block behind the records before a start: the footer and the facts, which the
+// start reports, and the root, through which it looks for the last tick. It then reads the whole log.
 func TestIndex_CorruptParts(t *testing.T) {
 	whole, _, log := written(t, 40, 40, 300, true)
 	must(t, openIndexed(t, whole).Close())
 	file := indexFiles(t, whole)[0]
 	data, err := whole.ReadFile(file)
 	must(t, err)
-	for back := 1; back <= 5; back++ {
+	for back := 1; back <= 3; back++ {
 		fs := whole.Clone()
 		must(t, fs.FlipBit(file, int64(len(data)-4096*back+20), 1))
 		b, err := bucket.Open(fs, dir, options)
 		must(t, err)
-		if saysWhat := back > 2; len(b.Report().IndexFlaws) != 1 || b.WasSkipped() != saysWhat {
+		if isRoot := back == 3; (len(b.Report().IndexFlaws) == 0) != isRoot || b.WasSkipped() {
 			t.Errorf("block %d from the end: skipped %v, %v", back, b.WasSkipped(), b.Report().IndexFlaws)
-		} else if _, _, err := b.Find(events(log[0])[0].ID, 0, true); (err != nil) != saysWhat {
+		} else if _, _, err := b.Find(events(log[0])[0].ID, 0, true); err != nil {
 			t.Errorf("block %d from the end: a lookup returned %v", back, err)
 		}
 		if _, err := doJobs(b); err != nil {
@@ -191,13 +194,18 @@ func TestIndex_MadeAnewOnFullDisk(t *testing.T) {
 	must(t, err)
 	_, err = doJobs(b)
 	must(t, err)
-	file := indexFiles(t, fs)[0]
-	data, err := fs.ReadFile(file)
-	must(t, err)
-	fs.SetCapacity(fs.Used() + uint64(len(data))*11/4)
-	b.Distrust(&event.CorruptionError{File: file})
-	if _, err := doJobs(b); err != nil {
-		t.Error(err)
+	files, size := indexFiles(t, fs), 0
+	for _, name := range files[:2] { // the first file and its terms
+		data, err := fs.ReadFile(name)
+		must(t, err)
+		size += len(data)
+	}
+	fs.SetCapacity(fs.Used() + uint64(size)*11/4)
+	b.Distrust(&event.CorruptionError{File: files[0]})
+	j := b.NextIndexJob(true)
+	must(t, errors.Join(j.Run(job.Unpaced()), b.IndexJobDone(j)))
+	if made := indexFiles(t, fs); len(made) <= len(files) || b.IndexCorrupt() {
+		t.Errorf("%v have become %v", files, made)
 	}
 	checkReads(t, b, log)
 	must(t, b.Close())

@@ -9,7 +9,6 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/index"
-	"sierradb/core/segment"
 	"sierradb/internal/base/job"
 	"sierradb/internal/base/varint"
 	"sierradb/vfs"
@@ -59,7 +58,7 @@ type listing struct {
 // readInventory returns the entries for the segments of a checkpoint but its last one, as far as the file has them.
 func (r *recovery) readInventory(c *index.Checkpoint) (list []listing) {
 	b := r.b
-	if !r.hasInventory || b.Format() < segment.Format7 {
+	if !r.hasInventory {
 		return nil
 	}
 	data, err := vfs.ReadFile(b.fs, b.name(InventoryName), math.MaxInt64)
@@ -108,7 +107,7 @@ func (v *inventory) nextSaving(least int) *job.Job {
 	b, c := v.b, v.b.index.Sealed()
 	n := len(c.Segments) - 1
 	news := n - v.listed + v.changed
-	if n < 1 || news < 1 || v.isWrong || v.whyUnopened() != "" || b.Format() < segment.Format7 ||
+	if n < 1 || news < 1 || v.isWrong || v.whyUnopened() != "" ||
 		!b.IsWhole() || b.opts.Reserve.IsShort() || b.lowOnSpace {
 		return nil
 	}

@@ -23,7 +23,7 @@ const inventoryFile = dir + "/" + bucket.InventoryName
 // newListedLog returns a log of format 7 that has been stopped once with so many further segments.
 func newListedLog(t *testing.T, segments int) (*deletingLog, bucket.Options) {
 	f, o := newDeletingLog(t), options
-	o.Format, o.Reserve, o.TableEvents = segment.Format7, reserve.New(f.fs), 1<<17
+	o.Reserve, o.TableEvents = reserve.New(f.fs), 1<<17
 	f.addSegments("c", segments)
 	f.reopenWith(f.fs, o)
 	must(t, f.Finish())

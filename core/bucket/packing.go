@@ -1,9 +1,6 @@
 package bucket
 
-import (
-	"sierradb/core/segment"
-	"sierradb/internal/base/job"
-)
+import "sierradb/internal/base/job"
 
 // Packing compresses the older segments that were never compacted. It rewrites a segment as compaction does, and so
 // also removes the content that is deleted by then. No client waits for packing. Therefore packing may not use the
@@ -12,8 +9,7 @@ import (
 func (c *compactor) NextPacking() *job.Job {
 	b := c.b
 	older := len(b.segs) - b.opts.PlainSegments
-	if b.opts.PlainSegments == 0 || older <= 0 || b.Format() < segment.Format6 || !c.mayWork() ||
-		b.frozen != nil || len(b.CorruptRanges()) > 0 {
+	if b.opts.PlainSegments == 0 || older <= 0 || !c.mayWork() || b.frozen != nil || len(b.CorruptRanges()) > 0 {
 		return nil
 	}
 	// The search begins after the segment that was tried last, so that a segment which keeps failing starves no other.
@@ -31,17 +27,4 @@ func (c *compactor) NextPacking() *job.Job {
 	c.packingTurn = i + 1
 	c.running = c.newRewrite(b.segs[i], job.Packing)
 	return c.running
-}
-
-// raiseForFiles raises the store to the format that the packed segments need. store.state may be older than these
-// segments, if that file has lost a write or was put back by hand.
-func (b *Bucket) raiseForFiles() error {
-	var format segment.StoreFormat
-	for _, s := range b.segs {
-		format = max(format, segment.FormatOfFile(s.fileInUse()))
-	}
-	if b.opts.ReadOnly || b.frozen != nil {
-		return nil
-	}
-	return b.raiseFormat(format)
 }

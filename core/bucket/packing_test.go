@@ -15,10 +15,9 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// reopenPacking opens the bucket again in a format, with packing, and returns its options.
-func (f *deletingLog) reopenPacking(format segment.StoreFormat, plainSegments int) bucket.Options {
+// reopenPacking opens the bucket again with packing, and returns its options.
+func (f *deletingLog) reopenPacking(plainSegments int) bucket.Options {
 	o := options
-	o.Format = format
 	o.PlainSegments = plainSegments
 	o.Reserve = reserve.New(f.fs)
 	must(f.t, f.Close())
@@ -46,7 +45,7 @@ func (f *deletingLog) packAll() {
 	}
 }
 
-// formats returns the format that the file of each segment needs: 0 if it is plain, 3 for DEFLATE, 6 for zstd.
+// formats returns the format that the file of each segment needs: 0 if it is plain, and 6 if it is packed.
 func (f *deletingLog) formats() (formats []segment.StoreFormat) {
 	for _, name := range f.fs.Names() {
 		if strings.HasSuffix(name, vfs.TempSuffix) {
@@ -63,12 +62,11 @@ func (f *deletingLog) formats() (formats []segment.StoreFormat) {
 
 func TestPacking_LeavesTheNewestPlain(t *testing.T) {
 	for _, c := range []struct {
-		format segment.StoreFormat
-		plain  int
-		packs  bool
-	}{{6, 1, true}, {6, 3, true}, {6, 100, false}, {6, 0, false}, {5, 1, false}} {
+		plain int
+		packs bool
+	}{{1, true}, {3, true}, {100, false}, {0, false}} {
 		f := newDeletingLog(t)
-		f.reopenPacking(c.format, c.plain)
+		f.reopenPacking(c.plain)
 		f.packAll()
 		got := f.formats()
 		want := make([]segment.StoreFormat, len(got))
@@ -86,15 +84,12 @@ func TestPacking_LeavesTheNewestPlain(t *testing.T) {
 	}
 }
 
-func TestCompaction_CodecFollowsTheFormat(t *testing.T) {
-	for format, want := range map[segment.StoreFormat]segment.StoreFormat{3: 3, 5: 3, 6: 6} {
-		f := newDeletingLog(t)
-		f.reopenPacking(format, 0)
-		f.record(trim("a", 3), hurry)
-		f.wantCompacted(1000, 1)
-		if got := f.formats()[0]; got != want {
-			t.Errorf("in format %d the compacted segment needs format %d", format, got)
-		}
+func TestCompaction_PacksTheSegment(t *testing.T) {
+	f := newDeletingLog(t)
+	f.record(trim("a", 3), hurry)
+	f.wantCompacted(1000, 1)
+	if got := f.formats()[0]; got != segment.Format6 {
+		t.Errorf("the compacted segment needs format %d", got)
 	}
 }
 
@@ -109,7 +104,7 @@ func TestAwaitArchive(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newDeletingLog(t)
-			f.reopenPacking(segment.Format6, 1)
+			f.reopenPacking(1)
 			f.record(trim("a", eachStream), trim("b", eachStream))
 			first, err := f.Extent(1)
 			must(t, err)
@@ -129,7 +124,7 @@ func TestAwaitArchive(t *testing.T) {
 
 func TestPacking_WithoutDeletionsAwaitsNoArchive(t *testing.T) {
 	f := newDeletingLog(t)
-	f.reopenPacking(segment.Format6, 1)
+	f.reopenPacking(1)
 	f.Compactor().AwaitArchive(1)
 	f.packAll()
 	if got := f.formats(); got[0] != segment.Format6 {
@@ -139,7 +134,7 @@ func TestPacking_WithoutDeletionsAwaitsNoArchive(t *testing.T) {
 
 func TestPacking_RemovesWhatIsDeleted(t *testing.T) {
 	f := newDeletingLog(t)
-	f.reopenPacking(segment.Format6, 1)
+	f.reopenPacking(1)
 	f.record(trim("a", 3))
 	f.wantCompacted(1000, 0)
 	f.packAll()
@@ -156,7 +151,7 @@ func TestPacking_TombstonesBeforeTheirRecordGetALabel(t *testing.T) {
 	leader.wantCompacted(1000, 1)
 	f := &deletingLog{t: t, fs: vfs.NewMem(vfs.MemOptions{})}
 	f.Bucket = open(t, f.fs)
-	f.reopenPacking(segment.Format6, 1)
+	f.reopenPacking(1)
 	for i := uint64(1); i <= leader.LastIndex(); i++ {
 		entries, err := leader.Entries(nil, i, i+1, 1<<20)
 		must(t, errors.Join(err, f.SaveState(segment.State{Term: 1, Commit: i - 1}, false), f.Append(entries)))
@@ -175,7 +170,7 @@ func TestPacking_TombstonesBeforeTheirRecordGetALabel(t *testing.T) {
 
 func TestPacking_FailsApartFromDeletions(t *testing.T) {
 	f := newDeletingLog(t)
-	f.reopenPacking(segment.Format6, 1)
+	f.reopenPacking(1)
 	f.record(trim("a", 3))
 	f.wantCompacted(1000, 0)
 	if _, err := f.Compactor().End(f.Compactor().NextPacking(), vfs.ErrIO); !errors.Is(err, vfs.ErrIO) {
@@ -197,7 +192,7 @@ func TestPacking_FailsApartFromDeletions(t *testing.T) {
 
 func TestPacking_LeavesTheReserveAlone(t *testing.T) {
 	f := newDeletingLog(t)
-	r := f.reopenPacking(segment.Format6, 1).Reserve
+	r := f.reopenPacking(1).Reserve
 	f.record(trim("a", 3))
 	f.wantCompacted(1000, 0) // it fills the reserve
 	w := f.Compactor().NextPacking()
@@ -222,22 +217,6 @@ func TestPacking_LeavesTheReserveAlone(t *testing.T) {
 		t.Error("a closed bucket keeps the others from packing")
 	}
 	f.Bucket = open(t, f.fs)
-}
-
-func TestOpen_RaisesTheFormatForPackedSegments(t *testing.T) {
-	f := newDeletingLog(t)
-	o := f.reopenPacking(segment.Format6, 1)
-	f.packAll()
-	must(t, f.Close())
-	var raised segment.StoreFormat
-	o.Format = segment.FormatUpgraded
-	o.RaiseFormat = func(to segment.StoreFormat) error { raised = to; return nil }
-	var err error
-	f.Bucket, err = bucket.Open(f.fs, dir, o)
-	must(t, err)
-	if raised != segment.Format6 {
-		t.Errorf("the store is raised to format %d", raised)
-	}
 }
 
 // repair is Repair, with the unpacking that it may need.
@@ -270,7 +249,7 @@ func TestReplacedSegment_IsDurable(t *testing.T) {
 		},
 	} {
 		f := newDeletingLog(t)
-		f.reopenPacking(segment.Format6, 1)
+		f.reopenPacking(1)
 		replace(f)
 		want, err := f.fs.ReadFile(firstFile)
 		must(t, err)
@@ -283,7 +262,7 @@ func TestReplacedSegment_IsDurable(t *testing.T) {
 
 func TestRepair_UnpacksBesideTheBucket(t *testing.T) {
 	f := newDeletingLog(t)
-	f.reopenPacking(segment.Format6, 1)
+	f.reopenPacking(1)
 	f.packAll()
 	must(t, f.fs.Corrupt(firstFile, 100, []byte("rotten")))
 	_, err := f.FindRepairRange(&event.CorruptionError{File: firstFile})
@@ -310,7 +289,7 @@ func TestRepair_UnpacksBesideTheBucket(t *testing.T) {
 
 func TestRepair_UnpacksOnlyIfTheCopyFitsBesideTheReserve(t *testing.T) {
 	f := newDeletingLog(t)
-	r := f.reopenPacking(segment.Format6, 1).Reserve
+	r := f.reopenPacking(1).Reserve
 	f.record(trim("a", 3))
 	f.wantCompacted(1000, 0) // it fills the reserve
 	f.packAll()

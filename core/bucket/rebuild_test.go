@@ -34,7 +34,7 @@ func (b *badFirstBlock) After(op vfs.Op) {
 // newIndexedLog returns a log with all of its entries in one index file, and the options that open it.
 func newIndexedLog(t *testing.T, prepare func(*deletingLog)) (*deletingLog, bucket.Options) {
 	f, o := newDeletingLog(t), options
-	o.Format, o.TableEvents = segment.Format7, 1<<17
+	o.TableEvents = 1 << 17
 	f.reopenWith(f.fs, o)
 	prepare(f)
 	must(t, f.Finish())

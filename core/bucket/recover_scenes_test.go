@@ -89,6 +89,10 @@ func (l *opLog) Before(op vfs.Op) vfs.Verdict {
 
 func (*opLog) After(vfs.Op) {}
 
+func (l opLog) count(op vfs.Op) int {
+	return len(slices.DeleteFunc(slices.Clone(l), func(other vfs.Op) bool { return other != op }))
+}
+
 var changingOps = vfs.On(
 	vfs.OpWrite, vfs.OpTruncate, vfs.OpPreallocate, vfs.OpRemove, vfs.OpRename, vfs.OpMkdir, vfs.OpSync, vfs.OpSyncDir,
 )
@@ -304,7 +308,8 @@ func TestRecover_ScenesRepeat(t *testing.T) {
 }
 
 // A failed operation ends the start with its error, and the next start decides the same. The syncs of a bucket that
-// is frozen or refused are an exception, because their errors must not hide the corruption.
+// is frozen or refused are an exception, because their errors must not hide the corruption. So is a
+// read that is tried again.
 func TestRecover_ScenesWithEachFailure(t *testing.T) {
 	for _, c := range scenes {
 		s := newStage(t, c)
@@ -313,7 +318,7 @@ func TestRecover_ScenesWithEachFailure(t *testing.T) {
 			disk := s.disk.Clone()
 			got := s.start(disk, s.o, vfs.On().Nth(n+1, vfs.Verdict{Err: vfs.ErrIO}))
 			isDispensable := want.isFrozen || want.err != nil || s.o.TableEvents > 0 || c.hasOptionalWork ||
-				op.Kind == vfs.OpList && n > 0
+				op.Kind == vfs.OpList && n > 0 || op.Kind == vfs.OpRead && got.ops.count(op) > want.ops.count(op)
 			if !errors.Is(got.err, vfs.ErrIO) && (!isDispensable || got.log != want.log) {
 				t.Errorf("%s: %v fails, and the start finds %q: %v", c.what, op, got.log, got.err)
 			}

@@ -65,7 +65,7 @@ func (b *Bucket) FindRepairRange(found error) (entry uint64, err error) {
 	hasNewHeader := b.newHeader == b.segs[i] // a disk that has lost that write must not get it again and again
 	b.newHeader = nil
 	if err = log.open(); errors.Is(err, event.ErrCorrupt) {
-		if err = b.openHeadless(&log, b.segs[i]); err == nil && b.hasCommitTimes() && !hasNewHeader {
+		if err = b.openHeadless(&log, b.segs[i]); err == nil && !hasNewHeader {
 			if head, err = b.repairHeader(b.segs[i], &log); errors.Is(err, event.ErrCorrupt) {
 				err = nil // the header needs the index, whose rebuild needs the entries: they come first
 			}

@@ -31,7 +31,6 @@ type rewrite struct {
 	judge   countingJudge // of the frames that are copied
 	through event.Place   // of the last record that judge has
 	keys    *segment.KeyCache
-	codec   packed.Codec
 	blocks  *packed.Cache
 }
 
@@ -57,7 +56,7 @@ func (c *compactor) newRewrite(s *logFile, purpose job.Purpose) *job.Job {
 	w := &rewrite{
 		replacement: c.newReplacement(s, purpose, compactedSuffix), seed: s.seed, source: log.files[0], limit: log.limit,
 		judge: countingJudge{Set: b.deletions.state.Snapshot(), partitions: b.opts.Partitions}, through: b.deletions.last,
-		keys: segment.NewKeyCache(keyCacheSize(b.opts)), codec: b.Format().Codec(), blocks: b.opts.Blocks,
+		keys: segment.NewKeyCache(keyCacheSize(b.opts)), blocks: b.opts.Blocks,
 	}
 	run := func(p *job.Pace) error { return annotate(w.run(p), "compact", w.source.reader.Name()) }
 	end := func(failed error) (*job.Job, error) { return c.endRewrite(w, failed) }
@@ -162,7 +161,7 @@ func (w *rewrite) begin(log *walk) (*packed.Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := packed.NewWriter(w.copy, w.source.end, labelOf(w.through), w.codec)
+	out := packed.NewWriter(w.copy, w.source.end, labelOf(w.through))
 	return out, out.Write(head)
 }
 

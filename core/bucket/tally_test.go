@@ -79,9 +79,10 @@ func TestTally_WorkDoesNotGrowWithSegments(t *testing.T) {
 		f.addSegments("c", segments)
 		f.record(trim("c", event.Version(segments)), deletion.Record{Kind: deletion.Applied})
 		o, calls := options, &segmentCalls{FS: f.fs}
-		o.Format, o.PlainSegments, o.Reserve, o.TableEvents = segment.Format6, 1, reserve.New(f.fs), 1<<17
+		o.PlainSegments, o.Reserve, o.TableEvents = 1, reserve.New(f.fs), 1<<17
 		f.reopenWith(f.fs, o)
 		must(t, f.Finish())
+		must(t, f.fs.Remove(dir+"/"+bucket.InventoryName)) // so that the start opens all segments
 		f.reopenWith(calls, o)
 		if calls.n > 5*segments {
 			t.Errorf("a start with %d segments opens and reads them %d times", segments, calls.n)
@@ -189,18 +190,20 @@ func backlogWithIndex(t *testing.T) int64 {
 	if millis := o.Backlog.Millis(); millis != 0 {
 		t.Errorf("a closed bucket takes %d ms", millis)
 	}
-	return bytes
+	first, err := f.fs.ReadFile(firstFile)
+	must(t, err)
+	return bytes - int64(len(first))
 }
 
 func TestCompaction_BacklogHasTheIndex(t *testing.T) {
-	if bytes := backlogWithIndex(t); bytes < 2*segment.SizeMin {
-		t.Errorf("one segment and an index file count %d bytes", bytes)
+	if bytes := backlogWithIndex(t); bytes <= 0 {
+		t.Errorf("beside its segment, an index file counts %d bytes", bytes)
 	}
 }
 
 func TestCompaction_BacklogMutant(t *testing.T) {
 	mutants.Plant(t, "backlog-without-index")
-	if backlogWithIndex(t) >= 2*segment.SizeMin {
+	if backlogWithIndex(t) > 0 {
 		t.Error("it was not noticed")
 	}
 }
@@ -208,7 +211,7 @@ func TestCompaction_BacklogMutant(t *testing.T) {
 func TestScrub_CountsStoredBytes(t *testing.T) {
 	f := newDeletingLog(t)
 	f.addSegments("c", 20)
-	f.reopenPacking(segment.Format6, 1)
+	f.reopenPacking(1)
 	f.packAll()
 	var sum int64
 	next := f.Scrub(0)

@@ -34,14 +34,12 @@ const (
 	Seal    Kind = "seal"    // its entry begins a segment, so that the one before it can be compacted
 	Upgrade Kind = "upgrade" // only says that transactions have commit times from here on
 
-	KeepStream Kind = "keepstream" // as Keep, for a Rule that is exact; it needs format 6
+	KeepStream Kind = "keepstream" // as Keep, for a Rule that is exact
 
-	// The records about the archive need format 6.
+	// These records are about the archive.
 
 	Purge   Kind = "purge"   // the deletions up to Archival.Purged are to leave the archive, and can't be undone
 	History Kind = "history" // in bucket 0: the archive goes on in the directory of Archival.History
-
-	// These records need format 7.
 
 	TrimErase   Kind = "trimerase"   // as Trim, and an erasure of all events before the Firsts, even of trimmed ones
 	PurgeErased Kind = "purgeerased" // the erasures up to Archival.Erased are to leave the archive and the files

@@ -167,8 +167,7 @@ func (s *State) findExpiry(prefix string) (at int, found bool) {
 // Rules returns the retention policies in the order of [event.Rule.CompareScope]. Nobody may change them.
 func (s *State) Rules() []event.Rule { return s.rules }
 
-// SplitRules returns the retention policies for prefixes and the exact ones. Encodings keep them apart, so that an
-// older release never takes an exact policy for a prefix.
+// SplitRules returns the retention policies for prefixes and the exact ones. Encodings keep them apart.
 func SplitRules(rules []event.Rule) (prefixes, exact []event.Rule) {
 	for _, r := range rules {
 		if r.Exact {

@@ -18,7 +18,7 @@ func TestLookAhead_SharesReads(t *testing.T) {
 	const events = 10_000
 	o := Options{
 		FS: vfs.NewMem(vfs.MemOptions{}), Dir: "bucket", Partitions: 1, TableEvents: events,
-		Cache: sorted.NewCache(sorted.BlockSize), IsFormat7: func() bool { return true },
+		Cache: sorted.NewCache(sorted.BlockSize),
 	}
 	if err := o.FS.MkdirAll(o.Dir); err != nil {
 		t.Fatal(err)
@@ -75,7 +75,6 @@ func TestLookAhead_SharesReads(t *testing.T) {
 func TestLookAhead_UnreadableFileMayHaveTheID(t *testing.T) {
 	o := Options{
 		FS: vfs.NewMem(vfs.MemOptions{}), Dir: "bucket", Partitions: 1, TableEvents: 1, Small: true,
-		IsFormat7: func() bool { return true },
 	}
 	if err := o.FS.MkdirAll(o.Dir); err != nil {
 		t.Fatal(err)

@@ -11,9 +11,8 @@ import (
 // builder writes the records that a job takes from its inputs, in the order of their keys. It joins short runs and
 // short parts of posting lists.
 type builder struct {
-	format  int
 	records *sorted.Writer // nil if only the terms file is written
-	terms   *sorted.Writer // the same as records before format 3
+	terms   *sorted.Writer
 
 	run      run    // that was begun: the next records may continue it
 	term     []byte // the same for a posting list
@@ -78,7 +77,7 @@ func (b *builder) add(key, value []byte) error {
 	case key[0] != keyedRecord:
 	case bytes.Equal(key, b.records.Last()): // another file has the stream, too
 		return nil
-	case b.format >= sorted.Format:
+	default:
 		prefix = len(nameOf(key))
 	}
 	return b.records.Add(key, value, prefix)
@@ -95,9 +94,7 @@ func (b *builder) addRun(next *run) error {
 		r.source, r.first = append(r.source[:0], next.source...), next.first
 	}
 	r.at = append(r.at, next.at...)
-	if b.format >= sorted.Format {
-		r.sequences = append(r.sequences, next.sequences...)
-	}
+	r.sequences = append(r.sequences, next.sequences...)
 	return nil
 }
 
@@ -118,9 +115,6 @@ func (b *builder) endRun() error {
 
 // addGone writes that the streams from one key to another have no events left.
 func (b *builder) addGone(first, last []byte) error {
-	if b.format < sorted.Format {
-		return nil
-	}
 	b.key = appendGoneKey(b.key[:0], last)
 	return b.terms.Add(b.key, first, 0)
 }

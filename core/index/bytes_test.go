@@ -11,6 +11,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/route"
+	"sierradb/internal/base/sorted"
 )
 
 // A new stream takes several times the memory of a further event, so the number of events does not bound a table.
@@ -145,7 +146,7 @@ func TestBytes_IsWhatIsHeld(t *testing.T) {
 			flush(x)
 		}},
 		{"a file of format 2", 5, func(x *aged) {
-			x.isFormat7 = false
+			x.format = 2
 			fill(x, withOwnKey)
 			flush(x)
 		}},
@@ -168,7 +169,7 @@ func TestBytes_IsWhatIsHeld(t *testing.T) {
 }
 
 // A file of format 2 has its filters in memory, which must not outlive it because a lookup has read it last.
-func TestMerge_FreesItsInputs(t *testing.T) {
+func TestUpgrade_FreesTheOldFiles(t *testing.T) {
 	x, _ := onFailingDisk(t, 2)
 	x.fill(2)
 	x.finish(x.NextFlush())
@@ -176,6 +177,7 @@ func TestMerge_FreesItsInputs(t *testing.T) {
 	x.checkLookups(false)
 	x.wantCandidates(&event.Filter{Tags: []string{"secret"}}, func(i int) bool { return i == 0 })
 	inputs := slices.Clone(x.files)
+	x.format = sorted.Format
 	x.catchUp()
 	healthy(x.NextVersion(0, event.StreamKey{ID: "a-0"}))
 	held := heap{}

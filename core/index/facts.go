@@ -89,7 +89,7 @@ func decodeTermsFacts(b []byte) (t termsFacts, err error) {
 	return t, nil
 }
 
-func appendFacts(dst []byte, f *facts, format int) []byte {
+func appendFacts(dst []byte, f *facts) []byte {
 	for _, n := range []uint64{
 		f.first, f.Entry, uint64(f.Offset), uint64(f.CRC), f.level, f.events, f.streams, uint64(len(f.next)),
 	} {
@@ -111,11 +111,7 @@ func appendFacts(dst []byte, f *facts, format int) []byte {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, c.Index), c.Term)
 		dst = append(binary.AppendUvarint(dst, uint64(len(c.Data))), c.Data...)
 	}
-	if format >= sorted.Format {
-		return varint.Append(dst, f.terms, f.postings, f.keyed)
-	}
-	return varint.Append(dst, f.terms, f.postings, uint64(f.clean), uint64(deletion.MarkOf(f.learned)),
-		uint64(f.learned.CRC))
+	return varint.Append(dst, f.terms, f.postings, f.keyed)
 }
 
 func decodeFacts(b []byte, format int) (f facts, err error) {

@@ -77,7 +77,7 @@ const faultEvents = 9
 // onFailingDisk returns an empty index of a format.
 func onFailingDisk(t *testing.T, format int) (*aged, *failingDisk) {
 	x := newAged(t, faultEvents, true)
-	x.isFormat7 = format == sorted.Format
+	x.format = format
 	d := &failingDisk{mem: x.o.FS.(*vfs.Mem), open: map[*countedFile]bool{}}
 	d.FS = vfs.Inject(d.mem, d)
 	x.must(d.SyncDir("."))
@@ -94,6 +94,13 @@ func (x *aged) fill(tables int) {
 		}
 		x.add(event.PartitionID(n%2), fmt.Sprintf("%c-%d", "ab"[n%2], n%4), string(rune('A'+n%3)), tag)
 	}
+}
+
+// fillOld makes a single file of format 2 from some tables.
+func (x *aged) fillOld(tables int) {
+	x.fill(tables)
+	x.catchUp()
+	x.must(x.flatten(0, 2))
 }
 
 func (x *aged) eraseSecret() { x.delete(deletion.Record{Kind: deletion.Erase}) }
@@ -150,24 +157,25 @@ func wantNoSecret(t *testing.T, o Options) {
 // a finished file is durable, and no file stays open. Once no debt is left, the terms of deleted events are gone.
 func TestJobs_EachOperationFails(t *testing.T) {
 	for name, prepare := range map[string]func(*aged){
-		"flush":       func(x *aged) { x.fill(1) },
-		"stale flush": func(x *aged) { x.fill(1); x.eraseSecret() },
-		"merge":       func(x *aged) { x.fill(2); x.finish(x.NextFlush()); x.finish(x.NextFlush()) },
-		"purge":       func(x *aged) { x.fill(2); x.catchUp(); x.eraseSecret() },
-		"rebuild":     func(x *aged) { x.fill(2); x.catchUp(); x.eraseSecret(); x.Distrust(x.files[0].name) },
+		"flush":                    func(x *aged) { x.fill(1) },
+		"stale flush":              func(x *aged) { x.fill(1); x.eraseSecret() },
+		"merge":                    func(x *aged) { x.fill(2); x.finish(x.NextFlush()); x.finish(x.NextFlush()) },
+		"purge":                    func(x *aged) { x.fill(2); x.catchUp(); x.eraseSecret() },
+		"rebuild":                  func(x *aged) { x.fill(2); x.catchUp(); x.eraseSecret(); x.Distrust(x.files[0].name) },
+		"upgrade":                  func(x *aged) { x.fillOld(2) },
+		"stale file of format 2":   func(x *aged) { x.fillOld(2); x.eraseSecret() },
+		"corrupt file of format 2": func(x *aged) { x.fillOld(2); x.eraseSecret(); x.Distrust(x.files[0].name) },
 	} {
-		for _, format := range []int{2, sorted.Format} {
-			t.Run(fmt.Sprint(name, " in format ", format), func(t *testing.T) {
-				for n := 1; failJob(t, format, prepare, n, false) && failJob(t, format, prepare, n, true); n++ {
-				}
-			})
-		}
+		t.Run(name, func(t *testing.T) {
+			for n := 1; failJob(t, prepare, n, false) && failJob(t, prepare, n, true); n++ {
+			}
+		})
 	}
 }
 
 // failJob lets the n-th operation of the next job fail. It returns false if the job has fewer.
-func failJob(t *testing.T, format int, prepare func(*aged), n int, staysDown bool) (hasFailed bool) {
-	x, d := onFailingDisk(t, format)
+func failJob(t *testing.T, prepare func(*aged), n int, staysDown bool) (hasFailed bool) {
+	x, d := onFailingDisk(t, sorted.Format)
 	defer func() {
 		if t.Failed() {
 			t.Logf("operation %d has failed: %v", n, d.failed)
@@ -225,8 +233,12 @@ func failJob(t *testing.T, format int, prepare func(*aged), n int, staysDown boo
 func TestClose_ClosesTheFilesOfJobs(t *testing.T) {
 	for _, format := range []int{2, sorted.Format} {
 		for steps, isIdle := 0, false; !isIdle; steps++ {
-			x, d := onFailingDisk(t, format)
-			x.fill(2)
+			x, d := onFailingDisk(t, sorted.Format)
+			if format == sorted.Format {
+				x.fill(2)
+			} else {
+				x.fillOld(2)
+			}
 			var j *Job
 			for i, done := 0, true; i < steps && !isIdle; i++ {
 				if done && j != nil {
@@ -424,5 +436,24 @@ func TestMerge_NamesItsCorruptInput(t *testing.T) {
 	x.must(x.Done(j))
 	if before, found := x.Corrupt(); !found || before.Entry != faultEvents || x.NextMerge() != nil {
 		t.Errorf("a rebuild begins behind entry %d: %t", before.Entry, found)
+	}
+}
+
+// A file of format 2 whose filter or first keys are corrupt still says what it covers, so a start need not read that.
+func TestOpen_OldFileWithCorruptSection(t *testing.T) {
+	for back := int64(3); back <= 5; back++ {
+		x, d := onFailingDisk(t, sorted.Format)
+		x.o.Names = nil // such a file can't list its streams
+		x.fillOld(1)
+		f := x.files[0]
+		x.must(errors.Join(x.Close(), d.mem.FlipBit(f.name, f.size()-back*sorted.BlockSize, 1)))
+		var flaws []error
+		x.Index, flaws = Open(x.o, healthy(d.List("b")), math.MaxUint64)
+		if len(flaws) != 1 || x.Written() != faultEvents || !x.IsCorrupt() {
+			t.Errorf("block %d from the end: %d entries are there, with %v", back, x.Written(), flaws)
+		}
+		x.checkLookups(true)
+		x.finish(x.beginRemake(0))
+		x.checkLookups(false)
 	}
 }

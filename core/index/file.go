@@ -17,7 +17,7 @@ import (
 //
 // In format 3 it consists of two sorted files. The posting lists of names and tags are in a file of their own, the
 // terms file, so that a deletion leaves the much larger rest as it is. In format 2 they are in the same file, and
-// format 1 has no posting lists.
+// format 1 has no posting lists. Files of these two formats are only read, until they are rebuilt.
 type file struct {
 	facts
 	name    string
@@ -107,6 +107,9 @@ func newFile(records *sorted.File) *file {
 }
 
 func (f *file) hasTermsFile() bool { return f.format >= sorted.Format }
+
+// isOutdated says whether the file is to be rebuilt in the present format.
+func (f *file) isOutdated() bool { return f.format < sorted.Format }
 
 // flaw returns the corruption that some reader has found in one of its parts, or nil.
 func (f *file) flaw() error {

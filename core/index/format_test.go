@@ -71,9 +71,9 @@ func TestFacts_AreReadOnlyWhole(t *testing.T) {
 		case sorted.Format:
 			want.terms, want.postings, want.keyed = 6, 700, 8
 		}
-		b := appendFacts(nil, &want, format)
-		if format == 1 { // its releases wrote nothing behind the changes
-			b = b[:len(b)-5]
+		b := appendFacts(nil, &want)
+		if format < sorted.Format {
+			b = flatFacts(want, format)
 		}
 		wantOnlyWhole(t, b, want, func(b []byte) (facts, error) { return decodeFacts(b, format) })
 	}
@@ -151,7 +151,7 @@ func TestPostings_RefuseMalformedRecords(t *testing.T) {
 
 // rewrite replaces a file by one with valid checksums, other facts and no records.
 func (x *aged) rewrite(name string, facts []byte) {
-	w := healthy(sorted.Create(x.o.path(name), sorted.Layout{Format: sorted.Format}, facts))
+	w := healthy(sorted.Create(x.o.path(name), sorted.Layout{}, facts))
 	x.must(errors.Join(healthy(w.Finish()).Close(), x.o.FS.Rename(name+vfs.TempSuffix, name)))
 }
 
@@ -160,7 +160,7 @@ func TestOpen_RefusesFilesThatDoNotBelong(t *testing.T) {
 	const name, terms = "b/0000000001-0000000009.idx", "b/0000000001-0000000009.terms.idx"
 	covering := func(first, last uint64) []byte {
 		f := facts{first: first, Checkpoint: Checkpoint{Entry: last}, next: []uint64{5, 4}}
-		return appendFacts(nil, &f, sorted.Format)
+		return appendFacts(nil, &f)
 	}
 	for _, c := range []struct {
 		what, name string

@@ -44,7 +44,7 @@ func startGaps(t *rapid.T) map[string]func(*rapid.T) {
 		"reopen":   m.reopen,
 		"distrust": m.distrust,
 		"find":     m.find,
-		"upgrade":  func(*rapid.T) { m.isFormat7 = true },
+		"upgrade":  func(*rapid.T) { m.isOld = false },
 		"":         m.check,
 	}
 }
@@ -109,10 +109,8 @@ func (m *machine) transact(t *rapid.T) {
 }
 
 // fileOfTimes returns the options of an index with one file, which has an id of each tenth millisecond.
-func fileOfTimes(t *testing.T, events uint64, isFormat7 bool) Options {
-	o := Options{
-		FS: vfs.NewMem(vfs.MemOptions{}), Dir: "bucket", Partitions: 1, IsFormat7: func() bool { return isFormat7 },
-	}
+func fileOfTimes(t *testing.T, events uint64, format int) Options {
+	o := Options{FS: vfs.NewMem(vfs.MemOptions{}), Dir: "bucket", Partitions: 1}
 	if err := o.FS.MkdirAll(o.Dir); err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +126,7 @@ func fileOfTimes(t *testing.T, events uint64, isFormat7 bool) Options {
 	j := x.NextFlush()
 	for !healthy(j.Step(1000)) {
 	}
-	if err := errors.Join(x.Done(j), x.Close()); err != nil {
+	if err := errors.Join(x.Done(j), x.flatten(0, format), x.Close()); err != nil {
 		t.Fatal(err)
 	}
 	return o
@@ -150,7 +148,7 @@ func lookUp(x *Index, ids ...uuid.UUID) (areNew bool) {
 
 func TestGaps_NewIDsProbeNoFilter(t *testing.T) {
 	const events = 1000
-	x, _ := Open(fileOfTimes(t, events, true), []string{fileName(1, 1)}, 1)
+	x, _ := Open(fileOfTimes(t, events, sorted.Format), []string{fileName(1, 1)}, 1)
 	defer x.Close()
 	for n := range uint64(100) {
 		var ids []uuid.UUID
@@ -170,7 +168,7 @@ func TestGaps_NewIDsProbeNoFilter(t *testing.T) {
 }
 
 func TestGaps_PlanCountsIDsBehindTheGap(t *testing.T) {
-	x, _ := Open(fileOfTimes(t, 10, true), []string{fileName(1, 1)}, 1)
+	x, _ := Open(fileOfTimes(t, 10, sorted.Format), []string{fileName(1, 1)}, 1)
 	defer x.Close()
 	inside, behind := timeID(11, 0), timeID(25, 0)
 	x.files[0].gap = x.finder.gapFrom(x.files[0], firstHalf(inside[:]))
@@ -188,8 +186,8 @@ func TestGaps_PlanCountsIDsBehindTheGap(t *testing.T) {
 
 func TestGaps_EachCorruptBlock(t *testing.T) {
 	const events = 1500
-	for _, isFormat7 := range []bool{false, true} {
-		o := fileOfTimes(t, events, isFormat7)
+	for _, format := range []int{2, sorted.Format} {
+		o := fileOfTimes(t, events, format)
 		name := fileName(1, 1)
 		h := healthy(o.FS.Open(o.Dir+"/"+name, vfs.Write))
 		whole := make([]byte, healthy(h.Size()))
@@ -224,8 +222,8 @@ func TestGaps_EachCorruptBlock(t *testing.T) {
 // The limits on probes, in the other tests and in a turn, mean something only if each probe is counted.
 func TestCost_CountsEachProbe(t *testing.T) {
 	const lookups = 8 * probesEachRead
-	for _, isFormat7 := range []bool{false, true} {
-		x, _ := Open(fileOfTimes(t, 100, isFormat7), []string{fileName(1, 1)}, 1)
+	for _, format := range []int{2, sorted.Format} {
+		x, _ := Open(fileOfTimes(t, 100, format), []string{fileName(1, 1)}, 1)
 		for n := range uint64(lookups) {
 			if _, found, err := x.Find(timeID(n%990, 1), 0, false); found || err != nil {
 				t.Fatalf("a new id is found: %v", err)

@@ -60,8 +60,8 @@ type Options struct {
 	TableBytes int64
 	// Cache keeps the key blocks of the files; nil: the index has a small one of its own.
 	Cache *sorted.Cache
-	// IsFormat7 says whether the store has format 7, so that new files get format 3; nil: it has not.
-	IsFormat7 func() bool
+	// Fits says whether the disk has so many bytes free beside its reserve; nil: it has. Any goroutine may call it.
+	Fits func(bytes int64) bool
 	// Small shrinks blocks, merges and budgets, so that a few hundred events reach all that an old store does. It is for
 	// tests and the simulator.
 	Small bool

@@ -70,7 +70,7 @@ func TestFiles_LargeOnesMergeInPairs(t *testing.T) {
 	if err := fs.MkdirAll("bucket"); err != nil {
 		t.Fatal(err)
 	}
-	x := New(Options{FS: fs, Dir: "bucket", Partitions: 1, TableEvents: 1, IsFormat7: func() bool { return true }})
+	x := New(Options{FS: fs, Dir: "bucket", Partitions: 1, TableEvents: 1})
 	for i := range 5*fanIn*fanIn + 2*fanIn + 2 {
 		ev := event.Event{
 			ID: uuid.UUID{byte(i), byte(i >> 8)}, Sequence: event.Sequence(i), Version: event.Version(i), Stream: "s",

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"sierradb/core/deletion"
-	"sierradb/core/event"
 	"sierradb/internal/base/job"
 	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
@@ -65,10 +64,10 @@ type input interface {
 
 func (x *Index) newJob(table *memtable, files []*file) *Job {
 	o := x.o
-	j := &Job{o: o, table: table, files: files, out: builder{format: x.format()}}
+	j := &Job{o: o, table: table, files: files}
 	if table != nil {
 		j.facts = table.facts()
-		if own := j.facts.next[o.Partitions:]; len(own) > 0 && own[0] == 0 { // older programs can use the file then
+		if own := j.facts.next[o.Partitions:]; len(own) > 0 && own[0] == 0 { // an empty own partition is left out
 			j.facts.next = j.facts.next[:o.Partitions]
 		}
 		j.facts.learned = x.learned
@@ -79,7 +78,6 @@ func (x *Index) newJob(table *memtable, files []*file) *Job {
 		}
 	} else {
 		j.facts = mergeFacts(files)
-		j.out.format = files[len(files)-1].format
 	}
 	j.facts.clean = min(x.cleanThrough(j.debt()), deletion.MarkOf(j.facts.learned))
 	j.name = o.Dir + "/" + fileName(j.facts.first, j.facts.Entry)
@@ -90,7 +88,7 @@ func (x *Index) newJob(table *memtable, files []*file) *Job {
 // file gets no records of streams without events.
 func (x *Index) newPurgeJob(i int, hasRoom bool) *Job {
 	f := x.files[i]
-	j := &Job{o: x.o, name: f.name, files: []*file{f}, facts: f.facts, out: builder{format: f.format}}
+	j := &Job{o: x.o, name: f.name, files: []*file{f}, facts: f.facts}
 	j.purge = x.newPurge(x.startsOf(i), f.next)
 	if !hasRoom {
 		j.purge.goneRun = math.MaxInt
@@ -101,20 +99,6 @@ func (x *Index) newPurgeJob(i int, hasRoom bool) *Job {
 
 // IsPurge says whether the job only writes a terms file.
 func (j *Job) IsPurge() bool { return j.table == nil && j.purge != nil }
-
-// UseFormat1 lets a job that has not begun write the file that an older release would, and reports whether it can: such
-// a release merges no terms and knows no tags. It is for tests and the simulator.
-func (j *Job) UseFormat1() bool {
-	if j.table == nil || j.table.hasTags {
-		return false
-	}
-	j.out.format, j.purge = 1, nil
-	j.facts.terms = 0
-	j.facts.postings = 0
-	j.facts.clean = 0
-	j.facts.learned = event.Place{}
-	return true
-}
 
 // debt returns that of what the job is made from.
 func (j *Job) debt() (d Debt) {
@@ -186,7 +170,7 @@ func (j *Job) advance(n int) (done bool, err error) {
 func (j *Job) inputs() (list []input) {
 	switch {
 	case j.table != nil:
-		return []input{&tableInput{t: j.table, format: j.out.format}}
+		return []input{&tableInput{t: j.table}}
 	case j.IsPurge():
 		var r sorted.Reader
 		terms := j.files[0].terms
@@ -196,11 +180,7 @@ func (j *Job) inputs() (list []input) {
 		return []input{&fileInput{r.Seek(j.files[0].records, []byte{streamRecord}), terms}}
 	}
 	for _, f := range j.files {
-		in := &fileInput{Scanner: f.records.Scan()}
-		if f.hasTermsFile() {
-			in.terms = f.terms
-		}
-		list = append(list, in)
+		list = append(list, &fileInput{f.records.Scan(), f.terms})
 	}
 	return list
 }
@@ -215,15 +195,10 @@ func (j *Job) begin() (err error) {
 			j.in = append(j.in, in)
 		}
 	}
-	if j.out.format >= sorted.Format {
-		if j.out.terms, err = j.create(termsName(j.name), j.termsFacts().encode()); err != nil || j.IsPurge() {
-			return err
-		}
+	if j.out.terms, err = j.create(termsName(j.name), j.termsFacts().encode()); err != nil || j.IsPurge() {
+		return err
 	}
-	j.out.records, err = j.create(j.name, appendFacts(nil, &j.facts, j.out.format))
-	if j.out.format < sorted.Format {
-		j.out.terms = j.out.records
-	}
+	j.out.records, err = j.create(j.name, appendFacts(nil, &j.facts))
 	return err
 }
 
@@ -240,9 +215,7 @@ func (j *Job) termsFacts() termsFacts {
 }
 
 func (j *Job) create(name string, facts []byte) (*sorted.Writer, error) {
-	prefixes := j.facts.events + j.facts.streams + j.facts.terms
-	w, err := sorted.Create(j.o.path(name), sorted.Layout{Format: j.out.format, Prefixes: prefixes, Sparse: j.o.Small},
-		facts)
+	w, err := sorted.Create(j.o.path(name), sorted.Layout{Sparse: j.o.Small}, facts)
 	if w != nil {
 		j.parts = append(j.parts, part{name, w})
 	}
@@ -320,7 +293,7 @@ func (j *Job) takeRun(key, value []byte) error {
 }
 
 func (j *Job) takePostings(key, value []byte) (err error) {
-	if j.decoded, err = decodePostings(j.decoded[:0], key, value); err != nil || j.out.format == 1 {
+	if j.decoded, err = decodePostings(j.decoded[:0], key, value); err != nil {
 		return err
 	}
 	term := key[:termKeySize]
@@ -330,13 +303,7 @@ func (j *Job) takePostings(key, value []byte) (err error) {
 	if err := j.endStreams(); err != nil {
 		return err
 	}
-	if j.table == nil || !j.table.isCategory(term) { // format 2 has categories among the terms
-		return j.purge.takePostings(&j.out, term, j.decoded)
-	}
-	if err := j.purge.passTerm(&j.out, term); err != nil {
-		return err
-	}
-	return j.out.post(term, j.decoded...)
+	return j.purge.takePostings(&j.out, term, j.decoded)
 }
 
 // endStreams tells the purge that no more streams follow.
@@ -366,11 +333,6 @@ func (j *Job) finish() (err error) {
 	}
 	f := newFile(written[len(written)-1])
 	f.facts, f.terms = j.facts, written[0]
-	if j.o.Names != nil && j.facts.keyed > 0 && !f.hasTermsFile() {
-		if err := f.readNames(); err != nil {
-			return err
-		}
-	}
 	if j.o.MayKeep != nil && !j.IsPurge() && !j.o.MayKeep() {
 		return fmt.Errorf("%w: the rest is reserved", vfs.ErrNoSpace)
 	}
@@ -470,7 +432,7 @@ func (j *Job) close() error {
 // fileInput reads the records of a file in order, and then the posting lists of its terms file.
 type fileInput struct {
 	*sorted.Scanner
-	terms *sorted.File // nil if there is none, or it is being read
+	terms *sorted.File // nil once it is being read
 }
 
 func (in *fileInput) Next() (bool, error) {

@@ -1,6 +1,7 @@
 package index
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"path"
@@ -58,7 +59,7 @@ func addEntry(x *Index, entry uint64) (Checkpoint, error) {
 // newSegmented returns an index with a file for each full table.
 func newSegmented(t *testing.T, format int, entries uint64) *segmented {
 	x := &segmented{newAged(t, 3, true), entries}
-	x.isFormat7 = format == sorted.Format
+	x.format = format
 	for entry := uint64(1); entry <= entries; entry++ {
 		healthy(addEntry(x.Index, entry))
 		if x.IsFull(false) {
@@ -122,9 +123,12 @@ func TestFiles_KeepWhatTheySayOfTheLog(t *testing.T) {
 		x.checkFacts(3, 6, 9)
 		x.reopen()
 		x.checkFacts(3, 6, 9)
+		x = newSegmented(t, sorted.Format, 9)
 		x.finish(x.NextMerge())
 		x.checkFacts(6, 9)
 		for i := range x.files {
+			x.must(x.flatten(i, format))
+			x.checkFacts(6, 9)
 			level := x.files[i].level
 			x.Distrust(x.files[i].name)
 			before, _ := x.Corrupt()
@@ -134,7 +138,7 @@ func TestFiles_KeepWhatTheySayOfTheLog(t *testing.T) {
 				t.Errorf("a file of level %d is rebuilt as one of level %d", level, x.files[i].level)
 			}
 		}
-		x.isFormat7 = true
+		x.must(errors.Join(x.flatten(0, format), x.flatten(1, format)))
 		for left := 2 * (sorted.Format - format); left >= 0; left-- {
 			if x.Outdated() != left || x.NeedsRebuild(nil, true) != (left > 0) || x.NeedsRebuild(nil, false) {
 				t.Fatalf("%d files are outdated, want %d", x.Outdated(), left)
@@ -237,6 +241,7 @@ func TestVerify_KnowsTheRecordOfAPurge(t *testing.T) {
 			mark := deletion.MarkOf(x.learned)
 			record := mark.Place(0)
 			x.catchUp()
+			x.must(x.flatten(0, format))
 			x.reopen()
 			doubted := x.Verify(func(at event.Place) bool { return hasRecord && at == record })
 			x.Owe(1, Debt{First: mark}, mark)

@@ -260,7 +260,7 @@ func TestFind_NewIDsReadLittle(t *testing.T) {
 	for _, format := range []int{2, sorted.Format} {
 		for _, cache := range []*sorted.Cache{nil, sorted.NewCache(1 << 20)} {
 			x := newAged(t, events, false)
-			x.isFormat7, x.o.Cache = format == sorted.Format, cache
+			x.format, x.o.Cache = format, cache
 			x.Index = New(x.o)
 			for i := range events {
 				if cache == nil {
@@ -274,7 +274,7 @@ func TestFind_NewIDsReadLittle(t *testing.T) {
 				_, _, err := x.Find(uuid.UUID{byte(89 * i), byte(i >> 8), 15: 1}, 0, false)
 				x.must(err)
 			}
-			if x.finder.Reads > events/20 || cache != nil && x.isFormat7 && cache.Bytes() == 0 {
+			if x.finder.Reads > events/20 || cache != nil && format == sorted.Format && cache.Bytes() == 0 {
 				t.Errorf("format %d: %d new ids take %d reads; a cache is given: %t", format, events, x.finder.Reads, cache != nil)
 			}
 		}

@@ -3,8 +3,6 @@ package index
 import (
 	"errors"
 	"slices"
-
-	"sierradb/internal/base/sorted"
 )
 
 // shape has the sizes that give an index its form.
@@ -34,24 +32,8 @@ var (
 	smallShape = shape{fanIn: 2, window: 16, goneRun: 2, goneWalk: 1, turnReads: 2, smallProbes: 1, gapEach: 1}
 )
 
-const (
-	// flatEventsMax is the most events of a merged file before format 3. Its filter is built in memory, and each deletion
-	// has it rebuilt from the log. A table can have some more events than it should, since a transaction is in one.
-	flatEventsMax = 1<<26 + 1<<20
-	// postingsEach is how many postings count as one event towards that and towards Options.TableEvents, if that is more.
-	postingsEach = 4
-)
-
-// format returns that of the files which the index writes now.
-func (x *Index) format() int {
-	if x.o.IsFormat7 != nil && x.o.IsFormat7() {
-		return sorted.Format
-	}
-	return 2
-}
-
-// isOutdated says whether a file is to be rebuilt in a newer format.
-func (x *Index) isOutdated(f *file) bool { return f.format < x.format() }
+// postingsEach is how many postings count as one event towards Options.TableEvents, if that is more.
+const postingsEach = 4
 
 // NextFlush returns the work of writing the next sealed table, nil if there is none or one is being written.
 func (x *Index) NextFlush() *Job {
@@ -107,22 +89,15 @@ func (x *Index) mergeableOf(level []*file) []*file {
 		return nil
 	}
 	want := x.shape.fanIn
-	if last := level[len(level)-1]; last.level >= pairedLevel && last.hasTermsFile() {
+	if level[len(level)-1].level >= pairedLevel {
 		want = 2
 	}
-	first, events := 0, uint64(0)
+	first := 0
 	for i, f := range level {
 		// A merged file would lack the terms that one of its inputs lacks.
-		if f.isCorrupt() || x.isOutdated(f) || f.doubted || f.job != nil {
-			first, events = i+1, 0
-			continue
-		}
-		size := max(f.events, f.postings/postingsEach)
-		events += size
-		if events > flatEventsMax && f.format < sorted.Format || f.format != level[first].format {
-			first, events = i, size
-		}
-		if i-first+1 == want {
+		if f.isCorrupt() || f.isOutdated() || f.doubted || f.job != nil {
+			first = i + 1
+		} else if i-first+1 == want {
 			return slices.Clone(level[first : i+1])
 		}
 	}

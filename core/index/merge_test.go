@@ -14,70 +14,47 @@ import (
 
 // A merged file has the counts and the few records of one that was written at once.
 func TestMerge_JoinsShortRecords(t *testing.T) {
-	for _, format := range []int{2, sorted.Format} {
-		records := func(tableEvents int) (list []string) {
-			x := newAged(t, tableEvents, true)
-			x.isFormat7 = format == sorted.Format
-			for range 2 * runLength {
-				x.add(0, "a-0", "A")
-			}
-			x.catchUp()
-			f := x.files[0]
-			list = append(list, fmt.Sprint(f.events, f.postings, f.keyed == f.streams))
-			for _, part := range f.parts() {
-				healthy(ReadFile(x.o, path.Base(part.Name()), func(r *Record) error {
-					list = append(list, fmt.Sprint(*r))
-					return nil
-				}))
-			}
-			return list
+	records := func(tableEvents int) (list []string) {
+		x := newAged(t, tableEvents, true)
+		for range 2 * runLength {
+			x.add(0, "a-0", "A")
 		}
-		if got, want := records(runLength/4), records(2*runLength); !slices.Equal(got, want) {
-			t.Errorf("format %d: the merged file has\n%v, want\n%v", format, got, want)
+		x.catchUp()
+		f := x.files[0]
+		list = append(list, fmt.Sprint(f.events, f.postings, f.keyed == f.streams))
+		for _, part := range f.parts() {
+			healthy(ReadFile(x.o, path.Base(part.Name()), func(r *Record) error {
+				list = append(list, fmt.Sprint(*r))
+				return nil
+			}))
 		}
+		return list
+	}
+	if got, want := records(runLength/4), records(2*runLength); !slices.Equal(got, want) {
+		t.Errorf("the merged file has\n%v, want\n%v", got, want)
 	}
 }
 
 // Of six neighbouring files, the oldest two that may become one are merged.
 func TestNextMerge_ChoosesItsFiles(t *testing.T) {
-	const half = flatEventsMax / 2
-	sizes := func(events ...uint64) func(*aged) {
-		return func(x *aged) {
-			for i, n := range events {
-				x.files[i].events = n
-			}
-		}
-	}
 	for _, c := range []struct {
 		what    string
-		format  int
 		prepare func(x *aged)
 		first   int
 	}{
-		{"the largest flat file", 2, sizes(half, half), 0},
-		{"a flat file that is too large", 2, sizes(half+1, half, half), 1},
-		{"two that are too large", 2, sizes(half+1, half+1, half, half), 2},
-		{"too many postings", 2, func(x *aged) { x.files[0].postings = postingsEach * flatEventsMax }, 1},
-		{"few enough postings", 2, func(x *aged) { x.files[0].postings = postingsEach * half }, 0},
-		{"a large tree", 3, sizes(flatEventsMax, flatEventsMax), 0},
-		{"a corrupt file", 3, func(x *aged) { x.Distrust(x.files[1].name) }, 2},
-		{"a corrupt file behind a large one", 2, func(x *aged) {
-			sizes(flatEventsMax)(x)
-			x.Distrust(x.files[1].name)
-		}, 2},
-		{"a doubted file", 3, func(x *aged) { x.files[0].doubted = true }, 1},
-		{"a purge", 3, func(x *aged) { x.start(x.newPurgeJob(1, true)) }, 2},
-		{"a merge of the same level", 3, func(x *aged) { x.NextMerge() }, -1},
-		{"a merge of a higher level", 3, func(x *aged) {
+		{"nothing special", func(*aged) {}, 0},
+		{"a corrupt file", func(x *aged) { x.Distrust(x.files[1].name) }, 2},
+		{"a doubted file", func(x *aged) { x.files[0].doubted = true }, 1},
+		{"a purge", func(x *aged) { x.start(x.newPurgeJob(1, true)) }, 2},
+		{"a merge of the same level", func(x *aged) { x.NextMerge() }, -1},
+		{"a merge of a higher level", func(x *aged) {
 			x.NextMerge()
 			x.files[0].level, x.files[1].level = 1, 1
 		}, 2},
-		{"a lower level", 3, func(x *aged) { x.files[0].level, x.files[1].level = 1, 1 }, 2},
-		{"outdated files", 2, func(x *aged) { x.isFormat7 = true }, -1},
-		{"a file of a newer format", 2, func(x *aged) { x.files[0].format = sorted.Format }, 1},
+		{"a lower level", func(x *aged) { x.files[0].level, x.files[1].level = 1, 1 }, 2},
+		{"an outdated file", func(x *aged) { x.must(x.flatten(1, 2)) }, 2},
 	} {
 		x := newAged(t, 1, true)
-		x.isFormat7 = c.format == sorted.Format
 		for range 6 {
 			x.add(0, "s", "A")
 			x.finish(x.NextFlush())
@@ -119,7 +96,7 @@ func TestIsFull_CountsEventsAndPostings(t *testing.T) {
 // A step takes as many records as it is told, so that a pace bounds how long it takes.
 func TestJob_StepTakesItsRecords(t *testing.T) {
 	for _, each := range []int{1, 3} {
-		x, _ := onFailingDisk(t, 2)
+		x, _ := onFailingDisk(t, sorted.Format)
 		x.fill(1)
 		steps, records := 1, 0
 		j := x.NextFlush()
@@ -127,10 +104,12 @@ func TestJob_StepTakesItsRecords(t *testing.T) {
 			steps++
 		}
 		x.must(x.Done(j))
-		healthy(ReadFile(x.o, fileName(1, faultEvents), func(*Record) error {
-			records++
-			return nil
-		}))
+		for _, part := range x.files[0].parts() {
+			healthy(ReadFile(x.o, path.Base(part.Name()), func(*Record) error {
+				records++
+				return nil
+			}))
+		}
 		if steps != (records+each-1)/each {
 			t.Errorf("%d records take %d steps of %d", records, steps, each)
 		}
@@ -158,12 +137,11 @@ func TestMerge_GoesOnWithTheRoomThatItBeganWith(t *testing.T) {
 	}
 }
 
-func TestMerge_KeepsTheFormatAndTheTermsOfItsInputs(t *testing.T) {
+func TestMerge_KeepsTheTermsOfItsInputs(t *testing.T) {
 	x := inThreeFiles(t)
-	x.isFormat7 = false
 	j := x.NextMerge()
 	x.must(errors.Join(j.Run(&job.Pace{StepBytes: 2 * RecordBytes}), x.Done(j)))
-	if f := x.files[0]; f.format != sorted.Format || f.facts.terms != j.files[0].facts.terms+j.files[1].facts.terms {
-		t.Errorf("the merged file has format %d and %d terms", f.format, f.facts.terms)
+	if f := x.files[0]; f.facts.terms != j.files[0].facts.terms+j.files[1].facts.terms {
+		t.Errorf("the merged file has %d terms", f.facts.terms)
 	}
 }

@@ -16,7 +16,6 @@ import (
 // keyedIndex returns an index whose files have n streams with a key of their own. Their ids begin with prefix.
 func keyedIndex(t testing.TB, names *Names, prefix string, n int) *Index {
 	x := New(Options{FS: vfs.NewMem(vfs.MemOptions{}), Dir: "bucket", Partitions: 1, Names: names, TableEvents: 1000})
-	x.o.IsFormat7 = func() bool { return true }
 	if err := x.o.FS.MkdirAll(x.o.Dir); err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +137,7 @@ func TestNames_LastAsLongAsAnyIndexHasThem(t *testing.T) {
 func TestNames_AfterAStart(t *testing.T) {
 	for _, format := range []int{2, sorted.Format} {
 		x := newAged(t, faultEvents, false)
-		x.isFormat7 = format == sorted.Format
+		x.format = format
 		x.fill(1)
 		x.catchUp()
 		x.must(x.Close())

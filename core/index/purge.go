@@ -184,14 +184,6 @@ func (p *purge) takePostings(out *builder, key []byte, sequences []uint64) error
 	return nil
 }
 
-// passTerm comes before a list that the purge leaves as it is.
-func (p *purge) passTerm(out *builder, key []byte) error {
-	if bytes.Compare(key, p.listKey) < 0 {
-		return nil
-	}
-	return p.postDeleted(out)
-}
-
 // postDeleted writes the deleted events of the window to the list of DeletedName, once.
 func (p *purge) postDeleted(out *builder) error {
 	if p.posted {

@@ -70,7 +70,7 @@ func (x *aged) wantedStatements() []string {
 
 func TestReadFile_SaysWhatWasAdded(t *testing.T) {
 	for _, format := range []int{2, sorted.Format} {
-		x, d := onFailingDisk(t, format)
+		x, d := onFailingDisk(t, sorted.Format)
 		first := Location{Offset: placeOf(1).Offset}
 		x.Note(1, first)
 		x.fill(4)
@@ -82,6 +82,7 @@ func TestReadFile_SaysWhatWasAdded(t *testing.T) {
 			x.catchUp()
 			want = append(want, fmt.Sprint("gone ", event.StreamKey{ID: "a-0"}, event.StreamKey{ID: "a-2"}))
 		}
+		x.must(x.flatten(0, format))
 		x.must(x.Close())
 		want = append(want, x.wantedStatements()...)
 		var got []string
@@ -151,7 +152,7 @@ func ofRuns(malform func(r *run) []byte) malformation {
 func (x *aged) spoil(name string, n int, malform malformation) (spoiled []byte) {
 	old, facts, err := sorted.Open(x.o.path(name))
 	x.must(err)
-	w := healthy(sorted.Create(x.o.path(name), sorted.Layout{Format: sorted.Format, Prefixes: 100}, facts))
+	w := healthy(sorted.Create(x.o.path(name), sorted.Layout{}, facts))
 	for in := old.Scan(); healthy(in.Next()); {
 		key, value := in.Record()
 		prefix := map[byte]int{

@@ -26,6 +26,8 @@ type remake struct {
 	left Checkpoint // what old says of the log that made does not have yet
 	job  *Job       // writes or merges files of made
 	at   int64      // offset of the entry that was read last
+	// leaves is how many bytes beside the reserve have to stay free, if nothing waits for the new file.
+	leaves int64
 
 	done       bool
 	hopeless   bool
@@ -106,8 +108,6 @@ func (x *Index) newRemake(i int, read Reread) *Job {
 	made.o.Deletions = nil // read leaves out their terms
 	made.o.MayKeep = nil
 	made.shape.largeBytes = math.MaxInt64 // the job itself closes them
-	isFormat7 := x.format() >= sorted.Format
-	made.o.IsFormat7 = func() bool { return isFormat7 } // its files must have one format, or they could not be merged
 	made.active.first = f.first
 	made.later = f.first > 1
 	made.learned = x.learned
@@ -132,7 +132,7 @@ func (r *remake) step(n int) (done bool, err error) {
 // advance takes up to n records to a file, or reads as much of the log as counts for them.
 func (r *remake) advance(n int) (done bool, err error) {
 	if r.job != nil {
-		done, err := r.job.Step(n)
+		done, err := r.write(n)
 		if err != nil && r.job.IsMerge() && vfs.IsShortage(err) {
 			r.scattered, done, err = true, true, nil // they are as good one by one
 		}
@@ -161,6 +161,14 @@ func (r *remake) advance(n int) (done bool, err error) {
 		}
 	}
 	return false, nil
+}
+
+// write does a step of the job. Appends may have taken the room with which the rebuild has begun.
+func (r *remake) write(n int) (done bool, err error) {
+	if r.leaves > 0 && !r.made.o.fits(r.leaves) {
+		return false, fmt.Errorf("%w: %d KiB have to stay free", vfs.ErrNoSpace, r.leaves>>10)
+	}
+	return r.job.Step(n)
 }
 
 // next takes up the next job. It returns true if nothing is left to do.

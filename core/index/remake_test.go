@@ -24,16 +24,15 @@ func TestRemake_OwesLaterDeletions(t *testing.T) {
 	for _, hasTerms := range []bool{true, false} {
 		x := newAged(t, 1, true)
 		x.add(0, "s", "A")
-		j := x.NextFlush()
 		if !hasTerms {
-			j.UseFormat1()
+			x.format = 1
 		}
-		x.finish(j)
+		x.finish(x.NextFlush())
 		x.erase(0)
 		if x.NeedsRebuild(isAlwaysDue, false) != hasTerms {
 			t.Errorf("a file has terms: %t, and owes %v", hasTerms, x.files[0].debt)
 		}
-		j = x.beginRemake(0)
+		j := x.beginRemake(0)
 		record := x.erase(0)
 		x.finish(j)
 		if debts := slices.Collect(x.Debts()); !slices.Equal(debts, []Debt{{First: record}}) {
@@ -42,18 +41,13 @@ func TestRemake_OwesLaterDeletions(t *testing.T) {
 	}
 }
 
-// One file takes the place and the level of the old one, also if the store gets a new format meanwhile.
+// One file takes the place and the level of the old one, also if that has an older format.
 func TestRemake_KeepsTheShape(t *testing.T) {
-	x, _ := onFailingDisk(t, 2)
-	x.fill(4)
-	x.catchUp()
+	x, _ := onFailingDisk(t, sorted.Format)
+	x.fillOld(4)
 	x.o.TableEvents = 2 * faultEvents
-	j := x.beginRemake(0)
-	for !healthy(j.Step(50)) {
-		x.isFormat7 = x.isFormat7 || len(j.remake.made.files) > 0
-	}
-	x.must(x.Done(j))
-	if f := x.files[0]; len(x.files) != 1 || f.level != 2 || f.format != 2 {
+	x.finish(x.beginRemake(0))
+	if f := x.files[0]; len(x.files) != 1 || f.level != 2 || f.isOutdated() {
 		t.Errorf("%d files, the first of level %d and format %d", len(x.files), f.level, f.format)
 	}
 	x.reopen()
@@ -87,6 +81,31 @@ func TestRemake_OnAFullDiskKeepsTheOldFile(t *testing.T) {
 		!slices.Equal(d.mem.Names(), before) {
 		t.Errorf("the rebuild returns %v, and leaves %v", err, d.mem.Names())
 	}
+}
+
+// An upgrade begins only with room to spare, and gives up when others take that. A deletion does not wait for room.
+func TestUpgrade_LeavesRoomForTheLog(t *testing.T) {
+	x, d := onFailingDisk(t, sorted.Format)
+	x.fillOld(2)
+	size, before := x.files[0].size(), d.mem.Names()
+	free := 3*size - 1
+	x.o.Fits = func(bytes int64) bool { return bytes <= free }
+	if x.NeedsRebuild(nil, true) {
+		t.Errorf("a file of %d bytes is upgraded in %d", size, free)
+	}
+	free++
+	j := x.NextRebuild(nil, true, x.reread)
+	for len(j.remake.made.files) == 0 {
+		healthy(j.Step(1))
+	}
+	free = size - 1
+	if err, _ := x.attempt(j); !errors.Is(err, vfs.ErrNoSpace) || x.LacksSpace() || !slices.Equal(d.mem.Names(), before) {
+		t.Errorf("the upgrade returns %v, and leaves %v", err, d.mem.Names())
+	}
+	x.checkLookups(false)
+	x.eraseSecret()
+	x.catchUp()
+	wantNoSecret(t, x.o)
 }
 
 // No stream begins before the first file, so its rebuild can check all versions.

@@ -224,10 +224,9 @@ func (s *search) read(c *cursor, from uint64) ([]uint64, error) {
 		return run, nil
 	}
 	r := &x.finder
-	in := f.terms
-	record := recordOf(c.kind, f.format)
-	if record == categoryRecord {
-		in = f.records
+	in, record := f.terms, byte(termRecord)
+	if c.kind == CategoryTerm && f.hasTermsFile() { // format 2 has categories among the other terms
+		in, record = f.records, categoryRecord
 	}
 	r.want(appendTermKey(r.spare(), record, c.hash, s.p))
 	s.probe()

@@ -17,18 +17,16 @@ import (
 // tagged is an index with the events that it has. Each event is an entry of the log.
 type tagged struct {
 	*Index
-	t       rapid.TB
-	fs      *vfs.Mem
-	events  []event.Event
-	format1 bool // tables are written without their terms
-
-	isFormat7 bool
+	t      rapid.TB
+	fs     *vfs.Mem
+	events []event.Event
+	format int // to which the file of a table is turned
 }
 
 func newTagged(t rapid.TB, tableEvents int) *tagged {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	x := &tagged{t: t, fs: fs, Index: New(Options{FS: fs, Dir: "b", Partitions: 2, Salt: 7, TableEvents: tableEvents})}
-	x.o.IsFormat7 = func() bool { return x.isFormat7 }
+	x.format = sorted.Format
 	x.must(fs.MkdirAll("b"))
 	return x
 }
@@ -53,10 +51,10 @@ func (x *tagged) add(p event.PartitionID, prefix, name string, tags ...string) {
 		x.Seal(Checkpoint{Entry: n})
 	}
 	for j := x.nextJob(); j != nil; j = x.nextJob() {
-		if x.format1 {
-			j.UseFormat1()
-		}
 		x.do(j)
+		if j.table != nil {
+			x.must(x.flatten(len(x.files)-1, x.format))
+		}
 	}
 }
 
@@ -96,8 +94,9 @@ func TestCandidates_Exact(t *testing.T) {
 		names := func(least int) []string { return some("names", least, "A", "B", "a-") }
 		tags := func() []string { return some("tags", 0, "x", "y", "A") }
 		x := newTagged(t, rapid.SampledFrom([]int{0, 11, 60, 300}).Draw(t, "events of a table"))
-		x.isFormat7, x.o.Small = rapid.Bool().Draw(t, "format 7"), rapid.Bool().Draw(t, "sparse")
+		x.o.Small = rapid.Bool().Draw(t, "sparse")
 		for range rapid.IntRange(0, 9).Draw(t, "bursts") {
+			x.format = rapid.IntRange(2, sorted.Format).Draw(t, "format")
 			p, prefix, name, tags := rapid.IntRange(0, 1).Draw(t, "partition"), prefixes()[0], names(1)[0], tags()
 			for range rapid.SampledFrom([]int{1, 2, 30, 200}).Draw(t, "events") {
 				x.add(event.PartitionID(p), prefix, name, tags...)
@@ -210,6 +209,7 @@ func TestCandidates_WithoutTerms(t *testing.T) {
 
 func TestCandidates_Corrupt(t *testing.T) {
 	x := newTagged(t, 1)
+	x.format = 2
 	x.add(0, "s", "A")
 	x.must(x.fs.FlipBit(x.files[0].name, 10, 1))
 	lookups := 10
@@ -222,7 +222,6 @@ func TestCandidates_Corrupt(t *testing.T) {
 // No caller has to report the error: a file knows its own corruption, in whichever of its parts that is.
 func TestCandidates_CorruptTermsFileIsRebuilt(t *testing.T) {
 	x := newTagged(t, 1)
-	x.isFormat7 = true
 	x.add(0, "s", "A")
 	names := healthy(x.fs.List("b"))
 	x.must(x.fs.FlipBit("b/"+names[slices.IndexFunc(names, IsTerms)], 10, 1))
@@ -233,12 +232,35 @@ func TestCandidates_CorruptTermsFileIsRebuilt(t *testing.T) {
 	}
 }
 
+// candidatesInOldFile returns those for a name that only the second of two files has, which is of format 1.
+func candidatesInOldFile(t *testing.T) []uint64 {
+	x := newTagged(t, 1)
+	x.add(0, "s", "A")
+	x.format = 1
+	x.add(0, "s", "B")
+	x.shape.fanIn = 2
+	if j := x.NextMerge(); j != nil {
+		x.do(j)
+	}
+	found, _ := x.search(&event.Filter{Names: []string{"B"}})
+	return found
+}
+
+func TestCandidates_InOldFile(t *testing.T) {
+	if found := candidatesInOldFile(t); !slices.Equal(found, []uint64{1}) {
+		t.Errorf("the candidates are %v", found)
+	}
+}
+
 // TestCandidates_Format1: a file of an older release has no tags and may have any name. It is not merged with others,
 // and gets its terms by a rebuild.
 func TestCandidates_Format1(t *testing.T) {
 	x := newTagged(t, 2)
 	for i := range 2 * fanIn {
-		x.format1 = i/2 == 1
+		x.format = sorted.Format
+		if i/2 == 1 {
+			x.format = 1
+		}
 		x.add(0, "s", fmt.Sprint("N", i))
 	}
 	x.must(x.Close())
@@ -285,24 +307,26 @@ func TestEditions(t *testing.T) {
 	for range 500 {
 		x.add(0, "s", "A", "x")
 	}
-	f, check := x.files[0], x.Checks()[0]
-	old, before := healthy(x.fs.ReadFile(f.name)), healthy(Edition(x.o, fileName(1, 500)))
+	name := termsName(fileName(1, 500))
+	f, check := x.files[0], x.Checks()[1]
+	old, before := healthy(x.fs.ReadFile("b/"+name)), healthy(Edition(x.o, name))
 	x.events[7].Meet(event.Erased)
-	f.debt = Debt{First: 1}
+	x.Learn(placeOf(501))
+	f.debt, f.distrusted = Debt{First: 1}, true
 	x.do(x.NextRebuild(func(Debt) bool { return true }, false, x.reread))
 	if found, _ := x.search(&event.Filter{Names: []string{DeletedName}}); !slices.Equal(found, []uint64{7}) {
 		t.Errorf("deleted are %v", found)
 	}
-	if healthy(Edition(x.o, fileName(1, 500))) == before {
+	if healthy(Edition(x.o, name)) == before {
 		t.Error("both have the same edition")
 	}
 	if done, err := check.Step(); !done || err != nil {
 		t.Errorf("a check of the old file: %v, %v", done, err)
 	}
-	mixed := healthy(x.fs.ReadFile(f.name))
+	mixed := healthy(x.fs.ReadFile("b/" + name))
 	copy(mixed, old[:sorted.BlockSize])
-	x.must(vfs.WriteFile(x.fs, f.name, mixed))
-	if _, err := ReadFile(x.o, fileName(1, 500), nil); !errors.Is(err, event.ErrCorrupt) {
+	x.must(vfs.WriteFile(x.fs, "b/"+name, mixed))
+	if _, err := ReadFile(x.o, name, nil); !errors.Is(err, event.ErrCorrupt) {
 		t.Errorf("a mixture of both is read with %v", err)
 	}
 }
@@ -320,6 +344,7 @@ func TestCandidatesBefore_Exact(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		x := newTagged(t, rapid.SampledFrom([]int{0, 60, 300}).Draw(t, "events of a table"))
 		for range rapid.IntRange(0, 6).Draw(t, "bursts") {
+			x.format = rapid.IntRange(2, sorted.Format).Draw(t, "format")
 			tags := rapid.SampledFrom([][]string{nil, {"x"}, {"y"}, {"x", "y"}}).Draw(t, "tags")
 			for range rapid.SampledFrom([]int{1, 2, 16, 30, 130}).Draw(t, "events") {
 				x.add(0, "a-", "A", tags...)
@@ -369,32 +394,5 @@ func TestCandidatesBefore_BoundedWork(t *testing.T) {
 		if err != nil || !slices.Equal(found, []uint64{want}) {
 			t.Errorf("tag %s: got %v and %v, want %d", tag, found, err, want)
 		}
-	}
-}
-
-// The simulator relies on this to write only files that an older release could have written.
-func TestUseFormat1_OnlyForATableWithoutTags(t *testing.T) {
-	x := newAged(t, 1, true)
-	x.isFormat7 = false
-	x.add(0, "s", "A", "x")
-	x.catchUp()
-	x.eraseSecret()
-	x.add(0, "s", "A", "x")
-	x.add(0, "s", "A")
-	for _, want := range []bool{false, true} {
-		j := x.NextFlush()
-		if j.UseFormat1() != want {
-			t.Errorf("a table has tags: %t, and gets format %d", !want, j.out.format)
-		}
-		x.finish(j)
-	}
-	if x.NextMerge().UseFormat1() {
-		t.Error("a merge gets format 1")
-	}
-	x.files[2].keyed = 0 // a start counts these only for Options.Names
-	written := fmt.Sprint(x.files[2].facts)
-	x.reopen()
-	if read := fmt.Sprint(x.files[2].facts); written != read {
-		t.Errorf("the file says %s of itself, but %s after a start", written, read)
 	}
 }

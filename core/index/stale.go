@@ -136,16 +136,24 @@ func (x *Index) needsRebuild(f *file, isDue func(Debt) bool, upgrades bool) bool
 	switch {
 	case f.job != nil:
 		return false
-	case f.debt.First > 0 && isDue(f.debt):
-		// A debt counts in a corrupt file, too: a single server tries only once to make that anew for its corruption.
-		return true
-	case f.lacksSpace:
+	case f.isAwaited(isDue):
 		return true
 	case f.canBePurged():
 		return upgrades && f.passedGone >= max(x.shape.goneWalk, f.streams/goneWalkShare)
 	}
-	return upgrades && (x.isOutdated(f) || f.doubted) && !f.hopeless && !f.isCorrupt()
+	// An outdated file answers correctly, so it waits until its rebuild leaves as much free as the file has: the log
+	// needs the space more.
+	return upgrades && !f.hopeless && !f.isCorrupt() &&
+		(f.doubted || f.isOutdated() && x.o.fits(f.rebuildBytes()+f.size()))
 }
+
+// isAwaited says whether a deletion or a lookup waits for the file's rebuild. A debt counts in a corrupt file, too: a
+// single server tries only once to make that anew for its corruption.
+func (f *file) isAwaited(isDue func(Debt) bool) bool {
+	return f.debt.First > 0 && isDue(f.debt) || f.lacksSpace
+}
+
+func (o *Options) fits(bytes int64) bool { return o.Fits == nil || o.Fits(bytes) }
 
 // NextRebuild returns the work of purging or rebuilding a file whose debt is due. If upgrades is set, the disk also
 // has room for what only makes lookups faster. It returns nil if there is none, or one is under way. Files take turns,
@@ -165,6 +173,9 @@ func (x *Index) NextRebuild(isDue func(Debt) bool, upgrades bool, reread func(be
 			j = x.newPurgeJob(x.turn, upgrades)
 		} else {
 			j = x.newRemake(x.turn, reread(x.before(x.turn)))
+			if !f.isAwaited(isDue) && !f.doubted {
+				j.remake.leaves = f.size()
+			}
 		}
 		j.isRebuild = true
 		return x.start(j)
@@ -214,10 +225,12 @@ func (x *Index) debtAfter(j *Job, err error) (Debt, error) {
 // and terms.
 func (x *Index) RebuildBytes() (n int64) {
 	for _, f := range x.files {
-		n = max(n, 2*f.size())
+		n = max(n, f.rebuildBytes())
 	}
 	return n
 }
+
+func (f *file) rebuildBytes() int64 { return 2 * f.size() }
 
 // StaleBytes estimates for how many bytes the work on all stale files counts, if the log has logBytes.
 func (x *Index) StaleBytes(logBytes int64) (n int64) {
@@ -235,10 +248,10 @@ func (x *Index) StaleBytes(logBytes int64) (n int64) {
 	return n
 }
 
-// Outdated returns how many files have an older format than the store allows.
+// Outdated returns how many files have an older format.
 func (x *Index) Outdated() (n int) {
 	for _, f := range x.files {
-		if x.isOutdated(f) {
+		if f.isOutdated() {
 			n++
 		}
 	}

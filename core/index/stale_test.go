@@ -44,7 +44,9 @@ func TestOpen_AfterEachStepOfADeletion(t *testing.T) {
 					x, d := onFailingDisk(t, format)
 					x.fill(2)
 					for range jobs {
-						x.finish(x.nextJob())
+						if j := x.nextJob(); j != nil { // files of format 2 are not merged
+							x.finish(j)
+						}
 					}
 					x.nextJob()
 					x.erase(erased)
@@ -185,7 +187,7 @@ func TestStaleBytes_IsAboutTheWork(t *testing.T) {
 	for _, format := range []int{2, sorted.Format} {
 		for _, streams := range []int{1, events} {
 			x := newAged(t, events/2, false)
-			x.isFormat7 = format == sorted.Format
+			x.format = format
 			x.shape.window = events/4 + 1
 			for i := range events {
 				x.add(0, fmt.Sprint("s", i%streams), fmt.Sprint("N", i%500))

@@ -9,7 +9,6 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/base/sorted"
 )
 
 // A term is something that a filter can ask for: an event name, a tag, or the category of a stream. The index knows a
@@ -55,7 +54,6 @@ type termTable struct {
 	terms    []term
 	slots    []uint32 // hash table with open addressing: index in terms + 1; 0 is free
 	postings uint64
-	hasTags  bool
 }
 
 // term is a posting list in memory. Its sequences are counted from the start of the partition in that table.
@@ -116,7 +114,6 @@ func (t *memtable) addTerms(ev *event.Event) {
 	t.post(ev, NameTerm, ev.Name)
 	for tag := range ev.Tags.All() {
 		t.post(ev, TagTerm, tag)
-		t.hasTags = true
 	}
 }
 
@@ -142,24 +139,19 @@ func (t *memtable) postingsFrom(dst []uint64, l *list, start, from uint64, scrat
 	return dst
 }
 
-// isCategory says whether the term with a key is a category.
-func (m *termTable) isCategory(key []byte) bool {
-	return m.terms[*m.slot(binary.BigEndian.Uint64(key[1:]), partitionOfTerm(key))-1].kind == CategoryTerm
-}
-
-// recordOf returns how the keys of a kind of terms begin, in a file of some format.
-func recordOf(kind TermKind, format int) byte {
-	if kind == CategoryTerm && format >= sorted.Format {
+// recordOf returns how the keys of a kind of terms begin.
+func recordOf(kind TermKind) byte {
+	if kind == CategoryTerm {
 		return categoryRecord
 	}
 	return termRecord
 }
 
-// sortedTerms returns the terms in the order of their keys in a file of some format.
-func (t *memtable) sortedTerms(format int) []term {
+// sortedTerms returns the terms in the order of their keys.
+func (t *memtable) sortedTerms() []term {
 	list := slices.Clone(t.terms)
 	slices.SortFunc(list, func(a, b term) int {
-		if first, second := recordOf(a.kind, format), recordOf(b.kind, format); first != second {
+		if first, second := recordOf(a.kind), recordOf(b.kind); first != second {
 			return cmp.Compare(first, second)
 		}
 		if a.hash != b.hash {
@@ -172,7 +164,7 @@ func (t *memtable) sortedTerms(format int) []term {
 
 // nextPostings makes the next record of a posting list, and returns false unless there is one of a kind.
 func (in *tableInput) nextPostings(record byte) bool {
-	if len(in.terms) == 0 || recordOf(in.terms[0].kind, in.format) != record {
+	if len(in.terms) == 0 || recordOf(in.terms[0].kind) != record {
 		return false
 	}
 	t, next := in.t, &in.terms[0]

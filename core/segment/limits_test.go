@@ -127,19 +127,14 @@ func TestFormatOf(t *testing.T) {
 	}
 }
 
-// A store packs with the newest codec that its format can read.
 func TestFormatOfFile(t *testing.T) {
-	for format, want := range map[StoreFormat]StoreFormat{
-		FormatUpgraded: FormatCommitTimes, Format6: Format6, Format7: Format6,
-	} {
-		fs := vfs.NewMem(vfs.MemOptions{})
-		plain, err := fs.Open("f", vfs.Write|vfs.Create)
-		w := packed.NewWriter(plain, 1, packed.Label{}, format.Codec())
-		err = errors.Join(err, w.Write([]byte{1}), w.Finish())
-		f, openErr := packed.Open(fs, "f", vfs.Read)
-		if err != nil || openErr != nil || FormatOfFile(f) != want || FormatOfFile(plain) != 0 {
-			t.Errorf("a file that format %d has packed needs format %d: %v, %v", format, FormatOfFile(f), err, openErr)
-		}
+	fs := vfs.NewMem(vfs.MemOptions{})
+	plain, err := fs.Open("f", vfs.Write|vfs.Create)
+	w := packed.NewWriter(plain, 1, packed.Label{})
+	err = errors.Join(err, w.Write([]byte{1}), w.Finish())
+	f, openErr := packed.Open(fs, "f", vfs.Read)
+	if err != nil || openErr != nil || FormatOfFile(f) != Format6 || FormatOfFile(plain) != 0 {
+		t.Errorf("a packed file needs format %d: %v, %v", FormatOfFile(f), err, openErr)
 	}
 }
 

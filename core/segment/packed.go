@@ -5,16 +5,8 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// Codec returns the codec with which a store of the format packs segments.
-func (f StoreFormat) Codec() packed.Codec {
-	if f >= Format6 {
-		return packed.Zstd
-	}
-	return packed.Deflate
-}
-
 // FormatOfFile returns the format that a store must have before a file from [packed.Open] becomes one of its segments,
-// whatever the frames in it need. An older release would take the file for corruption.
+// whatever the frames in it need. It is for tools, which keep the format of an old directory.
 func FormatOfFile(f vfs.File) StoreFormat {
 	p, ok := f.(*packed.File)
 	switch {

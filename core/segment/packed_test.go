@@ -28,7 +28,7 @@ func TestPackedFrameCostsOnlyItsBlocks(t *testing.T) {
 	if err := errors.Join(readErr, err); err != nil {
 		t.Fatal(err)
 	}
-	w, disk := packed.NewWriter(stored, int64(len(plain)), packed.Label{}, packed.Zstd), &meteredFile{File: stored}
+	w, disk := packed.NewWriter(stored, int64(len(plain)), packed.Label{}), &meteredFile{File: stored}
 	err = errors.Join(w.Write(plain), w.Finish())
 	file, openErr := packed.Open(meteredFS{file: disk}, "packed", vfs.Read)
 	if err := errors.Join(err, openErr); err != nil {

@@ -18,7 +18,7 @@ import (
 //	56  count   u32 Batch.Count
 //	60  crc     u32 over the 60 bytes before it, seeded
 //
-// With several voters, 16 bytes follow that older programs ignore. Their crc is seeded with the one above, so a write
+// With several voters, 16 more bytes follow. Their crc is seeded with the one above, so a write
 // of the slot without them leaves them invalid, and then they count as zeros:
 //
 //	64  mark    u64 State.Mark

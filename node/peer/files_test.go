@@ -71,7 +71,7 @@ func TestFiles_PackedSegmentIsPlain(t *testing.T) {
 	const name, plain = "buckets/00000/1.seg", "frames"
 	_, b, fs := startFiles(t, nil, nil)
 	err := vfs.ReplaceFile(b.o.Files, name, func(f vfs.File) error {
-		w := packed.NewWriter(f, int64(len(plain)), packed.Label{1}, packed.Zstd)
+		w := packed.NewWriter(f, int64(len(plain)), packed.Label{1})
 		return errors.Join(w.Write([]byte(plain)), w.Finish())
 	})
 	if got, readErr := vfs.ReadFile(fs, name, 100); err != nil || readErr != nil || string(got) != plain {

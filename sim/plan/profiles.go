@@ -118,7 +118,7 @@ var profiles = []Profile{
 		Name: "index", Meaning: "index files are corrupt or have no terms while filters search them and the scrub reads them",
 		Shares: Shares{Single: 3, Cluster: 1},
 		Knobs: "Tags=0|0|5|20 ScrubEvery=0s|3s Workers=0 Depth=1|4 ThinkMax=100ms Buckets=1|2 " +
-			"Sites=bucket/early-seal,bucket/index-format-1,indexer/small-steps,index/small-shapes,bucket/save-inventory " +
+			"Sites=bucket/early-seal,indexer/small-steps,index/small-shapes,bucket/save-inventory " +
 			"Drill=index",
 		Weights: "EGET=40 ESVER=30 EPSCAN=60 EPREAD=60 EPSUB=15 EAPPEND=120",
 		Faults:  []string{"index-corruption", "process-death"},

@@ -3,7 +3,6 @@ package packed
 import (
 	"bytes"
 	"compress/flate"
-	"errors"
 	"io"
 	"sync"
 
@@ -15,7 +14,7 @@ type Codec uint8
 
 // The codecs, with the numbers that a packed file has for them.
 const (
-	Deflate Codec = iota
+	Deflate Codec = iota // is only read
 	Zstd
 	codecs
 )
@@ -24,7 +23,6 @@ const (
 // block, never during I/O, so a process has about as many as it has cores. None starts a goroutine, and what one has
 // done before does not show in its output.
 var (
-	deflaters = sync.Pool{New: func() any { return created(flate.NewWriter(nil, flate.BestSpeed)) }}
 	inflaters = sync.Pool{New: func() any { return &inflater{reader: flate.NewReader(bytes.NewReader(nil))} }}
 	encoders  = sync.Pool{New: func() any {
 		return created(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
@@ -45,19 +43,11 @@ func created[T any](v T, err error) T {
 	return v
 }
 
-// compress appends the compressed form of a block to out.
-func (c Codec) compress(out *bytes.Buffer, block []byte) error {
-	if c == Zstd {
-		encoder := encoders.Get().(*zstd.Encoder)
-		defer encoders.Put(encoder)
-		out.Write(encoder.EncodeAll(block, out.AvailableBuffer()))
-		return nil
-	}
-	deflater := deflaters.Get().(*flate.Writer)
-	defer deflaters.Put(deflater)
-	deflater.Reset(out)
-	_, err := deflater.Write(block)
-	return errors.Join(err, deflater.Close())
+// compress appends the form of a block that [Zstd] gives it to out.
+func compress(out *bytes.Buffer, block []byte) {
+	encoder := encoders.Get().(*zstd.Encoder)
+	defer encoders.Put(encoder)
+	out.Write(encoder.EncodeAll(block, out.AvailableBuffer()))
 }
 
 // decompress reports whether a stored block, which ends with its checksum, has filled data.

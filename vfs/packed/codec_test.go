@@ -12,22 +12,20 @@ import (
 
 // The simulator needs the same bytes in each run, whichever compressor the pool hands out.
 func TestCodec_EarlierBlocksDoNotShow(t *testing.T) {
-	for codec := range codecs {
-		compress := func(block []byte) []byte {
-			var out bytes.Buffer
-			must(t, codec.compress(&out, block))
-			return out.Bytes()
-		}
-		for seed := range uint64(8) {
-			block := content(seed, blockSize>>(seed%4*2))
-			runtime.GC() // two collections empty the pools
-			runtime.GC()
-			first := compress(block)
-			compress(content(seed+100, blockSize))
-			compress(block[1:])
-			if !bytes.Equal(compress(block), first) {
-				t.Errorf("codec %d, seed %d: a used compressor writes other bytes than a new one", codec, seed)
-			}
+	compressed := func(block []byte) []byte {
+		var out bytes.Buffer
+		compress(&out, block)
+		return out.Bytes()
+	}
+	for seed := range uint64(8) {
+		block := content(seed, blockSize>>(seed%4*2))
+		runtime.GC() // two collections empty the pools
+		runtime.GC()
+		first := compressed(block)
+		compressed(content(seed+100, blockSize))
+		compressed(block[1:])
+		if !bytes.Equal(compressed(block), first) {
+			t.Errorf("seed %d: a used compressor writes other bytes than a new one", seed)
 		}
 	}
 }
@@ -47,7 +45,7 @@ func TestCodec_BadBlockAllocatesLittle(t *testing.T) {
 	repeats := func(n uint32) string { return string(binary.LittleEndian.AppendUint32(nil, n<<3|2)[:3]) + "x" }
 	large := created(zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))).EncodeAll(make([]byte, 4<<20), nil)
 	var small bytes.Buffer
-	must(t, Zstd.compress(&small, make([]byte, blockSize)))
+	compress(&small, make([]byte, blockSize))
 	for what, frame := range map[string]string{
 		"a content of 1 TiB":        magic + "\xe0\x00\x00\x00\x00\x00\x01\x00\x00" + repeats(100),
 		"a window of 1 GiB":         magic + "\x00\xa0" + repeats(128<<10),
@@ -71,7 +69,7 @@ func TestCodec_BadBlockAllocatesLittle(t *testing.T) {
 func TestCodec_GoodBlockAfterBadOne(t *testing.T) {
 	plain := content(2, blockSize)
 	var out bytes.Buffer
-	must(t, Zstd.compress(&out, plain))
+	compress(&out, plain)
 	good := append(out.Bytes(), "crc."...)
 	rapid.Check(t, func(t *rapid.T) {
 		bad, data := bytes.Clone(good), make([]byte, blockSize)
@@ -85,9 +83,9 @@ func TestCodec_GoodBlockAfterBadOne(t *testing.T) {
 }
 
 func TestCodec_RefusesACutBlock(t *testing.T) {
-	for codec := range codecs {
+	for codec, compress := range map[Codec]func(*bytes.Buffer, []byte){Deflate: deflate, Zstd: compress} {
 		var out bytes.Buffer
-		must(t, codec.compress(&out, content(3, blockSize)))
+		compress(&out, content(3, blockSize))
 		data := make([]byte, blockSize)
 		rapid.Check(t, func(t *rapid.T) {
 			cut := out.Bytes()[:rapid.IntRange(0, out.Len()*9/10).Draw(t, "length")]

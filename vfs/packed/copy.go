@@ -39,7 +39,8 @@ func (p *File) CopyTo(to vfs.File) (whole bool, err error) {
 	if p.table == nil {
 		return false, nil
 	}
-	w := NewWriter(to, p.summary.size, p.summary.label, p.summary.codec)
+	w := NewWriter(to, p.summary.size, p.summary.label)
+	w.summary.codec = p.summary.codec // the blocks are copied as they are
 	w.taken = p.summary.size
 	var piece []byte
 	var g group

@@ -2,6 +2,7 @@ package packed
 
 import (
 	"bytes"
+	"compress/flate"
 	"errors"
 	"io"
 	"math/rand/v2"
@@ -46,11 +47,23 @@ func pack(t rapid.TB, plain []byte, piece int) []byte { return packBy(t, Zstd, p
 
 func drawCodec(t *rapid.T) Codec { return rapid.SampledFrom([]Codec{Deflate, Zstd}).Draw(t, "codec") }
 
+var deflater = created(flate.NewWriter(nil, flate.BestSpeed))
+
+// deflate compresses a block as the releases before format 6 have.
+func deflate(out *bytes.Buffer, block []byte) {
+	deflater.Reset(out)
+	created(deflater.Write(block))
+	created(0, deflater.Close())
+}
+
 func packBy(t rapid.TB, codec Codec, plain []byte, piece int) []byte {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	f, err := fs.Open(name, vfs.Write|vfs.Create)
 	must(t, err)
-	w := NewWriter(f, int64(len(plain)), label, codec)
+	w := NewWriter(f, int64(len(plain)), label)
+	if codec == Deflate {
+		w.summary.codec, w.compress = Deflate, deflate
+	}
 	for b := range slices.Chunk(plain, piece) {
 		must(t, w.Write(b))
 	}
@@ -347,7 +360,7 @@ func TestFile_EvictDropsBlocks(t *testing.T) {
 
 func TestWriter_WantsTheSizeThatItWasTold(t *testing.T) {
 	for _, size := range []int64{-1, 2, 4, sizeMax + 1} {
-		w := NewWriter(open(t, diskWith(t, nil)), size, label, Zstd)
+		w := NewWriter(open(t, diskWith(t, nil)), size, label)
 		if errors.Join(w.Write([]byte("abc")), w.Finish()) == nil {
 			t.Errorf("3 bytes pass for %d", size)
 		}

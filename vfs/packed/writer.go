@@ -12,7 +12,7 @@ import (
 // writeSize is how many compressed bytes are collected before they are written.
 const writeSize = 256 << 10
 
-// A Writer makes a packed file. The same content, label and codec give the same bytes, however the content is cut into
+// A Writer makes a packed file. The same content and label give the same bytes, however the content is cut into
 // writes.
 type Writer struct {
 	file    vfs.File
@@ -23,11 +23,13 @@ type Writer struct {
 	out     bytes.Buffer // what is not written yet
 	off     int64        // where that goes
 	err     error
+
+	compress func(out *bytes.Buffer, block []byte) // as the codec of the summary says
 }
 
 // NewWriter returns a writer to the empty file f, for a plain file of size bytes.
-func NewWriter(f vfs.File, size int64, label Label, codec Codec) *Writer {
-	w := &Writer{file: f, summary: summary{size: size, codec: codec, label: label}}
+func NewWriter(f vfs.File, size int64, label Label) *Writer {
+	w := &Writer{file: f, summary: summary{size: size, codec: Zstd, label: label}, compress: compress}
 	w.off = w.summary.blocksStart()
 	if size < 0 || size > sizeMax {
 		w.err = fmt.Errorf("a file of %d bytes can't be packed: expected 0 to %d", size, int64(sizeMax))
@@ -82,7 +84,7 @@ func (w *Writer) Finish() error {
 
 func (w *Writer) packBlock() {
 	start := w.out.Len()
-	w.err = w.summary.codec.compress(&w.out, w.block)
+	w.compress(&w.out, w.block)
 	crc := w.summary.blockCRC(int64(len(w.lengths)/entrySize), w.out.Bytes()[start:])
 	w.out.Write(binary.LittleEndian.AppendUint32(w.out.AvailableBuffer(), crc))
 	w.lengths = binary.LittleEndian.AppendUint16(w.lengths, uint16(w.out.Len()-start))

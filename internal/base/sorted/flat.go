@@ -7,28 +7,12 @@ import (
 )
 
 // A file of format 1 or 2 is flat: it has no key blocks. Its first three sections are the first key of each block of
-// records, where each of these keys ends, and one filter for the whole file. All three stay in memory. Stores write
-// such files until they have format 7. In format 1 all blocks have the seed of the footer.
-
-// flatFalseRate is how often the filter of a flat file takes an unknown prefix for one that the file has.
-const flatFalseRate = 0.001
+// records, where each of these keys ends, and one filter for the whole file. All three stay in memory. Such files
+// are only read. In format 1 all blocks have the seed of the footer.
 
 type flatKeys struct {
 	firsts keyList
 	filter *bloom.BloomFilter
-}
-
-func newFlatKeys(prefixes uint64) *flatKeys {
-	bits, probes := bloom.EstimateParameters(uint(max(1, prefixes)), flatFalseRate)
-	return &flatKeys{filter: bloom.From(make([]uint64, bits/64+1), probes)} // as it will be read: with whole words
-}
-
-func (k *flatKeys) sections() [][]byte {
-	ends := make([]byte, 0, 4*len(k.firsts.ends))
-	for _, n := range k.firsts.ends {
-		ends = binary.LittleEndian.AppendUint32(ends, n)
-	}
-	return [][]byte{k.firsts.keys, ends, appendFilter(nil, k.filter)}
 }
 
 func (f *File) loadFlat(foot *footer) (err error) {
@@ -62,5 +46,5 @@ func (f *File) PinnedBytes() int64 {
 	if f.flat == nil {
 		return 0
 	}
-	return int64(f.flat.filter.Cap()/8) + int64(cap(f.flat.firsts.keys)+4*cap(f.flat.firsts.ends))
+	return int64(8*cap(f.flat.filter.BitSet().Words()) + cap(f.flat.firsts.keys) + 4*cap(f.flat.firsts.ends))
 }

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"sierradb/core/event"
+	"sierradb/internal/testkit/flatfile"
 	"sierradb/vfs"
 )
 
@@ -36,7 +37,6 @@ func keyOf(prefix uint32, n byte) []byte {
 // write writes a file in which each key is its own value, and opens it again.
 func write(t failer, p Path, l Layout, keys [][]byte) *File {
 	t.Helper()
-	l.Prefixes = uint64(len(keys))
 	w, err := Create(p, l, []byte("facts"))
 	must(t, err)
 	for _, key := range keys {
@@ -45,6 +45,25 @@ func write(t failer, p Path, l Layout, keys [][]byte) *File {
 	f, err := w.Finish()
 	must(t, err)
 	must(t, errors.Join(f.Close(), p.FS.Rename(p.Name+vfs.TempSuffix, p.Name)))
+	return reopen(t, p)
+}
+
+// writeFormat is write for a sparse file of any format.
+func writeFormat(t failer, p Path, format int, keys [][]byte) *File {
+	t.Helper()
+	if format == Format {
+		return write(t, p, Layout{Sparse: true}, keys)
+	}
+	flat := flatfile.File{Format: format, Seed: p.Seed, Sparse: true, Prefixes: uint64(len(keys)), Facts: []byte("facts")}
+	for _, key := range keys {
+		flat.Records = append(flat.Records, flatfile.Record{Key: key, Value: key, Prefix: prefixSize})
+	}
+	must(t, vfs.WriteFile(p.FS, p.Name, flat.Encode()))
+	return reopen(t, p)
+}
+
+func reopen(t failer, p Path) *File {
+	t.Helper()
 	f, facts, err := Open(p)
 	if err != nil || string(facts) != "facts" {
 		t.Fatal("the file opens with ", facts, err)
@@ -74,7 +93,7 @@ func TestFile_FindsWhatASliceFinds(t *testing.T) {
 		keys = slices.CompactFunc(keys, bytes.Equal)
 		limit := rapid.Int64Range(0, 8*BlockSize).Draw(t, "cache")
 		p := newPath(limit)
-		f := write(t, p, Layout{Format: rapid.IntRange(1, Format).Draw(t, "format"), Sparse: true}, keys)
+		f := writeFormat(t, p, rapid.IntRange(1, Format).Draw(t, "format"), keys)
 		var r Reader
 		for _, key := range keys {
 			if !r.MayHave(f, &Prefix{Key: key[:prefixSize]}) {

@@ -11,10 +11,8 @@ import (
 	"sierradb/vfs"
 )
 
-// Layout says how a file is written. The zero value is format 3 with full blocks.
+// Layout says how a file is written. The zero value gives full blocks.
 type Layout struct {
-	Format   int
-	Prefixes uint64 // how many a flat file gets at most
 	// Sparse limits each block to a few records, so that tests and the simulator get deep trees from little data.
 	Sparse bool
 }
@@ -26,7 +24,6 @@ const sparseRecords, sparseKeys = 16, 2
 type Writer struct {
 	path   Path
 	facts  []byte
-	format uint32
 	blocks blockWriter
 
 	recordsMax, keysMax int
@@ -36,25 +33,17 @@ type Writer struct {
 	// prefixes are those for the filter of the leaf, and blockStart is how many of them the earlier blocks have.
 	prefixes   keyList
 	blockStart int
-
-	flat *flatKeys // nil in format 3
 }
 
 // Create begins a file with some facts. It overwrites what an earlier attempt has left. Unless the writer is nil, it
 // has to be closed or finished, also after an error.
 func Create(p Path, l Layout, facts []byte) (*Writer, error) {
-	w := &Writer{path: p, facts: facts, format: Format, recordsMax: math.MaxInt, keysMax: math.MaxInt}
+	w := &Writer{path: p, facts: facts, recordsMax: math.MaxInt, keysMax: math.MaxInt}
 	w.levels = []*blockBuilder{{}}
 	w.blocks.seed = Sum(p.Seed, 0, facts)
 	if l.Sparse {
 		w.recordsMax, w.keysMax = sparseRecords, sparseKeys
 		w.blocks.seed = Sum(p.Seed, 1, facts) // its blocks differ from those of a full file with these facts
-	}
-	if l.Format != 0 && l.Format < Format {
-		w.format, w.flat = uint32(l.Format), newFlatKeys(l.Prefixes)
-	}
-	if l.Format == 1 {
-		w.blocks.seed = p.Seed
 	}
 	var err error
 	if w.blocks.file, err = p.FS.Open(p.Name+vfs.TempSuffix, vfs.Write|vfs.Create); err != nil {
@@ -72,21 +61,12 @@ func (w *Writer) Add(key, value []byte, prefix int) error {
 			return err
 		}
 	}
-	if w.flat != nil {
-		if w.records.count == 0 {
-			w.flat.firsts.add(key)
+	if w.records.count == 0 {
+		if err := w.beginRecords(key, key[:prefix]); err != nil {
+			return err
 		}
-		if prefix > 0 {
-			w.flat.filter.Add(key[:prefix])
-		}
-	} else {
-		if w.records.count == 0 {
-			if err := w.beginRecords(key, key[:prefix]); err != nil {
-				return err
-			}
-		}
-		w.addPrefix(key[:prefix])
 	}
+	w.addPrefix(key[:prefix])
 	w.records.add(key, value)
 	return nil
 }
@@ -180,17 +160,13 @@ func (w *Writer) Finish() (_ *File, err error) {
 	if err := w.endRecords(); err != nil {
 		return nil, err
 	}
-	foot, sections := footer{format: w.format, probes: filterProbes}, [][]byte{w.facts}
-	if w.flat != nil {
-		foot.probes, sections = uint32(w.flat.filter.K()), append(w.flat.sections(), w.facts)
-	} else if foot.sections[0], err = w.endTree(); err != nil {
+	foot := footer{format: Format, probes: filterProbes}
+	if foot.sections[0], err = w.endTree(); err != nil {
 		return nil, err
 	}
-	for i, b := range sections {
-		foot.sections[len(foot.sections)-len(sections)+i] = section{w.blocks.next, int64(len(b))}
-		if err := w.blocks.bytes(b); err != nil {
-			return nil, err
-		}
+	foot.sections[factsSection] = section{w.blocks.next, int64(len(w.facts))}
+	if err := w.blocks.bytes(w.facts); err != nil {
+		return nil, err
 	}
 	seed := w.blocks.seed
 	w.blocks.seed = w.path.Seed
@@ -200,7 +176,6 @@ func (w *Writer) Finish() (_ *File, err error) {
 	f := &File{
 		blocks: blockReader{file: w.blocks.file, name: w.path.Name, seed: seed, health: new(health)},
 		size:   w.Size(), cache: w.path.Cache,
-		flat: w.flat,
 	}
 	f.takeFooter(&foot)
 	return f, nil

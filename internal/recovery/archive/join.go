@@ -17,7 +17,7 @@ func (s *Shipper) joinJob(v *Visit) *Job {
 	}
 	v.Hooks.Sometimes("archive: pieces joined")
 	b := s.builderAt(parts[0].Piece)
-	s.setMarks(b, sortedPieces(parts).lowestClean(), parts)
+	b.setMarks(sortedPieces(parts).lowestClean())
 	job := s.rewriteJob(v, b, parts, true)
 	job.MayBeSlow = !s.joins.isQuick
 	return job

@@ -51,7 +51,7 @@ type tracked struct {
 }
 
 func newLedger(t *testing.T) *ledger {
-	source, err := storetest.NewOfFormat(1, 1, 2, segment.Format7)
+	source, err := storetest.New(1, 1, 2)
 	must(t, err)
 	t.Cleanup(func() { must(t, source.Close()) })
 	id, _, err := core.ReadIdentity(source.FS)

@@ -172,9 +172,9 @@ func TestPointWriter_TakesTheNewestFormat(t *testing.T) {
 		return nil
 	}}
 	for _, c := range []struct{ first, second, want segment.StoreFormat }{
-		{0, 0, segment.Format6},
-		{segment.Format6, segment.Format7, segment.Format7},
-		{segment.Format7, segment.Format6, segment.Format7},
+		{0, 0, segment.FormatMin},
+		{segment.Format7, segment.Format7 + 1, segment.Format7 + 1},
+		{segment.Format7 + 1, segment.Format7, segment.Format7 + 1},
 	} {
 		w := NewPointWriter(o, 0, 0, 0)
 		w.round.tick = 1

@@ -45,15 +45,10 @@ func debtOf(log Log, segment uint64) marks {
 	return marks{allDeletions: last, erasures: log.LastErasure(segment)}
 }
 
-// setMarks gives the builder of a rewrite its clean marks. Releases before format 7 don't know a name with two marks,
-// so the first such name waits for a point with a purgeerased record, which they refuse.
-func (s *Shipper) setMarks(b *builder, clean marks, parts []stored) {
+// setMarks gives the builder of a rewrite its clean marks. A name has the second mark only if that says more.
+func (b *builder) setMarks(clean marks) {
 	b.Clean = clean[allDeletions]
-	hasBegun := s.purge.requests[erasures].asked > 0
-	for i := range parts {
-		hasBegun = hasBegun || parts[i].Erased > 0
-	}
-	if hasBegun && clean[erasures] > b.Clean {
+	if clean[erasures] > b.Clean {
 		b.Erased = clean[erasures]
 	}
 }

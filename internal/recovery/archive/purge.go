@@ -128,10 +128,10 @@ func (s *Shipper) purgeJob(v *Visit) *Job {
 			b := s.builderAt(piece.Piece)
 			_, _, start := v.Log.Debt(piece.Segment)
 			b.removeDeleted(deletion.NewSet(p.state), s.o.Partitions, start)
-			clean, parts := piece.clean, []stored{piece}
+			clean := piece.clean
 			clean.raise(p.scope, p.through)
-			s.setMarks(b, clean, parts)
-			return s.endingPurge(s.rewriteJob(v, b, parts, false))
+			b.setMarks(clean)
+			return s.endingPurge(s.rewriteJob(v, b, []stored{piece}, false))
 		}
 		p.state = nil
 	}

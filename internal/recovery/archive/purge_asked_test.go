@@ -73,19 +73,13 @@ func TestCleanNewPiece_KeepsTrimmedEventsAfterErased(t *testing.T) {
 	}
 }
 
-// An older release takes a piece with two marks for a missing one, unless it refuses the last point.
-func TestSetMarks_SecondMarkWaitsForItsRecord(t *testing.T) {
-	for _, c := range []struct{ asked, ofPart, want deletion.Mark }{{}, {asked: 1, want: 9}, {ofPart: 7, want: 9}} {
-		s, b := new(Shipper), new(builder)
-		s.purge.requests[erasures].asked = c.asked
-		s.setMarks(b, marks{allDeletions: 5, erasures: 9}, []stored{newStored(Piece{Clean: 5, Erased: c.ofPart})})
-		if b.Clean != 5 || b.Erased != c.want {
-			t.Errorf("%+v: the piece is %+v", c, b.Piece)
-		}
-		b = new(builder)
-		s.setMarks(b, marks{allDeletions: 9, erasures: 9}, nil)
-		if b.Erased != 0 {
-			t.Errorf("%+v: no listing would show the piece %+v", c, b.Piece)
+// No listing would show a piece whose second mark is not above the first.
+func TestSetMarks_SecondMarkOnlyIfItSaysMore(t *testing.T) {
+	for clean, want := range map[deletion.Mark]deletion.Mark{5: 9, 9: 0} {
+		b := new(builder)
+		b.setMarks(marks{allDeletions: clean, erasures: 9})
+		if b.Clean != clean || b.Erased != want {
+			t.Errorf("the piece is %+v", b.Piece)
 		}
 	}
 }

@@ -79,7 +79,7 @@ type heard struct {
 func NewPointWriter(o *Options, history uint64, now, savedAt actor.Instant) *PointWriter {
 	w := &PointWriter{
 		o: o, history: history, dir: Directory(o.Cluster, history), buckets: make([]heard, o.Buckets),
-		nextAt: now, savedAt: savedAt, hasNews: true, format: segment.Format6, inherited: unknown,
+		nextAt: now, savedAt: savedAt, hasNews: true, format: segment.FormatMin, inherited: unknown,
 		histories: histories{since: now},
 	}
 	for b := range w.buckets {

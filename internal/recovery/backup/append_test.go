@@ -23,9 +23,10 @@ import (
 // oneBucket returns a store with ticks and several segments, the last of which has room, and a backup of it.
 func oneBucket(t *testing.T, format segment.StoreFormat) (s *storetest.Store, out *vfs.Mem) {
 	t.Helper()
-	s, err := storetest.NewOfFormat(1, 1, 4, format)
+	s, err := storetest.New(1, 1, 4)
 	noError(t, err)
 	t.Cleanup(func() { s.Close() })
+	setFormat(t, s.FS, format)
 	s.SetTick(1000)
 	noError(t, s.Append(30, 300))
 	for last, _ := lastSegment(t, s.FS); ; {
@@ -204,7 +205,7 @@ func clientTicks(t *testing.T, fs *vfs.Mem) (ticks []int64) {
 
 // TestCopy_ShowsOneMoment: each transaction follows the one before, in any bucket, while the backup runs.
 func TestCopy_ShowsOneMoment(t *testing.T) {
-	s, err := storetest.NewOfFormat(1, 4, 8, segment.Format6)
+	s, err := storetest.New(1, 4, 8)
 	noError(t, err)
 	defer s.Close()
 	s.SetTick(1000)
@@ -222,7 +223,7 @@ func TestCopy_ShowsOneMoment(t *testing.T) {
 
 // A handler appends an event, and then its group saves its progress. With only the latter, the event is lost.
 func TestCopy_HasNoProgressWithoutTheAppendBeforeIt(t *testing.T) {
-	s, err := storetest.NewOfFormat(1, 4, 8, segment.Format6)
+	s, err := storetest.New(1, 4, 8)
 	noError(t, err)
 	defer s.Close()
 	s.SetTick(1000)

@@ -82,7 +82,7 @@ func (s *archivedSegment) write(to vfs.File, packs bool) error {
 	return s.open(c.plan.archive, func(scan *segment.Scanner, start int64) error {
 		if packs {
 			// Without a label, the server looks for itself whether anything is left to compact.
-			w := packed.NewWriter(to, scan.Size(), packed.Label{}, c.Identity.Format.Codec())
+			w := packed.NewWriter(to, scan.Size(), packed.Label{})
 			if err := s.copyFrames(scan, start, true, w.Write); err != nil {
 				return err
 			}

@@ -56,7 +56,7 @@ func (l *logged) Corruption(d *inspect.Corruption) error { return &d.CorruptionE
 
 func (l *logged) Frame(_ int64, f *segment.Frame) error {
 	if segment.FormatOf(f.Entry) > l.id.Format {
-		return errors.New("a frame of format 3 in a store of an older one")
+		return errors.New("a frame needs a newer format than its store has")
 	}
 	body, _ := segment.DecodeBody(f.Entry.Index, bytes.Clone(f.Entry.Data))
 	if body.Count > 0 && body.Stored < l.stored && segment.FormatOf(f.Entry) < segment.FormatUpgraded {
@@ -87,7 +87,7 @@ func readLogs(t *testing.T, fs vfs.FS) (logs []*logged) {
 	return logs
 }
 
-// The store gets format 3, and is compacted, at each moment of a backup.
+// The store gets deletions, and is compacted, at each moment of a backup.
 func TestCopy_DeletedContentLeaves(t *testing.T) {
 	for moment := 0; moment < 12; moment += 2 {
 		s, out := newStore(t), vfs.NewMem(vfs.MemOptions{})
@@ -180,7 +180,7 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 			if !slices.Equal(l.Rules(), []event.Rule{rule, exact}) {
 				t.Errorf("rules: %v", l.Rules())
 			}
-			if l.id.Format != segment.Format6 {
+			if l.id.Format != segment.FormatMin {
 				t.Errorf("the store has format %d", l.id.Format)
 			}
 		}
@@ -206,6 +206,7 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 // have to be the corrected commit times. A backup keeps the records, and the format that they need.
 func TestRestore_RebucketKeepsCommitTimes(t *testing.T) {
 	s, copied := newStore(t), vfs.NewMem(vfs.MemOptions{})
+	setFormat(t, s.FS, 0)
 	run(t, s.FS, copied, backup.Options{}, nil)
 	everywhere := func(kind deletion.Kind) {
 		for b := range event.BucketID(2) {
@@ -264,7 +265,7 @@ func TestCopy_KeepsAWholeSegmentInPlaceOfACorruptPackedOne(t *testing.T) {
 	noError(t, err)
 	data[len(data)/2] ^= 1 // a bit of the packed file would cost its only block, and so the header
 	noError(t, vfs.ReplaceFile(s.FS, name, func(f vfs.File) error {
-		w := packed.NewWriter(f, int64(len(data)), packed.Label([]byte("another one here")), packed.Deflate)
+		w := packed.NewWriter(f, int64(len(data)), packed.Label([]byte("another one here")))
 		return errors.Join(w.Write(data), w.Finish())
 	}))
 	run(t, s.FS, out, backup.Options{}, nil)

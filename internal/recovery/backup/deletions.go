@@ -22,7 +22,7 @@ func (c *Copy) copyDeletions(b event.BucketID, last uint64) error {
 	if c.restored { // an undone record keeps its crc, so a start could not tell which of the two logs a snapshot is for
 		return nil
 	}
-	if c.Identity.Format < segment.Format7 { // an older release would leave the snapshot there in that case
+	if c.Identity.Format < segment.Format7 { // a backup keeps the format of its store, which lacks this layout
 		return nil
 	}
 	dir, seed := core.BucketDir(b), segment.Seed(c.Identity.Salt, b, 0)

@@ -41,6 +41,8 @@ func TestCopy_Interrupted(t *testing.T) {
 		store := n.FS.Clone()
 		if had > 0 {
 			setFormat(t, store, segment.Format6)
+		} else {
+			setFormat(t, store, 0)
 		}
 		want := [][]segment.Entry{log[:length]}
 		r := actor.NewRand(1)

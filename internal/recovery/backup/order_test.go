@@ -50,9 +50,7 @@ func TestRestore_RebucketKeepsTicks(t *testing.T) {
 	want, _ := ticksOf(t, s.FS.Clone())
 	for _, buckets := range []int{1, 2, 3, 8} {
 		_, to := restore(t, backup.PlanOptions{Buckets: buckets}, backup.Source{Name: "old", FS: s.FS})
-		if id := readLogs(t, to)[0].id; id.Format != segment.FormatUpgraded {
-			t.Errorf("%d buckets have format %d", buckets, id.Format)
-		}
+		readLogs(t, to)
 		if got, ascend := ticksOf(t, to); !ascend || !maps.Equal(got, want) {
 			t.Errorf("%d buckets have other ticks, or they descend", buckets)
 		}
@@ -66,7 +64,7 @@ func TestRestore_RebucketKeepsTicks(t *testing.T) {
 	}
 }
 
-// TestRestore_RebucketOldStore: events without ticks are merged by their times, and the store keeps its format.
+// TestRestore_RebucketOldStore: events without ticks are merged by their times.
 func TestRestore_RebucketOldStore(t *testing.T) {
 	s, err := storetest.New(1, 2, 8)
 	must(t, err)
@@ -74,6 +72,7 @@ func TestRestore_RebucketOldStore(t *testing.T) {
 	for n := range 10 {
 		must(t, s.Append(n, 10)) // n is their timestamp
 	}
+	setFormat(t, s.FS, 0)
 	_, to := restore(t, backup.PlanOptions{Buckets: 1}, backup.Source{Name: "old", FS: s.FS})
 	var ranks []segment.Rank
 	for _, e := range entries(t, to)[0][1:] {
@@ -81,7 +80,7 @@ func TestRestore_RebucketOldStore(t *testing.T) {
 		must(t, err)
 		ranks = append(ranks, body.Rank())
 	}
-	if id, _, err := core.ReadIdentity(to); err != nil || id.HasCommitTimes() || !slices.IsSorted(ranks) {
+	if id, _, err := core.ReadIdentity(to); err != nil || id.Format != segment.FormatMin || !slices.IsSorted(ranks) {
 		t.Errorf("format %d, ranks %v, %v", id.Format, ranks, err)
 	}
 }
@@ -168,11 +167,12 @@ func TestRestore_RebucketChoosesTheFirstCommitTime(t *testing.T) {
 	f([4]int64{200, 800, 800, 200}, []int64{300}, []int64{200, 800}, []int64{0})
 }
 
-// The checksum of a frame outlasts the erasure of its event, so it must not confirm a guess of the content. A store
-// whose frames can have no noise keeps its format.
+// The checksum of a frame outlasts the erasure of its event, so it must not confirm a guess of the content. A frame
+// without a time or a tick has no room for noise.
 func TestRestore_RebucketAddsNoise(t *testing.T) {
 	for _, time := range []segment.CommitTime{{}, {Stored: 100}, {Tick: 100}} {
-		p, err := backup.NewPlan(withTimes(t, []segment.CommitTime{time}), backup.PlanOptions{Buckets: 2})
+		times := []segment.CommitTime{time}
+		p, err := backup.NewPlan(withTimes(t, times, times), backup.PlanOptions{Buckets: 1})
 		must(t, err)
 		var frames [][]byte
 		for seed := range uint64(2) {

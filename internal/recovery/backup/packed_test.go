@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"sierradb/core"
-	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/segment"
 	"sierradb/internal/recovery/backup"
@@ -45,6 +44,7 @@ func TestCopy_RaisesTheFormatBeforeAZstdSegment(t *testing.T) {
 	s, err := storetest.New(1, 1, 4)
 	noError(t, err)
 	noError(t, errors.Join(s.Append(40, 300), s.SaveCommits(), s.Close()))
+	setFormat(t, s.FS, 0)
 	to := &segmentRenames{t: t, disk: vfs.NewMem(vfs.MemOptions{})}
 	run(t, s.FS, to.disk, backup.Options{}, func() error { return nil })
 	noError(t, storetest.Pack(s.FS, 0, 1))
@@ -53,13 +53,6 @@ func TestCopy_RaisesTheFormatBeforeAZstdSegment(t *testing.T) {
 	if to.seen != 1 {
 		t.Errorf("the segment was replaced %d times", to.seen)
 	}
-
-	plan, err := backup.NewPlan([]backup.Source{{FS: s.FS, Name: "source"}}, backup.PlanOptions{})
-	noError(t, err)
-	restored := vfs.NewMem(vfs.MemOptions{})
-	_, _, err = plan.Restore(restored, actor.NewRand(1), nil)
-	noError(t, err)
-	wantFormat6(t, restored)
 }
 
 func packAs(t *testing.T, fs *vfs.Mem, name string, label packed.Label) {
@@ -67,7 +60,7 @@ func packAs(t *testing.T, fs *vfs.Mem, name string, label packed.Label) {
 	data, err := vfs.ReadFile(packed.FS(fs), name, 1<<30)
 	must(t, err)
 	must(t, vfs.ReplaceFile(fs, name, func(f vfs.File) error {
-		w := packed.NewWriter(f, int64(len(data)), label, packed.Deflate)
+		w := packed.NewWriter(f, int64(len(data)), label)
 		return errors.Join(w.Write(data), w.Finish())
 	}))
 }

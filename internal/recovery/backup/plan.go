@@ -10,6 +10,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 	"sierradb/internal/recovery/archive/archivefs"
 	"sierradb/internal/recovery/inspect"
 	"sierradb/vfs"
@@ -150,6 +151,7 @@ func NewPlan(from []Source, o PlanOptions) (*Plan, error) {
 		return nil, err
 	}
 	id := sources[0].id
+	id.Format = segment.FormatMin // the new store gets files as a server writes them
 	for i := range sources {
 		id.Format = max(id.Format, sources[i].id.Format) // a node may have missed the upgrade
 	}

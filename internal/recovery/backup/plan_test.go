@@ -202,14 +202,15 @@ func TestRestore_ReplicaMoves(t *testing.T) {
 	}
 }
 
-func TestRestore_HasTheHighestFormat(t *testing.T) {
-	c := newCluster(t, []int{0}, []int{1})
-	for upgraded := range 2 {
-		sources := backUp(t, c.Nodes...)
-		setFormat(t, sources[upgraded].FS, segment.Format7)
-		if _, to := restore(t, backup.PlanOptions{}, sources...); identityOf(t, to).Format != segment.Format7 {
-			t.Errorf("source %d has format 7, and the store %d", upgraded, identityOf(t, to).Format)
-		}
+func TestRestore_UpgradesAnOldStore(t *testing.T) {
+	sources := backUp(t, newCluster(t, []int{0, 1}).Nodes[0])
+	setFormat(t, sources[0].FS, 0)
+	o := backup.PlanOptions{AcceptLoss: true}
+	if _, to := restore(t, o, sources...); identityOf(t, to).Format != segment.FormatMin {
+		t.Errorf("the store has format %d", identityOf(t, to).Format)
+	}
+	if got := identityOf(t, sources[0].FS).Format; got != 0 {
+		t.Errorf("the backup has got format %d", got)
 	}
 }
 

@@ -68,15 +68,7 @@ func (p *Plan) rebucket(to vfs.FS, r *actor.Rand, progress func(int64)) (made []
 		l.firstCommitTime = firstCommitTime(all, from)
 		l.isNew = slices.ContainsFunc(from, func(o *oldLog) bool { return o.Stored > 0 })
 	}
-	end := func(l *newLog) error {
-		err := l.addRecords(w.rules)
-		if l.tick > 0 {
-			w.id.Format = max(w.id.Format, segment.FormatUpgraded)
-		} else if l.stored > 0 {
-			w.id.Format = max(w.id.Format, segment.FormatCommitTimes)
-		}
-		return err
-	}
+	end := func(l *newLog) error { return l.addRecords(w.rules) }
 	for buckets := range slices.Chunk(p.rounds(), logsMax) {
 		if err := w.writeLogs(buckets, p.sourcesOf(old, buckets...), r, begin, end); err != nil {
 			return nil, 0, err

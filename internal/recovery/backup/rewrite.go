@@ -118,8 +118,7 @@ func (w *logWriter) beginSegment(s *inspect.Segment, pack bool) (err error) {
 	w.made.Copied++
 	w.packer = nil
 	if pack {
-		w.packer = packed.NewWriter(w.file, s.Size, packed.Label{}, w.format.Codec())
-		w.format = max(w.format, segment.FormatCommitTimes)
+		w.packer = packed.NewWriter(w.file, s.Size, packed.Label{})
 	}
 	return nil
 }

@@ -365,8 +365,8 @@ func (w *segmentWriter) finish(err error) error {
 		err = w.replace(nil) // the rest of the older file is torn, or was never committed
 	}
 	isWritten := err == nil && w.hasContent && w.action != comparing && w.action != keeping
-	if isWritten {
-		err = w.file.Sync()
+	if isWritten || w.action == appending { // what was appended stays, also if the walk has failed
+		err = errors.Join(err, w.file.Sync())
 	}
 	for _, f := range []vfs.File{w.older, w.file} {
 		if f != nil {

@@ -27,7 +27,6 @@ import (
 var (
 	ErrNoMultiple    = errors.New("the new number of buckets is no multiple of the old one")
 	ErrRevised       = errors.New("the restore is also an undo, or ends at an earlier moment")
-	ErrOlderFormat   = errors.New("the store has not had ECLUSTER UPGRADE")
 	ErrBucketLost    = errors.New("no source has some of the buckets")
 	ErrSmallSegments = errors.New("the segments are too small for so many partitions")
 )
@@ -46,8 +45,6 @@ func (p *Plan) WhyNoSplit() error {
 	switch {
 	case p.Buckets <= p.Identity.Buckets || p.Buckets%p.Identity.Buckets != 0:
 		return ErrNoMultiple
-	case p.Identity.Format < segment.Format7:
-		return ErrOlderFormat
 	case p.Revised != nil:
 		return ErrRevised
 	case slices.ContainsFunc(p.Choices, func(c Choice) bool { return c.FS == nil }):

@@ -89,10 +89,10 @@ func TestSplit_WhyNot(t *testing.T) {
 	h := newHistory(t, 2)
 	h.append("a", 2)
 	old := h.sources()
+	setFormat(t, old[0].FS, segment.Format6)
 	h.record(0, deletion.Record{Kind: deletion.PurgeErased})
 	until := &backup.Until{Before: new(h.append("a", 1).ID)}
 	lost := backUp(t, newCluster(t, []int{0}, []int{1}).Nodes[0])
-	setFormat(t, lost[0].FS, segment.Format7)
 	f := func(from []backup.Source, o backup.PlanOptions, want error) {
 		t.Helper()
 		if p, _ := restore(t, o, from...); !errors.Is(p.WhyNoSplit(), want) {
@@ -102,7 +102,7 @@ func TestSplit_WhyNot(t *testing.T) {
 	f(h.sources(), backup.PlanOptions{Buckets: 4}, nil)
 	f(h.sources(), backup.PlanOptions{Buckets: 2}, backup.ErrNoMultiple)
 	f(h.sources(), backup.PlanOptions{Buckets: 3}, backup.ErrNoMultiple)
-	f(old, backup.PlanOptions{Buckets: 4}, backup.ErrOlderFormat)
+	f(old, backup.PlanOptions{Buckets: 4}, nil)
 	f(h.sources(), backup.PlanOptions{Buckets: 4, Until: until}, backup.ErrRevised)
 	f(lost, backup.PlanOptions{Buckets: 4, AcceptLoss: true}, backup.ErrBucketLost)
 }

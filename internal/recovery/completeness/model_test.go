@@ -95,7 +95,7 @@ type script struct {
 }
 
 func newScript(t *testing.T, seed uint64) *script {
-	store, err := storetest.NewOfFormat(seed, buckets, partitions, segment.Format7)
+	store, err := storetest.New(seed, buckets, partitions)
 	must(t, err)
 	t.Cleanup(func() { store.Close() })
 	return &script{T: t, store: store, rand: actor.NewRand(seed), moment: moment{

@@ -3,7 +3,6 @@ package inspect_test
 import (
 	"errors"
 	"maps"
-	"path"
 	"slices"
 	"testing"
 
@@ -11,7 +10,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/index"
-	"sierradb/core/segment"
 	"sierradb/internal/recovery/inspect"
 	"sierradb/internal/testkit/storetest"
 	"sierradb/vfs"
@@ -119,7 +117,7 @@ func TestKeptStreams(t *testing.T) {
 
 // The streams are in the index file itself. The first segment is removed, so that a walk of the log would report it.
 func TestStreams_NeedNoTermsFile(t *testing.T) {
-	s, err := storetest.NewOfFormat(2, 1, 4, segment.Format7)
+	s, err := storetest.New(2, 1, 4)
 	must(t, err)
 	defer s.Close()
 	id, _, err := core.ReadIdentity(s.FS)
@@ -149,7 +147,7 @@ func TestVerifyDeleted_Index(t *testing.T) {
 		b, err := store.Bucket(0)
 		must(t, err)
 		must(t, errors.Join(b.Finish(), store.Close()))
-		return fs, fs.Names()[slices.IndexFunc(fs.Names(), func(name string) bool { return path.Ext(name) == ".idx" })]
+		return fs, fs.Names()[slices.IndexFunc(fs.Names(), index.IsTerms)]
 	}
 	must(t, s.Append(100, 300))
 	before, stale := indexed()

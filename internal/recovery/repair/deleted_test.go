@@ -26,6 +26,7 @@ func TestRepair_PackedSegment(t *testing.T) {
 	must(err)
 	must(s.Append(100, 300))
 	older := s.FS.Clone()
+	setOldestFormat(t, older)
 	at, deleted, err := s.DeleteSome()
 	must(errors.Join(err, s.Append(30, 300), s.Compact(), s.SaveCommits(), s.Close()))
 	name := inspect.SegmentPath(0, deleted[0].At.Segment)
@@ -83,11 +84,35 @@ func TestRepair_PackedSegment(t *testing.T) {
 func TestRepair_RaisesTheFormatForAZstdSegment(t *testing.T) {
 	fs := newStore(t, 1)
 	from := copyOf(t, fs)
+	setOldestFormat(t, from)
 	if err := errors.Join(storetest.Pack(fs, 0, 1), fs.Remove("store.state")); err != nil {
 		t.Fatal(err)
 	}
 	apply(t, fs, from)
 	if id, _, err := core.ReadIdentity(fs); err != nil || id.Format != segment.Format6 {
+		t.Errorf("the store has format %d: %v", id.Format, err)
+	}
+}
+
+func setOldestFormat(t *testing.T, fs vfs.FS) {
+	t.Helper()
+	id, _, err := core.ReadIdentity(fs)
+	id.Format = 0
+	if err := errors.Join(err, core.WriteIdentity(fs, id)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The release that has written an old directory must still open it after a repair.
+func TestRepair_KeepsAnOldFormat(t *testing.T) {
+	fs := newStore(t, 1)
+	setOldestFormat(t, fs)
+	from := copyOf(t, fs)
+	if err := fs.Corrupt(inspect.SegmentPath(0, 1), 500, []byte("spoiled")); err != nil {
+		t.Fatal(err)
+	}
+	apply(t, fs, from)
+	if id, _, err := core.ReadIdentity(fs); err != nil || id.Format != 0 {
 		t.Errorf("the store has format %d: %v", id.Format, err)
 	}
 }

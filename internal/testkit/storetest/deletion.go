@@ -47,7 +47,7 @@ func (s *Store) nextCommitTime(b event.BucketID, own bool) segment.CommitTime {
 	return commitTime
 }
 
-// SetTick gives ticks to the next transactions, ascending from above a positive one. That raises the store to format 5.
+// SetTick gives ticks to the next transactions, ascending from above a positive one.
 func (s *Store) SetTick(tick int64) { s.tick = tick }
 
 // MoveClock makes the next commit times later by some milliseconds, or earlier. After the latter, a rewind record has
@@ -176,13 +176,12 @@ func (s *Store) compact(id event.BucketID, number uint64) error {
 		return err
 	}
 	return vfs.ReplaceFile(s.FS, name, func(f vfs.File) error {
-		w := packed.NewWriter(f, int64(len(data)), packed.Label([]byte(fmt.Sprintf("%16d", h.records))), packed.Deflate)
+		w := packed.NewWriter(f, int64(len(data)), packed.Label([]byte(fmt.Sprintf("%16d", h.records))))
 		return errors.Join(w.Write(data), w.Finish())
 	})
 }
 
-// Pack replaces a segment by a packed one with the same frames, as packing does in format 6. The format of the store
-// stays as it is.
+// Pack replaces a segment by a packed one with the same frames, as packing does.
 func Pack(fs vfs.FS, id event.BucketID, number uint64) error {
 	name := path.Join(core.BucketDir(id), bucket.SegmentName(number))
 	data, err := vfs.ReadFile(packed.FS(fs), name, 1<<30)
@@ -190,7 +189,7 @@ func Pack(fs vfs.FS, id event.BucketID, number uint64) error {
 		return err
 	}
 	return vfs.ReplaceFile(fs, name, func(f vfs.File) error {
-		w := packed.NewWriter(f, int64(len(data)), packed.Label{}, packed.Zstd)
+		w := packed.NewWriter(f, int64(len(data)), packed.Label{})
 		return errors.Join(w.Write(data), w.Finish())
 	})
 }
@@ -209,8 +208,8 @@ func Holders(fs *vfs.Mem, content []byte) (names []string, err error) {
 	return names, nil
 }
 
-// SaveDeletions writes the snapshot of deletions, with all trims and erasures in a table. The store must have format 7,
-// and no snapshot yet.
+// SaveDeletions writes the snapshot of deletions, with all trims and erasures in a table. The store must have no
+// snapshot yet.
 func (s *Store) SaveDeletions() error {
 	s.tableBytes = 1
 	if err := errors.Join(s.SaveCommits(), s.Restart(false)); err != nil {

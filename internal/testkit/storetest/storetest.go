@@ -26,8 +26,7 @@ type Store struct {
 	store      *core.Store
 	rand       *actor.Rand
 	partitions int
-	format     segment.StoreFormat // with which it was created
-	founding   *core.Founding      // nil: a node alone
+	founding   *core.Founding // nil: a node alone
 	versions   map[event.StreamKey]event.Version
 	sequences  []event.Sequence
 	commits    []uint64  // by bucket
@@ -47,18 +46,9 @@ func New(seed uint64, buckets, partitions int) (*Store, error) {
 
 // NewOfCluster creates the store of the first of several nodes.
 func NewOfCluster(seed uint64, buckets, partitions, nodes int) (*Store, error) {
-	return create(seed, buckets, partitions, nodes, 0)
-}
-
-// NewOfFormat creates a store of a node alone that begins with a format.
-func NewOfFormat(seed uint64, buckets, partitions int, format segment.StoreFormat) (*Store, error) {
-	return create(seed, buckets, partitions, 1, format)
-}
-
-func create(seed uint64, buckets, partitions, nodes int, format segment.StoreFormat) (*Store, error) {
 	s := &Store{FS: vfs.NewMem(vfs.MemOptions{}), rand: actor.NewRand(seed), partitions: partitions,
 		versions: make(map[event.StreamKey]event.Version), sequences: make([]event.Sequence, partitions),
-		commits: make([]uint64, buckets), histories: make([]history, buckets), format: format}
+		commits: make([]uint64, buckets), histories: make([]history, buckets)}
 	if nodes > 1 {
 		s.founding = core.NewFounding(s.rand, nodes)
 	}
@@ -68,7 +58,7 @@ func create(seed uint64, buckets, partitions, nodes int, format segment.StoreFor
 func (s *Store) open() (err error) {
 	s.store, err = core.Open(s.FS, core.Options{
 		Buckets: len(s.commits), Partitions: s.partitions, SegmentSize: SegmentSize, Founding: s.founding,
-		Format: s.format, Rand: s.rand, Owner: "a test", TableBytes: s.tableBytes,
+		Rand: s.rand, Owner: "a test", TableBytes: s.tableBytes,
 	})
 	return err
 }

@@ -62,8 +62,6 @@ func splitRemedy(p *backup.Plan, why error) string {
 	switch why {
 	case backup.ErrNoMultiple:
 		return fmt.Sprintf(": only a multiple of %d keeps them", p.Identity.Buckets)
-	case backup.ErrOlderFormat:
-		return ": to keep them, send that command first"
 	case backup.ErrRevised, backup.ErrBucketLost:
 		return ": to keep them, restore without --set, let the readers resume, and then split that database"
 	}

@@ -73,14 +73,10 @@ func (c *Contents) Load(ctx context.Context, fs vfs.FS, progress func(events int
 }
 
 func (c *Contents) storeOptions() core.Options {
-	o := core.Options{
+	return core.Options{
 		Buckets: cmp.Or(c.o.Buckets, buckets), Partitions: partitions, SegmentSize: c.o.SegmentSize,
 		Rand: actor.NewRand(c.o.Seed), Owner: "a loader",
 	}
-	if c.o.Trimmed {
-		o.Format = segment.FormatNewest
-	}
-	return o
 }
 
 // checkRoot returns an error unless fs is empty and has room for the events.
