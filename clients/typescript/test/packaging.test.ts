@@ -77,18 +77,3 @@ test('a minified ESM bundle', async (t) => {
   await build({ stdin: { contents, resolveDir: dir }, outfile, bundle: true, minify: true, platform: 'node', format: 'esm' });
   assert.equal((await node(outfile, url)).stdout, '0 WrongVersion false\n');
 });
-
-test('an earlier program', async (t) => {
-  const { url } = await Server.start(t, '--set', 'bucket.count=1');
-  const { stdout } = await node('dist/test/earlier.js', url);
-  assert.deepEqual(JSON.parse(stdout), {
-    first: 0,
-    again: 0,
-    versions: [0, 0],
-    sum: 14,
-    rest: [3],
-    all: ['account-1 1 true true 15', 'account-1 2 true true 1', 'account-1 3 true true 1', 'account-1 4 true true 1', 'account-1-{x} 1 true true 4', 'x 1 true true 1'],
-    streams: [['account-1', 3], ['account-1-{x}', 0]],
-    unknown: ['a'],
-  });
-});

@@ -9,8 +9,7 @@
 //   - redis-cli, for the examples of the manual
 //   - weed, the server of SeaweedFS, for the archive in S3; SIERRADB_E2E_WEED names it if it is not on the PATH
 //   - minio, for S3 buckets with versioning and Object Lock
-//   - SIERRADB_UPGRADE=1, for the upgrade of a cluster from old releases, which are built from the history of the
-//     repository
+//   - SIERRADB_UPGRADE=1, for the upgrade from the last release, which is built from the history of the repository
 //   - root, for namespaces and small disks; with SIERRADB_E2E_SUDO=1, the tests get their namespaces through sudo
 //   - SIERRADB_E2E_CLIENTS=1, for the client libraries of other languages;
 //     .ci/clients installs those and says which variables to set

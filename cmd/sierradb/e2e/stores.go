@@ -28,6 +28,11 @@ type StoreContents struct {
 	// Position is one that the release gave to a consumer of all events, and Behind the number of events after it.
 	Position string
 	Behind   int
+
+	// Only newer samples have the other fields.
+	Positions map[string][]uuid.UUID // further positions, each with the sorted ids of the events after it
+	Lost      string                 // a position behind events that a restore has lost
+	Jobs      []uuid.UUID            // the sorted ids of the events that the group has yet to deliver
 }
 
 type GroupContents struct {
@@ -36,6 +41,7 @@ type GroupContents struct {
 	Reasons []string // of the parked events that have one, each after its cause
 }
 
+// UnpackStore unpacks a sample of testdata/stores, and returns its directory data. A cluster has its nodes beside that.
 func UnpackStore(t *testing.T, name string) (dir string, want StoreContents) {
 	t.Helper()
 	archive, err := zip.OpenReader("../testdata/stores/" + name + ".zip")
@@ -48,13 +54,14 @@ func UnpackStore(t *testing.T, name string) (dir string, want StoreContents) {
 	if err := errors.Join(err, json.Unmarshal(text, &want), os.CopyFS(dir, archive)); err != nil {
 		t.Fatal(err)
 	}
-	dir = filepath.Join(dir, "data")
-	// The port of the node that was removed may belong to anybody by now.
-	if peers, err := os.ReadFile(filepath.Join(dir, "peers.json")); err == nil {
+	// The ports of the other nodes may belong to anybody by now.
+	names, _ := filepath.Glob(filepath.Join(dir, "*", "peers.json"))
+	for _, name := range names {
+		peers, err := os.ReadFile(name)
 		peers = regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAll(peers, []byte(FreeAddr(t)))
-		if err := os.WriteFile(filepath.Join(dir, "peers.json"), peers, 0o600); err != nil {
+		if err := errors.Join(err, os.WriteFile(name, peers, 0o600)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return dir, want
+	return filepath.Join(dir, "data"), want
 }

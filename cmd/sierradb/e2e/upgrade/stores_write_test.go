@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"archive/zip"
-	"bytes"
 	"errors"
 	"flag"
 	"fmt"
@@ -18,121 +17,52 @@ import (
 	"sierradb/cmd/sierradb/e2e"
 )
 
-var writeStores = flag.Bool("write-stores", false, "write the stores of testdata/stores that are missing")
+var writeStores = flag.String("write-stores", "", "the `name` of a new sample for testdata/stores")
 
-// TestStores_Write has the program of a release write the stores that TestStores reads: see testdata/stores/README.md.
+// TestStores_Write has the program of the newest release write a sample: see testdata/stores/README.md.
 func TestStores_Write(t *testing.T) {
-	if !*writeStores {
+	if *writeStores == "" {
 		t.Skip("runs only with -write-stores")
 	}
-	write := func(format int, make func(*storeWriter)) {
-		name := fmt.Sprintf("../testdata/stores/format%d.zip", format)
-		if _, err := os.Stat(name); err == nil {
-			return // what a release has written never changes
-		}
-		w := &storeWriter{T: t}
-		make(w)
-		if got := readFile(t, filepath.Join(w.s.Dir, "store.state"))[8]; int(got) != format {
-			t.Fatalf("the store for %s has format %d", name, got)
-		}
-		w.pack(name)
-	}
-	write(2, func(w *storeWriter) {
-		w.begin("--set", "journal.size_bytes=0")
-		w.moveToAnotherNode("--set", "journal.size_bytes=0")
-		w.appendEvents()
-		w.s.Stop(t)
-	})
-	write(3, func(w *storeWriter) {
-		w.begin()
-		w.saveDeletions()
-		w.deleteAndDeal()
-		w.s.Stop(t)
-	})
-	write(4, func(w *storeWriter) {
-		w.begin()
-		w.moveToAnotherNode()
-		w.deleteAndDeal()
-		w.s.Stop(t) // stores the progress of the group
-		w.use(w.s.Restart(t))
-		for round := 0; !w.journalHasEvents(); round++ {
-			var appends [][]any
-			for i := range 8 {
-				appends = append(appends, []any{"EAPPEND", fmt.Sprint("late-", i), "Happened", "PAYLOAD",
-					fmt.Sprintf("[journalled %d.%d]", round, i)})
-			}
-			for _, r := range w.db.Pipeline(t.Context(), appends...) {
-				w.ok(r.Value, r.Err)
-			}
-		}
-		w.s.Kill()
-	})
-	write(5, func(w *storeWriter) {
-		w.withTags = true
-		w.reason = "no such customer: Zoë"
-		w.begin()
-		w.moveToAnotherNode()
-		w.ok(nil,
-			w.db.SetPolicy(w.Context(), client.Policy{Prefix: "ticks", MaxLength: 5000})) // for the file of deletions
-		w.saveDeletions()
-		w.deleteAndDeal()
-		w.keepNewest("keyed", 5)
-		w.s.Stop(t)
-		e2e.WantTool(t, 0, "copied", "backup", "--dir", w.s.Dir, beside(w.s.Dir, "backup"))
-	})
-	write(6, func(w *storeWriter) {
-		w.useFormat6(w.saveDeletions)
-		w.shipAndBackUp()
-	})
-	write(7, func(w *storeWriter) {
-		w.useFormat6(w.saveTable)
-		c := e2e.Dial(t, w.s.Addr)
-		position, _ := c.Must(t, "ETRIM", "order-{1}", "MAXLEN", "1", "ERASE").Get("position")
-		e2e.AwaitDeleted(t, c, position.Text(), "NOW", "ERASED")
-		c.Must(t, "ETRIM", "order-{2}", "MAXLEN", "1", "ERASE")
-		c.Must(t, strings.Fields("EGROUP CREATE timeouts TAG seat:3 AFTER 60000")...)
-		w.shipAndBackUp()
-	})
-}
-
-// useFormat6 makes a store with zones, an archive, packed segments, and the policies and filters of that format.
-func (w *storeWriter) useFormat6(saveDeletions func()) {
-	t := w.T
-	w.withTags = true
-	w.reason = "no such customer: Zoë"
-	w.begin("--zone", "east")
+	w := &storeWriter{T: t, sample: e2e.StoreContents{Positions: map[string][]uuid.UUID{}}}
+	w.use(e2e.Start(t, "", nodeSettings(t, "--zone", "east")...))
+	w.appendEvents()
+	w.sample.Position = w.notePosition()
 	w.moveToAnotherNode("--zone", "west")
-	w.s.Stop(t)
 	archive := beside(w.s.Dir, "archive")
 	w.ok(nil, os.Mkdir(archive, 0o700))
-	w.use(e2e.Start(t, w.s.Dir, append(w.s.Args, "--set", "backup.to="+archive, "--set", "backup.interval_ms=1000",
-		"--set", "pack.after_segments=1")...))
-	w.keepStream("user-4", 5) // before the file of deletions is written, as is the purge
+	w.restart("--set", "backup.to="+archive, "--set", "backup.interval_ms=1000", "--set", "pack.after_segments=1",
+		"--set", "limits.memory=256MiB")
+	w.keepStream("user-4", 5) // before the table of deletions is written, as is the purge
 	w.purge("user-5")
-	saveDeletions()
+	w.saveTable()
+	w.notePosition()
 	w.deleteAndDeal()
 	w.keepStream("user-4", 3)
 	c := e2e.Dial(t, w.s.Addr)
 	c.Must(t, strings.Fields("EGROUP CREATE audit PREFIX order- PREFIX user- TAG seat:1")...)
 	c.Must(t, strings.Fields("EGROUP UPDATE audit TAG seat:2 OR EVENTS Step0")...)
+	c.Must(t, strings.Fields("EGROUP CREATE timeouts TAG seat:3 AFTER 60000")...)
+	position, _ := c.Must(t, "ETRIM", "order-{1}", "MAXLEN", "1", "ERASE").Get("position")
+	e2e.AwaitDeleted(t, c, position.Text(), "NOW", "ERASED")
+	c.Must(t, "ETRIM", "order-{2}", "MAXLEN", "1", "ERASE")
+	w.restart() // stores the progress of the groups, which the next run ships
+	awaitShipped(t, w.s)
+	w.s.Stop(t)
+	e2e.WantTool(t, 0, "copied", "backup", "--dir", w.s.Dir, beside(w.s.Dir, "backup"))
+	w.pack("../testdata/stores/" + *writeStores + ".zip")
 }
 
-func (w *storeWriter) shipAndBackUp() {
-	t := w.T
-	w.s.Stop(t) // stores the progress of the groups, which the next life ships
-	w.s.Restart(t).Stop(t)
-	e2e.WantTool(t, 0, "copied", "backup", "--dir", w.s.Dir, beside(w.s.Dir, "backup"))
+func nodeSettings(t *testing.T, args ...string) []string {
+	return slices.Concat(storeSettings(), []string{"--cluster-address", e2e.FreeAddr(t)}, args)
 }
 
 type storeWriter struct {
 	*testing.T
 	s        *e2e.Server
 	db       *client.Client
-	position string
-	hasGroup bool
+	sample   e2e.StoreContents // only its positions and whether it has a group
 	appended int
-	withTags bool   // two of three events get tags
-	reason   string // for which the group parks an event, if any
 }
 
 func (w *storeWriter) ok(_ any, err error) {
@@ -144,26 +74,28 @@ func (w *storeWriter) ok(_ any, err error) {
 
 func (w *storeWriter) use(s *e2e.Server) { w.s, w.db = s, e2e.Connect(w.T, s) }
 
-// begin makes a new store, and notes the position behind its events.
-func (w *storeWriter) begin(args ...string) {
-	w.use(e2e.Start(w.T, "", append(storeSettings(w.T), args...)...))
-	w.appendEvents()
+func (w *storeWriter) restart(args ...string) {
+	w.s.Stop(w.T)
+	w.use(e2e.Start(w.T, w.s.Dir, append(w.s.Args, args...)...))
+}
+
+// notePosition adds the position behind all events to the sample, and returns it.
+func (w *storeWriter) notePosition() string {
 	events := e2e.Collect(w.T, w.db.Follow(w.Context(), client.All().UntilEnd(), client.Start))
-	w.position = events[len(events)-1].Position
+	position := events[len(events)-1].Position
+	w.sample.Positions[position] = nil
+	return position
 }
 
 // appendEvents fills some segments with single events and transactions, also under a partition key of their own.
 func (w *storeWriter) appendEvents() {
 	event := func(stream string) client.NewEvent {
 		w.appended++
-		e := client.NewEvent{
+		return client.NewEvent{
 			Stream: stream, Name: fmt.Sprint("Step", w.appended%3), Metadata: []byte{0, 255, byte(w.appended)},
 			Payload: fmt.Appendf(nil, "[event %d%s]", w.appended, strings.Repeat(" and more", w.appended%60)),
+			Tags:    []string{fmt.Sprint("seat:", w.appended%5), fmt.Sprint("hall:", w.appended%2)}[:w.appended%3],
 		}
-		if w.withTags {
-			e.Tags = []string{fmt.Sprint("seat:", w.appended%5), fmt.Sprint("hall:", w.appended%2)}[:w.appended%3]
-		}
-		return e
 	}
 	for i := range 48 {
 		w.ok(w.db.Append(w.Context(), event(fmt.Sprint("user-", i%6))))
@@ -182,7 +114,7 @@ func (w *storeWriter) appendEvents() {
 func (w *storeWriter) moveToAnotherNode(args ...string) {
 	first := w.s
 	door := first.Args[slices.Index(first.Args, "--cluster-address")+1]
-	args = append(storeSettings(w.T), args...)
+	args = nodeSettings(w.T, args...)
 	second := e2e.Start(w.T, "", append(args, "--join", door)...)
 	second.WantReply(w.T, "FACTOR 1", "OK")
 	e2e.WantTool(w.T, 0, "nodes up: 2 of 2", "status", second.Addr, "--wait", "60s")
@@ -194,26 +126,8 @@ func (w *storeWriter) moveToAnotherNode(args ...string) {
 	w.use(e2e.Start(w.T, second.Dir, args...))
 }
 
-// saveDeletions trims a stream event by event until its bucket writes the file that sums up its deletions.
-func (w *storeWriter) saveDeletions() {
-	const count = 2100
-	w.ok(w.db.AppendAll(w.Context(), client.NewEvent{Stream: "ticks", Name: "T"}))
-	for n := range uint64(count) {
-		if n%50 == 0 {
-			w.ok(w.db.AppendAll(w.Context(), slices.Repeat([]client.NewEvent{{Stream: "ticks", Name: "T"}}, 50)...))
-		}
-		w.ok(w.db.TrimBefore(w.Context(), client.StreamID{ID: "ticks"}, n+1))
-	}
-	e2e.Eventually(w.T, "the deletions are saved", func() bool {
-		files, _ := filepath.Glob(filepath.Join(w.s.Dir, "buckets", "*", "deletions"))
-		return len(files) > 0
-	})
-}
-
 // saveTable trims streams with long ids until their bucket moves its deletions from memory to a table.
 func (w *storeWriter) saveTable() {
-	w.s.Stop(w.T)
-	w.use(e2e.Start(w.T, w.s.Dir, append(w.s.Args, "--set", "limits.memory=256MiB")...))
 	e2e.Eventually(w.T, "a table is written", func() bool {
 		var commands [][]any
 		for range 100 {
@@ -251,26 +165,13 @@ func (w *storeWriter) deleteAndDeal() {
 	for i := range 5 {
 		events, _ := c.Must(w.T, "EGREAD", storedGroup, "worker", "COUNT", "1", "BLOCK", "0").Get("events")
 		receipt, _ := events.Elems[0].Get("receipt")
-		switch {
-		case i < 4:
+		if i < 4 {
 			c.Must(w.T, "EGACK", storedGroup, receipt.Text())
-		case w.reason == "":
-			c.Must(w.T, "EGFAIL", storedGroup, receipt.Text(), "PARK")
-		default:
-			c.Must(w.T, "EGFAIL", storedGroup, receipt.Text(), "PARK", "REASON", w.reason)
+		} else {
+			c.Must(w.T, "EGFAIL", storedGroup, receipt.Text(), "PARK", "REASON", "no such customer: Zoë")
 		}
 	}
-	w.hasGroup = true
-}
-
-// keepNewest sets a retention policy, and waits until that has trimmed the only stream with the prefix.
-func (w *storeWriter) keepNewest(prefix string, length int) {
-	w.ok(nil, w.db.SetPolicy(w.Context(), client.Policy{Prefix: prefix, MaxLength: uint64(length)}))
-	stream := e2e.Collect(w.T, w.db.Streams(w.Context(), prefix))[0]
-	options := client.ScanOptions{PartitionKey: stream.PartitionKey}
-	e2e.Eventually(w.T, "the policy is applied", func() bool {
-		return len(e2e.Collect(w.T, w.db.ScanStream(w.Context(), stream.ID, options))) == length
-	})
+	w.sample.Group = new(e2e.GroupContents)
 }
 
 // keepStream sets a retention policy for one stream, and waits until that is applied.
@@ -293,19 +194,16 @@ func (w *storeWriter) purge(stream string) {
 	})
 }
 
-func (w *storeWriter) journalHasEvents() bool {
-	journal, _ := os.ReadFile(filepath.Join(w.s.Dir, "journal"))
-	return bytes.Count(journal, []byte("[journalled ")) >= 8
-}
-
-// pack writes the directory to an archive, with what the release reads of a copy of it.
+// pack writes the directory to a new zip file, with what the release reads of a copy of it.
 func (w *storeWriter) pack(name string) {
-	root, copied := filepath.Dir(w.s.Dir), filepath.Join(w.TempDir(), "data")
-	w.ok(nil, errors.Join(os.Remove(filepath.Join(w.s.Dir, "LOCK")), os.CopyFS(copied, os.DirFS(w.s.Dir))))
-	contents := readStore(w.T, e2e.Connect(w.T, e2e.Start(w.T, copied, storeSettings(w.T)...)), w.position, w.hasGroup)
+	root := filepath.Dir(w.s.Dir)
+	w.ok(nil, os.Remove(filepath.Join(w.s.Dir, "LOCK")))
+	w.use(e2e.Start(w.T, copyOfData(w.T, w.s.Dir), nodeSettings(w.T)...))
+	contents := readStore(w.T, w.db, w.sample)
+	contents.Jobs = takeJobs(w.T, w.s, storedGroup)
 	w.ok(nil, os.WriteFile(filepath.Join(root, "contents.json"), asJSON(w.T, contents), 0o600))
-	var b bytes.Buffer
-	archive := zip.NewWriter(&b)
-	w.ok(nil, errors.Join(archive.AddFS(os.DirFS(root)), archive.Close()))
-	w.ok(nil, os.WriteFile(name, b.Bytes(), 0o644))
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) // a sample never changes
+	w.ok(nil, err)
+	archive := zip.NewWriter(file)
+	w.ok(nil, errors.Join(archive.AddFS(os.DirFS(root)), archive.Close(), file.Close()))
 }

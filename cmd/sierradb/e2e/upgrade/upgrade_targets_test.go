@@ -17,6 +17,7 @@ import (
 	"sierradb/cmd/sierradb/e2e"
 	"sierradb/internal/recovery/archive"
 	"sierradb/internal/recovery/archive/archivetest"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // The restrictions of a target.
@@ -88,11 +89,11 @@ func (v *targetView) list(w http.ResponseWriter, prefix string) {
 	fmt.Fprint(w, "</ListBucketResult>")
 }
 
-// launch starts a server with this target. release is nil for the present program.
-func (v *targetView) launch(t *testing.T, release []string, dir string) *e2e.Server {
+// launch starts a server on a sample's store, with this target.
+func (v *targetView) launch(t *testing.T, p program, dir string) *e2e.Server {
 	t.Helper()
-	s := e2e.LaunchIn(t, slices.Concat(e2e.WithKeys("writer", e2e.S3Secret), release), e2e.FreeAddr(t), dir,
-		"--set", "backup.to="+v.url, "--set", "backup.interval_ms=500", "--set", "bucket.count=1")
+	s := e2e.LaunchIn(t, slices.Concat(e2e.WithKeys("writer", e2e.S3Secret), p), e2e.FreeAddr(t), dir,
+		nodeSettings(t, "--set", "backup.to="+v.url, "--set", "backup.interval_ms=500")...)
 	s.AwaitPing(t)
 	return s
 }
@@ -111,6 +112,15 @@ func awaitBackup(t *testing.T, s *e2e.Server, what string, holds func(state, fai
 	})
 }
 
+// awaitShipped waits until the archive has all that was stored before the call.
+func awaitShipped(t *testing.T, s *e2e.Server) {
+	t.Helper()
+	called := time.Now()
+	awaitBackup(t, s, "the archive has all events", func(state, _ string, age time.Duration) bool {
+		return state == "ok" && age+time.Second < time.Since(called)
+	})
+}
+
 func copyOfData(t *testing.T, dir string) string {
 	t.Helper()
 	copied := filepath.Join(t.TempDir(), "data")
@@ -120,129 +130,59 @@ func copyOfData(t *testing.T, dir string) string {
 	return copied
 }
 
-// wantNoChange fails if this machine has put or deleted an object whose name contains a text.
-func (v *targetView) wantNoChange(t *testing.T, text string) {
+// wantCopyFenced starts a program on a copy of a data directory. The original has to be running.
+func (v *targetView) wantCopyFenced(t *testing.T, p program, snapshot string) {
 	t.Helper()
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if slices.ContainsFunc(v.changes, func(name string) bool { return strings.Contains(name, text) }) {
-		t.Errorf("the copy has changed %q", v.changes)
-	}
-}
-
-// wantCopyFenced starts a release on a copy of a data directory. The original has to be running. meanwhile, if it is
-// not nil, is called again and again until the copy is fenced.
-func (v *targetView) wantCopyFenced(t *testing.T, release []string, snapshot string, meanwhile func()) {
-	t.Helper()
-	want := "this store ships nothing"
-	if release != nil && v.restriction == retentionLock { // 0.8.0 can't store a claim there
-		want = "it is read-only"
-	}
 	other := newTargetView(t, v.objects, v.restriction)
-	copied := other.launch(t, release, copyOfData(t, snapshot))
-	awaitBackup(t, copied, "the copy says "+want, func(_, failure string, _ time.Duration) bool {
-		if meanwhile != nil {
-			meanwhile()
-		}
-		return strings.Contains(failure, want)
+	copied := other.launch(t, p, copyOfData(t, snapshot))
+	awaitBackup(t, copied, "the copy is fenced", func(_, failure string, _ time.Duration) bool {
+		return strings.Contains(failure, "this store ships nothing")
 	})
 	copied.Kill()
-	other.wantNoChange(t, "")
-}
-
-// TestUpgrade_CopyOfALockedOriginal starts copies beside a server of 0.8.0, which can't answer under a retention lock.
-func TestUpgrade_CopyOfALockedOriginal(t *testing.T) {
-	old := buildRelease(t, firstFencedRelease)
-	target := newTargetView(t, new(archivetest.Memory), retentionLock)
-	// It ships only in its first run with this target, so the snapshot is from before that.
-	dir := filepath.Join(t.TempDir(), "data")
-	original := e2e.LaunchIn(t, old, e2e.FreeAddr(t), dir, "--set", "bucket.count=1")
-	original.AwaitPing(t)
-	e2e.TellNext(t, original, 0)
-	original.Stop(t)
-	snapshot := copyOfData(t, dir)
-	original = target.launch(t, old, dir)
-	isOK := func(state, _ string, _ time.Duration) bool { return state == "ok" }
-	awaitBackup(t, original, "the original ships", isOK)
-	events := 1
-	target.wantCopyFenced(t, nil, snapshot, func() {
-		e2e.TellNext(t, original, events)
-		events++
-	})
-
-	// An idle original looks like one that has been upgraded, so the copy ships, but to another directory.
-	other := newTargetView(t, target.objects, retentionLock)
-	copied := other.launch(t, nil, copyOfData(t, dir))
-	e2e.TellNext(t, copied, events)
-	awaitBackup(t, copied, "the copy ships", isOK)
-	other.wantNoChange(t, firstHistory)
-}
-
-// firstHistory ends the name of the first archive of a store.
-const firstHistory = "-0000000000000000"
-
-// laterArchive returns the name of the second of two archives.
-func (v *targetView) laterArchive(t *testing.T) string {
-	t.Helper()
-	names, _ := v.objects.List("")
-	names = slices.DeleteFunc(names, func(name string) bool {
-		return strings.HasPrefix(name, ".") || strings.Contains(name, firstHistory)
-	})
-	if len(names) != 1 {
-		t.Fatalf("the later archives are %q, expected one", names)
+	other.mu.Lock()
+	defer other.mu.Unlock()
+	if len(other.changes) > 0 {
+		t.Errorf("the copy has changed %q", other.changes)
 	}
-	return strings.TrimSuffix(names[0], "/")
 }
 
-// TestUpgrade_RestrictedTargets takes an archive through an upgrade, a restart and a crash, and then starts copies.
+// TestUpgrade_RestrictedTargets takes an archive of a release through an upgrade, a restart and a crash, and then
+// starts copies of both releases. The archive of format7 has no lease.
 func TestUpgrade_RestrictedTargets(t *testing.T) {
+	slowtest.Long(t)
+	last := buildLastRelease(t)
 	for _, restriction := range []string{retentionLock, deniesMissing, cachesNames} {
-		for _, commit := range []string{unfencedRelease, firstFencedRelease} {
-			t.Run(restriction+" from "+commit, func(t *testing.T) { upgradeOnTarget(t, restriction, commit) })
+		for _, name := range []string{"format7", "archive-0.8.0", "archive-0.11.0"} {
+			t.Run(restriction+" from "+name, func(t *testing.T) { upgradeOnTarget(t, last, restriction, name) })
 		}
 	}
 }
 
-// firstFencedRelease is version 0.8.0, which replaces the lease and the claim, and reads no others.
-const firstFencedRelease = "1cc41bb6"
-
-func upgradeOnTarget(t *testing.T, restriction, commit string) {
-	old := buildRelease(t, commit)
+func upgradeOnTarget(t *testing.T, last program, restriction, name string) {
+	t.Parallel()
+	dir := unpack(t, name).dirs[0]
+	snapshot := copyOfData(t, dir)
 	target := newTargetView(t, new(archivetest.Memory), restriction)
-	dir := filepath.Join(t.TempDir(), "data")
+	for object, data := range filesOf(t, beside(dir, "archive")) {
+		if err := target.objects.Put(object, []byte(data)); err != nil {
+			t.Fatal(err)
+		}
+	}
 	events := 0
-	ship := func(release []string) *e2e.Server {
-		s := target.launch(t, release, dir)
+	ship := func() *e2e.Server {
+		s := target.launch(t, thisRelease, dir)
 		e2e.TellNext(t, s, events)
 		events++
-		appended := time.Now()
-		awaitBackup(t, s, fmt.Sprint("start ", events, " ships"), func(state, _ string, age time.Duration) bool {
-			return state == "ok" && age+time.Second < time.Since(appended)
-		})
+		awaitShipped(t, s)
 		return s
 	}
-	ship(old).Stop(t)
-	snapshot := copyOfData(t, dir)
-	// The lock has a test of its own. With a cache of names, 0.8.0 fences no copy of any release.
-	if commit == firstFencedRelease && restriction == deniesMissing {
-		s := ship(old)
-		target.wantCopyFenced(t, nil, snapshot, nil)
-		s.Stop(t)
-	}
-	ship(nil).Stop(t)
-	source := target.url
-	if commit == firstFencedRelease && restriction == retentionLock { // the upgrade has begun another archive
-		snapshot = copyOfData(t, dir)
-		source = strings.Replace(source, "?", "/"+target.laterArchive(t)+"?", 1)
-	}
-	ship(nil).Kill()
-	s := ship(nil)
-	target.wantCopyFenced(t, nil, snapshot, nil)
-	if commit == firstFencedRelease {
-		target.wantCopyFenced(t, old, snapshot, nil)
-	}
+	ship().Stop(t)
+	ship().Kill()
+	s := ship()
+	target.wantCopyFenced(t, thisRelease, snapshot)
+	target.wantCopyFenced(t, last, snapshot)
 	s.Kill()
 	restored := filepath.Join(t.TempDir(), "data")
-	e2e.WantToolIn(t, e2e.WithKeys("writer", e2e.S3Secret), 0, "", "restore", source, restored)
-	e2e.TellNext(t, e2e.Start(t, restored), events)
+	e2e.WantToolIn(t, e2e.WithKeys("writer", e2e.S3Secret), 0, "copied", "restore", target.url, restored)
+	e2e.TellNext(t, e2e.Start(t, restored, storeSettings()...), events)
 }

@@ -1,4 +1,4 @@
-"""Ordinary event types and states in Python, for each release of the client. released_types_go_test.go runs it."""
+"""Ordinary event types and states in Python. README.md describes the arguments and the output."""
 
 import sys
 from collections import Counter
@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
-from importlib.util import find_spec
 from typing import Any
 from uuid import UUID
 
@@ -85,13 +84,8 @@ class Account(BaseModel):
 
 
 def copied(model: type[BaseModel]) -> Codec[Any]:
-    """The codec that the README of 0.9.0 gives."""
+    """The codec that programs had before the client took a model."""
     return Codec(lambda m: m.model_dump(mode="json"), model.model_validate)
-
-
-def newest(model: type[BaseModel]) -> Any:
-    """A program passes the model itself as soon as its client takes one."""
-    return model if find_spec("sierradb._pydantic") else copied(model)
 
 
 INVOICE = Invoice(net_price=Decimal("12.30"), issued_at=AT, labels={"b": 1, "a": 2})
@@ -102,7 +96,7 @@ EVENTS: dict[str, tuple[Any, Any]] = {
     "WithoutZone": (Arrival, Arrival(AT.replace(tzinfo=None))),
     "Computed": (Taxed, Taxed(1000)),
     "CopiedLine": (copied(Invoice), INVOICE),
-    "Aliased": (newest(Invoice), INVOICE),
+    "Aliased": (Invoice, INVOICE),
     "Masked": (copied(Login), Login(user="ann", password="a secret")),
     "Shipped": (Codec(msgspec.to_builtins, lambda v: msgspec.convert(v, Shipment)), Shipment(UUID(int=8), b"\0\xff")),
     "Rounded": (Codec(lambda grams: {"grams": round(grams)}, lambda v: v["grams"]), 2.25),
@@ -111,7 +105,7 @@ STATES: dict[str, tuple[Any, Any, Callable[[Any], Any]]] = {
     "PlainState": ({"names": []}, None, lambda s: {"names": [*s["names"], "tea"]}),
     "StockState": (Stock(), Stock, lambda s: Stock({"tea": s.counts.get("tea", 0) + 1})),
     "CounterState": (Stock(), Stock, lambda s: Stock(Counter(s.counts) + Counter(["tea"]))),
-    "ModelState": (Account(), newest(Account), lambda s: Account(balance=s.balance + 5, days=[*s.days, AT.date()])),
+    "ModelState": (Account(), Account, lambda s: Account(balance=s.balance + 5, days=[*s.days, AT.date()])),
 }
 evolved: Counter[str] = Counter()
 

@@ -1,4 +1,4 @@
-// This program uses only what the client of 0.9.0 has. released_types_go_test.go describes its arguments and output.
+// Ordinary event types and states in Go. ../README.md describes the arguments and the output.
 package main
 
 import (

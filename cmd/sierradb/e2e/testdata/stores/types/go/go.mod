@@ -1,5 +1,5 @@
 // This module keeps the libraries out of the root module.
-module sierradb/cmd/sierradb/e2e/testdata/clients/released/go
+module sierradb/cmd/sierradb/e2e/testdata/stores/types/go
 
 go 1.26.0
 

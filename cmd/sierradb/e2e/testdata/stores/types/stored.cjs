@@ -1,5 +1,5 @@
-// Ordinary event types and states in JavaScript, for each release of the client. released_types_go_test.go runs it,
-// and passes the client's file before the other arguments.
+// Ordinary event types and states in JavaScript. README.md describes the arguments and the output. The client's folder
+// comes before the other arguments.
 const { Decimal } = require('decimal.js');
 const { DateTime } = require('luxon');
 const { z } = require('zod');

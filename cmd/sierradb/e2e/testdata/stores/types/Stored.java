@@ -29,10 +29,11 @@ import sierradb.client.Codec;
 import sierradb.client.EventType;
 import sierradb.client.NewEvent;
 import sierradb.client.SierraDB;
+import sierradb.client.jackson.Codecs;
 import tools.jackson.databind.json.JsonMapper;
 
-/** Uses only what the client of 0.9.0 has. released_types_go_test.go describes its arguments and output. */
-public final class Released {
+/** Ordinary event types and states in Java. README.md describes the arguments and the output. */
+public final class Stored {
     private static final JsonMapper JACKSON = new JsonMapper();
     private static final Gson GSON = new Gson();
 
@@ -90,7 +91,7 @@ public final class Released {
     public record Bids(TreeMap<Long, String> byPrice) {
     }
 
-    private Released() {
+    private Stored() {
     }
 
     private static <T> Codec<T> jackson(Class<T> type) {
@@ -99,17 +100,6 @@ public final class Released {
 
     private static <T> Codec<T> gson(Class<T> type) {
         return Codec.of(GSON::toJson, json -> GSON.fromJson(json, type));
-    }
-
-    /** Returns the client's codec, or plain Jackson in 0.9.0, which has none. */
-    @SuppressWarnings("unchecked")
-    private static <T> Codec<T> ofClient(Class<T> type) throws ReflectiveOperationException {
-        try {
-            return (Codec<T>) Class.forName("sierradb.client.jackson.Codecs").getMethod("codecOf", Class.class)
-                    .invoke(null, type);
-        } catch (ClassNotFoundException older) {
-            return jackson(type);
-        }
     }
 
     private static <T> void event(String name, Codec<T> codec, T data) {
@@ -148,7 +138,7 @@ public final class Released {
         };
     }
 
-    public static void main(String[] args) throws ReflectiveOperationException {
+    public static void main(String[] args) {
         writes = args[1].equals("write");
         try (SierraDB connected = SierraDB.connect(args[0])) {
             db = connected;
@@ -157,16 +147,16 @@ public final class Released {
         }
     }
 
-    private static void events() throws ReflectiveOperationException {
+    private static void events() {
         Order order = new Order(new UUID(1, 2), Instant.parse("2026-03-31T23:30:00.123Z"), LocalDate.of(2026, 4, 30),
                 Duration.ofMinutes(90), DayOfWeek.MONDAY, List.of(new Line("<é>", 2)), Map.of("post", 5L),
                 Optional.empty());
         User user = new User();
         user.hash = "a hash";
         event("Ordered", jackson(Order.class), order);
-        event("Reordered", ofClient(Order.class), order);
+        event("Reordered", Codecs.codecOf(Order.class), order);
         event("Billed", jackson(Invoice.class), new Invoice(new BigDecimal("12.30"), new byte[] {0, -1}));
-        event("Priced", ofClient(Price.class), new Price());
+        event("Priced", Codecs.codecOf(Price.class), new Price());
         event("Offered", jackson(Offer.class), new Offer(Set.of(new Price(), new Price())));
         event("Registered", jackson(User.class), user);
         event("Listed", gson(Line.class), new Line("tea", 1L << 62));
@@ -174,11 +164,11 @@ public final class Released {
         event("Untyped", jackson(Untyped.class), new Untyped(5L));
     }
 
-    private static void states() throws ReflectiveOperationException {
+    private static void states() {
         Supplier<Stock> plain = () -> new Stock(new HashMap<>(), new HashSet<>(), new ArrayList<>());
         Supplier<Stock> linked = () -> new Stock(new LinkedHashMap<>(), new LinkedHashSet<>(), new ArrayList<>());
-        state("balance-1", ofClient(Long.class), () -> 0L, Long::sum);
-        state("plain-1", ofClient(Stock.class), plain, changing(Stock::add));
+        state("balance-1", Codecs.codecOf(Long.class), () -> 0L, Long::sum);
+        state("plain-1", Codecs.codecOf(Stock.class), plain, changing(Stock::add));
         state("linked-1", jackson(Stock.class), linked, changing(Stock::add));
         state("gson-1", gson(Stock.class), linked, changing(Stock::add));
         state("frozen-1", jackson(Stock.class), () -> new Stock(Map.of(), Set.of(), List.of()), (stock, n) ->
