@@ -64,14 +64,11 @@ func (o Options) bucketShare(share, least int64) int64 {
 	return shares.PerBucket(o.Memory, share, o.Buckets, least)
 }
 
-// MemoryPool returns the pool of [Options.Memory], or nil if that is not limited.
-//
-// Deprecated: the pool is internal, and only for the simulator. [DB.State] reports the use of memory.
+// MemoryPool returns the pool of [Options.Memory], or nil if that is not limited. The simulator checks it.
 func (n *Node) MemoryPool() *shares.Pool { return n.pool }
 
-// ConnectionMemory returns a new account for the connections of a server, or nil if memory is not limited.
-//
-// Deprecated: the account is internal. Serve connections with package tcp, which counts them.
+// ConnectionMemory returns a new account for the connections of a server, or nil if memory is not limited. Package tcp
+// counts its connections there.
 func (db *DB) ConnectionMemory() *shares.Part {
 	return db.node.pool.Part(shares.Lasting, db.node.division.Connections)
 }

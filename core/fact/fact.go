@@ -25,7 +25,7 @@ type Reading struct {
 	Bytes  int64
 }
 
-// IndexUpgraded reports that an index file of an older release was rebuilt, and how many such files are left.
+// IndexUpgraded reports that an index file of an older format was rebuilt, and how many such files are left.
 type IndexUpgraded struct {
 	Bucket event.BucketID
 	Left   int

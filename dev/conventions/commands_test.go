@@ -108,9 +108,6 @@ func TestConventions_CommandsOfTheManualAreRun(t *testing.T) {
 	operating, _ := filepath.Glob("docs/operating/*.md")
 	for _, file := range append(guides, operating...) {
 		name := strings.TrimPrefix(filepath.ToSlash(file), "docs/")
-		if name == "operating/older-releases.md" {
-			continue // its commands need a StatefulSet or an application of 0.1.0, which no test can make
-		}
 		for _, fault := range commandFaults(name, readText(t, file), runners[name]) {
 			t.Error(fault)
 		}

@@ -175,7 +175,7 @@ func (j *EventLogger) Observe(observed any) {
 	case *fact.Repairing:
 		j.log.Warn("bucket is corrupt: repairing it from other replicas", "bucket", f.Bucket, "read_mib", f.Bytes>>20)
 	case *fact.IndexUpgraded:
-		j.log.Info("an index file of an older release has been rebuilt", "bucket", f.Bucket, "files_left", f.Left)
+		j.log.Info("an index file of an older format has been rebuilt", "bucket", f.Bucket, "files_left", f.Left)
 	case *fact.Reading:
 		j.log.Info("reading the whole log of a bucket, because index files are missing or the log is corrupt",
 			"bucket", f.Bucket, "read_mib", f.Bytes>>20)

@@ -13,8 +13,8 @@ import (
 	"sierradb/cmd/sierradb/e2e"
 )
 
-// releaseBeforeExhaustive is 0.9.0, whose read models select their events by name.
-const releaseBeforeExhaustive = "539d97ad"
+// lastRelease is 0.11.0, whose read models select their events by name unless they are exhaustive.
+const lastRelease = "482eb942"
 
 // The old release of an application handles the type One, and the new one also Two.
 var (
@@ -74,9 +74,9 @@ func runModelChanges(t *testing.T, programs modelPrograms, pg *postgresServer) {
 // releasedPython returns a folder with the Python client of that release.
 func releasedPython(t *testing.T) string {
 	const script = `cp -r clients/python/src "$OUT"`
-	out, err := exec.Command("../../../../.ci/released", releaseBeforeExhaustive, "python", "sh", "-c", script).Output()
+	out, err := exec.Command("../../../../.ci/released", lastRelease, "python", "sh", "-c", script).Output()
 	if err != nil {
-		t.Fatalf("get the client of %s: %v", releaseBeforeExhaustive, err)
+		t.Fatalf("get the client of %s: %v", lastRelease, err)
 	}
 	return strings.TrimSpace(string(out))
 }
