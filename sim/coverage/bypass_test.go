@@ -25,8 +25,8 @@ var faultFacts = strings.Fields(`
 // that exempts nothing.
 var mayAskFaultFacts = map[string]string{
 	"keeps a fact, or derives another one from it": `
-		connectModel LoseFrom checkTick noteLost noteMisread noteCostly entriesLost injectStray takeDisk dropReplica restoreOlder
-		resumeRecovered noteCompaction checkRecovered entryAt repairLater Review
+		connectModel LoseFrom checkTick noteLost noteMisread noteCostly entriesLost injectStray takeDisk dropReplica
+		restoreOlder resumeRecovered noteCompaction checkRecovered entryAt repairLater Review
 		hasLostObject isHidden hasCorruptRangesFor corruptRangesFor HadCorruptRanges mayLack IsHurt IsCorrupt wasCorrupt`,
 	"chooses a request, a fault or what the operator does": `
 		drawSearchForLost corruptFrames MisplaceEntry repairByTool repairOnlyReplica removeIndexes`,
