@@ -54,13 +54,16 @@ func (d *leader) turn(events ...actor.Event) {
 	}
 }
 
-// barrier carries out a sync, or lets it fail.
+// barrier carries out a sync and then its deferred work, or lets the sync fail.
 func (d *leader) barrier(b actor.Barrier) error {
 	if d.failing {
 		d.failing, d.failed = false, true
 		return d.l.disk.BeginSync(b.Files, b.Dirs).Fail(true)
 	}
-	return syncAll(d.l.fs, b.Files, b.Dirs)
+	if err := syncAll(d.l.fs, b.Files, b.Dirs); err != nil || b.Work == nil {
+		return err
+	}
+	return b.Work()
 }
 
 // submit gives the replica a batch of appends. They must succeed unless a sync has
