@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/google/uuid"
+
+	"sierradb/commands/internal/clienttext"
 )
 
 // Args is a cursor over the arguments of one command, without the command's name.
@@ -51,7 +53,7 @@ func (a *Args) Left() int { return len(a.words) - a.next }
 // End returns the first error. Arguments that were not read are an error.
 func (a *Args) End() error {
 	if a.More() {
-		a.badUsage("unexpected %s, expected the end of the command", quote(a.words[a.next]))
+		a.badUsage("unexpected %s, expected the end of the command", clienttext.Quote(a.words[a.next]))
 	}
 	if a.err != nil {
 		return a.err
@@ -84,7 +86,7 @@ func (a *Args) usage() string {
 		case all[i] == ']' || all[i] == ')':
 			depth--
 		case depth == 0 && strings.HasPrefix(all[i:], " | "):
-			if sub, _, _ := strings.Cut(all[start:i], " "); isWord(a.words[0], sub) {
+			if sub, _, _ := strings.Cut(all[start:i], " "); clienttext.IsWord(a.words[0], sub) {
 				forms = append(forms, all[start:i])
 			}
 			start = i + len(" | ")
@@ -98,7 +100,7 @@ func (a *Args) usage() string {
 
 // invalid records an INVALIDARG error for the argument that errors call name.
 func (a *Args) invalid(name, expected string, got []byte) {
-	a.Fail(Errorf(InvalidArg, "%s must be %s, got %s", name, expected, quote(got)))
+	a.Fail(Errorf(InvalidArg, "%s must be %s, got %s", name, expected, clienttext.Quote(got)))
 }
 
 // nextArg returns the next argument, which errors call name. ok is false if there is none.
@@ -142,7 +144,7 @@ func (a *Args) Option(k Keywords) bool {
 	}
 	if a.More() {
 		a.Keyword = ""
-		a.badUsage("unexpected %s, expected %s", quote(a.words[a.next]), joinOr(k))
+		a.badUsage("unexpected %s, expected %s", clienttext.Quote(a.words[a.next]), clienttext.JoinOr(k))
 	}
 	return false
 }
@@ -154,7 +156,7 @@ func (a *Args) Accept(k Keywords) bool {
 		return false
 	}
 	for i, word := range k {
-		if !isWord(a.words[a.next], word) {
+		if !clienttext.IsWord(a.words[a.next], word) {
 			continue
 		}
 		if a.seen&(1<<i) != 0 {
@@ -174,7 +176,7 @@ func (a *Args) Accept(k Keywords) bool {
 func (a *Args) Word(k Keywords) string {
 	if a.More() {
 		for _, word := range k {
-			if isWord(a.words[a.next], word) {
+			if clienttext.IsWord(a.words[a.next], word) {
 				a.next++
 				a.Keyword = word
 				return word
@@ -198,18 +200,10 @@ func (a *Args) Choice(name string, k Keywords) string {
 		return ""
 	}
 	for _, word := range k {
-		if isWord(w, word) {
+		if clienttext.IsWord(w, word) {
 			return word
 		}
 	}
-	a.badUsage("unexpected %s, expected %s", quote(w), joinOr(k))
+	a.badUsage("unexpected %s, expected %s", clienttext.Quote(w), clienttext.JoinOr(k))
 	return ""
-}
-
-// joinOr joins words for an error: "A, B or C".
-func joinOr(k Keywords) string {
-	if len(k) < 2 {
-		return strings.Join(k, "")
-	}
-	return strings.Join(k[:len(k)-1], ", ") + " or " + k[len(k)-1]
 }

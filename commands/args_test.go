@@ -194,33 +194,3 @@ func TestArgs_FirstErrorStays(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
-
-func TestArgs_Null(t *testing.T) {
-	h := newHarness(t, Builtin(), newFakeStore(), Options{})
-	f := func(wire, want string) {
-		t.Helper()
-		h.input(wire)
-		h.settle()
-		if got := h.take(); got != want {
-			t.Errorf("%q: got %q, want %q", wire, got, want)
-		}
-	}
-	f("*3\r\n$7\r\nEAPPEND\r\n$-1\r\n$1\r\ne\r\n", "-INVALIDARG stream id must not be null\r\n")
-	f("*5\r\n$7\r\nEAPPEND\r\n$1\r\ns\r\n$1\r\ne\r\n$7\r\nPAYLOAD\r\n_\r\n", "-INVALIDARG payload must not be null\r\n")
-	f("*1\r\n$-1\r\n", "-ERR unknown command '', with args beginning with: \r\n")
-	f("*2\r\n$4\r\nPING\r\n$-1\r\n", "-INVALIDARG message must not be null\r\n")
-}
-
-func TestQuote(t *testing.T) {
-	f := func(in, want string) {
-		t.Helper()
-		if got := quote([]byte(in)); got != want {
-			t.Errorf("quote(%q) = %s, want %s", in, got, want)
-		}
-	}
-	f("", `""`)
-	f("a\r\n\x00\xff", `"a\r\n\x00\xff"`)
-	f("Grüße", `"Grüße"`)
-	f(strings.Repeat("x", 48), `"`+strings.Repeat("x", 48)+`"`)
-	f(strings.Repeat("x", 49), `"`+strings.Repeat("x", 48)+`"...`)
-}

@@ -31,10 +31,10 @@ var Auth = Module{
 		}
 		password := a.Str("password")
 		return func(call *Call) {
-			if !named && call.s.policy.Users == access.Everybody {
+			if !named && !call.session.HasUsers() {
 				call.Fail(Errorf(Err, "AUTH <password> called without any password configured for the default user. "+
 					"Are you sure your configuration is correct?"))
-			} else if why := call.s.logIn(user, password); why != nil {
+			} else if why := call.session.LogIn(user, password); why != nil {
 				call.Fail(why)
 			} else {
 				call.OK()

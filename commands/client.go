@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"sierradb/commands/internal/clienttext"
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
 	"sierradb/core/status"
@@ -101,11 +102,12 @@ func (a *Args) subcommand(k Keywords) string {
 		return ""
 	}
 	for _, word := range k {
-		if isWord(w, word) {
+		if clienttext.IsWord(w, word) {
 			return word
 		}
 	}
-	a.Fail(Errorf(Err, "unknown subcommand %s of %s, expected %s", quote(w), a.spec.Name, joinOr(k)))
+	a.Fail(Errorf(Err, "unknown subcommand %s of %s, expected %s", clienttext.Quote(w), a.spec.Name,
+		clienttext.JoinOr(k)))
 	return ""
 }
 
@@ -135,7 +137,7 @@ func (c *client) Run(call *Call) {
 		call.Int(int64(conn.ID))
 		return
 	case "INFO":
-		call.Bulk(call.s.clientInfo())
+		call.Bulk(clientInfo(call))
 		return
 	case "LIST", "CONSUMERS":
 		c.req.Kind = event.ListClients
@@ -168,11 +170,12 @@ func (c *client) Run(call *Call) {
 
 // clientInfo returns the reply to CLIENT INFO. redis-py 5.0 fails if one of the numbers is missing, and go-redis 9.0 if
 // there is a field that Redis does not have. multi is -1, as outside of MULTI, where alone this command runs.
-func (s *Session) clientInfo() []byte {
-	input, output := s.reader.Buffered(), s.unsent+s.heldBytes
-	return fmt.Appendf(appendClient(nil, s.describe(), s.env.Now),
+func clientInfo(call *Call) []byte {
+	client, held := call.session.Describe()
+	output := held.Unsent + held.Complete
+	return fmt.Appendf(appendClient(nil, client, call.Env().Now),
 		" psub=0 multi=-1 qbuf=%d qbuf-free=0 argv-mem=%d obl=%d oll=%d omem=%d tot-mem=%d cmd=client|info\n",
-		input, s.bytes, s.unsent, s.outstanding()-1, output, input+s.bytes+output)
+		held.Input, held.Commands, held.Unsent, held.Open-1, output, held.Input+held.Commands+output)
 }
 
 func (c *client) setInfo(call *Call) {

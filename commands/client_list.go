@@ -88,7 +88,7 @@ func (c *client) Done(call *Call) {
 				continue
 			}
 			text = appendClient(text, &clients[i], call.Env().Now)
-			text = call.s.appendWork(text, clients[i].ID)
+			text = appendWork(text, call, clients[i].ID)
 			if clients[i].IsConsumer() {
 				text = fmt.Appendf(text, " lag=%d", clients[i].Behind)
 			}
@@ -122,8 +122,8 @@ func appendClient(b []byte, c *status.Client, now actor.Instant) []byte {
 }
 
 // appendWork appends what a connection has caused. CLIENT INFO lacks these fields, since go-redis would refuse them.
-func (s *Session) appendWork(b []byte, id uint32) []byte {
-	total, work := s.meter.Ledger().Connection(id, s.env.Now)
+func appendWork(b []byte, call *Call, id uint32) []byte {
+	total, work := call.session.Meter().Ledger().Connection(id, call.Env().Now)
 	return fmt.Appendf(b,
 		" work=%d tot-work=%d tot-cmds=%d tot-appended=%d tot-read=%d tot-net-in=%d tot-net-out=%d tot-delay-ms=%d",
 		work, total.Work, total.Commands, total.Appended, total.Read, total.BytesIn, total.BytesOut,

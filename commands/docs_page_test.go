@@ -1,4 +1,4 @@
-package commands
+package commands_test
 
 import (
 	"cmp"
@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	. "sierradb/commands"
 )
 
 // docs/reference/commands.md is what Markdown prints, with an index, a section for each subcommand, and the fields and
@@ -61,12 +63,12 @@ func withIndex(page string) string {
 	}
 	const notation = "A line that begins with `>` is a command that a server has answered as shown below it, in JSON. " +
 		"A word such as `$receipt` stands for that field of an earlier reply."
-	return strings.Replace(page, next, index+"\n\n"+next+"\n"+wrap(notation)+"\n", 1)
+	return strings.Replace(page, next, index+"\n\n"+next+"\n"+Wrap(notation)+"\n", 1)
 }
 
 func printed(s *Spec) string {
 	var b strings.Builder
-	s.markdown(&b)
+	s.Markdown(&b)
 	return b.String()
 }
 
@@ -146,7 +148,7 @@ func subcommandSpec(t *testing.T, whole *Spec, forms []string) Spec {
 		}
 	}
 	if strings.Contains(sub.Usage, "[OR ...]") {
-		sub.Notes = append(sub.Notes, notesFilter...)
+		sub.Notes = append(sub.Notes, NotesFilter...)
 	}
 	for _, example := range whole.Examples {
 		if strings.HasPrefix(example, sub.Name+" ") {

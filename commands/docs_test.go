@@ -1,10 +1,13 @@
-package commands
+package commands_test
 
 import (
 	"os"
 	"regexp"
 	"strings"
 	"testing"
+
+	. "sierradb/commands"
+	"sierradb/commands/internal/sessiontest"
 )
 
 // The test reads the source, because no single reply has all fields.
@@ -143,7 +146,7 @@ func TestSpecs(t *testing.T) {
 				t.Errorf("%s: argument %s is of type %q, about %q", s.Name, a.Name, a.Type, a.About)
 			}
 		}
-		if got := inTableOrder(s.Errors); len(got) != len(s.Errors) {
+		if got := InTableOrder(s.Errors); len(got) != len(s.Errors) {
 			t.Errorf("%s: errors %v must be of the table", s.Name, s.Errors)
 		} else {
 			for i := range got {
@@ -161,7 +164,7 @@ func TestSpecs(t *testing.T) {
 // those of a command that is refused with one.
 func checkExamples(t *testing.T, set *Set, s *Spec) {
 	t.Helper()
-	h := newHarness(t, set, newFakeStore(), Options{})
+	h := newHarness(t, set, sessiontest.NewStore(), Options{})
 	for _, line := range s.Examples {
 		w := words(t, line)
 		if w[0] != s.Name {
@@ -169,16 +172,16 @@ func checkExamples(t *testing.T, set *Set, s *Spec) {
 		}
 		switch s.Name {
 		case "DISCARD":
-			h.do("MULTI")
+			h.Do("MULTI")
 		case "ETRIM":
-			h.do("EAPPEND", w[1], "Made")
+			h.Do("EAPPEND", w[1], "Made")
 		case "EERASE":
-			h.do("EAPPEND", "my-stream", "Made", "EVENT_ID", w[1])
+			h.Do("EAPPEND", "my-stream", "Made", "EVENT_ID", w[1])
 		case "EACK", "EUNSUB":
 			// The id of an example is nobody's: take that of a subscription.
-			w[1], _, _ = strings.Cut(h.do("ESUB", "my-stream")[1:], "\r\n")
+			w[1], _, _ = strings.Cut(h.Do("ESUB", "my-stream")[1:], "\r\n")
 		}
-		if reply := h.do(w...); strings.HasPrefix(reply, "-") != (s.Flags&Refused != 0) {
+		if reply := h.Do(w...); strings.HasPrefix(reply, "-") != (s.Flags&Refused != 0) {
 			t.Errorf("%s: example %q is answered with %q", s.Name, line, reply)
 		}
 	}

@@ -43,18 +43,11 @@ func (c *eack) Parse(a *Args) error {
 }
 
 func (c *eack) Run(call *Call) {
-	u := call.s.subs.byID[c.id]
-	if u == nil {
+	if !call.session.Acknowledge(c.id, c.cursor) {
 		call.Fail(noSubscription(c.id))
 		return
 	}
-	before := u.acked
-	u.ack(c.cursor)
-	if u.acked > before {
-		u.noteAcked()
-	}
 	call.OK()
-	call.s.eventsAcked(u)
 }
 
 // noSubscription is the error for an id that no subscription of the connection has. Who shares a pool of

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"sierradb/commands/internal/clienttext"
 	"sierradb/core/actor"
 	"sierradb/core/status"
 	"sierradb/internal/base/shell"
@@ -78,7 +79,8 @@ func archiveLines(a *status.ArchiveState) []string {
 	}
 	lines := []string{line}
 	for _, kind := range warningKinds(a) {
-		lines = append(lines, fmt.Sprintf("note: the archive has the warning %s: %s", kind, printable(a.Warnings[kind])))
+		lines = append(lines, fmt.Sprintf("note: the archive has the warning %s: %s", kind,
+			clienttext.Printable(a.Warnings[kind])))
 	}
 	if len(others) == 0 {
 		return lines
@@ -94,7 +96,7 @@ func archiveLines(a *status.ArchiveState) []string {
 
 // archiveNames returns the archive and the others of its store as arguments for the tools.
 func archiveNames(a *status.ArchiveState) (own string, others []string) {
-	word := func(name string) string { return printable(shell.Word(name)) }
+	word := func(name string) string { return clienttext.Printable(shell.Word(name)) }
 	names := a.OtherLocations
 	if len(names) == 0 {
 		names = a.Others

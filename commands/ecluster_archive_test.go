@@ -1,20 +1,22 @@
-package commands
+package commands_test
 
 import (
 	"strings"
 	"testing"
 
+	. "sierradb/commands"
+	"sierradb/commands/internal/sessiontest"
 	"sierradb/core/actor"
 	"sierradb/core/status"
 )
 
 func TestECluster_ArchiveLines(t *testing.T) {
-	c := clusterOfOne(make([]status.BucketState, 1))
-	usual := len(clusterLines(c))
+	c := sessiontest.ClusterOfOne(make([]status.BucketState, 1))
+	usual := len(ClusterLines(c))
 	f := func(a status.ArchiveState, want ...string) {
 		t.Helper()
 		c.Archive = &a
-		if got := strings.Join(clusterLines(c)[usual:], "\n"); got != strings.Join(want, "\n") {
+		if got := strings.Join(ClusterLines(c)[usual:], "\n"); got != strings.Join(want, "\n") {
 			t.Errorf("got\n%s\nwant\n%s", got, strings.Join(want, "\n"))
 		}
 	}

@@ -1,4 +1,4 @@
-package commands
+package commands_test
 
 import (
 	"fmt"
@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	. "sierradb/commands"
+	"sierradb/commands/internal/sessiontest"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
@@ -13,12 +15,12 @@ import (
 )
 
 func TestECluster_Changes(t *testing.T) {
-	h := newHarness(t, Builtin(), newFakeStore(), Options{})
+	h := newHarness(t, Builtin(), sessiontest.NewStore(), Options{})
 	f := func(line string, want ...placement.Change) {
 		t.Helper()
-		h.store.changes = nil
-		if reply := h.do(strings.Fields("ECLUSTER " + line)...); !reflect.DeepEqual(h.store.changes, want) {
-			t.Errorf("%s wishes for %+v, and is answered %q; want %+v", line, h.store.changes, reply, want)
+		h.Store.Changes = nil
+		if reply := h.Do(strings.Fields("ECLUSTER " + line)...); !reflect.DeepEqual(h.Store.Changes, want) {
+			t.Errorf("%s wishes for %+v, and is answered %q; want %+v", line, h.Store.Changes, reply, want)
 		}
 	}
 	f("drain 4 3 4", placement.Change{Kind: placement.DrainNode, Nodes: []int{4, 3}})
@@ -39,8 +41,8 @@ func TestECluster_Changes(t *testing.T) {
 	for code, err := range map[Code]error{
 		InvalidArg: event.ErrInvalid, Unavailable: event.ErrUnavailable, Timeout: event.ErrTimeout,
 	} {
-		h.store.fail = fmt.Errorf("%w: the reason", err)
-		if got := h.do("ECLUSTER", "RECOVER", "1"); !strings.HasPrefix(got, "-"+string(code)) ||
+		h.Store.Fail = fmt.Errorf("%w: the reason", err)
+		if got := h.Do("ECLUSTER", "RECOVER", "1"); !strings.HasPrefix(got, "-"+string(code)) ||
 			!strings.Contains(got, "the reason") {
 			t.Errorf("%v is answered %q", err, got)
 		}
@@ -48,21 +50,21 @@ func TestECluster_Changes(t *testing.T) {
 }
 
 func TestECluster_ChangesNeedAdmin(t *testing.T) {
-	h := guarded(t, Builtin(), usersOf(t, "app # read=* write=*\nboss # admin=yes"))
-	for sub := range clusterChanges {
-		h.do("AUTH", "app", "pw")
-		h.wantBegin("ECLUSTER "+strings.ToLower(sub)+" 1", "-NOPERM")
-		h.do("AUTH", "boss", "pw")
-		h.do("ECLUSTER", sub, "1")
+	h := guarded(t, Builtin(), sessiontest.UsersOf(t, "app # read=* write=*\nboss # admin=yes"))
+	for sub := range ClusterChanges {
+		h.Do("AUTH", "app", "pw")
+		h.WantBegin("ECLUSTER "+strings.ToLower(sub)+" 1", "-NOPERM")
+		h.Do("AUTH", "boss", "pw")
+		h.Do("ECLUSTER", sub, "1")
 	}
-	if len(h.store.changes) != len(clusterChanges) {
-		t.Errorf("the store got %+v, want each change once", h.store.changes)
+	if len(h.Store.Changes) != len(ClusterChanges) {
+		t.Errorf("the store got %+v, want each change once", h.Store.Changes)
 	}
 }
 
 func TestECluster_RecoverNamesTheLoss(t *testing.T) {
-	h := newHarness(t, Builtin(), newFakeStore(), Options{})
-	h.store.recovered = []status.Recovery{
+	h := newHarness(t, Builtin(), sessiontest.NewStore(), Options{})
+	h.Store.Recovered = []status.Recovery{
 		{Bucket: 1, Node: 4, Events: 90, Reported: 97}, {Bucket: 3, Events: 1, Reported: 1},
 	}
 	want := `*4
@@ -71,7 +73,7 @@ func TestECluster_RecoverNamesTheLoss(t *testing.T) {
 +bucket 3: resumes from the replica on node 0, with 1 event; no node is known to have had more
 +lost: whatever was acknowledged after these events. Its versions and sequences are assigned again, and readers ` +
 		"whose position is after these events get WRONGPOS. Deletions among what is lost are undone"
-	if got := strings.ReplaceAll(h.do("ECLUSTER", "RECOVER", "1", "2"), "\r", ""); !strings.HasPrefix(got, want) {
+	if got := strings.ReplaceAll(h.Do("ECLUSTER", "RECOVER", "1", "2"), "\r", ""); !strings.HasPrefix(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
@@ -120,12 +122,12 @@ node 3: up for 0s, leads 1 of 2 buckets, has 2 replicas (8.0 MiB), 1.0 TiB free,
 node 4: up for 0s, leads 0 of 2 buckets, has 2 replicas (5.0 MiB), 1.0 TiB free, version 1
 bucket 0: led by node 0 for 0s, assigned to nodes 0, 3, 4
 bucket 1: led by node 3 for 0s, assigned to nodes 0, 3, 4; node 4 takes over the replica of node 2, which is draining: 1.0 MiB of 4.0 MiB`
-	if got := strings.Join(clusterLines(drainingCluster()), "\n"); got != want {
+	if got := strings.Join(ClusterLines(drainingCluster()), "\n"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
-	h := newHarness(t, Builtin(), newFakeStore(), Options{})
-	h.store.cluster = drainingCluster()
-	got := strings.ReplaceAll(h.do("ECLUSTER", "STATE")+h.do("INFO", "replication"), "\r\n", " ")
+	h := newHarness(t, Builtin(), sessiontest.NewStore(), Options{})
+	h.Store.Cluster = drainingCluster()
+	got := strings.ReplaceAll(h.Do("ECLUSTER", "STATE")+h.Do("INFO", "replication"), "\r\n", " ")
 	for _, part := range []string{
 		"+nodes *4 ", "+role +draining +copies :1 +bytes :4194304 ", "+move $-1 +replicas *3 ",
 		"+from :2 +to :4 +reason +drain +bytes :4194304 +bytes_done :1048576 +replicas *4 ",
@@ -136,7 +138,7 @@ bucket 1: led by node 3 for 0s, assigned to nodes 0, 3, 4; node 4 takes over the
 			t.Errorf("there is no %q in %s", part, got)
 		}
 	}
-	if got := fmt.Sprint(storeFields(drainingCluster().Nodes[2].Buckets, 0)); !strings.Contains(got,
+	if got := fmt.Sprint(StoreFields(drainingCluster().Nodes[2].Buckets, 0)); !strings.Contains(got,
 		"[events 10] [queue_bytes 0] [copies 1] [buckets_ok 2]") {
 		t.Errorf("INFO store of a node with one copy has %s", got)
 	}
@@ -148,7 +150,7 @@ func TestECluster_AdviceCanBeFollowed(t *testing.T) {
 		t.Helper()
 		c := drainingCluster()
 		change(c)
-		if lines := clusterLines(c); lines[len(lines)-1] != "advice: "+want {
+		if lines := ClusterLines(c); lines[len(lines)-1] != "advice: "+want {
 			t.Errorf("got\n%s\nwant at the end: %s", strings.Join(lines, "\n"), want)
 		}
 	}
@@ -187,10 +189,10 @@ func TestECluster_RecoverNeedsALostQuorum(t *testing.T) {
 	f := func(want string, change func(nodes []status.NodeState)) {
 		t.Helper()
 		c := clusterInZones("   ", 0, 1, 2)
-		c.Leaders[0].Leader, c.Leaders[0].For = -1, 2*waitsLong
+		c.Leaders[0].Leader, c.Leaders[0].For = -1, 2*WaitsLong
 		c.Nodes[0].Buckets[0].LastIndex = 1
 		change(c.Nodes)
-		text := strings.Join(clusterLines(c), "\n")
+		text := strings.Join(ClusterLines(c), "\n")
 		if !strings.Contains(text, want) || strings.Contains(text, "RECOVER") != strings.Contains(want, "RECOVER") {
 			t.Errorf("want %q in\n%s", want, text)
 		}
@@ -204,10 +206,10 @@ func TestECluster_RecoverNeedsALostQuorum(t *testing.T) {
 }
 
 func TestECluster_CommitTimesAhead(t *testing.T) {
-	c := clusterOfOne([]status.BucketState{
+	c := sessiontest.ClusterOfOne([]status.BucketState{
 		{CommitsAhead: 5000}, {CommitsAhead: 120_000}, {CommitsAhead: 1 << 30, Clock: status.ClockBehind},
 	})
-	lines := clusterLines(c)
+	lines := ClusterLines(c)
 	last := lines[len(lines)-1]
 	if !strings.Contains(last, "up to 2m0s late in bucket 1,") || !strings.HasSuffix(last, "ECLUSTER REWIND") {
 		t.Errorf("the last line is %q", last)
@@ -217,7 +219,7 @@ func TestECluster_CommitTimesAhead(t *testing.T) {
 func TestECluster_ShowsDemotion(t *testing.T) {
 	c := clusterInZones("   ", 0, 1, 2)
 	c.Map.Nodes[0].Demoted = true
-	text := strings.Join(clusterLines(c), "\n")
+	text := strings.Join(ClusterLines(c), "\n")
 	if strings.Count(text, ", demoted,") != 1 || !strings.Contains(text, "waiting: node 0 is demoted, and leads") {
 		t.Errorf("node 0 is demoted in\n%s", text)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"sierradb/commands/internal/clienttext"
 	"sierradb/core/actor"
 	"sierradb/core/placement"
 	"sierradb/core/status"
@@ -249,7 +250,7 @@ func bucketLine(c *status.Cluster, bucket int) string {
 			line += fmt.Sprintf("; node %d is repairing corruption", node)
 		default:
 			line += fmt.Sprintf("; node %d is %s: %s",
-				node, strings.ReplaceAll(state, "_", "-"), Coded(c.Nodes[node].Buckets[bucket].Err).line())
+				node, strings.ReplaceAll(state, "_", "-"), clienttext.ErrorLine(Coded(c.Nodes[node].Buckets[bucket].Err)))
 		}
 	}
 	return line

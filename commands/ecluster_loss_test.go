@@ -1,10 +1,12 @@
-package commands
+package commands_test
 
 import (
 	"slices"
 	"strings"
 	"testing"
 
+	. "sierradb/commands"
+	"sierradb/commands/internal/sessiontest"
 	"sierradb/core/status"
 )
 
@@ -22,7 +24,7 @@ func TestECluster_AdviceForAWait(t *testing.T) {
 		"for node 2. Start any node that is down, or fix its network. Only if neither a node nor a backup can bring the " +
 		"events back, ECLUSTER ACCEPT-LOSS on node 1 (db2:9090) resumes without them: " +
 		"see A bucket waits for a node in docs/operating/failures.md"
-	if got := clusterLines(waitingCluster(0)); !slices.Contains(got, want) {
+	if got := ClusterLines(waitingCluster(0)); !slices.Contains(got, want) {
 		t.Errorf("got\n%s\nwant the line\n%s", strings.Join(got, "\n"), want)
 	}
 }
@@ -30,9 +32,9 @@ func TestECluster_AdviceForAWait(t *testing.T) {
 func TestECluster_AcceptLoss(t *testing.T) {
 	f := func(c *status.Cluster, want ...string) {
 		t.Helper()
-		h := newHarness(t, Builtin(), newFakeStore(), Options{})
-		h.store.cluster = c
-		got := h.do("ECLUSTER", "accept-loss")
+		h := newHarness(t, Builtin(), sessiontest.NewStore(), Options{})
+		h.Store.Cluster = c
+		got := h.Do("ECLUSTER", "accept-loss")
 		for _, text := range want {
 			if !strings.Contains(got, text) {
 				t.Errorf("the reply is %q, expected %q in it", got, text)

@@ -1,4 +1,4 @@
-package commands
+package commands_test
 
 import (
 	"fmt"
@@ -6,27 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/uuid"
-
+	. "sierradb/commands"
+	"sierradb/commands/internal/sessiontest"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/status"
 )
-
-// clusterOfOne is a node alone, which leads all buckets.
-func clusterOfOne(buckets []status.BucketState) *status.Cluster {
-	c := &status.Cluster{
-		Nodes: []status.NodeState{
-			{Condition: status.Up, ID: uuid.UUID{1}, Version: "1.0.0", Speaks: 2, Address: "127.0.0.1:9090",
-				Up: 65 * actor.Second, Buckets: buckets},
-		},
-	}
-	for b := range buckets {
-		buckets[b].Format = 7
-		c.Leaders = append(c.Leaders, status.Leadership{Term: 3, For: 64 * actor.Second, Reason: "first start"})
-	}
-	return c
-}
 
 // troubledCluster has lost node 2 and the leader of bucket 1; node 1 has no space, and node 0 repairs corruption.
 func troubledCluster() *status.Cluster {
@@ -68,7 +53,7 @@ bucket 1: no leader for 3s; node 1 has no vote yet
 advice: too few nodes are up for a quorum: start nodes 2, 3 again. If one of them is running, this node is partitioned from it: ask that node. This node's log says if it is refused, as a copy with another secret is. Only if their disks are permanently lost, ECLUSTER RECOVER 2 3 resumes from the surviving replicas: see Most nodes are lost in docs/operating/backup-and-restore.md
 advice: node 0 is repairing corruption. If the repair does not finish, start any node that is down, read the node's log, and see Corruption in docs/operating/failures.md
 advice: make room on the disk of node 1, or add nodes`
-	if got := strings.Join(clusterLines(troubledCluster()), "\n"); got != want {
+	if got := strings.Join(ClusterLines(troubledCluster()), "\n"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
@@ -87,12 +72,12 @@ node 1: up for 0s, leads 0 of 1 buckets, its clock is 5h0m0s ahead, version 1
 node 2: up for 0s, leads 0 of 1 buckets, version 1
 bucket 0: led by node 0 for 0s; at node 1, appends have waited for 7s and reads for 0s
 advice: the clocks of nodes 0 and 1 differ by 5h0m0s: events get wrong timestamps. Synchronize the clocks with NTP`
-	if got := strings.Join(clusterLines(c)[1:], "\n"); got != want {
+	if got := strings.Join(ClusterLines(c)[1:], "\n"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
-	store := newFakeStore()
-	store.cluster = c
-	got := strings.ReplaceAll(newHarness(t, Builtin(), store, Options{}).do("ECLUSTER", "STATE"), "\r\n", " ")
+	store := sessiontest.NewStore()
+	store.Cluster = c
+	got := strings.ReplaceAll(newHarness(t, Builtin(), store, Options{}).Do("ECLUSTER", "STATE"), "\r\n", " ")
 	for _, part := range []string{
 		"+clock_ahead_ms :18000000 ", "+clock_ahead_ms :-4000 ", "+appends_wait_ms :7000 +reads_wait_ms :0 ",
 		"+appends_wait_ms :0 +reads_wait_ms :1000 ",
@@ -107,7 +92,7 @@ func TestECluster_SlowDisk(t *testing.T) {
 	c := troubledCluster()
 	c.Nodes[1].SlowSync = 2500 * actor.Millisecond
 	c.Nodes[2].SlowSync = actor.Second // it is down
-	got := strings.Join(clusterLines(c), "\n")
+	got := strings.Join(ClusterLines(c), "\n")
 	if !strings.Contains(got, "advice: the disk of node 1 is slow or hangs: a sync has waited for 2.5s") ||
 		strings.Contains(got, "the disk of node 2") {
 		t.Error(got)
@@ -115,9 +100,9 @@ func TestECluster_SlowDisk(t *testing.T) {
 }
 
 func TestECluster_OldIndexFiles(t *testing.T) {
-	c := clusterOfOne([]status.BucketState{{OldIndexFiles: 2}, {OldIndexFiles: 1}})
+	c := sessiontest.ClusterOfOne([]status.BucketState{{OldIndexFiles: 2}, {OldIndexFiles: 1}})
 	const want = "note: 3 index files of an older format left to rebuild, on node 0;"
-	if got := strings.Join(clusterLines(c), "\n"); !strings.Contains(got, want) {
+	if got := strings.Join(ClusterLines(c), "\n"); !strings.Contains(got, want) {
 		t.Error(got)
 	}
 }
@@ -126,15 +111,15 @@ func TestECluster_OldIndexFiles(t *testing.T) {
 func TestECluster_Ordered(t *testing.T) {
 	f := func(wantNote, wantFlags string, buckets ...status.BucketState) {
 		t.Helper()
-		store := newFakeStore()
-		store.cluster = clusterOfOne(slices.Clone(buckets))
-		store.cluster.Nodes[0].Buckets = buckets
-		_, note, _ := strings.Cut(strings.Join(clusterLines(store.cluster), "\n"), "\nnote: ")
+		store := sessiontest.NewStore()
+		store.Cluster = sessiontest.ClusterOfOne(slices.Clone(buckets))
+		store.Cluster.Nodes[0].Buckets = buckets
+		_, note, _ := strings.Cut(strings.Join(ClusterLines(store.Cluster), "\n"), "\nnote: ")
 		if !strings.HasPrefix(note, wantNote) || strings.Contains(note, "ECLUSTER UPGRADE") != (wantNote != "") {
 			t.Errorf("the note is %q, want %q", note, wantNote)
 		}
 		var flags []string
-		state := newHarness(t, Builtin(), store, Options{}).do("ECLUSTER", "STATE")
+		state := newHarness(t, Builtin(), store, Options{}).Do("ECLUSTER", "STATE")
 		for _, rest := range strings.Split(state, "+ordered")[1:] {
 			flags = append(flags, strings.Fields(rest)[0])
 		}
@@ -161,7 +146,7 @@ func TestECluster_Ordered(t *testing.T) {
 // TestECluster_KeepPaused: the advice leaves out a node that is down, since it may start without the setting.
 func TestECluster_KeepPaused(t *testing.T) {
 	c := troubledCluster()
-	if text := strings.Join(clusterLines(c), "\n"); strings.Contains(text, "keep.paused") {
+	if text := strings.Join(ClusterLines(c), "\n"); strings.Contains(text, "keep.paused") {
 		t.Errorf("no node has the setting, and the text is\n%s", text)
 	}
 	for _, n := range c.Nodes {
@@ -169,7 +154,7 @@ func TestECluster_KeepPaused(t *testing.T) {
 			n.Buckets[b].KeepPaused = true
 		}
 	}
-	text := strings.Join(clusterLines(c), "\n")
+	text := strings.Join(ClusterLines(c), "\n")
 	if !strings.Contains(text, "advice: keep.paused is set on nodes 0, 1, so") {
 		t.Errorf("the text is\n%s", text)
 	}
@@ -177,9 +162,9 @@ func TestECluster_KeepPaused(t *testing.T) {
 
 // TestInfo_Replication: INFO sums up what ECLUSTER tells.
 func TestInfo_Replication(t *testing.T) {
-	store := newFakeStore()
-	store.cluster = troubledCluster()
-	got := newHarness(t, Builtin(), store, Options{}).do("INFO", "server", "replication")
+	store := sessiontest.NewStore()
+	store.Cluster = troubledCluster()
+	got := newHarness(t, Builtin(), store, Options{}).Do("INFO", "server", "replication")
 	for _, line := range []string{
 		"redis_mode:standalone", "sierradb_mode:cluster", "uptime_in_seconds:1", "role:master", "nodes:4",
 		"nodes_up:2", "buckets_led:1", "buckets_without_leader:1", "entries_behind:1200", "seconds_behind:11",
@@ -192,9 +177,9 @@ func TestInfo_Replication(t *testing.T) {
 
 // TestECluster_State: what is not known is null, and a leader is there.
 func TestECluster_State(t *testing.T) {
-	store := newFakeStore()
-	store.cluster = troubledCluster()
-	got := strings.ReplaceAll(newHarness(t, Builtin(), store, Options{}).do("ECLUSTER", "STATE"), "\r\n", " ")
+	store := sessiontest.NewStore()
+	store.Cluster = troubledCluster()
+	got := strings.ReplaceAll(newHarness(t, Builtin(), store, Options{}).Do("ECLUSTER", "STATE"), "\r\n", " ")
 	for _, part := range []string{
 		"+node :3 +state +unheard +node_id $-1 +address $-1 +version $-1",
 		"+node :2 +state +unavailable +partitions_damaged :0 +entries_behind :1200 +behind_ms :11000",
@@ -214,19 +199,19 @@ func TestECluster_State(t *testing.T) {
 func TestReplicaState_LeaderThatHasStartedAnew(t *testing.T) {
 	f := func(want string, b status.BucketState) {
 		t.Helper()
-		if got := replicaState(clusterOfOne([]status.BucketState{b}), 0, 0); got != want {
+		if got := ReplicaState(sessiontest.ClusterOfOne([]status.BucketState{b}), 0, 0); got != want {
 			t.Errorf("%+v is %s, want %s", b, got, want)
 		}
 	}
-	f(stateOK, status.BucketState{Served: true, Err: event.ErrUnavailable}) // a report from before its election
-	f(stateUnavailable, status.BucketState{Err: event.ErrUnavailable, Damaged: 1})
-	f(stateUnavailable, status.BucketState{Served: true, Err: event.ErrUnavailable, Voteless: true})
-	f(stateVoteless, status.BucketState{Served: true, Voteless: true})
+	f(StateOK, status.BucketState{Served: true, Err: event.ErrUnavailable}) // a report from before its election
+	f(StateUnavailable, status.BucketState{Err: event.ErrUnavailable, Damaged: 1})
+	f(StateUnavailable, status.BucketState{Served: true, Err: event.ErrUnavailable, Voteless: true})
+	f(StateVoteless, status.BucketState{Served: true, Voteless: true})
 }
 
 // The first node of a restored cluster is alone, too, when an old machine boots beside it.
 func TestECluster_RestoredNodeIsToldToStopTheOldMachine(t *testing.T) {
-	got := strings.Join(strangerLines(&status.Cluster{Nodes: []status.NodeState{{OtherStoreAt: "db2"}}}), "\n")
+	got := strings.Join(StrangerLines(&status.Cluster{Nodes: []status.NodeState{{OtherStoreAt: "db2"}}}), "\n")
 	restored, otherwise, _ := strings.Cut(got, "Only if that cluster is still in use")
 	if !strings.Contains(restored, "keep it running, and stop the old machine at db2") ||
 		strings.Contains(restored, "--join") || !strings.Contains(otherwise, "--join") {
@@ -237,7 +222,7 @@ func TestECluster_RestoredNodeIsToldToStopTheOldMachine(t *testing.T) {
 func TestECluster_AdviceForAFailedDisk(t *testing.T) {
 	c := troubledCluster()
 	c.Nodes[1].Buckets[0].Err = fmt.Errorf("%w: input/output error", event.ErrReadOnly)
-	if got := diskAdvice(c); len(got) != 1 || !strings.HasPrefix(got[0], "advice: node 1 can't write to its disk") {
+	if got := DiskAdvice(c); len(got) != 1 || !strings.HasPrefix(got[0], "advice: node 1 can't write to its disk") {
 		t.Errorf("the advice is %q", got)
 	}
 }

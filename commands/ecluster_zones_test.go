@@ -1,10 +1,11 @@
-package commands
+package commands_test
 
 import (
 	"slices"
 	"strings"
 	"testing"
 
+	. "sierradb/commands"
 	"sierradb/core/actor"
 	"sierradb/core/placement"
 	"sierradb/core/status"
@@ -35,7 +36,7 @@ func clusterInZones(zones string, assigned ...int) *status.Cluster {
 func TestECluster_ZoneAdvice(t *testing.T) {
 	f := func(c *status.Cluster, want ...string) {
 		t.Helper()
-		lines := slices.DeleteFunc(clusterLines(c), func(line string) bool { return !strings.HasPrefix(line, "advice: ") })
+		lines := slices.DeleteFunc(ClusterLines(c), func(line string) bool { return !strings.HasPrefix(line, "advice: ") })
 		if got := strings.ReplaceAll(strings.Join(lines, "\n"), "advice: ", ""); got != strings.Join(want, "\n") {
 			t.Errorf("got\n%s\nwant %q", got, want)
 		}
@@ -54,11 +55,11 @@ func TestECluster_ZoneAdvice(t *testing.T) {
 	c.Nodes[2].Condition, c.Nodes[2].Silent = status.Lost, 20*actor.Second
 	f(c, "no node of zone c is up: start node 2 again; if its disk is lost, add a new node in that zone, and then send "+
 		"ECLUSTER DRAIN 2", stops+"start node 2 again", "the loss of zone b would stop bucket 0: start node 2 again")
-	if text := strings.Join(clusterLines(c), "\n"); strings.Count(text, ", in zone ") != 4 || zoneAtRisk(c, 0) != "a" {
-		t.Errorf("zone %q is at risk in\n%s", zoneAtRisk(c, 0), text)
+	if text := strings.Join(ClusterLines(c), "\n"); strings.Count(text, ", in zone ") != 4 || ZoneAtRisk(c, 0) != "a" {
+		t.Errorf("zone %q is at risk in\n%s", ZoneAtRisk(c, 0), text)
 	}
 	c.Map.Nodes[2].State = placement.Draining
-	if got := zoneRemedy(c, []int{0}); got != "add a node in a third zone" {
+	if got := ZoneRemedy(c, []int{0}); got != "add a node in a third zone" {
 		t.Errorf("while the only node of zone c is drained: %s", got)
 	}
 }
@@ -67,7 +68,7 @@ func TestECluster_ZoneAdvice(t *testing.T) {
 func TestECluster_JoinsWithoutZone(t *testing.T) {
 	c := clusterInZones("abc ", 0, 1, 2)
 	c.Map.Nodes[3].State = placement.Joining
-	text := strings.Join(clusterLines(c), "\n")
+	text := strings.Join(ClusterLines(c), "\n")
 	if !c.Outlook().Settled || !strings.Contains(text, "waiting: node 3 has no zone, and gets no replicas") {
 		t.Errorf("settled: %t, in\n%s", c.Outlook().Settled, text)
 	}

@@ -3,6 +3,7 @@ package commands
 import (
 	"slices"
 
+	"sierradb/commands/internal/clienttext"
 	"sierradb/core/event"
 	"sierradb/core/fact"
 	"sierradb/internal/base/split"
@@ -75,7 +76,7 @@ func (c *edeleted) Run(call *Call) {
 			"delete again, which returns a new one"))
 	case err != nil:
 		call.Fail(Errorf(InvalidArg, "position must be that of a deletion, or of EPREAD * FROM LATEST COUNT 0, got %s",
-			quote(c.position)))
+			clienttext.Quote(c.position)))
 	default:
 		c.deletion.Position = p
 		call.Query(&c.req)

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"sierradb/commands/internal/encode"
 	"sierradb/core/event"
 	"sierradb/core/route"
 )
@@ -62,7 +63,7 @@ func (c *eget) Run(call *Call) {
 
 // Event implements [event.Sink].
 func (c *eget) Event(ev *event.Event) bool {
-	if call := c.call; !call.s.disconnected && !call.reserve(eventSize(ev)) {
+	if call := c.call; !call.session.IsDisconnected() && !call.session.Reserve(encode.EventSize(ev)) {
 		return false
 	}
 	c.call.Event(ev)

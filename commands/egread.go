@@ -3,6 +3,7 @@ package commands
 import (
 	"strings"
 
+	"sierradb/commands/internal/link"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 )
@@ -54,7 +55,7 @@ func (c *egread) Parse(a *Args) error {
 		if a.Keyword == "COUNT" {
 			c.query.Limit = a.dealCount()
 		} else {
-			c.query.Wait, c.query.Timeout = true, actor.Instant(a.Int("milliseconds", blockMax))*actor.Millisecond
+			c.query.Wait, c.query.Timeout = true, actor.Instant(a.Int("milliseconds", link.BlockMax))*actor.Millisecond
 		}
 	}
 	return a.End()

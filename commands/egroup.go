@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"sierradb/commands/internal/link"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/fact"
@@ -185,7 +186,7 @@ func (c *egroup) parseSettings(a *Args, options Keywords) {
 		case "AFTER":
 			g.After = actor.Instant(a.Int("delay", int(event.AfterMax/actor.Millisecond))) * actor.Millisecond
 		case "TIMEOUT":
-			g.Timeout = actor.Instant(a.positive("milliseconds", blockMax)) * actor.Millisecond
+			g.Timeout = actor.Instant(a.positive("milliseconds", link.BlockMax)) * actor.Millisecond
 		case "TRIES":
 			g.Tries = a.positive("tries", event.TriesMax)
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"sierradb/commands/internal/link"
 	"sierradb/core/event"
 	"sierradb/core/fact"
 )
@@ -68,9 +69,6 @@ type ekeep struct{ deleting }
 
 var ekeepOptions = Keywords{"PREFIX", "STREAM", "MAXAGE", "MAXLEN", "STRICT", "DRYRUN", "LIST"}
 
-// ageMin keeps some of those who think in days or seconds from losing everything.
-const ageMin = 1000
-
 func (c *ekeep) Parse(a *Args) error {
 	c.init(event.ShowRules)
 	d := &c.deletion
@@ -124,7 +122,7 @@ func (c *ekeep) Parse(a *Args) error {
 func parseMaxAge(a *Args) int64 {
 	w, ok := a.nextArg("milliseconds")
 	age, _ := parseUint(w)
-	if ok && (age < ageMin || age > event.TimestampMax) {
+	if ok && (age < link.AgeMin || age > event.TimestampMax) {
 		a.invalid("MAXAGE", "milliseconds, at least 1000: a day has 86400000", w)
 	}
 	return int64(age)

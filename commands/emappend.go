@@ -204,7 +204,7 @@ func (c *emappend) warnOfKeywords(call *Call) {
 		default:
 			continue
 		}
-		call.s.env.Hooks.Observe(&guard.Warning{Caller: call.spec().Name, Cause: cause})
+		call.Env().Hooks.Observe(&guard.Warning{Caller: call.spec().Name, Cause: cause})
 		return
 	}
 }
@@ -236,7 +236,7 @@ func (c *emappend) Done(call *Call) {
 func (c *emappend) listResults(call *Call) {
 	const resultSize = 160 // about what an event with a short stream id takes in the reply
 	t := &c.req.Transaction
-	call.buf = slices.Grow(call.buf, len(t.Events)*resultSize)
+	call.state.Buf = slices.Grow(call.state.Buf, len(t.Events)*resultSize)
 	call.Array(len(t.Events))
 	for i := range t.Events {
 		assigned := &c.req.Assigned[i]

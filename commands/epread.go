@@ -93,7 +93,7 @@ func (c *epread) Parse(a *Args) error {
 }
 
 func (c *epread) Run(call *Call) {
-	if meter := call.s.meter; meter.Rate() > 0 && !call.guarded {
+	if meter := call.session.Meter(); meter.Rate() > 0 && !call.state.Guarded {
 		c.req.Sink = &ratedPage{page: &c.batch, meter: meter}
 	}
 	if c.numbered {

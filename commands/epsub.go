@@ -5,6 +5,7 @@ import (
 	"slices"
 	"unicode"
 
+	"sierradb/commands/internal/clienttext"
 	"sierradb/core/event"
 )
 
@@ -89,12 +90,12 @@ func (a *Args) notAStream(item []byte) {
 		return
 	}
 	hint := other + " takes a stream"
-	isOption := func(word string) bool { return isWord(a.words[a.next], word) }
+	isOption := func(word string) bool { return clienttext.IsWord(a.words[a.next], word) }
 	if a.next < len(a.words) && a.spec.Name != "EPSCAN" && !slices.ContainsFunc(behindStreams, isOption) {
 		hint = "in a shell, write '*' in quotes"
 	}
 	a.Fail(Errorf(InvalidArg, "partition must be an id from 0 to %d, a UUID or a stream id in braces, got %s; %s",
-		a.partitions-1, quote(item), hint))
+		a.partitions-1, clienttext.Quote(item), hint))
 }
 
 // partitionList parses a list of partitions, w. all is true for "*"; otherwise the partitions

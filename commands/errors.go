@@ -3,7 +3,6 @@ package commands
 import (
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"sierradb/core/event"
@@ -51,8 +50,8 @@ const (
 	Unknown Outcome = "unknown"  // it may have happened or may still happen; retry with the same EVENT_ID
 )
 
-// outcome returns what the code says about a command. A module's own codes say that nothing was done.
-func (c Code) outcome() Outcome {
+// Outcome returns what the code says about a command. A module's own codes say that nothing was done.
+func (c Code) Outcome() Outcome {
 	for i := range Codes {
 		if Codes[i].Code == c {
 			return Codes[i].Outcome
@@ -187,40 +186,4 @@ func Coded(err error) *Error {
 		}
 	}
 	return &Error{DBOpFailed, "the store failed: " + err.Error()}
-}
-
-// errorTextMax is the longest error reply, in bytes. It may name a position.
-const errorTextMax = 8 << 10
-
-// line returns the error as one line of printable ASCII. The reply is a simple error, which
-// ends at the first line break.
-func (e *Error) line() string {
-	text := e.Error()
-	if len(text) > errorTextMax {
-		text = text[:errorTextMax] + "..."
-	}
-	return printable(text)
-}
-
-// printable returns a text as one line of printable ASCII.
-func printable(text string) string {
-	for i := 0; i < len(text); i++ {
-		if text[i] < ' ' || text[i] >= 0x7f {
-			quoted := strconv.Quote(text)
-			quoted = strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
-			return strings.ReplaceAll(quoted, `\\`, `\`)
-		}
-	}
-	return text
-}
-
-// quoteMax is how much of an argument an error shows, in bytes.
-const quoteMax = 48
-
-// quote shows client input in an error: shortened, in quotes, with unprintable bytes escaped.
-func quote(b []byte) string {
-	if len(b) > quoteMax {
-		return strconv.Quote(string(b[:quoteMax])) + "..."
-	}
-	return strconv.Quote(string(b))
 }

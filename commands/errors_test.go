@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"sierradb/commands/internal/clienttext"
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
 )
@@ -47,12 +48,12 @@ func TestCodes_AreAllKnown(t *testing.T) {
 func TestError_IsOneLine(t *testing.T) {
 	f := func(text string) {
 		t.Helper()
-		b := resp3.AppendError(nil, (&Error{Err, text}).line())
+		b := resp3.AppendError(nil, clienttext.ErrorLine(&Error{Err, text}))
 		v, n, err := resp3.Parse(b)
 		if err != nil || n != len(b) || b[0] != '-' || strings.Count(string(b), "\n") != 1 {
 			t.Errorf("error %q is sent as %q: %v, %v", text, b, v, err)
 		}
-		if len(b) > 8*errorTextMax {
+		if len(b) > 8*clienttext.ErrorTextMax {
 			t.Errorf("error of %d bytes is sent as %d bytes", len(text), len(b))
 		}
 	}

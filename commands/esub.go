@@ -3,6 +3,7 @@ package commands
 import (
 	"strings"
 
+	"sierradb/commands/internal/clienttext"
 	"sierradb/core/event"
 	"sierradb/core/route"
 )
@@ -98,7 +99,7 @@ func (c *esub) Parse(a *Args) error {
 	c.keyed = c.keyed[:0]
 	c.named = 0
 	for a.err == nil {
-		if c.named > 0 && isWord(a.words[a.next], "PARTITION_KEY") {
+		if c.named > 0 && clienttext.IsWord(a.words[a.next], "PARTITION_KEY") {
 			a.badUsage("unexpected PARTITION_KEY, expected a stream id, FROM or WINDOW")
 			break
 		}
@@ -113,7 +114,7 @@ func (c *esub) Parse(a *Args) error {
 			c.streams[len(c.streams)-1].Key = a.PartitionKey()
 			c.keyed[len(c.keyed)-1] = true
 		}
-		if !a.More() || isWord(a.words[a.next], "FROM") || isWord(a.words[a.next], "WINDOW") {
+		if !a.More() || clienttext.IsWord(a.words[a.next], "FROM") || clienttext.IsWord(a.words[a.next], "WINDOW") {
 			break
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"sierradb/commands/internal/clienttext"
 	"sierradb/core/event"
 	"sierradb/core/route"
 )
@@ -127,7 +128,7 @@ func (a *Args) expectKey(afterCondition bool) {
 	}
 	if _, ok := parseKey(w); !ok {
 		a.Fail(Errorf(InvalidArg, "expected %s or the partition key, which is a UUID or a stream id in braces as in "+
-			"{order-9}, got %s", expected, quote(w)))
+			"{order-9}, got %s", expected, clienttext.Quote(w)))
 	}
 }
 
@@ -140,18 +141,20 @@ func (c *emappend) refuseKeyword(a *Args, first bool) {
 	w := a.words[a.next]
 	livesElsewhere := a.keyOwner != nil && route.TagOf(unsafeString(w)) != string(route.TagOf(a.keyOwner))
 	switch {
-	case !c.tagged && livesElsewhere && (isWord(w, "TAG") || isWord(w, "UNLESS")):
-		a.Fail(Errorf(InvalidArg, "EMAPPEND has no %s: use ETAPPEND for tags and conditions", quote(w)))
-	case c.tagged && (livesElsewhere && isWord(w, "TAGS") || !first && a.keyOwner == nil && string(w) == "TAGS"):
+	case !c.tagged && livesElsewhere && (clienttext.IsWord(w, "TAG") || clienttext.IsWord(w, "UNLESS")):
+		a.Fail(Errorf(InvalidArg, "EMAPPEND has no %s: use ETAPPEND for tags and conditions", clienttext.Quote(w)))
+	case c.tagged && (livesElsewhere && clienttext.IsWord(w, "TAGS") || !first && a.keyOwner == nil &&
+		string(w) == "TAGS"):
 		a.badUsage("unexpected TAGS, each tag has its own keyword, as in TAG a TAG b")
-	case c.tagged && livesElsewhere && isWord(w, "UNLESS"):
+	case c.tagged && livesElsewhere && clienttext.IsWord(w, "UNLESS"):
 		a.badUsage("unexpected UNLESS, the condition comes before the partition key")
 	}
 }
 
 // eventTags reads the tags that come next, and adds them to those of an event.
 func (a *Args) eventTags(ev *event.NewEvent) {
-	if !a.More() || !isWord(a.words[a.next], tagWord[0]) { // this is asked before each option, and room is large
+	if !a.More() || !clienttext.IsWord(a.words[a.next],
+		tagWord[0]) { // this is asked before each option, and room is large
 		return
 	}
 	var room [event.TagsMax]string

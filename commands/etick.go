@@ -61,19 +61,8 @@ func (etick) Run(call *Call) {
 
 func (etick) Done(*Call) {}
 
-// renewTick writes the reply to ETICK anew when it is sent. Earlier commands of a pipeline may have ended since it ran,
-// and the tick has to stand for their events.
-func (s *Session) renewTick(c *Call) {
-	if cmd, ok := c.cmd.(etick); ok && c.code == "" {
-		s.heldBytes -= len(c.buf)
-		c.buf = c.buf[:c.start]
-		cmd.Run(c)
-		s.heldBytes += len(c.buf)
-	}
-}
-
 // tickField adds a tick to a reply. The clock has passed the ticks of all events that the node has told of.
 func (c *Call) tickField() {
 	c.Simple("tick")
-	c.Int(c.s.env.NextTick())
+	c.Int(c.Env().NextTick())
 }

@@ -66,11 +66,9 @@ func (c *deleting) Run(call *Call) { call.Query(&c.req) }
 
 // tell lets the node's log say who has deleted what, and when that was committed.
 func tell(call *Call, d *event.Deletion, command, stream, what string) {
-	fact := fact.DeletionRecorded{Command: command, Stream: stream, What: what, Committed: d.Committed}
-	if u := call.s.login.User; u != nil { // it may have been removed meanwhile
-		fact.User = u.Name
-	}
-	call.Env().Hooks.Observe(&fact)
+	call.Env().Hooks.Observe(&fact.DeletionRecorded{
+		User: call.User().Name, Command: command, Stream: stream, What: what, Committed: d.Committed,
+	})
 }
 
 // replyPosition adds the position behind the deletion to the reply.

@@ -20,12 +20,10 @@ var EUnsub = Module{
 	New: immediate(func(a *Args) func(*Call) {
 		id := a.UUID("subscription id")
 		return func(call *Call) {
-			u := call.s.subs.byID[id]
-			if u == nil {
+			if !call.session.Unsubscribe(id) {
 				call.Fail(noSubscription(id))
 				return
 			}
-			call.s.unsubscribe(u)
 			call.OK()
 		}
 	}),

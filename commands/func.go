@@ -1,13 +1,11 @@
 package commands
 
 import (
-	"cmp"
 	"errors"
 	"math"
 
 	"sierradb/core/event"
 	"sierradb/internal/base/guard"
-	"sierradb/internal/base/task"
 )
 
 // Func returns a [Sequential] module that is written as one function. parse reads the arguments, and returns that
@@ -25,14 +23,13 @@ type Steps struct {
 	failure     error // of the last request that has failed
 	hasAppended bool
 	read        keysRead
-	unwinding   guard.Watch // of the deferred calls, if the command has ended during a request
 }
 
 // Append appends a transaction, and returns what its events were assigned. Without a Key, the transaction gets the
 // default partition key of its streams. The command then fails with [InvalidArg] if they don't share one, or if it has
 // read one of them under another key.
 func (s *Steps) Append(t event.Transaction) ([]event.Assigned, error) {
-	s.keyless = s.deriveKey(&t)
+	s.state.Keyless = s.deriveKey(&t)
 	if s.read.strands(&t) {
 		s.Env().Hooks.Observe(&guard.Warning{Caller: s.spec().Name, Cause: guard.StrandsStream})
 	}
@@ -98,21 +95,12 @@ func (s *Steps) Fold(stream *event.Selection, each func(*event.Event)) (event.Ex
 	return event.At(event.Version(stream.From - 1)), nil
 }
 
-// wait returns when the request is complete. A sink can't wait, and its request has been refused as a misuse.
+// wait returns when the request is complete.
 func (s *Steps) wait(err *error) {
-	if s.state != callRunning {
-		*err = errModuleFailed
+	if why := s.session.Await(); why != nil {
+		*err = why
 		return
 	}
-	last := s.Env()
-	k := s.task
-	defer func() {
-		s.s.env = cmp.Or(s.s.env, last) // the removal of the session runs deferred calls outside of a step
-		if k.IsStopped() && s.unwinding == nil {
-			s.unwinding = s.enterModule(false)
-		}
-	}()
-	k.Pause()
 	if *err != nil {
 		s.failure = *err
 	}
@@ -121,11 +109,11 @@ func (s *Steps) wait(err *error) {
 // end takes what the function has returned. Clients retry by the code of an error, so the code must be true.
 func (s *Steps) end(err error) {
 	switch {
-	case err == nil || s.fault != nil:
+	case err == nil || s.session.HasFault():
 	case s.hasAppended:
-		s.misuse("failed after its append: %v", err)
+		s.session.Misuse("failed after its append: %v", err)
 	case Coded(err).Code == DBOpFailed && !errors.Is(err, s.failure):
-		s.misuse("failed: %v", err)
+		s.session.Misuse("failed: %v", err)
 	default:
 		s.Fail(err)
 	}
@@ -134,9 +122,6 @@ func (s *Steps) end(err error) {
 type sinkFunc func(*event.Event) bool
 
 func (f sinkFunc) Event(ev *event.Event) bool { return f(ev) }
-
-// tasksMax is how many commands of a connection may have a task. They run one after the other in any case.
-const tasksMax = 2
 
 // funcCommand runs the function of a [Func] as a task of its call.
 type funcCommand struct {
@@ -151,38 +136,14 @@ func (f *funcCommand) Parse(a *Args) error {
 
 func (f *funcCommand) Run(c *Call) {
 	run := f.run
-	f.run = nil  // it refers to the client's input
-	c.stopTask() // a module that wraps this one may have run another function before
-	c.s.tasks++
-	task.Go(c.Env(), func(k *task.Task) {
+	f.run = nil // it refers to the client's input
+	c.session.Go(func() {
 		steps := &Steps{Call: c}
-		hasReturned := false
-		defer func() {
-			if steps.unwinding != nil {
-				steps.unwinding.LeaveModule()
-			}
-			if !hasReturned && !k.IsStopped() {
-				k.Stop() // or the task would pass a runtime.Goexit on to the session's goroutine
-				c.misuse("ended its goroutine")
-			}
-		}()
-		defer c.contain() // here, the log gets the stack of the function
-		c.task = k
 		steps.end(run(steps))
-		hasReturned = true
 	})
 }
 
-func (f *funcCommand) Done(c *Call) { c.task.Resume() }
-
-// stopTask is called when a command ends, which its function may not have reached.
-func (c *Call) stopTask() {
-	if c.task != nil {
-		c.task.Stop()
-		c.task = nil
-		c.s.tasks--
-	}
-}
+func (f *funcCommand) Done(c *Call) { c.session.Resume() }
 
 // immediate is like [Func] for a built-in command that asks nothing of the store, and so needs no task.
 func immediate(parse func(*Args) func(*Call)) func() Command {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"sierradb/commands/internal/clienttext"
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/internal/base/guard"
@@ -39,7 +40,7 @@ func (r *keysRead) noteQuery(q *event.Query) {
 
 func (s *Steps) noteEvent(ev *event.Event) {
 	switch r := &s.read; {
-	case r.hasMore, ev.Stream == "", ev.Key == s.s.args.defaultKeyOf(ev.Stream):
+	case r.hasMore, ev.Stream == "", ev.Key == s.link.args.defaultKeyOf(ev.Stream):
 	case slices.Contains(r.streams, event.StreamKey{ID: ev.Stream, Key: ev.Key}):
 	case len(r.streams) >= keysReadMax:
 		r.hasMore = true
@@ -82,19 +83,20 @@ func (s *Steps) deriveKey(t *event.Transaction) error {
 	first := t.Events[0].Stream
 	if stranger, found := guard.Stranger(t); found {
 		return guard.Invalidf("the streams %s and %s don't share a partition key, so they can't be in one transaction: "+
-			"give their ids the same hash tag, as in {bank}a and {bank}b", quote([]byte(first)), quote([]byte(stranger)))
+			"give their ids the same hash tag, as in {bank}a and {bank}b", clienttext.Quote([]byte(first)),
+			clienttext.Quote([]byte(stranger)))
 	}
 	key := route.HomeOf(first)
 	for i := range t.Events {
 		if other, found := s.read.otherKey(t.Events[i].Stream, key); found {
 			return guard.Invalidf("the command has read the stream %s under the partition key %s, which is not its default: "+
-				"read it under route.HomeOf, or set Transaction.Key", quote([]byte(t.Events[i].Stream)), other)
+				"read it under route.HomeOf, or set Transaction.Key", clienttext.Quote([]byte(t.Events[i].Stream)), other)
 		}
 	}
 	scanned := s.read.partitions
 	if t.Unless != nil && len(scanned) > 0 && !slices.Contains(scanned, route.PartitionOf(key, s.Partitions())) {
 		return guard.Invalidf("the stream %s is in no partition that the command has scanned, so the condition would not "+
-			"see those events: give all streams one hash tag, or set Transaction.Key", quote([]byte(first)))
+			"see those events: give all streams one hash tag, or set Transaction.Key", clienttext.Quote([]byte(first)))
 	}
 	if s.read.hasMore {
 		return guard.Invalidf("the command has read too many streams with partition keys of their own to tell the key " +

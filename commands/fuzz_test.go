@@ -1,4 +1,4 @@
-package commands
+package commands_test
 
 import (
 	"os"
@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	. "sierradb/commands"
+	"sierradb/commands/internal/sessiontest"
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 )
@@ -40,27 +42,27 @@ func FuzzCommands(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, joined string, three bool) {
 		w := strings.Split(joined, separator)
-		h := newHarness(t, Builtin(), newFakeStore(), Options{Strict: len(joined)%7 == 0})
-		h.do("EAPPEND", "my-stream", "Made", "PAYLOAD", "x")
-		h.s.conn.Proto = resp3.RESP2
+		h := newHarness(t, Builtin(), sessiontest.NewStore(), Options{Strict: len(joined)%7 == 0})
+		h.Do("EAPPEND", "my-stream", "Made", "PAYLOAD", "x")
+		h.s.Conn().Proto = resp3.RESP2
 		if three {
-			h.s.conn.Proto = resp3.RESP3
+			h.s.Conn().Proto = resp3.RESP3
 		}
-		reply := h.do(w...)
-		if reply == "" && len(h.store.waits) == 1 {
-			h.step(actor.Event{Kind: actor.Stop}) // it waits for events: the node that stops ends that
-			h.settle()
-			reply = h.take()
-			if !h.closed {
+		reply := h.Do(w...)
+		if reply == "" && len(h.Store.Waits) == 1 {
+			h.Step(actor.Event{Kind: actor.Stop}) // it waits for events: the node that stops ends that
+			h.Settle()
+			reply = h.Take()
+			if !h.Closed {
 				t.Fatalf("%q: still open when the node stops", w)
 			}
-			h.closed = false
+			h.Closed = false
 		}
-		if err := oneReply(reply); err != nil {
+		if err := sessiontest.OneReply(reply); err != nil {
 			t.Fatalf("%q: %v", w, err)
 		}
-		if h.closed != (strings.EqualFold(w[0], "quit") && len(w) == 1) {
-			t.Fatalf("closed %v after %q", h.closed, w)
+		if h.Closed != (strings.EqualFold(w[0], "quit") && len(w) == 1) {
+			t.Fatalf("closed %v after %q", h.Closed, w)
 		}
 	})
 }
@@ -70,23 +72,23 @@ func FuzzCommands(f *testing.F) {
 // wait for events rightly hold back the commands behind them: their time runs out.
 func FuzzSession(f *testing.F) {
 	for _, w := range transcriptRequests(f) {
-		f.Add([]byte(onWire(w...)+lines("PING")), uint16(7))
+		f.Add([]byte(sessiontest.OnWire(w...)+sessiontest.Lines("PING")), uint16(7))
 	}
 	f.Add([]byte("PING\r\n\r\n*0\r\n*1\r\n$4\r\nQUIT\r\nPING\r\n"), uint16(3))
 	f.Add([]byte("*1\r\n$9223372036854775807\r\nab\r\n"), uint16(20))
 	f.Add([]byte("*-1\r\n*2147483648\r\n"), uint16(5))
-	f.Add([]byte(onWire("EREAD", "none", "FROM", "0", "BLOCK", "0")+lines("PING")+"*"), uint16(0))
+	f.Add([]byte(sessiontest.OnWire("EREAD", "none", "FROM", "0", "BLOCK", "0")+sessiontest.Lines("PING")+"*"), uint16(0))
 	f.Fuzz(func(t *testing.T, p []byte, cut uint16) {
-		h := newHarness(t, Builtin(), newFakeStore(), Options{Inflight: 2, OutputMax: 100, ReplyMax: 100})
+		h := newHarness(t, Builtin(), sessiontest.NewStore(), Options{Inflight: 2, OutputMax: 100, ReplyMax: 100})
 		at := int(cut) % (len(p) + 1)
-		h.input(string(p[:at]))
-		h.input(string(p[at:]))
-		h.settle()
-		h.store.CancelWaits(&h.env, true)
-		h.settle()
-		h.frames()
-		if !h.closed && h.consumed != len(p) {
-			t.Fatalf("%d of %d bytes are consumed, and the session waits for more", h.consumed, len(p))
+		h.Input(string(p[:at]))
+		h.Input(string(p[at:]))
+		h.Settle()
+		h.Store.CancelWaits(&h.Env, true)
+		h.Settle()
+		h.Frames()
+		if !h.Closed && h.Consumed != len(p) {
+			t.Fatalf("%d of %d bytes are consumed, and the session waits for more", h.Consumed, len(p))
 		}
 	})
 }

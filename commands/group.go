@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
+	"sierradb/commands/internal/encode"
+	"sierradb/commands/internal/link"
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -35,7 +37,7 @@ func (a *Args) positive(name string, limit int) int {
 	return int(n)
 }
 
-func (a *Args) dealCount() int { return min(a.positive("count", blockMax), event.DealMax) }
+func (a *Args) dealCount() int { return min(a.positive("count", link.BlockMax), event.DealMax) }
 
 // beginPage begins a reply with events: as many as COUNT has said, or else count.
 func (c *groupCommand) beginPage(call *Call, count int) {
@@ -61,13 +63,13 @@ const pendingMax = len("+state\r\n$7\r\ndelayed\r\n+consumer\r\n$128\r\n\r\n+due
 // Event adds an event to the reply.
 func (c *groupCommand) Event(ev *event.Event) bool {
 	taken := c.page.Event(ev)
-	c.req.Again = !taken && c.page.c.missing > 0
+	c.req.Again = !taken && c.page.c.session.LacksMemory()
 	return taken
 }
 
 // appendDealt appends an event with its receipt and its tries, and what a list says of it if it is listed.
 func appendDealt(b []byte, p resp3.Proto, ev *event.Event, d *event.Dealt) []byte {
-	pairs := eventPairs(ev) + 2
+	pairs := encode.EventPairs(ev) + 2
 	if d.Lease == 0 {
 		pairs += 2
 	}
@@ -90,7 +92,7 @@ func appendDealt(b []byte, p resp3.Proto, ev *event.Event, d *event.Dealt) []byt
 		b = appendTextOrNull(append(b, "+cause\r\n"...), p, d.Cause.String())
 		b = appendTextOrNull(append(b, "+reason\r\n"...), p, d.Reason)
 	}
-	return appendEventPairs(b, ev)
+	return encode.AppendEventPairs(b, ev)
 }
 
 func appendTextOrNull(b []byte, p resp3.Proto, text string) []byte {
@@ -106,13 +108,13 @@ func (c *groupCommand) endPage(call *Call) {
 		return
 	}
 	var room [headRoom + dealtMax]byte
-	head := resp3.AppendMap(room[:0], call.proto, 1)
+	head := resp3.AppendMap(room[:0], call.state.Proto, 1)
 	if c.req.Op != event.ReadGroup {
-		head = resp3.AppendSimple(resp3.AppendMap(room[:0], call.proto, 3), "has_more")
-		head = resp3.AppendBool(head, call.proto, c.query.More)
+		head = resp3.AppendSimple(resp3.AppendMap(room[:0], call.state.Proto, 3), "has_more")
+		head = resp3.AppendBool(head, call.state.Proto, c.query.More)
 		head = resp3.AppendUint(resp3.AppendSimple(head, "next"), c.query.Next)
 	}
 	head = resp3.AppendArray(resp3.AppendSimple(head, "events"), c.page.events)
-	call.start = headRoom + c.page.position - len(head)
-	copy(call.buf[call.start:], head)
+	call.state.Start = headRoom + c.page.position - len(head)
+	copy(call.state.Buf[call.state.Start:], head)
 }

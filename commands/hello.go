@@ -83,16 +83,12 @@ func (a *Args) protocol() uint64 {
 
 func (c *hello) reply(call *Call) {
 	if c.hasUser {
-		if why := call.s.logIn(c.user, c.password); why != nil {
+		if why := call.session.LogIn(c.user, c.password); why != nil {
 			call.Fail(why)
 			return
 		}
 	}
-	if call.s.login.User == nil {
-		call.Fail(errNoAuth)
-		return
-	}
-	if why := call.s.admitGreeter(c.name); why != nil {
+	if why := call.session.Greet(c.name); why != nil {
 		call.Fail(why)
 		return
 	}
@@ -100,7 +96,7 @@ func (c *hello) reply(call *Call) {
 	conn.SaidHello = true
 	if c.proto != 0 {
 		conn.Proto = resp3.Proto(c.proto)
-		call.proto = conn.Proto // already for this reply
+		call.state.Proto = conn.Proto // already for this reply
 	}
 	if c.hasName {
 		conn.Name = strings.Clone(c.name)
@@ -112,7 +108,7 @@ func (c *hello) reply(call *Call) {
 	call.BulkString("version")
 	call.BulkString(info.Version)
 	call.BulkString("proto")
-	call.Int(int64(call.proto))
+	call.Int(int64(call.state.Proto))
 	call.BulkString("id")
 	call.Int(int64(conn.ID))
 	call.BulkString("mode")
@@ -125,7 +121,7 @@ func (c *hello) reply(call *Call) {
 	call.BulkString(info.PeerID)
 	call.BulkString("num_partitions")
 	call.Int(int64(info.Partitions))
-	limits := call.s.reader.Limits()
+	limits := call.session.Limits()
 	call.BulkString("max_argument_bytes")
 	call.Int(int64(limits.Bulk))
 	call.BulkString("max_command_bytes")

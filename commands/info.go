@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"sierradb/commands/internal/clienttext"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/status"
@@ -142,7 +143,7 @@ func infoSections(call *Call, survey *status.Survey) []InfoSection {
 			{"clients_waiting_for_memory", strconv.Itoa(m.Waiting)},
 		}})
 	}
-	more := slices.Concat(info.Sections, call.s.store.Usage())
+	more := slices.Concat(info.Sections, call.link.node.Usage())
 	own := len(sections)
 next:
 	for _, added := range more {
@@ -210,7 +211,7 @@ func storeFields(buckets []status.BucketState, corruptRanges int) [][2]string {
 		count[state]++
 		if b.Err != nil {
 			// A comma begins the next name=value, and redis-py 5 fails on the whole reply if none follows.
-			reason := strings.ReplaceAll(Coded(b.Err).line(), ",", ";")
+			reason := strings.ReplaceAll(clienttext.ErrorLine(Coded(b.Err)), ",", ";")
 			trouble = append(trouble, [2]string{"bucket" + strconv.Itoa(int(b.Bucket)), "state=" + state + ",reason=" + reason})
 		}
 	}

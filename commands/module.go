@@ -1,11 +1,5 @@
-// Package commands is the interface between a node and its clients: it speaks RESP with one
-// client and turns the client's commands into requests to a [Store].
-//
-// A [Session] is the actor of one connection. It cuts the incoming bytes into commands and
-// sends the replies in the order of the commands, whatever the order in which the store
-// answers. The appends of a pipeline run concurrently, so that they share one sync of the disk.
-// A read waits for the earlier appends of its connection to the same bucket, and an append
-// waits for the earlier reads.
+// Package commands is the API for modules, which are the commands of a node, and has the built-in ones, each in a file
+// of its own. The package sierradb/commands/session runs them for a connection.
 //
 // A command is a [Module]: a [Spec], from which COMMAND DOCS, docs/reference/commands.md and the
 // program's help are generated, and a [Command], which parses the arguments, runs and replies.
@@ -20,6 +14,9 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+
+	"sierradb/commands/internal/clienttext"
+	"sierradb/commands/internal/link"
 )
 
 // Module is one command: its description, and a function that returns a Command to run it.
@@ -110,9 +107,6 @@ type Arg struct {
 	Args     []Arg // of a block
 }
 
-// nameMax is the longest name of a command, so that looking one up needs no allocation.
-const nameMax = 32
-
 // Set is an ordered list of modules.
 type Set struct {
 	modules []Module
@@ -126,8 +120,8 @@ func (s *Set) Add(modules ...Module) {
 	for _, m := range modules {
 		name := m.Spec.Name
 		switch {
-		case len(name) == 0 || len(name) > nameMax || name != strings.ToUpper(name):
-			panic(fmt.Sprintf("commands: name of a module must be 1 to %d upper case bytes, got %q", nameMax, name))
+		case len(name) == 0 || len(name) > link.NameMax || name != strings.ToUpper(name):
+			panic(fmt.Sprintf("commands: name of a module must be 1 to %d upper case bytes, got %q", link.NameMax, name))
 		case m.New == nil:
 			panic("commands: module " + name + " has no New")
 		}
@@ -156,33 +150,13 @@ func (s *Set) Lookup(name []byte) (*Module, bool) {
 func (s *Set) All() []Module { return s.modules }
 
 func (s *Set) find(name []byte) (int, bool) {
-	if len(name) > nameMax {
+	if len(name) > link.NameMax {
 		return 0, false
 	}
-	var upper [nameMax]byte
+	var upper [link.NameMax]byte
 	for i, c := range name {
-		upper[i] = upperCase(c)
+		upper[i] = clienttext.UpperCase(c)
 	}
 	i, ok := s.byName[string(upper[:len(name)])]
 	return i, ok
-}
-
-func upperCase(c byte) byte {
-	if c >= 'a' && c <= 'z' {
-		return c - 'a' + 'A'
-	}
-	return c
-}
-
-// isWord reports whether b equals word, which is in upper case, ignoring case.
-func isWord(b []byte, word string) bool {
-	if len(b) != len(word) {
-		return false
-	}
-	for i, c := range b {
-		if upperCase(c) != word[i] {
-			return false
-		}
-	}
-	return true
 }

@@ -3,6 +3,8 @@ package commands
 import (
 	"strings"
 	"testing"
+
+	"sierradb/commands/internal/link"
 )
 
 func TestSet_Lookup(t *testing.T) {
@@ -37,10 +39,10 @@ func TestSet_Add_Refuses(t *testing.T) {
 		}()
 		Builtin().Add(m)
 	}
-	make1 := func() Command { return mute{} }
+	make1 := func() Command { return new(immediateCommand) }
 	f(Module{Spec: Spec{Name: "PING"}, New: make1})
 	f(Module{Spec: Spec{Name: "ping2"}, New: make1})
 	f(Module{Spec: Spec{Name: ""}, New: make1})
-	f(Module{Spec: Spec{Name: strings.Repeat("X", nameMax+1)}, New: make1})
+	f(Module{Spec: Spec{Name: strings.Repeat("X", link.NameMax+1)}, New: make1})
 	f(Module{Spec: Spec{Name: "NEWLESS"}})
 }

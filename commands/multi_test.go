@@ -1,19 +1,22 @@
-package commands
+package commands_test
 
 import (
 	"strings"
 	"testing"
+
+	. "sierradb/commands"
+	"sierradb/commands/internal/sessiontest"
 )
 
 // TestSession_Multi sends what client libraries send for a pipeline.
 func TestSession_Multi(t *testing.T) {
 	f := func(end string, wantLast string) {
 		t.Helper()
-		h := newHarness(t, Builtin(), newFakeStore(), Options{})
-		h.input(lines("EAPPEND orders Before\nMULTI\nEAPPEND orders A\nESVER orders\n" +
+		h := newHarness(t, Builtin(), sessiontest.NewStore(), Options{})
+		h.Input(sessiontest.Lines("EAPPEND orders Before\nMULTI\nEAPPEND orders A\nESVER orders\n" +
 			"EMAPPEND 550e8400-e29b-41d4-a716-446655440000 orders B\n" + end + "\nEAPPEND orders After\nESVER orders"))
-		h.settle()
-		frames := h.frames()
+		h.Settle()
+		frames := h.Frames()
 		if len(frames) != 8 {
 			t.Fatalf("%s: got %d replies, want 8: %q", end, len(frames), frames)
 		}
@@ -32,7 +35,7 @@ func TestSession_Multi(t *testing.T) {
 		if got, want := frames[7], ":1\r\n"; got != want {
 			t.Errorf("%s: the stream's last version is %q, want %q: the appends before MULTI and after %s", end, got, want, end)
 		}
-		if got := len(h.store.started); got != 3 {
+		if got := len(h.Store.Started); got != 3 {
 			t.Errorf("%s: %d requests to the store, want 3", end, got)
 		}
 	}

@@ -69,7 +69,7 @@ type Conn struct {
 	LibVersion string
 	SaidHello  bool // HELLO was received
 	Multi      bool // MULTI was received: commands without the flag InMulti are refused
-	RedisCLI   bool // the client is redis-cli, which understands pushes in RESP2 too: see Session.recognise
+	RedisCLI   bool // the client is redis-cli, which understands pushes in RESP2 too
 	ReadOnly   bool // READONLY was received: reads from a lagging replica are allowed
 
 	keepsSubscriptions bool // CLIENT KEEP-SUBSCRIPTIONS

@@ -3,6 +3,8 @@ package commands
 import (
 	"github.com/google/uuid"
 
+	"sierradb/commands/internal/encode"
+	"sierradb/commands/internal/link"
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
 )
@@ -39,15 +41,15 @@ func (b *Page) Begin(c *Call) {
 	*b = Page{c: c, streams: b.streams, pull: b.pull, position: b.position, dealt: b.dealt, packed: b.packed}
 	b.packed.drop()
 	var room [headRoom]byte
-	c.buf = append(append(c.buf[:0], room[:]...), make([]byte, b.position)...)
-	c.start = len(c.buf)
+	c.state.Buf = append(append(c.state.Buf[:0], room[:]...), make([]byte, b.position)...)
+	c.state.Start = len(c.state.Buf)
 	c.page = b
 }
 
 // BeginPull is Begin for a reply with positions.
 func (b *Page) BeginPull(c *Call, p *event.Pull) {
-	b.pull, b.position = p, c.s.positionMax(p.Sources)
-	c.s.notePageRequest(p)
+	b.pull, b.position = p, c.session.PositionMax(p.Sources)
+	c.session.NotePageRequest(p)
 	b.Begin(c)
 }
 
@@ -55,59 +57,59 @@ func (b *Page) BeginPull(c *Call, p *event.Pull) {
 // always fits.
 func (b *Page) Event(ev *event.Event) bool {
 	c := b.c
-	if c.s.disconnected {
+	if c.session.IsDisconnected() {
 		b.events++ // there is no client any more: accept the one event that always fits
 		return b.events == 1
 	}
-	if c.s.hasGivenUp && b.events >= abandonedPageMax {
+	if b.events >= link.AbandonedPageMax && c.session.HasGivenUp() {
 		b.cutByBytes = true
 		return false
 	}
-	if b.events == 0 && cap(c.buf) < c.s.expectedReply {
-		c.buf = append(c.s.env.Buffer(c.s.expectedReply+c.s.expectedReply/8), c.buf...)
+	if b.events == 0 {
+		c.session.GrowReply()
 	}
-	n := len(c.buf) + b.packed.size() + eventSize(ev) + b.position + b.lostSize()
+	n := len(c.state.Buf) + b.packed.size() + encode.EventSize(ev) + b.position + b.lostSize()
 	if b.dealt != nil {
 		n += len(b.dealt.Reason)
 	}
-	if b.packed.enabled && b.events > 0 && n > c.s.o.ReplyMax { // its columns can't take an event back
+	if b.packed.enabled && b.events > 0 && n > c.link.options.ReplyMax { // its columns can't take an event back
 		b.cutByBytes = true
-		c.s.env.Hooks.Sometimes("commands/page-cut-by-bytes")
+		c.Env().Hooks.Sometimes("commands/page-cut-by-bytes")
 		return false
 	}
-	if n > c.reserved {
-		if b.events == 0 && !c.reserve(n) {
+	if n > c.state.Reserved {
+		if b.events == 0 && !c.session.Reserve(n) {
 			return false
 		}
-		if b.events > 0 && !c.reservePage(n) {
+		if b.events > 0 && !c.session.ReservePage(n) {
 			b.cutByBytes = true
 			return false
 		}
 	}
-	was := len(c.buf)
-	if b.events > 0 && c.s.env.Hooks.Buggify("commands/cut-page") {
+	was := len(c.state.Buf)
+	if b.events > 0 && c.Env().Hooks.Buggify("commands/cut-page") {
 		b.cutByBytes = true
 		return false
 	}
 	switch {
 	case b.packed.enabled:
-		c.buf = b.packed.add(c.buf, ev)
+		c.state.Buf = b.packed.add(c.state.Buf, ev)
 		if b.packed.positions {
-			b.packed.addPosition(c.s.positionText(&b.pull.Next))
+			b.packed.addPosition(c.session.PositionText(&b.pull.Next))
 		}
 	case b.streams:
 		c.stream(ev)
 	case b.dealt != nil:
-		c.buf = appendDealt(c.buf, c.proto, ev, b.dealt)
+		c.state.Buf = appendDealt(c.state.Buf, c.state.Proto, ev, b.dealt)
 	case b.pull != nil:
-		c.buf = appendEvent(c.buf, c.proto, ev, c.s.positionText(&b.pull.Next))
+		c.state.Buf = encode.AppendEvent(c.state.Buf, c.state.Proto, ev, c.session.PositionText(&b.pull.Next))
 	default:
 		c.Event(ev)
 	}
-	if b.events > 0 && len(c.buf)+b.lostSize() > c.s.o.ReplyMax {
-		c.buf = c.buf[:was]
+	if b.events > 0 && len(c.state.Buf)+b.lostSize() > c.link.options.ReplyMax {
+		c.state.Buf = c.state.Buf[:was]
 		b.cutByBytes = true
-		c.s.env.Hooks.Sometimes("commands/page-cut-by-bytes")
+		c.Env().Hooks.Sometimes("commands/page-cut-by-bytes")
 		return false
 	}
 	if b.events == 0 {
@@ -145,11 +147,11 @@ func (b *Page) End(q *event.Query) {
 		pairs++
 	}
 	if q.Pull != nil && q.Limit > 0 {
-		c.s.notePage(*q.Pull, b.events, b.first, q.More || b.cutByBytes, c.guarded)
+		c.session.NotePage(q.Pull, b.events, b.first, q.More || b.cutByBytes)
 	}
-	head := resp3.AppendMap(room[:0], c.proto, pairs)
+	head := resp3.AppendMap(room[:0], c.state.Proto, pairs)
 	head = resp3.AppendSimple(head, "has_more")
-	head = resp3.AppendBool(head, c.proto, q.More || b.cutByBytes)
+	head = resp3.AppendBool(head, c.state.Proto, q.More || b.cutByBytes)
 	if q.First > 0 {
 		head = resp3.AppendUint(resp3.AppendSimple(head, "first_version"), q.First)
 	}
@@ -169,10 +171,10 @@ func (b *Page) End(q *event.Query) {
 	default:
 		head = resp3.AppendArray(resp3.AppendSimple(head, "events"), b.events)
 	}
-	c.start = headRoom + b.position - len(head)
-	copy(c.buf[c.start:], head)
+	c.state.Start = headRoom + b.position - len(head)
+	copy(c.state.Buf[c.state.Start:], head)
 	if resumes {
-		c.buf = appendLost(c.buf, c.proto, q.Pull.Lost)
+		c.state.Buf = appendLost(c.state.Buf, c.state.Proto, q.Pull.Lost)
 	}
 }
 

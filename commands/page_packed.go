@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"strconv"
 
+	"sierradb/commands/internal/encode"
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
 )
@@ -81,10 +82,10 @@ func (p *packing) add(b []byte, ev *event.Event) []byte {
 	h = le.AppendUint32(le.AppendUint32(h, uint32(len(ev.Metadata))), uint32(len(ev.Payload)))
 	c[columnHeads] = le.AppendUint16(le.AppendUint16(h, uint16(ev.Partition)), uint16(ev.Tags.Len()))
 
-	t := append(appendUUID(c[columnTexts], ev.ID), 0)
-	t = append(appendUUID(t, ev.Key), 0)
+	t := append(encode.AppendUUID(c[columnTexts], ev.ID), 0)
+	t = append(encode.AppendUUID(t, ev.Key), 0)
 	if ev.Transaction != ev.ID {
-		t = appendUUID(t, ev.Transaction)
+		t = encode.AppendUUID(t, ev.Transaction)
 	}
 	t = append(append(t, 0), ev.Stream...)
 	c[columnTexts] = append(append(append(t, 0), ev.Name...), 0)
@@ -113,11 +114,11 @@ func (p *packing) pairs() int { return 2 + len(p.sent()) }
 
 // end appends to the reply what follows the data, and to its header what precedes the data.
 func (p *packing) end(c *Call, header []byte) []byte {
-	header = strconv.AppendInt(append(header, "+data\r\n$"...), int64(len(c.buf)-c.start), 10)
-	c.buf = resp3.AppendInt(append(c.buf, "\r\n+head_size\r\n"...), packedHeadSize)
+	header = strconv.AppendInt(append(header, "+data\r\n$"...), int64(len(c.state.Buf)-c.state.Start), 10)
+	c.state.Buf = resp3.AppendInt(append(c.state.Buf, "\r\n+head_size\r\n"...), packedHeadSize)
 	p.expected = [columnCount]int{}
 	for i, column := range p.sent() {
-		c.buf = resp3.AppendBulk(resp3.AppendSimple(c.buf, columnNames[i]), column)
+		c.state.Buf = resp3.AppendBulk(resp3.AppendSimple(c.state.Buf, columnNames[i]), column)
 		p.expected[i] = len(column)
 	}
 	return append(header, "\r\n"...)

@@ -1,52 +1,55 @@
-package commands
+package commands_test
 
 import (
 	"strings"
 	"testing"
 
+	. "sierradb/commands"
+	"sierradb/commands/internal/sessiontest"
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/internal/base/lending"
 )
 
 // storeOfLongNames has 200 events in partition 21. They have no data, so a packed page of them is all columns.
-func storeOfLongNames(t *testing.T) *fakeStore {
-	store := newFakeStore()
+func storeOfLongNames(t *testing.T) *sessiontest.Store {
+	store := sessiontest.NewStore()
 	h := newHarness(t, Builtin(), store, Options{})
 	for range 200 {
-		h.input(onWire("EAPPEND", "user-123", strings.Repeat("n", 200)))
-		h.settle()
+		h.Input(sessiontest.OnWire("EAPPEND", "user-123", strings.Repeat("n", 200)))
+		h.Settle()
 	}
 	return store
 }
 
-var readPacked = onWire("EPREAD", "21", "FROM", "0", "COUNT", "1000", "PACKED")
+var readPacked = sessiontest.OnWire("EPREAD", "21", "FROM", "0", "COUNT", "1000", "PACKED")
 
 func TestPacked_ColumnsAreBorrowedAndFreed(t *testing.T) {
 	store := storeOfLongNames(t)
 	unlimited := newHarness(t, Builtin(), store, Options{})
-	unlimited.input(readPacked)
-	unlimited.settle()
+	unlimited.Input(readPacked)
+	unlimited.Settle()
 
 	h := newHarness(t, Builtin(), store, Options{Budget: true, FreeBytes: 8 << 10})
-	h.input(readPacked)
-	page := h.s.at(h.s.head).page
-	h.settle()
-	if len(h.loans) != 1 || len(h.out) > 0 {
-		t.Fatalf("the session asks for %d loans and sends %d bytes, want one loan first", len(h.loans), len(h.out))
+	h.Input(readPacked)
+	page := h.Store.Pending[0].Body.(*event.Query).Sink.(*Page)
+	h.Settle()
+	if len(h.Loans) != 1 || len(h.Out) > 0 {
+		t.Fatalf("the session asks for %d loans and sends %d bytes, want one loan first", len(h.Loans), len(h.Out))
 	}
-	if size := page.packed.size(); size != packedFraming {
-		t.Errorf("the page holds %d bytes while it waits for memory", size-packedFraming)
+	if size := page.PackedSize(); size != PackedFraming {
+		t.Errorf("the page holds %d bytes while it waits for memory", size-PackedFraming)
 	}
-	h.loans[0].Granted = h.loans[0].Most
-	h.step(actor.Event{Kind: lending.LoanReply, Body: h.loans[0]})
-	h.settle()
-	if string(h.out) != string(unlimited.out) {
+	h.Loans[0].Granted = h.Loans[0].Most
+	h.Step(actor.Event{Kind: lending.LoanReply, Body: h.Loans[0]})
+	h.Settle()
+	if string(h.Out) != string(unlimited.Out) {
 		t.Errorf("the reply after the loan has %d bytes, and differs from that without a limit, which has %d",
-			len(h.out), len(unlimited.out))
+			len(h.Out), len(unlimited.Out))
 	}
-	for i, column := range page.packed.columns {
+	for i, column := range page.PackedColumns() {
 		if column != nil {
-			t.Errorf("the idle connection keeps %d bytes of %s", cap(column), columnNames[i])
+			t.Errorf("the idle connection keeps %d bytes of %s", cap(column), ColumnNames[i])
 		}
 	}
 }
@@ -54,9 +57,9 @@ func TestPacked_ColumnsAreBorrowedAndFreed(t *testing.T) {
 func TestPacked_ColumnsCountInReplyMax(t *testing.T) {
 	const most = 10_000
 	h := newHarness(t, Builtin(), storeOfLongNames(t), Options{ReplyMax: most})
-	h.input(readPacked)
-	h.settle()
-	if n := len(h.out); n > most || n < most*3/4 || !strings.Contains(string(h.out), "+has_more\r\n:1\r\n") {
-		t.Errorf("the reply has %d bytes and begins with %.30q, want nearly %d and has_more", n, h.out, most)
+	h.Input(readPacked)
+	h.Settle()
+	if n := len(h.Out); n > most || n < most*3/4 || !strings.Contains(string(h.Out), "+has_more\r\n:1\r\n") {
+		t.Errorf("the reply has %d bytes and begins with %.30q, want nearly %d and has_more", n, h.Out, most)
 	}
 }

@@ -1,6 +1,10 @@
 package commands
 
-import "strconv"
+import (
+	"strconv"
+
+	"sierradb/commands/internal/clienttext"
+)
 
 // The commands that have no arguments and ask nothing of the store.
 
@@ -57,7 +61,7 @@ var Exec = Module{
 			return
 		}
 		conn.Multi = false
-		call.Fail(Errorf(ExecAbort, "nothing was run: %s", useEMAppend))
+		call.Fail(Errorf(ExecAbort, "nothing was run: %s", clienttext.UseEMAppend))
 	}),
 }
 
@@ -153,9 +157,8 @@ var Reset = Module{
 		Errors:   []Code{Syntax},
 	},
 	New: plain(func(call *Call) {
-		call.s.unsubscribeAll()
+		call.session.Reset()
 		call.Conn().reset(call.Options())
-		call.s.become(call.s.policy.Users.Anonymous())
 		call.Simple("RESET")
 	}),
 }

@@ -1,6 +1,10 @@
 package commands
 
 import (
+	"math"
+
+	"sierradb/commands/internal/clienttext"
+	"sierradb/commands/internal/link"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/base/split"
@@ -71,7 +75,7 @@ func (c *pullCommand) option(a *Args) {
 	case "COUNT":
 		c.req.Limit, c.hasCount = a.Count(), true
 	case "BLOCK":
-		c.req.Timeout = actor.Instant(a.Int("milliseconds", blockMax)) * actor.Millisecond
+		c.req.Timeout = actor.Instant(a.Int("milliseconds", link.BlockMax)) * actor.Millisecond
 		c.req.Wait = true
 	case "PACKED":
 		c.batch.packed.enabled, c.batch.packed.positions = true, a.Word(packedWords) != ""
@@ -81,9 +85,6 @@ func (c *pullCommand) option(a *Args) {
 		c.refilter = true
 	}
 }
-
-// blockMax is the longest BLOCK in milliseconds, about 24 days.
-const blockMax = 1<<31 - 1
 
 // requireFrom records an error if FROM is missing.
 func (c *pullCommand) requireFrom(a *Args, unit string) {
@@ -144,25 +145,19 @@ func (c *pullCommand) readPosition(call *Call, dst *event.Position) bool {
 // position reads what FROM got in place of a number or a word. It returns false if that is no position of this store;
 // then the command is answered.
 func (c *Call) position(dst *event.Position, text []byte) bool {
-	info := c.s.store.Info()
-	p, err := split.ParsePosition(text, info.Cluster, info.Buckets, c.s.partitions)
+	info := c.link.node.Info()
+	p, err := split.ParsePosition(text, info.Cluster, info.Buckets, c.link.partitions)
 	if err != nil && p.Cluster != 0 && info.Cluster != 0 && p.Cluster != info.Cluster {
 		c.Fail(split.ErrOtherStore)
 		return false
 	}
 	if err != nil {
 		c.Fail(Errorf(InvalidArg, "FROM must be a number, LATEST or a position that this store has returned, got %s",
-			quote(text)))
+			clienttext.Quote(text)))
 		return false
 	}
 	*dst = p
 	return true
-}
-
-// positionMax returns the most bytes that a position of some sources takes in a reply or push, with its name.
-func (s *Session) positionMax(sources []event.Source) int {
-	return event.PositionMax(s.store.Info().Buckets, min(len(sources), s.partitions)) +
-		len("+position\r\n$1000000\r\n\r\n")
 }
 
 // replyFields says which optional fields the reply to an append has.
@@ -208,5 +203,8 @@ func (c *Call) appended(a *event.Append) {
 		return
 	}
 	var room [56]byte
-	c.Bulk(event.AppendPosition(room[:0], c.s.cluster, a.Transaction.Partition, a.Place))
+	c.Bulk(event.AppendPosition(room[:0], c.link.cluster, a.Transaction.Partition, a.Place))
 }
+
+// readAfterTick reads the value of AFTER_TICK.
+func (a *Args) readAfterTick() { a.afterTick = int64(a.number("tick", math.MaxInt64)) }

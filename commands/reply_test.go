@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/google/uuid"
+
+	"sierradb/commands/internal/encode"
 )
 
 func TestAppendUUID_EachByteInEachPlace(t *testing.T) {
@@ -11,7 +13,7 @@ func TestAppendUUID_EachByteInEachPlace(t *testing.T) {
 	for at := range id {
 		for range 256 {
 			id[at]++
-			if got := string(appendUUID([]byte("+"), id)); got != "+"+id.String() {
+			if got := string(encode.AppendUUID([]byte("+"), id)); got != "+"+id.String() {
 				t.Fatalf("%s is written as %s", id, got)
 			}
 		}

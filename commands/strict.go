@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"sierradb/commands/internal/clienttext"
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/internal/base/guard"
@@ -19,7 +20,7 @@ func (c *Call) CheckCondition(t *event.Transaction) error {
 	if t.Unless == nil || len(t.Events) == 0 {
 		return nil
 	}
-	if c.guarded { // the check must see what the store gets, such as names in order
+	if c.state.Guarded { // the check must see what the store gets, such as names in order
 		copied := guard.CopyTransaction(*t)
 		t = &copied
 	}
@@ -43,7 +44,7 @@ func checkKeyIsHashTag(t *event.Transaction) error {
 		if hashTag != checked && route.KeyOf(hashTag) != t.Key {
 			return Errorf(InvalidArg, "STRICT: the partition key is not the hash tag of the streams, so the condition "+
 				"misses events that are appended without this key; give the key in braces, which is %s for stream %s",
-				quote([]byte("{"+hashTag+"}")), quote([]byte(stream)))
+				clienttext.Quote([]byte("{"+hashTag+"}")), clienttext.Quote([]byte(stream)))
 		}
 		checked = hashTag
 	}
@@ -63,8 +64,8 @@ func checkPrefixes(f *event.Filter, hashTag string) error {
 		own := route.TagOf(prefix)
 		if hasBraces := own != prefix; !hasBraces || own != hashTag {
 			return Errorf(InvalidArg, "STRICT: a PREFIX lacks the hash tag of the key, and the condition sees only the "+
-				"partition of its key; PREFIX %s does not contain %s: %s", quote([]byte(prefix)),
-				quote([]byte("{"+hashTag+"}")), remedy)
+				"partition of its key; PREFIX %s does not contain %s: %s", clienttext.Quote([]byte(prefix)),
+				clienttext.Quote([]byte("{"+hashTag+"}")), remedy)
 		}
 	}
 	return nil
@@ -86,18 +87,20 @@ func checkSeesOwnEvents(f *event.Filter, events []event.NewEvent) error {
 		inside = true
 		if tag, found := missingTag(f, ev); found {
 			return Errorf(InvalidArg, "STRICT: no new event has the tags of the condition, so the same append would "+
-				"succeed twice; give event %s the tag %s, in the same case, %s", quote([]byte(ev.Name)), quote([]byte(tag)),
+				"succeed twice; give event %s the tag %s, in the same case, %s", clienttext.Quote([]byte(ev.Name)),
+				clienttext.Quote([]byte(tag)),
 				unlessMeant)
 		}
 	}
 	if !inside {
 		return Errorf(InvalidArg, "STRICT: no new event is in a stream with a PREFIX of the condition, so the same "+
-			"append would succeed twice; add a PREFIX with which stream %s begins, %s", quote([]byte(events[0].Stream)),
+			"append would succeed twice; add a PREFIX with which stream %s begins, %s",
+			clienttext.Quote([]byte(events[0].Stream)),
 			unlessMeant)
 	}
 	return Errorf(InvalidArg, "STRICT: no new event has a name of the condition, so the same append would succeed "+
-		"twice; compare EVENTS %s with the name %s, %s", quote([]byte(strings.Join(f.Names, ","))),
-		quote([]byte(events[0].Name)), unlessMeant)
+		"twice; compare EVENTS %s with the name %s, %s", clienttext.Quote([]byte(strings.Join(f.Names, ","))),
+		clienttext.Quote([]byte(events[0].Name)), unlessMeant)
 }
 
 // missingTag returns a tag that an event lacks, from the first item of a filter that accepts the event's name.

@@ -5,8 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/google/uuid"
-
+	"sierradb/commands/internal/clienttext"
 	"sierradb/core/event"
 )
 
@@ -46,7 +45,6 @@ type subscribeCommand struct {
 	filter *event.Filter
 	single bool // the subscription is for one stream or one partition
 	req    event.Query
-	sub    *subscription
 }
 
 var (
@@ -105,11 +103,11 @@ func (c *subscribeCommand) parseMap(a *Args, unit string) {
 	partitions := unit == "sequence"
 	for first := true; a.More(); first = false {
 		w := a.words[a.next]
-		is := func(word string) bool { return isWord(w, word) }
+		is := func(word string) bool { return clienttext.IsWord(w, word) }
 		if is("WINDOW") || is("FROM") || partitions && slices.ContainsFunc(filterWords, is) {
 			break
 		}
-		if partitions && !first && isWord(w, "DEFAULT") {
+		if partitions && !first && clienttext.IsWord(w, "DEFAULT") {
 			a.next++
 			a.Keyword = "DEFAULT"
 			c.from.defaultAt, c.from.hasDefault = a.number("sequence", event.NoVersion), true
@@ -153,7 +151,6 @@ func (b *startPosition) fallback() uint64 {
 
 // run asks the store to open the subscription.
 func (c *subscribeCommand) run(call *Call, sources []event.Source, next []uint64) {
-	s := call.s
 	var behind *event.Position
 	if c.from.kind == startBehind {
 		behind = new(event.Position)
@@ -161,64 +158,28 @@ func (c *subscribeCommand) run(call *Call, sources []event.Source, next []uint64
 			return
 		}
 	}
-	switch {
-	case len(s.subs.list)+s.subs.opening >= s.o.Subscriptions:
-		call.Fail(Errorf(Busy, "a connection may have %d subscriptions (session.subscriptions): use another one, "+
-			"or end some with EUNSUB", s.o.Subscriptions))
-		return
-	case s.subs.sources+len(sources) > sourcesMax:
-		call.Fail(Errorf(Busy, "the subscriptions of a connection may follow %d streams and partitions in all: "+
-			"use another one, or end some with EUNSUB", sourcesMax))
-		return
-	}
-	s.subs.opening++
-	s.subs.awaited++
-	s.subs.sources += len(sources)
-	u := &subscription{s: s, single: c.single, window: c.window, epoch: s.subs.epoch}
-	u.id = newUUID(s)
-	u.request = event.Subscription{Sources: sources, Next: next, Behind: behind, Sink: u}
+	conn := call.Conn()
 	// The original's client ignores the push closed, and would wait for ever.
-	u.request.Waits = s.conn.keepsSubscriptions || s.conn.LibName == originalLibrary
-	if behind != nil {
-		u.positionMax = s.positionMax(sources)
+	waits := conn.keepsSubscriptions || conn.LibName == originalLibrary
+	request := event.Subscription{Sources: sources, Next: next, Behind: behind, Waits: waits}
+	opened, err := call.session.OpenSubscription(request, c.window, c.single)
+	if call.Failed(err) {
+		return
 	}
-	c.sub = u
 	c.req = event.Query{
-		Selection: event.Selection{Kind: event.Subscribe}, Subscription: &u.request, Filter: c.filter,
+		Selection: event.Selection{Kind: event.Subscribe}, Subscription: opened, Filter: c.filter,
 		AtEnd: c.from.atEnd, Since: c.from.since,
 	}
 	call.Query(&c.req)
 }
 
-// sourcesMax is how many streams and partitions the subscriptions of a connection may have in
-// total. Each takes about 100 bytes.
-const sourcesMax = 1 << 20
-
-// newUUID returns a random UUID (RFC 9562, version 4).
-func newUUID(s *Session) uuid.UUID {
-	var id uuid.UUID
-	for i := 0; i < len(id); i += 8 {
-		n := s.env.Rand.Uint64()
-		for j := range 8 {
-			id[i+j] = byte(n >> (8 * j))
-		}
-	}
-	id[6] = id[6]&0x0f | 0x40
-	id[8] = id[8]&0x3f | 0x80
-	return id
-}
-
 // reply replies with the id of the subscription, which the session starts after that.
 func (c *subscribeCommand) reply(call *Call) {
-	u := c.sub
 	if call.Failed(c.req.Err) {
-		call.s.subs.opened(u)
-		call.s.subs.sources -= len(u.request.Sources)
+		call.session.DropSubscription(c.req.Subscription)
 	} else {
-		call.UUID(u.id)
-		call.subscription = u
+		call.UUID(call.session.StartSubscription(c.req.Subscription))
 	}
-	c.sub = nil
 	c.filter = nil
 	c.req = event.Query{}
 }

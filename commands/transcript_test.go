@@ -1,4 +1,4 @@
-package commands
+package commands_test
 
 import (
 	"bytes"
@@ -10,8 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	. "sierradb/commands"
+	"sierradb/commands/internal/sessiontest"
 	"sierradb/commands/resp3"
-	"sierradb/core/event"
 )
 
 var update = flag.Bool("update", false, "rewrite golden files")
@@ -97,14 +98,14 @@ type stage struct {
 	t      *testing.T
 	set    *Set
 	protos [2]resp3.Proto
-	stores [2]*fakeStore
+	stores [2]*sessiontest.Store
 	conns  [2]*harness
 }
 
 // playTranscript runs a file and returns it with the replies that came.
 func playTranscript(t *testing.T, set *Set, text string) string {
 	st := &stage{t: t, set: set, protos: [2]resp3.Proto{resp3.RESP2, resp3.RESP3}}
-	st.stores = [2]*fakeStore{newFakeStore(), newFakeStore()}
+	st.stores = [2]*sessiontest.Store{sessiontest.NewStore(), sessiontest.NewStore()}
 	st.connect("")
 	var out bytes.Buffer
 	for _, line := range strings.Split(strings.TrimSuffix(text, "\n"), "\n") {
@@ -123,8 +124,8 @@ func playTranscript(t *testing.T, set *Set, text string) string {
 			st.connect(strings.TrimSpace(line[4:]))
 		case strings.HasPrefix(line, "@fail "):
 			for _, store := range st.stores {
-				store.fail, store.failAfter = failures[line[6:]], 2
-				if store.fail == nil {
+				store.Fail, store.FailAfter = sessiontest.Failures[line[6:]], 2
+				if store.Fail == nil {
 					t.Fatalf("unknown failure %q", line[6:])
 				}
 			}
@@ -134,22 +135,6 @@ func playTranscript(t *testing.T, set *Set, text string) string {
 		fmt.Fprintln(&out, line)
 	}
 	return out.String()
-}
-
-// failures are what @fail may make the store answer.
-var failures = map[string]error{
-	"damage": &event.CorruptionError{
-		File: "bucket-03/0001.seg", Offset: 4096, Reason: "crc is 00000000, expected 12345678",
-	},
-	"idconflict":  &event.IDConflictError{},
-	"toolarge":    fmt.Errorf("%w: transaction of 300 bytes, a segment takes 200", event.ErrTooLarge),
-	"busy":        event.ErrBusy,
-	"diskfull":    event.ErrDiskFull,
-	"readonly":    event.ErrReadOnly,
-	"unavailable": fmt.Errorf("%w: bucket 3", event.ErrUnavailable),
-	"timeout":     event.ErrTimeout,
-	"closed":      event.ErrClosed,
-	"unknown":     fmt.Errorf("disk on fire\r\n+OK"),
 }
 
 func (st *stage) connect(option string) {
@@ -166,9 +151,9 @@ func (st *stage) connect(option string) {
 		st.t.Fatalf("unknown option %q", option)
 	}
 	for i, proto := range st.protos {
-		st.stores[i].follows = nil // the connection before is gone
+		st.stores[i].Follows = nil // the connection before is gone
 		st.conns[i] = newHarness(st.t, st.set, st.stores[i], o)
-		st.conns[i].s.conn.Proto = proto
+		st.conns[i].s.Conn().Proto = proto
 	}
 }
 
@@ -177,13 +162,13 @@ func (st *stage) connect(option string) {
 func (st *stage) command(words []string) string {
 	var replies [2]string
 	for i, h := range st.conns {
-		reply := h.do(words...)
-		if err := oneReply(reply); err != nil {
+		reply := h.Do(words...)
+		if err := sessiontest.OneReply(reply); err != nil {
 			st.t.Errorf("%q: %v", words, err)
 		}
 		st.checkCode(words[0], reply)
 		replies[i] = escape(reply)
-		if h.closed {
+		if h.Closed {
 			replies[i] += " (closed)"
 		}
 	}
@@ -198,7 +183,7 @@ func (st *stage) elsewhere(words []string) string {
 		if reply := h.elsewhere(words...); strings.HasPrefix(reply, "-") {
 			st.t.Errorf("%q elsewhere is answered with %q", words, reply)
 		}
-		pushes[i] = escape(h.take())
+		pushes[i] = escape(h.Take())
 	}
 	return inBoth(pushes)
 }
@@ -221,7 +206,7 @@ func (st *stage) checkCode(command, reply string) {
 		return // the session answers, not the command: see refusal
 	}
 	code, _, _ := strings.Cut(reply[1:], " ")
-	if !hasCode(m.Spec.Errors, Code(code)) {
+	if !HasCode(m.Spec.Errors, Code(code)) {
 		st.t.Errorf("%s answers %s, which its Spec doesn't name", command, code)
 	}
 }
@@ -267,4 +252,8 @@ func words(t *testing.T, line string) []string {
 		list = append(list, word)
 	}
 	return list
+}
+
+func TestSequential_Transcript(t *testing.T) {
+	checkTranscript(t, sessiontest.WithXCap(), "sequential")
 }

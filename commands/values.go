@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"sierradb/commands/internal/clienttext"
 	"sierradb/core/event"
 	"sierradb/core/route"
 )
@@ -26,7 +27,7 @@ func (a *Args) checked(name string, check func(string) error) string {
 	s := unsafeString(w)
 	if err := check(s); err != nil {
 		e := Coded(err)
-		a.Fail(Errorf(InvalidArg, "%s: %s", e.Text, quote(w)))
+		a.Fail(Errorf(InvalidArg, "%s: %s", e.Text, clienttext.Quote(w)))
 		return ""
 	}
 	return s
@@ -104,7 +105,7 @@ func (a *Args) LivesThere(stream string) {
 	if a.keyOwner != nil && a.err == nil && route.TagOf(stream) != string(route.TagOf(a.keyOwner)) {
 		tag := route.TagOf(a.keyOwner)
 		a.Fail(Errorf(InvalidArg, "stream %s does not live with {%s}: its id must be %s, or contain {%s}",
-			quote([]byte(stream)), a.keyOwner, quote(tag), tag))
+			clienttext.Quote([]byte(stream)), a.keyOwner, clienttext.Quote(tag), tag))
 	}
 }
 
@@ -157,7 +158,7 @@ func (a *Args) Millis() int64 {
 	n, ok := parseUint(w)
 	if !ok || n > event.TimestampMax {
 		a.Fail(Errorf(InvalidArg, "%s must be milliseconds since 1970, a number from 0 to %d, got %s%s",
-			name, int64(event.TimestampMax), quote(w), unitHint(n)))
+			name, int64(event.TimestampMax), clienttext.Quote(w), unitHint(n)))
 		return 0
 	}
 	return int64(n)
@@ -216,11 +217,11 @@ func (a *Args) Expected() event.Expected {
 		return event.Expected{}
 	}
 	switch {
-	case isWord(w, "ANY"):
+	case clienttext.IsWord(w, "ANY"):
 		return event.Expected{Kind: event.Any}
-	case isWord(w, "EXISTS"):
+	case clienttext.IsWord(w, "EXISTS"):
 		return event.Expected{Kind: event.Exists}
-	case isWord(w, "EMPTY"):
+	case clienttext.IsWord(w, "EMPTY"):
 		return event.Expected{Kind: event.Empty}
 	}
 	n, ok := parseUint(w)

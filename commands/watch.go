@@ -1,5 +1,7 @@
 package commands
 
+import "sierradb/commands/internal/clienttext"
+
 // Watch is the WATCH module: it refuses WATCH. OK would promise that EXEC can succeed.
 var Watch = Module{
 	Spec: Spec{
@@ -26,7 +28,7 @@ var Watch = Module{
 		}
 		return func(call *Call) {
 			call.Fail(Errorf(Err, "WATCH is not supported: %s. An append with EXPECTED_VERSION fails if the stream has "+
-				"changed since it was read", useEMAppend))
+				"changed since it was read", clienttext.UseEMAppend))
 		}
 	}),
 }

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"sierradb/commands"
 	"sierradb/commands/resp3"
+	"sierradb/commands/session"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/base/lending"
@@ -454,7 +454,7 @@ func TestMemory_QueuedAppendsKeepToTheirLimit(t *testing.T) {
 			db.runner.Inspect(replica.ID(0), func(a actor.Actor) { queued = a.(*gateway.Gateway).Replica().QueuedBytes() })
 			for _, c := range clients {
 				db.runner.Inspect(c.id, func(a actor.Actor) {
-					u := a.(*commands.Session).Usage()
+					u := a.(*session.Session).Usage()
 					inSessions += int64(u.Bytes + u.Open*events*parsedEventBytes)
 				})
 			}

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"sierradb/commands"
 	"sierradb/commands/resp3"
+	"sierradb/commands/session"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/route"
@@ -22,7 +22,7 @@ import (
 type outage struct {
 	t       *testing.T
 	db      *DB
-	session *commands.Session
+	session *session.Session
 	env     actor.Env
 	down    bool
 	refused int // lookups

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"sierradb/commands"
+	"sierradb/commands/session"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/internal/router"
@@ -26,9 +27,9 @@ type countingStore struct {
 	blocking int32  // queries with Wait that are in progress
 }
 
-var _ commands.Store = (*countingStore)(nil)
+var _ session.Store = (*countingStore)(nil)
 
-// Query implements commands.Store.
+// Query implements session.Store.
 func (s *countingStore) Query(env *actor.Env, q *event.Query) {
 	if q.Wait && s.usage != nil {
 		s.blocking++
@@ -39,7 +40,7 @@ func (s *countingStore) Query(env *actor.Env, q *event.Query) {
 	s.Router.Query(env, q)
 }
 
-// Deliver implements commands.Store.
+// Deliver implements session.Store.
 func (s *countingStore) Deliver(env *actor.Env, ev *actor.Event) (*event.Append, *event.Query) {
 	a, q := s.Router.Deliver(env, ev)
 	if q != nil && q.Wait && s.usage != nil {
@@ -51,7 +52,7 @@ func (s *countingStore) Deliver(env *actor.Env, ev *actor.Event) (*event.Append,
 	return a, q
 }
 
-// Usage implements [commands.Store].
+// Usage implements [session.Store].
 func (s *countingStore) Usage() []commands.InfoSection {
 	if s.usage == nil {
 		return nil

@@ -23,3 +23,13 @@ type ClientKilled struct{ Client, By *status.Client }
 
 // ClientsDenied is the fact that a node serves no clients because of Err, or does so again if that is nil.
 type ClientsDenied struct{ Err error }
+
+// ModuleFault is the fact that a module has panicked or misused the API. The session reports it to
+// [actor.Hooks.Observe] while the module's code is still on the stack, if it has run at all.
+type ModuleFault struct {
+	Command  string // the name in the Spec
+	Cause    string // completes a sentence that begins with the name
+	Panicked bool   // the session closes the connection
+}
+
+func (f *ModuleFault) String() string { return "the module " + f.Command + " " + f.Cause }

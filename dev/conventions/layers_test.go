@@ -21,7 +21,7 @@ var layers = []struct {
 	{"foundations", []string{
 		"vfs core/route core/access commands/resp3 deploy",
 		"internal/base/bisect internal/base/logpoint internal/base/shares internal/base/shell internal/base/task",
-		"internal/base/varint internal/base/wording vfs/packed",
+		"internal/base/spelling internal/base/varint internal/base/wording vfs/packed",
 		"core/actor internal/base/codec internal/base/job internal/base/reserve",
 		"core/placement internal/base/allowance internal/base/deferred internal/base/ticks netsim",
 	}},
@@ -42,7 +42,11 @@ var layers = []struct {
 		"core/bucket core/group",
 		"core",
 	}},
-	{"commands", []string{"commands"}},
+	{"commands", []string{
+		"commands/internal/encode commands/internal/link commands/internal/clienttext",
+		"commands",
+		"commands/session commands/internal/sessiontest",
+	}},
 	{"recovery", []string{
 		"internal/recovery/archive internal/recovery/inspect",
 		"internal/recovery/archive/...",
@@ -91,10 +95,10 @@ var layers = []struct {
 
 // forbidden are imports that are not allowed although the layers permit them.
 var forbidden = []struct{ from, to, why string }{
-	{"commands", "core", "commands ask a Store and know nothing of storage"},
-	{"commands", "core/segment", "commands ask a Store and know nothing of storage"},
-	{"commands", "core/index", "commands ask a Store and know nothing of storage"},
-	{"commands", "core/bucket", "commands ask a Store and know nothing of storage"},
+	{"commands/...", "core", "commands ask a Store and know nothing of storage"},
+	{"commands/...", "core/segment", "commands ask a Store and know nothing of storage"},
+	{"commands/...", "core/index", "commands ask a Store and know nothing of storage"},
+	{"commands/...", "core/bucket", "commands ask a Store and know nothing of storage"},
 	{"node/replica/...", "core/bucket", "what a replica needs of its log is the interface that it declares"},
 	{"core/event", "core/placement", "the vocabulary of events knows no cluster"},
 	{"core/...", "commands/...", "the store knows no wire protocol"},

@@ -35,7 +35,7 @@ import (
 //  2. a session that was told takes no new command until it has given everything back. What it
 //     holds is the command that it is receiving, requests, and replies;
 //  3. its client has to send the rest of that command and to read those replies, or else is cut
-//     off: see commands.Session. Replicas answer all requests in bounded time, and don't borrow;
+//     off: see session.Session. Replicas answer all requests in bounded time, and don't borrow;
 //  4. so it gives everything back in bounded time, unless it has to borrow once more to finish:
 //     for the reply to its oldest command, or for an event that it has to push. The session that
 //     borrows beyond the budget gets that at once, and so is not in line;

@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sierradb/commands"
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
@@ -114,7 +113,7 @@ func (j *EventLogger) Observe(observed any) {
 		}
 	case *fact.LoginRefused:
 		j.loginRefused(f, time.Now())
-	case *commands.ModuleFault:
+	case *fact.ModuleFault:
 		j.moduleFault(f, time.Now())
 	case *mail.Dropped:
 		j.log.Error("an internal request was lost, so some work may never end: restart the node, and report this bug",
@@ -294,7 +293,7 @@ func (j *EventLogger) loginRefused(f *fact.LoginRefused, now time.Time) {
 const faultEvery = 10 * time.Second
 
 // moduleFault is called from the session's Step, so the stack shows where the module has panicked.
-func (j *EventLogger) moduleFault(f *commands.ModuleFault, now time.Time) {
+func (j *EventLogger) moduleFault(f *fact.ModuleFault, now time.Time) {
 	if j.isFaultDue(f.Command, now) {
 		j.log.Error("a command module has failed", "command", f.Command, "cause", f.Cause, "stack", string(debug.Stack()))
 	}

@@ -83,7 +83,7 @@ type growth struct {
 	free  func()
 }
 
-// Charge implements commands.Store.
+// Charge implements session.Store.
 func (r *Router) Charge(env *actor.Env, s *event.Subscription, bytes int, free func()) {
 	switch g := (&growth{s.Owner.(*subscription), int32(bytes), free}); {
 	case !r.o.HasBudget:

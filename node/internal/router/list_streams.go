@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"sierradb/commands"
+	"sierradb/commands/session"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/route"
@@ -25,7 +25,7 @@ import (
 func (r *Router) listStreams(env *actor.Env, q *activeQuery) {
 	q.wanted = min(q.Limit, q.piece) + 1 // the last one shows that there are more
 	if r.checksSearch(q) && !r.hasMissed(q.Query) {
-		q.wanted = min(q.wanted, commands.ShortListing+1)
+		q.wanted = min(q.wanted, session.ShortListing+1)
 	}
 	r.askForStreams(env, q, q.Selection)
 }
@@ -48,7 +48,7 @@ func (r *Router) askForStreams(env *actor.Env, q *activeQuery, s event.Selection
 
 // share returns for how many streams each of so many buckets is asked.
 func (q *activeQuery) share(buckets int) int {
-	return min(q.wanted, 2*q.wanted/buckets+min(commands.ListingSlack, q.piece/2))
+	return min(q.wanted, 2*q.wanted/buckets+min(session.ListingSlack, q.piece/2))
 }
 
 func compareStreams(a, b event.StreamEnd) int {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"sierradb/commands"
+	"sierradb/commands/session"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/replica"
@@ -37,7 +37,7 @@ type listing struct {
 
 func (c *listing) page(t *testing.T) (ids []string, more bool) {
 	r, env := New(&Options{Buckets: len(c.buckets), Partitions: len(c.buckets)}), &actor.Env{Hooks: actor.NoHooks{}}
-	c.reserved = min(c.limit, commands.ShortListing)
+	c.reserved = min(c.limit, session.ShortListing)
 	r.CheckSearches(func(_ *event.Query, streams int) bool {
 		c.reserved = streams
 		return true
@@ -74,7 +74,7 @@ func (c *listing) wantReserved(t *testing.T, q *activeQuery) {
 	for _, l := range q.searches {
 		held += len(l.Streams)
 	}
-	if most := 3*(c.reserved+1) + (commands.ListingSlack+1)*len(c.buckets); held > most {
+	if most := 3*(c.reserved+1) + (session.ListingSlack+1)*len(c.buckets); held > most {
 		t.Fatalf("the answers have %d streams, and memory is reserved for %d", held, most)
 	}
 }
@@ -124,10 +124,10 @@ func TestListStreams_FillsThePageWithinItsMemory(t *testing.T) {
 			len(got) < full && (deleted == 0 || len(got) == 0) {
 			t.Fatalf("%s: the page has %d, and has_more is %t", what, len(got), more)
 		}
-		if deleted == 0 && streams <= commands.ShortListing && c.reserved > commands.ShortListing {
+		if deleted == 0 && streams <= session.ShortListing && c.reserved > session.ShortListing {
 			t.Errorf("%s: memory is reserved for %d", what, c.reserved)
 		}
-		if deleted == 0 && run == 1 && c.named > 5*(full+commands.ShortListing)+2*commands.ListingSlack*len(c.buckets) {
+		if deleted == 0 && run == 1 && c.named > 5*(full+session.ShortListing)+2*session.ListingSlack*len(c.buckets) {
 			t.Errorf("%s: the buckets name %d streams in %d rounds", what, c.named, c.rounds)
 		}
 	}

@@ -389,7 +389,7 @@ func (r *Router) locatedEvent(env *actor.Env, q *activeQuery, l *replica.Lookup)
 	return false
 }
 
-// CheckSearches implements commands.Store.
+// CheckSearches implements session.Store.
 func (r *Router) CheckSearches(allows func(q *event.Query, streams int) bool, hasMissed func(q *event.Query) bool) {
 	r.allowsSearch, r.hasMissed = allows, hasMissed
 }

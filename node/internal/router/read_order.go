@@ -15,7 +15,7 @@ type answerCheck struct {
 // errOutOfOrder ends a query whose answer the session has refused. The session repeats the query.
 var errOutOfOrder = errors.New("the read has overtaken an earlier one")
 
-// CheckAnswers implements commands.Store.
+// CheckAnswers implements session.Store.
 func (r *Router) CheckAnswers(accepts func(q *event.Query, applied uint64) bool) {
 	r.answers.accepts = accepts
 }

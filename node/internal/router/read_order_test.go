@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"sierradb/commands"
+	"sierradb/commands/session"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/base/load"
@@ -16,7 +17,7 @@ import (
 // A pipeline is a real session on a real router, since the order of reads is a contract between the two. The test plays
 // the only bucket.
 type pipeline struct {
-	session *commands.Session
+	session *session.Session
 	env     actor.Env
 	asked   []any // the lookups and fetches that the bucket has not answered, oldest first
 	output  string
@@ -31,7 +32,7 @@ func newPipeline(reads ...string) *pipeline {
 	r := New(&Options{Buckets: 1, Partitions: 1, Info: commands.Info{Buckets: 1, Partitions: 1}})
 	r.SetMeter(load.NewLedger(nil).Open(0, ""))
 	p := &pipeline{
-		session: commands.NewSession(commands.Builtin(), nodeStore{r}, commands.Options{}),
+		session: session.New(commands.Builtin(), nodeStore{r}, commands.Options{}),
 		env:     actor.Env{Self: actor.ID{Role: actor.Session, N: 1}, Rand: actor.NewRand(1), Hooks: actor.NoHooks{}},
 	}
 	var input []byte

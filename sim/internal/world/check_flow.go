@@ -1,7 +1,7 @@
 package world
 
 import (
-	"sierradb/commands"
+	"sierradb/commands/session"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/status"
@@ -60,7 +60,7 @@ func (ck *FlowChecker) checkFlowSettled(m *Machine) *model.Violation {
 	}
 	var withCredits, withConditions int
 	for id := range m.Conns { //det:ok a count
-		s, ok := m.Process.Actor(id).(*commands.Session)
+		s, ok := m.Process.Actor(id).(*session.Session)
 		if !ok {
 			continue
 		}

@@ -3,7 +3,7 @@ package world
 import (
 	"testing"
 
-	"sierradb/commands"
+	"sierradb/commands/session"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/replica"
@@ -87,25 +87,25 @@ func TestCheck_Session(t *testing.T) {
 	m.World.Model.Largest.Add(m.Wants("a")) // of about 600 bytes in a reply
 	push := m.Conn.checker.pushMax()
 	most := 500 + 2*model.SmallReplyMax + 2*(m.World.Model.Largest.AllEvents+128) + push
-	f := func(before, after commands.Usage, sent int, property string) {
+	f := func(before, after session.Usage, sent int, property string) {
 		t.Helper()
 		m.Conn.Held = before
 		WantBroken(t, m.Conn.checker.checkSession(&after, sent), property)
 	}
-	f(commands.Usage{}, commands.Usage{Open: 2}, 0, "")
-	f(commands.Usage{}, commands.Usage{Open: 3}, 0, "D7 limits")
-	f(commands.Usage{}, commands.Usage{Bytes: 1699, Newest: 1000}, 0, "")
-	f(commands.Usage{}, commands.Usage{Bytes: 1700, Newest: 1000}, 0, "D7 limits")
-	f(commands.Usage{Complete: 300, Unsent: 200}, commands.Usage{Commands: 1}, 0, "")
-	f(commands.Usage{Complete: 301, Unsent: 200}, commands.Usage{Commands: 1}, 0, "D7 limits")
-	f(commands.Usage{Complete: 301, Unsent: 200}, commands.Usage{Commands: 1}, 1, "")
-	f(commands.Usage{Complete: 301, Unsent: 200}, commands.Usage{Complete: 400}, 0, "")
-	f(commands.Usage{}, commands.Usage{Commands: 1, Complete: 500 + push, Unsent: model.SmallReplyMax}, 0, "")
-	f(commands.Usage{}, commands.Usage{Commands: 1, Complete: 501 + push, Unsent: model.SmallReplyMax}, 0, "D7 limits")
-	f(commands.Usage{}, commands.Usage{Complete: 1, Unsent: most - 1}, 0, "")
-	f(commands.Usage{}, commands.Usage{Complete: 1, Unsent: most}, 0, "D7 limits")
+	f(session.Usage{}, session.Usage{Open: 2}, 0, "")
+	f(session.Usage{}, session.Usage{Open: 3}, 0, "D7 limits")
+	f(session.Usage{}, session.Usage{Bytes: 1699, Newest: 1000}, 0, "")
+	f(session.Usage{}, session.Usage{Bytes: 1700, Newest: 1000}, 0, "D7 limits")
+	f(session.Usage{Complete: 300, Unsent: 200}, session.Usage{Commands: 1}, 0, "")
+	f(session.Usage{Complete: 301, Unsent: 200}, session.Usage{Commands: 1}, 0, "D7 limits")
+	f(session.Usage{Complete: 301, Unsent: 200}, session.Usage{Commands: 1}, 1, "")
+	f(session.Usage{Complete: 301, Unsent: 200}, session.Usage{Complete: 400}, 0, "")
+	f(session.Usage{}, session.Usage{Commands: 1, Complete: 500 + push, Unsent: model.SmallReplyMax}, 0, "")
+	f(session.Usage{}, session.Usage{Commands: 1, Complete: 501 + push, Unsent: model.SmallReplyMax}, 0, "D7 limits")
+	f(session.Usage{}, session.Usage{Complete: 1, Unsent: most - 1}, 0, "")
+	f(session.Usage{}, session.Usage{Complete: 1, Unsent: most}, 0, "D7 limits")
 
-	m.Conn.Held, m.Conn.unsent = commands.Usage{Complete: 9, Unsent: 5}, 5
+	m.Conn.Held, m.Conn.unsent = session.Usage{Complete: 9, Unsent: 5}, 5
 	WantBroken(t, m.Conn.checker.checkUnsent(), "")
 	m.Conn.unsent = 4
 	WantBroken(t, m.Conn.checker.checkUnsent(), "D7 limits")

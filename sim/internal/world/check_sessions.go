@@ -1,7 +1,7 @@
 package world
 
 import (
-	"sierradb/commands"
+	"sierradb/commands/session"
 	"sierradb/core/actor"
 	"sierradb/internal/base/lending"
 	"sierradb/sim/internal/checker"
@@ -117,7 +117,7 @@ const largeReadsMax = 16
 // InflightBytes, and while at most OutputMax of output waits. So only the newest
 // command may lie beyond InflightBytes. Output may grow beyond OutputMax by the replies
 // to commands that were taken before: small ones for each, large ones for a few reads.
-func (ck *sessionChecker) checkSession(h *commands.Usage, sent int) *model.Violation {
+func (ck *sessionChecker) checkSession(h *session.Usage, sent int) *model.Violation {
 	cn := ck.cn
 	ck.Checked("D7 limits")
 	k, light := ck.Knobs, ck.lightReplyMax()
@@ -181,7 +181,7 @@ const parsedEventMin = 160
 // checkShare checks what a session holds after a Step; sent is how many bytes of output that Step reported as
 // read. It takes another command only while it holds no more than its own memory and what is lent to it,
 // and it makes no reply from events that is longer than that.
-func (ck *sessionChecker) checkShare(h *commands.Usage, ev *actor.Event, sent int) *model.Violation {
+func (ck *sessionChecker) checkShare(h *session.Usage, ev *actor.Event, sent int) *model.Violation {
 	cn := ck.cn
 	if ck.Knobs.MemoryBudget == 0 {
 		return nil
@@ -207,7 +207,7 @@ func (ck *sessionChecker) checkShare(h *commands.Usage, ev *actor.Event, sent in
 
 // checkReturn checks that a session which was told that others wait takes no command until it has given its
 // memory back, but for the one that it is receiving with that.
-func (ck *sessionChecker) checkReturn(h *commands.Usage, ev *actor.Event) *model.Violation {
+func (ck *sessionChecker) checkReturn(h *session.Usage, ev *actor.Event) *model.Violation {
 	cn := ck.cn
 	told := ck.toldToReturn
 	ck.toldToReturn = h.Lent > 0 && (told || ev.Kind == lending.LoanRecall)
@@ -224,7 +224,7 @@ const recallTimeout = actor.Second
 
 // checkRecall checks that a session calls its client back only if others have waited for its memory long
 // enough.
-func (ck *sessionChecker) checkRecall(h *commands.Usage) *model.Violation {
+func (ck *sessionChecker) checkRecall(h *session.Usage) *model.Violation {
 	cn := ck.cn
 	if h.Ended && !cn.Held.Ended || h.PollsEnded > cn.Held.PollsEnded {
 		ck.Checked("D7 memory")

@@ -3,7 +3,6 @@ package world
 import (
 	"fmt"
 
-	"sierradb/commands"
 	"sierradb/core/fact"
 	"sierradb/sim/sched"
 )
@@ -32,7 +31,7 @@ func (m *Machine) traceFact(observed any) {
 		if m.Users.Counted != nil {
 			m.Users.Counted[[2]string{f.Command, f.Code}]++
 		}
-	case *commands.ModuleFault:
+	case *fact.ModuleFault:
 		if w.options.Stack != nil && !w.Over() {
 			w.Stack = w.options.Stack()
 		}

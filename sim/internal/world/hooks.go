@@ -1,7 +1,7 @@
 package world
 
 import (
-	"sierradb/commands"
+	"sierradb/commands/session"
 	"sierradb/core/actor"
 	"sierradb/core/fact"
 	"sierradb/core/status"
@@ -68,7 +68,7 @@ func (c *MachineCheckers) factReported(observed any) {
 		if w.HeedsWarnings {
 			w.Violate(model.Violated(ScenarioCheck, "a request of %s probably has a mistake: %s", f.Caller, f.Cause))
 		}
-	case *commands.ModuleFault:
+	case *fact.ModuleFault:
 		w.Violate(model.Violated("D7 no panic", "%s", f))
 	}
 }
@@ -193,7 +193,7 @@ func (c *MachineCheckers) lifeEnded() { c.causes.noteEndOfLife() }
 // What happens on a connection.
 
 // sessionStepped takes what a session holds after a step, in which it has heard that sent bytes were read.
-func (c *Checkers) sessionStepped(cn *Conn, held *commands.Usage, ev *actor.Event, sent int) {
+func (c *Checkers) sessionStepped(cn *Conn, held *session.Usage, ev *actor.Event, sent int) {
 	c.w.Violate(cn.checker.checkSession(held, sent))
 	c.w.Violate(cn.checker.checkShare(held, ev, sent))
 	c.w.Violate(cn.checker.checkReturn(held, ev))

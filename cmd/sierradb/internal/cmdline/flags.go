@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"sierradb/commands"
+	"sierradb/internal/base/spelling"
 )
 
 // NewFlagSet returns a set that prints nothing by itself, and keeps its flags in the order of their definition.
@@ -84,7 +84,7 @@ func usageError(fs *pflag.FlagSet, err error) error {
 func Nearest(name string, candidates []string) string {
 	best, bestDistance := "", len(name)+1
 	for _, c := range candidates {
-		n := commands.EditDistance(name, c, 1)
+		n := spelling.EditDistance(name, c, 1)
 		if n < bestDistance && n <= max(2, min(len(name), len(c))/3) {
 			best, bestDistance = c, n
 		}
