@@ -26,21 +26,18 @@ func refuseTooOld(n Node) refusal {
 // ErrRollingUpgrade says that a node must not start with this release while the other nodes run as they do.
 var ErrRollingUpgrade = errors.New("this node can't be upgraded while the others keep running")
 
-// CheckUpgrade returns an [ErrRollingUpgrade] if opening the store in Options.Files would raise its format beside nodes
-// that still run in an older format. It writes nothing, so the previous program can start again. Of the other options
-// it uses Seeds, and those of security.
+// CheckUpgrade returns an [ErrRollingUpgrade] if the store in Options.Files can't serve with this release beside the
+// nodes that are running: their release is too old, or opening the store would raise its format above theirs. It writes
+// nothing, so the previous program can start again. Of the other options it uses Seeds, and those of security.
 //
-// Only an older release runs in an older format. If no node answers, the whole cluster is being upgraded at once. If
-// some node has the newer format, so has the cluster: a node that was down or has no replica misses ECLUSTER UPGRADE.
+// If no node answers, the whole cluster is being upgraded at once. If some node has the newer format, so has the
+// cluster, because a node that was down or has no replica misses ECLUSTER UPGRADE.
 func CheckUpgrade(ctx context.Context, o Options) error {
 	own, _, err := core.ReadIdentity(o.Files)
-	if err != nil || own.Format >= segment.FormatMin || !own.HasPeers() {
+	if err != nil || !own.HasPeers() {
 		return nil // opening the store reports the error
 	}
-	o.setDefaults()
-	// The node's own id or index would make the others take this process for a copy, or for a rival.
-	o.Self = Node{Cluster: own.Cluster, ID: uuid.New(), Index: placement.NodesMax - 1}
-	t, err := newTransport(ctx, o)
+	t, err := newVisitor(ctx, o, own.Cluster)
 	if err != nil {
 		return err
 	}
@@ -63,19 +60,48 @@ func CheckUpgrade(ctx context.Context, o Options) error {
 			return fmt.Errorf("%w: %s", ErrRollingUpgrade, refused)
 		}
 	}
-	if len(answers) == 0 || slices.ContainsFunc(answers, func(n runningNode) bool { return n.isUpgraded }) {
+	if own.Format >= segment.FormatMin || len(answers) == 0 || slices.ContainsFunc(answers, runningNode.isUpgraded) {
 		return nil
 	}
 	return fmt.Errorf("%w: a rolling upgrade needs store format %d, which node %d does not have: send ECLUSTER UPGRADE "+
-		"while all nodes run the previous program, and then upgrade them", ErrRollingUpgrade, segment.FormatMin,
-		answers[0].Index)
+		"to the previous program until sierradb status shows that format, and then upgrade the nodes",
+		ErrRollingUpgrade, segment.FormatMin, answers[0].Index)
+}
+
+// checkJoin returns why a new node must not ask the cluster at an address for an index. That cluster would keep the
+// index, although the node can't serve in it.
+func checkJoin(ctx context.Context, o Options, address string, member Node) error {
+	if refused := refuseTooOld(member); refused != "" {
+		return refused
+	}
+	t, err := newVisitor(ctx, o, member.Cluster)
+	if err != nil {
+		return err
+	}
+	defer t.cancel()
+	if n := t.askFormat(address); n.isFormatKnown && !n.isUpgraded() {
+		return fmt.Errorf("the store of node %d has a format before %d: send ECLUSTER UPGRADE to its cluster", n.Index,
+			segment.FormatMin)
+	}
+	return nil
+}
+
+// newVisitor returns a transport that only dials the nodes of a cluster. With the id or the index of a real node, they
+// would take it for a copy of that node, or for a rival.
+func newVisitor(ctx context.Context, o Options, cluster uuid.UUID) (*Transport, error) {
+	o.setDefaults()
+	o.Self = Node{Cluster: cluster, ID: uuid.New(), Index: placement.NodesMax - 1}
+	return newTransport(ctx, o)
 }
 
 // A runningNode is a node that has answered, or the zero value.
 type runningNode struct {
 	Node
-	isUpgraded bool // its store is known to have at least segment.FormatMin
+	format        segment.StoreFormat
+	isFormatKnown bool
 }
+
+func (n runningNode) isUpgraded() bool { return n.format >= segment.FormatMin }
 
 // askFormat finds out who runs at an address, and reads the store.state of that node.
 func (t *Transport) askFormat(address string) runningNode {
@@ -93,6 +119,6 @@ func (t *Transport) askFormat(address string) runningNode {
 	defer theirs.Close()
 	theirs.use(c)
 	id, _, err := core.ReadIdentity(theirs)
-	n.isUpgraded = err == nil && id.Format >= segment.FormatMin
+	n.format, n.isFormatKnown = id.Format, err == nil
 	return n
 }

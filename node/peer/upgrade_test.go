@@ -1,11 +1,13 @@
 package peer
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/google/uuid"
@@ -128,6 +130,7 @@ func TestCheckUpgrade(t *testing.T) {
 	f("a format that can't be read", old, oldFormatAdvice, withoutFiles)
 	f("only another cluster is upgraded", old, oldFormatAdvice, ofOldFormat, upgradedStranger)
 	f("an old protocol", old, tooOldAdvice, ofOldProtocol, upgraded)
+	f("an old protocol beside format 7", current, tooOldAdvice, ofOldProtocol)
 
 	f("no address", old, "")
 	f("nobody answers", old, "", stopped)
@@ -186,4 +189,27 @@ func TestCheckUpgrade_DisturbsNoRunningNode(t *testing.T) {
 			t.Errorf("node %d has changed %v", i, storetest.Differences(before[i], after))
 		}
 	}
+}
+
+// A cluster gives each question an index, and never gives that index again.
+func TestKnock_AsksNoClusterThatItCannotServeIn(t *testing.T) {
+	f := func(format segment.StoreFormat, speaks uint8, refusal string) {
+		t.Helper()
+		var isAsked atomic.Bool
+		member := startWithStore(t, 1, format, func(o *Options) {
+			o.Self.speaks = speaks
+			o.Admit = func(context.Context, []byte) []byte {
+				isAsked.Store(true)
+				return []byte("welcome")
+			}
+		})
+		_, err := Knock(t.Context(), Options{Self: Node{ID: uuid.New()}}, member.address, []byte("question"))
+		if isAsked.Load() != (refusal == "") || (err == nil) != (refusal == "") ||
+			err != nil && !strings.Contains(err.Error(), refusal) {
+			t.Errorf("format %d, protocol %d: asked: %t, error %v, want %q", format, speaks, isAsked.Load(), err, refusal)
+		}
+	}
+	f(segment.Format7, 12, "")
+	f(segment.Format6, 12, "has a format before 7: send ECLUSTER UPGRADE")
+	f(segment.Format7, 11, tooOldAdvice)
 }

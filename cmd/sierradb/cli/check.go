@@ -15,6 +15,7 @@ import (
 	"sierradb/cmd/sierradb/internal/datadir"
 	"sierradb/core"
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 	"sierradb/node/peer"
 	"sierradb/vfs"
 )
@@ -70,8 +71,8 @@ func checkPeerFiles(c *config, log *slog.Logger) error {
 	return peer.CheckFiles(o)
 }
 
-// checkUpgrade refuses a rolling upgrade of a cluster whose store has too old a format. Other checks report files that
-// can't be read.
+// checkUpgrade refuses a rolling upgrade of a cluster whose release or format is too old. Other checks report files
+// that can't be read.
 func checkUpgrade(ctx context.Context, c *config) error {
 	files, _, err := readIdentity(c.Dir)
 	o := peer.Options{Files: files, Seeds: joinAddresses(c.Cluster.Join), Logger: slog.New(slog.DiscardHandler)}
@@ -79,6 +80,15 @@ func checkUpgrade(ctx context.Context, c *config) error {
 		return nil
 	}
 	return peer.CheckUpgrade(ctx, o)
+}
+
+// checkRaise is checkUpgrade for a start. It asks the other nodes only if the start would raise the store's format, so
+// that a node which is down delays no other start.
+func checkRaise(ctx context.Context, c *config) error {
+	if _, id, err := readIdentity(c.Dir); err != nil || id.Format >= segment.FormatMin {
+		return nil
+	}
+	return checkUpgrade(ctx, c)
 }
 
 // checkDirectory returns why the directory does not fit the settings, as far as store.state and the map tell.

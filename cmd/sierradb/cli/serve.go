@@ -254,7 +254,7 @@ func (s *serverRun) open(users *access.Users, metrics *web.Metrics) (code int, o
 		o.Loops, o.StartLoops = s.c.replicaLoops(), s.files.loops
 		o.Connect = s.notifyingOfWait(connectWith(s.c, metrics, s.log, s.isCopy))
 		o.ClientAddress = clientAddress(s.ln.Addr())
-		if err = checkUpgrade(ctx, s.c); err == nil {
+		if err = checkRaise(ctx, s.c); err == nil {
 			s.db, err = s.deps.open(ctx, s.c.Dir, o)
 		}
 		failed <- err
