@@ -1,6 +1,9 @@
 package bucket
 
 import (
+	"errors"
+
+	"sierradb/core/index"
 	"sierradb/internal/base/job"
 	"sierradb/internal/base/reserve"
 )
@@ -128,7 +131,7 @@ func (c *compactor) End(j *job.Job, failed error) (next *job.Job, err error) {
 		next, failed = j.End(failed)
 	}
 	c.saver.hasFailed = j.Purpose == job.Snapshot && failed != nil
-	if j.Purpose.ServesDeletions() {
+	if j.Purpose.ServesDeletions() && !errors.Is(failed, index.ErrPostponed) {
 		c.failed = failed
 	}
 	if next == nil {

@@ -163,10 +163,13 @@ func (r *remake) advance(n int) (done bool, err error) {
 	return false, nil
 }
 
+// ErrPostponed ends the rebuild of an outdated file that nothing waits for, if the disk has no room to spare.
+var ErrPostponed = fmt.Errorf("%w, so the rebuild waits", vfs.ErrNoSpace)
+
 // write does a step of the job. Appends may have taken the room with which the rebuild has begun.
 func (r *remake) write(n int) (done bool, err error) {
 	if r.leaves > 0 && !r.made.o.fits(r.leaves) {
-		return false, fmt.Errorf("%w: %d KiB have to stay free", vfs.ErrNoSpace, r.leaves>>10)
+		return false, fmt.Errorf("%w: %d KiB have to stay free", ErrPostponed, r.leaves>>10)
 	}
 	return r.job.Step(n)
 }

@@ -101,13 +101,9 @@ func (r *running) appendRecord(t *testing.T, b *bucket.Bucket, record deletion.R
 	must(t, errors.Join(b.Apply(e), r.commit()))
 }
 
-// On a full disk, the reserve lets an erasure reach its segment and the old index file with its name.
-func TestUpgrade_FullDiskServesDeletions(t *testing.T) {
-	s := loadSample(t, "format6/data")
-	s.disk.SetCapacity(s.disk.Used())
-	r := s.start(t, s.disk)
-	must(t, r.upkeep())
-	b := r.buckets[0]
+// lastEvent returns the last event of partition 0.
+func lastEvent(t *testing.T, b *bucket.Bucket) deletion.Numbered {
+	t.Helper()
 	positions, err := b.PartitionPositions(nil, 0, 0, 1000, 1000, false)
 	must(t, err)
 	var ev event.Event
@@ -116,9 +112,18 @@ func TestUpgrade_FullDiskServesDeletions(t *testing.T) {
 	if ev.Fate != event.Kept {
 		t.Fatal("the event is deleted already")
 	}
-	erased := deletion.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}
+	return deletion.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}
+}
+
+// On a full disk, the reserve lets an erasure reach its segment and the old index file with its name.
+func TestUpgrade_FullDiskServesDeletions(t *testing.T) {
+	s := loadSample(t, "format6/data")
+	s.disk.SetCapacity(s.disk.Used())
+	r := s.start(t, s.disk)
+	must(t, r.upkeep())
+	b := r.buckets[0]
 	for _, record := range []deletion.Record{
-		{Kind: deletion.Erase, Event: erased}, {Kind: deletion.Hurry}, {Kind: deletion.Seal},
+		{Kind: deletion.Erase, Event: lastEvent(t, b)}, {Kind: deletion.Hurry}, {Kind: deletion.Seal},
 	} {
 		r.appendRecord(t, b, record)
 	}
@@ -138,4 +143,37 @@ func TestUpgrade_RaiseUsesTheReserve(t *testing.T) {
 	if id, _, err := core.ReadIdentity(s.disk); err != nil || id.Format != segment.FormatMin {
 		t.Errorf("the store has format %d: %v; the start returns %v", id.Format, err, startErr)
 	}
+}
+
+// diskFiller takes all free space of a disk when the first index file is begun.
+type diskFiller struct {
+	disk   *vfs.Mem
+	isDone bool
+}
+
+func (*diskFiller) Before(vfs.Op) vfs.Verdict { return vfs.Verdict{} }
+
+func (f *diskFiller) After(op vfs.Op) {
+	if !f.isDone && strings.HasSuffix(op.Name, index.Ext+vfs.TempSuffix) {
+		f.isDone = true
+		f.disk.SetCapacity(f.disk.Used())
+	}
+}
+
+// No deletion has waited for a rebuild that gives way to appends, so the next deletion must not count as failed.
+func TestUpgrade_PostponedRebuildIsNoFailure(t *testing.T) {
+	s := loadSample(t, "format6/data")
+	filler := &diskFiller{disk: s.disk, isDone: true}
+	r := s.start(t, vfs.Inject(s.disk, filler))
+	b := r.buckets[0]
+	filler.isDone = false
+	if err := r.upkeep(); !errors.Is(err, index.ErrPostponed) {
+		t.Fatalf("the rebuild ends with %v", err)
+	}
+	s.disk.SetCapacity(2 * s.disk.Used())
+	r.appendRecord(t, b, deletion.Record{Kind: deletion.Erase, Event: lastEvent(t, b)})
+	if _, why := b.Compacted(); why == "" || strings.Contains(why, "failed") {
+		t.Errorf("the erasure is left because of %q", why)
+	}
+	must(t, r.Close())
 }
