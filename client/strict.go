@@ -67,7 +67,7 @@ func (c *Client) strictByDefault() *Client {
 	return &Client{shared: c.shared, strictness: refuseMistakes, refusesDoubts: true}
 }
 
-// doubt is suspect for what a correct program may have done with a released call. Such a call only warns, even in a
+// doubt is suspect for what a correct program may have done on purpose. That only warns, even in a
 // strict client. [Once] and aggregates refuse it.
 func (c *Client) doubt(text string) error {
 	if c.refusesDoubts {

@@ -33,7 +33,7 @@ export class Mistakes {
   }
 
   /**
-   * `report` for what a correct program may have done with a released call. Such a call only warns, even in a strict client. A
+   * `report` for what a correct program may have done on purpose. That only warns, even in a strict client. A
    * newer call `refuses`, even in a client that is not strict.
    */
   doubt(text: string, call: Strictness, refuses = false): void {

@@ -73,7 +73,6 @@ class Cluster:
 
 
 def state(commands: Commands) -> Steps:
-    """A node that reports no factor is of a release in which each node has all buckets."""
     s = _Fields((yield from commands.ask(["ECLUSTER", "STATE"])))
     buckets = [_bucket(_Fields(b)) for b in s("buckets")]
     nodes = [_node(_Fields(n)) for n in s("nodes")]

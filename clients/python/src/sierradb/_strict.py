@@ -36,7 +36,7 @@ class Strictness:
             self.warn_once(text)
 
     def doubt(self, text: str, strict: bool | None = None, refuses: bool = False) -> None:
-        """`suspect` for what a correct program may have done with a released call. Such a call only warns, even in a
+        """`suspect` for what a correct program may have done on purpose. That only warns, even in a
         strict client. A newer call `refuses`, even in a client that is not strict."""
         if check_flag("strict", strict) is not None and not strict:
             return

@@ -53,7 +53,7 @@ final class Mistakes {
     }
 
     /**
-     * Reports what a correct program may have done with a released call. Such a call only warns, even in a strict
+     * Reports what a correct program may have done on purpose. That only warns, even in a strict
      * client. A newer call refuses, even in a client that is not strict.
      */
     void doubt(String text, Strictness strictness, boolean refuses) {
