@@ -37,8 +37,7 @@ Command names and keywords are case-insensitive. Options may come in any order, 
 with hyphens, as 32 digits, in braces or as a URN. Numbers are decimal.
 
 Any user who has logged in may send a command, unless its line **Needs** names a right. [COMMAND DOCS](#command) names
-the first [release](../operating/upgrading.md#versions) that has a command. A store that an older release
-has created may need [a newer format](../operating/upgrading.md#disk-formats) before it accepts that command.
+the first release that has a command.
 
 ## Replies
 

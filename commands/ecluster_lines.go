@@ -18,11 +18,8 @@ import (
 func clusterLines(c *status.Cluster) []string {
 	lines := []string{fmt.Sprintf("nodes up: %d of %d, buckets with a leader: %d of %d, as node %d sees it",
 		nodesUp(c), c.Size(), len(c.Leaders)-ledBy(c, -1), len(c.Leaders), c.Node)}
-	for format := newestFormat; format >= 6; format-- {
-		if older, unknown := bucketsWithout(c, hasFormat(format)); len(older)+unknown == 0 {
-			lines[0] += fmt.Sprint("; store format ", format)
-			break
-		}
+	if older, unknown := bucketsWithout(c, hasFormat(newestFormat)); len(older)+unknown == 0 {
+		lines[0] += fmt.Sprint("; store format ", newestFormat)
 	}
 	if slices.ContainsFunc(c.Nodes, func(n status.NodeState) bool { return isOlder(c, &n) }) {
 		lines[0] += "; an upgrade is in progress"
@@ -70,40 +67,19 @@ func oldIndexLines(c *status.Cluster) []string {
 		"limits.memory", wording.Plural(files, "index file"), numbered("node", nodes))}
 }
 
-// formatLacks says what each format lacks, from format 5 to the one before the newest.
-var formatLacks = [...]string{
-	5: "a retention policy can't be set for a single stream",
-	6: "features that need a later format are refused",
-}
+// newestFormat is the format to which ECLUSTER UPGRADE moves a store.
+const newestFormat = 7
 
-const newestFormat = len(formatLacks)
-
-// formatLines say what a store of an older format lacks. That is no advice, since an operator may want to keep the
-// way back to an earlier release.
+// formatLines name the buckets whose leaders have an older format. That is no advice, since an operator may want to
+// keep the way back to the previous release.
 func formatLines(c *status.Cluster) []string {
-	format, ends := "a format before 5", "ends that for new events"
-	lacks := "erasing an event may leave a checksum of its content"
-	if len(c.Leaders) > 1 {
-		lacks = "readers may get an effect before its cause in another bucket, and " + lacks
-	}
-	buckets, unknown := bucketsWithout(c, isOrdered)
-	for older := 5; older < newestFormat && len(buckets) == 0; older++ {
-		format, ends = fmt.Sprint("format ", older), fmt.Sprint("moves it to format ", newestFormat)
-		lacks = formatLacks[older]
-		buckets, unknown = bucketsWithout(c, hasFormat(older+1))
-	}
+	buckets, _ := bucketsWithout(c, hasFormat(newestFormat))
 	if len(buckets) == 0 {
 		return nil
 	}
-	what := "the store has"
-	if len(buckets)+unknown < len(c.Leaders) {
-		what = "the leaders of " + numbered("bucket", buckets) + " have"
-	}
-	if c.Size() > 1 {
-		ends += " once all nodes run this release"
-	}
-	return []string{fmt.Sprintf("note: %s %s: %s. ECLUSTER UPGRADE %s; earlier releases can't open the store afterwards",
-		what, format, lacks, ends)}
+	return []string{fmt.Sprintf("note: the leaders of %s have a format before %d: send ECLUSTER UPGRADE while all nodes "+
+		"are up; releases that don't read that format can't open the store afterwards", numbered("bucket", buckets),
+		newestFormat)}
 }
 
 func replicasLine(c *status.Cluster, outlook *status.Outlook) string {

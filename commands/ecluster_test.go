@@ -131,16 +131,9 @@ func TestECluster_Ordered(t *testing.T) {
 	upgraded := status.BucketState{Served: true, Format: 7}
 	f("", ":1 :1 :1", upgraded, upgraded)
 	f("", ":1 $-1 $-1", upgraded, status.BucketState{Err: event.ErrCorrupt})
-	f("the store has a format before 5: readers may get an effect before its cause", ":0 :0 :0", old, old)
-	f("the store has a format before 5: erasing an event may leave a checksum", ":0 :0", old)
-	f("the leaders of bucket 1 have a format before 5", ":1 :0 :0", upgraded, old)
-	format5 := status.BucketState{Served: true, Format: 5}
-	f("the store has format 5: a retention policy can't be set for a single stream", ":1 :1", format5)
-	f("the leaders of bucket 0 have format 5", ":1 :1 :1", format5, upgraded)
-	format6 := status.BucketState{Served: true, Format: 6}
-	f("the store has format 6: features that need a later format are refused. ECLUSTER UPGRADE moves it to format 7",
-		":1 :1", format6)
-	f("the leaders of bucket 1 have format 6", ":1 :1 :1", upgraded, format6)
+	f("the leaders of buckets 0, 1 have a format before 7", ":0 :0 :0", old, old)
+	f("the leaders of bucket 1 have a format before 7", ":1 :0 :0", upgraded, old)
+	f("the leaders of bucket 1 have a format before 7", ":1 :1 :1", upgraded, status.BucketState{Served: true, Format: 6})
 }
 
 // TestECluster_KeepPaused: the advice leaves out a node that is down, since it may start without the setting.

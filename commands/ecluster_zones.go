@@ -59,7 +59,7 @@ func zoneAdvice(c *status.Cluster) (lines []string) {
 		}
 	}
 	if nodes := nodesWithoutZone(c); len(nodes) > 0 && c.Map == nil { // with a map, a waiting line names them
-		say("some nodes have a zone: start %s with --zone too, which needs version 0.5.0", numbered("node", nodes))
+		say("some nodes have a zone: start %s with --zone too", numbered("node", nodes))
 	}
 	return lines
 }

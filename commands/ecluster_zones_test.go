@@ -48,7 +48,7 @@ func TestECluster_ZoneAdvice(t *testing.T) {
 	f(clusterInZones("aaabc"), stops+"add nodes to the smaller zones, or send ECLUSTER FACTOR 3")
 	f(clusterInZones("abc", 0), stops+"send ECLUSTER FACTOR 3")
 	f(clusterInZones("aabc", 0, 1, 2), stops+"wait until the replicas have moved, and see to any waiting line above")
-	f(clusterInZones("ab "), "some nodes have a zone: start node 2 with --zone too, which needs version 0.5.0")
+	f(clusterInZones("ab "), "some nodes have a zone: start node 2 with --zone too")
 	f(clusterInZones("aAb"), "A and a count as two zones: if they are one, give all of its nodes the same --zone")
 
 	c := clusterInZones("abca", 0, 1, 2)

@@ -24,7 +24,6 @@ var rareErrors = []string{
 // to codes, so other commands show that the code is reported.
 func isLeftToChance(command string, code commands.Code) bool {
 	return code == commands.DBOpFailed && command != "EGET" ||
-		code == commands.Err && command == "EGEXTEND" || // simulated nodes of older releases have no groups
 		isRareOfDeletion(command, code) && (code == commands.ReadErr || code == commands.Busy)
 }
 
