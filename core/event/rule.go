@@ -12,7 +12,7 @@ type Rule struct {
 	Prefix    string
 	MaxAge    int64  // milliseconds since an event was stored; 0: any
 	MaxLength uint64 // newest events; 0: all
-	Exact     bool   // it needs store format 6
+	Exact     bool
 }
 
 // Limits says whether the policy deletes anything.

@@ -77,7 +77,7 @@ type BucketState struct {
 	Bytes               int64              // of the log
 	Stored              int64              // bytes on disk, also during a transfer; see OnDisk
 	LastTerm, LastIndex uint64             // of its last entry
-	Applied             uint64             // index of the last entry that readers see; 0 from a node before 0.10.0
+	Applied             uint64             // index of the last entry that readers see
 	Members             []placement.Member // as the log names them
 	Placed              uint64             // number of the map that the replica goes by
 }

@@ -143,7 +143,7 @@ func (d *finder) ask(env *actor.Env, all bool) {
 	}
 	slices.Sort(nodes)
 	for _, node := range slices.Compact(nodes) {
-		sendPlacing(env, node, []byte{wire.KindAskLeader}, false)
+		sendTo(env, node, []byte{wire.KindAskLeader}, false)
 	}
 }
 

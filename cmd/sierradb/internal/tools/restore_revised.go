@@ -311,7 +311,8 @@ func (c *restoreCall) revisionAdvice(err error) error {
 	case errors.As(err, &nothing):
 		return fmt.Errorf("%w: %s", err, describeNothing(nothing))
 	case errors.Is(err, backup.ErrNoTicks):
-		return fmt.Errorf("%w: only a moment after ECLUSTER UPGRADE can be restored; use an older backup instead", err)
+		return fmt.Errorf("%w: only a moment after the upgrade of its format can be restored; "+
+			"use an older backup instead", err)
 	case errors.Is(err, backup.ErrNoEvent):
 		return fmt.Errorf("%w: check the id, and name the database itself or a backup from after the event", err)
 	}
