@@ -92,7 +92,7 @@ def typed(r: Request, apply: Any) -> Any:
 
 
 def define_orders(db: Any, r: Request, connect: Any) -> Any:
-    sys.path.append(str(Path(__file__).parents[6] / "clients/python/examples"))
+    sys.path.append(str(Path(__file__).resolve().parents[6] / "clients/python/examples"))
     orders, on = import_module("orders"), sierradb.on
     if r["handler"] == "orders":
         return orders.orders(db, connect)
