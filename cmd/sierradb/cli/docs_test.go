@@ -82,7 +82,8 @@ such as ^sierradb.toml^: the shell empties that file before the command starts, 
 
 Before you restart a server, run ^sierradb config --check^ as the server's user. It opens the users file, the
 certificates, the secrets and the data directory as a start would. It exits with 1 if one of them can't be used, or if a
-certificate has expired. It changes nothing, uses no network, and may run while the server runs.
+certificate has expired. In a cluster, it also asks the running nodes whether this release can serve beside them. It
+changes nothing, and may run while the server runs.
 
 ## Sources
 
