@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        parts: [lint scripts short, go race, e2e, faults chaos upgrade, clients, sim bugs]
+        parts: [lint scripts short, go, race, e2e, faults chaos upgrade, clients, sim bugs]
         python: ["3.11"]
         node: ["20"]
         include:

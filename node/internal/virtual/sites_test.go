@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sierradb/client"
+	"sierradb/internal/testkit/slowtest"
 	"sierradb/node/peer"
 	"sierradb/vfs"
 )
@@ -86,6 +87,7 @@ func (c *cluster) startStaging(copies []*machine) {
 func TestSites_OldMachinesReturn(t *testing.T) { eachSeed(t, oldMachinesReturn) }
 
 func TestSites_OldMachinesReturnAfterRestarts(t *testing.T) {
+	slowtest.Long(t)
 	eachSeed(t, func(r *run) { oldMachinesReturnAfter(r, 2) })
 }
 
@@ -120,6 +122,7 @@ func oldMachinesReturnAfter(r *run, restarts int) {
 
 // Staging gets the address that a node of production has left, and can't dial production.
 func TestSites_StagingAtAFreedAddress(t *testing.T) {
+	slowtest.Long(t)
 	eachSeed(t, func(r *run) {
 		c := newCluster(r, 3).start()
 		c.checkServes()

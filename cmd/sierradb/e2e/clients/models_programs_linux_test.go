@@ -22,28 +22,23 @@ const modelsPatience = 4 * e2e.Patience
 
 // TestReadModels runs the read models of all clients on real databases.
 func TestReadModels(t *testing.T) {
+	slowtest.Long(t)
 	e2e.ClientTool(t, "POSTGRES")
 	t.Parallel()
 	programs := buildModelPrograms(t)
 	run := func(name string, test func(*testing.T, modelPrograms, *postgresServer)) {
 		t.Run(name, func(t *testing.T) { test(t, programs, startPostgres(t)) })
 	}
-	runLong := func(name string, test func(*testing.T, modelPrograms, *postgresServer)) {
-		t.Run(name, func(t *testing.T) {
-			slowtest.Long(t)
-			test(t, programs, startPostgres(t))
-		})
-	}
 	var parts sync.WaitGroup
 	parts.Go(func() { run("cases", runModelCases) })
-	parts.Go(func() { runLong("faults", runModelFaults) })
+	parts.Go(func() { run("faults", runModelFaults) })
 	parts.Go(func() {
-		runLong("changes", runModelChanges)
+		run("changes", runModelChanges)
 		run("recipe", runModelRecipe)
 	})
 	parts.Wait()
-	runLong("frameworks", runModelFrameworks)
-	runLong("split", runSplitDrill)
+	run("frameworks", runModelFrameworks)
+	run("split", runSplitDrill)
 }
 
 // clientDrivers has one driver for each client.

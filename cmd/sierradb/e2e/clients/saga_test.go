@@ -12,12 +12,16 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/cmd/sierradb/e2e"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // TestSaga runs the saga examples of all four languages together.
 func TestSaga(t *testing.T) {
 	programs := buildSagaPrograms(t)
-	t.Run("kills", func(t *testing.T) { sagaWithKills(t, programs) })
+	t.Run("kills", func(t *testing.T) {
+		slowtest.Long(t)
+		sagaWithKills(t, programs)
+	})
 	t.Run("trace", func(t *testing.T) { sagaTrace(t, programs) })
 }
 

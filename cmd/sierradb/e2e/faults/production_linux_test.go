@@ -139,6 +139,7 @@ func (o *operator) awaitPoint() {
 // cluster, on a network with only IPv6. Nothing in the pages is replaced. The procedures mostly wait, so two clusters
 // share them.
 func TestProductionPage(t *testing.T) {
+	slowtest.Long(t)
 	if os.Getenv(machinesVariable) == "" {
 		t.Parallel()
 	}

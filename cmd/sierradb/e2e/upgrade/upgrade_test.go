@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/cmd/sierradb/e2e"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // TestUpgrade_NodeByNode upgrades a cluster of the last release under appends, and takes it back. Of five nodes each
@@ -18,7 +19,10 @@ func TestUpgrade_NodeByNode(t *testing.T) {
 	last := buildLastRelease(t)
 	t.Parallel()
 	t.Run("three nodes", func(t *testing.T) { upgradeAndTakeBack(t, last, 3, "bucket.count=4") })
-	t.Run("more nodes than replicas", func(t *testing.T) { upgradeAndTakeBack(t, last, 5, "bucket.count=8") })
+	t.Run("more nodes than replicas", func(t *testing.T) {
+		slowtest.Long(t)
+		upgradeAndTakeBack(t, last, 5, "bucket.count=8")
+	})
 }
 
 func upgradeAndTakeBack(t *testing.T, last program, size int, buckets string) {

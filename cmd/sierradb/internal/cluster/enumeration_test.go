@@ -360,6 +360,7 @@ func (s scenario) enumerate(bug string, faults []fault) (violation string, trial
 }
 
 func TestEnumeration(t *testing.T) {
+	slowtest.Long(t)
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
