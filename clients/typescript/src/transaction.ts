@@ -29,7 +29,7 @@ type Committed = {
   events: { stream_version: number }[];
   partition_id: number;
   first_partition_sequence: number;
-  position: Buffer;
+  position?: Buffer | null;
 };
 
 // Where the next event could begin, the server reads these as options of the event before.
@@ -60,6 +60,6 @@ export async function transaction<E extends Events>(
     versions: reply.events.map((e) => e.stream_version),
     partition: reply.partition_id,
     sequence: reply.first_partition_sequence,
-    position: reply.position.toString(),
+    position: reply.position?.toString() ?? '',
   };
 }

@@ -304,7 +304,7 @@ class Commands:
         head = ["ETAPPEND" if takes_tags else "EMAPPEND", *options, key_of(events, key)]
         arguments = [word for new in events for word in words(new)]
         reply = yield from self.ask([*head, *arguments], events, conditional=conditional, check=check)
-        versions, position = [e[b"stream_version"] for e in reply[b"events"]], reply[b"position"]
+        versions, position = [e[b"stream_version"] for e in reply[b"events"]], reply.get(b"position") or b""
         return Appended(versions, reply[b"partition_id"], reply[b"first_partition_sequence"], position.decode())
 
     def read(
