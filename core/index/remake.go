@@ -171,7 +171,11 @@ func (r *remake) write(n int) (done bool, err error) {
 	if r.leaves > 0 && !r.made.o.fits(r.leaves) {
 		return false, fmt.Errorf("%w: %d KiB have to stay free", ErrPostponed, r.leaves>>10)
 	}
-	return r.job.Step(n)
+	done, err = r.job.Step(n)
+	if r.leaves > 0 && errors.Is(err, vfs.ErrNoSpace) {
+		return false, fmt.Errorf("%w: %w", ErrPostponed, err)
+	}
+	return done, err
 }
 
 // next takes up the next job. It returns true if nothing is left to do.
