@@ -370,11 +370,7 @@ func (c *Call) groupState(r *event.GroupRequest) {
 	c.Simple("consumers")
 	c.consumers(s.Consumers, false)
 	c.Simple("position")
-	if r.Position == nil {
-		c.Null()
-	} else {
-		c.BulkString(r.Position.String())
-	}
+	c.BulkString(r.Position.String())
 }
 
 func (c *Call) consumers(list []event.Consumer, withIdle bool) {
