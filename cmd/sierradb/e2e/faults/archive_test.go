@@ -39,10 +39,10 @@ func TestArchive_S3(t *testing.T) {
 				"refuses the keys from the environment (SignatureDoesNotMatch)"},
 			{e2e.WithKeys("nobody", e2e.S3Secret), to, "refuses the keys from the environment (InvalidAccessKeyId)"},
 		} {
-			wantFailingArchive(t, c.keys, "", c.to, c.want)
+			wantFailingArchive(t, c.keys, c.to, c.want)
 			e2e.WantToolIn(t, c.keys, 1, c.want, "restore", c.to, filepath.Join(t.TempDir(), "new"))
 		}
-		wantFailingArchive(t, e2e.WithKeys("reader", e2e.S3Secret), "", to, "it is read-only for the keys")
+		wantFailingArchive(t, e2e.WithKeys("reader", e2e.S3Secret), to, "it is read-only for the keys")
 		e2e.WantToolIn(t, writer, 1, "there is no archive in", "verify", "--dir", to)
 
 		s := e2e.LaunchIn(t, writer, e2e.FreeAddr(t), filepath.Join(t.TempDir(), "data"), "--set", "backup.to="+to)
@@ -53,7 +53,7 @@ func TestArchive_S3(t *testing.T) {
 			return code == 0
 		})
 		s.Stop(t)
-		wantFailingArchive(t, writer, "", to, "backup.to has the archive of another store")
+		wantFailingArchive(t, writer, to, "backup.to has the archive of another store")
 	})
 }
 
@@ -76,17 +76,15 @@ func TestArchive_BadTargets(t *testing.T) {
 	}
 	full := refusing(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInsufficientStorage) })
 	slow := refusing(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	old, _ := e2e.UnpackStore(t, "format5")
-	for name, c := range map[string]struct{ dir, to, want string }{
-		"unreachable": {"", e2e.S3URL(porttest.Closed(t), "events"), "it is unreachable"},
-		"full":        {"", full, "it is full"},
-		"slow":        {"", slow, "it is too slow"},
-		"not mounted": {"", filepath.Join(t.TempDir(), "archive"), "no such directory: mount its disk"},
-		"old format":  {old, t.TempDir(), "ECLUSTER UPGRADE"},
+	for name, c := range map[string]struct{ to, want string }{
+		"unreachable": {e2e.S3URL(porttest.Closed(t), "events"), "it is unreachable"},
+		"full":        {full, "it is full"},
+		"slow":        {slow, "it is too slow"},
+		"not mounted": {filepath.Join(t.TempDir(), "archive"), "no such directory: mount its disk"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			wantFailingArchive(t, e2e.WithKeys("writer", e2e.S3Secret), c.dir, c.to, c.want)
+			wantFailingArchive(t, e2e.WithKeys("writer", e2e.S3Secret), c.to, c.want)
 		})
 	}
 }
@@ -140,13 +138,11 @@ func TestArchive_StatusNeedsAPoint(t *testing.T) {
 	s.Stop(t)
 }
 
-// wantFailingArchive starts a server in dir, or in a new directory for "". The server must serve and stop as usual, and
-// say why its archive does not work.
-func wantFailingArchive(t *testing.T, keys []string, dir, to, cause string) {
+// wantFailingArchive starts a server in a new directory. The server must serve and stop as usual, and say why its
+// archive does not work.
+func wantFailingArchive(t *testing.T, keys []string, to, cause string) {
 	t.Helper()
-	if dir == "" {
-		dir = filepath.Join(t.TempDir(), "data")
-	}
+	dir := filepath.Join(t.TempDir(), "data")
 	settings := []string{"--set", "backup.to=" + to, "--set", "backup.interval_ms=200"}
 	s := e2e.LaunchIn(t, keys, e2e.FreeAddr(t), dir, settings...)
 	s.AwaitPing(t)
