@@ -62,11 +62,3 @@ func TestDecideCached_FailedEventIsNotCountedTwice(t *testing.T) {
 		t.Error(err)
 	}
 }
-
-// eventAt returns an event with a sequence as a node sends it.
-func eventAt(sequence string) string {
-	const id = "+01920000-0000-7000-8000-000000000001\r\n"
-	return "%11\r\n+event_id\r\n" + id + "+partition_key\r\n" + id + "+partition_id\r\n:0\r\n+transaction_id\r\n" + id +
-		"+partition_sequence\r\n:" + sequence + "\r\n+stream_version\r\n:0\r\n+timestamp\r\n:1\r\n" +
-		"+stream_id\r\n$1\r\ns\r\n+event_name\r\n$1\r\nE\r\n+metadata\r\n$0\r\n\r\n+payload\r\n$0\r\n\r\n"
-}
