@@ -48,6 +48,7 @@ func (f busyFile) Size() (int64, error) {
 // TestVerify_BesideServer: while a log is read, a server appends to it, rolls segments, dies and starts again. None
 // of that looks like corruption.
 func TestVerify_BesideServer(t *testing.T) {
+	slowtest.Long(t)
 	restarts, seeds := 0, slowtest.Size(600, 40)
 	for seed := range uint64(seeds) {
 		r := actor.NewRand(seed)

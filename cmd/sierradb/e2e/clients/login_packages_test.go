@@ -19,6 +19,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/e2e"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // A loginStep says what the client of a name is to do: open, append, read, streams, until_end, or next, which takes an
@@ -70,6 +71,7 @@ func (p *stepper) want(want, name, do, stream string) string {
 
 // TestLogin_Packages takes our packages through the same logins, refusals and revocations.
 func TestLogin_Packages(t *testing.T) {
+	slowtest.Long(t)
 	python := os.Getenv("SIERRADB_E2E_PYTHON")
 	denying := denyingNode(t)
 	for name, command := range map[string][]string{

@@ -10,6 +10,7 @@ import (
 
 	"sierradb/cmd/sierradb/e2e"
 	"sierradb/internal/testkit/servertest"
+	"sierradb/internal/testkit/slowtest"
 )
 
 var procedureTrials = flag.String("procedures", "selection",
@@ -18,6 +19,7 @@ var procedureTrials = flag.String("procedures", "selection",
 // TestProcedures follows the procedures of docs/operating/procedures.md beside a running application, alone and in the
 // middle of each other. testdata/procedures has the program, which runs the blocks that the pages print.
 func TestProcedures(t *testing.T) {
+	slowtest.Long(t)
 	python := e2e.ClientTool(t, "PYTHON")
 	e2e.NeedPrograms(t, "bash", "jq")
 	t.Parallel()

@@ -17,11 +17,9 @@ import (
 
 // TestSaga runs the saga examples of all four languages together.
 func TestSaga(t *testing.T) {
+	slowtest.Long(t)
 	programs := buildSagaPrograms(t)
-	t.Run("kills", func(t *testing.T) {
-		slowtest.Long(t)
-		sagaWithKills(t, programs)
-	})
+	t.Run("kills", func(t *testing.T) { sagaWithKills(t, programs) })
 	t.Run("trace", func(t *testing.T) { sagaTrace(t, programs) })
 }
 

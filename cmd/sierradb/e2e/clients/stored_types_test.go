@@ -13,6 +13,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/e2e"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // typesFolder has what released clients have stored, and the programs that did it. Its README describes both.
@@ -35,6 +36,7 @@ type storedEvent struct {
 // TestStoredTypes has today's clients read the events and snapshots that released clients have stored. They must also
 // store the same bytes as the last release, because an application's instances are upgraded one at a time.
 func TestStoredTypes(t *testing.T) {
+	slowtest.Long(t)
 	python := e2e.ClientTool(t, "PYTHON")
 	root, err := filepath.Abs("../../../..")
 	if err != nil {
