@@ -394,6 +394,7 @@ func answerGroup(q *event.Query) {
 		return
 	}
 	r.Groups, r.Count, r.Dealt, q.Next = []*event.Group{g}, uint64(len(r.Receipts)), event.Dealt{Tries: 2}, 1
+	r.Position = new(event.Position)
 	r.State = event.GroupState{Lag: 4, Pending: 3, Delayed: 1, Consumers: []event.Consumer{{Name: "w", Pending: 3}}}
 	if r.Op == event.ExtendLeases {
 		r.Held, r.Group.Timeout = r.Receipts[:1], g.Timeout
