@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"sierradb/cmd/sierradb/e2e"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // TestAnalystsGuide runs the manual's export and its query for DuckDB, while the shape of an event changes twice.
 func TestAnalystsGuide(t *testing.T) {
+	slowtest.Skip(t)
 	e2e.NeedClients(t)
 	page, err := os.ReadFile("../../../../docs/guides/import-export.md")
 	if err != nil {

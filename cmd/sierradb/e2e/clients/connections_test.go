@@ -20,6 +20,7 @@ import (
 
 // TestConnections runs clients/cases/connections.json with all clients.
 func TestConnections(t *testing.T) {
+	slowtest.Skip(t)
 	programs := buildCaseServices(t)
 	var cases []struct {
 		Name  string

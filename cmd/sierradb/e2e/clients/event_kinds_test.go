@@ -14,6 +14,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/e2e"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // A kindSample has each kind of value, declared as docs/guides/values.md says. The programs named kinds in
@@ -61,6 +62,7 @@ func drawKindSample(r *rand.Rand) kindSample {
 }
 
 func TestEventKinds_FromEachLanguageToTheOthers(t *testing.T) {
+	slowtest.Skip(t)
 	const dir = "../testdata/clients/typed/"
 	programs := e2e.SagaPrograms{
 		"typescript": {"node", dir + "kinds.cjs", e2e.ClientTool(t, "TYPESCRIPT")},

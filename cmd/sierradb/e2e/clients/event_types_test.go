@@ -10,6 +10,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/e2e"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // The programs in testdata/clients/typed declare the same event type. With the argument write, each appends one event
@@ -42,6 +43,7 @@ var (
 const typedID = "550e8400-e29b-41d4-a716-446655440000"
 
 func TestEventTypes_AcrossLanguages(t *testing.T) {
+	slowtest.Skip(t)
 	const dir, stream = "../testdata/clients/typed/", "payments"
 	programs := e2e.SagaPrograms{
 		"typescript": {"node", dir + "typed.cjs", e2e.ClientTool(t, "TYPESCRIPT")},

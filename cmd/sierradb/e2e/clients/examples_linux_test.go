@@ -18,6 +18,7 @@ import (
 
 // TestExamples tests the web service of each language from outside. All must behave alike.
 func TestExamples(t *testing.T) {
+	slowtest.Skip(t)
 	for _, language := range exampleLanguages {
 		t.Run(language, func(t *testing.T) {
 			if language != "python" {

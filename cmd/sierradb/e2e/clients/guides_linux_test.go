@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"sierradb/cmd/sierradb/e2e"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // TestImportGuide_Postgres runs the page's query on the table of message-db, and imports the result.
 func TestImportGuide_Postgres(t *testing.T) {
+	slowtest.Skip(t)
 	pg, s, sh := startPostgres(t), e2e.Start(t, ""), e2e.StartShell(t)
 	host, port, _ := net.SplitHostPort(pg.addr)
 	sh.Run(t, fmt.Sprintf("export PATH=%q:$PATH PGHOST=%s PGPORT=%s PGUSER=postgres\n", pg.bin, host, port))

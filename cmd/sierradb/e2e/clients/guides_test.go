@@ -19,6 +19,7 @@ var outputOfTabs = regexp.MustCompile("(?s)<!-- end -->\n.*?```text\n(.*?)```")
 // TestGuides runs the program from which the guides quote their tabs, in each language, over TLS and with the rights
 // that the guides name. It must print what the pages show after the tabs.
 func TestGuides(t *testing.T) {
+	slowtest.Skip(t)
 	python := e2e.ClientTool(t, "PYTHON")
 	var want strings.Builder
 	for _, page := range []string{"clients.md", "consumer-groups.md", "tags.md", "deletion-and-retention.md", "once.md"} {
