@@ -101,20 +101,20 @@ func drainingCluster() *status.Cluster {
 		n := status.NodeState{Condition: status.Up, Version: "1", Free: 1 << 40}
 		for b := range members {
 			n.Buckets = append(n.Buckets, status.BucketState{
-				Served: true, Format: 7, Leadership: c.Leaders[b], Members: members[b],
+				Served: true, Format: 8, Leadership: c.Leaders[b], Members: members[b],
 				Bytes: 4 << 20, Events: 10,
 			})
 		}
 		c.Nodes = append(c.Nodes, n)
 	}
 	c.Nodes[1] = status.NodeState{Gone: true}
-	c.Nodes[2].Buckets[0] = status.BucketState{Served: true, Format: 7, Absent: true}
+	c.Nodes[2].Buckets[0] = status.BucketState{Served: true, Format: 8, Absent: true}
 	c.Nodes[4].Buckets[1].Bytes, c.Nodes[4].Buckets[1].Voteless = 1<<20, true
 	return c
 }
 
 func TestECluster_Moves(t *testing.T) {
-	want := `nodes up: 4 of 4, buckets with a leader: 2 of 2, as node 4 sees it; store format 7
+	want := `nodes up: 4 of 4, buckets with a leader: 2 of 2, as node 4 sees it; store format 8
 replication factor: 3; the replicas of bucket 1 are not in place yet
 node 0: up for 0s, leads 1 of 2 buckets, has 2 replicas (8.0 MiB), 1.0 TiB free, version 1
 node 2: up for 0s, leads 0 of 2 buckets, has 1 replica (4.0 MiB), draining, 1.0 TiB free, version 1

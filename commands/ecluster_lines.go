@@ -9,6 +9,7 @@ import (
 	"sierradb/commands/internal/clienttext"
 	"sierradb/core/actor"
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 	"sierradb/core/status"
 	"sierradb/internal/base/wording"
 )
@@ -68,7 +69,7 @@ func oldIndexLines(c *status.Cluster) []string {
 }
 
 // newestFormat is the format to which ECLUSTER UPGRADE moves a store.
-const newestFormat = 7
+const newestFormat = int(segment.FormatNewest)
 
 // formatLines name the buckets whose leaders have an older format. That is no advice, since an operator may want to
 // keep the way back to the previous release.

@@ -16,8 +16,8 @@ import (
 // troubledCluster has lost node 2 and the leader of bucket 1; node 1 has no space, and node 0 repairs corruption.
 func troubledCluster() *status.Cluster {
 	ok := []status.BucketState{
-		{Bucket: 0, Served: true, Format: 7, Mending: true},
-		{Bucket: 1, Served: true, Format: 7},
+		{Bucket: 0, Served: true, Format: 8, Mending: true},
+		{Bucket: 1, Served: true, Format: 8},
 	}
 	full := []status.BucketState{
 		{Bucket: 0, Served: true, Err: fmt.Errorf("bucket 0: %w", event.ErrDiskFull)},
@@ -43,7 +43,7 @@ func troubledCluster() *status.Cluster {
 }
 
 func TestECluster_Lines(t *testing.T) {
-	want := `nodes up: 2 of 4, buckets with a leader: 1 of 2, as node 0 sees it; store format 7; an upgrade is in progress
+	want := `nodes up: 2 of 4, buckets with a leader: 1 of 2, as node 0 sees it; store format 8; an upgrade is in progress
 node 0: up for 1s, leads 1 of 2 buckets, version 1.0.0
 node 1: up for 26h0m0s, leads 0 of 2 buckets, but node 0 can't reach it (refused), version 1.0.0
 node 2: unreachable, last contact 12s ago, clients connect to db3:9090, version 0.9.0, older than others
@@ -62,7 +62,7 @@ advice: make room on the disk of node 1, or add nodes`
 func TestECluster_Service(t *testing.T) {
 	c := &status.Cluster{Leaders: []status.Leadership{{}}, Nodes: []status.NodeState{
 		{Condition: status.Up, Version: "1", Wall: 1e9,
-			Buckets: []status.BucketState{{Served: true, Format: 7, ReadsWait: actor.Second}}},
+			Buckets: []status.BucketState{{Served: true, Format: 8, ReadsWait: actor.Second}}},
 		{Condition: status.Up, Version: "1", Wall: 1e9 + 5*3600*1000,
 			Buckets: []status.BucketState{{Served: true, AppendsWait: 7 * actor.Second}}},
 		{Condition: status.Up, Version: "1", Wall: 1e9 - 4000, Buckets: []status.BucketState{{Served: true}}},
@@ -128,12 +128,12 @@ func TestECluster_Ordered(t *testing.T) {
 		}
 	}
 	old := status.BucketState{Served: true}
-	upgraded := status.BucketState{Served: true, Format: 7}
+	upgraded := status.BucketState{Served: true, Format: 8}
 	f("", ":1 :1 :1", upgraded, upgraded)
 	f("", ":1 $-1 $-1", upgraded, status.BucketState{Err: event.ErrCorrupt})
-	f("the leaders of buckets 0, 1 have a format before 7", ":0 :0 :0", old, old)
-	f("the leaders of bucket 1 have a format before 7", ":1 :0 :0", upgraded, old)
-	f("the leaders of bucket 1 have a format before 7", ":1 :1 :1", upgraded, status.BucketState{Served: true, Format: 6})
+	f("the leaders of buckets 0, 1 have a format before 8", ":0 :0 :0", old, old)
+	f("the leaders of bucket 1 have a format before 8", ":1 :0 :0", upgraded, old)
+	f("the leaders of bucket 1 have a format before 8", ":1 :1 :1", upgraded, status.BucketState{Served: true, Format: 7})
 }
 
 // TestECluster_KeepPaused: the advice leaves out a node that is down, since it may start without the setting.

@@ -14,7 +14,7 @@ import (
 // clusterInZones has a node for each letter, in that zone, and one bucket. With assigned nodes it has a map.
 func clusterInZones(zones string, assigned ...int) *status.Cluster {
 	c := &status.Cluster{Leaders: make([]status.Leadership, 1), RepairAfter: 600 * actor.Second}
-	state := status.BucketState{Served: true, Format: 7, Placed: 1}
+	state := status.BucketState{Served: true, Format: 8, Placed: 1}
 	if len(assigned) > 0 {
 		c.Map = &placement.Map{Number: 1, Factor: len(assigned), Buckets: []placement.Bucket{{Homes: assigned}}}
 	}

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"sierradb/commands/internal/link"
+	"sierradb/core/segment"
 	"sierradb/core/status"
 )
 
@@ -21,6 +22,7 @@ type Link struct {
 // describer is the part of a session's store that describes the node.
 type describer interface {
 	Info() Info
+	Format() segment.StoreFormat
 	Usage() []InfoSection
 }
 

@@ -22,13 +22,13 @@ import (
 const (
 	// Version is the version of the protocol that this node speaks. A later version adds a field at the end of a message,
 	// and sends a new kind of message only to the nodes that speak that version: see actor.Versions.
-	Version = 12
+	Version = 13
 	// Oldest is the version of the previous release. The handshake refuses a node that speaks an older one.
 	Oldest = 12
 )
 
 // newestFormats has the newest store format that a node reads, by the version that it speaks.
-var newestFormats = [Version + 1]segment.StoreFormat{12: segment.Format7}
+var newestFormats = [Version + 1]segment.StoreFormat{12: segment.Format7, 13: segment.Format8}
 
 // NewestFormat returns the newest store format that both this node and a node of a version read.
 func NewestFormat(version uint8) segment.StoreFormat { return newestFormats[min(version, Version)] }

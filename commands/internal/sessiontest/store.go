@@ -13,6 +13,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/route"
+	"sierradb/core/segment"
 	"sierradb/core/status"
 	"sierradb/internal/base/flow"
 	"sierradb/internal/base/load"
@@ -27,6 +28,7 @@ const (
 // delivers their answers, in whatever order it likes; they take effect then.
 type Store struct {
 	Partitions, Buckets int
+	StoreFormat         segment.StoreFormat
 
 	Streams map[event.StreamKey][]*event.Event
 	Parts   [][]*event.Event
@@ -56,11 +58,12 @@ type Store struct {
 
 func NewStore() *Store {
 	return &Store{
-		Partitions: 32,
-		Buckets:    4,
-		Streams:    make(map[event.StreamKey][]*event.Event),
-		Parts:      make([][]*event.Event, 32),
-		Queue:      flow.NewQueue(1, 0, actor.Second),
+		Partitions:  32,
+		Buckets:     4,
+		StoreFormat: segment.FormatNewest,
+		Streams:     make(map[event.StreamKey][]*event.Event),
+		Parts:       make([][]*event.Event, 32),
+		Queue:       flow.NewQueue(1, 0, actor.Second),
 	}
 }
 
@@ -175,6 +178,8 @@ func (f *Store) pump(fo *event.Subscription) {
 func (f *Store) Unsubscribe(_ *actor.Env, fo *event.Subscription) {
 	f.Follows = slices.DeleteFunc(f.Follows, func(o *event.Subscription) bool { return o == fo })
 }
+
+func (f *Store) Format() segment.StoreFormat { return f.StoreFormat }
 
 func (f *Store) Idle() { f.Idled++ }
 
@@ -419,7 +424,7 @@ func ClusterOfOne(buckets []status.BucketState) *status.Cluster {
 		},
 	}
 	for b := range buckets {
-		buckets[b].Format = 7
+		buckets[b].Format = int(segment.FormatNewest)
 		c.Leaders = append(c.Leaders, status.Leadership{Term: 3, For: 64 * actor.Second, Reason: "first start"})
 	}
 	return c
