@@ -59,8 +59,8 @@ func (c *Call) Set() *Set { return c.link.set }
 // Info describes the node.
 func (c *Call) Info() Info { return c.link.node.Info() }
 
-// isUpgraded says whether the store has format 8. A refusal that a correct program for 0.11.0 can meet begins only then,
-// so that a team can upgrade its servers first, then its programs, and last send ECLUSTER UPGRADE.
+// isUpgraded says whether the store has format 8. A refusal that a correct program for 0.11.0 can meet begins only
+// then, so that a team can upgrade its servers first, then its programs, and last send ECLUSTER UPGRADE.
 func (c *Call) isUpgraded() bool { return c.link.node.Format() >= segment.Format8 }
 
 // Env is the environment of the session.

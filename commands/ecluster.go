@@ -49,8 +49,9 @@ var ECluster = Module{
 				"cluster. All other nodes must be up. A bucket that is left without a quorum continues from its most complete " +
 				"replica, so **acknowledged events may be lost, and deletions undone**. Without arguments, RECOVER restarts the " +
 				"buckets that have stopped because you replaced a majority of their nodes at the same time.",
-			"UPGRADE [raises the store format](../operating/upgrading.md#ecluster-upgrade) to the newest that all nodes read. " +
-				"Afterwards, you can't go back to a release that does not read that format.",
+			"UPGRADE [raises the store format](../operating/upgrading.md#ecluster-upgrade) to the newest of this release. " +
+				"Afterwards, you can't go back to a release that does not read that format. The command is safe to repeat. It " +
+				"fails with UNAVAILABLE unless all nodes are up, and run a release that reads the format.",
 			"ACCEPT-CLOCK ends [a pause of retention](../operating/troubleshooting.md#wrong-clocks) by declaring that the " +
 				"clock is correct. Retention policies then delete the events that are too old by this clock. The command is safe " +
 				"to repeat. It fails with UNAVAILABLE unless the clocks of a majority of each bucket's voters agree.",
@@ -86,7 +87,7 @@ var clusterRecords = map[string]struct {
 	kind event.DeletionKind
 	what string
 }{
-	"UPGRADE":      {event.RaiseFormat, "the newest format that all nodes read"},
+	"UPGRADE":      {event.RaiseFormat, "the store has the newest format"},
 	"ACCEPT-CLOCK": {event.AcceptClock, "retention goes by the present clock"},
 	"REWIND":       {event.RewindTimes, "commit times are set back to the present clock"},
 }

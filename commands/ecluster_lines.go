@@ -19,8 +19,8 @@ import (
 func clusterLines(c *status.Cluster) []string {
 	lines := []string{fmt.Sprintf("nodes up: %d of %d, buckets with a leader: %d of %d, as node %d sees it",
 		nodesUp(c), c.Size(), len(c.Leaders)-ledBy(c, -1), len(c.Leaders), c.Node)}
-	if older, unknown := bucketsWithout(c, hasFormat(newestFormat)); len(older)+unknown == 0 {
-		lines[0] += fmt.Sprint("; store format ", newestFormat)
+	if format := c.Format(); format > 0 {
+		lines[0] += fmt.Sprint("; store format ", format)
 	}
 	if slices.ContainsFunc(c.Nodes, func(n status.NodeState) bool { return isOlder(c, &n) }) {
 		lines[0] += "; an upgrade is in progress"
@@ -68,19 +68,14 @@ func oldIndexLines(c *status.Cluster) []string {
 		"limits.memory", wording.Plural(files, "index file"), numbered("node", nodes))}
 }
 
-// newestFormat is the format to which ECLUSTER UPGRADE moves a store.
-const newestFormat = int(segment.FormatNewest)
-
-// formatLines name the buckets whose leaders have an older format. That is no advice, since an operator may want to
-// keep the way back to the previous release.
+// formatLines say that the store has an older format. That is no advice, since an operator may want to keep the way
+// back to the previous release.
 func formatLines(c *status.Cluster) []string {
-	buckets, _ := bucketsWithout(c, hasFormat(newestFormat))
-	if len(buckets) == 0 {
+	if format := c.Format(); format == 0 || format >= segment.FormatNewest {
 		return nil
 	}
-	return []string{fmt.Sprintf("note: the leaders of %s have a format before %d: send ECLUSTER UPGRADE while all nodes "+
-		"are up; releases that don't read that format can't open the store afterwards", numbered("bucket", buckets),
-		newestFormat)}
+	return []string{fmt.Sprintf("note: when all nodes and all clients are upgraded, send ECLUSTER UPGRADE to begin "+
+		"format %d; earlier releases can't open the store afterwards", segment.FormatNewest)}
 }
 
 func replicasLine(c *status.Cluster, outlook *status.Outlook) string {

@@ -107,33 +107,37 @@ func TestECluster_OldIndexFiles(t *testing.T) {
 	}
 }
 
-// TestECluster_Ordered: an old store is told what it lacks, and a bucket of which nothing is known is no reason to.
-func TestECluster_Ordered(t *testing.T) {
-	f := func(wantNote, wantFlags string, buckets ...status.BucketState) {
+// TestECluster_Format: an old store is told what it lacks, and a bucket of which nothing is known is no reason to.
+func TestECluster_Format(t *testing.T) {
+	f := func(wantFormat string, wantsNote bool, wantOrdered string, buckets ...status.BucketState) {
 		t.Helper()
 		store := sessiontest.NewStore()
 		store.Cluster = sessiontest.ClusterOfOne(slices.Clone(buckets))
 		store.Cluster.Nodes[0].Buckets = buckets
-		_, note, _ := strings.Cut(strings.Join(ClusterLines(store.Cluster), "\n"), "\nnote: ")
-		if !strings.HasPrefix(note, wantNote) || strings.Contains(note, "ECLUSTER UPGRADE") != (wantNote != "") {
-			t.Errorf("the note is %q, want %q", note, wantNote)
+		lines := ClusterLines(store.Cluster)
+		if _, format, _ := strings.Cut(lines[0], "; store format "); format != wantFormat {
+			t.Errorf("the first line is %q, want format %q", lines[0], wantFormat)
+		}
+		_, note, _ := strings.Cut(strings.Join(lines, "\n"), "\nnote: ")
+		if strings.Contains(note, "send ECLUSTER UPGRADE to begin format 8") != wantsNote {
+			t.Errorf("in format %q, the note is %q", wantFormat, note)
 		}
 		var flags []string
 		state := newHarness(t, Builtin(), store, Options{}).Do("ECLUSTER", "STATE")
 		for _, rest := range strings.Split(state, "+ordered")[1:] {
 			flags = append(flags, strings.Fields(rest)[0])
 		}
-		if got := strings.Join(flags, " "); got != wantFlags {
-			t.Errorf("ordered is %s, want %s", got, wantFlags)
+		if got := strings.Join(flags, " "); got != wantOrdered {
+			t.Errorf("ordered is %s, want %s", got, wantOrdered)
 		}
 	}
-	old := status.BucketState{Served: true}
-	upgraded := status.BucketState{Served: true, Format: 8}
-	f("", ":1 :1 :1", upgraded, upgraded)
-	f("", ":1 $-1 $-1", upgraded, status.BucketState{Err: event.ErrCorrupt})
-	f("the leaders of buckets 0, 1 have a format before 8", ":0 :0 :0", old, old)
-	f("the leaders of bucket 1 have a format before 8", ":1 :0 :0", upgraded, old)
-	f("the leaders of bucket 1 have a format before 8", ":1 :1 :1", upgraded, status.BucketState{Served: true, Format: 7})
+	in := func(format int) status.BucketState { return status.BucketState{Served: true, Format: format} }
+	f("8", false, ":1 :1 :1", in(8), in(8))
+	f("8", false, ":1 $-1 $-1", in(8), status.BucketState{Err: event.ErrCorrupt})
+	f("8", false, ":1 :1 :1", in(7), in(8))
+	f("7", true, ":1 :1 :1", in(7), in(7))
+	f("7", true, ":1 :0 :0", in(7), in(0))
+	f("", false, ":0 :0 :0", in(0), in(0))
 }
 
 // TestECluster_KeepPaused: the advice leaves out a node that is down, since it may start without the setting.

@@ -228,8 +228,8 @@ func TestOpen_NewerFormat(t *testing.T) {
 	if err := fs.Corrupt(stateName, 0, b); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(fs, settings(1)); !errors.Is(err, errFormat) || !strings.Contains(err.Error(), "it is 8") {
-		t.Errorf("format 8: %v", err)
+	if _, err := Open(fs, settings(1)); !errors.Is(err, errFormat) || !strings.Contains(err.Error(), "it is 9") {
+		t.Errorf("format 9: %v", err)
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"sierradb/core"
 	"sierradb/core/event"
 	"sierradb/core/placement"
-	"sierradb/core/segment"
 	"sierradb/core/status"
 	"sierradb/node/formation"
 	"sierradb/vfs"
@@ -77,17 +76,6 @@ func Join(ctx context.Context, dir string, o Options, knock Knock) (index int, e
 // knockEvery is the pause before a node asks again.
 const knockEvery = 500 * time.Millisecond
 
-// reportedFormat returns the newest format that some node reports. The store of a node without
-// replicas is no guide: it never gets the entries that raise the format.
-func reportedFormat(c *status.Cluster) (format segment.StoreFormat) {
-	for i := range c.Nodes {
-		for _, state := range c.Nodes[i].Buckets {
-			format = max(format, segment.StoreFormat(state.Format))
-		}
-	}
-	return format
-}
-
 // admit answers a node that knocks.
 func (db *DB) admit(ctx context.Context, knock []byte) []byte {
 	select {
@@ -102,7 +90,7 @@ func (db *DB) admit(ctx context.Context, knock []byte) []byte {
 	if db.ask(ctx, survey) != nil {
 		return nil // the node knocks again
 	}
-	founding.Format = max(founding.Format, reportedFormat(status.SurveyOf(survey).Cluster))
+	founding.Format = max(founding.Format, status.SurveyOf(survey).Cluster.Format())
 	return formation.Answer(knock, founding, own, func(c *placement.Change) (*placement.Map, error) {
 		return db.changeMembership(ctx, c)
 	})

@@ -7,6 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 )
 
 // What follows from the reports of a cluster's nodes and from its map.
@@ -22,6 +23,17 @@ func (c *Cluster) Size() (n int) {
 		}
 	}
 	return n
+}
+
+// Format returns the format of the store, which is the newest that some node reports, or 0 if none does. The other
+// nodes follow as soon as they get that report.
+func (c *Cluster) Format() (format segment.StoreFormat) {
+	for i := range c.Nodes {
+		for b := range c.Nodes[i].Buckets {
+			format = max(format, segment.StoreFormat(c.Nodes[i].Buckets[b].Format))
+		}
+	}
+	return format
 }
 
 // Leading returns what the leader of a bucket has last said of it as its leader, nil if there is no such word.

@@ -307,3 +307,18 @@ func TestFounder_ClusterOfAnOlderFormat(t *testing.T) {
 		}
 	}
 }
+
+func TestFounder_ChoosesAFormatThatAllNodesRead(t *testing.T) {
+	for speaks, want := range map[uint8]segment.StoreFormat{wire.Oldest: segment.Format7, wire.Version: segment.Format8} {
+		w := emptyTown(1, 5, 0)
+		for i := range 5 {
+			w.add(&process{node: i})
+		}
+		first := w.processes[0]
+		first.env.Peers = actor.Versions{wire.Version, wire.Version, wire.Version, wire.Version, speaks}
+		w.calm()
+		if got := first.store.founding.Format; got != want {
+			t.Errorf("beside a node of protocol %d, the cluster has format %d, want %d", speaks, got, want)
+		}
+	}
+}

@@ -23,6 +23,20 @@ func refuseTooOld(n Node) refusal {
 		"cluster to 0.11.0, or stop all nodes and start them with the new program", n.Index))
 }
 
+// refuseRelease is refuseTooOld, but also refuses a node that can't read the format of this node's store. Such a node
+// was started with the previous program on a new directory, or on one that has missed the upgrade. The caller holds
+// Transport.mu.
+func (t *Transport) refuseRelease(n Node) refusal {
+	if refused := refuseTooOld(n); refused != "" || t.o.Format == nil || t.self.Cluster == uuid.Nil {
+		return refused
+	}
+	if format := t.o.Format(); wire.NewestFormat(n.speaks) < format {
+		return refusal(fmt.Sprintf("node %d runs a release that can't read format %d, which the store has: start it with "+
+			"the program of the other nodes", n.Index, format))
+	}
+	return ""
+}
+
 // ErrRollingUpgrade says that a node must not start with this release while the other nodes run as they do.
 var ErrRollingUpgrade = errors.New("this node can't be upgraded while the others keep running")
 

@@ -40,6 +40,16 @@ func TestHandshake_RefusesProtocol11(t *testing.T) {
 	}
 }
 
+func TestHandshake_RefusesANodeThatCannotReadTheFormat(t *testing.T) {
+	a := startNode(t, 0, func(o *Options) { o.Format = func() segment.StoreFormat { return segment.Format8 } })
+	old := startNode(t, 1, func(o *Options) { o.Self.speaks = 12 })
+	old.SetAddress(0, a.address)
+	old.awaitLog(t, "node 1 runs a release that can't read format 8")
+	if a.Versions().HasMet(1) {
+		t.Errorf("the refused node counts as met: %v", a.Versions())
+	}
+}
+
 // A node is upgraded and taken back.
 func TestHandshake_AcceptsProtocols12And13(t *testing.T) {
 	a := startNode(t, 0, nil)

@@ -8,6 +8,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 	"sierradb/core/status"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -20,6 +21,7 @@ type rig struct {
 	env     actor.Env
 	cluster *status.Cluster
 	stored  *placement.Map
+	format  segment.StoreFormat
 	diskErr error
 	hangs   bool // no sync ends
 }
@@ -27,6 +29,15 @@ type rig struct {
 func (r *rig) SaveMap(m *placement.Map) error {
 	if r.diskErr == nil {
 		r.stored = m
+	}
+	return r.diskErr
+}
+
+func (r *rig) Format() segment.StoreFormat { return r.format }
+
+func (r *rig) RaiseFormat(to segment.StoreFormat) error {
+	if r.diskErr == nil {
+		r.format = to
 	}
 	return r.diskErr
 }
@@ -102,6 +113,22 @@ func (r *rig) decide(w wire.ChangeRequest) (proposed *placement.Map, verdict *wi
 		}
 	}
 	return proposed, verdict
+}
+
+func TestReview_FollowsTheFormatOfOtherNodes(t *testing.T) {
+	r := newRig()
+	r.format = segment.Format7
+	r.cluster.Nodes[2].Buckets[1].Format = int(segment.Format8)
+	r.diskErr = vfs.ErrIO
+	r.review()
+	r.diskErr, r.hangs = nil, true
+	pending := r.review().Barriers
+	if len(pending) != 1 || len(r.review().Barriers) > 0 {
+		t.Fatalf("after an error, %d barriers raise the format, or the next review begins another", len(pending))
+	}
+	if err := pending[0].Work(); err != nil || r.format != segment.Format8 {
+		t.Errorf("the store has format %d: %v", r.format, err)
+	}
 }
 
 func TestAdopt_OnlyNewerMaps(t *testing.T) {

@@ -85,7 +85,7 @@ func connect(
 	o := peer.Options{
 		Self:  peer.Node{Cluster: self.Cluster, ID: self.ID, Index: uint32(self.Node), Life: self.Life},
 		Nodes: self.Nodes, Inbox: inbox, Actors: self.Actors, Files: self.Files, Maps: self.Maps,
-		Name: c.Cluster.Name, Admit: self.Admit, WriteFile: self.WriteFile, Logger: log,
+		Name: c.Cluster.Name, Admit: self.Admit, WriteFile: self.WriteFile, Format: self.Format, Logger: log,
 		Seeds: joinAddresses(c.Cluster.Join), OnCopy: func(err error) { isCopy <- err },
 	}
 	if err := secure(c, &o); err != nil {

@@ -122,8 +122,8 @@ func clockAlone(t *testing.T, ahead func(days int) []string) {
 	e2e.Eventually(t, "the event ages again", func() bool { return eventsLeft(t, s, "s") == 0 })
 	s.Stop(t)
 	e2e.WantTool(t, 0, "", "verify", "--dir", s.Dir)
-	if state, err := os.ReadFile(filepath.Join(s.Dir, "store.state")); err != nil || state[8] != 7 {
-		t.Errorf("the store has not kept the format 7 of a new store: %v", err)
+	if state, err := os.ReadFile(filepath.Join(s.Dir, "store.state")); err != nil || state[8] != 8 {
+		t.Errorf("the store has not kept the format 8 of a new store: %v", err)
 	}
 }
 

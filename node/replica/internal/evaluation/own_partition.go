@@ -34,6 +34,16 @@ func (e *Evaluator) neededFormat(env *actor.Env, t *event.Transaction) segment.S
 	return e.log.Format()
 }
 
+// admitUpgrade refuses an upgrade record that would leave the store in its old format, so that success means that the
+// newest format has begun.
+func (e *Evaluator) admitUpgrade(env *actor.Env, t *event.Transaction) error {
+	if e.recordKind(t) != deletion.Upgrade || e.neededFormat(env, t) >= segment.FormatNewest {
+		return nil
+	}
+	return fmt.Errorf("bucket %d: %w: the upgrade needs format %d, and not all nodes have told the leader that they "+
+		"read it: upgrade and start all nodes", e.o.Bucket, event.ErrUnavailable, segment.FormatNewest)
+}
+
 // hasReasons says whether a transaction stores reasons. A reason is the text with which a consumer has given up on an
 // event, its subject. It may quote the subject, so it has to be deleted with it.
 func (e *Evaluator) hasReasons(t *event.Transaction) bool {

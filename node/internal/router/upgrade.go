@@ -1,0 +1,46 @@
+package router
+
+import (
+	"fmt"
+
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/core/status"
+	"sierradb/node/internal/await"
+	"sierradb/node/wire"
+)
+
+// raiseFormat sends an upgrade record to each bucket. The leaders decide whether the newest format may begin. But a
+// leader of the previous release would answer with success and keep its format, so the router looks at the nodes first.
+func (r *Router) raiseFormat(k *await.Task, f *deleting) error {
+	if r.Format() < segment.FormatNewest {
+		survey := &status.Survey{Prompt: true}
+		q := &event.Query{Selection: event.Selection{Kind: event.SurveyCluster}, Status: survey}
+		if err := r.awaitQuery(k, q); err != nil {
+			return err
+		}
+		if err := refuseUpgrade(survey.Cluster); err != nil {
+			return err
+		}
+	}
+	r.appendEverywhere(k.Env, f, &deletion.Record{Kind: deletion.Upgrade})
+	return nil
+}
+
+// refuseUpgrade names a node that may be unable to read the newest format. A node that is down may come back with the
+// previous release.
+func refuseUpgrade(c *status.Cluster) error {
+	for i := range c.Nodes {
+		switch n := &c.Nodes[i]; {
+		case n.Gone:
+		case n.Condition != status.Up:
+			return fmt.Errorf("%w: the upgrade needs format %d on all nodes, but node %d is not up: start or remove it",
+				event.ErrUnavailable, segment.FormatNewest, i)
+		case i != c.Node && wire.NewestFormat(uint8(n.Speaks)) < segment.FormatNewest:
+			return fmt.Errorf("%w: the upgrade needs format %d on all nodes, but node %d runs version %s, which can't read "+
+				"it: upgrade that node first", event.ErrUnavailable, segment.FormatNewest, i, n.Version)
+		}
+	}
+	return nil
+}
