@@ -76,7 +76,7 @@ func (w *runner) healMinority() bool {
 // healAll heals the minority too, tries the loss of a zone, runs the second burst if the run has drills, and ends all
 // connections. It returns false when the run is over.
 func (w *runner) healAll() bool {
-	if !w.healMinority() || !w.loseZone() {
+	if !w.healMinority() || !w.Upgrader.DemandUpgrade() || !w.loseZone() {
 		return false
 	}
 	w.RunUntil(w.Sched.Now()+world.ServeMax, w.ClientsDone)

@@ -227,5 +227,6 @@ var properties = []Property{
 	{"replies", "There is one well-formed reply for each request, in order, in the form of the connection's protocol."},
 	{"routing", "An event lands in the partition that its key chooses."},
 	{"shutdown", "An orderly stop ends without an error."},
+	{"upgrade", "An old store gets the newest format only by ECLUSTER UPGRADE, and then on every node."},
 	{"versions", "Each transaction of an own partition names the format of its store."},
 }

@@ -31,6 +31,8 @@ type Knobs struct {
 	PlainSegments       int           // most nodes pack all but so many of the newest segments; 0: none packs
 	TickSkew            int64         // milliseconds by which the clocks for ticks of neighbouring nodes start apart
 	TickStep            actor.Instant // the resolution of those clocks; 0: a nanosecond
+	OldFormat           bool          // the store begins in the format of the previous release
+	UpgradeAfter        actor.Instant // with OldFormat: then an operator sends ECLUSTER UPGRADE; 0: never
 
 	// Of the archive.
 	ArchiveInterval  actor.Instant // from one round to the next; 0: there is no archive
@@ -176,6 +178,14 @@ func (k *Knobs) drawMemory(r *actor.Rand) {
 		k.DeletionMemory = choose[int64](r, 40, 200, 600)
 	}
 	k.DeletionTables = r.Chance(3, 4)
+}
+
+// drawFormat lets an eighth of the runs begin in the old format. Most of them are upgraded while the clients work.
+func (k *Knobs) drawFormat(r *actor.Rand) {
+	k.OldFormat = r.Chance(1, 8)
+	if k.OldFormat {
+		k.UpgradeAfter = choose(r, 0, 20*actor.Millisecond, 300*actor.Millisecond, 2*actor.Second)
+	}
 }
 
 func drawKnobs(r *actor.Rand, calm bool, shares []Share) Knobs {

@@ -99,6 +99,7 @@ func draw(seed uint64, shares []Share, nodes, replicas int) *Plan {
 	p.Knobs.drawDeletions(actor.NewRand(actor.Mix(seed)+0xde1), shares)
 	p.Knobs.drawTags(actor.NewRand(actor.Mix(seed)+0x7a95), shares)
 	p.Knobs.Workers = choose(actor.NewRand(actor.Mix(seed)+0x961), 0, 0, 0, 0, 0, 0, 2, 4)
+	p.Knobs.drawFormat(actor.NewRand(actor.Mix(seed) + 0xf08))
 	p.Knobs.Drills = seed%DrillsEvery == 0
 	cluster := actor.NewRand(actor.Mix(seed) + 0xc1)
 	if nodes > 1 {

@@ -36,7 +36,7 @@ var infoWork = &world.Workload{
 var eclusterWork = &world.Workload{
 	Name: "ECLUSTER", Weight: 1, Optional: true,
 	Gen: func(g *world.Gen) *world.Request {
-		if g.Knobs.Deletes() && g.Chance(1, 4) {
+		if g.Knobs.Deletes() && g.Chance(1, 4) && !g.Knobs.OldFormat { // else the Upgrader chooses the time
 			return g.Understood("ECLUSTER", g.MixCase("UPGRADE"))
 		}
 		return &world.Request{

@@ -4,6 +4,7 @@ import (
 	"sierradb/commands/session"
 	"sierradb/core/actor"
 	"sierradb/core/fact"
+	"sierradb/core/segment"
 	"sierradb/core/status"
 	"sierradb/internal/base/guard"
 	"sierradb/internal/base/mail"
@@ -55,6 +56,8 @@ func (c *MachineCheckers) factReported(observed any) {
 		w.Violate(w.Checkers.Placement.checkRegrouped(f))
 	case *fact.Forced:
 		w.Violate(w.Checkers.Placement.checkForced(m, f))
+	case *fact.FormatRaised:
+		w.Violate(w.Upgrader.checkFormat(m, segment.StoreFormat(f.Format)))
 	case *fact.CommitsAheadOfClock:
 		w.Checkers.CommitTimes.noteWarning(f.Bucket)
 	case *replica.Divergence:
@@ -188,7 +191,10 @@ func (c *MachineCheckers) lifeBegins() {
 }
 
 // lifeEnded runs when the process has ended.
-func (c *MachineCheckers) lifeEnded() { c.causes.noteEndOfLife() }
+func (c *MachineCheckers) lifeEnded() {
+	c.causes.noteEndOfLife()
+	c.m.World.Upgrader.noteEndOfOld(c.m)
+}
 
 // What happens on a connection.
 

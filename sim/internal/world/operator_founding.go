@@ -32,7 +32,7 @@ func (fo *Founder) grows() bool {
 
 func (fo *Founder) grow() {
 	w := fo.w
-	fo.founding = core.NewFounding(w.Rand.Fork(14), 1)
+	fo.founding = w.Upgrader.newFounding(w.Rand.Fork(14), 1)
 	fo.founding.Members[0].ID = 1 // as that of every node that was made alone
 	first := w.Machines[0]
 	fo.alone = true
@@ -121,7 +121,7 @@ func (fo *Founder) Found() {
 		Demotes: make([]bool, len(w.Machines)), clients: make([]*Client, len(w.Machines)+2), Single: k.Copies == 1,
 	}
 	w.Checkers.Placement.Groups = make([]RaftGroup, k.Buckets)
-	fo.founding = core.NewFounding(w.Rand.Fork(14), k.Founders)
+	fo.founding = w.Upgrader.newFounding(w.Rand.Fork(14), k.Founders)
 	if k.Founders == 1 {
 		fo.founding.Members[0].ID = 1 // as that of every node that was made alone
 	}
