@@ -58,7 +58,7 @@ func counted(payload payloadMaker, sum *int) payloadMaker {
 // compressedExport returns the size of a server's export after zstd -3.
 func (a *archiving) compressedExport(ctx context.Context, s *server, zstd string) (int64, error) {
 	var complaints strings.Builder
-	export := exec.CommandContext(ctx, a.binary, "export", "--address", s.addr)
+	export := exec.CommandContext(ctx, a.binary, "export", "--plain", "--address", s.addr)
 	export.Env = servertest.Environ()
 	export.Stderr = &complaints
 	lines, err := export.StdoutPipe()

@@ -68,7 +68,7 @@ def erase(app: Any, tally: Tally, *versions: int, purpose: str = "events") -> No
 
 def move(name: str, target: str) -> None:
     binary = os.environ.get("SIERRADB", "sierradb")
-    export = [binary, "export", "--address", os.environ["SIERRADB_URL"], "--prefix", "{" + name]
+    export = [binary, "export", "--plain", "--address", os.environ["SIERRADB_URL"], "--prefix", "{" + name]
     lines = subprocess.run(export, check=True, capture_output=True).stdout
     subprocess.run([binary, "import", "--address", target, "-"], input=lines, check=True, capture_output=True)
 

@@ -18,7 +18,7 @@ Usage:
   sierradb [flags]                   run the server
   sierradb tail STREAM...            print events as they are appended
   sierradb import FILE               append events from JSON Lines
-  sierradb export --framed           print all events as JSON Lines
+  sierradb export                    print all events as JSON Lines
   sierradb status                    print the state of a cluster
   sierradb setup DIR NODE...         write the secrets and scripts of a cluster
   sierradb cluster VERB              install, upgrade or restore that cluster

@@ -113,10 +113,10 @@ func TestImportGuide(t *testing.T) {
 	old := e2e.Dial(t, from.Addr)
 	old.Must(t, "EAPPEND", "order-1", "Placed", "EVENT_ID", id)
 	old.Must(t, "EAPPEND", "order-1", "Paid")
-	run("export --framed")
-	run("import --framed")
+	run("> events.jsonl")
+	run("sierradb import")
 	old.Must(t, "ETRIM", "order-1", "MAXLEN", "1")
-	run("export --framed")
+	run("> events.jsonl")
 	if got := run("gaps"); got != "order-1\n" {
 		t.Errorf("the streams with deleted events are %q", got)
 	}
@@ -124,6 +124,6 @@ func TestImportGuide(t *testing.T) {
 	if got := sh.Run(t, "cat deleted.ids\n"); got != id+" order-1\n" {
 		t.Errorf("the events to delete are %q", got)
 	}
-	run("import --framed")
+	run("sierradb import")
 	sh.Run(t, "sierradb import --address "+to.Addr+" - <<'END'\n"+e2e.Fenced(t, page, "json")+"END\n")
 }

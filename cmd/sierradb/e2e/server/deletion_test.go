@@ -37,7 +37,7 @@ func TestDelete_Backups(t *testing.T) {
 	}
 	e2e.WantTool(t, 0, "13 events in 2 streams", "stats", "--dir", s.Dir)
 	e2e.WantTool(t, 0, e2e.Secret, "dump", filepath.Join(s.Dir, firstSegment))
-	if _, stdout, _ := e2e.RunTool(t, "export", "--address", s.Addr); strings.Count(stdout, "\n") != 12 {
+	if _, stdout, _ := e2e.RunTool(t, "export", "--plain", "--address", s.Addr); strings.Count(stdout, "\n") != 12 {
 		t.Errorf("export:\n%.300s", stdout)
 	}
 

@@ -36,7 +36,7 @@ func TestLogin_Variables(t *testing.T) {
 	s := e2e.StartGuarded(t, "app # read=* write=*")
 	e2e.AppendTo(t, s.Admin, "order-1", "tea")
 	file := e2e.PutText(t, filepath.Join(t.TempDir(), "password"), e2e.Password)
-	empty := e2e.PutText(t, filepath.Join(t.TempDir(), "empty.jsonl"), "")
+	empty := e2e.PutText(t, filepath.Join(t.TempDir(), "empty.jsonl"), `{"export":{"version":1}}`+"\n"+`{"end":{}}`)
 	f := func(want int, text, variable string, args ...string) {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), e2e.Binary(t), append(args, "--address", s.Host)...)

@@ -84,14 +84,15 @@ func (v valueTools) checkTimes(rows []timeValue) {
 		field := fmt.Sprintf(`"time":%q`, row.Text)
 		if row.Milliseconds != nil {
 			valid, fields = append(valid, row), append(fields, field)
-		} else if v.imports("refused", field) || len(v.events("export", "--prefix", "refused")) > 0 {
+		} else if v.imports("refused", field) || len(v.events("export", "--plain", "--prefix", "refused")) > 0 {
 			v.Errorf("import has taken the time %s", row.Text)
 		}
 	}
 	if !v.imports("times", fields...) {
 		v.Fatal("import has refused the times")
 	}
-	exported, tailed := v.events("export", "--prefix", "times"), v.events("tail", "--json", "--until-end", "times")
+	exported := v.events("export", "--plain", "--prefix", "times")
+	tailed := v.events("tail", "--json", "--until-end", "times")
 	if len(exported) != len(valid) || len(tailed) != len(valid) {
 		v.Fatalf("of %d events, export has %d and tail %d", len(valid), len(exported), len(tailed))
 	}
@@ -101,7 +102,7 @@ func (v valueTools) checkTimes(rows []timeValue) {
 			v.Errorf("%s: export has %s and tail %d, want %d", row.Text, exported[i].Time, tailed[i].Timestamp, want)
 		}
 		later := slices.DeleteFunc(slices.Clone(valid), func(r timeValue) bool { return *r.Milliseconds < want })
-		if got := v.events("export", "--prefix", "times", "--since", row.Text); len(got) != len(later) {
+		if got := v.events("export", "--plain", "--prefix", "times", "--since", row.Text); len(got) != len(later) {
 			v.Errorf("export --since %s has %d events, want %d", row.Text, len(got), len(later))
 		}
 	}
@@ -116,7 +117,8 @@ func (v valueTools) checkPayloads(stream string, data, want []string) {
 	if !v.imports(stream, fields...) {
 		v.Fatal("import has refused the payloads")
 	}
-	exported, tailed := v.events("export", "--prefix", stream), v.events("tail", "--json", "--until-end", stream)
+	exported := v.events("export", "--plain", "--prefix", stream)
+	tailed := v.events("tail", "--json", "--until-end", stream)
 	if len(exported) != len(want) || len(tailed) != len(want) {
 		v.Fatalf("of %d events, export has %d and tail %d", len(want), len(exported), len(tailed))
 	}

@@ -2,6 +2,7 @@ package tools
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -14,8 +15,7 @@ import (
 	"sierradb/core/event"
 )
 
-// What this file finds in a command line is probably a mistake, but a correct script may do the same. So it only
-// causes warnings.
+// This file finds the mistakes in a command line that its parser accepts.
 
 // A watchedValue records the values that a flag is given.
 type watchedValue struct {
@@ -28,25 +28,32 @@ func (w *watchedValue) Set(s string) error {
 	return w.Value.Set(s)
 }
 
-// watchFlags watches the flags that take one text, and returns a function that warns of them once they are parsed.
-func (c *toolCall) watchFlags(fs *pflag.FlagSet) (warn func()) {
+// watchFlags watches the flags that take one text. Call it before they are parsed.
+func watchFlags(fs *pflag.FlagSet) {
 	fs.VisitAll(func(f *pflag.Flag) {
 		if f.Value.Type() == "string" {
 			f.Value = &watchedValue{Value: f.Value}
 		}
 	})
-	return func() {
-		fs.Visit(func(f *pflag.Flag) {
-			w, watched := f.Value.(*watchedValue)
-			switch {
-			case !watched:
-			case w.String() == "":
-				c.warnf("--%s is empty, and so is ignored: is a variable not set?", f.Name)
-			case len(slices.Compact(w.given)) > 1:
-				c.warnf("--%s is given several times, and only the last one counts: %s", f.Name, w.String())
-			}
-		})
-	}
+}
+
+// checkNoneEmpty refuses an empty text, with which a variable that is not set would turn off a filter, a login or TLS.
+func checkNoneEmpty(fs *pflag.FlagSet) (err error) {
+	fs.Visit(func(f *pflag.Flag) {
+		if f.Value.Type() == "string" && f.Value.String() == "" {
+			err = fmt.Errorf("--%s is empty: is a variable not set? Give a value, or leave the flag out", f.Name)
+		}
+	})
+	return err
+}
+
+// warnOfRepeatedFlags only warns, because a script may override its own default in that way.
+func (c *toolCall) warnOfRepeatedFlags(fs *pflag.FlagSet) {
+	fs.Visit(func(f *pflag.Flag) {
+		if w, watched := f.Value.(*watchedValue); watched && len(slices.Compact(w.given)) > 1 {
+			c.warnf("--%s is given several times, and only the last one counts: %s", f.Name, w.String())
+		}
+	})
 }
 
 func (c *toolCall) warnOfRemotePaths(r toolRun) {
@@ -60,13 +67,15 @@ func (c *toolCall) warnOfRemotePaths(r toolRun) {
 // compareMax is how long a tool waits for the nodes of --address in order to compare them.
 const compareMax = time.Second
 
-// warnOfOtherDatabase warns if a list of addresses names two databases, since a tool takes them for nodes of one
-// cluster and may continue on any. It ignores the nodes that give no answer.
-func (c *toolCall) warnOfOtherDatabase(ctx context.Context, o client.Options) {
+// checkOneDatabase returns a usageError if a list of addresses names two databases, since a tool takes them for nodes
+// of one cluster and may continue on any. It ignores the nodes that give no answer.
+func checkOneDatabase(ctx context.Context, o client.Options) error {
 	addrs := strings.Split(o.Addr, ",")
 	if len(addrs) == 1 || strings.Contains(o.Addr, "://") { // the other addresses of a URL would lose its TLS
-		return
+		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, compareMax)
+	defer cancel()
 	ends := make([]string, len(addrs))
 	var asking sync.WaitGroup
 	for i, addr := range addrs {
@@ -79,10 +88,11 @@ func (c *toolCall) warnOfOtherDatabase(ctx context.Context, o client.Options) {
 			continue
 		}
 		if _, err := event.Reached(ends[first], end); err != nil {
-			c.warnf("--address: %s and %s are different databases, and %s may use either: list the nodes of one cluster",
-				addrs[first], addrs[i], c.name)
+			return usageError{fmt.Errorf("--address: %s and %s are different databases: list the nodes of one cluster",
+				addrs[first], addrs[i])}
 		}
 	}
+	return nil
 }
 
 // endOf returns the position of the end of one node's store, which names its cluster, or "" after an error.

@@ -44,7 +44,7 @@ func TestExport_EndsBesideFasterWriters(t *testing.T) {
 			appendMany("Later", 1000)
 		}
 	}}
-	code := Run([]string{"export", "--framed", "-a", addr}, out, io.Discard)
+	code := Run([]string{"export", "-a", addr}, out, io.Discard)
 	before, later := strings.Count(out.text.String(), `"Before"`), strings.Count(out.text.String(), `"Later"`)
 	if code != cmdline.ExitOK || before != 4500 || later != 0 {
 		t.Errorf("the export exits with %d, and has %d old events and %d new ones", code, before, later)

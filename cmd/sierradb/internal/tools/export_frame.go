@@ -87,10 +87,7 @@ type frameCheck struct {
 	events   int64 // since that header
 }
 
-const (
-	exportAgain = "export or copy the file again"
-	useFramed   = "--framed expects the output of 'sierradb export --framed'"
-)
+const exportAgain = "export or copy the file again"
 
 // takeFrameLine checks a header or an end line.
 func (f *frameCheck) takeFrameLine(l frameLine, line int) error {
@@ -106,8 +103,8 @@ func (f *frameCheck) takeFrameLine(l frameLine, line int) error {
 		return errors.New("an export ends here, but its header line is missing, and events may be missing too: " +
 			"import the whole file")
 	case l.End.Events != f.events:
-		return fmt.Errorf("the export that begins in line %d was written with %s, but has %d: %s; if you have "+
-			"edited it on purpose, remove its header and end lines",
+		return fmt.Errorf("the export that begins in line %d was written with %s, but has %d: %s; if a script "+
+			"adds or removes events on purpose, export with --plain",
 			f.header, wording.Plural(int(l.End.Events), "event"), f.events, exportAgain)
 	default:
 		f.header = 0
@@ -122,7 +119,7 @@ func (f *frameCheck) takeFrameLine(l frameLine, line int) error {
 // takeEvent counts the line of an event.
 func (f *frameCheck) takeEvent() error {
 	if f.required && f.header == 0 {
-		return errors.New("no header line precedes this event, but " + useFramed)
+		return errors.New("no header line precedes this event, but --framed expects the whole output of export")
 	}
 	f.events++
 	return nil
@@ -133,8 +130,8 @@ func (f *frameCheck) finish() error {
 	switch {
 	case f.header > 0:
 		return f.errTruncated()
-	case f.required && !f.seen:
-		return errors.New("the input is empty, but " + useFramed + ": check whether the export has failed")
+	case !f.seen && f.events == 0: // that is what an export leaves if it can't connect
+		return errors.New("the input is empty: check whether the program that writes it has failed")
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func framedExport(t *testing.T) []string {
 	t.Helper()
 	source := serving(t, node.Options{Buckets: 1})
 	importLines(t, source, transactions(4), cmdline.ExitOK, "12 events appended")
-	framed := exported(t, source, "--framed")
+	framed := exportedWithFrame(t, source)
 	if !strings.HasPrefix(framed[0], `{"export":{"version":1,"time":"20`) ||
 		!strings.HasSuffix(framed[0], `Z","filtered":false}}`+"\n") ||
 		!slices.Equal(framed[1:], append(exported(t, source), `{"end":{"events":12}}`+"\n")) {
@@ -97,12 +97,13 @@ func TestImport_TruncatedPipe(t *testing.T) {
 func TestImport_FramedFlag(t *testing.T) {
 	t.Chdir(t.TempDir())
 	framed, target := framedExport(t), serving(t, node.Options{Buckets: 1})
-	importLines(t, target, nil, cmdline.ExitOK, "warning: events.jsonl has no events")
-	importLines(t, target, nil, cmdline.ExitError, "the input is empty", "--framed")
+	importLines(t, target, nil, cmdline.ExitError, "the input is empty")
+	importLines(t, target, exportedWithFrame(t, target, "--framed"), cmdline.ExitOK, "events.jsonl has no events")
+	wantStderr(t, cmdline.ExitUsage, "leave out --framed", "export", "--framed", "--plain")
 	importLines(t, target, framed[1:13], cmdline.ExitError, "line 1: no header line", "--framed")
 	importLines(t, target, slices.Concat(framed, history(1)), cmdline.ExitError, "line 15: no header line", "--framed")
 	importLines(t, target, framed, cmdline.ExitOK, "12 events appended", "--framed")
-	if got := exported(t, target, "--framed", "--prefix", "x"); !strings.Contains(got[0], `"filtered":true`) {
+	if got := exportedWithFrame(t, target, "--prefix", "x"); !strings.Contains(got[0], `"filtered":true`) {
 		t.Errorf("a filtered export is %q", got)
 	}
 }

@@ -52,9 +52,9 @@ func TestImport_RefusesStreamsWithGaps(t *testing.T) {
 			do(t, source, "EAPPEND", "customer", "Moved", "PARTITION_KEY", uuid.UUID{1})
 			wantStderr(t, cmdline.ExitOK, customerHasGaps, "export", "-a", source)
 
-			framed := exported(t, source, "--framed")
+			framed := exportedWithFrame(t, source)
 			importLines(t, target, framed, cmdline.ExitError, customerHasGaps)
-			importLines(t, target, exported(t, source, "--framed", "--prefix", "c"), cmdline.ExitError, customerHasGaps)
+			importLines(t, target, exportedWithFrame(t, source, "--prefix", "c"), cmdline.ExitError, customerHasGaps)
 			pipeToStdin(t, strings.Join(framed, ""))
 			wantStderr(t, cmdline.ExitError, customerHasGaps, "import", "-a", target, "-")
 			if got := exported(t, target); len(got) > 0 {
@@ -74,7 +74,7 @@ func TestImport_RefusesAGapThatAroseDuringTheExport(t *testing.T) {
 	t.Chdir(t.TempDir())
 	source, target := servingCustomer(t), serving(t, node.Options{Buckets: 1})
 	out := hookedWriter{afterFirstLine: func() { do(t, source, "EERASE", movedID(1)) }}
-	if code := Run([]string{"export", "--framed", "-a", source}, &out, t.Output()); code != cmdline.ExitOK {
+	if code := Run([]string{"export", "-a", source}, &out, t.Output()); code != cmdline.ExitOK {
 		t.Fatalf("the exit code is %d", code)
 	}
 	importLines(t, target, []string{out.text.String()}, cmdline.ExitError, "line 4: the export "+customerHasGaps)
@@ -85,7 +85,7 @@ func TestExport_GapsThatOnlyWarn(t *testing.T) {
 	source := servingCustomer(t)
 	f := func(warning string, flags ...string) {
 		t.Helper()
-		file := wantStderr(t, cmdline.ExitOK, warning, slices.Concat([]string{"export", "--framed", "-a", source}, flags)...)
+		file := wantStderr(t, cmdline.ExitOK, warning, slices.Concat([]string{"export", "-a", source}, flags)...)
 		importLines(t, serving(t, node.Options{Buckets: 1}), []string{file}, cmdline.ExitOK, "appended")
 	}
 	f(`leaves gaps in at least 1 stream ("customer")`, "--since", "2024-01-01T00:00:01Z")

@@ -57,7 +57,7 @@ func TestExport_FilterThatMatchesNothing(t *testing.T) {
 	addr := serving(t, node.Options{Buckets: 1})
 	f := func(code, events int, want string, flags ...string) {
 		t.Helper()
-		args := append([]string{"export", "-a", addr}, flags...)
+		args := append([]string{"export", "--plain", "-a", addr}, flags...)
 		if got := wantStderr(t, code, want, args...); strings.Count(got, "\n") != events {
 			t.Errorf("%q gives %q, expected %d events", flags, got, events)
 		}

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,14 +17,14 @@ type filterFlags struct {
 	prefixes []string
 	events   []string
 	tags     []string
-
-	hasEmptyPrefix bool // as it was typed
 }
 
 func (f *filterFlags) flags(fs *pflag.FlagSet) {
 	fs.Func("prefix", "only streams whose ids begin with this `TEXT`; a * at its end is ignored; "+
 		"repeat it to allow several", func(text string) error {
-		f.hasEmptyPrefix = f.hasEmptyPrefix || text == ""
+		if text == "" {
+			return errors.New("it is empty: is a variable not set? Write '*' for all streams")
+		}
 		f.prefixes = append(f.prefixes, strings.TrimSuffix(text, "*")) // as rights are written
 		return nil
 	})

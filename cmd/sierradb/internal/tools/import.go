@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +21,7 @@ import (
 var importTool = tool{
 	name: "import",
 	about: `Append the events in a file to a running server, with their ids and timestamps.
-Stop all read models first, and let no other client append to the same streams.
+Let no other client append to the same streams meanwhile.
 
 Usage:
   sierradb import [flags] FILE     FILE may be compressed by gzip; - is standard input
@@ -28,8 +29,8 @@ Usage:
 Examples:
   Import a file that has one event on each line:
     sierradb import --address db1:9090 events.jsonl
-  Copy the events of another store, and refuse a truncated export:
-    sierradb export --framed -a old:9090 | sierradb import --framed -a db1:9090 -
+  Copy the events of another store:
+    sierradb export -a old:9090 | sierradb import -a db1:9090 -
 `,
 	notes: `
 Each line is a JSON object with the fields stream, name and id (a UUID). The
@@ -41,28 +42,28 @@ only validate each line as it arrives. An error that only the server can find,
 such as an id that is in use, stops the import at that line. Up to 5,000 later
 transactions, of other streams, may already be stored by then. The validation
 takes up to 100 MB of memory, and the import a few hundred bytes for each
-stream.
+stream. Both also hold a few copies of the longest line, which may have 256 MiB.
 
 After an error or an interruption, run the same command again. It stores no
 event twice, and it also skips events that were imported and deleted since.
 
-Each stream gets its events in the order of the file. In a store with several
-buckets, the order across streams has these limits:
-  - A reader of several buckets that runs during the import may get a later line
-    before an earlier one, such as an order before its customer. Rebuild such a
-    read model afterwards. If its user has admin=yes, import warns of the
-    readers that ECLUSTER READERS lists meanwhile. It can miss a reader that
-    connects only briefly.
-  - A reader that starts after the import gets the order of the file, unless
-    other clients have appended meanwhile, the server has refused an append for
-    a moment, or the import was interrupted. import reports how many events were
-    stored out of order. Without the right to read all streams, it can only
-    estimate.
+import refuses to append an event that a consumer group selects, because the
+workers would take it for a new job. If they are meant to, add --deliver.
 
-Even if readers get another order, the exit code is 0, because all events are
-stored.
+Readers get the events in the order of the file:
+  - While a reader runs, import waits for each bucket before it appends to the
+    next one, which is far slower. It does so too if it can't list the readers,
+    as when its user lacks admin=yes, unless you add --no-readers.
+  - If a reader begins in the middle of a fast import, it may get an order before
+    its customer. import then stores all events, names that reader, and exits
+    with 1. Rebuild that read model.
+  - The order across streams can be lost if other clients append during a fast
+    import, if the server refuses an append for a moment, or if the import is
+    interrupted. import reports how many events were stored out of order, and
+    exits with 1 if a reader was running. Without the right to read all streams,
+    it can only estimate that number.
 
-import refuses the output of 'sierradb export --framed' if that is truncated. It
+import refuses an empty input, and an output of export that is truncated. It
 also refuses an export that lacks some events of a stream because they were
 deleted. That stream's aggregate would load a wrong state. To import such an
 export anyway, add --accept-gaps. import deletes nothing. For streams that were
@@ -79,11 +80,15 @@ type importCall struct {
 	serverCall
 	framed     bool
 	acceptGaps bool
+	deliver    bool
+	noReaders  bool
 }
 
 func (c *importCall) defineFlags(fs *pflag.FlagSet) {
-	fs.BoolVar(&c.framed, "framed", false, "accept only the output of 'export --framed', and so no empty input")
-	fs.BoolVar(&c.acceptGaps, "accept-gaps", false, "import a framed export although it lacks deleted events")
+	fs.BoolVar(&c.framed, "framed", false, "accept only the output of export, with its header and end lines")
+	fs.BoolVar(&c.acceptGaps, "accept-gaps", false, "import an export although it lacks deleted events")
+	fs.BoolVar(&c.deliver, "deliver", false, "let the consumer groups deliver the imported events as jobs")
+	fs.BoolVar(&c.noReaders, "no-readers", false, "assume that no reader runs if the server can't list its readers")
 	c.serverCall.defineFlags(fs)
 }
 
@@ -124,9 +129,9 @@ func (c *serverCall) connect(ctx context.Context) (*client.Client, error) {
 	if err := checkReachable(ctx, o); err != nil {
 		return nil, errors.Join(withLoginAdvice(err), db.Close())
 	}
-	brief, cancel := context.WithTimeout(ctx, compareMax)
-	defer cancel()
-	c.warnOfOtherDatabase(brief, o)
+	if err := checkOneDatabase(ctx, o); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
 	return db, nil
 }
 
@@ -152,39 +157,51 @@ func (c *importCall) run() (int, error) {
 		return 0, withLoginAdvice(err)
 	}
 	frames := frameCheck{required: c.framed, onGaps: func(l gapList) error { return c.checkIncomplete(ctx, db, l) }}
-	reread, err := c.checkImport(file, frames, node.Partitions)
+	im := newImporter(db)
+	im.Address = c.address
+	im.delivers = c.deliver
+	im.readers.assumesNone = c.noReaders
+	im.readers.onSlowdown = func(why string) { c.warnf("the import writes to one bucket at a time, because %s", why) }
+	groups, err := im.groupsToProtect(ctx)
+	if err != nil {
+		return 0, withLoginAdvice(err)
+	}
+	ids := newSeenIDs(node.Partitions)
+	im.reread, err = c.checkImport(file, frames, func(transactions []*lineGroup) error {
+		for _, g := range transactions {
+			if err := ids.add(g); err != nil {
+				return err
+			}
+		}
+		return groups.checkJobs(ctx, db, transactions)
+	})
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w; nothing was appended", name, err)
 	}
-	if reread != nil {
+	if im.reread != nil {
 		frames.onGaps = nil // the first reading has checked them
 	}
-	im := newImporter(db)
-	im.Address = c.address
-	im.reread = reread
 	err = im.importAll(ctx, transactionsIn(&meteredReader{file, c.meter}, frames))
 	for _, warning := range im.doubts.warnings() {
 		c.warnf("%s: %s", name, warning)
 	}
-	for _, warning := range im.readers.warnings(db) {
-		c.warnf("%s", warning)
-	}
+	misled := im.readers.finish(db, im.Overtaken)
 	if err != nil {
 		summary := im.summary()
 		if im.Overtaken > 0 { // the next run will not know of them
 			summary += fmt.Sprintf(", up to %d of them after later lines,", im.Overtaken)
 		}
 		return 0, fmt.Errorf("%s: %w\n%s so far; fix that, and run the same command again to resume the import into %s",
-			name, withLoginAdvice(err), summary, im.Address)
+			name, errors.Join(withLoginAdvice(err), misled), summary, im.Address)
 	}
 	if im.Streams == 0 {
 		c.warnf("%s has no events", name)
 	}
 	if c.json {
-		return cmdline.ExitOK, c.printJSON(im.imported)
+		return cmdline.ExitOK, errors.Join(c.printJSON(im.imported), misled)
 	}
 	c.printImported(im)
-	return cmdline.ExitOK, nil
+	return cmdline.ExitOK, misled
 }
 
 // printImported prints the result of an import for people.
@@ -232,10 +249,10 @@ func (c *toolCall) printUnmatched(im *importer) {
 		"the file, and omits streams that the source has deleted entirely")
 }
 
-// checkImport reads a file that can be read twice, and returns its transactions for one more reading. It returns nil
-// for a pipe.
+// checkImport passes each batch of a file that can be read twice to check, and returns the transactions for one more
+// reading. It returns nil for a pipe.
 func (c *importCall) checkImport(
-	file *os.File, frames frameCheck, partitions int,
+	file *os.File, frames frameCheck, check func([]*lineGroup) error,
 ) (iter.Seq2[*lineGroup, error], error) {
 	st, err := file.Stat()
 	switch {
@@ -253,15 +270,9 @@ func (c *importCall) checkImport(
 	size := st.Size() - start
 	c.meter.name = "check"
 	c.meter.expect(size)
-	ids := newSeenIDs(partitions)
 	checked := &meteredReader{io.NewSectionReader(file, start, size), c.meter}
 	for groups, err := range inBatches(transactionsIn(checked, frames)) {
-		for _, g := range groups {
-			if err := ids.add(g); err != nil {
-				return nil, err
-			}
-		}
-		if err != nil {
+		if err = cmp.Or(check(groups), err); err != nil {
 			return nil, err
 		}
 	}

@@ -283,16 +283,18 @@ func archiveFormat(in *bufio.Reader) string {
 // readLine returns the next line without the blanks around it, valid until the next call, or io.EOF. Files that were
 // joined may have a byte order mark on any line. isLast says that the file ends without a line feed after this line.
 func readLine(in *bufio.Reader) (text []byte, isLast bool, err error) {
-	var long []byte
+	var parts [][]byte // one growing slice would leave several times the line's size as garbage
+	size := 0
 	line, err := in.ReadSlice('\n')
 	for ; errors.Is(err, bufio.ErrBufferFull); line, err = in.ReadSlice('\n') {
-		if len(long)+len(line) > lineMax {
+		size += len(line)
+		if size > lineMax {
 			return nil, false, fmt.Errorf("expected one event a line, and no line longer than %s", wording.Size(lineMax))
 		}
-		long = append(long, line...)
+		parts = append(parts, bytes.Clone(line))
 	}
-	if long != nil {
-		line = append(long, line...)
+	if parts != nil {
+		line = bytes.Join(append(parts, line), nil)
 	}
 	isLast = errors.Is(err, io.EOF)
 	if isLast && len(line) > 0 {

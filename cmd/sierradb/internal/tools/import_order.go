@@ -46,7 +46,6 @@ func (im *importer) sendChecked(ctx context.Context, pipeline []*lineGroup) (fai
 	if im.firstOfLastBucket(pipeline) == 0 {
 		return im.send(ctx, pipeline)
 	}
-	im.readers.look(im.db)
 	o := &im.order
 	if o.position == "" {
 		im.findEnd(ctx)

@@ -63,11 +63,7 @@ func TestImport_ReportsTheOrderBesideOtherWriters(t *testing.T) {
 
 func TestImport_ReadsAPipelineBack(t *testing.T) {
 	db := clientAt(t, serving(t, node.Options{Buckets: 4}))
-	var pipeline []*lineGroup
-	for g, err := range transactionsIn(strings.NewReader(strings.Join(history(5), "")), frameCheck{}) {
-		must(t, err)
-		pipeline = append(pipeline, g)
-	}
+	pipeline := transactionsOf(t, history(5))
 	im := newImporter(db)
 	position, err := db.End(t.Context())
 	must(t, err, im.learnLengths(t.Context(), pipeline))
@@ -88,6 +84,7 @@ func TestImport_EstimatesTheOrderWithoutTheRightToRead(t *testing.T) {
 		must(t, err)
 		db := clientAt(t, serving(t, node.Options{Buckets: 4, Users: users}))
 		im := newImporter(db)
+		im.readers.assumesNone = true
 		var reports []bool
 		for lines := range slices.Chunk(history(2*97), 97) {
 			must(t, im.importAll(t.Context(), transactionsIn(strings.NewReader(strings.Join(lines, "")), frameCheck{})))

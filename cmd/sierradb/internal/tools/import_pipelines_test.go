@@ -17,10 +17,7 @@ import (
 // importPipe imports what can't be checked first.
 func importPipe(t *testing.T, addr string, pipe io.Reader) error {
 	t.Helper()
-	db, err := client.New(client.Options{Addr: addr})
-	must(t, err)
-	defer db.Close()
-	return newImporter(db).importAll(t.Context(), transactionsIn(pipe, frameCheck{}))
+	return newImporter(importClient(t, addr)).importAll(t.Context(), transactionsIn(pipe, frameCheck{}))
 }
 
 func TestImport_ResumesAcrossPipelines(t *testing.T) {

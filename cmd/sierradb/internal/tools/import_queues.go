@@ -37,17 +37,17 @@ func askQueueRoom(ctx context.Context, db *client.Client) queueRoom {
 	return q
 }
 
-// split returns the first transactions that fit, and the others. An empty queue takes one of any size.
-func (q *queueRoom) split(groups []*lineGroup) (pipeline, rest []*lineGroup) {
+// fitting returns the first transactions that fit. An empty queue takes one of any size.
+func (q *queueRoom) fitting(groups []*lineGroup) []*lineGroup {
 	queued := make([]int, q.buckets)
 	for i, g := range groups {
 		b := q.bucketOf(g)
 		if queued[b] > 0 && queued[b]+g.queueBytes() > q.bytes {
-			return groups[:i], groups[i:]
+			return groups[:i]
 		}
 		queued[b] += g.queueBytes()
 	}
-	return groups, nil
+	return groups
 }
 
 // shrink halves the room after a pipeline has met BUSY: bucket.queue_bytes is lower, or other clients share the queues.

@@ -1,11 +1,13 @@
 package tools
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -59,7 +61,13 @@ func importLines(t *testing.T, addr string, lines []string, code int, want strin
 	}
 }
 
+// exported returns the lines of the events.
 func exported(t *testing.T, addr string, flags ...string) []string {
+	t.Helper()
+	return exportedWithFrame(t, addr, append(flags, "--plain")...)
+}
+
+func exportedWithFrame(t *testing.T, addr string, flags ...string) []string {
 	t.Helper()
 	got := runTool(append([]string{"export", "-a", addr}, flags...)...)
 	if got.code != cmdline.ExitOK {
@@ -200,5 +208,27 @@ func TestExport_Transactions(t *testing.T) {
 	}
 	if !slices.Equal(sizes, []int{1500, 1500}) {
 		t.Errorf("the export has transactions of %v events", sizes)
+	}
+}
+
+// endless reads as a line without an end.
+type endless struct{}
+
+func (endless) Read(p []byte) (int, error) {
+	clear(p)
+	return len(p), nil
+}
+
+func TestImport_RefusesALongLineWithinItsSize(t *testing.T) {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, _, err := readLine(bufio.NewReaderSize(endless{}, 1<<20))
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; err == nil || allocated > lineMax*3/2 {
+		t.Errorf("got %v after %d bytes were allocated", err, allocated)
+	}
+	long := strings.Repeat("0123456789", 10)
+	if got, _, err := readLine(bufio.NewReaderSize(strings.NewReader(long+"\nnext"), 16)); string(got) != long {
+		t.Errorf("a line of several parts is read as %q, %v", got, err)
 	}
 }

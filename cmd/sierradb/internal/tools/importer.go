@@ -20,13 +20,14 @@ import (
 // clients append, too. Each event expects the exact version of its stream, so if one fails, no later one of that stream
 // is stored before it.
 type importer struct {
-	db      *client.Client
-	streams map[client.StreamID]*importedStream
-	queues  queueRoom
-	order   orderCheck
-	readers liveReaders
-	repeats bool      // the file has a line twice, so any may be there
-	latest  time.Time // of the events that were appended, and of one that the store had before
+	db       *client.Client
+	streams  map[client.StreamID]*importedStream
+	queues   queueRoom
+	order    orderCheck
+	readers  liveReaders
+	delivers bool      // consumer groups may select the events
+	repeats  bool      // the file has a line twice, so any may be there
+	latest   time.Time // of the events that were appended, and of one that the store had before
 
 	reread      iter.Seq2[*lineGroup, error] // the file once more; nil for a pipe
 	lastLine    int                          // of the last transaction that store was given
@@ -107,11 +108,18 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 		return err
 	}
 	groups, err := im.withoutStored(ctx, groups)
-	if len(groups) > 0 && im.Appended == 0 {
+	if err != nil || len(groups) == 0 {
+		return cmp.Or(im.misplaced, err)
+	}
+	protected, err := im.groupsToProtect(ctx)
+	if err == nil {
+		err = protected.refuseJobs(groups)
+	}
+	if im.Appended == 0 {
 		im.findNewer(ctx, groups[0].events[0].Time)
 	}
 	for len(groups) > 0 && err == nil && im.misplaced == nil {
-		pipeline, rest := im.queues.split(groups)
+		pipeline := im.nextPipeline(groups)
 		im.expect(pipeline)
 		repeats := im.repeats
 		failed := im.sendChecked(ctx, pipeline)
@@ -121,7 +129,10 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 		} else {
 			im.queues.regrow()
 		}
-		groups = append(failed, rest...)
+		groups = groups[len(pipeline):]
+		if len(failed) > 0 {
+			groups = append(failed, groups...)
+		}
 		if im.repeats != repeats {
 			groups, err = im.withoutStored(ctx, groups)
 			continue
@@ -140,6 +151,16 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 		groups = groups[1:]
 	}
 	return cmp.Or(im.misplaced, err)
+}
+
+// nextPipeline returns the first transactions, as many as may be sent at once.
+func (im *importer) nextPipeline(groups []*lineGroup) []*lineGroup {
+	first := im.queues.bucketOf(groups[0])
+	change := slices.IndexFunc(groups, func(g *lineGroup) bool { return im.queues.bucketOf(g) != first })
+	if change >= 0 && !im.readers.mayMixBuckets(im.db) {
+		groups = groups[:change]
+	}
+	return im.queues.fitting(groups)
 }
 
 // markOvertaken marks the transactions that are not stored although a later one is, or may be.

@@ -34,21 +34,26 @@ func TestTools_DoubtfulFlags(t *testing.T) {
 	}
 	f("", "-a", a, "-a", a, "--prefix", "o", "--prefix", "or")
 	f("--address is given several times, and only the last one counts: "+a, "-a", b, "-a", a)
-	f("--tls-ca is empty", "-a", a, "--tls-ca", "")
-	f("--since is empty", "-a", a, "--since=")
-	f("selects all streams", "-a", a, "--prefix", "")
-	f("", "-a", a, "--prefix", "*")
-	wantStderr(t, cmdline.ExitUsage, "write > before", "export", "-a", a, "events.jsonl")
+	f("", "-a", a+","+a, "--prefix", "*")
 
-	compared := func(addrs ...string) string {
-		var stderr strings.Builder
-		c := toolCall{name: "import", stderr: &stderr, meter: newMeter(&stderr, "import")}
-		c.warnOfOtherDatabase(t.Context(), client.Options{Addr: strings.Join(addrs, ",")})
-		return stderr.String()
+	refuses := func(want string, args ...string) {
+		t.Helper()
+		if stdout := wantStderr(t, cmdline.ExitUsage, want, args...); stdout != "" {
+			t.Errorf("%q prints %q", args, stdout)
+		}
 	}
-	if got := compared(a, a, b); strings.Count(got, "\n") != 1 || !strings.Contains(got, a+" and "+b+" are different") {
-		t.Errorf("two databases give %q", got)
+	must(t, os.WriteFile("f", []byte(history(1)[0]), 0o600))
+	for _, tool := range [][]string{{"export"}, {"tail", "--all", "--until-end"}, {"import", "f"}} {
+		refuses("--tls-ca is empty", append(tool, "-a", a, "--tls-ca", "")...)
+		refuses(a+" and "+b+" are different databases", append(tool, "-a", a+","+a+","+b)...)
 	}
+	refuses("--user is empty", "status", "-a", a, "--user", "")
+	refuses("Write '*' for all streams", "export", "-a", a, "--prefix", "")
+	refuses("Write '*' for all streams", "tail", "-a", a, "--until-end", "--prefix", "order-", "--prefix", "")
+	refuses("--key is empty", "tail", "-a", a, "--until-end", "--key", "", "order-1")
+	refuses("--since is empty", "export", "-a", a, "--since=")
+	refuses("--since: expected a time", "export", "-a", a, "--since", "yesterday")
+	refuses("write > before", "export", "-a", a, "events.jsonl")
 }
 
 func TestTools_WarningsOfClient(t *testing.T) {

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,7 +106,7 @@ func tail(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return cmdline.ExitOK
 	}
 	f.streams = fs.Args()
-	if err := f.login.readVariables(fs); err != nil {
+	if err := cmp.Or(checkNoneEmpty(fs), f.login.readVariables(fs)); err != nil {
 		return badTailUsage(stderr, err)
 	}
 	if err := f.login.check(f.address); err != nil {
@@ -133,6 +134,9 @@ func tail(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	// retrying.
 	if err := checkReachable(ctx, o); err != nil && ctx.Err() == nil {
 		return tailFailed(stderr, err)
+	}
+	if err := checkOneDatabase(ctx, o); err != nil {
+		return badTailUsage(stderr, err)
 	}
 	if f.untilEnd {
 		what = what.UntilEnd()

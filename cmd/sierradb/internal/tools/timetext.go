@@ -31,14 +31,16 @@ func parseTime(text string) (time.Time, error) {
 			return t, nil
 		}
 	}
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 1e11 && n <= event.TimestampMax {
+	whole, fraction, _ := strings.Cut(text, ".") // a fraction is cut off, as that of a time in text
+	n, err := strconv.ParseInt(whole, 10, 64)
+	if err == nil && n >= 1e11 && n <= event.TimestampMax && strings.Trim(fraction, "0123456789") == "" {
 		// As milliseconds, a date with its seconds would be beyond the year 2500, but one with its minutes is in 1976.
-		if t, ok := compactDate(text + "00"); ok {
+		if t, ok := compactDate(whole + "00"); ok {
 			return time.Time{}, fmt.Errorf("%s may be a date or milliseconds: write %s or %s", text,
 				t.Format(time.RFC3339), time.UnixMilli(n).UTC().Format(time.RFC3339Nano))
 		}
-		if t, ok := compactDate(text); ok {
-			return t, nil
+		if _, ok := compactDate(whole); ok {
+			return time.Parse(compactLayout, strings.TrimSuffix(text, ".")) // here the fraction is one of a second
 		}
 		if n >= 19e12 && n < 21e12 { // beyond the year 2570 as milliseconds
 			return time.Time{}, fmt.Errorf("%s looks like a date, but is none since 1970", text)
@@ -61,7 +63,8 @@ var endsInZone = regexp.MustCompile(`(:[0-9]{2}|T[0-9]{6})([.,][0-9]+)? ?(Z|UTC|
 // parseZonedTime is parseTime for a time that decides which data is kept, where a guessed zone would be hours off.
 func parseZonedTime(text string) (time.Time, error) {
 	t, err := parseTime(text)
-	isMillis := strconv.FormatInt(t.UnixMilli(), 10) == text
+	whole, _, _ := strings.Cut(text, ".")
+	isMillis := strconv.FormatInt(t.UnixMilli(), 10) == whole
 	if err == nil && !isMillis && !endsInZone.MatchString(strings.ToUpper(text)) {
 		const layout = "2006-01-02T15:04:05.999"
 		err = fmt.Errorf("the time has no zone: write %sZ for UTC, or add an offset as in %[1]s+01:00", t.Format(layout))
@@ -69,12 +72,13 @@ func parseZonedTime(text string) (time.Time, error) {
 	return t, err
 }
 
+const compactLayout = "20060102150405"
+
 // compactDate reads 14 digits as a date and a time of these years.
 func compactDate(digits string) (time.Time, bool) {
-	const layout = "20060102150405"
-	if len(digits) != len(layout) {
+	if len(digits) != len(compactLayout) {
 		return time.Time{}, false
 	}
-	t, err := time.Parse(layout, digits)
+	t, err := time.Parse(compactLayout, digits)
 	return t, err == nil && t.Year() >= 1970 && t.Year() < 2100
 }

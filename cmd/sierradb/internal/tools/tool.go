@@ -141,7 +141,7 @@ func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 	c := &toolCall{name: t.name, stdout: &cmdline.Output{To: stdout}, stderr: stderr}
 	r := t.newRun(c)
 	fs, help := t.flagSet(c, r)
-	warnOfFlags := c.watchFlags(fs)
+	watchFlags(fs)
 	if err := cmdline.ParseFlags(fs, args); err != nil {
 		return t.badUsage(stderr, err)
 	}
@@ -150,7 +150,7 @@ func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 		return cmdline.ExitOK
 	}
 	c.args = fs.Args()
-	if err := r.checkFlags(fs); err != nil {
+	if err := cmp.Or(r.checkFlags(fs), checkNoneEmpty(fs)); err != nil {
 		return t.badUsage(stderr, err)
 	}
 	for _, name := range c.paths(r) {
@@ -176,11 +176,14 @@ func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 		return t.badUsage(stderr, fmt.Errorf("unexpected argument %q%s", c.args[len(t.args)], t.extraAdvice))
 	}
 	c.meter = newMeter(stderr, t.name)
-	warnOfFlags()
+	c.warnOfRepeatedFlags(fs)
 	c.warnOfRemotePaths(r)
 	code, err := r.run()
 	c.meter.clear()
 	c.closeArchives()
+	if errors.As(err, new(usageError)) {
+		return t.badUsage(stderr, err)
+	}
 	if err = cmp.Or(err, c.stdout.Err); err != nil {
 		fmt.Fprintf(stderr, "sierradb %s: %v%s\n", t.name, err, c.accessAdvice(r, err))
 		return cmdline.ExitError
@@ -206,6 +209,9 @@ func (c *toolCall) paths(r toolRun) []*string {
 	}
 	return slices.DeleteFunc(all, func(name *string) bool { return *name == "" })
 }
+
+// A usageError is a mistake in the command line that shows only once a tool runs.
+type usageError struct{ error }
 
 func (t *tool) badUsage(stderr io.Writer, err error) int {
 	return cmdline.BadUsage(stderr, "sierradb "+t.name, err.Error())

@@ -9,7 +9,6 @@ from store import Store
 from waiting import Fault
 
 PAGE = "guides/import-export.md"
-RACES = 100
 
 
 class Migration:
@@ -31,13 +30,13 @@ class Migration:
 
     def run_import(self):
         steps = Steps(self.shop, f"{PAGE}#import", self.names)
-        block = steps.section.block_with("sierradb import --framed")
+        block = steps.section.block_with("sierradb import")
         try:
             steps.run(block)
         except Fault as refusal:
             if "--accept-gaps" not in str(refusal):
                 raise
-            steps.names = self.names | {"--framed": "--framed --accept-gaps"}
+            steps.names = self.names | {"import": "import --accept-gaps"}
             steps.run(block)
 
     def copy(self):
@@ -55,22 +54,6 @@ class Migration:
                 model.start()
                 model.await_end()
 
-    def stop_models(self):
-        for model in self.models.values():
-            model.stop()
-
-    def import_beside_models(self):
-        """A model that runs during an import gets events out of order only if it wins a race. So a model that the
-        steps have left running gets further imports, until it has shown that."""
-        model = self.models["directory"]
-        for _ in range(RACES if model.is_running() else 0):
-            invite_guests(self.shop, 50)
-            Steps(self.shop, f"{PAGE}#export", self.names | {"--framed": "--framed --prefix guest-"}).follow({})
-            self.run_import()
-            model.await_end()
-            if sum(row[1] == "guest" and row[3] == 0 for row in model.rows()) > 1:
-                return
-
     def stop_writers(self):
         shop = self.shop
         shop.stop_writers()
@@ -80,12 +63,15 @@ class Migration:
         shop.finish_jobs()
         shop.stop_readers()
         shop.is_behind = is_behind
-        self.import_beside_models()
         self.export()
 
     def repeat_deletions(self, block):
         self.steps.run(block)
         self.deleted = (self.old.folder / "deleted.ids").read_text()
+
+    def drop_groups(self, block):
+        for group in self.shop.groups:
+            Steps(self.shop, f"{PAGE}#migrate-with-little-downtime", group.example_names(), db=self.new.db).run(block)
 
     def switch(self):
         shop = self.shop
@@ -105,10 +91,10 @@ class Migration:
     def create_groups(self, block):
         for group in self.shop.groups:
             has_timeouts = "AFTER" in group.settings
-            self.steps.names = group.example_names() | ({"FROM LATEST": ""} if has_timeouts else {})
+            self.steps.names = group.example_names() | ({"FROM LATEST": "FROM 0"} if has_timeouts else {})
             self.steps.run(block)
 
-    def start_models(self):
+    def rebuild_models(self):
         if " customer-" in self.deleted or " order-" in self.deleted:
             for kind in list(self.models):
                 rebuild_model(self.shop, kind)
@@ -133,16 +119,16 @@ def migrate(shop):
     actions = {
         "while the old store is live": migration.copy,
         build: migration.build_models,
-        "Stop the new store's read models": migration.stop_models,
         "Stop the writers": migration.stop_writers,
         "for line in": migration.repeat_deletions,
+        "EGROUP DROP": migration.drop_groups,
         "Import the second export": migration.switch,
         "EGROUP CREATE": migration.create_groups,
-        "Start the read models again": migration.start_models,
+        "rebuild that model": migration.rebuild_models,
         "Set the retention policies again": migration.start,
     }
     for done in migration.steps.walk(actions):
         if done == build:
             shop.new_order()
-            invite_guests(shop, 5)
+            invite_guests(shop, 50)  # the running models get these from the second import
             yield

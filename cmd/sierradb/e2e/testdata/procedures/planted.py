@@ -13,7 +13,6 @@ class Planted:
     finding: str  # a regular expression
     page: str
     changes: dict
-    runs: int = 1  # a race must be found in each of several runs
 
 
 PLANTED = {
@@ -26,10 +25,7 @@ PLANTED = {
             "DELETE FROM orders; COMMIT;": "COMMIT;",
         },
     ),
-    "import_beside_a_model": Planted(
-        "migrate", "table directory: .*guest", IMPORT, {"Stop the new store's read models": ""}, runs=10
-    ),
-    "second_import_repeats_jobs": Planted("migrate", "job repeated", IMPORT, {"EGROUP DROP mail": "EGROUP LIST"}),
+    "second_import_repeats_jobs": Planted("migrate", "job repeated", IMPORT, {"Placed FROM LATEST": "Placed FROM 0"}),
     "replaced_event_twice_in_a_table": Planted(
         "replace_applied", "table directory", CHANGES, {"Rebuild each read model": ""}
     ),

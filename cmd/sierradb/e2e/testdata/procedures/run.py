@@ -54,7 +54,7 @@ def run(trial, folder, postgres):
 
 
 def expand(words):
-    planted = [name for name, fault in PLANTED.items() for _ in range(fault.runs)]
+    planted = list(PLANTED)
     lists = {"selection": SELECTION, "all": [*all_trials()], "planted": planted}
     return [trial for word in words for trial in lists.get(word, [word])]
 

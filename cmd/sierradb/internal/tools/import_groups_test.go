@@ -1,0 +1,48 @@
+package tools
+
+import (
+	"strings"
+	"testing"
+
+	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/node"
+)
+
+func TestImport_RefusesEventsThatAGroupSelects(t *testing.T) {
+	t.Chdir(t.TempDir())
+	lines := []string{taggedLine(0, "cart-1", ""), taggedLine(1, "order-1", `,"tags":["eu","vip"]`)}
+	name := transactionsOf(t, lines)[1].events[0].Name
+	f := func(isSelected bool, filter ...any) {
+		t.Helper()
+		addr := serving(t, node.Options{Buckets: 1})
+		do(t, addr, append([]any{"EGROUP", "CREATE", "mail", "FROM", "LATEST"}, filter...)...)
+		if !isSelected {
+			importLines(t, addr, lines, cmdline.ExitOK, "2 events appended")
+			return
+		}
+		const refusal = `line 2: the consumer groups ["mail"] would deliver`
+		importLines(t, addr, lines, cmdline.ExitError, refusal)
+		pipeToStdin(t, strings.Join(lines, ""))
+		wantStderr(t, cmdline.ExitError, refusal, "import", "-a", addr, "-")
+		importLines(t, addr, lines, cmdline.ExitOK, "2 events appended", "--deliver")
+		importLines(t, addr, lines, cmdline.ExitOK, "0 events appended and 2 already there")
+	}
+	f(true, "PREFIX", "order-")
+	f(true, "PREFIX", "order-", "EVENTS", "Z,"+name)
+	f(true, "PREFIX", "invoice-", "PREFIX", "order-", "TAG", "us", "OR", "TAG", "vip")
+	f(false, "PREFIX", "invoice-")
+	f(false, "EVENTS", "Other")
+	f(false, "TAG", "eu", "TAG", "us")
+}
+
+// The check of a file refuses it before the first batch is appended.
+func TestImport_RefusesALateJobBeforeItAppends(t *testing.T) {
+	t.Chdir(t.TempDir())
+	addr := serving(t, node.Options{Buckets: 1})
+	do(t, addr, "EGROUP", "CREATE", "mail", "PREFIX", "order-", "FROM", "LATEST")
+	lines := append(history(pipelineTransactions), taggedLine(0, "order-1", ""))
+	importLines(t, addr, lines, cmdline.ExitError, "nothing was appended")
+	if got := exported(t, addr); len(got) > 0 {
+		t.Errorf("the store has %d events", len(got))
+	}
+}
