@@ -5,7 +5,6 @@ import (
 	"errors"
 	"hash/crc32"
 	iofs "io/fs"
-	"math"
 	"slices"
 
 	"sierradb/core/deletion"
@@ -35,6 +34,9 @@ const (
 	deletionsHead     = 6
 	debtNumbers       = 7
 )
+
+// deletionsBytesMax is how much of the file is read. A larger file counts as corrupt, and the log replaces it.
+const deletionsBytesMax = 1 << 30
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -183,10 +185,10 @@ func VerifyDeletions(fs vfs.FS, dir string, seed uint32) (corruption []event.Cor
 
 func readSavedDeletions(fs vfs.FS, dir string, seed uint32) (*SavedDeletions, error) {
 	name := dir + "/" + DeletionsName
-	data, err := vfs.ReadFile(fs, name, math.MaxInt64)
+	data, err := vfs.ReadFile(fs, name, deletionsBytesMax)
 	isUnreadable := func() bool { return sorted.IsUnreadable(err) && !errors.Is(err, vfs.ErrNotExist) }
 	if isUnreadable() { // one failed read must not cost all tables
-		data, err = vfs.ReadFile(fs, name, math.MaxInt64)
+		data, err = vfs.ReadFile(fs, name, deletionsBytesMax)
 	}
 	if isUnreadable() && !errors.Is(err, iofs.ErrPermission) {
 		return nil, corrupt(name, 0, "the disk can't read it: "+err.Error())

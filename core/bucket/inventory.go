@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
-	"math"
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
@@ -31,6 +30,8 @@ const (
 	inventoryMin = 64
 	// A bucket writes the file anew when one segment in inventoryShare is new or has changed.
 	inventoryShare = 256
+	// inventoryBytesMax has room for a million segments. A larger file is not used, like one with a wrong checksum.
+	inventoryBytesMax = 64 << 20
 )
 
 // inventory is what a bucket knows about that file.
@@ -61,7 +62,7 @@ func (r *recovery) readInventory(c *index.Checkpoint) (list []listing) {
 	if !r.hasInventory {
 		return nil
 	}
-	data, err := vfs.ReadFile(b.fs, b.name(InventoryName), math.MaxInt64)
+	data, err := vfs.ReadFile(b.fs, b.name(InventoryName), inventoryBytesMax)
 	end := len(data) - 4
 	if err != nil || end < len(inventoryMagic) || string(data[:len(inventoryMagic)]) != inventoryMagic ||
 		binary.LittleEndian.Uint32(data[end:]) != crc32.Update(b.deletionsSeed(), castagnoli, data[:end]) {

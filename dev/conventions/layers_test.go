@@ -19,7 +19,7 @@ var layers = []struct {
 	rows []string // each has packages that are separated by spaces
 }{
 	{"foundations", []string{
-		"vfs core/route core/access commands/resp3 deploy",
+		"vfs core/route core/access commands/resp3 deploy internal/base/bounded",
 		"internal/base/bisect internal/base/logpoint internal/base/shares internal/base/shell internal/base/task",
 		"internal/base/spelling internal/base/varint internal/base/wording vfs/packed",
 		"core/actor internal/base/codec internal/base/job internal/base/reserve",

@@ -10,8 +10,9 @@ import (
 	"fmt"
 	"math/big"
 	"net"
-	"os"
 	"time"
+
+	"sierradb/internal/base/bounded"
 )
 
 // Certificates are those of one cluster, in PEM files. They are read again for each connection, so
@@ -22,11 +23,14 @@ type Certificates struct {
 	Key       string // file with the private key of Own
 }
 
+// pemMax is the size of the largest of these files.
+const pemMax = 1 << 20
+
 // load reads the files. Names in certificates don't matter, since nodes find each other by
 // addresses that change: each server that the authority has signed for is a node of the cluster. So
 // it must sign for no others.
 func (c Certificates) load() (*tls.Config, error) {
-	pem, err := os.ReadFile(c.Authority)
+	pem, err := bounded.ReadFile(c.Authority, pemMax)
 	if err != nil {
 		return nil, fmt.Errorf("read the certificate authority: %w", err)
 	}
@@ -34,7 +38,7 @@ func (c Certificates) load() (*tls.Config, error) {
 	if !authority.AppendCertsFromPEM(pem) {
 		return nil, fmt.Errorf("certificate authority %s: no certificate in PEM format", c.Authority)
 	}
-	own, err := tls.LoadX509KeyPair(c.Own, c.Key)
+	own, err := c.loadOwn()
 	if err != nil {
 		return nil, fmt.Errorf("read the node's certificate %s and its key %s: %w", c.Own, c.Key, err)
 	}
@@ -45,6 +49,18 @@ func (c Certificates) load() (*tls.Config, error) {
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &own, nil }
 	config.VerifyConnection = func(s tls.ConnectionState) error { return verify(s.PeerCertificates, authority) }
 	return config, nil
+}
+
+func (c Certificates) loadOwn() (tls.Certificate, error) {
+	cert, err := bounded.ReadFile(c.Own, pemMax)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := bounded.ReadFile(c.Key, pemMax)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }
 
 // verify checks a certificate, but not the names in it. It has to be one for servers, as most authorities sign them.

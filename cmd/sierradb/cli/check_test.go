@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/cmd/sierradb/internal/setup"
 	"sierradb/node"
 )
 
@@ -45,4 +46,31 @@ func TestConfigCheck(t *testing.T) {
 	wantRun(t, cmdline.ExitError, "a server runs on data", "stats", "--ends", "--dir", "data")
 	save(t, "data/peers.json", `{"outdated": "node 0 has run elsewhere"}`)
 	check(cmdline.ExitError, "is a copy", "--join", "")
+}
+
+// TestHugeFiles: a file that would fill the memory is refused by its size.
+func TestHugeFiles(t *testing.T) {
+	inCluster(t)
+	cert, key := selfSigned(t, "db1", time.Hour)
+	save(t, "valid.pem", cert+key)
+	save(t, "huge", "")
+	if err := os.Truncate("huge", setup.FileMax+1); err != nil {
+		t.Fatal(err)
+	}
+	const refusal = "it is larger than"
+	for _, setting := range []string{
+		"auth.users", "tls.cert", "tls.key", "cluster.secret_file", "cluster.old_secret_file", "cluster.tls_cert",
+		"cluster.tls_key", "cluster.tls_ca",
+	} {
+		wantRun(t, cmdline.ExitError, refusal, "config", "--check", "--tls-cert", "valid.pem", "--tls-key", "valid.pem",
+			"--set", "cluster.tls_cert=valid.pem", "--set", "cluster.tls_key=valid.pem", "--set", "cluster.tls_ca=valid.pem",
+			"--set", setting+"=huge")
+	}
+	wantRun(t, cmdline.ExitError, refusal, "config", "--config", "huge")
+	wantRun(t, cmdline.ExitOK, "written", "setup", "production", "db1")
+	wantRun(t, cmdline.ExitError, refusal, "cluster", "-C", "production", "push", "--program", "huge")
+	if err := os.Rename("huge", "production/users"); err != nil {
+		t.Fatal(err)
+	}
+	wantRun(t, cmdline.ExitError, refusal, "setup", "production")
 }

@@ -16,6 +16,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/datadir"
+	"sierradb/cmd/sierradb/internal/textfile"
 	"sierradb/core/actor"
 	"sierradb/node"
 	"sierradb/node/discovery"
@@ -220,7 +221,7 @@ func readSharedSecret(name string, log *slog.Logger) ([]byte, error) {
 	if name == "" {
 		return nil, nil
 	}
-	secret, err := os.ReadFile(name)
+	secret, err := textfile.ReadRaw(name)
 	if err != nil {
 		return nil, err
 	}

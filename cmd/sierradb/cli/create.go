@@ -8,7 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"os"
 	"sync"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
@@ -16,6 +15,7 @@ import (
 	"sierradb/cmd/sierradb/internal/textfile"
 	"sierradb/core"
 	"sierradb/core/actor"
+	"sierradb/internal/base/bounded"
 	"sierradb/internal/recovery/archive"
 	"sierradb/internal/recovery/completeness"
 	"sierradb/node"
@@ -245,15 +245,18 @@ func (r *creation) compareEnds(fs vfs.FS, id core.Identity, own completeness.Dir
 	return nil
 }
 
+// endsMax is the size of the largest file of --ends.
+const endsMax = 256 << 20
+
 func (r *creation) readEndsFile() ([]byte, error) {
 	if r.in.ends == "-" {
-		return io.ReadAll(r.stdin)
+		return bounded.ReadAll(r.stdin, "standard input", endsMax)
 	}
 	name, err := cmdline.MeantPath(r.in.ends)
 	if err != nil {
 		return nil, err
 	}
-	return os.ReadFile(name)
+	return bounded.ReadFile(name, endsMax)
 }
 
 // chooseFactor returns the replication factor of the new cluster. configured is 0 unless the setting is given.

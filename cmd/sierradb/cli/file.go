@@ -3,9 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
 	"unicode"
@@ -17,6 +15,7 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/datadir"
 	"sierradb/cmd/sierradb/internal/textfile"
+	"sierradb/internal/base/bounded"
 )
 
 // defaultFile is read if it exists and no other file is given.
@@ -33,7 +32,7 @@ func readFile(path string) (name string, entries []entry, problems []problem) {
 	if name == "" {
 		name = defaultFile
 	}
-	f, err := os.Open(name)
+	data, err := bounded.ReadFile(name, fileMax)
 	if path == "" && errors.Is(err, fs.ErrNotExist) {
 		return "", nil, nil
 	}
@@ -48,15 +47,6 @@ func readFile(path string) (name string, entries []entry, problems []problem) {
 	}
 	if err != nil {
 		return refuse(err)
-	}
-	defer f.Close()
-	// It may be a pipe or a device, whose size is not known in advance.
-	data, err := io.ReadAll(io.LimitReader(f, fileMax+1))
-	if err != nil {
-		return refuse(err)
-	}
-	if len(data) > fileMax {
-		return refuse(fmt.Errorf("it is longer than %s", sizeText(fileMax)))
 	}
 	text, err := textfile.Decode(data)
 	if err != nil {

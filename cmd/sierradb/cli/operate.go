@@ -21,6 +21,7 @@ import (
 	"sierradb/cmd/sierradb/internal/objectstore"
 	"sierradb/cmd/sierradb/internal/setup"
 	"sierradb/cmd/sierradb/internal/tools"
+	"sierradb/internal/base/bounded"
 )
 
 const clusterAbout = `Install, start, upgrade and restore the machines of a cluster. Run it in the
@@ -299,7 +300,7 @@ func (c *clusterCall) push(typed []string) (err error) {
 	var program []byte
 	if c.program != "" {
 		if c.program, err = cmdline.MeantPath(c.program); err == nil {
-			program, err = os.ReadFile(c.program)
+			program, err = bounded.ReadFile(c.program, setup.FileMax)
 		}
 		if err != nil {
 			return fmt.Errorf("--program: %w", err)

@@ -96,7 +96,7 @@ func TestProblem(t *testing.T) {
 	// Files.
 	f("", "nope.toml: read the configuration file: no such file or directory", "-c", "nope.toml")
 	f("", ".: read the configuration file: is a directory", "-c", ".")
-	f(strings.Repeat("#", fileMax+1), "sierradb.toml: read the configuration file: it is longer than 64KiB")
+	f(strings.Repeat("#", fileMax+1), "sierradb.toml: read the configuration file: it is larger than 64KiB")
 }
 
 func TestEnv_Kubernetes(t *testing.T) {

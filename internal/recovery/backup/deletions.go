@@ -45,7 +45,7 @@ func (c *Copy) copyDeletions(b event.BucketID, last uint64) error {
 		}
 	}
 	name, data := dir+"/"+bucket.DeletionsName, saved.Encode(seed)
-	if older, err := vfs.ReadFile(c.to, name, math.MaxInt64); err != nil || !bytes.Equal(older, data) {
+	if older, err := vfs.ReadFile(c.to, name, int64(len(data))+1); err != nil || !bytes.Equal(older, data) {
 		c.Bytes += int64(len(data))
 		if err := vfs.WriteFile(c.to, name, data); err != nil {
 			return err

@@ -3,6 +3,7 @@ package cluster
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	_ "embed"
 	"encoding/base64"
@@ -17,6 +18,7 @@ import (
 	"time"
 
 	"sierradb/cmd/sierradb/internal/setup"
+	"sierradb/internal/base/bounded"
 	"sierradb/internal/base/shell"
 )
 
@@ -83,7 +85,7 @@ func (s *System) Run(host, operation, token string, args []string, input []byte)
 	}
 	script := base64.StdEncoding.EncodeToString(operations) + "\n"
 	cmd.Stdin = io.MultiReader(strings.NewReader(script), bytes.NewReader(input))
-	printed, err := cmd.Output()
+	printed, err := outputOf(cmd)
 	_, output, hasBegun := strings.Cut(string(printed), "begin of the operation\n") // a login may print something
 	const closing = "\nend of the operation: "
 	end := strings.LastIndex(output, closing)
@@ -96,6 +98,20 @@ func (s *System) Run(host, operation, token string, args []string, input []byte)
 		return output[:end], errRefused
 	}
 	return output[:end], nil
+}
+
+// outputOf is [exec.Cmd.Output] with a limit, which has room for the operation download.
+func outputOf(cmd *exec.Cmd) ([]byte, error) {
+	r, w := io.Pipe()
+	cmd.Stdout = w
+	ended := make(chan error, 1)
+	go func() {
+		ended <- cmd.Run()
+		w.Close()
+	}()
+	printed, err := bounded.ReadAll(r, "the output", setup.FileMax)
+	r.Close() // so that a command which goes on writing fails
+	return printed, cmp.Or(err, <-ended)
 }
 
 // Setup implements [World].
@@ -117,7 +133,7 @@ func (s *System) Setup(r setup.Request) (setup.Report, error) {
 func (s *System) ReadCopy() (setup.Copy, error) { return setup.ReadCopy(s.Directory) }
 
 // ReadFile implements [World].
-func (s *System) ReadFile(name string) ([]byte, error) { return os.ReadFile(s.path(name)) }
+func (s *System) ReadFile(name string) ([]byte, error) { return bounded.ReadFile(s.path(name), setup.FileMax) }
 
 func (s *System) path(name string) string { return filepath.Join(s.Directory.Dir, name) }
 
@@ -127,7 +143,7 @@ func (s *System) OwnProgram() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return os.ReadFile(name)
+	return bounded.ReadFile(name, setup.FileMax)
 }
 
 // Confirm implements [World]. It reads only from a terminal, because other input may be the rest of a script.

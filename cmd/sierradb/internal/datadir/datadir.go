@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"sierradb/internal/base/bounded"
 	"sierradb/internal/recovery/archive"
 )
 
@@ -51,10 +52,19 @@ func OnlyAnArchive(dir string) string {
 		"repair --from read it, too"
 }
 
+// lockMax is the size of the largest file LOCK that is read. The server and the tools write one line.
+const lockMax = 64 << 10
+
+// lockOwner returns the text with which a directory was last locked, or "" if that can't be read.
+func lockOwner(dir string) string {
+	owner, _ := bounded.ReadFile(filepath.Join(dir, "LOCK"), lockMax)
+	return string(owner)
+}
+
 // IsDatabase reports whether a directory has a store that a server has used last, or that a restore has made.
 func IsDatabase(dir string) bool {
-	owner, _ := os.ReadFile(filepath.Join(dir, "LOCK"))
-	return HasStore(dir) && (strings.HasPrefix(string(owner), "process ") || LockedLastBy(dir) == "restore")
+	owner := lockOwner(dir)
+	return HasStore(dir) && (strings.HasPrefix(owner, "process ") || LockedLastBy(dir) == "restore")
 }
 
 // Nearby returns a store that lies directly in a directory, or up to two levels above it, or "".
@@ -121,8 +131,8 @@ func ToolOwner(tool string, now time.Time) string {
 
 // BackupTime returns when the last backup to a directory began, or the zero time if the directory does not say.
 func BackupTime(dir string) time.Time {
-	owner, _ := os.ReadFile(filepath.Join(dir, "LOCK"))
-	_, text, _ := strings.Cut(string(owner), sinceMark)
+	owner := lockOwner(dir)
+	_, text, _ := strings.Cut(owner, sinceMark)
 	began, err := time.Parse(time.RFC3339, strings.TrimSpace(text))
 	if err != nil || LockedLastBy(dir) != "backup" {
 		return time.Time{}
@@ -132,9 +142,9 @@ func BackupTime(dir string) time.Time {
 
 // LockedLastBy returns "backup" or "restore" if that tool was the last to lock a directory, and else "".
 func LockedLastBy(dir string) string {
-	owner, _ := os.ReadFile(filepath.Join(dir, "LOCK"))
+	owner := lockOwner(dir)
 	for _, name := range []string{"backup", "restore"} {
-		if strings.HasPrefix(string(owner), "sierradb "+name+",") {
+		if strings.HasPrefix(owner, "sierradb "+name+",") {
 			return name
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"sierradb/cmd/sierradb/internal/textfile"
+	"sierradb/internal/base/bounded"
 	"sierradb/vfs"
 )
 
@@ -38,6 +39,9 @@ func (d *directory) warnf(format string, args ...any) {
 	d.warnings = append(d.warnings, fmt.Sprintf(format, args...))
 }
 
+// FileMax is the size of the largest file in the directory of a cluster. It has room for the program.
+const FileMax = 512 << 20
+
 // read returns nil only for a missing file.
 func (d *directory) read(name string) []byte {
 	for _, c := range d.changes {
@@ -45,7 +49,7 @@ func (d *directory) read(name string) []byte {
 			return c.content
 		}
 	}
-	content, err := os.ReadFile(d.path(name))
+	content, err := bounded.ReadFile(d.path(name), FileMax)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		d.readErr = cmp.Or(d.readErr, err)
 	}

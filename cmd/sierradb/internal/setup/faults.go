@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"os"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
+
+	"sierradb/internal/base/bounded"
 )
 
 // This file finds the faults that would show only later, on the nodes or in the clients.
@@ -30,7 +31,7 @@ func (r *run) findFaults() error {
 			if r.has(name) {
 				checked[name] = Checksum(r.read(name))
 			}
-			saved, err := os.ReadFile(r.path(name)) // a renewal by this run is no change by the operator
+			saved, err := bounded.ReadFile(r.path(name), FileMax) // a renewal by this run is no change by the operator
 			isChanged = isChanged || (err == nil || last[name] != "") && last[name] != Checksum(saved)
 		}
 		switch {

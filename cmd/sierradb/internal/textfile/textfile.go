@@ -3,15 +3,13 @@
 package textfile
 
 import (
-	"bytes"
 	"fmt"
-	"io"
-	"os"
 
 	"sierradb/core/access"
+	"sierradb/internal/base/bounded"
 )
 
-// textMax is the size of the largest file of users, certificates or passwords.
+// textMax is the size of the largest file of users, certificates, secrets or passwords.
 const textMax = 1 << 20
 
 // Read reads and decodes a small text file.
@@ -28,21 +26,7 @@ func Read(name string) ([]byte, error) {
 }
 
 // ReadRaw reads a file of up to textMax bytes.
-func ReadRaw(name string) ([]byte, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	var data bytes.Buffer
-	if info, err := f.Stat(); err == nil {
-		data.Grow(int(min(info.Size(), textMax)) + bytes.MinRead)
-	}
-	if _, err = data.ReadFrom(io.LimitReader(f, textMax+1)); err == nil && data.Len() > textMax {
-		err = fmt.Errorf("%s is larger than %dMiB", name, textMax>>20)
-	}
-	return data.Bytes(), err
-}
+func ReadRaw(name string) ([]byte, error) { return bounded.ReadFile(name, textMax) }
 
 // ReadUsers reads a file of users.
 func ReadUsers(name string) (*access.Users, error) {
