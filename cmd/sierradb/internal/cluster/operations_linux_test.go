@@ -136,11 +136,29 @@ func TestOperations(t *testing.T) {
 	if err != errRefused {
 		t.Errorf("half an upload ends with %v", err)
 	}
-	cutShort := `login() { sh -c "$2" | head -n 2; }; PATH=` + root + "/bin:$PATH; login"
+	cutShort := `login() { sh -c "$2" | head -n 3; }; PATH=` + root + "/bin:$PATH; login"
 	for _, login := range []string{"true", "false", cutShort} {
 		t.Setenv(loginVariable, login)
 		if _, err := real.Run("db1", "look", "", nil, nil); err == nil || err == errRefused {
 			t.Errorf("with %q in place of ssh, the outcome is %v, but is not known", login, err)
+		}
+	}
+}
+
+func TestRun_TellsSudoFromSSH(t *testing.T) {
+	bin := t.TempDir()
+	for name, script := range map[string]string{"id": "#!/bin/sh\necho 1000", "sudo": "#!/bin/sh\nexit 1"} {
+		if err := os.WriteFile(filepath.Join(bin, name), []byte(script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for login, want := range map[string]string{
+		"false": "because ssh has failed",
+		`login() { PATH=` + bin + `:$PATH sh -c "$2"; }; login`: "because 'sudo -n' has failed",
+	} {
+		t.Setenv(loginVariable, login)
+		if _, err := new(System).Run("db1", "peek", "", nil, nil); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("with %q in place of ssh, the error is %v, want %q", login, err, want)
 		}
 	}
 }

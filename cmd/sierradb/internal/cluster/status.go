@@ -18,14 +18,15 @@ import (
 func (o *Operator) Status(nodes, factor int) (faults, notes []string) {
 	notef := func(format string, args ...any) { notes = append(notes, "note: "+fmt.Sprintf(format, args...)) }
 	found := make([]*machine, len(o.Cluster.Nodes))
+	failures := make([]error, len(o.Cluster.Nodes))
 	var looking sync.WaitGroup
 	for i, host := range o.Cluster.Nodes {
-		looking.Go(func() { found[i], _ = o.look(host, "peek") })
+		looking.Go(func() { found[i], failures[i] = o.look(host, "peek") })
 	}
 	looking.Wait()
 	for i, host := range o.Cluster.Nodes {
 		if found[i] == nil {
-			notef("ssh does not reach %s, so its files are not compared with this directory", host)
+			notef("the files of %s are not compared with this directory: %v", host, failures[i])
 		} else {
 			o.machines = append(o.machines, found[i])
 		}

@@ -32,7 +32,7 @@ func TestStatus(t *testing.T) {
 		d.add("db4")
 		d.machine("db4").isDead = true
 		d.must(status)
-		d.wantOutput("note: ssh does not reach db4")
+		d.wantOutput("note: the files of db4 are not compared with this directory: db4: peek does not answer")
 		d.machine("db4").isDead = false
 		d.must(push())
 		d.wantRefusal(status, "only 2 of the 3 machines in cluster.join have joined: run 'sierradb cluster start'")

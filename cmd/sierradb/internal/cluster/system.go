@@ -50,15 +50,19 @@ var asRoot = []string{
 
 // Command returns the command that runs some words as root on a machine.
 func Command(host string, words ...string) *exec.Cmd {
-	return command(context.Background(), nil, host, words...)
+	return command(context.Background(), nil, host, lineAsRoot(words))
 }
 
-func command(ctx context.Context, sshFlags []string, host string, words ...string) *exec.Cmd {
+func lineAsRoot(words []string) string {
 	var quoted []string
 	for _, word := range slices.Concat(asRoot, words) {
 		quoted = append(quoted, shell.Quote(word))
 	}
-	line := strings.Join(quoted, " ")
+	return strings.Join(quoted, " ")
+}
+
+// command returns the command that logs in to a machine, and runs a command line there.
+func command(ctx context.Context, sshFlags []string, host, line string) *exec.Cmd {
 	if login := os.Getenv(loginVariable); login != "" {
 		return exec.CommandContext(ctx, "sh", "-c", login+` "$@"`, "sh", host, line)
 	}
@@ -72,15 +76,19 @@ const peekMax = 10 * time.Second
 // readScript runs the first line of its input. The script is no argument, because sudo logs those.
 const readScript = `read -r script && eval "$(echo "$script" | base64 -d)"`
 
+// loginMark is printed before sudo runs, so that a failure of sudo is not taken for one of ssh.
+const loginMark = "sierradb-has-logged-in"
+
 // Run implements [World]. Only the closing line of the script tells the outcome, since an exit code may be that of ssh.
 func (s *System) Run(host, operation, token string, args []string, input []byte) (string, error) {
 	words := append([]string{"sh", "-c", readScript, "sh", operation, token}, args...)
-	cmd := Command(host, words...)
+	line := "echo " + loginMark + "; " + lineAsRoot(words)
+	cmd := command(context.Background(), nil, host, line)
 	cmd.Stderr = s.Stderr
 	if operation == "peek" { // it asks for no password, and prints no errors
 		ctx, cancel := context.WithTimeout(context.Background(), peekMax)
 		defer cancel()
-		cmd = command(ctx, []string{"-o", "BatchMode=yes"}, host, words...)
+		cmd = command(ctx, []string{"-o", "BatchMode=yes"}, host, line)
 		cmd.WaitDelay = time.Second
 	}
 	script := base64.StdEncoding.EncodeToString(operations) + "\n"
@@ -90,8 +98,11 @@ func (s *System) Run(host, operation, token string, args []string, input []byte)
 	const closing = "\nend of the operation: "
 	end := strings.LastIndex(output, closing)
 	switch {
+	case !strings.Contains(string(printed), loginMark):
+		return "", fmt.Errorf("could not begin, because ssh has failed (%v)", err)
 	case !hasBegun:
-		return "", fmt.Errorf("could not begin, because ssh or 'sudo -n' has failed (%v)", err)
+		return "", fmt.Errorf("could not begin, because 'sudo -n' has failed after the login (%v): log in as root, or "+
+			"allow that user sudo without a password", err)
 	case end < 0 || err != nil:
 		return "", fmt.Errorf("has lost its connection (%v)", err)
 	case !strings.HasPrefix(output[end:], closing+"0\n"):
@@ -133,7 +144,9 @@ func (s *System) Setup(r setup.Request) (setup.Report, error) {
 func (s *System) ReadCopy() (setup.Copy, error) { return setup.ReadCopy(s.Directory) }
 
 // ReadFile implements [World].
-func (s *System) ReadFile(name string) ([]byte, error) { return bounded.ReadFile(s.path(name), setup.FileMax) }
+func (s *System) ReadFile(name string) ([]byte, error) {
+	return bounded.ReadFile(s.path(name), setup.FileMax)
+}
 
 func (s *System) path(name string) string { return filepath.Join(s.Directory.Dir, name) }
 
