@@ -88,23 +88,24 @@ do_install() { # CHECKSUM of the program; the script install is on standard inpu
 
 do_service() { service "$@" sierradb; }
 
+# Without -f, the sync of Ubuntu 26.04 syncs all file systems, and so waits for an archive whose mount hangs.
 do_note() { # LINE... of the new plan
 	[ -d "$installed" ] || mkdir -m 700 "$installed"
 	printf '%s\n' "$@" >"$installed/restore.part"
-	sync "$installed/restore.part"
+	sync -f "$installed/restore.part"
 	mv "$installed/restore.part" "$installed/restore"
-	sync "$installed"
+	sync -f "$installed"
 }
 
 # The unit asserts that the directory has no such file, so the server stays stopped also after a reboot.
 do_lock() { # DIR
 	[ -d "$1" ] || install -d -m 700 -o sierradb -g sierradb "$1"
 	touch "$1/superseded"
-	sync "$1"
+	sync -f "$1"
 	service stop sierradb
 }
 
-do_unlock() { rm -f "$1/superseded" && { [ ! -d "$1" ] || sync "$1"; }; } # DIR
+do_unlock() { rm -f "$1/superseded" && { [ ! -d "$1" ] || sync -f "$1"; }; } # DIR
 
 # A tool may run for hours, so it holds only the lock for which discard waits.
 do_tool() {

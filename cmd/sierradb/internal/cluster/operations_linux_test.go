@@ -17,7 +17,7 @@ import (
 const standIns = `
 id() { echo 0; }
 install() { mkdir "$8"; }
-sync() { :; }
+sync() { [ "$1" = -f ]; }
 mountpoint() { [ -e ROOT/mounted ]; }
 systemctl() {
 	case "$*" in
