@@ -17,7 +17,7 @@ func nearestKey(name string) string {
 	for i := range keys {
 		names = append(names, keys[i].name)
 	}
-	if k := cmdline.Nearest(strings.ToLower(name), names); k != "" {
+	if k := nearestName(strings.ToLower(name), names); k != "" {
 		return k
 	}
 	for _, full := range names {
@@ -32,6 +32,22 @@ func nearestKey(name string) string {
 		}
 	}
 	return ""
+}
+
+// nearestName is [cmdline.Nearest] for keys and variables. The words with which both names begin don't count, because
+// they would make any two keys of a section look alike.
+func nearestName(name string, names []string) string {
+	near := cmdline.Nearest(name, names)
+	shared := 0
+	for i := 0; i < min(len(name), len(near)) && name[i] == near[i]; i++ {
+		if name[i] == '.' || name[i] == '_' {
+			shared = i + 1
+		}
+	}
+	if cmdline.Nearest(name[shared:], []string{near[shared:]}) == "" {
+		return ""
+	}
+	return near
 }
 
 // unknownKey is the text of an error about an unknown key.

@@ -23,6 +23,14 @@ func TestNearestKey(t *testing.T) {
 	f("log.lvl", "log.level")
 	f("dri", "dir")
 	f("sync.max_batch_size", "")
+	f("limits.output_bytes", "")
 	f("", "")
 	f(strings.Repeat("x", 100_000), "")
+}
+
+func TestReadEnv_SuggestsNoOtherSetting(t *testing.T) {
+	_, problems := readEnv([]string{"SIERRADB_LIMITS_OUTPUT_BYTES=1"})
+	if len(problems) != 1 || problems[0].text != "unknown variable" {
+		t.Errorf("the problems are %v", problems)
+	}
 }
