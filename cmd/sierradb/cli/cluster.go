@@ -204,6 +204,10 @@ func secure(c *config, o *peer.Options) (err error) {
 	if o.Secret, err = readSharedSecret(c.Cluster.SecretFile, o.Logger); err != nil {
 		return fmt.Errorf("cluster.secret_file: %w", err)
 	}
+	if c.Cluster.SecretFile != "" && len(o.Secret) == 0 {
+		return fmt.Errorf("cluster.secret_file: %s is empty: put the cluster's secret there, or remove the setting",
+			c.Cluster.SecretFile)
+	}
 	if o.OldSecret, err = readSharedSecret(c.Cluster.OldSecretFile, o.Logger); err != nil {
 		return fmt.Errorf("cluster.old_secret_file: %w", err)
 	}
@@ -263,9 +267,6 @@ func hostPort(address string) string {
 // secretDoubt says why a shared secret may be another one than was meant. It is used as it is: nodes of earlier
 // versions may have the same file.
 func secretDoubt(secret []byte) string {
-	if len(secret) == 0 {
-		return "the file with the shared secret is empty: there is none"
-	}
 	for _, mark := range []string{"\ufeff", "\xff\xfe", "\xfe\xff"} {
 		if bytes.HasPrefix(secret, []byte(mark)) {
 			return "the shared secret begins with a byte order mark of an editor, and that is part of it: " +

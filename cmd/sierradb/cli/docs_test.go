@@ -111,6 +111,8 @@ type or out of bounds. That holds even if another source overrides the value. Th
 are those that Kubernetes makes for a service called sierradb, such as ^SIERRADB_SERVICE_HOST^ and
 ^SIERRADB_PORT=tcp://...^.
 
+- **An empty flag or variable is refused** for ^auth.users^, ^backup.to^, the certificates and the cluster's secret,
+  because it mostly comes from a variable that is not set. To run without such a setting, leave it out.
 - **A size** is a number of bytes, or a number with the unit B, KiB, MiB or GiB. In a file, a size with a unit needs
   quotes.
 - **A relative path** begins at the server's working directory, even if it stands in a file. ^~^ is the home directory.

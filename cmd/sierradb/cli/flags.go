@@ -14,7 +14,6 @@ import (
 type invocation struct {
 	command   []string // "config", or "help" and its topics; empty: run the server
 	file      string   // the value of --config
-	emptyFile bool     // that is given, and empty
 	temporary bool
 
 	check      bool   // of config
@@ -35,14 +34,16 @@ func parseArgs(args []string) (*invocation, error) {
 	if err := cmdline.ParseFlags(fs, args); err != nil {
 		return nil, err
 	}
-	in.command, in.emptyFile = fs.Args(), fs.Changed("config") && in.file == ""
+	in.command = fs.Args()
 	for _, f := range commandFlags {
 		if fs.Changed(f.name) && fs.Arg(0) != f.command {
 			return nil, fmt.Errorf("--%s is a flag of 'sierradb %s'", f.name, f.command)
 		}
 	}
-	if fs.Changed("ends") && in.ends == "" {
-		return nil, errors.New("--ends is empty, and names no file")
+	for _, name := range []string{"config", "ends"} {
+		if fs.Changed(name) && cmdline.WithoutQuotes(fs.Lookup(name).Value.String()) == "" {
+			return nil, fmt.Errorf("--%s is empty, and names no file: is a variable not set?", name)
+		}
 	}
 	return in, nil
 }

@@ -170,7 +170,9 @@ func load(in *invocation, env []string) (*config, []problem) {
 	}
 	c.File = file
 	c.applyReplace()
-	c.noteUnread(in, env)
+	if problems = c.noteUnread(env); len(problems) > 0 {
+		return nil, problems
+	}
 	if st, err := os.Stat(file); err == nil && st.Mode().IsRegular() && st.Size() == 0 {
 		c.Warnings = append(c.Warnings, file+" is empty: it sets nothing")
 	}

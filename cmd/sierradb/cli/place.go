@@ -37,13 +37,14 @@ func (c *config) misplaced() string {
 }
 
 // noteUnread warns of what looks like a source of settings, and is none. To read it might move a database that has been
-// in the default place for years.
-func (c *config) noteUnread(in *invocation, env []string) {
+// in the default place for years. It returns a problem where the server would lack a protection that was meant.
+func (c *config) noteUnread(env []string) (problems []problem) {
 	if c.File == "" {
 		c.Unread = unreadFiles()
-	}
-	if in.emptyFile {
-		c.Warnings = append(c.Warnings, "--config is empty, and names no file")
+		if target, err := os.Readlink(defaultFile); err == nil {
+			problems = append(problems, problem{origin{source: byFile, name: defaultFile},
+				fmt.Sprintf("it is a link to %s, which does not exist: bring that file back, or delete the link", target)})
+		}
 	}
 	for _, v := range env {
 		name, _, _ := strings.Cut(v, "=")
@@ -52,20 +53,21 @@ func (c *config) noteUnread(in *invocation, env []string) {
 		if i < 0 || name == meant {
 			continue
 		}
-		if text := fmt.Sprintf("the variable %q is not read, only %s", name, meant); keys[i].name == "dir" {
+		switch k, text := &keys[i], fmt.Sprintf("the variable %q is not read, only %s", name, meant); {
+		case k.name == "dir":
 			c.Unread = append(c.Unread, text)
-		} else {
+		case k.protects && *k.field(c).(*string) == "":
+			problems = append(problems, problem{origin{source: byEnv, name: meant}, text + ": rename it, or unset it"})
+		default:
 			c.Warnings = append(c.Warnings, text)
 		}
 	}
 	c.Warnings = append(c.Warnings, c.Unread...)
+	return problems
 }
 
 // unreadFiles says what in the working directory may be meant as the default file, which is not there.
 func unreadFiles() (texts []string) {
-	if target, err := os.Readlink(defaultFile); err == nil {
-		return []string{fmt.Sprintf("%s is a link to %s, which does not exist", defaultFile, target)}
-	}
 	entries, _ := os.ReadDir(".") // nothing is meant that can't be seen
 	for _, e := range entries {
 		if strings.TrimSuffix(strings.ToLower(e.Name()), ".txt") == defaultFile {

@@ -60,14 +60,14 @@ func TestMisplaced_Unmeant(t *testing.T) {
 	if err := os.Symlink("volume/sierradb.toml", "sierradb.toml"); err != nil {
 		t.Fatal(err)
 	}
-	f("a link to volume/", nil)
+	wantRun(t, cmdline.ExitError, "a link to volume/", "config")
 }
 
 // TestSettings_PassedOver: what earlier versions have passed over still is, but not in silence.
 func TestSettings_PassedOver(t *testing.T) {
 	at(t)
-	c := mustLoad(t, []string{" SIERRADB_BUCKET_COUNT=7", "sierradb_pid=7"}, "-c", "")
-	if len(c.Warnings) != 2 || c.Bucket.Count == 7 || c.misplaced() != "" {
+	c := mustLoad(t, []string{" SIERRADB_BUCKET_COUNT=7", "sierradb_pid=7"})
+	if len(c.Warnings) != 1 || c.Bucket.Count == 7 || c.misplaced() != "" {
 		t.Errorf("%d buckets, warnings %q, refusal %q", c.Bucket.Count, c.Warnings, c.misplaced())
 	}
 	if got := runWith([]string{"SIERRADB_CONFIG=my.toml"}, "config"); !strings.Contains(got.stderr, "with --config") {

@@ -119,3 +119,31 @@ func TestEnv_Kubernetes(t *testing.T) {
 	f("SIERRADB_PORT=9090", true)
 	f("SIERRADB_CLIENT_PORT=9090", true)
 }
+
+// TestProtections_StayOn: a slip in a flag, a variable or a file must not start a server without its protections.
+func TestProtections_StayOn(t *testing.T) {
+	at(t, "blank", "\n")
+	f := func(code int, want, variable string, args ...string) {
+		t.Helper()
+		got := runWith([]string{variable}, append([]string{"config", "--check"}, args...)...)
+		if got.code != code || !strings.Contains(got.stderr, want) {
+			t.Errorf("%s %q: %+v, want exit code %d and %q", variable, args, got, code, want)
+		}
+	}
+	for _, name := range []string{
+		"auth.users", "tls.cert", "tls.key", "cluster.secret_file", "cluster.tls_cert", "cluster.tls_key",
+		"cluster.tls_ca", "backup.to",
+	} {
+		variable := keyNamed(name).env()
+		for _, empty := range []string{"", `""`, " \r"} {
+			f(cmdline.ExitError, variable+": "+name+" is empty", variable+"="+empty)
+			f(cmdline.ExitError, name+" is empty", "", "--set", name+"="+empty)
+		}
+		f(cmdline.ExitError, "is not read, only "+variable, "\ufeff"+variable+"=x")
+		wantRun(t, cmdline.ExitUsage, name+" is empty", "setup", "production", "db1", "--set", name+"=")
+	}
+	f(cmdline.ExitError, "--users: auth.users is empty", "", "--users", "")
+	f(cmdline.ExitUsage, "--config is empty", "", "--config", "")
+	f(cmdline.ExitError, "blank is empty", "", "--secret-file", "blank")
+	f(cmdline.ExitError, "do nothing without cluster.tls_cert", "", "--set", "cluster.tls_ca=ca.pem")
+}

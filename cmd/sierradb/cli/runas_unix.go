@@ -19,7 +19,7 @@ func leaveRoot(in *invocation, env []string) error {
 	entries, wrong := readEnv(env)
 	valid := len(wrong)+len(in.problems) == 0 // load reports the mistakes
 	for _, e := range append(entries, in.entries...) {
-		valid = e.key.set(c, e.value) == nil && valid
+		valid = e.apply(c) == nil && valid
 	}
 	if c.RunAs == 0 || os.Geteuid() != 0 {
 		return nil

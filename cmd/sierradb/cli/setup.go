@@ -142,7 +142,7 @@ func (c *setupCall) request(args []string) (r setup.Request, err error) {
 	}
 	for _, e := range c.entries {
 		var parsed config
-		if err := e.key.set(&parsed, e.value); err != nil {
+		if err := e.apply(&parsed); err != nil {
 			return r, fmt.Errorf("--set: %w", err)
 		}
 		r.Settings = append(r.Settings, setup.Setting{Key: e.key.name, Literal: e.key.valueText(&parsed)})
