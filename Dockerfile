@@ -20,6 +20,8 @@ COPY LICENSE THIRD_PARTY_LICENSES /
 # There is no USER, because Docker makes the directory of a bind mount for root. The server gives it to 10001, and
 # becomes that user before it reads any file.
 ENV SIERRADB_RUN_AS=10001 XDG_RUNTIME_DIR=/dev/shm PATH=/usr/local/bin
+# The host reaches a published port from the container's gateway, or with Docker Desktop from 192.168.65.1.
+ENV SIERRA_CONTAINER_TRUSTED=gateway,192.168.65.1
 WORKDIR /app
 VOLUME /app/data
 EXPOSE 9090

@@ -106,7 +106,7 @@ var Codes = []CodeInfo{
 	{WrongPass, NotDone, "There is no such user, or the password is wrong.", nil},
 	{NoAuth, NotDone, "The connection has to log in first.", nil},
 	{NoPerm, NotDone, "The user lacks the right for the command, or for one of its streams.", nil},
-	{Denied, NotDone, "The node refuses this client until TLS is used or users are configured.", nil},
+	{Denied, NotDone, "The node does not serve this client. The text says what to set.", nil},
 	{ExecAbort, NotDone, "EXEC followed MULTI, and no command between them was run.", nil},
 	{Err, NotDone, "The cases in which Redis answers ERR: an unknown command or subcommand, a command after MULTI, " +
 		"a command on a subscribed RESP2 connection, or input that is not RESP. Or a module has failed before it " +

@@ -41,19 +41,16 @@ func NewFounding(r *actor.Rand, n int) *Founding {
 	return f
 }
 
-// newCluster returns the id of a new cluster, marked as protected; see [IsProtected].
+// newCluster returns the id of a new cluster.
 func newCluster(r *actor.Rand) uuid.UUID {
 	id := newUUID(r)
-	id[6] = id[6]&0x0f | protectedVersion<<4
+	id[6] = id[6]&0x0f | clusterIDVersion<<4
 	return id
 }
 
-// protectedVersion is the version of UUIDs that RFC 9562 leaves to applications.
-const protectedVersion = 8
-
-// IsProtected reports whether a cluster refuses clients with public addresses while it has no users. The mark is part
-// of the cluster's id, so every node that joins gets the mark, and older releases preserve it.
-func IsProtected(cluster uuid.UUID) bool { return cluster.Version() == protectedVersion }
+// clusterIDVersion is the version of UUIDs that RFC 9562 leaves to applications. A restore keeps the version, because
+// 0.11.0 serves public addresses without a login if the id has another one.
+const clusterIDVersion = 8
 
 // NewRaftID returns a random Raft id.
 func NewRaftID(r *actor.Rand) uint64 { return 1 + r.Uint64n(raftIDMax) }

@@ -12,7 +12,7 @@ import (
 
 // A restored store keeps its descent in its cluster id, because all nodes and backups get that id, and older releases
 // preserve it. Bytes 0 to 6 are those of the source: positions name the database by them ([event.ClusterOf]), and they
-// have the mark of [IsProtected]. The others are new, so that a node of the lost cluster is a stranger:
+// have the [clusterIDVersion]. The others are new, so that a node of the lost cluster is a stranger:
 //
 //	 7  revision  3    random, but for the marks; with revisedMark, drawn by the last restore that has rewritten frames
 //	10  term      u16  the RestoredAt of the source, divided by bucket.CutTerms

@@ -19,7 +19,7 @@ func TestRestored_KnowsItsDescent(t *testing.T) {
 		if parent != seen[len(seen)-1] || own == parent || own == 0 || own >= event.UnknownHistory {
 			t.Fatalf("after %v, a store has the history %d and the parent %d", seen, own, parent)
 		}
-		if event.ClusterOf(id.Cluster) != event.ClusterOf(original.Cluster) || !IsProtected(id.Cluster) ||
+		if event.ClusterOf(id.Cluster) != event.ClusterOf(original.Cluster) || id.Cluster.Version() != clusterIDVersion ||
 			!id.SameRevision(original) {
 			t.Fatalf("%v is restored as %v", original.Cluster, id.Cluster)
 		}

@@ -1,6 +1,9 @@
-# Three nodes on one machine, and a fourth that can join them, to try a cluster: see docs/operating/install.md. They have no users,
-# so they are published on 127.0.0.1 only.
+# Three nodes on one machine, and a fourth that can join them, to try a cluster: see docs/operating/install.md.
+# They have no users, so they are published on 127.0.0.1 only.
 name: sierradb
+
+x-trust: &trust
+  SIERRA_NETWORK_TRUSTED: subnet # the containers of this file, and the host
 
 x-node: &node
   image: sierradb
@@ -22,19 +25,19 @@ services:
   db-0:
     <<: *node
     hostname: db-0
-    environment: {SIERRADB_NODE_INDEX: "0"}
+    environment: {<<: *trust, SIERRADB_NODE_INDEX: "0"}
     ports: ["127.0.0.1:9090:9090"]
     volumes: ["db-0:/app/data"]
   db-1:
     <<: *node
     hostname: db-1
-    environment: {SIERRADB_NODE_INDEX: "1"}
+    environment: {<<: *trust, SIERRADB_NODE_INDEX: "1"}
     ports: ["127.0.0.1:9091:9090"]
     volumes: ["db-1:/app/data"]
   db-2:
     <<: *node
     hostname: db-2
-    environment: {SIERRADB_NODE_INDEX: "2"}
+    environment: {<<: *trust, SIERRADB_NODE_INDEX: "2"}
     ports: ["127.0.0.1:9092:9090"]
     volumes: ["db-2:/app/data"]
   db-3:
@@ -45,6 +48,7 @@ services:
       - --cluster-address=0.0.0.0:7100
       - --join=db-0,db-1,db-2
       - --secret-file=/run/secrets/cluster
+    environment: *trust
     ports: ["127.0.0.1:9093:9090"]
     volumes: ["db-3:/app/data"]
 

@@ -85,6 +85,8 @@ spec:
                 fieldRef:
                   fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
             - {name: SIERRA_NODE_JOIN_BEYOND_COUNT, value: "true"}
+            # Without a certificate, users may log in from these networks, which have the pods of most clusters.
+            - {name: SIERRA_CONTAINER_TRUSTED, value: "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7"}
             - name: SIERRA_NODE_ZONE # Kubernetes 1.35 copies this label from the machine. Without it, the value is empty.
               valueFrom:
                 fieldRef:

@@ -1,4 +1,5 @@
-# This scrapes the cluster of docs/operating/production.md. For nodes without TLS, remove scheme and tls_config.
+# This scrapes the cluster of docs/operating/production.md. For nodes without TLS, remove scheme and tls_config,
+# and list the address of Prometheus in their network.trusted.
 # The alerts take each job whose name begins with sierradb for one cluster.
 global:
   scrape_interval: 10s

@@ -70,7 +70,6 @@ type Report struct {
 	Buckets     int
 	Partitions  int
 	SegmentSize int64
-	Protected   bool // without users, the store is not for clients with public addresses
 	Phases      []Phase
 	Warnings    []string
 	Damaged     []error              // buckets that are not served, with file and offset
@@ -282,7 +281,6 @@ func (db *DB) describe() {
 	db.report.Partitions = s.Partitions()
 	db.report.SegmentSize = s.SegmentSize()
 	db.report.Warnings = db.node.warnings
-	db.report.Protected = core.IsProtected(s.Cluster())
 	db.report.Holes = db.node.corruptRanges
 	for _, err := range db.node.corrupt {
 		if err != nil {

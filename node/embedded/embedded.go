@@ -23,8 +23,11 @@ import (
 // Options are those of [Open]. The zero value is valid.
 type Options struct {
 	// Addr is where the store serves other clients, the console and the metrics, such as "127.0.0.1:9090". Without it,
-	// the store opens no port. The port has no TLS, and without Node.Users each of its clients has all rights.
+	// the store opens no port. The port has no TLS, so it serves only this machine and the Trusted networks. Without
+	// Node.Users, each of its clients has all rights.
 	Addr string
+	// Trusted are the other machines that the port serves: see [tcp.ParseNetworks].
+	Trusted tcp.Networks
 	// Node are the options of the store. Without a Logger, its warnings and errors go to standard error.
 	Node node.Options
 	// Client are the options of [Store.Client]. Open sets Addr, Dial and Strict.
@@ -77,7 +80,7 @@ func (s *Store) open(dir string, o Options) (err error) {
 	local := tcp.NewLocal()
 	s.serve(local, tcp.Options{Logger: log, Loops: tcp.NoLoops})
 	if o.Addr != "" {
-		if err := s.openPort(o.Addr, local, metrics, log); err != nil {
+		if err := s.openPort(o, local, metrics, log); err != nil {
 			return err
 		}
 	}
@@ -92,9 +95,9 @@ func (s *Store) open(dir string, o Options) (err error) {
 	return nil
 }
 
-// openPort serves commands and HTTP on addr. The console reads the store through local.
-func (s *Store) openPort(addr string, local *tcp.Local, metrics *web.Metrics, log *slog.Logger) error {
-	listener, err := net.Listen("tcp", addr)
+// openPort serves commands and HTTP on o.Addr. The console reads the store through local.
+func (s *Store) openPort(o Options, local *tcp.Local, metrics *web.Metrics, log *slog.Logger) error {
+	listener, err := net.Listen("tcp", o.Addr)
 	if err != nil {
 		return err
 	}
@@ -104,7 +107,7 @@ func (s *Store) openPort(addr string, local *tcp.Local, metrics *web.Metrics, lo
 	pages := web.Serve(browsers, metrics, console.New(local.Dial, users), log)
 	pages.Open(s.Node)
 	s.parts = append(s.parts, pages.Close)
-	s.serve(listener, tcp.Options{HTTP: browsers, Logger: log, Protect: true})
+	s.serve(listener, tcp.Options{HTTP: browsers, Logger: log, Trusted: o.Trusted})
 	return nil
 }
 

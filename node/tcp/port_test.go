@@ -118,33 +118,68 @@ func TestPort_Protocols(t *testing.T) {
 		"\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00PING\r\n")
 }
 
-func TestPort_Screen(t *testing.T) {
-	server, trust := testTLS()
-	f := func(o Options, users, from, plain, encrypted string) {
-		t.Helper()
-		o.TLS = server
-		_, addr := byDefault.servePort(t, o, users, from)
-		dial(t, addr).want("PING", plain)
-		dial(t, addr).secured(trust).want("PING", encrypted)
+func networks(t *testing.T, list string) Networks {
+	t.Helper()
+	n, err := ParseNetworks(list)
+	if err != nil {
+		t.Fatal(err)
 	}
-	const private, public = "10.255.254.253", "203.0.113.7"
-	f(Options{Protect: true}, "", private, "have to use TLS", "PONG")
-	f(Options{Protect: true, TLSOptional: true}, "", private, "PONG", "PONG")
-	f(Options{Protect: true, TLSOptional: true}, "", public, "no public addresses", "no public addresses")
-	f(Options{Protect: true, TLSOptional: true}, "default\n", public, "PONG", "PONG")
-	f(Options{TLSOptional: true}, "", public, "PONG", "PONG")
+	return n
 }
 
-func TestIsPublic(t *testing.T) {
-	own := []netip.Addr{netip.MustParseAddr("198.51.100.1"), netip.MustParseAddr("2001:db8:0:1::5")}
-	for want, list := range map[bool]string{
-		false: "10.0.0.1 172.31.0.1 192.168.0.1 100.64.0.1 fd00::1 fe80::1 198.51.100.1 2001:db8:0:1::9",
-		true:  "198.51.100.2 172.32.0.1 100.128.0.1 2001:db8:0:2::5",
-	} {
-		for ip := range strings.FieldsSeq(list) {
-			if isPublic(netip.MustParseAddr(ip), own) != want {
-				t.Errorf("%s is public: %t", ip, !want)
+func TestPort_Screen(t *testing.T) {
+	server, trust := testTLS()
+	const other = "10.255.254.253"
+	f := func(o Options, users, plain, encrypted string) {
+		t.Helper()
+		_, addr := byDefault.servePort(t, o, users, other)
+		dial(t, addr).want("PING", plain)
+		if o.TLS != nil {
+			dial(t, addr).secured(trust).want("PING", encrypted)
+		}
+	}
+	const noUsers = "DENIED this node has no users"
+	f(Options{}, "", noUsers, "")
+	f(Options{}, "", `network.trusted = "`+other+`"`, "")
+	f(Options{TLS: server}, "", noUsers, noUsers)
+	f(Options{TLS: server, TLSOptional: true}, "", noUsers, noUsers)
+	f(Options{}, admin, "DENIED this node has no certificate", "")
+	f(Options{TLSOptional: true}, admin, "NOAUTH", "")
+	f(Options{TLS: server}, admin, "have to use TLS", "NOAUTH")
+	f(Options{TLS: server, TLSOptional: true}, admin, "NOAUTH", "NOAUTH")
+	f(Options{TLS: server}, "default\n", "have to use TLS", "PONG")
+
+	f(Options{Trusted: networks(t, "10.255.255.0/24")}, "", noUsers, "")
+	f(Options{Trusted: networks(t, other)}, "", "PONG", "")
+	f(Options{Trusted: networks(t, other)}, admin, "NOAUTH", "")
+	f(Options{Trusted: networks(t, other), TLS: server}, admin, "NOAUTH", "NOAUTH")
+}
+
+func TestNetworks(t *testing.T) {
+	m := machine{
+		addresses: []netip.Prefix{netip.MustParsePrefix("172.18.0.2/16"), netip.MustParsePrefix("2001:db8::5/64")},
+		gateway:   netip.MustParseAddr("172.18.0.1"),
+	}
+	f := func(list, want string) {
+		t.Helper()
+		var trusted []string
+		for ip := range strings.FieldsSeq("172.18.0.1 172.18.0.2 172.18.0.3 10.0.0.7 2001:db8::9 fd00::1") {
+			if networks(t, list).trustsOn(m, netip.MustParseAddr(ip)) {
+				trusted = append(trusted, ip)
 			}
+		}
+		if got := strings.Join(trusted, " "); got != want {
+			t.Errorf("%q trusts %s, want %s", list, got, want)
+		}
+	}
+	f("", "172.18.0.2")
+	f("gateway", "172.18.0.1 172.18.0.2")
+	f("subnet", "172.18.0.1 172.18.0.2 172.18.0.3 2001:db8::9")
+	f("10.0.0.1/8, fd00::1,", "172.18.0.2 10.0.0.7 fd00::1")
+	f("::ffff:10.0.0.7", "172.18.0.2 10.0.0.7")
+	for _, list := range []string{"db1", "10.0.0.0/33", "10.0.0.*", "10.0.0.1:9090", "10.0.0.1 10.0.0.2", "true"} {
+		if _, err := ParseNetworks(list); err == nil {
+			t.Errorf("%q is accepted", list)
 		}
 	}
 }

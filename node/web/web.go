@@ -136,7 +136,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 	})
 }
 
-// isForwarded reports whether a request came through a proxy, whose private address says nothing of the client's.
+// isForwarded reports whether a request came through a proxy, whose trusted address says nothing of the client's.
 func isForwarded(r *http.Request) bool {
 	for name := range r.Header {
 		if name == "Forwarded" || name == "Via" || name == "X-Real-Ip" || strings.HasPrefix(name, "X-Forwarded-") {

@@ -20,8 +20,8 @@ import (
 	"sierradb/vfs"
 )
 
-// "sierradb config --check" finds what would make the next start fail. It runs beside the server, so it takes no lock
-// and no port, and writes nothing.
+// "sierradb config --check" finds what would make the next start fail, or lock clients out. It runs beside the server,
+// so it takes no lock and no port, and writes nothing.
 
 // checkConfig reports all problems, and returns the exit code.
 func checkConfig(c *config, stdout, stderr io.Writer) int {
@@ -34,7 +34,7 @@ func checkConfig(c *config, stdout, stderr io.Writer) int {
 	code := cmdline.ExitOK
 	for _, err := range []error{
 		checkCredentials(c, log), checkPeerFiles(c, log), archiveErr, checkDirectory(c), c.checkJoin(),
-		checkUpgrade(context.Background(), c),
+		checkUpgrade(context.Background(), c), c.checkClients(connectedTo(c.Network.ClientAddress), log),
 	} {
 		if err != nil {
 			fmt.Fprintf(stderr, "sierradb config: %v%s\n", err, datadir.AccessAdvice(c.Dir, err))
@@ -136,6 +136,12 @@ func readIdentity(dir string) (files vfs.FS, id core.Identity, err error) {
 	}
 	id, _, err = core.ReadIdentity(files)
 	return files, id, err
+}
+
+// awaitsUpgrade reports whether a directory has a store that 0.11.0 can open. Its programs may be those of that release.
+func awaitsUpgrade(dir string) bool {
+	_, id, err := readIdentity(dir)
+	return err == nil && id.Format < segment.Format8
 }
 
 // isRemoved reports whether a directory knows that its node was removed from the cluster.

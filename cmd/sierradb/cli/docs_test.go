@@ -44,6 +44,8 @@ func (k *key) docsType() string {
 		return "multiaddr or host:port"
 	case peers:
 		return "host:port,..."
+	case networks:
+		return "address or network,..."
 	case zone:
 		return "name, or 0=name,1=name,..."
 	case number:
@@ -82,7 +84,8 @@ such as ^sierradb.toml^: the shell empties that file before the command starts, 
 
 Before you restart a server, run ^sierradb config --check^ as the server's user. It opens the users file, the
 certificates, the secrets and the data directory as a start would. It exits with 1 if one of them can't be used, or if a
-certificate has expired. In a cluster, it also asks the running nodes whether this release can serve beside them. It
+certificate has expired. In a cluster, it also asks the running nodes whether this release can serve beside them. On
+Linux, it names the connected clients that the settings would [refuse](../operating/security.md#who-may-connect). It
 changes nothing, and may run while the server runs.
 
 ## Sources

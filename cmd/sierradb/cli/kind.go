@@ -14,6 +14,7 @@ import (
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/objectstore"
+	"sierradb/node/tcp"
 )
 
 // kind is the type of a setting.
@@ -26,6 +27,7 @@ const (
 	address                 // host:port to listen on
 	peerAddress             // a multiaddr or host:port
 	peers                   // addresses of other nodes, with commas between them
+	networks                // IP addresses and networks, with commas between them
 	number                  // a whole number
 	size                    // bytes, with or without a unit
 	millis                  // a duration, written in milliseconds
@@ -190,6 +192,9 @@ func (k *key) asText(value any) (string, error) {
 		return s, checkPeer(s)
 	case k.kind == zone:
 		_, err := parseZones(s)
+		return s, err
+	case k.kind == networks:
+		_, err := tcp.ParseNetworks(s)
 		return s, err
 	case k.kind == peers:
 		_, err := client.ParseAddresses(s, joinPort)

@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -69,6 +70,9 @@ func TestKubernetes_Pods(t *testing.T) {
 		if !strings.HasPrefix(address, ":") {
 			t.Errorf("%s is not an address for IPv4 and IPv6", address)
 		}
+	}
+	if !founder.trustedNetworks().Trusts(netip.MustParseAddr("10.244.1.7")) || founder.Auth.Users == "" {
+		t.Error("the manifest has no certificate, so it must trust the pods, and ask them for a login")
 	}
 	further := mustLoad(t, append(env, "SIERRADB_NODE_INDEX=3", "SIERRADB_NODE_REPLACE=0"), args...)
 	if o := further.nodeOptions(); !further.joins() || o.Node != 0 || o.Replaces || len(further.Warnings) > 0 {

@@ -161,10 +161,13 @@ func serve(c *config, log *slog.Logger, m dependencies) int {
 		_, port, _ = net.SplitHostPort(ln.Addr().String())
 		c.Network.ClientAddress = net.JoinHostPort(host, port)
 	}
+	if !isLoopback(ln.Addr()) {
+		c.logAccess(k.users, log)
+	}
 	metrics := newMetrics(c, k)
 	s.srv = m.accept(ln, tcp.Options{
 		MaxConnections: s.conns, WriteTimeout: c.Session.OutputTimeout, Logger: log,
-		TLS: k.tlsConfig(), TLSOptional: c.TLS.Optional, Protect: true, Loops: loops,
+		TLS: k.tlsConfig(), TLSOptional: c.TLS.Optional, Trusted: c.trustedNetworks(), Loops: loops,
 	}, k, metrics)
 	if code, ok := s.join(); !ok {
 		return code
@@ -172,7 +175,6 @@ func serve(c *config, log *slog.Logger, m dependencies) int {
 	if code, ok := s.open(k.users, metrics); !ok {
 		return code
 	}
-	s.warnIfOpen(k.users)
 	s.srv.Open(s.db)
 	s.logReady(time.Since(begin))
 	statuses := s.watchStatus(running)
@@ -312,23 +314,6 @@ func (s *serverRun) logOpened() {
 		} else {
 			s.log.Error("a bucket can't be opened and is not served", "error", err.Error()+datadir.AccessAdvice(s.c.Dir, err))
 		}
-	}
-}
-
-// warnIfOpen says what other machines may do without a password, or may overhear.
-func (s *serverRun) warnIfOpen(users *access.Users) {
-	address := slog.String("address", s.ln.Addr().String())
-	switch {
-	case isLoopback(s.ln.Addr()):
-	case users == nil && s.db.Report().Protected:
-		s.log.Warn("there is no authentication: whoever comes from a private network may read and write (see --users)",
-			address)
-	case users == nil:
-		s.log.Warn("there is no authentication: whoever reaches the address may read and write", address)
-	case users.Anonymous().User != nil:
-		s.log.Warn(noPasswordWarning, address)
-	case s.c.TLS.Cert == "" || s.c.TLS.Optional:
-		s.log.Warn("clients need no TLS: passwords and events can be overheard (see tls.cert, tls.optional)", address)
 	}
 }
 

@@ -194,8 +194,8 @@ func TestServe_StopsInOrder(t *testing.T) {
 			`segment_size=64MiB node_id=00000000-0000-0000-0000-000000000001`,
 		`level=INFO msg="stopping; another signal stops at once" signal=terminated`,
 		`level=INFO msg=stopped`)
-	if strings.Contains(s.log.String(), "authentication") {
-		t.Error("a loopback address needs no warning")
+	if strings.Contains(s.log.String(), "trusted") {
+		t.Error("the log speaks of other machines, which can't reach a loopback address")
 	}
 }
 
@@ -346,7 +346,7 @@ func TestServe_AddressInUse(t *testing.T) {
 	wantLog(t, s, `level=ERROR msg="listen on `+addr+`: address already in use: another program serves there; choose another with --client-address"`)
 }
 
-func TestServe_WarnsOfOpenAddress(t *testing.T) {
+func TestServe_SaysWhomItServes(t *testing.T) {
 	at(t)
 	s := newStage()
 	s.start(t, "--client-address", "0.0.0.0:0")
@@ -356,7 +356,7 @@ func TestServe_WarnsOfOpenAddress(t *testing.T) {
 	if ip := ln.Addr().(*net.TCPAddr).IP; ip.To4() == nil {
 		t.Errorf("0.0.0.0 listens on %v, which is more than IPv4", ln.Addr())
 	}
-	wantLog(t, s, `level=WARN msg="there is no authentication: whoever reaches the address may read and write" address=`+ln.Addr().String())
+	wantLog(t, s, `level=INFO msg="this node has no users, so it serves only its own machine and trusted networks`)
 }
 
 func TestServe_Connections(t *testing.T) {

@@ -39,7 +39,7 @@ type rebucketing struct {
 
 func (p *Plan) newRebucketing(to vfs.FS, r *actor.Rand, progress func(int64)) *rebucketing {
 	// Positions name a cluster by the first bytes of its id, and no place in the old logs means anything here. The
-	// version stays: see [core.IsProtected].
+	// version stays, because 0.11.0 decides by it whether it serves public addresses.
 	id, fresh := p.Identity.Alone(0), core.NewFounding(r, 1)
 	fresh.Cluster[6] = id.Cluster[6]
 	id.Cluster = fresh.Cluster

@@ -179,7 +179,7 @@ func TestRestore_OtherBucketCountIsOtherStore(t *testing.T) {
 		p, to := restore(t, backup.PlanOptions{Buckets: 2}, sources...)
 		id, _, err := core.ReadIdentity(to)
 		if old := p.Identity; err != nil || event.ClusterOf(id.Cluster) == event.ClusterOf(old.Cluster) ||
-			core.IsProtected(id.Cluster) != (version == 8) || id.Salt == old.Salt || id.HasPeers() || !id.Complete ||
+			int(id.Cluster.Version()) != int(version) || id.Salt == old.Salt || id.HasPeers() || !id.Complete ||
 			id.Node == old.Node {
 			t.Errorf("the identity is %+v, %v; it was %+v", id, err, old)
 		}

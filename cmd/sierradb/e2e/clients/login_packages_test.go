@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,6 +21,8 @@ import (
 	"sierradb/client"
 	"sierradb/cmd/sierradb/e2e"
 	"sierradb/internal/testkit/slowtest"
+	"sierradb/node"
+	"sierradb/node/tcp"
 )
 
 // A loginStep says what the client of a name is to do: open, append, read, streams, until_end, or next, which takes an
@@ -73,7 +76,7 @@ func (p *stepper) want(want, name, do, stream string) string {
 func TestLogin_Packages(t *testing.T) {
 	slowtest.Long(t)
 	python := os.Getenv("SIERRADB_E2E_PYTHON")
-	denying := denyingNode(t)
+	denying, distant := denyingNode(t), distantNode(t)
 	for name, command := range map[string][]string{
 		"go":         nil,
 		"python":     {python, "package_steps.py"},
@@ -89,7 +92,7 @@ func TestLogin_Packages(t *testing.T) {
 			}
 			const app = "app # read=order-* write=order-*"
 			s := e2e.StartGuarded(t, app, "default # read=order-*", "less # read=*", "other # read=*", "gone # read=*")
-			p.logIn(s, denying)
+			p.logIn(s, denying, distant)
 			p.keepToStreams(s)
 			p.fallBehind(s)
 
@@ -120,7 +123,40 @@ func denyingNode(t *testing.T) string {
 	return c.Nodes[0].Addr
 }
 
-func (p *stepper) logIn(s *e2e.GuardedServer, denying string) {
+// distantNode returns the address of a node without users, for which all clients come from another machine. Unlike a
+// denyingNode, it closes the connection after its error.
+func distantNode(t *testing.T) string {
+	db, err := node.OpenMemory(node.Options{Buckets: 1, SegmentSize: 1 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := tcp.Serve(db, distantListener{ln}, tcp.Options{Loops: tcp.NoLoops})
+	t.Cleanup(func() {
+		server.Shutdown(context.Background())
+		db.Close()
+	})
+	return ln.Addr().String()
+}
+
+type distantListener struct{ net.Listener }
+
+func (l distantListener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return distantConn{nc.(*net.TCPConn)}, nil
+}
+
+type distantConn struct{ *net.TCPConn }
+
+func (distantConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(203, 0, 113, 7)} }
+
+func (p *stepper) logIn(s *e2e.GuardedServer, denying, distant string) {
 	const app = "app:" + e2e.PasswordInURL + "@"
 	for i, c := range []struct {
 		want string
@@ -139,6 +175,9 @@ func (p *stepper) logIn(s *e2e.GuardedServer, denying string) {
 		{"CERTIFICATE", loginStep{URL: app + s.Addr + "," + s.Addr, CA: s.CA}}, // it is for another name
 		{"DENIED", loginStep{URL: denying}},
 		{"DENIED", loginStep{URL: "redis://" + app + denying + "," + denying}},
+		{"0", loginStep{URL: "redis://" + app + distant + "," + s.Addr}},
+		{"DENIED", loginStep{URL: distant}},
+		{"DENIED", loginStep{URL: "redis://" + app + distant + "," + distant}},
 	} {
 		name := fmt.Sprint("login", i)
 		p.t.Log(c.URL)

@@ -9,24 +9,17 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"sierradb/cmd/sierradb/e2e"
 	"sierradb/internal/testkit/servertest"
-	"sierradb/internal/testkit/testenv"
 )
 
 // The operator and each machine have a network namespace, because a client on loopback is exempt from TLS. Scripts
 // stand in for ssh and systemd, unless .ci/systemd sets its variables.
 const (
-	// machinesVariable names the directory with the process ids and logs of the machines. It is set only for the run of
-	// a test that has namespaces of its own.
-	machinesVariable = "SIERRA_MACHINES"
-
 	imageVariable   = "SIERRA_MACHINES_IMAGE"   // the root of a system with systemd and sshd
 	groupsVariable  = "SIERRA_MACHINES_CGROUPS" // the control groups below which it boots
 	releaseVariable = "SIERRA_MACHINES_RELEASE" // the program and production.md of the last release
@@ -50,37 +43,6 @@ func awaitOutput(t *testing.T, sh *e2e.Shell, command string, isWanted func(outp
 	}
 }
 
-// rerunInNamespaces runs the test again as root, with a network, mounts and process ids of its own. That network
-// reaches nothing else, and all processes and files of the run end with it.
-func rerunInNamespaces(t *testing.T) {
-	isolate := []string{"unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"}
-	if os.Geteuid() != 0 && os.Getenv("SIERRADB_E2E_SUDO") == "1" {
-		isolate = append([]string{"sudo", "--non-interactive"}, isolate...)
-	}
-	if out, err := exec.Command(isolate[0], append(isolate[1:], "true")...).CombinedOutput(); err != nil {
-		testenv.Missing(t, "this test needs root and namespaces: %v: %s", err, out)
-	}
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	// The shell stays as the first process, which has to collect the servers that have ended.
-	args := slices.Concat(isolate[1:], []string{
-		"env", "-i", "PATH=" + os.Getenv("PATH"), "HOME=" + dir, "TMPDIR=" + dir, machinesVariable + "=" + dir,
-		"CI=" + os.Getenv("CI"), "SIERRADB_E2E_BINARY=" + e2e.Binary(t),
-		imageVariable + "=" + os.Getenv(imageVariable), groupsVariable + "=" + os.Getenv(groupsVariable),
-		releaseVariable + "=" + os.Getenv(releaseVariable),
-		"bash", "-c", `mount -t tmpfs tmpfs "$HOME" && "$@"; exit`, "bash",
-		self, "-test.run=^" + t.Name() + "$", "-test.timeout=30m", "-test.v",
-	})
-	out, err := exec.Command(isolate[0], args...).CombinedOutput()
-	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
-		t.Fatalf("the test has not passed in its namespaces (%v):\n%s", err, out)
-	}
-	t.Logf("%s", out)
-}
-
 // startMachines creates db1 to db4, each with a disk, and the S3 server of the page. It returns the operator's shell.
 func startMachines(t *testing.T, ipVersion int) *e2e.Shell {
 	scripts, err := filepath.Abs("../testdata/machines")
@@ -95,7 +57,7 @@ func startMachines(t *testing.T, ipVersion int) *e2e.Shell {
 	if out, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	dir := os.Getenv(machinesVariable)
+	dir := os.Getenv(e2e.NamespacesVariable)
 	t.Setenv("SSL_CERT_FILE", e2e.PutText(t, filepath.Join(dir, "s3.crt"), startPublicS3(t, scripts)))
 	t.Cleanup(func() {
 		for n := 1; n <= 4 && t.Failed(); n++ {

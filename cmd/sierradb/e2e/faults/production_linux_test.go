@@ -25,9 +25,13 @@ func becomeOperator(t *testing.T, ipVersion int) *operator {
 	slowtest.Skip(t)
 	e2e.NeedPrograms(t, "bash", "openssl", "curl", "ip", "unshare", "nsenter", "setpriv", "/usr/bin/python3", "weed",
 		"prometheus")
-	if os.Getenv(machinesVariable) == "" {
+	if os.Getenv(e2e.NamespacesVariable) == "" {
 		t.Parallel()
-		rerunInNamespaces(t)
+		var variables []string
+		for _, name := range []string{imageVariable, groupsVariable, releaseVariable} {
+			variables = append(variables, name+"="+os.Getenv(name))
+		}
+		e2e.RerunInNamespaces(t, variables...)
 		return nil
 	}
 	return &operator{Shell: startMachines(t, ipVersion), t: t}
@@ -140,7 +144,7 @@ func (o *operator) awaitPoint() {
 // share them.
 func TestProductionPage(t *testing.T) {
 	slowtest.Long(t)
-	if os.Getenv(machinesVariable) == "" {
+	if os.Getenv(e2e.NamespacesVariable) == "" {
 		t.Parallel()
 	}
 	steps := e2e.ReadSteps(t, e2e.ReadPage(t, "../../../../docs/operating/production.md"))

@@ -29,5 +29,7 @@ func buildLastRelease(t *testing.T) program {
 	if err != nil {
 		t.Fatalf("build %s: %v\n%s", lastRelease, err, &problems)
 	}
-	return program{"sh", "-c", `shift; exec "$0" "$@"`, strings.TrimSpace(string(out))}
+	return programAt(strings.TrimSpace(string(out)))
 }
+
+func programAt(path string) program { return program{"sh", "-c", `shift; exec "$0" "$@"`, path} }

@@ -9,7 +9,6 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/e2e"
-	"sierradb/node"
 )
 
 // TestStores opens the stores that a release has written, and wants all that the release itself read of them.
@@ -123,27 +122,6 @@ func TestStores_Erasure(t *testing.T) {
 				e2e.WantTool(t, 0, "no corruption", "verify", "--dir", dir, "--deleted", position)
 			}
 		})
-	}
-}
-
-// TestStores_StayUnprotected: a store of the first releases goes on serving public addresses, also when it is restored,
-// and a new one never does.
-func TestStores_StayUnprotected(t *testing.T) {
-	t.Parallel()
-	fresh := e2e.Start(t, "", storeSettings()...)
-	fresh.Stop(t)
-	for dir, want := range map[string]bool{unpack(t, "format1").dirs[0]: false, fresh.Dir: true} {
-		e2e.WantTool(t, 0, "copied", "restore", dir, dir+".restored")
-		for _, dir := range []string{dir, dir + ".restored"} {
-			db, err := node.Open(dir, node.Options{Buckets: 2, Partitions: storedPartitions})
-			if err != nil {
-				t.Fatal(err)
-			}
-			db.Close()
-			if db.Report().Protected != want {
-				t.Errorf("%s is protected: %t", dir, !want)
-			}
-		}
 	}
 }
 

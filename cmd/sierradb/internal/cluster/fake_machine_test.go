@@ -20,6 +20,7 @@ type fakeMachine struct {
 	isDead, isRunning, isEnabled bool
 	lacksDisk                    bool
 	isFull                       bool // no replica moves to it
+	failsCheck                   bool // of "sierradb config --check"
 
 	files           installation
 	plan            string
@@ -255,6 +256,8 @@ func (w *fakeSite) tool(m *fakeMachine, c call, isHalf bool) (string, bool) {
 	_, isCheck := flags["--check"]
 	last := m.at(c.args[len(c.args)-1])
 	switch c.args[0] {
+	case "config":
+		return "", !m.failsCheck
 	case "stats":
 		s := last.store
 		if s == nil || m.isRunning && last == m.own() {

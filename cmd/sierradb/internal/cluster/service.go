@@ -78,7 +78,9 @@ func (o *Operator) Roll() error {
 		return err
 	}
 	for _, m := range o.machines {
-		o.printf("%s: %s", m.host, o.describeReleases(m))
+		if err := o.announceRelease(m); err != nil {
+			return err
+		}
 	}
 	guardsArchive := before.ArchiveWorks && o.Cluster.Settings["backup.to"] != ""
 	for _, m := range o.machines {
@@ -103,15 +105,21 @@ func (o *Operator) Roll() error {
 	return nil
 }
 
-// describeReleases says what a restart changes. It only informs, because a rollback must run unattended, too.
-func (o *Operator) describeReleases(m *machine) string {
+// announceRelease says what a restart changes, and asks no question, because a rollback must run unattended, too.
+// Another release checks the settings again, since clients that it would refuse may have connected after the push.
+func (o *Operator) announceRelease(m *machine) error {
 	state, _ := o.ask([]*machine{m}, o.Cluster.ClientPorts)
 	self, _ := state.member(func(n Member) bool { return n.Index == state.Self })
 	if self.Release == m.release && m.release != "" {
-		return "keeps the release " + m.release
+		o.printf("%s: keeps the release %s", m.host, m.release)
+		return nil
 	}
-	return fmt.Sprintf("the release %s replaces %s", cmp.Or(m.release, "that is installed"),
+	o.printf("%s: the release %s replaces %s", m.host, cmp.Or(m.release, "that is installed"),
 		cmp.Or(self.Release, "the one that runs"))
+	if err := o.do(m, "tool", "config", "--check"); err != nil {
+		return fmt.Errorf("%w. No node has been restarted", err)
+	}
+	return nil
 }
 
 // checkRollable asks all nodes, since one may not yet have noticed that another is down. Of a node that can't be asked,

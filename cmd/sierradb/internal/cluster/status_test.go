@@ -48,6 +48,12 @@ func TestRoll_SaysWhatItDoes(t *testing.T) {
 		d.wantOutput("db1: the release old replaces new\ndb2: keeps the release new\n" +
 			"db3: the release old replaces new\ndb1: restarting")
 	})
+	inVirtualTime(t, "a release that would refuse clients", func(d *fakeCopy) {
+		d.program = "newer"
+		d.must(push())
+		d.machine("db3").failsCheck = true
+		d.wantRefusal(roll, "db3: config has failed. No node has been restarted")
+	})
 	inVirtualTime(t, "the node of a replaced disk", func(d *fakeCopy) {
 		clear(d.machine("db1").dirs)
 		d.reboot()

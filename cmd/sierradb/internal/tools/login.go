@@ -147,7 +147,7 @@ func withLoginAdvice(err error) error {
 		advice = "Check --user and --password-file, or " + userVariable + " and " + passwordFileVariable + "."
 	case errors.Is(err, client.ErrNoPerm):
 		advice = "Name a --user who has that right."
-	case errors.Is(err, client.ErrDenied) && strings.Contains(err.Error(), "TLS"):
+	case errors.Is(err, client.ErrDenied) && strings.Contains(err.Error(), "have to use TLS"):
 		advice = "Use --tls, or --tls-ca for a private certificate authority."
 	case errors.As(err, new(x509.HostnameError)):
 		advice = "Use an --address that the certificate names."
