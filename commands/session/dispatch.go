@@ -54,6 +54,10 @@ func (s *Session) dispatch(c *call) {
 		s.refuse(c, why)
 		return
 	}
+	if why := s.readerRefusal(c.User, c.req.query); why != nil {
+		s.refuse(c, why)
+		return
+	}
 	if why := s.policyRefusal(&c.req); why != nil {
 		s.refuse(c, why)
 		return

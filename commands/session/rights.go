@@ -9,6 +9,7 @@ import (
 	"sierradb/commands/internal/link"
 	"sierradb/core/access"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 )
 
 // Rights are checked twice: that of the Spec before a command is parsed, and the streams of its request before the
@@ -133,12 +134,25 @@ func groupRefusal(u *access.User, q *event.Query) *commands.Error {
 	case !u.MayInspectGroup(g.Group.Name):
 		return commands.Errorf(commands.NoPerm, "user %s may not use group %q, but has groups=%s", u.Name, g.Group.Name,
 			u.Groups)
-	case groupWrites(q) || g.Op == event.ReadGroup:
+	case worksInGroup(q):
 		return commands.Errorf(commands.NoPerm,
 			"user %s may only inspect group %q: to take its events or to change it, the user needs "+
 				"the group in groups=", u.Name, g.Group.Name)
 	}
 	return nil
+}
+
+// worksInGroup says whether a group request takes events or changes the group, and does not only look at it.
+func worksInGroup(q *event.Query) bool { return groupWrites(q) || q.Group.Op == event.ReadGroup }
+
+// readerRefusal keeps a user who may only read from taking the jobs of a group. 0.11.0 has let such a user work in
+// groups, so this begins with format 8.
+func (s *Session) readerRefusal(u *access.User, q *event.Query) *commands.Error {
+	if q == nil || q.Kind != event.UseGroup || !u.OnlyReads() || !worksInGroup(q) || s.store.Format() < segment.Format8 {
+		return nil
+	}
+	return commands.Errorf(commands.NoPerm, "user %s may only read, so it may not take the events of group %q or change "+
+		"it: to allow that, add the group to the user's line, as groups=NAME", u.Name, q.Group.Group.Name)
 }
 
 // granted writes a user's patterns for an error, which must not look cut off if there are none.

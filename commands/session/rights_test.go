@@ -11,6 +11,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/fact"
+	"sierradb/core/segment"
 	"sierradb/core/status"
 )
 
@@ -124,6 +125,31 @@ func TestRights_DryRunNamesOnlyListedGroups(t *testing.T) {
 	f("read=ab* groups=expire", false)
 }
 
+func TestRights_ReaderTakesNoJobs(t *testing.T) {
+	f := func(rights string, format segment.StoreFormat, mayWork bool) {
+		t.Helper()
+		for line, works := range map[string]bool{
+			"EGREAD billing me": true, "EGROUP CREATE billing FROM 0": true, "EGROUP REPLAY billing": true,
+			"EGROUP STATE billing": false, "EGROUP LIST": false,
+		} {
+			store := sessiontest.NewStore()
+			store.StoreFormat = format
+			h := newHarness(t, commands.Builtin(), store, sessiontest.WithPolicy(sessiontest.UsersOf(t, "default "+rights)))
+			got := h.Do(strings.Fields(line)...)
+			if isRefused := strings.HasPrefix(got, "-NOPERM"); isRefused != (works && !mayWork) ||
+				isRefused != (len(store.Started) == 0) {
+				t.Errorf("with %s in format %d, %s gets %q", rights, format, line, got)
+			}
+		}
+	}
+	f("read=*", segment.Format8, false)
+	f("read=* admin=no rate=100", segment.Format8, false)
+	f("read=*", segment.Format7, true)
+	for _, right := range []string{"groups=billing", "write=a", "delete=a", "admin=yes"} {
+		f("read=* "+right, segment.Format8, true)
+	}
+}
+
 func TestLogin(t *testing.T) {
 	h := guarded(t, commands.Builtin(), sessiontest.UsersOf(t, "default # read=a"))
 	h.WantBegin("NOSUCH", "-NOAUTH")
@@ -212,7 +238,7 @@ func TestRights_RequestsOfModules(t *testing.T) {
 		}
 	}))
 	// All groups of the fake store have the prefix order-.
-	h := guarded(t, set, sessiontest.UsersOf(t, "app # read=order-* groups=orders\nother # read=other"))
+	h := guarded(t, set, sessiontest.UsersOf(t, "app # read=order-* groups=orders\nother # read=other groups=*"))
 	h.WantBegin("AUTH app pw", "+OK")
 	f := func(query *event.Query, want string) {
 		t.Helper()

@@ -140,7 +140,9 @@ func TestUsers_RenewGroups(t *testing.T) {
 	f("", "groups=a", false)
 	f("groups=a", `groups=""`, false)
 	f(`groups=""`, "groups=a", true)
-	f("groups=a", "", true)
+	f("groups=a", "write=a", true)
+	f("groups=a", "", false)
+	f(`groups=""`, "", true)
 	f("", "groups=*", true)
 }
 

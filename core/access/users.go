@@ -92,7 +92,12 @@ type User struct {
 	hashes []Hash // none: the user is the default one, and needs no password
 }
 
-// MayUseGroup says whether groups= allows a group. The user must be allowed to read its streams, too.
+// OnlyReads says whether the user's line allows no change: it has no write=, delete=, groups= or admin=yes. In a store
+// of format 8, such a user may only inspect groups.
+func (u *User) OnlyReads() bool { return u.Groups == nil && len(u.Write)+len(u.Deletable()) == 0 }
+
+// MayUseGroup says whether groups= allows a group. The user must be allowed to read its streams, too. See also
+// [User.OnlyReads].
 func (u *User) MayUseGroup(name string) bool { return u.groups().Cover(Pattern{Text: name}) }
 
 // MayInspectGroup says whether groups= or inspect= allows the commands that only look at a group. The user must be
@@ -152,6 +157,17 @@ func (u *Users) Warnings() []error { return slices.Clone(u.warnings) }
 // Has reports whether there is a user of that name.
 func (u *Users) Has(name string) bool { return u.byName[name] != nil }
 
+// Readers returns the names of the users who may read streams and only that, in order: see [User.OnlyReads].
+func (u *Users) Readers() (names []string) {
+	for name, user := range u.byName { //det:ok sorted below
+		if user.OnlyReads() && len(user.Read) > 0 {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // Changed returns the names of those who were added, removed or changed since an earlier file, in order.
 func (u *Users) Changed(earlier *Users) (names []string) {
 	for _, users := range []*Users{u, earlier} {
@@ -170,7 +186,16 @@ func (u *Users) Changed(earlier *Users) (names []string) {
 func (u *User) mayAllOf(other *User) bool {
 	return u.Read.coverAll(other.Read) && u.Write.coverAll(other.Write) && (u.Admin || !other.Admin) &&
 		u.Deletable().coverAll(other.Delete) && slices.Concat(u.groups(), u.Inspect).coverAll(other.Inspect) &&
-		!slices.ContainsFunc(other.groups(), func(p Pattern) bool { return p != Pattern{} && !u.groups().Cover(p) })
+		u.mayUseGroupsOf(other)
+}
+
+// mayUseGroupsOf is true only if it is so in every format of the store.
+func (u *User) mayUseGroupsOf(other *User) bool {
+	usable := u.groups()
+	if u.OnlyReads() && !other.OnlyReads() {
+		usable = nil
+	}
+	return !slices.ContainsFunc(other.groups(), func(p Pattern) bool { return p != Pattern{} && !usable.Cover(p) })
 }
 
 // Login is a user together with the password that was shown. The zero Login is nobody, who has no rights.

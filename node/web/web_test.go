@@ -133,7 +133,7 @@ func TestGuard_HalfRequestsPushOutNoUser(t *testing.T) {
 
 // TestGroups_AreHidden: a user learns nothing of a group that it may not use, from commands or from the metrics.
 func TestGroups_AreHidden(t *testing.T) {
-	s := newSite(t, "hr # read=*\nshop # read=order-*\nviewer # read=* groups=mail-*\nmonitor #\n")
+	s := newSite(t, "hr # read=* groups=*\nshop # read=order-*\nviewer # read=* groups=mail-*\nmonitor #\n")
 	replies := func(user, commands string) (text string) {
 		r := s.send("AUTH " + user + " pw\r\n" + commands + "PING\r\n")
 		for !strings.HasSuffix(text, "+PONG\r\n") {

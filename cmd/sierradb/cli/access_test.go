@@ -10,7 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core"
+	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/segment"
 	"sierradb/node"
@@ -121,6 +123,20 @@ func TestParseSocket_IPv6(t *testing.T) {
 	} {
 		if got := parseSocket(text).String(); got != want {
 			t.Errorf("%s is read as %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestConfigCheck_NamesReadersBeforeTheUpgrade(t *testing.T) {
+	users := "mailer # read=order-*\naudit # read=* groups=\"\"\napp # read=* write=*\nmonitor #\n"
+	at(t, "users", strings.ReplaceAll(users, "#", access.HashOf("pw").String()))
+	for format, want := range map[segment.StoreFormat]bool{segment.Format7: true, segment.Format8: false} {
+		dir := fmt.Sprint(format)
+		createStore(t, dir, format)
+		got := wantRun(t, cmdline.ExitOK, "are valid", "config", "--check", "-d", dir, "--users", "users",
+			"--client-address", "127.0.0.1:0")
+		if strings.HasSuffix(got.stderr, " users=mailer\n") != want {
+			t.Errorf("in format %d, the check says %q", format, got.stderr)
 		}
 	}
 }

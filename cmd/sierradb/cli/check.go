@@ -138,7 +138,8 @@ func readIdentity(dir string) (files vfs.FS, id core.Identity, err error) {
 	return files, id, err
 }
 
-// awaitsUpgrade reports whether a directory has a store that 0.11.0 can open. Its programs may be those of that release.
+// awaitsUpgrade reports whether a directory has a store that 0.11.0 can open. Its programs may be those of that
+// release.
 func awaitsUpgrade(dir string) bool {
 	_, id, err := readIdentity(dir)
 	return err == nil && id.Format < segment.Format8

@@ -123,7 +123,12 @@ func (k *credentials) reloadUsers(setUsers func(*access.Users)) error {
 }
 
 // warnOfMistakes logs the first likely mistake in the file of users. A generated file may have it in each line.
+// Before the upgrade of the store, it also names the users who will lose the right to work in groups.
 func (k *credentials) warnOfMistakes() {
+	if names := k.users.Readers(); len(names) > 0 && awaitsUpgrade(k.c.Dir) {
+		k.log.Warn(`after ECLUSTER UPGRADE, a user with only read= can't work in a consumer group: add groups=NAME to `+
+			`the lines of workers, and groups="" or inspect=* to the others`, "users", strings.Join(names, ","))
+	}
 	if all := k.users.Warnings(); len(all) > 0 {
 		k.log.Warn("the users file probably has a mistake", "first", fmt.Sprintf("%s:%v", k.c.Auth.Users, all[0]),
 			"places", len(all))

@@ -66,6 +66,7 @@ var groupPatterns = []struct {
 type Rights struct {
 	Read, Write, Delete Targets
 	Use, Inspect        Groups
+	UseUpgraded         Groups // what is left of Use in a store of format 8
 	Admin               bool
 	DeletesSome         bool // in whichever streams
 }
@@ -73,7 +74,7 @@ type Rights struct {
 // Cover reports whether r are all of other, or more.
 func (r Rights) Cover(other Rights) bool {
 	hasStreams := other.Read&^r.Read == 0 && other.Write&^r.Write == 0 && other.Delete&^r.Delete == 0
-	hasGroups := other.Use&^r.Use == 0 && other.Inspect&^r.Inspect == 0
+	hasGroups := other.Use&^r.Use == 0 && other.Inspect&^r.Inspect == 0 && other.UseUpgraded&^r.UseUpgraded == 0
 	return hasStreams && hasGroups && (r.Admin || !other.Admin) && (r.DeletesSome || !other.DeletesSome)
 }
 
@@ -81,12 +82,14 @@ func (r Rights) Cover(other Rights) bool {
 type Login struct{ Name, Password string }
 
 // Anonymous has shown nothing. The others are in every file. Root may do everything. Clerk may read everything and
-// inspect all groups, and may delete in the second of Streams. Batch may read and write everything.
+// inspect all groups, and may delete in the second of Streams. Batch may read and write everything. Auditor has only
+// the right to read everything.
 var (
 	Anonymous = Login{Name: "default"}
 	Root      = Login{"root", "root's"}
 	Clerk     = Login{"clerk", "clerk's"}
 	Batch     = Login{"batch", "batch's"}
+	Auditor   = Login{"auditor", "auditor's"}
 )
 
 var (
@@ -99,7 +102,7 @@ func DrawLogin(r *actor.Rand) Login {
 	return Login{names[r.Intn(len(names))], passwords[r.Intn(len(passwords))]}
 }
 
-// File is a file of users. The zero File has only Root, Clerk and Batch.
+// File is a file of users. The zero File has only Root, Clerk, Auditor and Batch.
 type File struct {
 	users [len(names)]user
 
@@ -148,6 +151,7 @@ func (f File) Changed(r *actor.Rand) File {
 func (f File) String() string {
 	text := fmt.Sprintf("%s #%x read=* write=* admin=yes\n", Root.Name, sha256.Sum256([]byte(Root.Password)))
 	text += fmt.Sprintf("%s #%x read=* delete={u}ab inspect=*\n", Clerk.Name, sha256.Sum256([]byte(Clerk.Password)))
+	text += fmt.Sprintf("%s #%x read=*\n", Auditor.Name, sha256.Sum256([]byte(Auditor.Password)))
 	text += fmt.Sprintf("%s #%x read=* write=*%s%s\n", Batch.Name, sha256.Sum256([]byte(Batch.Password)),
 		limitText(" connections=", f.Connections), limitText(" rate=", f.Rate))
 	for i, u := range f.users {
@@ -196,11 +200,14 @@ func (f File) Of(l Login) (r Rights, ok bool) {
 	if l == Root {
 		return Rights{
 			Read: everything, Write: everything, Delete: everything, Use: allGroups, Inspect: allGroups, Admin: true,
-			DeletesSome: true,
+			DeletesSome: true, UseUpgraded: allGroups,
 		}, true
 	}
 	if l == Batch {
-		return Rights{Read: everything, Write: everything, Use: allGroups, Inspect: allGroups}, true
+		return Rights{Read: everything, Write: everything, Use: allGroups, UseUpgraded: allGroups, Inspect: allGroups}, true
+	}
+	if l == Auditor {
+		return Rights{Read: everything, Use: allGroups, Inspect: allGroups}, true
 	}
 	if l == Clerk {
 		return Rights{Read: everything, Delete: streamAB, Inspect: allGroups, DeletesSome: true}, true
@@ -225,6 +232,9 @@ func (f File) Of(l Login) (r Rights, ok bool) {
 	}
 	for _, p := range u.groups {
 		r.Use |= groupPatterns[p].covers
+	}
+	if len(u.groups) > 0 || r.Write != 0 || r.DeletesSome {
+		r.UseUpgraded = r.Use
 	}
 	r.Inspect = r.Use
 	for _, p := range u.inspect {
