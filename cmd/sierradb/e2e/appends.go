@@ -30,13 +30,20 @@ const (
 
 func StartAppends(t *testing.T, c *Cluster) *Appends {
 	t.Helper()
+	return new(Appends).Resume(t, c)
+}
+
+// Resume returns appends that go on in the streams of l, which has stopped.
+func (l *Appends) Resume(t *testing.T, c *Cluster) *Appends {
+	t.Helper()
 	addresses := []string{c.Nodes[0].Addr, c.Nodes[1].Addr, c.Nodes[2].Addr}
 	db, err := client.New(client.Options{Addr: strings.Join(addresses, ",")})
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &Appends{db: db, cancel: cancel}
+	counts := l.Counts
+	l = &Appends{db: db, cancel: cancel, Counts: counts}
 	t.Cleanup(l.Stop)
 	for i := range appenders {
 		l.running.Go(func() {
@@ -44,7 +51,7 @@ func StartAppends(t *testing.T, c *Cluster) *Appends {
 			if i == 0 {
 				size = 4 // such a transaction is packed for the nodes that know that form
 			}
-			for n := 0; ctx.Err() == nil; n += size {
+			for n := counts[i]; ctx.Err() == nil; n += size {
 				began := time.Now()
 				a, err := appendNumbered(db, fmt.Sprint(AppendsPrefix, i), n, size)
 				if err != nil || a.Version != uint64(n) {

@@ -13,8 +13,9 @@ import (
 	"sierradb/internal/testkit/slowtest"
 )
 
-// TestUpgrade_NodeByNode upgrades a cluster of the last release under appends, and takes it back. Of five nodes each
-// lacks buckets, so the readers and workers at a node of either release get events from nodes of the other one.
+// TestUpgrade_NodeByNode upgrades a cluster of the last release under appends, takes it back, upgrades it again, and
+// then begins the new format. Of five nodes each lacks buckets, so the readers and workers at a node of either release
+// get events from nodes of the other one.
 func TestUpgrade_NodeByNode(t *testing.T) {
 	last := buildLastRelease(t)
 	t.Parallel()
@@ -58,6 +59,7 @@ func upgradeAndTakeBack(t *testing.T, last program, size int, buckets string) {
 		if node == 1 {
 			e2e.WantChainInOrder(t, 20, c.nodes[:1], c.nodes[1:3])
 			underMixed = f.await(t, l.Total())
+			wantUpgradeRefused(t, c.nodes[0], "UNAVAILABLE", "node 2 runs version 0.11.0")
 		}
 	}
 	e2e.Eventually(t, "status of the last release says that all is well", func() bool {
@@ -81,8 +83,76 @@ func upgradeAndTakeBack(t *testing.T, last program, size int, buckets string) {
 	for _, p := range []program{last, thisRelease} {
 		dir := filepath.Join(t.TempDir(), "restored")
 		e2e.WantToolIn(t, p, 0, "copied", "restore", archive, dir)
-		e2e.WantToolIn(t, p, 0, "no corruption", "verify", "--dir", dir)
+		e2e.WantToolIn(t, last, 0, "no corruption", "verify", "--dir", dir)
 		l.Check(t, e2e.Start(t, dir, "--set", buckets))
+	}
+	upgradeForGood(t, c, last, l.Resume(t, contacted), archive)
+}
+
+// upgradeForGood upgrades the nodes of the last release under appends, and then their format.
+func upgradeForGood(t *testing.T, c rollingCluster, last program, l *e2e.Appends, archive string) {
+	for node := range c.nodes {
+		c.nodes[node].Stop(t)
+		if node > 0 {
+			e2e.Eventually(t, "the first node sees that another is down", func() bool {
+				return !strings.Contains(c.nodes[0].ECluster(t, ""), fmt.Sprintf("node %d: up", node))
+			})
+			wantUpgradeRefused(t, c.nodes[0], fmt.Sprintf("node %d is not up", node))
+		}
+		c.launch(t, node, thisRelease)
+		c.awaitWell(t)
+	}
+	wantToolsToKeepFormat(t, c, "format 7", last)
+	e2e.Eventually(t, "ECLUSTER UPGRADE succeeds", func() bool { return c.nodes[0].ECluster(t, "UPGRADE") == "OK" })
+	for _, n := range c.nodes {
+		e2e.Eventually(t, n.Addr+" has format 8", func() bool {
+			_, state, _ := e2e.RunTool(t, "dump", filepath.Join(n.Dir, "store.state"))
+			return strings.Contains(state, "format 8")
+		})
+	}
+	e2e.WantTool(t, 0, "store format 8", "status", c.nodes[0].Addr, "--wait", "60s")
+	l.Stop()
+	l.Check(t, c.nodes[1])
+	wantToolsToKeepFormat(t, c, "format 8", thisRelease)
+	awaitShipped(t, c.nodes[0])
+	restored := filepath.Join(t.TempDir(), "restored")
+	e2e.WantTool(t, 0, "copied", "restore", archive, restored)
+	e2e.WantTool(t, 0, "format 8", "dump", filepath.Join(restored, "store.state"))
+
+	c.nodes[1].Stop(t)
+	c.launch(t, 1, last)
+	c.nodes[1].WantEnd(t, 1, "store.state: the format is not known to this version: it is 8")
+}
+
+// wantUpgradeRefused wants ECLUSTER UPGRADE to fail with some texts, and to leave the format as it is.
+func wantUpgradeRefused(t *testing.T, n *e2e.Server, parts ...string) {
+	t.Helper()
+	reply := n.ECluster(t, "UPGRADE")
+	for _, part := range parts {
+		if !strings.Contains(reply, part) {
+			t.Errorf("ECLUSTER UPGRADE is answered %q, want %q", reply, part)
+		}
+	}
+	if lines := n.ECluster(t, ""); !strings.Contains(lines, "store format 7") {
+		t.Errorf("after a refused upgrade, ECLUSTER says %s", lines)
+	}
+}
+
+// wantToolsToKeepFormat has this release back up, restore and split the store of a cluster in which each node has all
+// buckets. A program has to find each result in the format, and intact.
+func wantToolsToKeepFormat(t *testing.T, c rollingCluster, format string, reader program) {
+	t.Helper()
+	if len(c.nodes) > 3 {
+		return
+	}
+	folder := t.TempDir()
+	saved, restored, split := filepath.Join(folder, "b"), filepath.Join(folder, "r"), filepath.Join(folder, "s")
+	e2e.WantTool(t, 0, "", "backup", "--dir", c.nodes[0].Dir, saved)
+	e2e.WantTool(t, 0, "", "restore", saved, restored)
+	e2e.WantTool(t, 0, "", "restore", "--set", "bucket.count=16", saved, split)
+	for _, result := range []string{saved, restored, split} {
+		e2e.WantToolIn(t, reader, 0, format, "dump", filepath.Join(result, "store.state"))
+		e2e.WantToolIn(t, reader, 0, "no corruption", "verify", "--dir", result)
 	}
 }
 
