@@ -35,19 +35,13 @@ const (
 //	batch  #<sha256>  write=import-*  connections=8  rate=5000
 //	admin  #<sha256> #<sha256>  read=*  write=*  admin=yes
 //
-// A file without a user or without the last line feed may be half written, so both are mistakes. The error is a
-// [*SyntaxError].
+// A file without a user may be half written, so that is a mistake. The error is a [*SyntaxError].
 func Parse(text string) (*Users, error) {
 	sum := sha256.Sum256([]byte(text))
 	users := &Users{byName: make(map[string]*User), digest: hex.EncodeToString(sum[:8])}
 	var l line
 	for text := range strings.Lines(text) {
-		text, whole := strings.CutSuffix(text, "\n")
-		l = line{number: l.number + 1, text: text}
-		if !whole && strings.TrimSpace(text) != "" {
-			return nil, l.mistake(len(text),
-				"expected a line feed: end the last line with Enter, or the file looks half written")
-		}
+		l = line{number: l.number + 1, text: strings.TrimSuffix(text, "\n")}
 		l.skipBlanks()
 		if l.rest() == "" || l.rest()[0] == '#' {
 			continue

@@ -47,7 +47,6 @@ func TestParse_Mistakes(t *testing.T) {
 	}
 	f("", "1:1: expected at least one user")
 	f("#app #A\n", "1:1: expected at least one user")
-	f("default read=a", "1:15: expected a line feed")
 	f("app #A\n app #B\n", "2:2: an earlier line")
 	f("app:secret\n", "1:1: expected a name")
 	f("jörg secret\n", "1:6: expected #HASH")

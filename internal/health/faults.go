@@ -42,7 +42,26 @@ func IsStalled(state resp3.Value) bool { return len(ListIn(state, "stalled")) > 
 // IsAtRisk reports whether a cluster that serves has a fault which no procedure may wait for, because its remedy can be
 // a restart or a new node. For example, while backup.to is being set, the archive fails until the last node has it.
 func IsAtRisk(state resp3.Value) bool {
-	return ArchiveFails(state) || IsStalled(state) || BucketsLackingReplicas(state) > 0
+	return ArchiveFails(state) || IsStalled(state) || BucketsLackingReplicas(state) > 0 || LacksNodes(state) ||
+		HasStaleUsers(state)
+}
+
+// HasStaleUsers reports whether some node may still accept a password or a right that the operator has revoked.
+func HasStaleUsers(state resp3.Value) bool {
+	return slices.ContainsFunc(ListIn(state, "nodes"), hasRejectedUsers) || usersDiffer(state)
+}
+
+func hasRejectedUsers(node resp3.Value) bool { return NumberIn(node, "users_rejected") == 1 }
+
+// usersDiffer reports whether the nodes that are up have different users.
+func usersDiffer(state resp3.Value) bool {
+	var digests []string
+	for _, node := range ListIn(state, "nodes") {
+		if HasText(node, "state", "up") {
+			digests = append(digests, TextIn(node, "users"))
+		}
+	}
+	return len(slices.Compact(digests)) > 1
 }
 
 // All reports whether something is true of each element of a list.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"sierradb/commands/resp3"
+	"sierradb/internal/base/wording"
 )
 
 // The grades of a [Verdict].
@@ -33,14 +34,16 @@ func (v Verdict) String() string {
 
 // Judge returns the verdict on a reply to ECLUSTER STATE, and on further faults that the caller has found.
 func Judge(state resp3.Value, moreFaults []string) Verdict {
-	if len(moreFaults) > 0 || !IsWhole(state) || ArchiveFails(state) || IsStalled(state) {
+	if len(moreFaults) > 0 || !IsWhole(state) || ArchiveFails(state) || IsStalled(state) || HasStaleUsers(state) {
 		return Verdict{Degraded, append(faultsOf(state), moreFaults...)}
 	}
 	var reasons []string
 	if lacking := BucketsLackingReplicas(state); lacking > 0 {
 		reasons = append(reasons, fmt.Sprintf("all buckets serve, but %d of them still wait for replicas", lacking))
 	}
-	if waiting := ListIn(state, "waiting"); len(waiting) > 0 { // such as for the third node of a cluster
+	if LacksNodes(state) {
+		reasons = append(reasons, describeLackingNodes(state))
+	} else if waiting := ListIn(state, "waiting"); len(waiting) > 0 {
 		reasons = append(reasons, waiting[0].Text())
 	}
 	if len(reasons) > 0 {
@@ -57,12 +60,30 @@ func ReplicasFor(factor, nodes int) int {
 	return min(factor, nodes)
 }
 
+// countStaying counts the nodes that may keep replicas.
+func countStaying(state resp3.Value) int {
+	isLeaving := func(node resp3.Value) bool { return IsDrained(node) || HasText(node, "role", "draining") }
+	return len(slices.DeleteFunc(slices.Clone(ListIn(state, "nodes")), isLeaving))
+}
+
+// LacksNodes reports whether a cluster has fewer nodes than its replication factor, so that it acknowledges appends
+// with fewer copies than it should. A single server has the factor 1.
+func LacksNodes(state resp3.Value) bool { return countStaying(state) < int(NumberIn(state, "factor")) }
+
+func describeLackingNodes(state resp3.Value) string {
+	nodes, fitting := countStaying(state), 1
+	if nodes >= 3 {
+		fitting = 3
+	}
+	return fmt.Sprintf("the replication factor is %d, but the cluster has only %s: add nodes, or send ECLUSTER FACTOR %d "+
+		"to keep only %s of each bucket", NumberIn(state, "factor"), wording.Plural(nodes, "node"), fitting,
+		wording.Plural(fitting, "replica"))
+}
+
 // BucketsLackingReplicas counts the buckets that have fewer replicas than the replication factor and the nodes allow.
 // It ignores the field "settled", which is also true while the moves of these replicas are blocked.
 func BucketsLackingReplicas(state resp3.Value) (count int) {
-	isLeaving := func(node resp3.Value) bool { return IsDrained(node) || HasText(node, "role", "draining") }
-	staying := slices.DeleteFunc(slices.Clone(ListIn(state, "nodes")), isLeaving)
-	wanted := ReplicasFor(int(NumberIn(state, "factor")), len(staying))
+	wanted := ReplicasFor(int(NumberIn(state, "factor")), countStaying(state))
 	// A replica without a vote can't stand in for one that fails. Only the second of two is meant to have none.
 	isSpare := func(r resp3.Value) bool {
 		condition := TextIn(r, "state")
@@ -100,6 +121,12 @@ func faultsOf(state resp3.Value) (faults []string) {
 		count("nodes", fault.what, ": ", func(n resp3.Value) (bool, []int) {
 			return fault.has(n), []int{int(NumberIn(n, "node"))}
 		})
+	}
+	count("nodes", "with a rejected users file", ": ", func(n resp3.Value) (bool, []int) {
+		return hasRejectedUsers(n), []int{int(NumberIn(n, "node"))}
+	})
+	if usersDiffer(state) {
+		faults = append(faults, "the nodes have different users")
 	}
 	for _, fault := range []string{replicaUnavailable, replicaCorrupt, ReplicaFailed, replicaVoteless, replicaSlow} {
 		count("buckets", fault, ", on ", func(b resp3.Value) (bool, []int) { return replicasWith(state, b, fault) })

@@ -34,10 +34,16 @@ type usersFile struct {
 	data  []byte
 	users *access.Users
 	err   error
+
+	countsAt time.Time // before then, the file may still be being written
 }
 
 // reloadEvery is how often the files are read. Users count when they were read twice, which is within a second.
 const reloadEvery = 500 * time.Millisecond
+
+// unfinishedFor is how long a file of users without its final newline has to stay the same. Its last line may be half
+// written, and could then grant more than it should.
+const unfinishedFor = time.Second
 
 const noPasswordWarning = "the user default has no password: whoever reaches the address has its rights"
 
@@ -74,7 +80,7 @@ type rejections struct{ users, certificate bool }
 // reload reads the files again, and gives new users to setUsers. A problem is logged once.
 func (k *credentials) reload(now time.Time, setUsers func(*access.Users)) rejections {
 	problems := ""
-	usersErr := k.reloadUsers(setUsers)
+	usersErr := k.reloadUsers(now, setUsers)
 	certificateErr := k.reloadCertificate(now)
 	if err := errors.Join(usersErr, certificateErr); err != nil {
 		problems = err.Error()
@@ -94,7 +100,7 @@ func (k *credentials) reload(now time.Time, setUsers func(*access.Users)) reject
 
 // reloadUsers takes users that were read twice. A file that is being written may end behind any line, and the sessions
 // of all users below it would end.
-func (k *credentials) reloadUsers(setUsers func(*access.Users)) error {
+func (k *credentials) reloadUsers(now time.Time, setUsers func(*access.Users)) error {
 	if k.users == nil {
 		return nil
 	}
@@ -104,13 +110,17 @@ func (k *credentials) reloadUsers(setUsers func(*access.Users)) error {
 	}
 	again := k.seen.data != nil && bytes.Equal(data, k.seen.data)
 	if !again {
-		k.seen.data = data
+		k.seen = usersFile{data: data}
+		if text, _ := textfile.Decode(data); !bytes.HasSuffix(text, []byte("\n")) {
+			k.seen.countsAt = now.Add(unfinishedFor)
+		}
 		k.seen.users, k.seen.err = textfile.ParseUsers(k.c.Auth.Users, data)
 	}
 	if k.seen.err != nil {
 		return fmt.Errorf("auth.users: %w", k.seen.err)
 	}
-	if users, digest := k.seen.users, k.seen.users.Digest(); again && digest != k.users.Digest() {
+	counts := again && !now.Before(k.seen.countsAt)
+	if users, digest := k.seen.users, k.seen.users.Digest(); counts && digest != k.users.Digest() {
 		setUsers(users)
 		k.log.Info("the users have changed", "digest", digest, "changed", strings.Join(users.Changed(k.users), ","))
 		if users.Anonymous().User != nil && k.users.Anonymous().User == nil {

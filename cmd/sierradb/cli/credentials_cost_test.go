@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"sierradb/core/access"
 )
@@ -24,7 +25,7 @@ func TestUnchangedUsersAreNotParsedAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	reload := func() { err = k.reloadUsers(func(*access.Users) { t.Error("the users have changed") }) }
+	reload := func() { err = k.reloadUsers(time.Now(), func(*access.Users) { t.Error("the users have changed") }) }
 	reload()
 	parsed := k.seen.users
 	reload()

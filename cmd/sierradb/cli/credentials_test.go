@@ -86,12 +86,14 @@ func TestCredentials_Users(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	now := time.Now()
 	f := func(text string, taken, failing bool, logged string) {
 		t.Helper()
 		save(t, "users", text)
 		log.Reset()
 		got := false
-		k.reload(time.Now(), func(*access.Users) { got = true })
+		now = now.Add(reloadEvery)
+		k.reload(now, func(*access.Users) { got = true })
 		if got != taken || k.failing.Load() != failing || !strings.Contains(log.String(), logged) {
 			t.Errorf("%q: taken %t, failing %t, want %q in:\n%s", text, got, k.failing.Load(), logged, &log)
 		}
@@ -101,6 +103,10 @@ func TestCredentials_Users(t *testing.T) {
 	f(line("a")+line("c"), false, false, "")
 	f(line("a")+line("c"), true, false, "changed=b,c")
 	f(line("a")+line("c"), false, false, "")
+	unfinished := strings.TrimSpace(line("a"))
+	f(unfinished, false, false, "")
+	f(unfinished, false, false, "")
+	f(unfinished, true, false, "changed=c")
 	f(line("a")+"c pw\n", false, true, "users:2:3:")
 	f("default write=prices,rate=100\n", false, false, "")
 	f("default write=prices,rate=100\n", true, false, "users:1:22: this counts as a name")

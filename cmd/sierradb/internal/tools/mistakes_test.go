@@ -47,6 +47,7 @@ func TestTools_DoubtfulFlags(t *testing.T) {
 		refuses("--tls-ca is empty", append(tool, "-a", a, "--tls-ca", "")...)
 		refuses(a+" and "+b+" are different databases", append(tool, "-a", a+","+a+","+b)...)
 	}
+	refuses("--wait must not be negative", "status", "-a", a, "--wait", "-1s")
 	refuses("--user is empty", "status", "-a", a, "--user", "")
 	refuses("Write '*' for all streams", "export", "-a", a, "--prefix", "")
 	refuses("Write '*' for all streams", "tail", "-a", a, "--until-end", "--prefix", "order-", "--prefix", "")

@@ -24,8 +24,7 @@ var statusTool = tool{
 	name: "status",
 	about: `Show whether a cluster is healthy, what is wrong with it, and what to do. Read
 the last line first, which is the verdict, and then the lines that begin with
-"advice:" or "waiting:". The exit code 0 means that it is safe to go on. In a
-new cluster, also check that "nodes up:" counts all nodes that are to join.
+"advice:" or "waiting:". The exit code 0 means that it is safe to go on.
 
 Usage:
   sierradb status [HOST:PORT] [flags]
@@ -61,15 +60,17 @@ With or without --wait, the exit code is 3 if:
   - retention is paused because a clock can't be trusted.
 
 Without --wait, the exit code is also 3 if:
-  - a bucket has fewer replicas than the replication factor and the number of
-    nodes allow, for example because the other disks are too full;
+  - the cluster has fewer nodes than its replication factor;
+  - a bucket lacks a replica, for example because the other disks are too full;
+  - a node has rejected its users file, or the nodes have different users, so
+    that a revoked password may still work;
   - a move or an erasure is stalled; or
   - the archive of backup.to does not work, or is not known to be restorable.
 
-With --wait, these three faults only get a note. Their remedy may be a restart
-or a new node, and a script that waits before such a step must not hang. So end
-each procedure with a status without --wait. With --wait, the exit code is 3
-until:
+The remedy for these faults may be a restart or a new node, and a script that
+waits before such a step must not hang. So --wait only prints a note for them,
+except for different users. End each procedure with a status without --wait.
+With --wait, the exit code is 3 until:
   - no replica lags by more than a second, or has yet to compare its log with
     others;
   - all moves have finished, except those that a line "waiting:" calls blocked;
@@ -123,6 +124,9 @@ func (c *statusCall) checkFlags(fs *pflag.FlagSet) error {
 	if !fs.Changed("address") && len(c.args) > 0 {
 		c.address = strings.Join(c.args, ",")
 		c.args = nil
+	}
+	if c.wait < 0 {
+		return fmt.Errorf("--wait must not be negative, got %v", c.wait)
 	}
 	if c.alive {
 		return c.login.check(c.address) // without the variables, so that a wrong one can't fail a container's health check

@@ -44,5 +44,12 @@ func (c *statusCall) passedOver(state client.Value, code int) (lines []string) {
 		lines = append(lines, "note: --wait has not waited for the missing replicas, so the exit code is 0: run status "+
 			"without --wait before you rely on them")
 	}
+	if health.LacksNodes(state) {
+		lines = append(lines, "note: --wait has not waited for the missing nodes, so the exit code is 0: run status "+
+			"without --wait before you rely on the cluster")
+	}
+	if health.HasStaleUsers(state) {
+		lines = append(lines, "note: --wait has not waited for the rejected users file, so the exit code is 0")
+	}
 	return lines
 }

@@ -60,7 +60,7 @@ func TestStatus_Verdict(t *testing.T) {
 		buckets := listOf(bucketOf("state", "ok", "replicas", listOf(replicas...)))
 		return mapOf("settled", 0, "factor", 3, "nodes", nodes, "buckets", buckets)
 	}
-	f(plain, growing(listOf(up), ok), "healthy")
+	f(plain, growing(listOf(up), ok), "not settled: the replication factor is 3, but the cluster has only 1 node: add")
 	f(plain, growing(listOf(up, up, up), ok), "not settled: all buckets serve, but 1 of them still wait for replicas")
 	f(plain, growing(listOf(up, up, up), ok, ok, mapOf("state", "filling")), "not settled")
 	f(plain, growing(listOf(up, up, up, up), ok, ok, ok, mapOf("state", "filling")), "healthy")
@@ -96,22 +96,45 @@ func TestStatus_MissingReplicas(t *testing.T) {
 	f(true, 3, "active joining", "ok")
 	f(true, 5, three+"active active", "ok ok ok")
 	f(false, 3, three, "ok ok ok")
-	f(false, 3, "active", "ok")
-	f(false, 3, "active active", "ok standby")
+	f(true, 3, "active", "ok")
+	f(true, 3, "active active", "ok standby")
+	f(false, 1, "active", "ok")
 	f(false, 1, three, "ok")
-	f(false, 5, three+"active", "ok ok ok")
-	f(false, 5, three+"active drained", "ok ok ok")
+	f(true, 5, three+"active", "ok ok ok")
+	f(true, 5, three+"active drained", "ok ok ok")
+	f(false, 3, three+"drained", "ok ok ok")
 	f(false, 3, three+"draining", "ok ok ok filling")
 }
 
+// A restart may be the remedy for a rejected users file, so that does not hold up --wait.
+func TestStatus_RevokedPasswords(t *testing.T) {
+	f := func(second client.Value, want string, wantWaiting int) {
+		t.Helper()
+		state := mapOf("settled", 1, "nodes", listOf(mapOf("state", "up", "users", "a"), second))
+		plain := new(statusCall)
+		code, _ := plain.judge(state, "")
+		if got := plain.verdict(state, ""); got != "verdict: "+want || (code == cmdline.ExitOK) != (want == "healthy") {
+			t.Errorf("the exit code is %d, with %q, want %q", code, got, want)
+		}
+		if code, _ := (&statusCall{wait: time.Minute}).judge(state, ""); code != wantWaiting {
+			t.Errorf("beside %q, --wait exits with %d", want, code)
+		}
+	}
+	f(mapOf("node", 1, "state", "up", "users", "a"), "healthy", 0)
+	f(mapOf("node", 1, "state", "lost", "role", "drained", "users", "b"), "healthy", 0)
+	f(mapOf("node", 1, "state", "up", "users", "b"), "degraded: the nodes have different users", 3)
+	f(mapOf("node", 1, "state", "up", "users", "a", "users_rejected", 1),
+		"degraded: 1 of 2 nodes with a rejected users file: node 1", 0)
+}
+
 func TestStatus_FurtherCheck(t *testing.T) {
-	state := mapOf("settled", 1, "factor", 3, "nodes", listOf(mapOf("state", "up")))
+	state := mapOf("settled", 1, "factor", 1, "nodes", listOf(mapOf("state", "up")))
 	check := func(nodes, factor int) (faults, notes []string) {
 		return []string{fmt.Sprint(nodes, " of ", factor)}, []string{"a note"}
 	}
 	plain := &statusCall{checkMore: check}
 	code, notes := plain.conclude(state, cmdline.ExitOK)
-	if verdict := plain.verdict(state, ""); code != 3 || len(notes) != 1 || verdict != "verdict: degraded: 1 of 3" {
+	if verdict := plain.verdict(state, ""); code != 3 || len(notes) != 1 || verdict != "verdict: degraded: 1 of 1" {
 		t.Errorf("the exit code is %d, with %q and %q", code, notes, verdict)
 	}
 	if code, notes := (&statusCall{checkMore: check, wait: time.Minute}).conclude(state, 0); code != 0 || len(notes) > 0 {
