@@ -48,7 +48,7 @@ func TestFollow_Filter(t *testing.T) {
 	}{
 		{orders, client.Start, []uint64{0, 1, 2, 3, 4}},
 		{orders.Events("Placed", "Shop.Paid, Shop"), client.Start, []uint64{0, 1, 3}},
-		{orders.Events("Placed"), client.Since(noon.Add(time.Second)), []uint64{3}},
+		{orders.Events("Placed"), client.Since(noon.Add(time.Second)), []uint64{0, 3}}, // by their commit times
 		{orders.Events("Lost"), client.Start, nil},
 	} {
 		for _, what := range []client.Selection{c.what, c.what.UntilEnd()} {

@@ -65,10 +65,9 @@ var notesFilter = []string{
 
 const noteTime = "FROM TIME starts at the first event that was stored at or after the given time, in milliseconds " +
 	"since 1970. If there is no such event yet, it is the same as LATEST. It goes by the event's [commit " +
-	"time](../guides/deletion-and-retention.md#commit-times), or by its timestamp if the store has recorded no commit " +
-	"time for it. If clients have set such timestamps out of order, the timestamps may rise past the given time at " +
-	"several places in the log. The read starts at any one of these places, so it may miss events with later timestamps " +
-	"that were stored before that place."
+	"time](../guides/deletion-and-retention.md#commit-times), and not by its timestamp. Events without a commit time, " +
+	"such as those that were [imported into an empty store](../guides/import-export.md#reading-from-a-time), go by " +
+	"their timestamps. If those don't ascend, the read may miss some of these events."
 
 var filterWords = Keywords{"PREFIX", "EVENTS", "TAG", "OR"}
 

@@ -140,6 +140,7 @@ func TestFilter_SubscriberHearsOfItsPosition(t *testing.T) {
 
 func TestFromTime(t *testing.T) {
 	c := openFiltered(t, 2)
+	c.do("CLIENT", "SETNAME", event.ImportName)
 	const events = 40
 	for i := range events {
 		c.do("EAPPEND", "s"+strconv.Itoa(i%7), "Ticked", "TIMESTAMP", strconv.Itoa(100+i/2*10), "PAYLOAD", strconv.Itoa(i))

@@ -52,9 +52,10 @@ func TestKeep_DryRun(t *testing.T) {
 	if len(examples) != 3 || examples[0] != "cart-10" {
 		t.Errorf("the examples are %q", examples)
 	}
+	own := event.PartitionID(c.db.node.Store().Partitions())
 	for b := range 2 {
-		if bucket, _ := c.db.node.Store().Bucket(event.BucketID(b)); bucket.Stored() != 0 {
-			t.Errorf("the dry runs have begun commit times in bucket %d", b)
+		if bucket, _ := c.db.node.Store().Bucket(event.BucketID(b)); bucket.NextSequence(own) != 0 {
+			t.Errorf("the dry runs have left a record in bucket %d", b)
 		}
 	}
 
@@ -175,28 +176,4 @@ func TestKeep_PausedIsReported(t *testing.T) {
 	if text := connect(t, db).want("", "ECLUSTER"); !strings.Contains(text.String(), "keep.paused is set on node 0") {
 		t.Errorf("ECLUSTER says %s", &text)
 	}
-}
-
-func TestDryRun_WarnsThatCommitTimesBeginOnlyNow(t *testing.T) {
-	f := func(wantsWarning bool, lines ...string) {
-		t.Helper()
-		var log strings.Builder
-		db, err := Open(t.TempDir(), Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
-		if err != nil {
-			t.Fatal(err)
-		}
-		c := connect(t, db)
-		for _, line := range lines {
-			c.do(strings.Fields(line)...)
-		}
-		db.Close()
-		if strings.Contains(log.String(), "commit times begin only") != wantsWarning {
-			t.Errorf("after %q, the log has\n%s", lines, &log)
-		}
-	}
-	const event, dryRun = "EAPPEND a-1 E", "EKEEP PREFIX a- MAXAGE 86400000 DRYRUN"
-	f(true, event, dryRun)
-	f(false, dryRun)
-	f(false, event, "EKEEP PREFIX a- MAXLEN 1 DRYRUN")
-	f(false, "EKEEP PREFIX b- MAXLEN 1", event, dryRun)
 }

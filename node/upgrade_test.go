@@ -1,9 +1,12 @@
 package node
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
+	"sierradb/core/event"
 	"sierradb/core/segment"
 )
 
@@ -30,5 +33,38 @@ func TestUpgrade_AllFeaturesWorkAtOnce(t *testing.T) {
 		EKEEP STREAM s-7 MAXLEN 1
 		ETRIM s-0 MAXLEN 0 ERASE`) {
 		c.want("", strings.TrimSpace(line))
+	}
+}
+
+func TestUpgrade_BeginsCommitTimes(t *testing.T) {
+	const dryRun = "EKEEP PREFIX s- MAXAGE 86400000 DRYRUN"
+	c, _ := openUpgraded(t, 2, 10)
+	if reply := c.want("UNAVAILABLE", dryRun); !strings.Contains(reply.Text(), "needs format 8: send ECLUSTER UPGRADE") {
+		t.Errorf("without commit times, a dry run is answered %s", &reply)
+	}
+	c.want("", "EKEEP PREFIX s- MAXLEN 1 DRYRUN")
+	c.want("", "ECLUSTER UPGRADE")
+	c.want("", dryRun)
+	if format := c.db.node.Store().Format(); format != segment.Format8 {
+		t.Errorf("the store has format %d", format)
+	}
+}
+
+// A device uploads its last hour into a new store, and an import brings old events into another.
+func TestCommitTimes_OnlyAnImportGoesByTimestamps(t *testing.T) {
+	anHourAgo, aMinuteAgo := time.Now().Add(-time.Hour).UnixMilli(), time.Now().Add(-time.Minute).UnixMilli()
+	for name, want := range map[string]int{"device": 2, event.ImportName: 1} {
+		db, err := Open(t.TempDir(), Options{Buckets: 1, Partitions: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { db.Close() })
+		c := connect(t, db)
+		c.want("", "CLIENT SETNAME "+name)
+		c.want("", fmt.Sprint("EAPPEND sensor-1 Measured TIMESTAMP ", anHourAgo))
+		connect(t, db).want("", fmt.Sprint("EAPPEND sensor-2 Measured TIMESTAMP ", anHourAgo))
+		if events, _ := c.want("", fmt.Sprint("EPREAD * FROM TIME ", aMinuteAgo)).Get("events"); len(events.Elems) != want {
+			t.Errorf("after %s, the last minute has %d events, want %d", name, len(events.Elems), want)
+		}
 	}
 }

@@ -54,7 +54,7 @@ func (b *Bucket) own() (p event.PartitionID, used bool) {
 func (r *recovery) findCommitTimes() error {
 	b := r.b
 	_, used := b.own()
-	lacksStored := used && b.stored == 0
+	lacksStored := (used || b.Format() >= segment.Format8) && b.stored == 0
 	lacks := lacksStored || b.Format() >= segment.FormatUpgraded && b.tick == 0
 	for i, step := b.applied, uint64(1); i > 0 && lacks; i -= min(i, step) {
 		e, err := b.Entry(i)

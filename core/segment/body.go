@@ -462,7 +462,7 @@ const (
 	FormatUpgraded    StoreFormat = 5 // ticks, tags, commit times that go back, reasons, and gaps among parked events
 	Format6           StoreFormat = 6 // retention policies for one stream, and segments packed by zstd
 	Format7           StoreFormat = 7 // own transactions that name their format
-	Format8           StoreFormat = 8 // the refusals that a program for format 7 may meet
+	Format8           StoreFormat = 8 // the refusals that a program for format 7 may meet, and commit times at once
 
 	FormatMin    = Format7 // the oldest in which a store runs; opening an older store raises it
 	FormatNewest = Format8 // that of a new store

@@ -8,10 +8,18 @@ import (
 	"time"
 
 	"sierradb/client"
+	"sierradb/core/event"
 )
 
 func TestSearch(t *testing.T) {
 	s := newSite(t, "")
+	// Imported events are found by their timestamps.
+	importer, err := client.New(client.Options{
+		Addr: "local:0", Dial: s.dial, User: "admin", Password: "secret", Name: event.ImportName,
+	})
+	check(t, err)
+	defer importer.Close()
+	s.db = importer
 	noon := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	var want []string
 	for i := range 2*rowsMax + 30 {

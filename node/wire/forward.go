@@ -39,7 +39,7 @@ type Numbered struct {
 //
 //	number
 //	left         in milliseconds
-//	derived      u8       1: the partition key is derived from the stream id
+//	flags        u8       appendHome | appendImported
 //	partition
 //	key          16
 //	transaction  16
@@ -65,6 +65,9 @@ const (
 	eventTagged = 1 << 4
 	eventUnless = 1 << 5
 
+	appendHome     = 1 << 0 // the partition key is derived from the stream id
+	appendImported = 1 << 1 // only in format 8, since version 12 takes it for appendHome
+
 	eventKindShift = 2
 	eventMin       = 1 + 16 + 1 + 4 // fewest bytes of an event
 )
@@ -85,11 +88,14 @@ func appendStream(dst []byte, s Stream) []byte {
 func AppendNumbered(dst []byte, number uint64, left actor.Instant, t *event.Transaction) []byte {
 	dst = binary.AppendUvarint(dst, number)
 	dst = binary.AppendUvarint(dst, uint64(max(left, 0)/actor.Millisecond))
-	defaultKey := byte(0)
+	appendFlags := byte(0)
 	if t.Home {
-		defaultKey = 1
+		appendFlags |= appendHome
 	}
-	dst = append(dst, defaultKey)
+	if t.Imported {
+		appendFlags |= appendImported
+	}
+	dst = append(dst, appendFlags)
 	dst = binary.AppendUvarint(dst, uint64(t.Partition))
 	dst = append(dst, t.Key[:]...)
 	dst = append(dst, t.ID[:]...)
@@ -181,7 +187,8 @@ func (r *reader) left() actor.Instant {
 }
 
 func (r *reader) transaction(t *event.Transaction) {
-	t.Home = r.byte() != 0
+	appendFlags := r.byte()
+	t.Home, t.Imported = appendFlags&appendHome != 0, appendFlags&appendImported != 0
 	partition := r.Uint()
 	t.Partition = event.PartitionID(partition)
 	t.Key, t.ID = r.id(), r.id()

@@ -102,6 +102,7 @@ type Knobs struct {
 	DialogueOneIn       int           // of so many requests one begins a dialogue; 0: none
 	HalfCloseOneIn      int           // of so many bursts one ends with the client's side closed; 0: none
 	InlineOneIn         int           // of so many simple requests one is sent as an inline command; 0: none
+	Imports             bool          // while faults strike, clients name their connections as the tool import does
 	NeverReads          bool          // one client reads nothing
 	ClientSubscriptions int           // subscriptions that a client keeps open; 0: one
 	ReadPauseOneIn      int           // of so many pushes one lets the client stop reading for a while; 0: none
@@ -181,11 +182,13 @@ func (k *Knobs) drawMemory(r *actor.Rand) {
 }
 
 // drawFormat lets an eighth of the runs begin in the old format. Most of them are upgraded while the clients work.
+// In a quarter of the runs, the first events get no commit times because they are imported.
 func (k *Knobs) drawFormat(r *actor.Rand) {
 	k.OldFormat = r.Chance(1, 8)
 	if k.OldFormat {
 		k.UpgradeAfter = choose(r, 0, 20*actor.Millisecond, 300*actor.Millisecond, 2*actor.Second)
 	}
+	k.Imports = r.Chance(1, 4)
 }
 
 func drawKnobs(r *actor.Rand, calm bool, shares []Share) Knobs {

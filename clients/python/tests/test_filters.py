@@ -26,7 +26,7 @@ def test_follow(server):
     for start, options, versions in [
         (None, {}, [0, 1, 2, 3, 4]),
         (None, {"events": NAMES[:2], "partition": "{a,b}"}, [0, 1, 3]),
-        (since(NOON + 1), {"events": "Placed"}, [3]),
+        (since(NOON + 1), {"events": "Placed"}, [0, 3]),  # by their commit times
         (None, {"events": ["Lost"]}, []),
     ]:
         passed = []
@@ -40,7 +40,7 @@ def test_follow(server):
         db.follow(events=[])
     by_sequence = db.follow("3", partition="{a,b}", events=["Sent"], prefix="cart-", until_end=True)
     assert [e.position for e in by_sequence] == ["6", "10"]
-    assert [e.version for e in db.follow(since(NOON + 180), stream="cart-{a,b}", until_end=True)] == [3, 4]
+    assert [e.version for e in db.follow(since(NOON + 180), stream="cart-{a,b}", until_end=True)] == [0, 1, 2, 3, 4]
 
 
 def test_on_passed_is_awaited(server):

@@ -20,7 +20,7 @@ test('filters', async (t) => {
   for (const [from, what, versions] of [
     ['', {}, [0, 1, 2, 3, 4]],
     ['', { events: names.slice(0, 2), partition: '{a,b}' }, [0, 1, 3]],
-    [since(noon + 1), { events: ['Placed'] }, [3]],
+    [since(noon + 1), { events: ['Placed'] }, [0, 3]], // by their commit times
     ['', { events: ['Lost'] }, []],
   ] as const) {
     const events = await list(db.follow(from, { prefix: 'order-', untilEnd: true, onPassed: (position) => (passed = position), ...what }));

@@ -43,10 +43,10 @@ func (t *Team) checkNotEarly(g *groupModel, r *model.Record) *model.Violation {
 	age, isTooYoung := w.Checkers.CommitTimes.IsYoungerThan(r, after)
 	if w.ClockOperator.ClocksMayStayInDoubt() && (t.timeRestoredAt == 0 || r.Append.FirstSentAt() < t.timeRestoredAt) {
 		// A wrong clock may be trusted, so the event need only be due by some clock.
-		isDueByNoClock := len(log.Own) > 0 && log.StoredAt(r) > w.Time.LatestTimeSince(r.At)-after
+		isDueByNoClock := log.HasTime(r) && log.StoredAt(r) > w.Time.LatestTimeSince(r.At)-after
 		isTooYoung = isDueByNoClock || isTooYoung && !w.Excuse("timeout by a wrong clock")
 	}
-	if isTooYoung || len(log.Own) == 0 || log.StoredAt(r) > w.Time.LatestTime()-after {
+	if isTooYoung || !log.HasTime(r) || log.StoredAt(r) > w.Time.LatestTime()-after {
 		return model.Violated("D12 early", "group %s has AFTER %d, and hands out %s, which was sent %d ms ago", g.Name,
 			after, r.Name, age)
 	}

@@ -41,6 +41,7 @@ type Facts struct {
 	Reply    *resp3.Value
 	Unless   *Condition // of an append; nil: it has none
 	Deletion *Deletion  // nil: the request is an append
+	IsImport bool       // it was sent on a connection with the name of the tool import
 }
 
 // Append is a transaction that a client wants in the log: one or more requests with the

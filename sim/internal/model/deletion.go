@@ -1,7 +1,6 @@
 package model
 
 import (
-	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -261,7 +260,15 @@ func (m *Model) checkExpired(bucket int, by, r *Record) *Violation {
 }
 
 // StoredAt is when the age of an event begins, in a bucket that has own events.
-func (b *BucketLog) StoredAt(r *Record) int64 { return cmp.Or(r.Commit, b.Own[0].Commit) }
+func (b *BucketLog) StoredAt(r *Record) int64 {
+	if r.Commit != 0 {
+		return r.Commit
+	}
+	return b.Own[0].Commit
+}
+
+// HasTime says whether [BucketLog.StoredAt] knows a time for an event yet.
+func (b *BucketLog) HasTime(r *Record) bool { return r.Commit != 0 || len(b.Own) > 0 }
 
 // Purged returns the entry up to which deletions have to leave the archive at once, and can't be undone.
 func (b *BucketLog) Purged() (entry uint64) {

@@ -44,23 +44,55 @@ func (b *BucketLog) ownStream(id string) []*Record {
 	return slices.DeleteFunc(slices.Clone(b.Own), func(r *Record) bool { return r.Stream != id })
 }
 
-// checkCommitTime checks the first event of a new transaction: from a bucket's first own event on each has the time at
-// which it was stored, and that goes back only with a rewind record.
-func (m *Model) checkCommitTime(bucket int, r *Record) *Violation {
-	b := m.Buckets[bucket]
-	if len(b.Own) == 0 && !m.isOwn(r.Partition) {
-		if r.Stored != 0 {
-			return Violated("D11 stamps", "entry %d of bucket %d has a stamp before any own event", r.Index, bucket)
+// storedBefore returns the stored time of the last transaction before an entry, and whether there is a transaction.
+func (b *BucketLog) storedBefore(index uint64) (stored int64, isFound bool) {
+	for _, e := range slices.Backward(b.Entries[:index-1]) {
+		if e.Records != nil {
+			return e.Records[0].Stored, true
 		}
+	}
+	return 0, false
+}
+
+// checkFirstCommitTime checks the first event of a client's transaction in a bucket that has no commit times yet. In
+// the newest format, they begin with the first append that is no import. If the bucket has events, a record comes
+// first.
+func (m *Model) checkFirstCommitTime(bucket int, r *Record, ap *Append) *Violation {
+	last, hasEvents := m.Buckets[bucket].storedBefore(r.Index)
+	if last > 0 || m.Formats == nil {
 		return nil
 	}
 	m.Checked("D11 stamps")
-	last := int64(0)
-	for i := int(r.Index) - 2; i >= 0 && last == 0; i-- {
-		if records := b.Entries[i].Records; records != nil {
-			last = records[0].Stored
-		}
+	wasOld, mayBeNew := m.Formats()
+	hasAttempt := func(isImport bool) bool {
+		return slices.ContainsFunc(ap.Attempts, func(a Attempt) bool { return a.Facts().IsImport == isImport })
 	}
+	var fault string
+	switch {
+	case r.Stored == 0 && !wasOld && !hasAttempt(true):
+		fault = "has no stamp, and is no import"
+	case r.Stored == 0:
+	case !mayBeNew:
+		fault = "has a stamp in the old format, before any own event"
+	case !wasOld && hasAttempt(true) && !hasAttempt(false):
+		fault = "is an import, and has the first stamp"
+	case hasEvents && !(m.WasCorrupt() && m.Excuse("stamp hidden by damage")):
+		fault = "has the first stamp after other events, and no record comes before it"
+	}
+	if fault == "" {
+		return nil
+	}
+	return Violated("D11 stamps", "entry %d of bucket %d %s", r.Index, bucket, fault)
+}
+
+// checkCommitTime checks the first event of a new transaction: from a bucket's first commit time or own event on, each
+// has the time at which it was stored, and that goes back only with a rewind record.
+func (m *Model) checkCommitTime(bucket int, r *Record) *Violation {
+	last, _ := m.Buckets[bucket].storedBefore(r.Index)
+	if r.Stored == 0 && last == 0 && !m.isOwn(r.Partition) {
+		return nil
+	}
+	m.Checked("D11 stamps")
 	if r.Stored < last && r.Stored > 0 && m.WasCorrupt != nil && m.WasCorrupt() && m.Excuse("stamp hidden by damage") {
 		return nil
 	}

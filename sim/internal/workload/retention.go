@@ -290,7 +290,7 @@ func excessOf(w *world.World, req *world.Request, rule event.Rule) (least, most 
 			records := w.Model.StreamLogOf(r.Key, r.Stream).Records
 			newer := records[r.Version+1:]
 			isBeyond := rule.MaxLength > 0 && uint64(len(newer)) >= rule.MaxLength
-			isOld := rule.MaxAge > 0 && len(b.Own) > 0 && w.Model.LatestWall()-b.StoredAt(r) >= rule.MaxAge
+			isOld := rule.MaxAge > 0 && b.HasTime(r) && w.Model.LatestWall()-b.StoredAt(r) >= rule.MaxAge
 			if isBeyond || isOld {
 				most++
 			}

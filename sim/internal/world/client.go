@@ -266,6 +266,9 @@ func (c *Client) connect() bool {
 			}
 			c.Conn.Send(&Request{Workload: c.World.WorkloadOf("COMMAND"), Args: Argv(c.Gen.MixCase("COMMAND"), "COUNT")})
 		}
+		if c.World.Knobs.Imports && !c.World.Healed {
+			c.Conn.Send(&Request{Workload: c.World.WorkloadOf("CLIENT"), Args: Argv("CLIENT", "SETNAME", event.ImportName)})
+		}
 	}
 	return true
 }

@@ -66,6 +66,8 @@ type Request struct {
 	BlockFor actor.Instant // at most so long; 0: without a limit
 
 	EndsAtCorruptRange bool // its page has has_more only because later events might have been lost
+
+	isImport bool // its connection has the name of the tool import
 }
 
 // concerns says whether the request touches a bucket. A read by event id touches all.
@@ -92,6 +94,7 @@ func (req *Request) concerns(m *model.Model, bucket int) bool {
 func (req *Request) Facts() model.Facts {
 	return model.Facts{
 		CallAt: req.CallAt, Outcome: req.Outcome, Reply: &req.Reply, Unless: req.Unless, Deletion: req.Deletion,
+		IsImport: req.isImport,
 	}
 }
 

@@ -137,7 +137,7 @@ func TestDropApplied_KeepsTheIDOfALaterEntry(t *testing.T) {
 // A batch that is taken back or lost leaves no trace: not of its hold, nor of its events.
 func TestBatch_IsDroppedWhole(t *testing.T) {
 	for how, drop := range map[string]func(*Evaluator){"Undo": (*Evaluator).Undo, "Reset": (*Evaluator).Reset} {
-		l := newLeader(t, segment.FormatNewest)
+		l := newLeader(t, segment.Format7) // in which the first append gets no commit time
 		l.time.Doubt = status.ClocksDisagree
 		hurry := deletion.Record{Kind: deletion.Hurry}
 		l.e.Begin(0)

@@ -54,7 +54,7 @@ func (*model) NoteSet(actor.Instant, int64)                 {}
 func TestEvaluate_Model(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		log, err := bucket.Open(vfs.NewMem(vfs.MemOptions{}), "b",
-			bucket.Options{Buckets: 1, Partitions: 1, SegmentSize: 1 << 16, Format: segment.FormatNewest})
+			bucket.Options{Buckets: 1, Partitions: 1, SegmentSize: 1 << 16, Format: one(t, segment.Format7, segment.Format8)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -313,7 +313,7 @@ func (m *model) expectVersions(a entry) (Verdict, *event.Append) {
 func isRecord(a entry) bool { return a.record.Kind != "" }
 
 func (m *model) getsCommitTime(a entry) bool {
-	return isRecord(a) || slices.ContainsFunc(m.accepted, isRecord)
+	return m.log.Format() >= segment.Format8 || isRecord(a) || slices.ContainsFunc(m.accepted, isRecord)
 }
 
 func (m *model) isDeleting() bool { return slices.ContainsFunc(m.accepted[m.log.Applied():], isRecord) }

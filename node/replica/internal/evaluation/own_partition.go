@@ -10,17 +10,6 @@ import (
 	"sierradb/core/segment"
 )
 
-// HasCommitTimes says whether transactions get commit times. They do once the own partition has an event, or this
-// leader has proposed one. If corruption may hide those events, a commit time on any other event proves the same.
-func (e *Evaluator) HasCommitTimes() bool {
-	own := event.PartitionID(e.o.Partitions)
-	if !event.IsOwn(own, e.o.Partitions) {
-		return false
-	}
-	hasEvent := e.log.NextSequence(own) > 0 || e.uncommitted.nextSequence(own) > 0
-	return hasEvent || !e.log.IsWhole() && e.log.Stored() > 0
-}
-
 // neededFormat returns the format to which a transaction raises each store that writes it, 0 for a client's
 // transaction. This is the only gate of a new format: an operator's upgrade record raises the stores to the newest
 // format that all nodes read (decision 0216).
