@@ -5,7 +5,6 @@ import (
 	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 )
 
 // Call is a command that is being run: it starts the command's requests to the store and builds
@@ -61,7 +60,7 @@ func (c *Call) Info() Info { return c.link.node.Info() }
 
 // isUpgraded says whether the store has format 8. A refusal that a correct program for 0.11.0 can meet begins only
 // then, so that a team can upgrade its servers first, then its programs, and last send ECLUSTER UPGRADE.
-func (c *Call) isUpgraded() bool { return c.link.node.Format() >= segment.Format8 }
+func (c *Call) isUpgraded() bool { return c.link.node.Format() >= event.Format8 }
 
 // Env is the environment of the session.
 func (c *Call) Env() *actor.Env { return c.session.Env() }

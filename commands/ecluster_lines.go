@@ -8,8 +8,8 @@ import (
 
 	"sierradb/commands/internal/clienttext"
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/core/placement"
-	"sierradb/core/segment"
 	"sierradb/core/status"
 	"sierradb/internal/base/wording"
 )
@@ -71,11 +71,11 @@ func oldIndexLines(c *status.Cluster) []string {
 // formatLines say that the store has an older format. That is no advice, since an operator may want to keep the way
 // back to the previous release.
 func formatLines(c *status.Cluster) []string {
-	if format := c.Format(); format == 0 || format >= segment.FormatNewest {
+	if format := c.Format(); format == 0 || format >= event.FormatNewest {
 		return nil
 	}
 	return []string{fmt.Sprintf("note: when all nodes and all clients are upgraded, send ECLUSTER UPGRADE to begin "+
-		"format %d; earlier releases can't open the store afterwards", segment.FormatNewest)}
+		"format %d; earlier releases can't open the store afterwards", event.FormatNewest)}
 }
 
 func replicasLine(c *status.Cluster, outlook *status.Outlook) string {

@@ -2,7 +2,7 @@ package commands
 
 import (
 	"sierradb/commands/internal/link"
-	"sierradb/core/segment"
+	"sierradb/core/event"
 	"sierradb/core/status"
 )
 
@@ -22,7 +22,7 @@ type Link struct {
 // describer is the part of a session's store that describes the node.
 type describer interface {
 	Info() Info
-	Format() segment.StoreFormat
+	Format() event.StoreFormat
 	Usage() []InfoSection
 }
 

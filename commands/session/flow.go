@@ -2,7 +2,6 @@ package session
 
 import (
 	"sierradb/core/event"
-	"sierradb/core/segment"
 	"sierradb/internal/base/flow"
 )
 
@@ -12,7 +11,7 @@ import (
 func (s *Session) sendAppend(c *call) {
 	a := c.req.append
 	// Only in format 8 do all nodes know this flag.
-	a.Transaction.Imported = s.conn.Name == event.ImportName && s.store.Format() >= segment.Format8
+	a.Transaction.Imported = s.conn.Name == event.ImportName && s.store.Format() >= event.Format8
 	note := flow.Note{SenderBytes: s.bytes}
 	if a.Transaction.Unless != nil {
 		note.Search = s.credits.OpenCondition()

@@ -9,7 +9,6 @@ import (
 	"sierradb/commands/internal/link"
 	"sierradb/core/access"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 )
 
 // Rights are checked twice: that of the Spec before a command is parsed, and the streams of its request before the
@@ -148,7 +147,7 @@ func worksInGroup(q *event.Query) bool { return groupWrites(q) || q.Group.Op == 
 // readerRefusal keeps a user who may only read from taking the jobs of a group. 0.11.0 has let such a user work in
 // groups, so this begins with format 8.
 func (s *Session) readerRefusal(u *access.User, q *event.Query) *commands.Error {
-	if q == nil || q.Kind != event.UseGroup || !u.OnlyReads() || !worksInGroup(q) || s.store.Format() < segment.Format8 {
+	if q == nil || q.Kind != event.UseGroup || !u.OnlyReads() || !worksInGroup(q) || s.store.Format() < event.Format8 {
 		return nil
 	}
 	return commands.Errorf(commands.NoPerm, "user %s may only read, so it may not take the events of group %q or change "+

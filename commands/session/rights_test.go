@@ -11,7 +11,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/fact"
-	"sierradb/core/segment"
 	"sierradb/core/status"
 )
 
@@ -126,7 +125,7 @@ func TestRights_DryRunNamesOnlyListedGroups(t *testing.T) {
 }
 
 func TestRights_ReaderTakesNoJobs(t *testing.T) {
-	f := func(rights string, format segment.StoreFormat, mayWork bool) {
+	f := func(rights string, format event.StoreFormat, mayWork bool) {
 		t.Helper()
 		for line, works := range map[string]bool{
 			"EGREAD billing me": true, "EGROUP CREATE billing FROM 0": true, "EGROUP REPLAY billing": true,
@@ -142,11 +141,11 @@ func TestRights_ReaderTakesNoJobs(t *testing.T) {
 			}
 		}
 	}
-	f("read=*", segment.Format8, false)
-	f("read=* admin=no rate=100", segment.Format8, false)
-	f("read=*", segment.Format7, true)
+	f("read=*", event.Format8, false)
+	f("read=* admin=no rate=100", event.Format8, false)
+	f("read=*", event.Format7, true)
 	for _, right := range []string{"groups=billing", "write=a", "delete=a", "admin=yes"} {
-		f("read=* "+right, segment.Format8, true)
+		f("read=* "+right, event.Format8, true)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"sierradb/commands"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 	"sierradb/internal/base/flow"
 	"sierradb/internal/base/load"
 )
@@ -39,7 +38,7 @@ type Store interface {
 	// Info returns what HELLO and INFO show.
 	Info() commands.Info
 	// Format returns the format of the store, which ECLUSTER UPGRADE may raise at any time.
-	Format() segment.StoreFormat
+	Format() event.StoreFormat
 	// Usage returns the fields of INFO that change, which follow those of Info.
 	Usage() []commands.InfoSection
 	// Meter returns the meter of the session.

@@ -454,18 +454,18 @@ func (e *Entry) Partition() (p event.PartitionID, ok bool) {
 
 // StoreFormat is the format that a store must have for the frames in its logs. Zero stands for frames that every
 // release can read.
-type StoreFormat uint8
+type StoreFormat = event.StoreFormat
 
 // The formats that introduced new kinds of frames.
 const (
 	FormatCommitTimes StoreFormat = 3 // commit times, tombstones, own partitions and packed segments
 	FormatUpgraded    StoreFormat = 5 // ticks, tags, commit times that go back, reasons, and gaps among parked events
 	Format6           StoreFormat = 6 // retention policies for one stream, and segments packed by zstd
-	Format7           StoreFormat = 7 // own transactions that name their format
-	Format8           StoreFormat = 8 // the refusals that a program for format 7 may meet, and commit times at once
+	Format7                       = event.Format7
+	Format8                       = event.Format8
 
 	FormatMin    = Format7 // the oldest in which a store runs; opening an older store raises it
-	FormatNewest = Format8 // that of a new store
+	FormatNewest = event.FormatNewest
 )
 
 // formatTag returns the tags by which an event of an own partition names its format: none in format 6, and later one

@@ -7,7 +7,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
-	"sierradb/core/segment"
 )
 
 // What follows from the reports of a cluster's nodes and from its map.
@@ -27,10 +26,10 @@ func (c *Cluster) Size() (n int) {
 
 // Format returns the format of the store, which is the newest that some node reports, or 0 if none does. The other
 // nodes follow as soon as they get that report.
-func (c *Cluster) Format() (format segment.StoreFormat) {
+func (c *Cluster) Format() (format event.StoreFormat) {
 	for i := range c.Nodes {
 		for b := range c.Nodes[i].Buckets {
-			format = max(format, segment.StoreFormat(c.Nodes[i].Buckets[b].Format))
+			format = max(format, event.StoreFormat(c.Nodes[i].Buckets[b].Format))
 		}
 	}
 	return format

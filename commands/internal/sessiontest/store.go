@@ -13,7 +13,6 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/route"
-	"sierradb/core/segment"
 	"sierradb/core/status"
 	"sierradb/internal/base/flow"
 	"sierradb/internal/base/load"
@@ -28,7 +27,7 @@ const (
 // delivers their answers, in whatever order it likes; they take effect then.
 type Store struct {
 	Partitions, Buckets int
-	StoreFormat         segment.StoreFormat
+	StoreFormat         event.StoreFormat
 
 	Streams map[event.StreamKey][]*event.Event
 	Parts   [][]*event.Event
@@ -60,7 +59,7 @@ func NewStore() *Store {
 	return &Store{
 		Partitions:  32,
 		Buckets:     4,
-		StoreFormat: segment.FormatNewest,
+		StoreFormat: event.FormatNewest,
 		Streams:     make(map[event.StreamKey][]*event.Event),
 		Parts:       make([][]*event.Event, 32),
 		Queue:       flow.NewQueue(1, 0, actor.Second),
@@ -179,7 +178,7 @@ func (f *Store) Unsubscribe(_ *actor.Env, fo *event.Subscription) {
 	f.Follows = slices.DeleteFunc(f.Follows, func(o *event.Subscription) bool { return o == fo })
 }
 
-func (f *Store) Format() segment.StoreFormat { return f.StoreFormat }
+func (f *Store) Format() event.StoreFormat { return f.StoreFormat }
 
 func (f *Store) Idle() { f.Idled++ }
 
@@ -424,7 +423,7 @@ func ClusterOfOne(buckets []status.BucketState) *status.Cluster {
 		},
 	}
 	for b := range buckets {
-		buckets[b].Format = int(segment.FormatNewest)
+		buckets[b].Format = int(event.FormatNewest)
 		c.Leaders = append(c.Leaders, status.Leadership{Term: 3, For: 64 * actor.Second, Reason: "first start"})
 	}
 	return c
