@@ -24,6 +24,7 @@ var EErase = Module{
 			"If the event is trimmed, the reply is NOTFOUND, but the command erases it all the same, so that no restore " +
 				"brings its content back. If the user may not delete in the event's stream, the reply is NOTFOUND, too, and " +
 				"nothing is erased.",
+			"The command also erases " + noteSnapshots,
 			noteDeleted,
 		},
 		Returns:  "A map with stream_id, stream_version and position.",

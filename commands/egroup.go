@@ -17,7 +17,7 @@ var EGroup = Module{
 	Spec: Spec{
 		Name: "EGROUP",
 		Usage: "CREATE <group> " + usageFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] [REFILTER] " +
-			"[AFTER <delay>] [TIMEOUT <milliseconds>] [TRIES <tries>] | UPDATE <group> [PREFIX <prefix> ...] " +
+			"[AFTER <delay> [FORCE]] [TIMEOUT <milliseconds>] [TRIES <tries>] | UPDATE <group> [PREFIX <prefix> ...] " +
 			"[" + usageItems + " | ALLEVENTS] [DROPTAGS] " +
 			"[TIMEOUT <milliseconds>] [TRIES <tries>] | LIST | STATE <group> | CONSUMERS <group> | " +
 			"PENDING <group> [FROM <number>] [COUNT <count>] | RETRY <group> (ALL | <receipt> [<receipt> ...]) | " +
@@ -47,6 +47,9 @@ var EGroup = Module{
 			argRefilter,
 			{Name: "delay", Token: "AFTER", Type: "integer", Optional: true,
 				About: "CREATE: deliver each event only so many milliseconds after its commit time, at most ten years"},
+			{Name: "force", Token: "FORCE", Type: "pure-token", Optional: true,
+				About: "CREATE: create the group although the MAXAGE of a retention policy for its streams does not exceed " +
+					"AFTER, so that their timeouts never fire"},
 			{Name: "milliseconds", Token: "TIMEOUT", Type: "integer", Optional: true,
 				About: "how long a lease lasts unless EGACK or EGEXTEND renews it; 30000 by default"},
 			{Name: "tries", Token: "TRIES", Type: "integer", Optional: true,
@@ -119,7 +122,7 @@ var (
 		"DISCARD": event.DiscardParked, "CONSUMERS": event.ListConsumers, "PENDING": event.ListPending,
 		"RETRY": event.RetryEvents,
 	}
-	createOptions = Keywords{"PREFIX", "EVENTS", "TAG", "OR", "FROM", "REFILTER", "AFTER", "TIMEOUT", "TRIES"}
+	createOptions = Keywords{"PREFIX", "EVENTS", "TAG", "OR", "FROM", "REFILTER", "AFTER", "FORCE", "TIMEOUT", "TRIES"}
 	afterOption   = Keywords{"AFTER"}
 	updateOptions = Keywords{"EVENTS", "TAG", "OR", "ALLEVENTS", "DROPTAGS", "TIMEOUT", "TRIES"}
 	allEvents     = Keywords{"ALL"}
@@ -181,6 +184,8 @@ func (c *egroup) parseSettings(a *Args, options Keywords) {
 			c.from.refilter = true
 		case "ALLEVENTS":
 			c.req.Refilter = true
+		case "FORCE":
+			c.req.Force = true
 		case "DROPTAGS":
 			c.dropsTags = true
 		case "AFTER":

@@ -7,15 +7,14 @@ import (
 
 	"sierradb/commands/internal/link"
 	"sierradb/core/event"
-	"sierradb/core/fact"
 )
 
 // EKeep is the EKEEP module: it sets, tries, removes and lists retention policies.
 var EKeep = Module{
 	Spec: Spec{
 		Name: "EKEEP",
-		Usage: "[LIST | (PREFIX <prefix> | STREAM <stream_id>) [MAXAGE <milliseconds>] [MAXLEN <count>] [STRICT] " +
-			"[DRYRUN]]",
+		Usage: "[LIST | (PREFIX <prefix> | STREAM <stream_id>) [MAXAGE <milliseconds>] [MAXLEN <count>] [FORCE] " +
+			"[STRICT] [DRYRUN]]",
 		Summary: "Set, try, remove or list retention policies.",
 		Group:   "deletion",
 		Since:   "0.2.0",
@@ -32,20 +31,28 @@ var EKeep = Module{
 				About: "delete events that were stored longer ago than this; at least 1000. A day is 86400000"},
 			{Name: "count", Token: "MAXLEN", Type: "integer", Optional: true,
 				About: "keep this many of the newest events of each stream; at least 1"},
+			{Name: "force", Token: "FORCE", Type: "pure-token", Optional: true,
+				About: "set the policy although it would be refused for one of the reasons below"},
 			{Name: "strict", Token: "STRICT", Type: "pure-token", Optional: true,
-				About: "refuse a policy that overrules another one or is overruled, or whose prefix is the id of a stream"},
+				About: "refuse for the first two of those reasons also in a dry run, and before store format 8; STREAM " +
+					"implies it"},
 			{Name: "dryrun", Token: "DRYRUN", Type: "pure-token", Optional: true,
 				About: "count what the policy would delete now, and store nothing"},
 		},
 		Notes: []string{
 			"A new policy replaces the one with the same PREFIX or STREAM. To remove a policy, send its PREFIX or STREAM " +
-				"without MAXAGE and MAXLEN, which STRICT never refuses. After the error TIMEOUT, repeat the command, because " +
-				"only some buckets may have the change.",
+				"without MAXAGE and MAXLEN. After the error TIMEOUT, repeat the command, because only some buckets may have " +
+				"the change.",
 			"**If several policies match a stream, all of them apply.** So a MAXAGE of a day for `log-` overrules a year for " +
 				"`log-audit-`. In general, a wider policy overrules a narrower one if it has a MAXAGE or MAXLEN that the " +
-				"narrower one lacks or sets higher. The node then logs a warning. With STRICT, it refuses the command with " +
-				"INVALIDARG instead. STREAM implies STRICT. STRICT does not see a policy that another client sets at the same " +
-				"moment.",
+				"narrower one lacks or sets higher.",
+			"Without FORCE, the command fails with INVALIDARG if the policy overrules another one or is overruled; if its " +
+				"prefix is the id of a stream; if its MAXAGE does not exceed the AFTER of a group for the same streams; or if " +
+				"it lacks a limit of the policy that it replaces. Repeating a stored policy, and removing one, never fails for " +
+				"these reasons. The check does not see what another client sets at the same moment.",
+			"MAXAGE also deletes a [snapshot](../guides/aggregates.md#snapshots) once the events that were stored before " +
+				"it in its aggregate's stream have expired. A MAXAGE that was set before store format 8 deletes no snapshot, " +
+				"even if you repeat it; to change that, remove the policy and set it again. DRYRUN does not count snapshots.",
 			"To set a policy, the user needs the right to delete in all streams that the policy can match. LIST shows only " +
 				"the policies that apply to some stream in which the user may delete.",
 			"A policy trims right after the reply, and then every hour, or every tenth of MAXAGE if that is shorter. An " +
@@ -57,7 +64,7 @@ var EKeep = Module{
 			"docs/reference/commands.md has the fields.",
 		Examples: []string{
 			"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000 DRYRUN",
-			"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000 STRICT", "EKEEP STREAM cart-1 MAXLEN 100", "EKEEP LIST",
+			"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000", "EKEEP STREAM cart-1 MAXLEN 100", "EKEEP LIST",
 			"EKEEP PREFIX sensor-",
 		},
 		Errors: inTableOrder([]Code{Syntax, InvalidArg, NotFound}, recordErrors),
@@ -67,7 +74,7 @@ var EKeep = Module{
 
 type ekeep struct{ deleting }
 
-var ekeepOptions = Keywords{"PREFIX", "STREAM", "MAXAGE", "MAXLEN", "STRICT", "DRYRUN", "LIST"}
+var ekeepOptions = Keywords{"PREFIX", "STREAM", "MAXAGE", "MAXLEN", "FORCE", "STRICT", "DRYRUN", "LIST"}
 
 func (c *ekeep) Parse(a *Args) error {
 	c.init(event.ShowRules)
@@ -90,6 +97,8 @@ func (c *ekeep) Parse(a *Args) error {
 			if d.Rule.MaxLength == 0 {
 				a.Fail(Errorf(InvalidArg, "MAXLEN of a rule must be at least 1: ETRIM deletes a stream"))
 			}
+		case "FORCE":
+			d.Force = true
 		case "STRICT":
 			d.Strict = true
 		case "DRYRUN":
@@ -167,23 +176,17 @@ func noSuchRule(d *event.Deletion) error {
 	return Errorf(NotFound, "there is no rule for the prefix %q to end: %s", d.Rule.Prefix, remedy)
 }
 
-// logRule lets the node's log say which retention policy was set, and what STRICT would have refused.
+// logRule lets the node's log say which retention policy was set.
 func logRule(call *Call, d *event.Deletion) {
 	what := fmt.Sprintf("MAXAGE %d MAXLEN %d", d.Rule.MaxAge, d.Rule.MaxLength)
 	if !d.Rule.Limits() {
 		what += ", which removes the policy"
 	}
+	if d.Force {
+		what += " FORCE"
+	}
 	if d.Rule.Exact {
 		what = "STREAM " + what
 	}
 	tell(call, d, "EKEEP", d.Rule.Prefix, what)
-	if d.PrefixIsStream {
-		call.Env().Hooks.Observe(&fact.PrefixIsStream{Rule: d.Rule})
-	}
-	if narrower := overruledRules(d.Rule, d.Rules); len(narrower) > 0 {
-		call.Env().Hooks.Observe(&fact.Overruled{Rule: d.Rule, Narrower: narrower})
-	}
-	for _, wider := range overrulingRules(d.Rule, d.Rules) {
-		call.Env().Hooks.Observe(&fact.Overruled{Rule: wider, Narrower: []event.Rule{d.Rule}})
-	}
 }

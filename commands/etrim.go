@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/fact"
+	"sierradb/internal/base/wording"
 )
 
 // ETrim is the ETRIM module: it deletes the oldest events of a stream, or all of them.
@@ -31,18 +32,23 @@ var ETrim = Module{
 		Notes: []string{
 			"A trimmed stream keeps its version, even if no event is left. So ESVER and EXPECTED_VERSION behave as before, " +
 				"and the next event gets the next version. Events that are appended during the trim are kept.",
-			"With ERASE, the command also erases the events that earlier trims have deleted from the stream.",
+			"With ERASE, the command also erases the events that earlier trims have deleted from the stream. Unless the " +
+				"limit spares all events that the stream ever had, it also erases " + noteSnapshots,
 			"Each trim waits for the earlier commands of its connection. To trim many streams, use several connections or " +
 				"EKEEP.",
 			noteDeleted,
 		},
 		Returns: "A map with first_version, the version of the oldest remaining event, or of the next event if none " +
-			"remains; trimmed, the number of deleted events; and position.",
+			"remains; trimmed, the number of deleted events; and position. With ERASE also snapshots, the number of " +
+			"snapshots that were deleted.",
 		Examples: []string{"ETRIM my-stream MAXLEN 100", "ETRIM my-stream MINVERSION 1"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongKey, NotFound}, recordErrors),
 	},
 	New: func() Command { return new(etrim) },
 }
+
+const noteSnapshots = "all [snapshots](../guides/aggregates.md#snapshots) of the stream, for which the user needs no " +
+	"further right."
 
 const noteDeleted = "After the reply to ETRIM or EERASE, no new read returns the deleted data. Compaction removes it " +
 	"from the files later. To learn [when that is done](../guides/deletion-and-retention.md), pass the reply's position " +
@@ -66,6 +72,9 @@ func (c *deleting) Run(call *Call) { call.Query(&c.req) }
 
 // tell lets the node's log say who has deleted what, and when that was committed.
 func tell(call *Call, d *event.Deletion, command, stream, what string) {
+	if d.Snapshots > 0 {
+		what += ", and " + wording.Plural(int(d.Snapshots), "snapshot")
+	}
 	call.Env().Hooks.Observe(&fact.DeletionRecorded{
 		User: call.User().Name, Command: command, Stream: stream, What: what, Committed: d.Committed,
 	})
@@ -118,7 +127,12 @@ func (c *etrim) Done(call *Call) {
 		}
 		tell(call, &c.deletion, "ETRIM", c.req.Stream.ID, what)
 		call.Env().Hooks.Observe(&fact.StreamTrimmed{Events: c.deletion.Trimmed})
-		call.Map(3)
+		if c.deletion.Erase {
+			call.Map(4)
+			call.count("snapshots", c.deletion.Snapshots) // it also tells a client that the server erases them
+		} else {
+			call.Map(3)
+		}
 		call.Simple("first_version")
 		call.Uint(uint64(c.deletion.Version))
 		call.Simple("trimmed")

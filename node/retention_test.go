@@ -1,7 +1,6 @@
 package node
 
 import (
-	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
@@ -79,10 +78,11 @@ func TestKeep_Strict(t *testing.T) {
 
 	c.want("", "EKEEP PREFIX cart-1 MAXLEN 5 STRICT")
 	c.want("", "EAPPEND cart-1 E")
-	c.want("INVALIDARG STRICT: the prefix is the id of a stream", "EKEEP PREFIX cart-1 MAXLEN 5 STRICT")
+	c.want("", "EKEEP PREFIX cart-1 MAXLEN 5 STRICT")
+	c.want("INVALIDARG STRICT: the prefix is the id of a stream", "EKEEP PREFIX cart-1 MAXLEN 6 STRICT")
 	c.want("", "EKEEP PREFIX cart-1 STRICT")
 
-	c.want("", "EKEEP PREFIX l MAXLEN 1")
+	c.want("", "EKEEP PREFIX l MAXLEN 1 FORCE")
 	wider := textsOf(c.dryRun("PREFIX log-debug- MAXLEN 5", 0, 0, 0), "overruled_by")
 	if want := []string{"l", "log-"}; !slices.Equal(wider, want) {
 		t.Errorf("the tried policy is overruled by %q, want %q", wider, want)
@@ -103,38 +103,29 @@ func TestKeep_Strict(t *testing.T) {
 	c.want("NOTFOUND", "EKEEP STREAM log-")
 }
 
-func TestKeep_WarnsWithoutStrict(t *testing.T) {
-	var log strings.Builder
-	db, err := Open(t.TempDir(), Options{Buckets: 2, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	if err != nil {
-		t.Fatal(err)
+func TestKeep_NeedsForceToBreakAPromise(t *testing.T) {
+	c := openFiltered(t, 2)
+	f := func(cause, policy string) {
+		t.Helper()
+		c.want("INVALIDARG STRICT: "+cause, "EKEEP "+policy)
+		c.want("", "EKEEP "+policy+" FORCE")
+		c.want("", "EKEEP "+policy)
 	}
-	c := connect(t, db)
 	c.want("", "EAPPEND cart-1 E")
-	c.want("", "EKEEP PREFIX cart- MAXLEN 5")
-	c.want("", "EKEEP PREFIX cart-1 MAXLEN 9")
 	c.want("", "EKEEP STREAM log-1 MAXLEN 9")
 	c.want(`NOTFOUND there is no rule for the prefix "log-1" to end: there is one for STREAM`, "EKEEP PREFIX log-1")
-	c.want("", "EKEEP PREFIX log- MAXLEN 5")
-	if err := db.Close(); err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{
-		"EKEEP STREAM\" prefix=cart-1\n", "overrules=[cart-1]", "overrules=[log-1]", "is the id of a stream",
-	} {
-		if strings.Count(log.String(), want) != 1 {
-			t.Errorf("the log does not have %q once:\n%s", want, &log)
-		}
-	}
+	f("the policy would delete events that a narrower", "PREFIX log- MAXLEN 5")
+	f("a wider policy", "PREFIX log-audit- MAXAGE 86400000")
+	f("the prefix is the id of a stream", "PREFIX cart-1 MAXLEN 9")
+	c.want("", "EKEEP PREFIX customer- MAXAGE 86400000")
+	f("the policy would drop a limit", "PREFIX customer- MAXLEN 9")
+	c.want("", "EKEEP PREFIX customer- MAXAGE 86400000 MAXLEN 5")
+	f("the policy would drop a limit", "PREFIX customer- MAXAGE 86400000")
+	c.want("", "EKEEP PREFIX customer-")
 }
 
-func TestKeep_WarnsOfGroupsWithAfter(t *testing.T) {
-	var log strings.Builder
-	db, err := OpenMemory(Options{Buckets: 2, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := connect(t, db)
+func TestKeep_CancelsNoTimeouts(t *testing.T) {
+	c := openFiltered(t, 2)
 	c.want("", "EGROUP CREATE plain")
 	c.want("", "EGROUP CREATE first PREFIX order- PREFIX trial- AFTER 60000")
 	f := func(policy string, want ...string) {
@@ -151,17 +142,12 @@ func TestKeep_WarnsOfGroupsWithAfter(t *testing.T) {
 	f("PREFIX cart- MAXAGE 1000")
 	f("STREAM t MAXAGE 1000")
 
-	c.want("", "EKEEP PREFIX trial- MAXAGE 30000 STRICT")
-	c.want("", "EGROUP CREATE second AFTER 60000")
-	c.want("", "EGROUP CREATE short AFTER 1000")
-	if err := db.Close(); err != nil {
-		t.Fatal(err)
-	}
-	for text, want := range map[string]int{"missed_by=": 2, "missed_by=[first]": 1, "missed_by=[second]": 1} {
-		if strings.Count(log.String(), text) != want {
-			t.Errorf("the log does not have %q %d times:\n%s", text, want, &log)
-		}
-	}
+	c.want("INVALIDARG STRICT: the policy would delete events before their timeouts", "EKEEP PREFIX trial- MAXAGE 30000")
+	c.want("", "EKEEP PREFIX trial- MAXAGE 30000 FORCE")
+	c.want("", "EGROUP CREATE first PREFIX order- PREFIX trial- AFTER 60000")
+	c.want("INVALIDARG STRICT: a retention policy would delete", "EGROUP CREATE second FROM 0 AFTER 60000")
+	c.want("", "EGROUP CREATE second FROM 0 AFTER 60000 FORCE")
+	c.want("", "EGROUP CREATE short FROM 0 AFTER 1000")
 }
 
 func TestKeep_PausedIsReported(t *testing.T) {

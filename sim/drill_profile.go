@@ -46,6 +46,7 @@ var singleDrills = map[string]func(w *runner, c *world.Client){
 			w.checkFiles()
 		}
 	},
+	"snapshots":      (*runner).raceSnapshots,
 	"first-group":    (*runner).createFirstGroup,
 	readModelsDrill:  (*runner).drillReadModels,
 	"overload":       (*runner).overloadNodes,

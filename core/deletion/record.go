@@ -71,6 +71,9 @@ type Record struct {
 	Event  Numbered
 	Expiry Expiry
 	Rule   event.Rule
+	// OfSnapshots says that a Trim lets snapshots expire under the retention policy for Expiry.Prefix. That changes
+	// nothing in the state, but an undo takes the record back together with the expiry of the events.
+	OfSnapshots bool
 
 	Archival Archival
 }
@@ -128,9 +131,11 @@ func (m Mark) Place(crc uint32) event.Place {
 
 // Transaction returns what is appended for a record, to the own partition of a bucket.
 func (r *Record) Transaction(own event.PartitionID) event.Transaction {
-	return event.Transaction{Key: Stream.Key, Partition: own, Events: []event.NewEvent{
-		{Stream: Stream.ID, Name: string(r.Kind), Payload: r.appendTo(nil)},
-	}}
+	ev := event.NewEvent{Stream: Stream.ID, Name: string(r.Kind), Payload: r.appendTo(nil)}
+	if r.OfSnapshots {
+		ev.Metadata = varint.AppendBytes(nil, r.Expiry.Prefix)
+	}
+	return event.Transaction{Key: Stream.Key, Partition: own, Events: []event.NewEvent{ev}}
 }
 
 // appendTo appends the payload of a record. Numbers are uvarints, and a text has its length before it:
@@ -138,7 +143,7 @@ func (r *Record) Transaction(own event.PartitionID) event.Transaction {
 //	trim    for each stream: partition | key 16 | stream id | version; trimerase has the same
 //	erase   partition | sequence
 //	expire  prefix | mark
-//	keep    prefix | age in milliseconds | length; keepstream has a stream id for the prefix
+//	keep    prefix | age in milliseconds | length | 1, if snapshots expire; keepstream has a stream id for the prefix
 //	purge   mark; purgeerased has the same
 //	history number
 func (r *Record) appendTo(b []byte) []byte {
@@ -153,6 +158,9 @@ func (r *Record) appendTo(b []byte) []byte {
 		b = varint.Append(varint.AppendBytes(b, r.Expiry.Prefix), uint64(r.Expiry.Through))
 	case Keep, KeepStream:
 		b = appendRule(b, r.Rule)
+		if r.Rule.Snapshots {
+			b = varint.Append(b, 1)
+		}
 	case Purge:
 		b = varint.Append(b, uint64(r.Archival.Purged))
 	case PurgeErased:
@@ -178,12 +186,17 @@ func Decode(ev *event.Event) Record {
 		for len(r.Rest) > 0 {
 			rec.Firsts = append(rec.Firsts, r.first())
 		}
+		if len(ev.Metadata) > 0 {
+			policy := reader{varint.Reader{Rest: ev.Metadata}}
+			rec.OfSnapshots, rec.Expiry.Prefix = true, policy.text()
+		}
 	case Erase:
 		rec.Event = r.numbered()
 	case Expire:
 		rec.Expiry = Expiry{r.text(), Mark(r.Uint())}
 	case Keep, KeepStream:
 		rec.Rule = r.rule(rec.Kind == KeepStream)
+		rec.Rule.Snapshots = len(r.Rest) > 0
 	case Purge:
 		rec.Archival.Purged = Mark(r.Uint())
 	case PurgeErased:

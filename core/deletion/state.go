@@ -180,8 +180,8 @@ func SplitRules(rules []event.Rule) (prefixes, exact []event.Rule) {
 }
 
 // Append appends the state to b: its firsts, erased events, expiries and retention policies for prefixes as in records,
-// the corrections of its timeline, and, as far as they are needed, the exact policies and the marks of the archive.
-// Each list has its count before it.
+// the corrections of its timeline, and, as far as they are needed, the exact policies, the marks of the archive,
+// and the policies under which snapshots expire. Each list has its count before it.
 func (s *State) Append(b []byte) []byte {
 	b = varint.Append(b, uint64(s.firsts.Len()))
 	s.firsts.Ascend(func(f First) bool {
@@ -199,15 +199,19 @@ func (s *State) Append(b []byte) []byte {
 	}
 	prefixes, exact := SplitRules(s.rules)
 	b = s.timeline.appendTo(appendRules(b, prefixes))
-	hasArchival := s.archival != Archival{}
+	withSnapshots := RulesWithSnapshots(s.rules)
+	hasArchival := s.archival != Archival{} || len(withSnapshots) > 0
 	if len(exact) > 0 || hasArchival {
 		b = appendRules(b, exact)
 	}
 	if hasArchival {
 		b = varint.Append(b, uint64(s.archival.Purged), s.archival.History)
 	}
-	if s.archival.Erased > 0 {
+	if s.archival.Erased > 0 || len(withSnapshots) > 0 {
 		b = varint.Append(b, uint64(s.archival.Erased))
+	}
+	if len(withSnapshots) > 0 {
+		b = varint.Append(varint.Append(b, uint64(len(withSnapshots))), withSnapshots...)
 	}
 	return b
 }
@@ -246,7 +250,13 @@ func DecodeState(b []byte, partitions int) *State {
 	if len(r.Rest) > 0 {
 		s.archival.Erased = Mark(r.Uint())
 	}
-	if r.Bad {
+	var withSnapshots []uint64
+	if len(r.Rest) > 0 {
+		for range r.Count(1) {
+			withSnapshots = append(withSnapshots, r.Uint())
+		}
+	}
+	if r.Bad || !SetRulesWithSnapshots(s.rules, withSnapshots) {
 		return nil
 	}
 	// Older releases have stored them in the order of their records.

@@ -22,12 +22,6 @@ type CommitsAheadOfClock struct {
 	Millis int64
 }
 
-// ExpiresBeforeDue reports that a retention policy deletes events of some groups before their AFTER has passed.
-type ExpiresBeforeDue struct {
-	Rule   event.Rule
-	Groups []*event.Group
-}
-
 // Expired reports that the leader of a bucket lets the events of a retention policy expire that were stored before a
 // time, in milliseconds since 1970.
 type Expired struct {

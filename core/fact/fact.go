@@ -235,16 +235,6 @@ type DeletionRecorded struct {
 // up to a position.
 type MadeFinal struct{ Position string }
 
-// Overruled reports that a user has set a retention policy, after which a wide policy deletes events that narrower ones
-// would keep.
-type Overruled struct {
-	Rule     event.Rule
-	Narrower []event.Rule
-}
-
-// PrefixIsStream reports that a user has set a retention policy whose prefix is the id of a stream.
-type PrefixIsStream struct{ Rule event.Rule }
-
 // StreamTrimmed reports that a client of this node has trimmed a stream.
 type StreamTrimmed struct {
 	Events uint64 // that the stream has lost

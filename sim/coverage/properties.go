@@ -37,8 +37,9 @@ var properties = []Property{
 	{"D11 dry run", "EKEEP DRYRUN counts exactly what its policy would delete, and names the policies that overrule it."},
 	{"D11 kept", "Only events that were deleted lose their content, in replies, on any replica and in backups."},
 	{"D11 liveness", "When everything has healed, rules delete what they should, and all nodes get done with a deletion."},
+	{"D11 snapshots", "An erasure leaves no snapshot of its stream, and one expires only after its events."},
 	{"D11 stamps", "From a bucket's first own event on, transactions have stamps, which only a rewind sets back."},
-	{"D11 strict", "EKEEP STRICT refuses a policy if and only if it conflicts with another one, or names a stream."},
+	{"D11 strict", "Without FORCE, a new policy or group is refused if and only if it conflicts with what is stored."},
 	{"D11 swept", "Nothing deleted, nor its hash, is in a file of a node that says done, even after a power cut."},
 	{"D11 undo", "A restore with an undo equals the log without those records, and reports each loss. Its files and " +
 		"its new archive have nothing that is erased or purged, and the files keep what is only trimmed."},

@@ -36,12 +36,21 @@ var profiles = []Profile{
 	},
 	{
 		Name: "retention", Meaning: "policies trim many streams with little memory, beside packing and crashes",
-		Shares: Shares{Single: 4, Cluster: 2},
+		Shares: Shares{Single: 3, Cluster: 1},
 		Knobs: "SweepAfter=200ms KeepEvery=1s DeletionMemory=40|200 PlainSegments=0|1 Streams=30 Skew=0|1 Tags=5|20 " +
 			"Buckets=1|1|2|2|4|32 PayloadMax=40|200 Depth=4|16 Workers=0 " +
 			"Sites=bucket/early-seal,replica/commit-unsaved,compaction/one-rewrite",
 		Weights: "EKEEP=120 EAPPEND=120 EMAPPEND=60",
 		Faults:  []string{"power-loss", "process-death", "in-sweep"},
+		Within:  4 * actor.Second,
+	},
+	{
+		Name: "snapshots", Meaning: "snapshots expire and are erased beside crashes; then loads race with erasures",
+		Shares: Shares{Single: 1, Cluster: 1},
+		Knobs: "SweepAfter=200ms KeepEvery=1s DeletionMemory=0 Buckets=1|2 Streams=3|8 PayloadMax=40 Depth=1|4 " +
+			"SyncMax=20ms Workers=0 Drill=snapshots",
+		Weights: "EAPPEND=120 EERASE=30 ETRIM=10 EKEEP=10",
+		Faults:  []string{"power-loss", "process-death", "leader-cut"},
 		Within:  4 * actor.Second,
 	},
 	{

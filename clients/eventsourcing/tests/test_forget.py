@@ -95,3 +95,15 @@ def test_a_snapshot_does_not_load_after_the_forget_of_the_client():
     with suppress(SierraError):
         shop.recorder.datastore.db.forget(f"{shop.recorder.prefix}{customer.id}", timeout=0)
     assert customer.id not in shop.repository
+
+
+def test_an_erasure_takes_the_snapshots_and_keeps_late_ones_out():
+    shop, address = shop_class()(), uuid4().hex
+    customer = Customer("first")
+    customer.move(address)
+    shop.save(customer)
+    db = shop.recorder.datastore.db
+    db.erase(next(db.read(f"{shop.recorder.prefix}{customer.id}", 1)).id)
+    assert streams_with(address) == []
+    shop.snapshots.put([Customer.Snapshot.take(customer)])
+    assert streams_with(address) == []

@@ -217,6 +217,9 @@ func (u *undoing) sparePurged(r Reviewed) {
 // hasPrefix says whether all streams of a record have the prefix. The erasure of one event does not name its stream,
 // and always counts, so that it is listed.
 func (u *undoing) hasPrefix(r *Reviewed) (bool, error) {
+	if r.OfSnapshots && strings.HasPrefix(r.Expiry.Prefix, u.Prefix) { // they come back with their events
+		return true, nil
+	}
 	switch r.Kind {
 	case deletion.Trim, deletion.TrimErase:
 		with, common := 0, u.Prefix
@@ -250,7 +253,7 @@ func (u *undoing) verdictOn(record *deletion.Record) Verdict {
 	switch {
 	case record.Kind.Erases():
 		return SparedErasure
-	case !u.Emptied && emptiesStream(record, u.next):
+	case !u.Emptied && !record.OfSnapshots && emptiesStream(record, u.next):
 		return SparedEmptying
 	case record.Kind.SetsRule() && slices.ContainsFunc(u.kept.Rules(), isLoosened):
 		return SparedLoosening

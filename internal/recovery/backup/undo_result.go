@@ -72,6 +72,9 @@ func (u *undoing) checkResult(now int64) (conflict *PolicyError, _ error) {
 		return nil, err
 	}
 	for i := 0; i < len(r.streams) && conflict == nil; i++ {
+		if !strings.HasPrefix(r.streams[i].Stream.ID, u.Prefix) {
+			continue // snapshots, whose own policy may well trim the older ones again
+		}
 		if first, rule := r.streams[i].excess(); first > r.streams[i].Version {
 			conflict = &PolicyError{Rule: rule, Stream: r.streams[i].Stream.ID}
 		}

@@ -475,3 +475,25 @@ func TestRevised_OfACluster(t *testing.T) {
 		}
 	}
 }
+
+// A snapshot may be the only copy of a state, so it comes back with the events, unless it is erased.
+func TestUndo_BringsBackExpiredSnapshots(t *testing.T) {
+	const expired, erased = "snapshot-{order-1}", "snapshot-{order-2}"
+	h := newHistory(t, 1)
+	h.keep(event.Rule{Prefix: "snapshot-", MaxLength: 1})
+	h.append("order-1", 2)
+	h.append("order-2", 1)
+	h.append(erased, 1)
+	w := h.append(expired, 1)
+	undo := &backup.Undo{Since: h.pause(), Prefix: "order-"}
+	h.trimAndErase(1, erased)
+	h.trimAndErase(1, "order-2")
+	h.expire("order-")
+	h.record(0, deletion.Record{
+		Kind: deletion.Trim, OfSnapshots: true, Expiry: deletion.Expiry{Prefix: "order-"},
+		Firsts: []deletion.First{{Partition: w.Partition, Stream: event.StreamKey{Key: w.Key, ID: expired}, Version: 1}},
+	})
+	h.append(expired, 1)
+	_, to := restore(t, backup.PlanOptions{Undo: undo}, h.sources()...)
+	wantStreams(t, to, map[string]string{"order-1": "kk", "order-2": "t", expired: "kk", erased: "t"})
+}

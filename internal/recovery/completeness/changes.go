@@ -43,6 +43,9 @@ func effectOf(e *segment.Entry, partitions int) effect {
 	if record.Kind != deletion.Trim {
 		return effect{isOther: !slices.Contains(routineKinds, record.Kind)}
 	}
+	if record.OfSnapshots {
+		return effect{} // an expiry, as in routineKinds
+	}
 	var trims []*inspect.Trim
 	for _, f := range record.Firsts {
 		if !event.IsOwn(f.Partition, partitions) {

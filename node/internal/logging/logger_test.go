@@ -95,7 +95,6 @@ func TestEventLogger_Retention(t *testing.T) {
 	f("stream=cart-1 max_age_ms=0 max_length=2 streams=1 events=5", &fact.RuleApplied{Rule: one, Streams: 1, Events: 5})
 	f("user=ada committed=2023-11-14T22:13:20.007Z\n", &fact.DeletionRecorded{User: "ada", Committed: 1_700_000_000_007})
 	f("user=ada\n", &fact.DeletionRecorded{User: "ada"})
-	f("overrules=[cart-1]", &fact.Overruled{Rule: event.Rule{Prefix: "cart-", MaxLength: 1}, Narrower: []event.Rule{one}})
 	f("compactions=1 events=7", &fact.Compacted{Segment: 3, Events: 7})
 	f("format=5", &fact.FormatRaised{Format: 5})
 }

@@ -10,9 +10,6 @@ import (
 	"sierradb/node/internal/upkeep"
 )
 
-// overruledMax is how many narrower retention policies, or how many groups, a warning names.
-const overruledMax = 10
-
 // retention logs what retention policies and compaction delete, and why they don't.
 func (j *EventLogger) retention(observed any) {
 	switch f := observed.(type) {
@@ -55,25 +52,6 @@ func (j *EventLogger) retention(observed any) {
 		j.countTrimmed(f.Events)
 		j.summaries.add(routine{"a retention policy has trimmed events", f.Rule}, f.Bucket,
 			slog.Uint64("streams", f.Streams), slog.Uint64("events", f.Events), committedAt(f.Committed))
-	case *fact.PrefixIsStream:
-		j.log.Warn("the prefix of a retention policy is the id of a stream, and also limits all longer ids: "+
-			"for that stream alone, remove the policy and use EKEEP STREAM", "prefix", f.Rule.Prefix)
-	case *fact.ExpiresBeforeDue:
-		var names []string
-		for _, g := range f.Groups[:min(len(f.Groups), overruledMax)] {
-			names = append(names, g.Name)
-		}
-		j.log.Warn("a retention policy deletes events before they are due in groups with AFTER, so their timeouts never "+
-			"fire: raise MAXAGE above AFTER", "prefix", f.Rule.Prefix, "max_age_ms", f.Rule.MaxAge, "missed_by", names,
-			"groups", len(f.Groups))
-	case *fact.Overruled:
-		var narrower []string
-		for _, rule := range f.Narrower[:min(len(f.Narrower), overruledMax)] {
-			narrower = append(narrower, rule.Prefix)
-		}
-		j.log.Warn("a retention policy deletes events that narrower policies would keep: all policies apply",
-			"prefix", f.Rule.Prefix, "max_age_ms", f.Rule.MaxAge, "max_length", f.Rule.MaxLength,
-			"overrules", narrower, "policies", len(f.Narrower))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 )
 
 // markList is hooks that note the marked states.
@@ -25,7 +26,7 @@ func TestDeleting_Refused(t *testing.T) {
 		t.Helper()
 		hooks := &markList{}
 		env := &actor.Env{Hooks: hooks, Rand: actor.NewRand(1)}
-		r := New(&Options{Buckets: buckets})
+		r := New(&Options{Buckets: buckets, Format: func() segment.StoreFormat { return segment.FormatNewest }})
 		r.Query(env, upgradeQuery())
 		env.Out.Tells[refusing].Ev.Body.(*event.Append).Err = refusal
 		var q *event.Query

@@ -7,7 +7,6 @@ import (
 	"sierradb/core/event"
 	"sierradb/node/coordinator"
 	"sierradb/node/internal/await"
-	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
 
@@ -54,6 +53,9 @@ func (r *Router) createGroup(k *await.Task, c *groupCall) error {
 	if err := c.refusal(&c.req.Group); err != nil {
 		return err
 	}
+	if err := r.checkDelay(k, c); err != nil {
+		return err
+	}
 	// The group begins at the position of an empty page. The cursors of that page may outlast the command, whose
 	// request the session reuses.
 	q := &event.Query{Pull: c.Pull, Filter: c.req.Group.Filter.Clone()}
@@ -67,15 +69,8 @@ func (r *Router) createGroup(k *await.Task, c *groupCall) error {
 	}
 	r.showGroup(c)
 	// A new group gets its first progress now: later, a node may be away that has to read the format for that.
-	asked := r.askAll(k, coordinator.AskRequest, wire.GroupAsk{Op: wire.OpState, Group: c.def.ID})
-	if c.def.After > 0 { // bucket 0 has just answered with the catalog
-		r.sendLookup(k.Env, &replica.Lookup{Owner: k, Selection: askDeletions}, 0)
-		asked++
-	}
-	for range asked { // the group exists, whatever the answers are
-		if l, ok := k.Next().(*replica.Lookup); ok {
-			warnOfRules(k.Env, l.Rules, c.def)
-		}
+	for range r.askAll(k, coordinator.AskRequest, wire.GroupAsk{Op: wire.OpState, Group: c.def.ID}) {
+		k.Next() // the group exists, whatever the answers are
 	}
 	return nil
 }

@@ -21,6 +21,7 @@ type Deletion struct {
 	Rule   *event.Rule // of an EKEEP that sets one
 	Tried  *event.Rule // of an EKEEP with DRYRUN
 	Strict bool        // EKEEP has STRICT, or STREAM
+	Force  bool        // EKEEP has FORCE
 	UpTo   []uint64    // of EDELETED, by bucket: an entry that its position has reached
 
 	Writes       bool // it may append to the log
@@ -67,8 +68,9 @@ func (r *Record) IsDeleted() bool { return r.Erased.Happened() || r.Trimmed.Happ
 
 // Rule is a record that sets a retention policy, or ends it.
 type Rule struct {
-	event.Rule
-	By *Record
+	event.Rule    // as it was asked for, so without Snapshots
+	By            *Record
+	WithSnapshots bool
 }
 
 // SameScope says whether one of two policies replaces the other.
@@ -130,7 +132,7 @@ func (m *Model) landRecord(bucket int, by *Record) *Violation {
 	switch rec.Kind {
 	case deletion.Trim:
 		for _, f := range rec.Firsts {
-			if v := m.trim(bucket, by, f); v != nil {
+			if v := m.trimOrExpire(bucket, by, &rec, f); v != nil {
 				return v
 			}
 		}
@@ -143,7 +145,9 @@ func (m *Model) landRecord(bucket int, by *Record) *Violation {
 	case deletion.Expire:
 		return m.expire(bucket, by, rec.Expiry)
 	case deletion.Keep, deletion.KeepStream:
-		m.Buckets[bucket].Rules = append(m.Buckets[bucket].Rules, Rule{rec.Rule, by})
+		withSnapshots := rec.Rule.Snapshots
+		rec.Rule.Snapshots = false
+		m.Buckets[bucket].Rules = append(m.Buckets[bucket].Rules, Rule{rec.Rule, by, withSnapshots})
 		if !m.isAsked(func(d *Deletion) bool { return d.Rule != nil && *d.Rule == rec.Rule }) {
 			return Violated("D11 asked", "entry %d of bucket %d sets the rule %+v, and no client has asked for that",
 				by.Index, bucket, rec.Rule)
@@ -166,6 +170,14 @@ func (m *Model) isAsked(fits func(*Deletion) bool) bool {
 		facts := req.Facts()
 		return facts.Outcome != NotDone && fits(facts.Deletion)
 	})
+}
+
+// trimOrExpire takes a part of a trim record.
+func (m *Model) trimOrExpire(bucket int, by *Record, rec *deletion.Record, f deletion.First) *Violation {
+	if rec.OfSnapshots {
+		return m.expireSnapshots(bucket, by, rec.Expiry.Prefix, f)
+	}
+	return m.trim(bucket, by, f)
 }
 
 // trim lets a stream begin at a version.
@@ -219,7 +231,7 @@ func (m *Model) erase(bucket int, by *Record, n deletion.Numbered) *Violation {
 			r := records[n.Sequence]
 			if m.isAsked(func(d *Deletion) bool { return d.ID != nil && *d.ID == r.ID }) {
 				r.Erased.note(by)
-				return nil
+				return m.checkSnapshotsWentFirst(by, r.StreamKey())
 			}
 		}
 	}

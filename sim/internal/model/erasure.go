@@ -19,6 +19,9 @@ func (r *Record) Erasure() Deleter {
 // stream begins there already.
 func (m *Model) trimErase(bucket int, by *Record, firsts []deletion.First) *Violation {
 	for _, f := range firsts {
+		if m.eraseSnapshots(by, f) {
+			continue
+		}
 		if v := m.trim(bucket, by, f); v != nil {
 			return v
 		}
@@ -31,6 +34,12 @@ func (m *Model) trimErase(bucket int, by *Record, firsts []deletion.First) *Viol
 		}
 		for _, r := range s.Records[:f.Version] {
 			r.TrimErased.note(by)
+		}
+		if f.Version == 0 {
+			continue
+		}
+		if v := m.checkSnapshotsWentFirst(by, f.Stream); v != nil {
+			return v
 		}
 	}
 	return nil

@@ -56,6 +56,9 @@ func policyWords(g *world.Gen) (words []string) {
 	if g.Chance(1, 3) {
 		words = slices.Insert(words, 2*g.Intn(len(opts)+1), g.MixCase("STRICT"))
 	}
+	if g.Chance(1, 2) {
+		words = append(words, g.MixCase("FORCE"))
+	}
 	if tries {
 		words = append(words, g.MixCase("DRYRUN"))
 	}
@@ -73,6 +76,8 @@ func readKeep(req *world.Request, _ *plan.Knobs) (err error) {
 		switch option := words[0]; {
 		case world.IsOption(option, "STRICT"):
 			d.Strict = true
+		case world.IsOption(option, "FORCE"):
+			d.Force = true
 		case world.IsOption(option, "DRYRUN"):
 			tries = true
 		case len(words) > 1:
@@ -147,7 +152,7 @@ func compareRules(w *world.World, req *world.Request) *model.Violation {
 	var listed []event.Rule
 	for i := range req.Reply.Elems {
 		e := &req.Reply.Elems[i]
-		if v := world.WantMap(req, e, 6); v != nil {
+		if v := world.WantMap(req, e, 7); v != nil {
 			return v
 		}
 		r := listedRule(e)
@@ -188,13 +193,17 @@ func listedRule(e *resp3.Value) event.Rule {
 	return r
 }
 
-// checkStrictAcceptance checks that nothing which existed all the time stood against a strict policy.
+// checkStrictAcceptance checks that nothing which existed all the time stood against a new policy without FORCE.
 func checkStrictAcceptance(w *world.World, req *world.Request) *model.Violation {
 	want := *req.Deletion.Policy()
-	if !req.Deletion.Strict || !want.Limits() {
+	d, isGuarded := req.Deletion, req.Deletion.Rule != nil && w.Upgrader.MustRefuse(req.Call)
+	if d.Force || !d.Strict && !isGuarded || !want.Limits() || mayRepeat(w, req, want) {
 		return nil
 	}
 	w.Checked("D11 strict")
+	if old, drops := droppedLimit(w, req, want); isGuarded && drops && !w.Checkers.Deletions.ExcusesHidden(req) {
+		return model.Violated("D11 strict", "%s is accepted, though it drops a limit of %+v", req, old)
+	}
 	for i, b := range w.Model.Buckets {
 		for _, r := range b.RulesNow() {
 			if world.RulesConflict(want, r) && b.KeptRule(r, req.Call) && !w.Checkers.Deletions.ExcusesHidden(req) {
@@ -209,6 +218,26 @@ func checkStrictAcceptance(w *world.World, req *world.Request) *model.Violation 
 		}
 	}
 	return nil
+}
+
+// mayRepeat says whether a policy may have been stored before the request has set it.
+func mayRepeat(w *world.World, req *world.Request, want event.Rule) bool {
+	isOther := func(o *world.Request) bool {
+		return o != req && o.Deletion.Rule != nil && *o.Deletion.Rule == want && o.Outcome != model.NotDone
+	}
+	return world.AnyRequest(w.Model.Deletions, isOther)
+}
+
+// droppedLimit returns a policy that no other request can have replaced meanwhile, and of which another lacks a limit.
+func droppedLimit(w *world.World, req *world.Request, want event.Rule) (_ event.Rule, drops bool) {
+	for _, b := range w.Model.Buckets {
+		since := slices.DeleteFunc(slices.Clone(b.Rules), func(r model.Rule) bool { return !model.SameScope(r.Rule, want) })
+		n := len(since)
+		if n > 1 && since[n-1].Rule == want && since[n-2].By.Step <= req.Call && world.DropsLimit(want, since[n-2].Rule) {
+			return since[n-2].Rule, true
+		}
+	}
+	return event.Rule{}, false
 }
 
 // checkDryRun checks the counts of a dry run against the least and the most that the policy could delete meanwhile.

@@ -73,9 +73,9 @@ func (c *revisionCheck) prepareLateRequest(s *sideServer) (_ lateRequest, ok boo
 		id = FieldText(s.do("EAPPEND", stream, "Noted"), "event_id")
 	}
 	for _, policy := range [][]string{
-		{"EKEEP", Choose(c.rand, "PREFIX", "STREAM"), "proof-long", "MAXLEN", "2"},
-		{"EKEEP", "STREAM", "proof-old", "MAXAGE", "1000"},
-		{"EKEEP", "STREAM", "proof-young", "MAXAGE", "86400000000"},
+		{"EKEEP", Choose(c.rand, "PREFIX", "STREAM"), "proof-long", "MAXLEN", "2", "FORCE"},
+		{"EKEEP", "STREAM", "proof-old", "MAXAGE", "1000", "FORCE"},
+		{"EKEEP", "STREAM", "proof-young", "MAXAGE", "86400000000", "FORCE"},
 	} {
 		if s.do(policy...).Kind == resp3.KindError {
 			return lateRequest{}, false
@@ -86,7 +86,7 @@ func (c *revisionCheck) prepareLateRequest(s *sideServer) (_ lateRequest, ok boo
 		{[]string{"ETRIM", "proof-long", "MAXLEN", "2"}, false},
 		{[]string{"ETRIM", "proof-long", "MAXLEN", "2", "ERASE"}, true},
 		{[]string{"EERASE", id}, true},
-		{[]string{"EKEEP", "STREAM", "proof-young", "MAXLEN", "5"}, true},
+		{[]string{"EKEEP", "STREAM", "proof-young", "MAXLEN", "5", "FORCE"}, true},
 		{[]string{"EGROUP", "CREATE", "proof", "PREFIX", "proof-"}, true},
 		{[]string{"EAPPEND", "proof-long", "Late"}, true},
 	}

@@ -67,7 +67,7 @@ func (c *revisionCheck) checkUndo() *model.Violation {
 		}
 		lost += n
 		purged += countPurged(b, log.frames, u.Prefix, want.wanted)
-		if r := c.trimmedAgain(b, want, log); r != nil {
+		if r := c.trimmedAgain(b, u.Prefix, want, log); r != nil {
 			return model.Violated("D11 undo", "the undo %+v brings back %s, which one of %+v deletes again", *u, r, want.rules)
 		}
 	}
@@ -118,7 +118,7 @@ func (c *revisionCheck) undoInModel(b *model.BucketLog, u *backup.Undo) (result 
 	hasPrefix := func(id string) bool { return strings.HasPrefix(id, u.Prefix) }
 	for _, r := range recordsOf(b) {
 		d := deletion.Decode(&r.Event)
-		sparesEmptying := !u.Emptied && c.empties(r)
+		sparesEmptying := !u.Emptied && !d.OfSnapshots && c.empties(r)
 		if r.Commit < u.Since || d.Kind.Erases() || sparesEmptying {
 			result.wanted = append(result.wanted, d)
 		}
@@ -127,6 +127,9 @@ func (c *revisionCheck) undoInModel(b *model.BucketLog, u *backup.Undo) (result 
 			continue
 		}
 		ids := c.streamsOf(&d)
+		if d.OfSnapshots && hasPrefix(d.Expiry.Prefix) {
+			ids = []string{d.Expiry.Prefix}
+		}
 		isChosen := r.Commit >= u.Since && slices.ContainsFunc(ids, hasPrefix)
 		result.isMixed = result.isMixed || isChosen && len(slices.DeleteFunc(ids, hasPrefix)) > 0
 		result.isWider = result.isWider ||
@@ -203,13 +206,16 @@ func (c *revisionCheck) isTooLong(rules []event.Rule, r *model.Record) bool {
 	})
 }
 
-// trimmedAgain returns a revived event that is beyond the length of a retention policy which stays, or nil.
-func (c *revisionCheck) trimmedAgain(b *model.BucketLog, want *undoneBucket, log *frameList) *model.Record {
+// trimmedAgain returns a revived event of the streams with a prefix that is beyond the length of a retention policy
+// which stays, or nil.
+func (c *revisionCheck) trimmedAgain(
+	b *model.BucketLog, prefix string, want *undoneBucket, log *frameList,
+) *model.Record {
 	for r := range b.Events {
 		if r.Append == nil || !r.Trimmed.Happened() || fateBy(want.kept, r, log.frames[r.Index-1].at) == event.Trimmed {
 			continue
 		}
-		if c.isTooLong(want.rules, r) {
+		if strings.HasPrefix(r.Stream, prefix) && c.isTooLong(want.rules, r) {
 			return r
 		}
 	}

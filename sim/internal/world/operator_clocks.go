@@ -41,9 +41,11 @@ func (co *ClockOperator) WatchClocks() {
 	}
 	c := w.AddClient(0)
 	var rule *Request
-	keep := func() *Request { return c.Gen.Understood("EKEEP", "PREFIX", "aged-", "MAXAGE", strconv.Itoa(plan.Day)) }
+	keep := func() *Request {
+		return c.Gen.Understood("EKEEP", "PREFIX", "aged-", "MAXAGE", strconv.Itoa(plan.Day), "FORCE")
+	}
 	keepOne := func() *Request {
-		return c.Gen.Understood("EKEEP", "STREAM", c.Gen.StreamIn(0, "aged-"), "MAXAGE", strconv.Itoa(plan.Day))
+		return c.Gen.Understood("EKEEP", "STREAM", c.Gen.StreamIn(0, "aged-"), "MAXAGE", strconv.Itoa(plan.Day), "FORCE")
 	}
 	var next func()
 	next = func() {
@@ -117,7 +119,7 @@ func (co *ClockOperator) CorrectClocks(c *Client) bool {
 	if !co.w.Time.clocksAreWild() && !co.Plan.Has(plan.WrongClock, plan.Suspend) {
 		return true
 	}
-	return co.RestoreTime(c) && co.w.Insist(c, c.Gen.Understood("EKEEP", "PREFIX", "aged-", "MAXAGE", "1000"))
+	return co.RestoreTime(c) && co.w.Insist(c, c.Gen.Understood("EKEEP", "PREFIX", "aged-", "MAXAGE", "1000", "FORCE"))
 }
 
 // RestoreTime sets all clocks to the true time, and vouches for them if the plan may need that. It returns false when

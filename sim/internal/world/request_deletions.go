@@ -1,7 +1,10 @@
 package world
 
 import (
+	"slices"
+
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
 )
@@ -82,7 +85,8 @@ func (w *World) Stir(r *actor.Rand, name string, words ...string) *Client {
 }
 
 // ageStreams sets two retention policies of which the narrower one has the shorter age, and appends to the streams of
-// both and reads them while they expire. These streams are few, so that the others keep their events.
+// both and reads them while they expire. They have snapshots, and some are erased. These streams are few, so that the
+// others keep their events.
 func (w *World) ageStreams() {
 	r := actor.NewRand(actor.Mix(w.Plan.Seed) + 0xa9e)
 	if w.Plan.Script != nil || r.Chance(1, 3) {
@@ -101,14 +105,19 @@ func (w *World) ageStreams() {
 			switch {
 			case w.Healed:
 			case i < 2*len(rules): // twice, since the first try may come before all nodes are heard
-				w.Stir(r, "EKEEP", rules[i%len(rules)]...)
+				w.Stir(r, "EKEEP", slices.Concat(rules[i%len(rules)], []string{"FORCE"})...)
 			case i%4 == 3:
 				w.Stir(r, "EKEEP", "PREFIX", "aged", "MAXAGE", "1000", "DRYRUN")
+			case i%4 == 1 && r.Chance(1, 2):
+				w.Stir(r, "ETRIM", stream, "MAXLEN", "1", "ERASE")
 			case i >= 8:
 				w.Stir(r, "ESCAN", "aged-1", "-", "+")
 			}
 			if c := Choose(r, w.Clients[:w.Knobs.Clients]...); !w.Healed && i < 10 {
 				c.Queue = append(c.Queue, c.Gen.AppendSecretTo(stream))
+				if r.Chance(1, 2) {
+					c.Queue = append(c.Queue, c.Gen.AppendSecretTo(model.SnapshotsOf(event.StreamKey{ID: stream}).ID))
+				}
 				c.Wake(0)
 			}
 		})

@@ -96,7 +96,7 @@ func (f *gapFinder) take(e *client.Event) {
 
 // countUnseen returns how many events the streams that no read shows have had at least. total is how many events the
 // store had at the start, with deleted ones, or 0 if that is not known. The snapshots of streams with gaps don't count,
-// since a client deletes them all when it erases or forgets.
+// since an erasure deletes them all.
 func (f *gapFinder) countUnseen(ctx context.Context, db *client.Client, total int64) int64 {
 	unseen := total - f.versions
 	if unseen <= 0 {
@@ -104,10 +104,7 @@ func (f *gapFinder) countUnseen(ctx context.Context, db *client.Client, total in
 	}
 	var commands [][]any
 	for _, s := range f.gaps.Streams {
-		id := "snapshot-" + s.Stream
-		if route.TagOf(s.Stream) == s.Stream {
-			id = "snapshot-{" + s.Stream + "}"
-		}
+		id := route.SnapshotsOf(s.Stream)
 		if _, isSeen := f.next[f.hash(id, s.Key)]; !isSeen {
 			commands = append(commands, []any{"ESVER", id, "PARTITION_KEY", s.Key.String()})
 		}

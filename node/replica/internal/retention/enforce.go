@@ -20,13 +20,16 @@ import (
 // enforce does the next step of a task, and returns what that deletes, nil for nothing. What can't be read is left for
 // the next round.
 func (e *Enforcer) enforce(env *actor.Env, t *task, now *timekeeping.Time) *deletion.Record {
+	if t.isAtSnapshots {
+		return e.expireSnapshots(env, t)
+	}
 	ageIsDue := t.MaxAge > 0 && !t.expired
 	t.waits = ageIsDue && now.Doubt != status.ClockTrusted
 	if t.waits {
 		env.Hooks.Sometimes("keeper: age waits for the time")
 	} else if ageIsDue {
-		t.expired = true
-		if record := e.applyAge(env, t, now.Earliest-t.MaxAge); record != nil {
+		t.expired, t.before = true, now.Earliest-t.MaxAge
+		if record := e.applyAge(env, t, t.before); record != nil {
 			return record
 		}
 	}
@@ -35,13 +38,20 @@ func (e *Enforcer) enforce(env *actor.Env, t *task, now *timekeeping.Time) *dele
 	if more && e.log.SortStreams(SortAtOnce) {
 		firsts, more = e.tooLong(env, t)
 	}
-	if !more {
+	switch {
+	case more:
+	case t.Snapshots && t.expired:
+		t.isAtSnapshots, t.after = true, event.StreamKey{}
+	default:
 		e.endRound(env, t)
 	}
-	if len(firsts) == 0 {
-		return nil
+	if len(firsts) > 0 {
+		return &deletion.Record{Kind: deletion.Trim, Firsts: firsts}
 	}
-	return &deletion.Record{Kind: deletion.Trim, Firsts: firsts}
+	if t.isAtSnapshots {
+		return e.expireSnapshots(env, t)
+	}
+	return nil
 }
 
 // applyAge returns the record that lets the events of a task expire which were stored before a time, nil if there are
@@ -129,13 +139,28 @@ func (e *Enforcer) tooLong(env *actor.Env, t *task) (firsts []deletion.First, mo
 	if err != nil {
 		e.failRound(env, t, err)
 	}
+	// Longer ids sort behind the exact one.
+	streams = slices.DeleteFunc(streams, func(s event.StreamEnd) bool { return !t.AppliesTo(s.Stream.ID) })
+	firsts, isCutShort := e.chooseTrims(env, t, streams, func(s event.StreamEnd) (event.Version, error) {
+		return e.firstWithinLimits(t, s)
+	})
+	return firsts, isCutShort || len(streams) == limit
+}
+
+// chooseTrims returns the trims of some streams, as far as one step may go. firstOf says where a stream has to begin.
+// After an error it may count events that are gone, since a trim of those does no harm.
+func (e *Enforcer) chooseTrims(
+	env *actor.Env, t *task, streams []event.StreamEnd, firstOf func(event.StreamEnd) (event.Version, error),
+) (firsts []deletion.First, isCutShort bool) {
 	room := e.log.DataMax() / 2
 	readsEnd := e.log.IndexReads() + ReadsMax
 	for _, s := range streams {
-		if !t.AppliesTo(s.Stream.ID) {
-			return firsts, false // longer ids sort behind the exact one
+		first, err := firstOf(s)
+		if err != nil {
+			e.failRound(env, t, err)
 		}
-		f, lost := e.excessOf(env, t, s)
+		present, _ := e.log.FirstVersion(s.Partition, s.Stream, first)
+		f, lost := deletion.First{Partition: s.Partition, Stream: s.Stream, Version: first}, uint64(first-present)
 		switch {
 		case lost == 0:
 		case !e.hasRoomFor(t, f):
@@ -154,24 +179,18 @@ func (e *Enforcer) tooLong(env *actor.Env, t *task) (firsts []deletion.First, mo
 			return firsts, true
 		}
 	}
-	return firsts, len(streams) == limit
+	return firsts, false
 }
 
-// excessOf returns where a task lets a stream begin, and how many events the stream loses by that. After an error it
-// may count events that are gone, since a trim of those does no harm.
-func (e *Enforcer) excessOf(env *actor.Env, t *task, s event.StreamEnd) (_ deletion.First, lost uint64) {
+// firstWithinLimits returns where the limits of a task let a stream begin.
+func (e *Enforcer) firstWithinLimits(t *task, s event.StreamEnd) (event.Version, error) {
 	if event.IsOwn(s.Partition, e.o.Partitions) != t.own {
-		return deletion.First{}, 0
+		return 0, nil
 	}
-	first, err := firstToKeep(e.log, s, 0, kept{length: t.MaxLength, behind: t.through})
 	if t.own && s.Stream == progress.Key {
-		first, err = e.firstNeededBatch(s.Last)
+		return e.firstNeededBatch(s.Last)
 	}
-	if err != nil {
-		e.failRound(env, t, err)
-	}
-	present, _ := e.log.FirstVersion(s.Partition, s.Stream, first)
-	return deletion.First{Partition: s.Partition, Stream: s.Stream, Version: first}, uint64(first - present)
+	return firstToKeep(e.log, s, 0, kept{length: t.MaxLength, behind: t.through})
 }
 
 // noteTrim counts a stream of the record that is being put together.

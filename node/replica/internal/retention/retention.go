@@ -43,6 +43,7 @@ type Log interface {
 	Stored() int64
 	DataMax() int
 	Rules() []event.Rule
+	NextVersion(p event.PartitionID, key event.StreamKey) (event.Version, error)
 	StreamPositions(
 		dst []segment.Position, p event.PartitionID, key event.StreamKey, from, to uint64, limit int, reverse bool,
 	) ([]segment.Position, error)
@@ -137,6 +138,10 @@ type task struct {
 	after   event.StreamKey // trims are, up to this stream
 	began   uint64          // the entry that was applied when this round began to list streams
 	visited uint64          // the same of the last complete round: a stream without a later event is short enough
+
+	before        int64 // once expired: what was stored before this time is too old in this round
+	isAtSnapshots bool  // the round has come to its last part
+	prefixesDone  int   // of deletion.SnapshotPrefixes, in that part
 }
 
 const (

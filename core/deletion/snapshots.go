@@ -1,0 +1,114 @@
+package deletion
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/event"
+	"sierradb/core/route"
+)
+
+// A snapshot of an aggregate is a copy of the data of a stream's events, so it is deleted with them (decision 0360).
+// The server knows the streams of snapshots by their ids. The clients use route.SnapshotsOf, and the adapter for the
+// library eventsourcing stores the snapshots of {App}events-ID in {App}snapshots-ID.
+
+const adapterEvents, adapterSnapshots = "events-", "snapshots-"
+
+// SnapshotsOf returns the ids of the streams that may have snapshots of a stream, under its partition key.
+func SnapshotsOf(stream string) []string {
+	ids := []string{route.SnapshotsOf(stream)}
+	if app, rest := cutApplication(stream); strings.HasPrefix(rest, adapterEvents) {
+		ids = append(ids, app+adapterSnapshots+rest[len(adapterEvents):])
+	}
+	return slices.DeleteFunc(ids, func(id string) bool { return len(id) > event.StreamMax })
+}
+
+// SourcesOf is the reverse of [SnapshotsOf]. There may be two: snapshot-{a} serves both a and {a}.
+func SourcesOf(snapshots string) []string {
+	var ids []string
+	if rest, ok := strings.CutPrefix(snapshots, route.SnapshotPrefix); ok {
+		ids = slices.Compact([]string{rest, strings.TrimSuffix(strings.TrimPrefix(rest, "{"), "}")})
+	} else if IsAdapterSnapshots(snapshots) {
+		app, rest := cutApplication(snapshots)
+		ids = []string{app + adapterEvents + rest[len(adapterSnapshots):]}
+	}
+	return slices.DeleteFunc(ids, func(id string) bool { return !slices.Contains(SnapshotsOf(id), snapshots) })
+}
+
+// IsAdapterSnapshots says whether an id is that of a stream with snapshots of the library eventsourcing.
+func IsAdapterSnapshots(stream string) bool {
+	_, rest := cutApplication(stream)
+	return strings.HasPrefix(rest, adapterSnapshots)
+}
+
+// cutApplication cuts the hash tag, with its braces, from the beginning of an id. Without one, both parts are empty.
+func cutApplication(id string) (app, rest string) {
+	if !strings.HasPrefix(id, "{") {
+		return "", ""
+	}
+	end := strings.IndexByte(id, '}')
+	if end < 2 {
+		return "", ""
+	}
+	return id[:end+1], id[end+1:]
+}
+
+// SnapshotPrefixes returns the prefixes under which the snapshots of the streams of a retention policy are found. Other
+// streams have these prefixes, too, so [SourcesOf] has to tell them apart. The result leaves out the snapshots to which
+// the policy applies itself.
+func SnapshotPrefixes(rule event.Rule) []string {
+	if rule.Exact {
+		return SnapshotsOf(rule.Prefix)
+	}
+	prefixes := []string{route.SnapshotPrefix + "{" + rule.Prefix, route.SnapshotPrefix + rule.Prefix}
+	app, rest := cutApplication(rule.Prefix)
+	if id, ok := strings.CutPrefix(rest, adapterEvents); ok {
+		prefixes = append(prefixes, app+adapterSnapshots+id)
+	} else if app != "" && strings.HasPrefix(adapterEvents, rest) {
+		prefixes = append(prefixes, app+adapterSnapshots)
+	}
+	return slices.DeleteFunc(prefixes, rule.AppliesTo)
+}
+
+// NoticeName returns the name of the empty event that makes the writers of a stream of snapshots give up a snapshot
+// that is under way. It returns "" for any other stream.
+func NoticeName(stream string) string {
+	switch {
+	case strings.HasPrefix(stream, route.SnapshotPrefix):
+		return "Reset"
+	case IsAdapterSnapshots(stream):
+		return "Forgotten" // the adapter would repeat its append after any other event
+	}
+	return ""
+}
+
+// ErasuresOf returns the stream of the own partition that has an empty event for each erasure of some snapshots. These
+// events are in the transactions of the records, so the hash tag gives them the key of [Stream].
+func ErasuresOf(snapshots event.StreamKey) event.StreamKey {
+	hash := uuid.NewSHA1(snapshots.Key, []byte(snapshots.ID))
+	return event.StreamKey{Key: Stream.Key, ID: "{" + streamID + "}erased/" + hash.String()}
+}
+
+// RulesWithSnapshots returns the indexes of the retention policies under which snapshots expire. Encodings have these
+// in a list of their own, which only format 8 can need.
+func RulesWithSnapshots(rules []event.Rule) (indexes []uint64) {
+	for i, r := range rules {
+		if r.Snapshots {
+			indexes = append(indexes, uint64(i))
+		}
+	}
+	return indexes
+}
+
+// SetRulesWithSnapshots is the reverse of [RulesWithSnapshots]. It returns false if an index is out of range.
+func SetRulesWithSnapshots(rules []event.Rule, indexes []uint64) bool {
+	for _, i := range indexes {
+		if i >= uint64(len(rules)) {
+			return false
+		}
+		rules[i].Snapshots = true
+	}
+	return true
+}

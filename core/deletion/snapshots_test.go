@@ -1,0 +1,57 @@
+package deletion
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"sierradb/core/event"
+)
+
+func TestSnapshotsOf(t *testing.T) {
+	for stream, want := range map[string][]string{
+		"a-1":                    {"snapshot-{a-1}"},
+		"a-{1}":                  {"snapshot-a-{1}"},
+		"{a}":                    {"snapshot-{a}"},
+		"a{}":                    {"snapshot-{a{}}"},
+		"{Shop}events-1":         {"snapshot-{Shop}events-1", "{Shop}snapshots-1"},
+		"x{Shop}events-1":        {"snapshot-x{Shop}events-1"},
+		strings.Repeat("a", 245): {},
+	} {
+		if got := SnapshotsOf(stream); !slices.Equal(got, want) {
+			t.Errorf("the snapshots of %q are in %q, want %q", stream, got, want)
+		}
+		for _, snapshots := range want {
+			if sources := SourcesOf(snapshots); !slices.Contains(sources, stream) {
+				t.Errorf("%q has the snapshots of %q, want %q", snapshots, sources, stream)
+			}
+			for end := range len(stream) + 1 {
+				rule := event.Rule{Prefix: stream[:end]}
+				isFound := func(prefix string) bool { return strings.HasPrefix(snapshots, prefix) }
+				if !rule.AppliesTo(snapshots) && !slices.ContainsFunc(SnapshotPrefixes(rule), isFound) {
+					t.Errorf("a policy for %q does not find %q", rule.Prefix, snapshots)
+				}
+			}
+		}
+	}
+	for _, other := range []string{"a", "snapshot-a", "snapshot-{a", "snapshots-1", "{}snapshots-1"} {
+		if sources := SourcesOf(other); len(sources) > 0 {
+			t.Errorf("%q counts as the snapshots of %q", other, sources)
+		}
+	}
+}
+
+func TestRule_KeepsWhetherSnapshotsExpire(t *testing.T) {
+	s := NewState(4)
+	want := []event.Rule{
+		{Prefix: "a", MaxAge: 1}, {Prefix: "a", MaxAge: 2, Exact: true, Snapshots: true}, {Prefix: "b", MaxAge: 3},
+		{Prefix: "c", MaxAge: 4, Snapshots: true},
+	}
+	for _, rule := range want {
+		ev := RuleRecord(rule).Transaction(4).Events[0]
+		s.Apply(new(Decode(&event.Event{Name: ev.Name, Payload: ev.Payload})))
+	}
+	if got := DecodeState(s.Append(nil), 4).Rules(); !slices.Equal(got, want) {
+		t.Errorf("the rules are %+v, want %+v", got, want)
+	}
+}

@@ -1,0 +1,60 @@
+package router
+
+import (
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/node/internal/await"
+)
+
+// An erasure also erases all snapshots of its stream, by records of their own, so that an undo can tell the streams
+// apart. The snapshots go first: if the command breaks off, no event looks erased while a snapshot still shows its
+// data. The leader refuses a snapshot that was under way and comes after the erasure, and a second look finds one that
+// has come just before it (decision 0360).
+
+// eraseWithSnapshots stores the record of an erasure in a stream, and erases the stream's snapshots.
+func (r *Router) eraseWithSnapshots(k *await.Task, f *deleting, record *deletion.Record, stream event.StreamKey) error {
+	t := record.Transaction(event.PartitionID(r.o.Partitions))
+	var snapshots []deletion.First
+	for _, id := range deletion.SnapshotsOf(stream.ID) {
+		// With 0.11.0, the adapter's users take a snapshot in order to keep an aggregate whose events they erase.
+		if deletion.IsAdapterSnapshots(id) && r.Format() < segment.Format8 {
+			continue
+		}
+		key := event.StreamKey{Key: stream.Key, ID: id}
+		snapshots = append(snapshots, deletion.First{Partition: f.Deletion.Partition, Stream: key})
+		t.Events = append(t.Events, event.NewEvent{Stream: deletion.ErasuresOf(key).ID, Name: "erased"})
+	}
+	if err := r.eraseSnapshots(k, f, snapshots); err != nil {
+		return err
+	}
+	r.appendOwn(k.Env, f, t, r.Bucket(f.Deletion.Partition))
+	if err := f.awaitRecords(k); err != nil {
+		return err
+	}
+	return r.eraseSnapshots(k, f, snapshots)
+}
+
+// eraseSnapshots erases some streams to their ends, if they have grown beyond the given versions, and updates these.
+func (r *Router) eraseSnapshots(k *await.Task, f *deleting, snapshots []deletion.First) error {
+	for i := range snapshots {
+		s := &snapshots[i]
+		bucket := r.Bucket(s.Partition)
+		l := r.awaitLookup(k, event.Selection{Kind: event.LastVersion, Partition: s.Partition, Stream: s.Stream}, bucket)
+		if l.Err != nil {
+			return l.Err
+		}
+		next := event.Version(l.Last + 1)
+		if !l.Found || next <= s.Version {
+			continue
+		}
+		k.Hooks.Sometimes("router: snapshots erased")
+		s.Version = next
+		f.Deletion.Snapshots += uint64(next) - l.First
+		r.appendRecord(k.Env, f, &deletion.Record{Kind: deletion.TrimErase, Firsts: []deletion.First{*s}}, bucket)
+		if err := f.awaitRecords(k); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,144 @@
+package router
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/base/guard"
+	"sierradb/node/coordinator"
+	"sierradb/node/internal/await"
+)
+
+// A retention policy must not delete what another policy or a group's timeout relies on, unless the command has FORCE.
+// Programs for 0.11.0 can meet these refusals, so before format 8 only STRICT and STREAM are refused, as in that
+// release.
+
+// refusedAfterUpgrade is the warning that takes the place of such a refusal before format 8.
+const refusedAfterUpgrade = "a retention policy conflicts with another policy or with the AFTER of a group, drops a " +
+	"limit, or has the id of a stream as its prefix, which is refused after ECLUSTER UPGRADE: look at EKEEP LIST and " +
+	"DRYRUN, and correct the command or add FORCE"
+
+// checkRule returns why a retention policy with a limit can't be set or tried.
+func (r *Router) checkRule(env *actor.Env, f *deleting) error {
+	d := f.Deletion
+	old := d.ReplacedRules()
+	if len(old) == 0 && len(d.Rules) >= event.RulesMax {
+		return fmt.Errorf("%w: a store has at most %d rules: end one, or give streams a common prefix",
+			event.ErrInvalid, event.RulesMax)
+	}
+	if d.Force || slices.Contains(old, d.Rule) { // applications repeat their policies at each start
+		return nil
+	}
+	conflict := cmp.Or(checkOverruling(d), checkPrefix(f))
+	if d.Strict || d.Rule.Exact {
+		if err := cmp.Or(conflict, f.streamsErr); err != nil {
+			return err
+		}
+	}
+	if d.Kind == event.TryRule { // its reply names the conflicts
+		return nil
+	}
+	conflict = cmp.Or(conflict, checkDroppedLimit(d.Rule, old), checkTimeouts(d))
+	if r.Format() >= segment.Format8 {
+		return cmp.Or(conflict, f.streamsErr, f.groupsErr)
+	}
+	if conflict != nil {
+		env.Hooks.Observe(&guard.Warning{Caller: "EKEEP", Cause: refusedAfterUpgrade})
+	}
+	return nil
+}
+
+// checkOverruling refuses a retention policy that deletes what another one keeps, or the reverse.
+func checkOverruling(d *event.Deletion) error {
+	for _, other := range d.Rules {
+		if d.Rule.Overrules(other.Rule) {
+			return fmt.Errorf("%w: STRICT: the policy would delete events that a narrower policy keeps; that policy is %s: "+
+				"choose a prefix that leaves its streams out, change it first, or add FORCE", event.ErrInvalid, other.Words())
+		}
+		if other.Overrules(d.Rule) {
+			return fmt.Errorf("%w: STRICT: a wider policy deletes events that this policy would keep; that policy is %s: "+
+				"repeat its limits or lower ones, or add FORCE", event.ErrInvalid, other.Words())
+		}
+	}
+	return nil
+}
+
+// checkPrefix refuses a prefix that was probably meant as one stream.
+func checkPrefix(f *deleting) error {
+	if !f.prefixIsStream {
+		return nil
+	}
+	prefix := f.Deletion.Rule.Prefix
+	return fmt.Errorf("%w: STRICT: the prefix is the id of a stream, and also applies to all longer ids; %q would also "+
+		"limit %q: use STREAM for that stream alone, end the prefix with a separator, or add FORCE", event.ErrInvalid,
+		prefix, prefix+"0")
+}
+
+// checkDroppedLimit refuses a retention policy whose user probably means to add a limit to the one that it replaces.
+func checkDroppedLimit(rule event.Rule, replaced []event.Rule) error {
+	for _, old := range replaced {
+		if old.MaxAge > 0 && rule.MaxAge == 0 || old.MaxLength > 0 && rule.MaxLength == 0 {
+			return fmt.Errorf("%w: STRICT: the policy would drop a limit of the policy that it replaces; that policy is %s: "+
+				"give both MAXAGE and MAXLEN, or add FORCE", event.ErrInvalid, old.Words())
+		}
+	}
+	return nil
+}
+
+// checkTimeouts refuses a retention policy that cancels timeouts. It names no group, which the user may not be allowed
+// to list.
+func checkTimeouts(d *event.Deletion) error {
+	var longest actor.Instant
+	for _, g := range d.MissedBy {
+		longest = max(longest, g.After)
+	}
+	if longest == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: STRICT: the policy would delete events before their timeouts fire; a group has AFTER %d, and "+
+		"DRYRUN names it as missed_by: raise MAXAGE above that, or add FORCE", event.ErrInvalid, longest/actor.Millisecond)
+}
+
+// checkDelay is checkTimeouts from the side of a group that is to be created. A group that exists is never refused.
+func (r *Router) checkDelay(k *await.Task, c *groupCall) error {
+	g := &c.req.Group
+	if g.After == 0 || c.req.Force {
+		return nil
+	}
+	l := r.awaitLookup(k, askDeletions, 0) // each bucket has all policies
+	i := slices.IndexFunc(l.Rules, func(rule event.Rule) bool { return expiresBeforeDue(rule, g) })
+	if l.Err != nil || i < 0 {
+		return l.Err
+	}
+	var catalog coordinator.Catalog
+	if err := r.askCatalog(k, c, &catalog); err != nil {
+		return err
+	}
+	if existing, _ := coordinator.Find(catalog.Groups, g.Name); existing != nil {
+		return nil
+	}
+	if r.Format() < segment.Format8 {
+		k.Hooks.Observe(&guard.Warning{Caller: "EGROUP CREATE", Cause: refusedAfterUpgrade})
+		return nil
+	}
+	return fmt.Errorf("%w: STRICT: a retention policy would delete the events before their timeouts fire; that policy is "+
+		"%s: raise its MAXAGE above AFTER, leave its streams out, or add FORCE", event.ErrInvalid, l.Rules[i].Words())
+}
+
+// expiresBeforeDue says whether a policy may delete events of a group before they are due.
+func expiresBeforeDue(rule event.Rule, g *event.Group) bool {
+	if rule.MaxAge == 0 || rule.MaxAge > int64(g.After/actor.Millisecond) {
+		return false
+	}
+	for i := range g.Filter.PrefixCount() {
+		if prefix := g.Filter.PrefixAt(i); rule.AppliesTo(prefix) || strings.HasPrefix(rule.Prefix, prefix) {
+			return true
+		}
+	}
+	return false
+}

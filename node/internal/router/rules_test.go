@@ -1,0 +1,69 @@
+package router
+
+import (
+	"strings"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/base/guard"
+)
+
+func routerOfFormat(format segment.StoreFormat) *Router {
+	return New(&Options{Format: func() segment.StoreFormat { return format }})
+}
+
+func TestExpiresSnapshots_OnlyForANewAgeInFormat8(t *testing.T) {
+	f := func(format segment.StoreFormat, rule event.Rule, want bool, stored ...event.Rule) {
+		t.Helper()
+		d := &event.Deletion{Rule: rule}
+		for _, old := range stored {
+			d.Rules = append(d.Rules, event.ShownRule{Rule: old})
+		}
+		if got := routerOfFormat(format).expiresSnapshots(d); got != want {
+			t.Errorf("%+v in format %d beside %+v: got %t", rule, format, stored, got)
+		}
+	}
+	old := event.Rule{Prefix: "a", MaxAge: 1000}
+	f(segment.Format7, old, false)
+	f(segment.Format8, old, true)
+	f(segment.Format8, old, false, old)
+	f(segment.Format8, event.Rule{Prefix: "a", MaxAge: 1000, MaxLength: 5}, false, old)
+	f(segment.Format8, event.Rule{Prefix: "a", MaxAge: 2000}, true, old)
+	f(segment.Format8, old, true, event.Rule{Prefix: "a", MaxAge: 1000, Snapshots: true})
+	f(segment.Format8, event.Rule{Prefix: "a", MaxLength: 5}, false)
+}
+
+// warningCount is hooks that count the warnings of mistakes.
+type warningCount struct {
+	actor.NoHooks
+	n int
+}
+
+func (w *warningCount) Observe(observed any) {
+	if _, ok := observed.(*guard.Warning); ok {
+		w.n++
+	}
+}
+
+// A program for 0.11.0 must not be refused before the upgrade, even if it sends STRICT.
+func TestCheckRule_RefusesNothingNewBeforeFormat8(t *testing.T) {
+	stored := []event.ShownRule{{Rule: event.Rule{Prefix: "log-", MaxAge: 9000}}}
+	timeouts := []*event.Group{{After: 5 * actor.Second}}
+	for cause, d := range map[string]event.Deletion{
+		"a narrower policy keeps": {Rule: event.Rule{Prefix: "l", MaxLength: 1}},
+		"drop a limit":            {Rule: event.Rule{Prefix: "log-", MaxLength: 1}, Strict: true},
+		"before their timeouts":   {Rule: event.Rule{Prefix: "pay-", MaxAge: 1000}, Strict: true, MissedBy: timeouts},
+	} {
+		d.Kind, d.Rules = event.SetRule, stored
+		f, hooks := &deleting{Query: &event.Query{Deletion: &d}}, new(warningCount)
+		env := &actor.Env{Hooks: hooks}
+		if err := routerOfFormat(segment.Format7).checkRule(env, f); err != nil || hooks.n != 1 {
+			t.Errorf("%+v in format 7: got %v and %d warnings, want one warning", d.Rule, err, hooks.n)
+		}
+		if err := routerOfFormat(segment.Format8).checkRule(env, f); err == nil || !strings.Contains(err.Error(), cause) {
+			t.Errorf("%+v in format 8: got %v, want %q", d.Rule, err, cause)
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package node
+
+import (
+	"slices"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/uuid"
+)
+
+// wantNames demands the names of the events that a stream has. more has further options of ESCAN.
+func (c *talker) wantNames(stream string, want []string, more ...string) {
+	c.t.Helper()
+	events, _ := c.want("", "ESCAN "+stream+" - +", more...).Get("events")
+	var got []string
+	for _, e := range events.Elems {
+		got = append(got, textOf(e, "event_name"))
+	}
+	if !slices.Equal(got, want) {
+		c.t.Errorf("%s has the events %q, want %q", stream, got, want)
+	}
+}
+
+func TestErase_TakesTheSnapshots(t *testing.T) {
+	c, key := openFiltered(t, 2), uuid.NewString()
+	for stream, snapshots := range map[string]string{
+		"a-1": "snapshot-{a-1}", "b-{1}": "snapshot-b-{1}", "{Shop}events-1": "{Shop}snapshots-1",
+	} {
+		id := uuid.NewString()
+		c.want("", "EMAPPEND "+key+" "+stream+" E EVENT_ID "+id, stream, "E", stream, "E", snapshots, "Snapshot")
+		c.want("", "ETRIM "+stream+" MINVERSION 0 ERASE PARTITION_KEY "+key)
+		c.want("", "ETRIM "+stream+" MINVERSION 1 PARTITION_KEY "+key)
+		c.wantNames(snapshots, []string{"Snapshot"}, "PARTITION_KEY", key)
+		c.want("NOTFOUND", "EERASE "+id) // it is trimmed
+		c.wantNames(snapshots, nil, "PARTITION_KEY", key)
+
+		c.want("", "EMAPPEND "+key, snapshots, "Snapshot", snapshots, "Snapshot")
+		if n, _ := c.want("", "ETRIM "+stream+" MINVERSION 2 ERASE PARTITION_KEY "+key).Get("snapshots"); n.Int != 2 {
+			t.Errorf("the erasure of %s counts %d snapshots, want 2", stream, n.Int)
+		}
+		c.wantNames(snapshots, nil, "PARTITION_KEY", key)
+	}
+}
+
+func TestErase_RefusesTheSnapshotOfAnEarlierLoad(t *testing.T) {
+	c := openFiltered(t, 1)
+	for stream, snapshots := range map[string][]string{
+		"a": {"snapshot-{a}", "Reset"}, "{Shop}events-1": {"{Shop}snapshots-1", "Forgotten"},
+	} {
+		store := "EAPPEND " + snapshots[0] + " Snapshot EXPECTED_VERSION "
+		c.want("", "EAPPEND "+stream+" E")
+		c.want("", "ETRIM "+stream+" MAXLEN 0 ERASE")
+		if version := c.want("", "ESVER "+snapshots[0]); !version.IsNull() {
+			t.Errorf("an erasure in %s has appended an event, although nobody stores snapshots", stream)
+		}
+		c.want("WRONGVER", store+"empty")
+		c.want("WRONGVER", store+"empty")
+		c.want("", store+"0")
+		c.wantNames(snapshots[0], []string{snapshots[1], "Snapshot"})
+
+		c.want("", "ETRIM "+stream+" MAXLEN 0 ERASE")
+		c.want("WRONGVER", store+"1")
+		c.wantNames(snapshots[0], snapshots[1:])
+	}
+}
+
+func TestKeep_SnapshotsExpireAfterTheirEvents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db, err := Open(t.TempDir(), Options{Buckets: 1, Partitions: 4, JournalSize: -1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer db.Close()
+		c := connect(t, db)
+		for _, scope := range []string{"PREFIX a-", "PREFIX {Shop}e", "STREAM b"} {
+			c.want("", "EKEEP "+scope+" MAXAGE 20000 MAXLEN 1")
+		}
+		expiring := map[string]string{
+			"a-1": "snapshot-{a-1}", "a-{2}": "snapshot-a-{2}", "{Shop}events-1": "{Shop}snapshots-1", "b": "snapshot-{b}",
+		}
+		others := map[string]string{"{a-1}x": "snapshot-{a-1}x", "bb": "snapshot-{bb}", "c": "snapshot-a-3"}
+		for n := range 2 {
+			for _, streams := range []map[string]string{expiring, others} {
+				for stream, snapshots := range streams {
+					c.want("", "EAPPEND "+stream+" E")
+					c.want("", "EAPPEND "+snapshots+" S"+strconv.Itoa(n))
+					c.want("", "ETRIM "+stream+" MAXLEN 0")
+				}
+			}
+			<-time.After(8 * time.Second)
+		}
+		for _, want := range [][]string{{"S0", "S1"}, {"S1"}, nil} { // after 16, 24 and 32 seconds
+			for _, snapshots := range expiring {
+				c.wantNames(snapshots, want)
+			}
+			for _, snapshots := range others {
+				c.wantNames(snapshots, []string{"S0", "S1"})
+			}
+			<-time.After(8 * time.Second)
+		}
+	})
+}
