@@ -83,8 +83,7 @@ type shared struct {
 
 	requests      recentUses[uuid.UUID]      // the stream or the key of each transaction, by the id of its first event
 	revisions     recentUses[streamRevision] // the aggregate that uses each
-	snapshotKinds snapshotKinds
-	modelHandlers sync.Map // the handler that has last run under the name of each read model
+	modelHandlers sync.Map                   // the handler that has last run under the name of each read model
 
 	life   context.Context // canceled by Close
 	end    context.CancelFunc

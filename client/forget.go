@@ -54,8 +54,15 @@ func (c *Client) eraseWithNotice(ctx context.Context, stream StreamID) (position
 	if err != nil {
 		return "", err
 	}
-	if erased, err := c.TrimBeforeAndErase(ctx, stream, version); err != nil || !mayHaveSnapshots(stream) {
-		return erased.Position, err
+	cmd := newCommand("ETRIM", stream.ID, "MINVERSION").number(version).key(stream.PartitionKey)
+	v, _, err := c.run(ctx, retryRead, cmd.word("ERASE"))
+	if err != nil {
+		return "", err
+	}
+	if _, hasErasedSnapshots := v.Get("snapshots"); hasErasedSnapshots { // a server of 0.11.0 has not
+		r := fieldReader{v: v}
+		position = r.text("position")
+		return position, r.err
 	}
 	// The snapshots are in the bucket of their stream, so this position covers both erasures.
 	last, err := c.EraseSnapshots(ctx, stream)

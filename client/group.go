@@ -24,6 +24,8 @@ type Group struct {
 	// After has the group deliver each event only that long after it was stored, which makes timeouts. It can't be
 	// changed.
 	After time.Duration
+	// Force creates the group even if a retention policy deletes its events before After has passed. It is not stored.
+	Force bool
 }
 
 // CreateGroup makes a group, unless it exists with the same settings: each worker may call it when it starts.
@@ -49,6 +51,9 @@ func (c *Client) CreateGroup(ctx context.Context, g Group) error {
 	}
 	if g.After != 0 {
 		cmd.word("AFTER").word(millisOf(g.After))
+	}
+	if g.Force {
+		cmd.word("FORCE")
 	}
 	if g.After == 0 && g.Timeout >= longTimeout {
 		c.warn("the Timeout of a group delays no event, and only says how long those of a silent worker wait; for a " +

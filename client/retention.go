@@ -17,26 +17,29 @@ type Policy struct {
 
 	MaxAge    time.Duration // since an event was stored, in whole seconds; 0: any age
 	MaxLength uint64        // how many of the newest events are kept; 0: all
+
+	// Force has [Client.SetPolicy] set a policy that the node would refuse as a mistake. It is not stored.
+	Force bool
 }
 
 // SetPolicy sets a retention policy, which the nodes apply from then on. It replaces the policy for the same streams.
 // A policy without limits removes that one, and gives [ErrNotFound] if there is none. If the call fails after an
 // attempt whose reply was lost, the error says that the policy may have been set or removed.
 //
-// All policies that match a stream apply to it. A strict client therefore refuses a policy that overrules a narrower
-// one, or that a wider one overrules. Every client does so if the policy has a Stream.
+// All policies that match a stream apply to it. Without Force, the node therefore refuses a new policy that overrules
+// another one or is overruled. It also refuses one that cancels the timeouts of a group, lacks a limit of the policy
+// that it replaces, or whose Prefix is the id of a stream.
 func (c *Client) SetPolicy(ctx context.Context, p Policy) error {
 	cmd, err := c.policyCommand(p)
 	if err != nil {
 		return err
 	}
-	if p.Stream == "" && c.strictness == refuseMistakes && (p.MaxAge != 0 || p.MaxLength != 0) {
+	if p.Force {
+		cmd.word("FORCE")
+	} else if p.Stream == "" && c.strictness == refuseMistakes && (p.MaxAge != 0 || p.MaxLength != 0) {
 		cmd.word("STRICT")
 	}
 	_, tries, err := c.run(ctx, retryRead, cmd)
-	if err == nil && p.MaxAge != 0 {
-		c.checkSnapshotsUnder(ctx, p)
-	}
 	if err == nil || !tries.uncertain {
 		return err
 	}

@@ -57,11 +57,7 @@ const (
 // snapshotsOf returns the stream for the snapshots of another. With one key, no restore leaves a snapshot ahead of its
 // events.
 func snapshotsOf(s StreamID) StreamID {
-	id := s.ID
-	if route.TagOf(id) == id {
-		id = "{" + id + "}"
-	}
-	return StreamID{ID: "snapshot-" + id, PartitionKey: s.source().key}
+	return StreamID{ID: route.SnapshotsOf(s.ID), PartitionKey: s.source().key}
 }
 
 // mayHaveSnapshots is false if the id of the stream for the snapshots would be too long.
@@ -70,9 +66,9 @@ func mayHaveSnapshots(s StreamID) bool {
 	return len(snapshotsOf(s).ID) <= streamMax
 }
 
-// EraseSnapshots erases the snapshots of a stream, if it has any. Call it after erasing events of that stream. It first
-// appends an empty event to the snapshots, so that a decision that is under way can't store the erased content again.
-// The count includes that event.
+// EraseSnapshots erases the snapshots of a stream, if it has any, and keeps its events. That is for snapshots with a
+// wrong state: an erasure of events takes the snapshots by itself. It first appends an empty event to the snapshots, so
+// that a decision that is under way can't store that state again. The count includes that event.
 func (c *Client) EraseSnapshots(ctx context.Context, stream StreamID) (Trimmed, error) {
 	// This deletes nothing, but fails for a wrong stream or key, which would leave the real snapshots.
 	if nothing, err := c.TrimBefore(ctx, stream, 0); err != nil || !mayHaveSnapshots(stream) {
@@ -178,9 +174,6 @@ func (p *snapshot[S]) write(
 			Stream: to.ID, PartitionKey: to.PartitionKey, Name: snapshotName, Expected: stored.expected,
 			Payload: payload, Metadata: metadata,
 		})
-	}
-	if err == nil && c.snapshotKinds.isNew(s.ID, revision) {
-		c.checkSnapshotsExpire(ctx, []string{s.ID})
 	}
 	if err == nil && stored.other != "" {
 		c.logOnce("loads get slower without snapshots", fmt.Sprintf("the last snapshots were of another revision; that "+

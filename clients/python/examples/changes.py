@@ -133,7 +133,6 @@ def replace_event(db: SierraDB, wrong: Event, right: New) -> None:
     except SierraError as error:
         if error.code != "NOTFOUND":  # for a trimmed event, erase works but answers NOTFOUND
             raise
-    db.erase_snapshots(wrong.stream)
 
 
 # A rule across streams with a common hash tag

@@ -421,10 +421,16 @@ class Run:
         return None
 
     def create_group(
-        self, query: Any = None, after: str = "start", tries: int = 1, group: str = "g", after_ms: int = 0
+        self,
+        query: Any = None,
+        after: str = "start",
+        tries: int = 1,
+        group: str = "g",
+        after_ms: int = 0,
+        force: bool = False,
     ) -> None:
         wanted = None if query is None else query_of(query)
-        delay = {"after": timedelta(milliseconds=after_ms)} if after_ms else {}
+        delay = {"after": timedelta(milliseconds=after_ms), "force": force} if after_ms else {}
         self.db.create_group(group, query=wanted, start=self.kept[after], tries=tries, timeout=3600, **delay)
 
     def await_due(self) -> int:

@@ -19,7 +19,7 @@ from uuid import uuid4
 import pytest
 
 from servers import BINARY, Server, tool, wait_for
-from sierradb import Aggregate, EventType, Forgotten, SierraDB, SierraError, Unreadable, ignore, on, projection
+from sierradb import Aggregate, EventType, Forgotten, New, SierraDB, SierraError, Unreadable, ignore, on, projection
 
 ROOT = Path(__file__).parents[3]
 guide = SimpleNamespace(**runpy.run_path(str(ROOT / "clients/python/examples/changes.py")))
@@ -214,6 +214,16 @@ def test_a_wrong_event_is_replaced(store, tmp_path):
     assert (guide.price_of(store, "booking-7"), store.version("booking-7")) == (999, 1)
     with closing(connect()) as sql:
         assert sql.execute("SELECT cents FROM bookings").fetchone() == (999,)
+
+
+def test_an_event_is_both_replaced_and_erased(store):
+    page = (ROOT / "docs/guides/deletion-and-retention.md").read_text()
+    append_removal = re.search(r"db\.once\(id\).*", page)[0]
+    store.append("booking-7", "Repriced", {"cents": "9.99"})
+    wrong = next(store.read("booking-7"))
+    guide.replace_event(store, wrong, guide.Repriced.new("booking-7", guide.Price(999)))
+    exec(append_removal, {"db": store, "id": wrong.id, "removal": New("booking-7", "AddressRemoved", {})})
+    assert [e.name for e in store.read("booking-7")] == ["$erased", "Repriced", "AddressRemoved"]
 
 
 def test_a_category_is_renamed(store, server, tmp_path):

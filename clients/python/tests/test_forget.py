@@ -86,7 +86,9 @@ def test_dry_run_and_policies(server: Server) -> None:
     with sierradb.SierraDB(server.url, strict=True) as db:
         db.append_all([New("cart-10", "Added")] * 3)
         db.keep(stream="cart-1", max_age=timedelta(days=30))
-        assert db.dry_run("", max_length=1) == sierradb.PolicyEffect(1, 2, 1, ["cart-10"], ["cart-1"], [], True)
+        assert db.dry_run(all_streams=True, max_length=1) == sierradb.PolicyEffect(
+            1, 2, 1, ["cart-10"], ["cart-1"], [], True
+        )
         assert db.policies() == [sierradb.Policy(None, "cart-1", timedelta(days=30), None, True, [])]
         db.keep("log-", max_length=1)
         assert db.dry_run("log-audit-", max_length=5).overruled_by == ["log-"]

@@ -94,6 +94,19 @@ def test_keep_says_that_a_try_without_a_reply_may_have_set_the_policy(client: An
         db.keep("log-", max_length=2)
 
 
+@both
+@pytest.mark.parametrize("erases_snapshots", [False, True])
+def test_forget_erases_the_snapshots_that_an_older_server_leaves(client: Any, erases_snapshots: bool) -> None:
+    """One reply serves all commands."""
+    fields = b"+first_version\r\n:0\r\n+trimmed\r\n:0\r\n+position\r\n$1\r\np\r\n+stream_version\r\n:1\r\n"
+    fields += b"+done\r\n#t\r\n+nodes\r\n*0\r\n"
+    address, got = scripted(b"%7\r\n+snapshots\r\n:0\r\n" + fields if erases_snapshots else b"%6\r\n" + fields)
+    assert client(address).forget("s")
+    assert [words[0] for words in got if b"snapshot-{s}" in words] == (
+        [] if erases_snapshots else [b"EAPPEND", b"ETRIM"]
+    )
+
+
 MISTAKES: list[tuple[str, Callable[[Any], object]]] = [
     ("no wildcard", lambda db: list(db.follow(prefix="order-*", until_end=True))),
     ("no wildcard", lambda db: list(db.streams("*"))),
@@ -120,7 +133,7 @@ MISTAKES: list[tuple[str, Callable[[Any], object]]] = [
     ("line break", lambda db: db.version("cart-1\r")),
     ("in 1970", lambda db: list(db.follow(sierradb.since(3600), until_end=True))),
     ("in 1970", lambda db: db.create_group("recent", start=sierradb.since(3600))),
-    ("in milliseconds", lambda db: db.create_group("slow", timeout=30000, after=timedelta(hours=1))),
+    ("in milliseconds", lambda db: db.create_group("slow", prefix="s", timeout=30000, after=timedelta(hours=1))),
     ("removes the policy", lambda db: (db.keep("tmp-", max_length=1), db.keep("tmp-", max_age=None))),
 ]
 

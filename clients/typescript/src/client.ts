@@ -395,8 +395,9 @@ export class SierraDB<E extends Events = Events> {
   }
 
   /**
-   * Erases the snapshots of a stream, if it has any. Call it after erasing events of that stream. It first appends an empty
-   * event to the snapshots, so that a decision that is under way can't store the erased content again. The count includes that event.
+   * Erases the snapshots of a stream, if it has any, and keeps its events. That is for snapshots with a wrong state: an erasure of
+   * events takes the snapshots by itself. It first appends an empty event to the snapshots, so that a decision that is under way
+   * can't store that state again. The count includes that event.
    */
   async eraseSnapshots(stream: string, options: Keyed = {}): Promise<forget.Trimmed> {
     checkOptions(true, 'eraseSnapshots', options, ['partitionKey']);
@@ -405,8 +406,9 @@ export class SierraDB<E extends Events = Events> {
 
   /**
    * Sets the retention policy of a prefix or of one stream, as in `keep({ prefix: 'sensor-' }, { maxAge: { days: 30 } })`.
-   * Without limits, it removes the policy. All policies that match a stream apply, so a policy that would overrule another
-   * or be overruled fails with INVALIDARG if the call or the client is strict, or if it is for one stream.
+   * Without limits, it removes the policy. All policies that match a stream apply, so without `force` a new policy fails
+   * with INVALIDARG if it would overrule another or be overruled. So does one that cancels the timeouts of a group, lacks a limit of
+   * the policy that it replaces, or whose prefix is the id of a stream.
    */
   keep(target: retention.Target, limits?: retention.Retention): Promise<void>;
   async keep(target: retention.Target, limits: retention.Retention = {}, ...more: unknown[]): Promise<void> {

@@ -23,9 +23,9 @@ export async function forgetStreams(
   let position = '';
   for (const { stream, partitionKey } of named) {
     const version = await appendNotice(node, stream, FORGOTTEN, keyed({ partitionKey }));
-    await trim(node, stream, { before: version, partitionKey, erase: true });
-    // The snapshots are in the bucket of their stream, so this position covers both erasures.
-    position = (await eraseSnapshots(node, { stream, partitionKey })).position;
+    const reply = await node.ask<{ position: Buffer; snapshots?: number }>(['ETRIM', stream, 'MINVERSION', version, ...keyed({ partitionKey }), 'ERASE']);
+    // A server of 0.11.0 leaves the snapshots. They are in the bucket of their stream, so their position covers both erasures.
+    position = reply.snapshots === undefined ? (await eraseSnapshots(node, { stream, partitionKey })).position : reply.position.toString();
   }
   // The position of an erasure covers only its bucket.
   if (named.length > 1) position = (await node.ask<{ position: Buffer }>(['EPREAD', '*', 'FROM', LATEST, 'COUNT', 0])).position.toString();

@@ -10,15 +10,16 @@ import { itemsOf, type Query } from './query.js';
  * Which events a group wants, from which position on. A worker may be silent about its events for `timeout` milliseconds,
  * 30,000. After `tries`, 5, an event is parked. With `after`, the group delivers each event only that long after it was stored, which
  * makes timeouts. That delay can't be changed, so `after: undefined` throws: leave the option out for a group without one.
+ * `force` creates the group even if a retention policy deletes its events before `after` has passed.
  */
-export type Group = Filter & { from?: string; after?: Duration; timeout?: number; tries?: number };
+export type Group = Filter & { from?: string; after?: Duration; force?: boolean; timeout?: number; tries?: number };
 
 /**
  * `events`, or the items of `query`, replace all names and tags of a group's filter; the query `{}` selects every event of
  * the group's streams. The query must have the group's prefixes or none. If the group selects by tag, names alone fail with
  * INVALIDARG: pass a query that repeats the tags. A change that drops names gets a warning, unless it has `strict: false`.
  */
-export type GroupChanges = Omit<Group, 'prefix' | 'from' | 'after'>;
+export type GroupChanges = Omit<Group, 'prefix' | 'from' | 'after' | 'force'>;
 
 /** A worker that holds `pending` events, and has sent its last request `idle` milliseconds ago. */
 export type GroupConsumer = { name: string; pending: number; idle: number };
@@ -105,9 +106,10 @@ export function checkDelay(mistakes: Mistakes, milliseconds: number | undefined)
 }
 
 function settings(what: Group): Word[] {
-  const { from, after, timeout = 30_000, tries = 5, ...filter } = what;
+  const { from, after, force, timeout = 30_000, tries = 5, ...filter } = what;
   // If `after` is there but undefined, as a misspelt setting is, all timeouts would fire at once.
   const delay = 'after' in what ? ['AFTER', millisecondsOf('after', after)] : [];
+  if (force === true) delay.push('FORCE');
   return [...narrowing(filter), 'FROM', ...(from || '0').split(' '), ...delay, 'TIMEOUT', timeout, 'TRIES', tries];
 }
 

@@ -16,8 +16,6 @@ export class Mistakes {
   readonly revisions = new Map<string, string>();
   /** The revisions with those fields of the initial state that their events are known to remove. */
   readonly removedFields = new Set<string>();
-  /** The kinds of snapshots that were compared with the retention policies. */
-  readonly snapshotKinds = new Set<string>();
   /** The handler that has last run under the name of each read model. */
   readonly modelHandlers = new Map<string, unknown>();
   readonly #logged = new Set<string>();

@@ -4,11 +4,10 @@ import { millisecondsOf, type Duration } from './duration.js';
 import { SierraError } from './errors.js';
 import type { Word } from './link.js';
 import { strictOf, type Mistakes, type Strictness } from './mistakes.js';
-import { checkSnapshotsUnder } from './snapshot-expiry.js';
 
 /**
  * The streams of a policy: all whose ids begin with a prefix, or the one with exactly an id. A string is a prefix, so
- * 'cart-1' also matches cart-10. `{ allStreams: true }` stands for the empty prefix, under which `policies` lists it.
+ * 'cart-1' also matches cart-10. `{ allStreams: true }` takes the place of an empty prefix, under which `policies` lists it.
  */
 export type Target = string | Scope | { allStreams: true };
 
@@ -17,8 +16,9 @@ type Scope = { prefix: string; stream?: never } | { stream: string; prefix?: nev
 /**
  * How much of a stream is kept: the events that were stored within `maxAge`, and at most the last `maxLength`. A number
  * as `maxAge` counts milliseconds. It is accepted, with a warning, only if the target is a string and the client is not strict.
+ * `force` has `keep` set a policy that the server would refuse as a mistake.
  */
-export type Retention = { maxAge?: Duration | number | undefined; maxLength?: number | undefined } & Strictness;
+export type Retention = { maxAge?: Duration | number | undefined; maxLength?: number | undefined; force?: boolean | undefined } & Strictness;
 
 /**
  * A policy that the store has, with either a `prefix` or a `stream`. Unless it is `complete`, only some buckets have
@@ -69,13 +69,10 @@ export async function keep(node: Connection, target: Target, retention: Retentio
   if (limits.length === 0 && ('maxAge' in retention || 'maxLength' in retention)) {
     node.mistakes.report('keep removes the policy, because its limits are undefined; if that is meant, leave the limits out', retention);
   }
-  if (limits.length > 0 && scope[0] === 'PREFIX' && String(scope[1]) === '' && !isAllStreams(target)) {
-    node.mistakes.report('a policy with an empty prefix trims all streams; if that is meant, pass { allStreams: true }', retention);
-  }
   const effect = `the policy may have been ${limits.length > 0 ? 'set' : 'removed'}: repeat the call, or look at policies()`;
   const strict = limits.length > 0 && (strictOf(retention) ?? node.mistakes.strict);
-  await node.askChange(['EKEEP', ...scope, ...limits, ...(strict ? ['STRICT'] : [])], effect);
-  if (retention.maxAge !== undefined && strictOf(retention) !== false) await checkSnapshotsUnder(node, String(scope[1]));
+  const guard = retention.force === true ? ['FORCE'] : strict ? ['STRICT'] : [];
+  await node.askChange(['EKEEP', ...scope, ...limits, ...guard], effect);
 }
 
 /** It sends no STRICT, because its result names the policies that would be overruled. */
@@ -112,6 +109,14 @@ export async function policies(node: Connection): Promise<Policy[]> {
 const isAllStreams = (target: Target): boolean => (target as { allStreams?: unknown } | undefined)?.allStreams === true;
 
 function scopeOf(call: string, target: Target): Word[] {
+  const words = wordsOf(call, target);
+  if (words[0] === 'PREFIX' && String(words[1]) === '' && !isAllStreams(target)) {
+    throw new SierraError('INVALIDARG an empty prefix would limit all streams: if that is meant, pass { allStreams: true }');
+  }
+  return words;
+}
+
+function wordsOf(call: string, target: Target): Word[] {
   if (typeof target === 'string' || typeof target === 'number' || Buffer.isBuffer(target)) return ['PREFIX', target];
   // A limit beside the prefix would be missed, and the call would remove the policy.
   const given = Object.entries(target ?? {}).filter(([, value]) => value !== undefined);
@@ -126,8 +131,8 @@ function scopeOf(call: string, target: Target): Word[] {
 function limitsOf(call: string, target: Target, retention: Retention, mistakes: Mistakes): Word[] {
   // Without types, a limit under another name, or a Date in place of the limits, would remove the policy.
   const plain = Object.prototype.toString.call(retention) === '[object Object]';
-  if (!plain || Object.keys(retention).some((name) => !['maxAge', 'maxLength', 'strict'].includes(name))) {
-    throw new TypeError(`${call} takes { maxAge, maxLength, strict }, got ${JSON.stringify(retention)}`);
+  if (!plain || Object.keys(retention).some((name) => !['maxAge', 'maxLength', 'force', 'strict'].includes(name))) {
+    throw new TypeError(`${call} takes { maxAge, maxLength, force, strict }, got ${JSON.stringify(retention)}`);
   }
   const { maxAge, maxLength } = retention;
   const needsUnit = mistakes.strict || strictOf(retention) === true || (typeof target === 'object' && !Buffer.isBuffer(target));

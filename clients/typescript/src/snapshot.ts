@@ -8,8 +8,7 @@ import type { Anchor, Source } from './history.js';
 import type { Word } from './link.js';
 import type { Mistakes } from './mistakes.js';
 import { appendNotice } from './notice.js';
-import { keyOf } from './selection.js';
-import { checkNewSnapshot, snapshotsOf } from './snapshot-expiry.js';
+import { hasHashTag, keyOf } from './selection.js';
 import { checkShape, isCopyOf } from './state.js';
 import { bytesOf, fieldsOf, quoted, valueOf } from './values.js';
 
@@ -31,7 +30,7 @@ const recent = 4; // among so many snapshots a load looks for its revision, sinc
 const unreadable = ['NOPERM', 'INVALIDARG', 'READERR'];
 const streamIdMax = 255; // bytes
 
-const streamOf = ({ stream }: Source): string => snapshotsOf(stream);
+const streamOf = ({ stream }: Source): string => (hasHashTag(stream) ? `snapshot-${stream}` : `snapshot-{${stream}}`);
 
 // With one key, no restore leaves a snapshot ahead of its events.
 const partitionKeyOf = ({ stream, partitionKey }: Source): string => partitionKey || keyOf(stream);
@@ -135,7 +134,6 @@ export async function writeSnapshot(
     const metadata = Buffer.from(`{"stream":${quoted(source.stream)},"revision":${quoted(revision)},"version":${last.version},"id":"${last.id}"${more}}`);
     const one = sent({ stream: streamOf(source), name, data: payload.data, metadata, expected });
     await connection.ask(['EAPPEND', ...one.words, ...keyWords(source)], [one]);
-    await checkNewSnapshot(connection, source.stream, revision);
     if (other) {
       connection.mistakes.warn('the last snapshots were of another revision; that is expected once for each stream after a new revision, ' +
         `and otherwise let retention keep ${recent} snapshots: "${streamOf(source)}" had "${other}", and now has "${revision}"`);

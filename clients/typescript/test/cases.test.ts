@@ -51,6 +51,7 @@ type Step = {
   wanted?: string;
   max_age?: number;
   max_length?: number;
+  force?: boolean;
   tries?: number;
   delay?: number;
   transactions?: number;
@@ -329,8 +330,8 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
   return runInGroup(db, shared, { do: what, ...step });
 }
 
-function policyOf({ prefix, stream, max_age, max_length, strict }: Omit<Step, 'do'>): [Target, Retention] {
-  const limits: Retention = { strict };
+function policyOf({ prefix, stream, max_age, max_length, force, strict }: Omit<Step, 'do'>): [Target, Retention] {
+  const limits: Retention = { force, strict };
   if (max_age !== undefined) limits.maxAge = { milliseconds: max_age };
   if (max_length !== undefined) limits.maxLength = max_length;
   return [stream === undefined ? { prefix: prefix! } : { stream: raw(stream).toString() }, limits];
@@ -363,7 +364,7 @@ async function runInGroup(db: SierraDB, shared: Run, { do: what, ...step }: Step
     case 'create_group':
       return db.createGroup(step.group ?? 'g', {
         ...(step.query && { query: step.query }),
-        ...(step.after_ms && { after: { milliseconds: step.after_ms } }),
+        ...(step.after_ms && { after: { milliseconds: step.after_ms }, force: step.force ?? false }),
         from: kept.get(step.after ?? 'start')!,
         tries: step.tries ?? 1,
         timeout: 3_600_000,
@@ -421,7 +422,7 @@ const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', '
   'prefix', 'names', 'thousands', 'partition', 'after', 'keep', 'count', 'versions', 'receipts',
   'key', 'query', 'rivals', 'last', 'cache', 'snapshot', 'lost', 'next', 'sequence', 'stop', 'limit', 'words',
   'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'delay', 'transactions', 'strict', 'on_lost',
-  'request', 'step', 'content', 'then', 'trace', 'repeated', 'refuses', 'aggregate', 'group', 'ids_of', 'after_ms', 'until_end', 'later', 'parent'];
+  'request', 'step', 'content', 'then', 'trace', 'repeated', 'refuses', 'aggregate', 'group', 'ids_of', 'after_ms', 'until_end', 'later', 'parent', 'force'];
 
 /** Compares the outcome of a step with what the case says. */
 async function check(step: Step, outcome: Promise<unknown>): Promise<void> {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ERASED, reached, SierraDB } from 'sierradb';
-import { folder, list, Server } from './server.js';
+import { folder, list, Server, wire } from './server.js';
 
 test('deletions in the archive', async (t) => {
   const db = new SierraDB((await Server.start(t, '--set', `backup.to=${folder()}`)).url);
@@ -68,4 +68,15 @@ test('the erasure of snapshots that cannot exist covers the erasure before it', 
   await db.append(stream, 'Registered', null, { id });
   const { position } = await db.erase(id);
   assert.ok(reached((await db.eraseSnapshots(stream)).position, position));
+});
+
+test('forget erases the snapshots that an older server leaves', async (t) => {
+  const server = await Server.start(t);
+  const oldReply = '%3\r\n+first_version\r\n:1\r\n+trimmed\r\n:1\r\n+position\r\n$1\r\np\r\n';
+  const erasesEvents = (request: Buffer): boolean => request.includes('MINVERSION\r\n$1\r\n1\r\n');
+  const db = new SierraDB(await wire(t, server, (request) => (erasesEvents(request) ? (oldReply as never) : undefined)));
+  t.after(() => db.close());
+  await db.commit([{ stream: 's', name: 'E' }]);
+  await db.forget('s');
+  assert.equal(await db.firstVersion('snapshot-{s}'), 1);
 });

@@ -139,7 +139,6 @@ test('a call can say that a likely mistake is intended', async (t) => {
   const lenient = open(t, url, false);
   const mistakes: [(db: SierraDB, how: Strictness) => Promise<unknown>, RegExp][] = [
     [(db, how) => db.keep('a-', { maxLength: 9 }).then(() => db.keep('a-', { maxLength: undefined, ...how })), /its limits are undefined/],
-    [(db, how) => db.keep({ prefix: '' }, { maxLength: 9, ...how }), /trims all streams/],
     [(db, how) => db.find('{s}', { prefixes: ['log-{t}'] }, 0, how), /another hash tag/],
     [(db, how) => list(db.follow('', { prefix: undefined as never, events: ['A'], untilEnd: true, ...how })), /give prefix a value/],
     [(db, how) => db.append('a', 'Sold', 1, { time: 20260101, ...how }), /is no date/],
@@ -168,7 +167,7 @@ test('a call can say that a likely mistake is intended', async (t) => {
   await strict.find('{order-{9}}', { prefixes: ['invoice-{9}', 'order-', '{'] });
   await strict.keep({ allStreams: true }, { maxLength: 5, maxAge: undefined });
   assert.deepEqual((await strict.policies()).map((p) => [p.prefix, p.maxLength]), [['', 5]]);
-  await strict.keep({ prefix: '' });
+  await strict.keep({ allStreams: true });
 });
 
 test('a destructive call refuses further arguments', async (t) => {

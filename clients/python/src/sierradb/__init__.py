@@ -506,13 +506,15 @@ class SierraDB:
         erase: bool = False,
     ) -> Trimmed:
         """Deletes the events of a stream but for the last `keep`, or those `before` a version. Versions go on. With
-        `erase`, no restore undoes that, even for the events that were trimmed before."""
+        `erase`, no restore undoes that, even for the events that were trimmed before, and the stream loses all its
+        snapshots."""
         return self._result(
             _forget.trim(self._commands, stream, keep=keep, before=before, partition_key=partition_key, erase=erase)
         )
 
     def erase(self, id: str) -> Erased:
-        """Deletes the content of an event. Readers get one with the name `ERASED` in its place."""
+        """Deletes the content of an event, and all snapshots of its stream. Readers get an event with the name `ERASED`
+        in its place."""
         return self._result(_forget.erase(self._commands, id))
 
     def forget(self, stream: str, *, partition_key: Key = None, timeout: Duration | None = None) -> Deletion:
@@ -527,9 +529,9 @@ class SierraDB:
         return self._result(_forget_stream.forget(self._commands, streams, None, timeout))
 
     def erase_snapshots(self, stream: str, *, partition_key: Key = None) -> Trimmed:
-        """Erases the snapshots of a stream, if it has any. Call it after erasing events of that stream. It first
-        appends an empty event to the snapshots, so that a decision that is under way can't store the erased content
-        again. The count includes that event."""
+        """Erases the snapshots of a stream, if it has any, and keeps its events. That is for snapshots with a wrong
+        state: an erasure of events takes the snapshots by itself. It first appends an empty event to the snapshots, so
+        that a decision that is under way can't store that state again. The count includes that event."""
         return self._result(_snapshot.erase_snapshots(self._commands, stream, partition_key=partition_key))
 
     def deleted(self, position: str, *, now: bool = False, backup: bool = False, erased: bool = False) -> Deletion:
@@ -549,27 +551,32 @@ class SierraDB:
         prefix: str | None = None,
         *,
         stream: str | None = None,
+        all_streams: bool = False,
         max_age: Duration | None = OMITTED,
         max_length: int | None = OMITTED,
+        force: bool = False,
         strict: bool | None = None,
     ) -> None:
-        """Sets the retention policy of the streams whose ids begin with a prefix, or of one `stream`. It replaces both
-        limits, and without limits it removes that policy. All policies that match a stream apply, so a strict call
-        refuses a policy that overrules a narrower one, or that a wider one overrules. A call with `stream` always
-        does so."""
-        next(self._drive(_retention.keep(self._commands, prefix, stream, max_age, max_length, strict)))
+        """Sets the retention policy of the streams whose ids begin with a prefix, of one `stream`, or of `all_streams`.
+        It replaces both limits, and without limits it removes that policy. All policies that match a stream apply, so
+        without `force` the server refuses a new policy that overrules another one or is overruled. It also refuses one
+        that cancels the timeouts of a group, lacks a limit of the policy that it replaces, or whose prefix is the id of
+        a stream."""
+        steps = _retention.keep(self._commands, prefix, stream, all_streams, max_age, max_length, force, strict)
+        next(self._drive(steps))
 
     def dry_run(
         self,
         prefix: str | None = None,
         *,
         stream: str | None = None,
+        all_streams: bool = False,
         max_age: timedelta | None = None,
         max_length: int | None = None,
     ) -> PolicyEffect:
         """Counts what `keep` would delete, and changes nothing."""
         effect: PolicyEffect = next(
-            self._drive(_retention.dry_run(self._commands, prefix, stream, max_age, max_length))
+            self._drive(_retention.dry_run(self._commands, prefix, stream, all_streams, max_age, max_length))
         )
         return effect
 
@@ -587,6 +594,7 @@ class SierraDB:
         query: Query | None = None,
         start: str | None = None,
         after: timedelta = OMITTED,
+        force: bool = False,
         timeout: Duration = 30,
         tries: int = 5,
         strict: bool | None = None,
@@ -594,7 +602,8 @@ class SierraDB:
         """Makes a group that wants the events behind the position `start`, unless it exists with the same settings. A
         `query` takes the place of `prefix` and `events`. With `after`, the group delivers each event only that long
         after it was stored, which makes timeouts. That delay can't be changed. A worker may be silent about its events
-        for `timeout` seconds. After `tries` an event is parked."""
+        for `timeout` seconds. After `tries` an event is parked. `force` creates the group even if a retention policy
+        deletes its events before `after` has passed."""
         self._result(
             _groups.create_group(
                 self._commands,
@@ -604,6 +613,7 @@ class SierraDB:
                 query=query,
                 start=start,
                 after=after,
+                force=force,
                 timeout=timeout,
                 tries=tries,
                 strict=strict,

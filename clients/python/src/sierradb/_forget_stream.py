@@ -5,10 +5,10 @@ import time
 from collections.abc import Iterable
 
 from ._core import LATEST, Asking, Commands
-from ._events import Duration, Key, Stream, seconds
+from ._events import Duration, Key, Stream, keyed, seconds
 from ._forget import FORGOTTEN, Deletion, await_deleted, deleted, trim
 from ._notice import append_notice
-from ._snapshot import can_have_snapshots, erase_snapshots
+from ._snapshot import erase_snapshots
 
 
 def forget(commands: Commands, streams: Iterable[str | Stream], key: Key, timeout: Duration | None) -> Asking[Deletion]:
@@ -23,8 +23,9 @@ def forget(commands: Commands, streams: Iterable[str | Stream], key: Key, timeou
         yield from trim(commands, stream, before=0, partition_key=own_key, erase=True)
     for stream, own_key in named:
         version = yield from append_notice(commands, stream, FORGOTTEN, own_key)
-        position = (yield from trim(commands, stream, before=version, partition_key=own_key, erase=True)).position
-        if can_have_snapshots(stream):
+        reply = yield from commands.ask(["ETRIM", stream, "MINVERSION", version, *keyed(own_key), "ERASE"])
+        position = reply[b"position"].decode()
+        if b"snapshots" not in reply:  # a server of 0.11.0 leaves them
             # The snapshots are in the bucket of their stream, so this position covers both erasures.
             position = (yield from erase_snapshots(commands, stream, partition_key=own_key)).position
     if len(named) > 1:  # the position of an erasure covers only its bucket

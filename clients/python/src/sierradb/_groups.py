@@ -16,6 +16,7 @@ from ._core import Asking, Commands, Give, Steps
 from ._events import OMITTED, Closed, Duration, Event, SierraError, event, seconds
 from ._positions import check_since
 from ._query import Query, QueryItem, narrowing
+from ._strict import check_flag
 
 # From these limits on, a group is probably not what its program means.
 LONG_TIMEOUT = 300  # seconds
@@ -110,6 +111,7 @@ def create_group(
     query: Query | None,
     start: str | None,
     after: timedelta,
+    force: bool,
     timeout: Duration,
     tries: int,
     strict: bool | None,
@@ -119,6 +121,8 @@ def create_group(
     only = narrowing(commands.strictness, None, prefix, events, query, strict)
     check_since(commands.strictness, start, strict)
     settings = ["FROM", *(start or "0").split(), *_after(after), *_timeout(commands, timeout, strict), "TRIES", tries]
+    if check_flag("force", force):
+        settings.append("FORCE")
     if after is OMITTED and seconds(timeout) >= LONG_TIMEOUT:
         cause = "the timeout of a group delays no event, and only says how long those of a silent worker wait"
         remedy = "for a delay, pass after. Workers extend their leases, so a slow handler needs no long timeout"

@@ -5,9 +5,9 @@ from datetime import timedelta
 from typing import Any
 
 from ._core import Commands, Give, Steps
-from ._events import OMITTED, Duration
+from ._events import OMITTED, Duration, SierraError
 from ._query import check_prefix
-from ._snapshot_expiry import check_snapshots_under
+from ._strict import check_flag
 
 _LONGEST = timedelta.max // timedelta(milliseconds=1)
 
@@ -47,30 +47,37 @@ def keep(
     commands: Commands,
     prefix: str | None,
     stream: str | None,
+    all_streams: bool,
     max_age: Duration | None,
     max_length: int | None,
+    force: bool,
     strict: bool | None,
 ) -> Steps:
-    words = _streams(prefix, stream)
+    words = _streams(prefix, stream, all_streams)
     age = None if max_age is OMITTED else max_age
     length = None if max_length is OMITTED else max_length
     limits = _limits(commands, age, length, strict)
     if not limits and None in (max_age, max_length):
         mistake = "a limit of None removes the policy; check that the setting exists, or leave out the limits"
         commands.strictness.suspect(mistake, strict)
-    if stream is None and commands.strictness.refuses(strict) and limits:
+    if check_flag("force", force) and limits:
+        limits.append("FORCE")
+    elif stream is None and commands.strictness.refuses(strict) and limits:
         limits.append("STRICT")
     effect = f"the policy may have been {'set' if limits else 'removed'} by a try without a reply: look at policies()"
     yield from commands.ask(["EKEEP", *words, *limits], effect=effect)
-    if age is not None and strict is not False:
-        yield from check_snapshots_under(commands, words[1])
     yield Give(None)
 
 
 def dry_run(
-    commands: Commands, prefix: str | None, stream: str | None, max_age: Duration | None, max_length: int | None
+    commands: Commands,
+    prefix: str | None,
+    stream: str | None,
+    all_streams: bool,
+    max_age: Duration | None,
+    max_length: int | None,
 ) -> Steps:
-    words = _streams(prefix, stream)
+    words = _streams(prefix, stream, all_streams)
     limits = _limits(commands, max_age, max_length, None)
     if not limits:
         raise ValueError("dry_run needs a limit: give max_age or max_length")
@@ -98,11 +105,13 @@ def policies(commands: Commands) -> Steps:
     yield Give([policy(p) for p in listed])
 
 
-def _streams(prefix: str | None, stream: str | None) -> list[Any]:
-    if (prefix is None) == (stream is None):
-        raise ValueError('a policy takes either a prefix, which is "" for all streams, or stream, the id of one stream')
+def _streams(prefix: str | None, stream: str | None, all_streams: bool) -> list[Any]:
+    if (prefix is not None) + (stream is not None) + bool(check_flag("all_streams", all_streams)) != 1:
+        raise ValueError("a policy takes either a prefix, or stream, the id of one stream, or all_streams=True")
     check_prefix(prefix)
-    return ["STREAM", stream] if prefix is None else ["PREFIX", prefix]
+    if prefix is not None and not prefix:
+        raise SierraError("INVALIDARG an empty prefix would limit all streams: if that is meant, pass all_streams=True")
+    return ["PREFIX", prefix or ""] if stream is None else ["STREAM", stream]
 
 
 def _limits(commands: Commands, max_age: Duration | None, max_length: int | None, strict: bool | None) -> list[Any]:

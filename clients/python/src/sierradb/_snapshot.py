@@ -6,12 +6,25 @@ import redis
 
 from ._codec import Codec
 from ._core import Asked, Asking, Commands
-from ._events import Closed, Event, Key, New, SierraError, Unknown, WrongVersion, event, keyed, named, quoted, words
+from ._events import (
+    Closed,
+    Event,
+    Key,
+    New,
+    SierraError,
+    Unknown,
+    WrongVersion,
+    event,
+    hash_tag,
+    keyed,
+    named,
+    quoted,
+    words,
+)
 from ._forget import Trimmed, trim
 from ._history import Anchor
 from ._notice import append_notice
 from ._selection import partition_key_of
-from ._snapshot_expiry import check_new_snapshot, snapshots_of
 from ._snapshot_state import check_unshared, payload_of, state_of
 
 STREAM_MAX = 255  # bytes of a stream id
@@ -99,7 +112,6 @@ class Snapshots:
         except (TypeError, SierraError, Unknown, redis.RedisError) as e:
             self._warn("a snapshot can't be written, so loads get slower", e)
         else:
-            yield from check_new_snapshot(self._commands, self._source, self._revision)
             if self._other:
                 self._commands.strictness.warn_once(
                     "the last snapshots were of another revision; that is expected once for each stream after a new "
@@ -138,6 +150,10 @@ def warn_of_inexact(commands: Commands, part: str, revision: str | None) -> None
         "wrong if some are deleted; correct the state as docs/guides/values.md shows. If no result depends on the "
         "change, give the aggregate trust_snapshots=True, at the risk of wrong states without a warning"
     )
+
+
+def snapshots_of(stream: str) -> str:
+    return f"snapshot-{{{stream}}}" if hash_tag(stream) == stream else f"snapshot-{stream}"
 
 
 def can_have_snapshots(stream: str) -> bool:

@@ -23,7 +23,6 @@ class Strictness:
         self.requests: dict[str, str] = {}  # the stream or key of recent requests, by the id of their first event
         self.revisions: dict[tuple[str, str], int] = {}  # the aggregates of recent loads, by stream and revision
         self.removed_fields: set[tuple[Any, ...]] = set()  # revisions, with the keys of a field that evolve removes
-        self.snapshot_kinds: set[tuple[str, str]] = set()  # those that were compared with the retention policies
 
     def refuses(self, strict: bool | None) -> bool:
         return self._strict if check_flag("strict", strict) is None else bool(strict)

@@ -371,22 +371,26 @@ class SierraDB:
         prefix: str | None = None,
         *,
         stream: str | None = None,
+        all_streams: bool = False,
         max_age: Duration | None = OMITTED,
         max_length: int | None = OMITTED,
+        force: bool = False,
         strict: bool | None = None,
     ) -> None:
-        await anext(self._drive(_retention.keep(self._commands, prefix, stream, max_age, max_length, strict)))
+        steps = _retention.keep(self._commands, prefix, stream, all_streams, max_age, max_length, force, strict)
+        await anext(self._drive(steps))
 
     async def dry_run(
         self,
         prefix: str | None = None,
         *,
         stream: str | None = None,
+        all_streams: bool = False,
         max_age: timedelta | None = None,
         max_length: int | None = None,
     ) -> PolicyEffect:
         effect: PolicyEffect = await anext(
-            self._drive(_retention.dry_run(self._commands, prefix, stream, max_age, max_length))
+            self._drive(_retention.dry_run(self._commands, prefix, stream, all_streams, max_age, max_length))
         )
         return effect
 
@@ -403,6 +407,7 @@ class SierraDB:
         query: Query | None = None,
         start: str | None = None,
         after: timedelta = OMITTED,
+        force: bool = False,
         timeout: Duration = 30,  # noqa: ASYNC109 (a setting of the group)
         tries: int = 5,
         strict: bool | None = None,
@@ -416,6 +421,7 @@ class SierraDB:
                 query=query,
                 start=start,
                 after=after,
+                force=force,
                 timeout=timeout,
                 tries=tries,
                 strict=strict,

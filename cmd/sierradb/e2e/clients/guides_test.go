@@ -33,8 +33,7 @@ func TestGuides(t *testing.T) {
 		t.Run(language, func(t *testing.T) {
 			t.Parallel()
 			line := command(t)
-			const customers = "customer-*,snapshot-{customer-*"
-			s := e2e.StartGuarded(t, "app # read=* write=order-*,{school}*,"+customers+" delete="+customers)
+			s := e2e.StartGuarded(t, "app # read=* write=order-*,{school}*,customer-* delete=customer-*")
 			cmd := exec.CommandContext(t.Context(), line[0], append(line[1:], "rediss://"+s.Host)...)
 			cmd.Dir, cmd.Env = filepath.Dir(s.CA), servertest.Environ()
 			e2e.PutText(t, filepath.Join(cmd.Dir, "app.password"), e2e.Password+"\n")

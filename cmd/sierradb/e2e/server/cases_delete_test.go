@@ -67,7 +67,7 @@ func (s *caseStep) runDeletion(t *testing.T, db *client.Client) (any, error) {
 func (s *caseStep) runRetention(t *testing.T, db *client.Client) (any, error) {
 	ctx := t.Context()
 	policy := client.Policy{Prefix: s.Prefix, MaxAge: time.Duration(s.MaxAge) * time.Millisecond,
-		MaxLength: s.MaxLength}
+		MaxLength: s.MaxLength, Force: s.Force}
 	if s.Stream != nil {
 		policy.Stream = string(*s.Stream)
 	}

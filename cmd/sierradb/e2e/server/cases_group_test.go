@@ -21,7 +21,7 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 	case "create_group":
 		g := client.Group{
 			Name: cmp.Or(s.Group, "g"), Tries: max(s.Tries, 1), Timeout: time.Hour, From: s.kept[s.After],
-			After: time.Duration(s.AfterMillis) * time.Millisecond,
+			After: time.Duration(s.AfterMillis) * time.Millisecond, Force: s.Force,
 		}
 		if s.Query != nil {
 			g.Query = *s.Query

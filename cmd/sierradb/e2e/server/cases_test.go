@@ -111,6 +111,7 @@ type caseStep struct {
 	Then              []caseStep
 	Trace             struct{ Traceparent, Tracestate string }
 	Repeated, Refuses bool
+	Force             bool
 	Aggregate         *caseAggregate
 	Group             string
 	IDsOf             string `json:"ids_of"`

@@ -63,12 +63,17 @@ def check_group(shop, group, restore):
         follow_move(shop, group, time.time())
 
 
+def corrections(ledger, name):
+    return [(e.replaces.id, new(e.stream, e.name, e.data)) for e in ledger.corrections if e.name == name]
+
+
 def after_any_restore(shop, restore):
     ledger = shop.ledger
     steps = Steps(
         shop,
         "operating/backup-and-restore.md#after-any-restore",
-        erased=[(e.replaces.id, new(e.stream, e.name, e.data)) for e in ledger.corrections],
+        replaced=corrections(ledger, "Paid"),
+        erased=corrections(ledger, "AddressRemoved"),
         forgotten=ledger.forgotten,
         streams=sorted(shop.allow_deleted),
         replace_event=printed_replace_event(),
@@ -110,7 +115,7 @@ def after_any_restore(shop, restore):
 
     steps.follow(
         {
-            "for id, appended": repeat_erasures,
+            "for id, right": repeat_erasures,
             "for stream in streams": erase_snapshots,
             "Start the read models": check_models,
             "Check the consumer groups": check_groups,

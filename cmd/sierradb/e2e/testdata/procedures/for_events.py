@@ -132,7 +132,8 @@ def erase(shop):
         with shop.lock:
             began = time.time()
             steps.run(block)
-            ledger.correct(Entry(shop.db.once(entry.id).id, ORDER, "AddressRemoved", removal, began, replaces=entry))
+            id = shop.db.once(entry.id).step("removal").id
+            ledger.correct(Entry(id, ORDER, "AddressRemoved", removal, began, replaces=entry))
             ledger.secrets.append(entry.data["text"])
 
     def erase_also_if_trimmed(block):

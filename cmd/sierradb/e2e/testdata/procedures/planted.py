@@ -29,9 +29,6 @@ PLANTED = {
     "replaced_event_twice_in_a_table": Planted(
         "replace_applied", "table directory", CHANGES, {"Rebuild each read model": ""}
     ),
-    "replaced_event_twice_in_a_snapshot": Planted(
-        "replace_applied", "snapshot: order-0", CHANGES, {"db.erase_snapshots(wrong.stream)": ""}
-    ),
     "replaced_event_twice_in_a_worker": Planted(
         "replace_applied", "job repeated: mail, Paid", CHANGES, {"db.once(wrong.id).id": "None"}
     ),
@@ -61,13 +58,13 @@ PLANTED = {
         "replace_unreadable~go_back",
         "store: 0 extra .* 1 missing",
         RESTORE,
-        {"replace_event(db, event, appended)": "pass"},
+        {"replace_event(db, event, right)": "pass"},
     ),
     "going_back_leaves_an_address": Planted(
         "go_back/erase+behind",
         "table directory: 1 extra .*street",
         RESTORE,
-        {"replace_event(db, event, appended)": "pass"},
+        {'db.once(id).step("removal").commit([removal])': "pass"},
     ),
     "migration_keeps_a_customer": Planted(
         "migrate/forget",

@@ -35,7 +35,7 @@ abstract class DeletionCalls {
 
     /**
      * Does the same as {@link #trim}, as an erasure: no restore undoes it, and {@link #purgeErased} removes it from the
-     * archive. It also covers the events that were trimmed before.
+     * archive. It also covers the events that were trimmed before, and all snapshots of the stream.
      */
     public Trimmed trimAndErase(StreamId stream, long keep) {
         return Trimmed.of(pool.call(stream.command("ETRIM", "MAXLEN", keep, "ERASE")));
@@ -46,15 +46,18 @@ abstract class DeletionCalls {
         return Trimmed.of(pool.call(stream.command("ETRIM", "MINVERSION", version, "ERASE")));
     }
 
-    /** Deletes the content of an event. Readers get an event with the name {@link Event#ERASED} in its place. */
+    /**
+     * Deletes the content of an event, and all snapshots of its stream. Readers get an event with the name
+     * {@link Event#ERASED} in its place.
+     */
     public Erased erase(UUID id) {
         return Erased.of(pool.call(new Command("EERASE", id)));
     }
 
     /**
-     * Erases the snapshots of a stream, if it has any. Call it after erasing events of that stream. It first appends
-     * an empty event to the snapshots, so that a decision that is under way can't store the erased content again. The
-     * count includes that event.
+     * Erases the snapshots of a stream, if it has any, and keeps its events. That is for snapshots with a wrong state:
+     * an erasure of events takes the snapshots by itself. It first appends an empty event to the snapshots, so that a
+     * decision that is under way can't store that state again. The count includes that event.
      */
     public Trimmed eraseSnapshots(StreamId stream) {
         return Snapshots.erase(pool, stream);
@@ -81,8 +84,9 @@ abstract class DeletionCalls {
         Position last = null;
         for (StreamId stream : streams) {
             NewEvent notice = NewEvent.of(stream.id(), Event.FORGOTTEN).partitionKey(stream.withKey().partitionKey());
-            last = trimBeforeAndErase(stream, Notices.append(pool, notice)).position();
-            if (Snapshots.arePossible(stream.id())) {
+            Reply erased = pool.call(stream.command("ETRIM", "MINVERSION", Notices.append(pool, notice), "ERASE"));
+            last = erased.get("position").position();
+            if (erased.get("snapshots").isNull()) { // a server of 0.11.0 leaves them
                 // The snapshots are in the bucket of their stream, so this position covers both erasures.
                 last = eraseSnapshots(stream).position();
             }
@@ -116,8 +120,8 @@ abstract class DeletionCalls {
     /**
      * Sets the retention policy of a prefix or a stream, or removes it if the policy has no limit.
      *
-     * @throws SierraException {@code INVALIDARG} if the policy would overrule another or be overruled, and either the
-     *     client is {@link Options#strict strict} or the policy is for one stream
+     * @throws SierraException {@code INVALIDARG} if a new policy would overrule another or be overruled, cancels the
+     *     timeouts of a group, lacks a limit of the policy that it replaces, or has the id of a stream as its prefix
      */
     public void keep(Policy policy) {
         Retention.keep(pool, policy, null);
@@ -126,6 +130,11 @@ abstract class DeletionCalls {
     /** Works like {@link #keep(Policy)}, whether or not the client is strict. */
     public void keep(Policy policy, Strictness strictness) {
         Retention.keep(pool, policy, Objects.requireNonNull(strictness, "strictness"));
+    }
+
+    /** Works like {@link #keep(Policy)}, also for a policy that the server would refuse as a mistake. */
+    public void forceKeep(Policy policy) {
+        Retention.forceKeep(pool, policy);
     }
 
     /**

@@ -27,8 +27,14 @@ public final class Group {
     private final Pool pool;
     private final Consumer<Loop> starter;
     private final String name;
+    private final boolean isForced;
 
     Group(Pool pool, Consumer<Loop> starter, String name) {
+        this(pool, starter, name, false);
+    }
+
+    private Group(Pool pool, Consumer<Loop> starter, String name, boolean isForced) {
+        this.isForced = isForced;
         this.pool = pool;
         this.starter = starter;
         this.name = Objects.requireNonNull(name, "name");
@@ -81,6 +87,14 @@ public final class Group {
         return createWith(query, settings, millisOf(after), from);
     }
 
+    /**
+     * Returns a view of this group whose {@code createDelayed} creates it even if a retention policy deletes its events
+     * before their delay has passed.
+     */
+    public Group force() {
+        return new Group(pool, starter, name, true);
+    }
+
     private static long millisOf(Duration after) {
         if (after.toMillis() < 1) {
             throw new IllegalArgumentException("after must be at least a millisecond, got " + after);
@@ -120,6 +134,9 @@ public final class Group {
                     + "needs no long timeout");
         }
         boolean getsHistory = from.equals(Position.START) && isNew();
+        if (isForced) {
+            create.add("FORCE");
+        }
         pool.call(create.add("FROM", from.words()).option("AFTER", afterMillis)
                 .add("TIMEOUT", settings.timeout().toMillis(), "TRIES", settings.tries()));
         if (getsHistory) {

@@ -17,14 +17,12 @@ final class Mistakes {
     private static final int CAUSES_MAX = 100;
     private static final int REQUESTS_MAX = 1000;
     private static final int STREAMS_MAX = 1000;
-    private static final int KINDS_MAX = 100;
     // What the languages of the clients print for a missing value: as a hash tag, or as the last part of a text.
     private static final Pattern MISSING =
             Pattern.compile("\\{(undefined|null|None|<nil>)}|[-:=](undefined|null|None|<nil>)\\z");
 
     private final boolean strict;
     private final Set<String> logged = new HashSet<>();
-    private final Set<String> snapshotKinds = new HashSet<>();
     private final Map<UUID, String> requests = new HashMap<>(); // the stream or key, by the id of the first event
     private final Map<String, Object> modelHandlers = new HashMap<>(); // the last that has run, by the model's name
     private final Map<List<Object>, Integer> evolvers = new HashMap<>(); // their codes, by stream and revision
@@ -141,11 +139,6 @@ final class Mistakes {
             doubt("one request id is used for two streams or keys, so a transaction can be lost or stored twice; "
                     + "give \"" + first + "\" and \"" + target + "\" a step each", strictness, false);
         }
-    }
-
-    /** Returns true for the first snapshot of a revision and a stream id up to its first hyphen. */
-    synchronized boolean isNewSnapshotKind(String stream, String revision) {
-        return snapshotKinds.size() < KINDS_MAX && snapshotKinds.add(stream.split("-", 2)[0] + "-" + revision);
     }
 
     private synchronized boolean isNew(String cause) {

@@ -122,7 +122,7 @@ public final class Options {
 
     /**
      * Sets whether a likely mistake fails with {@code INVALIDARG}, such as a condition that can't see the events of its
-     * own rule, or a retention policy that overrules another. New programs should be strict. By default, the call goes
+     * own rule. New programs should be strict. By default, the call goes
      * on, and the client or the node logs a warning. {@link Strictness} overrides this setting for one call.
      */
     public Options strict(boolean refuseMistakes) {

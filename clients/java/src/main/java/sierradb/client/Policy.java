@@ -68,6 +68,10 @@ public record Policy(Scope scope, String target, Optional<Duration> maxAge, Opti
     }
 
     Command command() {
+        if (scope == Scope.PREFIX && target.isEmpty()) {
+            throw SierraException.invalid("an empty prefix would limit all streams: if that is meant, use "
+                    + "Policy.ofAllStreams");
+        }
         return new Command("EKEEP", scope == Scope.STREAM ? "STREAM" : "PREFIX", target)
                 .option("MAXAGE", maxAge.map(Duration::toMillis).orElse(null))
                 .option("MAXLEN", maxLength.isPresent() ? maxLength.getAsLong() : null);

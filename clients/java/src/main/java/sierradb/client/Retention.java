@@ -11,19 +11,19 @@ final class Retention {
     }
 
     static void keep(Pool pool, Policy policy, Strictness strictness) {
-        if (policy.scope() == Policy.Scope.PREFIX && policy.target().isEmpty() && policy.hasLimit()) {
-            pool.mistakes().report("a policy with an empty prefix trims all streams; if that is meant, use "
-                    + "Policy.ofAllStreams", strictness);
-        }
-        boolean strict = pool.mistakes().isStrict(strictness);
         Command command = policy.command();
-        if (strict && policy.hasLimit()) {
+        if (pool.mistakes().isStrict(strictness) && policy.hasLimit()) {
             command.add("STRICT");
         }
+        send(pool, policy, command);
+    }
+
+    static void forceKeep(Pool pool, Policy policy) {
+        send(pool, policy, policy.command().add("FORCE"));
+    }
+
+    private static void send(Pool pool, Policy policy, Command command) {
         pool.remove(command, "the policy may have been " + (policy.hasLimit() ? "set" : "removed"));
-        if (policy.maxAge().isPresent() && strictness != Strictness.LENIENT) {
-            SnapshotExpiry.checkUnder(pool, policy.target());
-        }
     }
 
     static DryRun dryRun(Pool pool, Policy policy) {

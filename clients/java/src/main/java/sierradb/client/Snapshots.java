@@ -69,11 +69,11 @@ final class Snapshots<S> {
     }
 
     /** Returns false for a stream whose id leaves no room for the id of its snapshots. */
-    static boolean arePossible(String source) {
+    private static boolean arePossible(String source) {
         return idOf(source).getBytes(UTF_8).length <= ID_BYTES_MAX;
     }
 
-    static String idOf(String source) {
+    private static String idOf(String source) {
         return "snapshot-" + (Route.hashTag(source).isPresent() ? source : "{" + source + "}");
     }
 
@@ -146,9 +146,6 @@ final class Snapshots<S> {
             NewEvent snapshot = NewEvent.of(stream.id(), NAME, json).metadata(metadata)
                     .partitionKey(stream.partitionKey()).expected(expected);
             new Append(List.of(snapshot), Strictness.LENIENT).run(pool);
-            if (pool.mistakes().isNewSnapshotKind(source, settings.revision())) {
-                SnapshotExpiry.check(pool, List.of(source));
-            }
             if (!other.isEmpty()) {
                 pool.mistakes().warn("the last snapshots were of another revision; that is expected once for each "
                         + "stream after a new revision, and otherwise let retention keep " + RECENT + " snapshots: \""

@@ -6,7 +6,7 @@ public enum Strictness {
     STRICT,
     /**
      * The call is taken as intended, and nothing is logged. Use this for a condition that is only about other
-     * events, as in "ship unless cancelled", and for a policy that is meant to overrule others.
+     * events, as in "ship unless cancelled".
      */
     LENIENT
 }

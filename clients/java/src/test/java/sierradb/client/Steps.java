@@ -264,7 +264,9 @@ final class Steps implements AutoCloseable {
     }
 
     private void retain(Fields s) {
-        if (s.has("strict")) {
+        if (s.has("force")) {
+            db.forceKeep(Arguments.policy(s));
+        } else if (s.has("strict")) {
             db.keep(Arguments.policy(s), Arguments.strictness(s));
         } else {
             db.keep(Arguments.policy(s));
@@ -308,7 +310,7 @@ final class Steps implements AutoCloseable {
         } else if (s.has("query")) {
             group.create(Arguments.query(s), settings, from);
         } else if (s.has("after_ms")) {
-            group.createDelayed(settings, after);
+            (s.has("force") ? group.force() : group).createDelayed(settings, after);
         } else {
             group.create(settings);
         }

@@ -37,6 +37,16 @@ class StrictTest {
     private final List<List<String>> sent = new CopyOnWriteArrayList<>();
 
     @Test
+    void forgetErasesTheSnapshotsThatAnOlderServerLeaves() throws IOException {
+        String trimmed = FakeNode.encode(Map.of("first_version", 0, "trimmed", 0, "position", "A"));
+        try (Listener node = answering(trimmed, STORED, trimmed, trimmed, STORED, FakeNode.error("NOPERM no right"));
+                SierraDB db = SierraDB.connect(node.address(), STRICT)) {
+            assertFails("NOPERM", () -> db.forget(StreamId.of("s"), Servers.LONG));
+            assertEquals(List.of("ETRIM", "snapshot-{s}"), sent.get(5).subList(0, 2));
+        }
+    }
+
+    @Test
     void aDryRunWarnsOfGroupsThatWouldMissEvents() throws IOException {
         String reply = FakeNode.encode(Map.of("streams", 0, "events", 0, "matched", 0, "examples", List.of(),
                 "overrules", List.of(), "overruled_by", List.of(), "complete", 1, "missed_by", List.of("end-trial")));
@@ -87,7 +97,6 @@ class StrictTest {
                 db -> streams(db, Selection.all().matching(Query.all().tags("a").or().tags("b")).names("Sold")),
                 db -> db.append(NewEvent.of("t", "Sold").time(Instant.ofEpochMilli(1_790_000_000))),
                 db -> db.pages(Selection.all(), Position.since(Instant.ofEpochMilli(1_790_000_000))).close(),
-                db -> db.keep(Policy.ofPrefix("").maxLength(9)),
                 db -> db.find("{s}", Query.all().prefixes("log-{t}")),
                 db -> db.decide("{s}", Query.all().prefixes("s"), events -> List.of()),
                 db -> streams(db, Selection.all().names("A,B").prefixes("a")),
