@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -26,10 +27,9 @@ type command struct {
 
 	takesTags   bool // the command is ETAPPEND
 	conditional bool // the command has UNLESS
+	isUnchecked bool // its condition has UNCHECKED
 	takesTick   bool // the command gets AFTER_TICK on a connection that uses ticks
 	hasTick     bool // a tick comes with the reply, or right behind it
-
-	check *conditionCheck // nil: the command has no condition, or that is not checked
 }
 
 // A replyReader parses a reply in the exact form in which nodes write it, which is faster than making a [Value] first.
@@ -105,10 +105,10 @@ func (c *command) fits(n *Node) error {
 	return nil
 }
 
-// sendOn is [conn.do], with the check of the command's condition if it has one.
+// sendOn is [conn.do], with the words that the node's release knows.
 func (c *command) sendOn(ctx context.Context, n *conn) (v Value, sent bool, err error) {
-	if c.check != nil {
-		return c.check.do(ctx, n, c)
+	if c.isUnchecked && strings.HasPrefix(n.node.Version, "0.11.") { // it checks only a condition with STRICT
+		return n.do(ctx, withoutUnchecked(c))
 	}
 	return n.do(ctx, c)
 }

@@ -61,7 +61,8 @@ func (c *Client) searchOf(key string, q Query) (Partition, []string, error) {
 // UUID, the events are appended with that partition key.
 //
 // The node checks that the condition can see its own rule: the key is a hash tag, the query has prefixes with that hash
-// tag, and at least one of the events matches the query. [Options.Strict] says what happens if it can't.
+// tag, and at least one of the events matches the query. Otherwise the error is [ErrInvalidArg]. For a rule that is
+// about other events, such as "ship unless cancelled", turn the check off with [Client.WithStrict].
 func (c *Client) AppendUnless(
 	ctx context.Context, key string, q Query, from uint64, events ...NewEvent,
 ) (_ []Appended, position string, _ error) {
@@ -73,21 +74,14 @@ func (c *Client) AppendUnless(
 	if err := c.suspect(q.mistake()); err != nil { // the node compares the key with the prefixes
 		return nil, "", err
 	}
-	begin := func(unless ...string) *command {
-		cmd := newCommand("ETAPPEND", "WITHPOSITION").words(unless).words(filter).word("FROM").number(from)
-		cmd.takesTags, cmd.conditional = true, true
-		return cmd
-	}
+	check := "STRICT" // a store in format 7 checks nothing by default
 	if c.strictness == ignoreMistakes {
-		return c.appendAll(ctx, id, key, begin("UNLESS"), events)
+		check = uncheckedWord
 	}
-	cmd := begin("UNLESS", "STRICT")
-	cmd.check = &conditionCheck{refuses: c.strictness == refuseMistakes}
-	placed, position, err := c.appendAll(ctx, id, key, cmd, events)
-	if err == nil && cmd.check.verdict != "" {
-		c.warnOnce(cmd.check.verdict)
-	}
-	return placed, position, err
+	cmd := newCommand("ETAPPEND", "WITHPOSITION", "UNLESS", check).words(filter).word("FROM").number(from)
+	cmd.takesTags, cmd.conditional = true, true
+	cmd.isUnchecked = check == uncheckedWord
+	return c.appendAll(ctx, id, key, cmd, events)
 }
 
 // Decide reads the events that match a query in the partition of key, passes them to decide, and appends the events

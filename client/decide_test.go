@@ -11,7 +11,7 @@ import (
 	"sierradb/client/clienttest"
 )
 
-var seats = client.Query{Items: []client.QueryItem{{Tags: []string{"seat"}}}}
+var seats = client.Query{Prefixes: []string{"{s}"}, Items: []client.QueryItem{{Tags: []string{"seat"}}}}
 
 func takeSeat() []client.NewEvent {
 	return []client.NewEvent{{Stream: "{s}log", Name: "Taken", Tags: []string{"seat"}}}
@@ -62,10 +62,10 @@ func TestDecide_EndsWithRetry(t *testing.T) {
 
 // refusesAsTooLarge answers a search that finds nothing, and the append that follows it.
 func refusesAsTooLarge(c *fakeConn, next int) {
-	c.want("EPREAD", "", "FROM", "0", "TAG", "seat", "COUNT", "", "PACKED")
+	c.want("EPREAD", "", "FROM", "0", "PREFIX", "{s}", "TAG", "seat", "COUNT", "", "PACKED")
 	c.write(fmt.Sprintf("%%3\r\n+has_more\r\n#f\r\n+next_sequence\r\n:%d\r\n+events\r\n*0\r\n", next))
-	c.want("ETAPPEND", "WITHPOSITION", "UNLESS", "STRICT", "TAG", "seat", "FROM", strconv.Itoa(next), "{s}",
-		"{s}log", "Taken", "EVENT_ID", "", "TAG", "seat")
+	c.want("ETAPPEND", "WITHPOSITION", "UNLESS", "STRICT", "PREFIX", "{s}", "TAG", "seat", "FROM", strconv.Itoa(next),
+		"{s}", "{s}log", "Taken", "EVENT_ID", "", "TAG", "seat")
 	c.write("-TOOLARGE read first\r\n")
 }
 
@@ -112,4 +112,17 @@ func TestDecide_PrefixWithAStar(t *testing.T) {
 	if refusal := (*client.Error)(nil); !errors.As(err, &refusal) || refusal.Code != "INVALIDARG" {
 		t.Errorf("got %v, want INVALIDARG", err)
 	}
+}
+
+// The fake node has the release 0.11.0, which would refuse the word UNCHECKED.
+func TestAppendUnless_SendsNoUncheckedToAnOlderServer(t *testing.T) {
+	c := play(t, func(c *fakeConn) {
+		if cmd, _ := c.next(); cmd[2] != "UNLESS" || cmd[3] != "PREFIX" {
+			t.Errorf("the node gets %q", cmd)
+		}
+		c.write("-NOPERM the user may not write\r\n")
+		c.awaitClose()
+	}).client()
+	_, _, err := c.WithStrict(false).AppendUnless(within(t), "{s}", seats, 0, takeSeat()...)
+	wantError(t, err, client.ErrNoPerm, "may not write")
 }

@@ -224,7 +224,7 @@ func TestHandler_ParksAnUnreadableEventWithoutItsData(t *testing.T) {
 	db, ctx := open(t, serve(t).addr, loggingTo(&log)), within(t)
 	handler := client.NewHandler(client.On(client.EventType[timing]{Name: "Timed"},
 		func(context.Context, client.Job, client.Typed[timing]) error { return nil }))
-	noError(t, db.CreateGroup(ctx, client.Group{Name: "g", Events: handler.Names(), Tries: 1}))
+	noError(t, db.CreateGroup(ctx, client.Group{Name: "g", From: client.Beginning, Events: handler.Names(), Tries: 1}))
 	_, err := db.Append(ctx, client.NewEvent{Stream: "s", Name: "Timed", Payload: []byte(`{"at":"secret"}`)})
 	noError(t, err)
 	noError(t, db.Work(ctx, client.Worker{Group: "g", Handle: handler.Handle, UntilEnd: true}))
@@ -247,7 +247,7 @@ func TestHandler_WarnsOfACaseThatItsGroupDoesNotSelect(t *testing.T) {
 	handle := func(context.Context, client.Job, client.Typed[payment]) error { return nil }
 	handler := client.NewHandler(client.On(paid, handle), client.On(client.EventType[payment]{Name: "Fee"}, handle))
 	for name, events := range map[string][]string{"all": nil, "both": handler.Names(), "old": {paid.Name}} {
-		noError(t, db.CreateGroup(ctx, client.Group{Name: name, Events: events}))
+		noError(t, db.CreateGroup(ctx, client.Group{Name: name, From: client.Beginning, Events: events}))
 		noError(t, db.Work(ctx, client.Worker{Group: name, Handle: handler.Handle, UntilEnd: true}))
 	}
 	wantLog(t, &log, "add Fee to its filter")

@@ -352,7 +352,9 @@ func ExampleClient_Work() {
 		_, err := db.Once(j).Commit(ctx, ReminderDue.New(e.Stream, e.Data))
 		return err
 	}))
-	err := db.CreateGroup(ctx, client.Group{Name: "remind", Prefix: "bus-", Events: remind.Names(), After: delay})
+	err := db.CreateGroup(ctx, client.Group{
+		Name: "remind", From: client.Beginning, Prefix: "bus-", Events: remind.Names(), After: delay,
+	})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -17,7 +17,7 @@ type Group struct {
 	Name    string
 	Prefix  string        // of the ids of its streams
 	Events  []string      // their names; nil: all
-	From    string        // where it begins: Start, Latest, Since or a position
+	From    string        // where a new group begins: Latest, Beginning, Since or a position
 	Timeout time.Duration // for which a worker may be silent about its events, 30 s
 	Tries   int           // after so many an event is parked, 5
 	Query   Query         // takes the place of Prefix and Events, for tags, several items or several prefixes
@@ -28,7 +28,8 @@ type Group struct {
 	Force bool
 }
 
-// CreateGroup makes a group, unless it exists with the same settings: each worker may call it when it starts.
+// CreateGroup makes a group, unless it exists with the same settings: each worker may call it when it starts. A new
+// group needs From.
 func (c *Client) CreateGroup(ctx context.Context, g Group) error {
 	what := All().Prefix(g.Prefix)
 	if g.Events != nil {
@@ -59,36 +60,15 @@ func (c *Client) CreateGroup(ctx context.Context, g Group) error {
 		c.warn("the Timeout of a group delays no event, and only says how long those of a silent worker wait; for a " +
 			"delay, set After. Workers extend their leases, so a slow handler needs no long Timeout")
 	}
-	getsHistory, err := c.wouldGetHistory(ctx, &g)
-	if err == nil {
-		err = c.runWithSettings(ctx, cmd, g.Timeout, g.Tries)
-	}
-	if err == nil && getsHistory {
-		if state, _ := c.GroupState(ctx, g.Name); state.Lag >= longHistory {
-			c.warn(fmt.Sprintf("a new group begins at the start of the store; %q gets up to %d earlier events. If it "+
-				"must not act on them, drop it, and create it with From: Latest", g.Name, state.Lag))
-		}
+	err := c.runWithSettings(ctx, cmd, g.Timeout, g.Tries)
+	if errors.Is(err, ErrInvalidArg) && strings.Contains(err.Error(), "must say where it starts") {
+		return fmt.Errorf("%w: set From to client.Latest or client.Beginning", err)
 	}
 	return err
 }
 
-// From these limits on, a group is probably not what its program means.
-const (
-	longTimeout = 5 * time.Minute
-	longHistory = 100 // events
-)
-
-// wouldGetHistory reports whether a group is new, and begins at the start.
-func (c *Client) wouldGetHistory(ctx context.Context, g *Group) (bool, error) {
-	if g.From != Start || c.strictness == ignoreMistakes {
-		return false, nil
-	}
-	groups, err := c.Groups(ctx)
-	if codeOf(err) != "" { // a node has answered, and may still create the group
-		return false, nil
-	}
-	return !slices.ContainsFunc(groups, func(o Group) bool { return o.Name == g.Name }), err
-}
+// longTimeout is from where on a Timeout is probably meant as a delay.
+const longTimeout = 5 * time.Minute
 
 // Groups returns the groups that the user may use. Their From is empty. A group has a Query only if Prefix and
 // Events can't express its filter.

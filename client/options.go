@@ -61,8 +61,8 @@ type Options struct {
 	// Dial replaces net.Dialer for opening connections.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	// Strict refuses calls that are valid but probably mistakes, with [ErrInvalidArg]: a condition that can't see its
-	// own rule, a retention policy that overrules another, a duration without a unit. New programs should set it.
+	// Strict refuses calls that are valid but probably mistakes, with [ErrInvalidArg]: a prefix with a wildcard,
+	// a retention policy that overrules another, a duration without a unit. New programs should set it.
 	// Without it, such a call is carried out with a warning. [Client.WithStrict] makes an exception for one call.
 	Strict bool
 

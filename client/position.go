@@ -18,6 +18,10 @@ const (
 	Latest = "LATEST" // behind all events that are there when the loop begins
 )
 
+// Beginning is the [Group.From] of a group that is to deliver all stored events. [Start] can't say that, because it is
+// also the value of a From that was left out.
+const Beginning = "0"
+
 const (
 	sinceBegins = "TIME "
 	// typesBegin begins the checkpoint of an exhaustive read model. Hashes, a space and the position follow.

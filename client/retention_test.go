@@ -28,7 +28,7 @@ func TestDryRun_NamesStreamsAndPolicies(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got.OverruledBy, []string{"log-"}) {
 		t.Errorf("got %+v, %v; want a policy that log- overrules", got, err)
 	}
-	noError(t, db.CreateGroup(ctx, client.Group{Name: "expire", After: 2 * time.Hour}))
+	noError(t, db.CreateGroup(ctx, client.Group{Name: "expire", From: client.Beginning, After: 2 * time.Hour}))
 	got, err = db.DryRun(ctx, client.Policy{Prefix: "trial-", MaxAge: time.Hour})
 	if err != nil || !reflect.DeepEqual(got.MissedBy, []string{"expire"}) {
 		t.Errorf("got %+v, %v; want a policy whose events the group misses", got, err)

@@ -2,7 +2,6 @@ package client
 
 import (
 	"bytes"
-	"context"
 	"strings"
 )
 
@@ -94,31 +93,12 @@ func (c *Client) logOnce(message, text string) {
 	}
 }
 
-// A conditionCheck has the node check the condition of an append, with UNLESS STRICT.
-type conditionCheck struct {
-	refuses bool   // a verdict is the result of the append
-	verdict string // of a node, if that was only a warning
-}
+const uncheckedWord = "UNCHECKED"
 
-// do is [conn.do] for an append with STRICT. If the node's verdict is only a warning, it sends the append again without
-// that word.
-func (k *conditionCheck) do(ctx context.Context, n *conn, strict *command) (v Value, sent bool, err error) {
-	v, sent, err = n.do(ctx, strict)
-	if err != nil || !v.IsError() {
-		return v, sent, err
-	}
-	verdict, isVerdict := strings.CutPrefix(v.Text(), "INVALIDARG "+verdictMark)
-	if !isVerdict || k.refuses {
-		return v, sent, nil
-	}
-	k.verdict = verdict
-	return n.do(ctx, withoutStrict(strict))
-}
-
-// withoutStrict returns a copy of an append without its first STRICT, which precedes all words of the user.
-func withoutStrict(strict *command) *command {
-	plain := *strict
-	plain.body = bytes.Replace(strict.body, newCommand("STRICT").body, nil, 1)
+// withoutUnchecked returns a copy of an append without its first UNCHECKED, which precedes all words of the user.
+func withoutUnchecked(unchecked *command) *command {
+	plain := *unchecked
+	plain.body = bytes.Replace(unchecked.body, newCommand(uncheckedWord).body, nil, 1)
 	plain.n--
 	return &plain
 }

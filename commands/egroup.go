@@ -42,8 +42,8 @@ var EGroup = Module{
 			{Name: "droptags", Token: "DROPTAGS", Type: "pure-token", Optional: true,
 				About: "UPDATE: confirm that a new filter with only EVENTS replaces one that has tags"},
 			{Name: "from", Token: "FROM", Type: "string", Optional: true,
-				About: "CREATE: where the group starts, as with EPREAD *; by default 0, the store's first event. PARKED, " +
-					"PENDING: the field `next` of the previous page"},
+				About: "CREATE: where a new group starts, as with EPREAD *: LATEST skips the stored events, and 0 delivers " +
+					"them all. PARKED, PENDING: the field `next` of the previous page"},
 			argRefilter,
 			{Name: "delay", Token: "AFTER", Type: "integer", Optional: true,
 				About: "CREATE: deliver each event only so many milliseconds after its commit time, at most ten years"},
@@ -65,6 +65,8 @@ var EGroup = Module{
 			"CREATE creates a [consumer group](../guides/consumer-groups.md). If the group exists with the same filter, " +
 				"AFTER, TIMEOUT and TRIES, the command does nothing, whatever its FROM is. So every worker may send it at " +
 				"startup. If the group exists with other settings, the command fails with INVALIDARG.",
+			"A new group needs FROM, and CREATE fails with INVALIDARG without it. Only in a store that still has format 7 " +
+				"does such a group start at the first event.",
 			"UPDATE changes the settings that you give it, and leaves the others. The group keeps its progress, and current " +
 				"leases keep their deadlines. After the error TIMEOUT, repeat the command.",
 			"UPDATE with EVENTS, TAG or OR replaces all names and tags of the group's filter. The new filter applies to each " +
@@ -88,10 +90,11 @@ var EGroup = Module{
 		Returns: "CREATE, UPDATE and DROP: OK. RETRY, REPLAY and DISCARD: a number of events. All others: maps. " +
 			"docs/reference/commands.md has the fields.",
 		Examples: []string{
-			"EGROUP CREATE billing PREFIX order- EVENTS OrderPlaced TIMEOUT 30000 TRIES 5",
+			"EGROUP CREATE billing PREFIX order- EVENTS OrderPlaced FROM 0 TIMEOUT 30000 TRIES 5",
 			"EGROUP UPDATE billing TIMEOUT 60000", "EGROUP LIST",
-			"EGROUP CREATE expire PREFIX order- EVENTS OrderPlaced AFTER 600000",
-			"EGROUP UPDATE billing EVENTS OrderPlaced,OrderPlacedV2", "EGROUP CREATE audit PREFIX order- TAG region:eu",
+			"EGROUP CREATE expire PREFIX order- EVENTS OrderPlaced FROM LATEST AFTER 600000",
+			"EGROUP UPDATE billing EVENTS OrderPlaced,OrderPlacedV2",
+			"EGROUP CREATE audit PREFIX order- TAG region:eu FROM 0",
 			"EGROUP CONSUMERS billing", "EGROUP PENDING billing COUNT 10", "EGROUP RETRY billing ALL",
 			"EGROUP STATE billing", "EGROUP PARKED billing COUNT 10", "EGROUP REPLAY billing",
 			"EGROUP DISCARD billing ALL", "EGROUP DROP billing",
@@ -245,6 +248,7 @@ func (c *egroup) Run(call *Call) {
 			pull.Sources[p].Partition = event.PartitionID(p)
 		}
 		c.query.Pull = pull
+		c.req.LacksStart = !c.from.hasFrom && call.isUpgraded()
 		if !c.from.readPosition(call, &pull.At) {
 			return
 		}

@@ -3,11 +3,12 @@ package commands
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 
 	"sierradb/core/event"
-	"sierradb/internal/base/guard"
+	"sierradb/core/route"
 	"sierradb/internal/base/varint"
 )
 
@@ -35,9 +36,9 @@ var EMAppend = Module{
 				"be the text in the braces. You can read such streams without a PARTITION_KEY.",
 			"No separator stands between two events, so the node reads a word such as PAYLOAD as an option, and not as the " +
 				"next stream id. Therefore only the first event can go to a stream whose id is the name of an option.",
-			"**Tags and conditions need ETAPPEND**, because EMAPPEND has no option TAG. If the partition key is a UUID, " +
-				"EMAPPEND mistakes `TAG x` for a further event named x in a stream named TAG. It stores that event, and only " +
-				"logs a warning.",
+			"Tags and conditions need ETAPPEND. So that `TAG x` is not stored as a further event, the node refuses the " +
+				"stream ids TAG, TAGS, UNLESS, AFTER_TICK and WITHPOSITION, unless the partition key is that stream's own. " +
+				"A store that still has format 7 accepts them.",
 			notePackedAppend,
 			noteRetry,
 			noteAppended,
@@ -184,29 +185,45 @@ func (c *emappend) Run(call *Call) {
 	if c.req.Transaction.Unless == nil && call.Failed(checkStrict(call, c.events, c.unversioned)) {
 		return
 	}
-	if c.strict && call.Failed(call.CheckCondition(&c.req.Transaction)) {
+	if call.Failed(c.checkStreams(call)) || call.Failed(c.checkCondition(call)) {
 		return
 	}
-	c.warnOfKeywords(call)
 	call.Append(&c.req)
 }
 
-// warnOfKeywords reports stream ids that were probably meant as keywords. They are valid, so they can't be refused.
-func (c *emappend) warnOfKeywords(call *Call) {
-	for i := range c.events {
-		var cause string
-		switch c.events[i].Stream {
-		case "TAG", "tag", "TAGS", "UNLESS", "unless":
-			cause = "TAG, TAGS or UNLESS is read as the stream id of an event: use ETAPPEND, with TAG after an event's " +
-				"name, and UNLESS before the partition key"
-		case "AFTER_TICK", "after_tick", "WITHPOSITION", "withposition":
-			cause = "AFTER_TICK or WITHPOSITION is read as the stream id of an event: put it before the partition key"
-		default:
-			continue
-		}
-		call.Env().Hooks.Observe(&guard.Warning{Caller: call.spec().Name, Cause: cause})
-		return
+func (c *emappend) checkCondition(call *Call) error {
+	t := &c.req.Transaction
+	if t.Unless == nil {
+		return nil
 	}
+	if c.strict {
+		return call.CheckCondition(t)
+	}
+	return CheckConditionByDefault(t, call.Partitions(), call.link.node.Format())
+}
+
+// misplacedKeywords are the words that the parser takes for the id of a stream, with the remedy for each.
+var misplacedKeywords = []struct{ word, remedy string }{
+	{"TAG", "use ETAPPEND, with TAG after an event's name"},
+	{"TAGS", "use ETAPPEND, with TAG before each tag"},
+	{"UNLESS", "use ETAPPEND, with UNLESS before the partition key"},
+	{"AFTER_TICK", "put it before the partition key"},
+	{"WITHPOSITION", "put it before the partition key"},
+}
+
+// checkStreams refuses a stream id that was meant as a keyword. Under the stream's own key, it is meant as an id.
+func (c *emappend) checkStreams(call *Call) error {
+	for i := range c.events {
+		stream := c.events[i].Stream
+		for _, k := range misplacedKeywords {
+			isKeyword := len(stream) == len(k.word) && strings.EqualFold(stream, k.word)
+			if isKeyword && route.HomeOf(stream) != c.req.Transaction.Key && call.isUpgraded() {
+				return Errorf(InvalidArg, "%s stands in the place of a stream id: %s; a stream with that id needs EAPPEND, "+
+					"or its own partition key", k.word, k.remedy)
+			}
+		}
+	}
+	return nil
 }
 
 func (c *emappend) Done(call *Call) {

@@ -8,38 +8,39 @@ import (
 
 	. "sierradb/commands"
 	"sierradb/commands/internal/sessiontest"
-	"sierradb/core/actor"
-	"sierradb/internal/base/guard"
+	"sierradb/core/event"
+	"sierradb/core/route"
 )
 
-type causeHooks struct {
-	actor.NoHooks
-	causes string
-}
-
-func (h *causeHooks) Observe(fact any) {
-	if w, is := fact.(*guard.Warning); is {
-		h.causes += w.Cause
-	}
-}
-
-func TestEMAppend_WarnsOfKeywordsAsStreams(t *testing.T) {
-	f := func(command, stream, want string) {
+// These mistakes are refused from format 8 on, and carried out before.
+func TestAppends_MistakesAreRefusedAfterTheUpgrade(t *testing.T) {
+	const key = "550e8400-e29b-41d4-a716-446655440000"
+	f := func(command, old, upgraded string) {
 		t.Helper()
-		h, hooks := newHarness(t, Builtin(), sessiontest.NewStore(), Options{}), new(causeHooks)
-		h.Env.Hooks = hooks
-		reply := h.Do(command, "550e8400-e29b-41d4-a716-446655440000", "order-1", "Placed", stream, "7")
-		if strings.HasPrefix(reply, "-") || !strings.Contains(reply, stream) {
-			t.Errorf("%s stores no event in %s: %q", command, stream, reply)
-		}
-		if !strings.Contains(hooks.causes, want) || want == "" && hooks.causes != "" {
-			t.Errorf("%s with %s: the warning is %q, want %q", command, stream, hooks.causes, want)
+		for i, format := range []event.StoreFormat{event.Format8 - 1, event.Format8} {
+			store := sessiontest.NewStore()
+			store.StoreFormat = format
+			reply := newHarness(t, Builtin(), store, Options{}).Do(strings.Fields(command)...)
+			want := []string{old, upgraded}[i]
+			if strings.HasPrefix(reply, "-") != (want != "") || !strings.Contains(reply, want) {
+				t.Errorf("%s in format %d: got %q, want the refusal %q", command, format, reply, want)
+			}
 		}
 	}
-	f("EMAPPEND", "TAG", "use ETAPPEND")
-	f("EMAPPEND", "unless", "use ETAPPEND")
-	f("ETAPPEND", "AFTER_TICK", "put it before the partition key")
-	f("EMAPPEND", "tag-1", "")
+	f("EMAPPEND "+key+" order-1 Placed TAG 7", "", "TAG stands in the place of a stream id: use ETAPPEND")
+	f("EMAPPEND "+key+" order-1 Placed Unless 7", "", "with UNLESS before the partition key")
+	f("ETAPPEND "+key+" after_tick 7 order-1 Placed", "", "put it before the partition key")
+	f("EMAPPEND "+key+" order-1 Placed tag-1 Made", "", "")
+	f("EMAPPEND {tag} tag Made tag Renamed", "", "")
+	f("EMAPPEND "+route.HomeOf("tag").String()+" tag Made tag Renamed", "", "")
+
+	const ship, blind = " PREFIX {7} EVENTS Cancelled {7} {7}order Shipped", "STRICT: no new event has a name"
+	f("ETAPPEND UNLESS"+ship, "", blind)
+	f("ETAPPEND UNLESS STRICT"+ship, blind, blind)
+	f("ETAPPEND UNLESS UNCHECKED"+ship, "", "")
+	f("ETAPPEND UNLESS STRICT UNCHECKED"+ship, "exclude each other", "exclude each other")
+	f("ETAPPEND UNLESS TAG a {7} {7}order Made TAG a", "", "STRICT: the condition has no PREFIX")
+	f("ETAPPEND UNLESS PREFIX {7} TAG a {7} {7}order Made TAG a", "", "")
 }
 
 // Many sessions may parse at once, so none may allocate the events of a transaction before it has their memory.

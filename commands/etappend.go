@@ -14,8 +14,8 @@ import (
 var ETAppend = Module{
 	Spec: Spec{
 		Name: "ETAPPEND",
-		Usage: "[AFTER_TICK <tick>] [WITHPOSITION] [UNLESS [STRICT] " + usageFilter + " [FROM <sequence>]] " +
-			"<partition_key> <stream_id> <event_name> [TAG <tag> ...] [EVENT_ID <event_id>] " +
+		Usage: "[AFTER_TICK <tick>] [WITHPOSITION] [UNLESS [UNCHECKED|STRICT] " + usageFilter +
+			" [FROM <sequence>]] <partition_key> <stream_id> <event_name> [TAG <tag> ...] [EVENT_ID <event_id>] " +
 			"[EXPECTED_VERSION <version>] [TIMESTAMP <timestamp>] [PAYLOAD <payload>] [METADATA <metadata>] " +
 			"[<stream_id> <event_name> ...]",
 		Summary: "Append events with tags in one transaction, unless an event of the partition matches a condition.",
@@ -27,8 +27,10 @@ var ETAppend = Module{
 			argAfterTick, argWithPosition,
 			{Name: "condition", Token: "UNLESS", Type: "block", Optional: true,
 				About: "append only if no event of the partition matches this [filter](#filters)", Args: []Arg{
+					{Name: "unchecked", Token: "UNCHECKED", Type: "pure-token", Optional: true,
+						About: "accept a condition that looks like a mistake, such as one that no new event matches"},
 					{Name: "strict", Token: "STRICT", Type: "pure-token", Optional: true,
-						About: "refuse a condition that is probably a mistake, such as a misspelt tag"},
+						About: "check the condition even in a store that still has format 7"},
 					argPrefixes, argEvents, argFilterTags, argOr,
 					{Name: "sequence", Token: "FROM", Type: "integer", Optional: true,
 						About: "only events from this partition_sequence on; 0 by default"},
@@ -41,10 +43,11 @@ var ETAppend = Module{
 		Notes: []string{
 			"**A condition sees only the partition of the key.** [tags.md](../guides/tags.md) explains conditions " +
 				"and their pitfalls.",
-			"**Use STRICT**, because a condition with a wrong key, prefix, tag or name matches nothing, and so lets every " +
-				"append pass. With STRICT, the append fails with INVALIDARG unless three things hold: the partition key is the " +
-				"hash tag of all new events' streams, each PREFIX contains that hash tag in braces, and at least one new event " +
-				"matches the filter. A store with one partition needs no PREFIX.",
+			"The node checks each condition, because one with a wrong key, prefix, tag or name would let every append " +
+				"pass. The append fails with INVALIDARG unless three things hold: the partition key is the hash tag of all " +
+				"new events' streams, each PREFIX contains that hash tag in braces, and at least one new event matches the " +
+				"filter. A store with one partition needs no PREFIX. Write UNCHECKED for a rule that is about other events, " +
+				"such as \"ship unless cancelled\".",
 			"To make a decision depend on what you have read, read the partition with EPREAD and a filter, from a sequence " +
 				"until has_more is false. Then append with the same filter after UNLESS, and with the last page's next_sequence " +
 				"as FROM. The append fails with MATCHED if a matching event was stored after your read: then read and decide " +
@@ -68,11 +71,12 @@ var ETAppend = Module{
 		Returns: "The reply of EMAPPEND.",
 		Examples: []string{
 			`ETAPPEND {school} {school}log CourseDefined TAG course:1 PAYLOAD '{"seats":20}'`,
-			`ETAPPEND UNLESS STRICT PREFIX {app} TAG mail:ann@example.com {app} {app}users Registered TAG mail:ann@example.com`,
-			`ETAPPEND UNLESS STRICT PREFIX {school} TAG course:1 OR EVENTS Joined TAG student:7 FROM 1 {school} {school}log Joined TAG course:1 TAG student:7`,
+			`ETAPPEND UNLESS PREFIX {app} TAG mail:ann@example.com {app} {app}users Registered TAG mail:ann@example.com`,
+			`ETAPPEND UNLESS PREFIX {school} TAG course:1 OR EVENTS Joined TAG student:7 FROM 1 {school} {school}log Joined TAG course:1 TAG student:7`,
+			`ETAPPEND UNLESS UNCHECKED PREFIX {7} EVENTS Cancelled {7} {7}order Shipped`,
 		},
 		Errors:  inTableOrder([]Code{Syntax, InvalidArg, WrongPos, Matched}, appendErrors),
-		History: []Change{addedPacked},
+		History: []Change{addedPacked, {"0.12.0", "Added UNCHECKED."}},
 	},
 	New: func() Command { return &emappend{tagged: true} },
 }
@@ -88,7 +92,7 @@ const noteTags = "An event may have 32 tags, each with its own keyword: `TAG a T
 var (
 	tagWord        = Keywords{"TAG"}
 	unlessWord     = Keywords{"UNLESS"}
-	conditionWords = Keywords{"FROM", "STRICT"}
+	conditionWords = Keywords{"FROM", "STRICT", "UNCHECKED"}
 )
 
 // condition reads a condition, or returns nil if none comes next.
@@ -99,11 +103,17 @@ func (a *Args) condition() (c *event.AppendCondition, strict bool) {
 	c = new(event.AppendCondition)
 	f := &c.Filter
 	for a.filterParts(&f); a.Accept(conditionWords); a.filterParts(&f) {
-		if a.Keyword == "STRICT" {
+		switch a.Keyword {
+		case "STRICT":
 			strict = true
-		} else {
+		case "UNCHECKED":
+			c.Unchecked = true
+		default:
 			c.From = event.Sequence(a.number("sequence", event.NoVersion))
 		}
+	}
+	if strict && c.Unchecked {
+		a.badUsage("STRICT and UNCHECKED exclude each other")
 	}
 	a.endFilter(f)
 	for i := range f.PrefixCount() {
@@ -132,8 +142,8 @@ func (a *Args) expectKey(afterCondition bool) {
 	}
 }
 
-// refuseKeyword explains a misplaced or mistyped keyword where an event begins. EMAPPEND with a UUID as its key takes
-// any word for the id of a stream, as it always has.
+// refuseKeyword explains a misplaced or mistyped keyword where an event begins. With a UUID as the key, most such
+// words are valid ids of streams, which are left to checkStreams.
 func (c *emappend) refuseKeyword(a *Args, first bool) {
 	if !a.More() || a.err != nil {
 		return

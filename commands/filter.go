@@ -64,7 +64,8 @@ var notesFilter = []string{
 }
 
 const noteTime = "FROM TIME starts at the first event that was stored at or after the given time, in milliseconds " +
-	"since 1970. If there is no such event yet, it is the same as LATEST. It goes by the event's [commit " +
+	"since 1970. It refuses a number of ten digits, which is probably in seconds. " +
+	"If there is no such event yet, it is the same as LATEST. It goes by the event's [commit " +
 	"time](../guides/deletion-and-retention.md#commit-times), and not by its timestamp. Events without a commit time, " +
 	"such as those that were [imported into an empty store](../guides/import-export.md#reading-from-a-time), go by " +
 	"their timestamps. If those don't ascend, the read may miss some of these events."

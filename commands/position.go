@@ -52,7 +52,7 @@ func (c *pullCommand) parseFrom(a *Args, unit, want string) {
 		c.latest = true
 		return
 	case "TIME":
-		c.since = a.Millis()
+		c.since = a.startTime()
 		return
 	}
 	w, ok := a.nextArg(unit)

@@ -10,12 +10,9 @@ import (
 	"sierradb/internal/base/guard"
 )
 
-// CheckCondition is the check of UNLESS STRICT. It returns an INVALIDARG error if the condition of a transaction would
-// not see the events that break its rule: those of other partitions, or those of the same kind as the new ones. A
-// transaction without a condition or without events passes.
-//
-// The message begins with "STRICT: " and the cause, which has no words of the user and ends at the first semicolon.
-// Clients rely on that to log each cause once.
+// CheckCondition returns an INVALIDARG error if the condition of a transaction would not see the events that break its
+// rule: those of other partitions, or those of the same kind as the new ones. A transaction without a condition or
+// without events passes. From store format 8 on, each append gets this check, unless its condition is Unchecked.
 func (c *Call) CheckCondition(t *event.Transaction) error {
 	if t.Unless == nil || len(t.Events) == 0 {
 		return nil
@@ -24,16 +21,37 @@ func (c *Call) CheckCondition(t *event.Transaction) error {
 		copied := guard.CopyTransaction(*t)
 		t = &copied
 	}
+	if err := checkCondition(t, c.Partitions()); err != nil {
+		return Coded(err)
+	}
+	return nil
+}
+
+// CheckConditionByDefault is [Call.CheckCondition] as a node applies it to each transaction. The error wraps
+// [event.ErrInvalid]. It is for the node itself, and no module needs it.
+func CheckConditionByDefault(t *event.Transaction, partitions int, format event.StoreFormat) error {
+	if t.Unless == nil || t.Unless.Unchecked || len(t.Events) == 0 || format < event.Format8 {
+		return nil
+	}
+	return checkCondition(t, partitions)
+}
+
+// checkCondition returns a message that begins with "STRICT: " and the cause, which has no words of the user and ends
+// at the first semicolon. Programs may rely on that.
+func checkCondition(t *event.Transaction, partitions int) error {
 	if err := checkKeyIsHashTag(t); err != nil {
 		return err
 	}
-	if c.Partitions() > 1 {
+	if partitions > 1 {
 		if err := checkPrefixes(&t.Unless.Filter, route.TagOf(t.Events[0].Stream)); err != nil {
 			return err
 		}
 	}
 	return checkSeesOwnEvents(&t.Unless.Filter, t.Events)
 }
+
+// unlessMeant ends each refusal of a condition.
+const unlessMeant = "or, if the condition is meant so, write UNLESS UNCHECKED, or turn strict off for a client's call"
 
 // checkKeyIsHashTag refuses a key that puts the events into another partition than their stream ids would.
 func checkKeyIsHashTag(t *event.Transaction) error {
@@ -42,9 +60,9 @@ func checkKeyIsHashTag(t *event.Transaction) error {
 		stream := t.Events[i].Stream
 		hashTag := route.TagOf(stream)
 		if hashTag != checked && route.KeyOf(hashTag) != t.Key {
-			return Errorf(InvalidArg, "STRICT: the partition key is not the hash tag of the streams, so the condition "+
-				"misses events that are appended without this key; give the key in braces, which is %s for stream %s",
-				clienttext.Quote([]byte("{"+hashTag+"}")), clienttext.Quote([]byte(stream)))
+			return guard.Invalidf("STRICT: the partition key is not the hash tag of the streams, so the condition "+
+				"misses events that are appended without this key; give the key in braces, which is %s for stream %s, %s",
+				clienttext.Quote([]byte("{"+hashTag+"}")), clienttext.Quote([]byte(stream)), unlessMeant)
 		}
 		checked = hashTag
 	}
@@ -54,16 +72,16 @@ func checkKeyIsHashTag(t *event.Transaction) error {
 // checkPrefixes refuses a filter that also matches streams of other partitions, where a condition does not search.
 func checkPrefixes(f *event.Filter, hashTag string) error {
 	const remedy = "give all streams of the rule one hash tag, as in {users}user-1, and use it in the key and in " +
-		"each PREFIX"
+		"each PREFIX, " + unlessMeant
 	for i := range f.PrefixCount() {
 		prefix := f.PrefixAt(i)
 		if prefix == "" {
-			return Errorf(InvalidArg, "STRICT: the condition has no PREFIX, and it sees only the partition of its key; %s",
+			return guard.Invalidf("STRICT: the condition has no PREFIX, and it sees only the partition of its key; %s",
 				remedy)
 		}
 		own := route.TagOf(prefix)
 		if hasBraces := own != prefix; !hasBraces || own != hashTag {
-			return Errorf(InvalidArg, "STRICT: a PREFIX lacks the hash tag of the key, and the condition sees only the "+
+			return guard.Invalidf("STRICT: a PREFIX lacks the hash tag of the key, and the condition sees only the "+
 				"partition of its key; PREFIX %s does not contain %s: %s", clienttext.Quote([]byte(prefix)),
 				clienttext.Quote([]byte("{"+hashTag+"}")), remedy)
 		}
@@ -76,7 +94,6 @@ func checkSeesOwnEvents(f *event.Filter, events []event.NewEvent) error {
 	if slices.ContainsFunc(events, func(ev event.NewEvent) bool { return f.Matches(ev.Stream, ev.Name, ev.Tags) }) {
 		return nil
 	}
-	const unlessMeant = "or leave out STRICT if the condition is about other events"
 	prefixes := event.Filter{Prefix: f.Prefix, OtherPrefixes: f.OtherPrefixes}
 	inside := false
 	for i := range events {
@@ -86,19 +103,19 @@ func checkSeesOwnEvents(f *event.Filter, events []event.NewEvent) error {
 		}
 		inside = true
 		if tag, found := missingTag(f, ev); found {
-			return Errorf(InvalidArg, "STRICT: no new event has the tags of the condition, so the same append would "+
+			return guard.Invalidf("STRICT: no new event has the tags of the condition, so the same append would "+
 				"succeed twice; give event %s the tag %s, in the same case, %s", clienttext.Quote([]byte(ev.Name)),
 				clienttext.Quote([]byte(tag)),
 				unlessMeant)
 		}
 	}
 	if !inside {
-		return Errorf(InvalidArg, "STRICT: no new event is in a stream with a PREFIX of the condition, so the same "+
+		return guard.Invalidf("STRICT: no new event is in a stream with a PREFIX of the condition, so the same "+
 			"append would succeed twice; add a PREFIX with which stream %s begins, %s",
 			clienttext.Quote([]byte(events[0].Stream)),
 			unlessMeant)
 	}
-	return Errorf(InvalidArg, "STRICT: no new event has a name of the condition, so the same append would succeed "+
+	return guard.Invalidf("STRICT: no new event has a name of the condition, so the same append would succeed "+
 		"twice; compare EVENTS %s with the name %s, %s", clienttext.Quote([]byte(strings.Join(f.Names, ","))),
 		clienttext.Quote([]byte(events[0].Name)), unlessMeant)
 }

@@ -75,7 +75,7 @@ func (c *subscribeCommand) parseFrom(a *Args, unit string) {
 	case "LATEST":
 		return
 	case "TIME":
-		c.from.kind, c.from.since = startBehind, a.Millis()
+		c.from.kind, c.from.since = startBehind, a.startTime()
 		return
 	case "MAP":
 		c.from.kind = startMap

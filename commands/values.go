@@ -164,6 +164,17 @@ func (a *Args) Millis() int64 {
 	return int64(n)
 }
 
+// startTime reads the value of FROM TIME. It refuses what would be a time from 2001 to 2286 in seconds, because as
+// milliseconds that is early in 1970, from where a reader gets all events.
+func (a *Args) startTime() int64 {
+	millis := a.Millis()
+	if millis >= 1e9 && millis < 1e10 {
+		a.Fail(Errorf(InvalidArg, "FROM TIME takes milliseconds since 1970, got %d, which looks like seconds: multiply "+
+			"it by 1000", millis))
+	}
+	return millis
+}
+
 // unitHint names the unit that was probably meant by a timestamp that is too large: one in
 // which n is a date after 2001.
 func unitHint(n uint64) string {

@@ -32,16 +32,18 @@ func (c *talker) want(begin, line string, more ...string) resp3.Value {
 
 func TestCondition_Retries(t *testing.T) {
 	c, id := openFiltered(t, 2), uuid.NewString()
-	first := c.want("", "ETAPPEND UNLESS TAG a {k} k Made TAG a TAG b EVENT_ID", id)
-	for _, retry := range []string{"UNLESS TAG a {k} k Made TAG b TAG a", "UNLESS FROM 99 {k} k Made TAG a TAG b"} {
+	first := c.want("", "ETAPPEND UNLESS UNCHECKED TAG a {k} k Made TAG a TAG b EVENT_ID", id)
+	for _, retry := range []string{
+		"UNLESS UNCHECKED TAG a {k} k Made TAG b TAG a", "UNLESS UNCHECKED FROM 99 {k} k Made TAG a TAG b",
+	} {
 		if again := c.want("", "ETAPPEND "+retry+" EVENT_ID", id); again.String() != first.String() {
 			t.Errorf("%s is answered %s, and the first attempt %s", retry, &again, &first)
 		}
 	}
-	c.want("IDCONFLICT", "ETAPPEND UNLESS TAG a {k} k Made TAG a EVENT_ID", id)
-	c.want("MATCHED the event with sequence 0 ", "ETAPPEND UNLESS TAG a {k} k Made TAG a TAG b")
-	c.want("WRONGPOS", "ETAPPEND UNLESS TAG a FROM 2 {k} k Made")
-	c.want("WRONGVER", "ETAPPEND UNLESS TAG a FROM 1 {k} k Made EXPECTED_VERSION empty")
+	c.want("IDCONFLICT", "ETAPPEND UNLESS UNCHECKED TAG a {k} k Made TAG a EVENT_ID", id)
+	c.want("MATCHED the event with sequence 0 ", "ETAPPEND UNLESS UNCHECKED TAG a {k} k Made TAG a TAG b")
+	c.want("WRONGPOS", "ETAPPEND UNLESS UNCHECKED TAG a FROM 2 {k} k Made")
+	c.want("WRONGVER", "ETAPPEND UNLESS UNCHECKED TAG a FROM 1 {k} k Made EXPECTED_VERSION empty")
 	c.want("", "EERASE", id)
 	c.want("", "ETAPPEND {k} k Made TAG other EVENT_ID", id) // nothing is left to compare
 	if last := c.do("ESVER", "k"); last.Int != 0 {
@@ -53,12 +55,12 @@ func TestCondition_Deletions(t *testing.T) {
 	c, id := openFiltered(t, 2), uuid.NewString()
 	c.want("", "ETAPPEND {k} {k}a Made TAG a EVENT_ID "+id+" {k}b Made TAG b")
 	c.want("", "EERASE", id)
-	c.want("MATCHED the event with sequence 0 ", "ETAPPEND UNLESS EVENTS $erased {k} k Other")
-	c.want("MATCHED the event with sequence 0 ", "ETAPPEND UNLESS PREFIX {k}a {k} k Other")
-	c.want("MATCHED the event with sequence 1 ", "ETAPPEND UNLESS TAG a OR EVENTS Made {k} k Other")
+	c.want("MATCHED the event with sequence 0 ", "ETAPPEND UNLESS UNCHECKED EVENTS $erased {k} k Other")
+	c.want("MATCHED the event with sequence 0 ", "ETAPPEND UNLESS UNCHECKED PREFIX {k}a {k} k Other")
+	c.want("MATCHED the event with sequence 1 ", "ETAPPEND UNLESS UNCHECKED TAG a OR EVENTS Made {k} k Other")
 	c.want("", "ETRIM {k}b MAXLEN 0")
-	c.want("", "ETAPPEND UNLESS PREFIX {k}b {k} k Other")
-	c.want("", "ETAPPEND UNLESS TAG a OR TAG b OR EVENTS Made {k} k Other")
+	c.want("", "ETAPPEND UNLESS UNCHECKED PREFIX {k}b {k} k Other")
+	c.want("", "ETAPPEND UNLESS UNCHECKED TAG a OR TAG b OR EVENTS Made {k} k Other")
 }
 
 // The index does not know a prefix without a hyphen or a brace, so each event has to be read.
@@ -70,8 +72,8 @@ func TestCondition_LongSearch(t *testing.T) {
 		for _, events := range transactions {
 			c.want("", "EMAPPEND {k}", events...)
 		}
-		c.want("TOOLARGE", "ETAPPEND UNLESS PREFIX other {k} k Made")
-		c.want("", "ETAPPEND UNLESS TAG other {k} k Made")
+		c.want("TOOLARGE", "ETAPPEND UNLESS UNCHECKED PREFIX other {k} k Made")
+		c.want("", "ETAPPEND UNLESS UNCHECKED TAG other {k} k Made")
 		var next int64
 		for more := true; more; {
 			page := c.do("EPREAD", "{k}", "FROM", strconv.FormatInt(next, 10), "PREFIX", "other")
@@ -80,7 +82,7 @@ func TestCondition_LongSearch(t *testing.T) {
 			more, _ = hasMore.Bool()
 			next = sequence.Int
 		}
-		c.want("", "ETAPPEND UNLESS PREFIX other FROM "+strconv.FormatInt(next, 10)+" {k} k Made")
+		c.want("", "ETAPPEND UNLESS UNCHECKED PREFIX other FROM "+strconv.FormatInt(next, 10)+" {k} k Made")
 	}
 }
 
@@ -94,7 +96,7 @@ func TestDB_Condition(t *testing.T) {
 	try := func(key uuid.UUID, tags event.Tags, unless event.Filter) error {
 		_, err := db.Append(t.Context(), event.Transaction{
 			Key: key, Events: []event.NewEvent{{Stream: "s", Name: "Made", Tags: tags}},
-			Unless: &event.AppendCondition{Filter: unless},
+			Unless: &event.AppendCondition{Filter: unless, Unchecked: true},
 		})
 		return err
 	}
@@ -106,6 +108,12 @@ func TestDB_Condition(t *testing.T) {
 	}
 	if m, ok := errors.AsType[*event.MatchedError](try(uuid.Max, b, hasB)); !ok || m.Sequence != 1 {
 		t.Errorf("the second claim gets %v", m)
+	}
+	_, err = db.Append(t.Context(), event.Transaction{
+		Events: []event.NewEvent{{Stream: "s", Name: "Made"}}, Unless: &event.AppendCondition{Filter: hasA},
+	})
+	if !errors.Is(err, event.ErrInvalid) {
+		t.Errorf("a condition that no new event matches gets %v", err)
 	}
 	names := []string{"Z", "Y", "Made"}
 	if err := try(uuid.Max, a, event.Filter{Names: names}); !errors.Is(err, event.ErrMatched) || names[0] != "Z" {
@@ -165,7 +173,7 @@ func TestCondition_Corruption(t *testing.T) {
 			refusal = "READONLY"
 			check(os.Remove(files[0]))
 		}
-		session(func(c *talker) { c.want(refusal, "ETAPPEND UNLESS TAG tag2 {k} k Made") })
+		session(func(c *talker) { c.want(refusal, "ETAPPEND UNLESS UNCHECKED TAG tag2 {k} k Made") })
 
 		disk, err := vfs.OpenOS(dir)
 		check(err)
@@ -173,15 +181,15 @@ func TestCondition_Corruption(t *testing.T) {
 		check(err)
 		check(plan.Apply())
 		session(func(c *talker) {
-			c.want("", "ETAPPEND UNLESS TAG tag1 OR TAG tag2 OR TAG tag4 {k} k Made")
-			c.want("", "ETAPPEND UNLESS PREFIX other {k} k Made")
-			c.want("MATCHED the event with sequence 3 ", "ETAPPEND UNLESS FROM 1 {k} k Made")
+			c.want("", "ETAPPEND UNLESS UNCHECKED TAG tag1 OR TAG tag2 OR TAG tag4 {k} k Made")
+			c.want("", "ETAPPEND UNLESS UNCHECKED PREFIX other {k} k Made")
+			c.want("MATCHED the event with sequence 3 ", "ETAPPEND UNLESS UNCHECKED FROM 1 {k} k Made")
 		})
 
 		corrupt("tag5", "tag7") // nobody has given these up
 		session(func(c *talker) {
-			c.want(refusal, "ETAPPEND UNLESS TAG tag5 {k} k Made")
-			c.want(refusal, "ETAPPEND UNLESS TAG tag7 {k} k Made")
+			c.want(refusal, "ETAPPEND UNLESS UNCHECKED TAG tag5 {k} k Made")
+			c.want(refusal, "ETAPPEND UNLESS UNCHECKED TAG tag7 {k} k Made")
 		})
 	}
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"sierradb/commands"
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -304,7 +305,9 @@ type Appended struct {
 // key; with a zero Key and one event it is derived from the stream id. It
 // returns once the events are durable and visible. After event.ErrTimeout the
 // outcome is unknown; call again with the same event ids to find out. If an event
-// matches the condition Unless, the error is an *event.MatchedError.
+// matches the condition Unless, the error is an *event.MatchedError. A condition
+// that can't see the events of its own rule fails with event.ErrInvalid, unless it
+// is Unchecked.
 //
 // An event with an ID keeps it, one without gets one. t must not be changed
 // until Append returns, and not at all after an error of ctx.
@@ -312,6 +315,9 @@ func (db *DB) Append(ctx context.Context, t event.Transaction) (Appended, error)
 	t.Home = false
 	a := &event.Append{Transaction: guard.CopyTransaction(t)}
 	if err := prepare(&a.Transaction); err != nil {
+		return Appended{}, err
+	}
+	if err := commands.CheckConditionByDefault(&a.Transaction, db.report.Partitions, db.node.store.Format()); err != nil {
 		return Appended{}, err
 	}
 	for _, cause := range guard.LikelyMistakes(&a.Transaction) {

@@ -12,21 +12,21 @@ import (
 func TestGroup_After(t *testing.T) {
 	c := openFiltered(t, 2)
 	c.do("EAPPEND", "a", "Made")
-	c.want("", "EGROUP CREATE g EVENTS Made AFTER 3600000")
+	c.want("", "EGROUP CREATE g FROM 0 EVENTS Made AFTER 3600000")
 	c.want("", "EGROUP UPDATE g TRIES 9")
-	c.want("", "EGROUP CREATE g EVENTS Made AFTER 3600000 TRIES 9")
+	c.want("", "EGROUP CREATE g FROM 0 EVENTS Made AFTER 3600000 TRIES 9")
 	for line, code := range map[string]string{
-		"EGROUP CREATE g EVENTS Made TRIES 9": "INVALIDARG", "EGROUP UPDATE g TRIES 2 AFTER 5": "SYNTAX",
+		"EGROUP CREATE g FROM 0 EVENTS Made TRIES 9": "INVALIDARG", "EGROUP UPDATE g TRIES 2 AFTER 5": "SYNTAX",
 	} {
 		if refusal := c.want(code, line); !strings.Contains(refusal.Text(), "can't change") {
 			t.Errorf("%s is answered %s", line, &refusal)
 		}
 	}
-	c.want("INVALIDARG", "EGROUP CREATE late AFTER 400000000000")
+	c.want("INVALIDARG", "EGROUP CREATE late FROM 0 AFTER 400000000000")
 	c.take("")
 	c.wantState("after_ms", 3600000)
 	c.want("", "EGROUP DROP g")
-	c.want("", "EGROUP CREATE g AFTER 1")
+	c.want("", "EGROUP CREATE g FROM 0 AFTER 1")
 	receipt := c.take("a@0 Made")[0]
 	c.want("", "EGRELEASE g DELAY 3600000 "+receipt)
 	c.wantState("lag", 0)
@@ -35,7 +35,7 @@ func TestGroup_After(t *testing.T) {
 
 func TestGroup_AfterAnnouncesNoErasedEvent(t *testing.T) {
 	c := openFiltered(t, 1)
-	c.want("", "EGROUP CREATE g EVENTS Made AFTER 3600000")
+	c.want("", "EGROUP CREATE g FROM 0 EVENTS Made AFTER 3600000")
 	id := textOf(c.do("EAPPEND", "a", "Made"), "event_id")
 	isAnnounced := func() bool {
 		_, found := c.do("EGROUP", "STATE", "g").Get("due_ms")

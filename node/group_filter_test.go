@@ -33,7 +33,7 @@ func (c *talker) wantDrained(group string, want ...string) {
 
 func TestGroup_UpdateFilter(t *testing.T) {
 	c := openFiltered(t, 2)
-	c.want("", "EGROUP CREATE g PREFIX o- EVENTS Paid TIMEOUT 3600000")
+	c.want("", "EGROUP CREATE g FROM 0 PREFIX o- EVENTS Paid TIMEOUT 3600000")
 	c.want("", "EAPPEND o-1 Paid")
 	leased := c.take("o-1@0 Paid")[0]
 	c.want("", "EAPPEND o-2 Paid")
@@ -48,8 +48,8 @@ func TestGroup_UpdateFilter(t *testing.T) {
 		t.Errorf("the lease from before the update counts for %d events", n)
 	}
 	c.wantDrained("g", "o-2", "o-3")
-	c.want("", "EGROUP CREATE g PREFIX o- EVENTS PaidV2,Paid TIMEOUT 3600000")
-	c.want("INVALIDARG", "EGROUP CREATE g PREFIX o- EVENTS Paid TIMEOUT 3600000")
+	c.want("", "EGROUP CREATE g FROM 0 PREFIX o- EVENTS PaidV2,Paid TIMEOUT 3600000")
+	c.want("INVALIDARG", "EGROUP CREATE g FROM 0 PREFIX o- EVENTS Paid TIMEOUT 3600000")
 
 	c.want("", "EGROUP UPDATE g TAG eu")
 	c.want("", "EAPPEND o-4 Paid")
@@ -64,15 +64,15 @@ func TestGroup_UpdateFilter(t *testing.T) {
 func TestGroup_UpdateDropsTagsOnlyOnPurpose(t *testing.T) {
 	c := openFiltered(t, 2)
 	for _, filter := range []string{"EVENTS Lost OR TAG eu", "EVENTS Paid TAG eu"} {
-		c.want("", "EGROUP CREATE g "+filter)
+		c.want("", "EGROUP CREATE g FROM 0 "+filter)
 		refusal := c.want("INVALIDARG", "EGROUP UPDATE g EVENTS Paid,Sent TRIES 9")
 		if !strings.Contains(refusal.Text(), "DROPTAGS") {
 			t.Errorf("the update of %s is answered %s", filter, &refusal)
 		}
-		c.want("", "EGROUP CREATE g "+filter) // nothing has changed
+		c.want("", "EGROUP CREATE g FROM 0 "+filter) // nothing has changed
 		c.want("", "EGROUP DROP g")
 	}
-	c.want("", "EGROUP CREATE g EVENTS Paid TAG eu")
+	c.want("", "EGROUP CREATE g FROM 0 EVENTS Paid TAG eu")
 	c.want("", "EGROUP UPDATE g TRIES 9")
 	c.want("", "EGROUP UPDATE g EVENTS Lost OR EVENTS Paid,Sent TAG eu")
 	c.want("", "EAPPEND a Sent TAG eu")
@@ -84,31 +84,31 @@ func TestGroup_UpdateDropsTagsOnlyOnPurpose(t *testing.T) {
 	c.want("", "EAPPEND c Sent TAG us")
 	c.want("", "EAPPEND d Paid TAG eu")
 	c.wantDrained("g", "c")
-	c.want("", "EGROUP CREATE g EVENTS Sent TRIES 9")
+	c.want("", "EGROUP CREATE g FROM 0 EVENTS Sent TRIES 9")
 }
 
 func TestGroup_UpdateRepeatsPrefixes(t *testing.T) {
 	c := openFiltered(t, 2)
-	c.want("", "EGROUP CREATE g PREFIX a- PREFIX b- EVENTS Paid TAG eu")
+	c.want("", "EGROUP CREATE g FROM 0 PREFIX a- PREFIX b- EVENTS Paid TAG eu")
 	c.want("", "EGROUP UPDATE g PREFIX b- PREFIX a- EVENTS Paid,Sent TAG eu")
 	c.want("SYNTAX", "EGROUP UPDATE g PREFIX a- ALLEVENTS")
 	c.want("SYNTAX", "EGROUP UPDATE g PREFIX a- PREFIX b- PREFIX c- ALLEVENTS")
 	c.want("SYNTAX", "EGROUP UPDATE g ALLEVENTS PREFIX", "")
 	c.want("SYNTAX", "EGROUP UPDATE g PREFIX a- PREFIX b- TRIES 9")
 	c.want("INVALIDARG", "EGROUP UPDATE g PREFIX a- PREFIX b- EVENTS Paid")
-	c.want("", "EGROUP CREATE g PREFIX a- PREFIX b- EVENTS Paid,Sent TAG eu")
+	c.want("", "EGROUP CREATE g FROM 0 PREFIX a- PREFIX b- EVENTS Paid,Sent TAG eu")
 	c.want("", "EGROUP UPDATE g PREFIX a- PREFIX b- ALLEVENTS")
-	c.want("", "EGROUP CREATE g PREFIX a- PREFIX b-")
+	c.want("", "EGROUP CREATE g FROM 0 PREFIX a- PREFIX b-")
 
-	c.want("", "EGROUP CREATE all")
+	c.want("", "EGROUP CREATE all FROM 0")
 	c.want("SYNTAX", "EGROUP UPDATE all PREFIX a- EVENTS Paid")
 	c.want("", "EGROUP UPDATE all EVENTS Paid PREFIX", "")
-	c.want("", "EGROUP CREATE all EVENTS Paid")
+	c.want("", "EGROUP CREATE all FROM 0 EVENTS Paid")
 }
 
 func TestGroup_Refilter(t *testing.T) {
 	c := openFiltered(t, 2)
-	c.want("", "EGROUP CREATE g EVENTS Paid")
+	c.want("", "EGROUP CREATE g FROM 0 EVENTS Paid")
 	c.want("", "EAPPEND a PaidV2")
 	c.want("", "EAPPEND a Paid")
 	c.wantDrained("g", "a")
@@ -136,13 +136,13 @@ func TestGroup_TagsAndPrefixes(t *testing.T) {
 		c.want("", "EAPPEND "+line)
 	}
 	c.want("", "ETRIM b-2 MAXLEN 0")
-	c.want("", "EGROUP CREATE g PREFIX a- PREFIX b- EVENTS Paid TAG eu TAG vip OR EVENTS Lost")
-	c.want("", "EGROUP CREATE g PREFIX b- PREFIX a- EVENTS Lost OR TAG vip TAG eu EVENTS Paid")
-	c.want("INVALIDARG", "EGROUP CREATE g PREFIX a- PREFIX b- EVENTS Paid TAG eu OR EVENTS Lost")
+	c.want("", "EGROUP CREATE g FROM 0 PREFIX a- PREFIX b- EVENTS Paid TAG eu TAG vip OR EVENTS Lost")
+	c.want("", "EGROUP CREATE g FROM 0 PREFIX b- PREFIX a- EVENTS Lost OR TAG vip TAG eu EVENTS Paid")
+	c.want("INVALIDARG", "EGROUP CREATE g FROM 0 PREFIX a- PREFIX b- EVENTS Paid TAG eu OR EVENTS Lost")
 	c.wantDrained("g", "a-1", "b-1")
 	c.wantState("missed", 1)
 	filter, _ := c.do("EGROUP", "STATE", "g").Get("filter")
-	words := []string{"EGROUP", "CREATE", "g"}
+	words := []string{"EGROUP", "CREATE", "g", "FROM", "0"}
 	for _, word := range filter.Elems {
 		words = append(words, word.Text())
 	}
@@ -183,7 +183,7 @@ func (c *talker) wantPending(want ...string) map[string]string {
 
 func TestGroup_PendingAndRetry(t *testing.T) {
 	c := openFiltered(t, 2)
-	c.want("", "EGROUP CREATE g TIMEOUT 3600000")
+	c.want("", "EGROUP CREATE g FROM 0 TIMEOUT 3600000")
 	ids := make(map[string]string)
 	for _, stream := range []string{"a", "b", "c", "d"} {
 		ids[stream] = textOf(c.do("EAPPEND", stream, "Made"), "event_id")
@@ -217,9 +217,9 @@ func TestGroups_Reports(t *testing.T) {
 	t.Cleanup(func() { db.Close() })
 	c := connect(t, db)
 	for i := range describedAtOnce {
-		c.do("EGROUP", "CREATE", strconv.Itoa(i), "PREFIX", "other-")
+		c.do("EGROUP", "CREATE", strconv.Itoa(i), "FROM", "0", "PREFIX", "other-")
 	}
-	c.want("", "EGROUP CREATE last PREFIX a- PREFIX b-")
+	c.want("", "EGROUP CREATE last FROM 0 PREFIX a- PREFIX b-")
 	c.want("", "EAPPEND b-1 Made")
 	reports := db.Groups(t.Context())
 	if len(reports) != describedAtOnce+1 {

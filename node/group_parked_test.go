@@ -53,7 +53,7 @@ func (c *talker) wantCount(want int64, words ...string) {
 
 func TestGroup_ParkedSingly(t *testing.T) {
 	c := openFiltered(t, 2)
-	c.do("EGROUP", "CREATE", "g")
+	c.do("EGROUP", "CREATE", "g", "FROM", "0")
 	long := strings.Repeat("x", 1023)
 	c.park("a", "no\r\nmail")
 	erased, _ := c.park("b", "Alice")
@@ -78,7 +78,7 @@ func TestGroup_ParkedSingly(t *testing.T) {
 
 func TestGroup_ParkedForEachCause(t *testing.T) {
 	c := openFiltered(t, 1)
-	c.do("EGROUP", "CREATE", "g", "TRIES", "1")
+	c.do("EGROUP", "CREATE", "g", "FROM", "0", "TRIES", "1")
 	c.do("EAPPEND", "a", "Made")
 	gone := connect(t, c.db)
 	gone.take("a@0 Made", "BLOCK", "0")
@@ -102,7 +102,7 @@ func TestGroup_ParkedForEachCause(t *testing.T) {
 func TestGroup_ManyParked(t *testing.T) {
 	c := openFiltered(t, 1)
 	c.do("ECLUSTER", "UPGRADE")
-	c.do("EGROUP", "CREATE", "g")
+	c.do("EGROUP", "CREATE", "g", "FROM", "0")
 	const events = 2100
 	words := []string{"EMAPPEND", "{t}"}
 	for i := range events {
@@ -156,7 +156,7 @@ func TestGroup_Missed(t *testing.T) {
 	}
 	c.do("ETRIM", "a", "MAXLEN", "0")
 	c.do("ETRIM", "b", "MAXLEN", "0")
-	c.do("EGROUP", "CREATE", "g", "PREFIX", "a")
+	c.do("EGROUP", "CREATE", "g", "FROM", "0", "PREFIX", "a")
 	c.wantState("missed", 2)
 	c.do("ETRIM", "a2", "MAXLEN", "1")
 	c.wantState("missed", 3)

@@ -48,7 +48,7 @@ func TestGroup_Deletions(t *testing.T) {
 	for _, stream := range []string{"a", "a", "b", "a"} {
 		id = textOf(c.do("EAPPEND", stream, "Made", "PAYLOAD", "secret"), "event_id")
 	}
-	c.do("EGROUP", "CREATE", "g")
+	c.do("EGROUP", "CREATE", "g", "FROM", "0")
 	c.wantState("lag", 4)
 	c.do("ETRIM", "a", "MINVERSION", "1")
 	c.do("ETRIM", "b", "MAXLEN", "0")
@@ -64,8 +64,8 @@ func TestGroup_Deletions(t *testing.T) {
 func TestGroup_Pipeline(t *testing.T) {
 	c := openFiltered(t, 2)
 	lines := []string{
-		"EAPPEND a Made", "EGROUP CREATE g", "EGREAD g w", "EGROUP DROP g", "EGREAD g w", "EGROUP CREATE g FROM LATEST",
-		"EGROUP CREATE g TRIES 9", "EAPPEND a Sent", "EGREAD g w BLOCK 0",
+		"EAPPEND a Made", "EGROUP CREATE g FROM 0", "EGREAD g w", "EGROUP DROP g", "EGREAD g w",
+		"EGROUP CREATE g FROM LATEST", "EGROUP CREATE g TRIES 9", "EAPPEND a Sent", "EGREAD g w BLOCK 0",
 	}
 	for _, line := range lines {
 		c.send(strings.Fields(line)...)
@@ -87,7 +87,7 @@ func TestGroup_Pipeline(t *testing.T) {
 	}
 	other := connect(t, c.db)
 	other.do("EGROUP", "DROP", "g")
-	other.do("EGROUP", "CREATE", "g")
+	other.do("EGROUP", "CREATE", "g", "FROM", "0")
 	c.take("a@0 Made, a@1 Sent")
 }
 
@@ -95,7 +95,7 @@ func TestGroup_Pipeline(t *testing.T) {
 func TestGroup_ClosedConnection(t *testing.T) {
 	c := openFiltered(t, 2)
 	c.do("EAPPEND", "a", "Made")
-	c.do("EGROUP", "CREATE", "g", "TIMEOUT", "3600000")
+	c.do("EGROUP", "CREATE", "g", "FROM", "0", "TIMEOUT", "3600000")
 	c.take("a@0 Made")
 	other := connect(t, c.db)
 	other.take("")
@@ -113,7 +113,7 @@ func TestGroup_LargeEvents(t *testing.T) {
 	for i := range events {
 		c.do("EAPPEND", strconv.Itoa(i), "Made", "PAYLOAD", strings.Repeat("x", 1<<20))
 	}
-	c.do("EGROUP", "CREATE", "g", "TRIES", "1")
+	c.do("EGROUP", "CREATE", "g", "FROM", "0", "TRIES", "1")
 	for got := 0; got < events; {
 		receipts, _ := dealtIn(c.do("EGREAD", "g", "w", "COUNT", "100", "BLOCK", "0"))
 		if len(receipts) > 7 {
@@ -130,7 +130,7 @@ func TestGroup_LagWithoutTrimmedEvents(t *testing.T) {
 	for _, stream := range []string{"a", "a", "b"} {
 		c.do("EAPPEND", stream, "Made")
 	}
-	c.do("EGROUP", "CREATE", "g")
+	c.do("EGROUP", "CREATE", "g", "FROM", "0")
 	c.wantState("lag", 3)
 	c.do("ETRIM", "a", "MAXLEN", "0")
 	c.wantState("lag", 1)
@@ -140,7 +140,7 @@ func TestGroup_UpdateKeepsProgress(t *testing.T) {
 	c := openFiltered(t, 2)
 	c.do("EAPPEND", "a", "Made")
 	c.do("EAPPEND", "a", "Sent")
-	c.do("EGROUP", "CREATE", "g", "TRIES", "1")
+	c.do("EGROUP", "CREATE", "g", "FROM", "0", "TRIES", "1")
 	c.do("EGACK", "g", c.take("a@0 Made", "COUNT", "1")[0])
 	c.do("EGROUP", "UPDATE", "g", "TRIES", "2")
 	c.do("EGROUP", "UPDATE", "g", "TIMEOUT", "3600000")
@@ -158,7 +158,7 @@ func TestGroup_Position(t *testing.T) {
 	c := openFiltered(t, 2)
 	c.do("EMAPPEND", "{a}", "a", "Made", "a", "Sent")
 	c.do("EAPPEND", "a", "Paid")
-	c.do("EGROUP", "CREATE", "g", "PREFIX", "a")
+	c.do("EGROUP", "CREATE", "g", "FROM", "0", "PREFIX", "a")
 	receipts := c.take("a@0 Made, a@1 Sent, a@2 Paid")
 	for i, want := range []string{"a@0 Made, a@1 Sent, a@2 Paid", "a@1 Sent, a@2 Paid", "a@2 Paid", ""} {
 		at, next := textOf(c.do("EGROUP", "STATE", "g"), "position"), "next-"+strconv.Itoa(i)
@@ -175,7 +175,7 @@ func TestGroup_ExtendAndRelease(t *testing.T) {
 	c := openFiltered(t, 2)
 	c.do("EAPPEND", "a", "Made")
 	c.do("EAPPEND", "a", "Sent")
-	c.do("EGROUP", "CREATE", "g", "TRIES", "1", "TIMEOUT", "3600000")
+	c.do("EGROUP", "CREATE", "g", "FROM", "0", "TRIES", "1", "TIMEOUT", "3600000")
 	receipts := c.take("a@0 Made, a@1 Sent")
 	c.do("EGRELEASE", "g", receipts[1])
 	held, _ := c.do("EGEXTEND", "g", receipts[0], receipts[1]).Get("receipts")
@@ -185,4 +185,23 @@ func TestGroup_ExtendAndRelease(t *testing.T) {
 	c.do("EGRELEASE", "g", receipts[0])
 	c.take("a@0 Made, a@1 Sent")
 	c.wantState("parked", 0)
+}
+
+func TestGroup_ANewOneMustSayWhereItStarts(t *testing.T) {
+	c := openFiltered(t, 2)
+	c.want(`INVALIDARG the new group "mail" must say where it starts`, "EGROUP CREATE mail PREFIX order-")
+	c.want("NOTFOUND", "EGROUP STATE mail")
+	c.want("", "EGROUP CREATE mail PREFIX order- FROM LATEST")
+	c.want("", "EGROUP CREATE mail PREFIX order-")
+	c.want(`INVALIDARG group "mail" exists with`, "EGROUP CREATE mail PREFIX cart-")
+}
+
+func TestFromTime_RefusesSeconds(t *testing.T) {
+	c := openFiltered(t, 2)
+	for _, command := range []string{"EGROUP CREATE mail", "EREAD a", "EPREAD *", "ESUB a", "EPSUB *"} {
+		c.want("INVALIDARG FROM TIME takes milliseconds", command+" FROM TIME 1800000000")
+	}
+	for _, millis := range []string{"0", "999999999", "10000000000", "1800000000000"} {
+		c.want("", "EPREAD * FROM TIME "+millis)
+	}
 }

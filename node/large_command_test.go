@@ -31,7 +31,7 @@ func TestLargeCommand_LeavesNoMemory(t *testing.T) {
 	large := strings.Repeat("x", size)
 	many := slices.Repeat([]string{"{a}", "E", "PAYLOAD", large[:size/512]}, 512)
 	db := openFiltered(t, 1).db
-	connect(t, db).do("EGROUP", "CREATE", "g", "PREFIX", "none")
+	connect(t, db).do("EGROUP", "CREATE", "g", "FROM", "0", "PREFIX", "none")
 	for range connections { // these fill the buffers that the bucket keeps
 		connect(t, db).do("EAPPEND", "s", "E", "PAYLOAD", large)
 	}

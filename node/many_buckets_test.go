@@ -40,7 +40,7 @@ func TestOpen_ManyBuckets(t *testing.T) {
 // TestGroup_ManyBuckets: two consumers take turns, and each has watches left from its last read.
 func TestGroup_ManyBuckets(t *testing.T) {
 	c := openMany(t, t.TempDir())
-	c.do("EGROUP", "CREATE", "g")
+	c.do("EGROUP", "CREATE", "g", "FROM", "0")
 	consumers := []*talker{connect(t, c.db), connect(t, c.db)}
 	for i := range 2 * manyBuckets {
 		consumer, stream := consumers[i%2], fmt.Sprint("s", i)

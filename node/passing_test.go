@@ -118,7 +118,7 @@ func TestFilter_Group(t *testing.T) {
 		c.do("EAPPEND", "order-"+strconv.Itoa(i%3), []string{"Paid", "Seen"}[min(i%100, 1)])
 	}
 	c.do("ETRIM", "order-0", "MINVERSION", "1")
-	c.do("EGROUP", "CREATE", "g", "PREFIX", "order-", "EVENTS", "Paid")
+	c.do("EGROUP", "CREATE", "g", "FROM", "0", "PREFIX", "order-", "EVENTS", "Paid")
 	c.do(append([]string{"EGACK", "g"}, c.take("order-1@33 Paid, order-2@66 Paid", "COUNT", "10")...)...)
 	c.wantState("missed", 1)
 	c.wantState("lag", 0)

@@ -60,7 +60,7 @@ func TestRebuild_ClientsRetryAfterABadSector(t *testing.T) {
 }
 
 func TestRebuild_ConditionWaitsForItsTermsFile(t *testing.T) {
-	const claim = "ETAPPEND UNLESS TAG mail:x {k} k Made"
+	const claim = "ETAPPEND UNLESS UNCHECKED TAG mail:x {k} k Made"
 	d := new(failingDisk)
 	// Writes fail too, so that no rebuild ends before the first reply.
 	d.fail(vfs.On(vfs.OpRead, vfs.OpWrite).In("*.terms" + index.Ext + "*"))

@@ -126,8 +126,8 @@ func TestKeep_NeedsForceToBreakAPromise(t *testing.T) {
 
 func TestKeep_CancelsNoTimeouts(t *testing.T) {
 	c := openFiltered(t, 2)
-	c.want("", "EGROUP CREATE plain")
-	c.want("", "EGROUP CREATE first PREFIX order- PREFIX trial- AFTER 60000")
+	c.want("", "EGROUP CREATE plain FROM 0")
+	c.want("", "EGROUP CREATE first FROM 0 PREFIX order- PREFIX trial- AFTER 60000")
 	f := func(policy string, want ...string) {
 		t.Helper()
 		if got := textsOf(c.dryRun(policy, 0, 0, 0), "missed_by"); !slices.Equal(got, want) {

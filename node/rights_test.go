@@ -102,7 +102,7 @@ func TestRights_Delete(t *testing.T) {
 func TestRights_InspectLists(t *testing.T) {
 	admin, users := openWithUsers(t, "desk read=* groups=own inspect=mail-*")
 	for _, name := range []string{"own", "mail-out", "audit"} {
-		admin.wantReply(t, "EGROUP CREATE "+name, "OK")
+		admin.wantReply(t, "EGROUP CREATE "+name+" FROM 0", "OK")
 	}
 	users[0].wantReply(t, "EGROUP LIST", "own", "mail-out", "!audit")
 	users[0].wantReply(t, "EGROUP STATE mail-out", "lag")

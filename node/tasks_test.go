@@ -52,7 +52,9 @@ func TestTasks_OnALockedThread(t *testing.T) {
 		return awaitFirstEvent(s, stream)
 	})
 	c := connect(t, db)
-	for _, line := range []string{"EAPPEND a Made", "X a", "ETRIM a MAXLEN 0", "EGROUP CREATE g", "EGROUP STATE g"} {
+	for _, line := range []string{
+		"EAPPEND a Made", "X a", "ETRIM a MAXLEN 0", "EGROUP CREATE g FROM 0", "EGROUP STATE g",
+	} {
 		db.runner.Quiesce() // Input runs an idle session itself, and the answers resume its task on another thread
 		c.do(strings.Fields(line)...)
 	}

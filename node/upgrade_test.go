@@ -68,3 +68,11 @@ func TestCommitTimes_OnlyAnImportGoesByTimestamps(t *testing.T) {
 		}
 	}
 }
+
+func TestUpgrade_BeginsTheRefusalOfAGroupWithoutAStart(t *testing.T) {
+	c, _ := openUpgraded(t, 2, 10)
+	c.want("", "EGROUP CREATE deployed PREFIX k")
+	c.want("", "ECLUSTER UPGRADE")
+	c.want("", "EGROUP CREATE deployed PREFIX k")
+	c.want("INVALIDARG", "EGROUP CREATE new PREFIX k")
+}

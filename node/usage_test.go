@@ -41,7 +41,7 @@ func TestInfo_Usage(t *testing.T) {
 		t.Error("used_memory is 0")
 	}
 
-	c.do("EGROUP", "CREATE", "billing")
+	c.do("EGROUP", "CREATE", "billing", "FROM", "0")
 	want("blocked_clients", 0)
 	reader.send("EREAD", "b", "FROM", "0", "BLOCK", "0")
 	worker.send("EGREAD", "billing", "worker", "BLOCK", "0")

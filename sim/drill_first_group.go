@@ -22,7 +22,7 @@ func (w *runner) createFirstGroup(*world.Client) {
 	for _, m := range w.Members[1:] {
 		m.RebootIn(m.Downtime())
 	}
-	create := []string{"EGROUP", "CREATE", "before", "PREFIX", "unused-", "AFTER", "60000"}
+	create := []string{"EGROUP", "CREATE", "before", "FROM", "0", "PREFIX", "unused-", "AFTER", "60000"}
 	w.insistOnLine(create...)
 	w.Members[0].RebootIn(0)
 	if w.Over() || !w.AwaitStart() {

@@ -60,7 +60,7 @@ func TestAfterTick_ReadsUntilTheClockHasPassed(t *testing.T) {
 
 func TestAfterTick_WaitingAppendCountsItsMemory(t *testing.T) {
 	for _, command := range []string{
-		"EAPPEND a e TAG t AFTER_TICK 2000000", "ETAPPEND AFTER_TICK 2000000 UNLESS TAG t {a} a e TAG t",
+		"EAPPEND a e TAG t AFTER_TICK 2000000", "ETAPPEND AFTER_TICK 2000000 UNLESS UNCHECKED TAG t {a} a e TAG t",
 	} {
 		h := newTickHarness(t)
 		h.Input(sessiontest.Lines(command))

@@ -120,7 +120,7 @@ func TestPackedAppend_IsThePlainOne(t *testing.T) {
 			return rapid.SampledFrom(usual).Draw(rt, what)
 		}
 		head := strings.Fields(choose("head", []string{
-			"EMAPPEND", "EMAPPEND WITHPOSITION AFTER_TICK 0", "ETAPPEND", "ETAPPEND UNLESS TAG x FROM 0 WITHPOSITION",
+			"EMAPPEND", "EMAPPEND WITHPOSITION AFTER_TICK 0", "ETAPPEND", "ETAPPEND UNLESS UNCHECKED TAG x FROM 0 WITHPOSITION",
 			"ETAPPEND WITHPOSITION UNLESS STRICT PREFIX {k}a TAG a",
 		}, "EMAPPEND AFTER_TICK x", "ETAPPEND UNLESS PREFIX a*"))
 		key := choose("key", []string{"{k}", uuid.UUID{7}.String()}, "{other}", "k", "0123456789abcdef")

@@ -70,7 +70,7 @@ func TestSession_CountsParsedEvents(t *testing.T) {
 
 func TestSession_HasFewConditionsOpen(t *testing.T) {
 	h := newHarness(t, commands.Builtin(), newCreditStore(), commands.Options{})
-	h.Input(strings.Repeat(sessiontest.Lines("ETAPPEND UNLESS TAG seat {k} seats-{k} Taken"), 100))
+	h.Input(strings.Repeat(sessiontest.Lines("ETAPPEND UNLESS UNCHECKED TAG seat {k} seats-{k} Taken"), 100))
 	for range 100 {
 		h.ReturnCredits()
 	}

@@ -128,7 +128,7 @@ func scanStream(stream event.StreamKey) *event.Query {
 func appendUnless(f event.Filter) event.Transaction {
 	return event.Transaction{
 		Key: route.HomeOf(logStream), Events: []event.NewEvent{{Stream: logStream, Name: "Opened"}},
-		Unless: &event.AppendCondition{Filter: f},
+		Unless: &event.AppendCondition{Filter: f, Unchecked: true},
 	}
 }
 
@@ -196,6 +196,18 @@ func TestGuard_DecideOnFilter(t *testing.T) {
 	}
 	read.From = read.Next
 	n.wantNames(read, "Sold")
+}
+
+func TestGuard_ChecksAConditionByDefault(t *testing.T) {
+	n := newModuleNode(t, nil)
+	blind := appendUnless(event.Filter{Prefix: logStream, Tags: []string{"never"}})
+	if err := n.write(blind); err != nil {
+		t.Errorf("an unchecked condition gets %v", err)
+	}
+	blind.Unless.Unchecked = false
+	if err := n.write(blind); !errors.Is(err, event.ErrInvalid) {
+		t.Errorf("a condition that no new event matches gets %v", err)
+	}
 }
 
 func TestGuard_FilteredScanEndsAtTo(t *testing.T) {

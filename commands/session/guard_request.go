@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"sierradb/commands"
 	"sierradb/commands/internal/link"
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -127,6 +128,14 @@ func (s *Session) wrongValue(r *request) error {
 		return s.wrongGroup(q)
 	}
 	return nil
+}
+
+// wrongCondition gives the condition of a module the check that ETAPPEND gives to that of a client.
+func (s *Session) wrongCondition(r *request) error {
+	if r.append == nil {
+		return nil
+	}
+	return commands.CheckConditionByDefault(&r.append.Transaction, s.partitions, s.store.Format())
 }
 
 // warnOfMistakes reports what is probably wrong with a module's request, and can't be refused.

@@ -57,11 +57,11 @@ func TestRights_Examples(t *testing.T) {
 func TestRights_Condition(t *testing.T) {
 	h := guarded(t, commands.Builtin(), sessiontest.UsersOf(t, "default read={a}* write=*\nblind # write=*"))
 	const refused = "-NOPERM UNLESS needs the right to read"
-	h.WantBegin("ETAPPEND UNLESS TAG t {a} {a}s Made", refused)
-	h.WantBegin("ETAPPEND UNLESS PREFIX {a} PREFIX {b} TAG t {a} {a}s Made", refused)
-	h.WantBegin("ETAPPEND UNLESS PREFIX {a} TAG t {a} {a}s Made", "*10")
+	h.WantBegin("ETAPPEND UNLESS UNCHECKED TAG t {a} {a}s Made", refused)
+	h.WantBegin("ETAPPEND UNLESS UNCHECKED PREFIX {a} PREFIX {b} TAG t {a} {a}s Made", refused)
+	h.WantBegin("ETAPPEND UNLESS PREFIX {a} TAG t {a} {a}s Made TAG t", "*10")
 	h.WantBegin("AUTH blind pw", "+OK")
-	h.WantBegin("ETAPPEND UNLESS PREFIX {a} TAG t {a} {a}s Made", refused)
+	h.WantBegin("ETAPPEND UNLESS PREFIX {a} TAG t {a} {a}s Made TAG t", refused)
 	h.WantBegin("ETAPPEND {a} {a}s Made TAG t", "*10")
 	if len(h.Store.Started) != 2 {
 		t.Errorf("the store got %q", h.Store.Started)
@@ -72,22 +72,22 @@ func TestRights_Condition(t *testing.T) {
 func TestRights_StreamIsNoPrefix(t *testing.T) {
 	const ofPrefix, ofStream = true, false
 	for line, namesPrefix := range map[string]bool{
-		"EKEEP PREFIX {a}1":                                  ofPrefix,
-		"EKEEP PREFIX {a}1 MAXLEN 1":                         ofPrefix,
-		"EKEEP PREFIX {a}1 MAXAGE 1000 STRICT":               ofPrefix,
-		"EKEEP PREFIX {a}1 MAXLEN 1 DRYRUN":                  ofPrefix,
-		"ESTREAMS PREFIX {a}1":                               ofPrefix,
-		"EPSCAN {a} + - PREFIX {a}1":                         ofPrefix,
-		"EPREAD * FROM 0 PREFIX {a}1":                        ofPrefix,
-		"EPSUB * PREFIX {a}1":                                ofPrefix,
-		"ETAPPEND UNLESS PREFIX {a}1 TAG t {a} {a}1 Created": ofPrefix,
-		"EKEEP STREAM {a}1":                                  ofStream,
-		"EKEEP STREAM {a}1 MAXLEN 1":                         ofStream,
-		"EKEEP STREAM {a}1 MAXLEN 1 DRYRUN":                  ofStream,
-		"ETRIM {a}1 MAXLEN 0":                                ofStream,
-		"ESCAN {a}1 - +":                                     ofStream,
-		"EREAD {a}1 FROM 0":                                  ofStream,
-		"ESUB {a}1":                                          ofStream,
+		"EKEEP PREFIX {a}1":                                        ofPrefix,
+		"EKEEP PREFIX {a}1 MAXLEN 1":                               ofPrefix,
+		"EKEEP PREFIX {a}1 MAXAGE 1000 STRICT":                     ofPrefix,
+		"EKEEP PREFIX {a}1 MAXLEN 1 DRYRUN":                        ofPrefix,
+		"ESTREAMS PREFIX {a}1":                                     ofPrefix,
+		"EPSCAN {a} + - PREFIX {a}1":                               ofPrefix,
+		"EPREAD * FROM 0 PREFIX {a}1":                              ofPrefix,
+		"EPSUB * PREFIX {a}1":                                      ofPrefix,
+		"ETAPPEND UNLESS PREFIX {a}1 TAG t {a} {a}1 Created TAG t": ofPrefix,
+		"EKEEP STREAM {a}1":                                        ofStream,
+		"EKEEP STREAM {a}1 MAXLEN 1":                               ofStream,
+		"EKEEP STREAM {a}1 MAXLEN 1 DRYRUN":                        ofStream,
+		"ETRIM {a}1 MAXLEN 0":                                      ofStream,
+		"ESCAN {a}1 - +":                                           ofStream,
+		"EREAD {a}1 FROM 0":                                        ofStream,
+		"ESUB {a}1":                                                ofStream,
 	} {
 		// The user of each right has all other rights without limit, so that those can't hide a wrong check.
 		isRefused := func(pattern string) (refused bool) {

@@ -12,6 +12,9 @@ import (
 type AppendCondition struct {
 	Filter Filter // the zero Filter matches every event
 	From   Sequence
+	// Unchecked lets the node accept a condition that looks like a mistake, such as one that no new event matches. Only
+	// the node that takes the append from a program looks at it.
+	Unchecked bool
 }
 
 // Check returns an error that wraps ErrInvalid if the condition, which may be nil, exceeds a limit, or has names

@@ -55,7 +55,7 @@ func (s *subject) appendNew() question {
 // appendUnless claims a tag that no event has. A failed condition is an error reply.
 func (s *subject) appendUnless() question {
 	stream, tag := s.unknown(), "customer:"+s.newID()
-	command := resp3.AppendCommand(nil, "ETAPPEND", "UNLESS", "TAG", tag, "{"+stream+"}",
+	command := resp3.AppendCommand(nil, "ETAPPEND", "UNLESS", "UNCHECKED", "TAG", tag, "{"+stream+"}",
 		stream, bulk.EventName, "TAG", tag, "PAYLOAD", payload)
 	return question{command, func(resp3.Value) error { return nil }}
 }

@@ -34,7 +34,7 @@ func (c *claims) batch(dst []byte, n int) []byte {
 	for range n {
 		c.turn = (c.turn + 1) % streamsPerConn
 		tag := strconv.AppendInt(append(buffer[:0], "email:"...), c.chance.Int64(), 10)
-		dst = resp3.AppendBulk(appendWords(resp3.AppendArray(dst, 11), "ETAPPEND", "UNLESS", "TAG"), tag)
+		dst = resp3.AppendBulk(appendWords(resp3.AppendArray(dst, 12), "ETAPPEND", "UNLESS", "UNCHECKED", "TAG"), tag)
 		dst = resp3.AppendBulk(appendWords(dst, "{app}", c.streams[c.turn], "Bench", "TAG"), tag)
 		dst = resp3.AppendBulk(appendWords(dst, "PAYLOAD"), c.payload)
 	}
@@ -91,7 +91,8 @@ func (b *bench) conditionRow(ctx context.Context, g *grid, pg *postgres) error {
 		return err
 	}
 	err = refusesRepeat(func() error {
-		_, err := servertest.Ask(c.nodes[0].addr, "ETAPPEND", "UNLESS", "TAG", "a", "{app}", "{app}", "Bench", "TAG", "a")
+		_, err := servertest.Ask(c.nodes[0].addr, "ETAPPEND", "UNLESS", "UNCHECKED", "TAG", "a", "{app}",
+			"{app}", "Bench", "TAG", "a")
 		return err
 	})
 	if err != nil {

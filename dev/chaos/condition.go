@@ -27,7 +27,7 @@ type claim struct {
 func (c claim) attempt(a *linear.Append) *operation {
 	ev := &a.Events[0]
 	op := &operation{append: a, args: []string{
-		"ETAPPEND", "UNLESS", "TAG", c.tag, "FROM", strconv.FormatUint(c.from, 10),
+		"ETAPPEND", "UNLESS", "UNCHECKED", "TAG", c.tag, "FROM", strconv.FormatUint(c.from, 10),
 		a.Key.String(), ev.Stream, ev.Name, "TAG", c.tag, "PAYLOAD", string(ev.Payload),
 	}}
 	if ev.GivenID {

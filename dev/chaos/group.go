@@ -23,7 +23,7 @@ const (
 func (r *round) startGroup(ctx context.Context) error {
 	create := func(conn *servertest.Conn) error {
 		lease := strconv.FormatInt(groupLease.Milliseconds(), 10)
-		command := append([]string{"EGROUP", "CREATE", groupName}, r.judgedStreams()...)
+		command := append([]string{"EGROUP", "CREATE", groupName, "FROM", "0"}, r.judgedStreams()...)
 		_, err := ask(conn, append(command, "TIMEOUT", lease, "TRIES", groupTries)...)
 		return err
 	}

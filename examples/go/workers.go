@@ -34,7 +34,9 @@ func workers(stopping context.Context, db *client.Client, timeToPay time.Duratio
 			return err
 		}))
 	return []worker{
-		{client.Group{Name: "release", Prefix: coursePrefix, Events: release.Names(), After: timeToPay}, release},
-		{client.Group{Name: "forget", Prefix: departurePrefix, Events: erase.Names()}, erase},
+		{client.Group{
+			Name: "release", From: client.Beginning, Prefix: coursePrefix, Events: release.Names(), After: timeToPay,
+		}, release},
+		{client.Group{Name: "forget", From: client.Beginning, Prefix: departurePrefix, Events: erase.Names()}, erase},
 	}
 }

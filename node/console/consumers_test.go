@@ -17,8 +17,8 @@ func TestConsumers_WorstFirstWithTheirEvents(t *testing.T) {
 	s := newSite(t, "app # read=order-*\nblind # admin=yes")
 	lacking := s.append(client.NewEvent{Stream: "order-1", Name: "<Poison>"})
 	s.append(client.NewEvent{Stream: "order-1", Name: "Paid"})
-	s.do("EGROUP", "CREATE", "a-quiet", "PREFIX", "secret-")
-	s.do("EGROUP", "CREATE", "billing", "PREFIX", "order-")
+	s.do("EGROUP", "CREATE", "a-quiet", "FROM", "0", "PREFIX", "secret-")
+	s.do("EGROUP", "CREATE", "billing", "FROM", "0", "PREFIX", "order-")
 	s.park("billing")
 	read := func(name string) *client.Client {
 		db, err := client.New(client.Options{Addr: "local:0", Dial: s.dial, User: "admin", Password: "secret", Name: name})
@@ -67,7 +67,7 @@ func TestConsumers_AGroupThatIsBehindNamesItsEvent(t *testing.T) {
 	}
 	v := s.as("app").visit()
 	for i, filter := range [][]any{{"EVENTS", "Paid"}, {"EVENTS", "Paid", "OR", "TAG", "gift"}} {
-		s.do(append([]any{"EGROUP", "CREATE", i, "PREFIX", "order-"}, filter...)...)
+		s.do(append([]any{"EGROUP", "CREATE", i, "FROM", "0", "PREFIX", "order-"}, filter...)...)
 		g := groupOf(s.do("EGROUP", "STATE", i))
 		g.Behind = groupWaitMax
 		g.findFirst(t.Context(), v)
@@ -90,7 +90,7 @@ func (s site) visit() *visit {
 func TestGroups_SayWhichStatesTheyLack(t *testing.T) {
 	s := newSite(t, "")
 	for i := range 6 {
-		s.do("EGROUP", "CREATE", fmt.Sprint("g", i))
+		s.do("EGROUP", "CREATE", fmt.Sprint("g", i), "FROM", "0")
 	}
 	s.append(client.NewEvent{Stream: "order-1", Name: "Placed"})
 	s.park("g5")
@@ -207,7 +207,7 @@ func TestConsumers_ListAReaderWithADefaultName(t *testing.T) {
 
 func TestOverview_NoticesThatAGroupMissesEvents(t *testing.T) {
 	s := newSite(t, "")
-	s.do("EGROUP", "CREATE", "billing", "PREFIX", "order-")
+	s.do("EGROUP", "CREATE", "billing", "FROM", "0", "PREFIX", "order-")
 	await := s.live("/")
 	await("Nothing needs attention")
 	for range 3 {

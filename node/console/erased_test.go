@@ -48,8 +48,8 @@ func TestConsumers_DropAnErasedEventOfAReader(t *testing.T) {
 // Each live page keeps rows between its loads. The test above has the one cache that needs a stuck reader.
 func TestLivePages_DropAnErasedEvent(t *testing.T) {
 	s := newSite(t, "")
-	s.do("EGROUP", "CREATE", "billing", "TIMEOUT", 3600000)
-	s.do("EGROUP", "CREATE", "mail", "TIMEOUT", 3600000)
+	s.do("EGROUP", "CREATE", "billing", "FROM", "0", "TIMEOUT", 3600000)
+	s.do("EGROUP", "CREATE", "mail", "FROM", "0", "TIMEOUT", 3600000)
 	id := s.append(client.NewEvent{Stream: "order-1", Name: "Secret", Payload: []byte("Secret")})
 	s.park("billing")
 	s.do("EGREAD", "mail", "worker", "BLOCK", 60000)

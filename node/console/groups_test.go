@@ -30,7 +30,7 @@ func TestGroup(t *testing.T) {
 	s.get("/group?name=none", 404)
 	const name = "<b>&from=1"
 	path := "/group?name=" + url.QueryEscape(name)
-	s.do("EGROUP", "CREATE", name, "PREFIX", "order-", "EVENTS", "Placed", "TIMEOUT", 3600000, "TRIES", 7)
+	s.do("EGROUP", "CREATE", name, "FROM", "0", "PREFIX", "order-", "EVENTS", "Placed", "TIMEOUT", 3600000, "TRIES", 7)
 	s.get(path, 200, "&lt;b&gt;", "!<b>", "order-</bdi>*", "Placed", "3,600,000 ms", "There are no parked events.")
 	var last string
 	for range rowsMax + 3 {
@@ -65,7 +65,7 @@ func TestGroup(t *testing.T) {
 func TestGroup_Pending(t *testing.T) {
 	s := newSite(t, "")
 	const path = "/group?name=g"
-	s.do("EGROUP", "CREATE", "g", "TIMEOUT", 3600000)
+	s.do("EGROUP", "CREATE", "g", "FROM", "0", "TIMEOUT", 3600000)
 	s.get(path, 200, "No consumer is connected.", "No event is leased or delayed.")
 	var last string
 	for i := range rowsMax + 1 {
@@ -86,7 +86,8 @@ func TestGroup_Pending(t *testing.T) {
 
 func TestGroups_SeveralPrefixes(t *testing.T) {
 	s := newSite(t, "orders # read=order-*\nboth # read=order-*,secret-*")
-	s.do("EGROUP", "CREATE", "mixed", "PREFIX", "order-", "PREFIX", "secret-", "TAG", "<b>", "OR", "EVENTS", "Paid")
+	s.do("EGROUP", "CREATE", "mixed", "FROM", "0", "PREFIX", "order-", "PREFIX", "secret-",
+		"TAG", "<b>", "OR", "EVENTS", "Paid")
 	s.as("both").get("/group?name=mixed", 200, "secret-</bdi>*", "&lt;b&gt;", "Paid")
 	s.as("both").get("/groups", 200, "secret-</bdi>*", "&lt;b&gt;", "Paid")
 	s.as("orders").get("/groups", 200, "!mixed")
@@ -96,7 +97,7 @@ func TestGroups_SeveralPrefixes(t *testing.T) {
 func TestGroups_Pages(t *testing.T) {
 	s := newSite(t, "")
 	for i := range rowsMax + 1 {
-		s.do("EGROUP", "CREATE", fmt.Sprint("g", i))
+		s.do("EGROUP", "CREATE", fmt.Sprint("g", i), "FROM", "0")
 	}
 	s.get("/groups", 200, "!name=g9\"")
 	if got := found(s.walk("/groups", "Next"), `href="group\?name=(\w+)"`); len(got) != rowsMax+1 {
@@ -106,8 +107,8 @@ func TestGroups_Pages(t *testing.T) {
 
 func TestGroups_Rights(t *testing.T) {
 	s := newSite(t, "orders # read=order-*\nmailer # read=* groups=mail-*\nwriter # write=*")
-	s.do("EGROUP", "CREATE", "billing", "PREFIX", "order-")
-	s.do("EGROUP", "CREATE", "mail-out", "PREFIX", "secret-")
+	s.do("EGROUP", "CREATE", "billing", "FROM", "0", "PREFIX", "order-")
+	s.do("EGROUP", "CREATE", "mail-out", "FROM", "0", "PREFIX", "secret-")
 	s.as("orders").get("/groups", 200, "billing", "!mail-out", "!secret-")
 	s.as("orders").get("/group?name=mail-out", 403, "!secret-")
 	s.as("mailer").get("/groups", 200, "mail-out", "!billing")
@@ -119,8 +120,8 @@ func TestGroups_Rights(t *testing.T) {
 
 func TestGroup_Delays(t *testing.T) {
 	s := newSite(t, "")
-	s.do("EGROUP", "CREATE", "expire", "AFTER", 3600000)
-	s.do("EGROUP", "CREATE", "charge")
+	s.do("EGROUP", "CREATE", "expire", "FROM", "0", "AFTER", 3600000)
+	s.do("EGROUP", "CREATE", "charge", "FROM", "0")
 	s.get("/group?name=expire", 200, "Delivers after", "none waits")
 	s.append(client.NewEvent{Stream: "order-1", Name: "Placed"})
 	e := field(s.do("EGREAD", "charge", "worker", "BLOCK", 60000), "events").Elems[0]

@@ -30,7 +30,7 @@ func TestOverview_AsksNoBucketWhileNoLogChanges(t *testing.T) {
 	s := newSite(t, "")
 	id := s.append(client.NewEvent{Stream: "order-1", Name: "Secret"})
 	s.append(client.NewEvent{Stream: "order-1", Name: "Paid"})
-	s.do("EGROUP", "CREATE", "billing", "PREFIX", "cart-")
+	s.do("EGROUP", "CREATE", "billing", "FROM", "0", "PREFIX", "cart-")
 	var sample activity.Sample
 	ctx := activity.With(t.Context(), activity.Request{
 		Sample: func(context.Context) (activity.Sample, error) { return sample, nil },

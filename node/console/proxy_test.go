@@ -30,7 +30,7 @@ func TestBelowPath(t *testing.T) {
 		s.append(client.NewEvent{Stream: "other-" + id, Name: "Filler"})
 		id = s.append(client.NewEvent{Stream: "other-" + id, Name: "Paid", Metadata: []byte(`{"$causationId":"` + id + `"}`)})
 	}
-	s.do("EGROUP", "CREATE", "a:b/../c", "PREFIX", "other-")
+	s.do("EGROUP", "CREATE", "a:b/../c", "FROM", "0", "PREFIX", "other-")
 	for range rowsMax + 1 {
 		s.park("a:b/../c")
 	}

@@ -16,11 +16,12 @@ import (
 // one event of bucket 0, so that a group is created or dropped in all buckets at once. The coordinator fills in the
 // answer and sends the same value back.
 type Catalog struct {
-	Owner    any          // for the session, untouched by the coordinator
-	Create   *event.Group // a new group, without ID and Created; nil: none
-	Drop     uint32       // the ID of a group to drop; 0: none
-	Update   *event.Group // the ID of a group, with a new Timeout and new Tries unless these are 0; nil: none
-	Refilter bool         // the group also gets the names and tags of Update's filter
+	Owner      any          // for the session, untouched by the coordinator
+	Create     *event.Group // a new group, without ID and Created; nil: none
+	LacksStart bool         // Create must exist already: see [event.GroupRequest]
+	Drop       uint32       // the ID of a group to drop; 0: none
+	Update     *event.Group // the ID of a group, with a new Timeout and new Tries unless these are 0; nil: none
+	Refilter   bool         // the group also gets the names and tags of Update's filter
 
 	Groups  []*event.Group // sorted by name; the values never change
 	Version uint64         // of the catalog that has Groups

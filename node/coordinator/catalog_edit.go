@@ -33,6 +33,9 @@ func (c *Catalog) create(env *actor.Env) (changed bool, err error) {
 	case existing != nil:
 		return false, fmt.Errorf("%w: group %q exists with %s", event.ErrInvalid, existing.Name,
 			describeDifference(existing, c.Create))
+	case c.LacksStart:
+		return false, fmt.Errorf("%w: the new group %q must say where it starts: FROM LATEST skips the stored events, "+
+			"and FROM 0 delivers them all; a client has an option for that start", event.ErrInvalid, c.Create.Name)
 	case len(c.Groups) >= event.StoreGroupsMax:
 		return false, fmt.Errorf("%w: there are %d groups, which is the most: drop one", event.ErrTooLarge, len(c.Groups))
 	}

@@ -61,7 +61,7 @@ func TestSample(t *testing.T) {
 		}
 	}
 	for _, command := range [][]any{{"EAPPEND", "a", "E"}, {"EAPPEND", "a", "E"}, {"ETRIM", "a", "MAXLEN", 1},
-		{"EGROUP", "CREATE", "g"}} {
+		{"EGROUP", "CREATE", "g", "FROM", "0"}} {
 		before := sample(admin).Revision
 		if _, err := db.Do(t.Context(), command...); err != nil {
 			t.Fatal(err)

@@ -145,7 +145,7 @@ func TestGroups_AreHidden(t *testing.T) {
 		}
 		return text
 	}
-	replies("hr", "EGROUP CREATE layoffs PREFIX order- PREFIX payroll-\r\n")
+	replies("hr", "EGROUP CREATE layoffs FROM 0 PREFIX order- PREFIX payroll-\r\n")
 	for _, user := range []string{"shop", "viewer"} {
 		text := replies(user, "EGROUP LIST\r\nEGROUP STATE layoffs\r\nEGREAD layoffs w\r\nEGROUP UPDATE layoffs TRIES 1\r\n")
 		if !strings.Contains(text, "*0\r\n") || strings.Count(text, "-NOPERM") != 3 || strings.Contains(text, "payroll") {
@@ -263,7 +263,7 @@ func TestMetrics_OfUsers(t *testing.T) {
 
 func TestMetrics_LateBucketKeepsTheLags(t *testing.T) {
 	s := newSite(t, "")
-	if _, err := io.ReadAll(s.send("EAPPEND a 1\r\nEGROUP CREATE g\r\nQUIT\r\n")); err != nil {
+	if _, err := io.ReadAll(s.send("EAPPEND a 1\r\nEGROUP CREATE g FROM 0\r\nQUIT\r\n")); err != nil {
 		t.Fatal(err)
 	}
 	const lag = `group_lag_events{group="g"} 1`

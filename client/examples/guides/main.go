@@ -80,7 +80,7 @@ func work(ctx context.Context, db *client.Client) error {
 			_, err := db.Once(job).Commit(ctx, confirmed.New(e.Stream, e.Data))
 			return err
 		}))
-	group := client.Group{Name: "mail", Prefix: "order-", Events: confirm.Names()}
+	group := client.Group{Name: "mail", From: client.Beginning, Prefix: "order-", Events: confirm.Names()}
 	if err := db.CreateGroup(ctx, group); err != nil {
 		return err
 	}

@@ -42,10 +42,15 @@ func Pay(ctx context.Context, db *client.Client, request uuid.UUID, cents int) e
 
 // Groups returns the groups of the saga. A payment expires after the first duration, and a lease after the second.
 func Groups(after, timeout time.Duration) []client.Group {
+	group := func(name, event string, after time.Duration) client.Group {
+		return client.Group{
+			Name: name, From: client.Beginning, Prefix: "payment-", Events: []string{event}, Timeout: timeout, After: after,
+		}
+	}
 	return []client.Group{
-		{Name: "charge", Prefix: "payment-", Events: []string{requested.Name}, Timeout: timeout}, // the outbox
-		{Name: "expire", Prefix: "payment-", Events: []string{requested.Name}, Timeout: timeout, After: after},
-		{Name: "refund", Prefix: "payment-", Events: []string{chargedLate.Name}, Timeout: timeout},
+		group("charge", requested.Name, 0), // the outbox
+		group("expire", requested.Name, after),
+		group("refund", chargedLate.Name, 0),
 	}
 }
 

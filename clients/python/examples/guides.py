@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from uuid import UUID, uuid4
 
-from sierradb import Event, EventType, Job, New, Query, QueryItem, SierraDB, Typed, Worker, on
+from sierradb import START, Event, EventType, Job, New, Query, QueryItem, SierraDB, Typed, Worker, on
 
 
 def connect(url: str) -> SierraDB:
@@ -41,7 +41,7 @@ def work(db: SierraDB) -> None:
         db.once(job).commit([Confirmed.new(e.stream, e.data)])
 
     confirm = Worker(on(Placed, send_confirmation))
-    db.create_group("mail", prefix="order-", events=confirm.names)
+    db.create_group("mail", start=START, prefix="order-", events=confirm.names)
     db.work("mail", confirm, until_end=True)
 
 

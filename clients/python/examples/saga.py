@@ -5,7 +5,7 @@ from datetime import timedelta
 from typing import Any, Protocol
 from uuid import UUID
 
-from sierradb import Aggregate, Job, Later, New, SierraDB
+from sierradb import START, Aggregate, Job, Later, New, SierraDB
 
 
 class Bank(Protocol):
@@ -20,9 +20,9 @@ def pay(db: SierraDB, request: str, cents: int) -> None:
 
 
 def create_groups(db: SierraDB, after: timedelta, timeout: timedelta = timedelta(seconds=30)) -> None:
-    db.create_group("charge", prefix="payment-", events=["Requested"], timeout=timeout)  # the outbox
-    db.create_group("expire", prefix="payment-", events=["Requested"], timeout=timeout, after=after)
-    db.create_group("refund", prefix="payment-", events=["ChargedLate"], timeout=timeout)
+    db.create_group("charge", start=START, prefix="payment-", events=["Requested"], timeout=timeout)  # the outbox
+    db.create_group("expire", start=START, prefix="payment-", events=["Requested"], timeout=timeout, after=after)
+    db.create_group("refund", start=START, prefix="payment-", events=["ChargedLate"], timeout=timeout)
 
 
 def handlers(db: SierraDB, bank: Bank) -> dict[str, Callable[[Job], None]]:

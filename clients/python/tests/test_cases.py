@@ -431,7 +431,8 @@ class Run:
     ) -> None:
         wanted = None if query is None else query_of(query)
         delay = {"after": timedelta(milliseconds=after_ms), "force": force} if after_ms else {}
-        self.db.create_group(group, query=wanted, start=self.kept[after], tries=tries, timeout=3600, **delay)
+        start = None if after == "nowhere" else self.kept[after] or sierradb.START
+        self.db.create_group(group, query=wanted, start=start, tries=tries, timeout=3600, **delay)
 
     def await_due(self) -> int:
         wait_for(lambda: self.db.group_state("g").due is not None)

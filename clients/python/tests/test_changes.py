@@ -19,7 +19,19 @@ from uuid import uuid4
 import pytest
 
 from servers import BINARY, Server, tool, wait_for
-from sierradb import Aggregate, EventType, Forgotten, New, SierraDB, SierraError, Unreadable, ignore, on, projection
+from sierradb import (
+    START,
+    Aggregate,
+    EventType,
+    Forgotten,
+    New,
+    SierraDB,
+    SierraError,
+    Unreadable,
+    ignore,
+    on,
+    projection,
+)
 
 ROOT = Path(__file__).parents[3]
 guide = SimpleNamespace(**runpy.run_path(str(ROOT / "clients/python/examples/changes.py")))
@@ -258,7 +270,7 @@ def test_a_category_is_renamed(store, server, tmp_path):
 
 def test_a_copy_has_the_personal_data_and_the_groups(store, server, tmp_path):
     store.append("guest-1", "Registered", {"name": "Ada"})
-    store.create_group("mails", prefix="guest-")
+    store.create_group("mails", start=START, prefix="guest-")
     with writing(lambda: store.append("booking-1", "Noted")):
         tool("backup", "--dir", server.dir, tmp_path / "backup")
         run_block("restore", tmp_path, BACKUP=str(tmp_path / "backup"))

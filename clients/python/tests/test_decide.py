@@ -11,7 +11,7 @@ import pytest
 from servers import Mock, Server, greeting
 from sierradb import Event, Matched, New, Query, QueryItem, SierraDB, SierraError, Unknown
 
-SEATS, TAKE = Query([QueryItem(tags=["seat"])]), [New("{s}log", "Taken", tags=["seat"])]
+SEATS, TAKE = Query([QueryItem(tags=["seat"])], ["{s}"]), [New("{s}log", "Taken", tags=["seat"])]
 TOO_LARGE = b"-TOOLARGE read first\r\n"
 
 

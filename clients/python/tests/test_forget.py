@@ -9,7 +9,7 @@ import pytest
 import sierradb
 import sierradb.asyncio
 from servers import Server
-from sierradb import ERASED, New, Policy
+from sierradb import ERASED, START, New, Policy
 
 
 def test_readers_pass_over_what_is_deleted(server):
@@ -92,5 +92,5 @@ def test_dry_run_and_policies(server: Server) -> None:
         assert db.policies() == [sierradb.Policy(None, "cart-1", timedelta(days=30), None, True, [])]
         db.keep("log-", max_length=1)
         assert db.dry_run("log-audit-", max_length=5).overruled_by == ["log-"]
-        db.create_group("expire", prefix="trial-", after=timedelta(days=30))
+        db.create_group("expire", start=START, prefix="trial-", after=timedelta(days=30))
         assert db.dry_run("trial-", max_age=timedelta(days=14)).missed_by == ["expire"]

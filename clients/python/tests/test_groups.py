@@ -17,7 +17,7 @@ def test_work(server):
     db = sierradb.SierraDB(server.url)
     for stream, name in [("order-1", "Placed")] * 3 + [("order-1", "Sent"), ("cart-1", "Placed")]:
         db.append(stream, name, {"n": 1})
-    db.create_group("billing", prefix="order-", events=["Placed"], tries=2)
+    db.create_group("billing", start=sierradb.START, prefix="order-", events=["Placed"], tries=2)
     seen = []
 
     def handle(job):
@@ -61,7 +61,7 @@ def one_try(server, events=5):
     db = sierradb.SierraDB(server.url)
     for i in range(events):
         db.append(f"order-{i}", "Placed")
-    db.create_group("billing")
+    db.create_group("billing", start=sierradb.START)
     db.update_group("billing", tries=1)
     return db
 

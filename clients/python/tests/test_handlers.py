@@ -18,7 +18,20 @@ from opentelemetry.sdk.trace import TracerProvider
 import sierradb.asyncio
 from awaited import Awaited
 from servers import BINARY, Mock, greeting
-from sierradb import Aggregate, Cache, Event, Job, Later, New, Query, SierraDB, SierraError, TraceContext, _groups
+from sierradb import (
+    START,
+    Aggregate,
+    Cache,
+    Event,
+    Job,
+    Later,
+    New,
+    Query,
+    SierraDB,
+    SierraError,
+    TraceContext,
+    _groups,
+)
 from sierradb.otel import tracing
 from sierradb.testing import TemporaryServer
 
@@ -187,7 +200,7 @@ def test_a_handler_is_warned_of_results_and_causes_that_mislead(
     client: Any, store: TemporaryServer, stream: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     db, other = client(store.address), store.connect()
-    db.create_group(stream, prefix=stream)
+    db.create_group(stream, start=START, prefix=stream)
     db.commit([New(stream, "Placed")] * 4)
     jobs = []
     results = [lambda _: False, lambda _: [New("b", "Billed")], lambda job: other.once(job.id), jobs.append]
@@ -203,7 +216,7 @@ def test_a_handler_is_warned_of_results_and_causes_that_mislead(
 
 def test_close_is_not_the_end_of_a_group(store: TemporaryServer, stream: str) -> None:
     db = store.connect()
-    db.create_group(stream, prefix=stream)
+    db.create_group(stream, start=START, prefix=stream)
     db.commit([New(stream, "Placed")] * 2)
     with pytest.raises(sierradb.Closed):
         db.work(stream, lambda _: db.close(), until_end=True)
@@ -217,7 +230,7 @@ def test_a_call_of_once_that_nobody_awaits_fails_its_event(store: TemporaryServe
             async def handle(job: Job) -> None:
                 db.once(job).commit([New("bill", "Billed")])
 
-            await db.create_group(stream, prefix=stream, tries=1)
+            await db.create_group(stream, start=START, prefix=stream, tries=1)
             await db.append(stream, "Placed")
             await db.work(stream, handle, until_end=True)
             return [job async for job in db.parked(stream)]
@@ -239,7 +252,7 @@ def test_a_call_of_once_that_has_failed_in_another_task_gets_a_warning(
                 if is_repeated:
                     await db.once(job).commit([New(f"bill-{stream}", "Billed")])
 
-            await db.create_group(stream, prefix=stream, tries=1)
+            await db.create_group(stream, start=START, prefix=stream, tries=1)
             await db.append(stream, "Placed")
             await db.work(stream, handle, until_end=True)
 

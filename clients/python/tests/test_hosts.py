@@ -19,7 +19,7 @@ import redis
 import sierradb
 import sierradb.asyncio
 from servers import Mock, greeting, wait_for
-from sierradb import SierraDB, SierraError, _runner
+from sierradb import START, SierraDB, SierraError, _runner
 from sierradb._unknown import unknown_outcome
 
 
@@ -83,7 +83,7 @@ def test_a_canceled_loop_ends_although_its_handler_raises(address, loop, tmp_pat
                 raise ConnectionError("the rollback has failed")
 
         async with sierradb.asyncio.SierraDB(address) as db:
-            await db.create_group("canceled")
+            await db.create_group("canceled", start=START)
             model = db.read_model("m", partial(aiosqlite.connect, tmp_path / "m.db"), handle)
             task = asyncio.create_task(db.work("canceled", handle) if loop == "worker" else model.run())
             await begun.wait()
@@ -116,7 +116,7 @@ def test_handlers_run_in_the_task_of_their_caller(server, tmp_path):
 
         async with sierradb.asyncio.SierraDB(f"127.0.0.1:{server.port}") as db:
             await db.append("own-task", "A")
-            await db.create_group("own-task", prefix="own-task")
+            await db.create_group("own-task", start=START, prefix="own-task")
             await db.work("own-task", handle, until_end=True)
             model = db.read_model("m", partial(aiosqlite.connect, tmp_path / "m.db"), handle, prefix="own-task")
             await model.catch_up()
@@ -135,7 +135,7 @@ def test_a_task_group_that_fails_does_not_end_its_worker(address):
 
     async def run():
         async with sierradb.asyncio.SierraDB(address) as db:
-            await db.create_group("grouped", tries=1)
+            await db.create_group("grouped", start=START, tries=1)
             await db.work("grouped", handle, until_end=True)
             assert (await db.group_state("grouped")).parked == 2
 
@@ -254,6 +254,6 @@ def test_a_job_that_fails_by_an_outage_logs_no_traceback(db, caplog):
     def handle(job):
         raise SierraError("UNAVAILABLE no leader") if job.stream.startswith("order") else KeyError("cents")
 
-    db.create_group("outage", tries=1)
+    db.create_group("outage", start=START, tries=1)
     db.work("outage", handle, until_end=True)
     assert {("no leader" in r.message, bool(r.exc_info)) for r in caplog.records} == {(True, False), (False, True)}

@@ -13,7 +13,7 @@ import redis
 import sierradb
 import sierradb.asyncio
 from servers import Mock, Server, greeting
-from sierradb import Job, New
+from sierradb import START, Job, New
 
 
 class TimeLimit(BaseException):
@@ -86,7 +86,7 @@ def test_a_worker_makes_no_spans_of_redis_py(server: Server, monkeypatch: pytest
         return execute(node, *words, **options)
 
     with sierradb.SierraDB(server.url) as db:
-        db.create_group("g")
+        db.create_group("g", start=START)
         monkeypatch.setattr(redis.Redis, "execute_command", instrumented)
         db.work("g", lambda _: None, until_end=True)
     assert traced == []
@@ -95,7 +95,7 @@ def test_a_worker_makes_no_spans_of_redis_py(server: Server, monkeypatch: pytest
 def test_close_spares_only_the_handler(server: Server) -> None:
     """The call of another thread fails, but that costs the job no try."""
     db = sierradb.SierraDB(server.url)
-    db.create_group("g", events=["Requested"], tries=1)
+    db.create_group("g", start=START, events=["Requested"], tries=1)
     db.append("a", "Requested")
 
     def handle(job: Job) -> None:
@@ -145,7 +145,9 @@ def test_cache_in_one_loop_after_the_other(server: Server) -> None:
     cache = sierradb.Cache(0, lambda count, _: count + 1)
 
     def decide() -> Any:
-        return db.decide("{a}", sierradb.Query(), lambda count: [New("{a}", "Counted", count)], cache=cache)
+        return db.decide(
+            "{a}", sierradb.Query(prefixes=["{a}"]), lambda count: [New("{a}", "Counted", count)], cache=cache
+        )
 
     async def main() -> list[int]:
         await asyncio.gather(decide(), decide())

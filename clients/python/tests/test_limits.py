@@ -17,7 +17,7 @@ import sierradb
 import sierradb.asyncio
 from awaited import Awaited
 from servers import BINARY, Mock, Server, greeting, wait_for
-from sierradb import _idle, _spread
+from sierradb import START, _idle, _spread
 
 both = pytest.mark.parametrize("client", [sierradb.SierraDB, Awaited])
 
@@ -79,7 +79,7 @@ def test_tasks_share_the_connections_with_a_loop(limited: Limited) -> None:
 
 
 def test_a_worker_does_with_one_connection(limited: Limited) -> None:
-    limited.admin.create_group("g")
+    limited.admin.create_group("g", start=START)
     limited.admin.append("s", "Ordered")
     jobs: list[sierradb.Job] = []
     with sierradb.SierraDB(limited.of("single")) as db:

@@ -9,7 +9,7 @@ from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
 from servers import Server
-from sierradb import New, SierraDB
+from sierradb import START, New, SierraDB
 from sierradb.otel import tracing
 
 
@@ -18,7 +18,7 @@ def test_a_request_and_its_failing_handler(server: Server, monkeypatch: pytest.M
     provider.add_span_processor(SimpleSpanProcessor(spans))
     monkeypatch.setattr(trace, "get_tracer", provider.get_tracer)
     with SierraDB(server.url, tracing=tracing) as db:
-        db.create_group("g", tries=1)
+        db.create_group("g", start=START, tries=1)
         with provider.get_tracer("test").start_as_current_span("request"):
             db.once(uuid.uuid4()).decide_stream("a", lambda _: [New("a", "Placed")])
         db.work("g", lambda _: db.append("a", "Paid", expected=7), until_end=True)

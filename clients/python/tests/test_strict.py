@@ -10,7 +10,7 @@ import redis
 import sierradb
 from awaited import Awaited
 from servers import Mock, Server, greeting
-from sierradb import New, Query, QueryItem
+from sierradb import START, New, Query, QueryItem
 
 both = pytest.mark.parametrize("client", [sierradb.SierraDB, Awaited])
 SEATS = Query([QueryItem(tags=["seat"])], ["{s}"])
@@ -57,6 +57,22 @@ def test_a_server_that_is_too_old_gets_no_command(client: Any, version: bytes) -
         with pytest.raises(sierradb.SierraError, match=r"^NOPROTO .*upgrade the servers first"):
             db.append("s", "N")
         assert b"EAPPEND" not in got
+
+
+@both
+@pytest.mark.parametrize(("version", "word"), [(b"0.11.0", b"PREFIX"), (b"0.12.0", b"UNCHECKED")])
+def test_only_a_server_that_knows_unchecked_gets_it(client: Any, version: bytes, word: bytes) -> None:
+    got: list[bytes] = []
+
+    def answer(words: list[bytes]) -> bytes:
+        if words[0] != b"ETAPPEND":
+            return greeting(words, version)
+        got.append(words[3])
+        return SYNTAX
+
+    with pytest.raises(sierradb.SierraError, match=r"^SYNTAX"):
+        client(Mock(answer).address).append_unless("{s}", SEATS, SOLD, strict=False)
+    assert got == [word]
 
 
 @both
@@ -110,7 +126,7 @@ def test_forget_erases_the_snapshots_that_an_older_server_leaves(client: Any, er
 MISTAKES: list[tuple[str, Callable[[Any], object]]] = [
     ("no wildcard", lambda db: list(db.follow(prefix="order-*", until_end=True))),
     ("no wildcard", lambda db: list(db.streams("*"))),
-    ("does not separate event names", lambda db: db.create_group("g", events="A,B")),
+    ("does not separate event names", lambda db: db.create_group("g", start=START, events="A,B")),
     ("does not separate event names", lambda db: list(db.pages(events="A,B", until_end=True))),
     ("does not separate tags", lambda db: db.append("a", "B", tags="course:1,student:7")),
     ("does not separate tags", lambda db: db.append_all([New("a", "B", tags="course:1,student:7")])),
@@ -133,7 +149,10 @@ MISTAKES: list[tuple[str, Callable[[Any], object]]] = [
     ("line break", lambda db: db.version("cart-1\r")),
     ("in 1970", lambda db: list(db.follow(sierradb.since(3600), until_end=True))),
     ("in 1970", lambda db: db.create_group("recent", start=sierradb.since(3600))),
-    ("in milliseconds", lambda db: db.create_group("slow", prefix="s", timeout=30000, after=timedelta(hours=1))),
+    (
+        "in milliseconds",
+        lambda db: db.create_group("slow", start=START, prefix="s", timeout=30000, after=timedelta(hours=1)),
+    ),
     ("removes the policy", lambda db: (db.keep("tmp-", max_length=1), db.keep("tmp-", max_age=None))),
 ]
 

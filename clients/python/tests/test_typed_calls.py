@@ -13,6 +13,7 @@ import pytest
 
 import sierradb.asyncio
 from sierradb import (
+    START,
     Aggregate,
     Codec,
     EventType,
@@ -81,7 +82,7 @@ def test_a_group_stores_no_data_as_a_reason(db, stream):
     db.erase(next(db.read(stream, db.append(stream, "Refunded"))).id)
     db.commit([Refunded.new(stream, Cents(5)), Noted.new(stream, Cents(1))])
     worker = Worker(on(Refunded, lambda job, e: db.once(job).commit([Noted.new(f"copy-{stream}", e.data)])))
-    db.create_group(stream, prefix=stream, events=worker.names, tries=1)
+    db.create_group(stream, start=START, prefix=stream, events=worker.names, tries=1)
     db.work(stream, worker, until_end=True)
     (parked,) = db.parked(stream)
     assert parked.reason.startswith("Unreadable: UNREADABLE the event Refunded") and "secret" not in parked.reason
@@ -98,7 +99,7 @@ def test_asyncio_takes_the_same_cases(address, stream, tmp_path):
         async with sierradb.asyncio.SierraDB(address, strict=True) as db:
             await db.append(stream, "Forgotten")
             await db.commit([Noted.new(stream, Cents(1)), Paid.new(stream, Cents(5))])
-            await db.create_group(stream, prefix=stream, tries=1)
+            await db.create_group(stream, start=START, prefix=stream, tries=1)
             await db.work(stream, Worker(on(Paid, note), ignore(Noted)), until_end=True)
             assert (await db.group_state(stream)).parked == 0
             arguments = projection([stream], on(Paid, note), ignore(Forgotten))
@@ -191,7 +192,7 @@ def test_the_snapshot_of_an_evolver_that_ignores_a_type_hides_no_event(db, addre
 
 @pytest.mark.parametrize(("events", "warns"), [(None, False), (["Paid", "Refunded"], False), (["Paid"], True)])
 def test_a_worker_warns_of_a_case_that_its_group_does_not_select(db, stream, caplog, events, warns):
-    db.create_group(stream, prefix=stream, events=events)
+    db.create_group(stream, start=START, prefix=stream, events=events)
     db.work(stream, Worker(on(Paid, print), on(Refunded, print)), until_end=True)
     assert ("has a case" in caplog.text, "add Refunded to its filter" in caplog.text) == (warns, warns)
     assert ("don't come again" in caplog.text) == warns

@@ -1,7 +1,7 @@
 /** The listings of docs/guides. Run it on an empty store, beside ca.crt and app.password: node guides.js rediss://db1:9090 */
 import { createHmac, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { eventType, on, SierraDB, worker } from 'sierradb';
+import { eventType, on, SierraDB, worker, START } from 'sierradb';
 import { z } from 'zod';
 
 function connect(url: string): SierraDB {
@@ -35,7 +35,7 @@ async function work(db: SierraDB): Promise<void> {
     await sendMail(e.data.email, e.id);
     await db.once(job).commit([Confirmed.new(e.stream, e.data)]);
   }));
-  await db.createGroup('mail', { prefix: 'order-', events: confirm.names });
+  await db.createGroup('mail', { from: START, prefix: 'order-', events: confirm.names });
   await db.work('mail', confirm, { untilEnd: true });
 }
 

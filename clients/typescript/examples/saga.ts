@@ -1,5 +1,5 @@
 /** A payment that is charged, declined, or expired and perhaps refunded. saga-main.ts runs it. */
-import { Aggregate, eventType, json, Later, type Duration, type Job, type SierraDB } from 'sierradb';
+import { Aggregate, eventType, json, Later, START, type Duration, type Job, type SierraDB } from 'sierradb';
 
 /** Every handler may run twice, so the bank must repeat its first final answer for a key, also a refusal. */
 export type Bank = {
@@ -13,9 +13,9 @@ export const pay = (db: SierraDB, request: string, cents: number) =>
   db.once(request).commit([Requested.new(`payment-${request.toLowerCase()}`, { cents })]);
 
 export async function createGroups(db: SierraDB, after: Duration, timeout = 30_000) {
-  await db.createGroup('charge', { prefix: 'payment-', events: ['Requested'], timeout }); // the outbox
-  await db.createGroup('expire', { prefix: 'payment-', events: ['Requested'], timeout, after });
-  await db.createGroup('refund', { prefix: 'payment-', events: ['ChargedLate'], timeout });
+  await db.createGroup('charge', { from: START, prefix: 'payment-', events: ['Requested'], timeout }); // the outbox
+  await db.createGroup('expire', { from: START, prefix: 'payment-', events: ['Requested'], timeout, after });
+  await db.createGroup('refund', { from: START, prefix: 'payment-', events: ['ChargedLate'], timeout });
 }
 
 const aggregate = new Aggregate({ initial: 'None', evolve: (_, e) => e.name });

@@ -50,8 +50,8 @@ const pagingOptions = ['stream', 'streams', 'partitionKey', 'partition', 'prefix
  * is asked. What can pass is tried again for `patience` milliseconds, 30 seconds by default, but for 2 seconds until
  * the client has reached a node. So a program that may start before its cluster calls `waitForCluster` first.
  *
- * New programs should set `strict: true`. A likely mistake then throws, such as an unknown option, or a condition that
- * can't see the events of its own rule. By default, the call goes on after one warning.
+ * New programs should set `strict: true`. A likely mistake then throws, such as an unknown option, or a prefix that
+ * ends with a wildcard. By default, the call goes on after one warning.
  */
 export class SierraDB<E extends Events = Events> {
   readonly #nodes: Nodes;
@@ -145,7 +145,7 @@ export class SierraDB<E extends Events = Events> {
   /**
    * `commit` with a condition: throws `Matched` if `find(key, query, start)` would find an event. The condition sees no
    * other partition than that of `key`, and each stream id must have its hash tag. If the condition can't see the events of
-   * its own rule, a strict client throws INVALIDARG, and any other warns. Pass `{ strict: false }` for a condition that is
+   * its own rule, the call throws INVALIDARG. Pass `{ strict: false }` for a condition that is
    * only about other events, as in "ship unless cancelled".
    */
   appendUnless(key: string, query: Query, events: New<E>[], start = 0, options: Strictness = {}): Promise<Appended> {
@@ -339,7 +339,7 @@ export class SierraDB<E extends Events = Events> {
   async *#batches(connection: Connection, position: string | undefined, what: Paging, form: Form): AsyncGenerator<Batch> {
     const [{ signal }, selection] = [what, select(what)];
     checkSelection(this.#mistakes, what);
-    checkStart(this.#mistakes, position);
+    checkStart(position);
     checkCallback('onLost', what.onLost);
     if (signal instanceof AbortController) throw new TypeError('an AbortController does not stop a loop: pass its signal');
     const stop = () => connection.close(signal?.reason);
@@ -443,13 +443,16 @@ export class SierraDB<E extends Events = Events> {
     return forget.awaitDeleted(this.#shared, position, options);
   }
 
-  /** Makes a group, unless it exists with the same settings: each worker may call it when it starts. */
+  /**
+   * Makes a group, unless it exists with the same settings: each worker may call it when it starts. A new group needs `from`:
+   * `LATEST` skips the stored events, and `START` delivers them all.
+   */
   async createGroup(group: string, what: Group = {}): Promise<void> {
     if ('tags' in Object(what)) throw new TypeError('a group takes tags in its query');
     this.#checkOptions('createGroup', what, ['prefix', 'events', 'query', 'from', 'after', 'timeout', 'tries', 'strict']);
     checkFilter(this.#mistakes, what, what);
     checkUndefined(this.#mistakes, what);
-    checkStart(this.#mistakes, what.from);
+    checkStart(what.from);
     checkLease(this.#mistakes, 'timeout', what.timeout);
     await create((...words) => this.#shared.ask(words), this.#mistakes, group, what);
   }

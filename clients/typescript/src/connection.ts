@@ -7,9 +7,8 @@ import { Lost, type Link, type Word } from './link.js';
 import type { Mistakes } from './mistakes.js';
 import { shortest, type Nodes } from './nodes.js';
 import { checkWords } from './options.js';
-import { Order, keyIn } from './order.js';
 import { RetryOrder, type Place } from './retry-order.js';
-import type { StrictCheck } from './strict.js';
+import { keyOf as defaultKeyOf } from './selection.js';
 import { clearInterval, setInterval, sleep } from './timers.js';
 
 const passing = ['BUSY', 'UNAVAILABLE', 'LOADING', 'NOTLEADER', 'TIMEOUT', 'DBOPFAILED']; // worth another try
@@ -31,7 +30,6 @@ type Request = {
   once?: boolean; // a command that may have been carried out is not sent again
   isRaw?: boolean;
   spare?: Connection; // takes the command if the node has no room for a link of this connection
-  check?: StrictCheck | undefined;
   key?: string; // of a transaction
   awaitsNode?: boolean; // the patience applies even if no node has ever answered
   stop?: AbortSignal | undefined; // after it, a failed try closes the connection
@@ -45,7 +43,6 @@ export class Connection {
   readonly #patience: number;
   readonly #extra: number;
   readonly #end = new AbortController();
-  readonly #order = new Order();
   readonly #retries = new RetryOrder();
   readonly #appends = new Map<Promise<unknown>, Link>(); // tries that are under way
   // Clients that fail together must not retry together. A factor for each call would change the order of the calls.
@@ -129,11 +126,9 @@ export class Connection {
     await this.#ask({ words: ['PING'], events: [], awaitsNode: true });
   }
 
-  /** `ask` for a transaction under a partition key, which may have a condition to check. */
-  async askChecked<Reply>(words: Word[], events: Sent[], key: string, check: StrictCheck | undefined): Promise<Reply> {
-    const reply = await this.#ask<Reply>({ words, events, key, check });
-    check?.warn(this.mistakes);
-    return reply;
+  /** `ask` for a transaction under a partition key. */
+  askUnder<Reply>(words: Word[], events: Sent[], key: string): Promise<Reply> {
+    return this.#ask<Reply>({ words, events, key });
   }
 
   async #ask<Reply>(request: Request): Promise<Reply> {
@@ -231,7 +226,7 @@ export class Connection {
   }
 
   async #send(request: Request, limit: Limit): Promise<unknown> {
-    const { words, check } = request;
+    const { words } = request;
     const overdue = limit.reached;
     const silence = this.#nodes.silence(this.#patience, this.#extra);
     const leases = words[0] === 'EGREAD';
@@ -243,7 +238,7 @@ export class Connection {
     this.#sending++;
     limit.watch(link.traffic);
     try {
-      sent = this.#order.send(link, words, overdue, () => keyOf(request), check);
+      sent = link.send(words, overdue);
       if (request.events.length > 0) this.#appends.set(sent, link);
       const reply = await sent;
       this.#nodes.answered();
@@ -275,7 +270,10 @@ export class Connection {
   }
 }
 
-const keyOf = (request: Request): string => request.key ?? keyIn(request.words);
+/** The partition key of a transaction, or of an EAPPEND. */
+function keyOf({ key, words }: Request): string {
+  return key ?? (words.at(-2) === 'PARTITION_KEY' ? String(words.at(-1)) : defaultKeyOf(String(words[1])));
+}
 
 /** Adds a remedy to an error, which keeps its type and its code. Requests that have shared a link also share its error. */
 function advise(error: unknown, remedy: string): void {

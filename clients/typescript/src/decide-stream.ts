@@ -29,7 +29,7 @@ export async function decideStream<E extends Events, Input>(
     const events = expecting(stream, source.partitionKey, version, decision);
     checkGuarded(connection.mistakes, events, () => false, hasAggregate || writer.asEffects !== undefined, how);
     try {
-      return await transaction(writer, events, ['WITHPOSITION'], undefined, undefined, how);
+      return await transaction(writer, events, ['WITHPOSITION'], undefined, how);
     } catch (e) {
       if (!(e instanceof WrongVersion) || performance.now() > deadline) throw e;
       const current = await connection.ask<number | null>(['ESVER', stream, ...keyed(source)]);

@@ -11,7 +11,6 @@ import { eventsOf, type Reply } from './page.js';
 import { filterOf, hasPrefixOf, itemsOf, matches, type Query } from './query.js';
 import { checkFilter, checkHashTags, isInBraces } from './selection.js';
 import { checkNumbers, watch } from './state.js';
-import { doubtAbout, StrictCheck } from './strict.js';
 import { transaction, type Appended, type Writer } from './transaction.js';
 
 /** The result of `find`. `nextSequence` is where the search ended: give it to `appendUnless` as `start`. */
@@ -87,11 +86,10 @@ export async function appendUnless<E extends Events>(
   const { connection } = writer;
   checkScope(key, start);
   checkOptions(true, 'appendUnless', options, ['strict']);
-  const strict = strictOf(options);
-  const words = ['WITHPOSITION', 'UNLESS', ...filterOf(query), 'FROM', start];
+  const check = strictOf(options) === false ? 'UNCHECKED' : 'STRICT'; // a store in format 7 checks nothing by default
+  const words = ['WITHPOSITION', 'UNLESS', check, ...filterOf(query), 'FROM', start];
   checkFilter(connection.mistakes, { query }, options);
-  const check = strict === false ? undefined : new StrictCheck(strict ?? connection.mistakes.strict, () => doubtAbout(key, query, events));
-  return transaction(writer, events, words, key, check, options);
+  return transaction(writer, events, words, key, options);
 }
 
 /** `Input` is the state of the cache if there is one, and otherwise the array of events. */

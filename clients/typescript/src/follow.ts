@@ -17,6 +17,9 @@ export type Paging = Selected & { untilEnd?: boolean; signal?: AbortSignal; onLo
 /** What to follow. `onPassed` gets the position if that has moved without an event; the loop waits for it. */
 export type Following = Paging & { onPassed?: (position: string) => unknown };
 
+/** A position: before all events. */
+export const START = '0';
+
 /** A position: behind all that is there. */
 export const LATEST = 'latest';
 

@@ -3,7 +3,7 @@ import { SierraError } from './errors.js';
 import { event, type Event, type Events, type Stored } from './event.js';
 import { narrowing, type Filter } from './selection.js';
 import type { Word } from './link.js';
-import { strictOf, type Mistakes } from './mistakes.js';
+import type { Mistakes } from './mistakes.js';
 import { itemsOf, type Query } from './query.js';
 
 /**
@@ -74,9 +74,8 @@ export function checkLease(mistakes: Mistakes, option: string, milliseconds: num
   }
 }
 
-// From these limits on, a group is probably not what its program means.
+// From here on, a timeout is probably meant as a delay.
 const longTimeout = 300_000; // milliseconds
-const longHistory = 100; // events
 
 export async function create(ask: Ask, mistakes: Mistakes, group: string, what: Group): Promise<void> {
   const words = settings(what);
@@ -84,15 +83,7 @@ export async function create(ask: Ask, mistakes: Mistakes, group: string, what: 
     mistakes.doubt('the timeout of a group delays no event, and only says how long those of a silent worker wait; for a delay, pass after. ' +
       'Workers extend their leases, so a slow handler needs no long timeout', what);
   }
-  // Both commands are sent at once, so that the creation keeps its place among the calls of the program.
-  const listing = !what.from && strictOf(what) !== false ? groupsOf(ask).catch(() => undefined) : undefined;
   await ask('EGROUP', 'CREATE', group, ...words);
-  if (!(await listing)?.every(({ name }) => name !== group)) return;
-  const lag = await stateOf(ask, group).then((state) => state.lag, () => 0);
-  if (lag >= longHistory) {
-    mistakes.warn(`a new group begins at the start of the store; "${group}" gets up to ${lag} earlier events. If it must not act on them, ` +
-      'drop it, and create it with { from: LATEST }');
-  }
 }
 
 /** Only warns, like `checkLease`. */
@@ -110,7 +101,8 @@ function settings(what: Group): Word[] {
   // If `after` is there but undefined, as a misspelt setting is, all timeouts would fire at once.
   const delay = 'after' in what ? ['AFTER', millisecondsOf('after', after)] : [];
   if (force === true) delay.push('FORCE');
-  return [...narrowing(filter), 'FROM', ...(from || '0').split(' '), ...delay, 'TIMEOUT', timeout, 'TRIES', tries];
+  const start = from ? ['FROM', ...from.split(' ')] : [];
+  return [...narrowing(filter), ...start, ...delay, 'TIMEOUT', timeout, 'TRIES', tries];
 }
 
 /** Changes a group, and warns if it no longer selects some names: it does not go back for the events that it skips. */

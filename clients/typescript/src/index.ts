@@ -12,7 +12,7 @@ export type { Duration } from './duration.js';
 export { CertificateRefused, IncompleteHistory, Matched, SierraError, Unknown, Unreadable, WrongVersion } from './errors.js';
 export { eventType, Forgotten, type EventType, type EventTypeOptions, type Typed } from './event-type.js';
 export type { Event, Events, Expected, Keyed, New, Options } from './event.js';
-export { LATEST, type Following, type Paging } from './follow.js';
+export { LATEST, START, type Following, type Paging } from './follow.js';
 export type { ForgetOptions } from './forget-stream.js';
 export { ERASED, FORGOTTEN, type AwaitDeletedOptions, type DeletedOptions, type Deletion, type Erased, type Trim, type Trimmed } from './forget.js';
 export type { Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, PendingEvent } from './groups.js';

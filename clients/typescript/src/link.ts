@@ -44,6 +44,7 @@ export class Link {
   readonly traffic = new Traffic();
   /** Makes the next link to the node begin with another IP address of its name. */
   readonly noteFailure: () => void;
+  #version = ''; // of the server
   #owed = 0; // replies
   #heard = 0; // when the last one came, or the first of those that are owed was asked for
   #last: Promise<unknown> = Promise.resolve(); // settles when nothing is owed
@@ -87,7 +88,7 @@ export class Link {
     try {
       await Promise.race([this.#opened, overdue]);
       sent = this.#client.isReady;
-      const reply = this.#client.sendCommand(words.map((w) => (Buffer.isBuffer(w) ? w : `${w}`)), commandOptions);
+      const reply = this.#client.sendCommand(this.#known(words).map((w) => (Buffer.isBuffer(w) ? w : `${w}`)), commandOptions);
       this.traffic.noteRequest();
       if (this.#owed++ === 0) this.#heard = performance.now();
       this.#last = reply.then(settled, settled).then(() => {
@@ -102,10 +103,17 @@ export class Link {
     }
   }
 
+  /** Leaves out UNCHECKED for a server of 0.11, which lacks that word, and checks only a condition with STRICT. */
+  #known(words: Word[]): Word[] {
+    const isUnchecked = words[0] === 'ETAPPEND' && words[2] === 'UNLESS' && words[3] === 'UNCHECKED';
+    return isUnchecked && this.#version.startsWith('0.11.') ? words.filter((_, i) => i !== 3) : words;
+  }
+
   /** It sends HELLO again, because node-redis does not keep the reply to its own. */
   async #checkVersion(): Promise<void> {
     try {
       const version = String((await this.#client.sendCommand<{ version: Buffer }>(['HELLO'], commandOptions)).version);
+      this.#version = version;
       if (!tooOld.test(version)) return;
       throw new ErrorReply(`NOPROTO the server runs SierraDB ${version}, and this client needs 0.11.0 or newer: upgrade the servers first`);
     } catch (e) {

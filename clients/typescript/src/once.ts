@@ -91,7 +91,7 @@ export class Once<E extends Events = Events> {
     const call: Call = { operation: 'append', target: firstStream(events), how: {} };
     return this.#inStep<Handled>(call, async () => {
       try {
-        return { ...(await transaction(this.#writer(call), events, ['WITHPOSITION'], undefined, undefined, { strict: true })), repeated: false };
+        return { ...(await transaction(this.#writer(call), events, ['WITHPOSITION'], undefined, { strict: true })), repeated: false };
       } catch (e) {
         const difference = differenceOf(e);
         if (difference === 'metadata' || (difference === 'content' && this.#cause.isJob)) return { repeated: true };

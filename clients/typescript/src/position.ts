@@ -1,7 +1,6 @@
 /** Positions that stand for a time, and which of two positions is further. */
 import { SierraError } from './errors.js';
-import { looksLikeSeconds, milliseconds } from './event.js';
-import type { Mistakes } from './mistakes.js';
+import { milliseconds } from './event.js';
 
 export const SINCE = 'time '; // before the milliseconds
 export const TYPES = 'types '; // begins the checkpoint of an exhaustive read model; hashes, a space and the position follow
@@ -10,11 +9,8 @@ export const TYPES = 'types '; // begins the checkpoint of an exhaustive read mo
 export const since = (time: Date | number): string => SINCE + Math.max(0, milliseconds(time));
 
 /** Checks the position at which a loop or a group starts. */
-export function checkStart(mistakes: Mistakes, position: unknown): void {
+export function checkStart(position: unknown): void {
   if (position instanceof Date) throw new TypeError('a Date is no position: pass since(date)');
-  if (typeof position === 'string' && position.startsWith(SINCE) && looksLikeSeconds(Number(position.slice(SINCE.length)))) {
-    mistakes.report('the time given to since lies in 1970, because a number counts milliseconds and not seconds; pass a Date');
-  }
 }
 
 /**

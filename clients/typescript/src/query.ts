@@ -42,7 +42,7 @@ export function hasPrefixOf(query: Query, stream: string): boolean {
 }
 
 /** An event as a query sees it. */
-export type Candidate = { stream: string; name: string; tags?: readonly string[] | undefined };
+type Candidate = { stream: string; name: string; tags?: readonly string[] | undefined };
 
 /** Whether a query would find an event in its partition. */
 export function matches(query: Query, e: Candidate): boolean {

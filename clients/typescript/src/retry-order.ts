@@ -1,6 +1,6 @@
 /** Keeps the appends of a partition key in the order of their calls while they are retried. */
 import { Lost } from './link.js';
-import { normalized } from './order.js';
+import { canonical } from './selection.js';
 
 /** An append that has not ended. It has `wake` while it waits for the one before it. */
 export type Place = { readonly call: number; readonly key: () => string; line?: string | undefined; wake?: (() => void) | undefined };
@@ -54,5 +54,14 @@ export class RetryOrder {
       gone.line = undefined;
     }
     if (line.length === 0) this.#lines.delete(key);
+  }
+}
+
+/** A key has several spellings. What is no key stays as it is, and the node judges it. */
+function normalized(key: string): string {
+  try {
+    return canonical(key);
+  } catch {
+    return key;
   }
 }

@@ -5,7 +5,6 @@ import type { Word } from './link.js';
 import type { Strictness } from './mistakes.js';
 import { withSchemaInMetadata } from './schema.js';
 import type { InSpan } from './spans.js';
-import type { StrictCheck } from './strict.js';
 
 /**
  * Where the events of `commit` stand. `sequence` is that of the first one in their partition. `position` is behind the
@@ -37,7 +36,7 @@ const keywords = ['EVENT_ID', 'PARTITION_KEY', 'EXPECTED_VERSION', 'TIMESTAMP', 
 
 /** Appends all events or none. `options` come before the key, which is that of the first stream by default. */
 export async function transaction<E extends Events>(
-  { connection, asEffects }: Writer, events: New<E>[], options: Word[], key?: string, check?: StrictCheck, how?: Strictness,
+  { connection, asEffects }: Writer, events: New<E>[], options: Word[], key?: string, how?: Strictness,
 ): Promise<Appended> {
   if (!Array.isArray(events)) {
     throw new TypeError('appendAll takes an array of events: appendAll([{ stream, name, data }])');
@@ -55,7 +54,7 @@ export async function transaction<E extends Events>(
   const apart = events.findIndex((e) => e.partitionKey && e.partitionKey.toLowerCase() !== common.toLowerCase());
   if (apart >= 0) throw new SierraError(`INVALIDARG event ${apart} has a partition key of its own`);
   const head = [takesTags ? 'ETAPPEND' : 'EMAPPEND', ...options, common];
-  const reply: Committed = await connection.askChecked([...head, ...all.flatMap((one) => one.words)], all, common, check);
+  const reply: Committed = await connection.askUnder([...head, ...all.flatMap((one) => one.words)], all, common);
   return {
     versions: reply.events.map((e) => e.stream_version),
     partition: reply.partition_id,

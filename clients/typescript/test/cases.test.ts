@@ -4,7 +4,7 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Aggregate, Cache, Later, LATEST, Matched, reached, refilter, SierraDB, since, WrongVersion } from 'sierradb';
+import { Aggregate, Cache, Later, LATEST, START, Matched, reached, refilter, SierraDB, since, WrongVersion } from 'sierradb';
 import type { Appended, Event, Expected, Handled, Job, Once, Options, Query, Retention, Target, TraceContext, Tracing } from 'sierradb';
 import { valueOf } from '../src/values.js';
 import { folder, list, Server, tool, wire } from './server.js';
@@ -365,7 +365,7 @@ async function runInGroup(db: SierraDB, shared: Run, { do: what, ...step }: Step
       return db.createGroup(step.group ?? 'g', {
         ...(step.query && { query: step.query }),
         ...(step.after_ms && { after: { milliseconds: step.after_ms }, force: step.force ?? false }),
-        from: kept.get(step.after ?? 'start')!,
+        ...(step.after !== 'nowhere' && { from: positionOf(shared, step.after) || START }),
         tries: step.tries ?? 1,
         timeout: 3_600_000,
       });

@@ -140,6 +140,18 @@ test('a server that is too old gets no command', async (t) => {
   }
 });
 
+test('only a server that knows UNCHECKED gets that word', async (t) => {
+  for (const [version, knows] of Object.entries({ '0.11.0': false, '0.12.0': true })) {
+    let sent = '';
+    const db = open(t, await fakeNode(t, (command, socket) => {
+      if (command === 'HELLO') socket.prependListener('data', (data) => (sent += data.toString()));
+      if (command === 'ETAPPEND') socket.write('-NOPERM the user may not write\r\n');
+    }, version));
+    await assert.rejects(db.appendUnless('{s}', {}, [{ stream: '{s}log', name: 'Sold' }], 0, { strict: false }), { code: 'NOPERM' });
+    assert.deepEqual([sent.includes('UNLESS'), sent.includes('UNCHECKED')], [true, knows]);
+  }
+});
+
 test('a worker closes the link of a refused read', { timeout: 20_000 }, async (t) => {
   let closed: Promise<unknown> | undefined;
   const address = await fakeNode(t, (command, socket) => {

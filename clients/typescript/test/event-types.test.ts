@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { Database } from 'node-sqlite3-wasm';
-import { Aggregate, batched, Cache, eventType, evolver, Forgotten, ignore, json, on, projection, SierraDB, sqlite, Unreadable, worker } from 'sierradb';
+import { Aggregate, batched, Cache, eventType, evolver, Forgotten, ignore, json, on, projection, SierraDB, sqlite, Unreadable, worker, START } from 'sierradb';
 import type { Case } from 'sierradb';
 import { given } from 'sierradb/testing';
 import { z } from 'zod';
@@ -163,7 +163,7 @@ test('with a server', async (suite) => {
     await assert.rejects(db.decideStream('b', () => [Noted.new('b', {})], { aggregate }), Unreadable);
     assert.equal(await db.version('b'), 0);
     await assert.rejects(model('b', new Database()).catchUp(), { code: 'STUCK', message: /this reader and deploy it. Only as a last resort.*Correct a wrong event/ });
-    await db.createGroup('b', { prefix: 'b', tries: 1 });
+    await db.createGroup('b', { from: START, prefix: 'b', tries: 1 });
     await db.work('b', worker(on(Picky, () => {})), { untilEnd: true, onError() {} });
     const [{ reason = '' } = {}] = await list(db.parked('b'));
     assert.ok(reason.includes('does not fit its type') && !reason.includes('secret'), reason);
@@ -189,7 +189,7 @@ test('with a server', async (suite) => {
     await paid.catchUp();
     assert.deepEqual(file.all('SELECT * FROM paid'), []);
     assert.equal((await db.load('c', new Aggregate({ initial: 0, evolve: sum, allowDeleted: true }))).state, 0);
-    await db.createGroup('c', { prefix: 'c', tries: 1 });
+    await db.createGroup('c', { from: START, prefix: 'c', tries: 1 });
     await db.work('c', worker(on(Paid, () => assert.fail())), { untilEnd: true });
     assert.equal((await db.groupState('c')).parked, 0);
   });
@@ -336,9 +336,9 @@ test('with a server', async (suite) => {
   await suite.test('a worker warns of a case that its group does not select', async (t) => {
     const warnings = warningsOf(t);
     const handle = worker(on(Paid, () => {}), on(Noted, () => {}));
-    await db.createGroup('all', { prefix: 'h' });
-    await db.createGroup('both', { prefix: 'h', events: handle.names });
-    await db.createGroup('old', { prefix: 'h', events: ['Paid'] });
+    await db.createGroup('all', { from: START, prefix: 'h' });
+    await db.createGroup('both', { from: START, prefix: 'h', events: handle.names });
+    await db.createGroup('old', { from: START, prefix: 'h', events: ['Paid'] });
     for (const group of ['all', 'both', 'old']) await db.work(group, handle, { untilEnd: true });
     assert.equal(warnings.length, 1);
     assert.match(warnings.join(), /^the group "old" skips .* add Noted to/);

@@ -1,7 +1,7 @@
 // Workers of a group.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Park, SierraDB } from 'sierradb';
+import { Park, SierraDB, START } from 'sierradb';
 import { list, Server, wire } from './server.js';
 
 test('groups', async (t) => {
@@ -9,7 +9,7 @@ test('groups', async (t) => {
   t.after(() => db.close());
   for (const name of ['Placed', 'Placed', 'Placed', 'Sent', 'Placed']) await db.append('order-1', name, { n: 1 });
   await db.append('cart-1', 'Placed');
-  await db.createGroup('billing', { prefix: 'order-', events: ['Placed'], tries: 2 });
+  await db.createGroup('billing', { from: START, prefix: 'order-', events: ['Placed'], tries: 2 });
 
   const seen: string[] = [];
   const enough = new AbortController();
@@ -26,7 +26,7 @@ test('groups', async (t) => {
   assert.deepEqual(await db.groupState('billing'), { lag: 0, behind: 0, pending: 0, delayed: 0, parked: 2, missed: 0 });
   assert.deepEqual(await list(db.follow(await db.groupPosition('billing'), { prefix: 'order-', events: ['Placed'], untilEnd: true })), []);
   await db.updateGroup('billing', { tries: 3 });
-  await db.createGroup('billing', { prefix: 'order-', events: ['Placed'], tries: 3 });
+  await db.createGroup('billing', { from: START, prefix: 'order-', events: ['Placed'], tries: 3 });
   assert.equal(await db.replayAll('billing'), 2);
 
   await db.dropGroup('billing');
@@ -39,7 +39,7 @@ test('leases outlast a change of nodes', async (t) => {
   const [db, direct] = [new SierraDB(`${refusing},${server.url}`), new SierraDB(server.url, { strict: true })];
   t.after(() => [db, direct].forEach((client) => client.close()));
   for (const i of [1, 2, 3]) await direct.append(`order-${i}`, 'Placed');
-  await direct.createGroup('billing', { prefix: 'order-', tries: 1 });
+  await direct.createGroup('billing', { from: START, prefix: 'order-', tries: 1 });
   const parked: number[] = [];
   const enough = new AbortController();
   await db.work('billing', async () => {
@@ -57,7 +57,7 @@ test('a stopped worker starts no further job, and the others lose no try', async
   t.after(() => db.close());
   for (const stream of ['a', 'a', 'b', 'c', 'c']) await db.append(stream, 'Placed');
   for (const [group, started] of [['in-a-job', 1], ['in-a-read', 0]] as const) {
-    await db.createGroup(group, { tries: 1 });
+    await db.createGroup(group, { from: START, tries: 1 });
     const stop = new AbortController();
     const worker = new SierraDB(await wire(t, server, (request) => void (started === 0 && request.includes('EGREAD') && stop.abort())));
     t.after(() => worker.close());
@@ -73,7 +73,7 @@ test('a worker ends when its group is dropped', async (t) => {
   const db = new SierraDB((await Server.start(t)).url, { strict: true });
   t.after(() => db.close());
   await db.append('a', 'Placed');
-  await db.createGroup('g');
+  await db.createGroup('g', { from: START });
   await assert.rejects(db.work('g', async () => void (await db.dropGroup('g'))), { code: 'NOTFOUND' });
 });
 
@@ -85,7 +85,7 @@ test('a worker ends on its signal while no node answers', async (t) => {
       return stop.signal.aborted ? trouble : undefined;
     }));
     t.after(() => db.close());
-    await db.createGroup('g');
+    await db.createGroup('g', { from: START });
     await db.work('g', () => assert.fail('there is no event'), { signal: stop.signal });
     assert.ok(stop.signal.aborted);
   }
@@ -95,7 +95,7 @@ test('a Park that the handler returns parks the event', async (t) => {
   const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
   await db.append('a', 'Placed');
-  await db.createGroup('g');
+  await db.createGroup('g', { from: START });
   const stop = new AbortController();
   await db.work('g', () => {
     stop.abort();

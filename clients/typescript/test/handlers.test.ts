@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test, type TestContext } from 'node:test';
-import { Aggregate, Later, reached, SierraDB, Unknown, type Job } from 'sierradb';
+import { Aggregate, Later, reached, SierraDB, Unknown, START, type Job } from 'sierradb';
 import { stateOf, type Ask } from '../src/groups.js';
 import { list, Server, warningsOf, wire } from './server.js';
 
@@ -102,7 +102,7 @@ test('a snapshot that changes the order of a Map is inexact', async (t) => {
 test('a handler is warned of results and causes that do not mean what they seem to', async (t) => {
   const warnings = warningsOf(t);
   const db = open(t, (await Server.start(t)).url);
-  await db.createGroup('g', { prefix: 'a' });
+  await db.createGroup('g', { from: START, prefix: 'a' });
   await db.appendAll([0, 1, 2, 3].map(() => ({ stream: 'a', name: 'Placed' })));
   const events = [{ stream: 'b', name: 'Billed' }];
   await db.work('g', (job) => [() => false, () => events, () => db.once(job.id), () => void db.once(job).commit(events)][job.version]!(), { untilEnd: true });
@@ -112,7 +112,7 @@ test('a handler is warned of results and causes that do not mean what they seem 
 
 test('another worker gets the streams that wait behind a slow event', async (t) => {
   const db = open(t, (await Server.start(t, '--set', 'bucket.count=1')).url);
-  await db.createGroup('g', { tries: 1 });
+  await db.createGroup('g', { from: START, tries: 1 });
   for (const stream of ['slow', 'slow', 'b', 'c']) await db.append(stream, 'Placed');
   const stop = new AbortController();
   const done: string[] = [];
@@ -141,7 +141,7 @@ test('a tracing hook gets no failed event acknowledged', async (t) => {
     tracing: { current: () => undefined, wrap: async (_group, job, _parent, handle) => void (await hooks[job.version]!(handle)) },
   });
   t.after(() => db.close());
-  await db.createGroup('g', { tries: 1 });
+  await db.createGroup('g', { from: START, tries: 1 });
   await db.commit(hooks.map(() => ({ stream: 'a', name: 'Placed' })));
   const errors: unknown[] = [];
   await db.work('g', async () => {

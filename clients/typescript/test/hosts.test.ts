@@ -42,7 +42,7 @@ test('a client serves the program of another copy', async (t) => {
   assert.deepEqual(second.eventType('Copied', { decode: (data) => data }).new('b', read).data, read);
 
   const outcomes = [new second.Later({ seconds: 0 }), new second.Park('no address')];
-  await db.createGroup('g', { tries: 2 });
+  await db.createGroup('g', { from: first.START, tries: 2 });
   await db.work('g', () => outcomes.shift(), { untilEnd: true, onError() {} });
   assert.deepEqual((await list(db.parked('g'))).map((job) => job.tries), [1]);
 });

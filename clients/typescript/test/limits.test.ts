@@ -22,7 +22,7 @@ test('loops and workers live with a limit of connections', async (t) => {
   writeFileSync(join(dir, 'users'), `default read=* write=* admin=yes\napp ${hash} read=* write=* connections=1\n`);
   const server = await Server.start(t, '--users', join(dir, 'users'));
   const admin = client(t, server.url);
-  await admin.execute('EGROUP', 'CREATE', 'g');
+  await admin.execute('EGROUP', 'CREATE', 'g', 'FROM', 0);
   const holder = client(t, server.url.replace('//', login));
   await holder.append('s', 'Ordered');
   let greetings = 0;

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { trace } from '@opentelemetry/api';
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node';
-import { SierraDB, type Job } from 'sierradb';
+import { SierraDB, START, type Job } from 'sierradb';
 import { tracing } from 'sierradb/otel';
 import { Server } from './server.js';
 
@@ -15,7 +15,7 @@ test('a request and its failing handler', async (t) => {
   const [node] = await Server.cluster(t, 1);
   const db = new SierraDB(node!.url, { tracing });
   t.after(() => db.close());
-  await db.createGroup('g', { tries: 1 });
+  await db.createGroup('g', { from: START, tries: 1 });
   const request = await trace.getTracer('test').startActiveSpan('request', async (span) => {
     await db.once(randomUUID()).decideStream('a', () => [{ stream: 'a', name: 'Placed' }]);
     return span.spanContext().spanId;

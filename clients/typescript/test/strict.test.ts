@@ -1,62 +1,16 @@
 // Likely mistakes, and strict calls. clients/cases has what all clients share.
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { SierraDB, since, type Strictness } from 'sierradb';
-import { Link } from '../src/link.js';
+import { SierraDB, START, type Strictness } from 'sierradb';
 import { list, Server, wire } from './server.js';
 
 const seat = { prefixes: ['{s}'], items: [{ tags: ['seat'] }] };
-const blind = [{ stream: '{s}log', name: 'Sold' }]; // the server refuses it if it has STRICT
 
 function open(t: TestContext, url: string, strict = true): SierraDB {
   const db = new SierraDB(url, { strict, patience: 60_000 });
   t.after(() => db.close());
   return db;
 }
-
-test('later calls with the same key do not overtake a repeat without the word', async (t) => {
-  t.mock.method(process, 'emitWarning', () => {});
-  const db = open(t, (await Server.start(t)).url, false);
-  const stream = '{s}order';
-  await db.append('{s}key', 'Opened');
-  const { key } = (await list(db.streams('{s}key')))[0]!;
-  const results = await Promise.all([
-    db.appendUnless('{s}', seat, [{ stream, name: 'Shipped', expected: 'empty' }]),
-    db.append(stream, 'Billed', null, { expected: 0 }),
-    db.appendUnless(key.toUpperCase(), seat, [{ stream, name: 'Paid', expected: 1 }]),
-    db.appendAll([{ stream, name: 'Rated', expected: 2 }]),
-    db.append(stream, 'Closed', null, { expected: 3, partitionKey: key }),
-    db.version(stream),
-  ]);
-  assert.equal(results.at(-1), 4);
-});
-
-test('an append that waits behind another gets its warning, and a burst does not wait for each commit', async (t) => {
-  const warn = t.mock.method(process, 'emitWarning', () => {});
-  const db = open(t, (await Server.start(t)).url, false);
-  const link = t.mock.method(Link.prototype, 'send');
-  const sell = (tag: string) => db.appendUnless('{s}', { prefixes: ['{s}'], items: [{ tags: [tag] }] }, [{ stream: '{s}log', name: 'Sold', tags: [tag] }]);
-  const checked = () => link.mock.calls.filter((call) => call.arguments[0].includes('STRICT')).length;
-  const results = await Promise.all([sell('a'), sell('b'), db.appendUnless('{s}', seat, blind), sell('c')]);
-  assert.deepEqual(results.flatMap((appended) => appended.versions), [0, 1, 2, 3]);
-  assert.deepEqual(warn.mock.calls.map((call) => /no new event has the tags/.test(String(call.arguments[0]))), [true]);
-  assert.equal(checked(), 2);
-  await Promise.all([sell('d'), db.appendUnless('{s}', seat, blind), db.appendUnless('{s}', seat, blind)]);
-  assert.equal(checked(), 3);
-});
-
-test('other keys and strict clients do not wait for a checked append', async (t) => {
-  const server = await Server.start(t);
-  for (const [strict, stream] of [[false, '{other}log'], [true, '{s}log']] as const) {
-    const db = open(t, server.url, strict);
-    const link = t.mock.method(Link.prototype, 'send');
-    const calls = Promise.allSettled([db.appendUnless('{s}', seat, blind), db.append(stream, 'Billed')]);
-    assert.equal(link.mock.callCount(), 2);
-    link.mock.restore();
-    db.close();
-    await calls;
-  }
-});
 
 test('a dry run names streams and policies', async (t) => {
   const db = open(t, (await Server.start(t)).url);
@@ -66,7 +20,7 @@ test('a dry run names streams and policies', async (t) => {
   assert.deepEqual(await db.dryRun({ prefix: 'cart-' }, { maxLength: 1 }), { streams: 1, events: 2, matched: 1, examples: ['cart-10'], overrules: ['cart-1'], overruledBy: [], complete: true });
   await db.keep({ prefix: 'log-' }, { maxLength: 1 });
   assert.deepEqual((await db.dryRun({ prefix: 'log-audit-' }, { maxLength: 5 })).overruledBy, ['log-']);
-  await db.createGroup('expire', { prefix: 'trial-', after: { days: 30 } });
+  await db.createGroup('expire', { from: START, prefix: 'trial-', after: { days: 30 } });
   assert.deepEqual((await db.dryRun({ prefix: 'trial-' }, { maxAge: { days: 14 } })).missedBy, ['expire']);
 });
 
@@ -107,7 +61,6 @@ test('a likely mistake throws in a strict client, and otherwise gets one warning
     [(db) => db.append('a', 'Sold', 1, { time: 1_790_000_000 }), /pass a Date/],
     [(db) => list(db.follow('', { prefix: 'order-*', untilEnd: true })), /no wildcard/],
     [(db) => list(db.follow('', { stream: undefined, untilEnd: true })), /selects all streams/],
-    [(db) => list(db.pages(since(1_790_000_000), { untilEnd: true })), /the time given to since/],
     [(db) => list(db.read('a', 0, { stop: NaN })), /stop is no number/],
     [(db) => list(db.read('a', 5, { stop: 9, backwards: true })), /a backward read goes down/],
     [(db) => db.append('a', 'Sold', { tags: ['seat'] }), /stores \{ tags \} as data/],
@@ -126,7 +79,7 @@ test('a likely mistake throws in a strict client, and otherwise gets one warning
     assert.match(String(warn.mock.calls[i]!.arguments[0]), message);
   }
   await strict.append('a', 'Counted', { expected: 3 }, {});
-  await strict.createGroup('g', { timeout: 30 });
+  await strict.createGroup('g', { from: START, timeout: 30 });
   assert.match(String(warn.mock.calls.at(-1)!.arguments[0]), /^timeout is less than a second/);
   await strict.work('g', () => {}, { delay: 5, signal: AbortSignal.abort() });
   assert.match(String(warn.mock.calls.at(-1)!.arguments[0]), /^delay is so short/);
@@ -143,7 +96,7 @@ test('a call can say that a likely mistake is intended', async (t) => {
     [(db, how) => list(db.follow('', { prefix: undefined as never, events: ['A'], untilEnd: true, ...how })), /give prefix a value/],
     [(db, how) => db.append('a', 'Sold', 1, { time: 20260101, ...how }), /is no date/],
     [(db, how) => db.appendAll([{ stream: 'a', name: 'Sold', tags: ['seat '], ...how }]), /white space/],
-    [(db, how) => db.createGroup('both', { prefix: 'a,b', ...how }), /does not separate prefixes/],
+    [(db, how) => db.createGroup('both', { from: START, prefix: 'a,b', ...how }), /does not separate prefixes/],
     [(db, how) => db.decide('{s}', { prefixes: ['s'] }, () => [], how), /lacks the braces/],
     [(db, how) => db.decide('{s}', seat, () => undefined, how), /return \[\]/],
     [(db, how) => list(db.follow('', { events: ['A,B'], untilEnd: true, ...how })), /a comma does not separate/],
@@ -158,7 +111,7 @@ test('a call can say that a likely mistake is intended', async (t) => {
     assert.match(String(warn.mock.calls[i]!.arguments[0]), message);
   }
   await assert.rejects(list(strict.pages('', { streams: ['a', 'order-*'], untilEnd: true })), /stream id is no wildcard/);
-  await assert.rejects(strict.createGroup('g', { events: ['A,B'] }), /a comma does not separate/);
+  await assert.rejects(strict.createGroup('g', { from: START, events: ['A,B'] }), /a comma does not separate/);
   await assert.rejects(list(strict.pages('', { partition: '{s}', prefix: 'log-{t}', untilEnd: true })), /another hash tag/);
   await assert.rejects(list(strict.readPartition('{s}', 0, 9, { query: { prefixes: ['{t}'] } })), /another hash tag/);
   await assert.rejects(list(strict.readPartition(0, 0, 9, { query: undefined })), /give query a value/);
@@ -172,7 +125,7 @@ test('a call can say that a likely mistake is intended', async (t) => {
 
 test('a destructive call refuses further arguments', async (t) => {
   const db = open(t, (await Server.start(t)).url, false);
-  await db.createGroup('g');
+  await db.createGroup('g', { from: START });
   const untyped = db as unknown as Record<string, (...values: unknown[]) => Promise<unknown>>;
   const dry = { dryRun: true };
   const calls = { keep: ['a', { maxLength: 1 }, dry], trim: ['a', { keep: 0 }, dry], erase: ['id', dry], replayAll: ['g', 'r'], discardAll: ['g', ['r']], dropGroup: ['g', 'h'] };

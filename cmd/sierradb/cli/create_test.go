@@ -192,7 +192,7 @@ func TestCreateCluster_GuardsChangesThatAreNoEvents(t *testing.T) {
 		{[]string{"ETRIM", "s", "MAXLEN", "0", "ERASE"}, "lacks a deletion"},
 		{[]string{"ETRIM", "s", "MAXLEN", "1"}, "lacks a deletion"},
 		{[]string{"EKEEP", "PREFIX", "log-", "MAXLEN", "9"}, "lacks a deletion"},
-		{[]string{"EGROUP", "CREATE", "late", "PREFIX", "x-"}, "lacks a deletion"},
+		{[]string{"EGROUP", "CREATE", "late", "FROM", "0", "PREFIX", "x-"}, "lacks a deletion"},
 		{[]string{"PING"}, "is node 0"},                      // the log only gets the entry of a new term
 		{[]string{"ETRIM", "s", "MAXLEN", "2"}, "is node 0"}, // the retention policy does the same
 	} {

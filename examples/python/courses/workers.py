@@ -3,7 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
-from sierradb import Job, SierraDB, Typed, Worker, on
+from sierradb import START, Job, SierraDB, Typed, Worker, on
 
 from .decisions import courses
 from .events import COURSE, CUSTOMER, DEPARTURE, Booking, CustomerLeft, Departure, SeatReserved
@@ -24,6 +24,6 @@ def create_groups(db: SierraDB, time_to_pay: timedelta) -> dict[str, Worker]:
 
     release = Worker(on(SeatReserved, release_seat))
     forget = Worker(on(CustomerLeft, forget_customer))
-    db.create_group("release", prefix=COURSE, events=release.names, after=time_to_pay)
-    db.create_group("forget", prefix=DEPARTURE, events=forget.names)
+    db.create_group("release", start=START, prefix=COURSE, events=release.names, after=time_to_pay)
+    db.create_group("forget", start=START, prefix=DEPARTURE, events=forget.names)
     return {"release": release, "forget": forget}

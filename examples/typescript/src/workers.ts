@@ -1,4 +1,4 @@
-import { Later, on, worker, type Duration, type SierraDB } from 'sierradb';
+import { Later, on, worker, START, type Duration, type SierraDB } from 'sierradb';
 import { courses, release } from './decisions.js';
 import { CustomerLeft, idOf, prefixes, SeatReserved } from './events.js';
 
@@ -12,7 +12,7 @@ export async function startWorkers(db: SierraDB, timeToPay: Duration, signal: Ab
     throw signal.aborted ? new Later(new Date()) : error; // at a stop, the job goes back to the group, and uses no try
   })));
 
-  await db.createGroup('release', { prefix: prefixes.course, events: releasing.names, after: timeToPay });
-  await db.createGroup('forget', { prefix: prefixes.departure, events: forgetting.names });
+  await db.createGroup('release', { from: START, prefix: prefixes.course, events: releasing.names, after: timeToPay });
+  await db.createGroup('forget', { from: START, prefix: prefixes.departure, events: forgetting.names });
   return [db.work('release', releasing, { signal }), db.work('forget', forgetting, { signal })];
 }

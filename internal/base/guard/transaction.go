@@ -18,7 +18,9 @@ import (
 func CopyTransaction(t event.Transaction) event.Transaction {
 	t.Events = slices.Clone(t.Events)
 	if t.Unless != nil {
-		t.Unless = &event.AppendCondition{Filter: *CopyFilter(&t.Unless.Filter), From: t.Unless.From}
+		unless := *t.Unless
+		unless.Filter = *CopyFilter(&unless.Filter)
+		t.Unless = &unless
 	}
 	if t.Home && len(t.Events) > 0 {
 		defaultKey := route.HomeOf(t.Events[0].Stream)

@@ -70,7 +70,7 @@ func startApplication(c *cluster) *application {
 	shared := c.client("writer1")
 	c.must(shared.WaitForCluster(c.Context()))
 	c.must(shared.CreateGroup(c.Context(), client.Group{
-		Name: "mail", Events: []string{"Placed"}, Timeout: 5 * time.Second, Tries: 100,
+		Name: "mail", From: client.Beginning, Events: []string{"Placed"}, Timeout: 5 * time.Second, Tries: 100,
 	}))
 	for _, db := range []*client.Client{shared, shared, c.client("writer2")} {
 		a.call(400*time.Millisecond, db, a.placeOrder)
@@ -153,7 +153,8 @@ func (a *application) takeSeat(ctx context.Context, db *client.Client) {
 	decide := func(taken []client.Event) ([]client.NewEvent, error) {
 		return []client.NewEvent{{Stream: stream, Name: "Taken", Tags: tags, Payload: fmt.Append(nil, len(taken))}}, nil
 	}
-	appended, _, err := db.Decide(ctx, "hall", client.Query{Items: []client.QueryItem{{Tags: tags}}}, decide)
+	query := client.Query{Prefixes: []string{stream}, Items: []client.QueryItem{{Tags: tags}}}
+	appended, _, err := db.Decide(ctx, "{hall}", query, decide)
 	a.noteOutcome(stream, appended, err)
 }
 

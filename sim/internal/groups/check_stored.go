@@ -41,7 +41,11 @@ func (t *Team) checkStored(bucket int, r *model.Record) *model.Violation {
 		groups, err := stored.DecodeCatalog(r.Payload)
 		for _, g := range groups {
 			if t.groups[g.ID] == nil {
-				t.addGroup(g)
+				i := slices.IndexFunc(t.demands, func(d *demand) bool { return d.name == g.Name })
+				if i < 0 {
+					return model.Violated("I15 errors", "the group %q is stored, though its creation had to be refused", g.Name)
+				}
+				t.addGroup(g, t.demands[i])
 			}
 			if v := t.checkFilter(t.groups[g.ID], g); v != nil {
 				return v
@@ -98,10 +102,9 @@ func undecodable(r *model.Record, err error) *model.Violation {
 	return model.Violated("D12 progress", "version %d of %q: %v", r.Version, r.Stream, err)
 }
 
-func (t *Team) addGroup(g *event.Group) {
-	i := slices.IndexFunc(t.demands, func(d *demand) bool { return d.name == g.Name })
+func (t *Team) addGroup(g *event.Group, d *demand) {
 	t.groups[g.ID] = &groupModel{
-		Group: g, demand: t.demands[i],
+		Group: g, demand: d,
 		fates: make(map[*model.Record]*groupFate), delayed: make(map[event.StreamKey]bool),
 		tables: make(map[[2]int]*groupTable), newest: make(map[int]*groupTable), leases: make(map[event.Receipt]*lease),
 		progress: make(map[int][]*stored.Progress), parked: make(map[int][]stored.Parked),

@@ -35,6 +35,9 @@ func (k *worker) connect() {
 	words := []string{"EGROUP", "LIST"}
 	if k.needsCreate(k.group) {
 		words = k.group.create()
+		if k.w.Strict && k.modelOf(k.group.name) != nil && k.rand.Chance(1, 2) { // as a deployed worker of 0.11.0 does
+			words = k.group.createWithoutStart()
+		}
 	}
 	o := l.Send(func(reply resp3.Value) { k.goOn(l, reply.IsError()) }, words...)
 	o.OfScenario = k.group.changes // an update may overtake it
@@ -294,12 +297,15 @@ func (k *worker) blunder(l *world.Line) {
 		{"", "EGROUP", "LIST"}, {"", "EGROUP", "PARKED", name, "COUNT", "3"},
 	}
 	if k.w.Knobs.SegmentSize <= 4<<10 && k.w.Knobs.BulkMax == 0 && k.w.Knobs.MemoryBudget == 0 {
-		wrong = append(wrong, []string{"TOOLARGE", "EGROUP", "CREATE", "none", "EVENTS", huge})
+		wrong = append(wrong, []string{"TOOLARGE", "EGROUP", "CREATE", "none", "FROM", "0", "EVENTS", huge})
 	}
 	if !k.reliable {
 		wrong = append(wrong, []string{"", "EGROUP", "REPLAY", name}, []string{"", "EGROUP", "REPLAY", name})
 	}
 	words := world.Choose(k.rand, wrong...)
+	if !k.w.Knobs.OldFormat && k.rand.Chance(1, 8) {
+		words = []string{"INVALIDARG", "EGROUP", "CREATE", "none"}
+	}
 	if !strings.HasSuffix(words[1], "SUB") {
 		l.Send(nil, words[1:]...).Expect = words[0]
 	} else if own := k.Team.dial(); own != nil { // in RESP2, nothing may be sent behind a subscription

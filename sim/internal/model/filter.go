@@ -60,6 +60,8 @@ type Condition struct {
 	Filter *Filter
 	From   uint64
 	Strict bool
+	// IsPlain says that it has neither STRICT nor UNCHECKED, so that the format of the store decides about its check.
+	IsPlain bool
 }
 
 // bytes is at least what a condition, which may be nil, counts in the queue of a replica.

@@ -50,7 +50,7 @@ func withClaim(t *testing.T, unless string, trimmed bool) (*world.Handmade, *wor
 		}
 	}
 	req := m.Attempt(10, 12, m.Wants("c"))
-	req.Unless, _ = readCondition(world.Argv(append(strings.Fields(unless), "key", "stream")...))
+	req.Unless, _ = readCondition(world.Argv(append(strings.Fields("UNCHECKED "+unless), "key", "stream")...))
 	return m, req
 }
 

@@ -29,6 +29,9 @@ var etappendWork = &world.Workload{
 	},
 	Bad: func(g *world.Gen) [][]byte {
 		events := []string{explicitKey(g).String(), g.Stream(), "n"}
+		if !g.Knobs.OldFormat && g.Chance(1, 4) {
+			return world.Argv(slices.Concat([]string{"ETAPPEND"}, events, []string{"AFTER_TICK", "1"})...)
+		}
 		if g.Chance(1, 2) {
 			return world.Argv(slices.Concat([]string{"ETAPPEND"}, events, world.Choose(g.Rand, badTags...))...)
 		}
@@ -54,7 +57,7 @@ var (
 	badTags       = [][]string{{"TAG"}, {"TAG", ""}, {"TAG", "\xff"}, {"TAG", strings.Repeat("t", 256)}, {"UNLESS"}}
 	badConditions = [][]string{
 		{"OR"}, {"TAG", "a", "OR"}, {"TAG", ""}, {"EVENTS", "a,"}, {"PREFIX", "s*"}, {"FROM"}, {"FROM", "-1"},
-		{"FROM", "1", "FROM", "1"}, {"STRICT", "STRICT"},
+		{"FROM", "1", "FROM", "1"}, {"STRICT", "STRICT"}, {"STRICT", "UNCHECKED"},
 	}
 )
 
@@ -79,14 +82,16 @@ func beingErased(g *world.Gen) *model.Record {
 
 // readCondition reads the words behind UNLESS, and returns those that follow the condition.
 func readCondition(words [][]byte) (*model.Condition, [][]byte) {
-	c := new(model.Condition)
+	c := &model.Condition{IsPlain: true}
 	for len(words) > 1 {
 		more, isPart := world.FilterWith(c.Filter, words[0], words[1])
 		switch {
 		case world.IsOption(words[0], "OR"):
 			c.Filter, words = more, words[1:]
 		case world.IsOption(words[0], "STRICT"):
-			c.Strict, words = true, words[1:]
+			c.Strict, c.IsPlain, words = true, false, words[1:]
+		case world.IsOption(words[0], "UNCHECKED"):
+			c.IsPlain, words = false, words[1:]
 		case isPart:
 			c.Filter, words = more, words[2:]
 		case world.IsOption(words[0], "FROM"):
@@ -178,7 +183,7 @@ func recentNames(g *world.Gen) string {
 	return strings.Join(names, ",")
 }
 
-// strictClaim makes a strict append to a stream with a hash tag. Half of them have one of the usual mistakes.
+// strictClaim makes a checked append to a stream with a hash tag. Half of them have one of the usual mistakes.
 func strictClaim(g *world.Gen) *world.Request {
 	name := event.StreamKey{Key: model.HomeOf("s0"), ID: world.StreamID(1)}
 	tag := drawTag(g)
@@ -196,7 +201,8 @@ func strictClaim(g *world.Gen) *world.Request {
 	f, _ := world.FilterWith((*model.Filter)(nil), []byte("PREFIX"), []byte(prefix))
 	f, _ = world.FilterWith(f, []byte("TAG"), []byte(tag))
 	length := len(g.World.Model.Partitions[route.PartitionOf(name.Key, g.World.Model.PartitionCount)].Records)
+	isPlain := g.Chance(1, 2)
 	return g.AppendUnless(name, tags, &model.Condition{
-		Filter: f, From: uint64(length - min(length, g.Intn(3))), Strict: true,
+		Filter: f, From: uint64(length - min(length, g.Intn(3))), Strict: !isPlain, IsPlain: isPlain,
 	})
 }

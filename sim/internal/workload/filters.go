@@ -63,7 +63,11 @@ func drawSince(g *world.Gen) int64 {
 		r := world.Choose(g.Rand, records...)
 		at = cmp.Or(r.Stored, r.Timestamp)
 	}
-	return min(max(1, at+world.Choose[int64](g.Rand, 0, 0, 1, -1, 1000)), event.TimestampMax)
+	at += world.Choose[int64](g.Rand, 0, 0, 1, -1, 1000)
+	if at >= 1e9 && at < 1e10 { // the node would take it for seconds
+		return 1e10
+	}
+	return min(max(1, at), event.TimestampMax)
 }
 
 // withTime returns the words of a request that has FROM TIME, with the time.

@@ -114,6 +114,7 @@ var epreadWork = &world.Workload{
 				"FROM", "7"),
 			world.Argv("*", "FROM", "LATES"), world.Argv("0,1", "FROM", "1"), world.Argv("*", "FROM", "ARD5vRYAAAHKATBF"),
 			world.Argv("*", "FROM", "TIME"), world.Argv("*", "FROM", "TIME", "noon"),
+			world.Argv("*", "FROM", "TIME", "1800000000"),
 			append(world.Argv("*", "FROM", "0"), world.Argv(world.Choose(g.Rand, badFilters...)...)...),
 			world.Argv("*", "FROM", "0", "WITHPOSITIONS"), world.Argv("*", "FROM", "0", "PACKED", "PACKED"),
 			world.Argv("0", "FROM", "0", "COUNT", "-1"), world.Argv("0", "FROM", "0", "BLOCK", "soon"),

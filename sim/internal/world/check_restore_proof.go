@@ -87,7 +87,7 @@ func (c *revisionCheck) prepareLateRequest(s *sideServer) (_ lateRequest, ok boo
 		{[]string{"ETRIM", "proof-long", "MAXLEN", "2", "ERASE"}, true},
 		{[]string{"EERASE", id}, true},
 		{[]string{"EKEEP", "STREAM", "proof-young", "MAXLEN", "5", "FORCE"}, true},
-		{[]string{"EGROUP", "CREATE", "proof", "PREFIX", "proof-"}, true},
+		{[]string{"EGROUP", "CREATE", "proof", "FROM", "0", "PREFIX", "proof-"}, true},
 		{[]string{"EAPPEND", "proof-long", "Late"}, true},
 	}
 	hasWiderPolicy := func(b *model.BucketLog) bool {

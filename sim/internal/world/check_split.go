@@ -100,7 +100,7 @@ const halfwayGroup = "halfway"
 
 // workHalfway leaves jobs that are done, leased, delayed, parked, erased, discarded and replayed.
 func (c *splitCheck) workHalfway(s *sideServer) {
-	s.do("EGROUP", "CREATE", halfwayGroup)
+	s.do("EGROUP", "CREATE", halfwayGroup, "FROM", "0")
 	for range 16 {
 		for _, job := range FieldList(s.do("EGREAD", halfwayGroup, "worker", "COUNT", "1", "BLOCK", "50"), "events") {
 			switch receipt := FieldText(&job, "receipt"); c.rand.Intn(8) {

@@ -68,6 +68,8 @@ func conditionWords(c *model.Condition, g *Gen) [][]byte {
 	words := Argv(g.MixCase("UNLESS"))
 	if c.Strict {
 		words = append(words, []byte(g.MixCase("STRICT")))
+	} else if !c.IsPlain {
+		words = append(words, []byte(g.MixCase("UNCHECKED")))
 	}
 	words = append(words, FilterWords(c.Filter)...)
 	if c.From > 0 || g.Chance(1, 2) {

@@ -40,7 +40,7 @@ from ._checkpoints import Checkpoint
 from ._cluster import Cluster, ClusterBucket, ClusterMove, ClusterNode, ClusterReplica
 from ._codec import Codec
 from ._connections import Connections, Greet, WorkerConnections, finish
-from ._core import LATEST, Asking, CertificateRefused, Commands, Result
+from ._core import LATEST, START, Asking, CertificateRefused, Commands, Result
 from ._decide import Decider, Found, Returned
 from ._event_types import EventType, Forgotten, Typed
 from ._events import (
@@ -81,6 +81,7 @@ __all__ = [
     "ERASED",
     "FORGOTTEN",
     "LATEST",
+    "START",
     "Aggregate",
     "Appended",
     "Cache",
@@ -166,9 +167,9 @@ class SierraDB:
     `patience`, but for 2 seconds at most until a server has answered. `user`, `password` and `tls` win over the URL,
     `tls_ca` is the file of an authority to trust, and `name` is what CLIENT LIST shows.
 
-    A `strict` client refuses calls that are valid but probably mistakes, such as a condition that can't see its own
-    rule. New programs should set it. Another client carries such a call out, and logs a warning. The `strict` of a call
-    overrides that of the client, and False switches the checks off.
+    A `strict` client refuses calls that are valid but probably mistakes, such as a prefix that ends with a
+    wildcard. New programs should set it. Another client carries such a call out, and logs a warning. The `strict` of a
+    call overrides that of the client, and False switches the checks off.
 
     `correlation_tag` gives the events of `once` the tag `$correlation:<id>`, by which the console finds all effects of
     a request. `tracing` runs each handler in a span, and writes the current span into the events of `once`: see
@@ -253,8 +254,8 @@ class SierraDB:
         sees no other partition than that of `key`, and each stream id must have its hash tag.
 
         The server checks that the condition can see its own rule: the key is a hash tag, the query has prefixes with
-        that hash tag, and one of the events matches the query. `strict` overrides the option of the client, and False
-        switches the check off."""
+        that hash tag, and one of the events matches the query. `strict=False` switches that check off, for a rule
+        that is about other events, such as "ship unless cancelled"."""
         with self._commands.spans.around("append", first_stream(events)):
             appended: Appended = next(
                 self._drive(_decide.append_unless(self._commands, key, query, events, start, strict))
@@ -600,7 +601,9 @@ class SierraDB:
         strict: bool | None = None,
     ) -> None:
         """Makes a group that wants the events behind the position `start`, unless it exists with the same settings. A
-        `query` takes the place of `prefix` and `events`. With `after`, the group delivers each event only that long
+        new group needs `start`: `LATEST` skips the stored events, and `START` delivers them all.
+
+        A `query` takes the place of `prefix` and `events`. With `after`, the group delivers each event only that long
         after it was stored, which makes timeouts. That delay can't be changed. A worker may be silent about its events
         for `timeout` seconds. After `tries` an event is parked. `force` creates the group even if a retention policy
         deletes its events before `after` has passed."""

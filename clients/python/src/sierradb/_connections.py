@@ -24,6 +24,7 @@ PING_EVERY = 3.0  # seconds; less than the idle timeout of a load balancer
 FULL_FOR = 5.0  # seconds for which a pool makes do with its connections after a node has refused another one
 _UNSENT = "Closed before connecting to the server"  # `unsent` knows these words
 _TOO_OLD = re.compile(r"0\.(\d|10)\.")  # such a server lacks options and fields on which the client relies
+_UNCHECKED = ["ETAPPEND", "WITHPOSITION", "UNLESS", "UNCHECKED"]
 
 Greet: TypeAlias = Callable[[Any], Coroutine[Any, Any, None]]
 
@@ -47,6 +48,7 @@ class _State:
     """What the client knows of a connection since its greeting."""
 
     node: int  # `Commands.node` at that time
+    version: str = ""  # of the server
     owed: int = 0  # replies; it rises before a command is sent, so that no interrupt can hide one
 
 
@@ -138,7 +140,7 @@ class Connections:
         state = _State(self._commands.node)
         try:
             await _done(connection.on_connect())
-            await _check_version(connection)
+            state.version = await _check_version(connection)
         except LOST as e:
             raise unmet(e) from e
         self._states[connection] = state
@@ -244,13 +246,14 @@ class Connections:
                 self._idle.put(connection)
 
 
-async def _check_version(connection: Any) -> None:
+async def _check_version(connection: Any) -> str:
     """It sends HELLO again, because not all releases of redis-py keep the reply to their own."""
     await _done(connection.send_command("HELLO"))
-    version = (await _done(connection.read_response()))[b"version"].decode()
+    version: str = (await _done(connection.read_response()))[b"version"].decode()
     if _TOO_OLD.match(version):
         needs = "this client needs 0.11.0 or newer: upgrade the servers first"
         raise redis.ResponseError(f"NOPROTO the server runs SierraDB {version}, and {needs}")
+    return version
 
 
 async def _is_quiet(connection: Any) -> bool:
@@ -263,26 +266,19 @@ async def _is_quiet(connection: Any) -> bool:
 
 
 async def _converse(node: Any, connection: Any, state: _State, step: Send) -> Any:
-    """Sends a command, with the check of its condition if it has one."""
-
-    async def exchange(words: list[Any]) -> Any:
-        state.owed += 1
-        await _done(connection.send_command(*words))
-        try:
-            reply = await _done(node.parse_response(connection, words[0]))  # `execute` promises redis-py's conversions
-        except redis.ResponseError:
-            state.owed -= 1
-            raise
+    """Sends a command, with the words that the server's release knows."""
+    words = step.words
+    if state.version.startswith("0.11.") and words[:4] == _UNCHECKED:  # it checks only a condition with STRICT
+        words = [*words[:3], *words[4:]]
+    state.owed += 1
+    await _done(connection.send_command(*words))
+    try:
+        reply = await _done(node.parse_response(connection, words[0]))  # `execute` promises redis-py's conversions
+    except redis.ResponseError:
         state.owed -= 1
-        return reply
-
-    if step.check:
-        try:
-            return await exchange(step.check.words(step.words))
-        except redis.ResponseError as e:
-            if not step.check.repeats(e):
-                raise
-    return await exchange(step.words)
+        raise
+    state.owed -= 1
+    return reply
 
 
 class WorkerConnections:

@@ -45,9 +45,10 @@ from ._pages import events_of
 from ._query import check_prefix
 from ._spans import Spans
 from ._spread import Host
-from ._strict import ConditionCheck, Strictness, log
+from ._strict import Strictness, log
 from ._unknown import unknown_outcome
 
+START = "0"  # a position: before all events
 LATEST = "latest"  # a position: behind all that is there
 
 
@@ -62,7 +63,6 @@ class Send(NamedTuple):
     waits: bool = False  # for events that may come, and holds up its connection
     hasty: bool = False  # another node may answer sooner
     since: float = 0.0  # when its first try began to wait
-    check: ConditionCheck | None = None  # of the condition that `words` have
 
 
 class Give(NamedTuple):
@@ -186,7 +186,6 @@ class Commands:
         follows: bool = False,
         conditional: bool = False,
         once: bool = False,
-        check: ConditionCheck | None = None,
         timeout: float | None = None,
         effect: str = "",
         is_raw: bool = False,
@@ -209,7 +208,7 @@ class Commands:
             node, asked = self.node, time.monotonic()
             hasty = self.nodes > 1 and not (landed or follows or once)
             try:
-                reply = yield Send(words, waits, hasty, since, check)
+                reply = yield Send(words, waits, hasty, since)
                 self.met, self.silent_since, self._has_logged_outage = True, math.inf, False
                 return reply
             except Overdue as e:
@@ -290,7 +289,6 @@ class Commands:
         options: Sequence[Any],
         strict: bool | None,
         key: str = "",
-        check: ConditionCheck | None = None,
         effects: Effects | None = None,
     ) -> Asking[Appended]:
         """Appends all events or none. `options` come before the key, which is that of the first stream by default."""
@@ -303,7 +301,7 @@ class Commands:
         check_order(events, takes_tags)
         head = ["ETAPPEND" if takes_tags else "EMAPPEND", *options, key_of(events, key)]
         arguments = [word for new in events for word in words(new)]
-        reply = yield from self.ask([*head, *arguments], events, conditional=conditional, check=check)
+        reply = yield from self.ask([*head, *arguments], events, conditional=conditional)
         versions, position = [e[b"stream_version"] for e in reply[b"events"]], reply.get(b"position") or b""
         return Appended(versions, reply[b"partition_id"], reply[b"first_partition_sequence"], position.decode())
 

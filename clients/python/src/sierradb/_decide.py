@@ -17,7 +17,7 @@ from ._events import Appended, Event, New, SierraError, event, listed
 from ._pages import events_of
 from ._query import Query, checked_filter, has_prefix_of, matches
 from ._state import CHANGED, SHARED, State, watch
-from ._strict import ConditionCheck, Strictness
+from ._strict import Strictness
 
 # How often a decision is sent although no new event matches. A condition that had too many events to check succeeds
 # from a later sequence, but a transaction that is too large gets the same error every time.
@@ -284,9 +284,6 @@ def _append(
     strict: bool | None,
     effects: Effects | None = None,
 ) -> Asking[Appended]:
-    check = ConditionCheck(commands.strictness, strict) if strict is None or strict else None
-    options = ["WITHPOSITION", "UNLESS", *only, "FROM", start]
-    appended = yield from commands.transaction(events, options, strict, key, check, effects)
-    if check and check.verdict:
-        commands.strictness.warn_once(check.verdict)
-    return appended
+    check = "STRICT" if strict is None or strict else "UNCHECKED"  # a store in format 7 checks nothing by default
+    options = ["WITHPOSITION", "UNLESS", check, *only, "FROM", start]
+    return (yield from commands.transaction(events, options, strict, key, effects))

@@ -4,23 +4,19 @@ import math
 import re
 import time
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, fields
 from datetime import timedelta
 from functools import cached_property
 from typing import Any
 
-import redis
-
 from ._core import Asking, Commands, Give, Steps
-from ._events import OMITTED, Closed, Duration, Event, SierraError, event, seconds
+from ._events import OMITTED, Duration, Event, SierraError, event, seconds
 from ._positions import check_since
 from ._query import Query, QueryItem, narrowing
 from ._strict import check_flag
 
-# From these limits on, a group is probably not what its program means.
+# From here on, a timeout is probably meant as a delay.
 LONG_TIMEOUT = 300  # seconds
-LONG_HISTORY = 100  # events
 
 
 @dataclass
@@ -117,28 +113,18 @@ def create_group(
     strict: bool | None,
 ) -> Asking[None]:
     if start and not isinstance(start, str | bytes):
-        raise TypeError(f"start is a {type(start).__name__}, expected a position, LATEST or since(time)")
+        raise TypeError(f"start is a {type(start).__name__}, expected a position, START, LATEST or since(time)")
     only = narrowing(commands.strictness, None, prefix, events, query, strict)
     check_since(commands.strictness, start, strict)
-    settings = ["FROM", *(start or "0").split(), *_after(after), *_timeout(commands, timeout, strict), "TRIES", tries]
+    beginning = ["FROM", *start.split()] if start else []
+    settings = [*beginning, *_after(after), *_timeout(commands, timeout, strict), "TRIES", tries]
     if check_flag("force", force):
         settings.append("FORCE")
     if after is OMITTED and seconds(timeout) >= LONG_TIMEOUT:
         cause = "the timeout of a group delays no event, and only says how long those of a silent worker wait"
         remedy = "for a delay, pass after. Workers extend their leases, so a slow handler needs no long timeout"
         commands.strictness.doubt(f"{cause}; {remedy}", strict)
-    gets_history = False
-    if not start and strict is not False:
-        with suppress(SierraError):  # a node has answered, and may still create the group
-            gets_history = all(g.name != group for g in (yield from groups(commands)))
     yield from commands.ask(["EGROUP", "CREATE", group, *only, *settings])
-    if gets_history:
-        with suppress(SierraError, Closed, redis.RedisError):  # the group exists all the same
-            if (lag := (yield from group_state(commands, group)).lag) >= LONG_HISTORY:
-                commands.strictness.doubt(
-                    f'a new group begins at the start of the store; "{group}" gets up to {lag} earlier events. If it '
-                    "must not act on them, drop it, and create it with start=LATEST"
-                )
 
 
 def _after(after: timedelta) -> list[Any]:

@@ -134,26 +134,6 @@ class Strictness:
             self.check_list("event names", names[0], strict)
 
 
-class ConditionCheck:
-    """Has the server check the condition of one append, with UNLESS STRICT."""
-
-    def __init__(self, strictness: Strictness, strict: bool | None) -> None:
-        self._refuses = strictness.refuses(strict)
-        self.verdict = ""  # of the server, if that was only a warning
-
-    def words(self, plain: list[Any]) -> list[Any]:
-        """The command to send first."""
-        at = plain.index("UNLESS") + 1
-        return [*plain[:at], "STRICT", *plain[at:]]
-
-    def repeats(self, error: Exception) -> bool:
-        """Whether the append is sent again without STRICT after the server has refused it."""
-        if self._refuses or not str(error).startswith(VERDICT):
-            return False
-        self.verdict = str(error).removeprefix(VERDICT)
-        return True
-
-
 def _home_of(key: str) -> str | None:
     """The hash tag of a key in braces. Any other key may hold streams with any id."""
     return hash_tag(key[1:].removesuffix("}")) if key.startswith("{") else None

@@ -37,6 +37,7 @@ func startCaseService(r *e2e.SagaRun, programs e2e.SagaPrograms, language, addre
 	group client.Group,
 ) *caseService {
 	group.Prefix = group.Name
+	group.From = client.Beginning
 	if err := r.DB.CreateGroup(r.Context(), group); err != nil {
 		r.Fatal(err)
 	}

@@ -70,7 +70,7 @@ var typedWord = regexp.MustCompile(`'[^']*'|<[^>]*>|\S+`)
 func TestGroupsGuide(t *testing.T) {
 	slowtest.Skip(t)
 	c := e2e.Dial(t, e2e.Start(t, "").Addr)
-	c.Must(t, "EGROUP", "CREATE", "mail", "PREFIX", "order-", "EVENTS", "Placed")
+	c.Must(t, "EGROUP", "CREATE", "mail", "PREFIX", "order-", "EVENTS", "Placed", "FROM", "0")
 	position, _ := c.Must(t, "EGROUP", "STATE", "mail").Get("position")
 	values := map[string]string{"<the position>": position.Text(), "<the time>": "1767225600000"}
 	for _, block := range e2e.BlocksOf(e2e.ReadPage(t, guidesFolder+"consumer-groups.md")) {
@@ -78,7 +78,7 @@ func TestGroupsGuide(t *testing.T) {
 			continue
 		}
 		if strings.HasPrefix(block[2], "EGROUP DROP mail\nEGROUP CREATE") { // the section before has dropped it
-			c.Must(t, "EGROUP", "CREATE", "mail", "PREFIX", "order-", "EVENTS", "Placed")
+			c.Must(t, "EGROUP", "CREATE", "mail", "PREFIX", "order-", "EVENTS", "Placed", "FROM", "0")
 		}
 		for line := range strings.Lines(block[2]) {
 			words := typedWord.FindAllString(line, -1)

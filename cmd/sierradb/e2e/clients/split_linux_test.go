@@ -139,7 +139,9 @@ func (d *splitDrill) define(p *modelProgram, model string) {
 	})
 }
 
-func (d *splitDrill) createGroup() { d.egroup("CREATE", "PREFIX", "order-", "EVENTS", "Paid") }
+func (d *splitDrill) createGroup() {
+	d.egroup("CREATE", "FROM", "0", "PREFIX", "order-", "EVENTS", "Paid")
+}
 
 func (d *splitDrill) egroup(verb string, words ...any) client.Value {
 	reply, err := d.db.Do(d.Context(), append([]any{"EGROUP", verb, drillGroup}, words...)...)

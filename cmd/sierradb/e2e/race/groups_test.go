@@ -26,7 +26,7 @@ func TestGroups_Cluster(t *testing.T) {
 	for i := range streams * each {
 		conns[0].Must(t, "EAPPEND", fmt.Sprint("order-", i%streams), "Placed", "PAYLOAD", strconv.Itoa(i/streams))
 	}
-	conns[1].Must(t, "EGROUP", "CREATE", "billing")
+	conns[1].Must(t, "EGROUP", "CREATE", "billing", "FROM", "0")
 	seen := make(map[string]int)
 	for turn, done := 0, int64(0); done < streams*each; turn++ {
 		events, _ := conns[turn%3].Must(t, "EGREAD", "billing", "w", "COUNT", "5", "BLOCK", "0").Get("events")

@@ -20,8 +20,11 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 	switch s.Do {
 	case "create_group":
 		g := client.Group{
-			Name: cmp.Or(s.Group, "g"), Tries: max(s.Tries, 1), Timeout: time.Hour, From: s.kept[s.After],
+			Name: cmp.Or(s.Group, "g"), Tries: max(s.Tries, 1), Timeout: time.Hour,
 			After: time.Duration(s.AfterMillis) * time.Millisecond, Force: s.Force,
+		}
+		if s.After != "nowhere" {
+			g.From = cmp.Or(s.kept[s.After], client.Beginning)
 		}
 		if s.Query != nil {
 			g.Query = *s.Query

@@ -124,7 +124,7 @@ func TestDivergence(t *testing.T) {
 		}
 	}
 	db := e2e.Dial(t, c.Nodes[1].Addr)
-	db.Must(t, "EGROUP", "CREATE", "billing")
+	db.Must(t, "EGROUP", "CREATE", "billing", "FROM", "0")
 	db.Must(t, "EAPPEND", "account", "Opened", "PAYLOAD", "0")
 	workUntil(t, c.Nodes[1], "0")
 	c.Nodes[0].Stop(t)

@@ -46,8 +46,9 @@ func TestGroups_GainANameWithKills(t *testing.T) {
 		return db
 	}
 	db := clientOf(2)
-	must(db.CreateGroup(t.Context(),
-		client.Group{Name: "g", Prefix: "order-", Events: []string{"Paid"}, Timeout: time.Second, Tries: 1000}))
+	must(db.CreateGroup(t.Context(), client.Group{
+		Name: "g", From: client.Beginning, Prefix: "order-", Events: []string{"Paid"}, Timeout: time.Second, Tries: 1000,
+	}))
 
 	ctx, stop := context.WithCancel(t.Context())
 	var workers sync.WaitGroup

@@ -40,9 +40,9 @@ func TestStores_Write(t *testing.T) {
 	w.deleteAndDeal()
 	w.keepStream("user-4", 3)
 	c := e2e.Dial(t, w.s.Addr)
-	c.Must(t, strings.Fields("EGROUP CREATE audit PREFIX order- PREFIX user- TAG seat:1")...)
+	c.Must(t, strings.Fields("EGROUP CREATE audit FROM 0 PREFIX order- PREFIX user- TAG seat:1")...)
 	c.Must(t, strings.Fields("EGROUP UPDATE audit TAG seat:2 OR EVENTS Step0")...)
-	c.Must(t, strings.Fields("EGROUP CREATE timeouts TAG seat:3 AFTER 60000")...)
+	c.Must(t, strings.Fields("EGROUP CREATE timeouts FROM 0 TAG seat:3 AFTER 60000")...)
 	position, _ := c.Must(t, "ETRIM", "order-{1}", "MAXLEN", "1", "ERASE").Get("position")
 	e2e.AwaitDeleted(t, c, position.Text(), "NOW", "ERASED")
 	c.Must(t, "ETRIM", "order-{2}", "MAXLEN", "1", "ERASE")
@@ -161,7 +161,7 @@ func (w *storeWriter) deleteAndDeal() {
 	c.Must(w.T, "EKEEP", "PREFIX", "invoice-", "MAXLEN", "1000")
 	c.Must(w.T, "EKEEP", "PREFIX", "order-", "MAXAGE", "3153600000000") // a hundred years
 
-	c.Must(w.T, "EGROUP", "CREATE", storedGroup)
+	c.Must(w.T, "EGROUP", "CREATE", storedGroup, "FROM", "0")
 	for i := range 5 {
 		events, _ := c.Must(w.T, "EGREAD", storedGroup, "worker", "COUNT", "1", "BLOCK", "0").Get("events")
 		receipt, _ := events.Elems[0].Get("receipt")

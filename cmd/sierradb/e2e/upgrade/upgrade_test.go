@@ -32,8 +32,8 @@ func upgradeAndTakeBack(t *testing.T, last program, size int, buckets string) {
 	c := startRollingCluster(t, last, size,
 		"--set", buckets, "--set", "backup.to="+archive, "--set", "backup.interval_ms=200")
 	db := e2e.Dial(t, c.nodes[0].Addr)
-	db.Must(t, "EGROUP", "CREATE", "mails", "PREFIX", "mail-")
-	db.Must(t, "EGROUP", "CREATE", "timeouts", "PREFIX", "order-", "AFTER", "100")
+	db.Must(t, "EGROUP", "CREATE", "mails", "FROM", "0", "PREFIX", "mail-")
+	db.Must(t, "EGROUP", "CREATE", "timeouts", "FROM", "0", "PREFIX", "order-", "AFTER", "100")
 	db.Must(t, sellSeat...)
 	contacted := &e2e.Cluster{Nodes: [3]*e2e.Server(c.nodes[:3])}
 	l, f := e2e.StartAppends(t, contacted), startFollower(t, contacted)
@@ -157,7 +157,7 @@ func wantToolsToKeepFormat(t *testing.T, c rollingCluster, format string, reader
 }
 
 // sellSeat succeeds only once.
-var sellSeat = strings.Fields("ETAPPEND UNLESS TAG seat:1 {hall} {hall}seats Sold TAG seat:1")
+var sellSeat = strings.Fields("ETAPPEND UNLESS PREFIX {hall} TAG seat:1 {hall} {hall}seats Sold TAG seat:1")
 
 // wantFeatures uses a condition and a group at each node. Across the node that was replaced and the next one, it also
 // uses a timeout and an erasure. The streams end with a suffix.

@@ -41,8 +41,8 @@ func TestRepair_AcceptedLossOfABatch(t *testing.T) {
 			ask(t, c, "EGACK", group, receipt.Text())
 		}
 		serve(func(c *client.Client) {
-			ask(t, c, "EGROUP", "CREATE", "idle")
-			ask(t, c, "EGROUP", "CREATE", "busy")
+			ask(t, c, "EGROUP", "CREATE", "idle", "FROM", "0")
+			ask(t, c, "EGROUP", "CREATE", "busy", "FROM", "0")
 			ask(t, c, "EAPPEND", "order-1", "Placed")
 			work(c, "idle", "Placed")
 		})
@@ -65,13 +65,13 @@ func TestRepair_AcceptedLossOfABatch(t *testing.T) {
 		serve(func(c *client.Client) {
 			work(c, "busy", "Paid")
 			work(c, "idle", "drop the group, and create it again")
-			ask(t, c, "EGROUP", "CREATE", "new")
+			ask(t, c, "EGROUP", "CREATE", "new", "FROM", "0")
 		})
 		serve(func(c *client.Client) {
 			work(c, "idle", "drop the group, and create it again")
 			work(c, "new", "Placed")
 			ask(t, c, "EGROUP", "DROP", "idle")
-			ask(t, c, "EGROUP", "CREATE", "idle")
+			ask(t, c, "EGROUP", "CREATE", "idle", "FROM", "0")
 			work(c, "idle", "Placed")
 			ask(t, c, "EAPPEND", "order-1", "Sent")
 			work(c, "busy", "Sent")

@@ -40,7 +40,7 @@ func TestSplit_SaysWhatIsLost(t *testing.T) {
 	var last string
 	withBuckets(t, "data", 2, func(c *client.Client) {
 		for i := range 30 {
-			ask(t, c, "EGROUP", "CREATE", fmt.Sprint("group-", i))
+			ask(t, c, "EGROUP", "CREATE", fmt.Sprint("group-", i), "FROM", "0")
 		}
 		last = appendToStreams(t, c, 8)
 		wantRun(t, "restore --set bucket.count=4 data live", cmdline.ExitOK, "a server runs on data")
@@ -65,7 +65,7 @@ func TestSplit_NoRestoreReachesBehindIt(t *testing.T) {
 		appendToStreams(t, c, 1)
 		ask(t, c, "EKEEP", "PREFIX", "log-", "MAXLEN", 5)
 		before = nextMillisecond(t)
-		ask(t, c, "EGROUP", "CREATE", "mail")
+		ask(t, c, "EGROUP", "CREATE", "mail", "FROM", "0")
 	})
 	succeeds(t, "restore --set bucket.count=4 data split")
 	after := nextMillisecond(t)

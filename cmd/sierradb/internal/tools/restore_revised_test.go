@@ -124,7 +124,7 @@ func TestRestore_UndoAndUntil(t *testing.T) {
 	since := time.Now().UnixMilli()
 	var wrong string
 	withServer(t, "data", 1, func(_ string, _ *node.DB, c *client.Client) {
-		ask(t, c, "EGROUP", "CREATE", "early")
+		ask(t, c, "EGROUP", "CREATE", "early", "FROM", "0")
 		ask(t, c, "EAPPEND", "order-1", "Taken", "TAG", "seat:12a")
 		ask(t, c, "EAPPEND", "order-1", "Paid")
 		succeeds(t, "backup --dir data night")
@@ -132,7 +132,7 @@ func TestRestore_UndoAndUntil(t *testing.T) {
 		ask(t, c, "ETRIM", "order-1", "MAXLEN", 1)
 		ask(t, c, "EAPPEND", "order-1", "Taken", "TAG", "seat:12a")
 		ask(t, c, "ETRIM", "order-2", "MAXLEN", 0)
-		ask(t, c, "EGROUP", "CREATE", "late")
+		ask(t, c, "EGROUP", "CREATE", "late", "FROM", "0")
 		awaitCompaction(t, c)
 	})
 	undo := fmt.Sprintf("restore --undo-since %d --undo-prefix ", since)
@@ -182,7 +182,7 @@ func TestRestore_UntilDropsGroupWithoutProgress(t *testing.T) {
 	}
 	var wrong string
 	withServer(t, "data", 1, func(_ string, _ *node.DB, c *client.Client) {
-		ask(t, c, "EGROUP", "CREATE", "busy")
+		ask(t, c, "EGROUP", "CREATE", "busy", "FROM", "0")
 		ask(t, c, "EAPPEND", "order-1", "Placed")
 		work(c)
 		ask(t, c, "EAPPEND", "order-1", "Paid")
@@ -205,8 +205,8 @@ func TestRestore_UntilDropsGroupWithoutProgress(t *testing.T) {
 			if list := ask(t, c, "EGROUP", "LIST").String(); strings.Contains(list, "busy") != hasBusy {
 				t.Errorf("%s has the groups %s", dir, list)
 			}
-			ask(t, c, "EGROUP", "CREATE", "busy")
-			ask(t, c, "EGROUP", "CREATE", "new")
+			ask(t, c, "EGROUP", "CREATE", "busy", "FROM", "0")
+			ask(t, c, "EGROUP", "CREATE", "new", "FROM", "0")
 			for _, group := range []string{"busy", "new"} {
 				if got := ask(t, c, "EGREAD", group, "worker").String(); !strings.Contains(got, "Paid") {
 					t.Errorf("%s: group %s gets %s", dir, group, got)

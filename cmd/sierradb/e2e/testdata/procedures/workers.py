@@ -33,8 +33,8 @@ class Group:
         """Turns the manual's group into this one."""
         return {"mail": name or self.name, "EVENTS Placed": " ".join(self.settings), "PREFIX refund-": ""}
 
-    def create(self, db, *start):
-        db.execute("EGROUP", "CREATE", self.name, "PREFIX", "order-", *self.settings, *start, repeatable=True)
+    def create(self, db):
+        db.execute("EGROUP", "CREATE", self.name, "PREFIX", "order-", *self.settings, "FROM", 0, repeatable=True)
 
     def is_running(self):
         return self._thread is not None

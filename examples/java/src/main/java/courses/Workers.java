@@ -12,6 +12,7 @@ import sierradb.client.GroupSettings;
 import sierradb.client.Job;
 import sierradb.client.JobHandler;
 import sierradb.client.LaterException;
+import sierradb.client.Position;
 import sierradb.client.SierraDB;
 import sierradb.client.StreamId;
 import sierradb.client.Typed;
@@ -30,8 +31,9 @@ final class Workers implements AutoCloseable {
         JobHandler forget = JobHandler.of().on(Events.CUSTOMER_LEFT, this::forgetCustomer);
         GroupSettings reservations = GroupSettings.defaults().prefix(Events.COURSE).names(release.names());
         GroupSettings departures = GroupSettings.defaults().prefix(Events.DEPARTURE).names(forget.names());
-        workers = List.of(db.group("release").createDelayed(reservations, settings.timeToPay()).work(release),
-                db.group("forget").create(departures).work(forget));
+        workers = List.of(
+                db.group("release").createDelayed(reservations, settings.timeToPay(), Position.START).work(release),
+                db.group("forget").create(departures, Position.START).work(forget));
         workers.forEach(worker -> Application.stopAtFailureOf(worker.done()));
     }
 

@@ -18,11 +18,13 @@ final class Append {
             Set.of("EVENT_ID", "PARTITION_KEY", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA");
     // These errors also prove that no earlier try was stored.
     private static final Set<String> CERTAIN = Set.of(INVALIDARG, TOOLARGE, IDCONFLICT, MATCHED);
+    // STRICT or UNCHECKED follows ETAPPEND WITHPOSITION UNLESS.
+    private static final int CHECK_INDEX = 3;
 
     private final List<NewEvent> given;
     private final List<NewEvent> events;
     private final Strictness strictness;
-    private StrictCheck check;
+    private boolean isUnchecked;
 
     /** A strictness of null stands for that of the client. */
     Append(List<NewEvent> events, Strictness strictness) {
@@ -55,14 +57,15 @@ final class Append {
 
     /** Appends with a condition. */
     Commit runUnless(Pool pool, String key, Query query, long from) {
-        Command command = new Command("ETAPPEND", "WITHPOSITION", "UNLESS", query.words(), "FROM", from);
-        if (strictness == Strictness.LENIENT) {
-            return transact(pool, command, key, true);
-        }
-        check = new StrictCheck(pool.mistakes().isStrict(strictness));
-        Commit commit = transact(pool, command, key, true);
-        check.warn(pool.mistakes());
-        return commit;
+        isUnchecked = strictness == Strictness.LENIENT;
+        String check = isUnchecked ? "UNCHECKED" : "STRICT"; // a store in format 7 checks nothing by default
+        Command command = new Command("ETAPPEND", "WITHPOSITION", "UNLESS", check, query.words(), "FROM", from);
+        return transact(pool, command, key, true);
+    }
+
+    private Reply exchange(Connection connection, Command command, int timeoutMillis) {
+        boolean dropsWord = isUnchecked && !connection.knowsUnchecked();
+        return connection.exchange(dropsWord ? command.without(CHECK_INDEX) : command, timeoutMillis);
     }
 
     private Commit transact(Pool pool, Command command, String key, boolean conditional) {
@@ -91,8 +94,7 @@ final class Append {
 
     private Reply send(Pool pool, Command command, String key, boolean conditional) {
         given.forEach(event -> event.check(pool.mistakes(), strictness));
-        Call call = new Call(pool, command.takeTick(), Call.Kind.APPEND,
-                check == null ? Connection::exchange : check::exchange);
+        Call call = new Call(pool, command.takeTick(), Call.Kind.APPEND, this::exchange);
         try {
             return call.runAppend(key);
         } catch (SierraException e) {

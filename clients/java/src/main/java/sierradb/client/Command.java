@@ -47,10 +47,10 @@ final class Command {
         return this;
     }
 
-    /** Returns a copy that has one more word. */
-    Command with(int index, String word) {
+    /** Returns a copy that lacks one word. */
+    Command without(int index) {
         Command copy = new Command(words).takesUpTo(blockMillis);
-        copy.words.add(index, encode(word));
+        copy.words.remove(index);
         copy.takesTick = takesTick;
         return copy;
     }

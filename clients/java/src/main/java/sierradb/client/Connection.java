@@ -49,6 +49,7 @@ final class Connection {
     private String nodeId = "";
     private int partitions;
     private boolean usesTicks;
+    private boolean knowsUnchecked;
     private long argumentMax = Long.MAX_VALUE;
     private long commandMax = Long.MAX_VALUE;
 
@@ -82,11 +83,17 @@ final class Connection {
             throw new SierraException(SierraException.NOPROTO, "the server runs SierraDB " + version
                     + ", and this client needs 0.11.0 or newer: upgrade the servers first");
         }
+        knowsUnchecked = !version.startsWith("0.11.");
         nodeId = node.get("peer_id").text();
         partitions = node.get("num_partitions").integer();
         argumentMax = node.get("max_argument_bytes").number();
         commandMax = node.get("max_command_bytes").number();
         usesTicks = options.appendsToLeaders() || options.routesReads();
+    }
+
+    /** Returns false for a server of 0.11, which lacks UNCHECKED, and checks only a condition with STRICT. */
+    boolean knowsUnchecked() {
+        return knowsUnchecked;
     }
 
     /** Returns whether the client sends commands to the leaders, and so names ticks. */

@@ -19,9 +19,8 @@ import java.util.stream.Stream;
  */
 public final class Group {
     private static final int RECEIPTS_MAX = 10_000;
-    // From these limits on, a group is probably not what its program means.
+    // From here on, a timeout is probably meant as a delay.
     private static final Duration LONG_TIMEOUT = Duration.ofMinutes(5);
-    private static final int LONG_HISTORY = 100;
     private static final Pattern NAME_IN_LIST = Pattern.compile("(?:,,|[^,])++");
 
     private final Pool pool;
@@ -45,14 +44,18 @@ public final class Group {
         return name;
     }
 
-    /** Creates the group at the start of the store: see {@link #create(GroupSettings, Position)}. */
+    /**
+     * Checks that the group exists with these settings. A new group must say where it starts: see
+     * {@link #create(GroupSettings, Position)}.
+     */
     public Group create(GroupSettings settings) {
-        return create(settings, Position.START);
+        return createWith(settings, null, null);
     }
 
     /**
      * Creates the group for the events after a position, unless it exists with the same settings. So every program may
-     * call this when it starts.
+     * call this when it starts. {@link Position#LATEST} skips the stored events, and {@link Position#START} delivers
+     * them all.
      *
      * @return this group
      * @throws SierraException {@code INVALIDARG} if the group exists with other settings
@@ -69,9 +72,9 @@ public final class Group {
         return createWith(query, settings, null, from);
     }
 
-    /** Like {@link #createDelayed(GroupSettings, Duration, Position)}, at the start of the store. */
+    /** Like {@link #create(GroupSettings)}, for a group with a delay. */
     public Group createDelayed(GroupSettings settings, Duration after) {
-        return createDelayed(settings, after, Position.START);
+        return createWith(settings, millisOf(after), null);
     }
 
     /**
@@ -103,7 +106,6 @@ public final class Group {
     }
 
     private Group createWith(GroupSettings settings, Long afterMillis, Position from) {
-        check(settings, from);
         Query.mistakeInPrefixes(List.of(settings.prefix())).ifPresent(pool.mistakes()::warn);
         Query.mistakeIn(settings.names()).ifPresent(pool.mistakes()::warn); // the call has no way to say it is meant
         Command command = command("CREATE").option("PREFIX", settings.prefix().isEmpty() ? null : settings.prefix())
@@ -116,57 +118,28 @@ public final class Group {
             throw SierraException.invalid("a query goes with neither a prefix nor names in the settings: put them into "
                     + "the query");
         }
-        check(settings, from);
         query.mistake().ifPresent(pool.mistakes()::warn);
         query.checkMissing(pool.mistakes(), null);
         return send(command("CREATE").add(query.words()), settings, afterMillis, from);
     }
 
-    private void check(GroupSettings settings, Position from) {
-        from.check(pool.mistakes());
-        pool.mistakes().checkLease("timeout", settings.timeout());
-    }
-
+    /** Without a position, the node accepts only a group that exists. */
     private Group send(Command create, GroupSettings settings, Long afterMillis, Position from) {
+        pool.mistakes().checkLease("timeout", settings.timeout());
         if (afterMillis == null && settings.timeout().compareTo(LONG_TIMEOUT) >= 0) {
             pool.mistakes().warn("the timeout of a group delays no event, and only says how long those of a silent "
                     + "worker wait; for a delay, use createDelayed. Workers extend their leases, so a slow handler "
                     + "needs no long timeout");
         }
-        boolean getsHistory = from.equals(Position.START) && isNew();
         if (isForced) {
             create.add("FORCE");
         }
-        pool.call(create.add("FROM", from.words()).option("AFTER", afterMillis)
+        if (from != null) {
+            create.add("FROM", from.words());
+        }
+        pool.call(create.option("AFTER", afterMillis)
                 .add("TIMEOUT", settings.timeout().toMillis(), "TRIES", settings.tries()));
-        if (getsHistory) {
-            checkHistory();
-        }
         return this;
-    }
-
-    private boolean isNew() {
-        try {
-            return !list(pool).containsKey(name);
-        } catch (SierraException e) {
-            if (e.is(SierraException.CONNECTION)) {
-                throw e;
-            }
-            return false; // a node has answered, and may still create the group
-        }
-    }
-
-    private void checkHistory() {
-        long lag;
-        try {
-            lag = state().lag();
-        } catch (SierraException e) {
-            return; // the group exists all the same
-        }
-        if (lag >= LONG_HISTORY) {
-            pool.mistakes().warn("a new group begins at the start of the store; \"" + name + "\" gets up to " + lag
-                    + " earlier events. If it must not act on them, drop it, and create it at Position.LATEST");
-        }
     }
 
     /** Returns the whole filter of the group. */

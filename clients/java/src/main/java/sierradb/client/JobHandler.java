@@ -11,7 +11,7 @@ import java.util.Objects;
  *
  * <pre>{@code
  * JobHandler thank = JobHandler.of().on(DEPOSITED, (job, e) -> db.once(job).append(THANKED.of(mail, thanks)));
- * db.group("thank").create(GroupSettings.defaults().names(thank.names())).work(thank);
+ * db.group("thank").create(GroupSettings.defaults().names(thank.names()), Position.START).work(thank);
  * }</pre>
  */
 @CheckReturnValue

@@ -87,12 +87,6 @@ public final class Position {
         return text.startsWith("A");
     }
 
-    void check(Mistakes mistakes) {
-        if (text.matches("time \\d{1,18}")) {
-            mistakes.checkTime("the time of Position.since", Long.parseLong(words().get(1)), null);
-        }
-    }
-
     /** Returns the value of FROM. */
     List<String> words() {
         return List.of(text.split(" "));

@@ -264,7 +264,6 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
     public Pages pages(Selection selection, Position from) {
         selection.mistake().ifPresent(pool.mistakes()::report);
         selection.checkMissing(pool.mistakes());
-        from.check(pool.mistakes());
         Pages pages = new Pages(pool.dedicated(), selection, from, readers::remove);
         readers.add(pages);
         try {
@@ -326,8 +325,8 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
 
     /**
      * Appends events unless an event from a sequence on matches a query. The condition sees only the partition of the
-     * key, and each stream id must have that key's hash tag. If the condition can't see the events of its own rule, a
-     * {@link Options#strict strict} client fails with {@code INVALIDARG}, and any other logs a warning.
+     * key, and each stream id must have that key's hash tag. If the condition can't see the events of its own rule,
+     * the call fails with {@code INVALIDARG}. {@link Strictness#LENIENT} turns that check off.
      *
      * @param from the {@link Found#nextSequence()} of the search on which the events depend, or 0
      * @throws MatchedException if an event matches

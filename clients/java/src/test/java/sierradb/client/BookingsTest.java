@@ -38,7 +38,8 @@ class BookingsTest {
                 SierraDB admin = SierraDB.connect(nodes.addresses(), options.login("admin", password))) {
             Follower follower = db.follow(Selection.all().prefixes("booking-", "payment-", "invoice-"), Position.START,
                     page -> page.events().forEach(this::apply));
-            Group billing = db.group("billing").create(GroupSettings.defaults().prefix("payment-").tries(100));
+            Group billing = db.group("billing")
+                    .create(GroupSettings.defaults().prefix("payment-").tries(100), Position.START);
             billing.work(job -> db.append(NewEvent.of("invoice-" + job.event().text(), "Issued", job.event().text())
                     .idFrom(job.event().id(), "invoice")));
 

@@ -130,6 +130,20 @@ class ConnectionsTest {
         }
     }
 
+    @Test
+    void onlyAServerThatKnowsUncheckedGetsThatWord() throws IOException {
+        for (String version : List.of("0.11.0", "0.12.0")) {
+            FakeNode.Script echo = words -> "-NOPERM " + words.get(3) + "\r\n";
+            try (Listener node = new Listener(socket -> FakeNode.serve(socket, FakeNode.hello(version, "x"), echo));
+                    SierraDB db = SierraDB.connect(node.address(), PATIENT)) {
+                List<NewEvent> sold = List.of(NewEvent.of("{s}log", "Sold"));
+                SierraException e = assertThrows(SierraException.class,
+                        () -> db.appendUnless("{s}", Query.all(), 0, sold, Strictness.LENIENT));
+                assertEquals(version.equals("0.11.0") ? "FROM" : "UNCHECKED", e.text());
+            }
+        }
+    }
+
     /** During an upgrade, the node that refuses a word may be another than the one that has stored the events. */
     @Test
     void aSyntaxErrorProvesNothingAboutALostTry() throws IOException {

@@ -189,7 +189,8 @@ class DeploymentTest extends WithServer {
         List<String> handled = new CopyOnWriteArrayList<>();
         JobHandler older = JobHandler.of().on(DEPOSITED, (job, e) -> handled.add("" + e.data().amount()));
         JobHandler newer = older.on(FROZEN, (job, e) -> handled.add(e.data().by()));
-        Group group = db.group(wallet).create(GroupSettings.defaults().prefix(wallet).names(older.names()).tries(1));
+        Group group = db.group(wallet)
+                .create(GroupSettings.defaults().prefix(wallet).names(older.names()).tries(1), Position.START);
         try (Warnings warnings = new Warnings()) {
             group.workUntilEnd(newer);
             assertTrue(warnings.texts().get(0).contains("add Frozen to its filter with updateFilter. Skipped events"));

@@ -247,7 +247,7 @@ class HandlersTest extends WithServer {
     @Test
     void aStoppedWorkerStartsNoFurtherJobAndCostsNoTry() {
         List.of("stop-a", "stop-a", "stop-b").forEach(stream -> db.append(NewEvent.of(stream, "Placed")));
-        Group group = db.group("stop").create(GroupSettings.defaults().prefix("stop-").tries(1));
+        Group group = db.group("stop").create(GroupSettings.defaults().prefix("stop-").tries(1), Position.START);
         List<String> done = new CopyOnWriteArrayList<>();
         for (int workers = 1; workers <= 3; workers++) {
             CompletableFuture<Worker> worker = new CompletableFuture<>();
@@ -292,7 +292,7 @@ class HandlersTest extends WithServer {
     }
 
     private Group group(String prefix) {
-        return db.group(prefix).create(GroupSettings.defaults().prefix(prefix).tries(1));
+        return db.group(prefix).create(GroupSettings.defaults().prefix(prefix).tries(1), Position.START);
     }
 
     private static void assertWarned(Warnings warnings, String... parts) {

@@ -100,7 +100,7 @@ class HostsTest extends WithServer {
     @Test
     void aFutureOfTheHandlerCanPark() {
         db.append(NewEvent.of(stream, "Paid"));
-        Group group = db.group(stream).create(GroupSettings.defaults().prefix(stream).tries(2));
+        Group group = db.group(stream).create(GroupSettings.defaults().prefix(stream).tries(2), Position.START);
         AtomicInteger tries = new AtomicInteger();
         group.workUntilEnd(job -> {
             tries.incrementAndGet();

@@ -63,7 +63,7 @@ class LimitsTest {
     @Test
     void aWorkerKeepsItsLeaseWithOneConnection() throws IOException {
         try (Servers servers = limitedTo(1); SierraDB admin = servers.connect()) {
-            admin.execute("EGROUP", "CREATE", "g");
+            admin.execute("EGROUP", "CREATE", "g", "FROM", "0");
             admin.append(NewEvent.of("s", "Ordered"));
             Pool reading = new Pool(Spread.hostsOf(urlOf(servers), PATIENT), PATIENT);
             List<Job> jobs = reading.call(new Command("EGREAD", "g", "w").block(60_000)).get("events")

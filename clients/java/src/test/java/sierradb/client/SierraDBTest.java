@@ -172,7 +172,7 @@ class SierraDBTest {
         CountDownLatch begun = new CountDownLatch(1);
         CountDownLatch proceed = new CountDownLatch(1);
         GroupSettings settings = GroupSettings.defaults().prefix("stop-").timeout(Duration.ofHours(1));
-        Worker worker = db.group("stop").create(settings).work(job -> {
+        Worker worker = db.group("stop").create(settings, Position.START).work(job -> {
             begun.countDown();
             proceed.await();
             db.append(NewEvent.of("stopped", "Handled"));
@@ -194,7 +194,7 @@ class SierraDBTest {
     @Test
     void aHandlerParksItsEventOrStopsItsWorker() {
         db.append(NewEvent.of("park-1", "Hopeless"), NewEvent.of("park-1", "Fatal"));
-        Group group = db.group("park").create(GroupSettings.defaults().prefix("park-"));
+        Group group = db.group("park").create(GroupSettings.defaults().prefix("park-"), Position.START);
         Worker worker = group.work(WorkerOptions.defaults().delay(Duration.ofHours(1)), job -> {
             if (job.event().name().equals("Fatal")) {
                 throw new StackOverflowError();

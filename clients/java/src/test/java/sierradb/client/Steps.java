@@ -303,6 +303,10 @@ final class Steps implements AutoCloseable {
 
     private void createGroup(Group group, Fields s) {
         GroupSettings settings = GroupSettings.defaults().tries((int) s.number("tries", 1)).timeout(HOUR);
+        if (s.has("after") && s.text("after").equals("nowhere")) {
+            group.create(settings);
+            return;
+        }
         Position from = position(s, "after");
         Duration after = Duration.ofMillis(s.number("after_ms", 0));
         if (s.has("query") && s.has("after_ms")) {
@@ -310,9 +314,9 @@ final class Steps implements AutoCloseable {
         } else if (s.has("query")) {
             group.create(Arguments.query(s), settings, from);
         } else if (s.has("after_ms")) {
-            (s.has("force") ? group.force() : group).createDelayed(settings, after);
+            (s.has("force") ? group.force() : group).createDelayed(settings, after, from);
         } else {
-            group.create(settings);
+            group.create(settings, from);
         }
     }
 

@@ -96,7 +96,6 @@ class StrictTest {
                 db -> streams(db, Selection.all().prefixes("{a}").matching(Query.all().prefixes("{b}"))),
                 db -> streams(db, Selection.all().matching(Query.all().tags("a").or().tags("b")).names("Sold")),
                 db -> db.append(NewEvent.of("t", "Sold").time(Instant.ofEpochMilli(1_790_000_000))),
-                db -> db.pages(Selection.all(), Position.since(Instant.ofEpochMilli(1_790_000_000))).close(),
                 db -> db.find("{s}", Query.all().prefixes("log-{t}")),
                 db -> db.decide("{s}", Query.all().prefixes("s"), events -> List.of()),
                 db -> streams(db, Selection.all().names("A,B").prefixes("a")),
@@ -181,7 +180,9 @@ class StrictTest {
         try (Warnings warnings = new Warnings(); Servers server = new Servers(dir); SierraDB db = server.connect()) {
             Duration brief = Duration.ofMillis(300);
             GroupSettings settings = GroupSettings.defaults().prefix("a-").prefix("b-").names("A,B").timeout(brief);
-            db.group("g").create(settings).work(WorkerOptions.defaults().maxLease(brief), job -> { }).close();
+            db.group("g")
+                    .create(settings, Position.START)
+                    .work(WorkerOptions.defaults().maxLease(brief), job -> { }).close();
             assertEquals(List.of("a second", "timeout ", "a comma ", "maxLease"),
                     warnings.texts().stream().map(text -> text.substring(0, 8)).toList());
         }

@@ -74,7 +74,7 @@ public final class Guides {
             db.once(job).append(CONFIRMED.of(e.event().stream(), e.data()));
         });
         GroupSettings settings = GroupSettings.defaults().prefix("order-").names(confirm.names());
-        db.group("mail").create(settings).workUntilEnd(confirm);
+        db.group("mail").create(settings, Position.START).workUntilEnd(confirm);
     }
 
     static void join(SierraDB db, String course, String student) {

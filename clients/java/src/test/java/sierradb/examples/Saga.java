@@ -12,6 +12,7 @@ import sierradb.client.Handler;
 import sierradb.client.Job;
 import sierradb.client.LaterException;
 import sierradb.client.NewEvent;
+import sierradb.client.Position;
 import sierradb.client.SierraDB;
 
 /** A payment that is charged, declined, or expired and perhaps refunded. {@link SagaMain} runs it. */
@@ -35,9 +36,9 @@ record Saga(SierraDB db, Bank bank) {
 
     void createGroups(Duration after, Duration lease) {
         GroupSettings payments = GroupSettings.defaults().prefix("payment-").timeout(lease);
-        db.group("charge").create(payments.names("Requested")); // the outbox
-        db.group("expire").createDelayed(payments.names("Requested"), after);
-        db.group("refund").create(payments.names("ChargedLate"));
+        db.group("charge").create(payments.names("Requested"), Position.START); // the outbox
+        db.group("expire").createDelayed(payments.names("Requested"), after, Position.START);
+        db.group("refund").create(payments.names("ChargedLate"), Position.START);
     }
 
     Map<String, Handler<Job>> handlers() {
