@@ -52,6 +52,7 @@ func NewHandmade(t tester, traffic *Traffic) *Handmade {
 	p.Knobs.QueueBytes = 64 << 20
 	p.Knobs.Tags = 0
 	w := New(p, traffic, Options{})
+	w.Model.Formats = nil // the test decides when commit times begin
 	w.Model.BeginLife(0)
 	h := &Handmade{t: t, World: w, Vers: map[string]event.Version{}, Wall: WallStart}
 	h.Conn = h.newConn()
