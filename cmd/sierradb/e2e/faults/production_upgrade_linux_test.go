@@ -26,7 +26,7 @@ func TestProductionUpgrade(t *testing.T) {
 	o.do(e2e.ReadSteps(t, e2e.ReadPage(t, filepath.Join(release, "docs/operating/production.md")))[0].Script)
 	o.wantEvents(3)
 	o.do("sha256sum ca.* cluster.secret users *.password */node.* ssh.sh > ../sums")
-	o.do(`cp -a . ../outdated && echo "audit $(sierradb password audit.password) read=*" >> users && push`)
+	o.do(`cp -a . ../outdated && echo "audit $(sierradb password audit.password) read=* inspect=*" >> users && push`)
 	o.do("sed -i /users/d ../sums; PATH=$path")
 
 	o.wantFailure("sierradb cluster -C ../outdated push", "These differ: users.")
