@@ -170,7 +170,7 @@ func load(in *invocation, env []string) (*config, []problem) {
 	}
 	c.File = file
 	c.applyReplace()
-	if problems = c.noteUnread(env); len(problems) > 0 {
+	if problems := c.noteUnread(env); len(problems) > 0 {
 		return nil, problems
 	}
 	if st, err := os.Stat(file); err == nil && st.Mode().IsRegular() && st.Size() == 0 {
