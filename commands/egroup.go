@@ -266,6 +266,10 @@ func (c *egroup) Done(call *Call) {
 	if c.req.Changed { // also if a bucket has not confirmed it
 		c.logSettings(call)
 	}
+	if c.req.Changed && c.req.Op == event.CreateGroup && !c.from.hasFrom {
+		call.Env().Hooks.Observe(&guard.Warning{Caller: "EGROUP CREATE", Cause: "a new group without FROM delivers all " +
+			"stored events, and will be refused after ECLUSTER UPGRADE: say where it starts"})
+	}
 	switch {
 	case c.isPaged():
 		c.endPage(call)

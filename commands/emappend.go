@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/route"
+	"sierradb/internal/base/guard"
 	"sierradb/internal/base/varint"
 )
 
@@ -199,7 +200,7 @@ func (c *emappend) checkCondition(call *Call) error {
 	if c.strict {
 		return call.CheckCondition(t)
 	}
-	return CheckConditionByDefault(t, call.Partitions(), call.link.node.Format())
+	return CheckConditionByDefault(t, call.Partitions(), call.link.node.Format(), call.Env().Hooks, call.spec().Name)
 }
 
 // misplacedKeywords are the words that the parser takes for the id of a stream, with the remedy for each.
@@ -217,10 +218,15 @@ func (c *emappend) checkStreams(call *Call) error {
 		stream := c.events[i].Stream
 		for _, k := range misplacedKeywords {
 			isKeyword := len(stream) == len(k.word) && strings.EqualFold(stream, k.word)
-			if isKeyword && route.HomeOf(stream) != c.req.Transaction.Key && call.isUpgraded() {
+			if !isKeyword || route.HomeOf(stream) == c.req.Transaction.Key {
+				continue
+			}
+			if call.isUpgraded() {
 				return Errorf(InvalidArg, "%s stands in the place of a stream id: %s; a stream with that id needs EAPPEND, "+
 					"or its own partition key", k.word, k.remedy)
 			}
+			call.Env().Hooks.Observe(&guard.Warning{Caller: call.spec().Name, Cause: k.word + " is stored as the id of " +
+				"a stream, and will be refused after ECLUSTER UPGRADE: " + k.remedy})
 		}
 	}
 	return nil

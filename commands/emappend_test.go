@@ -8,11 +8,24 @@ import (
 
 	. "sierradb/commands"
 	"sierradb/commands/internal/sessiontest"
+	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/route"
+	"sierradb/internal/base/guard"
 )
 
-// These mistakes are refused from format 8 on, and carried out before.
+type warningHooks struct {
+	actor.NoHooks
+	count int
+}
+
+func (h *warningHooks) Observe(fact any) {
+	if _, is := fact.(*guard.Warning); is {
+		h.count++
+	}
+}
+
+// These mistakes are refused from format 8 on. Before, they are carried out with a warning.
 func TestAppends_MistakesAreRefusedAfterTheUpgrade(t *testing.T) {
 	const key = "550e8400-e29b-41d4-a716-446655440000"
 	f := func(command, old, upgraded string) {
@@ -20,10 +33,15 @@ func TestAppends_MistakesAreRefusedAfterTheUpgrade(t *testing.T) {
 		for i, format := range []event.StoreFormat{event.Format8 - 1, event.Format8} {
 			store := sessiontest.NewStore()
 			store.StoreFormat = format
-			reply := newHarness(t, Builtin(), store, Options{}).Do(strings.Fields(command)...)
+			h, hooks := newHarness(t, Builtin(), store, Options{}), new(warningHooks)
+			h.Env.Hooks = hooks
+			reply := h.Do(strings.Fields(command)...)
 			want := []string{old, upgraded}[i]
 			if strings.HasPrefix(reply, "-") != (want != "") || !strings.Contains(reply, want) {
 				t.Errorf("%s in format %d: got %q, want the refusal %q", command, format, reply, want)
+			}
+			if isTolerated := want == "" && upgraded != ""; (hooks.count > 0) != isTolerated {
+				t.Errorf("%s in format %d: the log gets %d warnings", command, format, hooks.count)
 			}
 		}
 	}

@@ -28,12 +28,21 @@ func (c *Call) CheckCondition(t *event.Transaction) error {
 }
 
 // CheckConditionByDefault is [Call.CheckCondition] as a node applies it to each transaction. The error wraps
-// [event.ErrInvalid]. It is for the node itself, and no module needs it.
-func CheckConditionByDefault(t *event.Transaction, partitions int, format event.StoreFormat) error {
-	if t.Unless == nil || t.Unless.Unchecked || len(t.Events) == 0 || format < event.Format8 {
+// [event.ErrInvalid]. Before format 8, hooks get a warning about the caller in its place. This function is for the node
+// itself, and no module needs it.
+func CheckConditionByDefault(
+	t *event.Transaction, partitions int, format event.StoreFormat, hooks interface{ Observe(any) }, caller string,
+) error {
+	if t.Unless == nil || t.Unless.Unchecked || len(t.Events) == 0 {
 		return nil
 	}
-	return checkCondition(t, partitions)
+	err := checkCondition(t, partitions)
+	if err != nil && format < event.Format8 {
+		hooks.Observe(&guard.Warning{Caller: caller, Cause: "a condition can't see the events of its own rule, and " +
+			"will be refused after ECLUSTER UPGRADE: correct it, or mark it as UNCHECKED"})
+		return nil
+	}
+	return err
 }
 
 // checkCondition returns a message that begins with "STRICT: " and the cause, which has no words of the user and ends

@@ -317,7 +317,9 @@ func (db *DB) Append(ctx context.Context, t event.Transaction) (Appended, error)
 	if err := prepare(&a.Transaction); err != nil {
 		return Appended{}, err
 	}
-	if err := commands.CheckConditionByDefault(&a.Transaction, db.report.Partitions, db.node.store.Format()); err != nil {
+	err := commands.CheckConditionByDefault(&a.Transaction, db.report.Partitions, db.node.store.Format(), db.hooks,
+		"DB.Append")
+	if err != nil {
 		return Appended{}, err
 	}
 	for _, cause := range guard.LikelyMistakes(&a.Transaction) {

@@ -44,7 +44,7 @@ func (s *Session) proceed(c *call) {
 // dispatch sends a new request to the store, holds it back or refuses it.
 func (s *Session) dispatch(c *call) {
 	if c.Guarded {
-		if why := cmp.Or(s.wrongValue(&c.req), missingKey(c), s.wrongCondition(&c.req)); why != nil {
+		if why := cmp.Or(s.wrongValue(&c.req), missingKey(c), s.wrongCondition(c)); why != nil {
 			s.refuse(c, why)
 			return
 		}

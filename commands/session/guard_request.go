@@ -131,11 +131,12 @@ func (s *Session) wrongValue(r *request) error {
 }
 
 // wrongCondition gives the condition of a module the check that ETAPPEND gives to that of a client.
-func (s *Session) wrongCondition(r *request) error {
-	if r.append == nil {
+func (s *Session) wrongCondition(c *call) error {
+	if c.req.append == nil {
 		return nil
 	}
-	return commands.CheckConditionByDefault(&r.append.Transaction, s.partitions, s.store.Format())
+	t := &c.req.append.Transaction
+	return commands.CheckConditionByDefault(t, s.partitions, s.store.Format(), s.env.Hooks, c.spec().Name)
 }
 
 // warnOfMistakes reports what is probably wrong with a module's request, and can't be refused.
