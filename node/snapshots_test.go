@@ -85,18 +85,18 @@ func TestKeep_SnapshotsExpireAfterTheirEvents(t *testing.T) {
 			for _, streams := range []map[string]string{expiring, others} {
 				for stream, snapshots := range streams {
 					c.want("", "EAPPEND "+stream+" E")
-					c.want("", "EAPPEND "+snapshots+" S"+strconv.Itoa(n))
+					c.want("", "EAPPEND "+snapshots+" Saved"+strconv.Itoa(n))
 					c.want("", "ETRIM "+stream+" MAXLEN 0")
 				}
 			}
 			<-time.After(8 * time.Second)
 		}
-		for _, want := range [][]string{{"S0", "S1"}, {"S1"}, nil} { // after 16, 24 and 32 seconds
+		for _, want := range [][]string{{"Saved0", "Saved1"}, {"Saved1"}, nil} { // after 16, 24 and 32 seconds
 			for _, snapshots := range expiring {
 				c.wantNames(snapshots, want)
 			}
 			for _, snapshots := range others {
-				c.wantNames(snapshots, []string{"S0", "S1"})
+				c.wantNames(snapshots, []string{"Saved0", "Saved1"})
 			}
 			<-time.After(8 * time.Second)
 		}

@@ -73,7 +73,7 @@ final class Snapshots<S> {
         return idOf(source).getBytes(UTF_8).length <= ID_BYTES_MAX;
     }
 
-    private static String idOf(String source) {
+    static String idOf(String source) {
         return "snapshot-" + (Route.hashTag(source).isPresent() ? source : "{" + source + "}");
     }
 

@@ -264,7 +264,7 @@ final class Steps implements AutoCloseable {
     }
 
     private void retain(Fields s) {
-        if (s.has("force")) {
+        if (s.flag("force")) {
             db.forceKeep(Arguments.policy(s));
         } else if (s.has("strict")) {
             db.keep(Arguments.policy(s), Arguments.strictness(s));
@@ -314,7 +314,7 @@ final class Steps implements AutoCloseable {
         } else if (s.has("query")) {
             group.create(Arguments.query(s), settings, from);
         } else if (s.has("after_ms")) {
-            (s.has("force") ? group.force() : group).createDelayed(settings, after, from);
+            (s.flag("force") ? group.force() : group).createDelayed(settings, after, from);
         } else {
             group.create(settings, from);
         }

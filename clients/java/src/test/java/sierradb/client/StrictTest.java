@@ -39,7 +39,9 @@ class StrictTest {
     @Test
     void forgetErasesTheSnapshotsThatAnOlderServerLeaves() throws IOException {
         String trimmed = FakeNode.encode(Map.of("first_version", 0, "trimmed", 0, "position", "A"));
-        try (Listener node = answering(trimmed, STORED, trimmed, trimmed, STORED, FakeNode.error("NOPERM no right"));
+        String stored = FakeNode.encode(
+                Map.of("stream_version", 1, "partition_id", 1, "partition_sequence", 1, "position", "A"));
+        try (Listener node = answering(trimmed, stored, trimmed, trimmed, stored, FakeNode.error("NOPERM no right"));
                 SierraDB db = SierraDB.connect(node.address(), STRICT)) {
             assertFails("NOPERM", () -> db.forget(StreamId.of("s"), Servers.LONG));
             assertEquals(List.of("ETRIM", "snapshot-{s}"), sent.get(5).subList(0, 2));
