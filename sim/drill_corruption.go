@@ -28,6 +28,22 @@ func (w *runner) corruptAdjacent(c *world.Client) bool {
 	return w.readUntilRepaired(c, m, bucket, records)
 }
 
+// loseReplacement brings a replaced entry back on a node that serves. It returns false when the run is over.
+func (w *runner) loseReplacement(c *world.Client) bool {
+	m, bucket := w.AnyMachine(), w.Rand.Intn(w.Knobs.Buckets)
+	records, ok := w.appendEach(c, bucket, 1)
+	w.AwaitLeaders()
+	if !ok || w.Over() {
+		return false
+	}
+	for _, f := range m.Disk.Log(bucket) {
+		if f.Entry.Index == records[0].Index {
+			m.Corrupter.ExposeReplaced(f)
+		}
+	}
+	return w.readUntilRepaired(c, m, bucket, records)
+}
+
 // corruptPacked corrupts a segment that all nodes have compacted, on a node that serves. It returns false when the run
 // is over.
 func (w *runner) corruptPacked(c *world.Client) bool {

@@ -42,7 +42,7 @@ var singleDrills = map[string]func(w *runner, c *world.Client){
 	},
 	"corruption": func(w *runner, c *world.Client) {
 		if len(w.Machines) >= 3 && !w.IsSpread() && w.corruptAdjacent(c) && w.corruptAdjacent(c) &&
-			w.corruptPacked(c) && w.corruptTwoNodes(c) && w.misplaceEntry(c) {
+			w.loseReplacement(c) && w.corruptPacked(c) && w.corruptTwoNodes(c) && w.misplaceEntry(c) {
 			w.checkFiles()
 		}
 	},

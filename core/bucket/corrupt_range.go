@@ -25,6 +25,14 @@ func (b *Bucket) CorruptRanges() []event.CorruptRange {
 // IsWhole says whether the log has no corrupt range, not even an accepted one.
 func (b *Bucket) IsWhole() bool { return len(b.corruptRanges) == 0 }
 
+// lastLost returns the last entry that is lost in a corrupt range, or 0.
+func (b *Bucket) lastLost() (entry uint64) {
+	for i := range b.corruptRanges {
+		entry = max(entry, b.corruptRanges[i].Last)
+	}
+	return entry
+}
+
 // Frozen returns why the bucket takes no appends until its files are repaired, or nil. A frozen bucket writes nothing,
 // but its applied entries can be read.
 func (b *Bucket) Frozen() error { return b.frozen }

@@ -38,8 +38,8 @@ func (b *Bucket) Fingerprint(after, index uint64) segment.Fingerprint {
 		f.Terms = actor.Mix(b.termOf(after + 1))
 	}
 	for _, run := range b.terms {
-		if after+1 < run.first && run.first <= index {
-			f.Terms = actor.Mix(actor.Mix(f.Terms+run.first) + run.term)
+		if after+1 < run.First && run.First <= index {
+			f.Terms = actor.Mix(actor.Mix(f.Terms+run.First) + run.Term)
 		}
 	}
 	if index == b.applied && b.corruptRangeAt(index) == nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"sierradb/core/event"
+	"sierradb/core/segment"
 )
 
 // A log forks where a restore, ECLUSTER RECOVER or a repair has given up the entries that followed.
@@ -84,10 +85,10 @@ func (b *Bucket) forks(beforeRestore bool, recoveries []Recovery) (entries []uin
 	previous := uint64(0)
 	for _, run := range b.terms {
 		previous = max(previous, began) // a restore gives all buckets the highest term of any
-		if counts(run.term) && (run.term-previous)%RecoveryTerms >= CutTerms && run.first-1 <= b.applied {
-			entries = append(entries, run.first-1)
+		if counts(run.Term) && (run.Term-previous)%RecoveryTerms >= CutTerms && run.First-1 <= b.applied {
+			entries = append(entries, run.First-1)
 		}
-		previous = run.term
+		previous = run.Term
 	}
 	slices.Sort(entries)
 	return slices.Compact(entries), true
@@ -105,9 +106,9 @@ func (b *Bucket) behindEntry(entry uint64) (event.Place, error) {
 
 // lastRestored returns the last applied entry that came from the backup, 0 if there is none.
 func (b *Bucket) lastRestored() uint64 {
-	i := slices.IndexFunc(b.terms, func(run termRun) bool { return run.term > b.opts.RestoredAt })
+	i := slices.IndexFunc(b.terms, func(run segment.TermRun) bool { return run.Term > b.opts.RestoredAt })
 	if i < 0 {
 		return b.applied
 	}
-	return min(b.terms[i].first-1, b.applied)
+	return min(b.terms[i].First-1, b.applied)
 }

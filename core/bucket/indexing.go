@@ -159,7 +159,7 @@ func (r *recovery) skipIndexed() error {
 		b.nextSequences[p] = b.index.NextSequence(event.PartitionID(p))
 	}
 	for _, t := range c.Terms {
-		b.terms = append(b.terms, termRun{t.First, t.Term})
+		b.terms = append(b.terms, segment.TermRun{First: t.First, Term: t.Term})
 	}
 	for _, e := range c.Changes {
 		change := segment.Entry{Kind: segment.ConfChange, Term: e.Term, Index: e.Index, Data: e.Data}
@@ -252,8 +252,8 @@ func (b *Bucket) sealIndex() {
 		c.Segments = append(c.Segments, index.Segment{Base: s.base, Start: s.start})
 	}
 	for _, t := range b.terms[len(have.Terms):] {
-		if t.first <= b.applied {
-			c.Terms = append(c.Terms, index.Term{First: t.first, Term: t.term})
+		if t.First <= b.applied {
+			c.Terms = append(c.Terms, index.Term{First: t.First, Term: t.Term})
 		}
 	}
 	for _, e := range b.changes[len(have.Changes):] {

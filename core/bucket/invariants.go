@@ -52,7 +52,7 @@ func (b *Bucket) Broken() string {
 		}
 	}
 	for i := 1; i < len(b.terms); i++ {
-		if a, b := b.terms[i-1], b.terms[i]; a.first >= b.first || a.term >= b.term {
+		if a, b := b.terms[i-1], b.terms[i]; a.First >= b.First || a.Term >= b.Term {
 			return fmt.Sprintf("%+v comes before %+v", a, b)
 		}
 	}
@@ -62,7 +62,7 @@ func (b *Bucket) Broken() string {
 	case uint64(len(b.unapplied)-b.unappliedFrom) != b.lastIndex-b.applied:
 		return fmt.Sprintf("%d entries are to be applied between %d and %d",
 			len(b.unapplied)-b.unappliedFrom, b.applied, b.lastIndex)
-	case len(b.terms) > 0 && b.terms[len(b.terms)-1].term != b.lastTerm:
+	case len(b.terms) > 0 && b.terms[len(b.terms)-1].Term != b.lastTerm:
 		return fmt.Sprintf("the last term is %d, or %+v", b.lastTerm, b.terms[len(b.terms)-1])
 	case n > 0 && b.segs[n-1].nextIndex() != b.lastIndex+1:
 		return fmt.Sprintf("the last segment goes on at %d behind %d", b.segs[n-1].nextIndex(), b.lastIndex)

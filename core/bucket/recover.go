@@ -81,6 +81,7 @@ func (b *Bucket) recover(from indexSource) error {
 	b.recovered = r.uncommitted
 	b.report.Segments, b.report.Entries = len(b.segs), b.lastIndex
 	b.closeCorruptRanges()
+	b.shareTerms()
 	if len(b.corruptRanges) == 0 {
 		b.index.AllowFiles()
 	}

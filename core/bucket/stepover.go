@@ -64,6 +64,10 @@ func (r *recovery) stepOver() (over bool, err error) {
 			b.opts.Hooks.Sometimes("recovery: entry out of place")
 			return false, r.freezeAtEnd()
 		}
+		if off > 0 && f.Entry.Index == b.lastIndex+1 && f.PrevCRC != b.lastCRC && b.replicated() {
+			// No entry is missing, so the frames before this one are not those that it continues: see segment.Terms.
+			return false, r.freezeAtEnd()
+		}
 		if off > 0 {
 			if s.headerIsCorrupt && len(s.offsets) == 0 {
 				b.report.Derived = append(b.report.Derived, s.name())
@@ -168,7 +172,7 @@ func (r *recovery) lose(last uint64, crc uint32, term uint64, end int64) {
 		}
 		b.appliedSeg, b.appliedOff = len(b.segs)-1, s.end
 		if len(b.terms) == 0 {
-			b.terms = append(b.terms, termRun{first, term})
+			b.terms = append(b.terms, segment.TermRun{First: first, Term: term})
 			b.lastTerm = term
 		}
 	}
@@ -223,8 +227,8 @@ func (r *recovery) skipToSegment(number uint64) (over bool, err error) {
 		if h.Base > b.lastIndex+1 {
 			// The previous file may be truncated or gone, and readers may hold positions in its missing part.
 			r.lose(h.Base-1, h.PrevCRC, h.PrevTerm, size+b.opts.SegmentSize)
-			if b.terms[len(b.terms)-1].term < h.PrevTerm { // no frame shows that term if the next one is lost, too
-				b.terms = append(b.terms, termRun{h.Base - 1, h.PrevTerm})
+			if b.terms[len(b.terms)-1].Term < h.PrevTerm { // no frame shows that term if the next one is lost, too
+				b.terms = append(b.terms, segment.TermRun{First: h.Base - 1, Term: h.PrevTerm})
 			}
 		}
 		if !b.sequencesContinue(h.NextSequences, false) {

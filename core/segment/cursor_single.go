@@ -10,7 +10,7 @@ import (
 
 // decodeSingle verifies and decodes the frame at the start of b in one pass, if that frame is small and has one event,
 // which is no tombstone. Most frames are of this kind, and a [Frame] and a [Body] cost more than their decoding. It
-// accepts nothing that DecodeFrame and DecodeBody refuse, and leaves all other frames and all errors to them.
+// accepts nothing that decodeFrame and DecodeBody refuse, and leaves all other frames and all errors to them.
 func (c *Cursor) decodeSingle(pos Position, b []byte, ev *event.Event) bool {
 	const required, optional = bodySingle | bodyEventID | bodyTicked, bodyDerived | bodyTagged | bodyCommitTime
 	le := binary.LittleEndian
@@ -30,6 +30,9 @@ func (c *Cursor) decodeSingle(pos Position, b []byte, ev *event.Event) bool {
 	crc := le.Uint32(b[frameCRC:])
 	hasZeroPadding := size == n || le.Uint64(b[size-8:])>>(8*(n%8)) == 0
 	if sum(pos.Segment.seed, b[:n]) != crc || !hasZeroPadding {
+		return false
+	}
+	if !pos.Segment.Terms.allows(le.Uint64(b[frameIdx:]), get48(b[frameTerm:]), &c.termHint) {
 		return false
 	}
 

@@ -257,6 +257,8 @@ func BenchmarkCursor(b *testing.B) {
 				b.Fatal(err)
 			}
 			_, pos, _ := writeFile(b, fs, "x", counts, sizes)
+			pos[0].Segment.Terms = new(Terms)
+			pos[0].Segment.Terms.Set([]TermRun{{First: 1, Term: 1}, {First: 1 << 30, Term: 2}}, 0)
 			var c Cursor
 			var ev event.Event
 			at := 0

@@ -20,6 +20,8 @@ type Reader struct {
 	Judge Judge
 	// Outlines, if it is set before the Reader is shared, lets each [Cursor] read large transactions in blocks.
 	Outlines *Outlines
+	// Terms, if it is set before the Reader is shared, makes the frames of replaced entries count as corrupt.
+	Terms *Terms
 
 	file   atomic.Pointer[vfs.File] // nil if there is none
 	name   string
@@ -67,7 +69,9 @@ func (r *Reader) With(a *vfs.Attempt) *Reader {
 	if a == nil {
 		return r
 	}
-	with := &Reader{Judge: r.Judge, Outlines: r.Outlines, name: r.name, number: r.number, seed: r.seed, attempt: a}
+	with := &Reader{
+		Judge: r.Judge, Outlines: r.Outlines, Terms: r.Terms, name: r.name, number: r.number, seed: r.seed, attempt: a,
+	}
 	with.file.Store(r.file.Load())
 	return with
 }
@@ -140,7 +144,7 @@ func (r *Reader) completeFrame(off int64, buf []byte, n int) (Entry, []byte, err
 			return Entry{}, buf, err
 		}
 	}
-	f, err := DecodeFrame(r.seed, buf[:n])
+	f, err := r.decodeFrame(buf[:n], new(int))
 	if err != nil {
 		return Entry{}, buf, r.corruption(off, err)
 	}
@@ -157,8 +161,9 @@ func (r *Reader) ReadFrames(dst []Entry, off, size int64, first, last uint64) ([
 		return dst, err
 	}
 	buf = buf[:n]
+	termHint := 0
 	for i := first; i <= last; i++ {
-		f, err := DecodeFrame(r.seed, buf)
+		f, err := r.decodeFrame(buf, &termHint)
 		if err == nil && f.Entry.Index != i {
 			err = fmt.Errorf("entry %d stands where %d is expected", f.Entry.Index, i)
 		}

@@ -22,6 +22,7 @@ type Scanner struct {
 	limit    int64 // size of the largest valid frame, without padding
 	bufStart int64 // offset of buf in the file
 	buf      []byte
+	termHint int // see Terms.allows
 }
 
 // NewScanner returns a scanner of r's file. Frames larger than limit bytes count as corrupt.
@@ -114,7 +115,7 @@ func (s *Scanner) Frame(off int64) (f Frame, flaw, err error) {
 	if b, err = s.Bytes(off, int(size)); err != nil {
 		return f, nil, err
 	}
-	f, flaw = DecodeFrame(s.reader.seed, b)
+	f, flaw = s.reader.decodeFrame(b, &s.termHint)
 	return f, flaw, nil
 }
 

@@ -27,6 +27,7 @@ type repairer struct {
 	segment  uint64               // the number of the segment that is being read
 	read     []stretch            // the valid entries that this walk has read
 	spared   []stretch            // misplaced entries, which the source's frames must not overwrite
+	unproven []unprovenFrame      // the last frames that were read, as far as no later one says that they are committed
 }
 
 // stretch is a range of entries that can be read in one segment.
@@ -77,7 +78,8 @@ func (r *repairer) unpackFrail() {
 }
 
 // Frame implements [inspect.Visitor].
-func (r *repairer) Frame(_ int64, f *segment.Frame) error {
+func (r *repairer) Frame(off int64, f *segment.Frame) error {
+	r.noteUnproven(off, f)
 	index := f.Entry.Index
 	if n := len(r.read); n > 0 && r.read[n-1].segment == r.segment && r.read[n-1].last+1 == index {
 		r.read[n-1].last = index
@@ -95,6 +97,7 @@ func (r *repairer) Corruption(d *inspect.Corruption) error {
 		r.state = d
 		return nil
 	}
+	defer func() { r.unproven = nil }()
 	if d.Uncommitted {
 		// Only the bucket's leader knows whether these entries count. A running node notes the loss and asks it.
 		if !r.o.Peer {
@@ -125,6 +128,9 @@ func (r *repairer) Corruption(d *inspect.Corruption) error {
 		d.Reason += "; the copy is not used here: later entries stand in this place, and would be lost"
 	} else if how == "" && r.o.From != nil {
 		ok, err := r.fromSource(d, &a)
+		if err == nil && !ok {
+			ok, err = r.withReplacedFromSource(d, &a)
+		}
 		switch {
 		case err != nil:
 			return err

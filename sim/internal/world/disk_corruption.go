@@ -173,6 +173,26 @@ func (cr *Corrupter) MisplaceEntry(bucket int, entry, over uint64) {
 	cr.injectStray(to.File, to.Offset, moved)
 }
 
+// ExposeReplaced puts in the place of a transaction one that an earlier leader could have proposed, with the same
+// numbers and another payload. A file has that if the disk has lost the write which replaced it, in reused blocks.
+func (cr *Corrupter) ExposeReplaced(f damage.Frame) {
+	disk := cr.m.Disk
+	data, err := disk.ReadFile(f.File)
+	_, seed, _ := disk.Segment(f.File)
+	if err != nil || f.Packed || int64(len(data)) < f.Offset+f.Size ||
+		slices.Contains(disk.Names(), f.File+damage.CompactedSuffix) {
+		return
+	}
+	replaced := f.Entry
+	replaced.Term--
+	replaced.Data = bytes.Clone(replaced.Data)
+	replaced.Data[len(replaced.Data)-1] ^= 1
+	frame, _ := segment.AppendFrame(nil, seed, segment.FramePrev(data[f.Offset:]), replaced)
+	if disk.Inject(f.File, f.Offset, frame, "a write is lost, and a replaced entry is back") {
+		cr.m.World.Counters.Add("replaced entries brought back", 1)
+	}
+}
+
 func (cr *Corrupter) corruptFrames(bucket int, isHit func(index uint64) bool, leavesZeros bool, why string) {
 	m := cr.m
 	if m.Disk.IsCorrupt(-1) || m.SpaceShort || m.Repairs.redoJournal(nil) != nil { // a redo would repair the corruption
