@@ -36,6 +36,8 @@ type repairer struct {
 	failed  []event.BucketID      // the buckets for which an error was logged
 	id      core.Identity
 	silent  []int // the nodes that did not answer in the last try
+	// lacksMap says that the last try did not know which nodes have the bucket.
+	lacksMap bool
 	// accepted are the buckets for which an operator has ended the wait for silent nodes, with ECLUSTER ACCEPT-LOSS.
 	accepted []event.BucketID
 }
@@ -61,7 +63,9 @@ func (n *Node) Repair(id event.BucketID, patient bool) (served bool) {
 	// corrupt ranges stay until the next start.
 	again, err := n.tryToRepair(id)
 	if again && ((patient || err != nil) && !n.repairer.isAccepted(id) || !n.isUseful(id)) {
-		wait := gateway.RepairWait{Silent: slices.Clone(n.repairer.silent), Lacks: err == nil && !n.isUseful(id)}
+		wait := gateway.RepairWait{
+			Silent: slices.Clone(n.repairer.silent), Lacks: err == nil && !n.isUseful(id), LacksMap: n.repairer.lacksMap,
+		}
 		n.host.Post(replica.ID(id), actor.Event{Kind: gateway.Unanswered, Body: wait})
 		return false
 	}
@@ -88,6 +92,7 @@ func (n *Node) tryToRepair(id event.BucketID) (again bool, err error) {
 	}
 	r.others, r.silent = nil, nil
 	o := n.replicaOptions(id)
+	r.lacksMap = n.awaitsMap(&o)
 	for _, node := range o.Hosts() {
 		if files := r.filesOf(int(node)); files != nil {
 			r.others = append(r.others, source{int(node), files})
@@ -95,6 +100,9 @@ func (n *Node) tryToRepair(id event.BucketID) (again bool, err error) {
 	}
 	if r.id.Buckets == 0 { // read once: a try that ends here does not learn which nodes are silent
 		r.id, _, err = core.ReadIdentity(r.fs)
+	}
+	if err == nil && r.lacksMap && !r.isAccepted(id) {
+		return true, nil // a repair without the other nodes could give up entries or a vote that they know of
 	}
 	if err == nil {
 		again, err = r.repair(id)
@@ -111,10 +119,19 @@ func (n *Node) tryToRepair(id event.BucketID) (again bool, err error) {
 
 // isUseful reports whether a replica that could not be repaired completely should take part in its Raft group as it is.
 // The replica must be open and able to take appends. A replica that still lacks entries can't begin a new segment, so
-// it should keep waiting while a silent node may have those entries, unless an operator has accepted the loss.
+// it should keep waiting while a silent or unknown node may have those entries, unless an operator has accepted the
+// loss.
 func (n *Node) isUseful(id event.BucketID) bool {
-	b, err := n.repairer.store.Bucket(id)
-	return err == nil && b.Frozen() == nil && (b.IsWhole() || len(n.repairer.silent) == 0 || n.repairer.isAccepted(id))
+	r := &n.repairer
+	b, err := r.store.Bucket(id)
+	hasHeardAll := len(r.silent) == 0 && !r.lacksMap
+	return err == nil && b.Frozen() == nil && (b.IsWhole() || hasHeardAll || r.isAccepted(id))
+}
+
+// awaitsMap reports whether the node has lost its map, and so can't name the other nodes that may have a bucket. It
+// gets the map again as soon as one of them connects.
+func (n *Node) awaitsMap(o *replica.Options) bool {
+	return o.Map != nil && !o.Map.Known() && n.store.Replica(o.Bucket).Shared
 }
 
 // isLastReplica is asked about a corrupt replica whose bucket has no other nodes. It reports whether ECLUSTER RECOVER
