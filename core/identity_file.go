@@ -297,7 +297,7 @@ func (f *identityFile) create(o Options) error {
 	id.logs = max(id.logs, segment.FormatMin)
 	if o.Map != nil {
 		id.placed, id.bucketsMade = true, true
-		if err := markAwaited(f.fs, o.Map, int(o.Node)); err != nil {
+		if err := markAwaited(f.fs, nil, o.Map, int(o.Node)); err != nil {
 			return err
 		}
 		if err := writeMap(f.fs, id.salt, o.Map); err != nil {

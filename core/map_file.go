@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -51,7 +52,7 @@ func (s *Store) Map() *placement.Map { return s.mapAtOpen }
 
 // SaveMap stores a map durably. One goroutine at a time may call it, even while the buckets are in use.
 func (s *Store) SaveMap(m *placement.Map) error {
-	write := func() error { return writeMap(s.fs, s.identity.salt, m) }
+	write := func() error { return s.replaceMap(m) }
 	if err := s.reserve.Lend(write); err != nil || s.hasMap {
 		return err
 	}
@@ -62,6 +63,20 @@ func (s *Store) SaveMap(m *placement.Map) error {
 	}
 	err := s.format.raise(func(id *identity) { id.placed, id.series = true, s.series })
 	s.hasMap = err == nil
+	return err
+}
+
+// replaceMap writes the file with the map. Without an earlier map, nothing shows which buckets are new to the node.
+func (s *Store) replaceMap(m *placement.Map) error {
+	if before := cmp.Or(s.savedMap, s.mapAtOpen); before.Known() {
+		if err := markAwaited(s.identityFile.fs, before, m, s.Node()); err != nil {
+			return err
+		}
+	}
+	err := writeMap(s.fs, s.identity.salt, m)
+	if err == nil {
+		s.savedMap = m
+	}
 	return err
 }
 

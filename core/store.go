@@ -126,6 +126,7 @@ type Store struct {
 	errs         []error        // by bucket: why it could not be opened, or ErrNoReplica
 	replicas     []ReplicaInfo  // by bucket
 	mapAtOpen    *placement.Map // the map that the store had when it was opened
+	savedMap     *placement.Map // the last one that SaveMap has stored since
 	hasMap       bool           // store.state says that the store has a map
 }
 

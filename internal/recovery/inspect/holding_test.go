@@ -44,6 +44,9 @@ func TestVerify_Holdings(t *testing.T) {
 	m := c.Map.Next()
 	m.Buckets[2] = placement.Bucket{Homes: []int{0}, Move: placement.Move{From: 1, To: 0, Why: placement.Balance}}
 	f("about to come", n.SaveMap(m), 2, inspect.ReplicaAbsent, 0)
+	m = m.Next()
+	m.Buckets[2] = placement.Bucket{Homes: []int{0}}
+	f("the map has forgotten the move", n.SaveMap(m), 2, inspect.ReplicaAbsent, 0)
 	f("just made", n.Fill(2, nil, 0), 2, inspect.ReplicaFilling, 0)
 	f("filling", n.Fill(2, c.Logs[2][:9], 9), 2, inspect.ReplicaFilling, 9)
 	f("its directory is gone", n.DropReplica(1), 1, inspect.ReplicaLost, 0)
