@@ -21,6 +21,8 @@ const (
 	growthMax = 8
 	// measurementLasts is for how many times the latency of a late append a measurement counts.
 	measurementLasts = 20
+	// The limit grows only to the work that the bucket does in 1/timeoutShare of the append timeout.
+	timeoutShare = 3
 
 	// stalledAfter is how long a bucket may decide no append before it counts as unavailable, rather than as busy.
 	stalledAfter = actor.Second
@@ -29,9 +31,10 @@ const (
 // limit is the account of the appends that were admitted and are not answered.
 type limit struct {
 	floor    int
-	work     int // of the open appends
-	beyond   int // the part of that which light senders have in the headroom
-	timedOut int // the work of appends that have timed out, and that the leader may still have
+	timeout  actor.Instant // of appends; 0: none
+	work     int           // of the open appends
+	beyond   int           // the part of that which light senders have in the headroom
+	timedOut int           // the work of appends that have timed out, and that the leader may still have
 
 	open []admission // from the oldest open append on
 	head uint64      // the number of that append
@@ -49,9 +52,10 @@ type limit struct {
 
 type admission struct {
 	at       actor.Instant
-	work     int // 0 once the append is answered
-	inFlight int // the open work when the append was admitted, with its own
-	beyond   int // its part of limit.beyond
+	since    actor.Instant // when the oldest append was admitted that was open then
+	work     int           // 0 once the append is answered
+	inFlight int           // the open work when the append was admitted, with its own
+	beyond   int           // its part of limit.beyond
 }
 
 func newLimit(buckets int) *limit {
@@ -103,7 +107,10 @@ func (l *limit) admit(now actor.Instant, work int, isBeyond bool) Ticket {
 	if cap(l.open) == 0 {
 		l.open = make([]admission, 0, floorMin) // or each append of a lone client would allocate
 	}
-	a := admission{at: now, work: work, inFlight: l.work}
+	a := admission{at: now, since: now, work: work, inFlight: l.work}
+	if len(l.open) > 0 {
+		a.since = l.open[0].at
+	}
 	if isBeyond {
 		a.beyond = work
 		l.beyond += work
@@ -155,7 +162,9 @@ func (t Ticket) Answer(now actor.Instant, a *event.Append) {
 		l.unstored.note(now, took, l.sync, admitted.inFlight >= l.floor)
 	}
 	if isOldest { // an answer that overtakes others does not show how long their work takes
-		l.measure(now, admitted.inFlight, took)
+		// The bucket may have done much of that work before this append came, and answer all of it at once. So the work
+		// counts as done no faster than it was admitted, as far as that does not make the append late.
+		l.measure(now, admitted.inFlight, max(took, min(admitted.at-admitted.since, l.lateAfter())))
 	}
 }
 
@@ -163,7 +172,11 @@ func (t Ticket) Answer(now actor.Instant, a *event.Append) {
 // before an append is late. Little work says little about the rate, so only a late append lowers the limit.
 func (l *limit) measure(now actor.Instant, work int, took actor.Instant) {
 	late := l.lateAfter()
-	fits := int(min(int64(work)*int64(late+late/2)/int64(took), int64(work)*growthMax))
+	allowed := late + late/2
+	if took <= late && l.timeout > 0 {
+		allowed = min(allowed, l.timeout/timeoutShare)
+	}
+	fits := int(min(int64(work)*int64(allowed)/int64(took), int64(work)*growthMax))
 	if took > late || fits >= l.most(now) {
 		l.measured = max(fits, l.floor)
 		l.measuredAt = now

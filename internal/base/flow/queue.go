@@ -63,10 +63,18 @@ type sender struct {
 
 // NewQueue returns the queue of one of so many buckets.
 func NewQueue(buckets int, scale Scale, timeout actor.Instant) *Queue {
-	return &Queue{
-		scale: scale, timeout: timeout, buckets: buckets, limit: newLimit(buckets), byKey: make(map[senderKey]*sender),
+	q := &Queue{
+		scale: scale, timeout: timeout, buckets: buckets, byKey: make(map[senderKey]*sender),
 		debts: debts{at: make(map[actor.ID]int), paid: make(map[actor.ID]bool)},
 	}
+	q.beginLimit()
+	return q
+}
+
+// beginLimit gives the queue a limit that has measured nothing yet.
+func (q *Queue) beginLimit() {
+	q.limit = newLimit(q.buckets)
+	q.limit.timeout = q.timeout
 }
 
 // Offer takes an append. It returns true if the append is admitted at once. Otherwise Next returns it later.
@@ -245,7 +253,7 @@ func (q *Queue) Reset() (waiting []Request) {
 	for !q.IsEmpty() {
 		waiting = append(waiting, q.take(q.senders[0]))
 	}
-	q.limit = newLimit(q.buckets)
+	q.beginLimit()
 	return waiting
 }
 

@@ -187,6 +187,29 @@ func TestLimit_Measure(t *testing.T) {
 	f(10, actor.Second, floorMax, true)
 }
 
+// A bucket answers a backlog at once, together with an append that came just before the end of that work.
+func TestLimit_OneQuickAnswerShowsNoHigherRate(t *testing.T) {
+	const backlog = 10_000
+	l := newLimit(4)
+	l.sync = 50 * ms
+	early := l.admit(0, backlog, false)
+	last := l.admit(190*ms, 1, false)
+	early.Answer(200*ms, new(event.Append))
+	before := l.measured
+	last.Answer(200*ms, new(event.Append))
+	if before == 0 || l.measured > before+before/10 {
+		t.Errorf("the limit grows from %d to %d", before, l.measured)
+	}
+}
+
+func TestLimit_GrowsOnlyToAShareOfTheTimeout(t *testing.T) {
+	const work, took = 3000, 100 * ms
+	q := NewQueue(1, 0, 600*ms)
+	q.NoteBucket(1, took, false)
+	q.limit.admit(0, work, false).Answer(took, new(event.Append))
+	wantEqual(t, "limit", q.limit.measured, 2*work)
+}
+
 func TestLimit_KeepsTheLatenciesOfStoredAndOtherAppendsApart(t *testing.T) {
 	q := NewQueue(1, 0, timeout)
 	l := q.limit
