@@ -91,6 +91,8 @@ type Report struct {
 	Format  segment.StoreFormat
 	Buckets []Progress
 	Holder  Holder // of the cluster, if an ask has lacked it
+	// SentAt is the tick of the node when it sent the report. A node of protocol version 12 says none.
+	SentAt int64
 }
 
 // The first byte of a message. A later version may add fields at the end of a message.
@@ -182,8 +184,11 @@ func (r *Report) layout(c *codec.Coder, buckets int) {
 			healthLayout(c, &p.Condition, &p.Flaw, (*warnings)(&p.Warnings))
 		})
 	}
-	if c.More(r.Holder.ID != 0) { // since protocol version 10
+	if c.More(r.Holder.ID != 0 || r.SentAt != 0) { // since protocol version 10
 		r.Holder.layout(c)
+	}
+	if c.More(r.SentAt != 0) { // since protocol version 13
+		codec.Numbers(c, &r.SentAt)
 	}
 }
 

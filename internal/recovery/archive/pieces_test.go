@@ -185,7 +185,7 @@ var (
 func TestDecode(t *testing.T) {
 	ask, report := *exampleAsk, *exampleReport
 	ask.Holder, ask.IsPaused = Holder{Since: 21, ID: 22}, true
-	report.Holder = ask.Holder
+	report.Holder, report.SentAt = ask.Holder, 23
 	for _, m := range []interface{ Encode() []byte }{&ask, &report} {
 		body := m.Encode()
 		if got, err := Decode(append(body, "of a later version"...), 2); err != nil || !reflect.DeepEqual(got, m) {
@@ -203,8 +203,8 @@ func TestDecode(t *testing.T) {
 				older = append(older, got)
 			}
 		}
-		if len(older) != 2 {
-			t.Fatalf("only the messages of protocol versions 7 and 8 may end early, got %+v", older)
+		if len(older) != map[any]int{&ask: 2, &report: 3}[m] {
+			t.Fatalf("only the messages of protocol versions 7 and 8, and reports of 12, may end early, got %+v", older)
 		}
 		if a, ok := older[0].(*Ask); ok && (a.State.Condition != "" || !a.IsFailing() || len(a.State.Proofs) != 2) {
 			t.Errorf("the ask of version 7 is %+v", a)

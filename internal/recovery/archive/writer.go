@@ -70,6 +70,7 @@ type round struct {
 type heard struct {
 	Progress
 	at       actor.Instant // when that came
+	sentAt   int64         // see Report.SentAt
 	cut      End
 	hasCut   bool
 	seenTerm uint64 // the pieces that the leader of this term writes are known to be visible here
@@ -110,6 +111,10 @@ func (w *PointWriter) Take(r *Report, now actor.Instant) {
 		if p.Term < h.Term || p.History != w.history {
 			continue
 		}
+		if p.Term == h.Term && r.SentAt < h.sentAt { // a late report would bring back a flaw that is over
+			continue
+		}
+		h.sentAt = r.SentAt
 		// After ECLUSTER RECOVER, the new leader may lack the entry that the previous one has named.
 		isOutdated := h.hasCut && p.Term > h.Term
 		isAnswer := p.Tick == w.round.tick && !h.hasCut

@@ -204,6 +204,26 @@ func TestPointWriter_VerdictStandsUntilANewLeaderHasListed(t *testing.T) {
 	s.want(status.ArchiveBroken, "bucket 1: cold")
 }
 
+func TestPointWriter_IgnoresALateReport(t *testing.T) {
+	s := newScripted(t)
+	tell := func(sentAt int64, p archive.Progress) {
+		t.Helper()
+		sent := archive.Report{Buckets: []archive.Progress{p}, SentAt: sentAt}
+		received, err := archive.Decode(sent.Encode(), len(s.buckets))
+		must(t, err)
+		s.writer.Take(received.(*archive.Report), s.now)
+		s.step()
+	}
+	broken := s.answer(1)
+	broken.Verdict = archive.Verdict{Condition: status.ArchiveBroken, Flaw: "cold"}
+	tell(8, s.answer(1))
+	tell(7, broken)
+	s.want(status.ArchiveOK, "")
+	broken.Term++ // the next leader has a clock of its own
+	tell(7, broken)
+	s.want(status.ArchiveBroken, "bucket 1: cold")
+}
+
 // A node that stops waits for one more point, which must not wait for the interval.
 func TestPointWriter_BeginsAWantedRoundAtOnce(t *testing.T) {
 	s := newScripted(t)
