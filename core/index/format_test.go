@@ -98,12 +98,23 @@ func TestLocations_AreReadAsWritten(t *testing.T) {
 			t.Fatalf("got %v and %d more bytes, %v; want %v", got, len(rest), err, want)
 		}
 		b := appendLocations(nil, want)
-		for n := range len(b) + 1 {
-			if got, _, err := decodeLocations(nil, b[:n:n], uint64(len(want))+1); !errors.Is(err, errRecord) {
-				t.Fatalf("%d bytes of %v give one more location: %v, %v", n, want, got, err)
+		for n := range len(b) {
+			if got, _, err := decodeLocations(nil, b[:n:n], uint64(len(want))); !errors.Is(err, errRecord) {
+				t.Fatalf("%d bytes of %v give all locations: %v, %v", n, want, got, err)
 			}
 		}
 	})
+}
+
+func TestStreamKey_MalformedIDIsRefused(t *testing.T) {
+	for id, want := range map[string]error{
+		"a\x00\xffb\x00\x01": nil, "a\x00b\x00\x01": errRecord, "ab\x00\x02": errRecord, "abc\x01": errRecord,
+	} {
+		key := append([]byte("s"+id), make([]byte, 16+2)...)
+		if _, err := decodeStreamKey(key); !errors.Is(err, want) {
+			t.Errorf("%q gives %v, want %v", id, err, want)
+		}
+	}
 }
 
 func TestNumbers_AreReadAsWritten(t *testing.T) {

@@ -85,7 +85,11 @@ func decodeStreamKey(b []byte) (s streamKey, err error) {
 		return s, errRecord
 	}
 	id, rest := b[1:len(b)-20], b[len(b)-18:]
-	if bytes.IndexByte(id, 0) >= 0 {
+	zeros := bytes.Count(id, []byte{0})
+	if b[len(b)-20] != 0 || b[len(b)-19] != 1 || zeros > 0 && bytes.Count(id, []byte{0, 255}) != zeros {
+		return s, errRecord
+	}
+	if zeros > 0 {
 		id = bytes.ReplaceAll(id, []byte{0, 255}, []byte{0})
 	}
 	s.key.ID = string(id)
@@ -163,6 +167,9 @@ func (d *locationDecoder) decode(dst []Location, skipped, n uint64) ([]Location,
 			b = b[3:]
 		default:
 			at, b = nextLocation(at, b)
+			if b == nil {
+				return dst, errRecord
+			}
 		}
 		if i >= skipped {
 			dst = append(dst, at)
