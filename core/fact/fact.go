@@ -256,5 +256,8 @@ type Compacted struct {
 	Events  uint64
 }
 
+// Scrubbed reports the end of a round of the scrub that has read all files of a bucket on this node.
+type Scrubbed struct{ Bucket event.BucketID }
+
 // FormatRaised reports that the data directory has got a format which older releases can't open.
 type FormatRaised struct{ Format int }

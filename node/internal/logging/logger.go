@@ -178,6 +178,8 @@ func (j *EventLogger) Observe(observed any) {
 	case *fact.Reading:
 		j.log.Info("reading the whole log of a bucket, because index files are missing or the log is corrupt",
 			"bucket", f.Bucket, "read_mib", f.Bytes>>20)
+	case *fact.Scrubbed:
+		j.summaries.add(routine{message: "the scrub has checked all files of buckets"}, f.Bucket)
 	case *fact.Repaired:
 		j.repaired(f)
 	case *bucket.Rebuilt:

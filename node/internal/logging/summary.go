@@ -15,7 +15,7 @@ const summaryEvery = time.Minute
 // A routine is a kind of work whose repetitions share a line.
 type routine struct {
 	message string
-	rule    event.Rule // zero for a compaction
+	rule    event.Rule // zero unless events expire
 }
 
 // routineWork is what a routine has done since its last line.

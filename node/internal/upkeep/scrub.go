@@ -97,6 +97,7 @@ func (p *Planner) scrubNextFile(env *actor.Env) {
 		return
 	}
 	env.Hooks.Sometimes("indexer: all was read")
+	env.Hooks.Observe(&fact.Scrubbed{Bucket: p.o.Bucket})
 	s.checkedAt = s.began
 	p.planScrub(s.began, p.o.ScrubEvery)
 }
