@@ -181,6 +181,24 @@ func TestArgs_Partition(t *testing.T) {
 	f("00000000000000000000000000000001", 0, "")
 }
 
+func TestArgs_PartitionListHasALimit(t *testing.T) {
+	f := func(item string, times int, isTaken bool) {
+		t.Helper()
+		list := strings.Repeat(item+",", times-1) + item
+		_, err := parseOne(list, func(a *Args) []event.PartitionID {
+			word, _ := a.nextArg("partition")
+			_, partitions, _ := a.partitionList(word, nil)
+			return partitions
+		})
+		if (err == nil) != isTaken {
+			t.Errorf("%d times %s: %v", times, item, err)
+		}
+	}
+	f("7", listedPartitionsMax, true)
+	f("7", listedPartitionsMax+1, false)
+	f("0-31", listedPartitionsMax/32+1, false)
+}
+
 func TestArgs_FirstErrorStays(t *testing.T) {
 	var a Args
 	a.reset(&Spec{Name: "TEST"}, [][]byte{[]byte("x"), []byte("y")}, 32)

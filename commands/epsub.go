@@ -98,6 +98,9 @@ func (a *Args) notAStream(item []byte) {
 		a.partitions-1, clienttext.Quote(item), hint))
 }
 
+// listedPartitionsMax is how many partitions a list may name, with repetitions. No store has nearly so many.
+const listedPartitionsMax = 100_000
+
 // partitionList parses a list of partitions, w. all is true for "*"; otherwise the partitions
 // are appended to dst. single says that w is one partition id or one key.
 func (a *Args) partitionList(w []byte, dst []event.PartitionID) (all bool, list []event.PartitionID, single bool) {
@@ -107,6 +110,7 @@ func (a *Args) partitionList(w []byte, dst []event.PartitionID) (all bool, list 
 	}
 	seen := make([]bool, a.partitions)
 	single = true
+	listed := 0
 	for more := true; more && a.err == nil; {
 		var item []byte
 		item, w, more = cutPartition(w)
@@ -126,6 +130,11 @@ func (a *Args) partitionList(w []byte, dst []event.PartitionID) (all bool, list 
 				a.invalid("range of partitions", "<first>-<last>", item)
 			}
 		}
+		listed += int(to) - int(from) + 1
+		if a.err == nil && listed > listedPartitionsMax {
+			a.Fail(Errorf(InvalidArg, "the list names more than %d partitions: name each partition once, or use *",
+				listedPartitionsMax))
+		}
 		for p := int(from); p <= int(to) && a.err == nil; p++ {
 			if !seen[p] {
 				seen[p] = true
@@ -138,7 +147,8 @@ func (a *Args) partitionList(w []byte, dst []event.PartitionID) (all bool, list 
 
 // cutPartition cuts the first item off a list of partitions. A comma between braces belongs to the stream id.
 func cutPartition(list []byte) (item, rest []byte, more bool) {
-	braced := bytes.HasPrefix(bytes.TrimSpace(list), []byte("{"))
+	list = bytes.TrimSpace(list) // or each comma between braces would pass over the leading spaces again
+	braced := bytes.HasPrefix(list, []byte("{"))
 	for i, c := range list {
 		if c == ',' && (!braced || bytes.HasSuffix(bytes.TrimSpace(list[:i]), []byte("}"))) {
 			return list[:i], list[i+1:], true
