@@ -12,9 +12,9 @@ import (
 	"sierradb/node/wire"
 )
 
-// useGroupWith returns the error of a request about a group whose only bucket gives an answer.
-func useGroupWith(t *testing.T, req event.GroupRequest, answer wire.GroupAnswer) error {
-	s := newWatchStage(1)
+// useGroupWith returns the error of a request about a group whose buckets all give an answer.
+func useGroupWith(t *testing.T, buckets int, req event.GroupRequest, answer wire.GroupAnswer) error {
+	s := newWatchStage(buckets)
 	groups := slices.Clone(s.r.groups.known)
 	req.Group.Name = groups[0].Name
 	q := &event.Query{Selection: event.Selection{Kind: event.UseGroup, Limit: 10}, Group: &req}
@@ -41,14 +41,16 @@ func useGroupWith(t *testing.T, req event.GroupRequest, answer wire.GroupAnswer)
 func TestGroup_IgnoredRequestFails(t *testing.T) {
 	f := func(req event.GroupRequest, carriedOut wire.GroupAnswer) {
 		t.Helper()
-		err := useGroupWith(t, req, wire.GroupAnswer{})
-		if !errors.Is(err, event.ErrUnavailable) || !strings.Contains(err.Error(), "needs format 7: send ECLUSTER UPGRADE") {
-			t.Errorf("%+v is ignored, and the client gets %v", req, err)
+		for buckets := 1; buckets <= 2; buckets++ {
+			err := useGroupWith(t, buckets, req, wire.GroupAnswer{})
+			if !errors.Is(err, event.ErrUnavailable) || !strings.Contains(err.Error(), "needs format 7: send ECLUSTER UPGRADE") {
+				t.Errorf("%+v is ignored by %d buckets, and the client gets %v", req, buckets, err)
+			}
 		}
-		if err := useGroupWith(t, req, carriedOut); err != nil {
+		if err := useGroupWith(t, 1, req, carriedOut); err != nil {
 			t.Errorf("%+v is carried out, and the client gets %v", req, err)
 		}
-		if err := useGroupWith(t, req, wire.GroupAnswer{Gone: true}); !errors.Is(err, event.ErrNoGroup) {
+		if err := useGroupWith(t, 1, req, wire.GroupAnswer{Gone: true}); !errors.Is(err, event.ErrNoGroup) {
 			t.Errorf("%+v finds no group, and the client gets %v", req, err)
 		}
 	}
