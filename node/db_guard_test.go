@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"sierradb/core/event"
+	"sierradb/core/route"
 )
 
 func TestDB_ChecksRequestsAsCommandsDo(t *testing.T) {
@@ -27,12 +28,12 @@ func TestDB_ChecksRequestsAsCommandsDo(t *testing.T) {
 		_, _, err := db.ScanStream(t.Context(), event.StreamKey{ID: stream}, r)
 		return err
 	}
-	withoutKind := event.Expected{Version: 7}
-	if err := errors.Join(write(event.Expected{}), write(withoutKind), write(withoutKind)); err != nil {
+	if err := errors.Join(write(event.Expected{}), write(event.At(0)), write(event.At(1))); err != nil {
 		t.Fatal(err)
 	}
 	for what, err := range map[string]error{
 		"an unknown kind of expectation": write(event.Expected{Kind: event.Exact + 1}),
+		"a version without a kind":       write(event.Expected{Version: 7}),
 		"an empty stream id":             read("", All(10)),
 		"a negative limit":               read("s", All(-1)),
 	} {
@@ -45,10 +46,18 @@ func TestDB_ChecksRequestsAsCommandsDo(t *testing.T) {
 	if len(events) != 3 || more || err != nil {
 		t.Errorf("the widest range has %d events, more: %t, %v", len(events), more, err)
 	}
+	strands := event.Transaction{Key: route.HomeOf("a"), Events: []event.NewEvent{
+		{Stream: "a", Name: "Made"}, {Stream: "b", Name: "Made"},
+	}}
+	for range 2 {
+		if _, err := db.Append(t.Context(), strands); err != nil {
+			t.Fatal(err)
+		}
+	}
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if n := strings.Count(log.String(), `caller=DB.Append cause="Expected has a Version but no Kind`); n != 1 {
-		t.Errorf("the log has %d warnings of a version without a kind, want 1:\n%s", n, &log)
+	if n := strings.Count(log.String(), `caller=DB.Append cause="Transaction.Key is not the key of all`); n != 1 {
+		t.Errorf("the log has %d warnings of a key that fits only one stream, want 1:\n%s", n, &log)
 	}
 }

@@ -272,6 +272,9 @@ func TestGuard_WrongValues(t *testing.T) {
 	f(n.write(appendUnless(event.Filter{Prefix: "{k}*"})), "no wildcard")
 	f(n.write(appendUnless(event.Filter{Prefix: strings.Repeat("x", 256)})), "no longer than a stream id")
 
+	unchecked := event.NewEvent{Stream: "a", Name: "Made", Expected: event.Expected{Version: 3}}
+	f(n.write(event.Transaction{Home: true, Events: []event.NewEvent{unchecked}}), "but no Kind")
+
 	keep := func(rule event.Rule) error {
 		return n.ask(deleteEvents(event.Deletion{Kind: event.SetRule, Rule: rule}))
 	}
@@ -345,7 +348,6 @@ func TestGuard_LikelyMistakesAreLoggedOnce(t *testing.T) {
 		n := newModuleNode(t, slog.New(slog.NewTextHandler(&log, nil)))
 		for range 2 {
 			careless := event.NewEvent{Stream: "a", Name: "Made", ID: uuid.Max, Timestamp: 7}
-			careless.Expected.Version = 3
 			if err := n.write(event.Transaction{Events: []event.NewEvent{careless}}); err != nil {
 				t.Fatal(err)
 			}
@@ -354,7 +356,7 @@ func TestGuard_LikelyMistakesAreLoggedOnce(t *testing.T) {
 		}
 	})
 	for _, want := range []string{
-		"Transaction.Key is not set", "without GivenID", "without GivenTime", "but no Kind", "StreamKey.Key is not set",
+		"Transaction.Key is not set", "without GivenID", "without GivenTime", "StreamKey.Key is not set",
 		"MaxAge counts milliseconds",
 	} {
 		if got := strings.Count(log.String(), want); got != 1 {

@@ -113,7 +113,8 @@ func needsPull(q *event.Query) bool {
 // wrongValue returns an error that wraps event.ErrInvalid if a value in a request of the right shape is out of range.
 func (s *Session) wrongValue(r *request) error {
 	if r.append != nil {
-		return guard.CheckTransaction(&r.append.Transaction)
+		t := &r.append.Transaction
+		return cmp.Or(guard.CheckTransaction(t), guard.CheckExpected(t, s.store.Format()))
 	}
 	q := r.query
 	if err := cmp.Or(guard.CheckFilter(q.Filter), guard.CheckSelection(&q.Selection, s.partitions)); err != nil {

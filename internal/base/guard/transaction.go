@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/route"
+	"sierradb/core/segment"
 )
 
 // CopyTransaction returns a copy whose events the store may fill in, and whose condition is in order.
@@ -44,6 +45,21 @@ func CheckTransaction(t *event.Transaction) error {
 		return nil
 	}
 	return cmp.Or(CheckRuleFilter(&t.Unless.Filter), t.Unless.Check())
+}
+
+const lacksKind = "Expected has a Version but no Kind, so the version is not checked: use event.At"
+
+func hasVersionWithoutKind(ev event.NewEvent) bool {
+	return ev.Expected.Kind == event.Any && ev.Expected.Version != 0
+}
+
+// CheckExpected refuses a transaction that seems to expect a version, but would be stored at any. Before format 8,
+// [LikelyMistakes] only warns of that, so that an upgrade of the servers stops no program.
+func CheckExpected(t *event.Transaction, format segment.StoreFormat) error {
+	if i := slices.IndexFunc(t.Events, hasVersionWithoutKind); i >= 0 && format >= segment.Format8 {
+		return Invalidf("in event %d, %s", i, lacksKind)
+	}
+	return nil
 }
 
 func checkEvent(ev *event.NewEvent) error {
@@ -100,8 +116,7 @@ func LikelyMistakes(t *event.Transaction) (causes []string) {
 	note(hasKeyOfSome(t), StrandsStream)
 	for i := range t.Events {
 		ev := &t.Events[i]
-		note(ev.Expected.Kind == event.Any && ev.Expected.Version != 0,
-			"Expected has a Version but no Kind, so the version is not checked: use event.At")
+		note(hasVersionWithoutKind(*ev), lacksKind)
 		note(isNew && ev.ID != uuid.Nil && !ev.GivenID,
 			"an event has an ID without GivenID, so the node replaces the id and a retry appends again: set GivenID")
 		note(isNew && ev.Timestamp != 0 && !ev.GivenTime,
