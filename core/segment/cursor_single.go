@@ -32,7 +32,8 @@ func (c *Cursor) decodeSingle(pos Position, b []byte, ev *event.Event) bool {
 	if sum(pos.Segment.seed, b[:n]) != crc || !hasZeroPadding {
 		return false
 	}
-	if !pos.Segment.Terms.allows(le.Uint64(b[frameIdx:]), get48(b[frameTerm:]), &c.termHint) {
+	terms, index, term := pos.Segment.Terms, le.Uint64(b[frameIdx:]), get48(b[frameTerm:])
+	if !c.termHint.covers(terms, index, term) && !terms.allows(index, term, &c.termHint) {
 		return false
 	}
 

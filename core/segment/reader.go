@@ -144,7 +144,7 @@ func (r *Reader) completeFrame(off int64, buf []byte, n int) (Entry, []byte, err
 			return Entry{}, buf, err
 		}
 	}
-	f, err := r.decodeFrame(buf[:n], new(int))
+	f, err := r.decodeFrame(buf[:n], new(termHint))
 	if err != nil {
 		return Entry{}, buf, r.corruption(off, err)
 	}
@@ -161,9 +161,9 @@ func (r *Reader) ReadFrames(dst []Entry, off, size int64, first, last uint64) ([
 		return dst, err
 	}
 	buf = buf[:n]
-	termHint := 0
+	var hint termHint
 	for i := first; i <= last; i++ {
-		f, err := r.decodeFrame(buf, &termHint)
+		f, err := r.decodeFrame(buf, &hint)
 		if err == nil && f.Entry.Index != i {
 			err = fmt.Errorf("entry %d stands where %d is expected", f.Entry.Index, i)
 		}

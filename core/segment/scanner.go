@@ -22,7 +22,7 @@ type Scanner struct {
 	limit    int64 // size of the largest valid frame, without padding
 	bufStart int64 // offset of buf in the file
 	buf      []byte
-	termHint int // see Terms.allows
+	termHint termHint
 }
 
 // NewScanner returns a scanner of r's file. Frames larger than limit bytes count as corrupt.

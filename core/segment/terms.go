@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"math"
 	"sort"
 	"sync/atomic"
 )
@@ -29,31 +30,43 @@ func (t *Terms) Set(runs []TermRun, after uint64) {
 	t.known.Store(&knownTerms{runs: runs, after: after})
 }
 
-// allows reports whether the entry of the log at an index has a term. hint keeps the run of the previous call, which
-// saves a scan nearly all searches.
-func (t *Terms) allows(index, term uint64, hint *int) bool {
-	if t == nil {
+// termHint is the run in which a reader has found its last frame. It saves a scan nearly all searches.
+type termHint struct {
+	of                 *knownTerms
+	first, count, term uint64
+}
+
+// covers is the quick part of [Terms.allows], which the compiler inlines. If it returns false, allows has to decide.
+func (h *termHint) covers(t *Terms, index, term uint64) bool {
+	return t == nil || index-h.first < h.count && term == h.term && t.known.Load() == h.of
+}
+
+// allows reports whether the entry of the log at an index has a term, and notes the run of that entry in hint.
+func (t *Terms) allows(index, term uint64, hint *termHint) bool {
+	if hint.covers(t, index, term) {
 		return true
 	}
 	known := t.known.Load()
 	if known == nil || index <= known.after {
 		return true
 	}
-	runs, n := known.runs, *hint
-	if n >= len(runs) || index < runs[n].First || n+1 < len(runs) && index >= runs[n+1].First {
-		n = sort.Search(len(runs), func(i int) bool { return runs[i].First > index }) - 1
-		if n < 0 {
-			return false
-		}
-		*hint = n
+	runs := known.runs
+	next := sort.Search(len(runs), func(i int) bool { return runs[i].First > index })
+	if next == 0 {
+		return false
 	}
-	return runs[n].Term == term
+	run, end := runs[next-1], uint64(math.MaxUint64)
+	if next < len(runs) {
+		end = runs[next].First
+	}
+	*hint = termHint{of: known, first: run.First, count: end - run.First, term: run.Term}
+	return term == run.Term
 }
 
 // decodeFrame is [DecodeFrame] for bytes of the reader's file. It also refuses the frame of a replaced entry.
-func (r *Reader) decodeFrame(b []byte, termHint *int) (Frame, error) {
+func (r *Reader) decodeFrame(b []byte, hint *termHint) (Frame, error) {
 	f, err := DecodeFrame(r.seed, b)
-	if err == nil && !r.Terms.allows(f.Entry.Index, f.Entry.Term, termHint) {
+	if err == nil && !r.Terms.allows(f.Entry.Index, f.Entry.Term, hint) {
 		return Frame{}, flawReplaced
 	}
 	return f, err

@@ -9,7 +9,6 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/route"
-	"sierradb/core/segment"
 )
 
 // CopyTransaction returns a copy whose events the store may fill in, and whose condition is in order.
@@ -55,8 +54,8 @@ func hasVersionWithoutKind(ev event.NewEvent) bool {
 
 // CheckExpected refuses a transaction that seems to expect a version, but would be stored at any. Before format 8,
 // [LikelyMistakes] only warns of that, so that an upgrade of the servers stops no program.
-func CheckExpected(t *event.Transaction, format segment.StoreFormat) error {
-	if i := slices.IndexFunc(t.Events, hasVersionWithoutKind); i >= 0 && format >= segment.Format8 {
+func CheckExpected(t *event.Transaction, format event.StoreFormat) error {
+	if i := slices.IndexFunc(t.Events, hasVersionWithoutKind); i >= 0 && format >= event.Format8 {
 		return Invalidf("in event %d, %s", i, lacksKind)
 	}
 	return nil
