@@ -137,6 +137,8 @@ func TestPlanner_PausesDoubleAfterFailures(t *testing.T) {
 
 func TestScrub_RoundsKeepTheirDistance(t *testing.T) {
 	b := newBucket(Options{ScrubEvery: 10 * actor.Second})
+	hooks := new(lastFact)
+	b.env.Hooks = hooks
 	b.planner.Start(b.env)
 	for range 35 {
 		b.env.Now += actor.Second
@@ -144,6 +146,9 @@ func TestScrub_RoundsKeepTheirDistance(t *testing.T) {
 	}
 	if age := b.planner.ScrubAge(b.env.Now); b.scrubRounds != 3 || age != 5*actor.Second {
 		t.Errorf("after 35 seconds and %d rounds, the last one is %d ns old", b.scrubRounds, age)
+	}
+	if _, isReported := hooks.fact.(*fact.Scrubbed); !isReported {
+		t.Errorf("the end of a round is reported as %+v", hooks.fact)
 	}
 }
 
