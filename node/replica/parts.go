@@ -66,6 +66,8 @@ func (h timeHost) Group() timekeeping.Group {
 // retentionHost implements [retention.Replica].
 type retentionHost struct{ host }
 
+func (h retentionHost) MayHaveRecords() bool { return h.r.mayHaveRecords() }
+
 func (h retentionHost) MayEvaluate() bool { return h.r.mayEvaluate() }
 
 func (h retentionHost) IsOnlyVoter() bool { return h.r.group.onlyVoter() }

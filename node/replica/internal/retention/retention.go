@@ -40,7 +40,6 @@ type Log interface {
 	Streams
 	Applied() uint64
 	End() event.Place
-	Stored() int64
 	DataMax() int
 	Rules() []event.Rule
 	NextVersion(p event.PartitionID, key event.StreamKey) (event.Version, error)
@@ -74,6 +73,8 @@ type Time interface {
 type Replica interface {
 	// MayEvaluate says whether the replica leads, and may decide on appends.
 	MayEvaluate() bool
+	// MayHaveRecords says whether the own partition has events, or corruption may hide some.
+	MayHaveRecords() bool
 	IsOnlyVoter() bool
 	// LastCommitTime returns the stored time of the last transaction, which may only be proposed.
 	LastCommitTime() int64
@@ -169,7 +170,7 @@ func (e *Enforcer) Tick(env *actor.Env, term uint64, isLeader bool) {
 	e.enter(term)
 	e.reportRounds(env, isLeader)
 	awaitsRecord := e.sent != nil || e.ruleEntry > e.log.Applied()
-	if !e.replica.MayEvaluate() || e.log.Stored() == 0 || awaitsRecord {
+	if !e.replica.MayEvaluate() || !e.replica.MayHaveRecords() || awaitsRecord {
 		return
 	}
 	e.follow(e.log.Rules())

@@ -59,6 +59,7 @@ func (b *bucket) EndOfRound(at deletion.Mark) deletion.Mark { return at }
 func (b *bucket) NeedsSeal(int64, int64) bool               { return false }
 func (b *bucket) Time(*actor.Env) timekeeping.Time          { return timekeeping.Time{} }
 func (b *bucket) HasAgeRule() bool                          { return false }
+func (b *bucket) MayHaveRecords() bool                      { return b.Stored() > 0 }
 func (b *bucket) MayEvaluate() bool                         { return true }
 func (b *bucket) IsOnlyVoter() bool                         { return false }
 func (b *bucket) LastCommitTime() int64                     { return 1 }
