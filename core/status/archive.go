@@ -91,4 +91,10 @@ const (
 	ArchiveKeeps                         // the content is kept for an undo
 	ArchivePurging                       // the content is being removed
 	ArchiveLogCorrupt                    // the leader's log has a corrupt range, which may hide records
+
+	// The following reasons concern old versions of objects, and are given from format 8 on.
+	ArchiveVersionsUnchecked // they have not been listed yet
+	ArchiveVersionsUnlisted  // their listing fails
+	ArchiveVersionsKept      // some may have the content
+	ArchiveVersionsPruned    // a deleted archive of the store has some
 )

@@ -73,8 +73,8 @@ var properties = []Property{
 	{"D14 strict", "UNLESS STRICT refuses a condition if and only if it is blind to its own rule."},
 	{"D15 cut", "A backup of a single server and a point of the archive have no event, and no progress of a group, " +
 		"without its causes. A point has all that was visible before its tick."},
-	{"D15 erased", "Once the archive is said to be done with a deletion, or with the erasures alone, no object has " +
-		"that content, or gets it again."},
+	{"D15 erased", "Once the archive is said to be done with a deletion, or with the erasures alone, no object and " +
+		"no old version has that content, or gets it again."},
 	{"D15 fence", "Servers on snapshots change no archive while the nodes ship, and never lock the nodes out. Once " +
 		"the nodes are silent, they begin an archive of their own."},
 	{"D15 liveness", "Once nothing fails, the archive catches up, replaces lost objects, and gets done with " +

@@ -23,8 +23,8 @@ export type Erased = { stream: string; version: number; position: string };
 /**
  * Whether what was deleted has left the files of all nodes. `waiting` has the others. If the server has an archive,
  * `backupDone` says the same of that, and `backupReason` why it is not done. With the option `erased`, `erasedDone` and
- * `erasedReason` say that of the erasures alone. `backupVersions` says that the S3 bucket keeps old versions, which none
- * of these covers.
+ * `erasedReason` say that of the erasures alone. `backupVersions` says that the S3 bucket keeps old versions, which
+ * these cover from store format 8 on.
  */
 export type Deletion = {
   done: boolean;

@@ -30,7 +30,7 @@ type Store interface {
 	// Put stores an object whole or not at all, durably, in place of any other with its name. After an error the object
 	// may still appear.
 	Put(name string, data []byte) error
-	// Get returns an object, or an error that wraps vfs.ErrNotExist.
+	// Get returns an object, or an error that wraps vfs.ErrNotExist. An object above [SizeMax] is a [CorruptError].
 	Get(name string) ([]byte, error)
 	// List returns the names directly below a directory, which is "" or ends with a slash, in any order. The names of
 	// directories end with a slash. A directory without objects has no names, and that is no error. What is left of an
@@ -53,6 +53,13 @@ type Inspector interface {
 	Probe(name string) error
 	// HasVersions says whether any answer so far has shown that the store keeps old versions of deleted objects.
 	HasVersions() bool
+	// OldVersions returns up to limit old versions of the objects whose names begin with a prefix, and match. It fails
+	// if it can't rule out further ones. matches may be called by another goroutine.
+	OldVersions(prefix string, matches func(name string) bool, limit int) ([]Version, error)
+	// VersionedDirectories returns at least those directories at the top of the store that have old versions.
+	VersionedDirectories() ([]string, error)
+	// DeleteVersions deletes some results of OldVersions for good, as far as the store allows that.
+	DeleteVersions([]Version) error
 	// Expiry returns a warning if recent answers have announced that a rule of the store will delete objects, or "".
 	Expiry() string
 }

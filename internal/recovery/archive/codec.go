@@ -2,6 +2,7 @@ package archive
 
 import (
 	"fmt"
+	"path"
 	"slices"
 
 	"github.com/klauspost/compress/zstd"
@@ -36,6 +37,16 @@ func compress(plain []byte, pause func(bytes int)) []byte {
 		object = compressor.EncodeAll(step, object)
 	}
 	return object
+}
+
+// SizeMax returns the most bytes that an object with a name can have. No object but a piece is larger than a point.
+func SizeMax(name string) int64 {
+	plain := int64(pointMax)
+	if p, isPiece := ParsePiece(path.Base(name)); isPiece {
+		plain = p.plainMax()
+	}
+	const overheadMin = 1 << 10 // the compression adds a few bytes to each step that it can't make smaller
+	return plain + plain/64 + overheadMin
 }
 
 // decompress returns the content of an object, which may have up to limit bytes.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/segment"
 	"sierradb/core/status"
 )
 
@@ -72,8 +73,14 @@ var (
 	errPointLost = errors.New("the last point is missing or corrupt, and is being written again")
 )
 
-const versionsText = "the S3 bucket keeps old versions of deleted objects, which have erased events until a " +
-	"lifecycle rule expires them"
+// The warnings about a store with versioning, before format 8 and from it on.
+const (
+	uncheckedVersionsText = "the S3 bucket keeps old versions of deleted objects, which may have erased events. After " +
+		"ECLUSTER UPGRADE, an erasure is done only when those are gone: allow the keys s3:ListBucketVersions before, " +
+		"and s3:DeleteObjectVersion if erasures must not wait for a lifecycle rule"
+	versionsText = "the S3 bucket keeps old versions of deleted objects, and a deletion is done only when none of " +
+		"them may have its content"
+)
 
 // warnings have the first cause of each kind.
 type warnings map[status.ArchiveWarning]string
@@ -181,9 +188,7 @@ func (w *PointWriter) describe(a *Ask, now actor.Instant) {
 	}
 	w.warnOfHistories(&ws)
 	ws.add(status.ArchiveExpiry, w.expiry)
-	if w.hasVersions {
-		ws.add(status.ArchiveVersions, versionsText)
-	}
+	w.o.warnOfVersions(&ws, w.pruned.err)
 	for b := range w.buckets {
 		h := &w.buckets[b]
 		s.Shipped += h.Shipped
@@ -191,6 +196,11 @@ func (w *PointWriter) describe(a *Ask, now actor.Instant) {
 		for _, kind := range status.ArchiveWarnings() {
 			ws.add(kind, ofBucket(b, h.Warnings[kind]))
 		}
+	}
+	if w.hasVersions && w.format < segment.Format8 {
+		ws.add(status.ArchiveVersions, uncheckedVersionsText)
+	} else if w.hasVersions {
+		ws.add(status.ArchiveVersions, versionsText)
 	}
 	s.Warnings = ws
 }

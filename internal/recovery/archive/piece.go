@@ -35,13 +35,16 @@ func (p Piece) CleanOfErasures() deletion.Mark { return max(p.Clean, p.Erased) }
 
 // Name returns the name of the object in the directory of its bucket.
 func (p Piece) Name() string {
-	name := fmt.Sprintf("%010d-%012d-%012d-%d-%d-%08x-%08x-%x",
-		p.Segment, p.First, p.Last, p.Offset, p.Bytes, p.Prev, p.CRC, uint64(p.Clean))
+	name := segmentPrefix(p.Segment) + fmt.Sprintf("%012d-%012d-%d-%d-%08x-%08x-%x",
+		p.First, p.Last, p.Offset, p.Bytes, p.Prev, p.CRC, uint64(p.Clean))
 	if p.Erased > p.Clean {
 		name += fmt.Sprintf("-%x", uint64(p.Erased))
 	}
 	return name + ".zst"
 }
+
+// segmentPrefix returns how the names of the pieces of a segment begin.
+func segmentPrefix(number uint64) string { return fmt.Sprintf("%010d-", number) }
 
 // ParsePiece is the reverse of [Piece.Name]. It returns false for any other name.
 func ParsePiece(name string) (p Piece, ok bool) {
@@ -122,13 +125,17 @@ func FetchPiece(store Store, dir string, p Piece, seed uint32) (Content, error) 
 	return fetch(store, dir+p.Name(), func(object []byte) (Content, error) { return DecodePiece(p, seed, object) })
 }
 
+// plainMax returns the most bytes that the piece has before its compression.
+func (p Piece) plainMax() int64 {
+	if p.Offset == 0 {
+		return p.Bytes + segment.HeaderSize + segment.TableSize(1<<16)
+	}
+	return p.Bytes
+}
+
 // DecodePiece decompresses an object, and verifies that it has what its name says.
 func DecodePiece(p Piece, seed uint32, object []byte) (Content, error) {
-	limit := p.Bytes
-	if p.Offset == 0 {
-		limit += segment.HeaderSize + segment.TableSize(1<<16)
-	}
-	plain, err := decompress(object, limit)
+	plain, err := decompress(object, p.plainMax())
 	if err != nil {
 		return Content{}, err
 	}

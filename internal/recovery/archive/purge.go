@@ -261,9 +261,9 @@ func (v *Visit) lostMark() deletion.Mark {
 	return deletion.MarkOf(v.Log.End())
 }
 
-// prove returns the mark up to which no object has or will get content that was deleted in a scope, and why that is not
-// further on.
-func (s *Shipper) prove(v *Visit, in scope) (clean uint64, why status.ArchiveWait) {
+// proveCurrent returns the mark up to which no current object has or will get content that was deleted in a scope, and
+// why that is not further on.
+func (s *Shipper) proveCurrent(v *Visit, in scope) (clean uint64, why status.ArchiveWait) {
 	_, next := s.pieces.whole()
 	owing := min(s.purge.lowest.owing[in], s.purge.lowest.obsolete[in])
 	clean = uint64(min(owing, s.purge.lowest.needed[in], s.savedMark))

@@ -20,6 +20,7 @@ type refusingStore struct {
 	refused     []string // each is a method and a kind of object, such as "get log" or "put points"
 	isCold      bool
 	hasVersions bool
+	versions    []archive.Version // of the deleted objects, if hasVersions
 	expiry      string
 	listedMax   int // the most names that ListAfter has returned
 
@@ -90,6 +91,9 @@ func (s *refusingStore) Delete(name string) error {
 	if err := s.failure("delete", name); err != nil {
 		return err
 	}
+	if _, err := s.Memory.Get(name); err == nil && s.hasVersions {
+		s.versions = append(s.versions, archive.Version{Name: name, ID: "1"})
+	}
 	return s.Memory.Delete(name)
 }
 
@@ -134,6 +138,7 @@ type rig struct {
 	ask     *archive.Ask
 	asks    int // that were news
 	lost    int
+	format  segment.StoreFormat
 	wall    int64 // the time of day at the instant 0
 
 	adjust   func(*archive.Visit) // changes each visit, if it is not nil
@@ -260,6 +265,7 @@ func (r *rig) visit() {
 	log := r.logs[0]
 	p := archive.Progress{Term: 1, Tick: r.ask.Tick, Cut: archive.End{Index: log.Applied(), CRC: log.End().CRC}}
 	v := &archive.Visit{Log: log, Hooks: r, Now: r.now, Cut: p.Cut.Index, Doubt: r.ask.Doubt}
+	v.ChecksVersions = r.format >= segment.Format8
 	if r.ask.Saved != nil {
 		v.Saved = r.ask.Saved[0]
 	}
@@ -269,7 +275,7 @@ func (r *rig) visit() {
 	}
 	r.start(&r.shipperJobs, r.shipper.Visit(v, &p))
 	r.progress = p
-	r.writer.Take(&archive.Report{Buckets: []archive.Progress{p}}, r.now)
+	r.writer.Take(&archive.Report{Format: r.format, Buckets: []archive.Progress{p}}, r.now)
 }
 
 // want checks the condition, a part of the error or that there is none, and the kinds of all warnings.

@@ -62,6 +62,9 @@ type Visit struct {
 	Doubt     uint64 // see Ask.Doubt
 	IsBehind  bool   // a shipping job of the node is older than an interval
 	Room      int64  // the memory that upkeep leaves for a shipping job; 0: enough
+	// ChecksVersions says that the proofs cover old versions. That begins with format 8, because it may keep clients
+	// waiting and delete versions, which the upgrade of a node must not do.
+	ChecksVersions bool
 }
 
 // A Shipper keeps the pieces of one bucket in one directory, for one term of its leader.
@@ -110,6 +113,7 @@ type Shipper struct {
 	deleting attempts
 	upkeep   attempts // purging and joining
 	purge    purge
+	versions versions
 	joins    joinSize
 }
 
@@ -148,6 +152,7 @@ func (s *Shipper) Visit(v *Visit, p *Progress) (next Jobs) {
 	err := s.compare(v)
 	if err == nil && !s.isForeign {
 		s.noteDeletions(v)
+		s.noteVersions(v)
 		next = s.nextJobs(v)
 		last, _ := s.pieces.whole()
 		p.Shipped = last.Last
@@ -165,6 +170,7 @@ func (s *Shipper) Visit(v *Visit, p *Progress) (next Jobs) {
 	p.Err = s.o.TextOf(cmp.Or(err, s.shipping.err))
 	upkeepErr := cmp.Or(s.listing.err, s.upkeep.err, s.probeErr, s.joins.warning())
 	p.Warnings = s.o.warningsOf(s.deleting.err, upkeepErr, v.Now < s.lostUntil)
+	s.o.warnOfVersions((*warnings)(&p.Warnings), s.versions.err())
 	return next.of(s)
 }
 
@@ -244,6 +250,9 @@ func (s *Shipper) upkeepJob(v *Visit, isMissing bool) *Job {
 	var job *Job
 	if s.deleting.isDue(v.Now) {
 		job = s.deleteJob()
+	}
+	if job == nil && !isMissing { // otherwise an old version may be the only object with some entries
+		job = s.versionJob(v)
 	}
 	if job != nil || isMissing || !s.upkeep.isDue(v.Now) {
 		return job

@@ -53,6 +53,7 @@ type PointWriter struct {
 	expiry      string // see [Inspector]
 
 	histories histories
+	pruned    pruned
 
 	unconfirmedAt actor.Instant // when a listing has last found points of another writer; see mayThin
 
@@ -179,6 +180,8 @@ func (w *PointWriter) Step(env *actor.Env, time int64, isBusy [Lanes]bool) (jobs
 		if w.checking.isDue(env.Now) {
 			jobs[Upkeep] = w.checkJob(env)
 		}
+	case w.doubtsPruned() && w.pruned.isDue(env.Now):
+		jobs[Upkeep] = w.prunedJob()
 	case w.deleting.isDue(env.Now) && w.mayThin():
 		jobs[Upkeep] = w.thinJob()
 	}
@@ -355,7 +358,7 @@ func (w *PointWriter) Ask(now actor.Instant) *Ask {
 	}
 	for b := range w.buckets {
 		if w.isListed { // before that, the other directories are unknown
-			a.State.Proofs = append(a.State.Proofs, w.buckets[b].Proof)
+			a.State.Proofs = append(a.State.Proofs, w.withPruned(w.buckets[b].Proof))
 		}
 		if !w.buckets[b].hasCut {
 			a.Tick = w.round.tick

@@ -125,7 +125,7 @@ func (w *PointWriter) mayThin() bool { return w.unconfirmedAt == 0 || w.savedAt 
 
 // takeListing keeps the points that the other lane has written meanwhile.
 func (w *PointWriter) takeListing(c *pointCheck, hasWritten bool) {
-	w.others = c.others
+	w.setOthers(c.others)
 	w.unfinished = slices.DeleteFunc(c.unfinished, func(name string) bool {
 		return strings.HasPrefix(name, w.sending.String())
 	})

@@ -105,7 +105,7 @@ func (w *PointWriter) takeSurvey(s *survey, now actor.Instant) {
 	h.undecided, h.mayHaveRival = doubt, mayHaveRival
 	h.neighbors, h.isSurveyed = s.neighbors, true
 	h.surveyedAt = now
-	w.others = others
+	w.setOthers(others)
 }
 
 // noteActivity notes until when the server of another directory counts as running. The clocks of two sites may differ,

@@ -20,8 +20,9 @@ import (
 type Deletions struct {
 	*deletion.State
 	partitions   int
-	onlyErasures bool // no other record counts
-	inRound      bool // a retention policy has been set, and its first round has not ended yet
+	onlyErasures bool           // no other record counts
+	inRound      bool           // a retention policy has been set, and its first round has not ended yet
+	marks        *deletionMarks // nil unless a [Judge] needs them
 }
 
 // NewDeletions returns the Deletions of a log without records.
@@ -47,6 +48,9 @@ func (d *Deletions) takeAt(at deletion.Mark, e *segment.Entry) error {
 			d.Apply(&r)
 			if at > 0 {
 				d.Correct(r.Kind, at, body.Stored)
+			}
+			if d.marks != nil {
+				d.marks.add(&r, at)
 			}
 			d.inRound = r.Rule.Limits() || d.inRound && r.Kind != deletion.Applied
 		}
@@ -167,6 +171,7 @@ func (s Search) NewJudge(
 ) (Report, Judge, error) {
 	r := &reporter{
 		Report: Report{Bucket: b, Holding: ReplicaWhole}, progress: progress, upTo: s.UpTo, onlyErasures: s.OnlyErasures,
+		marks: newDeletionMarks(),
 	}
 	err := r.verify(fs, id)
 	return r.Report, Judge{r}, err
@@ -175,17 +180,16 @@ func (s Search) NewJudge(
 // Doubt says why the judge can't know all deletions up to the place, or returns "".
 func (j Judge) Doubt() string { return j.reporter.doubt() }
 
-// Through returns the mark up to which the deletions count.
-func (j Judge) Through() deletion.Mark { return deletion.MarkOf(j.reporter.taken) }
-
-// Count returns how many deleted events of a frame still have their content.
-func (j Judge) Count(at event.Place, frame *segment.Frame) (events uint64, err error) {
+// Count returns how many deleted events of a frame still have their content. debt is the mark up to which a copy of the
+// frame has to be clean in order to have none of that content; it is 0 if no event is deleted.
+func (j Judge) Count(at event.Place, frame *segment.Frame) (events uint64, debt deletion.Mark, err error) {
 	err = j.reporter.eachDeleted(at, frame, func(ev *event.Event) {
+		debt = max(debt, j.reporter.marks.of(ev, at))
 		if ev.Fate == event.Kept {
 			events++
 		}
 	})
-	return events, err
+	return events, debt, err
 }
 
 // remnants checks each segment and index file in the bucket's directory, and their temporary files.

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/bucket"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
@@ -49,6 +50,7 @@ func Verify(fs vfs.FS, id core.Identity, b event.BucketID, progress func(bytes i
 func (r *reporter) verify(fs vfs.FS, id core.Identity) error {
 	r.deletions = NewDeletions(id)
 	r.deletions.onlyErasures = r.onlyErasures
+	r.deletions.marks = r.marks
 	if r.Holding == ReplicaLost {
 		r.Report.Corruption = []Corruption{LostReplica(r.Bucket)}
 	}
@@ -103,11 +105,11 @@ type reporter struct {
 	upTo         event.Place // of the last record that counts
 	onlyErasures bool        // see Search
 	deletions    *Deletions
-	taken        event.Place // of the last frame that deletions has got
-	lastSegment  uint64      // the segment of the previous frame
-	gaps         []string    // the segments around entries that are missing, also if their loss was accepted
-	tick         int64       // of the transaction before
-	reached      bool        // the log has the frame of upTo
+	marks        *deletionMarks // see Deletions
+	lastSegment  uint64         // the segment of the previous frame
+	gaps         []string       // the segments around entries that are missing, also if their loss was accepted
+	tick         int64          // of the transaction before
+	reached      bool           // the log has the frame of upTo
 }
 
 // Segment implements [Visitor].
@@ -149,8 +151,7 @@ func (r *reporter) Frame(off int64, f *segment.Frame) error {
 	case 0:
 		r.reached = r.upTo.CRC == f.CRC || r.upTo.CRC == 0
 	}
-	r.taken = event.Place{Segment: r.segment, Offset: off}
-	return r.deletions.Take(&f.Entry)
+	return r.deletions.takeAt(deletion.MarkOf(event.Place{Segment: r.segment, Offset: off}), &f.Entry)
 }
 
 // count checks the tick of a transaction and counts its events. The walk has decoded the entry before.

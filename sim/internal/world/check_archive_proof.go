@@ -132,6 +132,13 @@ func (ck *ArchiveChecker) checkProved(l *archivedLog, kind claimKind, upTo model
 			}
 		}
 	}
+	for _, old := range ck.a.versions {
+		if old.log == l {
+			if v := checkClean("an old version of "+old.Name, old.object); v != nil {
+				return v
+			}
+		}
+	}
 	return nil
 }
 

@@ -36,8 +36,8 @@ class Deletion:
     """Whether what was deleted has left the files of all nodes. `waiting` says why not, by node. `backup_done`
     and `backup_reason` say the same of the archive, and are None on a server without one. After a call with
     `erased=True`, `erased_done` and `erased_reason` say that of the erasures alone. `backup_versions` says that the S3
-    bucket keeps old versions, which none of these covers. The object is true if it is `done`; after a call with
-    `erased=True` or `backup=True`, it must be `erased_done` or `backup_done` too."""
+    bucket keeps old versions, which these cover from store format 8 on. The object is true if it is `done`; after a
+    call with `erased=True` or `backup=True`, it must be `erased_done` or `backup_done` too."""
 
     done: bool
     waiting: dict[int, str]

@@ -68,23 +68,18 @@ func TestMinIO(t *testing.T) {
 			})
 
 			position, _ := c.Must(t, "EERASE", private.Text()).Get("position")
-			e2e.Eventually(t, "no current object has the erased event", func() bool {
-				done, _ := c.Must(t, "EDELETED", position.Text(), "BACKUP").Get("backup_done")
-				return done.Int == 1
+			// The lock keeps the old versions, and both proofs must go on naming them.
+			want, wantReason := 0, ""
+			if isLocked {
+				want, wantReason = 3, "can't be deleted"
+			}
+			e2e.Eventually(t, "the purge has ended", func() bool {
+				reason, _ := c.Must(t, "EDELETED", position.Text(), "ERASED").Get("erased_reason")
+				return strings.Contains(reason.Text(), wantReason) && (reason.Text() != "") == isLocked
 			})
 			e2e.WantToolIn(t, keys, 0, "the archive has the warning versions", "status", "--address", s.Addr)
-			e2e.WantToolIn(t, keys, 3, "old version", "verify", "--dir", to, "--deleted", position.Text())
-
-			// The lock keeps the old versions, and verify must go on naming them.
-			want := 0
-			if isLocked {
-				want = 3
-			}
 			s.Stop(t)
-			if refused := expireOldVersions(t, s3, bucket); refused != isLocked {
-				t.Errorf("the deletion of old versions was refused: %t", refused)
-			}
-			e2e.WantToolIn(t, keys, want, "", "verify", "--dir", to, "--deleted", position.Text())
+			e2e.WantToolIn(t, keys, want, "", "verify", "--dir", to, "--erased", position.Text())
 
 			restored := filepath.Join(t.TempDir(), "restored")
 			e2e.WantToolIn(t, keys, 0, "", "restore", to, restored)
@@ -108,21 +103,4 @@ func makeVersionedBucket(t *testing.T, s3 *minio.Client, bucket string, isLocked
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// expireOldVersions does what a lifecycle rule would, and says whether a deletion was refused.
-func expireOldVersions(t *testing.T, s3 *minio.Client, bucket string) (refused bool) {
-	t.Helper()
-	all := minio.ListObjectsOptions{WithVersions: true, Recursive: true}
-	for object := range s3.ListObjects(t.Context(), bucket, all) {
-		if object.Err != nil {
-			t.Fatal(object.Err)
-		}
-		if !object.IsLatest {
-			err := s3.RemoveObject(t.Context(), bucket, object.Key,
-				minio.RemoveObjectOptions{VersionID: object.VersionID})
-			refused = refused || err != nil
-		}
-	}
-	return refused
 }

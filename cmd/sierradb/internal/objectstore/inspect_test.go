@@ -80,3 +80,19 @@ func TestS3_HasVersions(t *testing.T) {
 		}
 	}
 }
+
+func TestStore_ObjectAboveItsLimit(t *testing.T) {
+	useKeys(t)
+	piece := archive.Piece{Segment: 1, First: 2, Last: 2, Offset: 80, Bytes: 80}.Name()
+	for _, to := range []string{t.TempDir(), urlOf(serve(t, new(bucket).ServeHTTP))} {
+		s := open(t, to, Options{Limit: forever})
+		for _, name := range []string{piece, "point"} {
+			for extra := range int64(2) {
+				must(t, s.Put(name, make([]byte, archive.SizeMax(name)+extra)))
+				if _, err := s.Get(name); archive.IsCorrupt(err) != (extra > 0) || err != nil && extra == 0 {
+					t.Errorf("%s: %d bytes above the limit of %s: %v", to, extra, name, err)
+				}
+			}
+		}
+	}
+}

@@ -26,10 +26,12 @@ import (
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/textfile"
+	"sierradb/internal/recovery/archive"
 	"sierradb/vfs"
 )
 
-// s3 keeps the objects in a bucket. A server uses only the four requests that all vendors have in common.
+// s3 keeps the objects in a bucket. Unless that has versioning, a server needs only the four requests that all vendors
+// have in common.
 type s3 struct {
 	bucket    string
 	prefix    string // "" or with a slash at its end
@@ -38,8 +40,10 @@ type s3 struct {
 	transport *http.Transport
 	answers   answerChecker
 	hasProbed atomic.Bool // a put has read its object back, to see whether that has a version
-	listsV1   bool
-	sse       encrypt.ServerSide // nil leaves the encryption to the bucket
+	// hasGenerations says that a listing has named versions as Google Cloud Storage does.
+	hasGenerations atomic.Bool
+	listsV1        bool
+	sse            encrypt.ServerSide // nil leaves the encryption to the bucket
 	// The writer never tries again. Otherwise a Put could succeed while its first try is still on its way, and that one
 	// could bring the object back after its deletion.
 	reader, writer *minio.Core
@@ -163,29 +167,12 @@ func (s *s3) get(r request, name string) (data []byte, err error) {
 		if err != nil {
 			break
 		}
-		data, err = readBody(r, body, info.Size)
-		if err == nil {
-			break
+		data, err = readObject(r, name, body, info.Size)
+		if err == nil || archive.IsCorrupt(err) {
+			return data, err
 		}
 	}
 	return data, s.explain(err, "GetObject", name)
-}
-
-// readBody reads and closes a body. size is what the server has announced, or -1.
-func readBody(r request, body io.ReadCloser, size int64) ([]byte, error) {
-	defer body.Close()
-	const step, trustedMax = 1 << 20, 64 << 20
-	data := bytes.NewBuffer(make([]byte, 0, min(max(size, 0), trustedMax)+bytes.MinRead))
-	for {
-		_, err := io.CopyN(data, body, step)
-		if errors.Is(err, io.EOF) {
-			return data.Bytes(), nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		r.progress()
-	}
 }
 
 // probe sends a GET, since a HEAD succeeds for a cold object, and without the right to decrypt.

@@ -16,9 +16,11 @@ import (
 // answerChecker is an [http.RoundTripper] that sees what the S3 library hides: the pages of a listing, whether an
 // answer comes from S3 at all, whether the bucket has versions, and whether its objects expire.
 type answerChecker struct {
-	next            http.RoundTripper
-	hasVersions     atomic.Bool
-	hasNullVersions atomic.Bool
+	next        http.RoundTripper
+	hasVersions atomic.Bool
+	// mayHaveVersions is a weaker sign. Amazon names the version "null" while versioning is suspended, but some servers
+	// also do for a bucket that never had it. Google names a generation with and without versioning.
+	mayHaveVersions atomic.Bool
 	expiry          expiry
 }
 
@@ -61,8 +63,8 @@ func (c *answerChecker) RoundTrip(request *http.Request) (*http.Response, error)
 	if isVersion(version) && request.Method != http.MethodPut || response.Header.Get("X-Amz-Delete-Marker") == "true" {
 		c.hasVersions.Store(true)
 	}
-	if version == "null" {
-		c.hasNullVersions.Store(true)
+	if version == "null" || response.Header.Get("X-Goog-Generation") != "" {
+		c.mayHaveVersions.Store(true)
 	}
 	return response, nil
 }
@@ -83,8 +85,7 @@ func checkAnswer(request *http.Request, response *http.Response) error {
 	case isPage && webPage.Match(head):
 		return errWebPage
 	case isPage:
-		ofVersions := query.Get("key-marker") + query.Get("version-id-marker")
-		return pages.notePage(cmp.Or(query.Get("continuation-token"), query.Get("marker"), ofVersions))
+		return pages.notePage(cmp.Or(query.Get("continuation-token"), query.Get("marker")))
 	case !s3Error.Match(head):
 		return errBare404
 	}

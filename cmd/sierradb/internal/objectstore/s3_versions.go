@@ -1,60 +1,140 @@
 package objectstore
 
 import (
+	"errors"
+	"maps"
 	"net/http"
-	"path"
+	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
+
+	"sierradb/internal/recovery/archive"
 )
 
-// CountOldVersions returns, by directory, how many versions of deleted or overwritten objects a bucket keeps whose
-// names match. It returns no names, since a busy store leaves millions. matches is called by another goroutine.
-func (s *Store) CountOldVersions(matches func(name string) bool) (map[string]int, error) {
+// OldVersions implements [archive.Inspector].
+func (s *Store) OldVersions(prefix string, matches func(name string) bool, limit int) ([]archive.Version, error) {
 	bucket, isS3 := s.backend.(*s3)
 	if !isS3 {
 		return nil, nil
 	}
-	return read(s, func(r request) (map[string]int, error) { return bucket.countOldVersions(r, matches) })
-}
-
-func (s *s3) countOldVersions(r request, matches func(name string) bool) (map[string]int, error) {
-	counts := make(map[string]int)
-	o := minio.ListObjectsOptions{Prefix: s.prefix, WithVersions: true, Recursive: true}
-	for version := range s.reader.ListObjectsIter(withListing(r), s.bucket, o) {
-		if version.Err != nil {
-			return nil, s.explain(version.Err, "ListBucketVersions", "")
-		}
-		if !version.IsLatest { // so that the failure of a later page counts
-			s.answers.hasVersions.Store(true)
-		}
-		name := strings.TrimPrefix(version.Key, s.prefix)
-		if !version.IsLatest && !version.IsDeleteMarker && matches(name) {
-			dir, _ := path.Split(name)
-			counts[dir]++
-		}
-	}
-	return counts, nil
-}
-
-// HadVersioning asks whether the versioning of a bucket is enabled or suspended.
-func (s *Store) HadVersioning() (bool, error) {
-	bucket, isS3 := s.backend.(*s3)
-	if !isS3 {
-		return false, nil
-	}
-	return read(s, func(r request) (bool, error) {
-		versioning, err := bucket.reader.GetBucketVersioning(r, bucket.bucket)
-		if minio.ToErrorResponse(err).StatusCode == http.StatusNotImplemented {
-			return false, nil
-		}
-		return versioning.Status != "", bucket.explain(err, "GetBucketVersioning", "")
+	return read(s, func(r request) (found []archive.Version, err error) {
+		err = bucket.listVersions(r, url.Values{"prefix": {bucket.prefix + prefix}}, func(page *versionPage) bool {
+			for _, v := range page.Versions {
+				name := strings.TrimPrefix(v.Key, bucket.prefix)
+				if v.isOld() && len(found) < limit && matches(name) {
+					found = append(found, archive.Version{Name: name, ID: v.id()})
+				}
+			}
+			return len(found) < limit
+		})
+		return found, err
 	})
 }
 
-// HasNullVersions says whether any answer so far has named the version "null". Amazon does that while versioning is
-// suspended, but some servers also do for a bucket that never had it.
-func (s *Store) HasNullVersions() bool {
+// VersionedDirectories implements [archive.Inspector].
+func (s *Store) VersionedDirectories() ([]string, error) {
 	bucket, isS3 := s.backend.(*s3)
-	return isS3 && bucket.answers.hasNullVersions.Load()
+	if !isS3 {
+		return nil, nil
+	}
+	return read(s, func(r request) ([]string, error) {
+		dirs := make(map[string]bool)
+		add := func(key string) {
+			if top, _, isBelow := strings.Cut(strings.TrimPrefix(key, bucket.prefix), "/"); isBelow {
+				dirs[top+"/"] = true
+			}
+		}
+		query := url.Values{"prefix": {bucket.prefix}, "delimiter": {"/"}}
+		err := bucket.listVersions(r, query, func(page *versionPage) bool {
+			for _, prefix := range page.Prefixes {
+				add(prefix)
+			}
+			for _, v := range page.Versions { // a server may ignore the delimiter
+				add(v.Key)
+			}
+			return true
+		})
+		return slices.Sorted(maps.Keys(dirs)), err
+	})
+}
+
+// listVersions shows the pages of a listing of versions for as long as wantsMore returns true. A bucket that has never
+// had versioning needs neither the right nor the request, so its listing may fail.
+func (s *s3) listVersions(r request, query url.Values, wantsMore func(*versionPage) bool) error {
+	err := s.walkVersions(r, query, wantsMore)
+	if err == nil || s.hasVersions() {
+		return err
+	}
+	versioning, askErr := s.reader.GetBucketVersioning(r, s.bucket)
+	switch {
+	case askErr == nil && versioning.Status != "":
+		return err
+	case askErr == nil || minio.ToErrorResponse(askErr).StatusCode == http.StatusNotImplemented:
+		return nil
+	case errors.Is(err, archive.ErrRefused) && !s.answers.mayHaveVersions.Load():
+		return nil
+	}
+	return err
+}
+
+// DeleteVersions implements [archive.Inspector].
+func (s *Store) DeleteVersions(versions []archive.Version) error {
+	bucket, isS3 := s.backend.(*s3)
+	if !isS3 {
+		return nil
+	}
+	_, err := run(s.open, s, func(r request) (any, error) { return nil, bucket.deleteVersions(r, versions) })
+	return err
+}
+
+// deletedAtOnce is how many versions one request deletes, at most.
+const deletedAtOnce = 1000
+
+func (s *s3) deleteVersions(r request, versions []archive.Version) error {
+	remove, count := s.removeVersions, deletedAtOnce
+	if s.hasGenerations.Load() {
+		remove, count = s.removeGeneration, 1
+	}
+	for some := range slices.Chunk(versions, count) {
+		if err := remove(r, some); err != nil {
+			return s.explain(err, "DeleteObjectVersion", some[0].Name)
+		}
+		r.progress()
+	}
+	return nil
+}
+
+// removeVersions never asks to bypass a retention lock.
+func (s *s3) removeVersions(r request, versions []archive.Version) error {
+	var objects []minio.ObjectInfo
+	for _, v := range versions {
+		objects = append(objects, minio.ObjectInfo{Key: s.prefix + v.Name, VersionID: v.ID})
+	}
+	results, err := s.writer.RemoveObjectsWithIter(r, s.bucket, slices.Values(objects), minio.RemoveObjectsOptions{})
+	if err != nil {
+		return err
+	}
+	for result := range results {
+		refusal := minio.ToErrorResponse(result.Err)
+		if refusal.Code == minio.AccessDenied { // the answer for a single object has no status of its own
+			refusal.StatusCode = http.StatusForbidden
+			return refusal
+		}
+		if result.Err != nil {
+			return result.Err
+		}
+	}
+	return nil
+}
+
+// removeGeneration deletes one version on Google Cloud Storage, whose parameter the S3 library does not know.
+func (s *s3) removeGeneration(r request, versions []archive.Version) error {
+	v := versions[0]
+	_, err := s.send(r, http.MethodDelete, s.prefix+v.Name, url.Values{"generation": {v.ID}})
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		return nil
+	}
+	return err
 }

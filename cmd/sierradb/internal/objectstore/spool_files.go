@@ -3,10 +3,10 @@ package objectstore
 import (
 	"container/list"
 	"errors"
-	"math"
 	"path"
 	"strings"
 
+	"sierradb/internal/recovery/archive"
 	"sierradb/vfs"
 )
 
@@ -56,7 +56,7 @@ func (s *spoolFiles) read(object string) []byte {
 	if s.byPath[file] == nil {
 		return nil
 	}
-	data, err := vfs.ReadFile(s.disk, file, math.MaxInt64)
+	data, err := vfs.ReadFile(s.disk, file, archive.SizeMax(object))
 	if err != nil {
 		s.remove(file)
 		return nil

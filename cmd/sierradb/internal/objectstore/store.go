@@ -2,9 +2,11 @@
 package objectstore
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"sync/atomic"
 	"time"
 
@@ -153,6 +155,25 @@ func (s *Store) Get(name string) ([]byte, error) {
 	return data, err
 }
 
+// readObject reads and closes the content of an object. size is what the store has announced, or -1.
+func readObject(r request, name string, content io.ReadCloser, size int64) ([]byte, error) {
+	defer content.Close()
+	const step, trustedMax = 1 << 20, 64 << 20
+	limit := archive.SizeMax(name)
+	data := bytes.NewBuffer(make([]byte, 0, min(max(size, 0), limit, trustedMax)+bytes.MinRead))
+	for max(size, int64(data.Len())) <= limit {
+		_, err := io.CopyN(data, content, step)
+		if errors.Is(err, io.EOF) && int64(data.Len()) <= limit {
+			return data.Bytes(), nil
+		}
+		if err != nil && !errors.Is(err, io.EOF) {
+			return nil, err
+		}
+		r.progress()
+	}
+	return nil, &archive.CorruptError{Object: name, Reason: fmt.Sprintf("it has more than %d bytes", limit)}
+}
+
 // missingError is the name of an object that does not exist.
 type missingError string
 
@@ -206,7 +227,7 @@ func (coldError) Unwrap() error { return archive.ErrRefused }
 
 // mayPass reports whether a failed read is worth another try.
 func (s *Store) mayPass(err error) bool {
-	if _, isCold := errors.AsType[coldError](err); isCold || errors.Is(err, vfs.ErrNotExist) {
+	if _, isCold := errors.AsType[coldError](err); isCold || errors.Is(err, vfs.ErrNotExist) || archive.IsCorrupt(err) {
 		return false
 	}
 	if _, isRefusal := errors.AsType[refusalError](err); isRefusal {

@@ -57,6 +57,10 @@ prune deletes nothing unless all of this holds:
 --accept-loss deletes OLD although it has changes that KEPT lacks. prune also
 asks for this flag if it can't tell whether a server still uses OLD.
 
+In an S3 bucket with versioning, prune also deletes the old versions that have
+OLD's events, if the keys have s3:DeleteObjectVersion. Otherwise it exits with
+3, because no erasure is done until a lifecycle rule has expired them.
+
 If prune is interrupted, the same command finishes its work.
 `,
 	args:   []string{"OLD"},
@@ -84,11 +88,13 @@ type pruneCall struct {
 
 // pruned is the result of prune as JSON.
 type pruned struct {
-	Applied bool     `json:"applied"`
-	Kept    string   `json:"kept"`
-	Pruned  string   `json:"pruned"`
-	Objects int      `json:"objects"`
-	GivenUp []string `json:"given_up,omitempty"`
+	Applied bool   `json:"applied"`
+	Kept    string `json:"kept"`
+	Pruned  string `json:"pruned"`
+	Objects int    `json:"objects"`
+	// VersionsLeft says why old versions of the objects may remain.
+	VersionsLeft string   `json:"versions_left,omitempty"`
+	GivenUp      []string `json:"given_up,omitempty"`
 }
 
 func (c *pruneCall) defineFlags(fs *pflag.FlagSet) {
@@ -137,7 +143,12 @@ func (c *pruneCall) run() (int, error) {
 	if err != nil {
 		return cmdline.ExitError, err
 	}
-	return cmdline.ExitOK, c.report(&result)
+	if c.yes {
+		if err := deleteOldVersions(c.old); err != nil {
+			result.VersionsLeft = err.Error()
+		}
+	}
+	return corruptionUnless(result.VersionsLeft == ""), c.report(&result)
 }
 
 // findBoth refuses two names unless they are different directories of one store in one target.
@@ -172,7 +183,7 @@ func (c *pruneCall) findDirectory(name string) (*openedArchive, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case slices.Contains(dirs, a.dir):
+	case slices.Contains(dirs, a.dir) || name != c.keep && hasOldVersions(a):
 		return a, nil
 	case len(dirs) == 0:
 		return nil, fmt.Errorf("there is no archive in %s: name a directory in backup.to, with its whole path or URL", a)
@@ -346,8 +357,9 @@ func (c *pruneCall) report(result *pruned) error {
 		return nil
 	}
 	c.printf("deleted %s of %s", objects, c.old)
-	if c.old.store.HasVersions() {
-		c.printf("the S3 bucket keeps their old versions until a lifecycle rule expires them")
+	if result.VersionsLeft != "" {
+		c.printf("their old versions may remain, and keep erasures from being done: wait until a lifecycle rule expires "+
+			"them, or remove this cause and repeat the command: %s", result.VersionsLeft)
 	}
 	return nil
 }

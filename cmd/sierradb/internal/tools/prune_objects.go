@@ -149,3 +149,30 @@ func deleteInParallel(store archive.Store, names []string) error {
 	workers.Wait()
 	return cmp.Or(errs...)
 }
+
+// hasOldVersions says whether a directory is known to have old versions of pieces.
+func hasOldVersions(a *openedArchive) bool {
+	if a.dir == "" {
+		return false
+	}
+	found, _ := archive.OldPieces(a.store.WithoutPauses(), a.dir, 1) // the caller refuses the name otherwise
+	return len(found) > 0
+}
+
+// deleteOldVersions deletes what an S3 bucket with versioning keeps of the pieces of a directory.
+func deleteOldVersions(a *openedArchive) error {
+	var deleted archive.Version
+	for {
+		found, err := archive.OldPieces(a.store.WithoutPauses(), a.dir, archive.VersionsMax)
+		if err != nil || len(found) == 0 {
+			return err
+		}
+		if found[0] == deleted {
+			return fmt.Errorf("the server still lists a version of %s after its deletion", deleted.Name)
+		}
+		if err := a.store.DeleteVersions(found); err != nil {
+			return err
+		}
+		deleted = found[0]
+	}
+}

@@ -273,9 +273,6 @@ func (c *verifyCall) finishAudit(found *findings) error {
 		return err
 	}
 	found.corruption, found.remnants = append(found.corruption, ofPoints...), append(found.remnants, left...)
-	if doubt := c.audit.versionsDoubt; doubt != nil {
-		c.warnf("if the bucket has ever had versioning, its old versions are not checked: %v", doubt)
-	}
 	if expiry := c.audit.store.Expiry(); expiry != "" {
 		c.warnf("%s", expiry)
 	}

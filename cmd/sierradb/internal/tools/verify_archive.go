@@ -24,17 +24,17 @@ import (
 // delete objects meanwhile.
 type audit struct {
 	*openedArchive
-	findsDeleted  bool
-	onlyErasures  bool
-	versionsDoubt error    // why nobody knows whether the bucket has old versions
-	strays        []string // objects among the pieces that are none, such as unfinished ones
-	// through has, by the directory of a bucket, the mark up to which its deletions count.
-	through map[string]deletion.Mark
+	findsDeleted bool
+	onlyErasures bool
+	strays       []string // objects among the pieces that are none, such as unfinished ones
+	// debts has, by the directory of a bucket and by segment, the last record that has deleted any event there.
+	debts map[string]map[uint64]deletion.Mark
 }
 
 func newAudit(a *openedArchive, findsDeleted, onlyErasures bool) *audit {
 	return &audit{
-		openedArchive: a, findsDeleted: findsDeleted, onlyErasures: onlyErasures, through: make(map[string]deletion.Mark),
+		openedArchive: a, findsDeleted: findsDeleted, onlyErasures: onlyErasures,
+		debts: make(map[string]map[uint64]deletion.Mark),
 	}
 }
 
@@ -61,7 +61,7 @@ func (a *audit) verifyBucket(
 	}
 	if search.UpTo.Segment > 0 {
 		p.judge = &judge
-		a.through[p.dir] = judge.Through()
+		a.debts[p.dir] = make(map[uint64]deletion.Mark)
 		if doubt := judge.Doubt(); doubt != "" {
 			p.remnants = append(p.remnants, inspect.Remnant{File: p.dir, Reason: doubt})
 		}
@@ -163,9 +163,11 @@ func (p *pieceAudit) findDeleted(piece archive.Piece, content archive.Content) e
 	// If the first piece is lost, the frames seem to stand too early, which hides no expired event.
 	start := cmp.Or(p.starts[piece.Segment], segment.HeaderSize) + piece.Offset
 	found := inspect.Remnant{File: p.dir + piece.Name()}
+	debts := p.debts[p.dir]
 	err := content.Walk(func(off int64, f *segment.Frame) error {
-		events, err := p.judge.Count(event.Place{Segment: piece.Segment, Offset: start + off}, f)
+		events, debt, err := p.judge.Count(event.Place{Segment: piece.Segment, Offset: start + off}, f)
 		found.Events += events
+		debts[piece.Segment] = max(debts[piece.Segment], debt)
 		return err
 	})
 	if found.Events > 0 {

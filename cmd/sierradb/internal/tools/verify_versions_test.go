@@ -56,7 +56,8 @@ func serveWithHeader(t *testing.T, header http.Header, versioning string, old ..
 			at := slices.Index(old, query.Get("key-marker")) + 1
 			fmt.Fprintf(w, "<ListVersionsResult><IsTruncated>%t</IsTruncated><NextKeyMarker>%s</NextKeyMarker>"+
 				"<Version><Key>%[2]s</Key><IsLatest>true</IsLatest></Version><DeleteMarker><Key>%[2]s</Key></DeleteMarker>"+
-				"<Version><Key>%[2]s</Key></Version></ListVersionsResult>", at+1 < len(old), old[at])
+				"<Version><Key>%[2]s</Key><VersionId>1</VersionId><IsLatest>false</IsLatest></Version></ListVersionsResult>",
+				at+1 < len(old), old[at])
 		}
 	}))
 	t.Cleanup(server.Close)
@@ -70,8 +71,12 @@ func TestVerify_OldVersions(t *testing.T) {
 	var position client.Value
 	withArchive(t, "data", func(c *client.Client) {
 		appendShipped(t, c, 2, "to", 2)
-		position, _ = ask(t, c, "ETRIM", "order-1", "MAXLEN", 2).Get("position")
+		position, _ = ask(t, c, "ETRIM", "order-1", "MAXLEN", 1, "ERASE").Get("position")
 		appendShipped(t, c, 1, "to", 3)
+		pollUntil(t, "the purge", func() bool {
+			ask(t, c, "EDELETED", position.Text(), "ERASED")
+			return runTool("verify", "--dir", "to", "--erased", position.Text()).code == cmdline.ExitOK
+		})
 	})
 	own := glob(t, "to/*")[0]
 	other, stranger := own[:len(own)-1]+"f", "to/"+strings.TrimSuffix(archive.Directory([16]byte{1}, 0), "/")
@@ -92,13 +97,17 @@ func TestVerify_OldVersions(t *testing.T) {
 	wantRun(t, verify+serveWithID(t, suspended, refusedPage), cmdline.ExitCorruption, "can't be listed")
 	wantRun(t, verify+serveWithID(t, "", "Suspended"), cmdline.ExitCorruption, "can't be listed")
 	wantRun(t, verify+serveWithID(t, suspended, ""), cmdline.ExitOK)
-	wantRun(t, verify+serveWithID(t, "", refusedPage), cmdline.ExitOK, "its old versions are not checked")
+	wantRun(t, verify+serveWithID(t, "", refusedPage), cmdline.ExitOK)
 
 	erased := own + "/log/00000/" + archive.Piece{Segment: 1, First: 1, Last: 2, Clean: 1 << 32, Erased: 2 << 32}.Name()
 	verifyErased := strings.Replace(verify, "--deleted", "--erased", 1)
 	wantRun(t, verify+serveVersioned(t, erased), cmdline.ExitCorruption, "expires them: 1")
 	wantRun(t, verifyErased+serveVersioned(t, erased), cmdline.ExitOK)
 	wantRun(t, verifyErased+serveVersioned(t, own+earlier), cmdline.ExitCorruption, "expires them: 1")
+
+	// No deletion concerns the second segment, so the server leaves its versions.
+	untouched := own + "/log/00000/" + archive.Piece{Segment: 2, First: 3, Last: 4}.Name()
+	wantRun(t, verify+serveVersioned(t, untouched), cmdline.ExitOK)
 }
 
 func TestVerify_WarnsOfARuleThatExpiresCurrentVersions(t *testing.T) {

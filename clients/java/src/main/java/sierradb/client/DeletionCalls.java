@@ -182,7 +182,10 @@ abstract class DeletionCalls {
         return ErasedDeletion.of(pool.call(new Command("EDELETED", position, "ERASED")));
     }
 
-    /** Returns whether the S3 bucket keeps old versions of objects, which {@link #deletedFromBackup} does not cover. */
+    /**
+     * Returns whether the S3 bucket keeps old versions of objects, which {@link #deletedFromBackup} covers from store
+     * format 8 on.
+     */
     public boolean backupVersions() {
         return ErasedDeletion.hasVersions(pool.call(new Command("EDELETED", end())));
     }

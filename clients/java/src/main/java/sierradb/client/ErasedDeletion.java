@@ -6,7 +6,8 @@ package sierradb.client;
  * @param nodes the state of the nodes
  * @param erasedDone whether the archive has the erasures and none of their content
  * @param erasedReason what remains to be done in the archive; empty if nothing does
- * @param backupVersions whether the S3 bucket keeps old versions of objects, which {@code erasedDone} does not cover
+ * @param backupVersions whether the S3 bucket keeps old versions of objects, which {@code erasedDone} covers from
+ *     store format 8 on
  */
 public record ErasedDeletion(Deletion nodes, boolean erasedDone, String erasedReason, boolean backupVersions) {
     static ErasedDeletion of(Reply r) {
