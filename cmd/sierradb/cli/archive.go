@@ -12,7 +12,7 @@ import (
 )
 
 // openArchive returns the store of backup.to, or nil without that setting. It does not look at the target: what is
-// wrong there must not keep the server from starting, and shows in the log and in the state of the archive.
+// wrong there must not keep an existing store from starting, and shows in the log and in the state of the archive.
 func (c *config) openArchive(log *slog.Logger) (node.ArchiveStore, error) {
 	if c.Backup.To == "" {
 		return nil, nil

@@ -1,6 +1,9 @@
 package cli
 
 import (
+	"context"
+	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -8,7 +11,9 @@ import (
 
 	"github.com/google/uuid"
 
+	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/internal/recovery/archive"
+	"sierradb/internal/recovery/archive/archivetest"
 )
 
 func TestArchive_KeysAreNeverShown(t *testing.T) {
@@ -67,5 +72,58 @@ func TestArchive_DoubtfulPrefixIsNotRefused(t *testing.T) {
 		if code != 0 || isDoubtful != strings.Contains(out.String(), "backup.to: its prefix has") {
 			t.Errorf("%s: exit code %d:\n%s", to, code, &out)
 		}
+	}
+}
+
+func TestServe_MakesNoStoreBesideAnArchive(t *testing.T) {
+	target := t.TempDir()
+	if err := os.Mkdir(filepath.Join(target, archive.Directory(uuid.New(), 0)), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	s := newStage()
+	s.start(t, "--dir", t.TempDir(), "--set", "backup.to="+target)
+	if code := s.code(t); code != cmdline.ExitError {
+		t.Errorf("the exit code is %d", code)
+	}
+	wantLog(t, s, "mount the volume", "'sierradb restore'")
+}
+
+func TestCheckNoArchive(t *testing.T) {
+	f := func(change func(*config), objects []string, want error) {
+		t.Helper()
+		c, target := &config{Dir: t.TempDir()}, new(archivetest.Memory)
+		change(c)
+		for _, name := range objects {
+			_ = target.Put(name, nil)
+		}
+		if err := c.checkNoArchive(target); !errors.Is(err, want) {
+			t.Errorf("%+v: the error is %v", c, err)
+		}
+	}
+	other := []string{archive.Directory(uuid.New(), 0) + archive.OriginName}
+	f(func(*config) {}, []string{"notes/readme"}, nil)
+	f(func(*config) {}, other, archive.ErrOtherStore)
+	f(func(c *config) { c.Node.Count = 3 }, other, archive.ErrOtherStore)
+	f(func(c *config) { c.Node.Count, c.Node.Index = 3, 1 }, other, nil)
+	f(func(c *config) { c.Node.Count, c.Replaces = 3, true }, other, nil)
+	f(func(c *config) { c.Cluster.Join = "db1" }, other, nil)
+	f(func(c *config) { _ = os.WriteFile(filepath.Join(c.Dir, "store.state"), nil, 0o600) }, other, nil)
+}
+
+func TestServe_NewStoreWaitsForItsTarget(t *testing.T) {
+	ctx, stop := context.WithCancel(t.Context())
+	log := slog.New(slog.DiscardHandler)
+	s := &serverRun{c: &config{Dir: t.TempDir()}, log: log}
+	s.c.Backup.To = filepath.Join(t.TempDir(), "not-mounted")
+	s.deps.notify = func(string) error {
+		stop()
+		return nil
+	}
+	var err error
+	if s.archive, err = s.c.openArchive(log); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.awaitNoArchive(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("the wait ends with %v", err)
 	}
 }

@@ -30,7 +30,10 @@ func checkConfig(c *config, stdout, stderr io.Writer) int {
 		log.Warn(w)
 	}
 	c.keepCounts()
-	_, archiveErr := c.openArchive(log)
+	target, archiveErr := c.openArchive(log)
+	if archiveErr == nil {
+		archiveErr = c.checkNoArchive(target)
+	}
 	code := cmdline.ExitOK
 	for _, err := range []error{
 		checkCredentials(c, log), checkPeerFiles(c, log), archiveErr, checkDirectory(c), c.checkJoin(),

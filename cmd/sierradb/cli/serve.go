@@ -256,7 +256,7 @@ func (s *serverRun) open(users *access.Users, metrics *web.Metrics) (code int, o
 		o.Loops, o.StartLoops = s.c.replicaLoops(), s.files.loops
 		o.Connect = s.notifyingOfWait(connectWith(s.c, metrics, s.log, s.isCopy))
 		o.ClientAddress = clientAddress(s.ln.Addr())
-		if err = checkRaise(ctx, s.c); err == nil {
+		if err = cmp.Or(checkRaise(ctx, s.c), s.awaitNoArchive(ctx)); err == nil {
 			s.db, err = s.deps.open(ctx, s.c.Dir, o)
 		}
 		failed <- err
@@ -268,7 +268,7 @@ func (s *serverRun) open(users *access.Users, metrics *web.Metrics) (code int, o
 			return s.exitCodeFor(err), false
 		case err := <-failed:
 			if s.stopSignal != nil && errors.Is(err, context.Canceled) {
-				s.log.Info("stopped before the other nodes were there")
+				s.log.Info("stopped before the other nodes were there, or backup.to had answered")
 				return cmdline.ExitOK, false
 			}
 			if err != nil {

@@ -246,7 +246,7 @@ func TestServe_SignalWhileWaitingForNodes(t *testing.T) {
 	if code := s.code(t); code != cmdline.ExitOK || s.drained {
 		t.Errorf("exit code %d, drained %v", code, s.drained)
 	}
-	wantLog(t, s, `level=INFO msg="stopped before the other nodes were there"`)
+	wantLog(t, s, `level=INFO msg="stopped before the other nodes were there, or backup.to had answered"`)
 }
 
 func TestServe_TwoSignalsWhileOpening(t *testing.T) {

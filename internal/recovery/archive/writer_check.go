@@ -223,8 +223,8 @@ func otherDirectories(store Store, o *Options, dir string) (others []string, err
 		}
 	}
 	if err == nil && stranger != "" && !hasOwn && len(others) == 0 {
-		err = fmt.Errorf("backup.to has the archive of another store, %s: restore that store from it, "+
-			"or choose an empty prefix or directory", stranger)
+		err = fmt.Errorf("%w, %s: restore that store from it with 'sierradb restore', or choose an empty prefix or "+
+			"directory", ErrOtherStore, stranger)
 	}
 	return others, err
 }

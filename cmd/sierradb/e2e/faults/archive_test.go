@@ -138,11 +138,12 @@ func TestArchive_StatusNeedsAPoint(t *testing.T) {
 	s.Stop(t)
 }
 
-// wantFailingArchive starts a server in a new directory. The server must serve and stop as usual, and say why its
+// wantFailingArchive gives an existing store a target. The server must serve and stop as usual, and say why its
 // archive does not work.
 func wantFailingArchive(t *testing.T, keys []string, to, cause string) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
+	e2e.Start(t, dir).Stop(t)
 	settings := []string{"--set", "backup.to=" + to, "--set", "backup.interval_ms=200"}
 	s := e2e.LaunchIn(t, keys, e2e.FreeAddr(t), dir, settings...)
 	s.AwaitPing(t)
