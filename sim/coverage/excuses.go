@@ -136,7 +136,7 @@ var excuses = []Excuse{
 		Sentence: "While it copies a segment, the sending node keeps that file open, even if compaction has replaced it."},
 	{Name: "backup outrun by compactions", Property: "D15 cut", Budget: 0.5, Strict: true, Skips: true, Optional: true,
 		Page:     "reference/exceptions.md",
-		Sentence: "the command finishes with a warning that the buckets end at different moments"},
+		Sentence: "the command exits with 3 because the buckets end at different moments"},
 	{Name: "object lost in the archive", Property: "D15 restorable", Budget: 10, Strict: true, Skips: true,
 		Page:     "operating/backup-and-restore.md",
 		Sentence: "**A missing or corrupt object** in the archive makes `restore` fail."},

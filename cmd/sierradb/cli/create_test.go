@@ -117,7 +117,7 @@ func TestCreateCluster_GuardsARestore(t *testing.T) {
 	wantRun(t, cmdline.ExitOK, "lacks 3 events", slices.Concat(behind, []string{"--ends", "ends", "--accept-loss"})...)
 
 	for _, buckets := range []string{"4", "8", "3"} { // a plain restore, a split, and neither
-		wantRun(t, cmdline.ExitOK, "", "restore", "--set", "bucket.count="+buckets, "old", buckets)
+		wantRun(t, cmdline.ExitOK, "", "restore", "--accept-loss", "--set", "bucket.count="+buckets, "old", buckets)
 		got := wantRun(t, cmdline.ExitOK, "is node 0", "create-cluster", "--dir", buckets, "--ends", "ends")
 		isProved := strings.Contains(got.stdout, "has every event and deletion")
 		if isProved == (buckets == "3") || isProved == strings.Contains(got.stderr, "prove only the events") {

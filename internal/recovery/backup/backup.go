@@ -380,8 +380,7 @@ func (c *Copy) checkHistory(id event.BucketID) (commit uint64, why, err error) {
 		return 0, nil, err
 	}
 	if !slices.Equal(accepted, c.accepted) {
-		return 0, fmt.Errorf("the older backup may have entries of bucket %d that the store has given up: "+
-			"repair it from there, or back up to a new directory", id), nil
+		return 0, givenUpError(id), nil
 	}
 	commit = c.older.Committed.Index
 	if commit == 0 {
@@ -398,10 +397,21 @@ func (c *Copy) checkHistory(id event.BucketID) (commit uint64, why, err error) {
 		why = fmt.Errorf("the older backup has entry %d of bucket %d, which this node lacks: "+
 			"wait until it has caught up with the others, or back up to a new directory", commit, id)
 	default:
+		var now inspect.State
+		now, err = inspect.ReadState(c.from, c.Identity, id)
 		why = fmt.Errorf("the older backup has entry %d of bucket %d, which the store has lost: "+
 			"repair it from there, or back up to a new directory", commit, id)
+		if now.Term >= old.Term+bucket.CutTerms { // only an accepted loss of the log's end skips so many terms
+			why = givenUpError(id)
+		}
 	}
 	return commit, why, err
+}
+
+// givenUpError does not advise a repair, which brings back no entry whose loss was accepted.
+func givenUpError(id event.BucketID) error {
+	return fmt.Errorf("the older backup may have entries of bucket %d that the store has given up: back up to a new "+
+		"directory, and keep this one for as long as you may want to restore it", id)
 }
 
 // step copies the next segment of the present bucket.

@@ -259,7 +259,7 @@ func TestCopy_OfAnAcceptedLoss(t *testing.T) {
 	p, err := repair.New(fs, repair.Options{AcceptLoss: true})
 	must(t, err)
 	must(t, p.Apply())
-	if err := tryCopy(fs, older); err == nil || !strings.Contains(err.Error(), "that the store has given up") {
+	if err := tryCopy(fs, older); err == nil || !strings.Contains(err.Error(), "has given up: back up to a new") {
 		t.Errorf("into the older backup: %v", err)
 	}
 	wantAll(t, s, older)
@@ -267,6 +267,23 @@ func TestCopy_OfAnAcceptedLoss(t *testing.T) {
 	must(t, tryCopy(fs, out), tryCopy(fs, out))
 	if found := corruptionOf(t, out); len(found) > 0 {
 		t.Errorf("the new backup has %+v", found)
+	}
+}
+
+// No repair brings back the end of a log once its loss is accepted.
+func TestCopy_AdvisesNoRepairOfAnEndThatWasGivenUp(t *testing.T) {
+	s, older := oneBucket(t, segment.Format6)
+	fs := s.FS.Clone()
+	numbers, err := inspect.Segments(fs, 0)
+	must(t, err)
+	for _, number := range numbers[2:] {
+		must(t, fs.Remove(inspect.SegmentPath(0, number)))
+	}
+	p, err := repair.New(fs, repair.Options{AcceptLoss: true})
+	must(t, err)
+	must(t, p.Apply())
+	if err := tryCopy(fs, older); err == nil || !strings.Contains(err.Error(), "has given up: back up to a new") {
+		t.Errorf("into the older backup: %v", err)
 	}
 }
 

@@ -43,10 +43,10 @@ func (c *Copy) copyIndex(r *logCopy, last uint64) error {
 	original := bucket.IndexOptions(c.from, dir, c.Identity.Salt, b, c.Identity.Partitions)
 	isDistrusted := !r.reread.exists // see distrustOlder
 	for _, name := range want {
+		theirs, theirErr := index.Edition(original, name)
 		if slices.Contains(have, name) {
 			// A rebuilt file keeps its name, and the old one may have terms of deleted events.
-			theirs, err := index.Edition(original, name)
-			if ours, flaw := index.Edition(o, name); err == nil && flaw == nil && ours == theirs && !isDistrusted {
+			if ours, flaw := index.Edition(o, name); theirErr == nil && flaw == nil && ours == theirs && !isDistrusted {
 				continue
 			}
 			if err := c.to.Remove(dir + "/" + name); err != nil {
@@ -54,6 +54,9 @@ func (c *Copy) copyIndex(r *logCopy, last uint64) error {
 			}
 		}
 		c.round.noteCompacted(b)
+		if errors.Is(theirErr, event.ErrCorrupt) { // a file without a valid footer may have any size
+			continue
+		}
 		err := c.copyFile(dir + "/" + name)
 		if err == nil {
 			_, err = index.ReadFile(o, name, nil)

@@ -167,3 +167,19 @@ func TestCopy_FailsIfAnIndexFileCannotBeRead(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+// A file without a valid footer may have any size.
+func TestCopy_DoesNotCopyAnInvalidIndexFile(t *testing.T) {
+	h := newHistory(t, 1)
+	h.append("a", 3)
+	must(t, h.WriteIndex())
+	from := h.FS.Clone()
+	names, err := from.List(core.BucketDir(0))
+	must(t, err)
+	const size = 1 << 20
+	name := names[slices.IndexFunc(names, index.IsName)]
+	must(t, vfs.WriteFile(from, core.BucketDir(0)+"/"+name, make([]byte, size)))
+	if c := run(t, from, vfs.NewMem(vfs.MemOptions{}), backup.Options{}, nil); c.Bytes >= size {
+		t.Errorf("%d bytes are copied", c.Bytes)
+	}
+}

@@ -61,6 +61,11 @@ type PlanOptions struct {
 	Undo  *Undo
 	Until *Until
 	Older []Source
+
+	// Later are the archives in which the store of the sources has gone on. The restore repeats their erasures.
+	Later []Source
+	// NeedsGroups makes a split fail with [ErrGroupsLost] if it can't keep all consumer groups.
+	NeedsGroups bool
 }
 
 // A JobRunner calls job with each number below count, at most limit at a time. It returns the first error after all
@@ -105,8 +110,11 @@ type Plan struct {
 	// PacksAll says that the restore has found the disk too small for the plain segments of an archive.
 	PacksAll bool
 
-	// Revised says what an undo or a restore to a moment changes; it is nil for any other restore.
+	// Revised says what an undo or a restore to a moment changes. It is nil for any other restore, unless that
+	// repeats later erasures.
 	Revised *Revised
+	// ErasedLater counts the events that the restore erases because a later archive has.
+	ErasedLater uint64
 
 	now   int64
 	until int64 // the time at which the logs end, if they end at a moment
@@ -114,6 +122,7 @@ type Plan struct {
 	archive      *archivefs.FS // the only source, if that is an archive
 	readsArchive bool          // any source is one, so the restore can be resumed
 	compacts     bool
+	needsGroups  bool
 	stopSpool    func()
 	runJobs      JobRunner
 }
@@ -157,7 +166,7 @@ func NewPlan(from []Source, o PlanOptions) (*Plan, error) {
 	}
 	p := &Plan{
 		Identity: id, Buckets: cmp.Or(o.Buckets, id.Buckets), now: o.Now, compacts: o.Compact, stopSpool: o.StopSpool,
-		runJobs: o.RunJobs,
+		runJobs: o.RunJobs, needsGroups: o.NeedsGroups,
 	}
 	if p.runJobs == nil {
 		p.runJobs = runInTurn
@@ -192,8 +201,12 @@ func NewPlan(from []Source, o PlanOptions) (*Plan, error) {
 	if len(missing) > 0 && !o.AcceptLoss {
 		return nil, &MissingError{Buckets: missing, Nodes: assignedNodesOf(sources, missing)}
 	}
-	if o.Undo != nil || o.Until != nil {
-		if err := p.revise(from, o); err != nil {
+	later, err := readLaterErasures(o.Later, id.Partitions)
+	if err != nil {
+		return nil, err
+	}
+	if o.Undo != nil || o.Until != nil || later != nil {
+		if err := p.revise(from, o, later); err != nil {
 			return nil, err
 		}
 	}

@@ -47,6 +47,9 @@ type Revised struct {
 	Last *LastEvent
 	// TickIsTime says that the moment was found by taking ticks for the time of day, for lack of commit times.
 	TickIsTime bool
+	// CutsFinal says that the source has an erasure or a purge record behind that moment. No later undo may then take
+	// content from its archive.
+	CutsFinal bool
 }
 
 // Reviewed is a record, and what becomes of it.
@@ -127,12 +130,10 @@ type revision struct {
 	revived map[event.Sequence]bool
 }
 
-// revise gives each log its revision.
-func (p *Plan) revise(from []Source, o PlanOptions) error {
-	for _, s := range o.Older {
-		if err := p.checkOlder(s); err != nil {
-			return err
-		}
+// revise gives each log its revision, unless nothing is to change. later may be nil.
+func (p *Plan) revise(from []Source, o PlanOptions, later *laterErasures) error {
+	if err := p.checkOlder(o.Older); err != nil {
+		return err
 	}
 	var logs []*revision
 	for b := range p.Choices {
@@ -149,13 +150,27 @@ func (p *Plan) revise(from []Source, o PlanOptions) error {
 	}
 	p.Revised = new(Revised)
 	var err error
-	if o.Undo != nil {
+	switch {
+	case o.Undo != nil:
 		err = p.planUndo(logs, o.Undo)
-	} else {
+	case o.Until != nil:
 		err = p.planUntil(logs, o.Until)
+	default:
+		for i := 0; i < len(logs) && err == nil; i++ {
+			err = logs[i].keepWhole(p.Revised)
+		}
+	}
+	for i := 0; i < len(logs) && err == nil && later != nil; i++ {
+		var erased uint64
+		erased, err = logs[i].repeatErasures(later)
+		p.ErasedLater += erased
 	}
 	if err != nil {
 		return err
+	}
+	if o.Undo == nil && o.Until == nil && p.ErasedLater == 0 {
+		p.Revised = nil
+		return nil
 	}
 	slices.SortStableFunc(p.Revised.Records, func(a, b Reviewed) int { return cmp.Compare(a.Time, b.Time) })
 	lost := &p.Revised.Lost
@@ -252,11 +267,13 @@ func (r *revision) isOfClient(ev *event.Event) bool {
 }
 
 // revives says whether an event, as the source has it, is trimmed there and not by the records that stay. A tombstone
-// counts without its record, which an interrupted backup may lack. That does not hold for a reason, whose missing
-// record may be an erasure.
+// counts without its record, which an interrupted backup may lack, and which a running server may have appended behind
+// the end. That does not hold for a stream without the prefix, nor for a reason, whose missing record may be an
+// erasure.
 func (r *revision) revives(ev *event.Event, at event.Place) bool {
 	isReason := !r.isOfClient(ev) && deletion.IsReason(ev.Stream)
-	isTrimmed := ev.Fate == event.Trimmed && !isReason || r.source.deletions.Fate(ev, at) == event.Trimmed
+	isMeant := !isReason && (!r.isOfClient(ev) || strings.HasPrefix(ev.Stream, r.prefix))
+	isTrimmed := ev.Fate == event.Trimmed && isMeant || r.source.deletions.Fate(ev, at) == event.Trimmed
 	return isTrimmed && r.kept.Fate(ev, at) != event.Trimmed
 }
 

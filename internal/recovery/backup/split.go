@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 
 	"sierradb/core"
@@ -39,6 +40,9 @@ const (
 	// surveyShare says that the first reading of the logs takes about one in so many parts of the time.
 	surveyShare = 8
 )
+
+// ErrGroupsLost is the error of [PlanOptions.NeedsGroups].
+var ErrGroupsLost = errors.New("the split can't keep all consumer groups")
 
 // WhyNoSplit returns nil if the plan is a split.
 func (p *Plan) WhyNoSplit() error {
@@ -83,10 +87,13 @@ func (p *Plan) split(to vfs.FS, r *actor.Rand, progress func(int64)) (_ []Bucket
 		err = errors.Join(err, source.scratch.remove())
 		p.LostGroups = append(p.LostGroups, source.lostGroups...)
 	}
+	p.LostGroups = sortedSet(p.LostGroups)
+	if err == nil && p.needsGroups && len(p.LostGroups) > 0 {
+		err = fmt.Errorf("%w: the source lacks progress of %q", ErrGroupsLost, p.LostGroups)
+	}
 	if err != nil {
 		return nil, 0, err
 	}
-	p.LostGroups = sortedSet(p.LostGroups)
 	return s.commit()
 }
 
@@ -115,6 +122,10 @@ func (s *splitter) run(surveyed func(int64)) error {
 	s.id.Cluster = core.InheritRevision(s.marker.NewCluster(was.Cluster, s.id.Cluster), was.Cluster)
 	if err := s.readCatalog(); err != nil {
 		return err
+	}
+	if s.plan.needsGroups && s.plan.LeftGroups {
+		return fmt.Errorf("%w: the source lacks their list, or no segment has room for it with so many buckets",
+			ErrGroupsLost)
 	}
 	return s.plan.runJobs(len(s.sources), writers, func(b int) error { return s.splitLog(s.sources[b]) })
 }

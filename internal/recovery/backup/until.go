@@ -86,7 +86,8 @@ type cutter struct {
 	isLate  bool                                 // an entry behind the end so far came after the moment
 	isOver  bool                                 // the end is final
 
-	cutsSplit bool // the log ends before the marker of a split
+	cutsSplit bool   // the log ends before the marker of a split
+	lastFinal uint64 // the entry of the source's last erasure or purge record
 }
 
 func (c *cutter) cut() error {
@@ -94,6 +95,7 @@ func (c *cutter) cut() error {
 	if err := c.source.walkBodies(c.take); err != nil {
 		return err
 	}
+	c.report.CutsFinal = c.report.CutsFinal || c.lastFinal > c.end.index
 	versions, err := c.readPurged()
 	if err != nil {
 		return err
@@ -240,6 +242,9 @@ func (c *cutter) take(at event.Place, f *segment.Frame, body *segment.Body) erro
 		time := c.source.timeOf(at, body)
 		if record, isRecord := c.source.recordOf(body); isRecord {
 			c.noteFinal(&record, at)
+			if record.Kind.Erases() || record.Kind == deletion.Purge {
+				c.lastFinal = f.Entry.Index
+			}
 			r := Reviewed{Record: record, Bucket: c.source.bucket, Time: time}
 			if c.source.isPurged(&record, at) {
 				r.Verdict = SparedPurged

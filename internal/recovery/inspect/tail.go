@@ -22,6 +22,7 @@ type tail struct {
 	deletions  *Deletions
 	corruption []Corruption
 	keys       *segment.KeyCache
+	atBehind   func() // is called when the walk has read that last entry
 
 	only         map[event.StreamKey]bool // the streams to collect; nil: all
 	firstOwn     deletion.Mark            // of the first collected entry of the system partition, else Never
@@ -31,6 +32,7 @@ type tail struct {
 
 func newTail(x *index.Index, l *Log) *tail {
 	return &tail{behind: x.Sealed().Entry, last: make(map[event.StreamKey]*tailStream), keys: l.keys,
+		atBehind:  func() { l.learnSequences(x.NextSequence) },
 		deletions: NewDeletions(l.identity), firstOwn: deletion.Never}
 }
 
@@ -133,6 +135,9 @@ func (t *tail) Corruption(d *Corruption) error {
 
 // Frame implements [Visitor].
 func (t *tail) Frame(off int64, f *segment.Frame) error {
+	if f.Entry.Index == t.behind {
+		t.atBehind()
+	}
 	p, ok := f.Entry.Partition()
 	if !ok || f.Entry.Index <= t.behind {
 		return nil

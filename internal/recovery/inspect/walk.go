@@ -209,6 +209,16 @@ func (l *Log) correctUnsure(n segment.NextSequence) {
 	}
 }
 
+// learnSequences takes the next sequences that beginAt could not know from another source, so that no gap in the later
+// frames goes unnoticed. In a log that lacks entries, that source may not know them either.
+func (l *Log) learnSequences(next func(event.PartitionID) event.Sequence) {
+	for i, isUnsure := range l.unsure {
+		if p := event.PartitionID(i); isUnsure && len(l.accepted) == 0 {
+			l.correctUnsure(segment.NextSequence{Partition: p, Sequence: next(p)})
+		}
+	}
+}
+
 // isNamedBy reports whether a header names the last entry of the log. The term of a missing entry is unknown.
 func (l *Log) isNamedBy(h *segment.Header) bool {
 	last := l.last

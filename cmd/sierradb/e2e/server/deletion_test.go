@@ -52,7 +52,7 @@ func TestDelete_Backups(t *testing.T) {
 	e2e.WantTool(t, 0, "the backup has no deletions", "restore", older, path("undone"))
 	e2e.WantSecretIn(t, path("undone"), position, firstSegment)
 	e2e.WantTool(t, 0, "deletions that were made since 20", "restore", again, path("same"))
-	e2e.WantTool(t, 0, "copied", "restore", "--set", "bucket.count=3", uncompacted, path("wider"))
+	e2e.WantTool(t, 0, "copied", "restore", "--accept-loss", "--set", "bucket.count=3", uncompacted, path("wider"))
 	for _, dir := range []string{path("same"), path("wider")} {
 		restored := e2e.Dial(t, e2e.Start(t, dir).Addr)
 		first, _ := restored.Must(t, "ESCAN", "user-2", "-", "+").Get("first_version")

@@ -96,7 +96,7 @@ func TestRestore_AllNodes(t *testing.T) {
 	}
 	odd := filepath.Join(t.TempDir(), "odd")
 	e2e.WantTool(t, 0, "copied",
-		slices.Concat([]string{"restore", "--set", "bucket.count=12"}, backups, []string{odd})...)
+		slices.Concat([]string{"restore", "--accept-loss", "--set", "bucket.count=12"}, backups, []string{odd})...)
 	if reply := readFrom(e2e.Start(t, odd)); strings.Contains(reply, "WentOn") || !strings.Contains(reply, "WRONGPOS") {
 		t.Errorf("with other buckets, an old position gets %s", reply)
 	}

@@ -104,7 +104,8 @@ func (o *Operator) checkDirectories(r Restore, earlier plan) error {
 func (o *Operator) flagsToCheck(p plan, state State) []string {
 	isBefore := func(flag string) bool { return strings.HasPrefix(flag, "--before=") }
 	i := slices.IndexFunc(p.Flags, isBefore)
-	if i < 0 {
+	isSet := func(flag string) bool { return strings.HasPrefix(flag, "--set=") }
+	if i < 0 || slices.ContainsFunc(p.Flags, isSet) { // the two together need --accept-loss
 		return p.Flags
 	}
 	id := strings.TrimSpace(strings.TrimPrefix(p.Flags[i], "--before="))

@@ -48,8 +48,12 @@ func readHistories(store *objectstore.Store, dirs []string) (all histories, err 
 		}
 		all = append(all, h)
 	}
-	slices.SortStableFunc(all, func(x, y archiveHistory) int { return cmp.Compare(x.Point.Time, y.Point.Time) })
+	all.sort()
 	return all, nil
+}
+
+func (all histories) sort() {
+	slices.SortStableFunc(all, func(x, y archiveHistory) int { return cmp.Compare(x.Point.Time, y.Point.Time) })
 }
 
 func (h *archiveHistory) wasFenced() bool {

@@ -120,19 +120,28 @@ func TestArchive_Restore(t *testing.T) {
 	must(t, os.CopyFS("copy", os.DirFS(one)))
 	wantRun(t, "verify --dir copy", cmdline.ExitOK, "13 events")
 
-	withArchive(t, "plain", func(c *client.Client) { appendShipped(t, c, 1, "to/*", 14) })
+	withArchive(t, "plain", func(c *client.Client) {
+		ask(t, c, "ETRIM", "order-1", "MAXLEN", 0, "ERASE")
+		appendShipped(t, c, 1, "to/*", 14)
+	})
 	both := glob(t, "to/*")
 	wantRun(t, "restore to new", cmdline.ExitError, "to has 2 archives: name the one",
 		both[0]+"  its last point has", both[1]+"  its last point has",
 		"replaced; begun as the first archive at ", "current; begun by a restored database at ")
-	wantRun(t, "restore "+one+" first", cmdline.ExitOK, "is a later archive of this store", one+" was replaced by")
+	for _, check := range []string{"", "--check "} {
+		wantRun(t, "restore "+check+one+" first", cmdline.ExitError, "has gone on in "+otherThan(t, one), "--accept-loss")
+	}
+	wantRun(t, "restore --accept-loss "+one+" first", cmdline.ExitOK, "a later archive has erased them: 13")
+	wantRun(t, "verify --dir first", cmdline.ExitOK, "(13 deleted and compacted)")
 	const forked = "has another history of the same cluster"
-	if got := runTool("restore", one, "unforked"); got.code != cmdline.ExitOK || strings.Contains(got.stderr, forked) {
+	got := runTool("restore", "--accept-loss", one, "unforked")
+	if got.code != cmdline.ExitOK || strings.Contains(got.stderr, forked) {
 		t.Errorf("the archive of a restored store counts as a fork: %+v", got)
 	}
 	sibling := one[:len(one)-1] + "f"
 	must(t, os.CopyFS(sibling, os.DirFS(one)))
-	wantRun(t, "restore "+one+" forked", cmdline.ExitOK, filepath.Base(sibling), forked, "rebuild the read models")
+	wantRun(t, "restore --accept-loss "+one+" forked", cmdline.ExitOK, filepath.Base(sibling), forked,
+		"rebuild the read models")
 }
 
 func TestArchive_LostObjects(t *testing.T) {

@@ -72,7 +72,8 @@ type copied struct {
 	LeftGroups bool     `json:"groups_left_out,omitempty"`
 	LostGroups []string `json:"groups_without_progress,omitempty"`
 
-	Split bool `json:"split,omitempty"`
+	Split       bool   `json:"split,omitempty"`
+	ErasedLater uint64 `json:"events_erased_for_later_archives,omitempty"`
 
 	Revised *jsonRevised `json:"revised,omitempty"`
 }
@@ -132,10 +133,6 @@ func (c *backupCall) run() (int, error) {
 
 // reportBackup prints the result of a complete backup.
 func (c *backupCall) reportBackup(b *backup.Copy, to string) (int, error) {
-	if b.Uncut {
-		c.warnf("the server kept changing the logs that were being copied, so the buckets end at different moments, " +
-			"and an event may lack its cause: run the backup again")
-	}
 	result := copied{Bytes: b.Bytes, Uncut: b.Uncut}
 	return result.report(c.toolCall, b.Buckets, leftOut(b.Buckets, to), to)
 }
@@ -216,6 +213,10 @@ func (result *copied) report(c *toolCall, buckets []backup.Bucket, notes []strin
 		result.Buckets = append(result.Buckets, one)
 	}
 	lines = append(lines, failed...)
+	if result.Uncut {
+		lines = append(lines, "the server kept changing the logs that were being copied, so the buckets end at different "+
+			"moments, and an event may lack its cause: run the backup again")
+	}
 	code := corruptionUnless(len(lines) == 0)
 	if c.json {
 		return code, c.printJSON(result)

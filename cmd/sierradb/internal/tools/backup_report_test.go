@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"bytes"
 	"crypto/rand"
 	"os"
 	"strings"
@@ -8,6 +9,8 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/core"
+	"sierradb/core/segment"
 	"sierradb/internal/recovery/backup"
 	"sierradb/node"
 )
@@ -18,15 +21,42 @@ func TestBackup_ReportsDifferentMoments(t *testing.T) {
 		tool := &toolCall{name: "backup", json: true, stdout: &cmdline.Output{To: &stdout}, stderr: &stderr,
 			meter: newMeter(&stderr, "backup")}
 		call := backupCall{dirCall{toolCall: tool}}
-		if code, err := call.reportBackup(&backup.Copy{Uncut: isUncut}, "out"); code != 0 || err != nil {
-			t.Fatalf("the exit code is %d; %v", code, err)
-		}
-		hasField := strings.Contains(stdout.String(), `"different_moments"`)
-		hasWarning := strings.Contains(stderr.String(), "different moments")
-		if hasField != isUncut || hasWarning != isUncut {
-			t.Errorf("if Uncut is %t, the output is %q and %q", isUncut, stdout.String(), stderr.String())
+		code, err := call.reportBackup(&backup.Copy{Uncut: isUncut}, "out")
+		must(t, err)
+		if strings.Contains(stdout.String(), `"different_moments"`) != isUncut || code != corruptionUnless(!isUncut) {
+			t.Errorf("if Uncut is %t, the exit code is %d, and the output is %q", isUncut, code, stdout.String())
 		}
 	}
+}
+
+func TestBackup_RefusesAnEmptyArgument(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if got := runTool("backup", "--dir", "data", ""); got.code != cmdline.ExitUsage {
+		t.Errorf("an empty argument gives %+v", got)
+	}
+}
+
+// Nothing in the backup of a running server proves that its last entries are committed.
+func TestRepair_RefusesToLeaveOutTheEndOfABackup(t *testing.T) {
+	t.Chdir(t.TempDir())
+	withBuckets(t, "data", 1, func(c *client.Client) {
+		appendToStreams(t, c, 3)
+		succeeds(t, "backup --dir data out")
+		appendToStreams(t, c, 3)
+	})
+	const name = "data/buckets/00000/0000000001.seg"
+	data, err := os.ReadFile(name)
+	must(t, err)
+	clear(data[bytes.Index(data, []byte("order-1")):])
+	must(t, os.WriteFile(name, data, 0o600))
+	out, err := openDir("out")
+	must(t, err)
+	id, _, err := core.ReadIdentity(out)
+	must(t, err)
+	state := segment.EncodeState(segment.Seed(id.Salt, 0, 0), segment.State{Term: 1})
+	must(t, os.WriteFile("out/buckets/00000/raft.state", state, 0o600))
+	wantRun(t, "repair --dir data --from out --yes", cmdline.ExitError, "does not copy the last", "--accept-loss")
+	wantRun(t, "repair --dir data --from out --accept-loss --yes", cmdline.ExitOK, "does not copy the last")
 }
 
 // A backup passes over the full segments that it has already, so verify has to say how to mend one.

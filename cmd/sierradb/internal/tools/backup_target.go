@@ -23,7 +23,7 @@ func (c *backupCall) checkTarget(to string, source vfs.FS, id core.Identity) err
 	}
 	if _, err := os.Lstat(to); err != nil {
 		if datadir.AmongBuckets(to) != "" {
-			c.warnf("%s lies among the buckets of another database: name a place outside of it", to)
+			return fmt.Errorf("%s lies among the buckets of another database: name a place outside of it", to)
 		}
 		if slices.Contains(archiveExtensions, strings.ToLower(filepath.Ext(to))) {
 			c.warnf("%s will be a directory: a backup is neither one file nor compressed", to)

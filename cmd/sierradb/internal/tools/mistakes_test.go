@@ -134,7 +134,7 @@ func TestTools_WrongDirectories(t *testing.T) {
 	f(cmdline.ExitOK, "will be a directory", "backup --dir db saved.tar.gz")
 	f(cmdline.ExitOK, "not HOST:PATH", "backup --dir db me@nas:/backups")
 	f(cmdline.ExitOK, "", "verify --dir me@nas:/backups")
-	f(cmdline.ExitOK, "among the buckets", "backup --dir db other/buckets/saved")
+	f(cmdline.ExitError, "among the buckets", "backup --dir db other/buckets/saved")
 	f(cmdline.ExitOK, "", "restore all/saved restored")
 	f(cmdline.ExitOK, "restored was last used as a database", "backup --dir db restored")
 	grow("db")

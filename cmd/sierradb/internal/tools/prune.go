@@ -42,8 +42,9 @@ Examples:
 KEPT and OLD are two directories in the target of backup.to. Give each with its
 whole path or URL. KEPT is the archive that 'sierradb status' names.
 
-OLD may have the content of trimmed events that KEPT lacks. So undo each wrong
-trim before you prune, because you may not be able to afterwards.
+OLD may have the content of trimmed events that KEPT lacks. Without --yes, prune
+reads both archives and counts these events. Undo each wrong trim among them
+before you prune, because you can't afterwards.
 
 prune deletes nothing unless all of this holds:
   - KEPT has all its objects, and none is in a cold storage class. prune does
@@ -83,7 +84,7 @@ type pruneCall struct {
 	acceptLoss bool
 	yes        bool
 
-	kept, old *openedArchive // old has no FS
+	kept, old *openedArchive // old has an FS only while its trimmed events are counted
 }
 
 // pruned is the result of prune as JSON.
@@ -95,6 +96,8 @@ type pruned struct {
 	// VersionsLeft says why old versions of the objects may remain.
 	VersionsLeft string   `json:"versions_left,omitempty"`
 	GivenUp      []string `json:"given_up,omitempty"`
+	// Trimmed counts the trimmed events whose content only the old archive has; nil with --yes, or if it is not known.
+	Trimmed *uint64 `json:"trimmed_events,omitempty"`
 }
 
 func (c *pruneCall) defineFlags(fs *pflag.FlagSet) {
@@ -131,6 +134,11 @@ func (c *pruneCall) run() (int, error) {
 	}
 	result := pruned{Applied: c.yes, Kept: c.kept.String(), Pruned: c.old.String()}
 	objects, err := c.check(&old, &result)
+	if err == nil && !c.yes {
+		if count, err := c.countTrimmed(); err == nil { // no undo could use an archive that can't be read
+			result.Trimmed = &count
+		}
+	}
 	if err == nil && c.yes {
 		err = c.watch(old.Activity)
 	}
@@ -352,8 +360,12 @@ func (c *pruneCall) report(result *pruned) error {
 	objects := wording.Plural(result.Objects, "object")
 	if !c.yes {
 		c.printf("nothing is deleted: with --yes, prune watches both archives, and then deletes %s of %s", objects, c.old)
-		c.printf("after that, no restore can undo a deletion whose events only that archive has, which this check does " +
-			"not count: first undo all wrong trims from before the last restore")
+		if count := result.Trimmed; count == nil {
+			c.printf("its trimmed events can't be counted: first undo all wrong trims from before the last restore")
+		} else if *count > 0 {
+			c.printf("only that archive has the content of %s: first undo those trims that were wrong",
+				wording.Plural(*count, "trimmed event"))
+		}
 		return nil
 	}
 	c.printf("deleted %s of %s", objects, c.old)

@@ -228,8 +228,22 @@ func TestArchive_ServerOnABackup(t *testing.T) {
 	}
 	wantRun(t, "verify --dir "+otherThan(t, original), cmdline.ExitOK, "5 events")
 	wantRun(t, "verify --dir to", cmdline.ExitError, "or on a backup", "may end with the events of a copy")
-	wantRun(t, "restore "+original+" restored", cmdline.ExitOK, "may end with the events of a copy")
+	wantRun(t, "restore --accept-loss "+original+" restored", cmdline.ExitOK, "may end with the events of a copy")
 	if after := glob(t, original+"/*/*"); !slices.Equal(after, objects) {
 		t.Errorf("the original's archive had %q, and has %q", objects, after)
 	}
+}
+
+func TestPrune_CountsTheTrimmedEventsThatOnlyTheOldArchiveHas(t *testing.T) {
+	t.Chdir(t.TempDir())
+	withArchive(t, "data", func(c *client.Client) {
+		appendShipped(t, c, 5, "to", 5)
+		ask(t, c, "ETRIM", "order-1", "MAXLEN", 2)
+		ask(t, c, "ETRIM", "order-1", "MAXLEN", 4, "ERASE")
+		appendShipped(t, c, 1, "to", 6)
+	})
+	old := glob(t, "to/*")[0]
+	wantRun(t, "restore --compact to next", cmdline.ExitOK)
+	withArchive(t, "next", func(c *client.Client) { appendShipped(t, c, 1, "to/*", 7) })
+	wantRun(t, "prune --keep "+otherThan(t, old)+" "+old, cmdline.ExitOK, "has the content of 2 trimmed events")
 }

@@ -203,8 +203,15 @@ func (c *repairCall) run() (int, error) {
 		return 0, storeError(c.dir, err)
 	}
 	c.warnOfMissingObjects(c.archives)
-	c.warnOfUncopied(p)
-	if c.yes {
+	uncopied := c.describeUncopied(p)
+	if !c.yes {
+		for _, loss := range uncopied {
+			c.warnf("%s. So --yes needs --accept-loss", loss)
+		}
+	} else {
+		if err := c.refuseLosses(uncopied, c.acceptLoss); err != nil {
+			return 0, err
+		}
 		if err := p.Apply(); err != nil {
 			return 0, storeError(c.dir, err)
 		}
@@ -227,17 +234,19 @@ func (c *repairCall) run() (int, error) {
 	return code, nil
 }
 
-// warnOfUncopied says where a restore of --from has entries that the repair does without.
-func (c *repairCall) warnOfUncopied(p *repair.Plan) {
+// describeUncopied says where a restore of --from has entries that the repair does without.
+func (c *repairCall) describeUncopied(p *repair.Plan) (losses []string) {
 	buckets, err := p.Uncopied()
 	for _, b := range buckets {
-		c.warnf("repair does not copy the last entries that %s has of bucket %d, since nothing proves that they "+
-			"were committed in this log. They may be acknowledged events: 'sierradb restore' of that source keeps them, "+
-			"but lacks all that was appended later", c.from, b)
+		losses = append(losses, fmt.Sprintf("repair does not copy the last entries that %s has of bucket %d, since nothing "+
+			"proves that they were committed in this log. They may be acknowledged events: 'sierradb restore' of that "+
+			"source keeps them, but lacks all that was appended later", c.from, b))
 	}
 	if err != nil {
-		c.warnf("%s may have later entries, which only 'sierradb restore' keeps: %v", c.from, err)
+		losses = append(losses,
+			fmt.Sprintf("%s may have later entries, which only 'sierradb restore' keeps: %v", c.from, err))
 	}
+	return losses
 }
 
 func printRepair(c *repairCall, p *repair.Plan, lost *givenUp) {

@@ -67,7 +67,7 @@ copy of the same store.
 An undo (--undo-since) takes back the trims and retention policies from TIME on:
   - Take TIME from the field "committed" in the server's log. A time needs a
     zone, as in 2026-03-01T14:30:00Z, unless it is milliseconds since 1970.
-  - Only the streams whose ids begin with PREFIX get their events back. Give ""
+  - Only the streams whose ids begin with PREFIX get their events back. Give '*'
     for all streams. For a second prefix, run another undo on the result.
   - A trim that has emptied a stream stays, unless you add --undo-emptied,
     because that stream may belong to a customer who asked to be forgotten.
@@ -87,7 +87,7 @@ These rules hold for --undo-since, --until and --before alike:
     what EDELETED ... BACKUP has made final.
   - If compaction has removed the wanted events from the source, name the
     archive or an older backup with --undo-from. If the store was restored
-    before, you can also name its archive from before that restore.
+    before, you can also name its archives from before those restores.
   - If no source has such an event, restore fails. With --accept-loss, the event
     comes back with the name $erased and without data.
   - Other trimmed events keep their content if a source has it, so that you can
@@ -100,6 +100,8 @@ If the source is an archive:
   - --accept-loss goes on without missing or corrupt objects. In a restore of
     the latest state, it also takes the entries after the last point, although
     earlier events of other buckets may then be missing.
+  - If the store has gone on in a later archive of the same target, restore asks
+    for --accept-loss, and then repeats the erasures of that archive.
   - If the object store is down, restore keeps trying for two minutes. After any
     interruption, the same command resumes the restore. If you give it up,
     delete NEWDIR, which may hold deleted events.
@@ -110,16 +112,16 @@ If the source is an archive:
 --set bucket.count=N keeps all events and their order, and makes all earlier
 trims final. N can be from 1 to the partition.count of the source. If N is a
 multiple of the old count, the buckets are split, and stored positions, consumer
-groups and backup.to go on working. With any other N, those three stop working.
-They also stop working, whatever N is, if the restore that changes the count has
---undo-since, --until or --before.
+groups and backup.to go on working. With any other N, those three stop working,
+so restore asks for --accept-loss. The same holds for any N if the restore that
+changes the count has --undo-since, --until or --before.
 
 --check writes nothing, so you can run it while the server still serves. With
 --undo-since or --before, it reads all logs, and prints what the restore would
 report. It does the same with --until, unless TIME lies between two points
-(restorable moments) of the source archive. In all other cases, it only opens
-the sources and compares their size with the free space, so it may miss
-corruption.
+(restorable moments) of the source archive. In all other cases, it checks that
+the sources go together and with the flags, and compares their size with the
+free space, so it may miss corruption.
 `,
 	args:    []string{"SOURCE", "NEWDIR"},
 	repeats: true,
@@ -136,12 +138,13 @@ type restoreCall struct {
 	revisionFlags
 
 	restored []*openedArchive // the archives among the sources, without those of --undo-from
+	later    []backup.Source  // the archives in which their store has gone on
 	spools   spools
 }
 
 func (c *restoreCall) defineFlags(fs *pflag.FlagSet) {
 	fs.Var(bucketsFlag{&c.buckets}, "set", "bucket.count=N gives the new database N buckets")
-	fs.BoolVar(&c.acceptLoss, "accept-loss", false, "go on although the sources lack some buckets or events")
+	fs.BoolVar(&c.acceptLoss, "accept-loss", false, "go on although events, positions or groups are lost")
 	fs.BoolVar(&c.compact, "compact", false, "leave out the deleted events that the archive still has")
 	fs.BoolVar(&c.checks, "check", false, "only check whether the restore can succeed")
 	c.revisionFlags.define(fs)
@@ -213,7 +216,7 @@ func (c *restoreCall) run() (int, error) {
 	var bytes int64
 	err := c.withTarget(to, from[0], func(target vfs.FS) error {
 		return c.resumably(target, to, func() (err error) {
-			if p, err = c.planRestore(from); err != nil {
+			if p, err = c.planRestore(from, true); err != nil {
 				return err
 			}
 			c.warnOfSpace(p, target)
@@ -235,8 +238,9 @@ func (c *restoreCall) progress(bytes int64) {
 	c.spools.yield(bytes)
 }
 
-// planRestore reads the sources, and chooses the log of each bucket.
-func (c *restoreCall) planRestore(from []string) (*backup.Plan, error) {
+// planRestore reads the sources, and chooses the log of each bucket. It looks for the moment of --until only if
+// searches is true; the plan is then of use only for its checks.
+func (c *restoreCall) planRestore(from []string, searches bool) (*backup.Plan, error) {
 	sources, err := c.openSources(from, archivefs.Options{
 		AcceptMissing: c.acceptLoss, BehindPoint: c.acceptLoss && c.mode == "",
 	})
@@ -252,7 +256,11 @@ func (c *restoreCall) planRestore(from []string) (*backup.Plan, error) {
 	}
 	o := backup.PlanOptions{
 		AcceptLoss: c.acceptLoss, Buckets: c.buckets, Now: time.Now().UnixMilli(), Undo: c.undo, Until: c.until,
-		Compact: c.compact, StopSpool: c.spools.stop, RunJobs: runJobs,
+		Compact: c.compact, StopSpool: c.spools.stop, RunJobs: runJobs, NeedsGroups: !c.acceptLoss,
+	}
+	if !searches && c.until != nil {
+		o.Until = nil
+		o.Compact = false
 	}
 	if id, _, err := core.ReadIdentity(sources[0].FS); err == nil { // otherwise the plan reports the error
 		c.cluster = id.Cluster
@@ -260,16 +268,19 @@ func (c *restoreCall) planRestore(from []string) (*backup.Plan, error) {
 	if o.Older, err = c.openSources(c.older, anyFrames); err != nil {
 		return nil, err
 	}
+	older := c.archives[len(c.restored):]
+	if c.later, err = c.openLaterArchives(); err != nil {
+		return nil, c.advice(err)
+	}
+	o.Later = c.later
 	p, err := backup.NewPlan(sources, o)
-	c.warnOfMissingObjects(c.archives[len(c.restored):])
+	c.warnOfMissingObjects(older)
 	if err != nil {
 		return nil, c.advice(err)
 	}
-	c.warnOfOlderSources(sources, p)
-	c.warnOfOtherArchives()
 	c.warnOfRevision(p)
-	c.warnOfBuckets(sources, p)
-	return p, nil
+	losses := slices.Concat(c.lossesOfOlderSources(sources, p), c.lossesOfMoment(p), c.lossesOfBuckets(sources, p))
+	return p, c.refuseLosses(losses, c.acceptLoss)
 }
 
 func (c *restoreCall) openSources(dirs []string, o archivefs.Options) (sources []backup.Source, err error) {
@@ -357,6 +368,8 @@ func (c *restoreCall) advice(err error) error {
 			had = fmt.Sprintf(" (replicas were on node %s)", numbersText(missing.Nodes))
 		}
 		return fmt.Errorf("%w%s: name the backups of all nodes, or accept the loss with --accept-loss", err, had)
+	case errors.Is(err, backup.ErrGroupsLost):
+		return fmt.Errorf("%w. Choose fewer buckets or another source, or give the groups up with --accept-loss", err)
 	case !errors.As(err, &loss):
 		return c.revisionAdvice(err)
 	case loss.Corruption == nil:
@@ -412,7 +425,14 @@ func (c *restoreCall) report(p *backup.Plan, buckets []backup.Bucket, bytes int6
 	result.LeftRules, result.LeftGroups = p.LeftRules, p.LeftGroups
 	result.Split, result.LostGroups = p.WhyNoSplit() == nil, p.LostGroups
 	notes = append(notes, undoneDeletions(p, c.until != nil || len(c.restored) > 0)...)
-	if p.Revised != nil {
+	result.ErasedLater = p.ErasedLater
+	for _, later := range c.later {
+		notes = append(notes, "given up: what only the later archive "+later.Name+" has, except for its erasures")
+	}
+	if len(c.later) > 0 {
+		notes = append(notes, fmt.Sprintf("events that are erased, since a later archive has erased them: %d", p.ErasedLater))
+	}
+	if c.mode != "" {
 		result.Revised = revisedAsJSON(p.Revised)
 		notes = append(c.describeRevision(p.Revised), notes...)
 	}

@@ -41,42 +41,6 @@ func (c *restoreCall) describeArchives() (asJSON []jsonArchive, notes []string) 
 	return asJSON, notes
 }
 
-// warnOfOtherArchives warns if the store has gone on in another directory of the target, or has forked without getting
-// a new cluster id. It passes over errors, since the keys may allow no more than the directory that is restored.
-func (c *restoreCall) warnOfOtherArchives() {
-	for _, restored := range c.restored {
-		a := *restored
-		a.store = a.store.WithoutPauses()
-		others, _ := a.others()
-		if len(others) == 0 {
-			continue
-		}
-		histories, _ := readHistories(a.store, append(others, a.dir))
-		for _, h := range histories {
-			if by := histories.replacing(h); h.dir == a.dir && by != "" {
-				c.warnf("%s was replaced by %s: restore that one, unless it comes from a drill or from an old copy", &a,
-					a.target.Join(by))
-			}
-			if fork := histories.describeFork(h, a.target); h.dir == a.dir && fork != "" {
-				c.warnf("%s: %s", &a, fork)
-			}
-			if h.dir == a.dir && h.wasFenced() {
-				c.warnf("%s is probably the archive of a copy: it was %s", &a, h.describeOrigin())
-			}
-			if h.dir != a.dir && h.Point.Time > a.Point.Time && !h.wasFenced() {
-				c.warnf("%s is a later archive of this store: %s", a.target.Join(h.dir), describePoint(h.Point))
-			}
-		}
-		for _, dir := range others {
-			if cluster, _ := archive.ParseDirectory(dir); cluster == a.Identity.Cluster {
-				c.warnf("%s has another history of the same cluster, as after ECLUSTER RECOVER, an accepted loss or the "+
-					"start of a copy. If it began later than the restored one, rebuild the read models that have read from "+
-					"it: RESUME would let them keep lost events", a.target.Join(dir))
-			}
-		}
-	}
-}
-
 // warnOfSpace warns if the logs of an archive fit the target only as far as they can be compressed.
 func (c *restoreCall) warnOfSpace(p *backup.Plan, target vfs.FS) {
 	if free, err := backup.Room(target); err == nil && len(c.restored) > 0 && uint64(p.Bytes) > free {
@@ -102,6 +66,11 @@ func (c *restoreCall) archiveAdvice(err error) error {
 			"it again after about a minute."
 		plainLoss = "'sierradb restore --accept-loss' without other options restores the rest"
 	)
+	_, isOfLater := errors.AsType[*backup.LaterError](err)
+	if _, hasGap := errors.AsType[*backup.LossError](err); isOfLater || hasGap && len(c.later) > 0 && c.mode == "" {
+		return fmt.Errorf("%w. To go on without the later erasures, %s; then repeat those erasures yourself", err,
+			withoutLaterAdvice)
+	}
 	if _, isMissing := errors.AsType[*archivefs.MissingError](err); isMissing {
 		return fmt.Errorf("%w. %s Otherwise %s", err, whileAlive, plainLoss)
 	}

@@ -30,21 +30,27 @@ func runJobs(count, limit int, job func(int) error) error {
 	return jobs.Wait()
 }
 
-// warnOfBuckets says before the work begins what the applications will lose.
-func (c *restoreCall) warnOfBuckets(sources []backup.Source, p *backup.Plan) {
+// lossesOfBuckets says before the work begins what the applications will lose.
+func (c *restoreCall) lossesOfBuckets(sources []backup.Source, p *backup.Plan) (losses []string) {
 	if p.Buckets == p.Identity.Buckets {
-		return
+		return nil
 	}
-	if why := p.WhyNoSplit(); why != nil {
-		c.warnf("stored positions and consumer groups will be lost, because %v%s", why, splitRemedy(p, why))
-		return
+	why := p.WhyNoSplit()
+	if why == nil && c.mode != "" { // --check has not searched for the moment
+		why = backup.ErrRevised
+	}
+	if why != nil {
+		return []string{fmt.Sprintf("stored positions and consumer groups will be lost, because %v%s", why,
+			splitRemedy(p, why))}
 	}
 	for _, s := range sources {
-		if isServed(s.FS) {
-			c.warnf("a server runs on %s: its later events will be lost, their readers will get WRONGPOS, and the jobs "+
-				"that it finishes will run again. Unless this is a rehearsal, stop all servers first", s.Name)
+		if isServed(s.FS) && !c.checks {
+			losses = append(losses, fmt.Sprintf("a server runs on %s: its later events will be lost, their readers will get "+
+				"WRONGPOS, and the jobs that it finishes will run again. Unless this is a rehearsal, stop all servers first",
+				s.Name))
 		}
 	}
+	return losses
 }
 
 // isServed reports whether another process is known to hold the lock of a directory.

@@ -43,17 +43,24 @@ func TestSplit_SaysWhatIsLost(t *testing.T) {
 			ask(t, c, "EGROUP", "CREATE", fmt.Sprint("group-", i), "FROM", "0")
 		}
 		last = appendToStreams(t, c, 8)
-		wantRun(t, "restore --set bucket.count=4 data live", cmdline.ExitOK, "a server runs on data")
+		wantRun(t, "restore --set bucket.count=4 data live", cmdline.ExitError, "a server runs on data")
+		wantRun(t, "restore --check --set bucket.count=4 data live", cmdline.ExitOK)
 	})
 	if got := runTool("restore", "--json", "--set", "bucket.count=4", "data", "split"); got.stderr != "" ||
 		!strings.Contains(got.stdout, `"split":true`) || strings.Contains(got.stdout, "groups_") {
 		t.Errorf("a split prints %+v", got)
 	}
 	const again = "runs its finished jobs again"
-	wantRun(t, "restore --set bucket.count=3 data odd", cmdline.ExitOK, "only a multiple of 2")
-	wantRun(t, "restore --set bucket.count=1 split fewer", cmdline.ExitOK, again, "are refused", "needs a new prefix")
-	wantRun(t, "restore --set bucket.count=4 --before "+last+" data early", cmdline.ExitOK, again, "without --set")
-	wantRun(t, "restore --set bucket.count=32 data full", cmdline.ExitOK, again, "no segment has room")
+	f := func(line, refusal string, notes ...string) {
+		t.Helper()
+		wantRun(t, "restore "+line, cmdline.ExitError, refusal, "--accept-loss")
+		wantRun(t, "restore --accept-loss "+line, cmdline.ExitOK, append(notes, again)...)
+	}
+	wantRun(t, "restore --check --set bucket.count=3 data odd", cmdline.ExitError, "only a multiple of 2")
+	f("--set bucket.count=3 data odd", "only a multiple of 2")
+	f("--set bucket.count=1 split fewer", "only a multiple of 4", "are refused", "needs a new prefix")
+	f("--set bucket.count=4 --before "+last+" data early", "without --set")
+	f("--set bucket.count=32 data full", "no segment has room")
 }
 
 func TestSplit_NoRestoreReachesBehindIt(t *testing.T) {
@@ -73,7 +80,7 @@ func TestSplit_NoRestoreReachesBehindIt(t *testing.T) {
 		first = appendToStreams(t, c, 1)
 		ask(t, c, "ETRIM", "order-0", "MAXLEN", 2)
 	})
-	const undo, refusal = "restore split --undo-prefix= undone --undo-since ", "before the split of the buckets"
+	const undo, refusal = "restore split --undo-prefix=* undone --undo-since ", "before the split of the buckets"
 	wantRun(t, fmt.Sprint("restore split early --until ", before), cmdline.ExitError, refusal)
 	wantRun(t, fmt.Sprint("restore split early --until ", before-60_000), cmdline.ExitError, refusal)
 	wantRun(t, fmt.Sprint(undo, before), cmdline.ExitError, refusal)

@@ -56,15 +56,14 @@ func (c *restoreCall) checkSources(from []string, to string) (int, error) {
 	if c.buckets > first.Partitions {
 		return 0, fmt.Errorf("bucket.count can be at most %d, which is the partition.count of %s", first.Partitions, from[0])
 	}
-	if needsSearch {
-		c.archives = nil // the plan opens them again
-		p, err := c.planRestore(from)
-		if err != nil {
-			return 0, err
-		}
-		if !c.json {
-			c.printf("the restore would report:\n  %s", strings.Join(c.describeRevision(p.Revised), "\n  "))
-		}
+	c.closeArchives()
+	c.archives = nil // the plan opens them again
+	p, err := c.planRestore(from, needsSearch)
+	if err != nil {
+		return 0, err
+	}
+	if needsSearch && !c.json {
+		c.printf("the restore would report:\n  %s", strings.Join(c.describeRevision(p.Revised), "\n  "))
 	}
 	if missing := missingDirs(to); len(missing) > 0 {
 		to = filepath.Dir(missing[0])

@@ -25,6 +25,8 @@ func TestRestore_Check(t *testing.T) {
 	wantRun(t, "restore --check --until 2020-01-01T00:00:00Z to new", cmdline.ExitError, "before the beginning")
 	wantRun(t, "restore --check --until 2200-01-01T00:00:00Z to new", cmdline.ExitError, "after the end of the archive")
 	wantRun(t, "restore --check --undo-since 1772375400000 --undo-prefix a to new", cmdline.ExitError, "check the date")
+	wantRun(t, "restore --check --compact data new", cmdline.ExitError, "restore without --compact")
+	wantRun(t, "restore --check --compact to new", cmdline.ExitOK)
 	wantRun(t, "restore --check to data", cmdline.ExitError, "it holds a database")
 	if made := glob(t, "new"); len(made) > 0 {
 		t.Errorf("the check has made %q", made)
@@ -51,7 +53,7 @@ func TestRestore_NeedsRoomForOlderSources(t *testing.T) {
 	if got := size(goBack + "data new"); got != archived || got <= compacted {
 		t.Errorf("the check expects %d bytes; the directory has %d, and the archive %d", got, compacted, archived)
 	}
-	if got := size(goBack + "--set bucket.count=2 data new"); got != compacted {
+	if got := size(goBack + "--accept-loss --set bucket.count=2 data new"); got != compacted {
 		t.Errorf("without trimmed events, the check expects %d bytes, want %d", got, compacted)
 	}
 	c := &restoreCall{toolCall: &toolCall{args: []string{"data", "new"}}}

@@ -34,7 +34,7 @@ func (f *revisionFlags) define(fs *pflag.FlagSet) {
 	fs.Var(&singleFlag{set: setTime}, "until", "restore the database as it was at `TIME`")
 	fs.Var(&singleFlag{set: f.setBefore}, "before", "restore it as it was just before `EVENT_ID`")
 	fs.Var(&singleFlag{set: setTime}, "undo-since", "undo the trims, expiries and retention policies from `TIME` on")
-	fs.Var(&singleFlag{set: f.setPrefix}, "undo-prefix", "undo them for the streams with `PREFIX`")
+	fs.Var(&singleFlag{set: f.setPrefix}, "undo-prefix", "undo them for the streams with `PREFIX`, or '*' for all")
 	fs.BoolVar(&f.emptied, "undo-emptied", false, "also undo trims that have emptied a stream")
 	fs.StringArrayVar(&f.older, "undo-from", nil,
 		"take compacted events from the archive or backup `OLDER`; may be repeated")
@@ -47,8 +47,16 @@ func (f *revisionFlags) setBefore(text string) (err error) {
 	return nil
 }
 
+// allStreams is the value of --undo-prefix that stands for the empty prefix, which an unset variable would give, too.
+const allStreams = "*"
+
 func (f *revisionFlags) setPrefix(text string) error {
-	f.prefix = text
+	if text == "" {
+		return errors.New("it is empty: is a variable not set? For all streams, give '*'")
+	}
+	if text != allStreams {
+		f.prefix = text
+	}
 	return nil
 }
 
@@ -66,7 +74,7 @@ func (f *revisionFlags) check(fs *pflag.FlagSet) error {
 	undoes := fs.Changed("undo-since")
 	switch {
 	case undoes && !fs.Changed("undo-prefix"):
-		return errors.New(`--undo-since needs --undo-prefix: name the prefix of the streams, or "" for all streams`)
+		return errors.New("--undo-since needs --undo-prefix: name the prefix of the streams, or '*' for all streams")
 	case !undoes && (fs.Changed("undo-prefix") || f.emptied):
 		return errors.New("--undo-prefix and --undo-emptied need --undo-since")
 	case f.mode == "" && len(f.older) > 0:

@@ -25,7 +25,7 @@ type datedSource struct {
 	ends  map[int]inspect.End
 }
 
-// dateSource leaves out what it can't read, since a warning must not make a restore fail.
+// dateSource leaves out what it can't read, since corruption must not make a restore fail.
 func dateSource(from backup.Source) *datedSource {
 	s := &datedSource{
 		Source: from, began: datadir.BackupTime(from.Name), whole: map[int]bool{}, ends: map[int]inspect.End{},
@@ -80,10 +80,11 @@ func (s *datedSource) olderThan(other *datedSource) string {
 	return ""
 }
 
-// warnOfOlderSources names the buckets that only sources have which are clearly older than another one.
-func (c *toolCall) warnOfOlderSources(from []backup.Source, p *backup.Plan) {
+// lossesOfOlderSources names the buckets that only sources have which are clearly older than another one. Of data
+// directories it only warns, because a node that was stopped first lacks the entries of the elections that followed.
+func (c *toolCall) lossesOfOlderSources(from []backup.Source, p *backup.Plan) (losses []string) {
 	if len(from) == 1 {
-		return
+		return nil
 	}
 	var sources []*datedSource
 	for _, f := range from {
@@ -105,10 +106,17 @@ func (c *toolCall) warnOfOlderSources(from []backup.Source, p *backup.Plan) {
 				buckets = append(buckets, b)
 			}
 		}
-		if reasons[s.Name] != "" && len(buckets) > 0 {
-			c.warnf("bucket %s comes from %s, which %s: later events, deletions and retention policies may be missing "+
-				"there. Restore again with a newer backup if you have one; otherwise check EKEEP LIST, and set each "+
-				"policy again that is not complete", numbersText(buckets), s.Name, reasons[s.Name])
+		if reasons[s.Name] == "" || len(buckets) == 0 {
+			continue
+		}
+		loss := fmt.Sprintf("bucket %s comes from %s, which %s: later events, deletions and retention policies may be "+
+			"missing there. Name a newer backup if you have one; otherwise check EKEEP LIST afterwards, and set each "+
+			"policy again that is not complete", numbersText(buckets), s.Name, reasons[s.Name])
+		if s.began.IsZero() {
+			c.warnf("%s", loss)
+		} else {
+			losses = append(losses, loss)
 		}
 	}
+	return losses
 }

@@ -28,7 +28,10 @@ func TestRestore_OlderSource(t *testing.T) {
 		if age > 0 {
 			must(t, os.WriteFile(source+"/LOCK", []byte(datadir.ToolOwner("backup", began.Add(-age))), 0o600))
 		}
-		wantStderr(t, cmdline.ExitOK, want, "restore", source, "new", t.TempDir())
+		if want != "" && age > 0 {
+			wantStderr(t, cmdline.ExitError, want, "restore", source, "new", t.TempDir())
+		}
+		wantStderr(t, cmdline.ExitOK, want, "restore", "--accept-loss", source, "new", t.TempDir())
 	}
 	f("old", 4*time.Minute, "bucket 2 comes from old, which was backed up 4m0s before new")
 	f("old", 4*time.Minute, "check EKEEP LIST")

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -110,7 +111,10 @@ func (c *restoreCall) describeRevision(r *backup.Revised) (lines []string) {
 		add("events that stay deleted, since a retention policy would delete them again: %d, by %s", r.LeftDeleted,
 			describeRules(r.LeftTo))
 	}
-	if r.Undoable > 0 {
+	if r.Undoable > 0 && r.CutsFinal {
+		add("trimmed events that a later undo can still bring back: %d, but only until the new server compacts them. "+
+			"--undo-from refuses the old archive, since that has later erasures or purges", r.Undoable)
+	} else if r.Undoable > 0 {
 		add("trimmed events that a later undo can still bring back: %d; that undo may need the old archive as "+
 			"--undo-from, so don't prune it before", r.Undoable)
 	}
@@ -240,18 +244,19 @@ func quotedList(names []string, noun string) string {
 
 // warnOfRevision warns of what may make the result differ from what the operator expects.
 func (c *restoreCall) warnOfRevision(p *backup.Plan) {
-	if c.undo != nil && c.undo.Prefix == "" {
-		c.warnf("--undo-prefix is empty, so the deletions of all streams are undone")
-	}
 	if c.undo != nil && p.Revised.JustBefore != nil {
 		c.warnf("%s", describeMissed(p.Revised.JustBefore))
 	}
-	if c.until == nil || c.until.Before != nil {
-		return
-	}
-	if p.Revised.TickIsTime {
+	if p.Revised != nil && p.Revised.TickIsTime && c.until.Before == nil {
 		c.warnf("no event has a commit time, so ticks are taken for the time of day. If a node's clock was ever ahead, " +
 			"the database ends too early: check its last event, or use --before")
+	}
+}
+
+// lossesOfMoment names the backups that may end before the time of --until, while others go on.
+func (c *restoreCall) lossesOfMoment(p *backup.Plan) (losses []string) {
+	if c.until == nil || c.until.Before != nil {
+		return nil
 	}
 	var names []string
 	for b := range p.Choices {
@@ -261,10 +266,11 @@ func (c *restoreCall) warnOfRevision(p *backup.Plan) {
 	names = slices.Compact(slices.DeleteFunc(names, func(name string) bool { return name == "" }))
 	for _, name := range names {
 		if began := datadir.BackupTime(name); len(names) > 1 && !began.IsZero() && began.UnixMilli() < c.until.Time {
-			c.warnf("the backup in %s began at %s, so its buckets may lack the causes of later events in other backups: "+
-				"choose an earlier time", name, timeText(began.UnixMilli()))
+			losses = append(losses, fmt.Sprintf("the backup in %s began at %s, so its buckets may lack the causes of later "+
+				"events in other backups: choose an earlier time", name, timeText(began.UnixMilli())))
 		}
 	}
+	return losses
 }
 
 // revisionAdvice adds the details and the remedy to the refusal of an undo, or of a restore to a moment.
@@ -304,7 +310,7 @@ func (c *restoreCall) revisionAdvice(err error) error {
 			"from after the deletion", err, timeText(outside.Limit))
 	case errors.As(err, &mixed):
 		return fmt.Errorf("%w (%s: %s), and can only be undone as a whole: use --undo-prefix %q, or a later time", err,
-			commitTimeText(mixed.Time), cmdline.Clip(describeRecord(mixed.Record)), mixed.Prefix)
+			commitTimeText(mixed.Time), cmdline.Clip(describeRecord(mixed.Record)), cmp.Or(mixed.Prefix, allStreams))
 	case errors.As(err, &policy):
 		return fmt.Errorf("%w: start a server on the source, remove the policy with 'EKEEP %s', and restore again; "+
 			"or choose a time and a prefix that undo the policy, too", err, policy.Rule.Scope())

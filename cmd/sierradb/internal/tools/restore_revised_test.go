@@ -71,6 +71,7 @@ func TestRestore_RevisionFlags(t *testing.T) {
 	f("--until "+time+" --before "+id, "can't be combined")
 	f("--until "+time+" --undo-since "+time+" --undo-prefix a", "can't be combined")
 	f("--undo-since "+time, "needs --undo-prefix")
+	f("--undo-since "+time+" --undo-prefix=", "For all streams, give '*'")
 	f("--undo-since "+time+" --undo-prefix a --undo-prefix b", "only once")
 	f("--until "+time+" --undo-emptied", "need --undo-since")
 	wantRun(t, "restore s3://events/prod?region=here", cmdline.ExitUsage, "NEWDIR is expected")

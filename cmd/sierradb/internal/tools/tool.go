@@ -170,6 +170,8 @@ func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 	switch dir := fs.Lookup("dir"); {
 	case dir != nil && dir.Value.String() == "":
 		return t.badUsage(stderr, errors.New("--dir is expected"))
+	case slices.Contains(c.args, ""):
+		return t.badUsage(stderr, errors.New("an argument is empty: is a variable not set?"))
 	case len(c.args) < len(t.args):
 		return t.badUsage(stderr, fmt.Errorf("%s is expected", strings.Join(t.args[len(c.args):], " and ")))
 	case len(c.args) > len(t.args) && !t.repeats:
@@ -248,6 +250,18 @@ func (c *toolCall) printf(format string, args ...any) {
 func (c *toolCall) warnf(format string, args ...any) {
 	c.meter.clear()
 	fmt.Fprintf(c.stderr, "sierradb %s: warning: %s\n", c.name, fmt.Sprintf(format, args...))
+}
+
+// refuseLosses returns an error if a tool would lose anything that the operator has not accepted. Each loss has its
+// remedy.
+func (c *toolCall) refuseLosses(losses []string, isAccepted bool) error {
+	if len(losses) > 0 && !isAccepted {
+		return fmt.Errorf("%s\n--accept-loss goes on despite this", strings.Join(losses, "\n"))
+	}
+	for _, loss := range losses {
+		c.warnf("--accept-loss goes on despite this: %s", loss)
+	}
+	return nil
 }
 
 // openDir returns the files in a directory, which must exist.

@@ -357,7 +357,11 @@ func (c *verifyCall) printRemnants(files []jsonRemnant, corrupt bool) {
 	for _, f := range files {
 		c.printf("%s: %s", f.File, f.Reason)
 	}
-	isFinished := func(f jsonRemnant) bool { return !strings.HasSuffix(f.File, vfs.TempSuffix) }
+	isReplaced := func(f jsonRemnant) bool { return strings.HasPrefix(f.File, inspect.ReplacedDir+"/") }
+	isFinished := func(f jsonRemnant) bool { return !strings.HasSuffix(f.File, vfs.TempSuffix) || isReplaced(f) }
+	if c.audit == nil && slices.ContainsFunc(files, isReplaced) {
+		c.printf("a repair has left the folder %s: delete it once the server is healthy", inspect.ReplacedDir)
+	}
 	if c.audit == nil && !corrupt && len(files) > 0 && !slices.ContainsFunc(files, isFinished) {
 		c.printf("only unfinished files are in doubt: verify again when the server or backup has finished them, " +
 			"or stop the server first. If they were left over, the next start of that program removes them")

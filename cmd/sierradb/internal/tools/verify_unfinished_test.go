@@ -34,6 +34,11 @@ func TestVerify_UnfinishedFileAsksForAnotherRun(t *testing.T) {
 	wantNoAdvice(cmdline.ExitCorruption)
 	must(t, os.Remove(segment+".misfiled"))
 
+	must(t, os.MkdirAll("data/replaced/1", 0o700), os.WriteFile("data/replaced/1/0000000001.seg.tmp", nil, 0o600))
+	wantNoAdvice(cmdline.ExitCorruption)
+	wantRun(t, verify, cmdline.ExitCorruption, "a repair has left the folder replaced")
+	must(t, os.RemoveAll("data/replaced"))
+
 	state, err := os.ReadFile("data/store.state")
 	must(t, err)
 	must(t, os.WriteFile("data/store.state", append([]byte("junk"), state[4:]...), 0o600))

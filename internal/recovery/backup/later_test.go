@@ -1,0 +1,107 @@
+package backup_test
+
+import (
+	"testing"
+
+	"sierradb/core/event"
+	"sierradb/internal/recovery/archive/archivefs"
+	"sierradb/internal/recovery/backup"
+	"sierradb/internal/recovery/inspect"
+	"sierradb/vfs"
+)
+
+func TestRestore_RepeatsTheErasuresOfALaterArchive(t *testing.T) {
+	h := newHistory(t, 2)
+	erased := h.append("a", 2)
+	h.append("a", 1)
+	h.append("b", 2)
+	h.append("c", 2)
+	since := h.pause()
+	h.trim(1, "c")
+	h.trim(1, "b")
+	moment := h.pause()
+	h.append("d", 1)
+	earlier := h.archived()
+	h.erase(erased)
+	h.append("b", 1)
+	h.trimAndErase(3, "b")
+	h.trim(2, "c")
+	later := h.archived()
+
+	p, to := restore(t, backup.PlanOptions{Later: later}, earlier...)
+	wantStreams(t, to, map[string]string{"a": "kek", "b": "tt", "c": "uk", "d": "k"})
+	if p.ErasedLater != 3 {
+		t.Errorf("%d events are erased again", p.ErasedLater)
+	}
+	_, to = restore(t, backup.PlanOptions{Later: later, Undo: &backup.Undo{Since: since}}, earlier...)
+	wantStreams(t, to, map[string]string{"a": "kek", "b": "tt", "c": "kk", "d": "k"})
+	_, to = restore(t, backup.PlanOptions{Later: later, Until: &backup.Until{Time: moment}}, earlier...)
+	wantStreams(t, to, map[string]string{"a": "kek", "b": "tt", "c": "uk"})
+
+	// Without further erasures, the restore is a plain one.
+	if p, _ := restore(t, backup.PlanOptions{Later: later}, later...); p.Revised != nil {
+		t.Errorf("the restore revises %+v", p.Revised)
+	}
+}
+
+// After a loss, another event may have the sequence of the erased one.
+func TestRestore_ErasesNoOtherEventForALaterArchive(t *testing.T) {
+	h, later := newHistory(t, 1), newHistory(t, 1)
+	h.append("a", 1)
+	later.pause()
+	later.erase(later.append("a", 1))
+	_, to := restore(t, backup.PlanOptions{Later: later.archived()}, h.archived()...)
+	wantStreams(t, to, map[string]string{"a": "k"})
+}
+
+func TestUndo_TakesTheArchivesOfAllEarlierRestores(t *testing.T) {
+	h := newHistory(t, 1)
+	h.append("a", 3)
+	undo := &backup.Undo{Since: h.pause()}
+	h.trim(2, "a")
+	first := h.archived()
+	_, second := restore(t, backup.PlanOptions{Compact: true}, first...)
+	between := openArchive(t, ship(t, second), archivefs.Options{})
+	_, third := restore(t, backup.PlanOptions{}, between...)
+	from := backup.Source{FS: third}
+	if _, err := backup.NewPlan([]backup.Source{from}, backup.PlanOptions{Undo: undo, Older: first}); err == nil {
+		t.Error("the erasures of the archive in between are not checked")
+	}
+	_, to := restore(t, backup.PlanOptions{Undo: undo, Older: append(first, between...)}, from)
+	wantStreams(t, to, map[string]string{"a": "kkk"})
+}
+
+// A running server may compact a segment for a trim that came after the first reading of the log.
+func TestUndo_LeavesLaterTombstonesOfOtherStreams(t *testing.T) {
+	h := newHistory(t, 1)
+	h.append("log-1", 3)
+	h.keep(event.Rule{Prefix: "log-", MaxLength: 1})
+	h.append("filler", 20)
+	h.append("a-1", 2)
+	undo := &backup.Undo{Since: h.pause(), Prefix: "a-"}
+	h.trim(1, "a-1")
+	read := h.sources()
+	h.trim(2, "log-1")
+	h.compact()
+	name := inspect.SegmentPath(0, 1)
+	compacted, err := h.FS.ReadFile(name)
+	must(t, err)
+	must(t, vfs.WriteFile(read[0].FS, name, compacted))
+	p, err := backup.NewPlan(read, backup.PlanOptions{Undo: undo})
+	if err != nil || p.Revised.Revived != 1 {
+		t.Fatalf("the plan is %+v: %v", p, err)
+	}
+}
+
+func TestUntil_SaysThatItCutsOffAnErasure(t *testing.T) {
+	h := newHistory(t, 1)
+	erased := h.append("a", 2)
+	until := &backup.Until{Time: h.pause()}
+	h.append("b", 1)
+	for _, want := range []bool{false, true} {
+		if p, _ := restore(t, backup.PlanOptions{Until: until}, h.sources()...); p.Revised.CutsFinal != want {
+			t.Errorf("the plan is %+v", p.Revised)
+		}
+		h.erase(erased)
+	}
+}
