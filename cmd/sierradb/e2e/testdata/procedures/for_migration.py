@@ -30,7 +30,7 @@ class Migration:
 
     def run_import(self):
         steps = Steps(self.shop, f"{PAGE}#import", self.names)
-        block = steps.section.block_with("sierradb import")
+        block = steps.section.block_with("sierradb import --address")
         try:
             steps.run(block)
         except Fault as refusal:

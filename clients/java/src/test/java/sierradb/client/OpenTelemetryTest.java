@@ -22,9 +22,8 @@ class OpenTelemetryTest {
         AtomicReference<ReadableSpan> span = new AtomicReference<>();
         try (SierraDB db = SierraDB.connect(server.address(), Options.defaults().tracing(tracing))) {
             db.append(NewEvent.of("a", "Placed", "{}"));
-            db.group("g")
-                    .create(GroupSettings.defaults().tries(1), Position.START)
-                    .workUntilEnd(WorkerOptions.defaults(), job -> {
+            Group group = db.group("g").create(GroupSettings.defaults().tries(1), Position.START);
+            group.workUntilEnd(WorkerOptions.defaults(), job -> {
                 span.set((ReadableSpan) Span.current());
                 db.append(NewEvent.of("a", "Paid", "{}").expected(Expected.EMPTY));
             });
