@@ -185,7 +185,7 @@ class StrictTest {
             db.group("g")
                     .create(settings, Position.START)
                     .work(WorkerOptions.defaults().maxLease(brief), job -> { }).close();
-            assertEquals(List.of("a second", "timeout ", "a comma ", "maxLease"),
+            assertEquals(List.of("a second", "a comma ", "timeout ", "maxLease"),
                     warnings.texts().stream().map(text -> text.substring(0, 8)).toList());
         }
     }
