@@ -85,7 +85,7 @@ func TestServe_MakesNoStoreBesideAnArchive(t *testing.T) {
 	if code := s.code(t); code != cmdline.ExitError {
 		t.Errorf("the exit code is %d", code)
 	}
-	wantLog(t, s, "mount the volume", "'sierradb restore'")
+	wantLog(t, s, "mount the volume", "with 'sierradb restore',")
 }
 
 func TestCheckNoArchive(t *testing.T) {
@@ -106,7 +106,7 @@ func TestCheckNoArchive(t *testing.T) {
 	f(func(c *config) { c.Node.Count = 3 }, other, archive.ErrOtherStore)
 	f(func(c *config) { c.Node.Count, c.Node.Index = 3, 1 }, other, nil)
 	f(func(c *config) { c.Node.Count, c.Replaces = 3, true }, other, nil)
-	f(func(c *config) { c.Cluster.Join = "db1" }, other, nil)
+	f(func(c *config) { c.Node.Count, c.Cluster.Join = 1, "db1" }, other, nil)
 	f(func(c *config) { _ = os.WriteFile(filepath.Join(c.Dir, "store.state"), nil, 0o600) }, other, nil)
 }
 

@@ -199,7 +199,7 @@ func TestCreateCluster_GuardsChangesThatAreNoEvents(t *testing.T) {
 		t.Run(strings.Join(c.command, " "), func(t *testing.T) {
 			inCluster(t)
 			appendTo(t, "old", 3)
-			sendTo(t, "old", "EKEEP", "PREFIX", "s", "MAXLEN", "2")
+			sendTo(t, "old", "EKEEP", "PREFIX", "s", "MAXLEN", "2", "FORCE")
 			counts := []string{"4", "8"} // a plain restore and a split
 			for _, buckets := range counts {
 				wantRun(t, cmdline.ExitOK, "", "restore", "--set", "bucket.count="+buckets, "old", "before-"+buckets)

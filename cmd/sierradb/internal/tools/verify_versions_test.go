@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -117,4 +118,37 @@ func TestVerify_WarnsOfARuleThatExpiresCurrentVersions(t *testing.T) {
 	withArchive(t, "data", func(c *client.Client) { appendShipped(t, c, 2, "to", 2) })
 	expires := http.Header{"X-Amz-Expiration": {`expiry-date="Tue, 01 Jan 2030 00:00:00 GMT", rule-id="month"`}}
 	wantRun(t, "verify --dir "+serveWithHeader(t, expires, ""), cmdline.ExitOK, `lifecycle rule "month"`, "2030-01-01")
+}
+
+func TestPrune_DeletesOldVersionsIfItMay(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "the-id")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "the-secret")
+	dir := archive.Directory([16]byte{1}, 0)
+	key := "to/" + archive.LogDirectory(dir, 0) + archive.Piece{Segment: 1, First: 1, Last: 1}.Name()
+	var mayDelete, isDeleted atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == http.MethodPost && !mayDelete.Load():
+			w.WriteHeader(http.StatusForbidden)
+		case r.Method == http.MethodPost:
+			isDeleted.Store(true)
+			fmt.Fprint(w, "<DeleteResult/>")
+		case isDeleted.Load():
+			fmt.Fprint(w, "<ListVersionsResult/>")
+		default:
+			fmt.Fprintf(w, "<ListVersionsResult><Version><Key>%s</Key><VersionId>1</VersionId><IsLatest>false</IsLatest>"+
+				"</Version></ListVersionsResult>", key)
+		}
+	}))
+	defer server.Close()
+	old, err := new(toolCall).locateArchive("s3://events/to/" + dir + "?region=here&endpoint=" + server.URL)
+	must(t, err)
+	err = deleteOldVersions(old)
+	if !strings.Contains(fmt.Sprint(err), "s3:DeleteObjectVersion") || !hasOldVersions(old) {
+		t.Errorf("without the right, the error is %v", err)
+	}
+	mayDelete.Store(true)
+	if err := deleteOldVersions(old); err != nil || hasOldVersions(old) {
+		t.Errorf("with the right, the version is left: %v", err)
+	}
 }
