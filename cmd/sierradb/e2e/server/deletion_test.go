@@ -49,7 +49,7 @@ func TestDelete_Backups(t *testing.T) {
 	e2e.WantTool(t, 0, "22 events (10 deleted and compacted)", "verify", "--dir", again)
 	e2e.WantTool(t, 0, "erased  user-1 #1", "dump", filepath.Join(again, firstSegment))
 
-	e2e.WantTool(t, 0, "the backup has no deletions", "restore", older, path("undone"))
+	e2e.WantTool(t, 0, "may be undone: repeat them", "restore", older, path("undone"))
 	e2e.WantSecretIn(t, path("undone"), position, firstSegment)
 	e2e.WantTool(t, 0, "deletions that were made since 20", "restore", again, path("same"))
 	e2e.WantTool(t, 0, "copied", "restore", "--accept-loss", "--set", "bucket.count=3", uncompacted, path("wider"))
