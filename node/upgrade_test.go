@@ -37,14 +37,17 @@ func TestUpgrade_AllFeaturesWorkAtOnce(t *testing.T) {
 }
 
 func TestUpgrade_BeginsCommitTimes(t *testing.T) {
-	const dryRun = "EKEEP PREFIX s- MAXAGE 86400000 DRYRUN"
 	c, _ := openUpgraded(t, 2, 10)
-	if reply := c.want("UNAVAILABLE", dryRun); !strings.Contains(reply.Text(), "needs format 8: send ECLUSTER UPGRADE") {
-		t.Errorf("without commit times, a dry run is answered %s", &reply)
+	bucket, _ := c.db.node.Store().Bucket(0)
+	c.want("", "EAPPEND s-1 E")
+	c.want("", "EKEEP PREFIX s- MAXAGE 86400000 DRYRUN")
+	if bucket.Stored() != 0 {
+		t.Error("in format 7, an append or a dry run has begun the commit times")
 	}
-	c.want("", "EKEEP PREFIX s- MAXLEN 1 DRYRUN")
 	c.want("", "ECLUSTER UPGRADE")
-	c.want("", dryRun)
+	if bucket.Stored() == 0 {
+		t.Error("the upgrade has not begun the commit times")
+	}
 	if format := c.db.node.Store().Format(); format != segment.Format8 {
 		t.Errorf("the store has format %d", format)
 	}

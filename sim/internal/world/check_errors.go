@@ -73,7 +73,7 @@ func (ck *ErrorChecker) checkCause(req *Request) *model.Violation {
 		return nil
 	case code == "READERR" && (req.NoExcuse || w.IsQuiet(req)) && m.Checkers.causes.excusesMovedPosition(req):
 		return nil
-	case req.calledBack(code), ck.dryRunLacksTimes(req):
+	case req.calledBack(code):
 		return nil
 	case code == "BUSY" && req.Sub != nil:
 		if w.Checkers.subscriptions.subscriptionsWereFull(req.Sub) || req.Conn.refusedByPool {
@@ -102,18 +102,6 @@ func (ck *ErrorChecker) checkCause(req *Request) *model.Violation {
 	}
 	return model.Violated("I15 errors", "%s is answered %s, and nothing in the world explains it (failed operations %v, "+
 		"space short %v, halted %v)", req, req.Reply, m.failures.byBucket, m.SpaceShort, m.IsHalted)
-}
-
-// dryRunLacksTimes says whether a dry run of MAXAGE is rightly refused, because the store may have had the old format,
-// and a bucket no commit times.
-func (ck *ErrorChecker) dryRunLacksTimes(req *Request) bool {
-	if req.Deletion == nil || req.Deletion.Tried == nil || req.Deletion.Tried.MaxAge == 0 ||
-		!strings.Contains(req.Reply.Text(), ": send ECLUSTER UPGRADE") || ck.w.Upgrader.MustRefuse(req.Call) {
-		return false
-	}
-	return slices.ContainsFunc(ck.Model.Buckets, func(b *model.BucketLog) bool {
-		return len(b.Own) == 0 || b.Own[0].Step >= req.Call
-	})
 }
 
 // positionMayBeLost says whether a fault explains why a node does not find a position that the store has given out.
