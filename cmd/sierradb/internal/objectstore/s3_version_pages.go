@@ -28,18 +28,20 @@ type versionPage struct {
 	Prefixes    []string        `xml:"CommonPrefixes>Prefix"`
 	Contents    []struct{}      // a server that does not know versions lists its objects
 
-	NextKeyMarker, NextMarker                 string
-	NextVersionIdMarker, NextGenerationMarker string
+	NextKeyMarker, NextMarker string
+	NextVersionIDMarker       string `xml:"NextVersionIdMarker"`
+	NextGenerationMarker      string
 }
 
 type listedVersion struct {
-	Key                   string
-	VersionId, Generation string
-	IsLatest              *bool
-	DeletedTime           string // Google has it for each version that is no longer current
+	Key         string
+	VersionID   string `xml:"VersionId"`
+	Generation  string
+	IsLatest    *bool
+	DeletedTime string // Google has it for each version that is no longer current
 }
 
-func (v listedVersion) id() string { return cmp.Or(v.VersionId, v.Generation) }
+func (v listedVersion) id() string { return cmp.Or(v.VersionID, v.Generation) }
 
 func (v listedVersion) isOld() bool { return v.DeletedTime != "" || v.IsLatest != nil && !*v.IsLatest }
 
@@ -76,7 +78,7 @@ func (s *s3) walkVersions(r request, first url.Values, wantsMore func(*versionPa
 		if slices.ContainsFunc(page.Versions, listedVersion.isOld) {
 			s.answers.hasVersions.Store(true)
 		}
-		if slices.ContainsFunc(page.Versions, func(v listedVersion) bool { return v.id() != v.VersionId }) {
+		if slices.ContainsFunc(page.Versions, func(v listedVersion) bool { return v.id() != v.VersionID }) {
 			s.hasGenerations.Store(true)
 		}
 		if !wantsMore(page) || !page.IsTruncated {
@@ -92,7 +94,7 @@ func (s *s3) walkVersions(r request, first url.Values, wantsMore func(*versionPa
 // next returns the parameters that ask for the next page.
 func (p *versionPage) next() url.Values {
 	query := url.Values{
-		"key-marker": {p.NextKeyMarker}, "version-id-marker": {p.NextVersionIdMarker},
+		"key-marker": {p.NextKeyMarker}, "version-id-marker": {p.NextVersionIDMarker},
 		"marker": {p.NextMarker}, "generation-marker": {p.NextGenerationMarker},
 	}
 	maps.DeleteFunc(query, func(_ string, values []string) bool { return values[0] == "" })
