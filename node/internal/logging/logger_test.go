@@ -60,6 +60,18 @@ func TestEventLogger_MemoryOutgrown(t *testing.T) {
 	}
 }
 
+// TestEventLogger_Amnesia: a graceful stop under load can leave the same files as a crash, so the log must not report a
+// crash or corruption as a fact.
+func TestEventLogger_Amnesia(t *testing.T) {
+	for _, isPrecaution := range []bool{false, true} {
+		var log strings.Builder
+		New(slog.New(slog.NewTextHandler(&log, nil)), nil, 0).amnesia(&fact.Amnesia{Precaution: isPrecaution})
+		if text := log.String(); !strings.Contains(text, "under load") || strings.Contains(text, "corruption") {
+			t.Errorf("the log has %q", text)
+		}
+	}
+}
+
 type countingMeter struct {
 	Meter
 	leaders, repairs int

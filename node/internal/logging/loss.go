@@ -16,11 +16,12 @@ func (j *EventLogger) amnesia(f *fact.Amnesia) {
 		j.log.Info("the bucket's files don't record how this node was stopped, which is normal after an upgrade from "+
 			"0.1.0: it asks the other nodes for the end of the bucket's log before it votes", "bucket", f.Bucket)
 	case !f.Over && f.Precaution:
-		j.log.Info("this node may have lost power: it asks the other nodes for the end of the bucket's log before it votes",
-			"bucket", f.Bucket)
+		j.log.Info("this node may have lost power, or was stopped under load: it asks the other nodes for the end of the "+
+			"bucket's log before it votes", "bucket", f.Bucket)
 	case !f.Over:
-		j.log.Info("a crash or corruption truncated the bucket's log: this replica does not vote until it has caught up",
-			"bucket", f.Bucket)
+		// A graceful stop may come between the note of a batch and its write, and that looks like a loss of the batch.
+		j.log.Info("the last write to the bucket's log may be missing, as after a crash or a stop under load: this "+
+			"replica does not vote until it has caught up", "bucket", f.Bucket)
 	case f.Known:
 		j.log.Info("the end of the bucket's log is complete again", "bucket", f.Bucket)
 	default:
