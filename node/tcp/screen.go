@@ -41,5 +41,6 @@ func (s *Server) screen(c *conn, db *node.DB) error {
 func (s *Server) deny(c *conn, ip netip.Addr, why string) error {
 	s.warn("connection refused: "+why+" (see network.trusted)", c.raw)
 	return commands.Errorf(commands.Denied, "%s: to trust this client, add the line network.trusted = \"%s\" to the "+
-		"node's settings, or add that address to the list there; see Who may connect in docs/operating/security.md", why, ip)
+		"node's settings, or if a file or a variable already has that list, add the address there; see Who may connect in "+
+		"docs/operating/security.md", why, ip)
 }
