@@ -29,14 +29,17 @@ func TestErase_TakesTheSnapshots(t *testing.T) {
 		"a-1": "snapshot-{a-1}", "b-{1}": "snapshot-b-{1}", "{Shop}events-1": "{Shop}snapshots-1",
 	} {
 		id := uuid.NewString()
-		c.want("", "EMAPPEND "+key+" "+stream+" E EVENT_ID "+id, stream, "E", stream, "E", snapshots, "Snapshot")
+		c.want("", "EMAPPEND "+key+" "+stream+" E EVENT_ID "+id, stream, "E", stream, "E")
+		store := "EAPPEND " + snapshots + " Snapshot METADATA 3 PARTITION_KEY " + key
+		c.want("", store)
 		c.want("", "ETRIM "+stream+" MINVERSION 0 ERASE PARTITION_KEY "+key)
 		c.want("", "ETRIM "+stream+" MINVERSION 1 PARTITION_KEY "+key)
 		c.wantNames(snapshots, []string{"Snapshot"}, "PARTITION_KEY", key)
 		c.want("NOTFOUND", "EERASE "+id) // it is trimmed
 		c.wantNames(snapshots, nil, "PARTITION_KEY", key)
 
-		c.want("", "EMAPPEND "+key, snapshots, "Snapshot", snapshots, "Snapshot")
+		c.want("", store)
+		c.want("", store)
 		if n, _ := c.want("", "ETRIM "+stream+" MINVERSION 2 ERASE PARTITION_KEY "+key).Get("snapshots"); n.Int != 2 {
 			t.Errorf("the erasure of %s counts %d snapshots, want 2", stream, n.Int)
 		}
@@ -49,7 +52,7 @@ func TestErase_RefusesTheSnapshotOfAnEarlierLoad(t *testing.T) {
 	for stream, snapshots := range map[string][]string{
 		"a": {"snapshot-{a}", "Reset"}, "{Shop}events-1": {"{Shop}snapshots-1", "Forgotten"},
 	} {
-		store := "EAPPEND " + snapshots[0] + " Snapshot EXPECTED_VERSION "
+		store := "EAPPEND " + snapshots[0] + " Snapshot METADATA 1 EXPECTED_VERSION "
 		c.want("", "EAPPEND "+stream+" E")
 		c.want("", "ETRIM "+stream+" MAXLEN 0 ERASE")
 		if version := c.want("", "ESVER "+snapshots[0]); !version.IsNull() {
@@ -63,7 +66,21 @@ func TestErase_RefusesTheSnapshotOfAnEarlierLoad(t *testing.T) {
 		c.want("", "ETRIM "+stream+" MAXLEN 0 ERASE")
 		c.want("WRONGVER", store+"1")
 		c.wantNames(snapshots[0], snapshots[1:])
+
+		c.want("", "ETRIM "+stream+" MAXLEN 0 ERASE")
+		c.want("", store+"2 TIMESTAMP 1700000000000") // as an import appends it
+		c.wantNames(snapshots[0], []string{"Snapshot"})
 	}
+}
+
+func TestErase_SparesOtherStreamsWithTheIDsOfTheAdapter(t *testing.T) {
+	c := openFiltered(t, 1)
+	c.want("", "EAPPEND {acme}events-1 Planned")
+	for _, expected := range []string{"empty", "0"} {
+		c.want("", "ETRIM {acme}events-1 MAXLEN 0 ERASE")
+		c.want("", "EAPPEND {acme}snapshots-1 Photographed EXPECTED_VERSION "+expected)
+	}
+	c.wantNames("{acme}snapshots-1", []string{"Photographed", "Photographed"})
 }
 
 func TestKeep_SnapshotsExpireAfterTheirEvents(t *testing.T) {
@@ -81,11 +98,12 @@ func TestKeep_SnapshotsExpireAfterTheirEvents(t *testing.T) {
 			"a-1": "snapshot-{a-1}", "a-{2}": "snapshot-a-{2}", "{Shop}events-1": "{Shop}snapshots-1", "b": "snapshot-{b}",
 		}
 		others := map[string]string{"{a-1}x": "snapshot-{a-1}x", "bb": "snapshot-{bb}", "c": "snapshot-a-3"}
+		c.want("", "EAPPEND {Shop}snapshots-door Photographed")
 		for n := range 2 {
 			for _, streams := range []map[string]string{expiring, others} {
 				for stream, snapshots := range streams {
 					c.want("", "EAPPEND "+stream+" E")
-					c.want("", "EAPPEND "+snapshots+" Saved"+strconv.Itoa(n))
+					c.want("", "EAPPEND "+snapshots+" Saved"+strconv.Itoa(n)+" METADATA 1")
 					c.want("", "ETRIM "+stream+" MAXLEN 0")
 				}
 			}
@@ -100,5 +118,6 @@ func TestKeep_SnapshotsExpireAfterTheirEvents(t *testing.T) {
 			}
 			<-time.After(8 * time.Second)
 		}
+		c.wantNames("{Shop}snapshots-door", []string{"Photographed"})
 	})
 }

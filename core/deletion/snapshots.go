@@ -2,6 +2,7 @@ package deletion
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/google/uuid"
@@ -41,6 +42,16 @@ func SourcesOf(snapshots string) []string {
 func IsAdapterSnapshots(stream string) bool {
 	_, rest := cutApplication(stream)
 	return strings.HasPrefix(rest, adapterSnapshots)
+}
+
+// IsForeign says whether an event shows that its stream has no snapshots, although the id is like one of the adapter's.
+// Any program may have chosen such an id. The adapter stores a number as the metadata of each snapshot.
+func IsForeign(stream, name string, metadata []byte) bool {
+	if !IsAdapterSnapshots(stream) || name == NoticeName(stream) || name == event.ErasedName {
+		return false
+	}
+	_, err := strconv.ParseUint(string(metadata), 10, 64)
+	return err != nil
 }
 
 // cutApplication cuts the hash tag, with its braces, from the beginning of an id. Without one, both parts are empty.

@@ -1,6 +1,8 @@
 package router
 
 import (
+	"errors"
+
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
@@ -17,11 +19,14 @@ func (r *Router) eraseWithSnapshots(k *await.Task, f *deleting, record *deletion
 	t := record.Transaction(event.PartitionID(r.o.Partitions))
 	var snapshots []deletion.First
 	for _, id := range deletion.SnapshotsOf(stream.ID) {
-		// With 0.11.0, the adapter's users take a snapshot in order to keep an aggregate whose events they erase.
-		if deletion.IsAdapterSnapshots(id) && r.Format() < segment.Format8 {
+		key := event.StreamKey{Key: stream.Key, ID: id}
+		isSpared, err := r.isSpared(k, f.Deletion.Partition, key)
+		if err != nil {
+			return err
+		}
+		if isSpared {
 			continue
 		}
-		key := event.StreamKey{Key: stream.Key, ID: id}
 		snapshots = append(snapshots, deletion.First{Partition: f.Deletion.Partition, Stream: key})
 		t.Events = append(t.Events, event.NewEvent{Stream: deletion.ErasuresOf(key).ID, Name: "erased"})
 	}
@@ -33,6 +38,34 @@ func (r *Router) eraseWithSnapshots(k *await.Task, f *deleting, record *deletion
 		return err
 	}
 	return r.eraseSnapshots(k, f, snapshots)
+}
+
+// isSpared says whether an erasure leaves a stream alone, although its id is that of the erased stream's snapshots.
+func (r *Router) isSpared(k *await.Task, p event.PartitionID, snapshots event.StreamKey) (bool, error) {
+	if !deletion.IsAdapterSnapshots(snapshots.ID) {
+		return false, nil
+	}
+	// With 0.11.0, the adapter's users take a snapshot in order to keep an aggregate whose events they erase.
+	if r.Format() < segment.Format8 {
+		return true, nil
+	}
+	var last foreignCheck
+	err := r.awaitQuery(k, &event.Query{Sink: &last, Selection: event.Selection{
+		Kind: event.ScanStream, Partition: p, Stream: snapshots, To: event.NoVersion, Limit: 1, Reverse: true,
+	}})
+	if errors.Is(err, event.ErrCorrupt) { // that must not prevent an erasure, so the id decides
+		return false, nil
+	}
+	return last.isForeign, err
+}
+
+// A foreignCheck is a sink that applies [deletion.IsForeign].
+type foreignCheck struct{ isForeign bool }
+
+// Event takes the last event of the stream.
+func (c *foreignCheck) Event(ev *event.Event) bool {
+	c.isForeign = deletion.IsForeign(ev.Stream, ev.Name, ev.Metadata)
+	return true
 }
 
 // eraseSnapshots erases some streams to their ends, if they have grown beyond the given versions, and updates these.

@@ -30,7 +30,10 @@ func TestExpiresSnapshots_OnlyForANewAgeInFormat8(t *testing.T) {
 	f(segment.Format8, old, true)
 	f(segment.Format8, old, false, old)
 	f(segment.Format8, event.Rule{Prefix: "a", MaxAge: 1000, MaxLength: 5}, false, old)
-	f(segment.Format8, event.Rule{Prefix: "a", MaxAge: 2000}, true, old)
+	f(segment.Format8, event.Rule{Prefix: "a", MaxAge: 2000}, false, old)
+	f(segment.Format8, event.Rule{Prefix: "a", MaxAge: 500}, true, old)
+	f(segment.Format8, old, true, event.Rule{Prefix: "a", MaxLength: 5})
+	f(segment.Format8, old, true, event.Rule{Prefix: "a", MaxAge: 500, Snapshots: true})
 	f(segment.Format8, old, true, event.Rule{Prefix: "a", MaxAge: 1000, Snapshots: true})
 	f(segment.Format8, event.Rule{Prefix: "a", MaxLength: 5}, false)
 }

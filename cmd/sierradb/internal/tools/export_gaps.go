@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/client"
+	"sierradb/core/deletion"
 	"sierradb/core/route"
 	"sierradb/internal/base/wording"
 )
@@ -122,7 +123,12 @@ func sumOfNextNumbers(replies []client.Reply) (events int64) {
 	return events
 }
 
-// isSnapshot reports whether an event is the snapshot of an aggregate, which does not depend on the events before it.
+// isSnapshot reports whether an event is the snapshot of an aggregate, or the notice that follows an erasure of such
+// snapshots. Neither depends on the events before it.
 func isSnapshot(e *client.Event) bool {
-	return e.Name == "Snapshot" && strings.HasPrefix(e.Stream, "snapshot-")
+	if deletion.IsAdapterSnapshots(e.Stream) {
+		return !deletion.IsForeign(e.Stream, e.Name, e.Metadata)
+	}
+	return strings.HasPrefix(e.Stream, route.SnapshotPrefix) &&
+		(e.Name == "Snapshot" || e.Name == deletion.NoticeName(e.Stream))
 }

@@ -93,6 +93,12 @@ func TestExport_GapsThatOnlyWarn(t *testing.T) {
 	do(t, source, "EAPPEND", "snapshot-{customer}", "Snapshot")
 	do(t, source, "ETRIM", "snapshot-{customer}", "MAXLEN", 1)
 	f("")
+	for stream, name := range map[string]string{"snapshot-{customer}": "Reset", "{Shop}snapshots-1": "shop:Snapshot"} {
+		do(t, source, "EAPPEND", stream, name, "METADATA", 1)
+		do(t, source, "EAPPEND", stream, name, "METADATA", 2)
+		do(t, source, "ETRIM", stream, "MAXLEN", 1)
+		f("")
+	}
 	do(t, source, "ETRIM", "customer", "MAXLEN", 0)
 	f("deleted entirely, which had at least 3 events")
 }

@@ -20,7 +20,8 @@ func (e *Evaluator) ensureNotice(env *actor.Env, a *event.Append) Verdict {
 	t := &a.Transaction
 	ev := &t.Events[0]
 	name := deletion.NoticeName(ev.Stream)
-	if name == "" || ev.Expected.Kind == event.Any {
+	followsLoad := ev.Expected.Kind != event.Any && !ev.GivenTime // an import gives the time
+	if name == "" || !followsLoad || deletion.IsForeign(ev.Stream, ev.Name, ev.Metadata) {
 		return Verdict{}
 	}
 	isErased, err := e.isErasedSinceLast(streamRef{t.Partition, event.StreamKey{Key: t.Key, ID: ev.Stream}})

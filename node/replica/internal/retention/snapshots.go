@@ -6,6 +6,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 )
 
 // The last part of a round trims the snapshots whose events have expired. An expire record can't do that: the prefix
@@ -88,7 +89,32 @@ func (e *Enforcer) firstSnapshotToKeep(rule event.Rule, s event.StreamEnd, old d
 	if len(ends) > 0 {
 		through = slices.Min(ends)
 	}
-	return e.log.FirstBehind(s.Partition, s.Stream, 0, s.Last+1, through)
+	first, err := e.log.FirstBehind(s.Partition, s.Stream, 0, s.Last+1, through)
+	if err != nil || first == 0 || !deletion.IsAdapterSnapshots(s.Stream.ID) {
+		return first, err
+	}
+	if isForeign, err := e.isForeign(s, first); err != nil || isForeign {
+		return 0, err
+	}
+	return first, nil
+}
+
+// isForeign applies [deletion.IsForeign] to the last event that a stream would lose if it began at a version.
+func (e *Enforcer) isForeign(s event.StreamEnd, first event.Version) (bool, error) {
+	present, err := e.log.FirstVersion(s.Partition, s.Stream, first)
+	if err != nil || present == first {
+		return false, err
+	}
+	found, err := e.log.StreamPositions(nil, s.Partition, s.Stream, uint64(first-1), uint64(first-1), 1, false)
+	if len(found) == 0 {
+		return false, err
+	}
+	var cursor segment.Cursor
+	var ev event.Event
+	if err := cursor.Event(found[0], &ev); err != nil {
+		return false, err
+	}
+	return deletion.IsForeign(s.Stream.ID, ev.Name, ev.Metadata), nil
 }
 
 // endOfExpired returns the mark just before the first event of a stream that has not expired: deletion.Never if all
