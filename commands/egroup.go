@@ -19,7 +19,7 @@ var EGroup = Module{
 		Usage: "CREATE <group> " + usageFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] [REFILTER] " +
 			"[AFTER <delay> [FORCE]] [TIMEOUT <milliseconds>] [TRIES <tries>] | UPDATE <group> [PREFIX <prefix> ...] " +
 			"[" + usageItems + " | ALLEVENTS] [DROPTAGS] " +
-			"[TIMEOUT <milliseconds>] [TRIES <tries>] | LIST | STATE <group> | CONSUMERS <group> | " +
+			"[TIMEOUT <milliseconds>] [TRIES <tries>] | LIST [ALL] | STATE <group> | CONSUMERS <group> | " +
 			"PENDING <group> [FROM <number>] [COUNT <count>] | RETRY <group> (ALL | <receipt> [<receipt> ...]) | " +
 			"PARKED <group> [FROM <number>] [COUNT <count>] | " +
 			"REPLAY <group> [ALL | <receipt> [<receipt> ...]] | " +
@@ -72,7 +72,8 @@ var EGroup = Module{
 			"UPDATE with EVENTS, TAG or OR replaces all names and tags of the group's filter. The new filter applies to each " +
 				"event that is stored after the reply. An earlier event that the group has not finished may be selected by the " +
 				"old filter or by the new one. AFTER and the prefixes can't change, so leave PREFIX out, or repeat all prefixes.",
-			"LIST lists the groups that the user may use, with their settings.",
+			"LIST lists the groups that the user may use, with their settings. With ALL, it fails with NOPERM if the " +
+				"list would lack a group for streams that the user may write.",
 			"STATE returns the settings of a group, and [how far it has got](../guides/consumer-groups.md#watch-a-group).",
 			"CONSUMERS lists the group's workers: each one that holds events, or has sent a request in the last 30 seconds " +
 				"over a connection that is still open. An EGREAD that waits with BLOCK counts as a new request every 2 seconds.",
@@ -154,6 +155,8 @@ func (c *egroup) Parse(a *Args) error {
 		}
 	case event.UpdateGroup:
 		c.parseUpdate(a)
+	case event.ListGroups:
+		c.req.All = a.Accept(allEvents)
 	case event.ReplayParked, event.DiscardParked, event.RetryEvents:
 		if !a.Accept(allEvents) && (a.More() || op != event.ReplayParked) {
 			c.req.Receipts = a.receipts()

@@ -184,10 +184,11 @@ func (c *call) restrictGroup() {
 	g.Groups = nil
 	g.Refusal = func(prefix string) error {
 		why := readRefusal(user, access.Pattern{Text: prefix, Prefix: true})
+		passes := why == nil || g.Op == event.ListGroups && g.All // groupAnswered has to see the hidden groups, too
 		switch {
-		case why == nil && own != nil:
+		case passes && own != nil:
 			return c.askOwnRefusal(prefix)
-		case why == nil:
+		case passes:
 			return nil
 		case g.Op == event.CreateGroup && (prefix == g.Group.Filter.Prefix ||
 			slices.Contains(g.Group.Filter.OtherPrefixes, prefix)):
@@ -199,13 +200,27 @@ func (c *call) restrictGroup() {
 	}
 }
 
-// groupAnswered undoes restrictGroup, and removes the groups from a list that the user may not inspect.
+// groupAnswered undoes restrictGroup, and removes the groups from a list that the user may not inspect, or
+// whose streams it may not read.
 func (c *call) groupAnswered() {
 	g := c.req.query.Group
 	g.Refusal = c.req.ownRefusal
-	if g.Op == event.ListGroups {
-		g.Groups = slices.DeleteFunc(g.Groups, func(found *event.Group) bool { return !c.User.MayInspectGroup(found.Name) })
+	if g.Op != event.ListGroups {
+		return
 	}
+	g.Groups = slices.DeleteFunc(g.Groups, func(found *event.Group) bool {
+		isHidden, mayGetWrites := !c.User.MayInspectGroup(found.Name), false
+		for i := range found.Filter.PrefixCount() {
+			streams := access.Pattern{Text: found.Filter.PrefixAt(i), Prefix: true}
+			isHidden = isHidden || !c.User.Read.Cover(streams)
+			mayGetWrites = mayGetWrites || c.User.Write.Overlap(streams)
+		}
+		if g.All && isHidden && mayGetWrites {
+			c.req.query.Err = commands.Errorf(commands.NoPerm, "user %s may not inspect a group for streams that it may "+
+				"write: that needs the group in inspect=, and its streams in read=", c.User.Name)
+		}
+		return isHidden
+	})
 }
 
 func sourcesRefusal(u *access.User, sources []event.Source, f *event.Filter) *commands.Error {

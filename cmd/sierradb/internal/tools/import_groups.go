@@ -2,6 +2,7 @@ package tools
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -15,12 +16,19 @@ import (
 type groupFilter struct {
 	name   string
 	filter event.Filter
+	hidden error // why the user can't see some groups. The filter then stands for these, and selects all events.
 }
 
-// groupFilters are those of all groups that the user may inspect.
+// groupFilters are those of all groups that may select an event of the user.
 type groupFilters []groupFilter
 
 func askGroupFilters(ctx context.Context, db *client.Client) (groupFilters, error) {
+	// A server of 0.11.0 answers SYNTAX, and can't tell of hidden groups.
+	if _, err := db.Do(ctx, "EGROUP", "LIST", "ALL"); errors.Is(err, client.ErrNoPerm) {
+		return groupFilters{{hidden: err}}, nil
+	} else if err != nil && !errors.Is(err, client.ErrSyntax) {
+		return nil, fmt.Errorf("list the consumer groups: %w", err)
+	}
 	groups, err := db.Groups(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list the consumer groups: %w", err)
@@ -39,7 +47,7 @@ func askGroupFilters(ctx context.Context, db *client.Client) (groupFilters, erro
 				f.OtherItems = append(f.OtherItems, event.FilterItem{Names: names, Tags: item.Tags})
 			}
 		}
-		filters[i] = groupFilter{g.Name, f}
+		filters[i] = groupFilter{name: g.Name, filter: f}
 	}
 	return filters, nil
 }
@@ -61,11 +69,17 @@ func (filters groupFilters) selecting(g *lineGroup) (names []string) {
 // refuseJobs fails if a group selects an event of a transaction that is not stored yet.
 func (filters groupFilters) refuseJobs(transactions []*lineGroup) error {
 	for _, g := range transactions {
-		if names := filters.selecting(g); len(names) > 0 && g.versions == nil {
-			return fmt.Errorf("line %d: the consumer groups %q would deliver imported events as new jobs: drop them, and "+
-				"create them after the import with FROM LATEST, or add --deliver if their workers are to handle these events",
-				g.line, names)
+		names := filters.selecting(g)
+		if len(names) == 0 || g.versions != nil {
+			continue
 		}
+		if why := filters[0].hidden; why != nil {
+			return fmt.Errorf("line %d: a consumer group may deliver imported events as new jobs: import as a user who "+
+				"may inspect all groups, or add --deliver (%v)", g.line, why)
+		}
+		return fmt.Errorf("line %d: the consumer groups %q would deliver imported events as new jobs: drop them, and "+
+			"create them after the import with FROM LATEST, or add --deliver if their workers are to handle these events",
+			g.line, names)
 	}
 	return nil
 }

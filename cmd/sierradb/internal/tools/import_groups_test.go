@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/core/access"
 	"sierradb/node"
 )
 
@@ -33,6 +34,28 @@ func TestImport_RefusesEventsThatAGroupSelects(t *testing.T) {
 	f(false, "PREFIX", "invoice-")
 	f(false, "EVENTS", "Other")
 	f(false, "TAG", "eu", "TAG", "us")
+}
+
+func TestImport_RefusesBesideAGroupThatItsUserCannotSee(t *testing.T) {
+	t.Chdir(t.TempDir())
+	lines := []string{taggedLine(0, "order-1", "")}
+	f := func(rights, prefix string, isRefused bool) {
+		t.Helper()
+		users, err := access.Parse("default " + rights + "\nops " + access.HashOf("secret").String() + " read=* groups=*\n")
+		must(t, err)
+		addr := serving(t, node.Options{Buckets: 1, Users: users})
+		do(t, "redis://ops:secret@"+addr, "EGROUP", "CREATE", "mail", "PREFIX", prefix, "FROM", "LATEST")
+		if !isRefused {
+			importLines(t, addr, lines, cmdline.ExitOK, "1 event appended")
+			return
+		}
+		importLines(t, addr, lines, cmdline.ExitError, "may not inspect a group")
+		importLines(t, addr, lines, cmdline.ExitOK, "1 event appended", "--deliver")
+		importLines(t, addr, lines, cmdline.ExitOK, "1 already there")
+	}
+	f("read=* write=* groups=billing", "order-", true)
+	f("read=order-* write=order-*", "o", true)
+	f("read=order-* write=order-*", "invoice-", false)
 }
 
 // The check of a file refuses it before the first batch is appended.
