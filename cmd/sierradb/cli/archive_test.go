@@ -86,6 +86,13 @@ func TestServe_MakesNoStoreBesideAnArchive(t *testing.T) {
 		t.Errorf("the exit code is %d", code)
 	}
 	wantLog(t, s, "mount the volume", "with 'sierradb restore',")
+
+	s = newStage()
+	s.start(t, "--dir", t.TempDir(), "--set", "backup.to="+target, "--node-count", "3", "--node-index", "0")
+	if code := s.code(t); code != cmdline.ExitError {
+		t.Errorf("the exit code of node 0 is %d", code)
+	}
+	wantLog(t, s, "'sierradb replace-node'")
 }
 
 func TestCheckNoArchive(t *testing.T) {

@@ -38,7 +38,7 @@ func (c *config) checkNoArchive(target node.ArchiveStore) error {
 	}
 	remedy := "mount the volume with the database"
 	if c.Node.Count > 1 {
-		remedy += ", or give --replace-node if the other nodes still run"
+		remedy += ", or start this node with 'sierradb replace-node' if the other nodes still have their data"
 	}
 	return fmt.Errorf("there is no database in %s, and none is made: %s. Otherwise: %w", c.absDir(), remedy, err)
 }
