@@ -76,7 +76,7 @@ func findPruned(store Store, o *Options, own string) error {
 		if !isArchive || dir == own || !split.SameStore(cluster, o.Cluster) {
 			continue
 		}
-		found, err := OldPieces(inspector, dir, 1)
+		found, err := inspector.OldVersions(dir+"log/", isPieceName, 1)
 		if err != nil {
 			return unlisted(err)
 		}
@@ -87,11 +87,7 @@ func findPruned(store Store, o *Options, own string) error {
 	return nil
 }
 
-// OldPieces returns up to limit old versions of the pieces in the directory of an archive.
-func OldPieces(store Inspector, dir string, limit int) ([]Version, error) {
-	isPiece := func(name string) bool {
-		_, is := ParsePiece(path.Base(name))
-		return is
-	}
-	return store.OldVersions(dir+"log/", isPiece, limit)
+func isPieceName(name string) bool {
+	_, isPiece := ParsePiece(path.Base(name))
+	return isPiece
 }

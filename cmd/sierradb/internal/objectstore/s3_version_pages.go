@@ -25,6 +25,7 @@ type versionPage struct {
 	XMLName     xml.Name
 	IsTruncated bool
 	Versions    []listedVersion `xml:"Version"`
+	Markers     []listedVersion `xml:"DeleteMarker"`
 	Prefixes    []string        `xml:"CommonPrefixes>Prefix"`
 	Contents    []struct{}      // a server that does not know versions lists its objects
 

@@ -33,6 +33,27 @@ func (s *Store) OldVersions(prefix string, matches func(name string) bool, limit
 	})
 }
 
+// Remains returns up to limit entries that versioning keeps of the deleted objects with a prefix. These are the old
+// versions, and the delete markers once no old version is left, because an object comes back without its marker.
+func (s *Store) Remains(prefix string, limit int) ([]archive.Version, error) {
+	old, err := s.OldVersions(prefix, func(string) bool { return true }, limit)
+	bucket, isS3 := s.backend.(*s3)
+	if err != nil || len(old) > 0 || !isS3 {
+		return old, err
+	}
+	return read(s, func(r request) (found []archive.Version, err error) {
+		err = bucket.listVersions(r, url.Values{"prefix": {bucket.prefix + prefix}}, func(page *versionPage) bool {
+			for _, marker := range page.Markers {
+				if marker.id() != "" && len(found) < limit {
+					found = append(found, archive.Version{Name: strings.TrimPrefix(marker.Key, bucket.prefix), ID: marker.id()})
+				}
+			}
+			return len(found) < limit
+		})
+		return found, err
+	})
+}
+
 // VersionedDirectories implements [archive.Inspector].
 func (s *Store) VersionedDirectories() ([]string, error) {
 	bucket, isS3 := s.backend.(*s3)

@@ -58,9 +58,10 @@ prune deletes nothing unless all of this holds:
 --accept-loss deletes OLD although it has changes that KEPT lacks. prune also
 asks for this flag if it can't tell whether a server still uses OLD.
 
-In an S3 bucket with versioning, prune also deletes the old versions that have
-OLD's events, if the keys have s3:DeleteObjectVersion. Otherwise it exits with
-3, because no erasure is done until a lifecycle rule has expired them.
+In an S3 bucket with versioning, prune leaves the old versions of OLD's objects,
+so that you can take a mistake back. But erasures wait until a lifecycle rule
+has expired them. To delete them for good, run prune a second time, with
+--accept-loss and with keys that have s3:DeleteObjectVersion.
 
 If prune is interrupted, the same command finishes its work.
 `,
@@ -85,17 +86,17 @@ type pruneCall struct {
 	yes        bool
 
 	kept, old *openedArchive // old has an FS only while its trimmed events are counted
+	// hasOnlyVersions says that the objects of old are deleted already, and that the S3 bucket keeps their old versions.
+	hasOnlyVersions bool
 }
 
 // pruned is the result of prune as JSON.
 type pruned struct {
-	Applied bool   `json:"applied"`
-	Kept    string `json:"kept"`
-	Pruned  string `json:"pruned"`
-	Objects int    `json:"objects"`
-	// VersionsLeft says why old versions of the objects may remain.
-	VersionsLeft string   `json:"versions_left,omitempty"`
-	GivenUp      []string `json:"given_up,omitempty"`
+	Applied bool     `json:"applied"`
+	Kept    string   `json:"kept"`
+	Pruned  string   `json:"pruned"`
+	Objects int      `json:"objects"`
+	GivenUp []string `json:"given_up,omitempty"`
 	// Trimmed counts the trimmed events whose content only the old archive has; nil with --yes, or if it is not known.
 	Trimmed *uint64 `json:"trimmed_events,omitempty"`
 }
@@ -134,7 +135,7 @@ func (c *pruneCall) run() (int, error) {
 	}
 	result := pruned{Applied: c.yes, Kept: c.kept.String(), Pruned: c.old.String()}
 	objects, err := c.check(&old, &result)
-	if err == nil && !c.yes {
+	if err == nil && !c.yes && !c.hasOnlyVersions {
 		if count, err := c.countTrimmed(); err == nil { // no undo could use an archive that can't be read
 			result.Trimmed = &count
 		}
@@ -148,15 +149,13 @@ func (c *pruneCall) run() (int, error) {
 	if err == nil && c.yes {
 		err = objects.delete(c.old)
 	}
+	if err == nil && c.yes && c.hasOnlyVersions {
+		err = deleteOldVersions(c.old)
+	}
 	if err != nil {
 		return cmdline.ExitError, err
 	}
-	if c.yes {
-		if err := deleteOldVersions(c.old); err != nil {
-			result.VersionsLeft = err.Error()
-		}
-	}
-	return corruptionUnless(result.VersionsLeft == ""), c.report(&result)
+	return cmdline.ExitOK, c.report(&result)
 }
 
 // findBoth refuses two names unless they are different directories of one store in one target.
@@ -216,6 +215,12 @@ func (c *pruneCall) check(old *archiveHistory, result *pruned) (*oldObjects, err
 		return nil, err
 	}
 	result.Objects = objects.count()
+	c.hasOnlyVersions = objects.count() == 0 && hasOldVersions(c.old)
+	if c.hasOnlyVersions && !c.acceptLoss {
+		return nil, fmt.Errorf("%s is deleted already, but the S3 bucket keeps its old versions, which may have events "+
+			"that the kept archive lacks: wait until a lifecycle rule expires them, or delete them for good with "+
+			"--accept-loss", c.old)
+	}
 	if result.GivenUp, err = c.findLosses(old, objects); err != nil {
 		return nil, err
 	}
@@ -337,6 +342,9 @@ func (c *pruneCall) watch(old archive.Activity) error {
 			return c.errWritten()
 		}
 	}
+	if c.hasOnlyVersions { // a server writes beats only while it finds another archive
+		return nil
+	}
 	now, err := archive.ReadActivity(c.kept.store, c.kept.dir)
 	if err == nil && now.Beat <= kept.Beat {
 		err = fmt.Errorf("no server has written a beat to %s in three minutes, so nothing is deleted: keep the archive "+
@@ -358,20 +366,23 @@ func (c *pruneCall) report(result *pruned) error {
 		c.printf("accepted for %s: %s", c.old, loss)
 	}
 	objects := wording.Plural(result.Objects, "object")
+	if c.hasOnlyVersions {
+		objects = "the old versions"
+	}
 	if !c.yes {
 		c.printf("nothing is deleted: with --yes, prune watches both archives, and then deletes %s of %s", objects, c.old)
-		if count := result.Trimmed; count == nil {
+		if count := result.Trimmed; count == nil && !c.hasOnlyVersions {
 			c.printf("its trimmed events can't be counted: first undo all wrong trims from before the last restore")
-		} else if *count > 0 {
+		} else if count != nil && *count > 0 {
 			c.printf("only that archive has the content of %s: first undo those trims that were wrong",
 				wording.Plural(*count, "trimmed event"))
 		}
 		return nil
 	}
 	c.printf("deleted %s of %s", objects, c.old)
-	if result.VersionsLeft != "" {
-		c.printf("their old versions may remain, and keep erasures from being done: wait until a lifecycle rule expires "+
-			"them, or remove this cause and repeat the command: %s", result.VersionsLeft)
+	if c.old.store.HasVersions() && !c.hasOnlyVersions {
+		c.printf("the S3 bucket keeps their old versions until a lifecycle rule expires them, and from store format 8 on " +
+			"erasures wait for that. To delete them for good, repeat the command with --accept-loss")
 	}
 	return nil
 }

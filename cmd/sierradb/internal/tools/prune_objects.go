@@ -150,20 +150,21 @@ func deleteInParallel(store archive.Store, names []string) error {
 	return cmp.Or(errs...)
 }
 
-// hasOldVersions says whether a directory is known to have old versions of pieces.
+// hasOldVersions says whether a directory is known to have old versions or delete markers.
 func hasOldVersions(a *openedArchive) bool {
 	if a.dir == "" {
 		return false
 	}
-	found, _ := archive.OldPieces(a.store.WithoutPauses(), a.dir, 1) // the caller refuses the name otherwise
+	found, _ := a.store.WithoutPauses().Remains(a.dir, 1) // the caller refuses the name otherwise
 	return len(found) > 0
 }
 
-// deleteOldVersions deletes what an S3 bucket with versioning keeps of the pieces of a directory.
+// deleteOldVersions deletes what an S3 bucket with versioning keeps of a directory. MinIO lists the directory, and so
+// the servers take it for an archive, for as long as it has even a delete marker.
 func deleteOldVersions(a *openedArchive) error {
 	var deleted archive.Version
 	for {
-		found, err := archive.OldPieces(a.store.WithoutPauses(), a.dir, archive.VersionsMax)
+		found, err := a.store.WithoutPauses().Remains(a.dir, archive.VersionsMax)
 		if err != nil || len(found) == 0 {
 			return err
 		}

@@ -2,9 +2,13 @@ package tools
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -15,6 +19,7 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/objectstore"
 	"sierradb/internal/recovery/archive"
+	"sierradb/internal/testkit/slowtest"
 )
 
 // serveVersioned serves the directory "to" from a bucket that has old versions of some objects, one on each page. If
@@ -120,35 +125,62 @@ func TestVerify_WarnsOfARuleThatExpiresCurrentVersions(t *testing.T) {
 	wantRun(t, "verify --dir "+serveWithHeader(t, expires, ""), cmdline.ExitOK, `lifecycle rule "month"`, "2030-01-01")
 }
 
-func TestPrune_DeletesOldVersionsIfItMay(t *testing.T) {
+// A server writes beats only while the target has another archive, so none comes during the second run.
+func TestPrune_DeletesOldVersionsOnlyInASecondRun(t *testing.T) {
+	slowtest.Skip(t)
 	t.Setenv("AWS_ACCESS_KEY_ID", "the-id")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "the-secret")
-	dir := archive.Directory([16]byte{1}, 0)
-	key := "to/" + archive.LogDirectory(dir, 0) + archive.Piece{Segment: 1, First: 1, Last: 1}.Name()
-	var mayDelete, isDeleted atomic.Bool
+	old, kept := takeOver(t)
+	piece := glob(t, old+"/log/*/*.zst")[0]
+	remains := []string{
+		"<Version><Key>" + piece + "</Key><VersionId>1</VersionId><IsLatest>false</IsLatest></Version>",
+		"<DeleteMarker><Key>" + piece + "</Key><VersionId>2</VersionId><IsLatest>true</IsLatest></DeleteMarker>",
+	}
+	_, endpoint, _ := strings.Cut(serveVersioned(t), "endpoint=")
+	reads, err := url.Parse(endpoint)
+	must(t, err)
+	var mayDelete atomic.Bool
+	var deleted atomic.Int32 // first the version, and then its delete marker
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
+		case r.Method == http.MethodDelete:
+			_ = os.Remove(strings.TrimPrefix(r.URL.Path, "/events/")) // the test looks for what is left
+			w.WriteHeader(http.StatusNoContent)
 		case r.Method == http.MethodPost && !mayDelete.Load():
 			w.WriteHeader(http.StatusForbidden)
 		case r.Method == http.MethodPost:
-			isDeleted.Store(true)
+			body, _ := io.ReadAll(r.Body) // a part of it fails the test, too
+			if want := fmt.Sprintf("<VersionId>%d<", deleted.Add(1)); !strings.Contains(string(body), want) ||
+				strings.Count(string(body), "<VersionId>") != 1 {
+				t.Errorf("the deletion of %s is %s", want, body)
+			}
 			fmt.Fprint(w, "<DeleteResult/>")
-		case isDeleted.Load():
-			fmt.Fprint(w, "<ListVersionsResult/>")
+		case !r.URL.Query().Has("versions"):
+			httputil.NewSingleHostReverseProxy(reads).ServeHTTP(w, r)
 		default:
-			fmt.Fprintf(w, "<ListVersionsResult><Version><Key>%s</Key><VersionId>1</VersionId><IsLatest>false</IsLatest>"+
-				"</Version></ListVersionsResult>", key)
+			fmt.Fprintf(w, "<ListVersionsResult>%s</ListVersionsResult>", strings.Join(remains[deleted.Load():], ""))
 		}
 	}))
 	defer server.Close()
-	old, err := new(toolCall).locateArchive("s3://events/to/" + dir + "?region=here&endpoint=" + server.URL)
-	must(t, err)
-	err = deleteOldVersions(old)
-	if !strings.Contains(fmt.Sprint(err), "s3:DeleteObjectVersion") || !hasOldVersions(old) {
-		t.Errorf("without the right, the error is %v", err)
-	}
+	prune := fmt.Sprintf("prune --keep s3://events/%s?%s s3://events/%s?%[2]s", kept, "region=here&endpoint="+server.URL,
+		old)
+
 	mayDelete.Store(true)
-	if err := deleteOldVersions(old); err != nil || hasOldVersions(old) {
-		t.Errorf("with the right, the version is left: %v", err)
+	beatIn(t, kept)
+	wantRun(t, prune+" --yes --accept-loss", cmdline.ExitOK, "keeps their old versions")
+	beatIn(t)
+	wantRun(t, prune+" --yes", cmdline.ExitError, "is deleted already", "for good with --accept-loss")
+	wantRun(t, prune+" --accept-loss", cmdline.ExitOK, "nothing is deleted", "deletes the old versions")
+	if _, err := os.Stat(old); err == nil || deleted.Load() > 0 {
+		t.Fatalf("the objects are left: %t; the old versions are deleted: %t", err == nil, deleted.Load() > 0)
+	}
+
+	mayDelete.Store(false)
+	wantRun(t, prune+" --yes --accept-loss", cmdline.ExitError, "s3:DeleteObjectVersion")
+	mayDelete.Store(true)
+	wantRun(t, prune+" --yes --accept-loss", cmdline.ExitOK, "deleted the old versions")
+	wantRun(t, prune+" --yes --accept-loss", cmdline.ExitError, "does not exist, or is deleted already")
+	if int(deleted.Load()) != len(remains) {
+		t.Errorf("%q is left", remains[deleted.Load():])
 	}
 }
