@@ -39,7 +39,7 @@ func (d *fakeCopy) interruptAt(words string, v verb) {
 
 func isSplit(d *fakeCopy) bool {
 	return d.current.buckets == 8 && d.Settings["dir"] == dir2 && d.Settings["bucket.count"] == "8" &&
-		d.Settings["replication.factor"] == "5"
+		d.Settings["replication.factor"] == "3"
 }
 
 var scenarios = []scenario{
@@ -388,7 +388,7 @@ func (d *fakeCopy) plant(c *call) bool {
 	case "the proof is waived":
 		replace("--ends=-", "--accept-loss")
 	case "the factor is that of node.toml":
-		replace("replication.factor=5", "replication.factor=3")
+		replace("replication.factor=3", "replication.factor=1")
 	case "the decision is not written":
 		if c.operation == "note" {
 			replace(fmt.Sprint(`"stage":`, int(decided)), fmt.Sprint(`"stage":`, int(begun)))
@@ -427,6 +427,5 @@ func TestEnumeration_FindsPlantedBugs(t *testing.T) {
 
 	tried = faultsOfMachines // to save time
 	f("status counts no replicas", "split", "must not fail")
-	f("status counts no machines", "split", "must not fail")
 	f("only the recorded directory counts", "push to a running machine that has missed a restore", "a live directory")
 }

@@ -417,18 +417,18 @@ var (
 	split       = restore(Restore{Dir: dir2, Flags: []string{"--set=bucket.count=8"}, Buckets: 8})
 )
 
-// newFakeCluster returns the directory of a running cluster that has events, and the factor 5 from ECLUSTER FACTOR.
+// newFakeCluster returns the directory of a running cluster that has events, and the factor 3 from ECLUSTER FACTOR.
 func newFakeCluster(hosts ...string) *fakeCopy {
 	w := &fakeSite{archives: make(map[string]*fakeStore)}
 	for _, host := range hosts {
 		w.machines = append(w.machines, &fakeMachine{host: host, dirs: make(map[string]*fakeDir)})
 	}
 	d := &fakeCopy{fakeSite: w, known: hosts, installation: installation{Users: "admin a\n", Settings: map[string]string{
-		"dir": dir1, "bucket.count": "4", "partition.count": "64", "replication.factor": "3",
+		"dir": dir1, "bucket.count": "4", "partition.count": "64", "replication.factor": "1",
 		"backup.to": "s3://events", "backup.interval_ms": "1s", "cluster.join": strings.Join(hosts, ","),
 	}}}
 	d.must(push())
-	w.machines[0].own().store = &fakeStore{buckets: 4, factor: 5, members: []*fakeMember{{host: hosts[0]}}}
+	w.machines[0].own().store = &fakeStore{buckets: 4, factor: 3, members: []*fakeMember{{host: hosts[0]}}}
 	d.must(start)
 	w.appendEvents()
 	return d

@@ -236,7 +236,7 @@ func TestRestore_WarnsOfTooFewMachines(t *testing.T) {
 		d.leaveOut("db3")
 		d.refuses = true
 		d.wantRefusal(split, "not confirmed")
-		d.wantOutput("The replication factor 5 needs more machines than 2")
+		d.wantOutput("The replication factor 3 needs more machines than 2")
 	})
 }
 

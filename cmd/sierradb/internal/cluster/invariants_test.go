@@ -62,9 +62,6 @@ func status(o *Operator) error {
 	s := asked.serves()
 	reply := d.replyOf(s)
 	nodes := len(health.ListIn(reply, "nodes"))
-	if d.has("status counts no machines") {
-		nodes = len(d.machines)
-	}
 	faults, notes := o.Status(nodes, s.factor)
 	o.printf("%s", strings.Join(notes, "\n"))
 	if len(faults) > 0 || !health.IsWhole(reply) || health.IsAtRisk(reply) {

@@ -25,13 +25,13 @@ func TestStatus(t *testing.T) {
 	const unpushed = "these files are not pushed to all nodes yet: "
 	f("an edit", unpushed+"users", func(d *fakeCopy) { d.Users += "billing b\n" })
 	f("an edit on a machine", unpushed+"users", func(d *fakeCopy) { d.machine("db1").files.Users = "admin b\n" })
-	f("ECLUSTER FACTOR", "the replication factor is 5: write replication.factor = 5", func(*fakeCopy) {})
+	f("ECLUSTER FACTOR", "the replication factor is 3: write replication.factor = 3", func(*fakeCopy) {})
 
 	inVirtualTime(t, "a third machine", func(d *fakeCopy) {
 		d.must(retire("db3"))
 		d.add("db4")
 		d.machine("db4").isDead = true
-		d.must(status)
+		d.wantRefusal(status, "the replication factor is 3, but the cluster has only 2 nodes")
 		d.wantOutput("note: the files of db4 are not compared with this directory: db4: peek does not answer")
 		d.machine("db4").isDead = false
 		d.must(push())
@@ -139,6 +139,7 @@ func TestRestore_Room(t *testing.T) {
 		}
 		fill(d)
 		d.mayLose = true
+		d.Settings["replication.factor"] = "3"
 		d.must(restore(Restore{Dir: dir2, From: d.archiveOf(d.current), NoProof: true}))
 		d.wantOutput(lack)
 	})
