@@ -113,19 +113,27 @@ def test_all_events_are_deleted(app: Any, snapshot: int | None, trim: bool) -> N
         client(app).trim(f"{app.recorder.prefix}{tally.id}", keep=0)
     else:
         erase(app, tally, 1, 2, 3)
-    if snapshot == 3:
+    if trim and snapshot == 3:
         tally_at(app, 4, app.repository.get(tally.id))
         assert app.repository.get(tally.id).count == 3
     else:
-        with pytest.raises(DataError if snapshot else AggregateNotFoundError):
+        with pytest.raises(DataError if trim and snapshot else AggregateNotFoundError):
             app.repository.get(tally.id)
 
 
-def test_snapshot_covers_erased_last_event(app: Any) -> None:
+def test_erasure_takes_the_snapshot(app: Any) -> None:
     tally = tally_at(app, 3)
     app.take_snapshot(tally.id)
     erase(app, tally, 3)
-    tally_at(app, 4, app.repository.get(tally.id))
+    assert list(app.snapshots.get(tally.id)) == []
+    with pytest.raises(DataError, match="no snapshot covers them"):
+        app.repository.get(tally.id)
+
+
+def test_erased_snapshot_gives_way_to_an_older_one(app: Any) -> None:
+    tally = tally_at(app, 3)
+    app.take_snapshot(tally.id)
+    tally_at(app, 4, tally)
     app.take_snapshot(tally.id)
     erase(app, tally, 4, purpose="snapshots")
     assert [s.originator_version for s in app.snapshots.get(tally.id)] == [3]
@@ -205,13 +213,9 @@ class FromZero(Tally):
 
 
 @pytest.mark.parametrize("kind", [Tally, FromZero])
-@pytest.mark.parametrize("trim", [False, True])
-def test_snapshot_may_cover_all_events(app: Any, kind: type[Tally], trim: bool) -> None:
+def test_snapshot_may_cover_all_events(app: Any, kind: type[Tally]) -> None:
     tally = tally_at(app, 3, kind())
     app.take_snapshot(tally.id)
-    if trim:
-        client(app).trim(f"{app.recorder.prefix}{tally.id}", keep=0)
-    else:
-        erase(app, tally, 0, 1, 2, 3)
+    client(app).trim(f"{app.recorder.prefix}{tally.id}", keep=0)
     assert app.repository.get(tally.id).version == 3
     assert list(app.events.get(tally.id, gt=0)) == []
