@@ -151,7 +151,8 @@ func newForkedRig(t *testing.T, fork uint64) *rig {
 	}
 	r.start(replica.ID(0), &r.gateway)
 	r.startCoordinator(ID(0))
-	a := &event.Append{Transaction: event.Transaction{ID: event.NewTransactionID(r.env.Rand)}}
+	// As imported events, these have no commit time of their own.
+	a := &event.Append{Transaction: event.Transaction{ID: event.NewTransactionID(r.env.Rand), Imported: true}}
 	for range 3 {
 		a.Transaction.Events = append(a.Transaction.Events, event.NewEvent{
 			ID: event.NewTransactionID(r.env.Rand), Stream: "s", Name: "e",

@@ -174,7 +174,7 @@ func TestMetrics_TrimmedEventsCountOnce(t *testing.T) {
 func TestMetrics(t *testing.T) {
 	s := newSite(t, "app # read=* write=a\n")
 	r := s.send("AUTH app pw\r\nEAPPEND a 1\r\nEAPPEND a 2\r\nEAPPEND a 3\r\nEAPPEND b 1\r\nNOSUCH\r\n" +
-		"EGROUP CREATE g TRIES 1\r\nEGREAD g w COUNT 2\r\nEPREAD * FROM 0 COUNT 1\r\nPING\r\n")
+		"EGROUP CREATE g FROM 0 TRIES 1\r\nEGREAD g w COUNT 2\r\nEPREAD * FROM 0 COUNT 1\r\nPING\r\n")
 	for line, err := "", error(nil); line != "+PONG\r\n"; line, err = r.ReadString('\n') {
 		if err != nil {
 			t.Fatal(err)

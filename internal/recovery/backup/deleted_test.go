@@ -180,7 +180,7 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 			if !slices.Equal(l.Rules(), []event.Rule{rule, exact}) {
 				t.Errorf("rules: %v", l.Rules())
 			}
-			if l.id.Format != segment.FormatMin {
+			if l.id.Format != segment.FormatNewest {
 				t.Errorf("the store has format %d", l.id.Format)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/segment"
 	"sierradb/internal/recovery/archive"
 	"sierradb/internal/recovery/archive/archivetest"
 	"sierradb/node/internal/idle"
@@ -31,6 +32,7 @@ func TestStartJobs(t *testing.T) {
 	} {
 		a := New(Options{
 			Table:   idle.NewTable(1),
+			Format:  func() segment.StoreFormat { return segment.FormatNewest },
 			Options: archive.Options{Buckets: 1, Interval: actor.Second, Memory: 32 << 20}, Store: new(archivetest.Memory),
 		})
 		env := &actor.Env{Hooks: actor.NoHooks{}}

@@ -21,7 +21,8 @@ func TestStatus_ShowsARejectedUsersFile(t *testing.T) {
 		}
 		e2e.Eventually(t, "status says whether the file is rejected", func() bool {
 			code, status, _ := e2e.RunTool(t, "status", s.Addr)
-			return code == 0 && strings.Contains(status, "node 0 has rejected its users file") == (file != valid)
+			isRejected := strings.Contains(status, "node 0 has rejected its users file")
+			return file == valid && code == 0 && !isRejected || file != valid && code == 3 && isRejected
 		})
 	}
 }
