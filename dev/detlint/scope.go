@@ -63,6 +63,7 @@ var exempt = []exemption{
 	{"core/deletion/backlog.go", "buckets add up their debts in an atomic; the simulator runs them in turn"},
 	{"core/deletion/table.go", "readers borrow a buffer, and mark corruption, through atomics; each would find the same"},
 	{"core/deletion/current.go", "sessions read what is deleted through an atomic pointer, which one actor writes"},
+	{"core/segment/terms.go", "readers get the terms of a log through an atomic pointer, which one actor writes"},
 	{"node/replica/internal/timekeeping/clocks.go",
 		"replicas read other nodes' clocks through an atomic pointer, which one actor writes"},
 	{"internal/base/ticks/ticks.go", "a node's actors share its clock through atomics; the simulator runs them in turn"},
