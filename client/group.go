@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -60,11 +59,7 @@ func (c *Client) CreateGroup(ctx context.Context, g Group) error {
 		c.warn("the Timeout of a group delays no event, and only says how long those of a silent worker wait; for a " +
 			"delay, set After. Workers extend their leases, so a slow handler needs no long Timeout")
 	}
-	err := c.runWithSettings(ctx, cmd, g.Timeout, g.Tries)
-	if errors.Is(err, ErrInvalidArg) && strings.Contains(err.Error(), "must say where it starts") {
-		return fmt.Errorf("%w: set From to client.Latest or client.Beginning", err)
-	}
-	return err
+	return c.runWithSettings(ctx, cmd, g.Timeout, g.Tries)
 }
 
 // longTimeout is from where on a Timeout is probably meant as a delay.

@@ -35,7 +35,9 @@ func (c *Catalog) create(env *actor.Env) (changed bool, err error) {
 			describeDifference(existing, c.Create))
 	case c.LacksStart:
 		return false, fmt.Errorf("%w: the new group %q must say where it starts: FROM LATEST skips the stored events, "+
-			"and FROM 0 delivers them all; a client has an option for that start", event.ErrInvalid, c.Create.Name)
+			"and FROM 0 delivers them all; a client takes LATEST or START (Python's start, TypeScript's from), "+
+			"client.Latest or client.Beginning (Go's From), or Position.LATEST or Position.START (Java)",
+			event.ErrInvalid, c.Create.Name)
 	case len(c.Groups) >= event.StoreGroupsMax:
 		return false, fmt.Errorf("%w: there are %d groups, which is the most: drop one", event.ErrTooLarge, len(c.Groups))
 	}

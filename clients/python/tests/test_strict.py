@@ -189,6 +189,16 @@ def test_what_is_meant_is_not_reported(client: Any, server: Server, caplog: pyte
 
 
 @both
+def test_only_none_is_no_start_of_a_group(client: Any) -> None:
+    address, got = scripted(b"+OK\r\n")
+    db = client(address)
+    for start in (0, "", None):
+        db.create_group("g", start=start)
+    db.close()
+    assert [b"FROM 0" in b" ".join(words) for words in got] == [True, True, False]
+
+
+@both
 def test_wrong_types_name_the_remedy(client: Any) -> None:
     address, got = scripted(b"+OK\r\n")
     db = client(address)

@@ -1,6 +1,7 @@
 import { millisecondsOf, type Duration } from './duration.js';
 import { SierraError } from './errors.js';
 import { event, type Event, type Events, type Stored } from './event.js';
+import { START } from './follow.js';
 import { narrowing, type Filter } from './selection.js';
 import type { Word } from './link.js';
 import type { Mistakes } from './mistakes.js';
@@ -101,7 +102,7 @@ function settings(what: Group): Word[] {
   // If `after` is there but undefined, as a misspelt setting is, all timeouts would fire at once.
   const delay = 'after' in what ? ['AFTER', millisecondsOf('after', after)] : [];
   if (force === true) delay.push('FORCE');
-  const start = from ? ['FROM', ...from.split(' ')] : [];
+  const start = from === undefined || from === null ? [] : ['FROM', ...(from || START).split(' ')];
   return [...narrowing(filter), ...start, ...delay, 'TIMEOUT', timeout, 'TRIES', tries];
 }
 

@@ -111,7 +111,8 @@ const isAllStreams = (target: Target): boolean => (target as { allStreams?: unkn
 function scopeOf(call: string, target: Target): Word[] {
   const words = wordsOf(call, target);
   if (words[0] === 'PREFIX' && String(words[1]) === '' && !isAllStreams(target)) {
-    throw new SierraError('INVALIDARG an empty prefix would limit all streams: if that is meant, pass { allStreams: true }');
+    const example = `${call}({ allStreams: true }, { maxLength: 100 })`;
+    throw new SierraError(`INVALIDARG an empty prefix would limit all streams: if that is meant, replace the prefix, as in ${example}`);
   }
   return words;
 }

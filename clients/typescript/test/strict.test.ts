@@ -118,9 +118,20 @@ test('a call can say that a likely mistake is intended', async (t) => {
   await assert.rejects(strict.createGroup('g', { prefix: undefined as never }), /give prefix a value/);
   for (const partition of ['{t}', 3]) await list(strict.readPartition(partition, 0, 9, { prefix: 'log-{t}', query: undefined }));
   await strict.find('{order-{9}}', { prefixes: ['invoice-{9}', 'order-', '{'] });
+  await assert.rejects(strict.keep('', { allStreams: true } as never), /as in keep\(\{ allStreams: true \}, /);
   await strict.keep({ allStreams: true }, { maxLength: 5, maxAge: undefined });
   assert.deepEqual((await strict.policies()).map((p) => [p.prefix, p.maxLength]), [['', 5]]);
   await strict.keep({ allStreams: true });
+});
+
+test('a new group takes 0 and an empty position for the start', async (t) => {
+  const db = open(t, (await Server.start(t)).url);
+  await db.append('order-1', 'Placed', {});
+  await assert.rejects(db.createGroup('none', {}), /LATEST or START/);
+  for (const from of [0, '']) {
+    await db.createGroup(`g${from}`, { from: from as never });
+    assert.equal((await db.groupState(`g${from}`)).lag, 1);
+  }
 });
 
 test('a destructive call refuses further arguments', async (t) => {

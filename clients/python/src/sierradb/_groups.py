@@ -9,7 +9,7 @@ from datetime import timedelta
 from functools import cached_property
 from typing import Any
 
-from ._core import Asking, Commands, Give, Steps
+from ._core import START, Asking, Commands, Give, Steps
 from ._events import OMITTED, Duration, Event, SierraError, event, seconds
 from ._positions import check_since
 from ._query import Query, QueryItem, narrowing
@@ -116,7 +116,7 @@ def create_group(
         raise TypeError(f"start is a {type(start).__name__}, expected a position, START, LATEST or since(time)")
     only = narrowing(commands.strictness, None, prefix, events, query, strict)
     check_since(commands.strictness, start, strict)
-    beginning = ["FROM", *start.split()] if start else []
+    beginning = [] if start is None else ["FROM", *(start or START).split()]
     settings = [*beginning, *_after(after), *_timeout(commands, timeout, strict), "TRIES", tries]
     if check_flag("force", force):
         settings.append("FORCE")

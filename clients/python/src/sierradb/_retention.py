@@ -110,7 +110,8 @@ def _streams(prefix: str | None, stream: str | None, all_streams: bool) -> list[
         raise ValueError("a policy takes either a prefix, or stream, the id of one stream, or all_streams=True")
     check_prefix(prefix)
     if prefix is not None and not prefix:
-        raise SierraError("INVALIDARG an empty prefix would limit all streams: if that is meant, pass all_streams=True")
+        remedy = "if that is meant, pass all_streams=True in place of the prefix"
+        raise SierraError(f"INVALIDARG an empty prefix would limit all streams: {remedy}")
     return ["PREFIX", prefix or ""] if stream is None else ["STREAM", stream]
 
 
