@@ -52,8 +52,8 @@ var EKeep = Module{
 				"these reasons. The check does not see what another client sets at the same moment.",
 			"MAXAGE also deletes a [snapshot](../guides/aggregates.md#snapshots) once the events that were stored before " +
 				"it in its aggregate's stream have expired. A MAXAGE that was set before store format 8 deletes no snapshot, " +
-				"even if you repeat or raise it; to change that, remove the policy and set it again. DRYRUN does not count " +
-				"snapshots.",
+				"even if you repeat or raise it. It does once you lower it, or remove the policy and set it again with FORCE. " +
+				"DRYRUN does not count snapshots.",
 			"To set a policy, the user needs the right to delete in all streams that the policy can match. LIST shows only " +
 				"the policies that apply to some stream in which the user may delete.",
 			"A policy trims right after the reply, and then every hour, or every tenth of MAXAGE if that is shorter. An " +

@@ -60,7 +60,8 @@ func checkCondition(t *event.Transaction, partitions int) error {
 }
 
 // unlessMeant ends each refusal of a condition.
-const unlessMeant = "or, if the condition is meant so, write UNLESS UNCHECKED, or turn strict off for a client's call"
+const unlessMeant = "or, if the condition is meant so, write UNLESS UNCHECKED, or turn strict off for the call in " +
+	"a client of 0.12.0 or later"
 
 // checkKeyIsHashTag refuses a key that puts the events into another partition than their stream ids would.
 func checkKeyIsHashTag(t *event.Transaction) error {

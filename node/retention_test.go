@@ -116,6 +116,10 @@ func TestKeep_NeedsForceToBreakAPromise(t *testing.T) {
 	c.want(`NOTFOUND there is no rule for the prefix "log-1" to end: there is one for STREAM`, "EKEEP PREFIX log-1")
 	f("the policy would delete events that a narrower", "PREFIX log- MAXLEN 5")
 	f("a wider policy", "PREFIX log-audit- MAXAGE 86400000")
+	if both := c.want("INVALIDARG STRICT: a wider policy", "EKEEP PREFIX log-audit- MAXLEN 9"); !strings.Contains(
+		both.Text(), "Also, the policy would drop a limit") {
+		t.Errorf("the refusal lacks its second reason: %s", both.Text())
+	}
 	f("the prefix is the id of a stream", "PREFIX cart-1 MAXLEN 9")
 	c.want("", "EKEEP PREFIX customer- MAXAGE 86400000")
 	f("the policy would drop a limit", "PREFIX customer- MAXLEN 9")

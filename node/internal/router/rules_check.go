@@ -34,16 +34,19 @@ func (r *Router) checkRule(env *actor.Env, f *deleting) error {
 	if d.Force || slices.Contains(old, d.Rule) { // applications repeat their policies at each start
 		return nil
 	}
-	conflict := cmp.Or(checkOverruling(d), checkPrefix(f))
+	ofScope := joinRefusals(checkOverruling(d), checkPrefix(f))
+	conflict := joinRefusals(ofScope, checkDroppedLimit(d.Rule, old), checkTimeouts(d))
 	if d.Strict || d.Rule.Exact {
-		if err := cmp.Or(conflict, f.streamsErr); err != nil {
-			return err
+		if ofScope != nil {
+			return conflict
+		}
+		if f.streamsErr != nil {
+			return f.streamsErr
 		}
 	}
 	if d.Kind == event.TryRule { // its reply names the conflicts
 		return nil
 	}
-	conflict = cmp.Or(conflict, checkDroppedLimit(d.Rule, old), checkTimeouts(d))
 	if r.Format() >= segment.Format8 {
 		return cmp.Or(conflict, f.streamsErr, f.groupsErr)
 	}
@@ -53,19 +56,49 @@ func (r *Router) checkRule(env *actor.Env, f *deleting) error {
 	return nil
 }
 
-// checkOverruling refuses a retention policy that deletes what another one keeps, or the reverse.
-func checkOverruling(d *event.Deletion) error {
-	for _, other := range d.Rules {
-		if d.Rule.Overrules(other.Rule) {
-			return fmt.Errorf("%w: STRICT: the policy would delete events that a narrower policy keeps; that policy is %s: "+
-				"choose a prefix that leaves its streams out, change it first, or add FORCE", event.ErrInvalid, other.Words())
-		}
-		if other.Overrules(d.Rule) {
-			return fmt.Errorf("%w: STRICT: a wider policy deletes events that this policy would keep; that policy is %s: "+
-				"repeat its limits or lower ones, or add FORCE", event.ErrInvalid, other.Words())
+// joinRefusals returns one error with all reasons, or nil. FORCE gets past them all, so its user must know each one.
+func joinRefusals(refusals ...error) (joined error) {
+	for _, err := range refusals {
+		if joined == nil {
+			joined = err
+		} else if err != nil {
+			_, reason, _ := strings.Cut(err.Error(), "STRICT: ")
+			joined = fmt.Errorf("%w. Also, %s", joined, reason)
 		}
 	}
-	return nil
+	return joined
+}
+
+// checkOverruling refuses a retention policy that deletes what another one keeps, or the reverse.
+func checkOverruling(d *event.Deletion) error {
+	var narrower, wider []event.Rule
+	for _, other := range d.Rules {
+		if d.Rule.Overrules(other.Rule) {
+			narrower = append(narrower, other.Rule)
+		}
+		if other.Overrules(d.Rule) {
+			wider = append(wider, other.Rule)
+		}
+	}
+	var overrules, overruled error
+	if len(narrower) > 0 {
+		overrules = fmt.Errorf("%w: STRICT: the policy would delete events that a narrower policy keeps; that policy is "+
+			"%s: choose a prefix that leaves its streams out, change it first, or add FORCE", event.ErrInvalid,
+			describeFirst(narrower))
+	}
+	if len(wider) > 0 {
+		overruled = fmt.Errorf("%w: STRICT: a wider policy deletes events that this policy would keep; that policy is "+
+			"%s: repeat its limits or lower ones, or add FORCE", event.ErrInvalid, describeFirst(wider))
+	}
+	return joinRefusals(overrules, overruled)
+}
+
+// describeFirst returns the words of the first retention policy, and counts the others.
+func describeFirst(rules []event.Rule) string {
+	if len(rules) == 1 {
+		return rules[0].Words()
+	}
+	return fmt.Sprintf("%s (and %d more)", rules[0].Words(), len(rules)-1)
 }
 
 // checkPrefix refuses a prefix that was probably meant as one stream.

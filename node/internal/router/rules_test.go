@@ -1,6 +1,7 @@
 package router
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -69,4 +70,47 @@ func TestCheckRule_RefusesNothingNewBeforeFormat8(t *testing.T) {
 			t.Errorf("%+v in format 8: got %v, want %q", d.Rule, err, cause)
 		}
 	}
+}
+
+func TestCheckRule_NamesAllReasons(t *testing.T) {
+	for _, strict := range []bool{false, true} {
+		d := event.Deletion{
+			Kind: event.SetRule, Rule: event.Rule{Prefix: "log-", MaxAge: 2000}, Strict: strict,
+			MissedBy: []*event.Group{{After: 5 * actor.Second}},
+			Rules: []event.ShownRule{
+				{Rule: event.Rule{Prefix: "l", MaxAge: 1000}}, {Rule: event.Rule{Prefix: "log-", MaxLength: 5}},
+				{Rule: event.Rule{Prefix: "log-a", MaxAge: 9000}}, {Rule: event.Rule{Prefix: "log-b", MaxAge: 9000}},
+			},
+		}
+		f := &deleting{Query: &event.Query{Deletion: &d}, prefixIsStream: true}
+		err := routerOfFormat(segment.Format8).checkRule(new(actor.Env), f)
+		if !errors.Is(err, event.ErrInvalid) || strings.Count(err.Error(), "STRICT:") != 1 {
+			t.Fatalf("got %v, want one refusal", err)
+		}
+		for _, reason := range []string{
+			`"log-a" MAXAGE 9000 (and 1 more)`, "a wider policy", "the id of a stream", "drop a limit", "their timeouts",
+		} {
+			if !strings.Contains(err.Error(), reason) {
+				t.Errorf("%q lacks %q", err, reason)
+			}
+		}
+	}
+}
+
+func TestWarnOfKeptSnapshots_OnlyForAnOldAgeInFormat8(t *testing.T) {
+	f := func(format segment.StoreFormat, rule event.Rule, want int) {
+		t.Helper()
+		hooks := new(warningCount)
+		routerOfFormat(format).warnOfKeptSnapshots(&actor.Env{Hooks: hooks}, rule)
+		if hooks.n != want {
+			t.Errorf("%+v in format %d: got %d warnings, want %d", rule, format, hooks.n, want)
+		}
+	}
+	f(segment.Format8, event.Rule{Prefix: "a", MaxAge: 1000}, 1)
+	f(segment.Format8, event.Rule{Prefix: "a", MaxAge: 1000, Exact: true}, 1)
+	f(segment.Format7, event.Rule{Prefix: "a", MaxAge: 1000}, 0)
+	f(segment.Format8, event.Rule{Prefix: "a", MaxAge: 1000, Snapshots: true}, 0)
+	f(segment.Format8, event.Rule{Prefix: "a", MaxLength: 5}, 0)
+	f(segment.Format8, event.Rule{Prefix: "snapshot-{a", MaxAge: 1000}, 0)
+	f(segment.Format8, event.Rule{MaxAge: 1000}, 0)
 }
