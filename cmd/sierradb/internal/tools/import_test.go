@@ -22,12 +22,16 @@ import (
 
 // serving returns the address of a new database.
 func serving(t *testing.T, o node.Options) string {
-	o.SegmentSize = 1 << 20
-	db, err := node.OpenMemory(o)
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	return servingOn(t, ln, o)
+}
+
+func servingOn(t *testing.T, ln net.Listener, o node.Options) string {
+	o.SegmentSize = 1 << 20
+	db, err := node.OpenMemory(o)
 	if err != nil {
 		t.Fatal(err)
 	}

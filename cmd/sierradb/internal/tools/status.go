@@ -30,7 +30,7 @@ Usage:
   sierradb status [HOST:PORT] [flags]
 
 Examples:
-  Find out what is wrong. The first of these nodes that answers is asked:
+  Find out what is wrong. The first of these nodes that answers gives the report:
     sierradb status db1:9090,db2:9090,db3:9090
 
   Wait until you may restart, replace or remove the next node:
@@ -49,6 +49,8 @@ clients and the stuck readers, which don't change the exit code.
 With or without --wait, the exit code is 3 if:
   - a node is unreachable or has found corruption;
   - a node has rejected its certificate for clients;
+  - one of the given addresses answers this machine with DENIED, while another
+    serves it. --wait does not wait for that to change;
   - another site runs a copy of the store, or members of another store call a
     single server with its secret;
   - a bucket has no leader;
@@ -92,8 +94,9 @@ type statusCall struct {
 	alive bool
 	all   bool
 
+	eachNode   []client.Options // for each of several addresses
 	checkMore  StatusCheck
-	moreFaults []string // its result
+	moreFaults []string // its result, and the nodes that deny this client
 }
 
 // A StatusCheck gets the number of nodes and the replication factor of the report that status has printed.
@@ -165,12 +168,13 @@ func (c *statusCall) run() (int, error) {
 		return cmdline.ExitError, fmt.Errorf("--address: %w", errors.Unwrap(err))
 	}
 	defer db.Close()
+	c.eachNode = optionsOfEachNode(o)
 	code, err := c.untilWell(func(last bool) (int, error) { return c.askStatus(db, digest, last) })
 	return code, withLoginAdvice(err)
 }
 
-// untilWell asks again for the time of --wait, unless the login is refused. With --users a wrong password is tried
-// again, too: it may stand in the file that the node has yet to get.
+// untilWell asks again for the time of --wait, unless a node refuses this client. With --users a wrong password is
+// tried again, too: it may stand in the file that the node has yet to get.
 func (c *statusCall) untilWell(ask func(last bool) (int, error)) (int, error) {
 	end := time.Now().Add(c.wait)
 	for {
@@ -178,7 +182,7 @@ func (c *statusCall) untilWell(ask func(last bool) (int, error)) (int, error) {
 		code, err := ask(last)
 		refused := errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrCertificate) ||
 			errors.Is(err, client.ErrDenied) || errors.Is(err, client.ErrWrongPass) && c.users == ""
-		if code == cmdline.ExitOK || last || refused {
+		if code == cmdline.ExitOK || last || refused || len(c.moreFaults) > 0 {
 			return code, err
 		}
 		time.Sleep(statusAgain)

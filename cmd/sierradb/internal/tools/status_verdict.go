@@ -17,11 +17,13 @@ func (c *statusCall) verdict(state client.Value, digest string) string {
 	return "verdict: " + verdict.String()
 }
 
-// conclude runs the further check of [RunStatus]. It returns the final exit code, and the lines before the verdict.
+// conclude runs the further check of [RunStatus], and asks each given node whether it serves this client. It returns
+// the final exit code, and the lines before the verdict.
 func (c *statusCall) conclude(state client.Value, code int) (_ int, notes []string) {
 	if c.checkMore != nil && c.wait <= 0 {
 		c.moreFaults, notes = c.checkMore(len(health.ListIn(state, "nodes")), int(health.NumberIn(state, "factor")))
 	}
+	c.moreFaults = append(c.moreFaults, denials(c.eachNode)...)
 	if len(c.moreFaults) > 0 {
 		code = cmdline.ExitCorruption
 	}
