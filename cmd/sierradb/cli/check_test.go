@@ -40,12 +40,13 @@ func TestConfigCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer running.Close()
-	check(cmdline.ExitOK, "are valid", "--join", "")
-	check(cmdline.ExitError, "bucket.count", "--join", "", "--set", "bucket.count=4")
+	save(t, "alone.toml", "dir = 'data'\n")
+	check(cmdline.ExitOK, "are valid", "--config", "alone.toml")
+	check(cmdline.ExitError, "bucket.count", "--config", "alone.toml", "--set", "bucket.count=4")
 	check(cmdline.ExitError, "belongs to node 0", "--node-count", "3", "--node-index", "1")
 	wantRun(t, cmdline.ExitError, "a server runs on data", "stats", "--ends", "--dir", "data")
 	save(t, "data/peers.json", `{"outdated": "node 0 has run elsewhere"}`)
-	check(cmdline.ExitError, "is a copy", "--join", "")
+	check(cmdline.ExitError, "is a copy", "--config", "alone.toml")
 }
 
 // TestHugeFiles: a file that would fill the memory is refused by its size.

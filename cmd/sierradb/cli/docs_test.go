@@ -115,7 +115,8 @@ are those that Kubernetes makes for a service called sierradb, such as ^SIERRADB
 ^SIERRADB_PORT=tcp://...^.
 
 - **An empty flag or variable is refused** for ^auth.users^, ^backup.to^, the certificates and the cluster's secret,
-  because it mostly comes from a variable that is not set. To run without such a setting, leave it out.
+  because it mostly comes from a variable that is not set. For any other setting, it is refused if it would override a
+  value, such as that of the file. To run without a setting, leave it out.
 - **A size** is a number of bytes, or a number with the unit B, KiB, MiB or GiB. In a file, a size with a unit needs
   quotes.
 - **A relative path** begins at the server's working directory, even if it stands in a file. ^~^ is the home directory.

@@ -147,3 +147,21 @@ func TestProtections_StayOn(t *testing.T) {
 	f(cmdline.ExitError, "blank is empty", "", "--secret-file", "blank")
 	f(cmdline.ExitError, "do nothing without cluster.tls_cert", "", "--set", "cluster.tls_ca=ca.pem")
 }
+
+func TestEmptyValue_OverridesNothing(t *testing.T) {
+	at(t, "node.toml", "network.trusted = '10.0.0.0/24'\ncluster.join = 'db1,db2'\nnode.zone = 'a'\n")
+	f := func(want string, env []string, args ...string) {
+		t.Helper()
+		got := runWith(env, append([]string{"config"}, args...)...)
+		if (got.code == cmdline.ExitOK) != (want == "") || !strings.Contains(got.stderr, want) {
+			t.Errorf("%q %q: %+v, want %q", env, args, got, want)
+		}
+	}
+	const refusal = " is empty, and would override the value of "
+	f("network.trusted"+refusal+"node.toml:1", []string{trustedVariable + "="}, "-c", "node.toml")
+	f("cluster.join"+refusal+"node.toml:2", []string{"SIERRADB_CLUSTER_JOIN="}, "-c", "node.toml")
+	f("node.zone"+refusal+"node.toml:3", nil, "-c", "node.toml", "--zone", "")
+	f("cluster.join"+refusal+"SIERRADB_CLUSTER_JOIN", []string{"SIERRADB_CLUSTER_JOIN=db1"}, "--join", "")
+	f("", []string{trustedVariable + "=", "SIERRADB_CLUSTER_JOIN="})
+	f("", []string{zoneVariable + "="}, "-c", "node.toml") // Kubernetes sets this one
+}
