@@ -114,8 +114,12 @@ func (c *serverCall) checkFlags(fs *pflag.FlagSet) error {
 
 // connect returns a client of a server that has answered.
 func (c *serverCall) connect(ctx context.Context) (*client.Client, error) {
+	return c.connectAs(ctx, "sierradb-"+c.name)
+}
+
+func (c *serverCall) connectAs(ctx context.Context, name string) (*client.Client, error) {
 	o := client.Options{
-		Addr: c.address, Name: "sierradb-" + c.name, Connections: 1,
+		Addr: c.address, Name: name, Connections: 1,
 		Inflight: pipelineTransactions, // the server then finds the next commands in its socket
 		Logger:   slog.New(&clientLog{w: c.stderr, tool: c.name}),
 	}
@@ -158,6 +162,9 @@ func (c *importCall) run() (int, error) {
 	}
 	frames := frameCheck{required: c.framed, onGaps: func(l gapList) error { return c.checkIncomplete(ctx, db, l) }}
 	im := newImporter(db)
+	defer func() { im.db.Close() }() // it may have connected again
+	im.times.connectAs = c.connectAs
+	im.onStored = c.meter.add
 	im.Address = c.address
 	im.delivers = c.deliver
 	im.readers.assumesNone = c.noReaders
@@ -181,7 +188,7 @@ func (c *importCall) run() (int, error) {
 	if im.reread != nil {
 		frames.onGaps = nil // the first reading has checked them
 	}
-	err = im.importAll(ctx, transactionsIn(&meteredReader{file, c.meter}, frames))
+	err = im.importAll(ctx, transactionsIn(file, frames))
 	for _, warning := range im.doubts.warnings() {
 		c.warnf("%s: %s", name, warning)
 	}
@@ -224,9 +231,9 @@ func (c *toolCall) printImported(im *importer) {
 			"interruption: each stream is in order, but for the order across streams, import into a new store that nobody "+
 			"else writes", wording.Plural(im.Overtaken, "event"))
 	}
-	if im.Late > 0 {
-		c.printf("%s stored after newer ones: a read with FROM TIME may skip events of this store",
-			wording.Plural(im.Late, "event"))
+	if im.Late > 0 && !im.hasCommitTimes(context.Background()) {
+		c.printf("%s stored after newer ones, so a read with FROM TIME may skip events of this store: if you need such "+
+			"reads, sort the lines by their times, and import them into a new store", wording.Plural(im.Late, "event"))
 	}
 	if im.NotInFile > 0 {
 		c.printUnmatched(im)
@@ -271,15 +278,19 @@ func (c *importCall) checkImport(
 	c.meter.name = "check"
 	c.meter.expect(size)
 	checked := &meteredReader{io.NewSectionReader(file, start, size), c.meter}
+	var toStore int64
 	for groups, err := range inBatches(transactionsIn(checked, frames)) {
 		if err = cmp.Or(check(groups), err); err != nil {
 			return nil, err
 		}
+		for _, g := range groups {
+			toStore += int64(g.size)
+		}
 	}
 	c.meter.name = c.name
-	c.meter.expect(size)
+	c.meter.expect(toStore)
 	return func(yield func(*lineGroup, error) bool) {
-		c.meter.estimate(2 * size)
+		c.meter.estimate(toStore + size)
 		transactionsIn(&meteredReader{io.NewSectionReader(file, start, size), c.meter}, frameCheck{required: c.framed})(yield)
 	}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sierradb/client"
+	"sierradb/core/event"
 	"sierradb/core/status"
 	"sierradb/internal/base/wording"
 	"sierradb/internal/health"
@@ -70,7 +71,7 @@ func (l *liveReaders) ask(db commandSender) {
 	for _, r := range health.ReadersIn(reply) {
 		if r.Name == "" {
 			l.running = append(l.running, "one without a name (user "+r.User+")")
-		} else if r.Name != "sierradb-import" {
+		} else if r.Name != event.ImportName && r.Name != timedImportName {
 			l.running = append(l.running, fmt.Sprintf("%q (user %s)", r.Name, r.User))
 		}
 	}

@@ -25,9 +25,11 @@ type importer struct {
 	queues   queueRoom
 	order    orderCheck
 	readers  liveReaders
-	delivers bool      // consumer groups may select the events
-	repeats  bool      // the file has a line twice, so any may be there
-	latest   time.Time // of the events that were appended, and of one that the store had before
+	times    importTimes
+	onStored func(bytes int64) // gets the size of each transaction once the store has it; may be nil
+	delivers bool              // consumer groups may select the events
+	repeats  bool              // the file has a line twice, so any may be there
+	latest   time.Time         // of the events that were appended, and of one that the store had before
 
 	reread      iter.Seq2[*lineGroup, error] // the file once more; nil for a pipe
 	lastLine    int                          // of the last transaction that store was given
@@ -100,6 +102,11 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 	if len(groups) == 0 {
 		return nil
 	}
+	if im.lastLine == 0 {
+		if err := im.chooseTimes(ctx, groups); err != nil {
+			return err
+		}
+	}
 	im.lastLine = groups[len(groups)-1].line
 	for _, g := range groups {
 		im.doubts.take(g)
@@ -170,21 +177,6 @@ func markOvertaken(groups []*lineGroup) {
 		g.overtaken = g.overtaken || stored && g.versions == nil
 		stored = stored || g.versions != nil || errors.Is(g.refusal, client.ErrConnection) ||
 			errors.Is(g.refusal, client.ErrTimeout)
-	}
-}
-
-// lateBy is from when on an event counts as older than one before it: the clocks of writers differ.
-const lateBy = time.Minute
-
-// findNewer looks for an event of the store that is newer than the first one to append. A user who may not read all
-// gets no warning.
-func (im *importer) findNewer(ctx context.Context, first time.Time) {
-	if first.IsZero() {
-		return
-	}
-	for e := range im.db.Follow(ctx, client.All().UntilEnd(), client.Since(first.Add(lateBy))) {
-		im.latest = e.Time
-		return
 	}
 }
 
@@ -323,6 +315,9 @@ func (im *importer) sendAlone(ctx context.Context, g *lineGroup) {
 func (im *importer) note(g *lineGroup, version uint64) {
 	e, s := &g.events[len(g.versions)], g.streams[len(g.versions)]
 	g.versions = append(g.versions, version)
+	if len(g.versions) == 1 && !g.isRest && im.onStored != nil {
+		im.onStored(int64(g.size))
+	}
 	if !s.met {
 		s.met = true
 		im.Streams++
@@ -346,6 +341,7 @@ func (im *importer) note(g *lineGroup, version uint64) {
 		im.latest = e.Time
 	} else if !e.Time.IsZero() && im.latest.Sub(e.Time) >= lateBy {
 		im.Late++
+		im.times.lateStream = client.StreamID{ID: e.Stream, PartitionKey: e.PartitionKey}
 	}
 	s.length, s.older = version+1, false
 }
