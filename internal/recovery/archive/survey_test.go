@@ -193,6 +193,21 @@ func TestHistories_NamesFewOfManyDirectories(t *testing.T) {
 	}
 }
 
+func TestHistories_NamesTheOldestDirectoryFirst(t *testing.T) {
+	r := newRig(t, 1)
+	r.pass(2 * actor.Second)
+	var want []string
+	for i, history := range []uint64{2, 3, 1} {
+		dir := archive.Directory(r.o.Cluster, history)
+		must(t, r.store.Put(archive.BeatDirectory(dir)+archive.BeatName(int64(i+1)), nil))
+		want = append(want, strings.TrimSuffix(dir, "/"))
+	}
+	r.pass(rigCheckEvery)
+	if got := r.ask.State.Others; !slices.Equal(got, want) {
+		t.Errorf("the others are %q, want %q", got, want)
+	}
+}
+
 // The writer of the previous history may be sending a beat, which the origin has to name. But its job may hang.
 func TestHistories_OriginWaitsAnIntervalForAnEarlierJob(t *testing.T) {
 	r := newRig(t, 1)

@@ -349,7 +349,7 @@ func (w *PointWriter) IsWaiting() bool { return w.round.tick != 0 }
 func (w *PointWriter) Ask(now actor.Instant) *Ask {
 	w.hasNews = false
 	a := &Ask{History: w.history, Ready: w.isReady(), SavedTick: w.savedTick, Doubt: w.doubt, State: status.ArchiveState{
-		Directory: strings.TrimSuffix(w.dir, "/"), Age: now - w.savedAt, Others: w.others[:min(len(w.others), othersMax)],
+		Directory: strings.TrimSuffix(w.dir, "/"), Age: now - w.savedAt, Others: w.oldestOthers(),
 	}}
 	w.describe(a, now)
 	w.told = a.State.Condition

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -106,6 +107,18 @@ func (w *PointWriter) takeSurvey(s *survey, now actor.Instant) {
 	h.neighbors, h.isSurveyed = s.neighbors, true
 	h.surveyedAt = now
 	w.setOthers(others)
+}
+
+// oldestOthers returns up to othersMax of the other directories, the oldest first. The status proposes to prune the
+// first one, and a restore of an older one would need its erasures.
+func (w *PointWriter) oldestOthers() []string {
+	times := make(map[string]int64)
+	for _, n := range w.histories.neighbors {
+		times[strings.TrimSuffix(n.dir, "/")] = n.Time()
+	}
+	others := slices.Clone(w.others)
+	slices.SortStableFunc(others, func(a, b string) int { return cmp.Compare(times[a], times[b]) })
+	return others[:min(len(others), othersMax)]
 }
 
 // noteActivity notes until when the server of another directory counts as running. The clocks of two sites may differ,
