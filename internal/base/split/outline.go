@@ -121,6 +121,12 @@ func (o Outline) Has(index uint64, crc uint32) (bool, error) {
 	return m.Index == index && m.CRC == crc, err
 }
 
+// Last returns the last frame of the old log, which is zero if that was empty.
+func (o Outline) Last() (Frame, error) {
+	m, err := o.search(func(Frame) bool { return false })
+	return m.Frame, err
+}
+
 // A match is the last frame that a search accepts. The frame is zero if there is none.
 type match struct {
 	Frame

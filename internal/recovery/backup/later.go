@@ -35,10 +35,14 @@ type laterErasures struct {
 }
 
 // readLaterErasures returns nil if there are none.
-func readLaterErasures(later []Source, partitions int) (*laterErasures, error) {
-	e := &laterErasures{ids: make(map[uuid.UUID]bool), trims: deletion.NewState(partitions)}
+func (p *Plan) readLaterErasures(later []Source) (*laterErasures, error) {
+	e := &laterErasures{ids: make(map[uuid.UUID]bool), trims: deletion.NewState(p.Identity.Partitions)}
 	for _, s := range later {
-		if err := e.read(s); err != nil {
+		err := e.read(s)
+		if err == nil {
+			err = p.readSplitTrims(e, s, later)
+		}
+		if err != nil {
 			return nil, &LaterError{Name: s.Name, Err: err}
 		}
 	}
@@ -134,5 +138,6 @@ func (r *revision) repeatErasures(later *laterErasures) (events uint64, _ error)
 		r.final.Apply(&records[i])
 		r.add(&records[i])
 	}
+	r.source.repeated = records
 	return events, err
 }

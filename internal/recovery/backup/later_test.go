@@ -1,6 +1,7 @@
 package backup_test
 
 import (
+	"slices"
 	"testing"
 
 	"sierradb/core/event"
@@ -52,6 +53,66 @@ func TestRestore_ErasesNoOtherEventForALaterArchive(t *testing.T) {
 	later.erase(later.append("a", 1))
 	_, to := restore(t, backup.PlanOptions{Later: later.archived()}, h.archived()...)
 	wantStreams(t, to, map[string]string{"a": "k"})
+}
+
+// splitArchive returns the plan of a split, and the archive of its result.
+func splitArchive(t *testing.T, o backup.PlanOptions, from []backup.Source) (*backup.Plan, []backup.Source) {
+	t.Helper()
+	p, to := restore(t, o, from...)
+	must(t, p.WhyNoSplit())
+	return p, openArchive(t, ship(t, to), archivefs.Options{})
+}
+
+func TestRestore_RepeatsTheErasuresFromBeforeASplit(t *testing.T) {
+	h := newHistory(t, 2)
+	h.append("forgotten", 2)
+	erased := h.append("erased", 1)
+	both := h.append("both", 1)
+	h.append("trimmed", 2)
+	first := h.archived()
+	undo := &backup.Undo{Since: h.pause()}
+	h.trim(1, "trimmed")
+	h.erase(erased)
+	h.erase(both)
+	h.trim(1, "both")
+	h.trimAndErase(2, "forgotten")
+	second := h.archived()
+	_, third := splitArchive(t, backup.PlanOptions{Buckets: 4}, second)
+	_, fourth := splitArchive(t, backup.PlanOptions{Buckets: 8}, third)
+
+	f := func(o backup.PlanOptions, from []backup.Source, both, trimmed string) {
+		t.Helper()
+		p, to := restore(t, o, from...)
+		wantStreams(t, to, map[string]string{"forgotten": "tt", "erased": "e", "both": both, "trimmed": trimmed})
+		if p.ErasesSplitTrims != (trimmed == "tk") {
+			t.Errorf("the trims of a split count as erasures: %t", p.ErasesSplitTrims)
+		}
+	}
+	f(backup.PlanOptions{Later: third}, first, "t", "tk")
+	f(backup.PlanOptions{Later: slices.Concat(third, fourth)}, first, "t", "tk")
+	f(backup.PlanOptions{Later: fourth}, first, "t", "tk")
+	// The logs that were split tell trims from erasures, so that a wrong trim can still be undone.
+	f(backup.PlanOptions{Later: slices.Concat(second, third, fourth)}, first, "e", "kk")
+	undo.Prefix = "trimmed"
+	f(backup.PlanOptions{Later: third, Undo: undo}, second, "t", "kk")
+}
+
+func TestSplit_RepeatsLaterErasures(t *testing.T) {
+	h := splittable(t)
+	erased := h.append("b", 1)
+	h.append("c", 1)
+	earlier := h.archived()
+	h.erase(erased)
+	h.trimAndErase(2, "a")
+	want := map[string]string{"a": "ttk", "b": "e", "c": "k"}
+	p, to := restore(t, backup.PlanOptions{Buckets: 8, Later: h.archived()}, earlier...)
+	wantStreams(t, to, want)
+	if p.WhyNoSplit() != nil || p.LeftGroups || p.ErasedLater != 3 {
+		t.Errorf("%d events are erased, and the groups are left out: %t; %v", p.ErasedLater, p.LeftGroups, p.WhyNoSplit())
+	}
+	// The new store knows them as erasures when the archive in between is gone.
+	_, to = restore(t, backup.PlanOptions{Later: openArchive(t, ship(t, to), archivefs.Options{})}, earlier...)
+	wantStreams(t, to, want)
 }
 
 func TestUndo_TakesTheArchivesOfAllEarlierRestores(t *testing.T) {

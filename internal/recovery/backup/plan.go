@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/bucket"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
@@ -92,7 +93,8 @@ type Choice struct {
 	look inspect.Look
 	end  inspect.End
 
-	revision *revision // nil: the log is restored as it is
+	revision *revision         // nil: the log is restored as it is, or split
+	repeated []deletion.Record // the erasures of later archives that concern the log
 }
 
 // Plan says how the backups of the nodes of one cluster become one store. Making it changes nothing.
@@ -111,10 +113,12 @@ type Plan struct {
 	PacksAll bool
 
 	// Revised says what an undo or a restore to a moment changes. It is nil for any other restore, unless that
-	// repeats later erasures.
+	// repeats later erasures, and is no split.
 	Revised *Revised
 	// ErasedLater counts the events that the restore erases because a later archive has.
 	ErasedLater uint64
+	// ErasesSplitTrims says that trims from before the split of a later archive's store count as its erasures.
+	ErasesSplitTrims bool
 
 	now   int64
 	until int64 // the time at which the logs end, if they end at a moment
@@ -122,6 +126,7 @@ type Plan struct {
 	archive      *archivefs.FS // the only source, if that is an archive
 	readsArchive bool          // any source is one, so the restore can be resumed
 	compacts     bool
+	takesBack    bool // it is an undo, or ends at an earlier moment
 	needsGroups  bool
 	stopSpool    func()
 	runJobs      JobRunner
@@ -166,7 +171,7 @@ func NewPlan(from []Source, o PlanOptions) (*Plan, error) {
 	}
 	p := &Plan{
 		Identity: id, Buckets: cmp.Or(o.Buckets, id.Buckets), now: o.Now, compacts: o.Compact, stopSpool: o.StopSpool,
-		runJobs: o.RunJobs, needsGroups: o.NeedsGroups,
+		runJobs: o.RunJobs, needsGroups: o.NeedsGroups, takesBack: o.Undo != nil || o.Until != nil,
 	}
 	if p.runJobs == nil {
 		p.runJobs = runInTurn
@@ -175,7 +180,7 @@ func NewPlan(from []Source, o PlanOptions) (*Plan, error) {
 	if len(from) == 1 {
 		p.archive, _ = from[0].FS.(*archivefs.FS)
 	}
-	if o.Compact && p.archive == nil && o.Undo == nil && o.Until == nil {
+	if o.Compact && p.archive == nil && !p.takesBack {
 		return nil, ErrNoArchive
 	}
 	if p.Buckets != id.Buckets && (p.Buckets < 1 || p.Buckets > id.Partitions) {
@@ -201,11 +206,11 @@ func NewPlan(from []Source, o PlanOptions) (*Plan, error) {
 	if len(missing) > 0 && !o.AcceptLoss {
 		return nil, &MissingError{Buckets: missing, Nodes: assignedNodesOf(sources, missing)}
 	}
-	later, err := readLaterErasures(o.Later, id.Partitions)
+	later, err := p.readLaterErasures(o.Later)
 	if err != nil {
 		return nil, err
 	}
-	if o.Undo != nil || o.Until != nil || later != nil {
+	if p.takesBack || later != nil {
 		if err := p.revise(from, o, later); err != nil {
 			return nil, err
 		}

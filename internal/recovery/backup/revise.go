@@ -168,7 +168,7 @@ func (p *Plan) revise(from []Source, o PlanOptions, later *laterErasures) error 
 	if err != nil {
 		return err
 	}
-	if o.Undo == nil && o.Until == nil && p.ErasedLater == 0 {
+	if !p.takesBack && (p.ErasedLater == 0 || p.WhyNoSplit() == nil) { // a split applies the erasures itself
 		p.Revised = nil
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/base/split"
@@ -21,7 +22,7 @@ import (
 //  1. the transactions of its partitions, which all come from one old log
 //  2. the outlines, if the log has the number of that old log
 //  3. its share of the consumer groups
-//  4. the trims and retention policies
+//  4. the trims and retention policies, and the erasures that it repeats for later archives
 //  5. the marker
 
 // The reasons why a restore to another number of buckets is no split.
@@ -49,7 +50,7 @@ func (p *Plan) WhyNoSplit() error {
 	switch {
 	case p.Buckets <= p.Identity.Buckets || p.Buckets%p.Identity.Buckets != 0:
 		return ErrNoMultiple
-	case p.Revised != nil:
+	case p.takesBack:
 		return ErrRevised
 	case slices.ContainsFunc(p.Choices, func(c Choice) bool { return c.FS == nil }):
 		return ErrBucketLost
@@ -178,7 +179,28 @@ func (p *part) end(groups []oldGroup) error {
 	if err := p.addRecords(p.splitter.rules); err != nil {
 		return err
 	}
+	if err := p.addRepeatedErasures(); err != nil {
+		return err
+	}
 	return p.addEvent(event.NewEvent{Stream: split.MarkerStream, Name: "split", Payload: marker.Encode()})
+}
+
+// addRepeatedErasures adds the records of the erasures that come from later archives. The old log lacks them, so
+// nothing else would tell them from trims once those archives are deleted.
+func (p *part) addRepeatedErasures() error {
+	for _, r := range p.from.repeated {
+		partition := r.Event.Partition
+		if r.Kind == deletion.TrimErase {
+			partition = r.Firsts[0].Partition // each names one stream
+		}
+		if !p.has(partition) {
+			continue
+		}
+		if err := p.addEvent(r.Transaction(p.own).Events[0]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (p *part) addOutlines() error {

@@ -58,6 +58,9 @@ func (s *splitSource) collect(p *Plan, to vfs.FS, progress func(int64)) error {
 		}
 		return w.Add(frame)
 	})
+	for i := range s.repeated {
+		s.deletions.Apply(&s.repeated[i])
+	}
 	if err == nil {
 		err = w.Flush()
 	}

@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"sierradb/core"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/base/split"
@@ -19,24 +20,58 @@ func ReadOutline(fs vfs.FS, id core.Identity, b event.BucketID, cluster uint32) 
 	if err != nil {
 		return split.Ancestor{}, split.Outline{}, err
 	}
-	isAfterSplit := func(h segment.Header) bool { return h.PrevTerm > split.Term }
-	places, err := l.findOwn(split.MarkerStream, isAfterSplit)
-	if err != nil || len(places) == 0 {
-		return split.Ancestor{}, split.Outline{}, err
-	}
-	payload, err := l.readPayload(places[0])
-	if err != nil {
-		return split.Ancestor{}, split.Outline{}, err
-	}
-	marker, err := split.DecodeMarker(payload)
+	marker, err := l.readMarker()
 	ancestor, found := marker.Find(cluster)
 	if !found {
 		return split.Ancestor{}, split.Outline{}, err
 	}
-	isAfterStart := func(h segment.Header) bool { return h.Base > marker.OutlinesFrom }
-	places, err = l.findOwn(split.OutlineStream(cluster), isAfterStart)
+	places, err := l.findBehindClients(split.OutlineStream(cluster), marker)
 	read := func(n int) ([]byte, error) { return l.readPayload(places[n]) }
 	return ancestor, split.Outline{Chunks: len(places), Read: read}, err
+}
+
+// ReadSplitTrims returns the store from which a store was last split, and the trims that this split has written into a
+// bucket. Both are zero if there was no split.
+func ReadSplitTrims(fs vfs.FS, id core.Identity, b event.BucketID) (_ split.Ancestor, trims []deletion.First, _ error) {
+	l, err := Open(fs, id, b)
+	if err != nil {
+		return split.Ancestor{}, nil, err
+	}
+	marker, err := l.readMarker()
+	if err != nil || len(marker.Ancestors) == 0 {
+		return split.Ancestor{}, nil, err
+	}
+	places, err := l.findBehindClients(deletion.Stream.ID, marker)
+	if err != nil {
+		return split.Ancestor{}, nil, err
+	}
+	for _, at := range places {
+		ev, err := l.readEvent(at)
+		if err != nil {
+			return split.Ancestor{}, nil, err
+		}
+		trims = append(trims, deletion.Decode(&ev).Firsts...)
+	}
+	return marker.Ancestors[len(marker.Ancestors)-1], trims, nil
+}
+
+// readMarker returns the marker of the split that has begun the log, or the zero value.
+func (l *Log) readMarker() (split.Marker, error) {
+	isAfterSplit := func(h segment.Header) bool { return h.PrevTerm > split.Term }
+	places, err := l.findOwn(split.MarkerStream, isAfterSplit)
+	if err != nil || len(places) == 0 {
+		return split.Marker{}, err
+	}
+	payload, err := l.readPayload(places[0])
+	if err != nil {
+		return split.Marker{}, err
+	}
+	return split.DecodeMarker(payload)
+}
+
+// findBehindClients is findOwn for the events that follow the transactions of clients.
+func (l *Log) findBehindClients(stream string, marker split.Marker) ([]place, error) {
+	return l.findOwn(stream, func(h segment.Header) bool { return h.Base > marker.OutlinesFrom })
 }
 
 // findOwn returns where a split has written the events of a stream of the own partition. The search begins two segments
@@ -66,12 +101,17 @@ func (l *Log) findOwn(stream string, isLate func(segment.Header) bool) ([]place,
 
 // readPayload returns the payload of the first event of a frame.
 func (l *Log) readPayload(at place) ([]byte, error) {
+	ev, err := l.readEvent(at)
+	return ev.Payload, err
+}
+
+// readEvent returns the first event of a frame.
+func (l *Log) readEvent(at place) (event.Event, error) {
 	f, err := l.readFrame(at)
 	if err != nil {
-		return nil, err
+		return event.Event{}, err
 	}
-	ev, err := firstEvent(&f.Entry)
-	return ev.Payload, err
+	return firstEvent(&f.Entry)
 }
 
 // readFrame returns the frame at a place. It shares no memory with the file.

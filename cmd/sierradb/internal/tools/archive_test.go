@@ -129,10 +129,14 @@ func TestArchive_Restore(t *testing.T) {
 		both[0]+"  its last point has", both[1]+"  its last point has",
 		"replaced; begun as the first archive at ", "current; begun by a restored database at ")
 	for _, check := range []string{"", "--check "} {
-		wantRun(t, "restore "+check+one+" first", cmdline.ExitError, "has gone on in "+otherThan(t, one), "--accept-loss")
+		wantRun(t, "restore "+check+one+" first", cmdline.ExitError, "has gone on in "+otherThan(t, one), "--accept-loss",
+			"repeats none of its erasures")
 	}
 	wantRun(t, "restore --accept-loss "+one+" first", cmdline.ExitOK, "a later archive has erased them: 13")
 	wantRun(t, "verify --dir first", cmdline.ExitOK, "(13 deleted and compacted)")
+	wantRun(t, "restore --accept-loss --set bucket.count=2 "+one+" split", cmdline.ExitOK, "has erased them: 13",
+		"consumer groups and backup.to go on")
+	wantRun(t, "verify --dir split", cmdline.ExitOK, "(13 deleted and compacted)")
 	const forked = "has another history of the same cluster"
 	got := runTool("restore", "--accept-loss", one, "unforked")
 	if got.code != cmdline.ExitOK || strings.Contains(got.stderr, forked) {

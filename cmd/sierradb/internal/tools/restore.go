@@ -432,6 +432,10 @@ func (c *restoreCall) report(p *backup.Plan, buckets []backup.Bucket, bytes int6
 	if len(c.later) > 0 {
 		notes = append(notes, fmt.Sprintf("events that are erased, since a later archive has erased them: %d", p.ErasedLater))
 	}
+	if p.ErasesSplitTrims && p.ErasedLater > 0 {
+		notes = append(notes, "trims from before the split of a later archive count as erasures, since the target lacks "+
+			"the end of the logs that were split. To keep the trimmed events, "+withoutLaterAdvice)
+	}
 	if c.mode != "" {
 		result.Revised = revisedAsJSON(p.Revised)
 		notes = append(c.describeRevision(p.Revised), notes...)

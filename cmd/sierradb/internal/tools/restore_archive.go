@@ -68,8 +68,7 @@ func (c *restoreCall) archiveAdvice(err error) error {
 	)
 	_, isOfLater := errors.AsType[*backup.LaterError](err)
 	if _, hasGap := errors.AsType[*backup.LossError](err); isOfLater || hasGap && len(c.later) > 0 && c.mode == "" {
-		return fmt.Errorf("%w. To go on without the later erasures, %s; then repeat those erasures yourself", err,
-			withoutLaterAdvice)
+		return fmt.Errorf("%w. To go on, %s", err, withoutLaterAdvice)
 	}
 	if _, isMissing := errors.AsType[*archivefs.MissingError](err); isMissing {
 		return fmt.Errorf("%w. %s Otherwise %s", err, whileAlive, plainLoss)

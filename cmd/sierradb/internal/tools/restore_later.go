@@ -13,7 +13,8 @@ import (
 // What restore does about the other archives of the store in the same target.
 
 // withoutLaterAdvice is the way out if a later archive is not that of production, or can't be read.
-const withoutLaterAdvice = "move the later archive out of the target, and restore again"
+const withoutLaterAdvice = "move the later archive out of the target, and restore again, which repeats none of its " +
+	"erasures: repeat those of production yourself"
 
 // continues says whether the store of a directory has gone on in this one. If both were written since this one began,
 // the one with the later sign of life counts as production's.
