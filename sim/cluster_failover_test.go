@@ -66,7 +66,7 @@ var failoverScenes = []struct {
 		before := s.beginFailover(0)
 		for range 6 {
 			s.LeaderOf(1).Pause(s.Sched.Now() + 650*ms)
-			s.Pass(4 * actor.Second)
+			s.Pass(8 * actor.Second) // the preferred leader needs that long to take over again
 		}
 		s.expectElections(before, 0, 2) // it loses the leadership once, and gets it back
 	}},

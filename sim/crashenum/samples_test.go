@@ -2,9 +2,11 @@ package crashenum
 
 import (
 	"archive/zip"
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math"
 	"path"
 	"slices"
@@ -59,7 +61,28 @@ func loadSample(t *testing.T, name string) *sample {
 	if s.id.Format >= segment.FormatMin || len(s.want) < 100 {
 		t.Fatalf("%s has format %d, and %d lines describe it", name, s.id.Format, len(s.want))
 	}
+	if slices.Contains(s.disk.Names(), "journal") {
+		s.loseLastWrites(t)
+	}
 	return s
+}
+
+// loseLastWrites leaves the end of each log in the journal alone, as a power cut can. The sample's server was only
+// killed, so its segments have all that its journal has.
+func (s *sample) loseLastWrites(t *testing.T) {
+	const lost = 32 // bytes
+	last := make(map[string]string)
+	for _, name := range slices.Sorted(slices.Values(s.disk.Names())) {
+		if path.Ext(name) == ".seg" {
+			last[path.Dir(name)] = name
+		}
+	}
+	for _, name := range slices.Sorted(maps.Values(last)) {
+		data, _ := s.disk.ReadFile(name)
+		end := len(bytes.TrimRight(data, "\x00"))
+		data = slices.Concat(data[:end-lost], make([]byte, len(data)-end+lost))
+		must(t, vfs.WriteFile(s.disk, name, data))
+	}
 }
 
 // eagerSaving lets the few deletions of a sample get a snapshot and a table.
