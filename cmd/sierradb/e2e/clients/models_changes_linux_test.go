@@ -152,7 +152,7 @@ func (d *deployment) runOrder(kind string, old modelRequest, order string, found
 			d.want(d.new, "catch_up", works)
 			isApplied, isWaiting = isApplied || isWaiting, false
 		case isApplied && !old.Exhaustive:
-			d.want(d.old, "catch_up", "^INVALIDARG .*no position")
+			d.want(d.old, "catch_up", "^INVALIDARG .*checkpoint of an exhaustive model")
 			continue
 		case isWaiting && old.Exhaustive && old.Ignored == nil:
 			d.want(d.old, "catch_up", "^STUCK .*Two.*has no case")

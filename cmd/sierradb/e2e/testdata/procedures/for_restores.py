@@ -48,7 +48,7 @@ def wrong_policy(shop):
         version = shop.db.append("sensor-1", "Measured", {})
         until(lambda: shop.db.first_version("sensor-1") > version, "an event of the sensor has expired")
 
-    return undo(shop, set_policy, "command=EKEEP stream=order- ", '""')
+    return undo(shop, set_policy, "command=EKEEP stream=order- ", "'*'")
 
 
 def undo(shop, delete, logged, prefix):
