@@ -39,6 +39,7 @@ type modelStep struct {
 	Gives       string
 	Fails       string
 	Least, Most float64
+	SameClient  bool `json:"same_client"`
 }
 
 func runModelCases(t *testing.T, programs modelPrograms, pg *postgresServer) {
@@ -94,7 +95,9 @@ type modelCaseRun struct {
 	archived        *e2e.Server // starts early, because an archive proves nothing in its first 20 seconds
 	server          *e2e.Server
 	db              *client.Client
-	defined         modelRequest // last
+	address         string                  // to which the program is connected
+	models          map[string]modelRequest // that the program's client has, by name
+	defined         modelRequest            // last
 }
 
 func (r *modelCaseRun) run(t *testing.T, c modelCase) {
@@ -105,6 +108,7 @@ func (r *modelCaseRun) run(t *testing.T, c modelCase) {
 		r.connect(t, e2e.Start(t, "", "--set", "segment.size_bytes=1048576"))
 	}
 	defer r.program.must(t, modelRequest{Do: "close"})
+	r.program.must(t, modelRequest{Do: "execute", Database: r.database, SQL: createCheckpoints})
 	for i, s := range c.Steps {
 		s.Database = r.database
 		s.Model = r.prefix + s.Model
@@ -112,6 +116,9 @@ func (r *modelCaseRun) run(t *testing.T, c modelCase) {
 		reply := r.take(t, s)
 		if !regexp.MustCompile(cmp.Or(s.Fails, "^$")).MatchString(reply.Error) {
 			t.Fatalf("step %d, %s: got the error %q, want %q", i, s.Do, reply.Error, s.Fails)
+		}
+		if strings.Contains(reply.Error, "secret") {
+			t.Fatalf("step %d, %s: the error quotes data: %s", i, s.Do, reply.Error)
 		}
 		if got, _ := reply.Gives.(string); got != s.Gives {
 			t.Fatalf("step %d, %s: got %q, want %q", i, s.Do, got, s.Gives)
@@ -125,7 +132,35 @@ func (r *modelCaseRun) run(t *testing.T, c modelCase) {
 func (r *modelCaseRun) connect(t *testing.T, s *e2e.Server) {
 	r.server = s
 	r.db = newModelWriter(t, s.Addr)
-	r.program.must(t, modelRequest{Do: "connect", Address: s.Addr})
+	r.connectProgram(t, s.Addr)
+}
+
+func (r *modelCaseRun) connectProgram(t *testing.T, address string) {
+	r.address = address
+	r.models = map[string]modelRequest{}
+	r.program.must(t, modelRequest{Do: "connect", Address: address})
+}
+
+// define takes a second definition of a model for a new release, because one client refuses two handlers for a name.
+func (r *modelCaseRun) define(t *testing.T, s modelStep) modelReply {
+	if s.Fails != "" {
+		return r.program.ask(s.modelRequest)
+	}
+	if _, isDefined := r.models[s.Model]; isDefined && !s.SameClient {
+		others := r.models
+		delete(others, s.Model)
+		r.program.must(t, modelRequest{Do: "close"})
+		r.connectProgram(t, r.address)
+		for name, other := range others {
+			r.program.must(t, other)
+			r.models[name] = other
+		}
+	}
+	const form = "CREATE TABLE IF NOT EXISTS %s (stream TEXT, version INT, name TEXT CHECK (name <> 'Poison'))"
+	r.program.must(t, modelRequest{Do: "execute", Database: r.database, SQL: fmt.Sprintf(form, s.Model)})
+	r.defined = s.modelRequest
+	r.models[s.Model] = s.modelRequest
+	return r.program.ask(s.modelRequest)
 }
 
 func (r *modelCaseRun) take(t *testing.T, s modelStep) modelReply {
@@ -139,12 +174,7 @@ func (r *modelCaseRun) take(t *testing.T, s modelStep) modelReply {
 			t.Fatal(err)
 		}
 	case "define":
-		if s.Fails == "" {
-			const form = "CREATE TABLE IF NOT EXISTS %s (stream TEXT, version INT, name TEXT CHECK (name <> 'Poison'))"
-			r.program.must(t, modelRequest{Do: "execute", Database: r.database, SQL: fmt.Sprintf(form, s.Model)})
-		}
-		r.defined = s.modelRequest
-		return r.program.ask(s.modelRequest)
+		return r.define(t, s)
 	case "rows":
 		query := fmt.Sprintf("SELECT %s(stream || ':' || name, ' ') FROM %s", r.concat, s.Model)
 		rows := r.program.must(t, modelRequest{Do: "query", Database: r.database, SQL: query})
@@ -178,7 +208,7 @@ func (r *modelCaseRun) take(t *testing.T, s modelStep) modelReply {
 		r.server = e2e.SplitInPlace(t, r.server)
 	case "refuse_all_buckets":
 		r.program.must(t, modelRequest{Do: "close"})
-		r.program.must(t, modelRequest{Do: "connect", Address: proxytest.Start(t, r.server.Addr, refuseAllBuckets)})
+		r.connectProgram(t, proxytest.Start(t, r.server.Addr, refuseAllBuckets))
 	case "wait_again":
 		before := r.commands(t)
 		reply := r.program.ask(modelRequest{Do: "wait", Model: s.Model})

@@ -13,15 +13,15 @@ import (
 	"sierradb/cmd/sierradb/e2e"
 )
 
-// lastRelease is 0.11.0, whose read models select their events by name unless they are exhaustive.
+// lastRelease is 0.11.0, whose read models select their events by name, as those that ignore other types do.
 const lastRelease = "482eb942"
 
 // The old release of an application handles the type One, and the new one also Two.
 var (
-	oldExhaustive = modelRequest{Cases: []string{"One"}, Exhaustive: true}
-	oldIgnoring   = modelRequest{Cases: []string{"One"}, Ignored: []string{"Two"}, Exhaustive: true}
-	oldByName     = modelRequest{Cases: []string{"One"}}
-	newExhaustive = modelRequest{Cases: []string{"One", "Two"}, Exhaustive: true}
+	oldExhaustive = modelRequest{Cases: []string{"One"}}
+	oldIgnoring   = modelRequest{Cases: []string{"One"}, Ignored: []string{"Two"}}
+	oldByName     = modelRequest{Cases: []string{"One"}, IgnoreOthers: true}
+	newExhaustive = modelRequest{Cases: []string{"One", "Two"}}
 )
 
 // deploymentOrders returns orders in which the old release runs twice, the new one once, and a writer appends a Two.
@@ -46,6 +46,8 @@ func runModelChanges(t *testing.T, programs modelPrograms, pg *postgresServer) {
 	programs = maps.Clone(programs)
 	programs["released"] = append([]string{"env", "PYTHONPATH=" + releasedPython(t)}, programs["python_psycopg"]...)
 	events := e2e.Start(t, "")
+	admin := programs.start(t, "go_sql")
+	admin.must(t, modelRequest{Do: "execute", Database: pg.url("postgres"), SQL: createCheckpoints})
 	var drivers sync.WaitGroup
 	defer drivers.Wait()
 	for _, driver := range clientDrivers {
@@ -151,10 +153,10 @@ func (d *deployment) runOrder(kind string, old modelRequest, order string, found
 		case step == 'n':
 			d.want(d.new, "catch_up", works)
 			isApplied, isWaiting = isApplied || isWaiting, false
-		case isApplied && !old.Exhaustive:
+		case isApplied && old.IgnoreOthers:
 			d.want(d.old, "catch_up", "^INVALIDARG .*checkpoint of an exhaustive model")
 			continue
-		case isWaiting && old.Exhaustive && old.Ignored == nil:
+		case isWaiting && !old.IgnoreOthers && old.Ignored == nil:
 			d.want(d.old, "catch_up", "^STUCK .*Two.*has no case")
 			continue
 		default:

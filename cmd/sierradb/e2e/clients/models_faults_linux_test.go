@@ -119,6 +119,7 @@ func (f *modelFaults) sql(do, statement string) string {
 }
 
 func (f *modelFaults) createTables() {
+	f.sql("execute", createCheckpoints)
 	for _, role := range isolationRoles {
 		const form = `CREATE USER "%s" SUPERUSER; ALTER USER "%[1]s" SET default_transaction_isolation = '%s'`
 		f.sql("execute", fmt.Sprintf(form, role, strings.ReplaceAll(role, "_", " ")))

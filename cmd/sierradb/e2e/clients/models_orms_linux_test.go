@@ -10,8 +10,8 @@ import (
 )
 
 // shopTables stands for the migrations of a shop.
-const shopTables = `CREATE TABLE totals (stream TEXT PRIMARY KEY, cents INT); CREATE TABLE requests (id SERIAL);
-	CREATE TABLE sierradb_checkpoints (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)`
+const shopTables = `CREATE TABLE totals (stream TEXT PRIMARY KEY, cents INT); CREATE TABLE requests (id SERIAL);` +
+	createCheckpoints
 
 // typeScriptShop is the module that the recipes in TypeScript import.
 const typeScriptShop = `import { eventType, json, SierraDB } from 'sierradb';

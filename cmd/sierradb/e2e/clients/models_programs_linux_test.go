@@ -20,6 +20,10 @@ import (
 // modelsPatience only ends a test that is stuck.
 const modelsPatience = 4 * e2e.Patience
 
+// createCheckpoints stands for the migration of an application, since no runner creates its table.
+const createCheckpoints = "CREATE TABLE IF NOT EXISTS sierradb_checkpoints " +
+	"(name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)"
+
 // TestReadModels runs the read models of all clients on real databases.
 func TestReadModels(t *testing.T) {
 	slowtest.Long(t)
@@ -79,15 +83,17 @@ type modelRequest struct {
 	Notices  bool     `json:"notices,omitempty"`
 	Stream   string   `json:"stream,omitempty"`
 	Streams  []string `json:"streams,omitempty"`
-	Migrated bool     `json:"migrated,omitempty"`
 	Stray    bool     `json:"stray,omitempty"`
 	Key      string   `json:"key,omitempty"`
 	SQL      string   `json:"sql,omitempty"`
 	Millis   int64    `json:"millis"`
 
-	Cases      []string `json:"cases,omitempty"`
-	Ignored    []string `json:"ignored,omitempty"`
-	Exhaustive bool     `json:"exhaustive,omitempty"`
+	Cases        []string `json:"cases,omitempty"`
+	Ignored      []string `json:"ignored,omitempty"`
+	IgnoreOthers bool     `json:"ignore_others,omitempty"`
+
+	AllowDeleted       bool `json:"allow_deleted,omitempty"`
+	WithoutOnForgotten bool `json:"without_on_forgotten,omitempty"`
 }
 
 type modelReply struct {

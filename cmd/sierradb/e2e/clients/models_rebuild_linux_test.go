@@ -83,6 +83,7 @@ func (b *rebuildBench) measure(t *testing.T, driver, do string, instances int) r
 	}
 	for _, statement := range []string{
 		"DROP TABLE IF EXISTS rebuilt, by_hand, sierradb_checkpoints",
+		createCheckpoints,
 		"CREATE TABLE rebuilt (stream TEXT, version INT, name TEXT) WITH (autovacuum_enabled = off)",
 		"CREATE TABLE by_hand AS SELECT '' AS position",
 		"CHECKPOINT",

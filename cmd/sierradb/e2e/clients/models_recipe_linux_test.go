@@ -59,9 +59,12 @@ func (r *recipeRun) rebuild(p *modelProgram, handler string) time.Duration {
 	for _, statement := range []string{
 		"DROP TABLE IF EXISTS orders, sierradb_checkpoints",
 		e2e.Fenced(r.T, e2e.ReadPage(r.T, "../../../../docs/guides/read-models.md"), "sql"),
+		createCheckpoints,
 	} {
 		p.must(r.T, modelRequest{Do: "execute", Database: r.database, SQL: statement})
 	}
+	p.must(r.T, modelRequest{Do: "close"}) // one client refuses a second handler for a name
+	p.must(r.T, modelRequest{Do: "connect", Address: r.address})
 	p.must(r.T, modelRequest{Do: "define", Database: r.database, Model: "orders", Handler: handler})
 	began := time.Now()
 	p.must(r.T, modelRequest{Do: "catch_up", Model: "orders"})

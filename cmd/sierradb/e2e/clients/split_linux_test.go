@@ -86,6 +86,7 @@ position=$(db EAPPEND cart-1 Filled WITHPOSITION | jq -r .position)
 db EAPPEND cart-1 Ordered`
 
 func (d *splitDrill) before() {
+	d.sql("execute", createCheckpoints)
 	d.db = newModelWriter(d.T, d.addresses)
 	for _, driver := range clientDrivers {
 		p := d.programs.start(d.T, driver)
