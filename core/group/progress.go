@@ -19,6 +19,9 @@ type Progress struct {
 	Missed                       uint64   // how many events were trimmed before they were done
 	// Revision is the revision of the group's filter. A leader that resumes here must not use an earlier filter.
 	Revision uint64
+
+	// HoldsFrom is 1 + the lowest number of a parked event that holds its stream; 0: no stream is held.
+	HoldsFrom uint64
 }
 
 // Open is an entry of a Progress. It stands for one open event or, if Rest is set, for all wanted events of that

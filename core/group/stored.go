@@ -52,8 +52,7 @@ func appendTexts(b []byte, texts []string) []byte {
 	return b
 }
 
-// A decoder returns zeros after the first malformed field. Bytes that are left at the end are no error: a later release
-// has added them.
+// A decoder returns zeros after the first malformed field.
 type decoder struct{ varint.Reader }
 
 func newDecoder(b []byte) decoder { return decoder{varint.Reader{Rest: b}} }

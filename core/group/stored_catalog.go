@@ -12,7 +12,20 @@ import (
 // This file encodes and decodes the catalog: the settings of all groups. Some settings follow after all groups, in one
 // extension for each group that has such settings.
 
-func hasExtension(g *event.Group) bool { return g.After > 0 || !g.Filter.IsSimple() || g.Revision > 0 }
+// groupFields are the optional fields of a group's extension.
+var groupFields = []field[event.Group]{{
+	tag:    1,
+	encode: func(g *event.Group) []byte { return numbersIf(g.PausedUntil > 0, uint64(g.PausedUntil)) },
+	decode: func(d *decoder, g *event.Group) { g.PausedUntil = int64(d.AtMost(math.MaxInt64)) },
+}, {
+	tag:    2,
+	encode: func(g *event.Group) []byte { return numbersIf(g.OnPark != 0, uint64(g.OnPark)) },
+	decode: func(d *decoder, g *event.Group) { g.OnPark = event.OnPark(d.AtMost(uint64(event.Overtake))) },
+}}
+
+func hasExtension(g *event.Group) bool {
+	return g.After > 0 || !g.Filter.IsSimple() || g.Revision > 0 || encodeFields(groupFields, g) != nil
+}
 
 // EncodeCatalog returns groups as they are stored.
 func EncodeCatalog(groups []*event.Group) []byte {
@@ -75,10 +88,11 @@ func encodeExtension(g *event.Group) []byte {
 		b = appendTexts(b, item.Names)
 		b = appendTexts(b, item.Tags)
 	}
-	if g.After > 0 {
+	fields := encodeFields(groupFields, g)
+	if g.After > 0 || fields != nil {
 		b = varint.Append(b, uint64(g.After/actor.Millisecond))
 	}
-	return b
+	return append(b, fields...)
 }
 
 func decodeExtension(b []byte, g *event.Group) error {
@@ -93,6 +107,7 @@ func decodeExtension(b []byte, g *event.Group) error {
 	if len(d.Rest) > 0 {
 		g.After = actor.Instant(d.AtMost(uint64(event.AfterMax/actor.Millisecond))) * actor.Millisecond
 	}
+	decodeFields(&d, groupFields, g)
 	return d.err()
 }
 

@@ -38,6 +38,13 @@ const (
 // causeBits is how many low bits Parked.Cause takes of the number that also has Parked.Reason.
 const causeBits = 2
 
+// progressFields are the optional fields of a Progress.
+var progressFields = []field[Progress]{{
+	tag:    1,
+	encode: func(p *Progress) []byte { return numbersIf(p.HoldsFrom > 0, p.HoldsFrom) },
+	decode: func(d *decoder, p *Progress) { p.HoldsFrom = d.AtMost(p.Recorded + uint64(len(p.Parking))) },
+}}
+
 // Encode returns the progress as it is stored.
 func (p *Progress) Encode() []byte {
 	b := appendPlace(nil, p.Head)
@@ -60,10 +67,11 @@ func (p *Progress) Encode() []byte {
 		b = varint.Append(b, s.From-previousEnd, s.To-s.From)
 		previousEnd = s.To
 	}
-	if p.Revision > 0 {
+	fields := encodeFields(progressFields, p)
+	if p.Revision > 0 || fields != nil {
 		b = varint.Append(b, p.Revision)
 	}
-	return b
+	return append(b, fields...)
 }
 
 // DecodeProgress is the reverse of [Progress.Encode].
@@ -101,6 +109,7 @@ func DecodeProgress(b []byte) (*Progress, error) {
 	if len(d.Rest) > 0 {
 		p.Revision = d.Uint()
 	}
+	decodeFields(&d, progressFields, p)
 	return p, d.err()
 }
 
