@@ -24,6 +24,7 @@ func (ev *Event) Meet(f Fate) {
 		ev.Metadata = nil
 		ev.Payload = nil
 		ev.Tags = ""
+		ev.Due = 0
 	}
 }
 
