@@ -38,16 +38,6 @@ func TestSeeds_NeverChange(t *testing.T) {
 	}
 }
 
-func TestCategoryOf(t *testing.T) {
-	for id, want := range map[string]string{
-		"": "", "order": "", "order-1-2": "order-", "-1": "-", "{a}b-1": "{a}", "}-": "}", "{a-b}": "{a-", "{a}}": "{a}",
-	} {
-		if got := CategoryOf(id); got != want {
-			t.Errorf("the category of %q is %q, want %q", id, got, want)
-		}
-	}
-}
-
 // wantOnlyWhole checks that b decodes to a value, and that each beginning of b is refused.
 func wantOnlyWhole[T any](t rapid.TB, b []byte, want T, decode func([]byte) (T, error)) {
 	t.Helper()

@@ -13,6 +13,7 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/route"
 	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
@@ -55,7 +56,7 @@ func (x *aged) wantedStatements() []string {
 		term := func(kind TermKind, text string) {
 			want[fmt.Sprint("term ", TermHash(x.o.Salt, kind, text), ev.Partition, uint64(ev.Sequence))] = true
 		}
-		term(CategoryTerm, CategoryOf(ev.Stream))
+		term(CategoryTerm, route.CategoryOf(ev.Stream))
 		if x.isDeleted(i) {
 			term(NameTerm, DeletedName)
 			continue

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"sierradb/core/event"
+	"sierradb/core/route"
 )
 
 // Candidates appends to dst the sequences of a partition, from one on, whose events a filter may want: at most limit,
@@ -110,7 +111,7 @@ func (s *search) begin(x *Index, p event.PartitionID, f *event.Filter, from uint
 	}
 	hasCategories := true
 	for i := range f.PrefixCount() {
-		hasCategories = hasCategories && CategoryOf(f.PrefixAt(i)) != ""
+		hasCategories = hasCategories && route.CategoryOf(f.PrefixAt(i)) != ""
 	}
 	for i := range f.ItemCount() {
 		item, first := f.ItemAt(i), len(s.clauses)
@@ -129,7 +130,7 @@ func (s *search) begin(x *Index, p event.PartitionID, f *event.Filter, from uint
 		if hasCategories && f.PrefixCount()*f.ItemCount() <= event.FilterTermsMax {
 			s.beginClause()
 			for j := range f.PrefixCount() {
-				s.addTerm(CategoryTerm, CategoryOf(f.PrefixAt(j)))
+				s.addTerm(CategoryTerm, route.CategoryOf(f.PrefixAt(j)))
 			}
 		}
 		s.items = append(s.items, searchItem{first: first, count: len(s.clauses) - first, at: from})

@@ -5,10 +5,10 @@ import (
 	"encoding/binary"
 	"slices"
 	"sort"
-	"strings"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/route"
 )
 
 // A term is something that a filter can ask for: an event name, a tag, or the category of a stream. The index knows a
@@ -37,16 +37,6 @@ func TermHash(salt uint64, kind TermKind, text string) uint64 {
 	var rest [8]byte
 	copy(rest[:], text)
 	return actor.Mix(h ^ binary.LittleEndian.Uint64(rest[:]))
-}
-
-// CategoryOf returns a stream id or a prefix up to and including its first - or }, or "" if it has neither.
-func CategoryOf(id string) string {
-	if dash := strings.IndexByte(id, '-'); dash >= 0 {
-		if brace := strings.IndexByte(id[:dash], '}'); brace < 0 {
-			return id[:dash+1]
-		}
-	}
-	return id[:strings.IndexByte(id, '}')+1]
 }
 
 // termTable holds the posting lists of a table in memory.
@@ -104,7 +94,7 @@ func (m *termTable) listOf(kind TermKind, hash uint64, p event.PartitionID) *lis
 
 // addTerms adds an event to the posting lists of its terms. A deleted event keeps its stream id, and so its category.
 func (t *memtable) addTerms(ev *event.Event) {
-	if category := CategoryOf(ev.Stream); category != "" {
+	if category := route.CategoryOf(ev.Stream); category != "" {
 		t.post(ev, CategoryTerm, category)
 	}
 	if ev.Fate != event.Kept {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"sierradb/core/index"
+	"sierradb/core/route"
 )
 
 const (
@@ -29,7 +29,7 @@ func (c category) HasMore() bool { return c.Streams > countedMax }
 
 // categoryOf returns the prefix of a stream's category, or "". A dash within a UUID ends none.
 func categoryOf(id string) string {
-	prefix := index.CategoryOf(id)
+	prefix := route.CategoryOf(id)
 	const firstGroup, length = len("01234567-"), 36
 	from := len(prefix) - firstGroup
 	if from >= 0 && from+length <= len(id) && uuid.Validate(id[from:from+length]) == nil {

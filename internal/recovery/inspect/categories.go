@@ -9,7 +9,7 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/event"
-	"sierradb/core/index"
+	"sierradb/core/route"
 	"sierradb/core/segment"
 	"sierradb/vfs"
 )
@@ -22,7 +22,7 @@ type CategorySize struct {
 
 // Categories are the sizes of a bucket's categories. Deleted content counts until compaction has removed it.
 type Categories struct {
-	Sizes      map[string]*CategorySize // by [index.CategoryOf]
+	Sizes      map[string]*CategorySize // by [route.CategoryOf]
 	Bytes      int64                    // of all categories, also those that Sizes lacks
 	IsEstimate bool                     // some segments were not read, or small categories were dropped
 	IsCorrupt  bool                     // some events could not be read
@@ -123,7 +123,7 @@ func (m *categoryCounter) Frame(_ int64, f *segment.Frame) error {
 		}
 		bytes := int64(m.weight) * int64(len(ev.Stream)+len(ev.Name)+len(ev.Tags)+len(ev.Metadata)+len(ev.Payload))
 		m.Bytes += bytes
-		m.add(index.CategoryOf(ev.Stream), CategorySize{uint64(m.weight), bytes})
+		m.add(route.CategoryOf(ev.Stream), CategorySize{uint64(m.weight), bytes})
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/index"
+	"sierradb/core/route"
 	"sierradb/vfs"
 )
 
@@ -37,7 +38,7 @@ func (d *deletedEvents) add(entry uint64, ev *event.Event) {
 		d.first = entry
 	}
 	d.words[sequenceWord{ev.Partition, uint64(ev.Sequence / 64)}] |= 1 << (ev.Sequence % 64)
-	d.kept[index.TermHash(d.o.Salt, index.CategoryTerm, index.CategoryOf(ev.Stream))] = true
+	d.kept[index.TermHash(d.o.Salt, index.CategoryTerm, route.CategoryOf(ev.Stream))] = true
 }
 
 var errDeletedTerm = errors.New("it has hashes of the names or tags of deleted events")
