@@ -1,13 +1,19 @@
 package commands
 
-import "sierradb/core/event"
+import (
+	"bytes"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/event"
+)
 
 // EPRead is the EPREAD module: it returns the next events of partitions and can wait for them.
 var EPRead = Module{
 	Spec: Spec{
 		Name: "EPREAD",
 		Usage: "*|<partition>[,<partition> ...] FROM <sequence>|<position>|LATEST|TIME <timestamp> [REFILTER] " +
-			usageFilter + " [COUNT <count>] [BLOCK <milliseconds>] [RESUME] " + usagePacked,
+			usageFilter + " [COUNT <count>] [BLOCK <milliseconds>] [RESUME] " + usagePacked + " [WITHTRIMMED]",
 		Summary: "Read events of one or more partitions from a position, optionally waiting for new ones.",
 		Group:   "partition",
 		Flags:   Read,
@@ -26,6 +32,8 @@ var EPRead = Module{
 			argBlock,
 			argResume,
 			argPacked,
+			{Name: "withtrimmed", Token: "WITHTRIMMED", Type: "pure-token", Optional: true,
+				About: "report in the field trimmed if the page has passed over a trimmed event"},
 		},
 		Notes: append([]string{
 			"EPREAD * is the usual way to feed a read model, and [positions.md](positions.md#advancing) describes " +
@@ -39,6 +47,14 @@ var EPRead = Module{
 				"READERR, whose text has a position from which you can read on without that event.",
 			"A read of one partition from a sequence returns no position. Continue after the last event's sequence, or at " +
 				"next_sequence if the read has a filter.",
+			"With WITHTRIMMED, a page has the field `trimmed` if it has passed over a trimmed event of a stream that has one " +
+				"of the filter's prefixes, or of any stream if there is no prefix. The field is the id of the first such " +
+				"stream. EVENTS and TAG make no difference, because a trimmed event loses its name and its tags. If the " +
+				"read names a single partition key, only the streams with that key count. A page with `trimmed` returns at " +
+				"once, even with BLOCK, and its position is behind the trimmed event.",
+			"WITHTRIMMED never reports an event that was erased by EERASE or by ETRIM with ERASE, whether before or after " +
+				"its trim. Nor does it report the streams of snapshots, whose ids begin with `snapshot-` or have the form " +
+				"`{App}snapshots-ID`.",
 			"A user who may delete but not read can send EPREAD only with COUNT 0, to get a position for EDELETED.",
 			noteBlock,
 			notePages,
@@ -62,16 +78,25 @@ type epread struct {
 	partitions []event.PartitionID
 }
 
-var epreadOptions = Keywords{"FROM", "COUNT", "BLOCK", "PREFIX", "EVENTS", "TAG", "OR", "PACKED", "RESUME", "REFILTER"}
+var epreadOptions = Keywords{
+	"FROM", "COUNT", "BLOCK", "PREFIX", "EVENTS", "TAG", "OR", "PACKED", "RESUME", "REFILTER", "WITHTRIMMED",
+}
 
 func (c *epread) Parse(a *Args) error {
 	c.init(event.Selection{Kind: event.ScanPartition})
 	c.all, c.partitions = false, c.partitions[:0]
 	single := false
-	if w, ok := a.nextArg("partition"); ok {
-		c.all, c.partitions, single = a.partitionList(w, c.partitions)
+	list, ok := a.nextArg("partition")
+	if ok {
+		c.all, c.partitions, single = a.partitionList(list, c.partitions)
 	}
 	for a.filteredOption(epreadOptions, &c.req.Filter) {
+		if a.Keyword == "WITHTRIMMED" {
+			key, hasKey := onlyKey(list)
+			c.req.WithTrimmed = event.TrimmedScope{IsAsked: true, HasKey: hasKey, Key: key}
+			c.batch.withTrimmed = true
+			continue
+		}
 		if a.Keyword != "FROM" {
 			c.option(a)
 			continue
@@ -90,6 +115,21 @@ func (c *epread) Parse(a *Args) error {
 	}
 	c.requireFrom(a, "sequence")
 	return a.End()
+}
+
+// onlyKey returns the partition key that all items of a list of partitions are, if there is one. A client repeats a key
+// in order to get positions from the beginning.
+func onlyKey(list []byte) (only uuid.UUID, ok bool) {
+	for more := true; more; {
+		var item []byte
+		item, list, more = cutPartition(list)
+		key, isKey := parseKey(bytes.TrimSpace(item))
+		if !isKey || ok && key != only {
+			return uuid.Nil, false
+		}
+		only, ok = key, true
+	}
+	return only, ok
 }
 
 func (c *epread) Run(call *Call) {

@@ -15,15 +15,16 @@ import (
 // The header of the reply contains the number of events, so it is written last, into space that
 // was left free in front of the first event.
 type Page struct {
-	c          *Call
-	streams    bool // the reply names streams, not events
-	events     int
-	first      uuid.UUID // the id of the first event
-	cutByBytes bool      // an event did not fit
-	pull       *event.Pull
-	position   int          // the most bytes that a position takes, or the field in its place
-	dealt      *event.Dealt // of a consumer group: the receipt that goes with the next event
-	packed     packing
+	c           *Call
+	streams     bool // the reply names streams, not events
+	events      int
+	first       uuid.UUID // the id of the first event
+	cutByBytes  bool      // an event did not fit
+	pull        *event.Pull
+	position    int          // the most bytes that a position takes, or the field in its place
+	dealt       *event.Dealt // of a consumer group: the receipt that goes with the next event
+	packed      packing
+	withTrimmed bool // the reply may have the field trimmed
 }
 
 // headRoom is the size of the longest header: "%2\r\n+has_more\r\n#t\r\n+events\r\n*", a
@@ -38,7 +39,10 @@ const (
 
 // Begin starts an empty reply to c.
 func (b *Page) Begin(c *Call) {
-	*b = Page{c: c, streams: b.streams, pull: b.pull, position: b.position, dealt: b.dealt, packed: b.packed}
+	*b = Page{
+		c: c, streams: b.streams, pull: b.pull, position: b.position, dealt: b.dealt, packed: b.packed,
+		withTrimmed: b.withTrimmed,
+	}
 	b.packed.drop()
 	var room [headRoom]byte
 	c.state.Buf = append(append(c.state.Buf[:0], room[:]...), make([]byte, b.position)...)
@@ -68,7 +72,7 @@ func (b *Page) Event(ev *event.Event) bool {
 	if b.events == 0 {
 		c.session.GrowReply()
 	}
-	n := len(c.state.Buf) + b.packed.size() + encode.EventSize(ev) + b.position + b.lostSize()
+	n := len(c.state.Buf) + b.packed.size() + encode.EventSize(ev) + b.position + b.tailSize()
 	if b.dealt != nil {
 		n += len(b.dealt.Reason)
 	}
@@ -106,7 +110,7 @@ func (b *Page) Event(ev *event.Event) bool {
 	default:
 		c.Event(ev)
 	}
-	if b.events > 0 && len(c.state.Buf)+b.lostSize() > c.link.options.ReplyMax {
+	if b.events > 0 && len(c.state.Buf)+b.tailSize() > c.link.options.ReplyMax {
 		c.state.Buf = c.state.Buf[:was]
 		b.cutByBytes = true
 		c.Env().Hooks.Sometimes("commands/page-cut-by-bytes")
@@ -146,6 +150,9 @@ func (b *Page) End(q *event.Query) {
 	if resumes {
 		pairs++
 	}
+	if q.Trimmed != "" {
+		pairs++
+	}
 	if q.Pull != nil && q.Limit > 0 {
 		c.session.NotePage(q.Pull, b.events, b.first, q.More || b.cutByBytes)
 	}
@@ -173,6 +180,9 @@ func (b *Page) End(q *event.Query) {
 	}
 	c.state.Start = headRoom + b.position - len(head)
 	copy(c.state.Buf[c.state.Start:], head)
+	if q.Trimmed != "" {
+		c.state.Buf = resp3.AppendBulkString(resp3.AppendSimple(c.state.Buf, "trimmed"), q.Trimmed)
+	}
 	if resumes {
 		c.state.Buf = appendLost(c.state.Buf, c.state.Proto, q.Pull.Lost)
 	}
@@ -189,6 +199,14 @@ func appendSearched(dst []byte, q *event.Query) []byte {
 		dst = resp3.AppendUint(resp3.AppendSimple(dst, "next_start"), q.Next)
 	}
 	return dst
+}
+
+// tailSize returns the most bytes that the fields take which follow the events.
+func (b *Page) tailSize() int {
+	if b.withTrimmed {
+		return len("+trimmed\r\n$255\r\n\r\n") + event.StreamMax + b.lostSize()
+	}
+	return b.lostSize()
 }
 
 // lostSize returns the most bytes that the field lost takes in the reply.

@@ -78,7 +78,8 @@ func copyInto[T any](to any, from *T) *T {
 
 // scansAsPage reports whether the store serves a scan as it does EPREAD, which has no upper bound.
 func scansAsPage(q *event.Query) bool {
-	return (q.Kind == event.ScanStream || q.Kind == event.ScanPartition) && !q.Reverse && (q.Wait || q.Filter != nil)
+	scans := q.Kind == event.ScanStream || q.Kind == event.ScanPartition
+	return scans && !q.Reverse && (q.Wait || q.Filter != nil || q.WithTrimmed.IsAsked)
 }
 
 // cloneSources returns a deep copy: a replica may still read the sources of a query that is done.

@@ -36,6 +36,8 @@ func wrongShape(q *event.Query) string {
 		return "has Wait, which only ascending scans, PullEvents and ReadGroup support"
 	case q.Filter != nil && !follows && q.Kind != event.ScanPartition && q.Kind != event.Subscribe:
 		return "has a Filter, which only scans of a partition, ascending scans of a stream and PullEvents support"
+	case q.WithTrimmed.IsAsked && (!follows || q.Kind == event.ScanStream):
+		return "has WithTrimmed, which only ascending scans of a partition and PullEvents support"
 	case (q.Group != nil) != (q.Kind == event.UseGroup):
 		return "must have a Group if its Kind is UseGroup, and none otherwise"
 	case q.Pull != nil && q.Kind != event.PullEvents && q.Kind != event.UseGroup:

@@ -384,6 +384,9 @@ func (r *recovery) loadDeletions() error {
 	} else {
 		b.compactor.left = Leftovers(b.fs, b.dir)
 	}
+	if !d.state.TellsErasures() {
+		b.rereadErasures(own, r.mayWriteTables())
+	}
 	err := b.replayRecords(own, r.mayWriteTables())
 	switch {
 	case errors.Is(err, event.ErrCorrupt) && r.from < indexInMemory:
@@ -423,6 +426,30 @@ func (b *Bucket) replayRecords(own event.PartitionID, writesTables bool) error {
 		writesTables = writesTables && b.compactor.saver.saveNow()
 	}
 	return nil
+}
+
+// rereadErasures reads the records that a file of 0.11.0 includes, because that file does not tell erasures from trims.
+// The file says all else, so a record that can't be read prevents no start. The next start then tries again.
+func (b *Bucket) rereadErasures(own event.PartitionID, writesTables bool) {
+	d := &b.deletions
+	var cursor segment.Cursor
+	var positions []segment.Position
+	read := uint64(0)
+	for next := uint64(0); next < d.records; next += uint64(max(len(positions), 1)) {
+		positions, _ = b.StreamPositions(positions[:0], own, deletion.Stream, next, d.records-1, 1024, false)
+		cursor.Plan(positions)
+		for i, pos := range positions {
+			if record, err := readRecord(&cursor, pos, own, next+uint64(i)); err == nil {
+				d.state.ApplyAgain(&record)
+				read++
+			}
+		}
+		writesTables = writesTables && b.compactor.saver.saveNow()
+	}
+	if read == d.records {
+		d.state.SetTellsErasures()
+		d.unsaved += int(read)
+	}
 }
 
 // readRecord reads the record with a version, which has to stand at a position.

@@ -104,6 +104,11 @@ func (b *Bucket) FirstSequence(p event.PartitionID, filter *event.Filter) (_ eve
 	return first, failed
 }
 
+// ReportedPrefixes is [deletion.State.ReportedPrefixes].
+func (b *Bucket) ReportedPrefixes(filter *event.Filter, scope event.TrimmedScope) *event.Filter {
+	return b.deletions.state.ReportedPrefixes(filter, scope)
+}
+
 // Rules returns the retention policies in the order of [event.Rule.CompareScope]. Nobody may change them.
 func (b *Bucket) Rules() []event.Rule { return b.deletions.state.Rules() }
 

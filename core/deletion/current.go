@@ -28,18 +28,28 @@ func (c *Current) Fate(ev *event.Event, at event.Place) (event.Fate, error) {
 
 // TryFate is Fate with the reads of an attempt.
 func (c *Current) TryFate(a *vfs.Attempt, ev *event.Event, at event.Place) (event.Fate, error) {
+	return askNewest(c, func(s *Set) (event.Fate, error) { return s.tryFate(a, ev, at) })
+}
+
+// TryIsErased is [Set.TryIsErased].
+func (c *Current) TryIsErased(a *vfs.Attempt, ev *event.Event, at event.Place) (bool, error) {
+	return askNewest(c, func(s *Set) (bool, error) { return s.TryIsErased(a, ev, at) })
+}
+
+// askNewest returns the answer of the newest deletions, or the zero value if there are none.
+func askNewest[T any](c *Current, ask func(*Set) (T, error)) (answer T, err error) {
 	for s := c.set.Load(); s != nil; {
-		fate, err := s.tryFate(a, ev, at)
+		answer, err = ask(s)
 		if err == nil {
-			return fate, nil
+			break
 		}
 		newest := c.set.Load()
 		if newest.list == s.list { // else a merge may have closed a table meanwhile
-			return fate, err
+			break
 		}
 		s = newest
 	}
-	return event.Kept, nil
+	return answer, err
 }
 
 // Grows says whether a record would make the deletions take more memory.

@@ -8,7 +8,7 @@ import (
 
 // What a deletion takes in a [State], in bytes. A trimmed stream takes its id besides.
 const (
-	TrimBytes  = 90
+	TrimBytes  = 104
 	EraseBytes = 40
 )
 

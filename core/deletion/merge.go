@@ -2,7 +2,6 @@ package deletion
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"path"
 	"slices"
@@ -65,9 +64,9 @@ func (s *Set) NewMerge(o MergeOptions) *Merge {
 
 // input is the records of a state or of a table, in order.
 type input struct {
-	key   []byte
-	first event.Version // of a trim
-	next  func(*input) (ok bool, err error)
+	key    []byte
+	bounds bounds // of a trim
+	next   func(*input) (ok bool, err error)
 }
 
 // takeRecord moves the lowest trim or erasure of a snapshot to an input.
@@ -76,8 +75,8 @@ func (s *State) takeRecord(in *input) (bool, error) {
 		in.key = appendErasureKey(in.key[:0], n)
 		return true, nil
 	}
-	f, ok := s.firsts.DeleteMin()
-	in.key, in.first = appendTrimKey(in.key[:0], f.Partition, f.Stream), f.Version
+	t, ok := s.firsts.DeleteMin()
+	in.key, in.bounds = appendTrimKey(in.key[:0], t.Partition, t.Stream), bounds{t.Version, t.erased}
 	return ok, nil
 }
 
@@ -86,8 +85,7 @@ func (t *Table) input() *input {
 	return &input{next: func(in *input) (bool, error) {
 		ok, err := scan.Next()
 		key, value := scan.Record()
-		first, _ := binary.Uvarint(value)
-		in.key, in.first = key, event.Version(first)
+		in.key, in.bounds = key, decodeBounds(value)
 		return ok, t.failed(err)
 	}}
 }
@@ -119,23 +117,23 @@ func (m *Merge) Step(n int64) (done bool, err error) {
 	return true, p.FS.SyncDir(path.Dir(p.Name))
 }
 
-// writeLowest writes the lowest key of the inputs. Of several trims of a stream, the highest version counts.
+// writeLowest writes the lowest key of the inputs. Of several trims of a stream, the highest versions count.
 func (m *Merge) writeLowest() error {
 	lowest := slices.MinFunc(m.inputs, func(a, b *input) int { return bytes.Compare(a.key, b.key) })
 	m.key, m.value = append(m.key[:0], lowest.key...), m.value[:0]
-	var first event.Version
+	var highest bounds
 	err := m.advance(func(in *input) bool {
 		if !bytes.Equal(in.key, m.key) {
 			return false
 		}
-		first = max(first, in.first)
+		highest = highest.max(in.bounds)
 		return true
 	})
 	if err != nil {
 		return err
 	}
 	if m.key[0] == trimKey {
-		m.value = binary.AppendUvarint(m.value, uint64(first))
+		m.value = highest.appendTo(m.value)
 		m.table.Trims++
 	} else {
 		m.table.Erasures++

@@ -48,7 +48,8 @@ func (s *Set) First(p event.PartitionID, stream event.StreamKey) (event.Version,
 
 // TryFirst is First with the reads of an attempt.
 func (s *Set) TryFirst(a *vfs.Attempt, p event.PartitionID, stream event.StreamKey) (event.Version, error) {
-	first, err := s.list.first(a, p, stream, 0)
+	b, err := s.list.bounds(a, p, stream, 0)
+	first := b.first
 	if s.sealed != nil {
 		first = max(first, s.sealed.First(p, stream))
 	}
@@ -82,10 +83,10 @@ func (s *Set) tryFate(a *vfs.Attempt, ev *event.Event, at event.Place) (event.Fa
 	if fate == event.Trimmed {
 		return fate, nil
 	}
-	first, err := s.list.first(a, ev.Partition, event.StreamKey{Key: ev.Key, ID: ev.Stream}, MarkOf(at))
+	b, err := s.list.bounds(a, ev.Partition, event.StreamKey{Key: ev.Key, ID: ev.Stream}, MarkOf(at))
 	if err != nil {
 		return fate, err
-	} else if ev.Version < first {
+	} else if ev.Version < b.first {
 		return event.Trimmed, nil
 	}
 	if isOwn && IsReason(ev.Stream) {

@@ -89,10 +89,14 @@ func TestSet_AnswersAsTheState(t *testing.T) {
 			s.apply(deletion.Record{Kind: deletion.Erase, Event: numbered})
 		} else {
 			first := deletion.First{Partition: ev.Partition, Stream: stream, Version: ev.Version}
-			s.apply(deletion.Record{Kind: deletion.Trim, Firsts: []deletion.First{first}})
+			kind := []deletion.Kind{deletion.Trim, deletion.TrimErase}[r.Intn(2)]
+			s.apply(deletion.Record{Kind: kind, Firsts: []deletion.First{first}})
 		}
 		for range 10 {
 			ev := draw()
+			if isErased, err := s.set.TryIsErased(nil, &ev, firstFrame); isErased != s.all.HasErased(&ev) || err != nil {
+				t.Fatalf("after %d records, %+v is erased: %t; %v", s.records, ev, isErased, err)
+			}
 			if fate, err := s.set.Fate(&ev, firstFrame); fate != s.all.Fate(&ev, firstFrame) || err != nil {
 				t.Fatalf("after %d records, %+v has the fate %d: %v", s.records, ev, fate, err)
 			}

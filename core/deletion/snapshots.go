@@ -38,6 +38,11 @@ func SourcesOf(snapshots string) []string {
 	return slices.DeleteFunc(ids, func(id string) bool { return !slices.Contains(SnapshotsOf(id), snapshots) })
 }
 
+// IsSnapshots says whether an id is that of a stream with snapshots. For a prefix, it says whether all ids with it are.
+func IsSnapshots(stream string) bool {
+	return strings.HasPrefix(stream, route.SnapshotPrefix) || IsAdapterSnapshots(stream)
+}
+
 // IsAdapterSnapshots says whether an id is that of a stream with snapshots of the library eventsourcing.
 func IsAdapterSnapshots(stream string) bool {
 	_, rest := cutApplication(stream)

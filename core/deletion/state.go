@@ -16,13 +16,22 @@ import (
 // for each erased event, but none for what has expired. An open bucket has a [Set], which bounds that memory.
 type State struct {
 	partitions int // of clients
-	firsts     *btree.BTreeG[First]
+	firsts     *btree.BTreeG[trim]
 	erased     *btree.BTreeG[Numbered]
 	idBytes    int64        // of the streams in firsts
 	expiries   []Expiry     // by prefix; replaced, never changed, as is the field rules
 	rules      []event.Rule // by scope
 	timeline   Timeline
 	archival   Archival
+
+	trimmed       *bloom // the keys and categories of the streams that were trimmed without an erasure
+	lacksErasures bool   // see TellsErasures
+}
+
+// trim is what the records have done to a stream.
+type trim struct {
+	First
+	erased event.Version // the events below it are erased, too
 }
 
 // degree is small, since each record copies the nodes on its path that a snapshot has. With 16, the slice of a node
@@ -31,12 +40,12 @@ const degree = 18
 
 // NewState returns that of a bucket without records, in a store with so many partitions.
 func NewState(partitions int) *State {
-	return &State{partitions: partitions, firsts: btree.NewG(degree, First.isBefore),
+	return &State{partitions: partitions, firsts: btree.NewG(degree, trim.isBefore),
 		erased: btree.NewG(degree, Numbered.isBefore)}
 }
 
 // isBefore orders trims as a table and the index do, by stream id first.
-func (a First) isBefore(b First) bool {
+func (a trim) isBefore(b trim) bool {
 	if c := strings.Compare(a.Stream.ID, b.Stream.ID); c != 0 {
 		return c < 0
 	}
@@ -59,10 +68,9 @@ func (s *State) Apply(r *Record) {
 	switch r.Kind {
 	case Trim, TrimErase:
 		for _, f := range r.Firsts {
-			if f.Version > s.First(f.Partition, f.Stream) {
-				s.setFirst(f)
-			}
+			s.applyTrim(f, r.Kind.Erases())
 		}
+		s.noteTrimmed(r)
 	case Erase:
 		s.erased.ReplaceOrInsert(r.Event)
 	case Expire:
@@ -91,10 +99,28 @@ func (s *State) Apply(r *Record) {
 // Archival returns what the records say about the archive.
 func (s *State) Archival() Archival { return s.archival }
 
-func (s *State) setFirst(f First) {
-	if _, replaced := s.firsts.ReplaceOrInsert(f); !replaced {
-		s.idBytes += int64(len(f.Stream.ID))
+func (s *State) applyTrim(f First, erases bool) {
+	old := s.trimOf(f.Partition, f.Stream)
+	t := trim{First: f, erased: old.erased}
+	t.Version = max(f.Version, old.Version)
+	if erases {
+		t.erased = max(f.Version, old.erased)
 	}
+	if t.Version > old.Version || t.erased > old.erased {
+		s.setTrim(t)
+	}
+}
+
+func (s *State) setTrim(t trim) {
+	if _, replaced := s.firsts.ReplaceOrInsert(t); !replaced {
+		s.idBytes += int64(len(t.Stream.ID))
+	}
+}
+
+// trimOf returns the zero trim for a stream that was never trimmed by itself.
+func (s *State) trimOf(p event.PartitionID, stream event.StreamKey) trim {
+	t, _ := s.firsts.Get(trim{First: First{Partition: p, Stream: stream}})
+	return t
 }
 
 // Bytes estimates the memory that trimmed streams and erased events take.
@@ -133,8 +159,7 @@ func (s *State) Fate(ev *event.Event, at event.Place) event.Fate {
 
 // First returns the version below which a stream was trimmed by itself. Later events may have expired.
 func (s *State) First(p event.PartitionID, stream event.StreamKey) event.Version {
-	f, _ := s.firsts.Get(First{Partition: p, Stream: stream})
-	return f.Version
+	return s.trimOf(p, stream).Version
 }
 
 // IsErased says whether an event was erased.
@@ -180,12 +205,12 @@ func SplitRules(rules []event.Rule) (prefixes, exact []event.Rule) {
 }
 
 // Append appends the state to b: its firsts, erased events, expiries and retention policies for prefixes as in records,
-// the corrections of its timeline, and, as far as they are needed, the exact policies, the marks of the archive,
-// and the policies under which snapshots expire. Each list has its count before it.
+// the corrections of its timeline, the exact policies, the marks of the archive, the policies under which snapshots
+// expire, and what tells erasures from trims. Each list has its count before it.
 func (s *State) Append(b []byte) []byte {
 	b = varint.Append(b, uint64(s.firsts.Len()))
-	s.firsts.Ascend(func(f First) bool {
-		b = appendFirst(b, &f)
+	s.firsts.Ascend(func(t trim) bool {
+		b = appendFirst(b, &t.First)
 		return true
 	})
 	b = varint.Append(b, uint64(s.erased.Len()))
@@ -199,21 +224,18 @@ func (s *State) Append(b []byte) []byte {
 	}
 	prefixes, exact := SplitRules(s.rules)
 	b = s.timeline.appendTo(appendRules(b, prefixes))
+	b = appendRules(b, exact)
+	b = varint.Append(b, uint64(s.archival.Purged), s.archival.History, uint64(s.archival.Erased))
 	withSnapshots := RulesWithSnapshots(s.rules)
-	hasArchival := s.archival != Archival{} || len(withSnapshots) > 0
-	if len(exact) > 0 || hasArchival {
-		b = appendRules(b, exact)
+	b = varint.Append(varint.Append(b, uint64(len(withSnapshots))), withSnapshots...)
+	if s.lacksErasures {
+		return b
 	}
-	if hasArchival {
-		b = varint.Append(b, uint64(s.archival.Purged), s.archival.History)
-	}
-	if s.archival.Erased > 0 || len(withSnapshots) > 0 {
-		b = varint.Append(b, uint64(s.archival.Erased))
-	}
-	if len(withSnapshots) > 0 {
-		b = varint.Append(varint.Append(b, uint64(len(withSnapshots))), withSnapshots...)
-	}
-	return b
+	s.firsts.Ascend(func(t trim) bool {
+		b = varint.Append(b, uint64(t.erased))
+		return true
+	})
+	return s.trimmed.appendTo(b)
 }
 
 func appendRules(b []byte, rules []event.Rule) []byte {
@@ -227,8 +249,9 @@ func appendRules(b []byte, rules []event.Rule) []byte {
 // DecodeState reads what Append has written. It returns nil if that is cut short.
 func DecodeState(b []byte, partitions int) *State {
 	s, r := NewState(partitions), reader{varint.Reader{Rest: b}}
+	var firsts []First
 	for _, one := range []func(){
-		func() { s.setFirst(r.first()) },
+		func() { firsts = append(firsts, r.first()) },
 		func() { s.erased.ReplaceOrInsert(r.numbered()) },
 		func() { s.expiries = append(s.expiries, Expiry{r.text(), Mark(r.Uint())}) },
 		func() { s.rules = append(s.rules, r.rule(false)) },
@@ -255,6 +278,17 @@ func DecodeState(b []byte, partitions int) *State {
 		for range r.Count(1) {
 			withSnapshots = append(withSnapshots, r.Uint())
 		}
+	}
+	s.lacksErasures = len(r.Rest) == 0
+	for _, f := range firsts {
+		t := trim{First: f}
+		if !s.lacksErasures {
+			t.erased = event.Version(r.Uint())
+		}
+		s.setTrim(t)
+	}
+	if !s.lacksErasures {
+		s.trimmed = r.bloom()
 	}
 	if r.Bad || !SetRulesWithSnapshots(s.rules, withSnapshots) {
 		return nil

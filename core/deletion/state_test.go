@@ -67,6 +67,13 @@ func fateBy(records []Record, ev *event.Event, at event.Place) (fate event.Fate)
 	return fate
 }
 
+// isErasedBy asks each erasure in turn.
+func isErasedBy(records []Record, ev *event.Event) bool {
+	return slices.ContainsFunc(records, func(r Record) bool {
+		return r.Kind.Erases() && fateBy([]Record{r}, ev, event.Place{}) != event.Kept
+	})
+}
+
 // summary is what a state says beside the fates.
 type summary struct {
 	archival Archival
@@ -129,6 +136,14 @@ func checkFates(t *rapid.T, s *State, records []Record) {
 			if got, want := s.Fate(&ev, at), fateBy(records, &ev, at); got != want {
 				t.Fatalf("after %d records, %+v has the fate %d, want %d", len(records), ev, got, want)
 			}
+			if got := s.HasErased(&ev); got != isErasedBy(records, &ev) {
+				t.Fatalf("after %d records, %+v is erased: %t", len(records), ev, got)
+			}
+			trimsAny := s.ReportedPrefixes(&event.Filter{Prefix: id[:1]}, event.TrimmedScope{IsAsked: true})
+			isOnlyTrimmed := s.Fate(&ev, at) == event.Trimmed && !s.HasErased(&ev) && ev.Partition < partitions
+			if isOnlyTrimmed && (trimsAny == nil || !trimsAny.HasPrefixOf(id)) {
+				t.Fatalf("after %d records, a reader would miss %+v with the prefixes %+v", len(records), ev, trimsAny)
+			}
 		}
 	}
 }
@@ -175,7 +190,7 @@ func TestState(t *testing.T) {
 					t.Fatalf("after %d records, the state is %+v, want %+v", i+1, got, want)
 				}
 			}
-			if cut := DecodeState(encoded[:len(encoded)-1], partitions); cut != nil && snapshot.Archival().Erased == 0 {
+			if cut := DecodeState(encoded[:len(encoded)-1], partitions); cut != nil && cut.TellsErasures() {
 				t.Fatal("a state that is cut short was decoded")
 			}
 		}

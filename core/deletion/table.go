@@ -16,7 +16,7 @@ import (
 // A table is a sorted file of trims and erasures. Its keys are in the order of a [State], and none begins with another:
 //
 //	e | partition u16 | sequence u64                      no value
-//	t | stream id | 0 1 | key 16 | partition u16          the first version that is kept, as a uvarint
+//	t | stream id | 0 1 | key 16 | partition u16          the [bounds], as uvarints
 //
 // The numbers in keys are big endian, and a 0 in a stream id becomes 0 255.
 const (
@@ -41,6 +41,25 @@ func appendTrimKey(dst []byte, p event.PartitionID, stream event.StreamKey) []by
 		}
 	}
 	return binary.BigEndian.AppendUint16(append(append(dst, 0, 1), stream.Key[:]...), uint16(p))
+}
+
+// bounds are the versions below which the events of a stream are trimmed, and erased.
+type bounds struct{ first, erased event.Version }
+
+func (b bounds) max(o bounds) bounds { return bounds{max(b.first, o.first), max(b.erased, o.erased)} }
+
+// appendTo leaves out a second number that is 0.
+func (b bounds) appendTo(dst []byte) []byte {
+	dst = varint.Append(dst, uint64(b.first))
+	if b.erased > 0 {
+		dst = varint.Append(dst, uint64(b.erased))
+	}
+	return dst
+}
+
+func decodeBounds(value []byte) bounds {
+	r := varint.Reader{Rest: value}
+	return bounds{event.Version(r.Uint()), event.Version(r.Uint())}
 }
 
 // TableInfo describes a table. It is stored beside the table, and not in it.
@@ -168,7 +187,7 @@ type lookup struct {
 	// for, in tables[from:].
 	trim  []byte
 	from  int
-	first event.Version
+	found bounds
 }
 
 func (l *tableList) take(a *vfs.Attempt) *lookup {
@@ -188,19 +207,19 @@ func (l *tableList) behind(frame Mark) (i int) {
 	return i
 }
 
-// first returns the highest first version of a stream in the tables that may concern a frame.
-func (l *tableList) first(
+// bounds returns the highest bounds of a stream in the tables that may concern a frame.
+func (l *tableList) bounds(
 	a *vfs.Attempt, p event.PartitionID, stream event.StreamKey, frame Mark,
-) (first event.Version, _ error) {
+) (b bounds, _ error) {
 	from := l.behind(frame)
 	if from == len(l.tables) {
-		return 0, nil
+		return bounds{}, nil
 	}
 	k := l.take(a)
 	defer l.spare.Store(k)
 	k.key = appendTrimKey(k.key[:0], p, stream)
 	if k.from <= from && bytes.Equal(k.key, k.trim) {
-		return k.first, nil
+		return k.found, nil
 	}
 	key := sorted.Prefix{Key: k.key}
 	for _, t := range l.tables[from:] {
@@ -209,15 +228,14 @@ func (l *tableList) first(
 		}
 		found, err := k.find(t, &key)
 		if err != nil {
-			return 0, err
+			return bounds{}, err
 		}
 		if found {
-			version, _ := binary.Uvarint(k.reader.Value)
-			first = max(first, event.Version(version))
+			b = b.max(decodeBounds(k.reader.Value))
 		}
 	}
-	k.key, k.trim, k.from, k.first = k.trim, k.key, from, first
-	return first, nil
+	k.key, k.trim, k.from, k.found = k.trim, k.key, from, b
+	return b, nil
 }
 
 // isErased says whether a table that may concern a frame has the erasure of an event.

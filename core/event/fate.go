@@ -1,6 +1,10 @@
 package event
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/google/uuid"
+)
 
 // Fate says what deletions have made of an event. A higher one includes the lower ones.
 type Fate uint8
@@ -26,6 +30,15 @@ func (ev *Event) Meet(f Fate) {
 		ev.Tags = ""
 		ev.Due = 0
 	}
+}
+
+// TrimmedScope asks a read of partitions to report a trimmed event that it passes over. Such an event counts if its
+// stream id has one of the prefixes of the read's filter, unless it is erased or a snapshot. The zero value asks for
+// nothing.
+type TrimmedScope struct {
+	IsAsked bool
+	HasKey  bool // only the streams with the partition key Key count
+	Key     uuid.UUID
 }
 
 // Each bucket has a partition of its own, in which the store keeps what it has to remember itself, as events. Its

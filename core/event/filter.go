@@ -67,10 +67,14 @@ func (f *Filter) Matches(stream, name string, tags Tags) bool {
 	if f == nil {
 		return true
 	}
-	begins := func(prefix string) bool { return strings.HasPrefix(stream, prefix) }
 	matches := func(item FilterItem) bool { return item.matches(name, tags) }
-	return (begins(f.Prefix) || slices.ContainsFunc(f.OtherPrefixes, begins)) &&
-		(matches(f.ItemAt(0)) || slices.ContainsFunc(f.OtherItems, matches))
+	return f.HasPrefixOf(stream) && (matches(f.ItemAt(0)) || slices.ContainsFunc(f.OtherItems, matches))
+}
+
+// HasPrefixOf says whether a stream id begins with one of the prefixes.
+func (f *Filter) HasPrefixOf(stream string) bool {
+	begins := func(prefix string) bool { return strings.HasPrefix(stream, prefix) }
+	return f == nil || begins(f.Prefix) || slices.ContainsFunc(f.OtherPrefixes, begins)
 }
 
 func (item FilterItem) matches(name string, tags Tags) bool {

@@ -89,6 +89,23 @@ func (c *Cursor) coldFate(pos Position, ev *event.Event) (fate event.Fate, err e
 	return fate, err
 }
 
+// IsOnlyTrimmed says whether an event that was read at pos is trimmed, and was never erased. Of the frames of another
+// node it can't know that, and returns false.
+func (c *Cursor) IsOnlyTrimmed(pos Position, ev *event.Event) (bool, error) {
+	judge, knowsErasures := pos.Segment.Judge.(interface {
+		TryIsErased(*vfs.Attempt, *event.Event, event.Place) (bool, error)
+	})
+	if ev.Fate != event.Trimmed || !knowsErasures {
+		return false, nil
+	}
+	isErased, err := judge.TryIsErased(&c.judging, ev, pos.Place(0))
+	if c.judging.Misses() > 0 {
+		c.judging = vfs.Attempt{}
+		c.wait(1, func() { isErased, err = judge.TryIsErased(nil, ev, pos.Place(0)) })
+	}
+	return !isErased && err == nil, err
+}
+
 // wait calls read, which asks the disk for so many reads at once.
 func (c *Cursor) wait(reads int, read func()) {
 	if c.Turn == nil {

@@ -52,6 +52,8 @@ type Log interface {
 	FirstVersion(p event.PartitionID, key event.StreamKey, next event.Version) (event.Version, error)
 	// FirstSequence is a sequence of p below which all events are trimmed that a filter may want; nil wants all.
 	FirstSequence(p event.PartitionID, filter *event.Filter) (event.Sequence, error)
+	// ReportedPrefixes returns prefixes that all trimmed events have of which a reader is told, or nil if there are none.
+	ReportedPrefixes(filter *event.Filter, scope event.TrimmedScope) *event.Filter
 	// StreamPositions appends to dst where events from to to of a stream are,
 	// at most limit, ascending or (reverse) descending from to. They end before
 	// the first lost event, and the error says what happened to it.

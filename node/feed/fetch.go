@@ -55,10 +55,12 @@ func (q *Fetch) DropRecent() {
 // FetchedEvent says where an event for a subscriber is.
 type FetchedEvent struct {
 	Position segment.Position
-	Source   int32        // index in the sources of the subscriber
-	Lookups  uint16       // in the index, that it took to find the event
-	Skipped  uint64       // events of the source right before it, which the subscriber's filter does not want
-	Recent   *RecentEvent // the event itself, if it is still in memory
+	Source   int32  // index in the sources of the subscriber
+	Lookups  uint16 // in the index, that it took to find the event
+	// IsOnlyTrimmed is what another node has said of the event: see [segment.Cursor.IsOnlyTrimmed].
+	IsOnlyTrimmed bool
+	Skipped       uint64       // events of the source right before it, which the subscriber's filter does not want
+	Recent        *RecentEvent // the event itself, if it is still in memory
 }
 
 // waitingFetchKeep is how much room for events a Fetch that waits keeps.

@@ -94,8 +94,7 @@ func (f *Feed) locateCandidates(sub *Subscriber, a *ahead, end uint64, limit int
 	}
 	f.lookups -= terms / termsEach
 	budget := f.lookups
-	found, next, err := f.log.Candidates(a.sequences, s.partition, sub.filter, s.next, max(limit, candidatesMin),
-		&f.lookups)
+	found, next, err := f.candidates(a.sequences, sub, s, max(limit, candidatesMin))
 	if isCold(err) {
 		a.lost = err
 		return true
@@ -134,6 +133,28 @@ func (f *Feed) locateCandidates(sub *Subscriber, a *ahead, end uint64, limit int
 	a.lookups = uint16(used)
 	a.lastUnwanted = unwanted
 	return true
+}
+
+// candidates is [Log.Candidates] for the next events of a source, and adds those that may count for WithTrimmed. The
+// name [index.DeletedName] would not find them all, because the index has a trimmed event under its former name until
+// its file is purged. The prefixes are asked for each time, since a trim and a purge may come between two searches.
+func (f *Feed) candidates(dst []uint64, sub *Subscriber, s *subscribedSource, limit int) ([]uint64, uint64, error) {
+	budget := f.lookups
+	found, next, err := f.log.Candidates(dst, s.partition, sub.filter, s.next, limit, &f.lookups)
+	if err != nil || sub.withTrimmed == nil {
+		return found, next, err
+	}
+	prefixes := f.log.ReportedPrefixes(sub.filter, *sub.withTrimmed)
+	if prefixes == nil {
+		return found, next, nil
+	}
+	left := budget // of its own, or a first search that has used up all lookups would get nowhere
+	found, otherNext, err := f.log.Candidates(found, s.partition, prefixes, s.next, limit, &left)
+	f.lookups -= budget - left
+	next = min(next, otherNext)
+	slices.Sort(found)
+	below, _ := slices.BinarySearch(found, next)
+	return slices.Compact(found[:below]), next, err
 }
 
 // locateEach appends to dst the positions of the events with some sequences, which ascend. After an error, dst is as

@@ -40,7 +40,8 @@ type Subscriber struct {
 	woken       bool          // the subscriber is in Feed.woken
 	gone        bool          // the subscriber was dropped; all other fields are zero
 
-	wait *filterWait // nil until a fetch waits with a filter
+	withTrimmed *event.TrimmedScope // nil unless it is asked for
+	wait        *filterWait         // nil until a fetch waits with a filter
 }
 
 // subscribedSource is a stream or partition, and how far a subscriber is in it.
@@ -72,6 +73,8 @@ type Subscription struct {
 
 	TakesEnds    bool // the subscriber looks at Fetch.Ends
 	CountsMissed bool // the subscriber counts the trimmed events that its filter wants
+
+	WithTrimmed event.TrimmedScope // no event of a partition is skipped that may count for it
 }
 
 // Subscribe makes a subscriber, which belongs to a session.
@@ -83,6 +86,9 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 	}
 	sub := &Subscriber{
 		sources: make([]subscribedSource, len(want.Sources)), filter: want.Filter, takesEnds: want.TakesEnds,
+	}
+	if want.WithTrimmed.IsAsked {
+		sub.withTrimmed = new(want.WithTrimmed)
 	}
 	// No session of this node accounts for what a read server keeps for the page of another node.
 	sub.ofPage = want.Fetch != nil && session.Role != actor.ReadServer
@@ -198,7 +204,7 @@ func (f *Feed) NextNumber(src event.Source) (next uint64, lost error) {
 
 // firstNumber is the number below which all events of a source that a subscription wants are known to be trimmed.
 func (f *Feed) firstNumber(src event.Source, want *Subscription) (uint64, error) {
-	if f.log.Stored() == 0 {
+	if f.log.Stored() == 0 || src.Stream == nil && want.WithTrimmed.IsAsked {
 		return 0, nil
 	}
 	if src.Stream == nil {

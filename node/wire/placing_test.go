@@ -334,3 +334,28 @@ func TestReply_RulesWithSnapshots(t *testing.T) {
 		t.Errorf("the reply is decoded as %+v: %v", got, err)
 	}
 }
+
+// The fields come last, where a node of version 12 does not look.
+func TestReads_WithTrimmed(t *testing.T) {
+	for _, scope := range []event.TrimmedScope{{IsAsked: true}, {IsAsked: true, HasKey: true, Key: [16]byte{1}}} {
+		a := Ask{Kind: AskLookup, Filter: &event.Filter{Prefix: "p"}}
+		older := AppendAsk(nil, &a)
+		a.WithTrimmed = scope
+		if !bytes.HasPrefix(AppendAsk(nil, &a), older) {
+			t.Errorf("%+v changes the earlier fields", scope)
+		}
+		a.Filter = nil
+		if got, err := DecodeAsk(AppendAsk(nil, &a)); got.WithTrimmed != scope || err != nil {
+			t.Errorf("%+v is decoded as %+v: %v", scope, got.WithTrimmed, err)
+		}
+	}
+	events := AppendLocated(nil, Located{Segment: 1})
+	for index, isValid := range []bool{true, false} {
+		var got Reply
+		sent := Reply{OnlyTrimmed: []uint64{uint64(index)}}
+		err := DecodeReply(AppendReply(nil, &sent, events), &got)
+		if isValid != (err == nil) || isValid && !slices.Equal(got.OnlyTrimmed, sent.OnlyTrimmed) {
+			t.Errorf("the index %d of one event is decoded as %v: %v", index, got.OnlyTrimmed, err)
+		}
+	}
+}

@@ -56,6 +56,7 @@ type subscriber struct {
 	*feed.Subscriber                     // nil until the replica has answered
 	rest             []feed.FetchedEvent // fetched, and too many for one reply
 	gone             bool
+	withTrimmed      bool // it has asked for wire.Reply.OnlyTrimmed
 }
 
 // request is an ask on its way.
@@ -193,13 +194,13 @@ func (rs *ReadServer) ask(env *actor.Env, in *inbound, a *wire.Ask) {
 			Resume: a.Resume, BeforeRestore: a.BeforeRestore,
 			Subscription: feed.Subscription{
 				Sources: a.Sources, Next: a.Next, Behind: a.Behind, Known: a.Known, AtEnd: a.AtEnd, Since: a.Since,
-				Filter:       a.Filter,
+				Filter: a.Filter, WithTrimmed: a.WithTrimmed,
 				CountsMissed: true, // an ask does not say whether its subscriber counts them
 			},
 		}
 		l.SetReadIndex(logpoint.ReadIndex{Point: a.ReadIndex}) // the tick of its poll is none of this node's clock
 		if a.Selection.Kind == event.Subscribe {
-			req.subscriber = new(subscriber)
+			req.subscriber = &subscriber{withTrimmed: a.WithTrimmed.IsAsked}
 			in.subscribers[a.ID] = req.subscriber
 			if a.Fetches {
 				l.Fetch = &feed.Fetch{Limit: a.FetchLimit}

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -53,6 +55,7 @@ func (rs *ReadServer) mustLoad(req *request) bool { return rs.attempt.Misses() >
 // before the next cold frame.
 func (rs *ReadServer) readEvents(env *actor.Env, req *request, most int) []byte {
 	rs.plan, rs.events = rs.plan[:0], rs.events[:0]
+	req.reply.OnlyTrimmed = nil
 	for i := range req.events {
 		rs.plan = append(rs.plan, req.events[i].Position)
 	}
@@ -74,6 +77,7 @@ func (rs *ReadServer) readEvents(env *actor.Env, req *request, most int) []byte 
 		rs.cursor.Plan(rs.plan)
 	}
 	sent := 0
+	mayBeTrimmed := false // the events of the last frame, if the subscriber wants to know
 	for i, p := range rs.plan {
 		located := wire.Located{Segment: p.Segment.Number(), Offset: p.Offset, Item: p.Item, Source: req.events[i].Source}
 		if i == 0 || p.Segment != rs.plan[i-1].Segment || p.Offset != rs.plan[i-1].Offset {
@@ -88,17 +92,46 @@ func (rs *ReadServer) readEvents(env *actor.Env, req *request, most int) []byte 
 				return nil
 			}
 			if err != nil {
-				req.keep(req.events[i:])
-				if i == 0 {
-					req.fail(rs.unreadable(env, err))
-				}
+				rs.endBefore(env, req, i, err)
+				break
+			}
+			mayBeTrimmed = req.subscriber != nil && req.subscriber.withTrimmed && segment.FrameHasTombstones(located.Frame)
+		}
+		withEvent := wire.AppendLocated(rs.events, located) // the next read takes the memory of the frame
+		if mayBeTrimmed {
+			if err := rs.noteOnlyTrimmed(req, i); err != nil {
+				rs.endBefore(env, req, i, err)
 				break
 			}
 		}
-		rs.events, sent = wire.AppendLocated(rs.events, located), i+1
+		rs.events, sent = withEvent, i+1
 	}
 	req.noteSkips(sent)
 	return rs.events
+}
+
+// endBefore ends a reply before the event of a request that can't be read. Only a reply without events has the error.
+func (rs *ReadServer) endBefore(env *actor.Env, req *request, i int, err error) {
+	req.keep(req.events[i:])
+	if i == 0 {
+		req.fail(rs.unreadable(env, err))
+	}
+}
+
+// noteOnlyTrimmed adds an event of a request to the reply's list of that name, if it belongs there. The event's frame
+// has just been read, so this makes no attempt.
+func (rs *ReadServer) noteOnlyTrimmed(req *request, i int) error {
+	rs.cursor.Attempt = nil
+	defer func() { rs.cursor.Attempt = &rs.attempt }()
+	var ev event.Event
+	if err := rs.cursor.Event(rs.plan[i], &ev); err != nil {
+		return err
+	}
+	isOnlyTrimmed, err := rs.cursor.IsOnlyTrimmed(rs.plan[i], &ev)
+	if isOnlyTrimmed {
+		req.reply.OnlyTrimmed = append(req.reply.OnlyTrimmed, uint64(i))
+	}
+	return err
 }
 
 // noteSkips adds to the reply how the first n events were found, unless all came one after another.

@@ -167,7 +167,7 @@ func (r *Reader) askOf(id uint64, q *question) *wire.Ask {
 	a := &wire.Ask{
 		ID: id, Kind: wire.AskLookup, Selection: l.Selection, AllPartitions: l.AllPartitions, Sources: l.Sources,
 		Next: l.Next, Behind: l.Behind, Known: l.Known, AtEnd: l.AtEnd, Since: l.Since, Filter: l.Filter,
-		Resume: l.Resume, BeforeRestore: l.BeforeRestore, ReadIndex: l.ReadIndex().Point,
+		Resume: l.Resume, BeforeRestore: l.BeforeRestore, ReadIndex: l.ReadIndex().Point, WithTrimmed: l.WithTrimmed,
 	}
 	a.Fetches = l.Fetch != nil
 	if a.Fetches {

@@ -192,6 +192,9 @@ func (r *Reader) fill(env *actor.Env, f *feed.Fetch, m *wire.Reply, size int) {
 		s := m.SkipOf(len(f.Events))
 		f.Events = append(f.Events, feed.FetchedEvent{Position: p, Source: e.Source, Skipped: s.Events, Lookups: s.Lookups})
 	})
+	for _, i := range m.OnlyTrimmed {
+		f.Events[i].IsOnlyTrimmed = true
+	}
 }
 
 // eachEvent shows where the events of a reply are: in segments that consist of the reply's frames.

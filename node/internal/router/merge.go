@@ -221,6 +221,10 @@ func (m *merge) deliver(c *bucketCursor, h *reader) bool {
 	sub, f := m.sub, &c.fetch.Events[c.delivered]
 	source := c.source(f.Source)
 	behind := f.Position.Place(h.crc)
+	isReported, err := sub.reports(c, h, behind)
+	if err != nil {
+		return m.fail(c, err)
+	}
 	var before event.Place
 	// The number of a source stays before the events that were skipped. After a new subscription from those numbers,
 	// another replica may send such events, which stand before the position.
@@ -241,6 +245,9 @@ func (m *merge) deliver(c *bucketCursor, h *reader) bool {
 			at.Places[c.bucket] = before
 		}
 		return false
+	}
+	if isReported {
+		sub.page.reportTrimmed(m.env, h.ev)
 	}
 	m.r.meter.Read(h.ev)
 	m.r.meter.Searched(int(f.Lookups))

@@ -43,22 +43,25 @@ var _ event.SubscriptionSink = (*page)(nil)
 type reached struct {
 	sources []event.Source
 	places  []event.Place
-	next    []uint64 // by source; it may stand before events that the filter has skipped
-	filter  uint32   // the digest of the filter
-	isIdle  bool     // [Router.Idle] has left it for the kept cursors
+	next    []uint64           // by source; it may stand before events that the filter has skipped
+	filter  uint32             // the digest of the filter
+	trimmed event.TrimmedScope // with another one, next may stand behind trimmed events that count
+	isIdle  bool               // [Router.Idle] has left it for the kept cursors
 }
 
 // isBefore says whether a request goes on where the last page has ended, with the same partitions and
-// filter. p.Next must be set.
-func (r *reached) isBefore(p *event.Pull) bool {
+// filter. q.Pull.Next must be set.
+func (r *reached) isBefore(q *event.Query) bool {
+	p := q.Pull
 	same := func(a, b event.Source) bool { return a.Partition == b.Partition && a.Stream == nil && b.Stream == nil }
 	fromPosition := !p.Latest && p.Since == 0
-	sameFilter := r.next != nil && r.filter == p.Next.Streams
+	sameFilter := r.next != nil && r.filter == p.Next.Streams && r.trimmed == q.WithTrimmed
 	return fromPosition && sameFilter && slices.EqualFunc(r.sources, p.Sources, same)
 }
 
 // startPage opens the subscription of a page.
 func (r *Router) startPage(env *actor.Env, q *event.Query) {
+	q.Trimmed = ""
 	p := &page{Query: q}
 	sub := &subscription{page: p, filter: q.Filter, Subscription: &event.Subscription{Sink: p}}
 	if q.Wait && q.Limit > 0 {
@@ -72,7 +75,7 @@ func (r *Router) startPage(env *actor.Env, q *event.Query) {
 		r.beginBehind(sub, q.Pull)
 		// Only a connection that has gone on from its last page once is likely to do so again.
 		isOwn := sub.openErr == nil && sub.beforeSplit == nil
-		if isOwn && r.reached.isBefore(q.Pull) && slices.Equal(r.reached.places, q.Pull.At.Places) {
+		if isOwn && r.reached.isBefore(q) && slices.Equal(r.reached.places, q.Pull.At.Places) {
 			p.fetchSize = r.fetchSizeOf(env, sub)
 			if r.kept.sub != nil {
 				r.continuePage(env, sub)
@@ -103,7 +106,7 @@ func (r *Router) beginBehind(sub *subscription, p *event.Pull) {
 			copy(p.Next.Places, p.At.Places)
 		}
 	}
-	if r.reached.isBefore(p) {
+	if r.reached.isBefore(sub.page.Query) {
 		copy(sub.Next, r.reached.next)
 	}
 }
@@ -311,7 +314,10 @@ func (r *Router) endPage(env *actor.Env, sub *subscription) *event.Query {
 		q.Err = p.err
 	} else if q.Pull != nil {
 		q.Pull.Numbers = sub.Next
-		r.reached = reached{sources: sub.Sources, places: q.Pull.Next.Places, next: sub.Next, filter: q.Pull.Next.Streams}
+		r.reached = reached{
+			sources: sub.Sources, places: q.Pull.Next.Places, next: sub.Next, filter: q.Pull.Next.Streams,
+			trimmed: q.WithTrimmed,
+		}
 	}
 	r.dropKept(env)
 	if !r.keepCursors(env, sub) {

@@ -27,7 +27,7 @@ func (r *Router) reopen(env *actor.Env, c *bucketCursor) {
 		place := at.Places[c.bucket]
 		l.Behind, l.Known = &place, true
 	}
-	l.Filter = c.sub.filterForBucket(env)
+	l.Filter, l.WithTrimmed = c.sub.filterForBucket(env), c.sub.withTrimmed()
 	l.TakesEnds = true
 	l.Sources = slices.Clone(l.Sources)
 	for i := range l.Sources {

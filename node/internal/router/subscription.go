@@ -116,7 +116,7 @@ func (r *Router) open(env *actor.Env, sub *subscription) {
 	}
 	sub.cursors = r.cursorsOf(sub)
 	p := sub.page
-	goesOn := p != nil && p.Pull != nil && r.reached.isBefore(p.Pull)
+	goesOn := p != nil && p.Pull != nil && r.reached.isBefore(p.Query)
 	var check *sharedCheck
 	if r.pollsFirst(env, sub) {
 		check = &sharedCheck{sub: sub, seen: env.NextTick(), polls: make([]cursorPoll, 0, len(sub.cursors))}
@@ -167,7 +167,7 @@ func (r *Router) openCursor(env *actor.Env, c *bucketCursor, known bool, index l
 		l.BeforeRestore = l.Resume && p.Pull.At.History != r.o.History
 	}
 	l.Sources, l.Next = c.selection()
-	l.Filter = sub.filterForBucket(env)
+	l.Filter, l.WithTrimmed = sub.filterForBucket(env), sub.withTrimmed()
 	l.TakesEnds = true
 	c.cleared = env.NextTick() // the lookup waits for a read index
 	if index.IsKnown() {
