@@ -1,6 +1,9 @@
 package index
 
 import (
+	"bytes"
+	"cmp"
+	"slices"
 	"testing"
 
 	"github.com/google/uuid"
@@ -37,6 +40,28 @@ func TestMemtable_FindsTheFirstOfEqualIDs(t *testing.T) {
 						seed, id, got, p, gotLowest, want, lowest)
 				}
 			}
+		}
+	}
+}
+
+func TestMemtable_SortsIDsWhateverBitsTheyShare(t *testing.T) {
+	for seed := range uint64(200) {
+		r, table := actor.NewRand(seed), newMemtable(3, seed)
+		varying := [3]int{r.Intn(16), r.Intn(16), r.Intn(16)}
+		want := make([]uint32, r.Intn(300))
+		for n := range want {
+			id := uuid.UUID{0: 0x01, 6: 0x70, 8: 0x80}
+			for _, at := range varying {
+				id[at] = byte(r.Intn(4) << r.Intn(7))
+			}
+			table.add(id, event.PartitionID(r.Intn(3)), Location{Segment: 1, Offset: 8 * int64(n+1)})
+			want[n] = uint32(n)
+		}
+		slices.SortStableFunc(want, func(i, j uint32) int {
+			return cmp.Or(bytes.Compare(table.ids[i][:], table.ids[j][:]), cmp.Compare(table.partitions[i], table.partitions[j]))
+		})
+		if got := table.sortedIDs(); !slices.Equal(got, want) {
+			t.Fatalf("seed %d: the order is %v, want %v", seed, got, want)
 		}
 	}
 }
