@@ -19,12 +19,14 @@ var EGroup = Module{
 		Usage: "CREATE <group> " + usageFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] [REFILTER] " +
 			"[AFTER <delay> [FORCE]] [TIMEOUT <milliseconds>] [TRIES <tries>] | UPDATE <group> [PREFIX <prefix> ...] " +
 			"[" + usageItems + " | ALLEVENTS] [DROPTAGS] " +
-			"[TIMEOUT <milliseconds>] [TRIES <tries>] | LIST [ALL] | STATE <group> | CONSUMERS <group> | " +
+			"[TIMEOUT <milliseconds>] [TRIES <tries>] | " +
+			"PAUSE <group> [UNTIL <timestamp> | FOR <duration>] | RESUME <group> | " +
+			"LIST [ALL] | STATE <group> | CONSUMERS <group> | " +
 			"PENDING <group> [FROM <number>] [COUNT <count>] | RETRY <group> (ALL | <receipt> [<receipt> ...]) | " +
 			"PARKED <group> [FROM <number>] [COUNT <count>] | " +
 			"REPLAY <group> [ALL | <receipt> [<receipt> ...]] | " +
 			"DISCARD <group> (ALL | <receipt> [<receipt> ...]) | DROP <group>",
-		Summary:   "Create, update, inspect or drop a consumer group.",
+		Summary:   "Create, update, pause, inspect or drop a consumer group.",
 		Group:     "group",
 		Since:     "0.2.0",
 		Flags:     Read | Write,
@@ -54,6 +56,10 @@ var EGroup = Module{
 				About: "how long a lease lasts unless EGACK or EGEXTEND renews it; 30000 by default"},
 			{Name: "tries", Token: "TRIES", Type: "integer", Optional: true,
 				About: "the number of delivery attempts before an event is parked, 1 to 1000; 5 by default"},
+			{Name: "timestamp", Token: "UNTIL", Type: "integer", Optional: true,
+				About: "PAUSE: when the pause ends, in milliseconds since 1970; a time before 1973 is refused"},
+			{Name: "duration", Token: "FOR", Type: "integer", Optional: true,
+				About: "PAUSE: how many milliseconds the pause lasts at least, by the server's clock; at most 24 days"},
 			argCount,
 			{Name: "receipt", Type: "string", Optional: true, Multiple: true,
 				About: "REPLAY, DISCARD: the receipt of an event, from PARKED; at most 10000. RETRY: the receipt of an event, " +
@@ -72,6 +78,13 @@ var EGroup = Module{
 			"UPDATE with EVENTS, TAG or OR replaces all names and tags of the group's filter. The new filter applies to each " +
 				"event that is stored after the reply. An earlier event that the group has not finished may be selected by the " +
 				"old filter or by the new one. AFTER and the prefixes can't change, so leave PREFIX out, or repeat all prefixes.",
+			"PAUSE [stops the deliveries](../guides/consumer-groups.md#pause-a-group) of a group, until RESUME or until the " +
+				"time that UNTIL or FOR gives. EGREAD then waits as if the group had no events. Workers keep the events that " +
+				"they hold, and can still answer for them. The reply comes when all buckets have stopped. After the error " +
+				"TIMEOUT, repeat the command.",
+			"PAUSE never shortens a pause, so a worker can't end that of an operator. If FOR extends a running pause, it " +
+				"adds a tenth of its duration, and one second at most. CREATE and UPDATE leave a pause as it is.",
+			"RESUME ends any pause, and does nothing if the group is not paused. After the error TIMEOUT, repeat the command.",
 			"LIST lists the groups that the user may use, with their settings. With ALL, it fails with NOPERM if the " +
 				"list would lack a group for streams that the user may write.",
 			"STATE returns the settings of a group, and [how far it has got](../guides/consumer-groups.md#watch-a-group).",
@@ -88,14 +101,15 @@ var EGroup = Module{
 			"If RETRY, REPLAY or DISCARD gets ERR, one bucket has reached a [limit](limits.md#consumer-groups). The command " +
 				"may still have taken effect in the other buckets.",
 		},
-		Returns: "CREATE, UPDATE and DROP: OK. RETRY, REPLAY and DISCARD: a number of events. All others: maps. " +
-			"docs/reference/commands.md has the fields.",
+		Returns: "CREATE, UPDATE, PAUSE, RESUME and DROP: OK. RETRY, REPLAY and DISCARD: a number of events. " +
+			"All others: maps. docs/reference/commands.md has the fields.",
 		Examples: []string{
 			"EGROUP CREATE billing PREFIX order- EVENTS OrderPlaced FROM 0 TIMEOUT 30000 TRIES 5",
 			"EGROUP UPDATE billing TIMEOUT 60000", "EGROUP LIST",
 			"EGROUP CREATE expire PREFIX order- EVENTS OrderPlaced FROM LATEST AFTER 600000",
 			"EGROUP UPDATE billing EVENTS OrderPlaced,OrderPlacedV2",
 			"EGROUP CREATE audit PREFIX order- TAG region:eu FROM 0",
+			"EGROUP PAUSE billing", "EGROUP PAUSE billing FOR 30000", "EGROUP RESUME billing",
 			"EGROUP CONSUMERS billing", "EGROUP PENDING billing COUNT 10", "EGROUP RETRY billing ALL",
 			"EGROUP STATE billing", "EGROUP PARKED billing COUNT 10", "EGROUP REPLAY billing",
 			"EGROUP DISCARD billing ALL", "EGROUP DROP billing",
@@ -118,13 +132,14 @@ type egroup struct {
 
 var (
 	egroupSubs = Keywords{
-		"CREATE", "UPDATE", "LIST", "STATE", "CONSUMERS", "PENDING", "RETRY", "PARKED", "REPLAY", "DISCARD", "DROP",
+		"CREATE", "UPDATE", "PAUSE", "RESUME", "LIST", "STATE", "CONSUMERS", "PENDING", "RETRY", "PARKED", "REPLAY",
+		"DISCARD", "DROP",
 	}
 	egroupOps = map[string]event.GroupOp{
 		"CREATE": event.CreateGroup, "LIST": event.ListGroups, "STATE": event.DescribeGroup, "PARKED": event.ListParked,
 		"REPLAY": event.ReplayParked, "DROP": event.DropGroup, "UPDATE": event.UpdateGroup,
 		"DISCARD": event.DiscardParked, "CONSUMERS": event.ListConsumers, "PENDING": event.ListPending,
-		"RETRY": event.RetryEvents,
+		"RETRY": event.RetryEvents, "PAUSE": event.PauseGroup, "RESUME": event.ResumeGroup,
 	}
 	createOptions = Keywords{"PREFIX", "EVENTS", "TAG", "OR", "FROM", "REFILTER", "AFTER", "FORCE", "TIMEOUT", "TRIES"}
 	afterOption   = Keywords{"AFTER"}
@@ -155,6 +170,8 @@ func (c *egroup) Parse(a *Args) error {
 		}
 	case event.UpdateGroup:
 		c.parseUpdate(a)
+	case event.PauseGroup:
+		c.parsePause(a)
 	case event.ListGroups:
 		c.req.All = a.Accept(allEvents)
 	case event.ReplayParked, event.DiscardParked, event.RetryEvents:
@@ -284,7 +301,7 @@ func (c *egroup) Done(call *Call) {
 	case c.req.Op == event.ListGroups:
 		call.Array(len(c.req.Groups))
 		for _, g := range c.req.Groups {
-			call.group(g, 0)
+			call.group(g, g.IsPausedAt(call.Env().Wall), 0)
 		}
 	case c.req.Op == event.DescribeGroup:
 		call.groupState(&c.req)
@@ -302,12 +319,16 @@ func (c *egroup) Done(call *Call) {
 	c.init(0)
 }
 
-// logSettings logs the settings of a group that was created or updated.
+// logSettings logs the settings of a group that was created, updated, paused or resumed.
 func (c *egroup) logSettings(call *Call) {
 	if len(c.req.Groups) == 0 {
 		return
 	}
 	g := c.req.Groups[0]
+	if c.req.Op == event.PauseGroup || c.req.Op == event.ResumeGroup {
+		c.log(call, describePause(g))
+		return
+	}
 	text := fmt.Sprintf("PREFIX %q TIMEOUT %d TRIES %d", g.Filter.Prefix, g.Timeout/actor.Millisecond, g.Tries)
 	if g.After > 0 {
 		text += fmt.Sprintf(" AFTER %d", g.After/actor.Millisecond)
@@ -337,14 +358,15 @@ func (c *egroup) log(call *Call, what string) {
 }
 
 // group begins a map with the settings of a group, which more pairs follow.
-func (c *Call) group(g *event.Group, more int) {
+func (c *Call) group(g *event.Group, isPaused bool, more int) {
+	more += int(min(pauseEnd(g, isPaused), 1))
 	if !g.Filter.IsSimple() {
 		more++
 	}
 	if g.After > 0 {
 		more++
 	}
-	c.Map(5 + more)
+	c.Map(6 + more)
 	c.Simple("group")
 	c.BulkString(g.Name)
 	c.Simple("prefix")
@@ -361,6 +383,9 @@ func (c *Call) group(g *event.Group, more int) {
 	c.count("timeout_ms", uint64(g.Timeout/actor.Millisecond))
 	c.count("tries", uint64(g.Tries))
 	c.countIfAny("after_ms", uint64(g.After/actor.Millisecond))
+	c.Simple("paused")
+	c.Bool(isPaused)
+	c.countIfAny("paused_until", pauseEnd(g, isPaused))
 	if g.Filter.IsSimple() {
 		return
 	}
@@ -374,11 +399,12 @@ func (c *Call) group(g *event.Group, more int) {
 
 func (c *Call) groupState(r *event.GroupRequest) {
 	s := &r.State
-	c.group(r.Groups[0], 8+int(min(s.Due, 1))+int(min(s.Full, 1)))
+	c.group(r.Groups[0], s.Paused > 0, 9+int(min(s.Due, 1))+int(min(s.Full, 1)))
 	c.count("lag", s.Lag)
 	c.count("lag_ms", uint64(s.LagMillis(c.Env().Wall)))
 	c.count("pending", s.Pending)
 	c.count("delayed", s.Delayed)
+	c.count("delayed_ms", uint64(s.DelayedAge))
 	c.count("parked", s.Parked)
 	c.count("missed", s.Missed)
 	c.countIfAny("due_ms", uint64(s.Due))

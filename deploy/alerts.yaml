@@ -465,6 +465,7 @@ groups:
           max by (job, group) (sierradb_group_lag_seconds) > 600
           and max by (job, group) (sierradb_group_lag_events)
           >= max by (job, group) (sierradb_group_lag_events offset 10m)
+          unless max by (job, group) (sierradb_group_paused) > 0
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -472,6 +473,27 @@ groups:
           description: >-
             Check with EGROUP CONSUMERS that the group has workers, and with EGROUP PENDING whether one of them hangs.
             Otherwise add workers. See "Watch a group" in docs/guides/consumer-groups.md.
+
+      - alert: SierraGroupPaused
+        expr: max by (job, group) (max_over_time(sierradb_group_paused[2m])) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Group {{ $labels.group }} has been paused for 15 minutes"
+          description: >-
+            The log of the node that took the command says who has paused the group. If an operator has, send EGROUP
+            RESUME when the cause is fixed. If the workers keep pausing it, check the service that they call. See
+            "Pause a group" in docs/guides/consumer-groups.md.
+
+      - alert: SierraGroupPostpones
+        expr: max by (job, group) (sierradb_group_delayed_seconds) > 3600
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Group {{ $labels.group }} keeps postponing events that are more than an hour old"
+          description: >-
+            List the events with EGROUP PENDING, and check what their handler waits for. EGROUP RETRY ends the delays.
+            See "Come again later" in docs/guides/consumer-groups.md.
 
       - alert: SierraGroupFull
         expr: max by (job, group) (sierradb_group_full_buckets) > 0

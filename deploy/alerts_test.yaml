@@ -395,6 +395,30 @@ tests:
           - exp_labels: {severity: ticket, job: sierradb, group: "mail"}
             exp_annotations: {summary: "Group mail has parked events"}
 
+  - name: workers keep pausing one group and postponing the events of another, and one pause is short
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_group_paused{job="sierradb",instance="a",group="mail"}', values: 1x5 0 1x14}
+      - {series: 'sierradb_group_lag_events{job="sierradb",instance="a",group="mail"}', values: 3x20}
+      - {series: 'sierradb_group_lag_seconds{job="sierradb",instance="a",group="mail"}', values: 700+60x20}
+      - {series: 'sierradb_group_paused{job="sierradb",instance="a",group="search"}', values: 1x9 0x10}
+      - {series: 'sierradb_group_delayed_seconds{job="sierradb",instance="a",group="charge"}', values: 3700+60x20}
+      - {series: 'sierradb_group_delayed_seconds{job="sierradb",instance="a",group="search"}', values: 30x20}
+    alert_rule_test:
+      - {alertname: SierraGroupPaused, eval_time: 14m, exp_alerts: []}
+      - alertname: SierraGroupPaused
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, group: "mail"}
+            exp_annotations: {summary: "Group mail has been paused for 15 minutes"}
+      - {alertname: SierraGroupBehind, eval_time: 18m, exp_alerts: []}
+      - {alertname: SierraGroupPostpones, eval_time: 14m, exp_alerts: []}
+      - alertname: SierraGroupPostpones
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, group: "charge"}
+            exp_annotations: {summary: "Group charge keeps postponing events that are more than an hour old"}
+
   - name: one certificate is renewed, and one is not
     interval: 1m
     input_series:

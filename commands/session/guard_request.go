@@ -67,7 +67,7 @@ func wrongGroupShape(q *event.Query) string {
 		}
 	case event.ReplayParked, event.DiscardParked, event.RetryEvents:
 	case event.CreateGroup, event.DropGroup, event.ListGroups, event.DescribeGroup, event.UpdateGroup, event.ReadGroup,
-		event.ListParked, event.ListPending, event.ListConsumers:
+		event.ListParked, event.ListPending, event.ListConsumers, event.PauseGroup, event.ResumeGroup:
 		if len(g.Receipts) > 0 {
 			return "has Receipts, which its Op does not use"
 		}
@@ -239,6 +239,9 @@ func (s *Session) wrongGroup(q *event.Query) error {
 	if err := event.CheckGroupName("group", g.Group.Name); err != nil {
 		return err
 	}
+	if err := wrongPause(g); err != nil {
+		return err
+	}
 	switch g.Op {
 	case event.CreateGroup:
 		fromBeginning := !q.Pull.Latest && q.Pull.Since == 0 && q.Pull.At.Places == nil // of all buckets, whatever Sources
@@ -257,6 +260,23 @@ func (s *Session) wrongGroup(q *event.Query) error {
 		}
 	}
 	return s.wrongReceipts(g)
+}
+
+// wrongPause checks the end of a pause, which only PauseGroup may have.
+func wrongPause(g *event.GroupRequest) error {
+	until := g.Group.PausedUntil
+	isTime := until >= event.PauseEndMin && until <= event.TimestampMax || until == event.UntilResumed
+	isDuration := g.Delay >= actor.Millisecond && g.Delay <= waitMax
+	switch {
+	case g.Op == event.PauseGroup && !(isTime && g.Delay == 0 || isDuration && until == 0):
+		return guard.Invalidf("a pause needs either a Delay of 1 to %d times actor.Millisecond, or a PausedUntil that is "+
+			"event.UntilResumed or milliseconds since 1970, got %d and %d", link.BlockMax, g.Delay, until)
+	case g.Op == event.ResumeGroup && (until != 0 || g.Delay != 0):
+		return guard.Invalidf("ResumeGroup ends a pause at once: leave Delay and PausedUntil 0")
+	case g.Op == event.CreateGroup && until != 0:
+		return guard.Invalidf("a new group is not paused: leave PausedUntil 0, and then ask for PauseGroup")
+	}
+	return nil
 }
 
 // wrongNewFilter checks the filter of an update.

@@ -96,8 +96,11 @@ func groupWrites(q *event.Query) bool {
 }
 
 func groupGoesAlone(q *event.Query) bool {
-	op := q.Group.Op
-	return op == event.CreateGroup || op == event.DropGroup || op == event.ReplayParked || q.Group.Refilter
+	switch q.Group.Op {
+	case event.CreateGroup, event.DropGroup, event.ReplayParked, event.PauseGroup:
+		return true
+	}
+	return q.Group.Refilter
 }
 
 // groupReturnsEvents accepts a query without a Group, because wrongShape asks before it has checked that field.

@@ -76,6 +76,9 @@ func (g *Group) State(now actor.Instant, age func(event.Place, int64) int64) eve
 	for _, s := range g.all {
 		if s.heap == &g.delayed {
 			state.Delayed++
+			if first := s.events[0]; first.time != 0 {
+				state.DelayedAge = max(state.DelayedAge, age(first.place, first.time))
+			}
 		}
 		if !s.isPostponed() {
 			s.addLag(&state, now, age)

@@ -40,6 +40,8 @@ func (t *table) carryOut(env *actor.Env, req *Request) {
 		t.startAsk(env, req, t.inspect)
 	case wire.OpUpdate:
 		t.takeUpdate(env, req)
+	case wire.OpRefresh:
+		t.startAsk(env, req, t.refresh)
 	default:
 		t.takeReceipts(env, req)
 	}
@@ -95,7 +97,7 @@ func (t *table) takeUpdate(env *actor.Env, req *Request) {
 	hasNewFilter := req.Call > 0
 	t.update(catalogVersion, req.Time, tries)
 	if hasNewFilter {
-		t.startAsk(env, req, t.changeFilter)
+		t.startAsk(env, req, t.refresh)
 	} else {
 		t.answer(env, req, nil)
 	}

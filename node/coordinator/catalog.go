@@ -22,6 +22,8 @@ type Catalog struct {
 	Drop       uint32       // the ID of a group to drop; 0: none
 	Update     *event.Group // the ID of a group, with a new Timeout and new Tries unless these are 0; nil: none
 	Refilter   bool         // the group also gets the names and tags of Update's filter
+	Pause      *Pause       // nil: no group is paused or resumed
+	reached    int64        // the pauses that have ended by this time are removed; 0: none
 
 	Groups  []*event.Group // sorted by name; the values never change
 	Version uint64         // of the catalog that has Groups

@@ -19,6 +19,10 @@ func (c *Catalog) edit(env *actor.Env) (changed bool, err error) {
 		return c.update()
 	case c.Create != nil:
 		return c.create(env)
+	case c.Pause != nil:
+		return c.pause(), nil
+	case c.reached > 0:
+		return removeEndedPauses(c.Groups, c.reached), nil
 	}
 	before := len(c.Groups)
 	c.Groups = slices.DeleteFunc(c.Groups, func(g *event.Group) bool { return g.ID == c.Drop })

@@ -90,9 +90,10 @@ type Coordinator struct {
 	// What the last survey has said.
 	lead        status.Leadership
 	time        replica.Time
-	surveys     uint64 // how many surveys the gateway has answered
-	knowsLead   bool   // lead was right one tick ago at the most
-	isSurveying bool   // the gateway has not answered the last survey yet
+	lastTrusted replica.Time // the last time that was not in doubt
+	surveys     uint64       // how many surveys the gateway has answered
+	knowsLead   bool         // lead was right one tick ago at the most
+	isSurveying bool         // the gateway has not answered the last survey yet
 
 	unrouted []*Request // the asks that are neither served nor forwarded yet, in order
 	outbound *outbound  // the channel to the coordinator of the leader; nil: there is none
@@ -246,6 +247,10 @@ func (c *Coordinator) serve(env *actor.Env, req *Request) {
 		c.answer(env, req, nil)
 		return
 	}
+	if req.Op == wire.OpTime {
+		c.startInTurn(env, func(k *await.Task) { c.tellTime(k, req) })
+		return
+	}
 	t := c.tableOf(req.Group)
 	if req.Op == wire.OpDropped || t == nil && req.Op == wire.OpUnwatch {
 		if t != nil {
@@ -297,6 +302,9 @@ func (c *Coordinator) takeSurvey(env *actor.Env, s *replica.Survey) {
 	c.lead = s.State.Leadership
 	c.knowsLead = c.hasTimer || c.isBusy() // without a timer, no tick would notice that lead is old
 	c.time = s.Time
+	if s.Time.Doubt == status.ClockTrusted {
+		c.lastTrusted = s.Time
+	}
 	if previous.Leader != c.lead.Leader || previous.Term != c.lead.Term {
 		c.leaderChanged(env)
 	}

@@ -64,7 +64,7 @@ func (t *table) canFill(req *Request) bool {
 // answerIfRead answers an ask of awaitEvents, unless the answer would be better after more reading. It returns false
 // if the request has to wait longer.
 func (t *table) answerIfRead(env *actor.Env, req *Request) bool {
-	ready, _ := t.group.Ready()
+	ready, _ := t.deliverable(env)
 	isCurrent := req.survey <= t.surveysAnswered && (req.commits == nil || req.commits.isOver)
 	hasReadEnough := t.canFill(req) || t.hasReadAhead() && isCurrent
 	if !hasReadEnough && env.Now-req.arrivedAt < readWaitMax {
@@ -129,7 +129,7 @@ func (t *table) endWatch(env *actor.Env, req *Request) {
 
 // wakeWatches answers one watch for each stream that is ready, and all watches whose time is up.
 func (t *table) wakeWatches(env *actor.Env) {
-	ready, streams := t.group.Ready()
+	ready, streams := t.deliverable(env)
 	t.watches = t.answerMatching(env, t.watches, func(watch *Request) bool {
 		if t.woken < streams {
 			watch.Answer.Count = uint64(ready)

@@ -45,6 +45,7 @@ func (c *Coordinator) checkCatalog(k *await.Task) {
 	for _, t := range loaded {
 		t.takeSettings(k.Env, groups, version)
 	}
+	c.tidyPauses(k, groups)
 }
 
 // takeSettings takes the settings of the table's group from a version of the catalog. It closes the table if the group
@@ -61,6 +62,10 @@ func (t *table) takeSettings(env *actor.Env, groups []*event.Group, version uint
 	default:
 		t.update(version, groups[i].Timeout, groups[i].Tries)
 		t.refilter(env, groups[i])
+	}
+	if !t.closed && version >= t.latestVersion {
+		t.latest = groups[i]
+		t.latestVersion = version
 	}
 	return !t.closed
 }

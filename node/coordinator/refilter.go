@@ -11,9 +11,10 @@ import (
 // has loaded an earlier progress then fails on its expected version, and a table that loads the new progress sees the
 // revision.
 
-// changeFilter carries out an OpUpdate that comes with a new filter.
-func (t *table) changeFilter(k *await.Task, req *Request) error {
-	k.IsObsolete = nil // the table needs the filter even if the request is overdue
+// refresh carries out an OpRefresh, or an OpUpdate that comes with a new filter. The progress that it stores also shows
+// that this node still leads, so any later leader finds the same settings in the catalog.
+func (t *table) refresh(k *await.Task, req *Request) error {
+	k.IsObsolete = nil // the table needs the settings even if the request is overdue
 	err := t.rereadCatalog(k)
 	if err == nil && t.awaitsGateway(req) {
 		t.awaitProgress(k.Env, req)
@@ -23,11 +24,16 @@ func (t *table) changeFilter(k *await.Task, req *Request) error {
 
 // rereadCatalog takes the group's present settings, which may close the table.
 func (t *table) rereadCatalog(k *await.Task) error {
+	known := t.latestVersion
 	groups, version, err := t.readCatalog(k)
-	if err == nil {
-		t.takeSettings(k.Env, groups, version)
+	if err != nil {
+		return err
 	}
-	return err
+	if version < known { // bucket 0 has lost the end of the catalog
+		t.latestVersion = version
+	}
+	t.takeSettings(k.Env, groups, version)
+	return nil
 }
 
 // refilter takes the filter of def, unless the table has that revision or a later revision. The feed skips events by
@@ -50,10 +56,10 @@ func (t *table) refilter(env *actor.Env, def *event.Group) {
 	t.ignored = nil
 }
 
-// answerIfLeading answers an OpUpdate or an OpRetry whose progress is stored, if this node still leads in the same
-// term. Otherwise the gateway may have forwarded that progress to a new leader, whose table would keep the old filter
-// or the old delays until its next save. The request then waits until the coordinator notices the change of leader, and
-// forwards the request.
+// answerIfLeading answers an OpUpdate, an OpRefresh or an OpRetry whose progress is stored, if this node still leads in
+// the same term. Otherwise the gateway may have forwarded that progress to a new leader, whose table would keep the old
+// settings or the old delays until its next save. The request then waits until the coordinator notices the change of
+// leader, and forwards the request.
 func (t *table) answerIfLeading(k *await.Task, req *Request) {
 	t.awaitingGateway = append(t.awaitingGateway, req)
 	s := t.askGateway(k, nil)

@@ -16,7 +16,7 @@ const restMax = actor.Second
 
 // rest sets the timer for a rest. It returns false if the coordinator needs its ticks.
 func (c *Coordinator) rest(env *actor.Env) bool {
-	if !c.onlyWaits() || !c.opts.Table.AwaitWaking(c.opts.Bucket, c.lead.Term) {
+	if !c.onlyWaits(env) || !c.opts.Table.AwaitWaking(c.opts.Bucket, c.lead.Term) {
 		return false
 	}
 	until := env.Now + restMax
@@ -45,7 +45,7 @@ func (c *Coordinator) endRest(env *actor.Env) {
 }
 
 // onlyWaits reports whether all asks without an answer are watches, and nothing else becomes due with time.
-func (c *Coordinator) onlyWaits() bool {
+func (c *Coordinator) onlyWaits(env *actor.Env) bool {
 	needsAnswer := func(req *Request) bool { return req != nil && req.Op != wire.OpWatch }
 	switch {
 	case c.opts.Table == nil || !c.knowsLead || c.isStopping:
@@ -53,6 +53,7 @@ func (c *Coordinator) onlyWaits() bool {
 	case c.outbound != nil && slices.ContainsFunc(c.outbound.open, needsAnswer):
 	case c.batches != nil && c.batches.failed:
 	case slices.ContainsFunc(c.tables, (*table).needsTicks):
+	case slices.ContainsFunc(c.tables, func(t *table) bool { return t.resumesSoon(env) }):
 	default:
 		return true
 	}

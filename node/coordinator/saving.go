@@ -199,7 +199,7 @@ func (t *table) saved(env *actor.Env) {
 	}
 	t.group.Stored(t.progress)
 	for _, req := range t.awaitingThisSave {
-		if req.Op == wire.OpUpdate || req.Op == wire.OpRetry {
+		if req.Op == wire.OpUpdate || req.Op == wire.OpRefresh || req.Op == wire.OpRetry {
 			t.start(env, func(k *await.Task) { t.answerIfLeading(k, req) })
 		} else {
 			t.answer(env, req, nil)

@@ -45,6 +45,9 @@ func (t *table) describe(k *await.Task, req *Request) {
 	if t.isFull() {
 		state.Full = 1
 	}
+	if t.isPaused(k.Env) {
+		state.Paused = 1
+	}
 	req.Answer.State = state
 	req.Answer.Through = &through
 	t.answer(k.Env, req, nil)

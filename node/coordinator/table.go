@@ -17,6 +17,8 @@ type table struct {
 	id             uint32
 	def            *event.Group // the settings; nil until the catalog is read
 	catalogVersion uint64       // of the catalog from which the group has its timeout and tries
+	latest         *event.Group // the settings in the newest catalog that the table has read
+	latestVersion  uint64       // of that catalog
 	group          *group.Group // nil until the group is loaded
 	loadedAt       actor.Instant
 	isServing      bool // the group is loaded and has read ahead, so the table carries out asks

@@ -183,6 +183,11 @@ func (s scrape) groups(all []event.GroupReport, user *access.User) {
 		s.gaugeBy("group", g.Name, "group_lag_seconds", "Age of the oldest event that a group has not handled.",
 			float64(g.LagMillis(time.Now().UnixMilli()))/1000)
 		s.gaugeBy("group", g.Name, "group_pending_events", "Events that the workers of a group hold.", float64(g.Pending))
+		s.gaugeBy("group", g.Name, "group_delayed_events", "Events that wait after a failure, or at a worker's request.",
+			float64(g.Delayed))
+		s.gaugeBy("group", g.Name, "group_delayed_seconds", "Age of the oldest delayed event of a group.",
+			float64(g.DelayedAge)/1000)
+		s.gaugeBy("group", g.Name, "group_paused", "1 if a group is paused.", one(g.Paused > 0))
 		s.gaugeBy("group", g.Name, "group_parked_events", "Events that a group has parked.", float64(g.Parked))
 		s.gaugeBy("group", g.Name, "group_missed_events", "Events that were trimmed before a group had handled them.",
 			float64(g.Missed))

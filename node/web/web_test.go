@@ -174,7 +174,7 @@ func TestMetrics_TrimmedEventsCountOnce(t *testing.T) {
 func TestMetrics(t *testing.T) {
 	s := newSite(t, "app # read=* write=a\n")
 	r := s.send("AUTH app pw\r\nEAPPEND a 1\r\nEAPPEND a 2\r\nEAPPEND a 3\r\nEAPPEND b 1\r\nNOSUCH\r\n" +
-		"EGROUP CREATE g FROM 0 TRIES 1\r\nEGREAD g w COUNT 2\r\nEPREAD * FROM 0 COUNT 1\r\nPING\r\n")
+		"EGROUP CREATE g FROM 0 TRIES 1\r\nEGREAD g w COUNT 2\r\nEGROUP PAUSE g\r\nEPREAD * FROM 0 COUNT 1\r\nPING\r\n")
 	for line, err := "", error(nil); line != "+PONG\r\n"; line, err = r.ReadString('\n') {
 		if err != nil {
 			t.Fatal(err)
@@ -186,7 +186,7 @@ func TestMetrics(t *testing.T) {
 		`command_errors_total{code="ERR",command="unknown"} 1`, `events_total 3`, `consumer_lag_events{user="app"} 3`,
 		`buckets{state="ok"} 4`, `open_connections 1`, `node_up{node="0"} 1`, `build_info{version="1.2.3"} 1`,
 		`group_lag_events{group="g"} 3`, `group_pending_events{group="g"} 2`, `group_parked_events{group="g"} 0`,
-		`group_missed_events{group="g"} 0`,
+		`group_missed_events{group="g"} 0`, `group_paused{group="g"} 1`, `group_delayed_events{group="g"} 0`,
 	} {
 		if !strings.Contains(text, "\n"+prefix+line+"\n") {
 			t.Errorf("the metrics lack %s", line)

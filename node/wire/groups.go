@@ -35,6 +35,10 @@ const (
 	OpConsumers                    // who holds events, or has asked for some
 	OpPostpone                     // as OpReturn, and the events come again after Time
 	OpPeek                         // as OpDeal, but it only tells whether there are events
+
+	// These need format 8, so all nodes know them.
+	OpRefresh // read the group's settings from the catalog again
+	OpTime    // the latest time that it may be; it names no group
 )
 
 // GroupAsk is a request about a group.
@@ -78,8 +82,8 @@ type GroupAnswer struct {
 	// HasDetails says the same of an OpPending, OpRetry or OpConsumers, whose answers describe events and consumers.
 	HasDetails bool
 	// Count is, for OpWatch, the events that are ready; for OpParked, those from its number on; for OpPending, all;
-	// for OpExtend, the timeout in milliseconds; for OpPostpone, 1; for OpPeek, 1 if there are no events; else the events
-	// that were concerned.
+	// for OpExtend, the timeout in milliseconds; for OpPostpone, 1; for OpPeek, 1 if there are no events; for OpTime,
+	// milliseconds since 1970; else the events that were concerned.
 	Count   uint64
 	Dealt   []event.Dealt // for OpExtend: those that the consumer still has
 	State   event.GroupState
@@ -135,9 +139,14 @@ func (m *GroupAnswer) layout(c *codec.Coder) {
 			place(c, codec.Alloc(c, &m.Through))
 			codec.Numbers(c, &s.Missed)
 		}
-		if c.More(m.Through != nil && (s.Due > 0 || s.Full > 0)) {
+		isWaiting := s.Paused > 0 || s.DelayedAge > 0
+		if c.More(m.Through != nil && (s.Due > 0 || s.Full > 0 || isWaiting)) {
 			codec.Numbers(c, &s.Due)
 			codec.Numbers(c, &s.Full)
+		}
+		if c.More(m.Through != nil && isWaiting) {
+			codec.Numbers(c, &s.Paused)
+			codec.Numbers(c, &s.DelayedAge)
 		}
 	case c.More(slices.ContainsFunc(m.Dealt, func(d event.Dealt) bool { return d.Number != 0 })):
 		codec.Each(m.Dealt, func(d *event.Dealt) { // parked events

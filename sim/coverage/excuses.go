@@ -162,4 +162,7 @@ var excuses = []Excuse{
 		Page: "reference/exceptions.md",
 		Sentence: "A single server without a `MAXAGE` policy trusts a jump of its clock ahead, as after a downtime, so " +
 			"timeouts then fire."},
+	{Name: "pause by a wrong clock", Property: "D12 paused", Budget: 1.5, Strict: true,
+		Page:     "reference/exceptions.md",
+		Sentence: "A pause goes by the time that its bucket trusts, so it ends too early or too late if that time is wrong."},
 }

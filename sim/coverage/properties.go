@@ -57,6 +57,7 @@ var properties = []Property{
 	{"D12 nothing lost", "In the end each event of a group is processed or listed as parked; a delay stops no other."},
 	{"D12 one consumer", "A leader gives a stream to nobody else while a consumer has events of it."},
 	{"D12 parked once", "An event is parked only after its tries or by wish, and once until it is replayed."},
+	{"D12 paused", "From the reply to a pause until its end, a group hands out nothing; no other pause shortens it."},
 	{"D12 pending", "A group lists its leased and delayed events and their workers, and stores the end of a delay."},
 	{"D12 progress", "The stored progress of a group passes only processed and parked events, and never goes back."},
 	{"D12 saved", "Once the faults are over, a confirmed acknowledgement is stored within seconds."},

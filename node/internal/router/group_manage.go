@@ -1,6 +1,7 @@
 package router
 
 import (
+	"fmt"
 	"slices"
 
 	"sierradb/core/actor"
@@ -18,8 +19,18 @@ var wholeGroupOps = map[event.GroupOp]wire.GroupOp{
 	event.ReplayParked: wire.OpReplay, event.DiscardParked: wire.OpDiscard,
 }
 
+// needOfFormat8 names what a request uses that a node of the previous release would ignore, or returns "".
+func (c *groupCall) needOfFormat8() string {
+	if c.req.Op == event.PauseGroup || c.req.Op == event.ResumeGroup {
+		return "the pause of a group"
+	}
+	return ""
+}
+
 func (r *Router) manageGroup(k *await.Task, c *groupCall) error {
-	switch {
+	switch need := c.needOfFormat8(); {
+	case need != "" && r.Format() < event.Format8:
+		return fmt.Errorf("%w: %s needs format %d: send ECLUSTER UPGRADE", event.ErrUnavailable, need, event.Format8)
 	case c.req.Op == event.SaveGroups:
 		return r.awaitAll(k, c, coordinator.SaveRequest, wire.GroupAsk{})
 	case c.req.Op == event.ListGroups:
@@ -43,6 +54,8 @@ func (r *Router) manageGroup(k *await.Task, c *groupCall) error {
 		return r.dropGroup(k, c)
 	case event.UpdateGroup:
 		return r.updateGroup(k, c)
+	case event.PauseGroup, event.ResumeGroup:
+		return r.pauseGroup(k, c)
 	case event.DescribeGroup:
 		r.showGroup(c)
 	}
@@ -89,19 +102,28 @@ func (r *Router) updateGroup(k *await.Task, c *groupCall) error {
 	update := c.req.Group
 	update.ID = c.def.ID
 	catalog := &coordinator.Catalog{Update: &update, Refilter: c.req.Refilter}
-	if err := r.askCatalog(k, c, catalog); err != nil {
+	g, err := r.editGroup(k, c, catalog)
+	if err != nil {
 		return err
 	}
-	g, _ := coordinator.Find(catalog.Groups, update.Name)
-	if g == nil || g.ID != update.ID {
-		return noGroup(update.Name)
-	}
-	c.req.Groups = []*event.Group{g}
 	ask := wire.GroupAsk{Op: wire.OpUpdate, Group: g.ID, Time: g.Timeout, Count: g.Tries, Skip: catalog.Version}
 	if catalog.Refilter { // also if nothing has changed: an earlier attempt may not have reached all buckets
 		ask.Call = g.Revision
 	}
 	return r.awaitAll(k, c, coordinator.AskRequest, ask)
+}
+
+// editGroup changes the request's group in the catalog. It returns the new settings, and puts them into the answer.
+func (r *Router) editGroup(k *await.Task, c *groupCall, edit *coordinator.Catalog) (*event.Group, error) {
+	if err := r.askCatalog(k, c, edit); err != nil {
+		return nil, err
+	}
+	g, _ := coordinator.Find(edit.Groups, c.def.Name)
+	if g == nil || g.ID != c.def.ID {
+		return nil, noGroup(c.def.Name)
+	}
+	c.req.Groups = []*event.Group{g}
+	return g, nil
 }
 
 // showGroup puts the settings into the answer, and a position for the group's filter that lacks its places so far.

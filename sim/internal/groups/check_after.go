@@ -53,10 +53,20 @@ func (t *Team) checkNotEarly(g *groupModel, r *model.Record) *model.Violation {
 	return nil
 }
 
-// isTimed says whether the end of a run has a limit for the time that a group with AFTER takes. After the faults of a
-// cluster, leaders may still change.
-func (t *Team) isTimed(g *groupModel) bool {
-	return g.demand.after > 0 && (t.w.Plan.Mode == "calm" || len(t.w.Machines) == 1) && !t.w.Over()
+// isSteady says whether the end of a run has a limit for the time that a group takes. After the faults of a cluster,
+// leaders may still change.
+func (t *Team) isSteady() bool {
+	return (t.w.Plan.Mode == "calm" || len(t.w.Machines) == 1) && !t.w.Over()
+}
+
+// isTimed is isSteady for a group with AFTER.
+func (t *Team) isTimed(g *groupModel) bool { return g.demand.after > 0 && t.isSteady() }
+
+// isDealtBy waits until a group hands out an event. It returns false if the run goes on without that after a time.
+func (t *Team) isDealtBy(g *groupModel, r *model.Record, end actor.Instant) bool {
+	isDealt := func() bool { return len(g.fate(r).leases) > 0 || r.IsDeleted() }
+	t.w.RunUntil(end, isDealt)
+	return isDealt() || t.w.Over()
 }
 
 // produceWanted appends an event, and returns it if the group wants it. It waits for the acknowledgement, because only
@@ -85,9 +95,7 @@ func (t *Team) demandTimely(g *groupModel) {
 	}
 	w := t.w
 	w.Checked("D12 due")
-	isDealt := func() bool { return len(g.fate(r).leases) > 0 || r.IsDeleted() }
-	w.RunUntil(r.At+g.demand.after+lateMax, isDealt)
-	if !isDealt() && !w.Over() {
+	if !t.isDealtBy(g, r, r.At+g.demand.after+lateMax) {
 		w.Violate(model.Violated("D12 due", "group %s has AFTER %d, and has not handed out %s of %s", g.Name,
 			millis(g.demand.after), r.Name, model.Seconds(r.At)))
 	}

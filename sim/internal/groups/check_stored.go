@@ -47,7 +47,7 @@ func (t *Team) checkStored(bucket int, r *model.Record) *model.Violation {
 				}
 				t.addGroup(g, t.demands[i])
 			}
-			if v := t.checkFilter(t.groups[g.ID], g); v != nil {
+			if v := cmp.Or(t.checkFilter(t.groups[g.ID], g), t.checkStoredPause(t.groups[g.ID], g)); v != nil {
 				return v
 			}
 		}

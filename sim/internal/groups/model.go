@@ -25,6 +25,7 @@ type groupModel struct {
 	demand     *demand
 	revisions  []revision // by Group.Revision
 	retriedAll bool       // an operator has begun to end all delays
+	pauses
 
 	fates    map[*model.Record]*groupFate
 	delayed  map[event.StreamKey]bool // streams for which a worker has asked for a delay
@@ -267,6 +268,9 @@ func (t *groupTable) checkCounted(r *model.Record, fate *groupFate, tries int, n
 // and all earlier events of the stream are finished or in the same lease.
 func (t *Team) checkDeal(g *groupModel, m *world.Machine, f *coordinator.Dealing) *model.Violation {
 	w, table := t.w, g.tables[[2]int{m.Index, int(f.Bucket)}]
+	if v := t.checkNotPaused(g, table); v != nil {
+		return v
+	}
 	leases := make(map[event.StreamKey]*lease)
 	for _, d := range f.Dealt {
 		w.Checked("D12 in order")

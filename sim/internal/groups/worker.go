@@ -180,6 +180,9 @@ func (k *worker) process(l *world.Line, got []*handed) {
 				[]string{"PARK"})...)
 		case k.careless(25):
 			failed[h.lease] = k.release(l, h)
+		case k.group.pauses && k.careless(40): // as a handler does whose provider is down
+			k.pause(l, h.fate.g, "FOR", world.Choose[int64](k.rand, 30, 500))
+			failed[h.lease] = k.release(l, h)
 		case k.careless(60):
 			l.Close()
 			return
@@ -294,6 +297,7 @@ func (k *worker) blunder(l *world.Line) {
 		{"SYNTAX", "EGROUP", "RETRY", name}, {"NOTFOUND", "EGROUP", "RETRY", name, stray},
 		{"SYNTAX", "EGROUP", "UPDATE", name, "AFTER", "1"}, {"INVALIDARG", "EGRELEASE", name, "DELAY", "-1", stray},
 		{"SYNTAX", "EGROUP", "UPDATE", name, "PREFIX", "s"}, {"NOTFOUND", "EGROUP", "CONSUMERS", "none"},
+		{"SYNTAX", "EGROUP", "PAUSE", name, "FOR"}, {"INVALIDARG", "EGROUP", "PAUSE", name, "UNTIL", "1800000000"},
 		{"", "EGROUP", "LIST"}, {"", "EGROUP", "PARKED", name, "COUNT", "3"},
 	}
 	if k.w.Knobs.SegmentSize <= 4<<10 && k.w.Knobs.BulkMax == 0 && k.w.Knobs.MemoryBudget == 0 {

@@ -98,7 +98,8 @@ func (c *splitCheck) useHalfway(disk *vfs.Mem) *vfs.Mem {
 // halfwayGroup is the group of workHalfway.
 const halfwayGroup = "halfway"
 
-// workHalfway leaves jobs that are done, leased, delayed, parked, erased, discarded and replayed.
+// workHalfway leaves jobs that are done, leased, delayed, parked, erased, discarded and replayed. It may pause the
+// group.
 func (c *splitCheck) workHalfway(s *sideServer) {
 	s.do("EGROUP", "CREATE", halfwayGroup, "FROM", "0")
 	for range 16 {
@@ -122,6 +123,9 @@ func (c *splitCheck) workHalfway(s *sideServer) {
 		case 1, 2:
 			s.do("EGROUP", Choose(c.rand, "DISCARD", "REPLAY"), halfwayGroup, FieldText(&job, "receipt"))
 		}
+	}
+	if c.rand.Chance(1, 3) {
+		s.do("EGROUP", "PAUSE", halfwayGroup)
 	}
 }
 
@@ -217,6 +221,7 @@ func finishGroup(s *sideServer, name string, onlyParked bool) (lines []string) {
 	if name == halfwayGroup { // the delays of other groups may end at any moment
 		finish("job before the delays")
 	}
+	s.do("EGROUP", "RESUME", name)
 	s.do("EGROUP", "RETRY", name, "ALL")
 	finish("job")
 	return lines
