@@ -42,5 +42,8 @@ func (s *Session) count(c *call) {
 	if c.Module != noModule {
 		s.served.Command = s.set.All()[c.Module].Spec.Name
 	}
+	if s.served.Command != "PING" {
+		s.pages.activeAt = c.began
+	}
 	s.env.Hooks.Observe(&s.served)
 }

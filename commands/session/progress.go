@@ -15,6 +15,7 @@ import (
 
 const (
 	// pullExpiry is how long a connection has to do other things after a page until it is no consumer any more.
+	// PING does not count, because some clients send it also while the handler of a page is blocked.
 	pullExpiry = 60 * actor.Second
 	// sentIDsMax is how many ids of its last events a subscription remembers.
 	sentIDsMax = 128
@@ -29,6 +30,7 @@ type pageProgress struct {
 	tookOver [4]uint64
 	awaits   uint64
 	sentAt   actor.Instant
+	activeAt actor.Instant // when the last command began that was answered, except for PING
 	hasMore  bool
 	inHand   int       // the events of the last page that had some, while the client may be reading ahead of it
 	inHandID uuid.UUID // of the first of them
@@ -56,7 +58,7 @@ func (s *Session) reportProgress(p reportedProgress) {
 func (s *Session) describeProgress(c *status.Client) {
 	isProbe := c.IsProbe()
 	c.TookOver, c.Awaits = s.pages.tookOver, s.pages.awaits
-	if s.lastInput-s.pages.sentAt < pullExpiry && !isProbe {
+	if s.pages.activeAt-s.pages.sentAt < pullExpiry && !isProbe {
 		c.Pulled, c.PulledTo = s.pages.Progress, s.pages.end
 	}
 	for _, u := range s.subs.list {
