@@ -38,8 +38,12 @@ func (s *Set) TryIsErased(a *vfs.Attempt, ev *event.Event, at event.Place) (bool
 
 // HasErased is [Set.TryIsErased] for a state.
 func (s *State) HasErased(ev *event.Event) bool {
-	t := s.trimOf(ev.Partition, event.StreamKey{Key: ev.Key, ID: ev.Stream})
-	return ev.Version < t.erased || s.IsErased(Numbered{ev.Partition, ev.Sequence})
+	return s.HasTrimErased(ev) || s.IsErased(Numbered{ev.Partition, ev.Sequence})
+}
+
+// HasTrimErased says whether a [TrimErase] has taken an event.
+func (s *State) HasTrimErased(ev *event.Event) bool {
+	return ev.Version < s.trimOf(ev.Partition, event.StreamKey{Key: ev.Key, ID: ev.Stream}).erased
 }
 
 // TellsErasures says whether the state and its tables tell all erasures from trims. The files of 0.11.0 don't.

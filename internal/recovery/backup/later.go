@@ -64,7 +64,7 @@ func (e *laterErasures) read(s Source) error {
 			erased.Apply(&record)
 		case record.Kind == deletion.TrimErase:
 			e.trims.Apply(&record)
-		case ev.Fate == event.Erased && !event.IsOwn(ev.Partition, id.Partitions): // a split keeps no record of it
+		case ev.Fate == event.Erased && !event.IsOwn(ev.Partition, id.Partitions): // a split by 0.11.0 has no record of it
 			e.ids[ev.ID] = true
 		}
 	})

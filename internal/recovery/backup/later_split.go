@@ -11,9 +11,9 @@ import (
 	"sierradb/internal/recovery/inspect"
 )
 
-// A split writes one kind of trim for all events that were trimmed before it, even if they were erased, too. Only the
-// old log tells which of them were erased. So unless a source or a later archive has that log up to its end, the trims
-// of a later archive's split count as erasures.
+// A split by 0.11.0 has one kind of trim for all events that were trimmed before it, even if they were erased, too, and
+// its marker does not name the release. Only the old log tells which of them were erased. So unless a source or a later
+// archive has that log up to its end, the trims of a later archive's split count as erasures.
 
 // readSplitTrims adds those trims of a later archive to the erasures. all are the later archives.
 func (p *Plan) readSplitTrims(e *laterErasures, s Source, all []Source) error {

@@ -1,9 +1,12 @@
 package backup_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
+	"sierradb/core"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/internal/recovery/archive/archivefs"
 	"sierradb/internal/recovery/backup"
@@ -164,5 +167,38 @@ func TestUntil_SaysThatItCutsOffAnErasure(t *testing.T) {
 			t.Errorf("the plan is %+v", p.Revised)
 		}
 		h.erase(erased)
+	}
+}
+
+func TestRestore_KeepsErasuresApartFromTrimsWithOtherBuckets(t *testing.T) {
+	h := newHistory(t, 2)
+	h.append("partly", 3)
+	both := h.append("both", 1)
+	erased := h.append("erased", 1)
+	h.trim(2, "partly")
+	h.trimAndErase(1, "partly")
+	h.erase(both)
+	h.trim(1, "both")
+	h.erase(erased)
+	for _, buckets := range []int{1, 4} { // only the second one is a split
+		_, to := restore(t, backup.PlanOptions{Buckets: buckets}, h.archived()...)
+		id, _, err := core.ReadIdentity(to)
+		must(t, err)
+		erasures := deletion.NewState(id.Partitions)
+		must(t, inspect.EachEvent(to, id, func(ev *event.Event) {
+			if record, isErasure := inspect.ErasureOf(ev, id.Partitions); isErasure {
+				erasures.Apply(&record)
+			}
+		}))
+		var got []string
+		must(t, inspect.EachEvent(to, id, func(ev *event.Event) {
+			if erasures.HasErased(ev) {
+				got = append(got, fmt.Sprint(ev.Stream, "@", ev.Version))
+			}
+		}))
+		slices.Sort(got)
+		if want := []string{"both@0", "erased@0", "partly@0"}; !slices.Equal(got, want) {
+			t.Errorf("with %d buckets, records erase %q, want %q", buckets, got, want)
+		}
 	}
 }

@@ -39,12 +39,14 @@ type newLog struct {
 	ownEvents       event.Sequence           // how many the own partition has
 	ownVersions     map[string]event.Version // the same by stream
 	firstCommitTime int64
-	isNew           bool                    // it has tombstones, or one of its old logs has commit times
-	stored          int64                   // the latest commit time; 0: there is none yet
-	tick            int64                   // the highest one; 0: there is none yet
-	held            bool                    // it has a hold record
-	firsts          []deletion.First        // of the streams that are trimmed
-	firstOf         map[event.StreamKey]int // index in firsts
+	isNew           bool  // it has tombstones, or one of its old logs has commit times
+	stored          int64 // the latest commit time; 0: there is none yet
+	tick            int64 // the highest one; 0: there is none yet
+	held            bool  // it has a hold record
+
+	format              segment.StoreFormat // of the store
+	trims, trimErasures streamFirsts
+	erased              []deletion.Numbered
 }
 
 func openLog(fs vfs.FS, id core.Identity, b event.BucketID, r *actor.Rand) (*newLog, error) {
@@ -62,7 +64,7 @@ func openLog(fs vfs.FS, id core.Identity, b event.BucketID, r *actor.Rand) (*new
 	return &newLog{
 		fs: fs, id: b, bucket: opened, segmentSize: id.SegmentSize, term: firstTerm, waiting: []segment.Entry{first},
 		rand: r, own: event.PartitionID(id.Partitions), ownVersions: make(map[string]event.Version),
-		firstOf: make(map[event.StreamKey]int),
+		format: id.Format,
 	}, nil
 }
 

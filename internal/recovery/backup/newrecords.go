@@ -13,7 +13,7 @@ import (
 
 // The own partition of an old bucket has its deletion records. These name places in the old log, so no new log can take
 // them over. A new log gets tombstones for all deleted events, and new records for what tombstones don't say: where
-// streams begin, and the retention policies.
+// streams begin, which events are erased, and the retention policies.
 
 // carriedRules returns the retention policies that all old logs have, and the scopes of the other policies. Those were
 // set or ended by a command that failed halfway, and must not delete what they may be meant to leave.
@@ -92,8 +92,11 @@ func (l *newLog) nextCommitTime(stored int64) segment.CommitTime {
 
 func (l *newLog) addRecord(r *deletion.Record) {
 	var format segment.StoreFormat
-	if r.Kind == deletion.KeepStream {
+	switch r.Kind {
+	case deletion.KeepStream:
 		format = segment.Format6
+	case deletion.TrimErase:
+		format = l.format
 	}
 	l.addOwn(r.Transaction(l.own).Events[0], format)
 }
@@ -135,15 +138,58 @@ func (l *newLog) compactLast(f *fates) error {
 	return err
 }
 
-// noteTrimmed notes that the stream of an event begins behind it.
-func (l *newLog) noteTrimmed(ev *event.Event) {
-	key := event.StreamKey{Key: ev.Key, ID: ev.Stream}
-	i, known := l.firstOf[key]
-	if !known {
-		i, key.ID = len(l.firsts), strings.Clone(key.ID)
-		l.firstOf[key], l.firsts = i, append(l.firsts, deletion.First{Partition: ev.Partition, Stream: key})
+// noteDeleted notes which records an event needs that the deletions of its old log have taken. An erasure must stay
+// one, since readers are told of trimmed events unless these are erased, too.
+func (l *newLog) noteDeleted(ev *event.Event, old *deletion.State) {
+	if old.HasTrimErased(ev) {
+		l.trimErasures.beginBehind(ev)
+		return
 	}
-	l.firsts[i].Version = ev.Version + 1
+	if ev.Fate == event.Trimmed {
+		l.trims.beginBehind(ev)
+	}
+	if ev.Fate == event.Erased || old.HasErased(ev) {
+		l.erased = append(l.erased, deletion.Numbered{Partition: ev.Partition, Sequence: ev.Sequence})
+	}
+}
+
+// streamFirsts says where some streams begin.
+type streamFirsts struct {
+	list    []deletion.First
+	indexOf map[event.StreamKey]int
+}
+
+// beginBehind notes that the stream of an event begins behind it.
+func (f *streamFirsts) beginBehind(ev *event.Event) {
+	if f.indexOf == nil {
+		f.indexOf = make(map[event.StreamKey]int)
+	}
+	key := event.StreamKey{Key: ev.Key, ID: ev.Stream}
+	i, known := f.indexOf[key]
+	if !known {
+		i, key.ID = len(f.list), strings.Clone(key.ID)
+		f.indexOf[key], f.list = i, append(f.list, deletion.First{Partition: ev.Partition, Stream: key})
+	}
+	f.list[i].Version = ev.Version + 1
+}
+
+// deletionRecords yields the records for all deleted events of the log.
+func (l *newLog) deletionRecords(yield func(*deletion.Record) bool) {
+	for firsts := range slices.Chunk(l.trims.list, firstsPerRecord(l.segmentSize)) {
+		if !yield(&deletion.Record{Kind: deletion.Trim, Firsts: firsts}) {
+			return
+		}
+	}
+	for firsts := range slices.Chunk(l.trimErasures.list, 1) { // an undo refuses a record with streams of several prefixes
+		if !yield(&deletion.Record{Kind: deletion.TrimErase, Firsts: firsts}) {
+			return
+		}
+	}
+	for _, n := range l.erased {
+		if !yield(&deletion.Record{Kind: deletion.Erase, Event: n}) {
+			return
+		}
+	}
 }
 
 // firstsPerRecord returns how many streams a new trim record names at most.
@@ -152,13 +198,13 @@ func firstsPerRecord(segmentSize int64) int {
 	return int(min(recordMax, segmentSize/2)) / (deletion.FirstMax + event.StreamMax)
 }
 
-// addRecords ends a log with where its streams begin, and with the retention policies.
+// addRecords ends a log with its deletions, and with the retention policies.
 func (l *newLog) addRecords(rules []event.Rule) error {
 	if l.isNew {
 		l.nextCommitTime(1) // so that the transactions to come get commit times
 	}
-	for firsts := range slices.Chunk(l.firsts, firstsPerRecord(l.segmentSize)) {
-		l.addRecord(&deletion.Record{Kind: deletion.Trim, Firsts: firsts})
+	for r := range l.deletionRecords {
+		l.addRecord(r)
 		if l.isDue() {
 			if err := l.write(); err != nil {
 				return err

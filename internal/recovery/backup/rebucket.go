@@ -201,9 +201,7 @@ func (d *distributor) deal(f *oldFrame) error {
 		if ev.Fate != event.Kept {
 			// No name is shorter, so the entry fits a segment if it did. The tombstone keeps the day of the time.
 			ev.Name, ev.Timestamp = "-", body.Latest()
-		}
-		if ev.Fate == event.Trimmed {
-			l.noteTrimmed(&ev)
+			l.noteDeleted(&ev, f.log.deletions.State)
 		}
 		d.events = append(d.events,
 			event.NewEvent{Stream: ev.Stream, Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload, Tags: ev.Tags})

@@ -9,7 +9,6 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
-	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/base/split"
@@ -179,28 +178,7 @@ func (p *part) end(groups []oldGroup) error {
 	if err := p.addRecords(p.splitter.rules); err != nil {
 		return err
 	}
-	if err := p.addRepeatedErasures(); err != nil {
-		return err
-	}
 	return p.addEvent(event.NewEvent{Stream: split.MarkerStream, Name: "split", Payload: marker.Encode()})
-}
-
-// addRepeatedErasures adds the records of the erasures that come from later archives. The old log lacks them, so
-// nothing else would tell them from trims once those archives are deleted.
-func (p *part) addRepeatedErasures() error {
-	for _, r := range p.from.repeated {
-		partition := r.Event.Partition
-		if r.Kind == deletion.TrimErase {
-			partition = r.Firsts[0].Partition // each names one stream
-		}
-		if !p.has(partition) {
-			continue
-		}
-		if err := p.addEvent(r.Transaction(p.own).Events[0]); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (p *part) addOutlines() error {

@@ -50,7 +50,9 @@ func ReadSplitTrims(fs vfs.FS, id core.Identity, b event.BucketID) (_ split.Ance
 		if err != nil {
 			return split.Ancestor{}, nil, err
 		}
-		trims = append(trims, deletion.Decode(&ev).Firsts...)
+		if r := deletion.Decode(&ev); r.Kind == deletion.Trim {
+			trims = append(trims, r.Firsts...)
+		}
 	}
 	return marker.Ancestors[len(marker.Ancestors)-1], trims, nil
 }

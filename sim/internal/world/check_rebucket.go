@@ -73,6 +73,10 @@ func (c *revisionCheck) checkMoved(
 		return model.Violated("D6 buckets", "%s has the fate %d in its new bucket, expected %d; a record trims it: %t", r,
 			fate, want, isTrimmed)
 	}
+	erasures := slices.DeleteFunc(slices.Clone(records), func(d deletion.Record) bool { return !d.Kind.Erases() })
+	if isErased := fateBy(erasures, r, f.at) != event.Kept; isErased != r.Erasure().Happened() {
+		return model.Violated("D6 buckets", "a record of its new bucket erases %s: %t, expected %t", r, isErased, !isErased)
+	}
 	head, _ := segment.DecodeHead(f.entry.Index, f.entry.Data) // the walk has decoded it
 	if r.Rank > 0 && head.Tick != r.Rank {
 		return model.Violated("D6 buckets", "%s has the tick %d in its new bucket, expected %d", r, head.Tick, r.Rank)
