@@ -37,6 +37,7 @@ var properties = []Property{
 	{"D11 dry run", "EKEEP DRYRUN counts exactly what its policy would delete, and names the policies that overrule it."},
 	{"D11 kept", "Only events that were deleted lose their content, in replies, on any replica and in backups."},
 	{"D11 liveness", "When everything has healed, rules delete what they should, and all nodes get done with a deletion."},
+	{"D11 reported", "With WITHTRIMMED, a page reports a stream if and only if it passes over a trim that counts."},
 	{"D11 snapshots", "An erasure leaves no snapshot of its stream, and one expires only after its events."},
 	{"D11 stamps", "From a bucket's first own event on, transactions have stamps, which only a rewind sets back."},
 	{"D11 strict", "Without FORCE, a new policy or group is refused if and only if it conflicts with what is stored."},

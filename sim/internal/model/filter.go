@@ -26,12 +26,17 @@ func (f *Filter) Takes(r *Record) bool {
 	if f == nil {
 		return true
 	}
-	begins := func(prefix string) bool { return strings.HasPrefix(r.Stream, prefix) }
 	lacks := func(tag string) bool { return !slices.Contains(r.Tags.List(), tag) }
 	fits := func(item FilterItem) bool {
 		return (item.Names == nil || slices.Contains(item.Names, r.Name)) && !slices.ContainsFunc(item.Tags, lacks)
 	}
-	return (f.Prefixes == nil || slices.ContainsFunc(f.Prefixes, begins)) && slices.ContainsFunc(f.Items, fits)
+	return f.HasPrefixOf(r) && slices.ContainsFunc(f.Items, fits)
+}
+
+// HasPrefixOf says whether the stream of an event passes the filter.
+func (f *Filter) HasPrefixOf(r *Record) bool {
+	begins := func(prefix string) bool { return strings.HasPrefix(r.Stream, prefix) }
+	return f == nil || f.Prefixes == nil || slices.ContainsFunc(f.Prefixes, begins)
 }
 
 // Wants says whether a reader has to get a record, whichever of the deletions so far it has seen.

@@ -94,17 +94,10 @@ func pollOptions(g *world.Gen, req *world.Request, n int) (opts [][2]string) {
 var epreadWork = &world.Workload{
 	Name: "EPREAD", Weight: 4,
 	Gen: inAnyForm(func(g *world.Gen) *world.Request {
-		if g.Chance(1, 2) {
-			return drawPull(g)
+		req := world.Choose(g.Rand, drawPull, drawNumberedRead)(g)
+		if g.Knobs.Deletes() && g.Chance(1, 2) {
+			req.Args = append(req.Args, []byte("WITHTRIMMED"))
 		}
-		p, selector := drawPartition(g)
-		req := g.NewRead("EPREAD", event.Selection{Kind: event.ScanPartition, Partition: p})
-		opts := pollOptions(g, req, len(g.World.Model.Partitions[p].Records))
-		f := drawFilter(g)
-		if f != nil {
-			req.Pulled = &world.Pulled{Partitions: []event.PartitionID{p}, Filter: f, Numbered: true}
-		}
-		req.Args = append(world.Argv(g.MixCase("EPREAD"), selector), withFilter(g, opts, f)...)
 		return req
 	}),
 	Bad: func(g *world.Gen) [][]byte {
@@ -117,6 +110,7 @@ var epreadWork = &world.Workload{
 			world.Argv("*", "FROM", "TIME", "1800000000"),
 			append(world.Argv("*", "FROM", "0"), world.Argv(world.Choose(g.Rand, badFilters...)...)...),
 			world.Argv("*", "FROM", "0", "WITHPOSITIONS"), world.Argv("*", "FROM", "0", "PACKED", "PACKED"),
+			world.Argv("*", "FROM", "0", "WITHTRIMMED", "WITHTRIMMED"),
 			world.Argv("0", "FROM", "0", "COUNT", "-1"), world.Argv("0", "FROM", "0", "BLOCK", "soon"),
 			world.Argv("0", "FROM", "0", "PARTITION_KEY", explicitKey(g).String()))...)
 	},
@@ -141,8 +135,24 @@ var epreadWork = &world.Workload{
 	Check: checkNextEvents,
 }
 
+// drawNumberedRead makes an EPREAD of one partition from a sequence on.
+func drawNumberedRead(g *world.Gen) *world.Request {
+	p, selector := drawPartition(g)
+	req := g.NewRead("EPREAD", event.Selection{Kind: event.ScanPartition, Partition: p})
+	opts := pollOptions(g, req, len(g.World.Model.Partitions[p].Records))
+	f := drawFilter(g)
+	if f != nil {
+		req.Pulled = &world.Pulled{Partitions: []event.PartitionID{p}, Filter: f, Numbered: true}
+	}
+	req.Args = append(world.Argv(g.MixCase("EPREAD"), selector), withFilter(g, opts, f)...)
+	return req
+}
+
 // checkNextEvents is the Check of EREAD and EPREAD.
 func checkNextEvents(w *world.World, req *world.Request) *model.Violation {
+	if v := w.Checkers.Positions.CheckTrimmed(req); v != nil {
+		return v
+	}
 	if req.Pulled != nil {
 		return checkPull(w, req)
 	}
@@ -172,6 +182,8 @@ func checkPoll(w *world.World, req *world.Request) *model.Violation {
 	switch {
 	case !empty:
 		w.Counters.Add("long polls answered", 1)
+	case req.Trimmed != "":
+		w.Counters.Add("long polls ended by a trimmed event", 1)
 	case req.Conn.Machine.Stopping:
 		w.Counters.Add("long polls ended by a stop", 1)
 	case req.Conn.CloseTold:

@@ -303,7 +303,7 @@ func comesNext(
 // checkPullWait checks how long a request waited that found nothing.
 func checkPullWait(w *world.World, req *world.Request, empty bool) *model.Violation {
 	if !req.Blocks || req.Selection.Limit == 0 || !empty || req.Conn.Machine.Stopping || req.Conn.CloseTold ||
-		req.Conn.Held.PollsEnded > 0 || req.Conn.Held.WaitsEnded {
+		req.Conn.Held.PollsEnded > 0 || req.Conn.Held.WaitsEnded || req.Trimmed != "" {
 		return nil
 	}
 	w.Checked("D5 long polls")

@@ -75,6 +75,7 @@ func (cn *Conn) CutFrames(out []byte, consumed int) {
 		default:
 			f.replyTo = cn.Unanswered[0]
 			cn.Unanswered = cn.Unanswered[1:]
+			f.takeTrimmed()
 			w.Violate(f.unpack())
 			w.Violate(cn.replyLeft(f))
 		}

@@ -62,6 +62,7 @@ type Request struct {
 	mustRefuse bool            // one of them surely goes on
 
 	Pulled   *Pulled       // of EPREAD with a position, * or a list, and of EPREAD or EPSCAN with a filter
+	Trimmed  string        // of EPREAD with WITHTRIMMED: that field, which is taken out of Reply
 	Blocks   bool          // of EREAD and EPREAD: it waits for events
 	BlockFor actor.Instant // at most so long; 0: without a limit
 
