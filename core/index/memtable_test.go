@@ -58,7 +58,8 @@ func TestMemtable_SortsIDsWhateverBitsTheyShare(t *testing.T) {
 			want[n] = uint32(n)
 		}
 		slices.SortStableFunc(want, func(i, j uint32) int {
-			return cmp.Or(bytes.Compare(table.ids[i][:], table.ids[j][:]), cmp.Compare(table.partitions[i], table.partitions[j]))
+			byID := bytes.Compare(table.ids[i][:], table.ids[j][:])
+			return cmp.Or(byID, cmp.Compare(table.partitions[i], table.partitions[j]))
 		})
 		if got := table.sortedIDs(); !slices.Equal(got, want) {
 			t.Fatalf("seed %d: the order is %v, want %v", seed, got, want)
