@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"errors"
+
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/status"
@@ -52,6 +54,8 @@ var ECluster = Module{
 			"UPGRADE [raises the store format](../operating/upgrading.md#ecluster-upgrade) to the newest of this release. " +
 				"Afterwards, you can't go back to a release that does not read that format. The command is safe to repeat. It " +
 				"fails with UNAVAILABLE unless all nodes are up, and run a release that reads the format.",
+			"With format 8, existing consumer groups begin to [hold streams](../guides/consumer-groups.md#parked-events). " +
+				"The UPGRADE that causes this names these groups after its OK, and in the node's log.",
 			"ACCEPT-CLOCK ends [a pause of retention](../operating/troubleshooting.md#wrong-clocks) by declaring that the " +
 				"clock is correct. Retention policies then delete the events that are too old by this clock. The command is safe " +
 				"to repeat. It fails with UNAVAILABLE unless the clocks of a majority of each bucket's voters agree.",
@@ -120,6 +124,9 @@ func promptSurvey() event.Query {
 func (c *ecluster) Run(call *Call) { call.Query(&c.query) }
 
 func (c *ecluster) Done(call *Call) {
+	if d := c.query.Deletion; d != nil && (c.query.Err == nil || errors.Is(c.query.Err, event.ErrTimeout)) {
+		logHolding(call, d.Holding) // a repeated UPGRADE no longer finds the groups
+	}
 	switch q := &c.query; {
 	case call.Failed(q.Err):
 	case c.sub == "STATE":
@@ -132,7 +139,7 @@ func (c *ecluster) Done(call *Call) {
 		replyAccepted(call, status.SurveyOf(q).Cluster)
 	case q.Deletion != nil:
 		tell(call, q.Deletion, "ECLUSTER "+c.sub, "", clusterRecords[c.sub].what)
-		call.OK()
+		call.Simple("OK" + describeHolding(q.Deletion.Holding))
 	case q.Kind == event.SurveyCluster:
 		replyLines(call, clusterLines(status.SurveyOf(q).Cluster))
 	case status.ChangeOf(q).Change.Kind == placement.Abandon:

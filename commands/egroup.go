@@ -17,9 +17,10 @@ var EGroup = Module{
 	Spec: Spec{
 		Name: "EGROUP",
 		Usage: "CREATE <group> " + usageFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] [REFILTER] " +
-			"[AFTER <delay> [FORCE]] [TIMEOUT <milliseconds>] [TRIES <tries>] | UPDATE <group> [PREFIX <prefix> ...] " +
+			"[AFTER <delay> [FORCE]] [TIMEOUT <milliseconds>] [TRIES <tries>] [ONPARK HOLD|OVERTAKE] | " +
+			"UPDATE <group> [PREFIX <prefix> ...] " +
 			"[" + usageItems + " | ALLEVENTS] [DROPTAGS] " +
-			"[TIMEOUT <milliseconds>] [TRIES <tries>] | " +
+			"[TIMEOUT <milliseconds>] [TRIES <tries>] [ONPARK HOLD|OVERTAKE] | " +
 			"PAUSE <group> [UNTIL <timestamp> | FOR <duration>] | RESUME <group> | " +
 			"LIST [ALL] | STATE <group> | CONSUMERS <group> | " +
 			"PENDING <group> [FROM <number>] [COUNT <count>] | RETRY <group> (ALL | <receipt> [<receipt> ...]) | " +
@@ -56,6 +57,9 @@ var EGroup = Module{
 				About: "how long a lease lasts unless EGACK or EGEXTEND renews it; 30000 by default"},
 			{Name: "tries", Token: "TRIES", Type: "integer", Optional: true,
 				About: "the number of delivery attempts before an event is parked, 1 to 1000; 5 by default"},
+			{Name: "onpark", Token: "ONPARK", Type: "string", Optional: true,
+				About: "HOLD, the default: the later events of a stream wait behind its parked event. OVERTAKE: they are " +
+					"delivered"},
 			{Name: "timestamp", Token: "UNTIL", Type: "integer", Optional: true,
 				About: "PAUSE: when the pause ends, in milliseconds since 1970; a time before 1973 is refused"},
 			{Name: "duration", Token: "FOR", Type: "integer", Optional: true,
@@ -71,6 +75,8 @@ var EGroup = Module{
 			"CREATE creates a [consumer group](../guides/consumer-groups.md). If the group exists with the same filter, " +
 				"AFTER, TIMEOUT and TRIES, the command does nothing, whatever its FROM is. So every worker may send it at " +
 				"startup. If the group exists with other settings, the command fails with INVALIDARG.",
+			"CREATE without ONPARK accepts an existing group with either value. UPDATE with ONPARK applies to the events " +
+				"that are parked afterwards. In a store that still has format 7, all groups overtake.",
 			"A new group needs FROM, and CREATE fails with INVALIDARG without it. Only in a store that still has format 7 " +
 				"does such a group start at the first event.",
 			"UPDATE changes the settings that you give it, and leaves the others. The group keeps its progress, and current " +
@@ -95,8 +101,8 @@ var EGroup = Module{
 			"RETRY delivers delayed events at once, such as those that wait after a failure. Their count of tries stays.",
 			"PARKED lists the events on which the group has given up. You may replay or discard events between two pages.",
 			"REPLAY delivers parked events (those on which the group has given up) again, and resets their count of tries. " +
-				"Without receipts, it replays all of them.",
-			"DISCARD removes events from the parked list, but not from the store.",
+				"Without receipts, it replays all of them. The events that a parked event has held back come after it, in order.",
+			"DISCARD removes events from the parked list, but not from the store. The streams that they have held go on.",
 			"DROP deletes a group and its progress. The events stay in their streams.",
 			"If RETRY, REPLAY or DISCARD gets ERR, one bucket has reached a [limit](limits.md#consumer-groups). The command " +
 				"may still have taken effect in the other buckets.",
@@ -105,7 +111,7 @@ var EGroup = Module{
 			"All others: maps. docs/reference/commands.md has the fields.",
 		Examples: []string{
 			"EGROUP CREATE billing PREFIX order- EVENTS OrderPlaced FROM 0 TIMEOUT 30000 TRIES 5",
-			"EGROUP UPDATE billing TIMEOUT 60000", "EGROUP LIST",
+			"EGROUP UPDATE billing TIMEOUT 60000", "EGROUP UPDATE billing ONPARK OVERTAKE", "EGROUP LIST",
 			"EGROUP CREATE expire PREFIX order- EVENTS OrderPlaced FROM LATEST AFTER 600000",
 			"EGROUP UPDATE billing EVENTS OrderPlaced,OrderPlacedV2",
 			"EGROUP CREATE audit PREFIX order- TAG region:eu FROM 0",
@@ -141,9 +147,12 @@ var (
 		"DISCARD": event.DiscardParked, "CONSUMERS": event.ListConsumers, "PENDING": event.ListPending,
 		"RETRY": event.RetryEvents, "PAUSE": event.PauseGroup, "RESUME": event.ResumeGroup,
 	}
-	createOptions = Keywords{"PREFIX", "EVENTS", "TAG", "OR", "FROM", "REFILTER", "AFTER", "FORCE", "TIMEOUT", "TRIES"}
+	createOptions = Keywords{
+		"PREFIX", "EVENTS", "TAG", "OR", "FROM", "REFILTER", "AFTER", "FORCE", "TIMEOUT", "TRIES", "ONPARK",
+	}
 	afterOption   = Keywords{"AFTER"}
-	updateOptions = Keywords{"EVENTS", "TAG", "OR", "ALLEVENTS", "DROPTAGS", "TIMEOUT", "TRIES"}
+	updateOptions = Keywords{"EVENTS", "TAG", "OR", "ALLEVENTS", "DROPTAGS", "TIMEOUT", "TRIES", "ONPARK"}
+	onParkValues  = Keywords{"HOLD", "OVERTAKE"}
 	allEvents     = Keywords{"ALL"}
 	pageOptions   = Keywords{"FROM", "COUNT"}
 )
@@ -217,6 +226,11 @@ func (c *egroup) parseSettings(a *Args, options Keywords) {
 			g.Timeout = actor.Instant(a.positive("milliseconds", link.BlockMax)) * actor.Millisecond
 		case "TRIES":
 			g.Tries = a.positive("tries", event.TriesMax)
+		case "ONPARK":
+			g.OnPark = event.Hold
+			if a.Choice("HOLD or OVERTAKE", onParkValues) == "OVERTAKE" {
+				g.OnPark = event.Overtake
+			}
 		}
 	}
 	if filter != nil {
@@ -234,7 +248,7 @@ func (c *egroup) refuseNewDelay(a *Args) {
 
 func (c *egroup) parseUpdate(a *Args) {
 	if !a.More() {
-		a.badUsage("missing EVENTS, TAG, ALLEVENTS, TIMEOUT or TRIES")
+		a.badUsage("missing EVENTS, TAG, ALLEVENTS, TIMEOUT, TRIES or ONPARK")
 	}
 	c.parseSettings(a, updateOptions)
 	f := &c.req.Group.Filter
@@ -333,6 +347,9 @@ func (c *egroup) logSettings(call *Call) {
 	if g.After > 0 {
 		text += fmt.Sprintf(" AFTER %d", g.After/actor.Millisecond)
 	}
+	if g.OnPark != 0 {
+		text += " ONPARK " + strings.ToUpper(call.onPark(g))
+	}
 	if c.req.Refilter || !g.Filter.IsSimple() { // its tags may be personal data, which no erasure would reach here
 		text += fmt.Sprintf(", revision %d of its filter", g.Revision)
 	}
@@ -366,7 +383,7 @@ func (c *Call) group(g *event.Group, isPaused bool, more int) {
 	if g.After > 0 {
 		more++
 	}
-	c.Map(6 + more)
+	c.Map(7 + more)
 	c.Simple("group")
 	c.BulkString(g.Name)
 	c.Simple("prefix")
@@ -383,6 +400,8 @@ func (c *Call) group(g *event.Group, isPaused bool, more int) {
 	c.count("timeout_ms", uint64(g.Timeout/actor.Millisecond))
 	c.count("tries", uint64(g.Tries))
 	c.countIfAny("after_ms", uint64(g.After/actor.Millisecond))
+	c.Simple("on_park")
+	c.BulkString(c.onPark(g))
 	c.Simple("paused")
 	c.Bool(isPaused)
 	c.countIfAny("paused_until", pauseEnd(g, isPaused))
@@ -397,15 +416,24 @@ func (c *Call) group(g *event.Group, isPaused bool, more int) {
 	}
 }
 
+// onPark says what a group does with the later events of a stream when it parks an event now.
+func (c *Call) onPark(g *event.Group) string {
+	if g.HoldsStreams(c.link.node.Format()) {
+		return "hold"
+	}
+	return "overtake"
+}
+
 func (c *Call) groupState(r *event.GroupRequest) {
 	s := &r.State
-	c.group(r.Groups[0], s.Paused > 0, 9+int(min(s.Due, 1))+int(min(s.Full, 1)))
+	c.group(r.Groups[0], s.Paused > 0, 10+int(min(s.Due, 1))+int(min(s.Full, 1)))
 	c.count("lag", s.Lag)
 	c.count("lag_ms", uint64(s.LagMillis(c.Env().Wall)))
 	c.count("pending", s.Pending)
 	c.count("delayed", s.Delayed)
 	c.count("delayed_ms", uint64(s.DelayedAge))
 	c.count("parked", s.Parked)
+	c.count("held", s.Held)
 	c.count("missed", s.Missed)
 	c.countIfAny("due_ms", uint64(s.Due))
 	c.countIfAny("full_buckets", s.Full)

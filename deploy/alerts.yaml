@@ -500,10 +500,10 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "Group {{ $labels.group }} is full of delayed events, and delivers no others"
+          summary: "Group {{ $labels.group }} is full of delayed events or held streams, and delivers no others"
           description: >-
-            End the delays with EGROUP RETRY. For timeouts, use a group with AFTER in place of delays. See "Come again
-            later" in docs/guides/consumer-groups.md.
+            End the delays with EGROUP RETRY, and replay or discard the parked events. For timeouts, use a group with
+            AFTER in place of delays. See "Come again later" in docs/guides/consumer-groups.md.
 
       - alert: SierraGroupParks
         expr: max by (job, group) (sierradb_group_parked_events) > 0
@@ -514,6 +514,16 @@ groups:
           description: >-
             Read the reasons with EGROUP PARKED, fix the worker, and send EGROUP REPLAY. See "Parked events" in
             docs/guides/consumer-groups.md.
+
+      - alert: SierraGroupHolds
+        expr: max by (job, group) (sierradb_group_held_streams) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Group {{ $labels.group }} delivers nothing of the streams that its parked events hold back"
+          description: >-
+            Replay or discard the events that EGROUP PARKED lists. If the jobs of a stream are independent, send EGROUP
+            UPDATE with ONPARK OVERTAKE for later ones. See "Parked events" in docs/guides/consumer-groups.md.
 
       - alert: SierraGroupMisses
         expr: delta(max by (job, group) (sierradb_group_missed_events)[1h:1m]) > 0

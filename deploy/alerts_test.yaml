@@ -365,6 +365,8 @@ tests:
       - {series: 'sierradb_group_lag_events{job="sierradb",instance="a",group="search"}', values: 900000-1000x20}
       - {series: 'sierradb_group_lag_seconds{job="sierradb",instance="a",group="search"}', values: 90000x20}
       - {series: 'sierradb_group_parked_events{job="sierradb",instance="a",group="search"}', values: 0x20}
+      - {series: 'sierradb_group_held_streams{job="sierradb",instance="a",group="mail"}', values: 1x20}
+      - {series: 'sierradb_group_held_streams{job="sierradb",instance="a",group="search"}', values: 2x9 0x10}
       - {series: 'sierradb_group_full_buckets{job="sierradb",instance="a",group="mail"}', values: 2x20}
       - {series: 'sierradb_group_full_buckets{job="sierradb",instance="a",group="search"}', values: 1x2 0x17}
       - {series: 'sierradb_group_missed_events{job="sierradb",instance="a",group="mail"}', values: 7x20}
@@ -387,13 +389,19 @@ tests:
         eval_time: 6m
         exp_alerts:
           - exp_labels: {severity: ticket, job: sierradb, group: "mail"}
-            exp_annotations: {summary: "Group mail is full of delayed events, and delivers no others"}
+            exp_annotations: {summary: "Group mail is full of delayed events or held streams, and delivers no others"}
       - {alertname: SierraGroupParks, eval_time: 4m, exp_alerts: []}
       - alertname: SierraGroupParks
         eval_time: 6m
         exp_alerts:
           - exp_labels: {severity: ticket, job: sierradb, group: "mail"}
             exp_annotations: {summary: "Group mail has parked events"}
+      - {alertname: SierraGroupHolds, eval_time: 14m, exp_alerts: []}
+      - alertname: SierraGroupHolds
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, group: "mail"}
+            exp_annotations: {summary: "Group mail delivers nothing of the streams that its parked events hold back"}
 
   - name: workers keep pausing one group and postponing the events of another, and one pause is short
     interval: 1m

@@ -53,7 +53,7 @@ func (c *talker) wantCount(want int64, words ...string) {
 
 func TestGroup_ParkedSingly(t *testing.T) {
 	c := openFiltered(t, 2)
-	c.do("EGROUP", "CREATE", "g", "FROM", "0")
+	c.do("EGROUP", "CREATE", "g", "FROM", "0", "ONPARK", "OVERTAKE")
 	long := strings.Repeat("x", 1023)
 	c.park("a", "no\r\nmail")
 	erased, _ := c.park("b", "Alice")
@@ -78,7 +78,7 @@ func TestGroup_ParkedSingly(t *testing.T) {
 
 func TestGroup_ParkedForEachCause(t *testing.T) {
 	c := openFiltered(t, 1)
-	c.do("EGROUP", "CREATE", "g", "FROM", "0", "TRIES", "1")
+	c.do("EGROUP", "CREATE", "g", "FROM", "0", "TRIES", "1", "ONPARK", "OVERTAKE")
 	c.do("EAPPEND", "a", "Made")
 	gone := connect(t, c.db)
 	gone.take("a@0 Made", "BLOCK", "0")
@@ -175,4 +175,45 @@ func TestGroup_Missed(t *testing.T) {
 	}
 	c.wantState("missed", 5)
 	c.wantState("lag", 0)
+}
+
+func TestGroup_ParkedEventHoldsItsStream(t *testing.T) {
+	c := openFiltered(t, 2)
+	c.do("EGROUP", "CREATE", "g", "FROM", "0")
+	c.park("a", "")
+	erased, _ := c.park("b", "")
+	c.do("EAPPEND", "a", "Sent")
+	c.do("EAPPEND", "b", "Forgotten")
+	c.take("")
+	c.wantState("held", 2)
+	c.do("EGROUP", "UPDATE", "g", "ONPARK", "OVERTAKE")
+	c.park("c", "")
+	c.do("EAPPEND", "c", "Sent")
+	c.take("c@1 Sent")
+	c.do("EERASE", erased)
+	c.take("b@1 Forgotten")
+	c.wantCount(1, "EGROUP", "REPLAY", "g", c.wantParked("a failed", "c failed")["a"])
+	c.do("EGACK", "g", c.take("a@0 Made")[0])
+	c.take("a@1 Sent")
+	c.wantState("held", 0)
+}
+
+func TestUpgrade_NamesTheGroupsThatBeginToHold(t *testing.T) {
+	c, _ := openUpgraded(t, 2, 10)
+	c.want("", "EGROUP CREATE g PREFIX job-")
+	const refusal = "UNAVAILABLE bucket is unavailable: ONPARK needs format 8: send ECLUSTER UPGRADE"
+	c.want(refusal, "EGROUP CREATE other PREFIX job- ONPARK HOLD")
+	c.want(refusal, "EGROUP UPDATE g ONPARK OVERTAKE")
+	c.park("job-1", "")
+	if got := c.do("ECLUSTER", "UPGRADE").Text(); !strings.HasPrefix(got, "OK: ") || !strings.Contains(got, `: "g";`) {
+		t.Errorf("the upgrade is answered %q", got)
+	}
+	if got := c.do("ECLUSTER", "UPGRADE").Text(); got != "OK" {
+		t.Errorf("its repetition is answered %q", got)
+	}
+	c.park("job-2", "")
+	c.do("EAPPEND", "job-2", "Sent")
+	c.do("EAPPEND", "job-1", "Sent")
+	c.take("job-1@1 Sent")
+	c.wantState("held", 1)
 }

@@ -300,6 +300,8 @@ func wrongSettings(g *event.Group, update bool) error {
 			g.Timeout)
 	case !keepsTries && (g.Tries < 1 || g.Tries > event.TriesMax):
 		return guard.Invalidf("the Tries of a group must be 1 to %d, got %d", event.TriesMax, g.Tries)
+	case g.OnPark > event.Overtake:
+		return guard.Invalidf("OnPark of a group must be 0, event.Hold or event.Overtake, got %d", g.OnPark)
 	case update && g.After != 0:
 		return guard.Invalidf("After of a group can't change: leave it 0 in an update")
 	case g.After < 0 || g.After > event.AfterMax || g.After%actor.Millisecond != 0:

@@ -10,10 +10,19 @@ import (
 
 // Current is the newest deletions of a bucket, for those who read its frames. The bucket's replica sets them before it
 // answers a deletion, and before it closes a table. The zero Current knows of none.
-type Current struct{ set atomic.Pointer[Set] }
+type Current struct {
+	set     atomic.Pointer[Set]
+	changes atomic.Uint64
+}
 
 // Set makes a snapshot the newest deletions.
-func (c *Current) Set(s *Set) { c.set.Store(s) }
+func (c *Current) Set(s *Set) {
+	c.set.Store(s)
+	c.changes.Add(1)
+}
+
+// Changes counts the calls of Set. While the count stays the same, so does the fate of each event.
+func (c *Current) Changes() uint64 { return c.changes.Load() }
 
 // Any says whether anything is deleted.
 func (c *Current) Any() bool {

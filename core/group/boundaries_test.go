@@ -232,7 +232,7 @@ func TestParking_FindsTheRecentEvents(t *testing.T) {
 	_, hasFirst := w.g.FindRecent(event.Ref{Sequence: 0})
 	second, hasSecond := w.g.FindRecent(event.Ref{Sequence: 1})
 	wantEqual(t, "the first two", []any{hasFirst, hasSecond, second}, []any{false, true, uint64(1)})
-	w.g.Reopen(w.event(0))
+	w.g.Reopen(0, w.event(0))
 	wantEqual(t, "the size", w.g.Size(), 1+group.RecentMax/16)
 }
 

@@ -29,7 +29,7 @@ func (g *Group) Fail(r event.Receipt, again actor.Instant, park bool, reason str
 	}
 	wasLastTry := current && e.tries >= g.opts.Tries
 	if failed && (park || wasLastTry) {
-		g.park(e, event.Failed, reason)
+		g.parkInTurn(e, reason)
 	}
 	g.schedule(e.stream)
 	return failed

@@ -24,7 +24,7 @@
 //
 // A group keeps no content of events, and only a window of open events. A delayed stream could fill that window and
 // stop all other streams. Such a stream therefore leaves its later events in the log, and the group asks for these
-// events again when their turn has come (rest.go).
+// events again when their turn has come (rest.go). So does a stream that a parked event holds (holding.go).
 //
 // # Words
 //
@@ -66,6 +66,7 @@ type Group struct {
 	rests       int       // how many streams have left events in the log
 
 	parking     parking
+	holding     holding
 	missed      uint64 // how many events up to the head were trimmed before they were done
 	missedAhead uint64 // how many events after the head are trimmed, and will not be offered
 	reasonBytes int    // the size of the reasons of all open events
@@ -114,7 +115,7 @@ func (g *Group) Len() int { return len(g.open) }
 const refsPerEvent = 16
 
 // Size returns the memory that the group takes, in units of one open event.
-func (g *Group) Size() int { return len(g.open) + len(g.parking.recent)/refsPerEvent }
+func (g *Group) Size() int { return len(g.open) + len(g.parking.recent)/refsPerEvent + g.HoldsSize() }
 
 // Room returns how many more events the group takes. If the window is full, delayed streams first leave their later
 // events in the log, because one delayed stream could otherwise stop all other streams.

@@ -23,6 +23,7 @@ type world struct {
 	now   actor.Instant
 	saved []byte         // the last progress; nil: there is none
 	parks []group.Parked // the records
+	holds bool           // parked events hold their streams
 
 	processed map[event.Sequence]bool
 	deals     map[event.Sequence]int
@@ -46,6 +47,9 @@ func (w *world) event(s event.Sequence) group.Event {
 // feed does what a coordinator does between two asks.
 func (w *world) feed() {
 	w.g.Expire(w.now)
+	for _, h := range w.g.Releasing() {
+		w.g.Release(h.Number, w.event(h.Sequence))
+	}
 	for want, ok := w.g.Hungry(); ok; want, ok = w.g.Hungry() {
 		next, taken := want.From, true
 		for s, ev := range w.log {
@@ -79,7 +83,7 @@ func (w *world) deal(t *rapid.T, holder uint64, count int) (got []*receipt) {
 			t.Fatalf("event %d is handed out while a consumer has its stream", d.Sequence)
 		}
 		for _, ev := range w.log[:d.Sequence] {
-			if s := ev.Sequence; ev.Stream == w.stream(r) && w.o.Filter.Wants(&ev) && !w.processed[s] && !w.parkable[s] &&
+			if s := ev.Sequence; ev.Stream == w.stream(r) && w.o.Filter.Wants(&ev) && !w.processed[s] && !w.mayOvertake(s) &&
 				!slices.ContainsFunc(got, func(o *receipt) bool { return o.Sequence == s }) {
 				t.Fatalf("event %d is handed out before %d of its stream", d.Sequence, s)
 			}
@@ -90,6 +94,17 @@ func (w *world) deal(t *rapid.T, holder uint64, count int) (got []*receipt) {
 	}
 	w.receipts = append(w.receipts, got...)
 	return got
+}
+
+// mayOvertake says whether later events may come before an event that is not processed.
+func (w *world) mayOvertake(s event.Sequence) bool {
+	isDoneLater := func(ev event.Event) bool { return ev.Stream == w.log[s].Stream && w.processed[ev.Sequence] }
+	return w.parkable[s] && (!w.holds || slices.ContainsFunc(w.log[s+1:], isDoneLater))
+}
+
+func (w *world) mayBeHeld(s event.Sequence) bool {
+	mayHold := func(ev event.Event) bool { return ev.Stream == w.log[s].Stream && w.parkable[ev.Sequence] }
+	return w.holds && slices.ContainsFunc(w.log[:s], mayHold)
 }
 
 func (w *world) take(t *rapid.T) *receipt {
@@ -148,6 +163,7 @@ func (w *world) changeLeader(t rapid.TB) {
 	}
 	w.o.Lease += 1 << 16
 	w.g = group.New(w.o, event.Place{})
+	w.g.SetHolding(w.holds)
 	if w.saved == nil {
 		return
 	}
@@ -156,6 +172,10 @@ func (w *world) changeLeader(t rapid.TB) {
 		t.Fatal(err)
 	}
 	w.g = group.Resume(w.o, p)
+	w.g.SetHolding(w.holds)
+	if p.HoldsFrom > 0 {
+		w.g.RestoreHolds(p, p.HoldsFrom-1, slices.Concat(w.parks[:p.Recorded], p.Parking)[p.HoldsFrom-1:])
+	}
 	for i := range p.Open {
 		w.g.Restore(&p.Open[i], w.event(p.Open[i].Sequence), w.now, 0)
 	}
@@ -166,7 +186,8 @@ func (w *world) checkThrough(fail func(string, ...any)) {
 	through := w.g.Through()
 	for _, ev := range w.log {
 		s := ev.Sequence
-		if ev.Name == "wanted" && !w.processed[s] && !w.parkable[s] && w.event(s).Place.Compare(through) <= 0 {
+		isOpen := ev.Name == "wanted" && !w.processed[s] && !w.parkable[s] && !w.mayBeHeld(s)
+		if isOpen && w.event(s).Place.Compare(through) <= 0 {
 			fail("the position %v has passed event %d, which is open", through, s)
 		}
 	}
@@ -226,7 +247,7 @@ func (w *world) actions() map[string]func(*rapid.T) {
 // unpark replays or discards one parked event, or discards all.
 func (w *world) unpark(t *rapid.T) {
 	count, numbers, recorded := w.g.Parked()
-	if count == 0 {
+	if count == 0 || !w.g.MayDiscard() {
 		return
 	}
 	all := slices.Concat(w.parks[:recorded], w.g.ParkedFrom(recorded))
@@ -239,15 +260,15 @@ func (w *world) unpark(t *rapid.T) {
 		if got := w.g.Discard(); got != count {
 			t.Fatalf("%d of %d parked events are discarded", got, count)
 		}
-	case how < 3 && w.g.Unpark(n):
+	case how < 3 && w.g.DiscardSome(n):
 		w.processed[all[n].Sequence] = true
 	case how >= 3 && w.g.ReplayRoom() > 0 && w.g.Unpark(n):
-		w.g.Reopen(w.event(all[n].Sequence))
+		w.g.Reopen(n, w.event(all[n].Sequence))
 	}
 }
 
 // TestGroup lets consumers work, fail, leave and be late, and leaders change. Streams must stay in order and with one
-// consumer, and in the end each wanted event is processed, or parked once.
+// consumer, and in the end each wanted event is processed, or parked once. A group that holds streams replays all.
 func TestGroup(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		def := &event.Group{ID: 7, Timeout: 10, Tries: rapid.IntRange(1, 4).Draw(t, "tries")}
@@ -255,6 +276,7 @@ func TestGroup(t *testing.T) {
 		w := &world{
 			o: group.Options{Group: def, Window: rapid.IntRange(2, 12).Draw(t, "window")}, now: 1,
 			processed: map[event.Sequence]bool{}, deals: map[event.Sequence]int{}, parkable: map[event.Sequence]bool{},
+			holds: rapid.Bool().Draw(t, "holds"),
 		}
 		w.changeLeader(t)
 		actions := w.actions()
@@ -263,6 +285,9 @@ func TestGroup(t *testing.T) {
 		}
 		for range 2*len(w.log) + 2 {
 			w.now += actor.Second
+			if w.holds {
+				w.g.Replay()
+			}
 			w.save(t, true)
 			w.feed()
 			for _, r := range w.deal(t, 0, 100) {
@@ -288,7 +313,7 @@ func TestGroup(t *testing.T) {
 			}
 		}
 		s := w.g.State(0, func(event.Place, int64) int64 { return 1 })
-		if s.Lag != 0 || s.Pending != 0 || int(s.Parked) != len(parked) || w.g.Room() != w.o.Window {
+		if s.Lag+s.Pending+s.Held != 0 || int(s.Parked) != len(parked) || w.g.Room() != w.o.Window {
 			t.Fatalf("in the end: %+v, room for %d events", s, w.g.Room())
 		}
 	})

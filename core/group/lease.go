@@ -29,7 +29,7 @@ func (g *Group) Deal(d Demand, now actor.Instant) (dealt []event.Dealt, alone bo
 	for !r.alone && g.ready.Len() > 0 {
 		s := g.ready[0].stream
 		for _, e := range s.events {
-			if e.notBefore != 0 || !r.add(e, g.needsOwnReply(e)) {
+			if e.notBefore != 0 || e.mustPark || !r.add(e, g.needsOwnReply(e)) {
 				break
 			}
 			e.tries++

@@ -246,7 +246,7 @@ func (r *ledgerRun) operate() {
 			r.want("Unpark", r.g.Unpark(n), true)
 			r.parked[n].isRemoved = true
 			if how%2 == 0 {
-				r.g.Reopen(r.event(r.parked[n].Sequence))
+				r.g.Reopen(n, r.event(r.parked[n].Sequence))
 				r.streamOf(r.parked[n].Sequence).reopen(r.parked[n].Sequence)
 			}
 		}

@@ -29,7 +29,7 @@ func (e Event) Bare() Event {
 // Offer takes the next event of the log, whether or not the group wants that event. The group must have Room.
 func (g *Group) Offer(ev Event) {
 	g.Advance(ev.Place)
-	if g.Ignores(ev.Event) {
+	if g.Ignores(ev.Event) || g.holding.has(ev.Event) {
 		return
 	}
 	if ev.Fate == event.Trimmed {

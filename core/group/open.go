@@ -23,6 +23,7 @@ type openEvent struct {
 	replayed  bool          // the event was parked, so it is older than its neighbours in the stream's list
 	suspect   bool          // the last consumer of the event fell silent or disconnected
 	ackedLate bool          // a late receipt has acknowledged the event while another consumer holds it
+	mustPark  bool          // the event is parked when it is the first of its stream: see Group.parkInTurn
 	// beforeGap says that a later event of the stream is finished. The event can't be left in the log then, because the
 	// finished event would be read again with it.
 	beforeGap bool
@@ -53,12 +54,17 @@ func (g *Group) insert(s *stream, index int, ev Event) *openEvent {
 
 // finish notes that an event is acknowledged, parked or trimmed. The caller removes the event from its stream's list.
 func (g *Group) finish(e *openEvent) {
-	delete(g.open, e.Ref)
-	g.setReason(e, "")
+	g.dropEvent(e)
 	if e.replayed {
 		g.parking.openReplayed--
 	}
 	g.markGap(e)
+}
+
+// dropEvent frees the memory of an event. The caller removes the event from its stream's list.
+func (g *Group) dropEvent(e *openEvent) {
+	delete(g.open, e.Ref)
+	g.setReason(e, "")
 }
 
 // markGap notes that an event will not be handed out again, although earlier events of its stream may be.
@@ -68,7 +74,8 @@ func (g *Group) markGap(e *openEvent) {
 		if earlier == e {
 			break
 		}
-		earlier.beforeGap = true
+		isNewer := e.replayed && earlier.version > e.version
+		earlier.beforeGap = earlier.beforeGap || !isNewer
 	}
 }
 

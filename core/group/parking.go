@@ -42,7 +42,8 @@ type Parked struct {
 	event.Ref
 	Tries  int
 	Cause  event.Cause
-	Reason uint64 // 1 + the sequence of the reason in the bucket's own partition; 0: no reason is stored
+	Reason uint64     // 1 + the sequence of the reason in the bucket's own partition; 0: no reason is stored
+	Stream StreamHash // of the stream that the event holds; zero: it holds none
 }
 
 // Reason is what a consumer has said about the failure of a parked event.
@@ -57,6 +58,17 @@ func (p *parking) end() uint64 { return p.recorded + uint64(len(p.unrecorded)) }
 
 // count returns how many events are parked.
 func (p *parking) count() uint64 { return p.removed.countAbsent(p.replayTo, p.end()) }
+
+// parkInTurn parks an event that a consumer has failed. While the group holds streams, the event first waits until the
+// earlier events of its stream are finished, because one of these may have to hold the stream instead. A Progress does
+// not say so, and the next leader gives the event another try.
+func (g *Group) parkInTurn(e *openEvent, reason string) {
+	if g.holding.isOn && e != e.stream.events[0] {
+		e.mustPark = true
+	} else {
+		g.park(e, event.Failed, reason)
+	}
+}
 
 // park finishes an open event, and adds the event to the parked events. The caller schedules the stream.
 func (g *Group) park(e *openEvent, cause event.Cause, reason string) {
@@ -73,6 +85,9 @@ func (g *Group) park(e *openEvent, cause event.Cause, reason string) {
 	p.unrecorded = append(p.unrecorded, Parked{Ref: e.Ref, Tries: e.tries, Cause: cause})
 	excess := max(len(p.recent)+1-RecentMax, 0)
 	p.recent = append(p.recent[excess:], e.Ref)
+	if g.holding.isOn && !e.isOvertaken() {
+		g.hold(e)
+	}
 }
 
 // Parked returns how many events are parked, the span of their numbers, and the first number that is not recorded.

@@ -9,7 +9,7 @@ import (
 
 // Progress is what the next leader needs to resume a group. It says where events are, and nothing of their content.
 type Progress struct {
-	Head  event.Place // all events up to this place are finished, except those in Open
+	Head  event.Place // all events up to this place are finished or held, except those in Open
 	Saved int64       // when the progress was made, in milliseconds since 1970
 	Open  []Open      // the events of one stream are in the order in which they are handed out
 
@@ -22,6 +22,7 @@ type Progress struct {
 
 	// HoldsFrom is 1 + the lowest number of a parked event that holds its stream; 0: no stream is held.
 	HoldsFrom uint64
+	Releasing []Span // the numbers of discarded events whose holds have not ended yet
 }
 
 // Open is an entry of a Progress. It stands for one open event or, if Rest is set, for all wanted events of that
@@ -52,6 +53,10 @@ func (g *Group) Progress(now actor.Instant, wall int64) *Progress {
 		Head: g.head, Saved: wall, Missed: g.missed, Revision: g.opts.Revision,
 		Recorded: parked.recorded, Replayed: parked.replayed, ReplayTo: parked.replayTo,
 		Parking: slices.Clone(parked.unrecorded), Removed: slices.Clone(parked.removed),
+	}
+	if h := &g.holding; len(h.holds) > 0 {
+		p.HoldsFrom = 1 + h.holds[0].Number
+		p.Releasing = slices.Clone(h.releasing)
 	}
 	for _, s := range g.all {
 		g.addToProgress(p, s, now)
@@ -96,7 +101,7 @@ func (g *Group) addToProgress(p *Progress, s *stream, now actor.Instant) {
 func (g *Group) Stored(p *Progress) { g.parking.committed = p.Recorded + uint64(len(p.Parking)) }
 
 // Resume returns a group that goes on from a Progress. Before any other use of the group, the caller must pass each
-// entry of p.Open to [Group.Restore], in order.
+// entry of p.Open to [Group.Restore], in order, and the records of parked events to [Group.RestoreHolds].
 func Resume(o Options, p *Progress) *Group {
 	g := New(o, p.Head)
 	g.changed = false
@@ -105,6 +110,7 @@ func Resume(o Options, p *Progress) *Group {
 		recorded: p.Recorded, unrecorded: slices.Clone(p.Parking), replayed: p.Replayed, replayTo: p.ReplayTo,
 		removed: slices.Clone(p.Removed),
 	}
+	g.holding.releasing = slices.Clone(p.Releasing)
 	g.Stored(p)
 	g.Remember(p.Parking)
 	return g
@@ -131,9 +137,7 @@ func (g *Group) restoreRest(s *stream, o *Open, anchor Event) {
 	if anchor.Version > o.From { // older releases may name a later event, so it is unknown where the rest begins
 		place = event.Place{}
 	}
-	g.beginRest(s, o.Sequence, place, o.From)
-	s.rest.end = o.From
-	s.rest.resumed = true
+	g.beginUnmeasuredRest(s, o.Sequence, place, o.From)
 }
 
 func (g *Group) restoreEvent(s *stream, o *Open, ev Event, now, age actor.Instant) {

@@ -12,8 +12,8 @@ import (
 // Progress names each run.
 func (g *Group) SpansMax() int { return max(g.opts.Window/4, 1) }
 
-// Unpark removes parked events by their numbers. If that would need more than SpansMax runs, Unpark removes no event
-// and returns false.
+// Unpark removes parked events by their numbers, and the caller passes each to Reopen. If that would need more than
+// SpansMax runs, Unpark removes no event and returns false.
 func (g *Group) Unpark(numbers ...uint64) bool {
 	changed := g.parking
 	changed.removed = slices.Clone(changed.removed)
@@ -29,11 +29,28 @@ func (g *Group) Unpark(numbers ...uint64) bool {
 	return true
 }
 
-// Discard removes all parked events, and returns their count.
+// DiscardSome is like Unpark, but gives the events up, so that the streams which they hold go on. It also returns false
+// unless the group MayDiscard.
+func (g *Group) DiscardSome(numbers ...uint64) bool {
+	if !g.MayDiscard() || !g.Unpark(numbers...) {
+		return false
+	}
+	for _, n := range numbers {
+		g.holding.release(Span{n, n + 1})
+	}
+	g.holding.trimReleasing()
+	return true
+}
+
+// Discard gives all parked events up, and returns their count. The caller makes sure that the group MayDiscard.
 func (g *Group) Discard() uint64 {
 	p := &g.parking
 	n := p.count()
 	if n > 0 {
+		for _, numbers := range p.removed.absent(Span{p.replayTo, p.end()}) {
+			g.holding.release(numbers)
+		}
+		g.holding.trimReleasing()
 		p.removed = p.removed.with(Span{p.replayTo, p.end()})
 		p.skipRemoved()
 		g.changed = true
@@ -86,20 +103,27 @@ func (g *Group) Replaying() (from uint64, n int) {
 
 // Revive takes the next of the events that Replaying has named.
 func (g *Group) Revive(ev Event) {
+	number := g.parking.replayed
 	g.parking.replayed++
 	g.parking.skipRemoved()
-	g.Reopen(ev)
+	g.Reopen(number, ev)
 }
 
-// Reopen takes an event that is no longer parked. The event gets all its tries again, and is handed out before those
-// later events of its stream that no consumer has tried.
-func (g *Group) Reopen(ev Event) {
+// Reopen takes the event that was parked with a number, and is no longer parked. The event gets all its tries again,
+// and is handed out before those later events of its stream that no consumer has tried.
+func (g *Group) Reopen(number uint64, ev Event) {
 	g.changed = true
+	hasHeld := g.endHold(number, ev)
 	if ev.Fate == event.Trimmed {
 		g.missed++
 		return
 	}
 	s := g.ensureStream(ev.Event)
+	if hasHeld { // no event has overtaken it, so it is open like any other event
+		g.insert(s, len(s.events), ev)
+		g.schedule(s)
+		return
+	}
 	mayOvertake := func(other *openEvent) bool { return other.tries == 0 && other.place.Compare(ev.Place) > 0 }
 	index := len(s.events)
 	for index > s.leased && mayOvertake(s.events[index-1]) {

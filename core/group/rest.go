@@ -13,7 +13,8 @@ type rest struct {
 	anchor event.Sequence // of any event of the stream; a Progress names the stream by that event
 	place  event.Place    // no event of the rest is before this place
 
-	// A Progress does not say where a rest ends. So the lag of a resumed rest is computed from the length of the stream.
+	// Neither a Progress nor a hold says where a rest ends. So the lag of a rest that is resumed from these is computed
+	// from the length of the stream.
 	resumed bool
 	length  event.Version // 0 until Group.Measured is called
 }
@@ -28,8 +29,8 @@ func (r *rest) lag() uint64 {
 	return uint64(max(r.end, r.length, r.from) - r.from)
 }
 
-// Unmeasured returns the streams whose lag the group can't tell, because an earlier leader has left their events in the
-// log.
+// Unmeasured returns the streams whose lag the group can't tell, because an earlier leader or a hold has left their
+// events in the log.
 func (g *Group) Unmeasured() (streams []event.Source) {
 	for _, s := range g.all {
 		if s.rest != nil && s.rest.isUnmeasured() {
@@ -58,6 +59,13 @@ func (g *Group) beginRest(s *stream, anchor event.Sequence, at event.Place, from
 	s.rest.place = at
 }
 
+// beginUnmeasuredRest is beginRest for a stream of which the group does not know how many events it has been offered.
+func (g *Group) beginUnmeasuredRest(s *stream, anchor event.Sequence, at event.Place, from event.Version) {
+	g.beginRest(s, anchor, at, from)
+	s.rest.end = from
+	s.rest.resumed = true
+}
+
 // Shed frees memory: it leaves as many events as possible in the log that wait behind a delay or a lease.
 func (g *Group) Shed() {
 	g.shedAll(g.delayed)
@@ -78,8 +86,7 @@ func (g *Group) shed(s *stream) {
 			return
 		}
 		g.beginRest(s, e.Sequence, e.place, e.version)
-		delete(g.open, e.Ref)
-		g.setReason(e, "")
+		g.dropEvent(e)
 		s.events[last] = nil
 		s.events = s.events[:last]
 	}
@@ -87,10 +94,9 @@ func (g *Group) shed(s *stream) {
 
 // mustStayInMemory reports whether the group would lose something by reading an event from the log again.
 func (e *openEvent) mustStayInMemory() bool {
-	isOutOfOrder := e.replayed || e.beforeGap
 	hasOwnDelay := e.notBefore != 0
 	mayGetAnswer := e.stream.leased > 0 && e.dealt
-	return isOutOfOrder || hasOwnDelay || mayGetAnswer
+	return e.isOvertaken() || e.mustPark || hasOwnDelay || mayGetAnswer
 }
 
 func (s *stream) needsRefill() bool { return s.rest != nil && len(s.events) == 0 }

@@ -21,7 +21,32 @@ func (s spans) with(added Span) spans {
 	return slices.Replace(s, first, end, added)
 }
 
+// without returns the set without a number. It may change the memory of s.
+func (s spans) without(n uint64) spans {
+	i := slices.IndexFunc(s, func(span Span) bool { return span.From <= n && n < span.To })
+	if i < 0 {
+		return s
+	}
+	isEmpty := func(part Span) bool { return part.From == part.To }
+	parts := slices.DeleteFunc([]Span{{s[i].From, n}, {n + 1, s[i].To}}, isEmpty)
+	return slices.Replace(s, i, i+1, parts...)
+}
+
 func (s spans) contains(n uint64) bool { return s.countAbsent(n, n+1) == 0 }
+
+// absent returns the numbers of a span that are not in the set.
+func (s spans) absent(within Span) (gaps spans) {
+	for _, span := range s {
+		if end := min(span.From, within.To); within.From < end {
+			gaps = append(gaps, Span{within.From, end})
+		}
+		within.From = max(within.From, span.To)
+	}
+	if within.From < within.To {
+		gaps = append(gaps, within)
+	}
+	return gaps
+}
 
 // countAbsent returns how many numbers of the span from..to are not in the set.
 func (s spans) countAbsent(from, to uint64) uint64 {

@@ -34,7 +34,7 @@ func (g *Group) Prune(fateOf func(*event.Event, event.Place) (event.Fate, error)
 	}
 }
 
-// Through returns a place up to which all events are done, or were parked.
+// Through returns a place up to which all events are done or held, or were parked.
 func (g *Group) Through() event.Place {
 	through := g.head
 	stopBefore := func(open event.Place) {
@@ -73,6 +73,9 @@ func (g *Group) State(now actor.Instant, age func(event.Place, int64) int64) eve
 	state := event.GroupState{
 		Lag: p.removed.countAbsent(p.replayed, p.replayTo), Parked: p.count(), Missed: g.missed + g.missedAhead,
 	}
+	held, releasing := g.countHolds()
+	state.Held = held
+	state.Lag += releasing // their streams may have events
 	for _, s := range g.all {
 		if s.heap == &g.delayed {
 			state.Delayed++

@@ -21,7 +21,10 @@ func TestCatalog_OptionalFields(t *testing.T) {
 }
 
 func TestProgress_OptionalFields(t *testing.T) {
-	p := &group.Progress{Recorded: 3, HoldsFrom: 2}
+	p := &group.Progress{
+		Recorded: 3, HoldsFrom: 2, Releasing: []group.Span{{From: 1, To: 2}},
+		Parking: []group.Parked{{}, {Stream: group.StreamHash{1, 2}}},
+	}
 	if got, err := group.DecodeProgress(p.Encode()); err != nil || !reflect.DeepEqual(got, p) {
 		t.Errorf("decoded %+v, %v", got, err)
 	}

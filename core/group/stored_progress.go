@@ -2,6 +2,7 @@ package group
 
 import (
 	"math"
+	"slices"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -41,8 +42,8 @@ const causeBits = 2
 // progressFields are the optional fields of a Progress.
 var progressFields = []field[Progress]{{
 	tag:    1,
-	encode: func(p *Progress) []byte { return numbersIf(p.HoldsFrom > 0, p.HoldsFrom) },
-	decode: func(d *decoder, p *Progress) { p.HoldsFrom = d.AtMost(p.Recorded + uint64(len(p.Parking))) },
+	encode: encodeHolds,
+	decode: (*decoder).holds,
 }}
 
 // Encode returns the progress as it is stored.
@@ -61,12 +62,7 @@ func (p *Progress) Encode() []byte {
 	for i := range p.Parking {
 		b = p.Parking[i].appendFailure(b)
 	}
-	b = varint.Append(b, p.Missed, uint64(len(p.Removed)))
-	previousEnd := p.Replayed
-	for _, s := range p.Removed {
-		b = varint.Append(b, s.From-previousEnd, s.To-s.From)
-		previousEnd = s.To
-	}
+	b = appendSpans(varint.Append(b, p.Missed), p.Removed, p.Replayed)
 	fields := encodeFields(progressFields, p)
 	if p.Revision > 0 || fields != nil {
 		b = varint.Append(b, p.Revision)
@@ -99,18 +95,54 @@ func DecodeProgress(b []byte) (*Progress, error) {
 		d.failure(&p.Parking[i])
 	}
 	p.Missed = d.Uint()
-	previousEnd := p.Replayed
-	for range d.Count(2) {
-		from := previousEnd + d.AtMost(end-previousEnd)
-		to := from + d.AtMost(end-from)
-		p.Removed = append(p.Removed, Span{from, to})
-		previousEnd = to
-	}
+	p.Removed = d.spans(Span{p.Replayed, end})
 	if len(d.Rest) > 0 {
 		p.Revision = d.Uint()
 	}
 	decodeFields(&d, progressFields, p)
 	return p, d.err()
+}
+
+// appendSpans appends spans that begin at first or later.
+func appendSpans(b []byte, list []Span, first uint64) []byte {
+	b = varint.Append(b, uint64(len(list)))
+	previousEnd := first
+	for _, s := range list {
+		b = varint.Append(b, s.From-previousEnd, s.To-s.From)
+		previousEnd = s.To
+	}
+	return b
+}
+
+func (d *decoder) spans(within Span) (list []Span) {
+	previousEnd := within.From
+	for range d.Count(2) {
+		from := previousEnd + d.AtMost(within.To-previousEnd)
+		to := from + d.AtMost(within.To-from)
+		list = append(list, Span{from, to})
+		previousEnd = to
+	}
+	return list
+}
+
+func encodeHolds(p *Progress) []byte {
+	if p.HoldsFrom == 0 && !slices.ContainsFunc(p.Parking, func(r Parked) bool { return r.Stream != StreamHash{} }) {
+		return nil
+	}
+	b := appendSpans(varint.Append(nil, p.HoldsFrom), p.Releasing, 0)
+	for i := range p.Parking {
+		b = varint.AppendBytes(b, p.Parking[i].storedStream())
+	}
+	return b
+}
+
+func (d *decoder) holds(p *Progress) {
+	end := p.Recorded + uint64(len(p.Parking))
+	p.HoldsFrom = d.AtMost(end)
+	p.Releasing = d.spans(Span{0, end})
+	for i := range p.Parking {
+		d.setStream(&p.Parking[i], d.Bytes())
+	}
 }
 
 func (o *Open) appendTo(b []byte) []byte {
@@ -151,7 +183,9 @@ func (d *decoder) open() Open {
 }
 
 // Encode returns the record as it is stored.
-func (p *Parked) Encode() []byte { return p.appendFailure(p.appendEvent(nil)) }
+func (p *Parked) Encode() []byte {
+	return append(p.appendFailure(p.appendEvent(nil)), p.storedStream()...)
+}
 
 // DecodeParked is the reverse of [Parked.Encode].
 func DecodeParked(b []byte) (Parked, error) {
@@ -160,7 +194,23 @@ func DecodeParked(b []byte) (Parked, error) {
 	if len(d.Rest) > 0 {
 		d.failure(&parked)
 	}
+	d.setStream(&parked, d.Rest)
 	return parked, d.err()
+}
+
+// storedStream returns the hash of the stream that the event holds, or nil.
+func (p *Parked) storedStream() []byte {
+	if p.Stream == (StreamHash{}) {
+		return nil
+	}
+	return p.Stream[:]
+}
+
+func (d *decoder) setStream(p *Parked, stored []byte) {
+	if len(stored) != 0 && len(stored) != len(p.Stream) {
+		d.Fail()
+	}
+	copy(p.Stream[:], stored)
 }
 
 func (p *Parked) appendEvent(b []byte) []byte {

@@ -66,6 +66,9 @@ func (g *Group) ensureStream(ev *event.Event) *stream {
 // schedule moves a stream to the heap in which it belongs, and must be called after each change of the stream. A stream
 // without open events is dropped from memory.
 func (g *Group) schedule(s *stream) {
+	for len(s.events) > 0 && s.events[0].mustPark {
+		g.park(s.events[0], event.Failed, s.events[0].reason)
+	}
 	if s.heap != nil {
 		heap.Remove(s.heap, s.heapIndex)
 	}

@@ -11,7 +11,7 @@ import (
 	"sierradb/sim/linear"
 )
 
-// Each round has one consumer group of all events of its history.
+// Each round has one consumer group of all events of its history. Nobody replays its parked events, so it overtakes.
 const (
 	groupName    = "everything"
 	groupWorkers = 4
@@ -24,7 +24,7 @@ func (r *round) startGroup(ctx context.Context) error {
 	create := func(conn *servertest.Conn) error {
 		lease := strconv.FormatInt(groupLease.Milliseconds(), 10)
 		command := append([]string{"EGROUP", "CREATE", groupName, "FROM", "0"}, r.judgedStreams()...)
-		_, err := ask(conn, append(command, "TIMEOUT", lease, "TRIES", groupTries)...)
+		_, err := ask(conn, append(command, "TIMEOUT", lease, "TRIES", groupTries, "ONPARK", "OVERTAKE")...)
 		return err
 	}
 	end := time.Now().Add(agreeMax)

@@ -25,6 +25,8 @@ type group struct {
 	client.GroupState
 	Consumers     []groupConsumer // those with the most events
 	ConsumerCount int
+	IsPaused      bool
+	Held          uint64 // streams that wait behind a parked event
 	Trouble       string // why there is no state
 	IsUnread      bool   // its state has not been read
 
@@ -56,6 +58,9 @@ func groupOf(reply client.Value) group {
 			Parked: number("parked"), Missed: number("missed"), Due: millis("due_ms"), FullBuckets: number("full_buckets"),
 		},
 	}
+	paused := field(reply, "paused")
+	g.IsPaused, _ = paused.Bool()
+	g.Held = number("held")
 	for _, name := range field(reply, "events").Elems {
 		g.Events = append(g.Events, name.Text())
 	}

@@ -30,7 +30,8 @@ func TestGroup(t *testing.T) {
 	s.get("/group?name=none", 404)
 	const name = "<b>&from=1"
 	path := "/group?name=" + url.QueryEscape(name)
-	s.do("EGROUP", "CREATE", name, "FROM", "0", "PREFIX", "order-", "EVENTS", "Placed", "TIMEOUT", 3600000, "TRIES", 7)
+	s.do("EGROUP", "CREATE", name, "FROM", "0", "PREFIX", "order-", "EVENTS", "Placed", "TIMEOUT", 3600000, "TRIES", 7,
+		"ONPARK", "OVERTAKE")
 	s.get(path, 200, "&lt;b&gt;", "!<b>", "order-</bdi>*", "Placed", "3,600,000 ms", "There are no parked events.")
 	var last string
 	for range rowsMax + 3 {
@@ -60,6 +61,17 @@ func TestGroup(t *testing.T) {
 	s.get("/groups", 200, "&lt;b&gt;", "<strong>53</strong>")
 	s.do("EGROUP", "DROP", name)
 	await("There is no group")
+}
+
+func TestGroup_PausedAndHeld(t *testing.T) {
+	s := newSite(t, "")
+	const path = "/group?name=g"
+	s.do("EGROUP", "CREATE", "g", "FROM", "0")
+	s.get(path, 200, "!is paused", "!hold back")
+	s.append(client.NewEvent{Stream: "order-1", Name: "Placed"})
+	s.park("g")
+	s.do("EGROUP", "PAUSE", "g")
+	s.get(path, 200, "is paused", "hold back 1 stream")
 }
 
 func TestGroup_Pending(t *testing.T) {

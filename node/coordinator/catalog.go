@@ -20,7 +20,7 @@ type Catalog struct {
 	Create     *event.Group // a new group, without ID and Created; nil: none
 	LacksStart bool         // Create must exist already: see [event.GroupRequest]
 	Drop       uint32       // the ID of a group to drop; 0: none
-	Update     *event.Group // the ID of a group, with a new Timeout and new Tries unless these are 0; nil: none
+	Update     *event.Group // the ID of a group, with a new Timeout, Tries and OnPark unless these are 0; nil: none
 	Refilter   bool         // the group also gets the names and tags of Update's filter
 	Pause      *Pause       // nil: no group is paused or resumed
 	reached    int64        // the pauses that have ended by this time are removed; 0: none

@@ -32,7 +32,9 @@ func (c *Catalog) edit(env *actor.Env) (changed bool, err error) {
 func (c *Catalog) create(env *actor.Env) (changed bool, err error) {
 	existing, index := Find(c.Groups, c.Create.Name)
 	switch {
-	case existing != nil && existing.SameSettings(c.Create):
+	case c.Create.AfterDue && c.Create.OnPark == event.Hold:
+		return false, errDueOvertakes
+	case existing != nil && existing.SameSettings(c.Create) && hasOnPark(existing, c.Create.OnPark):
 		return false, nil
 	case existing != nil:
 		return false, fmt.Errorf("%w: group %q exists with %s", event.ErrInvalid, existing.Name,
@@ -61,6 +63,9 @@ func (c *Catalog) update() (changed bool, err error) {
 	}
 	old := c.Groups[i]
 	updated := *old
+	if old.AfterDue && c.Update.OnPark == event.Hold {
+		return false, errDueOvertakes
+	}
 	if c.Refilter {
 		if err := guard.CheckNewFilter(old, &c.Update.Filter); err != nil {
 			return false, err
@@ -72,8 +77,17 @@ func (c *Catalog) update() (changed bool, err error) {
 	}
 	updated.Timeout = cmp.Or(c.Update.Timeout, old.Timeout)
 	updated.Tries = cmp.Or(c.Update.Tries, old.Tries)
+	updated.OnPark = cmp.Or(c.Update.OnPark, old.OnPark)
 	c.Groups[i] = &updated
-	return !updated.SameSettings(old), nil
+	return !updated.SameSettings(old) || !hasOnPark(old, c.Update.OnPark), nil
+}
+
+var errDueOvertakes = fmt.Errorf("%w: a group with AFTER DUE does not deliver a stream in the order of its versions, "+
+	"so it can't hold one: leave ONPARK HOLD out", event.ErrInvalid)
+
+// hasOnPark reports whether a group acts as a request asks. A request without ONPARK accepts either value.
+func hasOnPark(g *event.Group, requested event.OnPark) bool {
+	return requested == 0 || g.HoldsStreams(event.Format8) == (requested == event.Hold)
 }
 
 // indexOf returns the index of the group with an ID, or -1.
@@ -92,6 +106,8 @@ func describeDifference(existing, requested *event.Group) string {
 	case !existing.SameFilter(requested):
 		return "other EVENTS or TAG: name those that EGROUP LIST shows, change them with EGROUP UPDATE, or choose " +
 			"another name"
+	case !hasOnPark(existing, requested.OnPark):
+		return "another ONPARK: leave that out, or change it with EGROUP UPDATE"
 	}
 	return fmt.Sprintf("TIMEOUT %d TRIES %d: name these, or change them with EGROUP UPDATE",
 		existing.Timeout/actor.Millisecond, existing.Tries)

@@ -37,6 +37,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/core/status"
@@ -74,6 +75,8 @@ type Options struct {
 	ReadAhead           int64         // with a Part: the most bytes that groups take without need
 	Timeout             actor.Instant // an ask that has waited this long is answered with an error
 	Table               *idle.Table   // shows whether the bucket's replica is asleep; nil: the coordinator never rests
+
+	Format func() event.StoreFormat // of the node's store; nil: it has format 7
 }
 
 // Coordinator is the actor that serves the consumer groups of one bucket on one node.
@@ -90,10 +93,11 @@ type Coordinator struct {
 	// What the last survey has said.
 	lead        status.Leadership
 	time        replica.Time
-	lastTrusted replica.Time // the last time that was not in doubt
-	surveys     uint64       // how many surveys the gateway has answered
-	knowsLead   bool         // lead was right one tick ago at the most
-	isSurveying bool         // the gateway has not answered the last survey yet
+	lastTrusted replica.Time      // the last time that was not in doubt
+	deletions   *deletion.Current // nil if the node has no replica
+	surveys     uint64            // how many surveys the gateway has answered
+	knowsLead   bool              // lead was right one tick ago at the most
+	isSurveying bool              // the gateway has not answered the last survey yet
 
 	unrouted []*Request // the asks that are neither served nor forwarded yet, in order
 	outbound *outbound  // the channel to the coordinator of the leader; nil: there is none
@@ -109,6 +113,7 @@ type Coordinator struct {
 
 	// What all tables have in memory. Each Flush counts these anew.
 	eventsInMemory    int
+	holdsInMemory     int // the part of that which the holds of streams take
 	parkedReasonBytes int // of the reasons of parked events that are not stored yet
 	openReasonBytes   int // of the reasons of open events
 
@@ -302,6 +307,7 @@ func (c *Coordinator) takeSurvey(env *actor.Env, s *replica.Survey) {
 	c.lead = s.State.Leadership
 	c.knowsLead = c.hasTimer || c.isBusy() // without a timer, no tick would notice that lead is old
 	c.time = s.Time
+	c.deletions = s.Deletions
 	if s.Time.Doubt == status.ClockTrusted {
 		c.lastTrusted = s.Time
 	}

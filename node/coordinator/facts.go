@@ -31,8 +31,9 @@ type Spared struct {
 // Full is the fact that a group has delivered nothing for some time, because the group has no room for further events.
 // The fact is repeated while the group stays full.
 type Full struct {
-	Bucket event.BucketID
-	Group  string
+	Bucket  event.BucketID
+	Group   string
+	OfHolds bool // held streams take the room, and not delayed events
 }
 
 // Rewound is the fact that a group goes back to the place at which a replica has diverged.

@@ -12,7 +12,7 @@ import (
 	"sierradb/node/wire"
 )
 
-// A table loads its group in four steps: the settings from the catalog, the newest progress, the last records of parked
+// A table loads its group in four steps: the settings from the catalog, the newest progress, the records of parked
 // events, and the events that are open in the progress.
 
 // checkEvery is how often the settings of the open tables are compared with the catalog.
@@ -129,6 +129,9 @@ func (t *table) restore(k *await.Task, p *group.Progress) error {
 		p = new(group.Progress)
 	}
 	t.readRecentParked(k, g)
+	if err := t.loadHolds(k, g, p); err != nil {
+		return err
+	}
 	refs := make([]event.Ref, len(p.Open))
 	for i := range p.Open {
 		refs[i] = p.Open[i].Ref

@@ -14,6 +14,8 @@ const (
 	aheadMin = 16
 	// eventBytes is about how much memory an open event takes, with a stream of its own and its share of garbage.
 	eventBytes = 512
+	// holdsSizeMin is how much memory the holds of a group may take, in events, however much the other groups take.
+	holdsSizeMin = 256
 	// tasksMax is how many tasks run for the requests of clients.
 	tasksMax = 64
 )
@@ -39,6 +41,7 @@ func (c *Coordinator) startTasks(env *actor.Env) {
 // countMemory counts the events and reasons that the tables have in memory. Stored progress counts as events.
 func (c *Coordinator) countMemory() {
 	c.eventsInMemory = 0
+	c.holdsInMemory = 0
 	c.parkedReasonBytes = 0
 	c.openReasonBytes = 0
 	if c.batches != nil {
@@ -49,6 +52,7 @@ func (c *Coordinator) countMemory() {
 			continue
 		}
 		c.eventsInMemory += t.group.Size()
+		c.holdsInMemory += t.group.HoldsSize()
 		c.openReasonBytes += t.group.ReasonBytes()
 		for _, r := range t.group.Reasons() {
 			c.parkedReasonBytes += len(r.Text)
@@ -72,7 +76,14 @@ func (c *Coordinator) EventMemory() (bytes int64) {
 // wantsMore reports whether the table should read more events of the log.
 func (t *table) wantsMore() bool {
 	ready, _ := t.group.Ready()
-	return ready < aheadMax && t.room() > 0
+	return ready < aheadMax && t.room() > 0 && !t.holdsTooMany()
+}
+
+// holdsTooMany reports whether the group must take no further streams, because held streams have used up the memory. A
+// replay or a discard still gets room, since only these free that memory.
+func (t *table) holdsTooMany() bool {
+	isUsedUp := t.opts.Memory > 0 && int64(t.holdsInMemory)*eventBytes >= t.opts.Memory
+	return isUsedUp && t.group.HoldsSize() >= holdsSizeMin
 }
 
 // room returns how many more events of the log the table may take. To make room, the group may leave some of its open

@@ -33,7 +33,7 @@ type reading struct {
 	surveysSent, surveysAnswered uint64
 
 	isRefilling bool  // the events that a stream has left in the log are being read
-	isReviving  bool  // parked events are being read for a replay
+	isReviving  bool  // parked events are being read for a replay, or to release their streams
 	readErr     error // why reading is paused
 	pausedUntil actor.Instant
 	positions   []segment.Position // reused by offer
@@ -52,7 +52,7 @@ func (t *table) hasReadAhead() bool {
 	if t.readErr != nil {
 		return true
 	}
-	if t.next == nil || t.isRefilling || t.isReviving {
+	if t.next == nil || t.isRefilling || t.isReviving || t.isCheckingHolds {
 		return false
 	}
 	hasAllEvents := t.caughtUp && len(t.fetched) == 0
@@ -76,6 +76,8 @@ func (t *table) read(env *actor.Env) {
 	if want, ok := t.group.Hungry(); ok && !t.isRefilling {
 		t.start(env, func(k *await.Task) { t.refill(k, want) })
 	}
+	t.checkHolds(env)
+	t.releaseStreams(env)
 	if from, n := t.group.Replaying(); n > 0 && !t.isReviving && t.room() > 0 {
 		t.start(env, func(k *await.Task) { t.revive(k, from, n) })
 	}
@@ -200,7 +202,7 @@ func (t *table) takeFetch(env *actor.Env, f *feed.Fetch) {
 
 // offer reads the fetched events and offers them to the group, as far as they are due and the table has room.
 func (t *table) offer(env *actor.Env) {
-	if len(t.fetched) == 0 || t.room() == 0 {
+	if len(t.fetched) == 0 || t.isReviving || t.room() == 0 { // the parked events that are being read need the room
 		return
 	}
 	for i := range t.fetched {

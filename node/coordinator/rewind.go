@@ -19,6 +19,7 @@ func (t *table) rewind(env *actor.Env, fork event.Place, lost []uint64) {
 		return // the next subscription is refused, too, and calls rewind again
 	}
 	env.Hooks.Observe(&Rewound{Bucket: t.opts.Bucket, Group: t.def.Name})
+	t.group.DropHolds(func(ref event.Ref) bool { return t.isAfterFork(ref, lost) })
 	p := t.group.Progress(env.Now, t.savedTime(env))
 	p.Head = fork
 	if start := t.def.Start[t.opts.Bucket]; start.Compare(fork) > 0 {
@@ -31,10 +32,12 @@ func (t *table) rewind(env *actor.Env, fork event.Place, lost []uint64) {
 
 // dropOpenFrom removes the open events after the fork from a progress.
 func (t *table) dropOpenFrom(p *group.Progress, lost []uint64) {
-	p.Open = slices.DeleteFunc(p.Open, func(o group.Open) bool {
-		source := slices.IndexFunc(t.sources, func(s event.Source) bool { return s.Partition == o.Partition })
-		return uint64(o.Sequence) >= lost[source]
-	})
+	p.Open = slices.DeleteFunc(p.Open, func(o group.Open) bool { return t.isAfterFork(o.Ref, lost) })
+}
+
+func (t *table) isAfterFork(ref event.Ref, lost []uint64) bool {
+	source := slices.IndexFunc(t.sources, func(s event.Source) bool { return s.Partition == ref.Partition })
+	return uint64(ref.Sequence) >= lost[source]
 }
 
 // dropForeign removes the open events of another history from a progress, and reports whether there were any. The group

@@ -60,11 +60,11 @@ func (t *table) pruneTrimmed(s *replica.Survey) {
 	}
 }
 
-// isFull reports whether delayed events leave the group no room. If leased events take the room, the group only has a
-// backlog.
+// isFull reports whether delayed events or held streams leave the group no room. If leased events take the room, the
+// group only has a backlog.
 func (t *table) isFull() bool {
 	_, readyStreams := t.group.Ready()
-	return readyStreams == 0 && t.group.IsMostlyDelayed() && t.room() == 0
+	return readyStreams == 0 && (t.holdsTooMany() || t.group.IsMostlyDelayed() && t.room() == 0)
 }
 
 // reportIfFull reports the fact Full each time that the group has been full for fullMax.
@@ -76,6 +76,6 @@ func (t *table) reportIfFull(env *actor.Env) {
 		t.fullSince = env.Now
 	case env.Now-t.fullSince >= fullMax:
 		t.fullSince = env.Now
-		env.Hooks.Observe(&Full{Bucket: t.opts.Bucket, Group: t.def.Name})
+		env.Hooks.Observe(&Full{Bucket: t.opts.Bucket, Group: t.def.Name, OfHolds: t.holdsTooMany()})
 	}
 }

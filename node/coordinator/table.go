@@ -38,6 +38,7 @@ type table struct {
 
 	reading
 	delaying
+	holdChecking
 	saving
 }
 
@@ -81,6 +82,7 @@ func (t *table) work(env *actor.Env) {
 	if t.group == nil || t.closed {
 		return
 	}
+	t.group.SetHolding(t.holdsStreams())
 	t.group.Expire(env.Now)
 	t.read(env)
 	t.isServing = t.isServing || t.hasReadAhead() || env.Now-t.loadedAt >= readWaitMax

@@ -37,7 +37,7 @@ func (t *table) acknowledgeParked(env *actor.Env, req *Request, receipts []event
 	t.startAsk(env, req, func(k *await.Task, req *Request) error {
 		numbers, _, _ := t.findParked(k, receipts, among) // no error is reported, because the other receipts have counted
 		for _, number := range numbers {
-			if t.group.Unpark(number) {
+			if t.group.DiscardSome(number) {
 				k.Hooks.Sometimes("coordinator: parked event acknowledged late")
 				req.Answer.Count++
 			}
@@ -64,6 +64,9 @@ func (t *table) revive(k *await.Task, from uint64, n int) {
 // unpark carries out an OpRevive or an OpDiscard.
 func (t *table) unpark(k *await.Task, req *Request) error {
 	if len(req.Receipts) == 0 && req.Op == wire.OpDiscard {
+		if err := t.refuseDiscard(); err != nil {
+			return err
+		}
 		req.Answer.Count += t.group.Discard()
 	} else {
 		_, all, _ := t.group.Parked()
@@ -81,6 +84,15 @@ func (t *table) unpark(k *await.Task, req *Request) error {
 	return nil
 }
 
+// refuseDiscard returns an error while the streams of too many earlier discards wait for room.
+func (t *table) refuseDiscard() error {
+	if t.group.MayDiscard() {
+		return nil
+	}
+	return fmt.Errorf("bucket %d: %w: the streams of earlier discards still wait for room in the group: wait until "+
+		"workers have handled other events", t.opts.Bucket, event.ErrBusy)
+}
+
 // unparkFound discards or replays some parked events. After an error, all of these events are still parked.
 func (t *table) unparkFound(env *actor.Env, req *Request, numbers []uint64, events []group.Event) error {
 	replays := req.Op == wire.OpRevive
@@ -92,14 +104,21 @@ func (t *table) unparkFound(env *actor.Env, req *Request, numbers []uint64, even
 		return fmt.Errorf("bucket %d: %w: the group has room for %d more replayed events: wait until workers have handled "+
 			"others, or replay all", t.opts.Bucket, event.ErrBusy, t.group.ReplayRoom())
 	}
-	if !t.group.Unpark(numbers...) {
+	remove := t.group.Unpark
+	if !replays {
+		if err := t.refuseDiscard(); err != nil {
+			return err
+		}
+		remove = t.group.DiscardSome
+	}
+	if !remove(numbers...) {
 		return fmt.Errorf("bucket %d: %w: its list of parked events may have %d gaps: begin with the oldest events, or "+
 			"replay or discard all", t.opts.Bucket, event.ErrTooLarge, t.group.SpansMax())
 	}
 	if replays {
-		for _, ev := range events {
+		for i, ev := range events {
 			env.Hooks.Sometimes("coordinator: single event replayed")
-			t.group.Reopen(ev)
+			t.group.Reopen(numbers[i], ev)
 		}
 	}
 	return nil

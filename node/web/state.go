@@ -179,7 +179,7 @@ func (s scrape) groups(all []event.GroupReport, user *access.User) {
 		if isHidden(g.Prefix) || slices.ContainsFunc(g.OtherPrefixes, isHidden) {
 			continue
 		}
-		s.gaugeBy("group", g.Name, "group_lag_events", "Events that are neither acknowledged nor parked.", float64(g.Lag))
+		s.gaugeBy("group", g.Name, "group_lag_events", "Events that are not acknowledged, parked or held.", float64(g.Lag))
 		s.gaugeBy("group", g.Name, "group_lag_seconds", "Age of the oldest event that a group has not handled.",
 			float64(g.LagMillis(time.Now().UnixMilli()))/1000)
 		s.gaugeBy("group", g.Name, "group_pending_events", "Events that the workers of a group hold.", float64(g.Pending))
@@ -189,6 +189,7 @@ func (s scrape) groups(all []event.GroupReport, user *access.User) {
 			float64(g.DelayedAge)/1000)
 		s.gaugeBy("group", g.Name, "group_paused", "1 if a group is paused.", one(g.Paused > 0))
 		s.gaugeBy("group", g.Name, "group_parked_events", "Events that a group has parked.", float64(g.Parked))
+		s.gaugeBy("group", g.Name, "group_held_streams", "Streams that wait behind a parked event.", float64(g.Held))
 		s.gaugeBy("group", g.Name, "group_missed_events", "Events that were trimmed before a group had handled them.",
 			float64(g.Missed))
 		s.gaugeBy("group", g.Name, "group_full_buckets", "Buckets in which a group has no room for further events.",

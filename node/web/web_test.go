@@ -187,6 +187,7 @@ func TestMetrics(t *testing.T) {
 		`buckets{state="ok"} 4`, `open_connections 1`, `node_up{node="0"} 1`, `build_info{version="1.2.3"} 1`,
 		`group_lag_events{group="g"} 3`, `group_pending_events{group="g"} 2`, `group_parked_events{group="g"} 0`,
 		`group_missed_events{group="g"} 0`, `group_paused{group="g"} 1`, `group_delayed_events{group="g"} 0`,
+		`group_held_streams{group="g"} 0`,
 	} {
 		if !strings.Contains(text, "\n"+prefix+line+"\n") {
 			t.Errorf("the metrics lack %s", line)

@@ -139,13 +139,13 @@ func (m *GroupAnswer) layout(c *codec.Coder) {
 			place(c, codec.Alloc(c, &m.Through))
 			codec.Numbers(c, &s.Missed)
 		}
-		isWaiting := s.Paused > 0 || s.DelayedAge > 0
+		isWaiting := s.Paused > 0 || s.Held > 0 || s.DelayedAge > 0
 		if c.More(m.Through != nil && (s.Due > 0 || s.Full > 0 || isWaiting)) {
 			codec.Numbers(c, &s.Due)
 			codec.Numbers(c, &s.Full)
 		}
 		if c.More(m.Through != nil && isWaiting) {
-			codec.Numbers(c, &s.Paused)
+			codec.Numbers(c, &s.Paused, &s.Held)
 			codec.Numbers(c, &s.DelayedAge)
 		}
 	case c.More(slices.ContainsFunc(m.Dealt, func(d event.Dealt) bool { return d.Number != 0 })):

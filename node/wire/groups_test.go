@@ -36,6 +36,10 @@ var talks = []struct {
 		Through: &event.Place{Segment: 1, Offset: 8, Item: 2, CRC: 3}, State: event.GroupState{Missed: 4, Due: 5, Full: 1},
 	}}}, "010500011304000000000000000000000001080203040501"},
 	{Talk{Conversation: 5, IsAnswer: true, Numbers: []uint64{4}, Answers: []GroupAnswer{{
+		Through: &event.Place{Segment: 1, Offset: 8, Item: 2, CRC: 3},
+		State:   event.GroupState{Missed: 4, Paused: 1, Held: 6, DelayedAge: 7},
+	}}}, "010500011604000000000000000000000001080203040000010607"},
+	{Talk{Conversation: 5, IsAnswer: true, Numbers: []uint64{4}, Answers: []GroupAnswer{{
 		Dealt: []event.Dealt{{Tries: 2, Number: 7, Cause: event.Failed, Reason: "no"}, {Tries: 1, Number: 9}},
 	}}}, "010500011f04000000020000000000020000000000010000000000000701026e6f090000"},
 	{Talk{Conversation: 5, Floor: 2, Numbers: []uint64{4}, Asks: []GroupAsk{{Op: OpFail, Reason: "no"}}},

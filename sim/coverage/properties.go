@@ -51,6 +51,7 @@ var properties = []Property{
 	{"D12 early", "A group with AFTER hands out no event before its delay has passed since its commit time."},
 	{"D12 extended", "EGEXTEND names the events that a consumer still has, and no others."},
 	{"D12 filter", "A group is stored with a filter that was asked for; REFILTER moves no position."},
+	{"D12 held", "A parked event holds back its stream until it is replayed, discarded or deleted, and no longer."},
 	{"D12 in order", "A group hands out the events that it wants, those of a stream in order, and replies show them."},
 	{"D12 lag", "The lag of a group with AFTER includes neither its delay nor events that are not due."},
 	{"D12 late", "The log and ECLUSTER STATE show commit times that are ahead of the corrected clocks."},

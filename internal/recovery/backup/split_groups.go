@@ -198,25 +198,54 @@ func (p *part) shareOf(g *oldGroup) (_ *group.Progress, err error) {
 	if p.id == p.from.bucket {
 		share.Missed = was.Missed
 	}
+	if err := p.addReleasing(g, share); err != nil {
+		return nil, err
+	}
 	for n := was.Replayed; n < uint64(len(g.parked)); n++ {
 		record := g.parked[n]
-		isRemoved := func(s group.Span) bool { return s.From <= n && n < s.To }
-		if !p.has(record.Partition) || slices.ContainsFunc(was.Removed, isRemoved) {
+		if !p.has(record.Partition) || !was.IsListed(n) {
 			continue
 		}
 		if record.Reason, err = p.addReason(&record); err != nil {
 			return nil, err
 		}
-		err = p.addEvent(event.NewEvent{Stream: group.ParkedStream(g.Group), Name: "parked", Payload: record.Encode()})
-		if err != nil {
+		if err := p.addParked(g, share, record); err != nil {
 			return nil, err
 		}
-		share.Recorded++
 		if n < was.ReplayTo {
 			share.ReplayTo++
 		}
 	}
 	return share, nil
+}
+
+// addReleasing adds the records of the discarded events that still hold their streams. They get the first numbers, so
+// that they leave no gaps between the parked events.
+func (p *part) addReleasing(g *oldGroup, share *group.Progress) error {
+	for _, numbers := range g.progress.Releasing {
+		for _, record := range g.parked[numbers.From:numbers.To] {
+			if !p.has(record.Partition) || record.Stream == (group.StreamHash{}) {
+				continue
+			}
+			record.Reason = 0
+			if err := p.addParked(g, share, record); err != nil {
+				return err
+			}
+			share.Releasing = []group.Span{{To: share.Recorded}}
+		}
+	}
+	share.Replayed = share.Recorded
+	share.ReplayTo = share.Recorded
+	return nil
+}
+
+// addParked adds the next record of a parked event.
+func (p *part) addParked(g *oldGroup, share *group.Progress, record group.Parked) error {
+	share.Recorded++
+	if share.HoldsFrom == 0 && record.Stream != (group.StreamHash{}) {
+		share.HoldsFrom = share.Recorded
+	}
+	return p.addEvent(event.NewEvent{Stream: group.ParkedStream(g.Group), Name: "parked", Payload: record.Encode()})
 }
 
 // headOf returns the place behind the last event of the part that stood before the head of a group.

@@ -75,6 +75,8 @@ type groupModel struct {
 	open   []group.Open
 	parked []parkedModel
 	missed uint64
+
+	releasing []parkedModel // discarded events that still hold their streams
 }
 
 type parkedModel struct {
@@ -82,6 +84,8 @@ type parkedModel struct {
 	tries      int
 	reason     string
 	isReplayed bool
+
+	isHolding, isDiscarded bool
 }
 
 // drawGroup returns a group, and appends what a coordinator would have stored of it to own. firstOwn is the sequence of
@@ -105,6 +109,11 @@ func drawGroup(r *actor.Rand, n int, log []placedEvent, firstOwn int, own *[]eve
 		ev := &log[r.Intn(m.passed)]
 		record := group.Parked{Ref: ev.ref(), Tries: int(number) + 1}
 		want := parkedModel{Ref: record.Ref, tries: record.Tries, isReplayed: number < p.ReplayTo}
+		want.isHolding = r.Chance(1, 2)
+		if want.isHolding {
+			record.Stream = group.StreamHash{1}
+			p.HoldsFrom = 1
+		}
 		if r.Chance(2, 3) {
 			subject := deletion.Subject{
 				Numbered: deletion.Numbered(ev.ref()), Stream: event.StreamKey{Key: ev.Key, ID: ev.Stream}, Version: ev.Version,
@@ -127,12 +136,16 @@ func drawGroup(r *actor.Rand, n int, log []placedEvent, firstOwn int, own *[]eve
 		if number >= p.Recorded {
 			p.Parking = append(p.Parking, record)
 		}
+		only := group.Span{From: number, To: number + 1}
+		if number >= p.Replayed && r.Chance(1, 4) {
+			p.Removed = append(p.Removed, only)
+		}
 		switch {
-		case number < p.Replayed:
-		case r.Chance(1, 4):
-			p.Removed = append(p.Removed, group.Span{From: number, To: number + 1})
-		default:
+		case p.IsListed(number):
 			m.parked = append(m.parked, want)
+		case want.isHolding && r.Chance(1, 2):
+			p.Releasing = append(p.Releasing, only)
+			m.releasing = append(m.releasing, parkedModel{Ref: want.Ref, tries: want.tries, isHolding: true, isDiscarded: true})
 		}
 	}
 	for i := range 250 { // so many that the groups need several batches
@@ -268,7 +281,9 @@ func checkShare(t *testing.T, m *groupModel, old []placedEvent, l *placedLog, b 
 	}
 	var parked []parkedModel
 	for number, record := range records {
-		one := parkedModel{Ref: record.Ref, tries: record.Tries, isReplayed: uint64(number) < got.ReplayTo}
+		one := parkedModel{Ref: record.Ref, tries: record.Tries, isDiscarded: !got.IsListed(uint64(number))}
+		one.isReplayed = !one.isDiscarded && uint64(number) < got.ReplayTo
+		one.isHolding = got.HoldsFrom > 0 && got.HoldsFrom-1 <= uint64(number) && got.IsHolding(uint64(number), &record)
 		if record.Reason > 0 {
 			reason := l.own[record.Reason-1]
 			at := places[record.Ref]
@@ -280,7 +295,7 @@ func checkShare(t *testing.T, m *groupModel, old []placedEvent, l *placedLog, b 
 		}
 		parked = append(parked, one)
 	}
-	want := slices.DeleteFunc(slices.Clone(m.parked), func(p parkedModel) bool { return isElsewhere(p.Ref) })
+	want := slices.DeleteFunc(slices.Concat(m.releasing, m.parked), func(p parkedModel) bool { return isElsewhere(p.Ref) })
 	if !slices.Equal(parked, want) {
 		t.Errorf("group %s has parked %+v in bucket %d of %d, want %+v", m.Name, parked, b, buckets, want)
 	}

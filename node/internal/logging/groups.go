@@ -21,7 +21,12 @@ func (j *EventLogger) groups(observed any) {
 		j.log.Warn("a consumer group has its progress from a diverged replica, and goes on before the first difference",
 			"group", f.Group, "bucket", f.Bucket)
 	case *coordinator.Full:
-		if j.isNewlyFull(f.Group) {
+		switch {
+		case !j.isNewlyFull(f.Group):
+		case f.OfHolds:
+			j.log.Warn("a consumer group holds as many streams as fit into its memory, and delivers no others: replay or "+
+				"discard its parked events", "group", f.Group, "bucket", f.Bucket)
+		default:
 			j.log.Warn("a consumer group is full of delayed events, and delivers no others: EGROUP PENDING "+
 				"shows them; for timeouts, create a group with AFTER", "group", f.Group, "bucket", f.Bucket)
 		}

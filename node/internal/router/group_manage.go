@@ -21,8 +21,11 @@ var wholeGroupOps = map[event.GroupOp]wire.GroupOp{
 
 // needOfFormat8 names what a request uses that a node of the previous release would ignore, or returns "".
 func (c *groupCall) needOfFormat8() string {
-	if c.req.Op == event.PauseGroup || c.req.Op == event.ResumeGroup {
+	switch op := c.req.Op; {
+	case op == event.PauseGroup || op == event.ResumeGroup:
 		return "the pause of a group"
+	case (op == event.CreateGroup || op == event.UpdateGroup) && c.req.Group.OnPark != 0:
+		return "ONPARK"
 	}
 	return ""
 }
@@ -109,6 +112,9 @@ func (r *Router) updateGroup(k *await.Task, c *groupCall) error {
 	ask := wire.GroupAsk{Op: wire.OpUpdate, Group: g.ID, Time: g.Timeout, Count: g.Tries, Skip: catalog.Version}
 	if catalog.Refilter { // also if nothing has changed: an earlier attempt may not have reached all buckets
 		ask.Call = g.Revision
+	}
+	if update.OnPark != 0 {
+		ask = wire.GroupAsk{Op: wire.OpRefresh, Group: g.ID}
 	}
 	return r.awaitAll(k, c, coordinator.AskRequest, ask)
 }

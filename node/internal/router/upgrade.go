@@ -1,12 +1,14 @@
 package router
 
 import (
+	"errors"
 	"fmt"
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/core/status"
+	"sierradb/node/coordinator"
 	"sierradb/node/internal/await"
 	"sierradb/node/wire"
 )
@@ -23,8 +25,28 @@ func (r *Router) raiseFormat(k *await.Task, f *deleting) error {
 		if err := refuseUpgrade(survey.Cluster); err != nil {
 			return err
 		}
+		if err := r.findHolding(k, f.Deletion); err != nil {
+			return err
+		}
 	}
 	r.appendEverywhere(k.Env, f, &deletion.Record{Kind: deletion.Upgrade})
+	return nil
+}
+
+// findHolding finds the groups that begin to hold streams with the upgrade. A corrupt catalog does not stop the
+// upgrade, because no group works then.
+func (r *Router) findHolding(k *await.Task, d *event.Deletion) error {
+	catalog := &coordinator.Catalog{Owner: k}
+	k.Ask(coordinator.ID(0), coordinator.CatalogRequest, catalog)
+	if errors.Is(catalog.Err, event.ErrUnavailable) {
+		return catalog.Err
+	}
+	d.Holding = nil
+	for _, g := range catalog.Groups {
+		if g.HoldsStreams(segment.FormatNewest) {
+			d.Holding = append(d.Holding, g.Name)
+		}
+	}
 	return nil
 }
 

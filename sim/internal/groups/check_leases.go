@@ -132,7 +132,7 @@ func (t *Team) checkPosition(name string, state *resp3.Value) *model.Violation {
 	}
 	for b, place := range at.Places {
 		for _, r := range t.upTo(b, place) {
-			if f := g.fate(r); g.mustWant(r, false) && !f.mayBeDone() && !f.mayBeParked() && !r.Trimmed.Happened() {
+			if g.mustWant(r, false) && !g.fate(r).mayBeDone() && !t.mayBeSetAside(g, r) && !r.Trimmed.Happened() {
 				return model.Violated("D12 progress", "the position of group %s has passed %s, which is open", name, r.Name)
 			}
 		}

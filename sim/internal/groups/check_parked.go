@@ -55,7 +55,7 @@ func isAmong(listed []parkedEvent, r *model.Record) bool {
 	return slices.ContainsFunc(listed, func(p parkedEvent) bool { return p.Record == r })
 }
 
-// checkParked reads the parked events of a group without lag: all others must be processed.
+// checkParked reads the parked events of a group without lag: all others must be processed, or held.
 func (t *Team) checkParked(g *groupModel, count int) (listed []parkedEvent) {
 	w := t.w
 	next := uint64(0)
@@ -76,7 +76,12 @@ func (t *Team) checkParked(g *groupModel, count int) (listed []parkedEvent) {
 	if len(g.leases) > delivered {
 		return nil // a replay that was held up has taken an event off the list, and a worker has parked it again
 	}
-	open := t.open(g, func(r *model.Record) bool { return r.Step > asked || isAmong(listed, r) })
+	isParked := func(r *model.Record) bool {
+		return isAmong(listed, r) || r.Trimmed.Happened() && g.fate(r).mayBeParked()
+	}
+	open := t.open(g, func(r *model.Record) bool {
+		return r.Step > asked || isAmong(listed, r) || count > 0 && t.isBehind(g, r, isParked)
+	})
 	unlisted := 0                  // a trimmed event counts as parked, and is not shown
 	for r, fate := range g.fates { //det:ok it only counts
 		if r.Trimmed.Happened() && fate.mayBeParked() && !isAmong(listed, r) {
@@ -104,7 +109,7 @@ func (t *Team) checkMissed(g *groupModel, asked uint64, missed int) *model.Viola
 				continue
 			}
 			most++
-			if g.left[r.StreamKey()] || g.delayed[r.StreamKey()] || all && t.w.Knobs.MemoryBudget > 0 {
+			if g.left[r.StreamKey()] || g.delayed[r.StreamKey()] || t.mayBeHeld(g, r) || all && t.w.Knobs.MemoryBudget > 0 {
 				most++
 			} else if f := g.fate(r); g.wants(r) && r.Trimmed.Step < asked && !f.mayBeDone() && !f.mayBeParked() {
 				least++

@@ -104,7 +104,7 @@ func undecodable(r *model.Record, err error) *model.Violation {
 
 func (t *Team) addGroup(g *event.Group, d *demand) {
 	t.groups[g.ID] = &groupModel{
-		Group: g, demand: d,
+		Group: g, demand: d, upgrader: &t.w.Upgrader,
 		fates: make(map[*model.Record]*groupFate), delayed: make(map[event.StreamKey]bool),
 		tables: make(map[[2]int]*groupTable), newest: make(map[int]*groupTable), leases: make(map[event.Receipt]*lease),
 		progress: make(map[int][]*stored.Progress), parked: make(map[int][]stored.Parked),
@@ -145,8 +145,11 @@ func (t *Team) checkProgress(g *groupModel, bucket int, p *stored.Progress) *mod
 			kept[o.Ref] = true
 		}
 	}
+	if v := t.addHolds(g, p, all, rests); v != nil {
+		return v
+	}
 	for n := p.Replayed; n < uint64(len(all)); n++ {
-		if slices.ContainsFunc(p.Removed, func(s stored.Span) bool { return s.From <= n && n < s.To }) {
+		if !p.IsListed(n) {
 			continue
 		}
 		d := all[n]

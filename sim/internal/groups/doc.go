@@ -7,7 +7,8 @@
 // coordinators': leases must not overlap, and must end (check_leases.go), stored progress must not pass an unfinished
 // event (check_stored.go), nor be trimmed too early (check_batches.go), an event is parked only for a reason
 // (check_parked.go), and an operator sees the events that workers hold or have delayed (check_pending.go). All of these
-// go by the filters that the group has had (filters.go). A paused group hands out nothing (pauses.go).
+// go by the filters that the group has had (filters.go). A paused group hands out nothing (pauses.go), and a
+// parked event holds back its stream (holds.go).
 //
 // Package sim calls [Team.Begin] and [Team.End] around the faults, [Team.DemandProgress] in the liveness phase, and
 // [Team.Drill] among the drills. The world knows the team only as an observer.

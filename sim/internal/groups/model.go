@@ -22,9 +22,11 @@ import (
 // groupModel is what has become of the events of a group.
 type groupModel struct {
 	*event.Group
-	demand     *demand
-	revisions  []revision // by Group.Revision
-	retriedAll bool       // an operator has begun to end all delays
+	demand       *demand
+	revisions    []revision // by Group.Revision
+	retriedAll   bool       // an operator has begun to end all delays
+	isDiscarding bool       // an operator is discarding all parked events
+	upgrader     *world.Upgrader
 	pauses
 
 	fates    map[*model.Record]*groupFate
@@ -42,6 +44,8 @@ type groupModel struct {
 // groupFate is what workers and operators have done with one event of a group.
 type groupFate struct {
 	g            *groupModel
+	record       *model.Record
+	mustHold     bool // the group has held streams whenever it has handed out the event
 	processed    bool // a worker has processed the event, and may have acknowledged it
 	parkDemanded bool
 	discarded    bool           // an operator was told that the parked event is discarded
@@ -138,11 +142,14 @@ func (l *lease) overtakes(failure *world.Order, h *handed) {
 	}
 }
 
-// confirmed notes that an acknowledgement was answered on a line. Only a delayed stream may have dropped the event from
-// memory meanwhile. Another line than that of the lease may end at a node that still goes by a former leader.
+// confirmed notes that an acknowledgement was answered on a line. Only a delayed or held stream may have dropped the
+// event from memory meanwhile. Another line than that of the lease may end at a node that still goes by a former
+// leader.
 func (h *handed) confirmed(on *world.Line) {
-	t := h.lease.table
-	if h.fate.g.isInForce(t) && !h.fate.g.delayed[h.StreamKey()] && (on == h.lease.line || !t.hasRival) {
+	t, g := h.lease.table, h.fate.g
+	mayHold := func(before *handed) bool { return g.mayHold() && before.fate.mayBeParked() }
+	mayBeDropped := g.delayed[h.StreamKey()] || slices.ContainsFunc(h.lease.events[:h.nth], mayHold)
+	if g.isInForce(t) && !mayBeDropped && (on == h.lease.line || !t.hasRival) {
 		h.fate.doneAt = t
 	}
 }
@@ -156,13 +163,17 @@ func (h *handed) delayConfirmed(d delay) {
 
 func (g *groupModel) fate(r *model.Record) *groupFate {
 	if g.fates[r] == nil {
-		g.fates[r] = &groupFate{g: g}
+		g.fates[r] = &groupFate{g: g, record: r}
 	}
 	return g.fates[r]
 }
 
-// mayBeDone says whether a worker has given the group a reason to take the event for done.
+// mayBeDone says whether a worker or an operator has given the group a reason to take the event for done. To erase an
+// event that holds its stream is to discard it.
 func (f *groupFate) mayBeDone() bool {
+	if (f.g.isDiscarding || f.record.Erased.Happened() && f.g.mayHold()) && f.mayBeParked() {
+		return true
+	}
 	return f.processed || slices.ContainsFunc(f.overtaken, func(o *world.Order) bool { return !o.Succeeded() })
 }
 
@@ -293,13 +304,17 @@ func (t *Team) checkDeal(g *groupModel, m *world.Machine, f *coordinator.Dealing
 			leases[r.StreamKey()], table.leases[r.StreamKey()] = l, l
 		}
 		for _, before := range w.Model.Streams[r.StreamKey()].Records[:r.Version] {
-			o := g.fate(before)
-			if g.mustWant(before, g.isInForce(table)) && !o.mayBeDone() && !o.mayBeParked() && !before.Trimmed.Happened() &&
-				!slices.ContainsFunc(l.events, func(h *handed) bool { return h.Record == before }) {
+			isOpen := g.mustWant(before, g.isInForce(table)) && !g.fate(before).mayBeDone() && !before.Trimmed.Happened()
+			isInLease := slices.ContainsFunc(l.events, func(h *handed) bool { return h.Record == before })
+			if isOpen && !isInLease && !t.mayBeOvertaken(g, before) {
 				return model.Violated("D12 in order", "group %s hands out version %d of stream %q, and version %d is neither done "+
-					"nor parked, nor before it in the reply", g.Name, r.Version, r.Stream, before.Version)
+					"nor before it in the reply, nor parked so that it may be overtaken", g.Name, r.Version, r.Stream, before.Version)
 			}
 		}
+		if last := table.last[d.Ref]; (last == nil || last.nth > 0) && t.mayBeHeld(g, r) {
+			delete(table.delays, d.Ref) // a hold forgets the later events of its stream, with their delays
+		}
+		fate.mustHold = (fate.mustHold || len(fate.leases) == 0) && t.mustHoldNow(g)
 		w.Checked("D12 counted")
 		if table.delays[d.Ref].until > table.delays[d.Ref].since {
 			w.Checked("D12 delayed")

@@ -67,15 +67,10 @@ func (t *Team) pause(l *world.Line, g *groupModel, how string, lasts int64) *wor
 	return p.order
 }
 
-// resume sends an EGROUP RESUME on a line of its own.
-func (t *Team) resume(g *groupModel) *world.Order {
-	l := t.dial()
-	o := l.Send(func(resp3.Value) { l.Close() }, "EGROUP", "RESUME", g.Name)
+func (t *Team) resume(g *groupModel) {
+	o := t.sendAlone("EGROUP", "RESUME", g.Name)
 	o.OfScenario = t.w.Knobs.OldFormat
-	if l != nil {
-		g.resumes = append(g.resumes, o)
-	}
-	return o
+	g.resumes = append(g.resumes, o)
 }
 
 // keepPausing pauses or resumes a group now and then, until the workers of a round stop or become reliable. It does not

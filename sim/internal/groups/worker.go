@@ -173,6 +173,8 @@ func (k *worker) process(l *world.Line, got []*handed) {
 		case before != nil:
 		case h.Stream == stuckStream && k.stuck:
 			failed[h.lease], h.fate.g.stuck = k.fail(l, h, "DELAY", "3600000"), append(h.fate.g.stuck, h)
+		case h.Stream == parkedStream+k.group.name && h.Version == 0:
+			failed[h.lease] = k.fail(l, h, "PARK")
 		case h.tries == 1 && k.careless(40): // so long that the leader may change meanwhile
 			failed[h.lease] = k.fail(l, h, "DELAY", "4000")
 		case h.isPoison() && !k.cured || k.careless(20):

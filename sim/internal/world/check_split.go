@@ -224,6 +224,8 @@ func finishGroup(s *sideServer, name string, onlyParked bool) (lines []string) {
 	s.do("EGROUP", "RESUME", name)
 	s.do("EGROUP", "RETRY", name, "ALL")
 	finish("job")
+	s.do("EGROUP", "REPLAY", name, "ALL")
+	finish("job after a replay")
 	return lines
 }
 

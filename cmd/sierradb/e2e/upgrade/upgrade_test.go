@@ -103,7 +103,9 @@ func upgradeForGood(t *testing.T, c rollingCluster, last program, l *e2e.Appends
 		c.awaitWell(t)
 	}
 	wantToolsToKeepFormat(t, c, "format 7", last)
-	e2e.Eventually(t, "ECLUSTER UPGRADE succeeds", func() bool { return c.nodes[0].ECluster(t, "UPGRADE") == "OK" })
+	e2e.Eventually(t, "ECLUSTER UPGRADE succeeds", func() bool {
+		return strings.HasPrefix(c.nodes[0].ECluster(t, "UPGRADE"), "OK")
+	})
 	for _, n := range c.nodes {
 		e2e.Eventually(t, n.Addr+" has format 8", func() bool {
 			_, state, _ := e2e.RunTool(t, "dump", filepath.Join(n.Dir, "store.state"))
