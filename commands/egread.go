@@ -12,7 +12,7 @@ import (
 var EGRead = Module{
 	Spec: Spec{
 		Name:    "EGREAD",
-		Usage:   "<group> <consumer> [COUNT <count>] [BLOCK <milliseconds>]",
+		Usage:   "<group> <consumer> [COUNT <count>] [BLOCK <milliseconds>] [WITHSUSPECT]",
 		Summary: "Lease the next events of a consumer group, optionally waiting for some.",
 		Group:   "group",
 		Since:   "0.2.0",
@@ -25,11 +25,16 @@ var EGRead = Module{
 			{Name: "count", Token: "COUNT", Type: "integer", Optional: true,
 				About: "the most events to return; 10 by default, and never more than 1000"},
 			argBlock,
+			{Name: "withsuspect", Token: "WITHSUSPECT", Type: "pure-token", Optional: true,
+				About: "add the field `suspect` to an event that the consumer must handle alone"},
 		},
 		Notes: []string{
 			"EGREAD [leases the stream](../guides/consumer-groups.md#guarantees) of each returned event to the consumer, so " +
 				"that no other consumer gets events of that stream meanwhile. That also holds for a group that selects by tags. " +
 				"An event comes only when the earlier events of its stream are finished, or are in the same reply.",
+			"An event is suspect if its last consumer fell silent or disconnected, or if this is its last attempt after " +
+				"a failure. It comes in a reply of its own. A worker that runs several jobs at once must run that job alone, " +
+				"or a job that crashes the process gets the other jobs parked.",
 			"The reply may have fewer events than COUNT although more are waiting. If a bucket is unavailable, EGREAD returns " +
 				"the events of the other buckets within a second, and that bucket's error only if they have none.",
 		},
@@ -45,16 +50,19 @@ var argGroup = Arg{Name: "group", Type: "string", About: aboutGroup}
 
 type egread struct{ groupCommand }
 
-var egreadOptions = Keywords{"COUNT", "BLOCK"}
+var egreadOptions = Keywords{"COUNT", "BLOCK", "WITHSUSPECT"}
 
 func (c *egread) Parse(a *Args) error {
 	c.init(event.ReadGroup)
 	c.req.Group.Name = a.groupName("group")
 	c.req.Consumer = strings.Clone(a.groupName("consumer")) // it outlives the command
 	for a.Option(egreadOptions) {
-		if a.Keyword == "COUNT" {
+		switch a.Keyword {
+		case "COUNT":
 			c.query.Limit = a.dealCount()
-		} else {
+		case "WITHSUSPECT":
+			c.req.MarksSuspects = true
+		default:
 			c.query.Wait, c.query.Timeout = true, actor.Instant(a.Int("milliseconds", link.BlockMax))*actor.Millisecond
 		}
 	}

@@ -52,7 +52,7 @@ func (c *groupCommand) beginPage(call *Call, count int) {
 }
 
 // dealtMax is what a receipt, tries and a cause add to an event, in bytes and without the text of a reason. It is more
-// than next adds to the header.
+// than next adds to the header. A suspect event has no cause, so its mark fits, too.
 const dealtMax = len("+receipt\r\n$32\r\n\r\n+tries\r\n:2147483647\r\n") + event.ReceiptLen +
 	len("+cause\r\n$12\r\ndisconnected\r\n+reason\r\n$1024\r\n\r\n")
 
@@ -76,9 +76,15 @@ func appendDealt(b []byte, p resp3.Proto, ev *event.Event, d *event.Dealt) []byt
 	if d.Pending {
 		pairs += 3
 	}
+	if d.Suspect {
+		pairs++
+	}
 	var room [event.ReceiptLen]byte
 	b = resp3.AppendBulk(append(resp3.AppendMap(b, p, pairs), "+receipt\r\n"...), d.Receipt.Append(room[:0]))
 	b = resp3.AppendInt(append(b, "+tries\r\n"...), int64(d.Tries))
+	if d.Suspect {
+		b = resp3.AppendBool(append(b, "+suspect\r\n"...), p, true)
+	}
 	if d.Pending {
 		state := "leased"
 		if d.Consumer == "" {

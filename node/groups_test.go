@@ -106,6 +106,20 @@ func TestGroup_ClosedConnection(t *testing.T) {
 	}
 }
 
+func TestGroup_MarksSuspectsOnRequest(t *testing.T) {
+	c := openFiltered(t, 1)
+	c.do("EAPPEND", "a", "Made")
+	c.do("EGROUP", "CREATE", "g", "FROM", "0")
+	for i, options := range []string{" WITHSUSPECT", "", " WITHSUSPECT"} {
+		crashing := connect(t, c.db)
+		events, _ := crashing.want("", "EGREAD g w BLOCK 60000"+options).Get("events")
+		if mark, has := events.Elems[0].Get("suspect"); has != (i == 2) {
+			t.Errorf("in try %d with the options %q, suspect is %s", i+1, options, &mark)
+		}
+		c.db.Disconnect(crashing.id)
+	}
+}
+
 // TestGroup_LargeEvents: replies have to borrow memory, and end at reply.max_bytes. No event loses a try by that.
 func TestGroup_LargeEvents(t *testing.T) {
 	c := openFiltered(t, 2)

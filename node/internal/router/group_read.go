@@ -219,6 +219,9 @@ func (r *Router) takeAnswer(env *actor.Env, c *groupCall, e *coordinator.Request
 		c.skip -= min(c.skip, a.Count)
 		c.numbered = c.req.Op == event.ListParked
 	case a.Alone:
+		for i := range c.dealt {
+			c.dealt[i].Suspect = c.req.MarksSuspects
+		}
 		c.left = 0
 		r.keepTurn(env, c)
 	case len(c.dealt) >= c.Limit:
