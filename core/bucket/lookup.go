@@ -58,6 +58,14 @@ func (b *Bucket) PartitionPositions(
 	return b.positions(dst), err
 }
 
+// DuePositions appends to dst the positions of the next events by due time: see [index.Index.Due].
+func (b *Bucket) DuePositions(
+	dst []segment.Position, s index.DueSearch,
+) (_ []segment.Position, r index.DueResult, err error) {
+	b.locations, r, err = b.index.Due(b.locations[:0], s)
+	return b.positions(dst), r, err
+}
+
 // LookAhead keeps the lookups of the leader's appends within the budget of a turn: see [index.Index.LookAhead].
 func (b *Bucket) LookAhead(t *event.Transaction, beginsTurn bool) bool {
 	return b.index.LookAhead(t, beginsTurn)

@@ -113,13 +113,3 @@ func (t Tags) Check() error {
 
 // CheckTag returns an error unless tag is a valid tag: 1 to TagMax bytes of UTF-8 without NUL.
 func CheckTag(tag string) error { return checkText("tag", tag, TagMax) }
-
-// HasTags reports whether any event of the transaction has tags.
-func (t *Transaction) HasTags() bool {
-	for i := range t.Events {
-		if t.Events[i].Tags != "" {
-			return true
-		}
-	}
-	return false
-}

@@ -38,7 +38,7 @@ func (t *memtable) bytes() int64 {
 		int64(cap(t.slots))*8 + int64(cap(t.lists.words))*4 + int64(cap(t.marks))*int64(unsafe.Sizeof(mark{})) +
 		int64(cap(t.keyed))*4 + int64(cap(t.streams))*int64(unsafe.Sizeof(source{}))
 	n += int64(len(t.streamNumbers))*mapEntrySize + t.nameBytes + int64(len(t.keyedIDs))*nameBytes
-	n += int64(cap(t.terms))*int64(unsafe.Sizeof(term{})) + int64(cap(t.termTable.slots))*4
+	n += int64(cap(t.terms))*int64(unsafe.Sizeof(term{})) + int64(cap(t.termTable.slots))*4 + t.dueBytes()
 	if t.order != nil {
 		// Nodes are two thirds full.
 		n += int64(t.order.tree.Len()+cap(t.order.unsorted)) * 3 / 2 * int64(unsafe.Sizeof(namedStream{}))

@@ -1,5 +1,6 @@
 // Package index finds the events of a bucket: by sequence in a partition, by version in a stream, and by event id.
-// These answers are exact. For a filter the index returns candidates, which include all events that match.
+// These answers are exact. For a filter the index returns candidates, which include all events that match. It also
+// lists the events that have a due time, in the order of these times.
 //
 // The index is a log-structured merge tree (O'Neil and others, The Log-Structured Merge-Tree, 1996). The newest events
 // are in a memtable, which this package also calls a table. A full memtable is sealed, so that it takes no more events,
@@ -160,6 +161,9 @@ func (x *Index) Add(ev *event.Event, at Location) error {
 	ordinal := t.add(ev.ID, ev.Partition, at)
 	t.lists.push(&part.list, ordinal)
 	t.lists.push(&stream.list, ordinal)
+	if ev.Due != 0 {
+		t.addDue(ev, ordinal)
+	}
 	return nil
 }
 

@@ -170,7 +170,7 @@ func (j *Job) advance(n int) (done bool, err error) {
 func (j *Job) inputs() (list []input) {
 	switch {
 	case j.table != nil:
-		return []input{&tableInput{t: j.table}}
+		return []input{&tableInput{t: j.table}, &dueInput{t: j.table}}
 	case j.IsPurge():
 		var r sorted.Reader
 		terms := j.files[0].terms
@@ -241,17 +241,22 @@ func (j *Job) checkSpace() error {
 	return err
 }
 
-// takeLowest takes the lowest record of all inputs.
-func (j *Job) takeLowest() error {
-	lowest := 0
-	key, value := j.in[0].Record()
-	for i := 1; i < len(j.in); i++ {
-		if k, v := j.in[i].Record(); bytes.Compare(k, key) < 0 {
+// lowestOf returns the index of the first input that is at the lowest record, and that record.
+func lowestOf(inputs []input) (lowest int, key, value []byte) {
+	key, value = inputs[0].Record()
+	for i := 1; i < len(inputs); i++ {
+		if k, v := inputs[i].Record(); bytes.Compare(k, key) < 0 {
 			lowest = i
 			key = k
 			value = v
 		}
 	}
+	return lowest, key, value
+}
+
+// takeLowest takes the lowest record of all inputs.
+func (j *Job) takeLowest() error {
+	lowest, key, value := lowestOf(j.in)
 	err := j.take(key, value)
 	if in, ok := j.in[lowest].(*fileInput); ok && errors.Is(err, errRecord) {
 		err = in.Corruption(err.Error())
@@ -272,6 +277,8 @@ func (j *Job) take(key, value []byte) error {
 		return j.takePostings(key, value)
 	case partitionRecord, streamRecord:
 		return j.takeRun(key, value)
+	case dueRecord:
+		return j.takeDue(key, value)
 	}
 	return j.out.add(key, value)
 }
@@ -429,7 +436,7 @@ func (j *Job) close() error {
 	return err
 }
 
-// fileInput reads the records of a file in order, and then the posting lists of its terms file.
+// fileInput reads the records of a file in order, and then the posting lists and due times of its terms file.
 type fileInput struct {
 	*sorted.Scanner
 	terms *sorted.File // nil once it is being read

@@ -21,9 +21,10 @@ import (
 //	p | partition u16 | first sequence u48                           count uvarint | locations
 //	s | stream id, escaped | key 16 | partition u16 | first u48      count uvarint | locations | sequences (format 3)
 //	t | hash of a term u64 | partition u16 | last sequence u48       distances to the sequences before it, uvarints
+//	u | due time u48 | partition u16 | sequence u48                  hashes of name and category, u16 each | location
 //
-// In format 3 the terms file has the records g and t. Numbers in keys are big endian, so that the order of the bytes is
-// that of the numbers.
+// In format 3 the terms file has the records g, t and u. Numbers in keys are big endian, so that the order of the bytes
+// is that of the numbers.
 const (
 	categoryRecord  = 'c'
 	entryRecord     = 'e'
@@ -33,6 +34,7 @@ const (
 	partitionRecord = 'p'
 	streamRecord    = 's'
 	termRecord      = 't'
+	dueRecord       = 'u'
 )
 
 const (

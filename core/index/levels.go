@@ -158,7 +158,8 @@ func (x *Index) IsFull(early bool) bool {
 	if early || x.o.TableBytes > 0 && x.active.bytes()-x.active.emptyBytes() >= x.o.TableBytes {
 		enough = min(enough, 1)
 	}
-	return enough > 0 && !x.whole && max(x.active.events(), int(x.active.postings/postingsEach)) >= enough
+	events := x.active.events() + x.active.dueCount()/2 // a due time takes about half as much memory as the rest
+	return enough > 0 && !x.whole && max(events, int(x.active.postings/postingsEach)) >= enough
 }
 
 // Waiting returns how many sealed tables are in memory.

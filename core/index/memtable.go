@@ -8,6 +8,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 
+	"github.com/google/btree"
 	"github.com/google/uuid"
 )
 
@@ -36,6 +37,7 @@ type memtable struct {
 	keyedIDs      []string             // of those, while Options.Names has them
 	order         *order               // nil until somebody asks for it, and once the table is sealed
 	gaps          []gap
+	due           *btree.BTreeG[dueEntry] // nil until an event has a due time
 	termTable
 
 	// These belong to the index, as order does.

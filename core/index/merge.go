@@ -15,6 +15,7 @@ type shape struct {
 	turnReads   int
 	smallProbes int
 	gapEach     int
+	dueKeys     int // how many keys a search by due time looks at
 }
 
 const (
@@ -27,9 +28,9 @@ const (
 var (
 	usualShape = shape{
 		fanIn: fanIn, window: 1 << 27, goneRun: 16, goneWalk: 1024, largeBytes: 64 << 20,
-		turnReads: turnReads, smallProbes: smallProbes, gapEach: gapEach,
+		turnReads: turnReads, smallProbes: smallProbes, gapEach: gapEach, dueKeys: 4096,
 	}
-	smallShape = shape{fanIn: 2, window: 16, goneRun: 2, goneWalk: 1, turnReads: 2, smallProbes: 1, gapEach: 1}
+	smallShape = shape{fanIn: 2, window: 16, goneRun: 2, goneWalk: 1, turnReads: 2, smallProbes: 1, gapEach: 1, dueKeys: 8}
 )
 
 // postingsEach is how many postings count as one event towards Options.TableEvents, if that is more.

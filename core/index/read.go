@@ -25,6 +25,7 @@ type Summary struct {
 // Record is a record of an index file: where an entry of the log is, or the event with an id, or a run of events of a
 // partition or stream. One of a stream without places says that it lives under a partition key of its own. One with
 // Sequences is a part of a posting list. One with GoneFrom says that the streams from there to Stream have no events.
+// One with Due has the due time of the one event in Sequences, and no Term.
 type Record struct {
 	GoneFrom  event.StreamKey
 	Entry     uint64 // 0 if it is about something else, as are the following ones
@@ -35,6 +36,7 @@ type Record struct {
 	At        []Location        // valid until the next record
 	Term      uint64            // its hash
 	Sequences []uint64          // of events with the term; valid until the next record
+	Due       int64
 }
 
 // ReadFile reads an index file of o.Dir from the disk, and checks every byte of it. each, if not nil, gets its records
@@ -96,6 +98,11 @@ func (r *Record) decode(key, value []byte) (err error) {
 		}
 		copy(r.ID[:], key[1:])
 		r.Partition = event.PartitionID(binary.BigEndian.Uint16(key[17:]))
+	case dueRecord:
+		var k event.DueKey
+		k, _, value, err = decodeDue(key, value)
+		r.Due, r.Partition = k.Time, k.Partition
+		r.Sequences = append(r.Sequences, uint64(k.Sequence))
 	case keyedRecord:
 		s, err := decodeStreamKey(key)
 		r.Stream, r.Partition = s.key, s.partition

@@ -39,7 +39,8 @@ import (
 //
 // With bodyTagged, the metadata of each event begins with its tags:
 //
-//	length       uvarint  bytes of the tags
+//	length       uvarint  bytes of the rest of this list
+//	due          0, u48   only if the event has a due time: see body_due.go
 //	tags                  each behind a byte with its length
 const (
 	bodyDerived    = 1 << iota // the partition key is route.KeyOf the first event's stream
@@ -49,7 +50,7 @@ const (
 	bodyCompacted              // some events are tombstones: see tombstone.go
 	bodyTicked                 // there is a tick
 	bodyUpgraded               // the store has to be of format 5
-	bodyTagged                 // some events have tags
+	bodyTagged                 // some events have tags or a due time
 
 	// bodyGated says that the store has to be of format 6 or later. No bit is left for that, but format 5 never combines
 	// these two flags: it sets bodyUpgraded only in a bucket's own partition, which holds the bucket's records and has
@@ -367,7 +368,11 @@ func (h *eventHead) findTags(data []byte) error {
 		return flawBodyTags
 	}
 	h.tagsStart, h.tags = off, int(size)
-	for end := off + h.tags; off < end; {
+	end := off + h.tags
+	if h.tags >= dueSize && data[off] == 0 && get48(data[off+1:]) != 0 {
+		off += dueSize
+	}
+	for off < end {
 		if n := int(data[off]); n == 0 || off+n >= end {
 			return flawBodyTags
 		}
@@ -399,11 +404,11 @@ func (b *Body) Next(ev *event.Event) bool {
 	payload := metadata + h.metadata
 	ev.Stream = text(d[h.streamStart:name])
 	ev.Name = text(d[name:metadata])
-	ev.Tags = ""
+	ev.Due, ev.Tags = 0, ""
 	if h.tagsStart > 0 {
 		metadata = h.tagsStart + h.tags
 		if d[0]&bodyGated != bodyGated {
-			ev.Tags = event.Tags(text(d[h.tagsStart:metadata]))
+			ev.Due, ev.Tags = splitTagList(d[h.tagsStart:metadata])
 		}
 	}
 	ev.Metadata = d[metadata:payload:payload]
@@ -497,6 +502,8 @@ func FormatOf(entries ...Entry) StoreFormat {
 		if e := &entries[i]; e.Kind == Transaction && len(e.Data) > 0 {
 			if e.Data[0]&bodyGated == bodyGated {
 				named = max(named, namedFormat(e.Data))
+			} else if e.Data[0]&bodyTagged != 0 && hasDue(e.Data) {
+				named = max(named, Format8)
 			}
 			flags |= e.Data[0]
 		}

@@ -54,7 +54,7 @@ func (s CommitTime) AppendBody(
 	if s.Format >= Format6 {
 		flags |= bodyGated
 	}
-	if txn.HasTags() {
+	if needsTagLists(txn) {
 		flags |= bodyTagged
 	}
 	dst = append(dst, flags)
@@ -95,9 +95,12 @@ func appendEvent(dst []byte, ev *event.NewEvent, tags event.Tags, at event.Assig
 	if n := len(ev.Stream); n == 0 || n > event.StreamMax || len(ev.Name) == 0 || len(ev.Name) > event.NameMax {
 		panic("segment: stream id and event name are checked before they are written")
 	}
-	metadata := len(ev.Metadata)
+	metadata, list := len(ev.Metadata), len(tags)
 	if flags&bodyTagged != 0 {
-		metadata += uvarintSize(uint64(len(tags))) + len(tags)
+		if ev.Due != 0 {
+			list += dueSize
+		}
+		metadata += uvarintSize(uint64(list)) + list
 	}
 	if flags&bodySingle == 0 {
 		n := 24 + uvarintSize(uint64(at.Version)) + uvarintSize(uint64(metadata)) +
@@ -114,7 +117,11 @@ func appendEvent(dst []byte, ev *event.NewEvent, tags event.Tags, at event.Assig
 	dst = append(dst, ev.Stream...)
 	dst = append(dst, ev.Name...)
 	if flags&bodyTagged != 0 {
-		dst = append(binary.AppendUvarint(dst, uint64(len(tags))), tags...)
+		dst = binary.AppendUvarint(dst, uint64(list))
+		if ev.Due != 0 {
+			dst = appendDue(dst, ev.Due)
+		}
+		dst = append(dst, tags...)
 	}
 	dst = append(dst, ev.Metadata...)
 	return append(dst, ev.Payload...)
@@ -129,6 +136,9 @@ func BodyMax(txn *event.Transaction) int {
 	for i := range txn.Events {
 		ev := &txn.Events[i]
 		n += len(ev.Stream) + len(ev.Name) + len(ev.Tags) + len(ev.Metadata) + len(ev.Payload)
+		if ev.Due != 0 {
+			n += dueSize
+		}
 	}
 	return n
 }

@@ -172,7 +172,7 @@ func FuzzBody(f *testing.F) {
 		var ev event.Event
 		for body.Next(&ev) {
 			txn.Events = append(txn.Events, event.NewEvent{
-				Stream: ev.Stream, Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload, Tags: ev.Tags,
+				Stream: ev.Stream, Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload, Tags: ev.Tags, Due: ev.Due,
 			})
 			placed = append(placed, event.Assigned{ID: ev.ID, Version: ev.Version, Timestamp: ev.Timestamp})
 		}
@@ -182,7 +182,7 @@ func FuzzBody(f *testing.F) {
 		if data[0]&bodyDerived == 0 && isDerivedKey(txn.Events[0].Stream, body.Key) {
 			return // a derived key may be written out; we just never do
 		}
-		if data[0]&bodyTagged != 0 && !txn.HasTags() {
+		if data[0]&bodyTagged != 0 && !needsTagLists(&txn) {
 			return // the same holds for lists of tags that are all empty
 		}
 		if out := AppendBody(nil, &txn, body.First, placed, index, body.Commit); !bytes.Equal(out, data) {

@@ -73,14 +73,14 @@ func (c *Cursor) decodeSingle(pos Position, b []byte, ev *event.Event) bool {
 	if payload > len(data) {
 		return false
 	}
-	ev.Tags = ""
+	ev.Due, ev.Tags = 0, ""
 	if flags&bodyTagged != 0 {
 		h := eventHead{streamStart: stream, stream: streamSize, name: nameSize, metadata: int(metadataSize)}
 		if h.findTags(data) != nil {
 			return false
 		}
 		metadata = h.tagsStart + h.tags
-		ev.Tags = event.Tags(text(data[h.tagsStart:metadata]))
+		ev.Due, ev.Tags = splitTagList(data[h.tagsStart:metadata])
 	}
 
 	if flags&bodyDerived != 0 {
