@@ -4,6 +4,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/event"
+	"sierradb/internal/base/guard"
 )
 
 // EAppend is the EAPPEND module: it appends one event to one stream.
@@ -15,7 +16,7 @@ var EAppend = Module{
 		Name: "EAPPEND",
 		Usage: "<stream_id> <event_name> [EVENT_ID <event_id>] [PARTITION_KEY <partition_key>] " +
 			"[EXPECTED_VERSION <version>] [TIMESTAMP <timestamp>] [PAYLOAD <payload>] [METADATA <metadata>] " +
-			"[TAG <tag> ...] [WITHPOSITION] [AFTER_TICK <tick>]",
+			"[TAG <tag> ...] [DUE <timestamp>] [WITHPOSITION] [AFTER_TICK <tick>]",
 		Summary: "Append an event to a stream.",
 		Group:   "event",
 		Flags:   Write,
@@ -26,10 +27,11 @@ var EAppend = Module{
 			{Name: "partition_key", Token: "PARTITION_KEY", Type: "string", Optional: true,
 				About: "selects the partition: a UUID, or a stream id in braces. By default the key is derived from the " +
 					"stream id"},
-			argExpected, argTimestamp, argPayload, argMetadata, argTags, argWithPosition, argAfterTick,
+			argExpected, argTimestamp, argPayload, argMetadata, argTags, argDue, argWithPosition, argAfterTick,
 		},
 		Notes: []string{
 			noteTags,
+			noteDue,
 			noteRetry,
 			noteAppended,
 			noteAfterTick,
@@ -42,7 +44,8 @@ var EAppend = Module{
 			`EAPPEND my-stream UserCreated PAYLOAD '{"name":"john"}' METADATA '{"source":"api"}'`,
 			`EAPPEND orders OrderPlaced EVENT_ID 550e8400-e29b-41d4-a716-446655440000 EXPECTED_VERSION empty`,
 		},
-		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongKey}, appendErrors),
+		Errors:  inTableOrder([]Code{Syntax, InvalidArg, WrongKey}, appendErrors),
+		History: []Change{addedDue},
 	},
 	New: func() Command { return new(eappend) },
 }
@@ -92,7 +95,7 @@ type eappend struct {
 
 var eappendOptions = Keywords{
 	"EVENT_ID", "PARTITION_KEY", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA", "TAG", "WITHPOSITION",
-	"AFTER_TICK",
+	"AFTER_TICK", dueWord,
 }
 
 // option moves to the next option, and reads the tags that stand before that option.
@@ -139,11 +142,17 @@ func parseEventOption(a *Args, ev *event.NewEvent) {
 		ev.Payload = a.Bytes("payload")
 	case "METADATA":
 		ev.Metadata = a.Bytes("metadata")
+	case dueWord:
+		ev.Due = a.due()
 	}
 }
 
 func (c *eappend) Run(call *Call) {
 	if call.Failed(checkStrict(call, c.ev[:], c.unversioned)) {
+		return
+	}
+	if c.ev[0].Due != 0 && !call.isUpgraded() {
+		call.Fail(guard.ErrDueNeedsUpgrade)
 		return
 	}
 	call.Append(&c.req)

@@ -17,7 +17,7 @@ var EGroup = Module{
 	Spec: Spec{
 		Name: "EGROUP",
 		Usage: "CREATE <group> " + usageFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] [REFILTER] " +
-			"[AFTER <delay> [FORCE]] [TIMEOUT <milliseconds>] [TRIES <tries>] [ONPARK HOLD|OVERTAKE] | " +
+			"[AFTER <delay>|DUE [FORCE]] [TIMEOUT <milliseconds>] [TRIES <tries>] [ONPARK HOLD|OVERTAKE] | " +
 			"UPDATE <group> [PREFIX <prefix> ...] " +
 			"[" + usageItems + " | ALLEVENTS] [DROPTAGS] " +
 			"[TIMEOUT <milliseconds>] [TRIES <tries>] [ONPARK HOLD|OVERTAKE] | " +
@@ -48,11 +48,12 @@ var EGroup = Module{
 				About: "CREATE: where a new group starts, as with EPREAD *: LATEST skips the stored events, and 0 delivers " +
 					"them all. PARKED, PENDING: the field `next` of the previous page"},
 			argRefilter,
-			{Name: "delay", Token: "AFTER", Type: "integer", Optional: true,
-				About: "CREATE: deliver each event only so many milliseconds after its commit time, at most ten years"},
+			{Name: "delay", Token: "AFTER", Type: "string", Optional: true,
+				About: "CREATE: deliver each event only so many milliseconds after its commit time, at most ten years. With " +
+					"the word DUE, deliver each event at its own due time"},
 			{Name: "force", Token: "FORCE", Type: "pure-token", Optional: true,
 				About: "CREATE: create the group although the MAXAGE of a retention policy for its streams does not exceed " +
-					"AFTER, so that their timeouts never fire"},
+					"AFTER, so that their timeouts never fire; with AFTER DUE, although any policy applies to its streams"},
 			{Name: "milliseconds", Token: "TIMEOUT", Type: "integer", Optional: true,
 				About: "how long a lease lasts unless EGACK or EGEXTEND renews it; 30000 by default"},
 			{Name: "tries", Token: "TRIES", Type: "integer", Optional: true,
@@ -79,6 +80,10 @@ var EGroup = Module{
 				"that are parked afterwards. In a store that still has format 7, all groups overtake.",
 			"A new group needs FROM, and CREATE fails with INVALIDARG without it. Only in a store that still has format 7 " +
 				"does such a group start at the first event.",
+			"With AFTER DUE, the group delivers each event at its [due time](#eappend) or later, and an event without one " +
+				"at once. No event overtakes an earlier one of its stream that is not due later, unless that one is parked. " +
+				"Deleting an event cancels its job. FROM LATEST and FROM TIME include the earlier events that are due from " +
+				"then on, and FROM takes no position. Such a group needs store format 8.",
 			"UPDATE changes the settings that you give it, and leaves the others. The group keeps its progress, and current " +
 				"leases keep their deadlines. After the error TIMEOUT, repeat the command.",
 			"UPDATE with EVENTS, TAG or OR replaces all names and tags of the group's filter. The new filter applies to each " +
@@ -113,6 +118,7 @@ var EGroup = Module{
 			"EGROUP CREATE billing PREFIX order- EVENTS OrderPlaced FROM 0 TIMEOUT 30000 TRIES 5",
 			"EGROUP UPDATE billing TIMEOUT 60000", "EGROUP UPDATE billing ONPARK OVERTAKE", "EGROUP LIST",
 			"EGROUP CREATE expire PREFIX order- EVENTS OrderPlaced FROM LATEST AFTER 600000",
+			"EGROUP CREATE renew PREFIX account- EVENTS PeriodOpened FROM 0 AFTER DUE",
 			"EGROUP UPDATE billing EVENTS OrderPlaced,OrderPlacedV2",
 			"EGROUP CREATE audit PREFIX order- TAG region:eu FROM 0",
 			"EGROUP PAUSE billing", "EGROUP PAUSE billing FOR 30000", "EGROUP RESUME billing",
@@ -221,7 +227,10 @@ func (c *egroup) parseSettings(a *Args, options Keywords) {
 		case "DROPTAGS":
 			c.dropsTags = true
 		case "AFTER":
-			g.After = actor.Instant(a.Int("delay", int(event.AfterMax/actor.Millisecond))) * actor.Millisecond
+			g.AfterDue = a.Word(Keywords{dueWord}) != ""
+			if !g.AfterDue {
+				g.After = actor.Instant(a.Int("delay", int(event.AfterMax/actor.Millisecond))) * actor.Millisecond
+			}
 		case "TIMEOUT":
 			g.Timeout = actor.Instant(a.positive("milliseconds", link.BlockMax)) * actor.Millisecond
 		case "TRIES":
@@ -347,6 +356,9 @@ func (c *egroup) logSettings(call *Call) {
 	if g.After > 0 {
 		text += fmt.Sprintf(" AFTER %d", g.After/actor.Millisecond)
 	}
+	if g.AfterDue {
+		text += " AFTER DUE"
+	}
 	if g.OnPark != 0 {
 		text += " ONPARK " + strings.ToUpper(call.onPark(g))
 	}
@@ -380,7 +392,7 @@ func (c *Call) group(g *event.Group, isPaused bool, more int) {
 	if !g.Filter.IsSimple() {
 		more++
 	}
-	if g.After > 0 {
+	if g.After > 0 || g.AfterDue {
 		more++
 	}
 	c.Map(7 + more)
@@ -400,6 +412,10 @@ func (c *Call) group(g *event.Group, isPaused bool, more int) {
 	c.count("timeout_ms", uint64(g.Timeout/actor.Millisecond))
 	c.count("tries", uint64(g.Tries))
 	c.countIfAny("after_ms", uint64(g.After/actor.Millisecond))
+	if g.AfterDue {
+		c.Simple("after_due")
+		c.Bool(true)
+	}
 	c.Simple("on_park")
 	c.BulkString(c.onPark(g))
 	c.Simple("paused")

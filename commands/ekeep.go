@@ -47,7 +47,8 @@ var EKeep = Module{
 				"`log-audit-`. In general, a wider policy overrules a narrower one if it has a MAXAGE or MAXLEN that the " +
 				"narrower one lacks or sets higher.",
 			"Without FORCE, the command fails with INVALIDARG if the policy overrules another one or is overruled; if its " +
-				"prefix is the id of a stream; if its MAXAGE does not exceed the AFTER of a group for the same streams; or if " +
+				"prefix is the id of a stream; if its MAXAGE does not exceed the AFTER of a group for the same streams; " +
+				"if it applies to streams of a group with AFTER DUE, and does not just raise a limit; or if " +
 				"it lacks a limit of the policy that it replaces. Repeating a stored policy, and removing one, never fails for " +
 				"these reasons. The check does not see what another client sets at the same moment.",
 			"MAXAGE also deletes a [snapshot](../guides/aggregates.md#snapshots) once the events that were stored before " +

@@ -19,7 +19,7 @@ var EMAppend = Module{
 		Name: "EMAPPEND",
 		Usage: "[AFTER_TICK <tick>] [WITHPOSITION] <partition_key> <stream_id> <event_name> [EVENT_ID <event_id>] " +
 			"[EXPECTED_VERSION <version>] [TIMESTAMP <timestamp>] [PAYLOAD <payload>] [METADATA <metadata>] " +
-			"[<stream_id> <event_name> ...]",
+			"[DUE <timestamp>] [<stream_id> <event_name> ...]",
 		Summary: "Append events to streams of one partition in one transaction.",
 		Group:   "event",
 		Flags:   Write,
@@ -27,7 +27,7 @@ var EMAppend = Module{
 		Args: []Arg{
 			argAfterTick, argWithPosition, argSharedKey,
 			{Name: "event", Type: "block", Multiple: true, About: "one event", Args: []Arg{
-				argStream, argName, argEventID, argExpected, argTimestamp, argPayload, argMetadata,
+				argStream, argName, argEventID, argExpected, argTimestamp, argPayload, argMetadata, argDue,
 			}},
 		},
 		Notes: []string{
@@ -36,10 +36,12 @@ var EMAppend = Module{
 			"With a partition key in braces, such as `{7}`, each stream id must have that hash tag, as `order-{7}` does, or " +
 				"be the text in the braces. You can read such streams without a PARTITION_KEY.",
 			"No separator stands between two events, so the node reads a word such as PAYLOAD as an option, and not as the " +
-				"next stream id. Therefore only the first event can go to a stream whose id is the name of an option.",
+				"next stream id. Therefore only the first event can go to a stream whose id is the name of an option. " +
+				"DUE is an option only before a number.",
 			"Tags and conditions need ETAPPEND. So that `TAG x` is not stored as a further event, the node refuses the " +
-				"stream ids TAG, TAGS, UNLESS, AFTER_TICK and WITHPOSITION, unless the partition key is that stream's own. " +
-				"A store that still has format 7 accepts them.",
+				"stream ids TAG, TAGS, UNLESS, DUE, AFTER_TICK and WITHPOSITION, unless the partition key is that stream's " +
+				"own. A store that still has format 7 accepts them.",
+			noteDue,
 			notePackedAppend,
 			noteRetry,
 			noteAppended,
@@ -52,7 +54,7 @@ var EMAppend = Module{
 			`EMAPPEND 550e8400-e29b-41d4-a716-446655440000 stream1 EventA PAYLOAD '{"data":"value1"}' stream2 EventB PAYLOAD '{"data":"value2"}'`,
 		},
 		Errors:  inTableOrder([]Code{Syntax, InvalidArg}, appendErrors),
-		History: []Change{addedPacked},
+		History: []Change{addedPacked, addedDue},
 	},
 	New: func() Command { return new(emappend) },
 }
@@ -74,6 +76,7 @@ type emappend struct {
 	wants       replyFields
 	strict      bool // the condition has STRICT
 	packed      bool // see emappend_packed.go
+	hasDue      bool // some event has a due time
 }
 
 var emappendOptions = Keywords{"EVENT_ID", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA", "PARTITION_KEY"}
@@ -97,6 +100,7 @@ func (c *emappend) Parse(a *Args) error {
 	c.readWanted(a)
 	c.events, c.count = c.events[:0], 0
 	c.unversioned = -1
+	c.hasDue = false
 	c.ids = c.ids[:0]
 	var unless *event.AppendCondition
 	if c.tagged {
@@ -160,7 +164,7 @@ func (c *emappend) Parse(a *Args) error {
 // lacksMemory reports that Parse has only counted some events. The session then borrows for all, and parses again.
 func (c *emappend) lacksMemory() bool { return c.eventsMax > 0 && c.count > c.eventsMax }
 
-// option moves to the next option of an event, and reads the tags before it.
+// option moves to the next option of an event, and reads the tags and the due time before it.
 func (c *emappend) option(a *Args, ev *event.NewEvent) bool {
 	if c.tagged {
 		a.eventTags(ev)
@@ -168,7 +172,15 @@ func (c *emappend) option(a *Args, ev *event.NewEvent) bool {
 			a.badUsage("unexpected UNLESS, the condition comes before the partition key")
 		}
 	}
-	return a.Accept(emappendOptions)
+	if a.Accept(emappendOptions) {
+		return true
+	}
+	if !a.isAtDue() {
+		return false
+	}
+	a.eventDue(ev)
+	c.hasDue = true
+	return c.option(a, ev)
 }
 
 // duplicateID finds an event id that was given twice.
@@ -187,6 +199,10 @@ func (c *emappend) Run(call *Call) {
 		return
 	}
 	if call.Failed(c.checkStreams(call)) || call.Failed(c.checkCondition(call)) {
+		return
+	}
+	if c.hasDue && !call.isUpgraded() {
+		call.Fail(guard.ErrDueNeedsUpgrade)
 		return
 	}
 	call.Append(&c.req)
@@ -208,6 +224,7 @@ var misplacedKeywords = []struct{ word, remedy string }{
 	{"TAG", "use ETAPPEND, with TAG after an event's name"},
 	{"TAGS", "use ETAPPEND, with TAG before each tag"},
 	{"UNLESS", "use ETAPPEND, with UNLESS before the partition key"},
+	{dueWord, "put it after an event's name, and follow it with milliseconds since 1970"},
 	{"AFTER_TICK", "put it before the partition key"},
 	{"WITHPOSITION", "put it before the partition key"},
 }

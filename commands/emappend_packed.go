@@ -2,6 +2,7 @@ package commands
 
 import (
 	"encoding/binary"
+	"strconv"
 
 	"sierradb/core/event"
 	"sierradb/internal/base/varint"
@@ -20,10 +21,15 @@ var addedPacked = Change{"0.10.0", "Added PACKED."}
 var (
 	packedAppendWord    = Keywords{"PACKED"}
 	packedID, packedTag = []byte("EVENT_ID"), []byte("TAG")
+	packedDue           = []byte(dueWord)
 	packedOptions       = [][]byte{[]byte("EXPECTED_VERSION"), []byte("TIMESTAMP"), []byte("PAYLOAD"), []byte("METADATA")}
 )
 
-const packedTagsMax = 255
+const (
+	packedTagsMax = 255
+	// packedHasDue is added to the count of an event's tags if a due time follows them.
+	packedHasDue = packedTagsMax + 1
+)
 
 // packedEvents reads the last argument of a packed append, and checks its structure. Afterwards, the words of a are
 // those of the first event, and rest has the other events.
@@ -77,9 +83,13 @@ func unpackEvent(words [][]byte, r *varint.Reader) (_ [][]byte, hasTags bool) {
 			words = append(words, keyword, value)
 		}
 	}
-	tags := r.AtMost(packedTagsMax)
+	count := r.AtMost(packedHasDue + packedTagsMax)
+	tags := count % packedHasDue
 	for range tags {
 		words = append(words, packedTag, text())
+	}
+	if count >= packedHasDue {
+		words = append(words, packedDue, strconv.AppendUint(nil, r.Uint(), 10))
 	}
 	return words, tags > 0
 }

@@ -52,6 +52,18 @@ func TestAppends_MistakesAreRefusedAfterTheUpgrade(t *testing.T) {
 	f("EMAPPEND {tag} tag Made tag Renamed", "", "")
 	f("EMAPPEND "+route.HomeOf("tag").String()+" tag Made tag Renamed", "", "")
 
+	const due, needsFormat, noMillis = " DUE 4000000000000", "need store format 8", "must be milliseconds since 1970"
+	f("EAPPEND job-1 Run"+due, needsFormat, "")
+	f("EMAPPEND "+key+" job-1 Run"+due+" PAYLOAD p job-2 Run", needsFormat, "")
+	f("ETAPPEND {7} job-{7} Run job-{7} Run TAG a"+due+" TAG b", needsFormat, "")
+	f("EMAPPEND {7} job-{7} Run"+due+due, "already specified", "already specified")
+	f("EAPPEND job-1 Run DUE 4000000000", "looks like seconds", "looks like seconds")
+	f("EMAPPEND "+key+" job-1 Run DUE 0", noMillis, noMillis)
+	f("EMAPPEND {7} job-{7} Run DUE tomorrow", noMillis, noMillis)
+	f("EMAPPEND "+key+" job-1 Run DUE", "missing timestamp after DUE", "missing timestamp after DUE")
+	f("EMAPPEND "+key+" job-1 Run due tomorrow", "", "DUE stands in the place of a stream id")
+	f("EMAPPEND {due} due Made due Renamed", "", "")
+
 	const ship, blind = " PREFIX {7} EVENTS Cancelled {7} {7}order Shipped", "STRICT: no new event has a name"
 	f("ETAPPEND UNLESS"+ship, "", blind)
 	f("ETAPPEND UNLESS STRICT"+ship, blind, blind)

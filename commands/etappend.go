@@ -17,7 +17,7 @@ var ETAppend = Module{
 		Usage: "[AFTER_TICK <tick>] [WITHPOSITION] [UNLESS [UNCHECKED|STRICT] " + usageFilter +
 			" [FROM <sequence>]] <partition_key> <stream_id> <event_name> [TAG <tag> ...] [EVENT_ID <event_id>] " +
 			"[EXPECTED_VERSION <version>] [TIMESTAMP <timestamp>] [PAYLOAD <payload>] [METADATA <metadata>] " +
-			"[<stream_id> <event_name> ...]",
+			"[DUE <timestamp>] [<stream_id> <event_name> ...]",
 		Summary: "Append events with tags in one transaction, unless an event of the partition matches a condition.",
 		Group:   "event",
 		Since:   "0.2.0",
@@ -37,7 +37,7 @@ var ETAppend = Module{
 				}},
 			argSharedKey,
 			{Name: "event", Type: "block", Multiple: true, About: "one event", Args: []Arg{
-				argStream, argName, argTags, argEventID, argExpected, argTimestamp, argPayload, argMetadata,
+				argStream, argName, argTags, argEventID, argExpected, argTimestamp, argPayload, argMetadata, argDue,
 			}},
 		},
 		Notes: []string{
@@ -64,6 +64,7 @@ var ETAppend = Module{
 				"to a stream with such an id. Write TAG before each tag, because there is no option TAGS. If the key is a UUID, " +
 				"the node would take TAGS for the stream id of a further event, so it refuses that id.",
 			noteTags,
+			noteDue,
 			noteRetry,
 			noteAppended,
 			noteAfterTick,
@@ -76,7 +77,7 @@ var ETAppend = Module{
 			`ETAPPEND UNLESS UNCHECKED PREFIX {7} EVENTS Cancelled {7} {7}order Shipped`,
 		},
 		Errors:  inTableOrder([]Code{Syntax, InvalidArg, WrongPos, Matched}, appendErrors),
-		History: []Change{addedPacked, {"0.12.0", "Added UNCHECKED."}},
+		History: []Change{addedPacked, {"0.12.0", "Added UNCHECKED."}, addedDue},
 	},
 	New: func() Command { return &emappend{tagged: true} },
 }

@@ -40,10 +40,11 @@ const (
 	columnTexts
 	columnTags
 	columnPositions
+	columnDues
 	columnCount
 )
 
-var columnNames = [columnCount]string{"heads", "texts", "tags", "positions"}
+var columnNames = [columnCount]string{"heads", "texts", "tags", "positions", "dues"}
 
 // packing holds the columns of a packed page while the data of its events goes straight into the reply. The columns
 // count as part of the reply in all limits, and are dropped when the page ends or begins again.
@@ -93,6 +94,10 @@ func (p *packing) add(b []byte, ev *event.Event) []byte {
 	for tag := range ev.Tags.All() {
 		c[columnTags] = append(append(c[columnTags], tag...), 0)
 	}
+	if ev.Due != 0 {
+		index := len(c[columnHeads])/packedHeadSize - 1
+		c[columnDues] = le.AppendUint64(le.AppendUint32(c[columnDues], uint32(index)), uint64(ev.Due))
+	}
 	return append(append(b, ev.Metadata...), ev.Payload...)
 }
 
@@ -101,25 +106,38 @@ func (p *packing) addPosition(text []byte) {
 	p.columns[columnPositions] = append(append(p.columns[columnPositions], text...), 0)
 }
 
-// sent returns the columns that the reply has.
-func (p *packing) sent() [][]byte {
-	if p.positions {
-		return p.columns[:]
+// isSent reports whether the reply has a column.
+func (p *packing) isSent(column int) bool {
+	switch column {
+	case columnPositions:
+		return p.positions
+	case columnDues:
+		return len(p.columns[columnDues]) > 0
 	}
-	return p.columns[:columnPositions]
+	return true
 }
 
 // pairs returns the number of fields that stand in place of events.
-func (p *packing) pairs() int { return 2 + len(p.sent()) }
+func (p *packing) pairs() int {
+	pairs := 2
+	for column := range p.columns {
+		if p.isSent(column) {
+			pairs++
+		}
+	}
+	return pairs
+}
 
 // end appends to the reply what follows the data, and to its header what precedes the data.
 func (p *packing) end(c *Call, header []byte) []byte {
 	header = strconv.AppendInt(append(header, "+data\r\n$"...), int64(len(c.state.Buf)-c.state.Start), 10)
 	c.state.Buf = resp3.AppendInt(append(c.state.Buf, "\r\n+head_size\r\n"...), packedHeadSize)
 	p.expected = [columnCount]int{}
-	for i, column := range p.sent() {
-		c.state.Buf = resp3.AppendBulk(resp3.AppendSimple(c.state.Buf, columnNames[i]), column)
-		p.expected[i] = len(column)
+	for i, column := range p.columns {
+		if p.isSent(i) {
+			c.state.Buf = resp3.AppendBulk(resp3.AppendSimple(c.state.Buf, columnNames[i]), column)
+			p.expected[i] = len(column)
+		}
 	}
 	return append(header, "\r\n"...)
 }

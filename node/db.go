@@ -325,6 +325,9 @@ func (db *DB) Append(ctx context.Context, t event.Transaction) (Appended, error)
 	if err := guard.CheckExpected(&a.Transaction, db.node.store.Format()); err != nil {
 		return Appended{}, err
 	}
+	if err := guard.CheckDueFormat(&a.Transaction, db.node.store.Format()); err != nil {
+		return Appended{}, err
+	}
 	for _, cause := range guard.LikelyMistakes(&a.Transaction) {
 		db.hooks.Observe(&guard.Warning{Caller: "DB.Append", Cause: cause})
 	}

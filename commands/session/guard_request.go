@@ -116,7 +116,8 @@ func needsPull(q *event.Query) bool {
 func (s *Session) wrongValue(r *request) error {
 	if r.append != nil {
 		t := &r.append.Transaction
-		return cmp.Or(guard.CheckTransaction(t), guard.CheckExpected(t, s.store.Format()))
+		format := s.store.Format()
+		return cmp.Or(guard.CheckTransaction(t), guard.CheckExpected(t, format), guard.CheckDueFormat(t, format))
 	}
 	q := r.query
 	if err := cmp.Or(guard.CheckFilter(q.Filter), guard.CheckSelection(&q.Selection, s.partitions)); err != nil {
@@ -304,6 +305,8 @@ func wrongSettings(g *event.Group, update bool) error {
 		return guard.Invalidf("OnPark of a group must be 0, event.Hold or event.Overtake, got %d", g.OnPark)
 	case update && g.After != 0:
 		return guard.Invalidf("After of a group can't change: leave it 0 in an update")
+	case update && g.AfterDue:
+		return guard.Invalidf("AfterDue of a group can't change: leave it false in an update")
 	case g.After < 0 || g.After > event.AfterMax || g.After%actor.Millisecond != 0:
 		return guard.Invalidf("After of a group must be whole milliseconds, from 0 to ten years, got %d", g.After)
 	}

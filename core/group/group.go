@@ -25,6 +25,7 @@
 // A group keeps no content of events, and only a window of open events. A delayed stream could fill that window and
 // stop all other streams. Such a stream therefore leaves its later events in the log, and the group asks for these
 // events again when their turn has come (rest.go). So does a stream that a parked event holds (holding.go).
+// Events that wait for their due times stay in the index (due.go).
 //
 // # Words
 //
@@ -49,8 +50,9 @@ type Options struct {
 type Group struct {
 	opts Options
 
-	head    event.Place // all events up to this place were offered
-	touched event.Place // no event after this place was handed out or finished
+	head    event.Place  // all events up to this place were offered
+	touched event.Place  // no event after this place was handed out or finished
+	dueHead event.DueKey // see due.go
 
 	open    map[event.Ref]*openEvent
 	streams map[event.StreamKey]*stream

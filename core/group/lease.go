@@ -47,8 +47,9 @@ func (g *Group) Deal(d Demand, now actor.Instant) (dealt []event.Dealt, alone bo
 		g.renewLease(s, now)
 		g.schedule(s)
 	}
-	// Events are read faster in the order of the log. A replayed event has to keep its turn in its stream, though.
-	if !r.hasReplayed {
+	// Events are read faster in the order of the log. A replayed event has to keep its turn in its stream, though,
+	// and so have events that go by their due times.
+	if !r.hasReplayed && !g.opts.AfterDue {
 		slices.SortFunc(r.events, compareByPlace)
 	}
 	dealt = make([]event.Dealt, len(r.events))

@@ -26,7 +26,8 @@ func (e Event) Bare() Event {
 	return e
 }
 
-// Offer takes the next event of the log, whether or not the group wants that event. The group must have Room.
+// Offer takes the next event of the log, whether or not the group wants that event. The group must have Room. A group
+// with AfterDue gets its events by Advance and OfferDue instead.
 func (g *Group) Offer(ev Event) {
 	g.Advance(ev.Place)
 	if g.Ignores(ev.Event) || g.holding.has(ev.Event) {
@@ -60,7 +61,11 @@ func (g *Group) Advance(to event.Place) {
 }
 
 // Skip tells the group that the next n events after the head are trimmed, and will not be offered.
-func (g *Group) Skip(n uint64) { g.missedAhead = n }
+func (g *Group) Skip(n uint64) {
+	if !g.opts.AfterDue { // see OfferDue
+		g.missedAhead = n
+	}
+}
 
 // Ignores reports whether the group would neither deliver an event nor count the event as missed.
 func (g *Group) Ignores(ev *event.Event) bool {

@@ -14,7 +14,7 @@ type openEvent struct {
 	stream  *stream
 	version event.Version
 	place   event.Place
-	time    int64 // the commit time, or else the timestamp
+	time    int64 // the commit time, or else the timestamp; with AfterDue, the due time if that is later
 	size    int   // of the event's transaction, in bytes
 
 	tries     int           // how often the event was handed out, including a lease that still lasts
@@ -46,6 +46,9 @@ func (g *Group) insert(s *stream, index int, ev Event) *openEvent {
 	e := &openEvent{
 		Ref: event.Ref{Partition: ev.Partition, Sequence: ev.Sequence}, stream: s, version: ev.Version, place: ev.Place,
 		time: cmp.Or(ev.Stored, ev.Timestamp), size: ev.Size,
+	}
+	if g.opts.AfterDue {
+		e.time = max(e.time, ev.Due)
 	}
 	g.open[e.Ref] = e
 	s.events = slices.Insert(s.events, index, e)

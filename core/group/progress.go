@@ -19,6 +19,7 @@ type Progress struct {
 	Missed                       uint64   // how many events were trimmed before they were done
 	// Revision is the revision of the group's filter. A leader that resumes here must not use an earlier filter.
 	Revision uint64
+	DueHead  event.DueKey // with AfterDue, Head speaks only of the events before this key: see due.go
 
 	// HoldsFrom is 1 + the lowest number of a parked event that holds its stream; 0: no stream is held.
 	HoldsFrom uint64
@@ -50,7 +51,7 @@ func (g *Group) Unsaved() (changed, moved, parked bool) {
 func (g *Group) Progress(now actor.Instant, wall int64) *Progress {
 	parked := &g.parking
 	p := &Progress{
-		Head: g.head, Saved: wall, Missed: g.missed, Revision: g.opts.Revision,
+		Head: g.head, Saved: wall, Missed: g.missed, Revision: g.opts.Revision, DueHead: g.dueHead,
 		Recorded: parked.recorded, Replayed: parked.replayed, ReplayTo: parked.replayTo,
 		Parking: slices.Clone(parked.unrecorded), Removed: slices.Clone(parked.removed),
 	}
@@ -106,6 +107,7 @@ func Resume(o Options, p *Progress) *Group {
 	g := New(o, p.Head)
 	g.changed = false
 	g.missed = p.Missed
+	g.dueHead = p.DueHead
 	g.parking = parking{
 		recorded: p.Recorded, unrecorded: slices.Clone(p.Parking), replayed: p.Replayed, replayTo: p.ReplayTo,
 		removed: slices.Clone(p.Removed),

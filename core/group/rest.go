@@ -80,6 +80,9 @@ func (g *Group) shedAll(streams streamHeap) {
 
 // shed moves the last events of a stream from memory to the rest. The first event always stays.
 func (g *Group) shed(s *stream) {
+	if g.opts.AfterDue { // the log does not have the stream's events in the order in which they are handed out
+		return
+	}
 	for last := len(s.events) - 1; last > 0; last-- {
 		e := s.events[last]
 		if e.mustStayInMemory() {

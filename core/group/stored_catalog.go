@@ -21,6 +21,10 @@ var groupFields = []field[event.Group]{{
 	tag:    2,
 	encode: func(g *event.Group) []byte { return numbersIf(g.OnPark != 0, uint64(g.OnPark)) },
 	decode: func(d *decoder, g *event.Group) { g.OnPark = event.OnPark(d.AtMost(uint64(event.Overtake))) },
+}, {
+	tag:    3,
+	encode: func(g *event.Group) []byte { return numbersIf(g.AfterDue, uint64(g.DueStart)) },
+	decode: func(d *decoder, g *event.Group) { g.AfterDue, g.DueStart = true, int64(d.AtMost(event.TimestampMax)) },
 }}
 
 func hasExtension(g *event.Group) bool {

@@ -44,6 +44,15 @@ var progressFields = []field[Progress]{{
 	tag:    1,
 	encode: encodeHolds,
 	decode: (*decoder).holds,
+}, {
+	tag: 3,
+	encode: func(p *Progress) []byte {
+		k := p.DueHead
+		return numbersIf(k != event.DueKey{}, uint64(k.Time), uint64(k.Partition), uint64(k.Sequence))
+	},
+	decode: func(d *decoder, p *Progress) {
+		p.DueHead = event.DueKey{Time: int64(d.AtMost(event.TimestampMax)), Ref: d.ref()}
+	},
 }}
 
 // Encode returns the progress as it is stored.

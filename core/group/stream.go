@@ -83,7 +83,7 @@ func (g *Group) schedule(s *stream) {
 	case len(s.events) > 0:
 		s.readyEvents = len(s.events)
 		g.readyEvents += s.readyEvents
-		g.ready.add(s, rankOfPlace(s.events[0].place))
+		g.ready.add(s, g.rankOf(s.events[0]))
 	case s.rest == nil:
 		g.dropStream(s)
 	}

@@ -100,6 +100,10 @@ func describeDifference(existing, requested *event.Group) string {
 	switch refiltered := withItems(existing, &requested.Filter); {
 	case !refiltered.SameFilter(requested):
 		return "another PREFIX: drop it, or choose another name"
+	case existing.AfterDue && !requested.AfterDue:
+		return "AFTER DUE, which can't change: name that, or choose another name"
+	case !existing.AfterDue && requested.AfterDue:
+		return "no AFTER DUE, which can't change: leave that out, or choose another name"
 	case existing.After != requested.After:
 		return fmt.Sprintf("AFTER %d, which can't change: name that delay, or create another group FROM the position of "+
 			"EGROUP STATE", existing.After/actor.Millisecond)

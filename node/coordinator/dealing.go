@@ -66,6 +66,7 @@ func (t *table) canFill(req *Request) bool {
 func (t *table) answerIfRead(env *actor.Env, req *Request) bool {
 	ready, _ := t.deliverable(env)
 	isCurrent := req.survey <= t.surveysAnswered && (req.commits == nil || req.commits.isOver)
+	isCurrent = isCurrent && (ready > 0 || t.hasScannedFor(env, req))
 	hasReadEnough := t.canFill(req) || t.hasReadAhead() && isCurrent
 	if !hasReadEnough && env.Now-req.arrivedAt < readWaitMax {
 		return false

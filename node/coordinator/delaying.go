@@ -96,6 +96,8 @@ func (t *table) catchUpWithTime(env *actor.Env) bool {
 // offerIfDue takes the next event of the log. It returns false if the table has to wait for that event.
 func (t *table) offerIfDue(env *actor.Env, ev group.Event) bool {
 	switch c := commitOf(&ev); {
+	case t.def.AfterDue:
+		return t.offerByDueTime(env, ev)
 	case t.hasBecomeDue(c):
 		t.ignored = nil
 		t.group.Offer(ev)

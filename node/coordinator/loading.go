@@ -90,10 +90,14 @@ func (t *table) load(k *await.Task) {
 	if err == nil && p != nil && p.Revision > t.def.Revision { // the filter has changed since the catalog was read
 		err = t.rereadCatalog(k)
 	}
+	var dueHead event.DueKey
+	if err == nil && p == nil {
+		dueHead, err = t.firstDueHead(k.Env)
+	}
 	if err == nil && !t.closed {
-		err = t.restore(k, p)
+		err = t.restore(k, p, dueHead)
 		for err != nil && t.dropForeign(k, p) {
-			err = t.restore(k, p)
+			err = t.restore(k, p, dueHead)
 		}
 	}
 	if err != nil {
@@ -115,8 +119,8 @@ func (t *table) readProgress(k *await.Task) (payload []byte, next uint64, err er
 	return t.readOwnStream(k)
 }
 
-// restore makes the group from a progress, which is nil if none is stored. It fails if an open event can't be read.
-func (t *table) restore(k *await.Task, p *group.Progress) error {
+// restore makes the group from a progress, or with dueHead if none is stored. It fails if an open event can't be read.
+func (t *table) restore(k *await.Task, p *group.Progress, dueHead event.DueKey) error {
 	o := group.Options{Group: t.def, Window: group.WindowFor(t.opts.DataMax), Lease: uint32(k.Rand.Uint64())}
 	if k.Hooks.Buggify("dealer/small-window") {
 		o.Window = 4
@@ -126,6 +130,7 @@ func (t *table) restore(k *await.Task, p *group.Progress) error {
 		g = group.Resume(o, p)
 	} else {
 		g = group.New(o, t.def.Start[t.opts.Bucket])
+		g.AdvanceDue(dueHead)
 		p = new(group.Progress)
 	}
 	t.readRecentParked(k, g)

@@ -49,7 +49,7 @@ const (
 
 // hasReadAhead reports whether waiting would bring the group no more events that it can use.
 func (t *table) hasReadAhead() bool {
-	if t.readErr != nil {
+	if t.readErr != nil || t.awaitsClockUntil != 0 {
 		return true
 	}
 	if t.next == nil || t.isRefilling || t.isReviving || t.isCheckingHolds {
@@ -81,9 +81,10 @@ func (t *table) read(env *actor.Env) {
 	if from, n := t.group.Replaying(); n > 0 && !t.isReviving && t.room() > 0 {
 		t.start(env, func(k *await.Task) { t.revive(k, from, n) })
 	}
-	if t.catchUpWithTime(env) {
+	if t.catchUpWithTime(env) && t.mayOfferLog(env) {
 		t.offer(env)
 	}
+	t.scanIfDue(env)
 	switch {
 	case t.awaited != nil:
 		t.unsubscribeUntilDue(env)
@@ -189,6 +190,7 @@ func (t *table) takeFetch(env *actor.Env, f *feed.Fetch) {
 	}
 	t.fetched = f.Events
 	t.caughtUp = f.HasAll()
+	t.fetchedAt = t.trustedTime(env)
 	if t.def.After > 0 && len(f.Events) > 0 {
 		t.askForTime(env)
 	}

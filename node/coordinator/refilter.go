@@ -54,6 +54,7 @@ func (t *table) refilter(env *actor.Env, def *event.Group) {
 	t.fetching = nil
 	t.awaited = nil
 	t.ignored = nil
+	t.nextDue = 0
 }
 
 // answerIfLeading answers an OpUpdate, an OpRefresh or an OpRetry whose progress is stored, if this node still leads in

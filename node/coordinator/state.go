@@ -36,6 +36,9 @@ func (t *table) describe(k *await.Task, req *Request) {
 	t.pruneTrimmed(s)
 	through := t.group.Through()
 	state := t.group.State(k.Now, func(at event.Place, stored int64) int64 {
+		if t.def.AfterDue { // stored may be a due time, which no record corrects
+			return max(s.Time.Earliest-stored, 1)
+		}
 		return max(s.Time.Age(at, stored)-t.afterMillis(), 1)
 	})
 	state.Due = t.dueIn(s, awaited)
@@ -48,9 +51,14 @@ func (t *table) describe(k *await.Task, req *Request) {
 	if t.isPaused(k.Env) {
 		state.Paused = 1
 	}
+	var err error
+	if t.def.AfterDue {
+		through = event.Place{} // events from any earlier place may still be to come
+		err = t.describeDue(k, &state, cmp.Or(s.Time.Earliest, k.Wall))
+	}
 	req.Answer.State = state
 	req.Answer.Through = &through
-	t.answer(k.Env, req, nil)
+	t.answer(k.Env, req, err)
 }
 
 // pruneTrimmed finishes the open events that the deletions in a survey have trimmed.

@@ -39,6 +39,7 @@ type table struct {
 	reading
 	delaying
 	holdChecking
+	scanning
 	saving
 }
 

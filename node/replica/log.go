@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/internal/recovery/archive"
 	"sierradb/node/feed"
@@ -52,6 +53,8 @@ type indexLog interface {
 	// LookAhead has to return true before the ids and streams of a transaction are looked up. It returns false if the
 	// lookups of this turn are used up. beginsTurn is set for the first call of a turn. A nil transaction frees memory.
 	LookAhead(t *event.Transaction, beginsTurn bool) bool
+	// DuePositions appends to dst the positions of the next events in the order of their due times.
+	DuePositions(dst []segment.Position, s index.DueSearch) ([]segment.Position, index.DueResult, error)
 	// UseAttempt lets all lookups read through an attempt, until it is called with nil.
 	UseAttempt(a *vfs.Attempt)
 	// Moment returns the applied state. UseMoment lets Streams and FirstVersion answer as at such a moment, until it is

@@ -19,6 +19,8 @@ const (
 	CountExcess
 	// AtLeader is the kind of a [Visit].
 	AtLeader
+	// ScanDue is the kind of a [DueScan].
+	ScanDue
 )
 
 type (

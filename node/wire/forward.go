@@ -48,12 +48,14 @@ type Numbered struct {
 //
 // and an event as
 //
-//	flags        u8       eventGivenID | eventGivenTime | kind of expectation << 2 | eventTagged | eventUnless
+//	flags        u8       eventGivenID | eventGivenTime | kind of expectation << 2 | eventTagged | eventUnless |
+//	                      eventDue
 //	expected     the version, absent unless the kind is event.Exact
 //	id           16
 //	timestamp
 //	stream id, name, metadata, payload: each with its length before it
 //	tags         with their length before them; only with eventTagged
+//	due          only with eventDue
 //	from, filter the condition of the append; only with eventUnless, which only the first event may have
 //
 // A zero and the tick of each append follow the last one. A byte for each append may follow those: 1 if it has a heavy
@@ -64,6 +66,7 @@ const (
 
 	eventTagged = 1 << 4
 	eventUnless = 1 << 5
+	eventDue    = 1 << 6 // only in format 8, since version 12 refuses it
 
 	appendHome     = 1 << 0 // the partition key is derived from the stream id
 	appendImported = 1 << 1 // only in format 8, since version 12 takes it for appendHome
@@ -138,6 +141,9 @@ func appendEvent(dst []byte, ev *event.NewEvent) []byte {
 	if ev.Tags != "" {
 		flags |= eventTagged
 	}
+	if ev.Due != 0 {
+		flags |= eventDue
+	}
 	dst = append(dst, flags)
 	if ev.Expected.Kind == event.Exact {
 		dst = binary.AppendUvarint(dst, uint64(ev.Expected.Version))
@@ -150,6 +156,9 @@ func appendEvent(dst []byte, ev *event.NewEvent) []byte {
 	dst = varint.AppendBytes(dst, ev.Payload)
 	if ev.Tags != "" {
 		dst = varint.AppendBytes(dst, string(ev.Tags))
+	}
+	if ev.Due != 0 {
+		dst = binary.AppendUvarint(dst, uint64(ev.Due))
 	}
 	return dst
 }
@@ -212,7 +221,7 @@ func (r *reader) transaction(t *event.Transaction) {
 func (r *reader) event(ev *event.NewEvent) (flags byte) {
 	flags = r.byte()
 	ev.GivenID, ev.GivenTime = flags&eventGivenID != 0, flags&eventGivenTime != 0
-	ev.Expected.Kind = event.ExpectedKind(flags &^ (eventTagged | eventUnless) >> eventKindShift)
+	ev.Expected.Kind = event.ExpectedKind(flags &^ (eventTagged | eventUnless | eventDue) >> eventKindShift)
 	if ev.Expected.Kind == event.Exact {
 		ev.Expected.Version = event.Version(r.Uint())
 	}
@@ -223,6 +232,12 @@ func (r *reader) event(ev *event.NewEvent) (flags byte) {
 	ev.Metadata, ev.Payload = r.Bytes(), r.Bytes()
 	if flags&eventTagged != 0 {
 		ev.Tags = event.Tags(r.text())
+	}
+	if flags&eventDue != 0 {
+		ev.Due = int64(r.Uint())
+		if event.CheckDue(ev.Due) != nil {
+			r.Fail()
+		}
 	}
 	if ev.Expected.Kind > event.Exact || timestamp > event.TimestampMax ||
 		event.CheckStream(ev.Stream) != nil || event.CheckName(ev.Name) != nil || ev.Tags.Check() != nil {

@@ -9,6 +9,7 @@ function connect(url: string): SierraDB {
     user: 'app',
     password: readFileSync('app.password', 'utf8').trim(),
     tls: { ca: readFileSync('ca.crt') },
+    strict: true,
   });
 }
 

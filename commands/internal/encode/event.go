@@ -22,12 +22,17 @@ func AppendEvent(b []byte, p resp3.Proto, ev *event.Event, behind []byte) []byte
 	return AppendEventPairs(b, ev)
 }
 
-// EventPairs returns the number of an event's fields. Programs may count them, so tags is one only if there are any.
+// EventPairs returns the number of an event's fields. Programs may count them, so only an event with tags or a due
+// time has the field for these.
 func EventPairs(ev *event.Event) int {
+	pairs := 11
 	if ev.Tags != "" {
-		return 12
+		pairs++
 	}
-	return 11
+	if ev.Due != 0 {
+		pairs++
+	}
+	return pairs
 }
 
 // AppendEventPairs makes room once, and then stores at offsets. A store may reach beyond its text, since the next one
@@ -69,6 +74,9 @@ func AppendEventPairs(b []byte, ev *event.Event) []byte {
 	if ev.Tags != "" {
 		b = AppendTags(b, ev.Tags)
 	}
+	if ev.Due != 0 {
+		b = resp3.AppendInt(append(b, "+due\r\n"...), ev.Due)
+	}
 	return b
 }
 
@@ -104,6 +112,9 @@ func EventSize(ev *event.Event) int {
 	size := EventOverhead + len(ev.Stream) + len(ev.Name) + len(ev.Metadata) + len(ev.Payload)
 	if ev.Tags != "" {
 		size += len("+tags\r\n*32\r\n") + len(ev.Tags) + ev.Tags.Len()*len("$255\r\n\r\n")
+	}
+	if ev.Due != 0 {
+		size += len("+due\r\n:281474976710655\r\n")
 	}
 	return size
 }

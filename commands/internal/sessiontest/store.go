@@ -234,7 +234,7 @@ func (f *Store) commit(a *event.Append) {
 		stored := event.Event{
 			ID: n.ID, Key: t.Key, Transaction: t.ID, Partition: t.Partition,
 			Sequence: a.First + event.Sequence(i), Timestamp: n.Timestamp,
-			Stream: n.Stream, Name: n.Name, Metadata: n.Metadata, Payload: n.Payload, Tags: n.Tags,
+			Stream: n.Stream, Name: n.Name, Metadata: n.Metadata, Payload: n.Payload, Tags: n.Tags, Due: n.Due,
 		}
 		stored = stored.Clone()
 		key := event.StreamKey{Key: t.Key, ID: stored.Stream}

@@ -61,6 +61,18 @@ func CheckExpected(t *event.Transaction, format event.StoreFormat) error {
 	return nil
 }
 
+// CheckDueFormat refuses a transaction with a due time before format 8, since the previous release can't read it.
+func CheckDueFormat(t *event.Transaction, format event.StoreFormat) error {
+	hasDue := func(ev event.NewEvent) bool { return ev.Due != 0 }
+	if format < event.Format8 && slices.ContainsFunc(t.Events, hasDue) {
+		return ErrDueNeedsUpgrade
+	}
+	return nil
+}
+
+// ErrDueNeedsUpgrade is the error for a due time, or a group that goes by due times, before format 8.
+var ErrDueNeedsUpgrade = Invalidf("due times need store format 8: upgrade all nodes, and send ECLUSTER UPGRADE")
+
 func checkEvent(ev *event.NewEvent) error {
 	switch {
 	case ev.GivenID && ev.ID == uuid.Nil:
@@ -69,6 +81,8 @@ func checkEvent(ev *event.NewEvent) error {
 		return Invalidf("timestamp must be 0 to %d ms, got %d", int64(event.TimestampMax), ev.Timestamp)
 	case ev.Expected.Kind > event.Exact:
 		return Invalidf("an expected version has no valid kind")
+	case ev.Due != 0 && event.CheckDue(ev.Due) != nil:
+		return event.CheckDue(ev.Due)
 	}
 	return cmp.Or(event.CheckStream(ev.Stream), event.CheckName(ev.Name), ev.Tags.Check())
 }

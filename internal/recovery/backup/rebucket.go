@@ -203,8 +203,9 @@ func (d *distributor) deal(f *oldFrame) error {
 			ev.Name, ev.Timestamp = "-", body.Latest()
 			l.noteDeleted(&ev, f.log.deletions.State)
 		}
-		d.events = append(d.events,
-			event.NewEvent{Stream: ev.Stream, Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload, Tags: ev.Tags})
+		d.events = append(d.events, event.NewEvent{
+			Stream: ev.Stream, Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload, Tags: ev.Tags, Due: ev.Due,
+		})
 		d.assigned = append(d.assigned, event.Assigned{ID: ev.ID, Version: ev.Version, Timestamp: ev.Timestamp})
 		d.fates.of = append(d.fates.of, ev.Fate)
 	}

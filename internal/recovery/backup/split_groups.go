@@ -123,7 +123,7 @@ func (s *splitSource) readGroup(g *event.Group) (_ oldGroup, err error) {
 	if s.atEnd.isLost(g.ID, group.ProgressStream(g)) || stored == nil && g.Created < s.atEnd.last.LostBefore {
 		return lost, nil
 	}
-	was := &group.Progress{Head: g.Start[s.bucket]}
+	was := &group.Progress{Head: g.Start[s.bucket], DueHead: event.DueKey{Time: g.DueStart}}
 	if stored != nil {
 		if was, err = group.DecodeProgress(stored); err != nil {
 			return lost, err
@@ -190,7 +190,7 @@ func (p *part) has(id event.PartitionID) bool {
 // shareOf returns the progress of a group in the part, and adds the records of its parked events.
 func (p *part) shareOf(g *oldGroup) (_ *group.Progress, err error) {
 	was := g.progress
-	share := &group.Progress{Saved: was.Saved, Revision: was.Revision}
+	share := &group.Progress{Saved: was.Saved, Revision: was.Revision, DueHead: was.DueHead}
 	if share.Head, err = p.headOf(g); err != nil {
 		return nil, err
 	}

@@ -69,6 +69,9 @@ func (r *Router) createGroup(k *await.Task, c *groupCall) error {
 	if err := c.refusal(&c.req.Group); err != nil {
 		return err
 	}
+	if err := r.prepareDueGroup(k.Env, c); err != nil {
+		return err
+	}
 	if err := r.checkDelay(k, c); err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func (r *Router) checkRule(env *actor.Env, f *deleting) error {
 		return nil
 	}
 	ofScope := joinRefusals(checkOverruling(d), checkPrefix(f))
-	conflict := joinRefusals(ofScope, checkDroppedLimit(d.Rule, old), checkTimeouts(d))
+	conflict := joinRefusals(ofScope, checkDroppedLimit(d.Rule, old), checkTimeouts(d), checkJobs(d, old))
 	if d.Strict || d.Rule.Exact {
 		if ofScope != nil {
 			return conflict
@@ -137,10 +137,27 @@ func checkTimeouts(d *event.Deletion) error {
 		"DRYRUN names it as missed_by: raise MAXAGE above that, or add FORCE", event.ErrInvalid, longest/actor.Millisecond)
 }
 
-// checkDelay is checkTimeouts from the side of a group that is to be created. A group that exists is never refused.
+// checkJobs refuses a retention policy that may cancel the jobs of a group with AFTER DUE, unless it deletes no more
+// than the policy that it replaces.
+func checkJobs(d *event.Deletion, replaced []event.Rule) error {
+	isLooser := len(replaced) > 0 && !slices.ContainsFunc(replaced, func(old event.Rule) bool {
+		return isStricter(uint64(d.Rule.MaxAge), uint64(old.MaxAge)) || isStricter(d.Rule.MaxLength, old.MaxLength)
+	})
+	if isLooser || !slices.ContainsFunc(d.MissedBy, func(g *event.Group) bool { return g.AfterDue }) {
+		return nil
+	}
+	return fmt.Errorf("%w: STRICT: the policy could delete events before they are due, which cancels their jobs; a group "+
+		"has AFTER DUE, and DRYRUN names it as missed_by: leave its streams out, or add FORCE", event.ErrInvalid)
+}
+
+// isStricter compares two limits, of which 0 stands for none.
+func isStricter(limit, old uint64) bool { return limit > 0 && (old == 0 || limit < old) }
+
+// checkDelay is checkTimeouts and checkJobs from the side of a group that is to be created. A group that exists is
+// never refused.
 func (r *Router) checkDelay(k *await.Task, c *groupCall) error {
 	g := &c.req.Group
-	if g.After == 0 || c.req.Force {
+	if g.After == 0 && !g.AfterDue || c.req.Force {
 		return nil
 	}
 	l := r.awaitLookup(k, askDeletions, 0) // each bucket has all policies
@@ -159,13 +176,17 @@ func (r *Router) checkDelay(k *await.Task, c *groupCall) error {
 		k.Hooks.Observe(&guard.Warning{Caller: "EGROUP CREATE", Cause: refusedAfterUpgrade})
 		return nil
 	}
+	if g.AfterDue {
+		return fmt.Errorf("%w: STRICT: a retention policy could delete the events before they are due, which cancels their "+
+			"jobs; that policy is %s: leave its streams out with PREFIX, or add FORCE", event.ErrInvalid, l.Rules[i].Words())
+	}
 	return fmt.Errorf("%w: STRICT: a retention policy would delete the events before their timeouts fire; that policy is "+
 		"%s: raise its MAXAGE above AFTER, leave its streams out, or add FORCE", event.ErrInvalid, l.Rules[i].Words())
 }
 
 // expiresBeforeDue says whether a policy may delete events of a group before they are due.
 func expiresBeforeDue(rule event.Rule, g *event.Group) bool {
-	if rule.MaxAge == 0 || rule.MaxAge > int64(g.After/actor.Millisecond) {
+	if !g.AfterDue && (rule.MaxAge == 0 || rule.MaxAge > int64(g.After/actor.Millisecond)) {
 		return false
 	}
 	for i := range g.Filter.PrefixCount() {

@@ -41,7 +41,8 @@ func (c *retryComparison) add(have *event.Event) {
 
 func hasSameContent(want *event.NewEvent, have *event.Event) bool {
 	hasSameTime := !want.GivenTime || want.Timestamp == have.Timestamp
-	return hasSameTime && want.Name == have.Name && want.Tags.Equal(have.Tags) && bytes.Equal(want.Payload, have.Payload)
+	return hasSameTime && want.Name == have.Name && want.Due == have.Due && want.Tags.Equal(have.Tags) &&
+		bytes.Equal(want.Payload, have.Payload)
 }
 
 // result returns 0 if the transactions are alike. Only one in which the client has chosen all ids can be a retry.
@@ -80,7 +81,7 @@ func compareWithPending(t *event.Transaction, subject *event.NewEvent, first *ev
 		ev := &first.Events[i]
 		c.add(&event.Event{
 			ID: ev.ID, Key: first.Key, Stream: ev.Stream, Name: ev.Name, Timestamp: ev.Timestamp, Payload: ev.Payload,
-			Metadata: ev.Metadata, Tags: ev.Tags,
+			Metadata: ev.Metadata, Tags: ev.Tags, Due: ev.Due,
 		})
 	}
 	return c.result()
