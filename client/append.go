@@ -33,6 +33,8 @@ type NewEvent struct {
 	Payload  []byte
 	Metadata []byte
 	Tags     []string // what a [Query] finds the event by: up to 32, each 1 to 255 bytes of UTF-8 without NUL
+	// Due is when a group with AfterDue delivers the event; zero: at once. All other readers get the event at once.
+	Due time.Time
 	// Schema, unless it is zero, replaces the field schema of the Metadata, which must then be a JSON object or empty.
 	// Schema 1 is stored without that field, so it allows any metadata.
 	Schema int
@@ -205,7 +207,7 @@ func (c *command) setEvents(key uuid.UUID, word string, events []NewEvent) error
 				Code: "INVALIDARG", Text: fmt.Sprintf("event %d has a partition key of its own, %s", i, e.PartitionKey),
 			}
 		}
-		if i > 0 && (isAppendOption(e.Stream) || c.takesTags && strings.EqualFold(e.Stream, "TAG")) {
+		if i > 0 && (isAppendOption(e.Stream) || e.looksLikeDue() || c.takesTags && strings.EqualFold(e.Stream, "TAG")) {
 			return &Error{
 				Code: "INVALIDARG", Text: fmt.Sprintf("stream %q can only be that of a transaction's first event", e.Stream),
 			}
@@ -328,6 +330,9 @@ func (e *NewEvent) options(cmd *command) {
 	}
 	for _, tag := range e.Tags {
 		cmd.word("TAG").word(tag)
+	}
+	if !e.Due.IsZero() {
+		cmd.word("DUE").word(strconv.FormatInt(e.dueMillis(), 10))
 	}
 }
 

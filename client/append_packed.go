@@ -74,9 +74,16 @@ func packEvents(b []byte, events []NewEvent) []byte {
 		b = append(varint.AppendBytes(varint.AppendBytes(b, e.Stream), e.Name), e.ID[:]...)
 		b = varint.AppendBytes(varint.AppendBytes(b, expected), millis)
 		b = varint.AppendBytes(varint.AppendBytes(b, e.Payload), e.Metadata)
-		b = varint.Append(b, uint64(len(e.Tags)))
+		count := uint64(len(e.Tags))
+		if !e.Due.IsZero() {
+			count += packedHasDue
+		}
+		b = varint.Append(b, count)
 		for _, tag := range e.Tags {
 			b = varint.AppendBytes(b, tag)
+		}
+		if !e.Due.IsZero() {
+			b = varint.Append(b, uint64(max(e.dueMillis(), 0)))
 		}
 	}
 	return b

@@ -119,6 +119,9 @@ func (n *conn) begin(ctx context.Context, cmd *command) (chan result, error) {
 		return nil, context.Cause(ctx)
 	}
 	if cmd.events != nil {
+		if err := cmd.checkDueTimes(&n.node); err != nil {
+			return nil, err
+		}
 		suits := cmd.suitsPacking(&n.node)
 		if suits {
 			defer n.packingAsk.Do(n.askForPacking)

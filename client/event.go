@@ -21,8 +21,9 @@ type Event struct {
 	Name          string
 	Metadata      []byte
 	Payload       []byte
-	Tags          []string // in the order in which they were given; nil if the event has none
-	Position      string   // behind the event, if [Client.Follow] or a strict [Client.Pages] has returned it
+	Tags          []string  // in the order in which they were given; nil if the event has none
+	Due           time.Time // see [NewEvent]; zero if the event has none
+	Position      string    // behind the event, if [Client.Follow] or a strict [Client.Pages] has returned it
 	// More says in a loop over [Client.Follow] that others follow at once, so what you store with Position can wait for
 	// them.
 	More bool
@@ -78,6 +79,9 @@ func eventFrom(v Value) (Event, error) {
 			if e.Tags, ok = textsFrom(field); ok {
 				continue // only an event with tags has the field
 			}
+		case "due":
+			e.Due = time.UnixMilli(field.Int).UTC()
+			continue
 		case "position":
 			e.Position = field.Text()
 			continue

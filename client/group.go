@@ -23,7 +23,9 @@ type Group struct {
 	// After has the group deliver each event only that long after it was stored, which makes timeouts. It can't be
 	// changed.
 	After time.Duration
-	// Force creates the group even if a retention policy deletes its events before After has passed. It is not stored.
+	// AfterDue has the group deliver each event at its own [NewEvent.Due]. It excludes After, and can't be changed.
+	AfterDue bool
+	// Force creates the group even if a retention policy deletes its events before they are due. It is not stored.
 	Force bool
 }
 
@@ -51,6 +53,9 @@ func (c *Client) CreateGroup(ctx context.Context, g Group) error {
 	}
 	if g.After != 0 {
 		cmd.word("AFTER").word(millisOf(g.After))
+	}
+	if g.AfterDue {
+		cmd.word("AFTER").word("DUE")
 	}
 	if g.Force {
 		cmd.word("FORCE")
@@ -81,6 +86,7 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 			Timeout: time.Duration(r.count("timeout_ms")) * time.Millisecond,
 			After:   time.Duration(r.countIfAny("after_ms")) * time.Millisecond,
 		}
+		_, groups[i].AfterDue = elem.Get("after_due")
 		var ok bool
 		if groups[i].Events, ok = textsFrom(&events); !ok && !events.IsNull() {
 			r.fail("a list of names as events")
@@ -206,7 +212,7 @@ type GroupState struct {
 	Delayed uint64        // those that wait for their next try
 	Parked  uint64
 	Missed  uint64 // events that were trimmed or expired before they were handled
-	// Due is the time until the next event, while a group with After waits for one, and otherwise 0.
+	// Due is the time until the next event, while a group with After or AfterDue waits for one, and otherwise 0.
 	Due time.Duration
 	// FullBuckets counts the buckets in which leased and delayed events take all the room of the group, so that it
 	// delivers no others there.

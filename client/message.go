@@ -96,10 +96,15 @@ func (r *messageReader) event(e *Event) {
 	name := r.bulk("+event_name\r\n$")
 	metadata := r.bulk("+metadata\r\n$")
 	payload := r.bulk("+payload\r\n$")
-	if fields == 12 {
+	if fields > 11 && r.has("+tags") {
 		e.Tags = r.tags()
+		fields--
 	}
-	r.failed = r.failed || fields != 11 && fields != 12 || partition > 1<<16-1
+	if fields > 11 {
+		e.Due = time.UnixMilli(int64(r.number("+due\r\n:"))).UTC()
+		fields--
+	}
+	r.failed = r.failed || fields != 11 || partition > 1<<16-1
 	if r.failed {
 		return
 	}

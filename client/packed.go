@@ -68,7 +68,7 @@ func unpack(v Value) ([]Event, error) {
 	if len(data) > 0 || !texts.isDone() || !tags.isDone() || !positions.isDone() {
 		return nil, unexpected("a packed page whose strings match its heads", field("texts"))
 	}
-	return events, nil
+	return events, unpackDueTimes(events, field("dues"))
 }
 
 // readPacked is the [replyReader] of a packed page whose events get memory of their own.

@@ -24,7 +24,7 @@ func Given(t testing.TB, events ...client.NewEvent) []client.Event {
 		metadata, _ := jsondata.WithSchema(e.Metadata, e.Schema)
 		stored[i] = client.Event{
 			ID: e.ID, PartitionKey: e.PartitionKey, Sequence: uint64(i), Stream: e.Stream, Version: versions[e.Stream],
-			Time: e.Time, Name: e.Name, Metadata: metadata, Payload: e.Payload, Tags: e.Tags,
+			Time: e.Time, Name: e.Name, Metadata: metadata, Payload: e.Payload, Tags: e.Tags, Due: e.Due,
 		}
 		versions[e.Stream]++
 	}

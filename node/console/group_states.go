@@ -143,6 +143,9 @@ func (g *group) findFirst(ctx context.Context, v *visit) {
 		}
 		return
 	}
+	if g.IsByDueTime { // its position says nothing of its next event
+		return
+	}
 	o := v.options
 	o.Name += ":probe" // or the node would take the console for a reader that is stuck at this event
 	probe, err := client.New(o)

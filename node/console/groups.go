@@ -21,6 +21,7 @@ type group struct {
 	Timeout      time.Duration
 	Tries        int64
 	Delay        time.Duration // of a group with AFTER
+	IsByDueTime  bool          // it has AFTER DUE
 
 	client.GroupState
 	Consumers     []groupConsumer // those with the most events
@@ -61,6 +62,7 @@ func groupOf(reply client.Value) group {
 	paused := field(reply, "paused")
 	g.IsPaused, _ = paused.Bool()
 	g.Held = number("held")
+	_, g.IsByDueTime = reply.Get("after_due")
 	for _, name := range field(reply, "events").Elems {
 		g.Events = append(g.Events, name.Text())
 	}

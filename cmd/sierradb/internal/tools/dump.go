@@ -279,8 +279,12 @@ func (d *dumper) line(v dumped) error { return encodeLine(d.w, v) }
 
 // clientEvent returns an event as clients see it. It shares the memory of ev.
 func clientEvent(ev *event.Event) client.Event {
-	return client.Event{ID: ev.ID, TransactionID: ev.Transaction, PartitionKey: ev.Key,
+	e := client.Event{ID: ev.ID, TransactionID: ev.Transaction, PartitionKey: ev.Key,
 		Partition: client.PartitionID(ev.Partition),
 		Sequence:  uint64(ev.Sequence), Stream: ev.Stream, Version: uint64(ev.Version), Time: time.UnixMilli(ev.Timestamp),
 		Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload, Tags: ev.Tags.List()}
+	if ev.Due != 0 {
+		e.Due = time.UnixMilli(ev.Due)
+	}
+	return e
 }

@@ -24,6 +24,7 @@ type dumpedRecord struct {
 	First     *uint64            `json:"first,omitempty"`     // version of a stream, or sequence of a partition
 	Term      string             `json:"term,omitempty"`      // the hash of a name, tag or category
 	Sequences []uint64           `json:"sequences,omitempty"` // of the events with that term
+	Due       int64              `json:"due,omitempty"`       // of the one event in Sequences
 	At        []dumpedPlace      `json:"at"`
 }
 
@@ -61,6 +62,8 @@ func (*toolCall) printRecord(w *bufio.Writer, r *index.Record) error {
 	switch {
 	case r.Entry > 0:
 		fmt.Fprintf(w, "entry %d", r.Entry)
+	case r.Due > 0:
+		fmt.Fprintf(w, "due %s  partition %d  sequence %d", timeText(r.Due), r.Partition, r.Sequences[0])
 	case len(r.Sequences) > 0:
 		fmt.Fprintf(w, "term %016x  partition %d  sequences", r.Term, r.Partition)
 		for _, n := range r.Sequences {
@@ -93,6 +96,10 @@ func (*toolCall) encodeRecord(w *bufio.Writer, r *index.Record) error {
 	d := dumpedRecord{Entry: r.Entry, Stream: r.Stream.ID, GoneFrom: r.GoneFrom.ID}
 	switch {
 	case r.Entry > 0 || r.GoneFrom.ID != "":
+	case r.Due > 0:
+		d.Due = r.Due
+		d.Partition = &r.Partition
+		d.Sequences = r.Sequences
 	case len(r.Sequences) > 0:
 		d.Term = fmt.Sprintf("%016x", r.Term)
 		d.Partition = &r.Partition

@@ -31,11 +31,12 @@ type eventLine struct {
 	Metadata       json.RawMessage `json:"metadata"`
 	MetadataBase64 string          `json:"metadata_base64"`
 	Tags           json.RawMessage `json:"tags"`
+	Due            json.RawMessage `json:"due"`
 	Key            string          `json:"key"`
 	Transaction    json.RawMessage `json:"transaction"`
 }
 
-const lineFields = "stream, name, id, time, data, data_base64, metadata, metadata_base64, tags, key or transaction"
+const lineFields = "stream, name, id, time, data, data_base64, metadata, metadata_base64, tags, due, key or transaction"
 
 // parseLine returns the event of a line, with its partition key, and what names its transaction, "" for none.
 func parseLine(text []byte) (e client.NewEvent, transaction string, err error) {
@@ -70,6 +71,9 @@ func parseLine(text []byte) (e client.NewEvent, transaction string, err error) {
 	}
 	if e.Tags, err = lineTags(l.Tags); err != nil {
 		return e, "", fmt.Errorf("tags: %w", err)
+	}
+	if e.Due, err = lineDue(l.Due); err != nil {
+		return e, "", fmt.Errorf("due: %w", err)
 	}
 	if isAbsent(l.Transaction) || string(l.Transaction) == `""` {
 		return e, "", nil
@@ -174,6 +178,19 @@ func lineTime(v json.RawMessage) (t time.Time, err error) {
 		err = fmt.Errorf("time: %w", err)
 	}
 	return t, err
+}
+
+// lineDue returns a due time as it is stored. A guessed zone would let the job come hours early.
+func lineDue(v json.RawMessage) (time.Time, error) {
+	if isAbsent(v) {
+		return time.Time{}, nil
+	}
+	t, err := parseZonedTime(strings.Trim(string(v), `"`))
+	if err != nil {
+		return t, err
+	}
+	t = t.Add(time.Millisecond - 1).Truncate(time.Millisecond)
+	return t, event.CheckDue(t.UnixMilli())
 }
 
 func lineTags(v json.RawMessage) (tags []string, err error) {

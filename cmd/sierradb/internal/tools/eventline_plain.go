@@ -61,6 +61,8 @@ func (l *eventLine) setPlain(name, v []byte) (field int, ok bool) {
 		return 9, setPlainString(&l.Key, v)
 	case "transaction":
 		return 10, setPlainRaw(&l.Transaction, v)
+	case "due":
+		return 11, setPlainRaw(&l.Due, v)
 	}
 	return 0, false
 }

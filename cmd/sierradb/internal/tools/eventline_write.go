@@ -21,12 +21,7 @@ func appendLine(b []byte, e *client.Event) []byte {
 	b = appendString(append(b, `{"stream":`...), e.Stream)
 	b = appendString(append(b, `,"name":`...), e.Name)
 	b = appendUUID(append(b, `,"id":`...), e.ID)
-	b = append(b, `,"time":`...)
-	if e.Time.UTC().Year() > 9999 {
-		b = strconv.AppendInt(b, e.Time.UnixMilli(), 10)
-	} else {
-		b = append(appendTime(append(b, '"'), e.Time), '"')
-	}
+	b = appendTimeValue(append(b, `,"time":`...), e.Time)
 	b = appendValue(appendValue(b, "data", e.Payload), "metadata", e.Metadata)
 	if len(e.Tags) > 0 {
 		b = append(b, `,"tags":[`...)
@@ -34,6 +29,9 @@ func appendLine(b []byte, e *client.Event) []byte {
 			b = append(appendString(b, tag), ',')
 		}
 		b[len(b)-1] = ']'
+	}
+	if !e.Due.IsZero() {
+		b = appendTimeValue(append(b, `,"due":`...), e.Due)
 	}
 	if e.PartitionKey != route.HomeOf(e.Stream) {
 		b = appendUUID(append(b, `,"key":`...), e.PartitionKey)
@@ -51,6 +49,14 @@ func appendUUID(b []byte, id uuid.UUID) []byte {
 		b = append(hex.AppendEncode(b, part), '-')
 	}
 	return append(hex.AppendEncode(b, id[10:]), '"')
+}
+
+// appendTimeValue appends a time in quotes, or its milliseconds if its year has too many digits for that.
+func appendTimeValue(b []byte, t time.Time) []byte {
+	if t.UTC().Year() > 9999 {
+		return strconv.AppendInt(b, t.UnixMilli(), 10)
+	}
+	return append(appendTime(append(b, '"'), t), '"')
 }
 
 // appendTime appends a time in timeLayout. Package time is fast only for the layout of RFC 3339.

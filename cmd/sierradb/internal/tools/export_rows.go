@@ -119,6 +119,9 @@ func (w *rowWriter) appendRow(b []byte, e *client.Event) []byte {
 		b = append(appendString(b, tag), ',')
 	}
 	b = append(bytes.TrimSuffix(b, []byte(",")), ']')
+	if !e.Due.IsZero() {
+		b = append(appendTime(append(b, `,"due":"`...), e.Due), '"')
+	}
 	b, isJSON := appendCompact(b, "data", e.Payload)
 	if !isJSON {
 		w.notJSON++

@@ -35,7 +35,7 @@ Examples:
 	notes: `
 Each line is a JSON object with the fields stream, name and id (a UUID). The
 optional fields are time, data or data_base64, metadata or metadata_base64,
-tags, key and transaction. All imported transactions get new ids.
+tags, due, key and transaction. All imported transactions get new ids.
 
 import validates a whole file before it appends anything. From a pipe, it can
 only validate each line as it arrives. An error that only the server can find,

@@ -225,7 +225,7 @@ func (s *seenIDs) add(g *lineGroup) error {
 	for i := range g.events {
 		e := &g.events[i]
 		s.hash.Reset()
-		maphash.WriteComparable(&s.hash, [2]int{len(e.Payload), len(e.Tags)})
+		maphash.WriteComparable(&s.hash, [3]int64{int64(len(e.Payload)), int64(len(e.Tags)), e.Due.UnixMilli()})
 		for _, text := range append([]string{e.Stream, e.Name}, e.Tags...) {
 			s.hash.WriteString(text)
 			s.hash.WriteByte(0)

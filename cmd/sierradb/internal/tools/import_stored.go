@@ -127,7 +127,7 @@ func isStoredAs(e client.NewEvent, stored *client.Event) bool {
 	}
 	return stored.IsErased() || isSameEvent(e, client.NewEvent{
 		ID: stored.ID, Stream: stored.Stream, Name: stored.Name, Time: stored.Time, Payload: stored.Payload,
-		Metadata: stored.Metadata, Tags: stored.Tags,
+		Metadata: stored.Metadata, Tags: stored.Tags, Due: stored.Due,
 	})
 }
 

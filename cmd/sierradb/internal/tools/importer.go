@@ -278,7 +278,7 @@ func (im *importer) expect(groups []*lineGroup) {
 }
 
 func isSameEvent(a, b client.NewEvent) bool {
-	return a.ID == b.ID && a.Stream == b.Stream && a.Name == b.Name && a.Time.Equal(b.Time) &&
+	return a.ID == b.ID && a.Stream == b.Stream && a.Name == b.Name && a.Time.Equal(b.Time) && a.Due.Equal(b.Due) &&
 		bytes.Equal(a.Payload, b.Payload) && bytes.Equal(a.Metadata, b.Metadata) && slices.Equal(a.Tags, b.Tags)
 }
 

@@ -52,6 +52,9 @@ func appendText(b []byte, e *client.Event) []byte {
 	for _, tag := range e.Tags {
 		b = appendPrintable(append(b, " tag="...), []byte(tag))
 	}
+	if !e.Due.IsZero() {
+		b = e.Due.UTC().AppendFormat(append(b, " due="...), timeLayout)
+	}
 	b = append(b, " ["...)
 	b = strconv.AppendUint(b, uint64(e.Partition), 10)
 	b = append(b, ':')
@@ -91,6 +94,7 @@ type jsonEvent struct {
 	Payload        *string            `json:"payload,omitempty"`
 	PayloadBase64  []byte             `json:"payload_base64,omitempty"`
 	Tags           []string           `json:"tags,omitempty"`
+	Due            int64              `json:"due,omitempty"`
 }
 
 // appendJSON formats an event for programs.
@@ -99,6 +103,9 @@ func appendJSON(b []byte, e *client.Event) []byte {
 		ID: e.ID, PartitionKey: e.PartitionKey, Partition: e.Partition, TransactionID: e.TransactionID,
 		Sequence: e.Sequence, Version: e.Version, Timestamp: e.Time.UnixMilli(), Stream: e.Stream, Name: e.Name,
 		Tags: e.Tags,
+	}
+	if !e.Due.IsZero() {
+		s.Due = e.Due.UnixMilli()
 	}
 	s.Metadata, s.MetadataBase64 = textOrBytes(e.Metadata)
 	s.Payload, s.PayloadBase64 = textOrBytes(e.Payload)

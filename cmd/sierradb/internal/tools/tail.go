@@ -40,9 +40,9 @@ Examples:
   sierradb tail --all --json | jq .event_name
   sierradb tail --prefix order- --events OrderPlaced,OrderPaid --from 2026-03-01
 
-Each line has an event's time, stream, version, name, payload, metadata and
-tags, and then its partition and sequence in brackets. Bytes that are not text
-are shown as \x escapes. With --json, they are in base64, in the fields
+Each line has an event's time, stream, version, name, payload, metadata, tags
+and due time, and then its partition and sequence in brackets. Bytes that are
+not text are shown as \x escapes. With --json, they are in base64, in the fields
 payload_base64 and metadata_base64.
 
 If the connection is lost, tail reconnects, and continues after the last event.

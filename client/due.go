@@ -1,0 +1,43 @@
+package client
+
+import (
+	"encoding/binary"
+	"slices"
+	"strings"
+	"time"
+)
+
+// docs/reference/packed-pages.md defines how due times are packed.
+const (
+	packedHasDue  = packedTagsMax + 1
+	packedDueSize = 12
+)
+
+// dueMillis returns the due time of an event in milliseconds since 1970. It rounds up, so that no job comes early.
+func (e *NewEvent) dueMillis() int64 { return e.Due.Add(time.Millisecond - 1).UnixMilli() }
+
+// looksLikeDue reports whether a node would read an event's stream and name as the due time of the event before.
+func (e *NewEvent) looksLikeDue() bool {
+	return strings.EqualFold(e.Stream, "DUE") && strings.Trim(e.Name, "+0123456789") == ""
+}
+
+// checkDueTimes refuses a transaction whose due times a node would store as further events.
+func (c *command) checkDueTimes(n *Node) error {
+	hasDue := func(e NewEvent) bool { return !e.Due.IsZero() }
+	if strings.HasPrefix(n.Version, "0.11.") && slices.ContainsFunc(c.events, hasDue) {
+		return invalidArg("due times need store format 8: upgrade all nodes, and send ECLUSTER UPGRADE")
+	}
+	return nil
+}
+
+// unpackDueTimes gives the events of a packed page the due times in its field dues.
+func unpackDueTimes(events []Event, dues Value) error {
+	le := binary.LittleEndian
+	for record := range slices.Chunk(dues.Str, packedDueSize) {
+		if len(record) < packedDueSize || uint64(le.Uint32(record)) >= uint64(len(events)) {
+			return unexpected("a packed page whose due times are those of its events", dues)
+		}
+		events[le.Uint32(record)].Due = time.UnixMilli(int64(le.Uint64(record[4:]))).UTC()
+	}
+	return nil
+}
