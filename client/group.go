@@ -27,7 +27,18 @@ type Group struct {
 	AfterDue bool
 	// Force creates the group even if a retention policy deletes its events before they are due. It is not stored.
 	Force bool
+	// OnPark is Hold by default, and then accepts an existing group with either value. Groups leaves it empty.
+	OnPark OnPark
 }
+
+// OnPark says what becomes of the later events of a stream when a group parks an event.
+type OnPark string
+
+// The values of OnPark.
+const (
+	Hold     OnPark = "HOLD"     // they wait until the parked event is replayed, discarded or deleted
+	Overtake OnPark = "OVERTAKE" // they are delivered, which suits independent jobs
+)
 
 // CreateGroup makes a group, unless it exists with the same settings: each worker may call it when it starts. A new
 // group needs From.
@@ -59,6 +70,9 @@ func (c *Client) CreateGroup(ctx context.Context, g Group) error {
 	}
 	if g.Force {
 		cmd.word("FORCE")
+	}
+	if g.OnPark != "" {
+		cmd.word("ONPARK").word(string(g.OnPark))
 	}
 	if g.After == 0 && g.Timeout >= longTimeout {
 		c.warn("the Timeout of a group delays no event, and only says how long those of a silent worker wait; for a " +

@@ -84,7 +84,8 @@ func TestWork_ReportsMistakesOfHandlers(t *testing.T) {
 	var log strings.Builder
 	db, ctx := open(t, serve(t).addr, loggingTo(&log)), within(t)
 	wantError(t, db.CreateGroup(ctx, client.Group{Name: "g", After: 600_000}), client.ErrInvalidArg, "Group.After")
-	noError(t, db.CreateGroup(ctx, client.Group{Name: "g", From: client.Beginning, Prefix: "a", Tries: 1}))
+	independent := client.Group{Name: "g", From: client.Beginning, Prefix: "a", Tries: 1, OnPark: client.Overtake}
+	noError(t, db.CreateGroup(ctx, independent))
 	effect := client.NewEvent{Stream: "b", Name: "Billed"}
 	var outlived *client.Once
 	handlers := []func(context.Context, client.Job) error{

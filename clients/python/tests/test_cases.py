@@ -428,11 +428,12 @@ class Run:
         group: str = "g",
         after_ms: int = 0,
         force: bool = False,
+        on_park: Any = None,
     ) -> None:
         wanted = None if query is None else query_of(query)
         delay = {"after": timedelta(milliseconds=after_ms), "force": force} if after_ms else {}
         start = None if after == "nowhere" else self.kept[after] or sierradb.START
-        self.db.create_group(group, query=wanted, start=start, tries=tries, timeout=3600, **delay)
+        self.db.create_group(group, query=wanted, start=start, tries=tries, timeout=3600, on_park=on_park, **delay)
 
     def await_due(self) -> int:
         wait_for(lambda: self.db.group_state("g").due is not None)

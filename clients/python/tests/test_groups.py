@@ -17,7 +17,7 @@ def test_work(server):
     db = sierradb.SierraDB(server.url)
     for stream, name in [("order-1", "Placed")] * 3 + [("order-1", "Sent"), ("cart-1", "Placed")]:
         db.append(stream, name, {"n": 1})
-    db.create_group("billing", start=sierradb.START, prefix="order-", events=["Placed"], tries=2)
+    db.create_group("billing", start=sierradb.START, prefix="order-", events=["Placed"], tries=2, on_park="overtake")
     seen = []
 
     def handle(job):

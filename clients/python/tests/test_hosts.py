@@ -135,7 +135,7 @@ def test_a_task_group_that_fails_does_not_end_its_worker(address):
 
     async def run():
         async with sierradb.asyncio.SierraDB(address) as db:
-            await db.create_group("grouped", start=START, tries=1)
+            await db.create_group("grouped", start=START, tries=1, on_park="overtake")
             await db.work("grouped", handle, until_end=True)
             assert (await db.group_state("grouped")).parked == 2
 

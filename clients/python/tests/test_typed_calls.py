@@ -82,7 +82,7 @@ def test_a_group_stores_no_data_as_a_reason(db, stream):
     db.erase(next(db.read(stream, db.append(stream, "Refunded"))).id)
     db.commit([Refunded.new(stream, Cents(5)), Noted.new(stream, Cents(1))])
     worker = Worker(on(Refunded, lambda job, e: db.once(job).commit([Noted.new(f"copy-{stream}", e.data)])))
-    db.create_group(stream, start=START, prefix=stream, events=worker.names, tries=1)
+    db.create_group(stream, start=START, prefix=stream, events=worker.names, tries=1, on_park="overtake")
     db.work(stream, worker, until_end=True)
     (parked,) = db.parked(stream)
     assert parked.reason.startswith("Unreadable: UNREADABLE the event Refunded") and "secret" not in parked.reason

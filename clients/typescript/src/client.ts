@@ -449,7 +449,7 @@ export class SierraDB<E extends Events = Events> {
    */
   async createGroup(group: string, what: Group = {}): Promise<void> {
     if ('tags' in Object(what)) throw new TypeError('a group takes tags in its query');
-    this.#checkOptions('createGroup', what, ['prefix', 'events', 'query', 'from', 'after', 'timeout', 'tries', 'strict']);
+    this.#checkOptions('createGroup', what, ['prefix', 'events', 'query', 'from', 'after', 'timeout', 'tries', 'onPark', 'strict']);
     checkFilter(this.#mistakes, what, what);
     checkUndefined(this.#mistakes, what);
     checkStart(what.from);
@@ -504,7 +504,7 @@ export class SierraDB<E extends Events = Events> {
   /** Changes settings of a group, which keeps its progress. A new filter selects all events that are stored after the call has ended. */
   async updateGroup(group: string, what: GroupChanges): Promise<void> {
     if ('tags' in Object(what)) throw new TypeError('a group takes tags in its query');
-    this.#checkOptions('updateGroup', what, ['events', 'query', 'timeout', 'tries', 'strict']);
+    this.#checkOptions('updateGroup', what, ['events', 'query', 'timeout', 'tries', 'onPark', 'strict']);
     checkFilter(this.#mistakes, what, what);
     checkLease(this.#mistakes, 'timeout', what.timeout);
     await update((...words) => this.#shared.ask(words), this.#mistakes, group, what);

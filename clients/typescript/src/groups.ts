@@ -12,8 +12,9 @@ import { itemsOf, type Query } from './query.js';
  * 30,000. After `tries`, 5, an event is parked. With `after`, the group delivers each event only that long after it was stored, which
  * makes timeouts. That delay can't be changed, so `after: undefined` throws: leave the option out for a group without one.
  * `force` creates the group even if a retention policy deletes its events before `after` has passed.
+ * A parked event holds back the later events of its stream, unless `onPark` is 'overtake'.
  */
-export type Group = Filter & { from?: string; after?: Duration; force?: boolean; timeout?: number; tries?: number };
+export type Group = Filter & { from?: string; after?: Duration; force?: boolean; timeout?: number; tries?: number; onPark?: 'hold' | 'overtake' };
 
 /**
  * `events`, or the items of `query`, replace all names and tags of a group's filter; the query `{}` selects every event of
@@ -98,12 +99,12 @@ export function checkDelay(mistakes: Mistakes, milliseconds: number | undefined)
 }
 
 function settings(what: Group): Word[] {
-  const { from, after, force, timeout = 30_000, tries = 5, ...filter } = what;
+  const { from, after, force, timeout = 30_000, tries = 5, onPark, ...filter } = what;
   // If `after` is there but undefined, as a misspelt setting is, all timeouts would fire at once.
   const delay = 'after' in what ? ['AFTER', millisecondsOf('after', after)] : [];
   if (force === true) delay.push('FORCE');
   const start = from === undefined || from === null ? [] : ['FROM', ...(from || START).split(' ')];
-  return [...narrowing(filter), ...start, ...delay, 'TIMEOUT', timeout, 'TRIES', tries];
+  return [...narrowing(filter), ...start, ...delay, 'TIMEOUT', timeout, 'TRIES', tries, ...(onPark === undefined ? [] : ['ONPARK', onPark])];
 }
 
 /** Changes a group, and warns if it no longer selects some names: it does not go back for the events that it skips. */
@@ -125,11 +126,12 @@ function namesOf({ events, query }: Filter): string[] | undefined {
   return items.length > 0 && items.every(({ names }) => names.length > 0) ? items.flatMap(({ names }) => names) : undefined;
 }
 
-function changes({ events, query, timeout, tries }: GroupChanges): Word[] {
+function changes({ events, query, timeout, tries, onPark }: GroupChanges): Word[] {
   const words = narrowing({ ...(events !== undefined && { events }), query });
   if (query !== undefined && [query.items ?? []].flat().length === 0) words.push('ALLEVENTS');
   if (timeout !== undefined) words.push('TIMEOUT', timeout);
   if (tries !== undefined) words.push('TRIES', tries);
+  if (onPark !== undefined) words.push('ONPARK', onPark);
   return words;
 }
 

@@ -53,6 +53,7 @@ type Step = {
   max_length?: number;
   force?: boolean;
   tries?: number;
+  on_park?: 'hold' | 'overtake';
   delay?: number;
   transactions?: number;
   strict?: boolean;
@@ -366,6 +367,7 @@ async function runInGroup(db: SierraDB, shared: Run, { do: what, ...step }: Step
         ...(step.query && { query: step.query }),
         ...(step.after_ms && { after: { milliseconds: step.after_ms }, force: step.force ?? false }),
         ...(step.after !== 'nowhere' && { from: positionOf(shared, step.after) || START }),
+        ...(step.on_park && { onPark: step.on_park }),
         tries: step.tries ?? 1,
         timeout: 3_600_000,
       });
@@ -421,7 +423,7 @@ async function runInGroup(db: SierraDB, shared: Run, { do: what, ...step }: Step
 const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', 'from', 'backwards', 'id', 'erase',
   'prefix', 'names', 'thousands', 'partition', 'after', 'keep', 'count', 'versions', 'receipts',
   'key', 'query', 'rivals', 'last', 'cache', 'snapshot', 'lost', 'next', 'sequence', 'stop', 'limit', 'words',
-  'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'delay', 'transactions', 'strict', 'on_lost',
+  'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'on_park', 'delay', 'transactions', 'strict', 'on_lost',
   'request', 'step', 'content', 'then', 'trace', 'repeated', 'refuses', 'aggregate', 'group', 'ids_of', 'after_ms', 'until_end', 'later', 'parent', 'force'];
 
 /** Compares the outcome of a step with what the case says. */

@@ -9,7 +9,7 @@ test('groups', async (t) => {
   t.after(() => db.close());
   for (const name of ['Placed', 'Placed', 'Placed', 'Sent', 'Placed']) await db.append('order-1', name, { n: 1 });
   await db.append('cart-1', 'Placed');
-  await db.createGroup('billing', { from: START, prefix: 'order-', events: ['Placed'], tries: 2 });
+  await db.createGroup('billing', { from: START, prefix: 'order-', events: ['Placed'], tries: 2, onPark: 'overtake' });
 
   const seen: string[] = [];
   const enough = new AbortController();

@@ -598,6 +598,7 @@ class SierraDB:
         force: bool = False,
         timeout: Duration = 30,
         tries: int = 5,
+        on_park: _groups.OnPark | None = None,
         strict: bool | None = None,
     ) -> None:
         """Makes a group that wants the events behind the position `start`, unless it exists with the same settings. A
@@ -606,7 +607,8 @@ class SierraDB:
         A `query` takes the place of `prefix` and `events`. With `after`, the group delivers each event only that long
         after it was stored, which makes timeouts. That delay can't be changed. A worker may be silent about its events
         for `timeout` seconds. After `tries` an event is parked. `force` creates the group even if a retention policy
-        deletes its events before `after` has passed."""
+        deletes its events before `after` has passed. A parked event holds back the later events of its stream, unless
+        `on_park` is "overtake"."""
         self._result(
             _groups.create_group(
                 self._commands,
@@ -619,6 +621,7 @@ class SierraDB:
                 force=force,
                 timeout=timeout,
                 tries=tries,
+                on_park=on_park,
                 strict=strict,
             )
         )

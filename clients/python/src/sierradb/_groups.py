@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, fields
 from datetime import timedelta
 from functools import cached_property
-from typing import Any
+from typing import Any, Literal
 
 from ._core import START, Asking, Commands, Give, Steps
 from ._events import OMITTED, Duration, Event, SierraError, event, seconds
@@ -17,6 +17,8 @@ from ._strict import check_flag
 
 # From here on, a timeout is probably meant as a delay.
 LONG_TIMEOUT = 300  # seconds
+
+OnPark = Literal["hold", "overtake"]
 
 
 @dataclass
@@ -110,6 +112,7 @@ def create_group(
     force: bool,
     timeout: Duration,
     tries: int,
+    on_park: OnPark | None,
     strict: bool | None,
 ) -> Asking[None]:
     if start and not isinstance(start, str | bytes):
@@ -120,6 +123,8 @@ def create_group(
     settings = [*beginning, *_after(after), *_timeout(commands, timeout, strict), "TRIES", tries]
     if check_flag("force", force):
         settings.append("FORCE")
+    if on_park is not None:
+        settings += ["ONPARK", on_park]
     if after is OMITTED and seconds(timeout) >= LONG_TIMEOUT:
         cause = "the timeout of a group delays no event, and only says how long those of a silent worker wait"
         remedy = "for a delay, pass after. Workers extend their leases, so a slow handler needs no long timeout"

@@ -410,6 +410,7 @@ class SierraDB:
         force: bool = False,
         timeout: Duration = 30,  # noqa: ASYNC109 (a setting of the group)
         tries: int = 5,
+        on_park: _groups.OnPark | None = None,
         strict: bool | None = None,
     ) -> None:
         await self._result(
@@ -424,6 +425,7 @@ class SierraDB:
                 force=force,
                 timeout=timeout,
                 tries=tries,
+                on_park=on_park,
                 strict=strict,
             )
         )

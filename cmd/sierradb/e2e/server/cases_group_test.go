@@ -21,7 +21,7 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 	case "create_group":
 		g := client.Group{
 			Name: cmp.Or(s.Group, "g"), Tries: max(s.Tries, 1), Timeout: time.Hour,
-			After: time.Duration(s.AfterMillis) * time.Millisecond, Force: s.Force,
+			After: time.Duration(s.AfterMillis) * time.Millisecond, Force: s.Force, OnPark: client.OnPark(s.OnPark),
 		}
 		if s.After != "nowhere" {
 			g.From = cmp.Or(s.kept[s.After], client.Beginning)

@@ -112,6 +112,7 @@ type caseStep struct {
 	Trace             struct{ Traceparent, Tracestate string }
 	Repeated, Refuses bool
 	Force             bool
+	OnPark            string `json:"on_park"`
 	Aggregate         *caseAggregate
 	Group             string
 	IDsOf             string `json:"ids_of"`

@@ -27,13 +27,15 @@ public final class Group {
     private final Consumer<Loop> starter;
     private final String name;
     private final boolean isForced;
+    private final OnPark onPark; // null: not given
 
     Group(Pool pool, Consumer<Loop> starter, String name) {
-        this(pool, starter, name, false);
+        this(pool, starter, name, false, null);
     }
 
-    private Group(Pool pool, Consumer<Loop> starter, String name, boolean isForced) {
+    private Group(Pool pool, Consumer<Loop> starter, String name, boolean isForced, OnPark onPark) {
         this.isForced = isForced;
+        this.onPark = onPark;
         this.pool = pool;
         this.starter = starter;
         this.name = Objects.requireNonNull(name, "name");
@@ -95,7 +97,15 @@ public final class Group {
      * before their delay has passed.
      */
     public Group force() {
-        return new Group(pool, starter, name, true);
+        return new Group(pool, starter, name, true, onPark);
+    }
+
+    /**
+     * Returns a view of this group whose {@code create} and {@code createDelayed} say whether a parked event holds back
+     * its stream. Without it, they accept an existing group with either value.
+     */
+    public Group onPark(OnPark choice) {
+        return new Group(pool, starter, name, isForced, Objects.requireNonNull(choice, "choice"));
     }
 
     private static long millisOf(Duration after) {
@@ -137,7 +147,7 @@ public final class Group {
         if (from != null) {
             create.add("FROM", from.words());
         }
-        pool.call(create.option("AFTER", afterMillis)
+        pool.call(create.option("AFTER", afterMillis).option("ONPARK", onPark == null ? null : onPark.name())
                 .add("TIMEOUT", settings.timeout().toMillis(), "TRIES", settings.tries()));
         return this;
     }

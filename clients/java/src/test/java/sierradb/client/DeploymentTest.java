@@ -189,7 +189,7 @@ class DeploymentTest extends WithServer {
         List<String> handled = new CopyOnWriteArrayList<>();
         JobHandler older = JobHandler.of().on(DEPOSITED, (job, e) -> handled.add("" + e.data().amount()));
         JobHandler newer = older.on(FROZEN, (job, e) -> handled.add(e.data().by()));
-        Group group = db.group(wallet)
+        Group group = db.group(wallet).onPark(OnPark.OVERTAKE)
                 .create(GroupSettings.defaults().prefix(wallet).names(older.names()).tries(1), Position.START);
         try (Warnings warnings = new Warnings()) {
             group.workUntilEnd(newer);

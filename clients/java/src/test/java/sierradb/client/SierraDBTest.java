@@ -194,7 +194,8 @@ class SierraDBTest {
     @Test
     void aHandlerParksItsEventOrStopsItsWorker() {
         db.append(NewEvent.of("park-1", "Hopeless"), NewEvent.of("park-1", "Fatal"));
-        Group group = db.group("park").create(GroupSettings.defaults().prefix("park-"), Position.START);
+        Group group = db.group("park").onPark(OnPark.OVERTAKE)
+                .create(GroupSettings.defaults().prefix("park-"), Position.START);
         Worker worker = group.work(WorkerOptions.defaults().delay(Duration.ofHours(1)), job -> {
             if (job.event().name().equals("Fatal")) {
                 throw new StackOverflowError();

@@ -301,7 +301,9 @@ final class Steps implements AutoCloseable {
         return null;
     }
 
-    private void createGroup(Group group, Fields s) {
+    private void createGroup(Group plain, Fields s) {
+        Group group = s.has("on_park")
+                ? plain.onPark(OnPark.valueOf(s.text("on_park").toUpperCase(Locale.ROOT))) : plain;
         GroupSettings settings = GroupSettings.defaults().tries((int) s.number("tries", 1)).timeout(HOUR);
         if (s.has("after") && s.text("after").equals("nowhere")) {
             group.create(settings);
