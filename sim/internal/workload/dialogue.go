@@ -76,7 +76,8 @@ type race struct {
 func newRace(g *world.Gen) *race {
 	r := &race{requestsLeft: g.Range(2, 10), disconnects: g.Chance(1, 5)}
 	r.name, r.keyed = streamToRead(g)
-	if g.Chance(1, 2) { // on the stream that others use most
+	// In a stream of snapshots, the leader may append the event Reset, which only the drill of snapshots expects.
+	if g.Chance(1, 2) || strings.HasPrefix(r.name.ID, "snapshot-") { // on the stream that others use most
 		r.name.ID = world.StreamID(0)
 		r.name.Key, r.keyed = model.HomeOf(r.name.ID), false
 	}
