@@ -29,7 +29,7 @@ var profiles = []Profile{
 		Shares: Shares{Single: 2},
 		Knobs: "SweepAfter=200ms|3600s DeletionMemory=0 DeletionTables=true Buckets=1|2 Streams=30 " +
 			"PayloadMax=40 Depth=1|4 ThinkMax=100ms Workers=0 ScrubEvery=0s|3s",
-		Weights: "EAPPEND=120 ETRIM=60 EERASE=30 ESCAN=60 EPSCAN=60 EGET=30",
+		Weights: "EAPPEND=120 ETRIM=60 EERASE=30 ESCAN=60 EPSCAN=60 EGET=30 EPREAD=90",
 		Faults:  []string{"table-corruption", "process-death"},
 		Excuses: []string{"files beside corruption", "file being rebuilt"},
 		Within:  3 * actor.Second,
