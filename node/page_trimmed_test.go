@@ -50,7 +50,8 @@ func TestWithTrimmed_IsTheSameBeforeAndAfterCompactionAndRestart(t *testing.T) {
 	c := connect(t, db)
 	ids := make(map[string]string) // of the first event
 	for _, stream := range []string{
-		"trimmed-1", "forgotten-1", "late-1", "partly-1", "erased-1", "erased-2", "snapshot-{a}", "{App}snapshots-1", "kept-1",
+		"trimmed-1", "forgotten-1", "late-1", "partly-1", "erased-1", "erased-2", "kept-1",
+		"snapshot-{a}", "{App}snapshots-1",
 	} {
 		ids[stream] = textOf(c.want("", "EAPPEND "+stream+" Other"), "event_id")
 		c.appendMany(stream, "Other")

@@ -30,7 +30,8 @@ func TestReaders_BlockedOneThatOnlySendsPingStays(t *testing.T) {
 		}
 
 		model.want("", "ESVER order-1") // the connection serves something else
-		if readers, _ = operator.want("", "ECLUSTER READERS").Get("readers"); len(readers.Elems) != 0 {
+		readers, _ = operator.want("", "ECLUSTER READERS").Get("readers")
+		if len(readers.Elems) != 0 {
 			t.Errorf("after another command, the readers are %s", &readers)
 		}
 	})
