@@ -1,4 +1,5 @@
 import com.google.gson.Gson;
+import com.google.gson.annotations.SerializedName;
 import com.zaxxer.hikari.HikariDataSource;
 import java.net.URI;
 import java.sql.Connection;
@@ -8,14 +9,20 @@ import java.util.*;
 import java.util.concurrent.ExecutionException;
 import javax.sql.DataSource;
 import sierradb.client.*;
+import sierradb.client.jackson.Codecs;
 import sierradb.examples.Orders;
 
 /** Runs read models for the tests. clients/cases/README.md has the contract. */
 public final class Models {
-    record Request(@com.google.gson.annotations.SerializedName("do") String action, String address, String database,
+    record Request(@SerializedName("do") String action, String address, String database,
             String model, String prefix, String handler, String stream, String sql, UUID key, List<String> names,
-            List<String> tags, List<String> streams, boolean migrated, boolean erased, boolean notices, boolean stray,
-            long millis, List<String> cases, List<String> ignored, boolean exhaustive) {
+            List<String> tags, List<String> streams, boolean erased, boolean notices, boolean stray, long millis,
+            List<String> cases, List<String> ignored, @SerializedName("ignore_others") boolean ignoreOthers,
+            @SerializedName("allow_deleted") boolean allowDeleted,
+            @SerializedName("without_on_forgotten") boolean withoutOnForgotten) {
+    }
+
+    record NoFields() {
     }
 
     private static final Set<String> FAILED = new HashSet<>();
@@ -42,7 +49,7 @@ public final class Models {
     private Object serve(Request r) throws Exception {
         ReadModel model = models.get(r.model);
         switch (r.action) {
-            case "connect" -> db = SierraDB.connect(r.address, Options.defaults().strict(true));
+            case "connect" -> db = SierraDB.connect(r.address);
             case "close" -> db.close();
             case "define" -> models.put(r.model, r.model.equals("orders") ? defineOrders(r)
                     : db.readModel(r.model, databaseOf(r), projectionOf(r)));
@@ -107,24 +114,26 @@ public final class Models {
             p = Projection.<List<Event>>batched(projectorOf(r, (rows, e) -> rows.add(e.event())),
                     (sql, events) -> new ArrayList<>(), (sql, rows, events) -> handler.apply(sql, rows));
         }
-        p = r.exhaustive ? p.exhaustive() : p;
+        p = r.allowDeleted ? p.allowDeleted() : p;
         if (r.notices) {
             String delete = "DELETE FROM %s WHERE stream = '%s'";
             p = p.onForgotten((sql, e) -> execute(sql, delete.formatted(r.model, e.stream())));
+        } else if (!r.withoutOnForgotten) {
+            p = p.ignoreForgotten();
         }
-        return (r.erased ? p.withErased() : p).createTable(!r.migrated).idleTimeout(Duration.ofMillis(r.millis));
+        return (r.erased ? p.withErased() : p).idleTimeout(Duration.ofMillis(r.millis));
     }
 
-    private static <C> Projector<C> projectorOf(Request r, TypedHandler<C, String> handler) {
-        Codec<String> text = Codec.of(json -> json, json -> json);
+    private static <C> Projector<C> projectorOf(Request r, TypedHandler<C, NoFields> handler) {
+        Codec<NoFields> codec = Codecs.codecOf(NoFields.class);
         Projector<C> projector = Projector.<C>of(r.prefix).ignore(EventType.FORGOTTEN);
         for (String name : Objects.requireNonNullElse(r.ignored, List.<String>of())) {
-            projector = projector.ignore(EventType.of(name, text));
+            projector = projector.ignore(EventType.of(name, codec));
         }
         for (String name : r.cases) {
-            projector = projector.on(EventType.of(name, text), handler);
+            projector = projector.on(EventType.of(name, codec), handler);
         }
-        return projector;
+        return r.ignoreOthers ? projector.ignoreOthers() : projector;
     }
 
     private ReadModel defineOrders(Request r) {
@@ -139,7 +148,7 @@ public final class Models {
         return db.readModel("orders", databaseOf(r), Projection.of(Projector.<Connection>of("order-")
                 .on(Orders.PLACED, (sql, e) -> update(sql, insert, e.event().stream(), e.data().customer()))
                 .on(Orders.ITEM_ADDED, (sql, e) -> update(sql, update, e.data().cents(), e.event().stream()))
-                .ignore(Orders.VIEWED, EventType.FORGOTTEN)).exhaustive());
+                .ignore(Orders.VIEWED, EventType.FORGOTTEN)));
     }
 
     private static void update(Connection sql, String text, Object first, Object second) throws SQLException {
@@ -170,7 +179,7 @@ public final class Models {
             try {
                 execute(sql, e.text());
             } catch (SQLException hidden) {
-                System.err.println(hidden);
+                System.err.println(hidden.getSQLState());
             }
         }
         if (rows.length() > 0) {

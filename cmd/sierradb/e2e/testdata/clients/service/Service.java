@@ -15,7 +15,7 @@ import sierradb.client.WrongVersionException;
 /** The service of clients/cases/connections.json in Java. */
 public final class Service {
     public static void main(String[] args) throws InterruptedException {
-        SierraDB db = SierraDB.connect(args[0], Options.defaults().strict(true));
+        SierraDB db = SierraDB.connect(args[0]);
         String stream = args[1];
         CountDownLatch finish = new CountDownLatch(1);
         db.waitForCluster(Duration.ofMinutes(1));

@@ -30,7 +30,7 @@ public final class Payments {
 
     public static void main(String[] args) {
         String stream = args[1];
-        try (SierraDB db = SierraDB.connect(args[0], Options.defaults().strict(true).patience(Duration.ofMinutes(1)))) {
+        try (SierraDB db = SierraDB.connect(args[0], Options.defaults().patience(Duration.ofMinutes(1)))) {
             if (args[2].equals("write")) {
                 Payment payment = new Payment("java é🍵", Instant.parse("2026-03-01T14:30:00.123456789Z"),
                         new BigDecimal("12.30"), UUID.fromString("550e8400-e29b-41d4-a716-446655440000"),

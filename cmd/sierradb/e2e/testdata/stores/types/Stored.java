@@ -103,7 +103,7 @@ public final class Stored {
     }
 
     private static <T> void event(String name, Codec<T> codec, T data) {
-        EventType<T> type = EventType.of(name, codec);
+        EventType<T> type = EventType.of(name, codec).unstored("hash");
         if (!writes) {
             db.read(name).map(type::read).forEach(read -> System.out.println("value " + name + " "
                     + (read instanceof JSONObject ? read : JACKSON.writeValueAsString(read))));

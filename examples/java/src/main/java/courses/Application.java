@@ -9,7 +9,6 @@ import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
 import org.springframework.core.env.Environment;
-import sierradb.client.Options;
 import sierradb.client.SierraDB;
 
 /** Starts the service. At its end, Spring answers the last request, and then closes each bean before those it uses. */
@@ -43,7 +42,7 @@ public class Application {
     @Bean
     SierraDB db(Settings settings, LocalStore local) throws IOException, InterruptedException {
         String address = settings.address().isEmpty() ? local.start() : settings.address();
-        SierraDB db = SierraDB.connect(address, Options.defaults().strict(true));
+        SierraDB db = SierraDB.connect(address);
         db.waitForCluster(Duration.ofMinutes(1));
         return db;
     }

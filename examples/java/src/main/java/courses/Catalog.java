@@ -58,7 +58,7 @@ final class Catalog implements AutoCloseable {
         // With a pool of its own, no number of requests can keep the model from its work. As a bean, that pool would
         // also serve the requests.
         ownPool = settings.openPool(3);
-        model = db.readModel("catalog", ownPool, Projection.of(CASES).exhaustive().createTable(false)).start();
+        model = db.readModel("catalog", ownPool, Projection.of(CASES)).start();
         Application.stopAtFailureOf(model.done());
     }
 

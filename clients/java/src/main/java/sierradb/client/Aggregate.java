@@ -1,13 +1,11 @@
 package sierradb.client;
 
 import com.google.errorprone.annotations.CheckReturnValue;
-import java.lang.reflect.Modifier;
 import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.function.Supplier;
-import java.util.stream.Stream;
 
 /**
  * Says how the events of a stream become a state, for {@link SierraDB#load(String, Aggregate)} and
@@ -26,10 +24,10 @@ public final class Aggregate<S> {
     private final long version; // of at, or else History.END
 
     /** Makes initial states. No load gets the sample, so it changes only if the function returns shared objects. */
-    private record Initial<S>(Supplier<S> function, S sample, int sampleHash) {
+    private record Initial<S>(Supplier<S> function, S sample, int sampleHash, long fieldsHash) {
         static <S> Initial<S> of(Supplier<S> function) {
             S sample = Objects.requireNonNull(function, "initial").get();
-            return new Initial<>(function, sample, Objects.hashCode(sample));
+            return new Initial<>(function, sample, Objects.hashCode(sample), Difference.hashOf(sample));
         }
     }
 
@@ -54,46 +52,34 @@ public final class Aggregate<S> {
         this.version = version;
     }
 
-    /**
-     * Works like {@link #snapshots(String, int, Function, Function)} with a codec. A snapshot is ignored if the codec
-     * refuses it, or would add or drop a field, as when instances with two forms of the state run side by side.
-     */
-    public Aggregate<S> snapshots(String revision, int every, Codec<S> codec) {
-        return snapshots(revision, every, codec::encode, json -> {
-            S state = codec.decode(json);
-            if (!Json.haveSameFields(json, codec.encode(state))) {
-                throw new IllegalArgumentException("the snapshot has other fields than the state: change the revision");
-            }
-            return state;
-        });
+    /** Works like {@link #snapshots(String, int, Codec)} with the two functions of a codec. */
+    public Aggregate<S> snapshots(String revision, int every, Function<S, String> toJson,
+            Function<String, S> fromJson) {
+        return snapshots(revision, every, Codec.of(toJson::apply, fromJson::apply));
     }
 
     /**
      * Lets loads begin at a snapshot. The initial state passes through JSON, too, so that a state which can't be stored
      * fails in the first test. A state that holds one mutable object twice gets no snapshot. If a state changes in
-     * a way that its {@code equals} ignores, loads use its snapshot only if earlier events are deleted, or with
-     * {@link #trustSnapshots}.
+     * a way that its {@code equals} ignores, loads use its snapshot only with {@link #trustSnapshots}. A snapshot is
+     * passed over if the codec refuses it, or would add or drop a field.
      *
      * @param revision only snapshots with this text are used. Give it a name and a number, as in {@code balance-1}, and
      *     raise the number whenever the state or the way to it changes.
      * @param every a decision that has read so many events since the last snapshot writes a new one
-     * @param toJson returns a state as JSON
-     * @param fromJson returns a new state from that JSON
      * @throws IllegalArgumentException if the initial state does not come back from JSON as it is, or if it has no
      *     {@code equals} that compares values
      */
-    public Aggregate<S> snapshots(String revision, int every, Function<S, String> toJson,
-            Function<String, S> fromJson) {
-        Snapshotting<S> settings = new Snapshotting<>(revision, every, toJson, fromJson, "");
+    public Aggregate<S> snapshots(String revision, int every, Codec<S> codec) {
+        Snapshotting<S> settings = new Snapshotting<>(revision, every, codec, "");
         S first = initial.function().get();
-        String json = toJson.apply(first);
+        String json = codec.encode(first);
         S copy = settings.copyOf(first, json);
         String inexact = settings.inexactPart(first, copy);
         // A constant needs the copy, or all loads would share it.
         boolean keepsInitial = first != initial.sample() && (SharedParts.areSplit(first, copy) || !inexact.isEmpty());
-        return new Aggregate<>(keepsInitial ? initial : Initial.of(() -> fromJson.apply(json)), evolve,
-                new Snapshotting<>(revision, every, toJson, fromJson, inexact), allowsDeleted, trustsSnapshots,
-                version);
+        return new Aggregate<>(keepsInitial ? initial : Initial.of(() -> codec.decode(json)), evolve,
+                new Snapshotting<>(revision, every, codec, inexact), allowsDeleted, trustsSnapshots, version);
     }
 
     /**
@@ -155,15 +141,15 @@ public final class Aggregate<S> {
             snapshots = new Snapshots<>(pool, stream, settings, Evolver.ignoredBy(evolve), trustsSnapshots);
         }
         Snapshots.Snapshot<S> snapshot = snapshots == null ? null
-                : snapshots.read().filter(found -> found.last().version() <= until)
-                        .map(found -> found.isExact() ? found : replayed(pool, stream, found)).orElse(null);
+                : snapshots.read().filter(found -> found.last().version() <= until).orElse(null);
         Fold fold = new Fold();
-        History history = new History(pool, stream, until, fold::add, this::noteDeleted);
+        History history = new History(pool, stream, until, allowsDeleted, fold::add);
         fold.state = snapshot == null ? null : snapshot.state();
-        if (snapshot == null || !history.visitAfter(snapshot.last())) {
+        if (snapshot == null || !snapshot.isExact() || !history.visitAfter(snapshot.last())) {
             fold.state = initial.function().get();
+            fold.unused = snapshot == null ? null : snapshot.last();
             history.visitAll();
-            checkUnshared(fold, pool.mistakes());
+            checkUnshared(fold);
         }
         // No load would take a snapshot whose last event is erased.
         if (saves && snapshots != null && fold.count >= snapshotting.every() && !fold.last.isErased()) {
@@ -172,43 +158,14 @@ public final class Aggregate<S> {
         return new Loaded<>(fold.state, history.version());
     }
 
-    /** Replaces a snapshot by the state that its events give, unless some of those are deleted. */
-    private Snapshots.Snapshot<S> replayed(Pool pool, StreamId stream, Snapshots.Snapshot<S> stored) {
-        Fold whole = new Fold();
-        whole.state = initial.function().get();
-        try {
-            new History(pool, stream, stored.last().version(), whole::add, what -> {
-                throw new IncompleteHistoryException(what, "use the snapshot");
-            }).visitAll();
-        } catch (IncompleteHistoryException deleted) {
-            return stored;
-        }
-        checkUnshared(whole, pool.mistakes());
-        return whole.last == null ? stored : new Snapshots.Snapshot<>(whole.state, History.Anchor.of(whole.last), true);
-    }
-
-    private void noteDeleted(String what) {
-        if (!allowsDeleted) {
-            throw new IncompleteHistoryException(what, "use aggregate.allowDeleted()");
-        }
-    }
-
-    /** A class without a hashCode of its own does not show a change, so a shared object of it only gets a warning. */
-    private void checkUnshared(Fold fold, Mistakes mistakes) {
-        String remedy = "let initial make a new one, with all its parts";
+    /** A class without a hashCode of its own shows a change only in its fields. */
+    private void checkUnshared(Fold fold) {
         S sample = initial.sample();
-        if (Objects.hashCode(sample) != initial.sampleHash()) {
-            throw new IllegalStateException("a state that initial returns each time has changed: " + remedy);
+        if (Objects.hashCode(sample) != initial.sampleHash()
+                || fold.last != null && fold.state == sample && Difference.hashOf(sample) != initial.fieldsHash()) {
+            throw new IllegalStateException("a state that initial returns each time has changed: let initial make a "
+                    + "new one, with all its parts");
         }
-        if (fold.count > 0 && fold.state == sample && sample != null && isMutable(sample.getClass())) {
-            mistakes.warn("all loads of an aggregate share one state that can change; " + remedy);
-        }
-    }
-
-    /** Classes of the JDK, such as String, have fields that only hold computed values. */
-    private static boolean isMutable(Class<?> type) {
-        return type.getClassLoader() != null && Stream.of(type.getDeclaredFields())
-                .anyMatch(field -> (field.getModifiers() & (Modifier.FINAL | Modifier.STATIC)) == 0);
     }
 
     /** The state during a load, and the number and the last of the events that were read for it. */
@@ -216,9 +173,11 @@ public final class Aggregate<S> {
         private S state;
         private long count;
         private Event last;
+        private History.Anchor unused; // the count begins behind an inexact snapshot, or each decision would write one
 
         void add(Event e) {
-            count++;
+            count = unused != null && unused.version() == e.version() && unused.equals(History.Anchor.of(e)) ? 0
+                    : count + 1;
             last = e;
             try {
                 state = e.isErased() ? state : evolve.apply(state, e);

@@ -18,15 +18,11 @@ final class Append {
             Set.of("EVENT_ID", "PARTITION_KEY", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA");
     // These errors also prove that no earlier try was stored.
     private static final Set<String> CERTAIN = Set.of(INVALIDARG, TOOLARGE, IDCONFLICT, MATCHED);
-    // STRICT or UNCHECKED follows ETAPPEND WITHPOSITION UNLESS.
-    private static final int CHECK_INDEX = 3;
 
     private final List<NewEvent> given;
     private final List<NewEvent> events;
     private final Strictness strictness;
-    private boolean isUnchecked;
 
-    /** A strictness of null stands for that of the client. */
     Append(List<NewEvent> events, Strictness strictness) {
         this(events, strictness, null);
     }
@@ -37,9 +33,9 @@ final class Append {
         if (events.isEmpty()) {
             throw SierraException.invalid("an append needs at least one event");
         }
-        given = events;
-        this.events = asEffects != null ? asEffects.apply(events)
-                : events.stream().map(e -> e.id() == null ? e.id(UUID.randomUUID()) : e).toList();
+        given = List.copyOf(events);
+        this.events = asEffects != null ? asEffects.apply(given)
+                : given.stream().map(e -> e.id() == null ? e.id(UUID.randomUUID()) : e).toList();
     }
 
     Commit run(Pool pool) {
@@ -57,15 +53,13 @@ final class Append {
 
     /** Appends with a condition. */
     Commit runUnless(Pool pool, String key, Query query, long from) {
-        isUnchecked = strictness == Strictness.LENIENT;
-        String check = isUnchecked ? "UNCHECKED" : "STRICT"; // a store in format 7 checks nothing by default
-        Command command = new Command("ETAPPEND", "WITHPOSITION", "UNLESS", check, query.words(), "FROM", from);
-        return transact(pool, command, key, true);
-    }
-
-    private Reply exchange(Connection connection, Command command, int timeoutMillis) {
-        boolean dropsWord = isUnchecked && !connection.knowsUnchecked();
-        return connection.exchange(dropsWord ? command.without(CHECK_INDEX) : command, timeoutMillis);
+        Command command = new Command("ETAPPEND", "WITHPOSITION", "UNLESS");
+        if (strictness == Strictness.LENIENT) {
+            command.addNewWord("UNCHECKED");
+        } else {
+            command.add("STRICT"); // a store in format 7 checks nothing by default
+        }
+        return transact(pool, command.add(query.words(), "FROM", from), key, true);
     }
 
     private Commit transact(Pool pool, Command command, String key, boolean conditional) {
@@ -94,7 +88,7 @@ final class Append {
 
     private Reply send(Pool pool, Command command, String key, boolean conditional) {
         given.forEach(event -> event.check(pool.mistakes(), strictness));
-        Call call = new Call(pool, command.takeTick(), Call.Kind.APPEND, this::exchange);
+        Call call = new Call(pool, command.takeTick(), Call.Kind.APPEND);
         try {
             return call.runAppend(key);
         } catch (SierraException e) {

@@ -20,6 +20,7 @@ final class Backlog {
     private final Pool probes;
     private final Query filter;
     private final Predicate<Event> counts;
+    private final boolean refusesTrimmed;
     private final Duration patience;
     private String partitions = ALL;
     private Position until = Position.LATEST;
@@ -27,15 +28,16 @@ final class Backlog {
     private boolean exact;
     private volatile Event first;
 
-    Backlog(Pool probes, Query filter, Predicate<Event> counts, Duration patience) {
+    Backlog(Pool probes, Query filter, Predicate<Event> counts, boolean refusesTrimmed, Duration patience) {
         this.probes = probes;
         this.filter = filter;
         this.counts = counts;
+        this.refusesTrimmed = refusesTrimmed;
         this.patience = patience;
     }
 
     Backlog copy() {
-        Backlog copy = new Backlog(probes, filter, counts, patience);
+        Backlog copy = new Backlog(probes, filter, counts, refusesTrimmed, patience);
         copy.take(this);
         return copy;
     }
@@ -83,7 +85,7 @@ final class Backlog {
 
     /** Returns a backlog of other events, up to a position without a filter, which a node translates after a split. */
     Backlog until(Position end, Query only, Predicate<Event> wanted) {
-        Backlog other = new Backlog(probes, only, wanted, patience);
+        Backlog other = new Backlog(probes, only, wanted, false, patience);
         other.until = end;
         return other.readEnds();
     }
@@ -114,6 +116,13 @@ final class Backlog {
                 return missing;
             }
             page = read(partitions.equals(ALL) ? unreadPartitions(places) : partitions, at, PAGE);
+        }
+    }
+
+    /** Throws if the runner's next page has a trimmed event. The runner then never applies the events before that. */
+    void checkNextPage(Position checkpoint) {
+        if (refusesTrimmed) {
+            read(partitions, checkpoint, Paged.PAGE);
         }
     }
 
@@ -165,7 +174,10 @@ final class Backlog {
     }
 
     private Reply read(String selector, Position from, int count) {
-        return ask(new Command("EPREAD", selector, "FROM", from, filter.words(), "COUNT", count).packed(true));
+        Reply page = ask(new Command("EPREAD", selector, "FROM", from, filter.words(), "COUNT", count).packed(true)
+                .withTrimmed(refusesTrimmed));
+        IncompleteHistoryException.checkPage(page, Projection.ALLOWING);
+        return page;
     }
 
     private Reply ask(Command command) {

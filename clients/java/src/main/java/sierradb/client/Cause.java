@@ -22,6 +22,7 @@ final class Cause {
     private final Map<String, CompletableFuture<Handled>> steps = new ConcurrentHashMap<>();
     private final Set<Failure> failures = ConcurrentHashMap.newKeySet();
     private volatile boolean ended;
+    private boolean hasIdOfJob; // a request whose id is that of the running job
 
     /** The group and the partition key are those of a job, and empty for a request. */
     Cause(UUID id, byte[] metadata, String group, String key) {
@@ -31,12 +32,10 @@ final class Cause {
         this.key = key;
     }
 
-    static Cause ofRequest(UUID id, Mistakes mistakes) {
-        if (Handling.isHandling(id)) {
-            mistakes.warn("once has got the id of a job, so the ids of two groups can collide and the lineage is lost; "
-                    + "pass the job itself");
-        }
-        return new Cause(id, new byte[0], "", "");
+    static Cause ofRequest(UUID id) {
+        Cause cause = new Cause(id, new byte[0], "", "");
+        cause.hasIdOfJob = Handling.isHandling(id);
+        return cause;
     }
 
     boolean isJob() {
@@ -57,7 +56,7 @@ final class Cause {
      * So only an error that proves that nothing was stored frees the step, and none does once the call has run its
      * argument, as a decision does before it looks for its earlier effect.
      */
-    Handled inStep(String step, Mistakes mistakes, Function<Runnable, Handled> call) {
+    Handled inStep(String step, Strictness strictness, Function<Runnable, Handled> call) {
         CompletableFuture<Handled> result = new CompletableFuture<>();
         if (steps.putIfAbsent(step, result) != null) {
             failures.add(new Failure(null, Thread.currentThread()));
@@ -68,16 +67,22 @@ final class Cause {
         }
         AtomicBoolean kept = new AtomicBoolean();
         try {
+            if (hasIdOfJob) {
+                Mistakes.refuse("once has got the id of a job, so the ids of two groups can collide and the lineage is "
+                        + "lost; pass the job itself", strictness);
+            }
             if (ended) {
-                mistakes.warn("once is used after its handler has returned, so a failure is not retried; let the "
-                        + "handler wait for the other thread");
+                Mistakes.refuse("once is used after its handler has returned, so a failure is not retried; let the "
+                        + "handler wait for the other thread", strictness);
             }
             Handled handled = call.apply(() -> kept.set(true));
             failures.removeIf(failure -> step.equals(failure.step()));
             result.complete(handled);
             return handled;
         } catch (Exception | Error e) {
-            failures.add(new Failure(step, Thread.currentThread()));
+            if (strictness != Strictness.LENIENT) {
+                failures.add(new Failure(step, Thread.currentThread()));
+            }
             if (!kept.get() && provesNothingStored(e)) {
                 steps.remove(step);
             }
@@ -96,8 +101,9 @@ final class Cause {
         }
         running.forEach(CompletableFuture::join);
         if (failures.stream().anyMatch(failure -> !failure.thread().equals(Thread.currentThread()))) {
-            mistakes.warn("a call of once has failed in another thread, and its event counts as done; let the handler "
-                    + "wait for the result of that call");
+            Mistakes.refuse("a call of once has failed in another thread, but the handler has returned; let the "
+                    + "handler wait for the result of that call, and throw its error. If that is meant, make the call "
+                    + "lenient");
         }
     }
 

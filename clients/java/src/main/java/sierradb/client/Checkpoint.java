@@ -1,10 +1,7 @@
 package sierradb.client;
 
 import java.sql.SQLException;
-import java.time.Duration;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.regex.Pattern;
-import javax.sql.DataSource;
 
 /**
  * The row of a read model in the table sierradb_checkpoints. The statements have no parameters, as in the other
@@ -18,47 +15,31 @@ final class Checkpoint {
     // This stands for the position in a row that only a collation takes for the model's, as that of MySQL does.
     private static final String OTHER_CASE = "the row of a name that differs only in case";
     private static final Pattern MISSING_TABLE = Pattern.compile("^42(P01|S0[234])|no such table");
-    private static final Duration STARVED_AFTER = Duration.ofMillis(500);
+    private static final int READS_MAX = 3; // on connections that fall silent
 
     private final String name;
-    private final DataSource database;
-    private final AtomicInteger borrowers = new AtomicInteger();
-    private volatile Deadline starvedFrom = Deadline.after(STARVED_AFTER);
+    private final SqlPool pool;
     private volatile String resolvedTable = TABLE; // by the last run
 
     /** Without a table, tableId is null. PostgreSQL gives a later table of the same name another one. */
     record Stored(String position, String tableId) {
     }
 
-    Checkpoint(String name, DataSource database) {
+    Checkpoint(String name, SqlPool pool) {
         if (!name.matches("[\\w.-]{1,64}")) {
             throw SierraException.invalid(
                     "a read model's name has 1 to 64 letters, digits, _, . and -, got \"" + name + "\"");
         }
         this.name = name;
-        this.database = database;
+        this.pool = pool;
     }
 
     String name() {
         return name;
     }
 
-    SqlSession borrow() throws SQLException {
-        if (borrowers.getAndIncrement() == 0) {
-            starvedFrom = Deadline.after(STARVED_AFTER);
-        }
-        try {
-            SqlSession session = SqlSession.borrow(database);
-            starvedFrom = Deadline.after(STARVED_AFTER);
-            return session;
-        } finally {
-            borrowers.decrementAndGet();
-        }
-    }
-
-    /** Returns whether the model has been waiting for a connection for a while, and has got none. */
-    boolean isStarved() {
-        return borrowers.get() > 0 && starvedFrom.passed();
+    SqlPool pool() {
+        return pool;
     }
 
     void resolve(String table) {
@@ -71,8 +52,14 @@ final class Checkpoint {
     }
 
     Stored read(String table) throws SQLException {
-        try (SqlSession session = borrow()) {
-            return read(session, table);
+        for (int tries = 1;; tries++) {
+            try (SqlSession session = pool.borrow()) {
+                return read(session, table);
+            } catch (SQLException e) {
+                if (!SqlSession.isSilence(e) || tries == READS_MAX) {
+                    throw e;
+                }
+            }
         }
     }
 

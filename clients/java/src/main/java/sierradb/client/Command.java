@@ -13,6 +13,7 @@ final class Command {
     private final List<byte[]> words = new ArrayList<>();
     private int blockMillis;
     private boolean takesTick;
+    private int newWord = -1; // the index of the word that a server of 0.11 lacks
 
     Command(Object... first) {
         add(first);
@@ -47,12 +48,26 @@ final class Command {
         return this;
     }
 
-    /** Returns a copy that lacks one word. */
-    Command without(int index) {
+    /** Adds the one word that a server of 0.11 must not get. */
+    Command addNewWord(String word) {
+        newWord = words.size();
+        return add(word);
+    }
+
+    /** Returns the command for a server of 0.11. */
+    Command withoutNewWord() {
+        if (newWord < 0) {
+            return this;
+        }
         Command copy = new Command(words).takesUpTo(blockMillis);
-        copy.words.remove(index);
+        copy.words.remove(newWord);
         copy.takesTick = takesTick;
         return copy;
+    }
+
+    /** Asks EPREAD, if wanted, to name a stream whose trimmed events it passes over. */
+    Command withTrimmed(boolean wanted) {
+        return wanted ? addNewWord("WITHTRIMMED") : this;
     }
 
     /** Lets the command get AFTER_TICK on a connection that uses ticks. */

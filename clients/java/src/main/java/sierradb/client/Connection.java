@@ -1,5 +1,7 @@
 package sierradb.client;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import java.io.IOException;
 import java.lang.System.Logger.Level;
 import java.net.InetAddress;
@@ -49,7 +51,7 @@ final class Connection {
     private String nodeId = "";
     private int partitions;
     private boolean usesTicks;
-    private boolean knowsUnchecked;
+    private boolean isOfLastRelease;
     private long argumentMax = Long.MAX_VALUE;
     private long commandMax = Long.MAX_VALUE;
 
@@ -83,17 +85,12 @@ final class Connection {
             throw new SierraException(SierraException.NOPROTO, "the server runs SierraDB " + version
                     + ", and this client needs 0.11.0 or newer: upgrade the servers first");
         }
-        knowsUnchecked = !version.startsWith("0.11.");
+        isOfLastRelease = version.startsWith("0.11.");
         nodeId = node.get("peer_id").text();
         partitions = node.get("num_partitions").integer();
         argumentMax = node.get("max_argument_bytes").number();
         commandMax = node.get("max_command_bytes").number();
         usesTicks = options.appendsToLeaders() || options.routesReads();
-    }
-
-    /** Returns false for a server of 0.11, which lacks UNCHECKED, and checks only a condition with STRICT. */
-    boolean knowsUnchecked() {
-        return knowsUnchecked;
     }
 
     /** Returns whether the client sends commands to the leaders, and so names ticks. */
@@ -157,7 +154,8 @@ final class Connection {
     }
 
     /** Sends a command and returns its reply. After an error other than a reply, the connection is closed. */
-    Reply exchange(Command command, int timeoutMillis) {
+    Reply exchange(Command given, int timeoutMillis) {
+        Command command = isOfLastRelease ? given.withoutNewWord() : given;
         boolean gotTick = false;
         try {
             if (!usesTicks || !command.takesTick()) {
@@ -210,7 +208,7 @@ final class Connection {
             return reply;
         } catch (JedisDataException e) {
             answered = !e.getMessage().startsWith("ERR Protocol error");
-            throw SierraException.fromReply(e.getMessage());
+            throw SierraException.fromReply(decoded(e.getMessage()));
         } catch (IOException | JedisConnectionException e) {
             throw lost(e);
         } finally {
@@ -219,6 +217,18 @@ final class Connection {
                 close();
             }
         }
+    }
+
+    /** Jedis makes a character of each byte of an error, and extends its sign. */
+    private static String decoded(String error) {
+        byte[] bytes = new byte[error.length()];
+        for (int i = 0; i < bytes.length; i++) {
+            bytes[i] = (byte) error.charAt(i);
+            if ((char) bytes[i] != error.charAt(i)) { // this release of Jedis has decoded the text
+                return error;
+            }
+        }
+        return new String(bytes, UTF_8);
     }
 
     /** Sends PING unless a command is under way. To wait for the reply could time out, and close the connection. */

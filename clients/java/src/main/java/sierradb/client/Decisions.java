@@ -23,6 +23,8 @@ final class Decisions {
     private final Pool pool;
     private final String key;
     private final Query query;
+    private final Strictness strictness;
+    private final boolean refusesTrimmed;
     private final UnaryOperator<List<NewEvent>> asEffects; // only Once has it
 
     /**
@@ -41,11 +43,12 @@ final class Decisions {
         }
     }
 
-    Decisions(Pool pool, String key, Query query) {
-        this(pool, key, query, null);
+    /** Takes a search or an append. Unlike a decision, neither fails on deleted events. */
+    Decisions(Pool pool, String key, Query query, Strictness strictness) {
+        this(pool, key, query, new DecisionSettings(Objects.requireNonNull(strictness, "strictness"), true), null);
     }
 
-    Decisions(Pool pool, String key, Query query, UnaryOperator<List<NewEvent>> asEffects) {
+    Decisions(Pool pool, String key, Query query, DecisionSettings settings, UnaryOperator<List<NewEvent>> asEffects) {
         // A partition id would do for the search, and fail only after the decision.
         if (!key.startsWith("{") && key.length() < UUID_DIGITS) {
             throw SierraException.invalid("partition key \"" + key
@@ -54,20 +57,22 @@ final class Decisions {
         this.pool = pool;
         this.key = key;
         this.query = query;
+        strictness = settings.strictness();
+        refusesTrimmed = !settings.allowsDeleted();
         this.asEffects = asEffects;
     }
 
-    Found find(long from, int limit, Strictness strictness) {
-        Scan scan = Scan.ofPartition(pool, key, Range.from(from).limit(limit), filter(strictness));
+    Found find(long from, int limit) {
+        Scan scan = Scan.ofPartition(pool, key, Range.from(from).limit(limit), filter(), refusesTrimmed);
         List<Event> events = scan.stream().toList();
         return new Found(events, scan.next());
     }
 
-    Found findLast(int count, Strictness strictness) {
+    Found findLast(int count) {
         if (count < 1) {
             throw SierraException.invalid("last must be at least 1, got " + count);
         }
-        List<String> filter = filter(strictness).words();
+        List<String> filter = filter().words();
         Reply page = pool.call(new Command("EPSCAN", key, "+", "-", filter, "COUNT", Math.min(count, Paged.PAGE)));
         long end = page.get("next_sequence").number(); // later pages end earlier
         List<Event> events = new ArrayList<>(Events.ofPage(page, false));
@@ -77,51 +82,54 @@ final class Decisions {
             events.addAll(Events.ofPage(page, false));
         }
         Collections.reverse(events);
+        if (refusesTrimmed) { // EPSCAN does not report trimmed events
+            Range searched = Range.from(events.size() == count ? events.get(0).sequence() : 0).until(end);
+            Scan.ofPartition(pool, key, searched, filter(), true).stream().forEach(e -> { });
+        }
         return new Found(List.copyOf(events), end);
     }
 
-    /** Returns the filter of a search, after it has reported the probable mistakes of the query. */
-    private Query filter(Strictness strictness) {
-        query.mistake().or(this::prefixMistake).ifPresent(text -> pool.mistakes().report(text, strictness));
+    /** Returns the filter of a search, or refuses the probable mistakes of the query. */
+    private Query filter() {
+        query.mistake().or(this::prefixMistake).ifPresent(text -> Mistakes.refuse(text, strictness));
         pool.mistakes().checkMissing(key, strictness);
         query.checkMissing(pool.mistakes(), strictness);
         // Only a filtered page says where the search has ended, which may be far behind its last event.
         return query.equals(Query.all()) ? query.prefixes("") : query;
     }
 
-    Commit appendUnless(long from, List<NewEvent> events, Strictness strictness) {
-        query.mistake().ifPresent(text -> pool.mistakes().report(text, strictness));
+    Commit appendUnless(long from, List<NewEvent> events) {
+        query.mistake().ifPresent(text -> Mistakes.refuse(text, strictness));
         return new Append(events, strictness, asEffects).runUnless(pool, key, query, from);
     }
 
-    Optional<Commit> decide(Function<List<Event>, List<NewEvent>> decider, Strictness strictness) {
+    Optional<Commit> decide(Function<List<Event>, List<NewEvent>> decider) {
         // Each round reads from the beginning, because events of an earlier round may have been deleted.
-        return decideOn(() -> Basis.of(find(0, Integer.MAX_VALUE, strictness)), decider, strictness);
+        return decideOn(() -> Basis.of(find(0, Integer.MAX_VALUE)), decider);
     }
 
-    Optional<Commit> decideLast(int count, Function<List<Event>, List<NewEvent>> decider, Strictness strictness) {
+    Optional<Commit> decideLast(int count, Function<List<Event>, List<NewEvent>> decider) {
         if (query.items().size() > 1) {
-            pool.mistakes().doubt("decideLast counts the events of all items together, so the events of one item can "
-                    + "hide those of another; use a query with one item, or a cache. If that is meant, make the call "
-                    + "lenient", strictness, asEffects != null);
+            Mistakes.refuse("decideLast counts the events of all items together, so the events of one item can hide "
+                    + "those of another; use a query with one item, or a cache. If that is meant, make the call "
+                    + "lenient", strictness);
         }
-        return decideOn(() -> Basis.of(findLast(count, strictness)), decider, strictness);
+        return decideOn(() -> Basis.of(findLast(count)), decider);
     }
 
-    <S> Optional<Commit> decideCached(Cache<S> cache, Function<S, List<NewEvent>> decider, Strictness strictness) {
-        Query filter = filter(strictness);
+    <S> Optional<Commit> decideCached(Cache<S> cache, Function<S, List<NewEvent>> decider) {
+        Query filter = filter();
         String scope = digest(key + "\0" + String.join("\0", filter.words()));
-        Supplier<Basis<S>> search =
-                () -> cache.update(scope, from -> Scan.ofPartition(pool, key, Range.from(from), filter));
-        return cache.inTurn(() -> decideOn(search, decider, strictness));
+        Supplier<Basis<S>> search = () -> cache.update(scope,
+                from -> Scan.ofPartition(pool, key, Range.from(from), filter, refusesTrimmed));
+        return cache.inTurn(() -> decideOn(search, decider));
     }
 
     private static String digest(String text) {
         return Sha256.hex(SCOPE_BYTES, text.getBytes(UTF_8));
     }
 
-    private <T> Optional<Commit> decideOn(Supplier<Basis<T>> search, Function<T, List<NewEvent>> decider,
-            Strictness strictness) {
+    private <T> Optional<Commit> decideOn(Supplier<Basis<T>> search, Function<T, List<NewEvent>> decider) {
         List<NewEvent> decision = null;
         Deadline deadline = null;
         long from = 0;
@@ -133,13 +141,13 @@ final class Decisions {
                 checkPrefixes(decision);
                 // If no event matches, the node's strict check names the cause.
                 if (asEffects != null || decision.stream().anyMatch(query::matches)) {
-                    pool.mistakes().checkGuarded(decision, query::matches, strictness, asEffects != null);
+                    Mistakes.checkGuarded(decision, query::matches, strictness);
                 }
                 attempts = 0;
             }
             from = found.next();
             try {
-                return decision.isEmpty() ? Optional.empty() : Optional.of(appendUnless(from, decision, strictness));
+                return decision.isEmpty() ? Optional.empty() : Optional.of(appendUnless(from, decision));
             } catch (SierraException e) {
                 deadline = deadline == null ? Deadline.after(pool.patience()) : deadline;
                 boolean mayPassLater = e.is(SierraException.MATCHED) || e.is(SierraException.TOOLARGE);

@@ -124,10 +124,10 @@ abstract class DeletionCalls {
      *     timeouts of a group, lacks a limit of the policy that it replaces, or has the id of a stream as its prefix
      */
     public void keep(Policy policy) {
-        Retention.keep(pool, policy, null);
+        Retention.keep(pool, policy, Strictness.STRICT);
     }
 
-    /** Works like {@link #keep(Policy)}, whether or not the client is strict. */
+    /** Works like {@link #keep(Policy)}. Only a store in format 7 takes a lenient call as intended. */
     public void keep(Policy policy, Strictness strictness) {
         Retention.keep(pool, policy, Objects.requireNonNull(strictness, "strictness"));
     }

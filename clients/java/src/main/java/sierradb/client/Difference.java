@@ -1,11 +1,17 @@
 package sierradb.client;
 
+import com.google.gson.JsonElement;
 import java.lang.reflect.Field;
+import java.lang.reflect.Modifier;
+import java.lang.reflect.ParameterizedType;
+import java.lang.reflect.Type;
+import java.math.BigDecimal;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.EnumSet;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.IdentityHashMap;
 import java.util.Iterator;
 import java.util.List;
@@ -13,41 +19,61 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.PriorityQueue;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.Spliterator;
-import java.util.function.Consumer;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** Compares a value with its copy field by field, because equals may be missing, or may leave out fields. */
 final class Difference {
-    private static final int PARTS_MAX = 100; // for the hash of an element, and for the search of its copy
+    private static final int PARTS_MAX = 100; // for the hash of an element
+    private static final int HASH_DEPTH = 3;
+
+    // The generated equals of such a record compares all that it has, and is faster than reflection.
+    private static final ClassValue<Boolean> HAS_FULL_EQUALS = new ClassValue<>() {
+        @Override
+        protected Boolean computeValue(Class<?> type) {
+            return type.isRecord() && hasFullEquals(type, new HashSet<>());
+        }
+    };
 
     private final Map<Object, Object> seen = new IdentityHashMap<>(4); // many ways may lead to one object
     private final boolean isState; // which later events change, so its collections must keep their rules, too
+    private final Set<String> ignored; // names of fields, and keys of maps
 
-    private Difference(boolean isState) {
+    private Difference(boolean isState, Set<String> ignored) {
         this.isState = isState;
+        this.ignored = ignored;
     }
 
     /** Returns the first field that differs, as in {@code data.lines[].cents}. It quotes no value and no key. */
-    static Optional<String> between(Object value, Object copy) {
-        return new Difference(false).find(value, copy);
+    static Optional<String> between(Object value, Object copy, Set<String> ignored) {
+        return new Difference(false, ignored).find(value, copy);
     }
 
-    /** To encode the copy fills the caches of its getters, as it has done in the value. */
-    static <T> Optional<String> afterEncoding(T value, T copy, Consumer<T> encode, boolean isState) {
-        attempt(() -> encode.accept(copy));
-        return new Difference(isState).find(value, copy);
+    /** Returns the first part of a state that differs in its copy, or that would answer later events in another way. */
+    static Optional<String> inState(Object state, Object copy) {
+        return new Difference(true, Set.of()).find(state, copy);
     }
 
-    /** Runs a step of a check, which must not fail a call: a getter may need a field that is missing, for example. */
-    static void attempt(Runnable step) {
-        try {
-            step.run();
-        } catch (RuntimeException | StackOverflowError unable) {
-            return;
+    private static boolean hasFullEquals(Type type, Set<Class<?>> visited) {
+        if (type instanceof ParameterizedType generic) {
+            return List.of(List.class, Set.class, Map.class, Optional.class).contains(generic.getRawType())
+                    && Stream.of(generic.getActualTypeArguments()).allMatch(part -> hasFullEquals(part, visited));
         }
+        if (!(type instanceof Class<?> kind) || kind.isArray()) {
+            return false;
+        }
+        if (!kind.isRecord()) {
+            return kind.isEnum() || kind == BigDecimal.class
+                    || SharedParts.isOfJdk(kind) && Modifier.isFinal(kind.getModifiers());
+        }
+        boolean isGenerated = Stream.of(kind.getDeclaredMethods())
+                .allMatch(method -> !method.getName().equals("equals") || Modifier.isFinal(method.getModifiers()));
+        return isGenerated && (!visited.add(kind) || Stream.of(kind.getRecordComponents())
+                .allMatch(component -> hasFullEquals(component.getGenericType(), visited)));
     }
 
     private Optional<String> find(Object value, Object copy) {
@@ -61,12 +87,14 @@ final class Difference {
     private Optional<String> in(Object a, Object b) {
         if (a == b || a == null || b == null || a instanceof Enum || a instanceof String) {
             return unless(Objects.equals(a, b));
+        } else if (!isState && (HAS_FULL_EQUALS.get(a.getClass()) || a instanceof JsonElement) && a.equals(b)) {
+            return Optional.empty();
         } else if (isState && sortingOf(a) > sortingOf(b)) {
             return Optional.of("");
         } else if (a instanceof Optional<?> one && b instanceof Optional<?> other) {
             return in(one.orElse(null), other.orElse(null));
         } else if (a instanceof Map<?, ?> one && b instanceof Map<?, ?> other) {
-            return inCollection(a, b, one.entrySet(), other.entrySet());
+            return inCollection(a, b, entriesOf(one), entriesOf(other));
         } else if (a instanceof Map.Entry<?, ?> one && b instanceof Map.Entry<?, ?> other) {
             return in(one.getKey(), other.getKey()).or(() -> in(one.getValue(), other.getValue()));
         } else if (a instanceof Collection<?> one && b instanceof Collection<?> other) {
@@ -81,6 +109,11 @@ final class Difference {
             return unless(a.equals(b) || (a.hashCode() == System.identityHashCode(a) && textOf(a).equals(textOf(b))));
         }
         return inFields(a, b);
+    }
+
+    private Collection<?> entriesOf(Map<?, ?> map) {
+        return ignored.isEmpty() ? map.entrySet()
+                : map.entrySet().stream().filter(entry -> !ignored.contains(String.valueOf(entry.getKey()))).toList();
     }
 
     /**
@@ -127,7 +160,7 @@ final class Difference {
         for (Field field : SharedParts.fieldsOf(a.getClass())) {
             Object part = SharedParts.read(field, a);
             Optional<String> found = in(part, SharedParts.read(field, b));
-            if (found.isPresent() && !isCachedHashCode(part, a, b)) {
+            if (found.isPresent() && !ignored.contains(field.getName()) && !isCachedHashCode(part, a, b)) {
                 seen.remove(a);
                 return Optional.of("." + field.getName() + found.get());
             }
@@ -158,12 +191,20 @@ final class Difference {
             if (byKey.containsKey(keyOf(part))) {
                 found = in(part, byKey.get(keyOf(part))).map(field -> "[]" + field);
             } else {
-                byHash = byHash != null ? byHash : b.stream().collect(Collectors.groupingBy(e -> hashOf(keyOf(e), 3)));
-                List<Object> alike = byHash.getOrDefault(hashOf(keyOf(part), 3), List.of());
-                found = unless(alike.size() > PARTS_MAX || alike.stream().anyMatch(other -> in(part, other).isEmpty()));
+                int depth = ignored.isEmpty() ? HASH_DEPTH : 0; // an ignored field would change the hash
+                if (byHash == null) {
+                    byHash = b.stream().collect(Collectors.groupingBy(other -> hashOf(keyOf(other), depth)));
+                }
+                List<Object> alike = byHash.getOrDefault(hashOf(keyOf(part), depth), List.of());
+                found = unless(alike.stream().anyMatch(other -> in(part, other).isEmpty()));
             }
         }
         return found;
+    }
+
+    /** Returns a hash of the fields of a value, also if its class has no hashCode. */
+    static long hashOf(Object value) {
+        return hashOf(value, HASH_DEPTH);
     }
 
     /**

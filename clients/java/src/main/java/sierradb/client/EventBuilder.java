@@ -60,8 +60,8 @@ public final class EventBuilder {
         UUID id = Objects.requireNonNullElseGet(content.id(), UUID::randomUUID);
         Instant time = Instant.ofEpochMilli(content.time() == null ? 0 : content.time().toEpochMilli());
         UUID key = new StreamId(content.stream(), content.partitionKey()).withKey().partitionKey();
-        return new Event(id, content.stream(), content.name(), version, time, content.payload().clone(),
-                content.metadata().clone(), content.tags(), key, partition, sequence,
+        return new Event(id, content.stream(), content.name(), version, time, content.payload(),
+                content.metadata(), content.tags(), key, partition, sequence,
                 Objects.requireNonNullElse(transaction, id), Optional.ofNullable(position));
     }
 }

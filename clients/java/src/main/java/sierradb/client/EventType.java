@@ -3,15 +3,17 @@ package sierradb.client;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import com.google.errorprone.annotations.CheckReturnValue;
-import java.lang.System.Logger.Level;
-import java.lang.reflect.RecordComponent;
+import com.google.gson.JsonElement;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
-import java.util.function.BiFunction;
+import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
@@ -28,31 +30,57 @@ import java.util.stream.Stream;
 @CheckReturnValue
 public final class EventType<T> {
     /** The notice that {@code forget} appends. Its data is null. */
-    public static final EventType<Void> FORGOTTEN =
-            new EventType<>(Event.FORGOTTEN, null, 1, Map.of(), none -> List.of(), null);
+    public static final EventType<Void> FORGOTTEN = new EventType<>(Event.FORGOTTEN, null);
 
     private static final String NO_FIELDS = "{}";
+    private static final String ALL_FIELDS = "*";
+
+    /** Reads the events of another schema. */
+    private record Upcaster<O, T>(Codec<O> codec, Function<? super O, ? extends T> convert) {
+        T read(String json, EventType<T> type, Predicate<String> mayPassOver) {
+            O old = new StoredFields<>(codec, mayPassOver, type.unstored).decode(json);
+            if (old instanceof Map || old instanceof Iterable || old instanceof JsonElement) {
+                // Such a value takes any field, so only the result of the function shows which ones are read.
+                Codec<T> both = Codec.of(type.codec::encode, text -> convert.apply(codec.decode(text)));
+                return new StoredFields<>(both, mayPassOver, type.unstored).decode(json);
+            }
+            T data = convert.apply(old);
+            // The function may have changed its argument.
+            StoredFields.checkSame(Difference.between(data, convert.apply(codec.decode(json)), type.unstored));
+            return data;
+        }
+    }
 
     private final String name;
     private final Codec<T> codec; // null for the notice
-    private final int schema;
-    private final Map<Integer, BiFunction<UnknownFields, String, T>> upcasters;
-    private final Function<T, List<String>> tags;
-    private final UnknownFields unknown; // null for the notice
+    private int schema = 1;
+    private Map<Integer, Upcaster<?, T>> upcasters = Map.of();
+    private Function<T, List<String>> tags = data -> List.of();
+    private Set<String> unread = Set.of();
+    private Set<String> skippable = Set.of();
+    private Set<String> unstored = Set.of();
+    private byte[] metadata = {}; // of a new event
 
-    private EventType(String name, Codec<T> codec, int schema,
-            Map<Integer, BiFunction<UnknownFields, String, T>> upcasters, Function<T, List<String>> tags,
-            UnknownFields unknown) {
-        if (upcasters.containsKey(schema)) {
-            throw new IllegalArgumentException(name + " has an upcaster for its own schema " + schema
-                    + ": call schema with the present number before you add upcasters");
-        }
+    private EventType(String name, Codec<T> codec) {
         this.name = name;
         this.codec = codec;
-        this.schema = schema;
-        this.upcasters = upcasters;
-        this.tags = tags;
-        this.unknown = unknown;
+    }
+
+    private EventType<T> with(Consumer<EventType<T>> change) {
+        EventType<T> type = new EventType<>(name, codec);
+        type.schema = schema;
+        type.upcasters = upcasters;
+        type.tags = tags;
+        type.unread = unread;
+        type.skippable = skippable;
+        type.unstored = unstored;
+        change.accept(type);
+        if (type.upcasters.containsKey(type.schema)) {
+            throw new IllegalArgumentException(name + " has an upcaster for its own schema " + type.schema
+                    + ": call schema with the present number before you add upcasters");
+        }
+        type.metadata = type.mergeInto(new byte[0]);
+        return type;
     }
 
     /**
@@ -65,23 +93,7 @@ public final class EventType<T> {
             throw new IllegalArgumentException("an event type can't have the name \"" + name + "\": choose another. "
                     + "For the notice of forget, use EventType.FORGOTTEN");
         }
-        checkStrictness(name, Objects.requireNonNull(codec, "codec"));
-        return new EventType<>(name, codec, 1, Map.of(), data -> List.of(), new UnknownFields(name, Set.of()));
-    }
-
-    /** With a codec that makes up the fields of a record, a renamed field would read as null or 0. */
-    private static void checkStrictness(String name, Codec<?> codec) {
-        Object empty;
-        try {
-            empty = codec.decode(NO_FIELDS);
-        } catch (IllegalArgumentException refused) {
-            return;
-        }
-        if (empty instanceof Record && Stream.of(empty.getClass().getRecordComponents()).map(RecordComponent::getType)
-                .anyMatch(type -> !type.getName().startsWith("java.util.Optional"))) {
-            SierraDB.LOG.log(Level.WARNING, "the codec of " + name + " reads {} without an error, so a missing or "
-                    + "renamed field becomes null or 0; let it fail for a missing field, unless that is an Optional");
-        }
+        return new EventType<>(name, Objects.requireNonNull(codec, "codec"));
     }
 
     /**
@@ -89,7 +101,7 @@ public final class EventType<T> {
      * meaning, or add one that is not optional, and add an {@link #upcaster} for the old schema.
      */
     public EventType<T> schema(int number) {
-        return new EventType<>(name, codec, checked(number), upcasters, tags, unknown);
+        return with(type -> type.schema = checked(number));
     }
 
     /**
@@ -102,12 +114,12 @@ public final class EventType<T> {
      */
     public <O> EventType<T> upcaster(int number, Codec<O> codecOfSchema, Function<? super O, ? extends T> convert) {
         Objects.requireNonNull(convert, "convert");
-        checkStrictness(name + " for schema " + number, Objects.requireNonNull(codecOfSchema, "codecOfSchema"));
-        Map<Integer, BiFunction<UnknownFields, String, T>> all = new HashMap<>(upcasters);
-        if (all.put(checked(number), (fields, json) -> fields.decode(json, codecOfSchema, convert)) != null) {
+        Objects.requireNonNull(codecOfSchema, "codecOfSchema");
+        Map<Integer, Upcaster<?, T>> all = new HashMap<>(upcasters);
+        if (all.put(checked(number), new Upcaster<O, T>(codecOfSchema, convert)) != null) {
             throw new IllegalArgumentException(name + " has two upcasters for schema " + number + ": remove one");
         }
-        return new EventType<>(name, codec, schema, all, tags, unknown);
+        return with(type -> type.upcasters = all);
     }
 
     private static int checked(int schema) {
@@ -120,14 +132,39 @@ public final class EventType<T> {
     /** Adds tags that new events get from their data. Stored events keep the tags that they have. */
     public EventType<T> tags(Function<? super T, List<String>> ofData) {
         Objects.requireNonNull(ofData, "ofData");
-        return new EventType<>(name, codec, schema, upcasters,
-                data -> Stream.concat(tags.apply(data).stream(), ofData.apply(data).stream()).distinct().toList(),
-                unknown);
+        return with(type -> type.tags =
+                data -> Stream.concat(tags.apply(data).stream(), ofData.apply(data).stream()).distinct().toList());
     }
 
-    /** Names stored fields, at any depth, that the codec drops on purpose. Any other that it drops gets one warning. */
+    /**
+     * Names stored fields, at any depth, that this reader passes over. Any other field that has a value and is not read
+     * makes its event unreadable. {@code "*"} stands for all fields that the codec does not read.
+     */
     public EventType<T> unread(String... fields) {
-        return new EventType<>(name, codec, schema, upcasters, tags, unknown.alsoUnread(List.of(fields)));
+        return with(type -> type.unread = union(unread, fields));
+    }
+
+    /**
+     * Names fields as they are stored, at any depth, that readers may pass over because they change no result. Each new
+     * event has these names in its metadata, so such a field can be added in one release.
+     */
+    public EventType<T> skippable(String... fields) {
+        if (List.of(fields).contains(ALL_FIELDS)) {
+            throw new IllegalArgumentException("skippable takes no *: name each field that readers may pass over");
+        }
+        return with(type -> type.skippable = union(skippable, fields));
+    }
+
+    /**
+     * Names fields of the program's classes, at any depth, that the codec leaves out or changes on purpose, such as a
+     * masked token. An annotation such as {@code JsonIgnore} does not say that, because it may be meant for an API.
+     */
+    public EventType<T> unstored(String... fields) {
+        return with(type -> type.unstored = union(unstored, fields));
+    }
+
+    private static Set<String> union(Set<String> names, String... more) {
+        return Stream.concat(names.stream(), Stream.of(more)).collect(Collectors.toUnmodifiableSet());
     }
 
     /** Returns the name of the events. */
@@ -136,18 +173,17 @@ public final class EventType<T> {
     }
 
     /**
-     * Returns an event to append. It keeps its schema, whichever metadata it gets later.
+     * Returns an event to append. It keeps its schema and its skippable fields, whichever metadata it gets later.
      *
-     * @throws IllegalArgumentException if the data would not come back equal from the codec. A change that no
-     *     {@code equals} shows may be that of a cache, so it gets a warning, unless its field is transient. That
-     *     comparison looks at the first 100 events of the type, and then at one in 256.
+     * @throws Codec.MisfitException if a field would not come back from the codec as it is, unless that field is
+     *     {@link #unstored} or transient
      */
     public NewEvent of(String stream, T data) {
         if (codec == null) {
             throw new IllegalArgumentException("only forget appends the notice; for a test, make it with NewEvent.of");
         }
         byte[] payload = encode(Objects.requireNonNull(data, "data"));
-        return NewEvent.of(stream, name, payload).inSchema(schema).tags(tags.apply(data).toArray(String[]::new));
+        return NewEvent.typed(stream, this, payload, metadata, tags.apply(data));
     }
 
     private byte[] encode(T data) {
@@ -155,27 +191,61 @@ public final class EventType<T> {
         byte[] payload = written == null ? new byte[0] : written.getBytes(UTF_8);
         // To parse each payload would cost more than the codec does, which has to read the text below anyway.
         if (written == null || (!written.startsWith("{\"") && Json.parse(payload).isEmpty())) {
-            throw new IllegalArgumentException("the codec of " + name + " must return JSON");
+            throw new Codec.MisfitException("the codec of " + name + " must return JSON");
         }
-        String json = jsonIn(payload);
-        T copy = codec.decode(json);
-        // If two copies differ, too, the class does not compare its values, and equals proves nothing.
-        if (!Command.isUnicode(written) || (!data.equals(copy) && Objects.equals(copy, codec.decode(json)))) {
-            throw new IllegalArgumentException(changeOf(Difference.between(data, copy).orElse("the data")));
+        Optional<String> changed = Command.isUnicode(written) ? changeIn(data, orNoFields(written))
+                : Optional.of("a text with half a surrogate pair");
+        if (changed.isPresent()) {
+            throw new Codec.MisfitException(changed.get() + " of a new " + name + " does not come back from its codec "
+                    + "as it is: correct the codec, or give the field a type that JSON can hold. If that is meant, add "
+                    + "the field to the type's option unstored");
         }
-        unknown.checkNew(() -> Difference.afterEncoding(data, copy, codec::encode, false).map(this::changeOf));
         return payload;
     }
 
-    private String changeOf(String field) {
-        return field + " of a new " + name + " does not come back from its codec as it is: correct the codec, or give "
-                + "the field a type that JSON can hold. If the field is only a cache, declare it as transient";
+    /** Reads the JSON of new data as a reader would, and returns the first field that has changed. */
+    private Optional<String> changeIn(T data, String json) {
+        T copy;
+        try {
+            copy = new StoredFields<>(codec, field -> isUnread(field) || skippable.contains(field), unstored)
+                    .decode(json);
+        } catch (StoredFields.LossException loss) {
+            return Optional.of(Difference.between(data, codec.decode(json), unstored).orElseThrow(
+                    () -> new Codec.MisfitException("a new " + name + " would be unreadable, because it "
+                            + loss.getMessage())));
+        }
+        Optional<String> changed = Difference.between(data, copy, unstored);
+        if (changed.isPresent() || !unstored.isEmpty() || data instanceof Record) {
+            return changed;
+        }
+        // An equals may see more than reflection does. It proves nothing if two copies differ, too.
+        boolean differs = data.hashCode() != System.identityHashCode(data) && !data.equals(copy)
+                && copy.equals(codec.decode(json));
+        return differs ? Optional.of("the data") : Optional.empty();
+    }
+
+    private boolean isUnread(String field) {
+        return unread.contains(field) || unread.contains(ALL_FIELDS);
+    }
+
+    byte[] mergeInto(byte[] givenMetadata) {
+        return TypeMetadata.merge(givenMetadata, name, schema, skippable);
+    }
+
+    /** Returns whether a stored event has the data of a new one, although another release may have written it. */
+    boolean hasSameData(Event stored, NewEvent made) {
+        try {
+            return Difference.between(read(stored), read(Event.builder(made).build()), unstored).isEmpty();
+        } catch (UnreadableException e) {
+            return false;
+        }
     }
 
     /**
      * Returns the data of a stored event, in the present schema.
      *
-     * @throws UnreadableException if the event has another name, an unknown schema, or data that does not fit
+     * @throws UnreadableException if the event has another name, an unknown schema, data that does not fit, a field
+     *     that is not read, or a default that differs between two reads
      */
     public T read(Event e) {
         if (!e.name().equals(name)) {
@@ -184,29 +254,62 @@ public final class EventType<T> {
         if (codec == null) {
             return null;
         }
-        int stored = Schemas.in(e.metadata()).orElseThrow(
+        int stored = TypeMetadata.schemaIn(e.metadata()).orElseThrow(
                 () -> new UnreadableException(e, "has a schema that is no whole number from 1 on", null));
         if (stored != schema && !upcasters.containsKey(stored)) {
             throw new UnreadableException(e, "has the unknown schema " + stored + ": add an upcaster", null);
         }
         try {
             String json = jsonIn(e.payload());
-            T data = stored == schema ? unknown.decode(json, codec, same -> same)
-                    : upcasters.get(stored).apply(unknown, json);
+            Predicate<String> mayPassOver = new PassedOver(e.metadata());
+            T data = stored == schema ? new StoredFields<>(codec, mayPassOver, unstored).decode(json)
+                    : upcasters.get(stored).read(json, this, mayPassOver);
             return Objects.requireNonNull(data, "the data is null");
-        } catch (RuntimeException cause) {
-            String detail = cause instanceof Codec.MisfitException ? " (" + cause.getMessage() + ")" : "";
-            throw new UnreadableException(e, "has data that does not fit schema " + stored + " of its type" + detail
-                    + ": correct the codec, or raise the schema and add an upcaster, which must keep a new field where "
-                    + "stored events already have it", cause);
+        } catch (StoredFields.LossException loss) {
+            throw new UnreadableException(e, loss.getMessage(), null);
+        } catch (Codec.MisfitException misfit) {
+            throw unfit(e, stored, misfit.getMessage(), misfit.codecError().orElse(null));
+        } catch (RuntimeException error) {
+            throw unfit(e, stored, error.getClass().getName(), error);
+        }
+    }
+
+    private static UnreadableException unfit(Event e, int schema, String detail, Throwable codecError) {
+        return new UnreadableException(e, "has data that does not fit schema " + schema + " of its type (" + detail
+                + "): correct the codec, or raise the schema and add an upcaster, which must keep a new field where "
+                + "stored events already have it", codecError);
+    }
+
+    /** The fields of one event that need not be read. Most events need no look at their metadata. */
+    private final class PassedOver implements Predicate<String> {
+        private final byte[] storedMetadata;
+        private Set<String> marked;
+
+        PassedOver(byte[] storedMetadata) {
+            this.storedMetadata = storedMetadata;
+        }
+
+        @Override
+        public boolean test(String field) {
+            if (isUnread(field)) {
+                return true;
+            }
+            if (marked == null) {
+                marked = TypeMetadata.skippableIn(storedMetadata);
+            }
+            return marked.contains(field);
         }
     }
 
     private static String jsonIn(byte[] payload) {
         String json = new String(payload, UTF_8);
         if (json.indexOf('\uFFFD') >= 0 && Json.parse(payload).isEmpty()) {
-            throw new IllegalArgumentException("the payload is not UTF-8");
+            throw new Codec.MisfitException("the payload is not UTF-8");
         }
+        return orNoFields(json);
+    }
+
+    private static String orNoFields(String json) {
         return json.isEmpty() || json.strip().equals("null") ? NO_FIELDS : json;
     }
 

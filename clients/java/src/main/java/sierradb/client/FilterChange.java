@@ -49,7 +49,7 @@ final class FilterChange {
     Checked check(String stored, Backlog via) {
         boolean listed = stored.startsWith(Position.TYPES);
         if (listed && !projection.isExhaustive()) {
-            throw refusal("has the checkpoint of an exhaustive model: set that option again, or " + REBUILD);
+            throw refusal("has the checkpoint of an exhaustive model: remove ignoreOthers, or " + REBUILD);
         }
         Position position = Position.parse(stored);
         String digest = position.digest();
@@ -78,7 +78,7 @@ final class FilterChange {
         Set<String> handled = hashesOf(projection.typeNames().stream());
         Set<String> met = hashesOf(events.stream().map(Event::name).distinct());
         if (!before.digest.isEmpty() && met.stream().filter(handled::contains).allMatch(before.types::contains)) {
-            // A release without the option can still go on from this form.
+            // A release that ignores other types can still go on from this form.
             String stored = Places.withDigest(position.toString(), before.digest);
             return new Checked(stored, position, before.types, before.digest);
         }
@@ -99,7 +99,7 @@ final class FilterChange {
         searched.put(gained, plain);
         if (!projection.isExhaustive()) {
             // The statement changes nothing once an old instance has moved the checkpoint, perhaps past such an event.
-            throw refusal(change + "no such event. To keep its tables, make it exhaustive, or stop its old instances, "
+            throw refusal(change + "no such event. To keep its tables, remove ignoreOthers, or stop its old instances, "
                     + "and run: UPDATE " + Checkpoint.TABLE + " SET position = '" + plain + "' WHERE name = '" + model
                     + "' AND position = '" + position + "'");
         }

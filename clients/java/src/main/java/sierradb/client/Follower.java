@@ -35,7 +35,7 @@ public final class Follower implements AutoCloseable {
         this.options = options;
         this.handler = handler;
         position = pages.position();
-        loop = new Loop("sierradb-follower", this::run, () -> {
+        loop = new Loop("sierradb-follower", pages.errorLog(), this::run, () -> {
             stopping.countDown();
             pages.abort();
         });
@@ -140,8 +140,8 @@ public final class Follower implements AutoCloseable {
                     throw e;
                 }
                 long delay = options.delayMillis(tries);
-                SierraDB.LOG.log(tries == 1 ? Level.WARNING : Level.DEBUG,
-                        "a follower's handler has failed in try " + tries + "; retrying in " + delay + " ms", e);
+                pages.errorLog().log(tries == 1 ? Level.WARNING : Level.DEBUG,
+                        "a follower's handler has failed in try " + tries + ", and runs again in " + delay + " ms", e);
                 if (stopping.await(delay, TimeUnit.MILLISECONDS)) {
                     throw e;
                 }

@@ -28,14 +28,17 @@ public final class Group {
     private final String name;
     private final boolean isForced;
     private final OnPark onPark; // null: not given
+    private final Strictness strictness;
 
     Group(Pool pool, Consumer<Loop> starter, String name) {
-        this(pool, starter, name, false, null);
+        this(pool, starter, name, false, null, Strictness.STRICT);
     }
 
-    private Group(Pool pool, Consumer<Loop> starter, String name, boolean isForced, OnPark onPark) {
+    private Group(Pool pool, Consumer<Loop> starter, String name, boolean isForced, OnPark onPark,
+            Strictness strictness) {
         this.isForced = isForced;
         this.onPark = onPark;
+        this.strictness = strictness;
         this.pool = pool;
         this.starter = starter;
         this.name = Objects.requireNonNull(name, "name");
@@ -97,7 +100,12 @@ public final class Group {
      * before their delay has passed.
      */
     public Group force() {
-        return new Group(pool, starter, name, true, onPark);
+        return new Group(pool, starter, name, true, onPark, strictness);
+    }
+
+    /** Returns a view of this group whose calls are taken as intended, as with {@link Strictness#LENIENT}. */
+    public Group lenient() {
+        return new Group(pool, starter, name, isForced, onPark, Strictness.LENIENT);
     }
 
     /**
@@ -105,7 +113,7 @@ public final class Group {
      * its stream. Without it, they accept an existing group with either value.
      */
     public Group onPark(OnPark choice) {
-        return new Group(pool, starter, name, isForced, Objects.requireNonNull(choice, "choice"));
+        return new Group(pool, starter, name, isForced, Objects.requireNonNull(choice, "choice"), strictness);
     }
 
     private static long millisOf(Duration after) {
@@ -116,8 +124,8 @@ public final class Group {
     }
 
     private Group createWith(GroupSettings settings, Long afterMillis, Position from) {
-        Query.mistakeInPrefixes(List.of(settings.prefix())).ifPresent(pool.mistakes()::warn);
-        Query.mistakeIn(settings.names()).ifPresent(pool.mistakes()::warn); // the call has no way to say it is meant
+        Query.mistakeInPrefixes(List.of(settings.prefix())).or(() -> Query.mistakeIn(settings.names()))
+                .ifPresent(text -> Mistakes.refuse(text, strictness));
         Command command = command("CREATE").option("PREFIX", settings.prefix().isEmpty() ? null : settings.prefix())
                 .option("EVENTS", settings.names().isEmpty() ? null : Query.nameList(settings.names()));
         return send(command, settings, afterMillis, from);
@@ -128,14 +136,14 @@ public final class Group {
             throw SierraException.invalid("a query goes with neither a prefix nor names in the settings: put them into "
                     + "the query");
         }
-        query.mistake().ifPresent(pool.mistakes()::warn);
-        query.checkMissing(pool.mistakes(), null);
+        query.mistake().ifPresent(text -> Mistakes.refuse(text, strictness));
+        query.checkMissing(pool.mistakes(), strictness);
         return send(command("CREATE").add(query.words()), settings, afterMillis, from);
     }
 
     /** Without a position, the node accepts only a group that exists. */
     private Group send(Command create, GroupSettings settings, Long afterMillis, Position from) {
-        pool.mistakes().checkLease("timeout", settings.timeout());
+        Mistakes.checkLease("timeout", settings.timeout(), strictness);
         if (afterMillis == null && settings.timeout().compareTo(LONG_TIMEOUT) >= 0) {
             pool.mistakes().warn("the timeout of a group delays no event, and only says how long those of a silent "
                     + "worker wait; for a delay, use createDelayed. Workers extend their leases, so a slow handler "
@@ -165,28 +173,26 @@ public final class Group {
     /**
      * Replaces all names and tags of the group by the items of a query; {@link Query#all()} selects every event of the
      * group's streams. The group keeps its progress, and the new filter selects all events that are stored after the
-     * call has returned. A change that drops names logs a warning.
+     * call has returned.
      *
      * @throws SierraException {@code SYNTAX} if the query has prefixes other than the group's, which can't change;
-     *     {@code INVALIDARG} if the group selects by tag and the query has only names
+     *     {@code INVALIDARG} if the change drops names, or if the group selects by tag and the query has only names
      */
     public void updateFilter(Query query) {
-        changeFilter(query, null);
+        updateFilter(query, strictness);
     }
 
     /** Works like {@link #updateFilter(Query)}. {@link Strictness#LENIENT} says that it is meant to drop names. */
-    public void updateFilter(Query query, Strictness strictness) {
-        changeFilter(query, Objects.requireNonNull(strictness, "strictness"));
-    }
-
-    private void changeFilter(Query query, Strictness strictness) {
-        query.mistake().ifPresent(text -> pool.mistakes().doubt(text, strictness, strictness == Strictness.STRICT));
-        String dropped = query.selectedNames().map(this::namesBeyond).orElse("");
-        pool.call(command("UPDATE").add(query.words()).add(query.items().isEmpty() ? List.of("ALLEVENTS") : List.of()));
-        if (!dropped.isEmpty()) {
-            pool.mistakes().doubt("updateFilter has dropped names from a filter; the group \"" + name + "\" now skips "
-                    + dropped + ". Repeat the names that should stay, or pass Strictness.LENIENT", strictness, false);
+    public void updateFilter(Query query, Strictness ofCall) {
+        if (Objects.requireNonNull(ofCall, "strictness") == Strictness.STRICT) {
+            query.mistake().ifPresent(Mistakes::refuse);
+            String dropped = query.selectedNames().map(this::namesBeyond).orElse("");
+            if (!dropped.isEmpty()) {
+                throw Mistakes.refusal("updateFilter would drop names from a filter; the group \"" + name + "\" would "
+                        + "skip " + dropped + ". Repeat the names that should stay, or pass Strictness.LENIENT");
+            }
         }
+        pool.call(command("UPDATE").add(query.words()).add(query.items().isEmpty() ? List.of("ALLEVENTS") : List.of()));
     }
 
     /** Describes the names that the group selects, and that are not among the wanted ones. */
@@ -200,7 +206,7 @@ public final class Group {
 
     /** Changes the timeout and the number of tries. The group keeps its progress. */
     public void update(Duration timeout, int tries) {
-        pool.mistakes().checkLease("timeout", timeout);
+        Mistakes.checkLease("timeout", timeout, strictness);
         pool.call(command("UPDATE").add("TIMEOUT", timeout.toMillis(), "TRIES", tries));
     }
 
@@ -237,7 +243,7 @@ public final class Group {
 
     private Worker start(WorkerOptions options, Handler<Job> handler, boolean untilEnd) {
         Objects.requireNonNull(handler, "handler");
-        options.check(pool.mistakes());
+        options.check(pool.mistakes(), strictness);
         Reply listed = listing().orElseGet(() -> pool.call(command("STATE"))); // the node says why it is not listed
         if (handler instanceof JobHandler byType) {
             filterOf(listed).selectedNames().ifPresent(selected -> checkCases(byType, selected));

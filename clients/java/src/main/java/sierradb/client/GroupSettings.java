@@ -17,9 +17,6 @@ import java.util.List;
  */
 @CheckReturnValue
 public record GroupSettings(String prefix, List<String> names, Duration timeout, int tries) {
-    // Settings belong to no client, so not even a strict one can refuse them.
-    private static final Mistakes MISTAKES = new Mistakes(false);
-
     /** Copies the list. */
     public GroupSettings {
         names = List.copyOf(names);
@@ -30,11 +27,11 @@ public record GroupSettings(String prefix, List<String> names, Duration timeout,
         return new GroupSettings("", List.of(), Duration.ofSeconds(30), 5);
     }
 
-    /** Sets the prefix. The settings have only one, so a call that replaces another logs a warning. */
+    /** Sets the prefix. The settings have only one, so a call that replaces another is refused. */
     public GroupSettings prefix(String streamPrefix) {
         if (!prefix.isEmpty() && !streamPrefix.isEmpty() && !prefix.equals(streamPrefix)) {
-            MISTAKES.warn("a second call of GroupSettings.prefix replaces the first; create a group for each prefix. "
-                    + "If the replacement is meant, call prefix(\"\") in between");
+            Mistakes.refuse("a second call of GroupSettings.prefix replaces the first; create a group for each "
+                    + "prefix. If the replacement is meant, call prefix(\"\") in between");
         }
         return new GroupSettings(streamPrefix, names, timeout, tries);
     }

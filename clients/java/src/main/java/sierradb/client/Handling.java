@@ -36,13 +36,28 @@ final class Handling {
 
     /** Throws unless the event is done. */
     void run(String group) throws Exception {
-        if (pool.tracing().isPresent()) {
-            pool.tracing().get().wrap(group, job, job.cause().lineage().trace(), same -> callHandler());
-        } else {
+        if (pool.tracing().isEmpty()) {
             callHandler();
+            return;
+        }
+        try {
+            pool.tracing().get().wrap(group, job, job.cause().lineage().trace(), same -> callHandlerInSpan());
+        } catch (RedactedException redacted) {
+            throw redacted.<RuntimeException>rethrowOriginal();
         }
         if (!done) {
-            throw new IllegalStateException("Tracing.wrap must call the handler, and pass on its exception");
+            throw SierraException.invalid("Tracing.wrap must call the handler, and pass on its exception");
+        }
+    }
+
+    private void callHandlerInSpan() throws Exception {
+        try {
+            callHandler();
+        } catch (Exception | Error e) {
+            if (pool.errorLog().redact(e) instanceof RedactedException redacted) {
+                throw redacted;
+            }
+            throw e;
         }
     }
 
@@ -58,8 +73,8 @@ final class Handling {
             CURRENT.remove();
         }
         if (createdOutcome) {
-            pool.mistakes().warn("a handler has created a LaterException or a ParkException and has then returned, so "
-                    + "its event counts as done; throw the exception, and don't catch it");
+            throw Mistakes.refusal("a handler has created a LaterException or a ParkException and has then returned; "
+                    + "throw the exception, and don't catch it");
         }
         done = true;
     }

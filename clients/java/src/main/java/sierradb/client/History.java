@@ -19,17 +19,17 @@ final class History {
     private final Pool pool;
     private final StreamId stream;
     private final long until;
+    private final boolean allowsDeleted;
     private final Consumer<Event> onEvent;
-    private final Consumer<String> onDeleted;
     private long next;
 
-    /** onDeleted gets a phrase that names what is missing. An erased event is passed to onEvent after that. */
-    History(Pool pool, StreamId stream, long until, Consumer<Event> onEvent, Consumer<String> onDeleted) {
+    /** If deleted events are allowed, onEvent also gets the erased ones. */
+    History(Pool pool, StreamId stream, long until, boolean allowsDeleted, Consumer<Event> onEvent) {
         this.pool = pool;
         this.stream = stream;
         this.until = until;
+        this.allowsDeleted = allowsDeleted;
         this.onEvent = onEvent;
-        this.onDeleted = onDeleted;
     }
 
     void visitAll() {
@@ -75,7 +75,7 @@ final class History {
             return;
         }
         if (e.isErased()) {
-            onDeleted.accept("the event with version " + next + " of the stream \"" + stream.id() + "\" is erased");
+            checkAllowed("the event with version " + next + " of the stream \"" + stream.id() + "\" is erased");
         }
         onEvent.accept(e);
         next++;
@@ -83,9 +83,16 @@ final class History {
 
     private void skipTo(long version) {
         if (version > next && next <= until) {
-            onDeleted.accept("the events of the stream \"" + stream.id() + "\" before version " + version
+            checkAllowed("the events of the stream \"" + stream.id() + "\" before version " + version
                     + " are trimmed");
             next = version;
+        }
+    }
+
+    private void checkAllowed(String deleted) {
+        if (!allowsDeleted) {
+            throw new IncompleteHistoryException(deleted, "call allowDeleted() on the aggregate, or "
+                    + DecisionSettings.ALLOWING);
         }
     }
 

@@ -7,4 +7,12 @@ public final class IncompleteHistoryException extends SierraException {
     IncompleteHistoryException(String what, String remedy) {
         super(INCOMPLETE, what + ", so the state would be wrong. If it does not depend on deleted events, " + remedy);
     }
+
+    /** Throws if the reply to a read {@link Command#withTrimmed} says that it has passed over a trimmed event. */
+    static void checkPage(Reply page, String remedy) {
+        Reply stream = page.get("trimmed");
+        if (!stream.isNull()) {
+            throw new IncompleteHistoryException("events of the stream \"" + stream.text() + "\" are trimmed", remedy);
+        }
+    }
 }

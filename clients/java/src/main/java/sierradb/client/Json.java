@@ -59,11 +59,6 @@ final class Json {
         return parse(bytes).filter(JsonElement::isJsonObject).map(JsonElement::getAsJsonObject);
     }
 
-    /** Returns whether two texts have the same fields at each depth. */
-    static boolean haveSameFields(String a, String b) {
-        return a.equals(b) || fieldsOf(a).equals(fieldsOf(b));
-    }
-
     /** Returns whether a text has each field that another has, at the same place. */
     static boolean hasAllFields(String json, String other) {
         return json.equals(other) || fieldsOf(json).containsAll(fieldsOf(other));

@@ -42,7 +42,8 @@ record Lineage(String cause, String correlation, Optional<TraceContext> trace, S
         if (own.isPresent() && own.get().has(CAUSATION) && !Json.text(own.get(), CAUSATION).equals(cause)) {
             onOtherCause.run();
         }
-        NewEvent effect = own.map(fields -> e.metadata(insertInto(new String(metadata, UTF_8), fields))).orElse(e);
+        NewEvent effect = own.map(fields -> e.withLineage(insertInto(new String(metadata, UTF_8), fields)))
+                .orElse(e);
         String tag = Command.cut("$correlation:" + own.flatMap(Lineage::correlationIn).orElse(correlation),
                 TAG_BYTES_MAX);
         // The server would refuse every try of a tag with NUL.

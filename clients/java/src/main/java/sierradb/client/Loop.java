@@ -6,12 +6,14 @@ import java.util.concurrent.CompletableFuture;
 
 /** The thread of a follower or a worker. It keeps the JVM running until it is stopped. */
 final class Loop extends Thread {
+    private final ErrorLog log;
     private final Callable<?> body;
     private final Runnable stopper;
     private final CompletableFuture<Void> done = new CompletableFuture<>();
 
-    Loop(String name, Callable<?> body, Runnable stopper) {
+    Loop(String name, ErrorLog log, Callable<?> body, Runnable stopper) {
         super(name);
+        this.log = log;
         this.body = body;
         this.stopper = stopper;
         setDaemon(false);
@@ -23,7 +25,7 @@ final class Loop extends Thread {
             body.call();
             done.complete(null);
         } catch (Exception | Error e) {
-            SierraDB.LOG.log(Level.ERROR, getName() + " has stopped", e);
+            log.log(Level.ERROR, getName() + " has stopped", e);
             done.completeExceptionally(e);
         }
     }

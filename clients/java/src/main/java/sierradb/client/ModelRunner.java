@@ -7,12 +7,10 @@ import java.sql.SQLNonTransientConnectionException;
 import java.sql.SQLTransientConnectionException;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
-import java.util.stream.Stream;
 
 /** One instance of a read model. docs/decisions/0277 explains the algorithm. */
 final class ModelRunner {
@@ -22,10 +20,9 @@ final class ModelRunner {
     private static final int TRIES_UNTIL_END = 3;
     // A connection has failed, or PostgreSQL is stopping or starting.
     private static final String OUTAGE_STATES = "08...|57P0.";
-    private static final int CAUSES_MAX = 20;
     private static final Set<String> FINAL = Set.of(SierraException.WRONGPOS, ReadModel.INCONSISTENT,
             SierraException.INVALIDARG, SierraException.SYNTAX, SierraException.NOPERM, SierraException.NOAUTH,
-            SierraException.WRONGPASS);
+            SierraException.WRONGPASS, SierraException.INCOMPLETE);
 
     private final Pool pool;
     private final WriteCheck writes = new WriteCheck();
@@ -55,7 +52,7 @@ final class ModelRunner {
         while (!isStopping()) {
             own = pool.dedicated(checkpoint.name());
             try {
-                if (follow() || standBy()) {
+                if (takeTurn()) {
                     return null;
                 }
             } catch (Exception e) {
@@ -81,11 +78,24 @@ final class ModelRunner {
         return stopping.getCount() == 0;
     }
 
+    /** Applies events, or stands by, and returns whether the goal is reached. */
+    private boolean takeTurn() throws Exception {
+        try {
+            return follow() || standBy();
+        } catch (IncompleteHistoryException e) {
+            if (checkpoint.load().equals(at.stored())) {
+                throw e;
+            }
+            return false; // another instance may have applied the events before their trim
+        }
+    }
+
     /** Applies events until another instance is faster, and returns whether it has reached the goal. */
     private boolean follow() throws Exception {
-        at = filter.check(checkpoint.load(), new Backlog(own, projection.filter(), e -> true, own.patience()));
+        at = filter.check(checkpoint.load(), new Backlog(own, projection.filter(), e -> true, false, own.patience()));
         Selection selection = Selection.all().matching(projection.filter()).withEventPositions();
         Pages pages = new Pages(own, goal == null ? selection : selection.untilEnd(), at.position(), Pages::abort);
+        pages.refuseTrimmed(projection.refusesTrimmed());
         List<Event> events = new ArrayList<>(); // between pages, those of a transaction that may go on
         while (!isStopping()) {
             Page page = pages.read(true);
@@ -117,7 +127,7 @@ final class ModelRunner {
         FilterChange.Checked to = filter.after(at, events, position);
         last = null;
         long watched = writes.isActive() ? events.stream().filter(projection::selects).count() : 0;
-        Handler<Connection> work = sql -> projection.apply(sql, events, pool.mistakes(), e -> last = e);
+        Handler<Connection> work = sql -> projection.apply(sql, events, e -> last = e);
         try {
             // An idle instance looks, too: the database may have lost commits, in a failover or a restore.
             boolean won = to.stored().equals(from) ? checkpoint.load().equals(from)
@@ -140,14 +150,15 @@ final class ModelRunner {
             if (!checkpoint.load().equals(from)) { // a conflict, or a commit whose reply was lost
                 return false;
             }
-            if (last == null) {
+            if (last == null || SqlSession.isSilence(e)) {
                 throw e;
             }
             int middle = startOfTransaction(events, events.size() / 2);
             int cut = middle > 0 ? middle : startOfTransaction(events, events.size() - 1);
             if (cut == 0) {
                 throw new SierraException(ReadModel.STUCK, "the read model " + checkpoint.name()
-                        + " can't apply the transaction of " + describe(last) + ": " + withDatabaseError(e)
+                        + " can't apply the transaction of " + describe(last) + ": "
+                        + ErrorLog.WITHOUT_TEXTS.describe(e)
                         + ". Correct this reader and deploy it. Only as a last resort, correct the event by replacing "
                         + "it: see \"Correct a wrong event\" in docs/guides/changes.md", e);
             }
@@ -211,7 +222,8 @@ final class ModelRunner {
         }
         String text = "the read model " + checkpoint.name() + " will try again";
         if (news && !repeats && !inOutage) {
-            SierraDB.LOG.log(Level.WARNING, text, error);
+            // Only STUCK has the error of a handler as its cause. The runner's own statements have no data of events.
+            (error instanceof SierraException ? pool.errorLog() : new ErrorLog(true)).log(Level.WARNING, text, error);
         } else if (news) {
             SierraDB.LOG.log(Level.WARNING, text + " after " + withDatabaseError(error));
         }
@@ -223,12 +235,10 @@ final class ModelRunner {
                 || error instanceof SQLException e && String.valueOf(e.getSQLState()).matches(OUTAGE_STATES);
     }
 
-    /** Frameworks and pools wrap the error of the database, often in a text that does not say what is wrong. */
+    /** A pool wraps the error of the database, often in a text that does not say what is wrong. */
     private static String withDatabaseError(Throwable error) {
-        String text = error.toString();
-        return Stream.iterate(error, Objects::nonNull, Throwable::getCause).limit(CAUSES_MAX)
-                .filter(cause -> cause instanceof SQLException && !text.contains(String.valueOf(cause.getMessage())))
-                .reduce((outer, inner) -> inner).map(cause -> text + ", caused by " + cause).orElse(text);
+        boolean wraps = !(error instanceof SierraException) && error.getCause() != null;
+        return wraps ? error + ", caused by " + error.getCause() : error.toString();
     }
 
     private static Position endOf(List<Event> events) {

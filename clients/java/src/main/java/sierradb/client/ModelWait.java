@@ -20,6 +20,7 @@ final class ModelWait implements Callable<Boolean> {
     private final Backlog backlog;
     private final StreamId stream; // null: all
     private volatile Deadline deadline;
+    private Position seen; // the checkpoint at the last look
 
     ModelWait(Checkpoint checkpoint, FilterChange filter, AtomicReference<CompletableFuture<Backlog>> latestProbe,
             Backlog backlog, StreamId stream, Duration timeout) {
@@ -33,30 +34,51 @@ final class ModelWait implements Callable<Boolean> {
 
     @Override
     public Boolean call() throws SQLException, InterruptedException {
+        while (true) {
+            try {
+                return await();
+            } catch (IncompleteHistoryException e) {
+                Position searched = seen;
+                if (position().equals(searched)) { // or else the model may have applied the events before their trim
+                    throw e;
+                }
+            }
+        }
+    }
+
+    private boolean await() throws SQLException, InterruptedException {
         if (stream != null && backlog.narrowTo(stream)) {
             backlog.measure(position());
         } else {
             measureShared();
         }
+        Position checked = null;
         for (long pause = 2; missing().isPresent(); pause = Math.min(2 * pause, POLL_MAX_MILLIS)) {
             if (deadline.passed()) {
                 return false;
             }
             TimeUnit.NANOSECONDS.sleep(Math.min(TimeUnit.MILLISECONDS.toNanos(pause), deadline.nanosLeft()));
+            Position before = seen;
             Position at = position();
             if (backlog.isReachedBy(at)) {
                 break;
             }
             // With exact ends, only a long wait asks a node again: the events may be deleted.
-            if (!backlog.isExact() || pause > POLL_MAX_MILLIS / 2) {
+            boolean isLong = pause > POLL_MAX_MILLIS / 2;
+            if (!backlog.isExact() || isLong) {
                 backlog.search(at);
+            }
+            if (isLong && at.equals(before) && !at.equals(checked)) {
+                backlog.checkNextPage(at);
+                checked = at;
             }
         }
         return true;
     }
 
     private Position position() throws SQLException {
-        return filter.check(checkpoint.position(), backlog).position();
+        seen = filter.check(checkpoint.position(), backlog).position();
+        return seen;
     }
 
     Optional<Event> missing() {

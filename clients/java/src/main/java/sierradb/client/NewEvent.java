@@ -12,8 +12,8 @@ import java.util.concurrent.atomic.AtomicReference;
 
 /**
  * An event to append. It is immutable: a method such as {@link #expected(Expected)} returns a new event, and has no
- * effect as a statement. It does not copy its byte arrays, so don't change them. Two events are equal if all
- * their fields are, so a test can compare the result of a decision with the events that it expects.
+ * effect as a statement. It copies the byte arrays that it gets. Two events are equal if all their fields are, so a
+ * test can compare the result of a decision with the events that it expects.
  */
 @CheckReturnValue
 public final class NewEvent {
@@ -28,7 +28,7 @@ public final class NewEvent {
     private UUID id;
     private UUID partitionKey;
     private Instant time;
-    private int schema; // 0 unless an EventType has made the event
+    private EventType<?> type; // null unless an EventType has made the event
     private boolean lostText; // a text that was given for the payload or the metadata is not valid Unicode
     // An event shares a reference with the last result of its expected(). The reference holds the thread that has made
     // the call until the program uses the result. Other threads may append a shared event in the meantime.
@@ -48,7 +48,7 @@ public final class NewEvent {
 
     /** Returns an event with any bytes as its payload. */
     public static NewEvent of(String stream, String name, byte[] payload) {
-        return new NewEvent(stream, name, payload);
+        return new NewEvent(stream, name, payload.clone());
     }
 
     /** Returns an event with a text, such as JSON, as its payload in UTF-8. */
@@ -60,7 +60,7 @@ public final class NewEvent {
 
     /**
      * Sets the state that the stream must have. The earlier events of the same append count. If a thread appends this
-     * event before it has used the result, a {@link Options#strict strict} client fails, and any other logs a warning.
+     * event before it has used the result, the append fails.
      */
     public NewEvent expected(Expected state) {
         NewEvent e = copy();
@@ -72,14 +72,14 @@ public final class NewEvent {
     }
 
     /**
-     * Sets the metadata. In an event of an {@link EventType}, the field {@code schema} keeps the value of that type.
+     * Sets the metadata. An {@link EventType} adds its fields {@code schema} and {@code $skippable}.
      *
-     * @throws IllegalArgumentException if the event has a schema above 1, and the metadata is no JSON object
+     * @throws Codec.MisfitException if the metadata has another value in one of those fields, or can't hold them
      */
     public NewEvent metadata(byte[] bytes) {
         Objects.requireNonNull(bytes, "metadata");
         NewEvent e = copy();
-        e.metadata = schema == 0 ? bytes : Schemas.put(schema, bytes, name);
+        e.metadata = type == null ? bytes.clone() : type.mergeInto(bytes.clone());
         return e;
     }
 
@@ -90,11 +90,30 @@ public final class NewEvent {
         return e;
     }
 
-    NewEvent inSchema(int number) {
-        NewEvent e = copy();
-        e.schema = number;
-        e.metadata = Schemas.put(number, metadata, name);
+    /** Returns the event of a type. Nothing changes the arrays, so they are not copied. */
+    static NewEvent typed(String stream, EventType<?> type, byte[] payload, byte[] metadata, List<String> tags) {
+        NewEvent e = new NewEvent(stream, type.name(), payload);
+        e.type = type;
+        e.metadata = metadata;
+        e.tags = tags.isEmpty() ? List.of() : Query.concat(List.of(), tags.toArray(String[]::new));
         return e;
+    }
+
+    /** Sets metadata that already has the fields of the event's type. */
+    NewEvent withLineage(String text) {
+        NewEvent e = copy();
+        e.metadata = text.getBytes(UTF_8);
+        return e;
+    }
+
+    boolean isTyped() {
+        return type != null;
+    }
+
+    /** Returns whether a stored event has the stream, the name and the data of this one. */
+    boolean isStoredAs(Event stored) {
+        return stored.stream().equals(stream) && stored.name().equals(name)
+                && (type == null ? Arrays.equals(stored.payload(), payload) : type.hasSameData(stored, this));
     }
 
     /** Adds tags, by which a {@link Query} finds the event: up to 32, each 1 to 255 bytes of UTF-8 without NUL. */
@@ -167,9 +186,9 @@ public final class NewEvent {
         return name;
     }
 
-    /** Returns the payload. */
+    /** Returns a copy of the payload. */
     public byte[] payload() {
-        return payload;
+        return payload.clone();
     }
 
     /** Returns the payload as UTF-8 text. */
@@ -177,9 +196,9 @@ public final class NewEvent {
         return new String(payload, UTF_8);
     }
 
-    /** Returns the metadata. */
+    /** Returns a copy of the metadata. */
     public byte[] metadata() {
-        return metadata;
+        return metadata.clone();
     }
 
     /** Returns the tags, in the order in which they were given. */
@@ -205,18 +224,18 @@ public final class NewEvent {
     /** Reports likely mistakes. All events of the append must have been added to its command. */
     void check(Mistakes mistakes, Strictness strictness) {
         if (time != null) {
-            mistakes.checkTime("the time of an event", time.toEpochMilli(), strictness);
+            Mistakes.checkTime("the time of an event", time.toEpochMilli(), strictness);
         }
-        Query.mistakeInTags(tags).ifPresent(text -> mistakes.report(text, strictness));
+        Query.mistakeInTags(tags).ifPresent(text -> Mistakes.refuse(text, strictness));
         mistakes.checkMissing(stream, strictness);
         tags.forEach(tag -> mistakes.checkMissing(tag, strictness));
         if (lostText) {
-            mistakes.doubt("the text of an event has half a surrogate pair, which is stored as a question mark; cut "
-                    + "texts only between code points", strictness, false);
+            Mistakes.refuse("the text of an event has half a surrogate pair, which would be stored as a question mark; "
+                    + "cut texts only between code points", strictness);
         }
         AtomicReference<Thread> result = unusedResult;
         if (result != null && result.get() == Thread.currentThread()) {
-            mistakes.report("the result of NewEvent.expected was dropped, so the event is appended without that "
+            Mistakes.refuse("the result of NewEvent.expected was dropped, so the event is appended without that "
                     + "check; append the result, as in event = event.expected(...)", strictness);
         }
     }
@@ -258,7 +277,7 @@ public final class NewEvent {
         e.id = id;
         e.partitionKey = partitionKey;
         e.time = time;
-        e.schema = schema;
+        e.type = type;
         e.lostText = lostText;
         return e;
     }

@@ -14,12 +14,12 @@ import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
+import java.util.stream.IntStream;
 
 /**
  * One transaction, which is stored once however often its cause is handled. Its events get their ids from the cause and
- * the step, and {@code $causationId}, {@code $correlationId} and the trace context in their metadata. Its calls are
- * strict in any client. The first outcome of a decision stands, even if its function later throws or returns something
- * else.
+ * the step, and {@code $causationId}, {@code $correlationId} and the trace context in their metadata. The first
+ * outcome of a decision stands, even if its function later throws or returns something else.
  *
  * <p>Ids are unique only within a partition, so each repeat must write to the same one: derive the id of a new stream
  * from the cause.
@@ -37,19 +37,22 @@ public final class Once {
     }
 
     private static final int HASH_BYTES = 16;
-    private static final Pattern OBJECT_ADDRESS = Pattern.compile("[\\w;]@[0-9a-f]{6,8}(?![\\w.-])");
+    private static final Pattern OBJECT_ADDRESS =
+            Pattern.compile("(\\[[BCDFIJSZ]|;|\\.[A-Z][\\w$]*)@[0-9a-f]{6,8}(?![\\w.-])");
 
     private final Pool pool;
     private final Cause cause;
     private final String step;
+    private final DecisionSettings settings;
     private final Strictness strictness;
     private final byte[] content; // null without withContent
 
-    Once(Pool pool, Cause cause, String step, Strictness strictness, byte[] content) {
+    Once(Pool pool, Cause cause, String step, DecisionSettings settings, byte[] content) {
         this.pool = pool;
         this.cause = cause;
         this.step = step;
-        this.strictness = strictness;
+        this.settings = settings;
+        strictness = settings.strictness();
         this.content = content;
     }
 
@@ -61,13 +64,19 @@ public final class Once {
     /** Returns the view for another transaction of the same cause. Its name must be the same in each try. */
     @CheckReturnValue
     public Once step(String name) {
-        return new Once(pool, cause, Objects.requireNonNull(name, "name"), Strictness.STRICT, content);
+        return new Once(pool, cause, Objects.requireNonNull(name, "name"), DecisionSettings.DEFAULTS, content);
     }
 
     /** Returns a view of the same transaction whose call is taken as intended, as with {@link Strictness#LENIENT}. */
     @CheckReturnValue
     public Once lenient() {
-        return new Once(pool, cause, step, Strictness.LENIENT, content);
+        return new Once(pool, cause, step, new DecisionSettings(Strictness.LENIENT, settings.allowsDeleted()), content);
+    }
+
+    /** Returns a view of the same transaction whose decision has {@link DecisionOption#ALLOW_DELETED}. */
+    @CheckReturnValue
+    public Once allowDeleted() {
+        return new Once(pool, cause, step, new DecisionSettings(strictness, true), content);
     }
 
     /**
@@ -78,15 +87,15 @@ public final class Once {
      */
     @CheckReturnValue
     public Once withContent(byte[] bytes) {
-        return new Once(pool, cause, step, strictness, bytes.clone());
+        return new Once(pool, cause, step, settings, bytes.clone());
     }
 
     /** Works like {@link #withContent(byte[])} for a text. */
     @CheckReturnValue
     public Once withContent(String text) {
         if (OBJECT_ADDRESS.matcher(text).find()) {
-            pool.mistakes().doubt("the content of a request seems to have the default text of an array or an object, "
-                    + "which says nothing about its values; pass the bytes of the body", strictness, false);
+            Mistakes.refuse("the content of a request seems to have the default text of an array or an object, which "
+                    + "says nothing about its values; pass the bytes of the body", strictness);
         }
         return withContent(text.getBytes(UTF_8));
     }
@@ -98,12 +107,14 @@ public final class Once {
 
     /**
      * Appends all events or none. If a job comes again, its first events stand. So do those of a request that comes
-     * again with the same {@link #withContent(byte[]) content}, if the first keeps its name and is readable.
+     * again with the same {@link #withContent(byte[]) content}, if the first keeps its name and is readable. Without
+     * a content, a request is a repeat if the types of its events read the stored ones as the same data.
      *
      * @throws SierraException {@code IDCONFLICT} if any other request comes again with other events, because its id
      *     was probably used for two requests, or if an event of another stream has one of the ids
      */
-    public Handled append(List<NewEvent> events) {
+    public Handled append(List<NewEvent> given) {
+        List<NewEvent> events = List.copyOf(given);
         String target = Spans.firstStream(events);
         return inStep("append", target, keepStep -> {
             try {
@@ -113,35 +124,46 @@ public final class Once {
                         && (cause.isJob() || checkContent(target).equals(events.get(0).name())))) {
                     return Handled.REPEAT;
                 }
+                if (content == null && isConflict(e) && areStoredByAnotherRelease(events)) {
+                    return Handled.REPEAT;
+                }
                 throw e;
             }
         });
     }
 
-    /** Works like {@link SierraDB#decide(String, Query, Function)}. */
-    public Handled decide(String key, Query query, Function<List<Event>, List<NewEvent>> decider) {
-        Decisions decisions = new Decisions(pool, key, query, effectsFor(key));
-        return settle(new Scope(key, query), decider, watched -> decisions.decide(watched, strictness));
+    /** Returns whether the transaction of the step has just these events, though perhaps in another schema. */
+    private boolean areStoredByAnotherRelease(List<NewEvent> events) {
+        UUID key = new StreamId(events.get(0).stream(), events.get(0).partitionKey()).withKey().partitionKey();
+        return events.stream().anyMatch(NewEvent::isTyped) && IntStream.range(0, events.size())
+                .allMatch(i -> lookUp(cause.idOf(step, i), key).filter(events.get(i)::isStoredAs).isPresent())
+                && lookUp(cause.idOf(step, events.size()), key).isEmpty();
     }
 
-    /** Works like {@link SierraDB#decideLast(String, Query, int, Function)}, for a query with one item. */
+    /** Works like {@link SierraDB#decide(String, Query, Function, DecisionOption...)}. */
+    public Handled decide(String key, Query query, Function<List<Event>, List<NewEvent>> decider) {
+        Decisions decisions = new Decisions(pool, key, query, settings, effectsFor(key));
+        return settle(new Scope(key, query), decider, decisions::decide);
+    }
+
+    /** Works like {@link SierraDB#decideLast}, for a query with one item. */
     public Handled decideLast(String key, Query query, int count, Function<List<Event>, List<NewEvent>> decider) {
-        Decisions decisions = new Decisions(pool, key, query, effectsFor(key));
-        return settle(new Scope(key, query), decider, watched -> decisions.decideLast(count, watched, strictness));
+        Decisions decisions = new Decisions(pool, key, query, settings, effectsFor(key));
+        return settle(new Scope(key, query), decider, watched -> decisions.decideLast(count, watched));
     }
 
     /**
-     * Works like {@link SierraDB#decideCached(String, Query, Cache, Function)}.
+     * Works like {@link SierraDB#decideCached(String, Query, Cache, Function, DecisionOption...)}.
      *
      * @param <S> the type of the state
      */
     public <S> Handled decideCached(String key, Query query, Cache<S> cache, Function<S, List<NewEvent>> decider) {
-        Decisions decisions = new Decisions(pool, key, query, effectsFor(key));
-        return settle(new Scope(key, query), decider, watched -> decisions.decideCached(cache, watched, strictness));
+        Decisions decisions = new Decisions(pool, key, query, settings, effectsFor(key));
+        return settle(new Scope(key, query), decider, watched -> decisions.decideCached(cache, watched));
     }
 
     /**
-     * Works like {@link SierraDB#decideStream(String, Function)}.
+     * Works like {@link SierraDB#decideStream(String, Function, DecisionOption...)}.
      *
      * @throws IncompleteHistoryException if events of the stream are trimmed or erased
      */
@@ -151,12 +173,12 @@ public final class Once {
 
     /** Works like {@link #decideStream(String, Function)} for a stream that may have a partition key. */
     public Handled decideStream(StreamId stream, Function<List<Event>, List<NewEvent>> decider) {
-        StreamDecisions decisions = new StreamDecisions(pool, stream, strictness, effectsFor(stream.id()));
+        StreamDecisions decisions = new StreamDecisions(pool, stream, settings, effectsFor(stream.id()));
         return settle(new Scope(stream), decider, decisions::decide);
     }
 
     /**
-     * Works like {@link SierraDB#decideStream(String, Aggregate, Function)}.
+     * Works like {@link SierraDB#decideStream(String, Aggregate, Function, DecisionOption...)}.
      *
      * @param <S> the type of the state
      */
@@ -170,7 +192,7 @@ public final class Once {
      * @param <S> the type of the state
      */
     public <S> Handled decideStream(StreamId stream, Aggregate<S> aggregate, Function<S, List<NewEvent>> decider) {
-        StreamDecisions decisions = new StreamDecisions(pool, stream, strictness, effectsFor(stream.id()));
+        StreamDecisions decisions = new StreamDecisions(pool, stream, settings, effectsFor(stream.id()));
         return settle(new Scope(stream), decider, watched -> decisions.decide(aggregate, watched));
     }
 
@@ -209,14 +231,15 @@ public final class Once {
 
     /** Runs a call in its step and its span, and notices if its id is that of another request. */
     private Handled inStep(String operation, String target, Function<Runnable, Handled> call) {
-        return cause.inStep(step, pool.mistakes(), keepStep -> Spans.around(pool, operation, target, () -> {
+        return cause.inStep(step, strictness, keepStep -> Spans.around(pool, operation, target, () -> {
             checkContent(target);
+            pool.mistakes().checkRequest(id(), target, strictness);
             Handled handled = call.apply(keepStep);
             if (handled.repeated()) { // the other request may have come after the first check
                 checkContent(target);
             }
             if (!cause.isJob() && (handled.repeated() || handled.commit().isPresent())) {
-                pool.mistakes().checkRequest(id(), target, strictness);
+                pool.mistakes().noteRequest(id(), target);
             }
             return handled;
         }));
@@ -270,7 +293,7 @@ public final class Once {
     private List<NewEvent> asEffects(List<NewEvent> events, String requestHash) {
         Lineage ofCause = cause.lineage().withRequestHash(requestHash);
         Lineage lineage = pool.tracing().flatMap(Tracing::current).map(ofCause::inSpan).orElse(ofCause);
-        Runnable onOtherCause = () -> pool.mistakes().report("the metadata of an event names another cause; once sets "
+        Runnable onOtherCause = () -> Mistakes.refuse("the metadata of an event names another cause; once sets "
                 + "$causationId itself, so copy only your own fields from the cause's metadata", strictness);
         List<NewEvent> effects = new ArrayList<>();
         for (NewEvent e : events) {

@@ -28,7 +28,7 @@ public final class Options {
     // A wrong address should not take the whole default patience to show.
     private Duration firstContact = Duration.ofSeconds(2);
     private int maxConnections = 64;
-    private boolean strict;
+    private ErrorLog errorLog = ErrorLog.WITHOUT_TEXTS;
     private boolean appendToLeaders;
     private boolean routeReads;
     private boolean correlationTag;
@@ -120,14 +120,22 @@ public final class Options {
         return o;
     }
 
-    /**
-     * Sets whether a likely mistake fails with {@code INVALIDARG}, such as a condition that can't see the events of its
-     * own rule. New programs should be strict. By default, the call goes
-     * on, and the client or the node logs a warning. {@link Strictness} overrides this setting for one call.
-     */
+    /** Has no effect with true, because every client is strict. False is refused: see {@link Strictness#LENIENT}. */
     public Options strict(boolean refuseMistakes) {
+        if (!refuseMistakes) {
+            throw new IllegalArgumentException("every client is strict: remove strict(false), and give "
+                    + "Strictness.LENIENT or lenient() to each call that is meant as it is");
+        }
+        return this;
+    }
+
+    /**
+     * Sets whether logs and spans get the texts of errors from handlers, deciders, codecs and their SQL; false by
+     * default. Such a text may quote the data of an event, and no erasure reaches that copy. A group never stores it.
+     */
+    public Options logErrorTexts(boolean enabled) {
         Options o = copy();
-        o.strict = refuseMistakes;
+        o.errorLog = new ErrorLog(enabled);
         return o;
     }
 
@@ -185,11 +193,16 @@ public final class Options {
         return appendToLeaders;
     }
 
-    boolean isStrict() {
-        return strict;
+    ErrorLog errorLog() {
+        return errorLog;
     }
 
     Address applyTo(Address a) {
+        if (user == null && !a.user().isEmpty() && a.password().isEmpty()) {
+            // The name is not quoted, because redis-cli takes it for the password.
+            throw new IllegalArgumentException("the address of " + a + " has a name but no password: expected "
+                    + "redis://:PASSWORD@host, or redis://USER:PASSWORD@host");
+        }
         return new Address(a.host(), a.port(), user == null ? a.user() : user, user == null ? a.password() : password,
                 a.tls() || tls != null);
     }
@@ -223,7 +236,7 @@ public final class Options {
         o.patience = patience;
         o.firstContact = firstContact;
         o.maxConnections = maxConnections;
-        o.strict = strict;
+        o.errorLog = errorLog;
         o.appendToLeaders = appendToLeaders;
         o.routeReads = routeReads;
         o.correlationTag = correlationTag;

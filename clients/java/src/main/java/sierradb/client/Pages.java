@@ -24,6 +24,7 @@ public final class Pages implements Iterable<Page>, AutoCloseable {
     private Position reported;
     private boolean ended;
     private boolean passedOnce; // a loop of the program has come to the end
+    private boolean refusesTrimmed;
     private volatile boolean closed;
 
     Pages(Pool pool, Selection selection, Position from, Consumer<Pages> onClose) {
@@ -32,6 +33,11 @@ public final class Pages implements Iterable<Page>, AutoCloseable {
         this.onClose = onClose;
         position = from;
         reported = from;
+    }
+
+    /** Lets a page that has passed over a trimmed event fail, as that of a read model must. */
+    void refuseTrimmed(boolean refuses) {
+        refusesTrimmed = refuses;
     }
 
     /** Lets a node check the rights and the position, and fixes LATEST or a time so that no retry can move it. */
@@ -51,11 +57,11 @@ public final class Pages implements Iterable<Page>, AutoCloseable {
 
     /**
      * Returns the remaining pages as a stream. Closing the stream closes this object. After a loop has come to the end,
-     * a {@link Options#strict strict} client refuses a second one, and any other logs a warning.
+     * a second one is refused.
      */
     public Stream<Page> stream() {
         if (passedOnce) {
-            pool.mistakes().report("a second loop over the same Pages gets no page; call pages again, or keep the "
+            Mistakes.refuse("a second loop over the same Pages gets no page; call pages again, or keep the "
                     + "pages in a list");
         }
         return new Paged<Page>() {
@@ -80,8 +86,9 @@ public final class Pages implements Iterable<Page>, AutoCloseable {
         // With any BLOCK, a node answers in time however many events it has to skip.
         int block = wait && endless ? BLOCK_MILLIS : 1;
         try {
-            Reply reply = call(() -> selection.read(position, Paged.PAGE).block(block),
+            Reply reply = call(() -> selection.read(position, Paged.PAGE).withTrimmed(refusesTrimmed).block(block),
                     endless ? Call.Kind.ENDLESS : Call.Kind.REPEATABLE);
+            IncompleteHistoryException.checkPage(reply, Projection.ALLOWING);
             Page page = new Page(selection.events(reply), reply.get("position").position(),
                     !reply.get("has_more").isTrue());
             position = page.position();
@@ -132,6 +139,10 @@ public final class Pages implements Iterable<Page>, AutoCloseable {
         boolean moved = !page.position().equals(reported);
         reported = page.position();
         return moved || !page.events().isEmpty();
+    }
+
+    ErrorLog errorLog() {
+        return pool.errorLog();
     }
 
     Position position() {

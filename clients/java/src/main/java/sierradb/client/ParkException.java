@@ -10,7 +10,7 @@ public final class ParkException extends RuntimeException {
         Handling.noteOutcome();
     }
 
-    /** Parks an event for the given reason, and logs the cause. */
+    /** Parks an event for the given reason, and logs the type and the stack frames of the cause. */
     public ParkException(String reason, Throwable cause) {
         super(reason, cause);
         Handling.noteOutcome();

@@ -7,7 +7,7 @@ package sierradb.client;
  * @param receipt names it for {@link Group#replay} and {@link Group#discard}
  * @param tries how often it was delivered
  * @param cause failed, timeout or disconnected
- * @param reason the exception of its handler
+ * @param reason the type and the place of its handler's exception, or the text of a {@link ParkException}
  */
 public record ParkedEvent(Event event, String receipt, int tries, String cause, String reason) {
     static ParkedEvent of(Reply e) {

@@ -13,7 +13,7 @@ import java.time.Duration;
  * @param consumer the name of the worker that has a leased event
  * @param due the time until its lease or its delay ends
  * @param cause of its last failure: failed, timeout or disconnected
- * @param reason the exception of its handler in that failure
+ * @param reason the type and the place of its handler's exception in that failure
  */
 public record PendingEvent(Event event, String receipt, int tries, String state, String consumer, Duration due,
         String cause, String reason) {

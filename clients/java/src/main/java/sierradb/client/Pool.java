@@ -43,7 +43,7 @@ final class Pool {
     private volatile Connection leasing;
 
     Pool(List<Host> hosts, Options options) {
-        this(hosts, options, new Mistakes(options.isStrict()), new AtomicBoolean(), new AtomicLong(), null);
+        this(hosts, options, new Mistakes(), new AtomicBoolean(), new AtomicLong(), null);
     }
 
     private Pool(List<Host> hosts, Options options, Mistakes mistakes, AtomicBoolean answered, AtomicLong generation,
@@ -119,6 +119,10 @@ final class Pool {
 
     Mistakes mistakes() {
         return mistakes;
+    }
+
+    ErrorLog errorLog() {
+        return options.errorLog();
     }
 
     Optional<Tracing> tracing() {

@@ -41,7 +41,10 @@ public final class Position {
         return new Position(text.strip().replaceFirst("^types \\S* ", ""));
     }
 
-    /** Returns the position before the first event that was stored at a time or later. */
+    /**
+     * Returns the position before the first event that was committed at a time or later. That is the time of the
+     * server, and not {@link Event#time()}, which a writer may set.
+     */
     public static Position since(Instant time) {
         return new Position("time " + Math.max(0, time.toEpochMilli()));
     }

@@ -14,17 +14,19 @@ import java.util.function.Consumer;
  */
 @CheckReturnValue
 public final class Projection {
-    private static final String SNAPSHOTS = "snapshot-";
+    /** The remedy for a read model that fails on trimmed events. */
+    static final String ALLOWING = "call allowDeleted() on the projection of the read model";
 
     private final Query query;
     private final Apply<Event> each; // null if there is a handler for batches
     private final Apply<List<Event>> batch;
     private final Projector<?> projector; // null without event types
+    private final Object code; // equal for projections whose handlers are written in the same places
     private Apply<Event> onForgotten;
-    private boolean exhaustive;
+    private boolean ignoresForgotten;
     private boolean erased;
-    private boolean lenient;
-    private boolean createsTable = true;
+    private boolean allowsDeleted;
+    private Strictness strictness = Strictness.STRICT;
     private Duration idleTimeout = Duration.ofSeconds(10);
 
     /**
@@ -60,38 +62,32 @@ public final class Projection {
         void save(Connection sql, R rows, List<Event> events) throws Exception;
     }
 
-    private Projection(Query query, Apply<Event> each, Apply<List<Event>> batch, Projector<?> projector) {
+    private Projection(Query query, Apply<Event> each, Apply<List<Event>> batch, Projector<?> projector, Object code) {
         this.query = Objects.requireNonNull(query, "query");
         this.each = each;
         this.batch = batch;
         this.projector = projector;
+        this.code = code;
     }
 
     /**
-     * Passes each event to the handler of its type.
+     * Passes each event to the handler of its type. The read model is {@link ReadModel#STUCK} at a type without a case,
+     * unless the projector has {@link Projector#ignoreOthers}.
      *
      * @throws IllegalStateException if the projector has no case for {@link EventType#FORGOTTEN}
      */
     public static Projection of(Projector<Connection> projector) {
-        return new Projection(projector.query(), new ByType(projector), null, projector);
+        return new Projection(projector.query(), projector::apply, null, projector, projector.code());
     }
 
-    /** Two projections of one projector have equal handlers, so they may run under one name. */
-    private record ByType(Projector<Connection> projector) implements Apply<Event> {
-        @Override
-        public void apply(Connection sql, Event e) throws Exception {
-            projector.apply(sql, e);
-        }
-    }
-
-    /** Passes each event that matches a query to a handler. */
+    /** Passes each event that matches a query to a handler. Add {@link #onForgotten} or {@link #ignoreForgotten}. */
     public static Projection of(Query query, Apply<Event> handler) {
-        return new Projection(query, Objects.requireNonNull(handler, "handler"), null, null);
+        return new Projection(query, Objects.requireNonNull(handler, "handler"), null, null, handler.getClass());
     }
 
-    /** Passes the events that match a query to a handler, many at once. */
+    /** Works like {@link #of(Query, Apply)} with a handler that gets many events at once. */
     public static Projection ofBatches(Query query, Apply<List<Event>> handler) {
-        return new Projection(query, null, Objects.requireNonNull(handler, "handler"), null);
+        return new Projection(query, null, Objects.requireNonNull(handler, "handler"), null, handler.getClass());
     }
 
     /**
@@ -104,32 +100,20 @@ public final class Projection {
     public static <R> Projection batched(Projector<R> projector, Load<R> load, Save<R> save) {
         Objects.requireNonNull(load, "load");
         Objects.requireNonNull(save, "save");
-        return new Projection(projector.query(), null, new Batched<>(projector, load, save), projector);
-    }
-
-    private record Batched<R>(Projector<R> projector, Load<R> load, Save<R> save) implements Apply<List<Event>> {
-        @Override
-        public void apply(Connection sql, List<Event> events) throws Exception {
+        Apply<List<Event>> handler = (sql, events) -> {
             R rows = load.load(sql, List.copyOf(events));
             for (Event e : events) {
                 projector.apply(rows, e);
             }
             save.save(sql, rows, events);
-        }
+        };
+        return new Projection(projector.query(), null, handler, projector,
+                List.of(projector.code(), load.getClass(), save.getClass()));
     }
 
-    /**
-     * Reads all events of the projector's prefixes, and is {@link ReadModel#STUCK} at a type without a case. In return,
-     * the read model keeps its tables when it gains a case for a new type, and old and new instances can run side by
-     * side.
-     *
-     * @throws IllegalStateException if this projection has no {@link Projector}
-     */
+    /** Has no effect, because a projector is exhaustive unless it has {@link Projector#ignoreOthers}. */
     public Projection exhaustive() {
-        if (projector == null) {
-            throw new IllegalStateException("exhaustive needs a Projector, which knows the event types");
-        }
-        return with(p -> p.exhaustive = true);
+        return this;
     }
 
     /** Sets the handler that gets the notice of {@code forget} for each stream with the prefixes of the query. */
@@ -137,14 +121,24 @@ public final class Projection {
         return with(p -> p.onForgotten = Objects.requireNonNull(handler, "handler"));
     }
 
+    /** Says that the tables keep the rows of a forgotten stream. No handler gets the notice of {@code forget}. */
+    public Projection ignoreForgotten() {
+        return with(p -> p.ignoresForgotten = true);
+    }
+
+    /** Passes over trimmed events, in place of stopping with {@link IncompleteHistoryException}. */
+    public Projection allowDeleted() {
+        return with(p -> p.allowsDeleted = true);
+    }
+
     /** Also passes on the erased events of the streams with the prefixes of the query. */
     public Projection withErased() {
         return with(p -> p.erased = true);
     }
 
-    /** Says that the query is intended, although it may look like a mistake. */
+    /** Says that the query, the name and the notices of the read model are intended, although they look wrong. */
     public Projection lenient() {
-        return with(p -> p.lenient = true);
+        return with(p -> p.strictness = Strictness.LENIENT);
     }
 
     /** Sets how long PostgreSQL lets the transaction be idle, as that of a frozen instance is; 10 s by default. */
@@ -155,22 +149,23 @@ public final class Projection {
         return with(p -> p.idleTimeout = time);
     }
 
-    /**
-     * With false, leaves the table sierradb_checkpoints to the application's migrations. A run then can't take a
-     * dropped table for a new read model, and apply all events again.
-     */
+    /** Has no effect with false, because no read model creates its table of checkpoints. True is refused. */
     public Projection createTable(boolean creates) {
-        return with(p -> p.createsTable = creates);
+        if (creates) {
+            throw new IllegalArgumentException("a read model does not create its table of checkpoints: remove "
+                    + "createTable(true), and let a migration run ReadModel.CHECKPOINT_TABLE_SQL");
+        }
+        return this;
     }
 
     private Projection with(Consumer<Projection> change) {
-        Projection p = new Projection(query, each, batch, projector);
-        p.exhaustive = exhaustive;
+        Projection p = new Projection(query, each, batch, projector, code);
         p.onForgotten = onForgotten;
+        p.ignoresForgotten = ignoresForgotten;
         p.erased = erased;
-        p.lenient = lenient;
+        p.allowsDeleted = allowsDeleted;
+        p.strictness = strictness;
         p.idleTimeout = idleTimeout;
-        p.createsTable = createsTable;
         change.accept(p);
         return p;
     }
@@ -179,28 +174,31 @@ public final class Projection {
         return idleTimeout;
     }
 
-    boolean createsTable() {
-        return createsTable;
+    boolean refusesTrimmed() {
+        return !allowsDeleted;
     }
 
     boolean isExhaustive() {
-        return exhaustive;
-    }
-
-    Object handler() {
-        return each == null ? batch : each;
+        return projector != null && !projector.ignoresOthers();
     }
 
     void check(Mistakes mistakes) {
-        if (!lenient) {
-            query.mistake().ifPresent(mistakes::report);
-            query.checkMissing(mistakes, null);
+        query.mistake().ifPresent(text -> Mistakes.refuse(text, strictness));
+        query.checkMissing(mistakes, strictness);
+        if (projector == null && onForgotten == null && !ignoresForgotten) {
+            throw new IllegalStateException("a read model must say what becomes of a forgotten stream: add "
+                    + "onForgotten(handler) or ignoreForgotten() to its projection");
         }
+    }
+
+    /** Refuses to run under a name that the client has run with other handlers. */
+    void checkName(String name, Mistakes mistakes) {
+        mistakes.checkModelName(name, List.of(each == null, code), strictness);
     }
 
     /** A checkpoint is valid with one filter only, so the filter has the notice even before a handler wants it. */
     Query filter() {
-        return exhaustive ? new Query(query.prefixes(), List.of()) : withNotices(query);
+        return withNotices(query);
     }
 
     private Query withNotices(Query selected) {
@@ -224,33 +222,35 @@ public final class Projection {
 
     /** Returns whether a handler gets an event that has passed the filter. */
     boolean selects(Event e) {
-        if (exhaustive && projector.ignores(e.name()) && !e.name().equals(Event.FORGOTTEN)) {
-            return false;
+        if (e.name().equals(Event.FORGOTTEN)) {
+            // An event of that name with data is no notice, so a model without cases gets it like any other.
+            return handlesNotices()
+                    || projector == null && e.payload().length > 0 && query.matches(e.stream(), e.name(), e.tags());
         }
-        return switch (e.name()) {
-            case Event.FORGOTTEN -> onForgotten != null || query.matches(e.stream(), e.name(), e.tags());
-            case Event.ERASED -> erased && wantsStreamOf(e);
-            case "Snapshot", "Reset" -> wantsStreamOf(e);
-            default -> true;
-        };
+        return (erased || !e.isErased()) && !Snapshots.isUnwanted(e, query)
+                && (projector == null || !projector.ignores(e.name()));
     }
 
-    private boolean wantsStreamOf(Event e) {
-        return !e.stream().startsWith(SNAPSHOTS) || query.prefixes().stream().anyMatch(p -> p.startsWith(SNAPSHOTS));
+    private boolean handlesNotices() {
+        return onForgotten != null || projector != null && !projector.ignores(Event.FORGOTTEN);
     }
 
     /** Calls the handlers. Before each call, {@code progress} gets its event, or the first of its events. */
-    void apply(Connection sql, List<Event> read, Mistakes mistakes, Consumer<Event> progress) throws Exception {
+    void apply(Connection sql, List<Event> read, Consumer<Event> progress) throws Exception {
         List<Event> events = read.stream().filter(this::selects).map(Projection::forHandler).toList();
+        for (Event e : events) {
+            if (e.name().equals(Event.FORGOTTEN) && e.payload().length > 0 && handlesNotices()) {
+                progress.accept(e);
+                Mistakes.refuse("an event named Forgotten has data, but would count as the notice of forget; give your "
+                        + "own events another name. If that is meant, call lenient()", strictness);
+            }
+        }
         int next = 0;
         while (next < events.size()) {
             int first = next++;
             Event e = events.get(first);
             progress.accept(e);
-            if (onForgotten != null && e.name().equals(Event.FORGOTTEN) && e.payload().length > 0) {
-                mistakes.warn("an event named Forgotten has data, but counts as the notice of forget; give your own "
-                        + "events another name");
-            }
+
             if (handlerOf(e) != null) {
                 handlerOf(e).apply(sql, e);
                 continue;

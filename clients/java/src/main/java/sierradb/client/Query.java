@@ -166,8 +166,9 @@ public record Query(List<String> prefixes, List<Item> items) {
     }
 
     static Optional<String> mistakeInTags(List<String> tags) {
-        return tags.stream().filter(tag -> !tag.equals(tag.strip())).findFirst().map(tag ->
-                "a tag begins or ends with white space, which makes it another tag; remove that from \"" + tag + "\"");
+        // The tag is not quoted, because it may be personal data, and a group stores this text as a reason.
+        return tags.stream().filter(tag -> !tag.equals(tag.strip())).findFirst()
+                .map(tag -> "a tag begins or ends with white space, which makes it another tag; strip the tag");
     }
 
     static Optional<String> mistakeIn(List<String> names) {

@@ -4,10 +4,10 @@ import java.sql.SQLException;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -29,17 +29,17 @@ public final class ReadModel implements AutoCloseable {
     /** The code with which {@link #catchUp} fails if the table of checkpoints is missing, or was dropped meanwhile. */
     public static final String NOCHECKPOINT = "NOCHECKPOINT";
 
+    /** The statement with which a migration creates the table of checkpoints, which all read models share. */
+    public static final String CHECKPOINT_TABLE_SQL =
+            "CREATE TABLE IF NOT EXISTS sierradb_checkpoints (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)";
+
     private static final String STARVED = "gets no connection from its pool; if requests hold all connections while "
             + "they call await, give the model a small pool of its own";
     // A wait may take so long beyond its timeout, and with a timeout of zero.
     private static final Duration LAST_LOOK = Duration.ofMillis(250);
     private static final Duration ONLY_LOOK = Duration.ofSeconds(1);
     // In another thread, a query neither joins the caller's transaction nor holds the caller beyond its timeout.
-    private static final ExecutorService PROBING = Executors.newCachedThreadPool(task -> {
-        Thread thread = new Thread(task, "sierradb-read-model-probe");
-        thread.setDaemon(true);
-        return thread;
-    });
+    private static final ExecutorService PROBING = SqlPool.THREADS;
 
     private final Pool probes;
     private final Consumer<Loop> starter;
@@ -62,7 +62,8 @@ public final class ReadModel implements AutoCloseable {
 
     /**
      * Starts a thread that applies events until this object or the client is closed. It outlasts outages, and retries
-     * an event for which a handler fails. It stops only for what no retry can cure, such as {@code WRONGPOS}.
+     * an event for which a handler fails. It stops only for what no retry can cure, such as {@code WRONGPOS} or
+     * an {@link IncompleteHistoryException}.
      */
     public synchronized ReadModel start() {
         if (loop != null && !loop.done().isDone()) {
@@ -98,6 +99,7 @@ public final class ReadModel implements AutoCloseable {
      * the model a pool of its own.
      *
      * @throws SierraException {@link #BEHIND} with the first missing event, if the time runs out
+     * @throws IncompleteHistoryException if events that the tables lack are trimmed
      */
     public void await(Duration timeout) throws SQLException, InterruptedException {
         awaitEvents(null, timeout);
@@ -136,7 +138,7 @@ public final class ReadModel implements AutoCloseable {
             try {
                 return wait.get(Math.min(limit.nanosLeft(), ONLY_LOOK.toNanos()), TimeUnit.NANOSECONDS);
             } catch (TimeoutException e) {
-                if (checkpoint.isStarved()) {
+                if (checkpoint.pool().isStarved()) {
                     probes.mistakes().warn("the read model " + checkpoint.name() + " " + STARVED);
                 }
                 if (limit.passed()) {
@@ -151,15 +153,32 @@ public final class ReadModel implements AutoCloseable {
         String state = wait.missing().map(e -> "still lacks " + ModelRunner.describe(e) + ": " + cause)
                 .orElse("may lack events: SierraDB or its database has not answered in time");
         return new SierraException(BEHIND, "the read model " + checkpoint.name() + " " + state
-                + (checkpoint.isStarved() ? ". It " + STARVED : ""));
+                + (checkpoint.pool().isStarved() ? ". It " + STARVED : ""));
     }
 
-    /** Returns how long ago the time of the first missing event is, or zero. It works while no instance runs. */
+    /**
+     * Returns how long ago the time of the first missing event is, or zero. It works while no instance runs.
+     *
+     * @throws IncompleteHistoryException if events that the tables lack are trimmed
+     */
     public Duration lag() throws SQLException {
         Backlog backlog = backlog(e -> !e.isErased() && projection.selects(e), probes.patience()).readEnds();
-        return backlog.search(filter.check(position(), backlog).position())
-                .map(e -> Duration.ofMillis(Math.max(Duration.between(e.time(), Instant.now()).toMillis(), 1)))
-                .orElse(Duration.ZERO);
+        while (true) {
+            String stored = position();
+            try {
+                Position at = filter.check(stored, backlog).position();
+                Optional<Event> missing = backlog.search(at);
+                if (missing.isEmpty()) {
+                    return Duration.ZERO;
+                }
+                backlog.checkNextPage(at);
+                return Duration.ofMillis(Math.max(Duration.between(missing.get().time(), Instant.now()).toMillis(), 1));
+            } catch (IncompleteHistoryException e) {
+                if (position().equals(stored)) { // or else the model may have applied the events before their trim
+                    throw e;
+                }
+            }
+        }
     }
 
     /** Stops the thread of {@link #start}, and waits until it has finished its batch. A handler does not wait. */
@@ -196,13 +215,14 @@ public final class ReadModel implements AutoCloseable {
     }
 
     private Backlog backlog(Predicate<Event> counts, Duration patience) {
-        return new Backlog(probes, projection.filter(), counts, patience);
+        return new Backlog(probes, projection.filter(), counts, projection.refusesTrimmed(), patience);
     }
 
     private Loop launch(Backlog goal) {
-        probes.mistakes().checkModelName(checkpoint.name(), projection.handler());
+        projection.checkName(checkpoint.name(), probes.mistakes());
         ModelRunner runner = new ModelRunner(probes, checkpoint, projection, filter, failure, goal);
-        Loop thread = new Loop("sierradb-read-model-" + checkpoint.name(), runner::run, runner::stop);
+        Loop thread = new Loop("sierradb-read-model-" + checkpoint.name(), probes.errorLog(), runner::run,
+                runner::stop);
         starter.accept(thread);
         return thread;
     }

@@ -12,7 +12,7 @@ final class Retention {
 
     static void keep(Pool pool, Policy policy, Strictness strictness) {
         Command command = policy.command();
-        if (pool.mistakes().isStrict(strictness) && policy.hasLimit()) {
+        if (strictness == Strictness.STRICT && policy.hasLimit()) {
             command.add("STRICT");
         }
         send(pool, policy, command);

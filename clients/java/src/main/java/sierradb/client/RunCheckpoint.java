@@ -4,16 +4,16 @@ import java.lang.System.Logger.Level;
 import java.sql.Connection;
 import java.sql.SQLException;
 
-/** The checkpoint as one run knows it. Only its first load creates the table, and resolves its schema. */
+/** The checkpoint as one run knows it. Only its first load resolves the schema of the table. */
 final class RunCheckpoint {
-    private static final String CREATE =
-            "CREATE TABLE IF NOT EXISTS sierradb_checkpoints (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)";
     private static final String SCHEMA =
             "SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = 'sierradb_checkpoints'::text::regclass";
     // At SERIALIZABLE, a sequential scan of the small table would put all read models in conflict with each other.
-    private static final String TRANSACTION = "SELECT txid_current(), set_config('enable_seqscan', 'off', true)";
+    private static final String TRANSACTION =
+            "SELECT txid_current() || ' ' || pg_backend_pid(), set_config('enable_seqscan', 'off', true)";
     private static final String IDLE_LIMIT = ", set_config('idle_in_transaction_session_timeout', '%s', true)";
-    private static final String AS_USUAL = "SET LOCAL enable_seqscan TO DEFAULT";
+    // The statements of handlers, and deferred checks at the commit, must get their usual plans.
+    private static final String AS_USUAL = " RETURNING set_config('enable_seqscan', NULL, true)";
     private static final int MARK_TRIES = 10;
 
     private final Checkpoint row;
@@ -56,31 +56,19 @@ final class RunCheckpoint {
     }
 
     private String open() throws SQLException {
-        try (SqlSession session = row.borrow()) {
+        try (SqlSession session = row.pool().borrow()) {
             if (row.read(session, Checkpoint.TABLE).tableId() == null) {
-                create(session);
+                throw noTable();
             }
             writes.begin(session);
             return session.isPostgres() ? session.text(SCHEMA) + "." + Checkpoint.TABLE : Checkpoint.TABLE;
         }
     }
 
-    private void create(SqlSession session) throws SQLException {
-        if (!projection.createsTable()) {
-            throw noTable();
-        }
-        try {
-            session.execute(CREATE);
-        } catch (SQLException e) {
-            if (row.read(session, Checkpoint.TABLE).tableId() == null) { // else another instance was faster
-                throw e;
-            }
-        }
-    }
-
     private SierraException noTable() {
         return new SierraException(ReadModel.NOCHECKPOINT, "the read model " + name() + " finds no table "
-                + Checkpoint.TABLE + ": restore it if it was dropped, or else let a migration run " + CREATE);
+                + Checkpoint.TABLE + ": let a migration run " + ReadModel.CHECKPOINT_TABLE_SQL + ". If the table was "
+                + "dropped, also put the model's position back, or rebuild the model, or events take effect twice");
     }
 
     /**
@@ -91,17 +79,23 @@ final class RunCheckpoint {
     boolean swap(String from, String to, long watched, Handler<Connection> work) throws Exception {
         String mark = Checkpoint.APPLYING + from;
         boolean ended = false;
-        try (SqlSession session = row.borrow()) {
+        SqlSession session = row.pool().borrow();
+        try (session) {
             session.begin();
-            String identity = !session.isPostgres() ? mark
-                    : session.text(TRANSACTION + IDLE_LIMIT.formatted(projection.idleTimeout().toMillis()));
-            if (session.execute(replace(from, mark)) != 1) {
+            String identity = mark;
+            if (session.isPostgres()) {
+                identity = session.text(TRANSACTION + IDLE_LIMIT.formatted(projection.idleTimeout().toMillis()));
+                session.noteTransaction(identity);
+            }
+            if (!changesRow(session, replace(from, mark))) {
                 if (!from.isEmpty()) {
                     return false;
                 }
-                session.execute(insert(mark));
+                changesRow(session, insert(mark));
             }
-            session.execute(session.isPostgres() ? AS_USUAL : "SAVEPOINT sierradb");
+            if (!session.isPostgres()) {
+                session.execute("SAVEPOINT sierradb");
+            }
             long writesBefore = watched > 0 ? writes.count(session) : 0;
             // If this throws, the session's rollback also undoes what was written after a rollback of the handler.
             work.handle(session.connection());
@@ -114,6 +108,9 @@ final class RunCheckpoint {
             }
             finish(session, mark, to);
             return true;
+        } catch (Exception e) {
+            session.checkNotDropped(); // a handler may have wrapped the error of its statement
+            throw e;
         } finally {
             if (ended) {
                 storeMark(mark);
@@ -121,13 +118,17 @@ final class RunCheckpoint {
         }
     }
 
+    private static boolean changesRow(SqlSession session, String statement) throws SQLException {
+        return session.isPostgres() ? !session.text(statement + AS_USUAL).isEmpty() : session.execute(statement) == 1;
+    }
+
     /** Returns the same text for as long as the transaction lasts. An error does not prove that it has ended. */
     private String identify(SqlSession session) throws SQLException {
         try {
             return session.text(session.isPostgres() ? TRANSACTION : row.query(table));
         } catch (SQLException e) {
-            throw new SQLException("the transaction has failed, perhaps by an SQL error that a handler has hidden: "
-                    + e.getMessage(), e.getSQLState(), e);
+            throw new RunnerSqlException("the transaction has failed, perhaps by an SQL error that a handler has "
+                    + "hidden", e.getSQLState(), e);
         }
     }
 
@@ -135,8 +136,8 @@ final class RunCheckpoint {
         if (!session.isPostgres()) { // this fails after a handler's commit, and the next load then finds the mark
             session.execute("RELEASE SAVEPOINT sierradb");
         }
-        if (session.execute(replace(mark, row.checked(to))) != 1) {
-            throw new IllegalStateException("the handler has changed the checkpoint");
+        if (!changesRow(session, replace(mark, row.checked(to)))) {
+            throw new RunnerSqlException("the handler has changed the checkpoint", null, null);
         }
         session.commit();
         last = to;
@@ -145,7 +146,7 @@ final class RunCheckpoint {
     /** Stops all instances, wherever they have moved the checkpoint meanwhile. A try may conflict with them. */
     private void storeMark(String mark) {
         for (int tries = 0; tries < MARK_TRIES; tries++) {
-            try (SqlSession session = row.borrow()) {
+            try (SqlSession session = row.pool().borrow()) {
                 if (session.execute(update(mark)) == 0) {
                     session.execute(insert(mark));
                 }

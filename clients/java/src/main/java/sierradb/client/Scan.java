@@ -14,10 +14,10 @@ final class Scan extends Paged<Event> {
     private long wanted;
     private long pageSize;
 
-    private Scan(Pool pool, Function<Command, Reply> node, Range range, ToLongFunction<Event> numberOf,
+    private Scan(Function<Command, Reply> node, Range range, ToLongFunction<Event> numberOf,
             Function<Object, Command> commandFrom) {
         if (range.isInverted()) {
-            pool.mistakes().report(range.isBackwards()
+            Mistakes.refuse(range.isBackwards()
                     ? "the range is empty, because a backward read goes down from its start; "
                             + "give the higher number to Range.from, and the lower one to until"
                     : "the range is empty, because it ends before its start; to read downwards, add backwards()");
@@ -32,18 +32,18 @@ final class Scan extends Paged<Event> {
     }
 
     static Scan ofStream(Pool pool, StreamId stream, Range range) {
-        return new Scan(pool, command -> pool.read(stream, command), range, Event::version, from -> range.isBackwards()
+        return new Scan(command -> pool.read(stream, command), range, Event::version, from -> range.isBackwards()
                 ? stream.command("ESCAN", from, "-") : stream.command("EREAD", "FROM", from).packed(false));
     }
 
-    static Scan ofPartition(Pool pool, String partition, Range range, Query query) {
+    static Scan ofPartition(Pool pool, String partition, Range range, Query query, boolean refusesTrimmed) {
         List<String> filter = query.words();
         if (range.isBackwards() && !filter.isEmpty()) {
             throw SierraException.invalid("a partition can't be read backwards with a query");
         }
-        return new Scan(pool, pool::call, range, Event::sequence, from -> range.isBackwards()
+        return new Scan(pool::call, range, Event::sequence, from -> range.isBackwards()
                 ? new Command("EPSCAN", partition, from, "-")
-                : new Command("EPREAD", partition, "FROM", from, filter).packed(false));
+                : new Command("EPREAD", partition, "FROM", from, filter).packed(false).withTrimmed(refusesTrimmed));
     }
 
     /** Returns the first number that has not been read or skipped. */
@@ -59,6 +59,7 @@ final class Scan extends Paged<Event> {
             return List.of();
         }
         Reply page = node.apply(commandFrom.apply(next == Long.MAX_VALUE ? "+" : next).add("COUNT", count));
+        IncompleteHistoryException.checkPage(page, DecisionSettings.ALLOWING);
         List<Event> events = Events.ofPage(page, false);
         if (!events.isEmpty()) {
             next = numberOf.applyAsLong(events.get(events.size() - 1)) + (range.isBackwards() ? -1 : 1);

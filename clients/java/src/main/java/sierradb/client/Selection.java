@@ -97,8 +97,8 @@ public final class Selection {
     }
 
     /**
-     * Keeps only the events that match a query, which replaces any prefixes and names. If that drops some, a
-     * {@link Options#strict strict} client refuses the selection, and any other logs a warning.
+     * Keeps only the events that match a query, which replaces any prefixes and names. If that drops some, the
+     * client refuses the selection, unless it is {@link #lenient}.
      */
     public Selection matching(Query filter) {
         boolean keepsAll = filter.prefixes().containsAll(query.prefixes()) && filter.items().containsAll(query.items());
@@ -161,8 +161,8 @@ public final class Selection {
     }
 
     void checkMissing(Mistakes mistakes) {
-        streams.forEach(stream -> mistakes.checkMissing(stream.id(), null));
-        query.checkMissing(mistakes, null);
+        streams.forEach(stream -> mistakes.checkMissing(stream.id(), Strictness.STRICT));
+        query.checkMissing(mistakes, Strictness.STRICT);
     }
 
     boolean isUntilEnd() {

@@ -23,7 +23,7 @@ import javax.sql.DataSource;
  * to the {@link System.Logger} named {@code sierradb}.
  *
  * <pre>{@code
- * try (SierraDB db = SierraDB.connect("db1,db2,db3", Options.defaults().strict(true))) {
+ * try (SierraDB db = SierraDB.connect("db1,db2,db3")) {
  *     db.append(NewEvent.of("booking-7", "BookingMade", json).expected(Expected.EMPTY));
  *     db.read("booking-7").forEach(event -> System.out.println(event.text()));
  * }
@@ -60,7 +60,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
     public static SierraDB connect(String addresses, Options options) {
         Pool pool = new Pool(Spread.hostsOf(addresses, options), options);
         if (Spread.hasOtherOptions(addresses)) {
-            pool.mistakes().report("the options after the ? of an address have no effect, except spread=true; "
+            Mistakes.refuse("the options after the ? of an address have no effect, except spread=true; "
                     + "use Options instead");
         }
         return new SierraDB(pool);
@@ -89,10 +89,10 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      * @throws UnknownOutcomeException if the events may have been stored; after any other error they were not
      */
     public Commit append(List<NewEvent> events) {
-        return Spans.ofAppend(pool, events, () -> new Append(events, null).run(pool));
+        return Spans.ofAppend(pool, events, () -> new Append(events, Strictness.STRICT).run(pool));
     }
 
-    /** Works like {@link #append(List)}, whether or not the client is strict. */
+    /** Works like {@link #append(List)}, and may take a likely mistake as intended. */
     public Commit append(List<NewEvent> events, Strictness strictness) {
         return Spans.ofAppend(pool, events,
                 () -> new Append(events, Objects.requireNonNull(strictness, "strictness")).run(pool));
@@ -104,7 +104,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      */
     @CheckReturnValue
     public Once once(Job job) {
-        return new Once(pool, job.cause(), "", Strictness.STRICT, null);
+        return new Once(pool, job.cause(), "", DecisionSettings.DEFAULTS, null);
     }
 
     /**
@@ -113,8 +113,8 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      */
     @CheckReturnValue
     public Once once(UUID request) {
-        Cause cause = Cause.ofRequest(Objects.requireNonNull(request, "request"), pool.mistakes());
-        return new Once(pool, cause, "", Strictness.STRICT, null);
+        Cause cause = Cause.ofRequest(Objects.requireNonNull(request, "request"));
+        return new Once(pool, cause, "", DecisionSettings.DEFAULTS, null);
     }
 
     /** Returns the events of a stream. Like all reads that return a stream, it reads pages as they are consumed. */
@@ -124,7 +124,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
 
     /** Returns a range of the events of a stream. */
     public Stream<Event> read(String stream, Range versions) {
-        return read(StreamId.checked(stream, pool.mistakes(), null), versions);
+        return read(StreamId.checked(stream, pool.mistakes(), Strictness.STRICT), versions);
     }
 
     /** Returns a range of the events of a stream that may have a partition key. */
@@ -139,56 +139,51 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      *
      * @return the commit, or nothing if the function has returned no events
      * @throws WrongVersionException if other writers have kept winning for the whole patience
+     * @throws IncompleteHistoryException if events of the stream are trimmed or erased. With
+     *     {@link DecisionOption#ALLOW_DELETED}, the function gets the remaining events, also the erased ones.
      */
-    public Optional<Commit> decideStream(String stream, Function<List<Event>, List<NewEvent>> decider) {
-        return decideStream(StreamId.checked(stream, pool.mistakes(), null), decider);
+    public Optional<Commit> decideStream(String stream, Function<List<Event>, List<NewEvent>> decider,
+            DecisionOption... options) {
+        return decideStream(checked(stream, options), decider, options);
     }
 
-    /** Works like {@link #decideStream(String, Function)} for a stream that may have a partition key. */
-    public Optional<Commit> decideStream(StreamId stream, Function<List<Event>, List<NewEvent>> decider) {
-        return Spans.around(pool, "decide", stream.id(),
-                () -> new StreamDecisions(pool, stream, null, null).decide(decider));
-    }
-
-    /** Works like {@link #decideStream(StreamId, Function)}, whether or not the client is strict. */
+    /** Does the same for a stream that may have a partition key. */
     public Optional<Commit> decideStream(StreamId stream, Function<List<Event>, List<NewEvent>> decider,
-            Strictness strictness) {
-        Objects.requireNonNull(strictness, "strictness");
-        return Spans.around(pool, "decide", stream.id(),
-                () -> new StreamDecisions(pool, stream, strictness, null).decide(decider));
+            DecisionOption... options) {
+        return Spans.around(pool, "decide", stream.id(), () -> decisions(stream, options).decide(decider));
     }
 
     /**
-     * Works like {@link #decideStream(String, Function)} with the state that {@link #load(String, Aggregate)} would
-     * return. The call is strict in any client, and may write a snapshot.
+     * Works like {@link #decideStream(String, Function, DecisionOption...)} with the state that
+     * {@link #load(String, Aggregate)} would return. The call may write a snapshot.
      *
      * @param <S> the type of the state
      */
     public <S> Optional<Commit> decideStream(String stream, Aggregate<S> aggregate,
-            Function<S, List<NewEvent>> decider) {
-        return decideStream(StreamId.checked(stream, pool.mistakes(), Strictness.STRICT), aggregate, decider);
+            Function<S, List<NewEvent>> decider, DecisionOption... options) {
+        return decideStream(checked(stream, options), aggregate, decider, options);
     }
 
     /**
-     * Works like {@link #decideStream(String, Aggregate, Function)} for a stream that may have a partition key.
+     * Does the same for a stream that may have a partition key.
      *
      * @param <S> the type of the state
      */
     public <S> Optional<Commit> decideStream(StreamId stream, Aggregate<S> aggregate,
-            Function<S, List<NewEvent>> decider) {
-        return decideStream(stream, aggregate, decider, Strictness.STRICT);
+            Function<S, List<NewEvent>> decider, DecisionOption... options) {
+        return Spans.around(pool, "decide", stream.id(), () -> decisions(stream, options).decide(aggregate, decider));
     }
 
-    /**
-     * Works like {@link #decideStream(StreamId, Aggregate, Function)}, and is strict only if told so.
-     *
-     * @param <S> the type of the state
-     */
-    public <S> Optional<Commit> decideStream(StreamId stream, Aggregate<S> aggregate,
-            Function<S, List<NewEvent>> decider, Strictness strictness) {
-        Objects.requireNonNull(strictness, "strictness");
-        return Spans.around(pool, "decide", stream.id(),
-                () -> new StreamDecisions(pool, stream, strictness, null).decide(aggregate, decider));
+    private StreamId checked(String stream, DecisionOption... options) {
+        return StreamId.checked(stream, pool.mistakes(), DecisionSettings.of(options).strictness());
+    }
+
+    private StreamDecisions decisions(StreamId stream, DecisionOption... options) {
+        return new StreamDecisions(pool, stream, DecisionSettings.of(options), null);
+    }
+
+    private Decisions decisions(String key, Query query, DecisionOption... options) {
+        return new Decisions(pool, key, query, DecisionSettings.of(options), null);
     }
 
     /**
@@ -212,9 +207,14 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
 
     /** Returns the events in a range of a partition that match a query. Only {@link Query#all()} can go backwards. */
     public Stream<Event> readPartition(Partition partition, Range sequences, Query query) {
-        query.mistake().ifPresent(pool.mistakes()::warn); // the call has no way to say that it is meant
-        query.mistakeFor(List.of(partition)).ifPresent(pool.mistakes()::report);
-        return Scan.ofPartition(pool, partition.toString(), sequences, query).stream();
+        return readPartition(partition, sequences, query, Strictness.STRICT);
+    }
+
+    /** Works like {@link #readPartition(Partition, Range, Query)}, and may take a likely mistake as intended. */
+    public Stream<Event> readPartition(Partition partition, Range sequences, Query query, Strictness strictness) {
+        query.mistake().or(() -> query.mistakeFor(List.of(partition)))
+                .ifPresent(text -> Mistakes.refuse(text, strictness));
+        return Scan.ofPartition(pool, partition.toString(), sequences, query, false).stream();
     }
 
     /** Returns the event with an id, if there is one. */
@@ -262,7 +262,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      *     another selection; {@code NOPERM} if the user may not read all selected streams
      */
     public Pages pages(Selection selection, Position from) {
-        selection.mistake().ifPresent(pool.mistakes()::report);
+        selection.mistake().ifPresent(Mistakes::refuse);
         selection.checkMissing(pool.mistakes());
         Pages pages = new Pages(pool.dedicated(), selection, from, readers::remove);
         readers.add(pages);
@@ -293,11 +293,16 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
         return follower;
     }
 
-    /** Defines a read model in an SQL database, which also gets its checkpoint. A new name begins at the start. */
+    /**
+     * Defines a read model in an SQL database, which keeps its checkpoint in the table of
+     * {@link ReadModel#CHECKPOINT_TABLE_SQL}. A new name begins at the start. Give it a pool of at least two
+     * connections, so that it can tell a slow statement from a lost connection.
+     */
     @CheckReturnValue
     public ReadModel readModel(String name, DataSource database, Projection projection) {
         Objects.requireNonNull(database, "database");
-        return new ReadModel(probes, this::start, new Checkpoint(name, database), projection);
+        Checkpoint checkpoint = new Checkpoint(name, new SqlPool(database, name, SqlPool.SILENCE));
+        return new ReadModel(probes, this::start, checkpoint, projection);
     }
 
     /** Returns all events that match a query in the partition of a key: see {@link #find(String, Query, long, int)}. */
@@ -314,13 +319,21 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      * @param limit the most events to return; with fewer, the search has reached the end of the partition
      */
     public Found find(String key, Query query, long from, int limit) {
-        return new Decisions(pool, key, query).find(from, limit, null);
+        return find(key, query, from, limit, Strictness.STRICT);
     }
 
-    /** Works like {@link #find(String, Query, long, int)}, whether or not the client is strict. */
+    /** Works like {@link #find(String, Query, long, int)}, and may take a likely mistake as intended. */
     public Found find(String key, Query query, long from, int limit, Strictness strictness) {
-        Objects.requireNonNull(strictness, "strictness");
-        return new Decisions(pool, key, query).find(from, limit, strictness);
+        return new Decisions(pool, key, query, strictness).find(from, limit);
+    }
+
+    /**
+     * Works like {@link #find(String, Query, long, int)} for a program that computes a state from the events.
+     *
+     * @throws IncompleteHistoryException as {@link #decide} does
+     */
+    public Found findComplete(String key, Query query, long from, int limit, DecisionOption... options) {
+        return decisions(key, query, options).find(from, limit);
     }
 
     /**
@@ -332,14 +345,13 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      * @throws MatchedException if an event matches
      */
     public Commit appendUnless(String key, Query query, long from, List<NewEvent> events) {
-        return Spans.ofAppend(pool, events, () -> new Decisions(pool, key, query).appendUnless(from, events, null));
+        return appendUnless(key, query, from, events, Strictness.STRICT);
     }
 
-    /** Works like {@link #appendUnless(String, Query, long, List)}, whether or not the client is strict. */
+    /** Works like {@link #appendUnless(String, Query, long, List)}, and may turn its checks off. */
     public Commit appendUnless(String key, Query query, long from, List<NewEvent> events, Strictness strictness) {
-        Objects.requireNonNull(strictness, "strictness");
         return Spans.ofAppend(pool, events,
-                () -> new Decisions(pool, key, query).appendUnless(from, events, strictness));
+                () -> new Decisions(pool, key, query, strictness).appendUnless(from, events));
     }
 
     /**
@@ -349,16 +361,12 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      *
      * @return the commit, or nothing if the function has returned no events
      * @throws MatchedException if other writers have kept winning for the whole patience
+     * @throws IncompleteHistoryException if a stream of the key and the query's prefixes is trimmed, unless the call
+     *     has {@link DecisionOption#ALLOW_DELETED}. Erasures and the streams of snapshots don't count.
      */
-    public Optional<Commit> decide(String key, Query query, Function<List<Event>, List<NewEvent>> decider) {
-        return Spans.around(pool, "decide", key, () -> new Decisions(pool, key, query).decide(decider, null));
-    }
-
-    /** Works like {@link #decide(String, Query, Function)}, whether or not the client is strict. */
     public Optional<Commit> decide(String key, Query query, Function<List<Event>, List<NewEvent>> decider,
-            Strictness strictness) {
-        Objects.requireNonNull(strictness, "strictness");
-        return Spans.around(pool, "decide", key, () -> new Decisions(pool, key, query).decide(decider, strictness));
+            DecisionOption... options) {
+        return Spans.around(pool, "decide", key, () -> decisions(key, query, options).decide(decider));
     }
 
     /**
@@ -368,52 +376,33 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      * @param count the most events to return
      */
     public Found findLast(String key, Query query, int count) {
-        return new Decisions(pool, key, query).findLast(count, null);
+        return findLast(key, query, count, Strictness.STRICT);
     }
 
-    /** Works like {@link #findLast(String, Query, int)}, whether or not the client is strict. */
+    /** Works like {@link #findLast(String, Query, int)}, and may take a likely mistake as intended. */
     public Found findLast(String key, Query query, int count, Strictness strictness) {
-        Objects.requireNonNull(strictness, "strictness");
-        return new Decisions(pool, key, query).findLast(count, strictness);
-    }
-
-    /** Works like {@link #decide(String, Query, Function)} with the events of {@link #findLast(String, Query, int)}. */
-    public Optional<Commit> decideLast(String key, Query query, int count,
-            Function<List<Event>, List<NewEvent>> decider) {
-        return Spans.around(pool, "decide", key,
-                () -> new Decisions(pool, key, query).decideLast(count, decider, null));
-    }
-
-    /** Works like {@link #decideLast(String, Query, int, Function)}, whether or not the client is strict. */
-    public Optional<Commit> decideLast(String key, Query query, int count,
-            Function<List<Event>, List<NewEvent>> decider, Strictness strictness) {
-        Objects.requireNonNull(strictness, "strictness");
-        return Spans.around(pool, "decide", key,
-                () -> new Decisions(pool, key, query).decideLast(count, decider, strictness));
+        return new Decisions(pool, key, query, strictness).findLast(count);
     }
 
     /**
-     * Works like {@link #decide(String, Query, Function)} with a state in place of the events. It adds the new matching
-     * events to the cache, and passes the state to the function, which must neither change nor keep it.
+     * Works like {@link #decide} with the events of {@link #findLast(String, Query, int)}. Only a trimmed event behind
+     * the oldest of them counts, unless there are fewer than {@code count}.
+     */
+    public Optional<Commit> decideLast(String key, Query query, int count,
+            Function<List<Event>, List<NewEvent>> decider, DecisionOption... options) {
+        return Spans.around(pool, "decide", key, () -> decisions(key, query, options).decideLast(count, decider));
+    }
+
+    /**
+     * Works like {@link #decide} with a state in place of the events. It adds the new matching events to the cache, and
+     * passes the state to the function, which must neither change nor keep it. Only a trimmed event from the cache's
+     * last one on counts.
      *
      * @param <S> the type of the state
      */
     public <S> Optional<Commit> decideCached(String key, Query query, Cache<S> cache,
-            Function<S, List<NewEvent>> decider) {
-        return Spans.around(pool, "decide", key,
-                () -> new Decisions(pool, key, query).decideCached(cache, decider, null));
-    }
-
-    /**
-     * Works like {@link #decideCached(String, Query, Cache, Function)}, whether or not the client is strict.
-     *
-     * @param <S> the type of the state
-     */
-    public <S> Optional<Commit> decideCached(String key, Query query, Cache<S> cache,
-            Function<S, List<NewEvent>> decider, Strictness strictness) {
-        Objects.requireNonNull(strictness, "strictness");
-        return Spans.around(pool, "decide", key,
-                () -> new Decisions(pool, key, query).decideCached(cache, decider, strictness));
+            Function<S, List<NewEvent>> decider, DecisionOption... options) {
+        return Spans.around(pool, "decide", key, () -> decisions(key, query, options).decideCached(cache, decider));
     }
 
     /** Returns the consumer group with a name, which need not exist yet. No node is asked. */

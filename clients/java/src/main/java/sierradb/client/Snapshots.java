@@ -22,7 +22,9 @@ import java.util.Set;
  * @param <S> the type of the state
  */
 final class Snapshots<S> {
+    private static final String PREFIX = "snapshot-";
     private static final String NAME = "Snapshot";
+    private static final String RESET = "Reset";
     // Among so many snapshots a load looks for its revision, since two take turns during a deployment.
     private static final int RECENT = 4;
     private static final int ID_BYTES_MAX = 255;
@@ -30,7 +32,7 @@ final class Snapshots<S> {
     private static final Set<String> UNREADABLE = Set.of(NOPERM, INVALIDARG, READERR);
 
     /**
-     * A state, and the last event in it. A load uses one that is not exact only if earlier events are deleted.
+     * A state, and the last event in it. A load does not use one that is not exact.
      *
      * @param <S> the type of the state
      */
@@ -63,7 +65,7 @@ final class Snapshots<S> {
             return new Trimmed(0, 0, nothing.position());
         }
         StreamId stream = streamOf(source);
-        NewEvent reset = NewEvent.of(stream.id(), "Reset", "").partitionKey(stream.partitionKey());
+        NewEvent reset = NewEvent.of(stream.id(), RESET, "").partitionKey(stream.partitionKey());
         Notices.append(pool, reset);
         return Trimmed.of(pool.call(stream.command("ETRIM", "MAXLEN", 0, "ERASE")));
     }
@@ -74,7 +76,13 @@ final class Snapshots<S> {
     }
 
     static String idOf(String source) {
-        return "snapshot-" + (Route.hashTag(source).isPresent() ? source : "{" + source + "}");
+        return PREFIX + (Route.hashTag(source).isPresent() ? source : "{" + source + "}");
+    }
+
+    /** Returns whether an event belongs to snapshots, and no prefix of a reader asks for those. */
+    static boolean isUnwanted(Event e, Query reader) {
+        return e.stream().startsWith(PREFIX) && List.of(NAME, RESET, Event.ERASED).contains(e.name())
+                && reader.prefixes().stream().noneMatch(prefix -> prefix.startsWith(PREFIX));
     }
 
     private static StreamId streamOf(StreamId source) {
@@ -129,13 +137,13 @@ final class Snapshots<S> {
             return;
         }
         try {
-            String json = settings.toJson().apply(state);
+            String json = settings.codec().encode(state);
             S copy = settings.copyOf(state, json);
             if (SharedParts.areSplit(state, copy)) {
-                throw new IllegalArgumentException("the state holds one object twice, and JSON would make two of it: "
+                throw new Codec.MisfitException("the state holds one object twice, and JSON would make two of it: "
                         + "keep an id or a copy in the second place, and change the revision");
             }
-            // An inexact snapshot is stored all the same, because a trimmed stream depends on it.
+            // An inexact snapshot is stored all the same, for an aggregate that trusts its snapshots.
             String part = settings.inexactPart(state, copy);
             checkExact(part);
             String names = String.join(",", ignored.stream().map(Json::quote).toList());
@@ -153,7 +161,7 @@ final class Snapshots<S> {
             }
         } catch (RuntimeException | StackOverflowError e) { // a long chain of objects must not fail the decision
             if (!(e instanceof SierraException refusal && (refusal.is(WRONGVER) || refusal.is(CLOSED)))) {
-                warn("a snapshot can't be written, so loads get slower", "\"" + stream.id() + "\": " + e);
+                warn("a snapshot can't be written, so loads get slower", e);
             }
         }
     }
@@ -167,9 +175,15 @@ final class Snapshots<S> {
         try {
             checkIgnored(fields);
             History.Anchor last = new History.Anchor((long) version, Json.text(fields, "id"));
-            S state = settings.fromJson().apply(e.text());
+            S state = new StoredFields<>(settings.codec(), field -> false, Set.of()).decode(e.text());
+            if (!Json.hasAllFields(e.text(), settings.codec().encode(state))) {
+                throw new Codec.MisfitException("it lacks a field of the state: change the revision");
+            }
             boolean isExact = checkExact(Json.text(fields, "inexact")) && checkExact(settings.inexact());
-            return Optional.of(new Snapshot<>(state, last, checkFields(e.text(), state) && isExact));
+            return Optional.of(new Snapshot<>(state, last, isExact));
+        } catch (StoredFields.LossException loss) {
+            return unreadable(new Codec.MisfitException("it has a field that the state does not read, or gives another "
+                    + "state each time: change the revision"));
         } catch (RuntimeException refusal) {
             return unreadable(refusal);
         }
@@ -181,20 +195,10 @@ final class Snapshots<S> {
             return true;
         }
         pool.mistakes().warn(part + " of \"" + settings.revision() + "\" does not come back from a snapshot as it is, "
-                + "so loads read all events, and may be wrong if some are deleted; declare a cache as transient, give "
+                + "so loads read all events, and fail if some of them are deleted; declare a cache as transient, give "
                 + "a collection's field its class, set a comparator in the constructor, or correct the codec. Or call "
                 + "the aggregate's trustSnapshots(), which makes loads wrong if that part affects a result");
         return false;
-    }
-
-    /** It does not throw, because fromJson may rightly fill in a field. A codec has already refused the snapshot. */
-    private boolean checkFields(String json, S state) {
-        boolean hasAll = Json.hasAllFields(json, settings.toJson().apply(state));
-        if (!hasAll) {
-            warn("a snapshot lacks a field of the state, so it is used only if earlier events are deleted",
-                    "change the revision");
-        }
-        return hasAll;
     }
 
     /** A state lacks the effects of each type that its writer has ignored. */
@@ -202,19 +206,20 @@ final class Snapshots<S> {
         if (fields.get("ignored") instanceof JsonArray names) {
             for (JsonElement name : names) {
                 if (!ignored.contains(name.getAsString())) {
-                    throw new IllegalArgumentException("its writer has ignored " + name + ": change the revision");
+                    throw new Codec.MisfitException("its writer has ignored " + name + ": change the revision");
                 }
             }
         }
     }
 
     private <T> Optional<T> unreadable(RuntimeException e) {
-        warn("a snapshot can't be read, so the whole stream is read", "\"" + stream.id() + "\": " + e);
+        warn("a snapshot can't be read, so the whole stream is read", e);
         return Optional.empty();
     }
 
     /** The client logs each text before a semicolon once, so the revision gives each aggregate its own warning. */
-    private void warn(String cause, String remedy) {
-        pool.mistakes().warn(cause + " (revision \"" + settings.revision() + "\"); " + remedy);
+    private void warn(String cause, Throwable error) {
+        pool.mistakes().warn(cause + " (revision \"" + settings.revision() + "\"); \"" + stream.id() + "\": "
+                + pool.errorLog().describe(error));
     }
 }

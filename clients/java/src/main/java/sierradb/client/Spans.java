@@ -14,7 +14,20 @@ final class Spans {
             return call.get();
         }
         Address node = pool.hosts().get(0).address();
-        return tracing.wrapCall(new TracedCall(operation, target, node.host(), node.port()), call);
+        try {
+            return tracing.wrapCall(new TracedCall(operation, target, node.host(), node.port()), () -> {
+                try {
+                    return call.get();
+                } catch (Exception | Error e) {
+                    if (pool.errorLog().redact(e) instanceof RedactedException redacted) {
+                        throw redacted;
+                    }
+                    throw e;
+                }
+            });
+        } catch (RedactedException redacted) {
+            throw redacted.<RuntimeException>rethrowOriginal();
+        }
     }
 
     static <T> T ofAppend(Pool pool, List<NewEvent> events, Supplier<T> call) {

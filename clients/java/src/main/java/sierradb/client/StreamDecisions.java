@@ -14,43 +14,35 @@ import java.util.function.UnaryOperator;
 final class StreamDecisions {
     private final Pool pool;
     private final StreamId stream;
-    private final Strictness strictness; // null stands for that of the client
+    private final Strictness strictness;
+    private final boolean allowsDeleted;
     private final UnaryOperator<List<NewEvent>> asEffects; // only Once has it
 
-    StreamDecisions(Pool pool, StreamId stream, Strictness strictness, UnaryOperator<List<NewEvent>> asEffects) {
+    StreamDecisions(Pool pool, StreamId stream, DecisionSettings settings, UnaryOperator<List<NewEvent>> asEffects) {
         this.pool = pool;
         this.stream = stream;
-        this.strictness = strictness;
+        strictness = settings.strictness();
+        allowsDeleted = settings.allowsDeleted();
         this.asEffects = asEffects;
     }
 
     Optional<Commit> decide(Function<List<Event>, List<NewEvent>> decider) {
-        return decideOn(this::loadEvents, decider, asEffects != null);
+        return decideOn(this::loadEvents, decider);
     }
 
     <S> Optional<Commit> decide(Aggregate<S> aggregate, Function<S, List<NewEvent>> decider) {
-        return decideOn(() -> aggregate.loadToDecide(pool, stream), decider, true);
+        Aggregate<S> loader = allowsDeleted ? aggregate.allowDeleted() : aggregate;
+        return decideOn(() -> loader.loadToDecide(pool, stream), decider);
     }
 
     private Loaded<List<Event>> loadEvents() {
         List<Event> events = new ArrayList<>();
-        History history = new History(pool, stream, History.END, events::add, this::noteDeleted);
+        History history = new History(pool, stream, History.END, allowsDeleted, events::add);
         history.visitAll();
         return new Loaded<>(List.copyOf(events), history.version());
     }
 
-    /** Only once refuses a history with deleted events, since a decision on the others can be right. */
-    private void noteDeleted(String what) {
-        if (asEffects != null && strictness != Strictness.LENIENT) {
-            throw new IncompleteHistoryException(what, "use once.lenient()");
-        }
-        pool.mistakes().doubt("decideStream decides on an incomplete history; " + what + ". Use an aggregate, which "
-                + "refuses that, or pass Strictness.LENIENT if the decision does not depend on deleted events",
-                strictness, false);
-    }
-
-    private <T> Optional<Commit> decideOn(Supplier<Loaded<T>> load, Function<T, List<NewEvent>> decider,
-            boolean refusesUnguarded) {
+    private <T> Optional<Commit> decideOn(Supplier<Loaded<T>> load, Function<T, List<NewEvent>> decider) {
         Deadline deadline = null;
         for (long pause = 0;; pause = Math.min(Math.max(2 * pause, 10), 1000)) {
             Loaded<T> loaded = load.get();
@@ -60,7 +52,7 @@ final class StreamDecisions {
                 return Optional.empty();
             }
             List<NewEvent> events = expecting(loaded.version(), decision);
-            pool.mistakes().checkGuarded(events, e -> false, strictness, refusesUnguarded);
+            Mistakes.checkGuarded(events, e -> false, strictness);
             try {
                 return Optional.of(new Append(events, strictness, asEffects).run(pool));
             } catch (WrongVersionException e) {

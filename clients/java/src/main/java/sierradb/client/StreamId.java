@@ -21,9 +21,9 @@ public record StreamId(String id, UUID partitionKey) {
         return new StreamId(id, null);
     }
 
-    /** Returns the stream with an id that was given as a string, after it has reported the likely mistakes. */
+    /** Returns the stream with an id that was given as a string, or refuses a likely mistake. */
     static StreamId checked(String id, Mistakes mistakes, Strictness strictness) {
-        mistakeIn(id).ifPresent(text -> mistakes.report(text, strictness));
+        mistakeIn(id).ifPresent(text -> Mistakes.refuse(text, strictness));
         mistakes.checkMissing(id, strictness);
         return of(id);
     }

@@ -3,7 +3,10 @@ package sierradb.client;
 import java.util.Optional;
 import java.util.function.Supplier;
 
-/** Connects a client with a tracer. {@link sierradb.client.otel.OpenTelemetryTracing} does that for OpenTelemetry. */
+/**
+ * Connects a client with a tracer. {@link sierradb.client.otel.OpenTelemetryTracing} does that for OpenTelemetry. In
+ * place of an error whose text may quote data, the methods get a {@link RedactedException}.
+ */
 public interface Tracing {
     /** Returns the span that is active in the current thread, if there is one. */
     Optional<TraceContext> current();

@@ -37,7 +37,7 @@ public final class Worker implements AutoCloseable {
         consumer = options.consumerName();
         pool = shared.dedicated();
         leases = new Leases(shared.dedicated(), pool, group, options.renewal());
-        loop = new Loop("sierradb-worker-" + group, this::run, pool::stop);
+        loop = new Loop("sierradb-worker-" + group, pool.errorLog(), this::run, pool::stop);
     }
 
     /** Returns a future that completes when the worker has stopped, exceptionally if an error has stopped it. */
@@ -157,17 +157,13 @@ public final class Worker implements AutoCloseable {
 
     private void fail(Batch batch, Job job, Throwable error) {
         batch.fail();
-        SierraDB.LOG.log(Level.WARNING,
-                "event " + job.event().id() + " of group " + group + " has failed in try " + job.tries(), error);
+        pool.errorLog().log(Level.WARNING,
+                "event " + job.event() + " (" + job.event().id() + ") of group " + group + " has failed in try "
+                        + job.tries(), error);
         List<?> outcome = error instanceof ParkException ? List.of("PARK")
                 : List.of("DELAY", options.delayMillis(job.tries()));
-        call(new Command("EGFAIL", group, job.receipt(), outcome, "REASON", reason(error)));
-    }
-
-    /** Returns the type and message of an error, cut between two characters. */
-    private static String reason(Throwable error) {
-        String text = error.getClass().getSimpleName() + (error.getMessage() == null ? "" : ": " + error.getMessage());
-        return Command.cut(text, REASON_BYTES_MAX);
+        String reason = Command.cut(ErrorLog.reasonOf(error), REASON_BYTES_MAX);
+        call(new Command("EGFAIL", group, job.receipt(), outcome, "REASON", reason));
     }
 
     /** Gives back what is not done. It waits for no node that is away: the group then delivers the events again. */

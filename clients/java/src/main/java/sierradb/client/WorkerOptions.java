@@ -101,8 +101,8 @@ public final class WorkerOptions {
         return Objects.requireNonNullElse(idsOf, ownGroup);
     }
 
-    void check(Mistakes mistakes) {
-        mistakes.checkLease("maxLease", maxLease);
+    void check(Mistakes mistakes, Strictness strictness) {
+        Mistakes.checkLease("maxLease", maxLease, strictness);
         if (delay != null && delay.compareTo(Duration.ofHours(1)) > 0) {
             mistakes.warn("delay is more than an hour, and doubles with each try; it is " + delay);
         }

@@ -19,6 +19,12 @@ class AddressTest {
         assertEquals("address \"db1:65536\": expected a port of 1 to 65535", error("redis://db1:65536"));
     }
 
+    @Test
+    void aNameWithoutAPasswordIsAcceptedIfAnOptionGivesThat() {
+        Options login = Options.defaults().login("app", "secret");
+        assertEquals("secret", Spread.hostsOf("redis://app@127.0.0.1", login).get(0).address().password());
+    }
+
     private static String error(String address) {
         return assertThrows(IllegalArgumentException.class, () -> Address.parseAll(address)).getMessage();
     }

@@ -4,6 +4,7 @@ import com.google.gson.JsonElement;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
+import java.util.stream.Stream;
 
 /** Translates the arguments in the shared cases into the client's types. */
 final class Arguments {
@@ -74,7 +75,13 @@ final class Arguments {
     }
 
     static Strictness strictness(Fields step) {
-        return step.flag("strict") ? Strictness.STRICT : Strictness.LENIENT;
+        return step.has("strict") && !step.flag("strict") ? Strictness.LENIENT : Strictness.STRICT;
+    }
+
+    static DecisionOption[] options(Fields step) {
+        return Stream.concat(Stream.ofNullable(step.has("strict") ? strictness(step) : null),
+                Stream.ofNullable(step.flag("allow_deleted") ? DecisionOption.ALLOW_DELETED : null))
+                .toArray(DecisionOption[]::new);
     }
 
     static Policy policy(Fields step) {

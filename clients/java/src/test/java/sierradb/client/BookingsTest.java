@@ -85,6 +85,7 @@ class BookingsTest {
         String tag = "mail:customer@example.com";
         NewEvent registered = NewEvent.of("{customers}" + UUID.randomUUID(), "Registered").tags(tag);
         return db.decide("{customers}", Query.all().prefixes("{customers}").tags(tag),
-                owners -> owners.isEmpty() ? List.of(registered) : List.of()).isPresent();
+                owners -> owners.isEmpty() ? List.of(registered) : List.of(), DecisionOption.ALLOW_DELETED)
+                .isPresent();
     }
 }

@@ -29,7 +29,7 @@ class CasesTest {
                 flags = Query.concat(flags, "--users", users.toString());
             }
             try (Servers servers = new Servers(dir, (int) c.number("nodes", 1), flags, List.of());
-                    Steps steps = new Steps(servers, c.flag("strict"), c.flag("correlation_tag"))) {
+                    Steps steps = new Steps(servers, c.flag("correlation_tag"))) {
                 steps.run(c.list("steps", Fields::new));
             }
         });

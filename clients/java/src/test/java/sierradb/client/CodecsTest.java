@@ -10,6 +10,7 @@ import com.fasterxml.jackson.annotation.JsonAlias;
 import com.fasterxml.jackson.annotation.JsonAutoDetect;
 import com.fasterxml.jackson.annotation.JsonBackReference;
 import com.fasterxml.jackson.annotation.JsonFormat;
+import com.fasterxml.jackson.annotation.JsonIgnore;
 import com.fasterxml.jackson.annotation.JsonManagedReference;
 import com.fasterxml.jackson.annotation.JsonProperty;
 import com.fasterxml.jackson.annotation.JsonSubTypes;
@@ -39,10 +40,10 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
 
-/** Reading is a function of the stored event: the client's codecs refuse a guess, and a loss gets a warning. */
+/** Reading is a function of the stored event: the client's codecs refuse a guess, and a loss is refused. */
 class CodecsTest extends WithServer {
     @JsonTypeInfo(use = JsonTypeInfo.Id.NAME, property = "kind")
     @JsonSubTypes(@JsonSubTypes.Type(value = Cash.class, name = "cash"))
@@ -57,9 +58,6 @@ class CodecsTest extends WithServer {
     }
 
     record Paid(Map<String, Method> methods) {
-    }
-
-    record Held(DayOfWeek day, Duration grace, List<OffsetDateTime> times) {
     }
 
     enum Room {
@@ -171,44 +169,56 @@ class CodecsTest extends WithServer {
     }
 
     @Test
-    void aListMayLoseItsOwnFieldsAndAPartMayKnowItsWhole() {
+    void aListMustKeepItsOwnFieldsAndAPartMayKnowItsWhole() {
         Part whole = new Part();
         whole.parts.add(new Part());
         whole.parts.get(0).whole = whole;
         Cart cart = new Cart();
         cart.coupon = "secret";
-        try (Warnings warnings = new Warnings()) {
-            assertFalse(EventType.of("Built", codecOf(Part.class)).of("s", whole).text().contains("whole"));
-            assertEquals("[]", EventType.of("Filled", codecOf(Cart.class)).of("s", cart).text());
-            assertEquals(1, warnings.texts().size());
-            assertTrue(warnings.texts().get(0).startsWith("data.coupon of a new Filled"));
-        }
+        assertFalse(EventType.of("Built", codecOf(Part.class)).of("s", whole).text().contains("whole"));
+        EventType<Cart> filled = EventType.of("Filled", codecOf(Cart.class));
+        assertRefused("data.coupon of a new Filled", () -> filled.of("s", cart));
+        assertEquals("[]", filled.unstored("coupon").of("s", cart).text());
     }
 
     @Test
-    void aCacheGetsAtMostOneWarning() {
-        Price price = new Price();
-        assertEquals("500 cents", price.label());
-        EventType<Price> priced = EventType.of("Paid", CopiedCodecs.codecOf(Price.class));
-        for (int i = 0; i < 10; i++) { // each gets a warning
-            priced.read(stored("{'cents':1,'new" + i + "':1}"));
+    void aLossIsRefusedAfterAnyNumberOfEventsUnlessItIsDeclared() {
+        Price labelled = new Price();
+        assertEquals("500 cents", labelled.label());
+        EventType<Price> priced = EventType.of("Priced", codecOf(Price.class));
+        for (int i = 0; i < 300; i++) {
+            assertEquals("{\"cents\":500}", priced.of("s", new Price()).text());
+            assertRefused("data.label of a new Priced", () -> priced.of("s", labelled));
         }
-        try (Warnings warnings = new Warnings()) {
-            assertEquals(priced.of("s", price).text(), priced.of("s", price).text());
-            assertEquals(1, warnings.texts().size());
-            assertTrue(warnings.texts().get(0).startsWith("data.label of a new Paid"));
-        }
+        assertEquals("{\"cents\":500}", priced.unstored("label").of("s", labelled).text());
+    }
+
+    record Login(String name, @JsonIgnore Optional<String> token) {
+    }
+
+    record Logins(Set<Login> all, Map<String, Object> more) {
     }
 
     @Test
-    void aCopyThatCannotBeEncodedGetsOnlyAWarning() {
+    void onlyUnstoredDeclaresAnOmissionAndItHoldsAtAnyDepth() {
+        EventType<Logins> type = EventType.of("Paid", codecOf(Logins.class));
+        Set<Login> withToken = Set.of(new Login("ann", Optional.of("secret")));
+        Logins withoutToken = new Logins(Set.of(new Login("ann", Optional.empty())), Map.of());
+        assertRefused("unstored", () -> type.of("s", new Logins(withToken, Map.of())));
+        assertEquals(type.of("s", withoutToken), type.unstored("token").of("s", new Logins(withToken, Map.of())));
+        Logins changing = new Logins(withToken, Map.of("count", 5L));
+        assertRefused("data.more[] of", () -> type.unstored("token").of("s", changing));
+        assertTrue(type.unstored("token", "count").of("s", changing).text().contains("5"));
+    }
+
+    @Test
+    void anEventThatItsOwnTypeCannotReadIsRefused() {
         Titled titled = new Titled();
         titled.catalog = List.of("Tea");
-        try (Warnings warnings = new Warnings()) {
-            NewEvent e = EventType.of("Titled", CopiedCodecs.codecOf(Titled.class)).of("s", titled);
-            assertEquals("{\"title\":\"Tea\"}", e.text());
-            assertTrue(warnings.texts().get(0).startsWith("data.catalog of a new Titled"));
-        }
+        EventType<Titled> type = EventType.of("Titled", CopiedCodecs.codecOf(Titled.class));
+        assertRefused("data.catalog of a new Titled", () -> type.of("s", titled));
+        assertRefused("unreadable, because it has the field title,", () -> type.unstored("catalog").of("s", titled));
+        assertEquals("{\"title\":\"Tea\"}", type.unstored("catalog").skippable("title").of("s", titled).text());
     }
 
     @Test
@@ -303,20 +313,52 @@ class CodecsTest extends WithServer {
         assertTrue(text.contains("data.methods is missing, null"), text);
     }
 
-    @Test
-    void theCopiedCodecGetsWarnings() {
-        String right = "{'day':'MONDAY','grace':'PT1H','times':['2026-03-01T14:30:00Z']}";
-        EventType<Held> held = EventType.of("Paid", CopiedCodecs.codecOf(Held.class));
-        assertWarns(held, right);
-        assertWarns(EventType.of("Paid", CopiedCodecs.codecOf(Paid.class)), "{'methods':{'secret':{'kind':'cash'}}}",
-                "data.methods[].receipt of a stored Paid seems to get a new value", "lacks the field cents,");
+    record Ticket(String seat, Optional<UUID> id) {
+        Ticket {
+            id = id.or(() -> Optional.of(UUID.randomUUID()));
+        }
     }
 
     @Test
-    void aValueThatDependsOnTheReadGetsAWarning() {
+    void aGeneratedDefaultMakesOnlyAnEventWithoutTheFieldUnreadable() {
+        for (Codec<Ticket> codec : List.of(codecOf(Ticket.class), CopiedCodecs.codecOf(Ticket.class))) {
+            EventType<Ticket> type = EventType.of("Paid", codec);
+            Ticket ticket = new Ticket("a", Optional.empty());
+            assertEquals(ticket, type.read(Event.given(type.of("s", ticket)).get(0)));
+            assertUnreadable(type, "{'seat':'secret'}", "a new value for data.id at each read");
+            assertUnreadable(type.unread("*"), "{'seat':'secret','id':null}", "a new value for data.id");
+        }
+        assertUnreadable(EventType.of("Paid", CopiedCodecs.codecOf(Paid.class)),
+                "{'methods':{'secret':{'kind':'cash'}}}", "a new value for data.methods[].receipt");
+    }
+
+    @Test
+    void aUnionReadsAFieldOnlyInTheVariantThatHasIt() {
+        Codec<String> firstOnly = Codec.of(json -> json, json -> json.replace("\"b\",\"fee\":1", "\"b\""));
+        EventType<String> type = EventType.of("Paid", firstOnly);
+        assertUnreadable(type, "[{'kind':'a','fee':1},{'kind':'b','fee':1}]", "has the field fee,");
+    }
+
+    @Test
+    void anUpcasterOfAMapMustUseEachField() {
+        EventType<Fee> type = EventType.of("Paid", codecOf(Fee.class)).schema(2)
+                .upcaster(1, codecOf(Map.class), old -> new Fee(100L * (Integer) old.get("euros"), true));
+        assertEquals(new Fee(0, true), type.read(stored("{'euros':0}")));
+        assertUnreadable(type, "{'euros':5,'discount':0}", "has the field discount,");
+    }
+
+    @Test
+    void aCodecWithoutAnEncoderReads() {
+        EventType<Fee> type = EventType.of("Paid", Codec.of(fee -> null, codecOf(Fee.class)::decode));
+        assertEquals(new Fee(0, false), type.read(stored("{'cents':0,'paid':false}")));
+        assertUnreadable(type, "{'cents':0,'paid':false,'tax':0}", "has the field tax,");
+    }
+
+    @Test
+    void anUpcasterMustGiveTheSameValueEachTime() {
         EventType<UUID> upcast = EventType.of("Paid", codecOf(UUID.class)).schema(2)
                 .upcaster(1, codecOf(Long.class), old -> UUID.randomUUID());
-        assertWarns(upcast, "5", "a new value at each read");
+        assertUnreadable(upcast, "5", "a new value for data at each read");
     }
 
     /** Its codec writes each field, and reads only the rate. */
@@ -326,18 +368,17 @@ class CodecsTest extends WithServer {
     }
 
     @Test
-    void aFieldThatTheCodecOnlyWritesGetsAWarning() {
+    void aFieldThatTheCodecOnlyWritesIsNotRead() {
         String usual = "{'cents':0,'isOpen':true,'currency':'EUR','fee':null,'rate':1.5}";
         EventType<Account> account = EventType.of("Paid", Account.CODEC);
-        assertWarns(account, usual);
-        assertWarns(account, usual.replace("EUR", "secret"), "the field currency, which its codec writes but");
-        for (int i = 0; i < 100; i++) { // so that only its new shape has a text checked
-            account.read(stored(usual));
+        for (int i = 0; i < 300; i++) {
+            assertEquals(0, account.read(stored(usual)).cents());
         }
-        assertWarns(account, usual.replace(":0", ":500"), "the field cents,");
-        assertWarns(account, usual.replace("true", "false"), "the field isOpen,");
-        assertWarns(account, usual.replace("null", "{'cents':1,'paid':true}"), "the field fee,");
-        assertWarns(account.unread("cents"), usual.replace(":0", ":500"));
+        assertUnreadable(account, usual.replace("EUR", "secret"), "the field currency,");
+        assertUnreadable(account, usual.replace(":0", ":500"), "the field cents,");
+        assertUnreadable(account, usual.replace("true", "false"), "the field isOpen,");
+        assertUnreadable(account, usual.replace("null", "{'cents':1,'paid':true}"), "the field fee,");
+        assertEquals(0, account.unread("cents").read(stored(usual.replace(":0", ":500"))).cents());
     }
 
     record Member(Optional<String> nickname, Optional<String> currency, Optional<Integer> seats) {
@@ -349,26 +390,10 @@ class CodecsTest extends WithServer {
     }
 
     @Test
-    void aValueThatIsConvertedToTheDefaultGetsNoWarning() {
-        assertWarns(EventType.of("Paid", codecOf(Member.class)), "{'nickname':'','currency':'eur','seats': -1}");
-    }
-
-    @Test
-    void theFirstEventsAreComparedAndThenASample() {
-        Price labelled = new Price();
-        assertEquals("500 cents", labelled.label());
-        Map.of(99, 1, 100, 0, 254, 0, 255, 1).forEach((before, count) -> {
-            EventType<Price> priced = EventType.of("Priced", codecOf(Price.class));
-            try (Warnings warnings = new Warnings()) {
-                Stream.generate(() -> priced.of("s", new Price())).limit(before).forEach(NewEvent::text);
-                assertEquals("{\"cents\":500}", priced.of("s", labelled).text());
-                assertEquals(count, warnings.texts().size(), "after " + before);
-            }
-        });
-        EventType<Object> untyped = EventType.of("Untyped", codecOf(Object.class));
-        for (int i = 0; i < 300; i++) {
-            assertThrows(IllegalArgumentException.class, () -> untyped.of("s", 5L));
-        }
+    void aValueThatIsConvertedToTheDefaultIsRead() {
+        assertEquals(new Member(Optional.empty(), Optional.empty(), Optional.empty()),
+                EventType.of("Paid", codecOf(Member.class))
+                        .read(stored("{'nickname':'','currency':'eur','seats':-1}")));
     }
 
     /** It has no equals. Its list counts how often a comparison walks over it. */
@@ -408,15 +433,15 @@ class CodecsTest extends WithServer {
         Set<Seat> copy = Seat.hallOf(walks);
         List.of(hall, copy).forEach(seats -> seats.forEach(seat -> seat.hall = hall));
         hall.forEach(seat -> assertEquals(31, seat.basket.hashCode())); // which the copy has not cached
-        assertEquals(Optional.empty(), Difference.afterEncoding(hall, copy, Set::size, true));
+        assertEquals(Optional.empty(), Difference.inState(hall, copy));
         assertTrue(walks.get() < 2000 * 100, walks + " walks");
         assertEquals("500 cents", List.copyOf(hall).get(1999).price.label());
-        assertEquals(Optional.of("state"), Difference.afterEncoding(hall, copy, Set::size, true));
-        assertEquals(Optional.of("data"), Difference.between(hall, copy));
+        assertEquals(Optional.of("state"), Difference.inState(hall, copy));
+        assertEquals(Optional.of("data"), Difference.between(hall, copy, Set.of()));
     }
 
     @Test
-    void aStateThatLosesAFieldIsReplayedAndOutlastsATrim() {
+    void aStateThatLosesAFieldIsReplayedAndFailsAfterATrim() {
         String stream = "tally-" + UUID.randomUUID();
         Aggregate<Tally> tally = new Aggregate<>(Tally::new, (Tally state, Event e) -> {
             state.count++;
@@ -429,19 +454,18 @@ class CodecsTest extends WithServer {
             assertEquals(3, db.load(stream, tally).state().count);
             assertTrue(warnings.texts().get(0).contains("state.count of \"tally-1\" does not come back"));
             db.execute("ETRIM", stream, "MAXLEN", 2);
-            assertEquals(2, db.load(stream, tally).version().orElseThrow());
+            assertThrows(IncompleteHistoryException.class, () -> db.load(stream, tally));
         }
     }
 
-    private static void assertWarns(EventType<?> type, String json, String... parts) {
-        try (Warnings warnings = new Warnings()) {
-            List.of(stored(json), stored(json)).forEach(type::read);
-            assertEquals(parts.length, warnings.texts().size(), warnings.texts().toString());
-            for (int i = 0; i < parts.length; i++) {
-                assertTrue(warnings.texts().get(i).contains(parts[i]), warnings.texts().get(i));
-                assertFalse(warnings.texts().get(i).contains("secret"));
-            }
-        }
+    private static void assertUnreadable(EventType<?> type, String json, String part) {
+        String text = Warnings.traceOf(assertThrows(UnreadableException.class, () -> type.read(stored(json))));
+        assertTrue(text.contains(part) && !text.contains("secret"), text);
+    }
+
+    private static void assertRefused(String part, Executable call) {
+        String text = Warnings.traceOf(assertThrows(Codec.MisfitException.class, call));
+        assertTrue(text.contains(part) && !text.contains("secret"), text);
     }
 
     private static Event stored(String json) {

@@ -38,13 +38,8 @@ final class DecisionSteps {
                 return s.has("aggregate") ? view.decideStream(stream, aggregate(s), byCount)
                         : view.decideStream(stream, byEvents);
             }
-            if (s.has("strict")) {
-                return new Handled(s.has("aggregate")
-                        ? db.decideStream(stream, aggregate(s), byCount, Arguments.strictness(s))
-                        : db.decideStream(stream, byEvents, Arguments.strictness(s)), false);
-            }
-            return new Handled(s.has("aggregate") ? db.decideStream(stream, aggregate(s), byCount)
-                    : db.decideStream(stream, byEvents), false);
+            return new Handled(s.has("aggregate") ? db.decideStream(stream, aggregate(s), byCount, Arguments.options(s))
+                    : db.decideStream(stream, byEvents, Arguments.options(s)), false);
         });
     }
 
@@ -100,13 +95,12 @@ final class DecisionSteps {
         String key = s.text("key");
         Query query = Arguments.query(s);
         if (s.has("cache")) {
-            return db.decideCached(key, query, cache(s), byCount);
+            return db.decideCached(key, query, cache(s), byCount, Arguments.options(s));
         }
         if (s.has("last")) {
-            return db.decideLast(key, query, (int) s.number("last"), byEvents);
+            return db.decideLast(key, query, (int) s.number("last"), byEvents, Arguments.options(s));
         }
-        return s.has("strict") ? db.decide(key, query, byEvents, Arguments.strictness(s))
-                : db.decide(key, query, byEvents);
+        return db.decide(key, query, byEvents, Arguments.options(s));
     }
 
     private Handled decide(Once view, Fields s, Function<Integer, List<NewEvent>> byCount,

@@ -9,6 +9,7 @@ import static sierradb.client.jackson.Codecs.codecOf;
 import com.google.gson.Gson;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -16,7 +17,8 @@ import java.util.UUID;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
-import org.h2.jdbcx.JdbcDataSource;
+import javax.sql.DataSource;
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** Old and new instances of an application, side by side on one store. Each test has a stream of its own. */
@@ -27,7 +29,13 @@ class DeploymentTest extends WithServer {
     private static final Aggregate<Long> BALANCE = new Aggregate<>(() -> 0L, SUM);
 
     private final SierraDB db = client();
+    private final SierraDB later = server().connect(); // the client of a new instance
     private final String wallet = "wallet-" + UUID.randomUUID();
+
+    @AfterEach
+    void closeLater() {
+        later.close();
+    }
 
     record Deposit(long amount) {
     }
@@ -48,24 +56,42 @@ class DeploymentTest extends WithServer {
     }
 
     @Test
-    void anOptionalFieldIsAdded() {
+    void aHarmlessFieldTakesOneReleaseAndAnyOtherStopsAnOldInstance() {
         EventType<NotedDeposit> noted = EventType.of("Deposited", codecOf(NotedDeposit.class));
-        db.append(deposit(5), noted.of(wallet, new NotedDeposit(7, Optional.of("tea"))));
-        try (Warnings warnings = new Warnings()) {
-            assertEquals(12, db.load(wallet, new Aggregate<>(() -> 0L, Evolver.<Long>of().on(
-                    EventType.of("Deposited", codecOf(Deposit.class)), (sum, e) -> sum + e.data().amount()))).state());
-            assertTrue(warnings.texts().get(0).startsWith("a stored Deposited has the field note,"));
-        }
-        assertEquals(List.of("", "tea"), db.read(wallet).map(e -> noted.read(e).note().orElse("")).toList());
+        Aggregate<Long> older = BALANCE.snapshots("balance-1", 1, codecOf(Long.class));
+        db.append(deposit(5), noted.skippable("note").of(wallet, new NotedDeposit(7, Optional.of("tea"))),
+                noted.of(wallet, new NotedDeposit(1, Optional.empty())));
+        assertEquals(13, db.load(wallet, older).state());
+        assertEquals(List.of("", "tea", ""), db.read(wallet).map(e -> noted.read(e).note().orElse("")).toList());
+        db.append(noted.of(wallet, new NotedDeposit(7, Optional.of("half of it is a loan"))));
+        assertThrows(UnreadableException.class, () -> db.decideStream(wallet, older, sum -> List.of(deposit(sum))));
+        assertEquals(0, db.read(Snapshots.idOf(wallet)).count());
     }
 
     @Test
-    void anUpcasterThatDropsAFieldGetsAWarning() {
+    void aRequestIsRepeatedByAReleaseThatHasRenamedAField() {
+        EventType<RenamedDeposit> renamed = EventType.of("Deposited", codecOf(RenamedDeposit.class)).schema(2)
+                .upcaster(1, codecOf(Deposit.class), old -> new RenamedDeposit(old.amount()));
+        NewEvent five = renamed.of(wallet, new RenamedDeposit(5));
+        NewEvent audit = NewEvent.of(wallet, "Audited", "a");
+        UUID request = UUID.randomUUID();
+        db.once(request).append(deposit(5), audit);
+        assertTrue(db.once(request).append(five, audit).repeated());
+        for (List<NewEvent> other : List.of(List.of(renamed.of(wallet, new RenamedDeposit(6)), audit), List.of(five),
+                List.of(five, audit, audit), List.of(five, NewEvent.of(wallet, "Audited", "b")))) {
+            assertEquals("IDCONFLICT",
+                    assertThrows(SierraException.class, () -> db.once(request).append(other)).code());
+        }
+        assertEquals(2, db.read(wallet).count());
+    }
+
+    @Test
+    void anUpcasterThatDropsAFieldFails() {
         EventType<NotedDeposit> noted = EventType.of("Deposited", codecOf(NotedDeposit.class));
         EventType<NotedDeposit> later = noted.schema(2)
                 .upcaster(1, codecOf(Deposit.class), old -> new NotedDeposit(old.amount(), Optional.empty()));
         NewEvent tea = noted.of(wallet, new NotedDeposit(7, Optional.of("tea")));
-        assertEquals(List.of("note"), unknownFields(later, tea.inSchema(2), tea));
+        assertEquals(List.of("note"), unknownFields(later, tea, later.of(wallet, noted.read(Event.given(tea).get(0)))));
         assertEquals(List.of(), unknownFields(later.unread("note"), tea));
     }
 
@@ -78,31 +104,35 @@ class DeploymentTest extends WithServer {
         Map<UnaryOperator<String>, List<String>> codecs = Map.of(
                 json -> json.replace("{\"ann\":1},{\"bob\":2}", "{\"bob\":2},{\"ann\":1}"), List.of(),
                 json -> json.replace("fee", "charge"), List.of(),
-                json -> json.replaceAll("fee\":.", "charge\":0"), List.of("fee"));
+                json -> json.replaceAll(",\"fee\":.", ""), List.of("fee", "fee"));
         codecs.forEach((decode, fields) -> assertEquals(fields,
                 unknownFields(EventType.of("Split", Codec.<String>of(json -> json, decode::apply)), events)));
     }
 
     private static List<String> unknownFields(EventType<?> type, NewEvent... events) {
-        try (Warnings warnings = new Warnings()) {
-            Event.given(events).forEach(type::read);
-            return warnings.texts().stream()
-                    .map(text -> text.replaceAll(".* has the field (\\S+), .*revisions.*rebuild.*", "$1")).toList();
+        List<String> fields = new ArrayList<>();
+        for (Event e : Event.given(events)) {
+            try {
+                type.read(e);
+            } catch (UnreadableException error) {
+                fields.add(error.getMessage().replaceAll(".* has the field (\\S+), .*", "$1"));
+            }
         }
+        return fields;
     }
 
     @Test
     void theSnapshotOfAnOldInstanceHidesNoOptionalField() {
         EventType<NotedDeposit> noted = EventType.of("Deposited", codecOf(NotedDeposit.class));
-        Aggregate<Deposit> older =
-                new Aggregate<>(() -> new Deposit(0), Evolver.<Deposit>of().on(DEPOSITED, (last, e) -> e.data()));
+        Aggregate<Deposit> older = new Aggregate<>(() -> new Deposit(0),
+                Evolver.<Deposit>of().on(DEPOSITED.unread("note"), (last, e) -> e.data()));
         Aggregate<NotedDeposit> newer = new Aggregate<>(() -> new NotedDeposit(0, Optional.empty()),
                 Evolver.<NotedDeposit>of().on(noted, (last, e) -> e.data()));
         NotedDeposit last = new NotedDeposit(7, Optional.of("tea"));
         db.append(noted.of(wallet, last));
         db.decideStream(wallet, older.snapshots("last-1", 1, codecOf(Deposit.class)), state -> List.of());
         assertEquals(1, db.read(Snapshots.idOf(wallet)).count());
-        assertEquals(last, db.load(wallet, newer.snapshots("last-1", 1, codecOf(NotedDeposit.class))).state());
+        assertEquals(last, later.load(wallet, newer.snapshots("last-1", 1, codecOf(NotedDeposit.class))).state());
     }
 
     @Test
@@ -111,11 +141,11 @@ class DeploymentTest extends WithServer {
         db.append(deposit(5));
         db.decideStream(wallet, new Aggregate<>(() -> new OldWallet(0), (w, e) -> w)
                 .snapshots("w-1", 1, codecOf(OldWallet.class)), w -> List.of());
-        try (Warnings warnings = new Warnings(); SierraDB later = server().connect()) {
+        try (Warnings warnings = new Warnings()) {
             NewWallet changed = new NewWallet(0, true);
             assertEquals(changed, later.load(wallet, new Aggregate<>(() -> new NewWallet(0, false), (w, e) -> changed)
                     .snapshots("w-1", 1, gson::toJson, json -> gson.fromJson(json, NewWallet.class))).state());
-            assertTrue(warnings.texts().get(0).startsWith("a snapshot lacks a field"));
+            assertTrue(warnings.texts().get(0).contains("it lacks a field of the state"));
         }
     }
 
@@ -128,7 +158,7 @@ class DeploymentTest extends WithServer {
         db.decideStream(wallet, older, sum -> List.of());
         db.decideStream(wallet, older, sum -> List.of());
         assertEquals(1, db.read(Snapshots.idOf(wallet)).count());
-        assertEquals(-5, db.load(wallet, newer).state());
+        assertEquals(-5, later.load(wallet, newer).state());
     }
 
     @Test
@@ -161,27 +191,35 @@ class DeploymentTest extends WithServer {
                 .snapshots("wallet-1", 1, codecOf(NewWallet.class));
         db.append(deposit(5));
         db.decideStream(wallet, older, w -> List.of(freeze()));
-        assertEquals(new NewWallet(5, true), db.load(wallet, newer).state());
-        db.decideStream(wallet, newer, w -> List.of());
+        assertEquals(new NewWallet(5, true), later.load(wallet, newer).state());
+        later.decideStream(wallet, newer, w -> List.of());
         assertEquals(2, db.read(Snapshots.idOf(wallet)).count());
         assertThrows(UnreadableException.class, () -> db.load(wallet, older));
     }
 
     @Test
-    void twoAggregatesWithOneRevisionGetOneWarning() {
+    void anAggregateDoesNotLoadTheSnapshotOfAnotherWithItsRevision() {
         Supplier<Aggregate<Long>> count = () -> new Aggregate<>(() -> 0L,
-                Evolver.<Long>of().on(DEPOSITED, (n, e) -> n + 1)).snapshots("v1", 5, codecOf(Long.class));
-        try (Warnings warnings = new Warnings()) {
-            db.append(deposit(100));
-            db.load(wallet, count.get());
-            db.load(wallet, count.get().at(0));
-            db.load(wallet + "-other", BALANCE.snapshots("v1", 5, codecOf(Long.class)));
-            assertEquals(List.of(), warnings.texts());
-            db.load(wallet, BALANCE.snapshots("v1", 5, codecOf(Long.class)));
-            db.load(wallet, count.get());
-            assertEquals(1, warnings.texts().size());
-            assertTrue(warnings.texts().get(0).contains("give each a revision with its own name"));
+                Evolver.<Long>of().on(DEPOSITED, (n, e) -> n + 1)).snapshots("v1", 1, codecOf(Long.class));
+        Aggregate<Long> balance = BALANCE.snapshots("v1", 1, codecOf(Long.class));
+        db.append(deposit(100));
+        db.decideStream(wallet, count.get(), n -> List.of());
+        assertEquals(0, db.load(wallet + "-other", balance).state());
+        for (int i = 0; i < 2; i++) {
+            String text = assertThrows(SierraException.class, () -> db.load(wallet, balance)).getMessage();
+            assertTrue(text.contains("give each a revision with its own name"), text);
         }
+        assertEquals(1, db.load(wallet, count.get().at(0)).state());
+    }
+
+    @Test
+    void aSnapshotWithAFieldThatTheStateDoesNotReadIsPassedOver() {
+        Gson gson = new Gson();
+        db.append(deposit(5));
+        later.decideStream(wallet, new Aggregate<>(() -> new NewWallet(0, false), (w, e) -> new NewWallet(9, false))
+                .snapshots("w-1", 1, codecOf(NewWallet.class)), w -> List.of());
+        assertEquals(5, db.load(wallet, new Aggregate<>(() -> new OldWallet(0), (w, e) -> new OldWallet(5))
+                .snapshots("w-1", 1, gson::toJson, json -> gson.fromJson(json, OldWallet.class))).state().balance());
     }
 
     @Test
@@ -207,20 +245,20 @@ class DeploymentTest extends WithServer {
 
     @Test
     void aReadModelKeepsItsTablesUnlessItHasPassedTheNewType() throws SQLException, InterruptedException {
-        JdbcDataSource tables = new JdbcDataSource();
-        tables.setURL("jdbc:h2:mem:" + wallet + ";DB_CLOSE_DELAY=-1");
+        DataSource tables = ReadModelsTest.migrated(wallet);
         List<String> rows = new CopyOnWriteArrayList<>();
         Projector<Connection> older = Projector.<Connection>of(wallet)
                 .on(DEPOSITED, (sql, e) -> rows.add("" + e.data().amount()))
-                .on(EventType.FORGOTTEN, (sql, e) -> rows.clear());
+                .on(EventType.FORGOTTEN, (sql, e) -> rows.clear()).ignoreOthers();
         db.append(deposit(5));
         Query untyped = Query.all().prefixes(wallet).names("Deposited");
-        db.readModel("rows", tables, Projection.of(untyped, older::apply)).catchUp();
-        db.readModel("rows", tables, Projection.of(older)).catchUp();
-        db.readModel("rows", tables, Projection.of(older.ignore(FROZEN))).catchUp();
+        db.readModel("rows", tables, Projection.of(untyped, older::apply).ignoreForgotten()).catchUp();
+        db.readModel("rows", tables, Projection.of(older).lenient()).catchUp();
+        db.readModel("rows", tables, Projection.of(older.ignore(FROZEN)).lenient()).catchUp();
 
         db.append(freeze());
-        ReadModel newer = db.readModel("rows", tables, Projection.of(older.on(FROZEN, (sql, e) -> rows.add("frozen"))));
+        ReadModel newer =
+                later.readModel("rows", tables, Projection.of(older.on(FROZEN, (sql, e) -> rows.add("frozen"))));
         String text = assertThrows(SierraException.class, newer::catchUp).getMessage();
         assertTrue(text.matches("INVALIDARG .* has gained Frozen, and its checkpoint has passed no such .*"), text);
         try (Connection sql = tables.getConnection()) {
@@ -229,10 +267,10 @@ class DeploymentTest extends WithServer {
         newer.catchUp();
         assertEquals(List.of("5", "frozen"), rows);
 
-        Projector<Connection> idle = Projector.<Connection>of(wallet).ignore(EventType.FORGOTTEN);
+        Projector<Connection> idle = Projector.<Connection>of(wallet).ignore(EventType.FORGOTTEN).ignoreOthers();
         db.append(deposit(1));
         db.readModel("late", tables, Projection.of(idle.on(DEPOSITED, (sql, e) -> { }))).catchUp();
-        ReadModel late = db.readModel("late", tables,
+        ReadModel late = later.readModel("late", tables,
                 Projection.of(idle.on(DEPOSITED, (sql, e) -> { }).on(FROZEN, (sql, e) -> { })));
         text = assertThrows(SierraException.class, late::catchUp).getMessage();
         assertTrue(text.matches(".* has passed the event .*: rebuild it under a new name"), text);

@@ -3,6 +3,7 @@ package sierradb.client;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static sierradb.client.jackson.Codecs.codecOf;
 
 import java.net.URL;
 import java.net.URLClassLoader;
@@ -18,7 +19,7 @@ import org.junit.jupiter.api.io.TempDir;
 import sierradb.client.jackson.Codecs;
 
 /**
- * Draws classes, and compiles them. Each value comes back equal, or is refused or warned of. The drawn classes print
+ * Draws classes, and compiles them. Each value comes back equal, or is refused. The drawn classes print
  * all their fields, so the test needs neither equals nor the client's own comparison.
  */
 class DrawnTypesTest {
@@ -98,12 +99,8 @@ class DrawnTypesTest {
         Class<Object> kind = (Class<Object>) value.getClass();
         EventType<Object> type = EventType.of("Drawn", codecs.apply(kind));
         Event e;
-        try (Warnings warnings = new Warnings()) {
+        try {
             e = Event.given(type.of("s", value)).get(0);
-            assertFalse(warnings.texts().toString().contains("secret"));
-            if (!warnings.texts().isEmpty()) {
-                return warnings.texts().get(0);
-            }
         } catch (IllegalArgumentException refused) {
             assertFalse(refused.getMessage().contains("secret"), refused.getMessage());
             return refused.getMessage();

@@ -37,6 +37,9 @@ class EventTypeCasesTest {
     record Noted(Optional<String> note) {
     }
 
+    record Tipped(long cents, long tip, long fee) {
+    }
+
     record Billed(List<Paid> lines) {
     }
 
@@ -72,8 +75,11 @@ class EventTypeCasesTest {
     private static final EventType<Noted> NOTED = EventType.of("Noted", codecOf(Noted.class));
     private static final Map<String, Declared<?>> TYPES = Stream.<Declared<?>>of(
             new Declared<>(PAID, text -> new Paid(Long.parseLong(text)), Paid::cents),
-            new Declared<>(NOTED, text -> new Noted(Optional.of(text).filter(note -> !note.equals("none"))),
-                    data -> data.note().orElse("none")),
+            withNote(NOTED), withNote(EventType.of("Remarked", codecOf(Noted.class)).skippable("note")),
+            new Declared<>(EventType.of("Tipped", codecOf(Tipped.class)).schema(2).skippable("tip", "fee"), text -> {
+                long[] parts = Stream.of(text.split("\\+")).mapToLong(Long::parseLong).toArray();
+                return new Tipped(parts[0], parts[1], parts[2]);
+            }, data -> data.cents() + "+" + data.tip() + "+" + data.fee()),
             new Declared<>(EventType.of("Billed", codecOf(Billed.class)),
                     text -> new Billed(Stream.of(text.split("\\+")).filter(cents -> !cents.isEmpty())
                             .map(cents -> new Paid(Long.parseLong(cents))).toList()),
@@ -101,20 +107,45 @@ class EventTypeCasesTest {
         });
     }
 
+    /** Each case runs with a codec that reports unknown fields, with one that does not, and with upcasters of both. */
     @TestFactory
     Stream<DynamicTest> unknown() throws IOException {
+        Codec<Offered> reporting = codecOf(Offered.class);
+        Codec<Offered> custom = CopiedCodecs.codecOf(Offered.class);
         return Fields.cases(FILE, "unknown", "name", c -> {
-            EventType<Offered> type =
-                    EventType.of("Offered", codecOf(Offered.class)).unread(c.texts("unread").toArray(String[]::new));
-            String known = "{\"lines\":[{\"cents\":1}],\"prices\":{\"secret\":{\"cents\":2}}}";
-            try (Warnings warnings = new Warnings()) {
-                List.of(known, c.text("payload"), c.text("payload"))
-                        .forEach(payload -> type.read(stored("Offered", payload, "")));
-                assertFalse(warnings.texts().toString().contains("secret"));
-                assertEquals(c.texts("warns"), warnings.texts().stream()
-                        .map(text -> text.replaceAll(".* has the field (\\S+), .*", "$1")).toList());
+            for (Codec<Offered> codec : List.of(reporting, custom)) {
+                EventType<Offered> type =
+                        EventType.of("Offered", codec).unread(c.texts("unread").toArray(String[]::new));
+                checkUnknown(c, type);
+                checkUnknown(c, type.schema(2).upcaster(1, codec, same -> same));
             }
         });
+    }
+
+    private static void checkUnknown(Fields c, EventType<Offered> type) {
+        Event e = stored("Offered", c.text("payload"), c.text("metadata"));
+        try (Warnings warnings = new Warnings()) {
+            type.read(stored("Offered", "{\"lines\":[{\"cents\":1}],\"prices\":{\"secret\":{\"cents\":2}}}", ""));
+            for (int i = 0; i < 2; i++) {
+                if (c.has("field")) {
+                    UnreadableException error = assertThrows(UnreadableException.class, () -> type.read(e));
+                    checkSecret(error);
+                    Stream.of("has the field " + c.text("field") + ",", "unread", "skippable")
+                            .forEach(part -> assertTrue(error.getMessage().contains(part), error.getMessage()));
+                } else {
+                    assertEquals(1, type.read(e).lines().get(0).cents());
+                }
+            }
+            if (!c.has("field") && c.text("metadata").contains("\"$skippable\":[")) {
+                assertThrows(UnreadableException.class, () -> type.read(stored("Offered", c.text("payload"), "")));
+            }
+            assertEquals("", warnings.printed());
+        }
+    }
+
+    private static Declared<Noted> withNote(EventType<Noted> type) {
+        return new Declared<>(type, text -> new Noted(Optional.of(text).filter(note -> !note.equals("none"))),
+                data -> data.note().orElse("none"));
     }
 
     @TestFactory
@@ -123,7 +154,7 @@ class EventTypeCasesTest {
             Declared<?> type = TYPES.get(c.text("type"));
             NewEvent made = type.of(c.text("value"));
             if (c.flag("refused")) {
-                assertThrows(IllegalArgumentException.class, () -> made.metadata(c.text("metadata")));
+                checkSecret(assertThrows(IllegalArgumentException.class, () -> made.metadata(c.text("metadata"))));
                 return;
             }
             Event e = Event.given(c.has("metadata") ? made.metadata(c.text("metadata")) : made).get(0);
@@ -154,7 +185,8 @@ class EventTypeCasesTest {
             String forgotten = c.text("forgotten");
             assertEquals(c.texts("names"), worker(forgotten, null).names());
             assertEquals(c.texts("filter"),
-                    projector(forgotten).query().selectedNames().orElseThrow().stream().sorted().toList());
+                    projector(forgotten).ignoreOthers().query().selectedNames().orElseThrow().stream().sorted()
+                            .toList());
         });
     }
 
@@ -199,8 +231,8 @@ class EventTypeCasesTest {
         }
     }
 
-    private static void checkSecret(UnreadableException e) {
-        assertFalse(e.toString().contains("secret"), e.toString());
+    private static void checkSecret(Throwable e) {
+        assertFalse(Warnings.traceOf(e).contains("secret"), Warnings.traceOf(e));
     }
 
     private static Event stored(String name, String payload, String metadata) {

@@ -1,13 +1,13 @@
 package sierradb.client;
 
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static sierradb.client.jackson.Codecs.codecOf;
 
-import com.google.gson.Gson;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -139,6 +139,7 @@ class EventTypeTest {
         assertRefused("its own schema", () -> NOTED.upcaster(1, codec, old -> old));
         assertRefused("its own schema", () -> NOTED.upcaster(2, codec, old -> old).schema(2));
         assertRefused("two upcasters", () -> NOTED.upcaster(2, codec, old -> old).upcaster(2, codec, old -> old));
+        assertRefused("name each field", () -> NOTED.skippable("text", "*"));
         assertRefused("from 1 on", () -> NOTED.schema(0));
         assertRefused("EventType.FORGOTTEN", () -> EventType.of("Forgotten", codec));
         assertRefused("two cases", () -> JobHandler.of().on(NOTED, (job, e) -> { }).ignore(NOTED));
@@ -148,19 +149,44 @@ class EventTypeTest {
     }
 
     @Test
-    void aCodecThatMakesUpMissingFieldsGetsAWarning() {
-        try (Warnings warnings = new Warnings()) {
-            assertEquals("Noted", EventType.of("Noted", codecOf(Note.class)).name());
-            assertEquals(List.of(), warnings.texts());
-            Gson gson = new Gson();
-            Codec<Note> lax = Codec.of(gson::toJson, json -> gson.fromJson(json, Note.class));
-            assertEquals("Lax", EventType.of("Lax", lax).name());
-            assertTrue(warnings.texts().get(0).startsWith("the codec of Lax reads {} without an error"));
-        }
+    void theErrorOfACodecIsNotPrinted() {
+        EventType<Long> type = EventType.of("Noted", Codec.of(String::valueOf, Long::valueOf));
+        Event e = Event.given(NewEvent.of("s", "Noted", "\"secret\"")).get(0);
+        UnreadableException error = assertThrows(UnreadableException.class, () -> type.read(e));
+        assertFalse(Warnings.traceOf(error).contains("secret"));
+        assertTrue(error.codecError().orElseThrow().getMessage().contains("secret"));
+    }
+
+    @Test
+    void aNewEventKeepsItsBytesWhateverTheProgramDoesWithItsArrays() {
+        byte[] reused = {1};
+        NewEvent e = NewEvent.of("s", "Noted", reused).metadata(reused);
+        reused[0]++;
+        e.payload()[0]++;
+        e.metadata()[0]++;
+        assertEquals(NewEvent.of("s", "Noted", new byte[] {1}).metadata(new byte[] {1}), e);
+    }
+
+    @Test
+    void theFieldsOfATypeEndTheMetadata() {
+        NewEvent e = NOTED.schema(2).skippable("b", "a").of("s", new Note("")).metadata("{\"schema\":2,\"by\":null}");
+        assertEquals("{\"by\":null,\"schema\":2,\"$skippable\":[\"a\",\"b\"]}", new String(e.metadata(), UTF_8));
+        assertRefused("surrogate", () -> e.metadata("{\"by\":\"\\ud83c\"}"));
+    }
+
+    @Test
+    void aProjectorForAFollowerSelectsAllTypesUnlessItIgnoresOthers() throws Exception {
+        Projector<List<String>> notes = Projector.<List<String>>of().ignore(EventType.FORGOTTEN)
+                .on(NOTED, (rows, e) -> rows.add(e.data().text()));
+        List<Event> events = Event.given(NewEvent.of("snapshot-{a}", "Snapshot"), NewEvent.of("a", "Refunded"));
+        assertEquals(Query.all(), notes.query());
+        notes.apply(List.of(), events.get(0));
+        assertThrows(UnreadableException.class, () -> notes.apply(List.of(), events.get(1)));
+        notes.ignoreOthers().apply(List.of(), events.get(1));
     }
 
     private static void assertRefused(String part, Executable call) {
-        String text = assertThrows(IllegalArgumentException.class, call).getMessage();
+        String text = Warnings.traceOf(assertThrows(IllegalArgumentException.class, call));
         assertTrue(text.contains(part), text);
         assertFalse(text.contains("secret"), text);
     }

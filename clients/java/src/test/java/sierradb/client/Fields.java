@@ -18,6 +18,7 @@ import java.util.UUID;
 import java.util.function.Function;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
+import org.opentest4j.TestAbortedException;
 
 /**
  * An object in the shared cases. It notes which fields were read, so that a runner can reject those it doesn't know.
@@ -52,6 +53,8 @@ final class Fields {
                     try {
                         runner.handle(c);
                         c.checkAllRead();
+                    } catch (TestAbortedException skipped) {
+                        throw skipped;
                     } catch (Exception | AssertionError e) {
                         throw new AssertionError(c.text(nameField) + ": " + e, e);
                     }

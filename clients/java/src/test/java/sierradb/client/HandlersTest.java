@@ -55,6 +55,7 @@ class HandlersTest extends WithServer {
 
     @Test
     void wrongArgumentsAreRefused() {
+        assertFails("Strictness.LENIENT", () -> Options.defaults().strict(true).strict(false));
         Aggregate<String> last = new Aggregate<>(() -> "None", (name, e) -> e.name());
         assertFails("Instant.ofEpochSecond", () -> new LaterException(Instant.ofEpochMilli(1_790_000_000)));
         assertFails("a millisecond", () -> db.group("g").createDelayed(GroupSettings.defaults(), Duration.ZERO));
@@ -92,8 +93,7 @@ class HandlersTest extends WithServer {
             assertEquals("None", db.load("shared", new Aggregate<>(() -> "None", (same, e) -> same)).state());
             assertWarned(warnings);
             Counter counter = new Counter();
-            db.load("shared", new Aggregate<>(() -> counter, Counter::add));
-            assertWarned(warnings, "share one state");
+            assertFails("has changed", () -> db.load("shared", new Aggregate<>(() -> counter, Counter::add)));
         }
     }
 
@@ -130,16 +130,20 @@ class HandlersTest extends WithServer {
     }
 
     @Test
-    void aHandlerIsWarnedOfWhatDoesNotMeanWhatItSeemsTo() {
-        db.append(Collections.nCopies(3, NewEvent.of("seems", "Placed")));
+    void whatDoesNotMeanWhatItSeemsToIsAFailedTry() {
+        db.append(Collections.nCopies(4, NewEvent.of("seems", "Placed")));
         List<Job> jobs = new ArrayList<>();
+        NewEvent bill = NewEvent.of("late", "Billed");
         List<Handler<Job>> handlers = List.of(job -> new LaterException(Duration.ofHours(1)),
-                job -> db.once(job.event().id()), jobs::add);
-        try (Warnings warnings = new Warnings()) {
-            group("seems").workUntilEnd(job -> handlers.get((int) job.event().version()).handle(job));
-            db.once(jobs.get(0)).append(NewEvent.of("late", "Billed"));
-            assertWarned(warnings, "throw the exception", "the id of a job", "after its handler has returned");
-        }
+                job -> db.once(job.event().id()).append(bill), job -> db.once(job.event().id()).lenient().append(bill),
+                jobs::add);
+        Group group = db.group("seems").onPark(OnPark.OVERTAKE)
+                .create(GroupSettings.defaults().prefix("seems").tries(1), Position.START);
+        group.workUntilEnd(job -> handlers.get((int) job.event().version()).handle(job));
+        String reasons = group.parked().map(p -> p.event().version() + " " + p.reason()).toList().toString();
+        assertTrue(reasons.matches("\\[0 .*throw the exception.*, 1 .*the id of a job.*the job itself]"), reasons);
+        assertFails("after its handler has returned", () -> db.once(jobs.get(0)).append(bill));
+        assertEquals(1, db.read("late").count());
     }
 
     @Test
@@ -159,29 +163,27 @@ class HandlersTest extends WithServer {
             }));
             begun.join();
         });
-        assertTrue(group.parked().findFirst().orElseThrow().reason().endsWith("no funds"));
+        assertTrue(group.parked().findFirst().orElseThrow().reason().startsWith("CompletionException at "));
     }
 
     @Test
-    void aCallThatHasFailedInAnotherThreadGetsAWarningUnlessItsStepSucceeds() {
+    void aCallThatHasFailedInAnotherThreadFailsTheTryUnlessItsStepSucceeds() {
         NewEvent bill = NewEvent.of("bill-forgotten", "Billed");
         Group group = group("forgotten");
-        try (Warnings warnings = new Warnings()) {
-            for (boolean repeats : List.of(true, false)) {
-                assertWarned(warnings);
-                db.append(NewEvent.of("forgotten", "Placed"));
-                group.workUntilEnd(job -> {
-                    Thread other = new Thread(() ->
-                            assertFails("WRONGVER", () -> db.once(job).append(bill.expected(Expected.version(7)))));
-                    other.start();
-                    other.join();
-                    if (repeats) {
-                        db.once(job).append(bill);
-                    }
-                });
-            }
-            assertWarned(warnings, "has failed in another thread");
+        for (boolean repeats : List.of(true, false)) {
+            assertEquals(0, group.parked().count());
+            db.append(NewEvent.of("forgotten", "Placed"));
+            group.workUntilEnd(job -> {
+                Thread other = new Thread(() ->
+                        assertFails("WRONGVER", () -> db.once(job).append(bill.expected(Expected.version(7)))));
+                other.start();
+                other.join();
+                if (repeats) {
+                    db.once(job).append(bill);
+                }
+            });
         }
+        assertTrue(group.parked().findFirst().orElseThrow().reason().contains("has failed in another thread"));
     }
 
     @Test
@@ -208,7 +210,7 @@ class HandlersTest extends WithServer {
 
     @Test
     void aHookThatSkipsTheHandlerLosesNoEventAndCloseIsNotTheEnd() {
-        db.append(Collections.nCopies(2, NewEvent.of("hook", "Placed")));
+        List.of("hook-a", "hook-b").forEach(stream -> db.append(NewEvent.of(stream, "Placed")));
         Tracing skipping = new Tracing() {
             @Override
             public Optional<TraceContext> current() {

@@ -16,7 +16,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 import javax.sql.DataSource;
-import org.h2.jdbcx.JdbcDataSource;
 import org.junit.jupiter.api.Test;
 
 /** The client among the pools, futures and logs of an application. Each test has a stream of its own. */
@@ -24,11 +23,7 @@ class HostsTest extends WithServer {
     private final SierraDB db = client();
     private final String stream = "s" + UUID.randomUUID();
     private final Query query = Query.all().prefixes(stream);
-    private final JdbcDataSource tables = new JdbcDataSource();
-
-    HostsTest() {
-        tables.setURL("jdbc:h2:mem:" + stream + ";DB_CLOSE_DELAY=-1");
-    }
+    private final DataSource tables = ReadModelsTest.migrated(stream);
 
     @Test
     void aWaitOnAnExhaustedPoolNamesTheRemedy() throws InterruptedException {
@@ -36,7 +31,7 @@ class HostsTest extends WithServer {
         ReadModel model = db.readModel("m", poolThat(() -> {
             free.await();
             return null;
-        }), Projection.of(query, (sql, e) -> { }));
+        }), Projection.of(query, (sql, e) -> { }).ignoreForgotten());
         try (Warnings warnings = new Warnings()) {
             Servers.waitFor(() -> assertThrows(SierraException.class, () -> model.await(Duration.ofMillis(1)))
                     .getMessage().matches("BEHIND .* a small pool of its own") && !warnings.texts().isEmpty());
@@ -47,7 +42,7 @@ class HostsTest extends WithServer {
     }
 
     @Test
-    void aStuckModelNamesTheErrorOfItsDatabase() {
+    void aStuckModelNamesTheCodeOfItsDatabase() {
         db.append(NewEvent.of(stream, "Paid"));
         ReadModel model = db.readModel("m", tables, Projection.of(query, (sql, e) -> {
             try {
@@ -55,9 +50,9 @@ class HostsTest extends WithServer {
             } catch (SQLException cause) {
                 throw new IllegalStateException("a query has failed", cause);
             }
-        }));
+        }).ignoreForgotten());
         String text = assertThrows(SierraException.class, model::catchUp).getMessage();
-        assertTrue(text.startsWith("STUCK") && text.contains("\"ABSENT\" not found"), text);
+        assertTrue(text.startsWith("STUCK") && text.contains("(SQLSTATE 42S") && !text.contains("ABSENT"), text);
         assertTrue(text.contains("Correct this reader and deploy it. Only as a last resort"), text);
     }
 
@@ -69,7 +64,7 @@ class HostsTest extends WithServer {
                 throw new SQLTransientConnectionException("timed out after " + tries + " ms");
             }
             return null;
-        }), Projection.of(query, (sql, e) -> { })).start()) {
+        }), Projection.of(query, (sql, e) -> { }).ignoreForgotten()).start()) {
             Servers.waitFor(() -> tries.get() > 3);
             model.await(Servers.LONG);
             assertEquals(List.of("the read model m will try again after java.sql.SQLTransientConnectionException: "
@@ -88,7 +83,7 @@ class HostsTest extends WithServer {
             List<Pool> pools = List.of(pool.dedicated(), pool.dedicated());
             for (Pool own : pools) {
                 Pages pages = new Pages(own, Selection.all(), Position.START, Pages::abort);
-                new Loop("reader", () -> pages.read(true), own::close).start();
+                new Loop("reader", own.errorLog(), () -> pages.read(true), own::close).start();
             }
             Servers.waitFor(() -> refusals.get() >= 12 && !warnings.texts().isEmpty());
             List<String> logged = warnings.texts();
@@ -111,12 +106,11 @@ class HostsTest extends WithServer {
 
     @Test
     void theDefaultTextOfABodyIsNoContent() {
-        try (Warnings warnings = new Warnings()) {
-            db.once(UUID.randomUUID()).withContent("/pay {\"to\":\"ann@decade.example\"}")
-                    .append(NewEvent.of(stream, "Paid"));
-            assertEquals(List.of(), warnings.texts());
-            db.once(UUID.randomUUID()).withContent("/pay[B@1b6d3586").append(NewEvent.of(stream, "Paid"));
-            assertTrue(warnings.texts().get(0).endsWith("pass the bytes of the body"));
+        db.once(UUID.randomUUID()).withContent("/pay {\"to\":\"ann@decade.example\",\"build\":\"app@1b6d3586\"}")
+                .append(NewEvent.of(stream, "Paid"));
+        for (String content : List.of("/pay[B@1b6d3586", "/pay com.example.Body@1b6d3586")) {
+            assertTrue(assertThrows(SierraException.class, () -> db.once(UUID.randomUUID()).withContent(content))
+                    .getMessage().endsWith("pass the bytes of the body"));
         }
     }
 

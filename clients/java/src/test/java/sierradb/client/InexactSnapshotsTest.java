@@ -60,13 +60,13 @@ class InexactSnapshotsTest extends WithServer {
     }
 
     @Test
-    void anInexactSnapshotServesOnlyATrimmedStream() {
+    void anInexactSnapshotDoesNotServeATrimmedStream() {
         Aggregate<Bids> bids = bids(Comparator.reverseOrder()).allowDeleted();
         bid(bids);
         assertEquals(2, client().read(Snapshots.idOf(stream)).count());
         assertEquals(List.of(4L, 3L, 2L, 1L, 0L), pricesOf(bids));
         client().execute("ETRIM", stream, "MAXLEN", 2);
-        assertEquals(5, pricesOf(bids).size());
+        assertEquals(List.of(4L, 3L), pricesOf(bids));
     }
 
     @Test
@@ -102,14 +102,14 @@ class InexactSnapshotsTest extends WithServer {
     @Test
     void anEnumSetIsSorted() {
         Set<DayOfWeek> days = EnumSet.of(DayOfWeek.MONDAY);
-        assertEquals(Optional.of("state"), Difference.afterEncoding(days, new HashSet<>(days), Set::size, true));
-        assertEquals(Optional.empty(), Difference.afterEncoding(days, EnumSet.copyOf(days), Set::size, true));
+        assertEquals(Optional.of("state"), Difference.inState(days, new HashSet<>(days)));
+        assertEquals(Optional.empty(), Difference.inState(days, EnumSet.copyOf(days)));
     }
 
     @Test
     void aSortedCopyLosesTheOrderOfInsertion() {
         Set<String> sorted = new TreeSet<>(Set.of("a", "b"));
-        Function<Set<String>, Optional<String>> partOf = set -> Difference.afterEncoding(set, sorted, Set::size, true);
+        Function<Set<String>, Optional<String>> partOf = set -> Difference.inState(set, sorted);
         assertEquals(Optional.of("state"), partOf.apply(new LinkedHashSet<>(sorted)));
         assertEquals(Optional.of("state[]"), partOf.apply(readOnly("b", "a")));
         assertEquals(Optional.empty(), partOf.apply(Collections.unmodifiableSet(new TreeSet<>(sorted))));

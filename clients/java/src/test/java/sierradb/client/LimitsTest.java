@@ -24,7 +24,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Limits of connections, spreading over the nodes, and raw commands. */
 class LimitsTest {
-    private static final Options PATIENT = Options.defaults().patience(Servers.LONG).strict(true);
+    private static final Options PATIENT = Options.defaults().patience(Servers.LONG);
 
     @TempDir
     private Path dir;

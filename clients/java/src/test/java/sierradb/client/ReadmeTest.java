@@ -17,6 +17,7 @@ class ReadmeTest {
             var dataSource = new org.h2.jdbcx.JdbcDataSource();
             dataSource.setURL("jdbc:h2:mem:readme;DB_CLOSE_DELAY=-1");
             dataSource.getConnection().createStatement().execute("CREATE TABLE moves (cents INT)");
+            dataSource.getConnection().createStatement().execute(ReadModel.CHECKPOINT_TABLE_SQL);
             %s
             moves.close();
             var sum = dataSource.getConnection().createStatement().executeQuery("SELECT SUM(cents) FROM moves");

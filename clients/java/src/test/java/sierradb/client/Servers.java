@@ -111,7 +111,7 @@ final class Servers implements AutoCloseable {
 
     /** Returns a strict client that outlasts a busy machine. */
     SierraDB connect() {
-        return SierraDB.connect(addresses(), Options.defaults().patience(LONG).strict(true));
+        return SierraDB.connect(addresses(), Options.defaults().patience(LONG));
     }
 
     void start(int node) throws IOException {

@@ -38,11 +38,10 @@ final class Steps implements AutoCloseable {
     private Job job; // of the running handler
     private Once view; // of the running step once
 
-    Steps(Servers servers, boolean strict, boolean correlationTag) {
+    Steps(Servers servers, boolean correlationTag) {
         this.servers = servers;
         decisions = new DecisionSteps(servers);
-        options = Options.defaults().patience(Servers.LONG).strict(strict).correlationTag(correlationTag)
-                .tracing(tracing);
+        options = Options.defaults().patience(Servers.LONG).correlationTag(correlationTag).tracing(tracing);
         db = SierraDB.connect(servers.addresses(), options);
     }
 
@@ -152,7 +151,7 @@ final class Steps implements AutoCloseable {
             case "refilter" -> nothing(() -> kept.put(s.text("keep"), position(s, "after").refilter()));
             case "consumers" -> consumers(group);
             case "pending" -> group.pending().map(p -> join(p.event().version(), p.state(), p.consumer(),
-                    hours(p.due()), p.tries(), p.cause(), p.reason().replaceFirst("^IOException: ", ""))).toList();
+                    hours(p.due()), p.tries(), p.cause(), describeReason(p.reason()))).toList();
             case "retry" -> retry(group, s);
             case "update_group" -> nothing(() -> group.update(HOUR, (int) s.number("tries")));
             case "drop_group" -> nothing(group::drop);
@@ -161,7 +160,7 @@ final class Steps implements AutoCloseable {
             case "group_state" -> describe(group.state());
             case "work", "fail" -> work(group, s);
             case "parked" -> group.parked().map(p -> join(p.event().version(), p.tries(), p.cause(),
-                    p.reason().replaceFirst("^IOException: ", ""))).toList();
+                    describeReason(p.reason()))).toList();
             case "replay" -> s.has("versions") || s.has("receipts") ? group.replay(receipts(s)) : group.replayAll();
             case "discard" -> s.has("versions") || s.has("receipts") ? group.discard(receipts(s)) : group.discardAll();
             case "await_due" -> {
@@ -191,7 +190,12 @@ final class Steps implements AutoCloseable {
 
     private Once viewFor(Fields s) {
         Once once = view != null && s.has("step") ? view.step(s.text("step")) : view;
-        return once != null && s.has("strict") && !s.flag("strict") ? once.lenient() : once;
+        once = once != null && s.flag("allow_deleted") ? once.allowDeleted() : once;
+        return once != null && Arguments.strictness(s) == Strictness.LENIENT ? once.lenient() : once;
+    }
+
+    private static String describeReason(String reason) {
+        return reason.matches("\\S+ at \\S+") && !reason.contains("secret") ? "TYPE at PLACE" : reason;
     }
 
     private static List<String> consumers(Group group) {
@@ -361,7 +365,7 @@ final class Steps implements AutoCloseable {
                 run(s.list("meanwhile", Fields::new));
             }
             if (s.text("do").equals("fail")) {
-                throw new IOException(job.event().name());
+                throw new IOException("secret");
             }
             if (s.has("later") && versions.size() <= count) {
                 throw new LaterException(Duration.ofMillis(s.number("later")));

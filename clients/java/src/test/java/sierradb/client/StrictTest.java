@@ -26,7 +26,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Likely mistakes, and strict calls. clients/cases has what all clients share. */
 class StrictTest {
-    private static final Options STRICT = Options.defaults().patience(Servers.LONG).strict(true);
+    private static final Options PATIENT = Options.defaults().patience(Servers.LONG);
     private static final Query SEAT = Query.all().prefixes("{s}").tags("seat");
     private static final List<NewEvent> SOLD = List.of(NewEvent.of("{s}log", "Sold"));
     private static final String STORED = FakeNode.encode(Map.of("events", List.of(Map.of("stream_version", 0)),
@@ -42,7 +42,7 @@ class StrictTest {
         String stored = FakeNode.encode(
                 Map.of("stream_version", 1, "partition_id", 1, "partition_sequence", 1, "position", "A"));
         try (Listener node = answering(trimmed, stored, trimmed, trimmed, stored, FakeNode.error("NOPERM no right"));
-                SierraDB db = SierraDB.connect(node.address(), STRICT)) {
+                SierraDB db = SierraDB.connect(node.address(), PATIENT)) {
             assertFails("NOPERM", () -> db.forget(StreamId.of("s"), Servers.LONG));
             assertEquals(List.of("ETRIM", "snapshot-{s}"), sent.get(5).subList(0, 2));
         }
@@ -54,7 +54,7 @@ class StrictTest {
                 "overrules", List.of(), "overruled_by", List.of(), "complete", 1, "missed_by", List.of("end-trial")));
         try (Warnings warnings = new Warnings();
                 Listener node = answering(reply);
-                SierraDB db = SierraDB.connect(node.address(), STRICT)) {
+                SierraDB db = SierraDB.connect(node.address(), PATIENT)) {
             db.dryRun(Policy.ofPrefix("trial-").maxAge(Duration.ofDays(14)));
             assertTrue(warnings.texts().get(0).contains("end-trial"));
         }
@@ -76,24 +76,22 @@ class StrictTest {
 
     @Test
     void aQueryReplacesTheFilterOfASelection(@TempDir Path dir) throws IOException {
-        try (Warnings warnings = new Warnings(); Servers server = new Servers(dir); SierraDB strict = server.connect();
-                SierraDB lenient = SierraDB.connect(server.addresses(), STRICT.strict(false))) {
-            strict.append(NewEvent.of("{a}1", "Sold").tags("seat"), NewEvent.of("{a}2", "Held"));
-            strict.append(NewEvent.of("{b}1", "Held").tags("seat"));
+        try (Servers server = new Servers(dir); SierraDB db = server.connect()) {
+            db.append(NewEvent.of("{a}1", "Sold").tags("seat"), NewEvent.of("{a}2", "Held"));
+            db.append(NewEvent.of("{b}1", "Held").tags("seat"));
             Selection tenant = Selection.all().prefixes("{a}");
             Query seat = Query.all().tags("seat");
-            assertEquals(List.of("{a}1"), streams(strict, tenant.matching(seat.prefixes("{a}"))));
-            assertEquals(List.of("{a}1"), streams(strict, Selection.all().matching(seat).prefixes("{a}")));
+            assertEquals(List.of("{a}1"), streams(db, tenant.matching(seat.prefixes("{a}"))));
+            assertEquals(List.of("{a}1"), streams(db, Selection.all().matching(seat).prefixes("{a}")));
             for (Selection earlier : List.of(tenant, Selection.all().names("Sold"))) {
-                assertEquals(List.of("{a}1", "{b}1"), streams(lenient, earlier.matching(seat)));
-                assertFails("into one query", () -> streams(strict, earlier.matching(seat)));
+                assertEquals(List.of("{a}1", "{b}1"), streams(db, earlier.matching(seat).lenient()));
+                assertFails("into one query", () -> streams(db, earlier.matching(seat)));
             }
-            assertEquals(1, warnings.texts().size());
         }
     }
 
     @Test
-    void aLikelyMistakeFailsInAStrictClientAndIsOtherwiseLoggedOnce(@TempDir Path dir) throws IOException {
+    void aLikelyMistakeIsRefused(@TempDir Path dir) throws IOException {
         List<Handler<SierraDB>> mistakes = List.of(
                 db -> streams(db, Selection.all().prefixes("{a}").matching(Query.all().prefixes("{b}"))),
                 db -> streams(db, Selection.all().matching(Query.all().tags("a").or().tags("b")).names("Sold")),
@@ -104,20 +102,15 @@ class StrictTest {
                 db -> db.find("{s}", Query.all().names("A", "Order*")),
                 db -> streams(db, Selection.all().prefixes("a,b").names("Sold")),
                 db -> db.append(NewEvent.of("t", "Sold").tags("seat ")),
+                db -> db.readPartition(Partition.of(0), Range.all(), Query.all().names("A,B")).close(),
                 StrictTest::dropExpected,
                 StrictTest::loopTwice,
                 db -> db.read("order-*").close(),
                 db -> db.read("s", Range.from(2).until(0)).close(),
                 db -> assertEquals(0, db.read("s", Range.from(5).until(9).backwards()).count()));
-        try (Warnings warnings = new Warnings(); Servers server = new Servers(dir); SierraDB strict = server.connect();
-                SierraDB lenient = SierraDB.connect(server.addresses() + "?ssl=true", STRICT.strict(false))) {
-            assertFails("use Options", () -> SierraDB.connect(server.addresses() + "?ssl=true", STRICT));
-            for (Handler<SierraDB> mistake : mistakes) {
-                assertFails("INVALIDARG", () -> mistake.handle(strict));
-                assertDoesNotThrow(() -> mistake.handle(lenient));
-                assertDoesNotThrow(() -> mistake.handle(lenient));
-            }
-            assertEquals(1 + mistakes.size(), warnings.texts().size());
+        try (Servers server = new Servers(dir); SierraDB db = server.connect()) {
+            assertFails("use Options", () -> SierraDB.connect(server.addresses() + "?ssl=true"));
+            mistakes.forEach(mistake -> assertFails("INVALIDARG STRICT:", () -> mistake.handle(db)));
         }
     }
 
@@ -170,7 +163,7 @@ class StrictTest {
         String refusal = FakeNode.error("NOPERM the user may not delete");
         Policy policy = Policy.ofPrefix("log-").maxLength(2);
         try (Listener node = answering(LOST, refusal, refusal);
-                SierraDB db = SierraDB.connect(node.address(), STRICT)) {
+                SierraDB db = SierraDB.connect(node.address(), PATIENT)) {
             assertFails("NOPERM the user may not delete; the policy may have been set", () -> db.keep(policy));
             assertEquals("NOPERM the user may not delete",
                     assertThrows(SierraException.class, () -> db.keep(policy)).getMessage());
@@ -178,15 +171,30 @@ class StrictTest {
     }
 
     @Test
-    void doubtfulSettingsOfAGroupAreLogged(@TempDir Path dir) throws IOException {
-        try (Warnings warnings = new Warnings(); Servers server = new Servers(dir); SierraDB db = server.connect()) {
+    void doubtfulSettingsOfAGroupAreRefusedUnlessItIsLenient(@TempDir Path dir) throws IOException {
+        try (Servers server = new Servers(dir); SierraDB db = server.connect()) {
             Duration brief = Duration.ofMillis(300);
-            GroupSettings settings = GroupSettings.defaults().prefix("a-").prefix("b-").names("A,B").timeout(brief);
-            db.group("g")
-                    .create(settings, Position.START)
-                    .work(WorkerOptions.defaults().maxLease(brief), job -> { }).close();
-            assertEquals(List.of("a second", "a comma ", "timeout ", "maxLease"),
-                    warnings.texts().stream().map(text -> text.substring(0, 8)).toList());
+            GroupSettings settings = GroupSettings.defaults().prefix("a-");
+            WorkerOptions options = WorkerOptions.defaults().maxLease(brief);
+            Group group = db.group("g");
+            assertFails("a second call", () -> settings.prefix("b-"));
+            assertFails("a comma", () -> group.create(settings.names("A,B"), Position.START));
+            assertFails("timeout is less", () -> group.create(settings.timeout(brief), Position.START));
+            assertEquals(Map.of(), db.groups());
+            group.lenient().create(settings.names("A,B").timeout(brief), Position.START).work(options, job -> { })
+                    .close();
+            assertFails("maxLease is less", () -> group.work(options, job -> { }));
+        }
+    }
+
+    @Test
+    void aServerOfTheLastReleaseGetsNoWordThatItLacks() throws IOException {
+        String refusal = FakeNode.error("NOPERM no right");
+        try (Listener node = answering(refusal, refusal); SierraDB db = SierraDB.connect(node.address(), PATIENT)) {
+            assertFails("NOPERM", () -> db.decide("{s}", SEAT, events -> SOLD));
+            assertFails("NOPERM", () -> db.appendUnless("{s}", SEAT, 0, SOLD, Strictness.LENIENT));
+            assertEquals(List.of("EPREAD {s} FROM 0 PREFIX {s} TAG seat PACKED COUNT 1000", "UNLESS PREFIX"),
+                    List.of(String.join(" ", sent.get(0)), String.join(" ", sent.get(1).subList(2, 4))));
         }
     }
 
@@ -194,7 +202,7 @@ class StrictTest {
     void aRefusalThatOnlyAnOperatorCanEndIsNotRetried() throws IOException {
         String refusal = FakeNode.error("UNAVAILABLE the policy needs format 8: send ECLUSTER UPGRADE");
         try (Listener node = answering(refusal, "+OK\r\n");
-                SierraDB db = SierraDB.connect(node.address(), STRICT)) {
+                SierraDB db = SierraDB.connect(node.address(), PATIENT)) {
             assertFails("ECLUSTER UPGRADE", () -> db.keep(Policy.ofStream("log-1").maxLength(2)));
         }
     }

@@ -87,11 +87,17 @@ class ValuesTest {
     }
 
     @Test
-    void aTextThatUtf8CannotHoldGetsAWarning() {
-        try (Warnings warnings = new Warnings()) {
-            assertEquals("tea ?", storedAs(NewEvent.of("cut", "Noted", "tea \uD83C\uDF75".substring(0, 5))).text());
-            assertEquals(List.of(true), warnings.texts().stream().map(text -> text.contains("surrogate")).toList());
-        }
+    void aTextThatUtf8CannotHoldIsRefused() {
+        NewEvent cut = NewEvent.of("cut", "Noted", "tea \uD83C\uDF75".substring(0, 5));
+        assertTrue(assertThrows(SierraException.class, () -> db.append(cut)).getMessage().contains("surrogate"));
+        assertEquals(0, db.append(List.of(cut), Strictness.LENIENT).version());
+    }
+
+    @Test
+    void anErrorOfTheServerKeepsItsText() {
+        NewEvent e = NewEvent.of("sipari\u015f-\uD83C\uDF75", "Noted").expected(Expected.EXISTS);
+        String text = assertThrows(WrongVersionException.class, () -> db.append(e)).getMessage();
+        assertTrue(text.contains(e.stream()), text);
     }
 
     private static Event storedAs(NewEvent e) {

@@ -3,6 +3,8 @@ package sierradb.client;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assumptions.assumeFalse;
 
 import java.io.IOException;
 import java.time.Duration;
@@ -30,6 +32,7 @@ class WorkerCasesTest {
     @TestFactory
     Stream<DynamicTest> workers() throws IOException {
         return Fields.cases("workers.json", "name", c -> {
+            assumeFalse(c.flag("returns_events"), "a handler has no result in Java");
             WorkerOptions options = WorkerOptions.defaults().renewal(Duration.ofMillis(10));
             options = c.has("delay") ? options.delay(Duration.ofMillis(c.number("delay"))) : options;
             options = c.has("max_lease") ? options.maxLease(Duration.ofMillis(c.number("max_lease"))) : options;
@@ -38,14 +41,16 @@ class WorkerCasesTest {
             options = options.slowIf(taken -> getsSlow && scene.blocked);
             try (Warnings warnings = new Warnings();
                     Listener node = FakeNode.start(scene::answer);
-                    SierraDB db = SierraDB.connect(node.address())) {
-                Future<Void> done = db.group("g").work(options, scene::handle).done();
+                    SierraDB db = SierraDB.connect(node.address(),
+                            Options.defaults().logErrorTexts(c.flag("log_error_texts")))) {
+                Future<Void> done = db.group("g").lenient().work(options, scene::handle).done();
                 Throwable end = assertThrows(ExecutionException.class,
                         () -> done.get(Servers.LONG.toSeconds(), TimeUnit.SECONDS));
                 assertEquals("NOTFOUND the case is over", end.getCause().getMessage());
-                // Only a warning about the options is expected.
-                assertEquals(0,
-                        warnings.texts().stream().filter(text -> !text.startsWith("maxLease is less")).count());
+                assertEquals(List.of(), warnings.texts());
+                String log = warnings.printed();
+                assertEquals(c.flag("log_error_texts"), log.contains("secret"), log);
+                scene.reasons.forEach(reason -> assertTrue(log.contains(reason), reason));
             }
             for (String list : LISTS) {
                 assertEquals(c.numbers(list), scene.got.get(list).stream().sorted().toList(), list);
@@ -57,6 +62,7 @@ class WorkerCasesTest {
     /** The node and the handler of one case. */
     private static final class Scene {
         private final Map<String, List<Long>> got = new HashMap<>();
+        private final List<String> reasons = new CopyOnWriteArrayList<>();
         private final String streams;
         private final String error;
         private final long times;
@@ -81,7 +87,7 @@ class WorkerCasesTest {
         Scene(Fields c) {
             LISTS.forEach(list -> got.put(list, new CopyOnWriteArrayList<>()));
             streams = c.text("streams");
-            error = c.has("error") ? c.text("error") : "no such customer";
+            error = c.has("error") ? c.text("error") : "secret";
             times = c.number("times", 1);
             tries = c.number("tries", 1);
             slow = c.number("slow", -1);
@@ -119,7 +125,7 @@ class WorkerCasesTest {
                 return new LaterException(later);
             }
             if (parks) {
-                return new ParkException(text);
+                return new ParkException(text, new IOException("secret"));
             }
             return panics ? new NullPointerException(text) : new IOException(text);
         }
@@ -194,7 +200,9 @@ class WorkerCasesTest {
                 delayed = Long.parseLong(words.get(2));
             }
             String reason = words.get(words.size() - 1);
-            boolean valid = words.contains("REASON") && reason.getBytes(UTF_8).length <= 1024 && reason.endsWith(error);
+            reasons.add(reason);
+            boolean valid = words.contains("REASON") && reason.getBytes(UTF_8).length <= 1024
+                    && (parks ? reason.endsWith(error) : reason.matches("\\S+ at \\S+") && !reason.contains(error));
             return valid ? note("reasons", words.subList(0, 1)) : FakeNode.error("INVALIDARG " + reason);
         }
 

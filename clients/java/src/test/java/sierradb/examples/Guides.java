@@ -46,8 +46,7 @@ public final class Guides {
     static SierraDB connect(String url) throws IOException {
         return SierraDB.connect(url, Options.defaults()
                 .login("app", Files.readString(Path.of("app.password")).strip())
-                .tlsCa(Path.of("ca.crt"))
-                .strict(true));
+                .tlsCa(Path.of("ca.crt")));
     }
 
     static void follow(SierraDB db) {

@@ -53,7 +53,7 @@ public final class Orders {
                         e.event().time().atOffset(ZoneOffset.UTC), e.event().stream()))
                 .on(EventType.FORGOTTEN, (sql, e) -> execute(sql, delete, e.event().stream()))
                 .ignore(VIEWED);
-        return db.readModel("orders", pool, Projection.of(cases).exhaustive());
+        return db.readModel("orders", pool, Projection.of(cases));
     }
 
     static void execute(Connection sql, String text, Object... values) throws SQLException {
@@ -122,7 +122,6 @@ public final class Orders {
 
     /** Defines the read model. */
     public static ReadModel define(SierraDB db, DataSource pool) {
-        var projection = Projection.batched(CASES, Orders::load, Orders::save);
-        return db.readModel("orders", pool, projection.exhaustive());
+        return db.readModel("orders", pool, Projection.batched(CASES, Orders::load, Orders::save));
     }
 }

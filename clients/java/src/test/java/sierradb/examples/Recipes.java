@@ -14,6 +14,7 @@ import java.util.stream.Stream;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 import sierradb.client.Aggregate;
+import sierradb.client.DecisionOption;
 import sierradb.client.EventType;
 import sierradb.client.Evolver;
 import sierradb.client.Expected;
@@ -75,7 +76,9 @@ public final class Recipes {
         List<NewEvent> events = List.of(NewEvent.of("{trials}user-" + user, "TrialStarted").tags(tag),
                 CONTACT_GIVEN.of("{trials}personal-" + user, new Contact(email)).expected(Expected.EMPTY));
         Query sameAddress = Query.all().prefixes("{trials}").tags(tag);
-        return db.decide("{trials}", sameAddress, earlier -> earlier.isEmpty() ? events : List.of()).isPresent();
+        // The rule does not depend on the streams with personal data, which may be deleted.
+        return db.decide("{trials}", sameAddress, earlier -> earlier.isEmpty() ? events : List.of(),
+                DecisionOption.ALLOW_DELETED).isPresent();
     }
 
     static void deletePersonalData(SierraDB db, int user) {

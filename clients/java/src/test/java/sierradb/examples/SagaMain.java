@@ -57,7 +57,7 @@ public final class SagaMain {
                     + "SagaMain work [charge|expire|refund]...");
         }
         OpenTelemetry telemetry = "1".equals(ENV.get("SPANS")) ? printingSpans() : OpenTelemetry.noop();
-        Options options = Options.defaults().strict(true).correlationTag(true)
+        Options options = Options.defaults().correlationTag(true)
                 .tracing(new OpenTelemetryTracing(telemetry));
         try (SierraDB db = SierraDB.connect(ENV.getOrDefault("SIERRADB", "localhost:9090"), options)) {
             db.waitForCluster(Duration.ofMinutes(1));

@@ -20,7 +20,7 @@ class Shop {
         pool.setUsername(System.getenv("PGUSER"));
         pool.setInitialSize(1);
         pool.setTestOnBorrow(true);
-        SierraDB db = SierraDB.connect(System.getenv("EVENTS"), Options.defaults().strict(true));
+        SierraDB db = SierraDB.connect(System.getenv("EVENTS"));
         ReadModel sales = Sales.start(db, new TransactionAwareDataSourceProxy(pool));
         if (args.length > 0) {
             serve(URI.create("http://" + args[0]), db, sales, pool);

@@ -51,7 +51,7 @@ public final class Codecs {
             .enable(EnumFeature.FAIL_ON_NUMBERS_FOR_ENUMS)
             .disable(EnumFeature.READ_ENUMS_USING_TO_STRING, EnumFeature.WRITE_ENUMS_USING_TO_STRING)
             .disable(DateTimeFeature.ADJUST_DATES_TO_CONTEXT_TIME_ZONE).defaultLeniency(false)
-            .addModule(StrictDeserializer.module())
+            .addModule(StrictDeserializer.module()).addModule(Reporter.module()).addHandler(new Reporter())
             .addModule(asText(Instant.class, Instant::toString, Instant::parse))
             // Jackson shares one empty array among all results, so EventType would trust the equals of their records.
             .addModule(asText(byte[].class, Base64.getEncoder()::encodeToString, Base64.getDecoder()::decode))
@@ -86,19 +86,25 @@ public final class Codecs {
      */
     public static <T> Codec<T> codecOf(Class<T> type) {
         ObjectReader reader = JSON.readerFor(type);
-        return Codec.of(JSON.writerFor(type)::writeValueAsString, json -> {
-            try {
-                return reader.readValue(json);
-            } catch (JacksonException e) {
-                String field = e.getPath().stream().map(Codecs::stepOf).collect(Collectors.joining());
-                throw new Codec.MisfitException("data" + field + " is missing, null or of another type", e);
-            }
-        });
+        Codec.Conversion<T, String> toJson = JSON.writerFor(type)::writeValueAsString;
+        return Declarations.reportsUnknownFields(type)
+                ? Codec.reporting(toJson, (json, report) -> read(Reporter.reportingTo(report, reader), json))
+                : Codec.of(toJson, json -> read(reader, json));
+    }
+
+    private static <T> T read(ObjectReader reader, String json) {
+        try {
+            return reader.readValue(json);
+        } catch (JacksonException e) {
+            String field = e.getPath().stream().map(Codecs::stepOf).collect(Collectors.joining());
+            throw new Codec.MisfitException("data" + field + " is missing, null or of another type", e);
+        }
     }
 
     /** The key of a map may be data, such as an address. */
     private static String stepOf(JacksonException.Reference step) {
-        return step.from() instanceof Map || step.getPropertyName() == null ? "[]" : "." + step.getPropertyName();
+        String name = step.getPropertyName();
+        return step.from() instanceof Map || name == null || !name.matches("[\\w$-]{1,64}") ? "[]" : "." + name;
     }
 
     /** A number would lose digits as a decimal, and has no unit as a time. */

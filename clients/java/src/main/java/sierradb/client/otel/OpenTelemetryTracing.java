@@ -1,6 +1,7 @@
 package sierradb.client.otel;
 
 import io.opentelemetry.api.OpenTelemetry;
+import io.opentelemetry.api.common.Attributes;
 import io.opentelemetry.api.trace.Span;
 import io.opentelemetry.api.trace.SpanKind;
 import io.opentelemetry.api.trace.StatusCode;
@@ -17,6 +18,7 @@ import java.util.function.Supplier;
 import sierradb.client.Handler;
 import sierradb.client.Job;
 import sierradb.client.LaterException;
+import sierradb.client.RedactedException;
 import sierradb.client.SierraException;
 import sierradb.client.TraceContext;
 import sierradb.client.TracedCall;
@@ -105,8 +107,9 @@ public final class OpenTelemetryTracing implements Tracing {
     private static void noteFailure(Span span, Throwable e) {
         if (!(e instanceof LaterException)) {
             span.setStatus(StatusCode.ERROR, e.toString());
-            span.setAttribute("error.type", e instanceof SierraException known ? known.code() : e.getClass().getName());
-            span.recordException(e);
+            String type = e instanceof RedactedException redacted ? redacted.type() : e.getClass().getName();
+            span.setAttribute("error.type", e instanceof SierraException known ? known.code() : type);
+            span.recordException(e, Attributes.builder().put("exception.type", type).build());
         }
     }
 }

@@ -8,7 +8,7 @@ import org.junit.jupiter.api.extension.ParameterResolver;
 import sierradb.client.SierraDB;
 
 /**
- * Gives the tests of JUnit 5 and later a {@link TemporaryServer}, or a strict {@link SierraDB} client of it, as a
+ * Gives the tests of JUnit 5 and later a {@link TemporaryServer}, or a {@link SierraDB} client of it, as a
  * parameter. Each test gets a new server, which its {@code BeforeEach} and {@code AfterEach} methods share. If a
  * constructor or a {@code BeforeAll} method has such a parameter, all tests of the class share one server.
  *

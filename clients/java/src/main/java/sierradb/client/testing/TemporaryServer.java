@@ -76,9 +76,9 @@ public final class TemporaryServer implements AutoCloseable {
         return address;
     }
 
-    /** Returns a strict client, which is closed with the server. */
+    /** Returns a client, which is closed with the server. */
     public SierraDB connect() {
-        return connect(Options.defaults().strict(true));
+        return connect(Options.defaults());
     }
 
     /** Returns a client with the given options, which is closed with the server. */
