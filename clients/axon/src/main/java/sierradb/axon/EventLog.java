@@ -15,12 +15,14 @@ import org.axonframework.eventsourcing.eventstore.GlobalIndexConsistencyMarker;
 import org.axonframework.messaging.eventstreaming.EventCriteria;
 import sierradb.client.Event;
 import sierradb.client.Found;
+import sierradb.client.IncompleteHistoryException;
 import sierradb.client.MatchedException;
 import sierradb.client.NewEvent;
 import sierradb.client.Query;
 import sierradb.client.Range;
 import sierradb.client.SierraDB;
 import sierradb.client.SierraException;
+import sierradb.client.StreamId;
 import sierradb.client.Strictness;
 
 /**
@@ -31,17 +33,25 @@ final class EventLog {
     private static final int ATTEMPTS = 10;
 
     private final SierraDB db;
+    private final String context;
+    private final boolean allowsDeleted;
     private final String key;
     private final String stream;
     private final Set<Refusal> refusals = ConcurrentHashMap.newKeySet();
 
-    EventLog(SierraDB db, String context) {
+    EventLog(SierraDB db, String context, boolean allowsDeleted) {
         if (!context.matches("[^{}\\x00]+") || context.getBytes(UTF_8).length > 200) {
             throw new IllegalArgumentException("context \"" + context + "\": expected 1 to 200 bytes without braces");
         }
         this.db = Objects.requireNonNull(db, "db");
+        this.context = context;
+        this.allowsDeleted = allowsDeleted;
         key = "{" + context + "}";
         stream = key + "axon";
+    }
+
+    EventLog allowingDeleted() {
+        return new EventLog(db, context, true);
     }
 
     String stream() {
@@ -52,11 +62,47 @@ final class EventLog {
         return new Filter(stream, criteria);
     }
 
+    /** Returns all events of an entity from a sequence on, unless some of them may be deleted. */
+    Found source(Filter filter, long from) {
+        Found found = read(filter, from, Integer.MAX_VALUE, !allowsDeleted);
+        if (!allowsDeleted && from == 0 && isTrimmed()) { // the server does not report a trim with ERASE
+            throw incomplete();
+        }
+        return found;
+    }
+
+    private boolean isTrimmed() {
+        return db.firstVersion(StreamId.of(stream)) > 0;
+    }
+
+    private EventStoreException incomplete() {
+        return new EventStoreException("events of " + stream + " are trimmed, so an entity or a read model would be "
+                + "wrong. If none depends on deleted events, call allowDeleted() on the engine");
+    }
+
+    /** Reads a page. Axon's names are exact, so the call is lenient. */
+    private Found page(Filter filter, long from, boolean refusesTrimmed) {
+        if (refusesTrimmed) {
+            try {
+                return db.findComplete(key, filter.query(), from, PAGE, Strictness.LENIENT);
+            } catch (IncompleteHistoryException e) {
+                if (isTrimmed()) { // or else that is another stream, whose id begins with that of this one
+                    throw incomplete();
+                }
+            }
+        }
+        return db.find(key, filter.query(), from, PAGE, Strictness.LENIENT);
+    }
+
+    private Found read(Filter filter, long from, int enough) {
+        return read(filter, from, enough, false);
+    }
+
     /** Returns the matching events from a sequence on, until it has enough of them or has reached the end. */
-    Found read(Filter filter, long from, int enough) {
+    private Found read(Filter filter, long from, int enough, boolean refusesTrimmed) {
         List<Event> events = new ArrayList<>();
         for (long next = from;;) {
-            Found page = db.find(key, filter.query(), next, PAGE, Strictness.LENIENT); // Axon's names are exact
+            Found page = page(filter, next, refusesTrimmed);
             page.events().stream().filter(filter::matches).forEach(events::add);
             next = page.nextSequence();
             if (page.events().size() < PAGE || events.size() >= enough) {
@@ -137,7 +183,14 @@ final class EventLog {
 
     /** Returns the sequence after the last event. */
     long end() {
-        return db.read(stream, Range.all().backwards().limit(1)).mapToLong(e -> e.sequence() + 1).findFirst().orElse(0);
+        return db.read(stream, Range.all().backwards().limit(1)).mapToLong(e -> e.sequence() + 1).findFirst()
+                .orElseGet(() -> isTrimmed() ? searchNothing(0) : 0);
+    }
+
+    /** Returns the partition's end. Asking for that would need the right to read all streams. */
+    private long searchNothing(long from) {
+        Query nothing = new Query(List.of(stream), List.of(new Query.Item(List.of(Terms.UNUSED), List.of())));
+        return db.find(key, nothing, from, 1, Strictness.LENIENT).nextSequence();
     }
 
     /**
@@ -175,7 +228,7 @@ final class EventLog {
             if (next == token && refusals.contains(new Refusal(token, filter.terms()))) {
                 throw hasReached(token) ? refusedBefore() : beyondTheEnd();
             }
-            Found found = EventLog.this.read(filter, next, 1);
+            Found found = EventLog.this.read(filter, next, 1, !allowsDeleted);
             if (found.nextSequence() <= next && !hasReached(next)) {
                 refusals.add(new Refusal(next, filter.terms()));
                 throw beyondTheEnd();
@@ -184,11 +237,8 @@ final class EventLog {
             return found.events();
         }
 
-        /** Asking for the partition's end would need the right to read all streams, so this searches for nothing. */
         private boolean hasReached(long sequence) {
-            Query nothing = new Query(List.of(stream), List.of(new Query.Item(List.of(Terms.UNUSED), List.of())));
-            return sequence == 0
-                    || db.find(key, nothing, sequence - 1, 1, Strictness.LENIENT).nextSequence() >= sequence;
+            return sequence == 0 || searchNothing(sequence - 1) >= sequence;
         }
 
         private EventStoreException beyondTheEnd() {

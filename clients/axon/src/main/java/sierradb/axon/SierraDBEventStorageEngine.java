@@ -2,6 +2,7 @@ package sierradb.axon;
 
 import static sierradb.axon.Futures.completed;
 
+import com.google.errorprone.annotations.CheckReturnValue;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -12,6 +13,7 @@ import org.axonframework.eventsourcing.eventstore.AppendCondition;
 import org.axonframework.eventsourcing.eventstore.ConsistencyMarker;
 import org.axonframework.eventsourcing.eventstore.EmptyAppendTransaction;
 import org.axonframework.eventsourcing.eventstore.EventStorageEngine;
+import org.axonframework.eventsourcing.eventstore.EventStoreException;
 import org.axonframework.eventsourcing.eventstore.GlobalIndexConsistencyMarker;
 import org.axonframework.eventsourcing.eventstore.GlobalIndexPosition;
 import org.axonframework.eventsourcing.eventstore.SourcingCondition;
@@ -55,9 +57,24 @@ public final class SierraDBEventStorageEngine implements EventStorageEngine {
      * @param converter turns payloads into bytes
      */
     public SierraDBEventStorageEngine(SierraDB db, String context, EventConverter converter) {
-        log = new EventLog(db, context);
+        log = new EventLog(db, context, false);
         messages = new Messages(log.stream(), Objects.requireNonNull(converter, "converter"));
         wakeups = new Wakeups(db, log.stream());
+    }
+
+    private SierraDBEventStorageEngine(EventLog log, Messages messages, Wakeups wakeups) {
+        this.log = log;
+        this.messages = messages;
+        this.wakeups = wakeups;
+    }
+
+    /**
+     * Returns an engine whose entities and processors pass over trimmed events. Without this option they fail, whatever
+     * their criteria are, because a trimmed event loses its type and its tags.
+     */
+    @CheckReturnValue
+    public SierraDBEventStorageEngine allowDeleted() {
+        return new SierraDBEventStorageEngine(log.allowingDeleted(), messages, wakeups);
     }
 
     /**
@@ -89,14 +106,15 @@ public final class SierraDBEventStorageEngine implements EventStorageEngine {
 
     /**
      * Returns the events that match a condition, followed by an entry with the consistency marker. If the context has
-     * already prepared its append, the read becomes a condition for the events that are added to that append.
+     * already prepared its append, the read becomes a condition for the events that are added to that append. The
+     * stream fails if events of the context are trimmed, unless the engine has {@link #allowDeleted}.
      */
     public MessageStream<EventMessage> source(SourcingCondition condition, ProcessingContext context) {
         Found found;
         try {
             long from = Math.max(0, GlobalIndexPosition.toIndex(condition.start()));
-            found = log.read(log.filter(condition.criteria()), from, Integer.MAX_VALUE);
-        } catch (SierraException e) {
+            found = log.source(log.filter(condition.criteria()), from);
+        } catch (SierraException | EventStoreException e) {
             return MessageStream.failed(e);
         }
         LateReads lateReads = context == null ? null : context.getResource(lateReadsKey);
@@ -112,7 +130,7 @@ public final class SierraDBEventStorageEngine implements EventStorageEngine {
 
     /**
      * Returns the present and future events that match a condition. The stream fails if its token is beyond the end of
-     * the partition, as it can be after a restore.
+     * the partition, as it can be after a restore, or if it passes over trimmed events without {@link #allowDeleted}.
      */
     public MessageStream<EventMessage> stream(StreamingCondition condition) {
         TrackingToken token = condition.position();

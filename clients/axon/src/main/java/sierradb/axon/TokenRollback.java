@@ -33,9 +33,11 @@ final class TokenRollback {
                     + "TransactionManager; if the tokens are in a database, a conflict or an outage will lose such "
                     + "events: " + REMEDY);
         }
-        context.onError((failed, phase, cause) -> LOG.log(Level.ERROR, "a streaming processor has failed without a "
-                + "TransactionManager; if its tokens are in a database, its handlers will not run again, and these "
-                + "events may be lost: " + describe(events) + ". Reset the processor, and " + REMEDY, cause));
+        // The text of the error may quote the data of an event.
+        context.onError((failed, phase, cause) -> LOG.log(Level.ERROR, "a streaming processor has failed with "
+                + cause.getClass().getName() + ", and has no TransactionManager; if its tokens are in a database, its "
+                + "handlers will not run again, and these events may be lost: " + describe(events)
+                + ". Reset the processor, and " + REMEDY));
     }
 
     private static boolean mayHaveTransaction(ProcessingContext context) {

@@ -58,7 +58,6 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import sierradb.client.NewEvent;
-import sierradb.client.Options;
 import sierradb.client.SierraDB;
 import sierradb.client.SierraException;
 import sierradb.client.StreamId;
@@ -71,7 +70,7 @@ class EngineTest {
     private static Server server;
 
     private final String context = UUID.randomUUID().toString();
-    private final SierraDB db = SierraDB.connect(server.address(), Options.defaults().strict(true));
+    private final SierraDB db = SierraDB.connect(server.address());
     private final SierraDBEventStorageEngine engine = new SierraDBEventStorageEngine(db, context, Server.CONVERTER);
 
     @BeforeAll
@@ -283,7 +282,51 @@ class EngineTest {
         append(engine, AppendCondition.none(), event("Taken", SEAT));
         db.forget(StreamId.of("{" + context + "}axon"), LONG);
         append(engine, AppendCondition.none(), event("Forgotten", SEAT));
-        assertEquals(List.of("Forgotten"), types(source(ANY)));
+        assertIncomplete(engine.source(SourcingCondition.conditionFor(ANY), null));
+        assertEquals(List.of("Forgotten"), types(source(engine.allowDeleted(), ANY)));
+    }
+
+    @Test
+    void entitiesAndProcessorsFailOnTrimmedEventsUnlessTheEngineAllowsThem() throws InterruptedException {
+        append(engine, AppendCondition.none(), event("Deposited", SEAT));
+        TrackingToken behindTrim = engine.latestToken(null).join();
+        append(engine, AppendCondition.none(), event("Withdrawn", SEAT));
+        db.trim(StreamId.of("{" + context + "}axon"), 1);
+        EventCriteria seat = EventCriteria.havingTags(SEAT);
+        StreamingCondition fromStart = StreamingCondition.startingFrom(engine.firstToken(null).join());
+
+        assertIncomplete(engine.source(SourcingCondition.conditionFor(seat), null));
+        assertIncomplete(engine.stream(fromStart));
+        assertEquals(List.of("Withdrawn"), types(source(engine.allowDeleted(), seat)));
+        for (var stream : List.of(engine.allowDeleted().stream(fromStart),
+                engine.stream(StreamingCondition.startingFrom(behindTrim)))) {
+            assertEquals("Withdrawn", new Reader(stream).take().message().type().name());
+            stream.close();
+        }
+    }
+
+    @Test
+    void aProcessorStartsAtTheEndOfAContextWhoseEventsAreAllTrimmed() {
+        append(engine, AppendCondition.none(), event("Deposited", SEAT));
+        db.delete("{" + context + "}axon");
+        TrackingToken end = engine.latestToken(null).join();
+        append(engine, AppendCondition.none(), event("Withdrawn", SEAT));
+        assertEquals("Withdrawn",
+                engine.stream(StreamingCondition.startingFrom(end)).next().orElseThrow().message().type().name());
+    }
+
+    @Test
+    void aTrimOfAnotherStreamStopsNoEntity() {
+        append(engine, AppendCondition.none(), event("Taken", SEAT));
+        db.append(NewEvent.of("{" + context + "}axon-log", "Noted"));
+        db.delete("{" + context + "}axon-log");
+        assertEquals(List.of("Taken"), types(source(ANY)));
+    }
+
+    private static void assertIncomplete(MessageStream<EventMessage> stream) {
+        assertEquals(Optional.empty(), stream.next());
+        String text = stream.error().orElseThrow().getMessage();
+        assertTrue(text.contains("are trimmed") && text.contains("allowDeleted()"), text);
     }
 
     @Test
@@ -382,18 +425,23 @@ class EngineTest {
         }
     }
 
-    private List<MessageStream.Entry<EventMessage>> entries(EventCriteria criteria) {
-        MessageStream<EventMessage> stream = engine.source(SourcingCondition.conditionFor(criteria), null);
+    private static List<MessageStream.Entry<EventMessage>> entries(SierraDBEventStorageEngine from,
+            EventCriteria criteria) {
+        MessageStream<EventMessage> stream = from.source(SourcingCondition.conditionFor(criteria), null);
         return Stream.generate(stream::next).takeWhile(Optional::isPresent).map(Optional::get).toList();
     }
 
     private List<EventMessage> source(EventCriteria criteria) {
-        List<MessageStream.Entry<EventMessage>> entries = entries(criteria);
+        return source(engine, criteria);
+    }
+
+    private static List<EventMessage> source(SierraDBEventStorageEngine from, EventCriteria criteria) {
+        List<MessageStream.Entry<EventMessage>> entries = entries(from, criteria);
         return entries.subList(0, entries.size() - 1).stream().map(MessageStream.Entry::message).toList();
     }
 
     private ConsistencyMarker marker(EventCriteria criteria) {
-        return entries(criteria).getLast().getResource(ConsistencyMarker.RESOURCE_KEY);
+        return entries(engine, criteria).getLast().getResource(ConsistencyMarker.RESOURCE_KEY);
     }
 
     private static List<String> types(List<EventMessage> messages) {
