@@ -3,7 +3,6 @@ package sierradb.client;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
-import static sierradb.client.jackson.Codecs.codecOf;
 
 import java.net.URL;
 import java.net.URLClassLoader;
