@@ -50,7 +50,7 @@ class BillWithoutFax:
 
 
 Billed = EventType("Billed", Bill)
-BilledWithNote = EventType("Billed", BillWithNote)
+BilledWithNote = EventType("Billed", BillWithNote, skippable=["note"])
 
 # The first release writes schema 1, and can already read schema 2.
 BilledFirst = EventType("Billed", Bill, upcasters={2: lambda new: Bill(new["cents"], new["fax"])})
@@ -187,7 +187,7 @@ def restate(db: SierraDB, stream: str) -> bool:
             return []
         return [Restated.new(stream, Hold(e.data["room"], e.name == "Booked"))]
 
-    return db.decide_stream(stream, decision) is not None
+    return db.decide_stream(stream, decision, allow_deleted=True) is not None
 
 
 def backfill(db: SierraDB) -> None:

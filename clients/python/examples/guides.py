@@ -11,7 +11,7 @@ from sierradb import START, Event, EventType, Job, New, Query, QueryItem, Sierra
 
 def connect(url: str) -> SierraDB:
     password = Path("app.password").read_text().strip()
-    return SierraDB(url, user="app", password=password, tls_ca="ca.crt", strict=True)
+    return SierraDB(url, user="app", password=password, tls_ca="ca.crt")
 
 
 @dataclass

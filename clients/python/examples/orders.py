@@ -44,7 +44,7 @@ def simple_orders(db: SierraDB, connect: Callable[[], Any]) -> ReadModel:
         on(Forgotten, lambda sql, e: sql.execute("DELETE FROM orders WHERE id = %s", [e.stream])),
         ignore(Viewed),
     )
-    return db.read_model("orders", connect, exhaustive=True, **cases)
+    return db.read_model("orders", connect, **cases)
 
 
 @dataclass
@@ -95,4 +95,4 @@ def save(sql: Any, rows: dict[str, Order], events: list[Event]) -> None:
 
 
 def orders(db: SierraDB, connect: Callable[[], Any]) -> ReadModel:
-    return db.read_model("orders", connect, exhaustive=True, **batched(cases, load, save))
+    return db.read_model("orders", connect, **batched(cases, load, save))

@@ -56,7 +56,7 @@ def register(db: SierraDB, user: int, email: str) -> bool:
         New(f"{{trials}}user-{user}", "TrialStarted", tags=[tag]),
         New(f"{{trials}}personal-{user}", "ContactGiven", {"email": email}, expected="empty"),
     ]
-    same_address = Query([QueryItem(tags=[tag])], prefixes=["{trials}"])
+    same_address = Query([QueryItem(tags=[tag])], prefixes=["{trials}user-"])
     return db.decide("{trials}", same_address, lambda earlier: [] if earlier else events) is not None
 
 
@@ -86,5 +86,5 @@ def main(db: SierraDB) -> None:
 
 
 if __name__ == "__main__":
-    with SierraDB(sys.argv[1], strict=True) as client:
+    with SierraDB(sys.argv[1]) as client:
         main(client)

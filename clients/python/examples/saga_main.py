@@ -84,5 +84,5 @@ def main(db: SierraDB, command: str = "", *words: str) -> None:
 
 if __name__ == "__main__":
     address = os.environ.get("SIERRADB", "localhost:9090")
-    with SierraDB(address, strict=True, tracing=tracing, correlation_tag=True) as client:
+    with SierraDB(address, tracing=tracing, correlation_tag=True) as client:
         main(client, *sys.argv[1:])

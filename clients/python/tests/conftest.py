@@ -3,7 +3,7 @@ from pathlib import Path
 
 import pytest
 
-from servers import Server
+from servers import Server, migrated
 from sierradb import SierraDB
 
 
@@ -24,5 +24,12 @@ def address(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
 
 @pytest.fixture
 def db(address: str) -> Iterator[SierraDB]:
-    with SierraDB(address, strict=True) as db:
+    with SierraDB(address) as db:
         yield db
+
+
+@pytest.fixture
+def database(tmp_path: Path) -> Path:
+    """The file of a database for read models."""
+    migrated(tmp_path / "m.db").close()
+    return tmp_path / "m.db"

@@ -5,6 +5,7 @@ import itertools
 import os
 import signal
 import socket
+import sqlite3
 import subprocess
 import threading
 import time
@@ -140,6 +141,13 @@ def free_port() -> int:
             return port
         except OSError:
             pass
+
+
+def migrated(file: Path | str, **options: Any) -> sqlite3.Connection:
+    """A connection to a database of SQLite that has the table of checkpoints."""
+    sql = sqlite3.connect(file, **options)
+    sql.execute(sierradb.CHECKPOINT_TABLE_SQL)
+    return sql
 
 
 def tool(*arguments: Any) -> None:

@@ -3,6 +3,8 @@
 import asyncio
 import socket
 from typing import Any
+from unittest.mock import AsyncMock, create_autospec
+from uuid import uuid4
 
 import pytest
 import redis
@@ -76,3 +78,34 @@ def test_canceled_call_costs_only_its_connection() -> None:
         assert (first.connections, second.connections) == (3, 0)
 
     asyncio.run(main())
+
+
+@pytest.mark.parametrize("method", ["append", "append_all", "commit", "append_unless", "once"])
+def test_a_call_stores_what_it_was_given_when_it_was_made(address: str, method: str) -> None:
+    stream = f"{{{uuid4()}}}"
+    data, metadata, batch = bytearray(1), {"n": [0]}, list[sierradb.New]()
+
+    def call(db: Any) -> Any:
+        if method == "append":
+            return db.append(stream, "Counted", data, metadata=metadata)
+        if method == "append_unless":
+            return db.append_unless(stream, sierradb.Query(prefixes=["none"]), batch, strict=False)
+        return db.once(uuid4()).commit(batch) if method == "once" else getattr(db, method)(batch)
+
+    async def main() -> list[sierradb.Event]:
+        async with sierradb.asyncio.SierraDB(address) as db:
+            calls = []
+            for n in range(3):
+                data[0] = metadata["n"][0] = n
+                batch.append(sierradb.New(stream, "Counted", data, metadata=metadata))
+                calls.append(call(db))
+                batch.clear()
+            await asyncio.gather(*calls)
+            return [e async for e in db.read(stream)]
+
+    assert sorted((e.payload[0], *e.metadata["n"]) for e in asyncio.run(main())) == [(0, 0), (1, 1), (2, 2)]
+
+
+def test_a_mock_of_an_append_can_be_awaited() -> None:
+    db = create_autospec(sierradb.asyncio.SierraDB, instance=True)
+    assert isinstance(db.append, AsyncMock) and isinstance(db.commit, AsyncMock)

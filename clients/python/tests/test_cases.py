@@ -4,6 +4,7 @@ import asyncio
 import itertools
 import json
 import math
+import re
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
@@ -84,6 +85,10 @@ def versions_of(result: sierradb.Appended | sierradb.Handled | None, repeated: b
     assert getattr(result, "repeated", False) == repeated
     appended = result.appended if isinstance(result, sierradb.Handled) else result
     return appended.versions if appended else []
+
+
+def reason_of(job: Job) -> str:
+    return "TYPE at PLACE" if re.fullmatch(r"\S+ at \S+", job.reason) and "secret" not in job.reason else job.reason
 
 
 class FakeTracing:
@@ -215,10 +220,12 @@ class Run:
         strict: bool | None = None,
         last: int | None = None,
         cache: str = "",
+        allow_deleted: bool = False,
         **rest: Any,
     ) -> Any:
         self.folded = []
         options = {"strict": strict, "last": last, "cache": self.cache(cache) if cache else None}
+        options["allow_deleted"] = allow_deleted
         result = self.decision(lambda db, f: db.decide(key, query_of(query), f, **options), deletes=stream, **rest)
         return {**result, "folded": self.folded} if cache else result
 
@@ -244,10 +251,16 @@ class Run:
         return list(self.db.read(raw(stream).decode(), start, backwards=backwards, partition_key=key, **options))
 
     def decide_stream(
-        self, stream: str, key: Any = None, strict: bool | None = None, aggregate: Any = None, **rest: Any
+        self,
+        stream: str,
+        key: Any = None,
+        strict: bool | None = None,
+        aggregate: Any = None,
+        allow_deleted: bool = False,
+        **rest: Any,
     ) -> Any:
         aggregate = None if aggregate is None else aggregate_of(**aggregate)
-        options = {"partition_key": key, "strict": strict, "aggregate": aggregate}
+        options = {"partition_key": key, "strict": strict, "aggregate": aggregate, "allow_deleted": allow_deleted}
         return self.decision(lambda db, f: db.decide_stream(stream, f, **options), **rest)
 
     def get(self, id: str) -> Any:
@@ -325,7 +338,7 @@ class Run:
         return self.tracing.spans
 
     def warnings(self) -> int:
-        headlines = "a strict client would", "probably a mistake", "loads get slower"
+        headlines = "probably a mistake", "loads get slower"
         return sum(record.message.startswith(headlines) for record in self.log.records)
 
     def retain(self, max_age: int | None = None, **policy: Any) -> None:
@@ -454,8 +467,7 @@ class Run:
 
     def pending(self) -> list[str]:
         return [
-            f"{e.version}/{e.state}/{e.consumer}/{round(e.due / 3600)}/{e.tries}/{e.cause}/"
-            + e.reason.removeprefix("ValueError: ")
+            f"{e.version}/{e.state}/{e.consumer}/{round(e.due / 3600)}/{e.tries}/{e.cause}/" + reason_of(e)
             for e in self.db.pending("g")
         ]
 
@@ -499,7 +511,7 @@ class Run:
 
         def end(job: Job) -> None:
             if failing:
-                raise ValueError(job.name)
+                raise ValueError("secret")
             if later is not None and len(versions) <= count:
                 raise sierradb.Later(time.time() + later / 1000)
 
@@ -526,7 +538,7 @@ class Run:
 
     def parked(self) -> list[str]:
         jobs = self.db.parked("g")
-        return [f"{j.version}/{j.tries}/{j.cause}/{j.reason.removeprefix('ValueError: ')}" for j in jobs]
+        return [f"{j.version}/{j.tries}/{j.cause}/{reason_of(j)}" for j in jobs]
 
     def receipts(self, versions: Sequence[int] = (), receipts: Sequence[str] = ()) -> list[str]:
         return [*receipts, *(job.receipt for job in self.db.parked("g") if job.version in versions)]
@@ -591,7 +603,7 @@ class Run:
 @pytest.mark.parametrize("client", [sierradb.SierraDB, Awaited])
 @pytest.mark.parametrize("case", STEPS, ids=lambda case: case["name"])
 def test_case(tmp_path: Path, case: dict[str, Any], client: Any, caplog: pytest.LogCaptureFixture) -> None:
-    assert set(case) <= {"name", "buckets", "nodes", "strict", "archive", "rights", "correlation_tag", "steps"}
+    assert set(case) <= {"name", "buckets", "nodes", "archive", "rights", "correlation_tag", "steps"}
     settings = ["--set", f"bucket.count={case.get('buckets', 1)}"]
     if case.get("archive"):
         (tmp_path / "archive").mkdir()
@@ -600,7 +612,7 @@ def test_case(tmp_path: Path, case: dict[str, Any], client: Any, caplog: pytest.
         (tmp_path / "users").write_text(f"default {case['rights']}\n")
         settings += ["--users", str(tmp_path / "users")]
     with cluster(tmp_path, case.get("nodes", 1), *settings) as nodes:
-        run = Run(client, nodes, caplog, **{name: case.get(name, False) for name in ("strict", "correlation_tag")})
+        run = Run(client, nodes, caplog, correlation_tag=case.get("correlation_tag", False))
         run.steps(case["steps"])
         run.close()
 
@@ -615,7 +627,8 @@ def test_position(case: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("case", ADDRESSES, ids=lambda case: case["input"])
-def test_address(case: dict[str, Any]) -> None:
+def test_address(case: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sierradb._core, "ignored_options", lambda _: [])  # test_trouble.py has their refusal
     if "addresses" not in case:
         with pytest.raises(ValueError) as wrong:
             sierradb.SierraDB(case["input"])
@@ -628,3 +641,9 @@ def test_address(case: dict[str, Any]) -> None:
     assert logins == {(case.get("user"), case.get("password"), case.get("tls"))}
     hosts = [f"[{k['host']}]" if ":" in k["host"] else k["host"] for k in kept]
     assert [f"{host}:{k['port']}" for host, k in zip(hosts, kept, strict=True)] == case["addresses"]
+
+
+def test_an_option_may_give_the_password_for_a_name() -> None:
+    for db in sierradb.SierraDB("redis://app@db1", password="pw"), sierradb.SierraDB("redis://app@db1?password=pw"):
+        login = db._shared.nodes[0].connection_pool.connection_kwargs
+        assert (login["username"], login["password"]) == ("app", "pw")

@@ -4,7 +4,6 @@ import os
 import random
 import re
 import runpy
-import sqlite3
 import subprocess
 import threading
 from collections import defaultdict
@@ -18,7 +17,7 @@ from uuid import uuid4
 
 import pytest
 
-from servers import BINARY, Server, tool, wait_for
+from servers import BINARY, Server, migrated, tool, wait_for
 from sierradb import (
     START,
     Aggregate,
@@ -29,6 +28,7 @@ from sierradb import (
     SierraError,
     Unreadable,
     ignore,
+    ignore_others,
     on,
     projection,
 )
@@ -39,7 +39,7 @@ guide = SimpleNamespace(**runpy.run_path(str(ROOT / "clients/python/examples/cha
 
 @pytest.fixture
 def store(server):
-    with SierraDB(f"127.0.0.1:{server.port}", strict=True) as db:
+    with SierraDB(f"127.0.0.1:{server.port}") as db:
         yield db
 
 
@@ -103,7 +103,7 @@ def test_a_rename_needs_its_first_release(store):
 
 def test_a_type_is_split_without_new_tables(store, server, tmp_path):
     def connect():
-        return sqlite3.connect(tmp_path / "model.db", timeout=60)
+        return migrated(tmp_path / "model.db", timeout=60)
 
     def row():
         with closing(connect()) as sql:
@@ -111,14 +111,14 @@ def test_a_type_is_split_without_new_tables(store, server, tmp_path):
 
     with closing(connect()) as sql:
         sql.executescript("CREATE TABLE bookings AS SELECT 'booking-1' AS id, 0 AS nights, 0 AS cents")
-    before, numbers = projection(["booking-"], on(guide.Changed, guide.set_both), ignore(Forgotten)), count(1)
-    by_name = store.read_model("bookings", connect, **before)
-    old = store.read_model("bookings", connect, exhaustive=True, **before)
+    before, numbers = [on(guide.Changed, guide.set_both), ignore(Forgotten)], count(1)
+    by_name = store.read_model("bookings", connect, **projection(["booking-"], *before, ignore_others()))
+    old = store.read_model("bookings", connect, **projection(["booking-"], *before))
     with (
-        SierraDB(f"127.0.0.1:{server.port}", strict=True) as other,
+        SierraDB(f"127.0.0.1:{server.port}") as other,
         writing(lambda: store.commit([guide.Changed.new("booking-1", guide.Terms(next(numbers), 20050))])) as steps,
     ):
-        new = other.read_model("bookings", connect, exhaustive=True, **guide.bookings)
+        new = other.read_model("bookings", connect, **guide.bookings)
         for model in by_name, old, by_name, old, new, old:  # each deployment is rolled back once
             steps()
             model.catch_up()
@@ -127,8 +127,8 @@ def test_a_type_is_split_without_new_tables(store, server, tmp_path):
     )
     with pytest.raises(SierraError, match=r"^STUCK .*Extended.*has no case"):
         old.catch_up()
-    with SierraDB(f"127.0.0.1:{server.port}", strict=True) as other:
-        other.read_model("bookings", connect, exhaustive=True, **guide.bookings).catch_up()
+    with SierraDB(f"127.0.0.1:{server.port}") as other:
+        other.read_model("bookings", connect, **guide.bookings).catch_up()
     old.wait()
     assert row() == (3, 99900)
 
@@ -208,11 +208,11 @@ def test_a_late_rule_allows_no_double_booking_after_its_backfill(store, has_hash
 
 def test_a_wrong_event_is_replaced(store, tmp_path):
     def connect():
-        return sqlite3.connect(tmp_path / "model.db")
+        return migrated(tmp_path / "model.db")
 
     with closing(connect()) as sql:
         sql.executescript("CREATE TABLE bookings AS SELECT 'booking-7' AS id, 0 AS nights, 0 AS cents")
-    model = store.read_model("bookings", connect, exhaustive=True, **guide.bookings)
+    model = store.read_model("bookings", connect, **guide.bookings)
     with writing(lambda: store.commit([guide.Repriced.new("booking-1", guide.Price(1))])):
         store.append("booking-7", "Repriced", {"cents": "9.99"})
         with pytest.raises(Unreadable):
@@ -259,7 +259,7 @@ def test_a_category_is_renamed(store, server, tmp_path):
             run_block("import", tmp_path, **addresses)
             steps()
         run_block("import", tmp_path, **addresses)
-        with SierraDB(addresses["NEW"], strict=True) as renamed:
+        with SierraDB(addresses["NEW"]) as renamed:
             assert content(renamed, "reservation-") == content(store, "booking-")
             assert content(renamed, "guest-") == content(store, "guest-")
             assert list(store.streams("snapshot-"))
@@ -277,7 +277,7 @@ def test_a_copy_has_the_personal_data_and_the_groups(store, server, tmp_path):
     store.forget("guest-1")
     laptop = Server(tmp_path / "laptop")
     try:
-        with SierraDB(f"127.0.0.1:{laptop.port}", strict=True) as copy:
+        with SierraDB(f"127.0.0.1:{laptop.port}") as copy:
             jobs = []
             copy.work("mails", lambda job: jobs.append(job.data), until_end=True)
             assert jobs == [{"name": "Ada"}]

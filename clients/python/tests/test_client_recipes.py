@@ -20,7 +20,7 @@ EXAMPLE = CLIENTS / "python" / "examples" / "recipes.py"
 
 def test_recipes(server: Server, capsys: pytest.CaptureFixture[str], caplog: pytest.LogCaptureFixture) -> None:
     """Its wire loses every third reply to an append."""
-    with SierraDB(server.url, strict=True) as db:
+    with SierraDB(server.url) as db:
         runpy.run_path(str(EXAMPLE))["main"](db)
     assert capsys.readouterr().out == (CLIENTS / "cases" / "recipes.txt").read_text()
     assert not [record for record in caplog.records if record.name == "sierradb"]

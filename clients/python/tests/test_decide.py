@@ -81,7 +81,7 @@ def test_input_as_it_is_typed(server: Server) -> None:
     with SierraDB(server.url) as db:
         assert db.decide("{s}", Query(QueryItem("Taken", "seat"), "{s}"), lambda _: New("{s}log", "Taken", tags="seat"))
         assert [e.tags for e in db.find("{s}", SEATS).events] == [("seat",)]
-        assert db.decide("{s}", SEATS, lambda _: None) is None
+        assert db.decide("{s}", SEATS, lambda _: None, strict=False) is None
         for wrong in (
             lambda: db.decide("{s}", SEATS, later),
             lambda: db.decide("{s}", SEATS, lambda matching: later(matching)),
@@ -99,10 +99,10 @@ def test_input_as_it_is_typed(server: Server) -> None:
         assert db.version("{s}log") == 0
 
 
-def test_star_is_refused_only_in_a_query(server: Server) -> None:
+def test_a_star_in_a_prefix_is_allowed_only_outside_a_query(server: Server) -> None:
     with SierraDB(server.url) as db:
         db.append("{s}*1", "Taken")
         with pytest.raises(SierraError, match="no wildcard") as refusal:
             db.find("{s}", Query(prefixes=["{s}a", "{s}*"]))
         assert refusal.value.code == "INVALIDARG"
-        assert next(iter(db.follow(prefix="{s}*"))).stream == "{s}*1"
+        assert next(iter(db.follow(prefix="{s}*", strict=False))).stream == "{s}*1"

@@ -16,7 +16,7 @@ guide = SimpleNamespace(**runpy.run_path(str(Path(__file__).parents[1] / "exampl
 
 @pytest.fixture
 def store(server):
-    with SierraDB(f"127.0.0.1:{server.port}", strict=True) as db:
+    with SierraDB(f"127.0.0.1:{server.port}") as db:
         yield db
 
 

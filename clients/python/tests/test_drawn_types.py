@@ -1,8 +1,9 @@
-"""Draws types, and a value of each. That value comes back equal, or is refused or warned of. Older events are read
-alike each time, or are refused or warned of."""
+"""Draws types, and a value of each. That value comes back equal, or is refused. Older events are read alike each time,
+or are refused."""
 
 import random
 from collections.abc import Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass, field, fields, is_dataclass, make_dataclass
 from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
@@ -17,7 +18,7 @@ from zoneinfo import ZoneInfo
 import pytest
 from pydantic import BaseModel, Field, PlainSerializer, SecretStr, create_model, model_validator
 
-from sierradb import Aggregate, Codec, EventType, New, Unreadable
+from sierradb import Aggregate, Codec, EventType, IncompleteHistory, New, Unreadable
 from sierradb.pydantic import Binary
 from sierradb.testing import given
 
@@ -108,35 +109,29 @@ def copied(model):
 FORMS = {
     "model": (draw_model, lambda kind: EventType("Drawn", kind), True),
     "copied line": (draw_model, lambda kind: EventType("Drawn", copied(kind)), False),
-    "dataclass": (draw_dataclass, lambda kind: EventType("Drawn", kind, keep_offsets=True, camel_case=True), True),
-    "dataclass in UTC": (draw_dataclass, lambda kind: EventType("Drawn", kind), False),
+    "dataclass": (draw_dataclass, lambda kind: EventType("Drawn", kind, camel_case=True), True),
 }
 
 
 @pytest.mark.parametrize("form", FORMS)
-def test_each_value_comes_back_or_gets_an_objection(form, caplog):
+def test_each_value_comes_back_or_is_refused(form, caplog):
     draw_class, declare, keeps_sound_values = FORMS[form]
-    objections = 0
+    refusals = 0
     for seed in range(120):
         kind, value, is_sound = draw_class(random.Random(seed), 2)
         drawn = declare(kind)
-        caplog.clear()
         try:
             (e,) = given(drawn.new("s", value))
-            objection = caplog.text
         except TypeError as refusal:
-            e, objection = None, str(refusal)
-        assert "secret" not in objection.replace("_secret_value", ""), seed
-        assert not (objection and is_sound and keeps_sound_values), seed
-        assert not (e and objection and form == "model"), seed
-        objections += bool(objection)
-        if not objection:
-            assert shown(drawn.read(e)) == shown(value), seed
-        if e and is_sound and form == "copied line":
-            caplog.clear()
+            assert "secret" not in str(refusal).replace("_secret_value", ""), seed
+            assert not (is_sound and keeps_sound_values), seed
+            refusals += 1
+            continue
+        assert shown(drawn.read(e)) == shown(value), seed
+        if form == "copied line":
             assert shown(EventType("Drawn", kind).read(e)) == shown(value), seed
-        assert not caplog.text or objection, seed
-    assert 20 < objections < 110
+    assert 20 < refusals < 110
+    assert not caplog.text
 
 
 def stored(data):
@@ -160,8 +155,7 @@ def outcome(event_type, data, caplog):
         with pytest.raises(Unreadable):
             event_type.read(stored(data))
         return "refused"
-    assert len(caplog.records) <= 1
-    return "warned" if "data.extra" in caplog.text else caplog.text or "read"
+    return caplog.text or "read"
 
 
 @pytest.mark.parametrize("form", ["dataclass", "model", "copied line"])
@@ -169,9 +163,11 @@ def test_a_default_must_not_vary(form, caplog):
     def read(hint, **default):
         return outcome(paid(form, hint, **default), {"cents": 5}, caplog)
 
-    assert read(UUID, default_factory=uuid4) == ("refused" if form == "model" else "warned")
+    assert read(UUID, default_factory=uuid4) == "refused"
     ticks = count()
-    assert read(datetime, default_factory=lambda: datetime.fromtimestamp(next(ticks), UTC)) in ("warned", "refused")
+    assert read(datetime, default_factory=lambda: datetime.fromtimestamp(next(ticks), UTC)) == "refused"
+    assert read(datetime, default_factory=lambda: datetime.now(UTC)) == "refused"
+    assert outcome(paid(form, UUID, default_factory=uuid4), {"cents": 5, "extra": str(uuid4())}, caplog) == "read"
     assert read(date, default=date.today()) == "read"
     assert read(list[str], default_factory=lambda: ["none"]) == read(date, default=date(2020, 1, 1)) == "read"
 
@@ -263,7 +259,7 @@ def test_an_upcaster_must_not_vary(caplog):
     upcasters = {1: lambda old: Receipt(UUID(old["id"]) if "id" in old else uuid4())}
     receipts = EventType("Paid", Receipt, schema=2, upcasters=upcasters)
     assert outcome(receipts, {"id": str(uuid4())}, caplog) == "read"
-    assert outcome(receipts, {}, caplog) == "warned"
+    assert outcome(receipts, {}, caplog) == "refused"
 
 
 @dataclass
@@ -271,12 +267,11 @@ class Stay:
     since: datetime | None = None
 
 
-@pytest.mark.parametrize(("keeps", "day", "warnings"), [(None, 1, 1), (False, 1, 0), (True, 31, 0)])
-def test_offsets(keeps, day, warnings, caplog):
-    written = EventType("Paid", Stay, keep_offsets=keeps).new("s", Stay(LATE))
+@pytest.mark.parametrize(("options", "day"), [({}, 31), ({"keep_offsets": False}, 1), ({"keep_offsets": True}, 31)])
+def test_offsets(options, day):
+    written = EventType("Paid", Stay, **options).new("s", Stay(LATE))
     assert datetime.fromisoformat(written.data["since"]).day == day
-    assert EventType("Paid", Stay, keep_offsets=keeps).read(stored({"since": LATE.isoformat()})).since.day == day
-    assert caplog.text.count("moves the time in since to UTC") == len(caplog.records) == 2 * warnings
+    assert EventType("Paid", Stay, **options).read(stored({"since": LATE.isoformat()})).since.day == day
 
 
 @dataclass
@@ -298,22 +293,15 @@ class CachingStay(Stay):
         (CachingStay, CachingStay().arrive(LATE), "state._day"),
     ],
 )
-def test_a_state_that_comes_back_equal_outlasts_a_trim(db, kind, state, changed, caplog):
+def test_a_state_that_comes_back_exactly_outlasts_a_trim(db, kind, state, changed, caplog):
     stream = f"stay-{uuid4()}"
     stay = Aggregate(kind(), lambda *_: state, revision=str(uuid4()), snapshot_every=1, snapshot_codec=kind)
     for _ in range(3):
         db.decide_stream(stream, lambda _: [New(stream, "Arrived")], aggregate=stay)
     db.trim(stream, keep=2)
-    assert db.load(stream, stay.at(1)).state.since.isoformat() == state.since.isoformat()
+    with pytest.raises(IncompleteHistory, match="trust_snapshots") if changed else nullcontext():
+        assert db.load(stream, stay.at(1)).state.since.isoformat() == state.since.isoformat()
     assert f"{changed} of " in caplog.text if changed else not caplog.text
-
-
-def test_the_applications_own_schema_gets_a_warning(caplog):
-    tenant = EventType("TenantNoted", Stay)
-    given(tenant.new("s", Stay(), metadata={"schema": 2}))
-    assert not caplog.text
-    given(*[tenant.new("s", Stay(), metadata={"schema": "secret"})] * 2)
-    assert caplog.text.count("loses its own field schema") == 1 and "secret" not in caplog.text
 
 
 class Member:
@@ -337,12 +325,11 @@ def test_objects_may_know_each_other(size, friends, kind, caplog):
     assert not caplog.text
 
 
-def test_a_loss_gets_its_warning_behind_a_mask_and_after_other_warnings(caplog):
+def test_a_mask_hides_no_loss():
     class Masked(str):
         def __repr__(self):
             return "***"
 
     noted = EventType("Paid", Codec(lambda text: {"text": repr(text)}, lambda value: Masked(value["text"])))
-    noted.read(stored({"text": "", **{f"new{n}": n for n in range(10)}}))
-    noted.new("s", Masked("secret"))
-    assert "data does not come back" in caplog.text
+    with pytest.raises(TypeError, match="data does not come back"):
+        noted.new("s", Masked("secret"))

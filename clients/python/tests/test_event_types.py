@@ -2,7 +2,8 @@
 
 import json
 import re
-from dataclasses import dataclass, field, replace
+import traceback
+from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from enum import Enum
@@ -13,6 +14,7 @@ from zoneinfo import ZoneInfo
 
 import pytest
 from mypy import api
+from pydantic import create_model
 
 from sierradb import (
     Codec,
@@ -25,10 +27,10 @@ from sierradb import (
     Worker,
     batched,
     ignore,
+    ignore_others,
     on,
     projection,
 )
-from sierradb._codec import codec_of
 from sierradb.testing import given
 
 CASES = json.loads((Path(__file__).parents[2] / "cases" / "event-types.json").read_text("utf-8"))
@@ -44,10 +46,17 @@ Bill, Price, Count, Member = record(lines=list[Payment]), record(amount=Decimal)
 UPCASTERS = {1: lambda old: Payment(old["euros"] * 100), 3: lambda later: Payment(later["mills"] // 10)}
 Paid = EventType("Paid", Payment, schema=2, upcasters=UPCASTERS)
 Noted = EventType("Noted", Note)
+Tip = record(cents=int, tip=int, fee=int)
 # Each type, its data from a text, and the text of its data.
 TYPES = {
     "Paid": (Paid, lambda t: Payment(int(t)), lambda d: str(d.cents)),
     "Noted": (Noted, lambda t: Note(None if t == "none" else t), lambda d: "none" if d.note is None else d.note),
+    "Remarked": (EventType("Remarked", Note, skippable=["note"]), Note, lambda d: d.note),
+    "Tipped": (
+        EventType("Tipped", Tip, schema=2, skippable=["tip", "fee"]),
+        lambda t: Tip(*map(int, t.split("+"))),
+        lambda d: f"{d.cents}+{d.tip}+{d.fee}",
+    ),
     "Billed": (
         EventType("Billed", Bill),
         lambda t: Bill([Payment(int(cents)) for cents in t.split("+") if cents]),
@@ -91,21 +100,51 @@ def test_read(case):
     assert outcome(lambda: text_of(event_type.read(e))) == case.get("gives", "unreadable")
 
 
+Offer = record(lines=list[Payment], prices=dict[str, Payment], note=str | None)
+Line = create_model("Line", cents=(int, ...))
+OfferModel = create_model("Offer", lines=(list[Line], ...), prices=(dict[str, Line], ...), note=(str | None, None))
+
+
+def offer_of(value):
+    prices = {name: Payment(price["cents"]) for name, price in value["prices"].items()}
+    return Offer([Payment(line["cents"]) for line in value["lines"]], prices, value.get("note"))
+
+
+OFFERS = {
+    "dataclass": (Offer, {}),
+    "model": (OfferModel, {}),
+    "own codec": (Codec(asdict, offer_of), {}),
+    "codec of a library": (Codec(OfferModel.model_dump, OfferModel.model_validate), {}),
+    "upcaster": (Offer, {"schema": 2, "upcasters": {1: offer_of}}),
+    "upcaster of a library": (OfferModel, {"schema": 2, "upcasters": {1: lambda old: OfferModel(**old)}}),
+}
+
+
+def unknown_field(event_type, e):
+    """The field that makes an event unreadable, or None."""
+    try:
+        event_type.read(e)
+    except Unreadable as refusal:
+        assert "secret" not in str(refusal)
+        return re.search(r"has the field (\S+),.*unread.*skippable", str(refusal))[1]
+    return None
+
+
 @cases("unknown")
-@pytest.mark.parametrize("form", ["dataclass", "own codec", "upcaster"])
+@pytest.mark.parametrize("form", OFFERS)
 def test_unknown(case, form, caplog):
-    offer = record(lines=list[Payment], prices=dict[str, Payment], note=str | None)
-    codec = codec_of(offer)
-    later = {"schema": 2, "upcasters": {1: codec.decode}} if form == "upcaster" else {}
-    offered = EventType("Offered", codec if form == "own codec" else offer, unread=case.get("unread", ()), **later)
-    for payload in '{"lines":[{"cents":1}],"prices":{"secret":{"cents":2}}}', case["payload"], case["payload"]:
-        offered.read(stored("Offered", {"payload": payload}))
-    assert re.findall(r"has the field (\S+),", caplog.text) == case["warns"]
-    assert "secret" not in caplog.text
+    kind, options = OFFERS[form]
+    offered = EventType("Offered", kind, unread=case.get("unread", ()), **options)
+    offered.read(stored("Offered", {"payload": '{"lines":[{"cents":1}],"prices":{"secret":{"cents":2}}}'}))
+    e = stored("Offered", case)
+    assert [unknown_field(offered, e) for _ in range(2)] == [case.get("field")] * 2
+    if "field" not in case and isinstance((e.metadata or {}).get("$skippable"), list):
+        assert unknown_field(offered, stored("Offered", {"payload": case["payload"]}))
+    assert not caplog.text
 
 
 @pytest.mark.parametrize(
-    ("upcast", "warns"),
+    ("upcast", "drops"),
     [
         (lambda old: {"cents": old["cents"], "fee": 0}, True),
         (lambda old: old | {"fee": 0}, True),
@@ -114,28 +153,27 @@ def test_unknown(case, form, caplog):
         (lambda old: {"cents": old.pop("cents"), "is_high": old.get("fee") == 99}, False),
     ],
 )
-def test_an_upcaster_that_drops_a_field_gets_a_warning(upcast, warns, caplog):
+def test_an_upcaster_that_drops_a_field_is_refused(upcast, drops):
     paid = EventType("Paid", Codec(dict, dict), schema=2, upcasters={1: upcast})
-    for fee in 0, 10:
-        paid.read(stored("Paid", {"payload": json.dumps({"cents": 100, "fee": fee})}))
-    assert re.findall(r"has the field (\S+),.*revisions.*rebuild", caplog.text) == ["fee"] * warns
+    events = [stored("Paid", {"payload": json.dumps({"cents": 100, "fee": fee})}) for fee in (0, 10)]
+    assert [unknown_field(paid, e) for e in events] == [None, "fee" if drops else None]
 
 
 @pytest.mark.parametrize(
-    ("decode", "warns"),
+    ("decode", "dropped"),
     [
-        (lambda v: v | {"lines": v["lines"][::-1]}, []),
-        (lambda v: {"lines": v["lines"], "charge": v["fee"]}, []),
-        (lambda v: v | {"lines": [{key.upper(): n for key, n in line.items()} for line in v["lines"]]}, []),
-        (lambda v: {"lines": v["lines"], "charge": 0}, ["fee"]),
+        (lambda v: v | {"lines": v["lines"][::-1]}, None),
+        (lambda v: {"lines": v["lines"], "charge": v["fee"]}, None),
+        (lambda v: v | {"lines": [{key.upper(): n for key, n in line.items()} for line in v["lines"]]}, None),
+        (lambda v: {"lines": v["lines"], "charge": 0}, "fee"),
     ],
     ids=["a set", "an alias", "keys in another form", "a new name without an alias"],
 )
-def test_a_field_that_a_codec_keeps_elsewhere_is_known(decode, warns, caplog):
+def test_a_field_that_a_codec_keeps_elsewhere_is_known(decode, dropped):
     split = EventType("Split", Codec(dict, decode))
     for fee in 0, 10:
-        split.read(stored("Split", {"payload": json.dumps({"lines": [{"ann": 1}, {"bob": 2}], "fee": fee})}))
-    assert re.findall(r"has the field (\S+),", caplog.text) == warns
+        e = stored("Split", {"payload": json.dumps({"lines": [{"ann": 1}, {"bob": 2}], "fee": fee})})
+        assert unknown_field(split, e) == dropped
 
 
 def test_a_worker_needs_a_handler():
@@ -150,8 +188,9 @@ def test_new(case):
     if "metadata" in case:
         new = replace(new, metadata=case["metadata"].encode())
     if case.get("refused"):
-        with pytest.raises(SierraError, match=r"^INVALIDARG .*JSON object"):
+        with pytest.raises(SierraError, match=r"^INVALIDARG the metadata") as refusal:
             given(new)
+        assert "secret" not in str(refusal.value)
         return
     (e,) = given(new)
     assert e.payload.decode() in case["payloads"]
@@ -193,7 +232,10 @@ def test_reader(case, reader):
 def test_names(case):
     table = cases_for(case["forgotten"], [])
     assert Worker(*table).names == case["names"]
-    assert sorted(name for item in projection(["a-"], *table)["query"].items for name in item.names) == case["filter"]
+    assert (
+        sorted(name for item in projection(["a-"], *table, ignore_others())["query"].items for name in item.names)
+        == case["filter"]
+    )
 
 
 class Size(Enum):
@@ -240,6 +282,7 @@ def test_further_field_types_come_back():
         (int, True),
         (int, 1e20),
         (float, float("nan")),
+        (float, 2**60 + 1),
         (Decimal, 0.1),
         (Decimal, Decimal("NaN")),
         (datetime, datetime(2026, 1, 1)),
@@ -259,14 +302,15 @@ def test_new_refuses_what_would_not_come_back(hint, value):
     assert "secret" not in str(refused.value)
 
 
-def test_errors_of_a_codec_stay_in_the_cause():
-    counted = EventType("Counted", Codec(str, int))
+def test_no_traceback_has_the_error_of_a_codec():
+    counted, text = EventType("Counted", Codec(str, int)), "secret"
     with pytest.raises(TypeError) as refused:
-        counted.new("s", "secret")
+        counted.new("s", text)
     with pytest.raises(Unreadable) as unread:
-        counted.read(given(New("s", "Counted", "secret"))[0])
+        counted.read(given(New("s", "Counted", text))[0])
     for error in refused.value, unread.value:
-        assert "secret" not in str(error) and "secret" in str(error.__cause__)
+        assert text not in "".join(traceback.format_exception(error)) and text in str(error.codec_error)
+        assert error.__context__ is None
 
 
 @pytest.mark.parametrize("kind", [Payment, Note])
@@ -277,11 +321,11 @@ def test_new_refuses_none_as_the_whole_data(kind):
 
 def test_the_repeated_hour_is_stored():
     at = datetime(2026, 10, 25, 2, 30, fold=1, tzinfo=ZoneInfo("Europe/Berlin"))
-    assert TYPES["Timed"][0].new("s", Timing(at)).data == {"at": "2026-10-25T01:30:00Z"}
+    assert TYPES["Timed"][0].new("s", Timing(at)).data == {"at": "2026-10-25T02:30:00+01:00"}
 
 
 def test_the_schema_changes_no_other_metadata():
-    metadata = b'{ "a\\"": {"schema": 1.10}, "sch\\u0065ma" : 7, "n": 1e400, "s": "\\"x\\": 1" }'
+    metadata = b'{ "a\\"": {"schema": 1.10}, "sch\\u0065ma" : 2, "n": 1e400, "s": "\\"x\\": 1" }'
     (e,) = given(replace(Paid.new("s", Payment(5)), metadata=metadata))
     assert e.raw_metadata == b'{"a\\"": {"schema": 1.10},"n": 1e400,"s": "\\"x\\": 1","schema":2}'
 
@@ -305,6 +349,8 @@ async def later(state, e):
         (lambda: EventType("Paid", Payment, upcasters=UPCASTERS), "higher schema"),
         (lambda: EventType("Paid", Payment, schema="2"), "whole numbers"),
         (lambda: EventType("Paid", Payment, tags=["a"]), "function of the data"),
+        (lambda: EventType("Paid", Payment, skippable="*"), "no wildcard"),
+        (lambda: Evolver(ignore_others()), "only for a projection"),
         (lambda: on("Paid", print), "takes an event type"),
         (lambda: Evolver(on(Paid, print), ignore(Paid)), "two cases"),
         (lambda: Evolver(on(Paid, later)), "without having run"),

@@ -83,7 +83,7 @@ def test_policies(server):
 
 
 def test_dry_run_and_policies(server: Server) -> None:
-    with sierradb.SierraDB(server.url, strict=True) as db:
+    with sierradb.SierraDB(server.url) as db:
         db.append_all([New("cart-10", "Added")] * 3)
         db.keep(stream="cart-1", max_age=timedelta(days=30))
         assert db.dry_run(all_streams=True, max_length=1) == sierradb.PolicyEffect(

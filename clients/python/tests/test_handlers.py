@@ -145,7 +145,7 @@ def test_a_snapshot_splits_no_object(store: TemporaryServer, stream: str, caplog
     assert ["holds one object twice" in text for text in logged(caplog)] == [True]
 
     only_equal = with_snapshots({"open": {"cents": 0}, "all": [[], [], "a", "a"]}, add)
-    db.decide_stream(stream, lambda _: [], aggregate=only_equal)
+    store.connect().decide_stream(stream, lambda _: [], aggregate=only_equal)
     assert db.version(f"snapshot-{stream}") == 0
 
 
@@ -174,11 +174,11 @@ async def change_a_dict(store: TemporaryServer, stream: str) -> None:
 def test_a_decider_that_returns_none(
     client: Any, store: TemporaryServer, stream: str, caplog: pytest.LogCaptureFixture
 ) -> None:
-    db = client(store.address, strict=True)
+    db = client(store.address)
     assert db.decide_stream(stream, lambda _: None, strict=False) is None
     assert not logged(caplog)
-    assert db.decide(stream, Query(prefixes=[stream]), lambda _: None) is None
-    assert ["returned None" in text for text in logged(caplog)] == [True]
+    with pytest.raises(SierraError, match="returned None"):
+        db.decide(stream, Query(prefixes=[stream]), lambda _: None)
     with pytest.raises(SierraError, match="returned None"):
         db.once(uuid.uuid4()).decide_stream(stream, lambda _: None)
     db.close()
@@ -186,7 +186,7 @@ def test_a_decider_that_returns_none(
 
 @both
 def test_only_strict_pages_have_positions(client: Any, store: TemporaryServer, stream: str) -> None:
-    db = client(store.address, strict=True)
+    db = client(store.address)
     db.commit([New(stream, "A"), New(stream, "B")])
     followed = [e.position for e in db.follow(stream=stream, until_end=True)]
     for strict, positions in (None, followed), (False, ["", ""]):
@@ -196,17 +196,22 @@ def test_only_strict_pages_have_positions(client: Any, store: TemporaryServer, s
 
 
 @both
-def test_a_handler_is_warned_of_results_and_causes_that_mislead(
+def test_results_and_causes_that_mislead_fail_the_try(
     client: Any, store: TemporaryServer, stream: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     db, other = client(store.address), store.connect()
-    db.create_group(stream, start=START, prefix=stream)
-    db.commit([New(stream, "Placed")] * 4)
+    db.commit([New(f"{stream}{n}", "Placed", n) for n in range(4)])
     jobs = []
     results = [lambda _: False, lambda _: [New("b", "Billed")], lambda job: other.once(job.id), jobs.append]
-    db.work(stream, lambda job: results[job.version](job), until_end=True, delay=5000)
-    causes = ["more than an hour", "returned False", "returned events", "the id of a job"]
-    assert all(cause in text for cause, text in zip(causes, logged(caplog), strict=True))
+    for group, strict, causes in [
+        (f"strict{stream}", None, ["returned False", "returned events", "the id of a job"]),
+        (f"lenient{stream}", False, ["the id of a job"]),
+    ]:
+        db.create_group(group, start=START, prefix=stream, tries=1)
+        db.work(group, lambda job: results[job.data](job), until_end=True, delay=5000, strict=strict)
+        parked = sorted(db.parked(group), key=lambda job: job.data)
+        assert all(cause in job.reason for cause, job in zip(causes, parked, strict=True))
+    assert "more than an hour" in logged(caplog)[0]
     for copied in pickle.loads(pickle.dumps(jobs[0])), copy.deepcopy(jobs[0]), replace(jobs[0]):
         assert copied.id == jobs[0].id
         with pytest.raises(TypeError, match="the job that work has passed"):
@@ -239,7 +244,7 @@ def test_a_call_of_once_that_nobody_awaits_fails_its_event(store: TemporaryServe
 
 
 @pytest.mark.parametrize(("is_aside", "is_repeated"), [(True, False), (True, True), (False, False)])
-def test_a_call_of_once_that_has_failed_in_another_task_gets_a_warning(
+def test_a_call_of_once_that_has_failed_in_another_task_fails_the_try(
     store: TemporaryServer, stream: str, caplog: pytest.LogCaptureFixture, is_aside: bool, is_repeated: bool
 ) -> None:
     async def work() -> None:

@@ -18,8 +18,8 @@ import redis
 
 import sierradb
 import sierradb.asyncio
-from servers import Mock, greeting, wait_for
-from sierradb import START, SierraDB, SierraError, _runner
+from servers import Mock, greeting, migrated, wait_for
+from sierradb import IGNORE, START, SierraDB, SierraError, _runner
 from sierradb._unknown import unknown_outcome
 
 
@@ -52,8 +52,8 @@ def test_a_fork_without_hooks_gets_a_warning(db, caplog):
         def fileno(self):
             return wire.fileno()
 
-    with socket.socket() as wire, closing(sqlite3.connect(":memory:", factory=Pooled)) as sql:
-        model = db.read_model("m", lambda: nullcontext(sql), lambda *_: None)
+    with socket.socket() as wire, closing(migrated(":memory:", factory=Pooled)) as sql:
+        model = db.read_model("m", lambda: nullcontext(sql), lambda *_: None, on_forgotten=IGNORE)
         model.catch_up()
         model.lag()
         assert "lazy-apps" not in caplog.text
@@ -67,7 +67,7 @@ def test_a_fork_without_hooks_gets_a_warning(db, caplog):
 
 
 @pytest.mark.parametrize("loop", ["worker", "read model"])
-def test_a_canceled_loop_ends_although_its_handler_raises(address, loop, tmp_path):
+def test_a_canceled_loop_ends_although_its_handler_raises(address, loop, database):
     async def run():
         begun, calls = asyncio.Event(), []
 
@@ -84,7 +84,7 @@ def test_a_canceled_loop_ends_although_its_handler_raises(address, loop, tmp_pat
 
         async with sierradb.asyncio.SierraDB(address) as db:
             await db.create_group("canceled", start=START)
-            model = db.read_model("m", partial(aiosqlite.connect, tmp_path / "m.db"), handle)
+            model = db.read_model("m", partial(aiosqlite.connect, database), handle, on_forgotten=IGNORE)
             task = asyncio.create_task(db.work("canceled", handle) if loop == "worker" else model.run())
             await begun.wait()
             task.cancel()
@@ -95,10 +95,10 @@ def test_a_canceled_loop_ends_although_its_handler_raises(address, loop, tmp_pat
     asyncio.run(run())
 
 
-def test_a_stop_right_after_the_start_ends_run(address, tmp_path):
+def test_a_stop_right_after_the_start_ends_run(address, database):
     async def run():
         async with sierradb.asyncio.SierraDB(address) as db:
-            model = db.read_model("m", partial(aiosqlite.connect, tmp_path / "m.db"), print, prefix="none-")
+            model = db.read_model("m", partial(aiosqlite.connect, database), print, prefix="none-", on_forgotten=IGNORE)
             task = asyncio.create_task(model.run())
             await asyncio.sleep(0)
             await model.stop()
@@ -107,7 +107,7 @@ def test_a_stop_right_after_the_start_ends_run(address, tmp_path):
     asyncio.run(run())
 
 
-def test_handlers_run_in_the_task_of_their_caller(server, tmp_path):
+def test_handlers_run_in_the_task_of_their_caller(server, database):
     async def run():
         tasks = []
 
@@ -118,7 +118,9 @@ def test_handlers_run_in_the_task_of_their_caller(server, tmp_path):
             await db.append("own-task", "A")
             await db.create_group("own-task", start=START, prefix="own-task")
             await db.work("own-task", handle, until_end=True)
-            model = db.read_model("m", partial(aiosqlite.connect, tmp_path / "m.db"), handle, prefix="own-task")
+            model = db.read_model(
+                "m", partial(aiosqlite.connect, database), handle, prefix="own-task", on_forgotten=IGNORE
+            )
             await model.catch_up()
         assert tasks == [asyncio.current_task()] * 2
 
@@ -161,9 +163,9 @@ class Pool:
             self.free.release()
 
 
-def test_requests_that_hold_the_whole_pool_fail_in_time_with_the_remedy(db, tmp_path):
-    pool, together = Pool(tmp_path / "m.db", 3), threading.Barrier(3)
-    model = db.read_model("m", pool.connection, lambda *_: None)
+def test_requests_that_hold_the_whole_pool_fail_in_time_with_the_remedy(db, database):
+    pool, together = Pool(database, 3), threading.Barrier(3)
+    model = db.read_model("m", pool.connection, lambda *_: None, on_forgotten=IGNORE)
 
     def request(_):
         with pool.connection():
@@ -185,7 +187,7 @@ def test_an_empty_pool_of_asyncio_names_the_remedy(address):
 
     async def run():
         async with sierradb.asyncio.SierraDB(address) as db:
-            await db.read_model("m", empty, print).wait(0.01)
+            await db.read_model("m", empty, print, on_forgotten=IGNORE).wait(0.01)
 
     with pytest.raises(SierraError, match=r"^BEHIND .*pool of its own"):
         asyncio.run(run())
@@ -208,14 +210,14 @@ def test_an_outage_of_the_database_logs_one_line(db, caplog, without_pauses):
             model.stop()
         raise RuntimeError(f"no connection\nin try {len(tries)}") from ConnectionRefusedError("port 5432 refuses")
 
-    model = db.read_model("m", connect, print)
+    model = db.read_model("m", connect, print, on_forgotten=IGNORE)
     model.run()
     assert [(record.message, record.exc_info) for record in caplog.records] == [
         ("the read model m will try again: no connection in try 1: port 5432 refuses", None)
     ]
 
 
-def test_a_stuck_model_logs_the_error_of_the_database_with_one_traceback(db, caplog, tmp_path, without_pauses):
+def test_a_stuck_model_logs_the_error_of_the_database_with_one_traceback(db, caplog, database, without_pauses):
     tries = []
 
     def apply(sql, e):
@@ -227,10 +229,10 @@ def test_a_stuck_model_logs_the_error_of_the_database_with_one_traceback(db, cap
         except sqlite3.Error as error:
             raise RuntimeError(f"the query has failed in try {len(tries)}") from error
 
-    model = db.read_model("m", partial(sqlite3.connect, tmp_path / "m.db"), apply)
+    model = db.read_model("m", partial(sqlite3.connect, database), apply, on_forgotten=IGNORE)
     model.run()
-    assert [bool(record.exc_info) for record in caplog.records if "STUCK" in record.message] == [True, False]
-    assert "no such table: absent" in caplog.text
+    assert ["in apply" in record.message for record in caplog.records if "STUCK" in record.message] == [True, False]
+    assert "caused by OperationalError (SQLITE_ERROR)" in caplog.text and "absent" not in caplog.text
 
 
 def test_an_outage_of_the_store_logs_one_line(caplog):
@@ -256,4 +258,7 @@ def test_a_job_that_fails_by_an_outage_logs_no_traceback(db, caplog):
 
     db.create_group("outage", start=START, tries=1)
     db.work("outage", handle, until_end=True)
-    assert {("no leader" in r.message, bool(r.exc_info)) for r in caplog.records} == {(True, False), (False, True)}
+    assert {("no leader" in r.message, "in handle" in r.message) for r in caplog.records} == {
+        (True, False),
+        (False, True),
+    }

@@ -138,7 +138,7 @@ def test_processes_spread_and_their_clients_agree(monkeypatch: pytest.MonkeyPatc
     firsts = set()
     for seed in range(20):
         monkeypatch.setitem(_spread._process, "seed", bytes([seed]))
-        one, other = (sierradb.SierraDB(f"{nodes}?spread=true", strict=True)._urls for nodes in ("a,b,c", "c,b,a"))
+        one, other = (sierradb.SierraDB(f"{nodes}?spread=true")._urls for nodes in ("a,b,c", "c,b,a"))
         assert one == other
         firsts.add(one[0])
     assert len(firsts) == 3

@@ -13,8 +13,8 @@ import aiosqlite
 import pytest
 
 import sierradb.asyncio
-from servers import Server
-from sierradb import Aggregate, Event, New, SierraDB, SierraError
+from servers import Server, migrated
+from sierradb import IGNORE, Aggregate, Event, New, SierraDB, SierraError
 
 
 class Connection(sqlite3.Connection):
@@ -45,14 +45,14 @@ class Cursor(sqlite3.Cursor):
 
 @pytest.fixture
 def db(server: Server) -> Iterator[SierraDB]:
-    with SierraDB(f"127.0.0.1:{server.port}", strict=True) as db:
+    with SierraDB(f"127.0.0.1:{server.port}") as db:
         db.append("a", "One", 1)
         yield db
 
 
 @pytest.fixture
 def sql() -> Iterator[Connection]:
-    with closing(sqlite3.connect(":memory:", factory=Connection, check_same_thread=False)) as sql:
+    with closing(migrated(":memory:", factory=Connection, check_same_thread=False)) as sql:
         sql.execute("CREATE TABLE names (name TEXT)")
         yield sql
 
@@ -66,16 +66,16 @@ def names(sql: sqlite3.Connection) -> list[str]:
 
 
 def test_only_a_bare_connection_is_closed(db: SierraDB, sql: Connection) -> None:
-    db.read_model("m", lambda: nullcontext(sql), add).catch_up()
+    db.read_model("m", lambda: nullcontext(sql), add, on_forgotten=IGNORE).catch_up()
     assert names(sql) == ["One"]
-    db.read_model("m", lambda: sql, add).wait()
+    db.read_model("m", lambda: sql, add, on_forgotten=IGNORE).wait()
     with pytest.raises(sqlite3.ProgrammingError, match="closed"):
         names(sql)
 
 
 @pytest.mark.parametrize("is_lent", [True, False])
 def test_the_callers_transaction_stays_open(db: SierraDB, sql: Connection, is_lent: bool) -> None:
-    model = db.read_model("m", lambda: nullcontext(sql) if is_lent else sql, add)
+    model = db.read_model("m", lambda: nullcontext(sql) if is_lent else sql, add, on_forgotten=IGNORE)
     sql.execute("INSERT INTO names VALUES ('own')")
     assert model.lag() > 0
     with pytest.raises(SierraError, match=r"^BEHIND"):
@@ -88,7 +88,7 @@ def test_the_callers_transaction_stays_open(db: SierraDB, sql: Connection, is_le
 
 
 def test_a_runner_shares_one_connection(db: SierraDB, sql: Connection, caplog: pytest.LogCaptureFixture) -> None:
-    model = db.read_model("m", lambda: nullcontext(sql), add).start()
+    model = db.read_model("m", lambda: nullcontext(sql), add, on_forgotten=IGNORE).start()
     for _ in range(10):
         db.append_all([New("a", "One")] * 500)
         model.wait(60)
@@ -99,13 +99,13 @@ def test_a_runner_shares_one_connection(db: SierraDB, sql: Connection, caplog: p
 
 def test_an_unknown_object_ends_the_run(db: SierraDB) -> None:
     with pytest.raises(SierraError, match=r"^INVALIDARG .*can't use a dict"):
-        db.read_model("m", dict, add).start().done().result()
+        db.read_model("m", dict, add, on_forgotten=IGNORE).start().done().result()
 
 
 def test_a_lost_reply_proves_nothing(db: SierraDB, sql: Connection) -> None:
     for lost in range(15):
         sql.replies_left = lost
-        db.read_model(f"m{lost}", lambda: nullcontext(sql), add).catch_up()
+        db.read_model(f"m{lost}", lambda: nullcontext(sql), add, on_forgotten=IGNORE).catch_up()
         with pytest.raises(sqlite3.ProgrammingError, match="closed cursor"):
             sql.failed.fetchall()
     assert sql.replies_left >= 0  # each statement has had its turn
@@ -116,9 +116,14 @@ def test_a_lost_reply_proves_nothing(db: SierraDB, sql: Connection) -> None:
 def test_a_full_disk_is_no_rollback_of_a_handler(db: SierraDB, sql: Connection) -> None:
     sql.isolation_level = None
     sql.execute("PRAGMA max_page_count = 20")
-    model = db.read_model("m", lambda: nullcontext(sql), lambda *_: sql.execute("INSERT INTO names VALUES (?)", [big]))
+    model = db.read_model(
+        "m",
+        lambda: nullcontext(sql),
+        lambda *_: sql.execute("INSERT INTO names VALUES (?)", [big]),
+        on_forgotten=IGNORE,
+    )
     big = "x" * 1_000_000
-    with pytest.raises(SierraError, match=r"^STUCK .*full"):
+    with pytest.raises(SierraError, match=r"^STUCK .*SQLITE_FULL"):
         model.catch_up()
     sql.execute("PRAGMA max_page_count = 2000")
     model.catch_up()
@@ -126,16 +131,19 @@ def test_a_full_disk_is_no_rollback_of_a_handler(db: SierraDB, sql: Connection) 
 
 
 def test_names_that_a_collation_confuses_are_refused(db: SierraDB, sql: Connection) -> None:
+    sql.execute("DROP TABLE sierradb_checkpoints")
     sql.execute("CREATE TABLE sierradb_checkpoints (name TEXT COLLATE NOCASE PRIMARY KEY, position TEXT)")
-    db.read_model("m", lambda: nullcontext(sql), add).catch_up()
+    db.read_model("m", lambda: nullcontext(sql), add, on_forgotten=IGNORE).catch_up()
     with pytest.raises(SierraError, match="differs only in case"):
-        db.read_model("M", lambda: nullcontext(sql), add).catch_up()
+        db.read_model("M", lambda: nullcontext(sql), add, on_forgotten=IGNORE).catch_up()
 
 
 def test_a_child_cannot_use_the_runners_socket(db: SierraDB, sql: Connection, caplog: pytest.LogCaptureFixture) -> None:
     sql.wire, database = socket.socketpair()
     with sql.wire, database:
-        model = db.read_model("m", lambda: nullcontext(sql), lambda *_: sql.wire.send(b"1")).start()
+        model = db.read_model(
+            "m", lambda: nullcontext(sql), lambda *_: sql.wire.send(b"1"), on_forgotten=IGNORE
+        ).start()
         assert database.recv(1) == b"1"
         child = os.fork()
         if child == 0:
@@ -150,17 +158,17 @@ def test_a_child_cannot_use_the_runners_socket(db: SierraDB, sql: Connection, ca
     assert "forks while the read model m runs" in caplog.text
 
 
-def test_waits_share_only_a_later_probe(server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_waits_share_only_a_later_probe(server: Server, database: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("sierradb._backlog._LONGEST_SHARE", 60)
     probes = []
 
     def connect() -> aiosqlite.Connection:
-        probes.append(aiosqlite.connect(tmp_path / "m.db"))
+        probes.append(aiosqlite.connect(database))
         return probes[-1]
 
     async def run() -> None:
         async with sierradb.asyncio.SierraDB(f"127.0.0.1:{server.port}") as db:
-            model = db.read_model("m", connect, add)
+            model = db.read_model("m", connect, add, on_forgotten=IGNORE)
             await asyncio.gather(*(model.wait(60) for _ in range(17)))
 
     asyncio.run(run())

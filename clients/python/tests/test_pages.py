@@ -34,7 +34,7 @@ def test_packed_pages_have_the_events_that_get_returns(server: Server, client: A
         db.append("keyed", "Keyed", 1, partition_key=KEY)
     server.packed_reads, db = 0, client(server.url)
     followed = list(db.follow(until_end=True))
-    paged = [e for page in db.pages(until_end=True) for e in page.events]
+    paged = [e for page in db.pages(until_end=True, strict=False) for e in page.events]
     assert fields(paged) == fields(dataclasses.replace(e, position="", more=False) for e in followed)
     assert fields(db.read("a")) == fields(db.read_partition("{a}")) == fields(paged[1:4])
     found = db.find("{a}", Query([QueryItem(tags=["b"])]), strict=False)
@@ -146,7 +146,7 @@ def test_heads_may_grow() -> None:
     )
     node = Mock(lambda words: page if words[0] == b"EPREAD" else greeting(words))
     with SierraDB(node.address) as db:
-        assert list(db.pages(until_end=True)) == [
+        assert list(db.pages(until_end=True, strict=False)) == [
             sierradb.Page(
                 [Event("i", "s", "N", n, 1.5, b"%d" % (n + 1), None, 7, 2**40 + n) for n in range(2)], "AA", False
             )

@@ -42,7 +42,7 @@ class FakeBank:
 def test_the_bank_keeps_the_money_of_exactly_the_payments_that_end_as_charged(server: Server) -> None:
     """Its wire loses every third reply to an append."""
     saga, bank, streams = runpy.run_path(str(EXAMPLES / "saga.py")), FakeBank(), []
-    with SierraDB(server.url, strict=True, correlation_tag=True) as db:
+    with SierraDB(server.url, correlation_tag=True) as db:
         saga["create_groups"](db, timedelta(milliseconds=50))
         for amounts, groups in ([1, 2, 3, 100], "charge expire refund"), ([4, 200], "expire charge refund"):
             for cents in amounts:

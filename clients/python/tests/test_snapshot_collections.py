@@ -3,15 +3,17 @@
 import json
 import re
 from collections import Counter, defaultdict, deque
+from contextlib import nullcontext
 from dataclasses import dataclass, field, make_dataclass
 from datetime import datetime
+from functools import partial
 from typing import Any
 from uuid import uuid4
 
 import pytest
 from pydantic import BaseModel, Field, create_model
 
-from sierradb import Aggregate, Codec, New, SierraDB
+from sierradb import Aggregate, Codec, IncompleteHistory, New, SierraDB
 
 
 class Line(BaseModel):
@@ -113,7 +115,7 @@ def count(stock, e):
 
 
 @pytest.mark.parametrize("allow_deleted", [False, True])
-def test_an_inexact_snapshot_serves_only_a_trimmed_stream(db, address, allow_deleted, caplog):
+def test_an_inexact_snapshot_is_not_used(db, address, allow_deleted, caplog):
     stream = f"stock-{uuid4()}"
     options = {"revision": "stock-1", "snapshot_every": 2, "snapshot_codec": Stock, "allow_deleted": allow_deleted}
     stock = Aggregate(Stock, count, **options)
@@ -125,7 +127,8 @@ def test_an_inexact_snapshot_serves_only_a_trimmed_stream(db, address, allow_del
         assert reader.load(stream, stock).state.counts == {"tea": 7}
         assert re.search(r'state.counts of "stock-1\S*" does not come back', caplog.text)
         db.trim(stream, keep=2)
-        assert reader.load(stream, stock.at(5)).state.counts == {"tea": 6}
+        with nullcontext() if allow_deleted else pytest.raises(IncompleteHistory):
+            assert reader.load(stream, stock.at(5)).state.counts == {"tea": 1}
 
 
 def test_the_initial_state_shows_that_a_snapshot_without_a_mark_is_inexact(db):
@@ -170,13 +173,14 @@ def test_a_trusted_snapshot_is_used_and_keeps_its_mark(db, initial, caplog):
 
 def test_trust_overrides_only_the_mark(db, caplog):
     stream = f"stock-{uuid4()}"
+    load = partial(db.load, stream, strict=False)  # the aggregates stand for releases
     options = {"revision": "stock-1", "snapshot_every": 1, "trust_snapshots": True}
     db.append(stream, "Added")
     db.decide_stream(stream, lambda _: [], aggregate=Aggregate({}, lambda *_: {"a": (1,)}, **options))
     assert db.version(f"snapshot-{{{stream}}}") is None and "can't be written" in caplog.text
-    db.decide_stream(stream, lambda _: [], aggregate=Aggregate({}, lambda state, _: state, **options))
-    assert db.load(stream, Aggregate({"n": 0}, lambda *_: {"n": 1}, **options)).state == {"n": 1}
-    assert db.load(stream, stock_of("stock-1", trust_snapshots=True)).state.counts == {"tea": 1}
+    db.decide_stream(stream, lambda _: [], aggregate=Aggregate({}, lambda state, _: state, **options), strict=False)
+    assert load(Aggregate({"n": 0}, lambda *_: {"n": 1}, **options)).state == {"n": 1}
+    assert load(stock_of("stock-1", trust_snapshots=True)).state.counts == {"tea": 1}
     assert "lacks a field" in caplog.text and "does not fit" in caplog.text
     with pytest.raises(TypeError, match="trust_snapshots"):
         stock_of("stock-1", trust_snapshots="false")

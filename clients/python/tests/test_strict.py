@@ -1,4 +1,4 @@
-"""Strict clients, servers that are too old, and calls that are probably mistakes."""
+"""Servers that are too old, and calls that are probably mistakes."""
 
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
@@ -72,6 +72,22 @@ def test_only_a_server_that_knows_unchecked_gets_it(client: Any, version: bytes,
 
     with pytest.raises(sierradb.SierraError, match=r"^SYNTAX"):
         client(Mock(answer).address).append_unless("{s}", SEATS, SOLD, strict=False)
+    assert got == [word]
+
+
+@both
+@pytest.mark.parametrize(("version", "word"), [(b"0.11.0", b"PACKED"), (b"0.12.0", b"WITHTRIMMED")])
+def test_only_a_server_that_knows_withtrimmed_gets_it(client: Any, version: bytes, word: bytes) -> None:
+    got: list[bytes] = []
+
+    def answer(words: list[bytes]) -> bytes:
+        if words[0] != b"EPREAD":
+            return greeting(words, version)
+        got.append(words[-1])
+        return SYNTAX
+
+    with pytest.raises(sierradb.SierraError, match=r"^SYNTAX"):
+        client(Mock(answer).address).decide("{s}", SEATS, list)
     assert got == [word]
 
 
@@ -158,21 +174,20 @@ MISTAKES: list[tuple[str, Callable[[Any], object]]] = [
 
 
 @both
-def test_mistakes_are_refused_or_logged_once(client: Any, server: Server, caplog: pytest.LogCaptureFixture) -> None:
+def test_mistakes_are_refused(client: Any, server: Server) -> None:
+    db = client(server.url)
     for cause, call in MISTAKES:
         with pytest.raises(sierradb.SierraError, match=f"^INVALIDARG STRICT: .*{cause}"):
-            call(client(server.url, strict=True))
-        caplog.clear()
-        db = client(server.url)
-        call(db)
-        call(db)
-        db.close()
-        assert [cause in text for text in logged(caplog)] == [True]
+            call(db)
+    db.close()
+    client(server.url, strict=True).close()
+    with pytest.raises(TypeError, match="every client is strict"):
+        client(server.url, strict=False)
 
 
 @both
 def test_what_is_meant_is_not_reported(client: Any, server: Server, caplog: pytest.LogCaptureFixture) -> None:
-    db = client(server.url, strict=True)
+    db = client(server.url)
     db.commit([New("{s}*", "A,B", tags=["*"]), New("{s}\n", "C")], strict=False)
     odd = Query([QueryItem(["A,B"], ["*"])], ["s", "{s}"])
     assert len(db.find("{s}", odd, strict=False).events) == 1
@@ -224,14 +239,14 @@ def test_wrong_types_name_the_remedy(client: Any) -> None:
         with pytest.raises((TypeError, ValueError, redis.DataError), match=remedy):
             call()
     with pytest.raises(sierradb.SierraError, match="leave out socket_timeout"):
-        client(f"redis://{address}?socket_timeout=5", strict=True)
+        client(f"redis://{address}?socket_timeout=5")
     assert not got
 
 
 @both
 def test_durations(client: Any) -> None:
     address, got = scripted(b"+OK\r\n")
-    db = client(address, strict=True, patience=timedelta(minutes=1))
+    db = client(address, patience=timedelta(minutes=1))
     db.create_group("g", start=sierradb.LATEST, timeout=timedelta(minutes=2))
     db.update_group("g", timeout=timedelta(minutes=3))
     db.keep(stream="a", max_age=timedelta(days=1), strict=False)

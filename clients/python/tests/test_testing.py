@@ -27,7 +27,7 @@ def anyio_backend() -> str:
 
 
 @pytest.mark.parametrize("run", [1, 2])
-def test_each_test_has_a_strict_client_of_its_own_store(sierradb_client: SierraDB, run: int) -> None:
+def test_each_test_has_a_client_of_its_own_store(sierradb_client: SierraDB, run: int) -> None:
     assert sierradb_client.append("a", "Made", expected="empty") == 0
     with pytest.raises(SierraError, match="STRICT"):
         sierradb_client.append("a", "Made", tags=[" blank"])

@@ -242,12 +242,11 @@ def test_time(server: Server) -> None:
 @both
 def test_options_of_the_url(client: Any, server: Server) -> None:
     """A client relies on some of them."""
-    for n, option in enumerate(
-        ["decode_responses=true", "protocol=2", "socket_timeout=0.001", "max_connections=0", "client_name=me"]
-    ):
-        url = f"redis://127.0.0.1:{server.port}/0?{option}"
-        assert run(client(url).append, "a", "B", {"n": n}) == n
-        assert run(client(url).version, "a") == n
+    url = f"redis://127.0.0.1:{server.port}/0?"
+    for option in "decode_responses=true", "protocol=2", "socket_timeout=0.001", "max_connections=0":
+        with pytest.raises(sierradb.SierraError, match=f"leave out {option.partition('=')[0]}"):
+            client(url + option)
+    assert run(client(url + "client_name=me&protocol=3").append, "a", "B") == 0
 
 
 # Following -------------------------------------------------------------------

@@ -1,7 +1,6 @@
 """Event types with a server and both clients, also while two releases of an application run side by side."""
 
 import asyncio
-import sqlite3
 from contextlib import closing, nullcontext
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
@@ -12,13 +11,16 @@ import aiosqlite
 import pytest
 
 import sierradb.asyncio
+from servers import migrated
 from sierradb import (
+    IGNORE,
     START,
     Aggregate,
     Codec,
     EventType,
     Evolver,
     Forgotten,
+    IncompleteHistory,
     New,
     SierraDB,
     SierraError,
@@ -26,6 +28,7 @@ from sierradb import (
     Worker,
     batched,
     ignore,
+    ignore_others,
     on,
     projection,
 )
@@ -54,7 +57,7 @@ def stream():
 
 
 def test_no_append_loses_the_schema(db, stream):
-    new = replace(Paid.new(stream, Cents(5)), metadata={"schema": 1, "by": "desk"})
+    new = replace(Paid.new(stream, Cents(5)), metadata={"schema": 2, "by": "desk"})
     db.commit([new])
     db.once(uuid4()).commit([new])
     db.once(uuid4()).with_content("a").decide_stream(stream, lambda _: [new], aggregate=Aggregate(0, balance))
@@ -89,44 +92,67 @@ def test_a_group_stores_no_data_as_a_reason(db, stream):
     assert [Noted.read(e) for e in db.read(f"copy-{stream}")] == [Cents(5)]
 
 
-def test_asyncio_takes_the_same_cases(address, stream, tmp_path):
+def test_asyncio_takes_the_same_cases(address, stream, database):
     seen = []
 
     async def note(_, e):
         seen.append(e.data)
 
     async def run():
-        async with sierradb.asyncio.SierraDB(address, strict=True) as db:
+        async with sierradb.asyncio.SierraDB(address) as db:
             await db.append(stream, "Forgotten")
             await db.commit([Noted.new(stream, Cents(1)), Paid.new(stream, Cents(5))])
             await db.create_group(stream, start=START, prefix=stream, tries=1)
             await db.work(stream, Worker(on(Paid, note), ignore(Noted)), until_end=True)
             assert (await db.group_state(stream)).parked == 0
-            arguments = projection([stream], on(Paid, note), ignore(Forgotten))
-            await db.read_model("m", partial(aiosqlite.connect, tmp_path / "m.db"), **arguments).catch_up()
+            arguments = projection([stream], on(Paid, note), ignore(Forgotten, Noted))
+            await db.read_model("m", partial(aiosqlite.connect, database), **arguments).catch_up()
 
     asyncio.run(run())
     assert seen == [Cents(5)] * 2
 
 
-def test_batched_cases_are_one_handler(db, stream, caplog):
-    one, other = (projection([stream], ignore(Forgotten)) for _ in range(2))
-    with closing(sqlite3.connect(":memory:")) as sql:
-        for cases in one, one, other:
-            db.read_model("b", lambda: nullcontext(sql), **batched(cases, lambda *_: {}, lambda *_: None)).catch_up()
-            assert ("two handlers" in caplog.text) == (cases is other)
+def test_handlers_under_one_name_are_compared_by_their_code(db, stream):
+    def catch_up(case, **options):
+        cases = batched(projection([stream], case, ignore(Forgotten)), lambda *_: {}, lambda *_: None)
+        db.read_model("b", lambda: nullcontext(sql), **cases, **options).catch_up()
+
+    with closing(migrated(":memory:")) as sql:
+        for _ in range(2):
+            catch_up(on(Paid, lambda rows, e: rows.clear()))
+        with pytest.raises(SierraError, match="two handlers"):
+            catch_up(on(Paid, print))
+        catch_up(on(Paid, print), strict=False)
+
+
+def test_a_request_is_repeated_across_a_renamed_field(db, stream):
+    request, note = uuid4(), New(stream, "Noted", {"by": "ann"})
+    db.once(request).commit([OldPaid.new(stream, Euros(2)), note])
+    assert db.once(request).commit([Paid.new(stream, Cents(200)), note]).repeated
+    for others in (
+        [Paid.new(stream, Cents(201)), note],
+        [Refunded.new(stream, Cents(200)), note],
+        [Paid.new(stream, Cents(200)), replace(note, data={"by": "bob"})],
+        [Paid.new(stream, Cents(200))],
+    ):
+        with pytest.raises(SierraError, match=r"^IDCONFLICT"):
+            db.once(request).commit(others)
+    assert db.version(stream) == 1
 
 
 def test_a_read_model_names_its_added_types(db, stream):
     seen = []
 
     def catch_up(*types):
-        arguments = projection([stream], *(on(each, lambda _, e: seen.append(e.data)) for each in (*types, Forgotten)))
-        db.read_model("m", lambda: nullcontext(sql), **arguments).catch_up()
+        cases = [on(each, lambda _, e: seen.append(e.data)) for each in (*types, Forgotten)]
+        arguments = projection([stream], *cases, ignore_others())
+        db.read_model("m", lambda: nullcontext(sql), strict=False, **arguments).catch_up()
 
-    with closing(sqlite3.connect(":memory:")) as sql:
+    with closing(migrated(":memory:")) as sql:
         db.commit([Paid.new(stream, Cents(5))])
-        db.read_model("m", lambda: nullcontext(sql), lambda *_: None, prefix=stream, events=["Paid"]).catch_up()
+        db.read_model(
+            "m", lambda: nullcontext(sql), lambda *_: None, prefix=stream, events=["Paid"], on_forgotten=IGNORE
+        ).catch_up()
         db.commit([New(stream, "Noted"), Paid.new(stream, Cents(5))])
         catch_up(Paid)  # the same names are the same filter
         with pytest.raises(SierraError, match=r"^INVALIDARG .* gained Noted, Refunded, .* passed the event .* rebuild"):
@@ -198,15 +224,17 @@ def test_a_worker_warns_of_a_case_that_its_group_does_not_select(db, stream, cap
     assert ("don't come again" in caplog.text) == warns
 
 
-def test_a_snapshot_that_lacks_a_key_serves_only_a_trimmed_stream(db, stream, caplog):
+def test_a_snapshot_that_lacks_a_key_is_not_used(db, address, stream, caplog):
     db.commit([Paid.new(stream, Cents(5)), Paid.new(stream, Cents(5))])
     counting = partial(Aggregate, revision="last-1", snapshot_every=1)
     db.decide_stream(stream, lambda _: [], aggregate=counting({"last": {}}, lambda state, _: state))
     newer = counting({"last": {"count": 0}}, lambda state, _: {"last": {"count": state["last"]["count"] + 1}})
-    assert db.load(stream, newer).state == {"last": {"count": 2}}
-    assert "a snapshot lacks a field" in caplog.text
-    db.trim(stream, keep=1)
-    assert db.load(stream, newer).state == {"last": {}}
+    with SierraDB(address) as later:
+        assert later.load(stream, newer).state == {"last": {"count": 2}}
+        assert "a snapshot lacks a field" in caplog.text
+        db.trim(stream, keep=1)
+        with pytest.raises(IncompleteHistory):
+            later.load(stream, newer)
 
 
 def test_a_key_that_evolve_removes_costs_one_read_of_the_stream(db, stream, caplog):
@@ -235,12 +263,10 @@ def sum_of(name):
         (lambda: Evolver(on(Paid, lambda n, e: n + e.data.cents)), Evolver(on(Paid, lambda n, e: n + 1))),
     ],
 )
-def test_two_aggregates_with_one_revision_get_one_warning(db, stream, caplog, one, other):
+def test_two_aggregates_with_one_revision_are_refused(db, stream, one, other):
     for _ in range(3):
         pay(db, stream, Aggregate(0, one(), revision="v1", snapshot_every=1), 1)
     second = Aggregate(0, other, revision="v1", snapshot_every=1)
     db.load(f"other-{stream}", second)
-    assert not caplog.records
-    for _ in range(2):
+    with pytest.raises(SierraError, match="give each a new revision"):
         db.load(stream, second)
-    assert ["give each a new revision" in record.message for record in caplog.records] == [True]

@@ -9,8 +9,7 @@ from uuid import uuid4
 
 import pytest
 
-from sierradb import New, SierraError, _positions, since
-from sierradb._strict import Strictness
+from sierradb import New, SierraError, since
 from sierradb.testing import given
 
 TABLE = json.loads((Path(__file__).parents[2] / "cases" / "values.json").read_text("utf-8"))
@@ -36,7 +35,7 @@ def stored(db, data=None, **options):
 
 
 @rows("times")
-def test_time(db, row, caplog):
+def test_time(db, row):
     moment = datetime.fromisoformat(row["text"])
     for form in row["text"], moment, moment.timestamp():
         if "milliseconds" not in row:
@@ -46,18 +45,17 @@ def test_time(db, row, caplog):
         e = stored(db, time=form)
         assert e.time == row["milliseconds"] / 1000
         assert since(form) == since(e.time) == f"time {row['milliseconds']}"
-    assert not caplog.records
 
 
 @rows("times_without_zone")
 @pytest.mark.parametrize("form", [str, datetime.fromisoformat])
-def test_time_without_a_zone_is_local_and_warns(db, row, form, caplog, monkeypatch):
-    monkeypatch.setattr(_positions, "_without_client", Strictness(False))
-    local = row["milliseconds"] + 5 * 3_600_000
-    for _ in range(2):
-        assert stored(db, time=form(row["text"])).time == local / 1000
-        assert since(form(row["text"])) == f"time {local}"
-    assert ["without a zone" in record.message for record in caplog.records] == [True, True]
+def test_time_without_a_zone_is_refused_or_local(db, row, form):
+    moment, local = form(row["text"]), row["milliseconds"] + 5 * 3_600_000
+    for call in lambda: stored(db, time=moment), lambda: since(moment):
+        with pytest.raises(SierraError, match="without a zone"):
+            call()
+    assert stored(db, time=moment, strict=False).time == local / 1000
+    assert since(moment, strict=False) == f"time {local}"
 
 
 @rows("numbers")
@@ -100,8 +98,15 @@ def test_a_value_that_json_lacks_names_the_remedy(db, value):
 
 
 @pytest.mark.parametrize("body", [object(), "<Request 'http://shop/pay' [POST]>", "<WSGIRequest: POST '/pay'>"])
-def test_content_that_is_a_printed_object_warns(db, body, caplog):
+def test_content_that_is_a_printed_object_is_refused(db, body):
     db.once(uuid4()).with_content(f"/pay{ {'cents': 1} }")
-    assert not caplog.records
-    db.once(uuid4()).with_content(f"/pay{body}")
-    assert "printed form of an object" in caplog.text
+    with pytest.raises(SierraError, match="printed form of an object"):
+        db.once(uuid4()).with_content(f"/pay{body}")
+
+
+@pytest.mark.parametrize("key", [1, None, True, 1.5])
+@pytest.mark.parametrize("part", ["data", "metadata"])
+def test_a_key_that_json_would_change_is_refused(db, part, key):
+    with pytest.raises(TypeError, match="which JSON would change"):
+        stored(db, **{part: {"seats": [{key: "ann"}]}})
+    assert getattr(stored(db, **{part: {"seats": (1, 2)}}), part) == {"seats": [1, 2]}

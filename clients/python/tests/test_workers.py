@@ -3,6 +3,7 @@
 import asyncio
 import json
 import math
+import re
 import threading
 import time
 from collections import defaultdict
@@ -19,7 +20,7 @@ CASES = json.loads((Path(__file__).parents[2] / "cases" / "workers.json").read_t
 LISTS = "handled", "acked", "released", "postponed", "parked", "told", "reasons"
 FIELDS = {
     *LISTS, "name", "streams", "tries", "delay", "max_lease", "fails", "later", "parks", "panics", "returns", "error",
-    "times", "slow", "slow_ack", "loses", "silent", "release_fails", "delayed",
+    "times", "slow", "slow_ack", "loses", "silent", "release_fails", "delayed", "returns_events", "log_error_texts",
 }  # fmt: skip
 
 
@@ -28,7 +29,8 @@ class Node:
 
     def __init__(self, case):
         self.case, self.got = case, {name: [] for name in LISTS} | {"delayed": None}
-        self.error = case.get("error", "no such customer")
+        self.error = case.get("error", "secret")
+        self.reasons = []
         self.dealt = self.slow = False
         self.heard, self.extended = threading.Event(), threading.Event()
         self.slow_ack = case.get("slow_ack")
@@ -71,15 +73,21 @@ class Node:
         else:
             self.got["delayed"], *more = more
         self.got["reasons"].append(int(receipt))
-        assert more[0] == "REASON" and len(more[1].encode()) <= 1024 and more[1].endswith(self.error)
+        assert more[0] == "REASON" and len(more[1].encode()) <= 1024
+        self.reasons.append(more[1])
+        form = re.escape(self.error) + "$" if how == "PARK" else r"^\S+ at test_workers\.py:\d+$"
+        assert re.search("has returned events" if self.case.get("returns_events") else form, more[1])
+        assert "secret" not in more[1]
 
-    def ends(self, job: sierradb.Job) -> Exception | None:
+    def ends(self, job: sierradb.Job) -> object:
         """Returns what the handler returns."""
         if job.lease_lost:
             self.got["told"].append(job.version)
             self.heard.set()
         if job.version not in self.case.get("fails", []):
             return None
+        if self.case.get("returns_events"):
+            return [sierradb.New("s", "Sent", "secret")]
         if self.case.get("returns"):
             return self.failure()
         raise self.failure()
@@ -127,10 +135,10 @@ class AsyncNode(Node):
 
 
 def blocking(case, settings):
-    db, node = sierradb.SierraDB(), Node(case)
+    db, node = sierradb.SierraDB(log_error_texts=case.get("log_error_texts", False)), Node(case)
     db._open = lambda _: node
 
-    def handle(job: sierradb.Job) -> Exception | None:
+    def handle(job: sierradb.Job) -> object:
         if node.begins(job):
             wait_for(lambda: job.lease_lost if "told" in case else node.heard.is_set())
         return node.ends(job)
@@ -141,7 +149,7 @@ def blocking(case, settings):
 
 
 def awaiting(case, settings):
-    db, node = sierradb.asyncio.SierraDB(), AsyncNode(case)
+    db, node = sierradb.asyncio.SierraDB(log_error_texts=case.get("log_error_texts", False)), AsyncNode(case)
     db._open = lambda _: node
 
     async def handle(job):
@@ -163,3 +171,5 @@ def test_worker(case, client, monkeypatch, caplog):
     node = client(case, {name: case[name] / 1000 for name in ("delay", "max_lease") if name in case})
     assert node.got == {name: case.get(name, None if name == "delayed" else []) for name in node.got}
     assert not any(text.startswith("probably a mistake") for text in caplog.messages)
+    assert all(reason in caplog.text for reason in node.reasons)
+    assert ("secret" in caplog.text) == case.get("log_error_texts", False)

@@ -18,7 +18,7 @@ UNREAD = ["correlation_id", "customer", "items", "channel", "version"]
 
 
 def with_sierra(url: str) -> Callable[[str], int]:
-    db = sierradb.SierraDB(url, strict=True)
+    db = sierradb.SierraDB(url)
     orders = sierradb.Aggregate(0, lambda count, e: count + (e.data["currency"] == "EUR"))
 
     def cycle(stream: str) -> int:
@@ -42,7 +42,7 @@ class Order:
 
 
 def with_event_types(url: str) -> Callable[[str], int]:
-    db = sierradb.SierraDB(url, strict=True)
+    db = sierradb.SierraDB(url)
     recorded = sierradb.EventType("Recorded", Order, unread=UNREAD)
     evolve = sierradb.Evolver[int](sierradb.on(recorded, lambda count, e: count + (e.data.currency == "EUR")))
     orders = sierradb.Aggregate(0, evolve)

@@ -30,7 +30,7 @@ def serve(db: SierraDB, database: str, secret: str) -> bool:
     create_tables(engine)
     # With a pool of its own, no number of requests can keep the model from its work.
     own = sessionmaker(open_engine(database, size=3))
-    model = db.read_model("catalog", own, exhaustive=True, **catalog)
+    model = db.read_model("catalog", own, **catalog)
     workers = create_groups(db, timedelta(seconds=float(os.environ.get("PAYMENT_SECONDS") or 600)))
     listener = socket.create_server(("127.0.0.1", int(os.environ.get("PORT") or 8080)))
     server = uvicorn.Server(uvicorn.Config(create_app(db, model, engine, secret.encode()), log_level="warning"))
@@ -68,7 +68,7 @@ def main() -> int:
     data.mkdir(parents=True, exist_ok=True)
     database = os.environ.get("DATABASE_URL") or f"sqlite:///{data / 'catalog.db'}"
     with ExitStack() as stack:
-        db = stack.enter_context(SierraDB(address or stack.enter_context(local_server(data)), strict=True))
+        db = stack.enter_context(SierraDB(address or stack.enter_context(local_server(data))))
         db.wait_for_cluster(60)
         database = re.sub(r"^postgres(ql)?://", "postgresql+psycopg://", database)
         return 0 if serve(db, database, secret or local_secret(data)) else 1

@@ -1,9 +1,9 @@
 """The read model. The runner gives it each event once, in the transaction that moves its checkpoint."""
 
-from sqlalchemy import Engine, Text, create_engine, delete, event, text
+from sqlalchemy import Engine, Text, create_engine, delete, event, inspect, text
 from sqlalchemy.orm import DeclarativeBase, Mapped, MappedAsDataclass, Session, mapped_column
 
-from sierradb import Event, Forgotten, Typed, ignore, on, projection
+from sierradb import CHECKPOINT_TABLE_SQL, Event, Forgotten, Typed, ignore, on, projection
 
 from .events import (
     COURSE,
@@ -91,7 +91,10 @@ def open_engine(url: str, size: int) -> Engine:
 
 
 def create_tables(engine: Engine) -> None:
+    """It stands in for a migration. Checkpoints that are lost later must not come back empty beside full tables."""
     with engine.begin() as connection:
         if engine.name == "postgresql":  # several instances may start at once
             connection.execute(text("SELECT pg_advisory_xact_lock(1)"))
+        if not inspect(connection).has_table(CourseRow.__tablename__):
+            connection.execute(text(CHECKPOINT_TABLE_SQL))
         Base.metadata.create_all(connection)

@@ -51,7 +51,7 @@ CourseOpened = EventType(
     "CourseOpened", Offer, schema=2, upcasters={1: lambda old: Offer(old["title"], old["seats"], old["euros"] * 100)}
 )
 CourseResized = EventType("CourseResized", Size)
-SeatReserved = EventType("SeatReserved", Booking, keep_offsets=True)
+SeatReserved = EventType("SeatReserved", Booking)
 SeatPaid = EventType("SeatPaid", Seat)
 SeatReleased = EventType("SeatReleased", Seat)
 CustomerRegistered = EventType("CustomerRegistered", Contact)

@@ -34,9 +34,9 @@ from . import (
 from ._aggregate import Aggregate, Loaded
 from ._cache import Cache
 from ._callbacks import refuse_deferred, refuse_unfinished
-from ._cases import Case, Evolver, Worker, batched, ignore, on, projection
+from ._cases import IGNORE, Case, Evolver, Worker, batched, ignore, ignore_others, on, projection
 from ._cause import cause_of
-from ._checkpoints import Checkpoint
+from ._checkpoints import CHECKPOINT_TABLE_SQL, Checkpoint
 from ._cluster import Cluster, ClusterBucket, ClusterMove, ClusterNode, ClusterReplica
 from ._codec import Codec
 from ._connections import Connections, Greet, WorkerConnections, finish
@@ -60,6 +60,8 @@ from ._events import (
     Unknown,
     Unreadable,
     WrongVersion,
+    fixed,
+    listed,
 )
 from ._forget import ERASED, FORGOTTEN, Deletion, Erased, Trimmed
 from ._groups import Group, GroupConsumer, GroupState, Job, PendingEvent
@@ -74,12 +76,15 @@ from ._query import Query, QueryItem, narrowing
 from ._read_model import ReadModel
 from ._retention import Policy, PolicyEffect
 from ._selection import select
-from ._spans import CallTracing, Spans, TracedCall, first_stream
+from ._spans import CallTracing, TracedCall
 from ._state import State
+from ._strict import refuse_unsafe
 
 __all__ = [
+    "CHECKPOINT_TABLE_SQL",
     "ERASED",
     "FORGOTTEN",
+    "IGNORE",
     "LATEST",
     "START",
     "Aggregate",
@@ -139,6 +144,7 @@ __all__ = [
     "batched",
     "id_from",
     "ignore",
+    "ignore_others",
     "on",
     "projection",
     "reached",
@@ -154,8 +160,8 @@ for _name in __all__:
 
 class Once(View[Handled, Handled | None, Returned]):
     """One transaction, which is stored once however often its cause is handled. Its events get their ids from the cause
-    and the step, and `$causationId`, `$correlationId` and the trace context in their metadata. Its calls are strict in
-    any client. Get it from `SierraDB.once`.
+    and the step, and `$causationId`, `$correlationId` and the trace context in their metadata. Get it from
+    `SierraDB.once`.
 
     Ids are unique only within a partition, so each repeat must write to the same one: derive the id of a new stream
     from the cause."""
@@ -167,9 +173,11 @@ class SierraDB:
     `patience`, but for 2 seconds at most until a server has answered. `user`, `password` and `tls` win over the URL,
     `tls_ca` is the file of an authority to trust, and `name` is what CLIENT LIST shows.
 
-    A `strict` client refuses calls that are valid but probably mistakes, such as a prefix that ends with a
-    wildcard. New programs should set it. Another client carries such a call out, and logs a warning. The `strict` of a
-    call overrides that of the client, and False switches the checks off.
+    The client refuses calls that are valid but probably mistakes, such as a prefix that ends with a wildcard.
+    `strict=False` switches these checks off for one call. The client's own `strict=True` has no effect.
+
+    The text of an error from a codec, a handler or its SQL may quote an event, so logs and spans have only its type and
+    its frames. `log_error_texts` adds these texts, but never to the reasons that a group stores.
 
     `correlation_tag` gives the events of `once` the tag `$correlation:<id>`, by which the console finds all effects of
     a request. `tracing` runs each handler in a span, and writes the current span into the events of `once`: see
@@ -179,7 +187,7 @@ class SierraDB:
         self,
         url: str = "redis://localhost:9090",
         *,
-        strict: bool = False,
+        strict: bool = True,
         patience: Duration = 30,
         user: str | None = None,
         password: str | None = None,
@@ -188,10 +196,12 @@ class SierraDB:
         name: str | None = None,
         correlation_tag: bool = False,
         tracing: Tracing | None = None,
+        log_error_texts: bool = False,
     ) -> None:
+        refuse_unsafe("strict", strict, True, "every client is strict, so pass it to the calls that need it")
         self._correlating = Correlating(correlation_tag, tracing)
         self._urls = _addresses.nodes(url, user, password, tls, tls_ca, name)
-        self._commands = Commands(patience, len(self._urls), strict, Spans(tracing, self._urls[0]))
+        self._commands = Commands(patience, len(self._urls), tracing, self._urls[0], log_error_texts)
         self._commands.take_options(url)
         self._usual, hasty, self._waiting = self._commands.options()
         self._shared, self._hasty = self._open(self._usual), self._open(hasty)
@@ -214,7 +224,7 @@ class SierraDB:
         strict: bool | None = None,
     ) -> int:
         """Appends an event and returns its version. Bytes are stored as they are, all else as JSON."""
-        new = New(stream, name, data, expected, metadata, id, time, tags=tags, partition_key=partition_key)
+        new = fixed(New(stream, name, data, expected, metadata, id, time, tags=tags, partition_key=partition_key))
         with self._commands.spans.around("append", stream):
             version: int = next(self._drive(self._commands.append(new, strict)))
         return version
@@ -222,29 +232,42 @@ class SierraDB:
     def append_all(self, events: Sequence[New], *, strict: bool | None = None) -> list[int]:
         """Appends all events or none, and returns their versions. The streams have to live
         together: `order-{9}` and `invoice-{9}` do."""
-        with self._commands.spans.around("append", first_stream(events)):
+        events = listed(events)
+        with self._commands.spans.around("append", events[0].stream):
             appended: Appended = next(self._drive(self._commands.commit(events, strict=strict)))
         return appended.versions
 
     def commit(self, events: Sequence[New], *, strict: bool | None = None) -> Appended:
         """The same as `append_all`, but says where the events stand."""
-        with self._commands.spans.around("append", first_stream(events)):
+        events = listed(events)
+        with self._commands.spans.around("append", events[0].stream):
             appended: Appended = next(self._drive(self._commands.commit(events, "WITHPOSITION", strict=strict)))
         return appended
 
-    def once(self, cause: Job | str | uuid.UUID, step: str = "") -> Once:
+    def once(self, cause: Job | str | uuid.UUID, step: str = "", *, strict: bool | None = None) -> Once:
         """A view for one transaction that is stored once, however often its cause is handled. The cause is the job of a
         handler, or the UUID of a request. Each further transaction of a cause needs a `step` of its own. Make one view
-        for each request, and call its `step` for further ones: a second view can't be told from a repeat."""
-        return Once(self._commands, self._correlating, self._result, cause_of(self._commands.strictness, cause), step)
+        for each request, and call its `step` for further ones: a second view can't be told from a repeat. With
+        `strict=False`, a handler may pass the id of its job as that of a request."""
+        known = cause_of(self._commands.strictness, cause, strict)
+        return Once(self._commands, self._correlating, self._result, known, step)
 
     def find(
-        self, key: str, query: Query, start: int = 0, *, last: int | None = None, strict: bool | None = None
+        self,
+        key: str,
+        query: Query,
+        start: int = 0,
+        *,
+        last: int | None = None,
+        allow_deleted: bool = True,
+        strict: bool | None = None,
     ) -> Found:
         """The events that match a query in the partition of `key`, from the sequence `start` on. The key is a hash tag
         such as "{school}", or a UUID. Other keys share the partition: a prefix in the query excludes their streams.
-        `last` limits the result to so many of the last events, oldest first, and the earlier ones are not read."""
-        found: Found = next(self._drive(_decide.find(self._commands, key, query, start, last, strict)))
+        `last` limits the result to so many of the last events, oldest first, and the earlier ones are not read. With
+        `allow_deleted=False`, trimmed events raise `IncompleteHistory`, as in `decide`."""
+        steps = _decide.find(self._commands, key, query, start, last, allow_deleted, strict)
+        found: Found = next(self._drive(steps))
         return found
 
     def append_unless(
@@ -256,7 +279,8 @@ class SierraDB:
         The server checks that the condition can see its own rule: the key is a hash tag, the query has prefixes with
         that hash tag, and one of the events matches the query. `strict=False` switches that check off, for a rule
         that is about other events, such as "ship unless cancelled"."""
-        with self._commands.spans.around("append", first_stream(events)):
+        events = listed(events)
+        with self._commands.spans.around("append", events[0].stream):
             appended: Appended = next(
                 self._drive(_decide.append_unless(self._commands, key, query, events, start, strict))
             )
@@ -270,12 +294,20 @@ class SierraDB:
         decider: Decider[list[Event]],
         *,
         last: int | None = None,
+        allow_deleted: bool = False,
         strict: bool | None = None,
     ) -> Appended | None: ...
 
     @overload
     def decide(
-        self, key: str, query: Query, decider: Decider[State], *, cache: Cache[State], strict: bool | None = None
+        self,
+        key: str,
+        query: Query,
+        decider: Decider[State],
+        *,
+        cache: Cache[State],
+        allow_deleted: bool = False,
+        strict: bool | None = None,
     ) -> Appended | None: ...
 
     def decide(
@@ -286,6 +318,7 @@ class SierraDB:
         *,
         last: int | None = None,
         cache: Cache[Any] | None = None,
+        allow_deleted: bool = False,
         strict: bool | None = None,
     ) -> Appended | None:
         """Calls `decider` with the events that `find` returns, and appends those that it returns, unless another
@@ -293,9 +326,12 @@ class SierraDB:
         have no side effects. If it returns no events, the result is None. If other writers win for `patience` seconds,
         `Matched` is raised. A lost reply never makes a decision count twice: its events are sent again with the same
         ids. `strict` is that of `append_unless`, and `last` that of `find`. With a `cache`, only new events are read,
-        and `decider` gets the state of the cache, which it must not change."""
+        and `decider` gets the state of the cache, which it must not change.
+
+        It raises `IncompleteHistory` if a trimmed event of the key and the prefixes may have matched, unless
+        `allow_deleted`. Erased events don't count."""
         _decide.check_cache(cache, last)
-        deciding = _decide.decide(self._commands, key, query, last, cache, strict)
+        deciding = _decide.decide(self._commands, key, query, last, cache, allow_deleted, strict)
         with self._commands.spans.around("decide", key):
             return self._result(deciding, decider, cache)
 
@@ -315,7 +351,13 @@ class SierraDB:
 
     @overload
     def decide_stream(
-        self, stream: str, decider: Decider[list[Event]], *, partition_key: Key = None, strict: bool | None = None
+        self,
+        stream: str,
+        decider: Decider[list[Event]],
+        *,
+        partition_key: Key = None,
+        allow_deleted: bool = False,
+        strict: bool | None = None,
     ) -> Appended | None: ...
 
     @overload
@@ -336,13 +378,16 @@ class SierraDB:
         *,
         aggregate: Aggregate[Any] | None = None,
         partition_key: Key = None,
+        allow_deleted: bool = False,
         strict: bool | None = None,
     ) -> Appended | None:
         """`decide` for the events of one stream, whose version is the condition. At least one new event must be of that
         stream, and has no `expected` of its own; an event of another stream needs one. If other writers win for
-        `patience`, `WrongVersion` is raised. With an `aggregate`, `decider` gets the state that `load` would return,
-        and the call is strict."""
-        deciding = _decide_stream.decide_stream(self._commands, stream, aggregate, partition_key, strict)
+        `patience`, `WrongVersion` is raised. With an `aggregate`, `decider` gets the state that `load` would return.
+
+        It raises `IncompleteHistory` if events of the stream are trimmed or erased, unless the aggregate or, without
+        one, the call has `allow_deleted`."""
+        deciding = _decide_stream.decide_stream(self._commands, stream, aggregate, partition_key, allow_deleted, strict)
         with self._commands.spans.around("decide", stream):
             return self._result(deciding, decider)
 
@@ -364,11 +409,13 @@ class SierraDB:
         prefix: str = "",
         events: Iterable[str] | None = None,
         query: Query | None = None,
+        allow_deleted: bool = True,
         strict: bool | None = None,
     ) -> Iterator[Event]:
-        """The events of a partition with sequences from `start` up to, but not including, `stop`."""
+        """The events of a partition with sequences from `start` up to, but not including, `stop`. `allow_deleted` is
+        that of `follow`."""
         only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
-        return self._drive(_follow.read_partition(self._commands, partition, start, stop, limit, only))
+        return self._drive(_follow.read_partition(self._commands, partition, start, stop, limit, only, allow_deleted))
 
     def sequence(self, partition: int | str) -> int | None:
         """The sequence of the last event of a partition, None if it is empty."""
@@ -403,6 +450,7 @@ class SierraDB:
         query: Query | None = None,
         on_passed: Callable[[str], object] | None = None,
         on_lost: Callable[[dict[int, int]], object] | None = None,
+        allow_deleted: bool = True,
         strict: bool | None = None,
     ) -> Iterator[Event]:
         """Every event behind a position, then each new one, until `close`: of the whole store, a `stream`, several
@@ -413,13 +461,18 @@ class SierraDB:
         With `on_lost`, the loop goes on from a position whose events a restore or a recovery has removed. The callback
         gets the first lost sequence of each affected partition, and must discard what the program has from there on.
 
+        With `allow_deleted=False`, a loop over the store or a partition raises `IncompleteHistory` in place of passing
+        over trimmed events of its prefixes. Erased events don't count.
+
         An event that was appended after the reply to another one, or after reading it, comes
         after that one, whatever their streams."""
         refuse_deferred("on_passed", on_passed)
         refuse_deferred("on_lost", on_lost)
         only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
-        steps = _follow.pages(self._commands, position, what, until_end, on_lost, singly=True, strict=strict)
+        steps = _follow.pages(
+            self._commands, position, what, until_end, on_lost, singly=True, strict=strict, allow_deleted=allow_deleted
+        )
         return self._follow(steps, until_end, on_passed)
 
     def pages(
@@ -435,15 +488,18 @@ class SierraDB:
         events: Iterable[str] | None = None,
         query: Query | None = None,
         on_lost: Callable[[dict[int, int]], object] | None = None,
+        allow_deleted: bool = True,
         strict: bool | None = None,
     ) -> Iterator[Page]:
         """`follow` in pages of up to 1,000 events, each page with one position: the fast way to rebuild a read model.
-        A page without events takes the place of `on_passed`. The events have positions of their own only in a strict
-        client, so `strict=False` is faster."""
+        A page without events takes the place of `on_passed`. With `strict=False`, the events have no positions of
+        their own, which is faster."""
         only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
         refuse_deferred("on_lost", on_lost)
-        steps = _follow.pages(self._commands, position, what, until_end, on_lost, singly=False, strict=strict)
+        steps = _follow.pages(
+            self._commands, position, what, until_end, on_lost, singly=False, strict=strict, allow_deleted=allow_deleted
+        )
         return self._pages(steps, until_end)
 
     def read_model(
@@ -458,9 +514,10 @@ class SierraDB:
         events: Iterable[str] | None = None,
         query: Query | None = None,
         erased: bool = False,
-        exhaustive: bool = False,
+        allow_deleted: bool = False,
         idle_timeout: Duration = 10,
-        create_table: bool = True,
+        exhaustive: bool = True,
+        create_table: bool = False,
         strict: bool | None = None,
     ) -> ReadModel:
         """Defines a read model in an SQL database, which also gets its checkpoint. A new name begins at the first
@@ -469,18 +526,21 @@ class SierraDB:
 
         `apply(connection, event)` or `apply_batch(connection, events)` runs in a transaction, which it must neither
         commit nor roll back. `**projection(...)` gives these arguments from cases by event type.
-        `on_forgotten(connection, event)` gets the notice of `forget` for each stream with the model's prefixes.
+        `on_forgotten(connection, event)` gets the notice of `forget` for each stream with the model's prefixes. A model
+        without cases must give it, or `IGNORE`.
         Erased events are left out without `erased`, and snapshots unless a prefix begins with "snapshot-".
         PostgreSQL ends a transaction that is idle for `idle_timeout`, as that of a frozen instance is.
 
-        An `exhaustive` projection reads all events of its prefixes, and is STUCK at a type without a case. In return,
-        it keeps its tables when it gains a case for a new type, and old and new instances can run side by side.
+        The model stops with `IncompleteHistory` if events of its prefixes were trimmed before it has read them, unless
+        `allow_deleted`. A migration must create its table of checkpoints: see `CHECKPOINT_TABLE_SQL`. On the sockets
+        of its connections, it sets keepalive and a TCP_USER_TIMEOUT of 10 seconds, so that it outlasts a failover.
 
-        `create_table=False` leaves the table sierradb_checkpoints to the application's migrations. A run then can't
-        take a dropped table for a new read model, and apply all events again."""
+        `exhaustive=True` and `create_table=False` have no effect."""
+        refuse_unsafe("exhaustive", exhaustive, True, "add the case ignore_others() to the projection")
+        refuse_unsafe("create_table", create_table, False, "let a migration run CHECKPOINT_TABLE_SQL")
         query = query_of(self._commands.strictness, prefix, events, query, strict)
-        projection = Projection(query, apply, apply_batch, on_forgotten, erased, exhaustive, awaits=False)
-        checkpoint = Checkpoint(name, connect, idle_timeout, create_table, awaits=False)
+        projection = Projection(query, apply, apply_batch, on_forgotten, erased, allow_deleted, strict, awaits=False)
+        checkpoint = Checkpoint(name, connect, idle_timeout, awaits=False)
         return ReadModel(_model.Model(self._for_models, checkpoint, projection))
 
     def wait_for_cluster(self, patience: Duration) -> None:
@@ -639,8 +699,8 @@ class SierraDB:
         """Changes settings of a group, which keeps its progress. `events`, or the items of `query`, replace all names
         and tags of its filter, and select all events that are stored after the call has returned. `Query()` selects
         every event of the group's streams. The query must have the group's prefixes or none. If the group selects by
-        tag, names alone fail with INVALIDARG: pass a query that repeats the tags. A change that drops names gets a
-        warning, unless `strict` is False."""
+        tag, names alone fail with INVALIDARG: pass a query that repeats the tags. A change that drops names is
+        refused, unless `strict` is False."""
         self._result(
             _groups.update_group(
                 self._commands, group, events=events, query=query, timeout=timeout, tries=tries, strict=strict
@@ -670,6 +730,7 @@ class SierraDB:
         max_lease: Duration = 600,
         until_end: bool = False,
         ids_of: str | None = None,
+        strict: bool | None = None,
     ) -> None:
         """Calls `handle` with events of a group until `close`: those of a stream in order, and each at least once. If
         it raises an exception, the event comes again after 1, 10, 100 and then 600 seconds; or after `delay` seconds,
@@ -678,12 +739,25 @@ class SierraDB:
         takes long should look at `job.lease_lost`. After a second on one event, the worker releases those that it has
         not started. A returned exception counts as raised. See also `Later`, `Park` and `once`.
 
+        Unless `strict` is False, a try also fails if `handle` returns events or False, or if one of its calls of `once`
+        has failed in another thread or task.
+
         With `until_end`, the loop ends when all events of the group are done or parked, also those that are delayed or
         not yet due. `close`, and an outage that outlasts the patience, then make it raise. `ids_of` names the group
         that this one replaces: `once` derives its ids from that name, and so knows what that group has done."""
         refuse_deferred("handle", handle)
         worker = _worker.Worker(
-            self._commands, self._correlating.tracing, group, name, count, delay, max_lease, until_end, ids_of, handle
+            self._commands,
+            self._correlating.tracing,
+            group,
+            name,
+            count,
+            delay,
+            max_lease,
+            until_end,
+            ids_of,
+            handle,
+            strict,
         )
         own = WorkerConnections(self._open(self._waiting), self._open(self._waiting), threading.Lock())
         ended, fatal = threading.Event(), False

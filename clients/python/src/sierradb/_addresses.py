@@ -31,6 +31,7 @@ def nodes(
     first = re.match(r"\s*(\w+://)?([^/?\s]*@)?", typed)
     assert first  # it matches anything
     urls, options = [], {}
+    has_bare_name = False
     port = 6379 if first[1] else 9090
     parts = re.split(r"[\s,]+", typed[first.end() :])
     for i, part in enumerate(parts):
@@ -43,11 +44,18 @@ def nodes(
             raise ValueError(UNREADABLE)
         hidden = any("@" in later for later in parts[i + 1 :])
         host, query = _read(own[3], scheme, port, hidden, is_url=bool(own[1] or first[1]))
-        login = _login(own[2] or first[2] or "", user, password)
+        typed_login = own[2] or first[2] or ""
+        has_bare_name |= bool(re.fullmatch(r"[^:]+:?@", typed_login))
+        login = _login(typed_login, user, password)
         urls.append(("rediss://" if tls or tls_ca else scheme) + login + host)
         options.update({k: v for k, v in parse_qsl(query) if OPTIONS.fullmatch(k)})
     if not urls:
         raise ValueError("no address of a node: expected host:port, or several with commas between")
+    if has_bare_name and not password and "password" not in options:  # redis-cli takes that name for the password
+        raise ValueError(
+            "an address has a name but no password: expected redis://:PASSWORD@host, with the colon, or "
+            "redis://USER:PASSWORD@host"
+        )
     if spreads(typed):
         urls = shuffled(urls)
     if name:
@@ -69,8 +77,9 @@ def spreads(typed: str) -> bool:
 
 
 def ignored_options(typed: str) -> list[str]:
-    """The names of the options behind the addresses that `nodes` leaves out."""
-    return [name for name in re.findall(r"[?&](\w+)=", SPREAD.sub("", typed)) if not OPTIONS.fullmatch(name)]
+    """The names of the options behind the addresses that `nodes` leaves out. The client speaks protocol 3 anyway."""
+    names = re.findall(r"[?&](?!protocol=3\b)(\w+)=", SPREAD.sub("", typed))
+    return [name for name in names if not OPTIONS.fullmatch(name)]
 
 
 def _login(typed: str, user: str | None, password: str | None) -> str:

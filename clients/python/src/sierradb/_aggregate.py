@@ -4,14 +4,13 @@ import copy
 import inspect
 import math
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Generic, NamedTuple, Self
 
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._cases import Evolver
 from ._codec import Codec, Form
 from ._core import Asking, Commands
-from ._events import Event, IncompleteHistory, Key, SierraError, WrongVersion
+from ._events import Event, IncompleteHistory, Key, SierraError, WrongVersion, without_data
 from ._forget import ERASED, FORGOTTEN
 from ._history import Anchor, visit
 from ._pydantic import codec_for
@@ -31,9 +30,11 @@ class Aggregate(Generic[State]):
     A decision that has read `snapshot_every` events since the last snapshot writes a new one, so the state must then
     be JSON, or have a `snapshot_codec`: its dataclass or model of pydantic, or a `Codec`. A snapshot that does not fit
     that is ignored. A state that would not come back equal gets no snapshot. Any other change, as of a `Counter` into a
-    `dict`, gets a warning, and loads then use the snapshot only if earlier events are deleted. `trust_snapshots`
-    declares such changes harmless. Only snapshots with the same `revision` are used. Give it the name of the aggregate
-    and a number, such as "balance-1", and raise the number whenever `initial`, `evolve` or an upcaster changes.
+    `dict`, gets a warning, and no load uses that snapshot, so a load fails once earlier events are deleted.
+    `trust_snapshots` declares such changes harmless.
+
+    Only snapshots with the same `revision` are used. Give it the name of the aggregate and a number, such as
+    "balance-1", and raise the number whenever `initial`, `evolve` or an upcaster changes.
 
     With `allow_deleted`, a load passes over trimmed and erased events, in place of raising `IncompleteHistory`."""
 
@@ -60,8 +61,7 @@ class Aggregate(Generic[State]):
         self._allow_deleted = allow_deleted
         self._trusts = bool(check_flag("trust_snapshots", trust_snapshots))
         self._version: int | None = None  # of `at`
-        form = Form(keep_offsets=True, is_state=True)
-        self._codec = None if snapshot_codec is None else codec_for(snapshot_codec, form)
+        self._codec = None if snapshot_codec is None else codec_for(snapshot_codec, Form(is_state=True))
         if revision is None and snapshot_every is None and snapshot_codec is None:
             return
         if not isinstance(revision, str) or not revision:
@@ -117,7 +117,8 @@ class _Fold(Generic[State]):
             raise
         refuse_unfinished("evolve", self.state)
         if self.state is None and not self._aggregate._may_be_none:
-            raise TypeError(f"evolve has returned None for {e.name}: return the state, even if it is the same object")
+            remedy = "return the state, even if it is the same object"
+            raise without_data(TypeError(f"evolve has returned None for {e.name}: {remedy}"))
 
     def miss(self, what: str) -> None:
         if not self._aggregate._allow_deleted:
@@ -130,18 +131,19 @@ def load(
     """Only a load that `decides` saves a new snapshot, before its decider can change the state."""
     if not isinstance(aggregate, Aggregate):
         raise TypeError(f"aggregate is a {type(aggregate).__name__}, expected Aggregate(initial, evolve)")
-    commands.strictness.check_stream_ids([stream], True if strict is None else strict)
+    commands.strictness.check_stream_ids([stream], strict)
     check_initial = watch(aggregate._initial() if commands.watches_states else None, SHARED)
     wanted = aggregate._version
     until = math.inf if wanted is None or decides else wanted  # a decision must see whether the stream has moved on
     snapshots = None
     if aggregate._revision:
-        note_revision(commands.strictness, stream, aggregate._revision, aggregate._fingerprint)
+        note_revision(commands.strictness, stream, aggregate._revision, aggregate._fingerprint, strict)
         ignored = aggregate._evolve._ignored if isinstance(aggregate._evolve, Evolver) else []
         snapshots = Snapshots(commands, stream, key, aggregate._revision, aggregate._codec, ignored)
     version = None
-    if snapshots and (snapshot := (yield from snapshots.read())) and snapshot.last.version <= until:
-        snapshot = yield from _completed(commands, stream, key, aggregate, snapshot)
+    found = (yield from snapshots.read()) if snapshots else None
+    is_in_range = found and found.last.version <= until
+    if found and is_in_range and (snapshot := (yield from _completed(commands, stream, key, aggregate, found))):
         fold = _Fold(aggregate, snapshot.state)
         version = yield from visit(commands, stream, key, fold.add, fold.miss, snapshot.last, until)
     if version is None:
@@ -160,10 +162,9 @@ def load(
 
 def _completed(
     commands: Commands, stream: str, key: Key, aggregate: Aggregate[State], snapshot: Snapshot
-) -> Asking[Snapshot]:
-    """Replaces a snapshot that is inexact, or lacks a field of the initial state, by the state that its events give,
-    unless some of those are deleted. If that state lacks the field, too, `evolve` has removed it, and the client trusts
-    such snapshots from then on."""
+) -> Asking[Snapshot | None]:
+    """Replaces a snapshot that is inexact, or lacks a field of the initial state, by the state that its events give. If
+    that state lacks the field, too, `evolve` has removed it, and the client uses such snapshots from then on."""
     removed, revision = commands.strictness.removed_fields, (aggregate._revision,)
     lacking = lacking_fields(snapshot.state, aggregate._model, revision)
     if not aggregate._trusts and (part := snapshot.inexact or aggregate._inexact):
@@ -171,20 +172,22 @@ def _completed(
     elif lacking <= removed:
         return snapshot
 
-    def refuse(what: str) -> None:
-        raise IncompleteHistory(what, "use the snapshot")
+    def miss(what: str) -> None:
+        if aggregate._trusts or not aggregate._allow_deleted:
+            remedy = "give the aggregate allow_deleted=True. If the snapshot is right, give it trust_snapshots=True"
+            raise IncompleteHistory(f"{what}, and their snapshot is inexact or lacks a field", remedy)
 
     whole = _Fold(aggregate, aggregate._initial())
-    with suppress(IncompleteHistory):
-        yield from visit(commands, stream, key, whole.add, refuse, None, snapshot.last.version)
-        if len(removed) >= RECENT:
-            removed.clear()
-        removed |= lacking_fields(whole.state, aggregate._model, revision)
-        if whole.last:
-            snapshot = Snapshot(whole.state, Anchor(whole.last.version, whole.last.id))
+    try:
+        yield from visit(commands, stream, key, whole.add, miss, None, snapshot.last.version)
+    except IncompleteHistory:
+        if aggregate._trusts:
+            return snapshot
+        raise
+    if len(removed) >= RECENT:
+        removed.clear()
+    removed |= lacking_fields(whole.state, aggregate._model, revision)
     if not lacking <= removed:
-        commands.strictness.doubt(
-            "a snapshot lacks a field of the initial state, so it is used only if earlier events are deleted "
-            f'(revision "{aggregate._revision}"); change the revision'
-        )
-    return snapshot
+        cause = f'a snapshot lacks a field of the initial state, so it is not used (revision "{aggregate._revision}")'
+        commands.strictness.hint(f"{cause}; change the revision")
+    return Snapshot(whole.state, Anchor(whole.last.version, whole.last.id)) if whole.last else None

@@ -11,9 +11,10 @@ from typing import Any, TypeAlias
 
 from ._core import LATEST
 from ._events import Event
-from ._pages import Page, events_of
+from ._pages import Page, events_of, refuse_trimmed, reporting_trims
 from ._positions import places_of
 
+ALLOW_DELETED = "give the read model allow_deleted=True"
 _PAGE = 100
 _LONGEST_SHARE = 1.0  # seconds for which a probe holds up other calls at most, since its connection may be dead
 
@@ -27,6 +28,7 @@ class Backlog:
     ask: Ask
     filter: list[str]
     counts: Callable[[Event], bool]
+    reload: Callable[[], Awaitable[str]] | None = None  # reads the checkpoint, unless the model allows deleted events
     partitions: str = "*"
     until: str = LATEST  # or a position without a filter, which a node translates after a split of the buckets
     ends: list[tuple[int, int, int]] = field(default_factory=list)  # by bucket
@@ -35,7 +37,10 @@ class Backlog:
 
     async def measure(self, checkpoint: str) -> None:
         """Finds what the model lacks now. Unless that is more than a page, it asks each bucket once."""
-        page = await self._read(self.partitions, checkpoint, _PAGE)
+        page = await self._read(self.partitions, checkpoint, _PAGE, checkpoint)
+        if isinstance(page, str):
+            await self.measure(page)
+            return
         if page.more:
             await self.read_ends()
             await self.search(checkpoint)
@@ -52,13 +57,15 @@ class Backlog:
         self.ends = places_of(reply[b"position"].decode())
         self.is_exact = False
 
-    async def search(self, checkpoint: str) -> Event | None:
+    async def search(self, checkpoint: str, count: int = 1) -> Event | None:
         """The first event between a checkpoint and the ends. It leaves out each bucket that it has read to its end, so
-        that later appends can't prolong the search."""
-        at, partitions, count, total = checkpoint, self.partitions, 1, 0
+        that later appends can't prolong the search. `count` is the size of its first page."""
+        at, partitions, total = checkpoint, self.partitions, 0
         unread = set(range(len(self.ends)))
         while True:
-            page = await self._read(partitions, at, count)
+            page = await self._read(partitions, at, count, checkpoint)
+            if isinstance(page, str):
+                return await self.search(page)
             places = places_of(page.position)
             if len(places) != len(self.ends):  # the buckets were split, and the new ends cover all that the old did
                 await self.read_ends()
@@ -86,9 +93,14 @@ class Backlog:
         bucket = e.partition % len(self.ends)
         return places_of(e.position)[bucket] <= self.ends[bucket]
 
-    async def _read(self, partitions: str, at: str, count: int) -> Page:
+    async def _read(self, partitions: str, at: str, count: int, checkpoint: str) -> Page | str:
+        """A page, or a newer checkpoint to begin again from: the model may have applied events before their trim."""
         words = ["EPREAD", partitions, "FROM", at or 0, *self.filter, "COUNT", count, "PACKED", "WITHPOSITIONS"]
-        return page_of(await self.ask(words))
+        reply = await self.ask([*words, *reporting_trims(self.reload is None)])
+        if b"trimmed" in reply and self.reload and (newer := await self.reload()) != checkpoint:
+            return newer
+        refuse_trimmed(reply, ALLOW_DELETED)
+        return page_of(reply)
 
 
 def page_of(reply: dict[bytes, Any]) -> Page:

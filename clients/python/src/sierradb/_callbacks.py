@@ -3,6 +3,8 @@
 import inspect
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
 
+from ._events import without_data
+
 _UNFINISHED = (AsyncGeneratorType, CoroutineType, GeneratorType)
 _ADVICE = "use sierradb.asyncio for `async def`, and no `yield`"
 
@@ -22,4 +24,4 @@ def refuse_unfinished(name: str, result: object) -> None:
         return
     if inspect.iscoroutine(result):
         result.close()  # else Python warns of it, too
-    raise TypeError(f"{name} has returned a {type(result).__name__}, which nobody runs: {_ADVICE}")
+    raise without_data(TypeError(f"{name} has returned a {type(result).__name__}, which nobody runs: {_ADVICE}"))

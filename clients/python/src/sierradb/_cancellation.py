@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from ._failures import frames_of, summary_of
 from ._strict import log
 
 
@@ -19,7 +20,7 @@ def keeping_cancellation() -> Iterator[None]:
         cancellation = _cancellation_behind(error) if task and task.cancelling() > before else None
         if cancellation is None:
             raise
-        log.warning("the clean-up of a canceled task has failed", exc_info=error)
+        log.warning("the clean-up of a canceled task has failed: %s\n%s", summary_of(error), frames_of(error))
         raise asyncio.CancelledError(*cancellation.args) from error
 
 

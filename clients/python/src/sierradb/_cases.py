@@ -3,7 +3,7 @@
 import inspect
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, TypedDict, TypeVar
+from typing import Any, Generic, NamedTuple, TypedDict, TypeVar
 
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._codec import Data
@@ -20,10 +20,11 @@ Result = TypeVar("Result", covariant=True)
 
 @dataclass(frozen=True)
 class Case(Generic[Context, Result]):
-    """What a reader does with some event types. Get it from `on` or `ignore`."""
+    """What a reader does with some event types. Get it from `on`, `ignore` or `ignore_others`."""
 
     types: Sequence[EventType[Any]]
     handle: Callable[[Context, Typed[Any]], Result] | None
+    is_for_others: bool = False
 
 
 def on(event_type: EventType[Data], handle: Callable[[Context, Typed[Data]], Result]) -> Case[Context, Result]:
@@ -37,6 +38,12 @@ def ignore(*event_types: EventType[Any]) -> Case[Any, Any]:
     return Case(_checked(event_types), None)
 
 
+def ignore_others() -> Case[Any, Any]:
+    """Lets a projection pass over the types without a case. It then selects its events by name, so it needs a rebuild
+    when it gains a case for a type that it has passed."""
+    return Case((), None, is_for_others=True)
+
+
 def _checked(event_types: Sequence[EventType[Any]]) -> Sequence[EventType[Any]]:
     for given in event_types:
         if not isinstance(given, EventType):
@@ -47,12 +54,16 @@ def _checked(event_types: Sequence[EventType[Any]]) -> Sequence[EventType[Any]]:
 class Cases:
     """The cases of one reader. It fails on what it does not understand, and skips only what has no content."""
 
-    def __init__(self, cases: Sequence[Case[Any, Any]]) -> None:
+    def __init__(self, cases: Sequence[Case[Any, Any]], is_projection: bool = False) -> None:
+        self._ignores_others = False
         self._handlers: dict[str, tuple[Callable[[Event], Any], Callable[[Any, Any], Any]]] = {}
         self._declared: set[str] = set()
         for case in cases:
             if not isinstance(case, Case):
                 raise TypeError(f"expected the results of on and ignore, got a {type(case).__name__}")
+            if case.is_for_others and not is_projection:
+                raise TypeError("ignore_others is only for a projection: list the other types with ignore")
+            self._ignores_others |= case.is_for_others
             for event_type in case.types:
                 if event_type.name in self._declared:
                     raise TypeError(f"the event type {event_type.name} has two cases: keep one of them")
@@ -72,7 +83,7 @@ class Cases:
         """If the event `is_own`, nobody else sees it, so it becomes the typed event without a copy."""
         found = self._handlers.get(e.name)
         if found is None:
-            if e.name in self._declared or e.name in (ERASED, FORGOTTEN):
+            if e.name in self._declared or e.name in (ERASED, FORGOTTEN) or self._ignores_others:
                 return self._skip(context)
             raise unreadable(e, "has no case: add one with on, or with ignore")
         read, handle = found
@@ -130,7 +141,27 @@ class _Skipped:
 
 
 _SKIPPED = _Skipped()
-_ORIGIN = "_sierradb_cases"  # the attribute of a handler that has its cases and their query
+_ORIGIN = "_sierradb_origin"  # an attribute of the handler and of the query of a projection
+
+
+class _Ignore:
+    def __call__(self, connection: Any, e: Event) -> Any:
+        return _SKIPPED
+
+    def __repr__(self) -> str:
+        return "IGNORE"
+
+
+IGNORE: Callable[[Any, Event], Any] = _Ignore()
+"""The `on_forgotten` of a read model whose tables have no personal data. No handler then gets the notices."""
+
+
+class Origin(NamedTuple):
+    """What a handler or a query knows of its projection."""
+
+    cases: Cases
+    items: Sequence[QueryItem]
+    ignores_notices: bool
 
 
 class ProjectionArguments(TypedDict):
@@ -142,10 +173,14 @@ class ProjectionArguments(TypedDict):
 def projection(prefixes: Sequence[str], *cases: Case[Any, object]) -> ProjectionArguments:
     """The arguments of a read model for the streams with some prefixes, or for all if there are none:
     `db.read_model(name, connect, **projection(...))`. A loop over `follow` uses its "query" and its "apply". One of the
-    cases must be for `Forgotten`, because the filter would otherwise hide that personal data has to go."""
+    cases must be for `Forgotten`, because the filter would otherwise hide that personal data has to go.
+
+    The model reads all events of its prefixes, and is STUCK at a type without a case, unless one case is
+    `ignore_others()`. In return, it keeps its tables when it gains a case for a new type, and old and new instances can
+    run side by side."""
     if isinstance(prefixes, Case):
         raise TypeError('projection takes the prefixes of its streams first, as in ["order-"], or [] for all streams')
-    table = Cases(cases)
+    table = Cases(cases, is_projection=True)
     if FORGOTTEN not in table._declared:
         raise TypeError(
             "a projection must say what becomes of a forgotten stream: add on(Forgotten, remove), or ignore(Forgotten) "
@@ -158,8 +193,9 @@ def projection(prefixes: Sequence[str], *cases: Case[Any, object]) -> Projection
     # The runner adds the same item for the notice, so this is the filter of a model with these names in any client.
     names = [name for name in table._handled if name != FORGOTTEN]
     query = Query([*([QueryItem(names)] if names else []), QueryItem([FORGOTTEN])], prefixes)
-    vars(apply)[_ORIGIN] = table, query
-    return {"query": query, "apply": apply, "on_forgotten": apply}
+    ignores_notices = FORGOTTEN in table._ignored
+    vars(apply)[_ORIGIN] = vars(query)[_ORIGIN] = Origin(table, query.items, ignores_notices)
+    return {"query": query, "apply": apply, "on_forgotten": IGNORE if ignores_notices else apply}
 
 
 class BatchArguments(TypedDict):
@@ -192,18 +228,12 @@ def batched(
         rows = load(connection, events)
         return (finish_later if inspect.isawaitable(rows) else finish)(connection, rows, events)
 
-    vars(apply_batch).update(vars(apply))
+    if origin := origin_of(apply):
+        vars(apply_batch)[_ORIGIN] = origin._replace(ignores_notices=on_forgotten is IGNORE)
     return {"query": cases["query"], "apply_batch": apply_batch}
 
 
-def identity_of(handler: object) -> object:
-    """Each call of `batched` makes a new handler for the same cases."""
-    return getattr(handler, _ORIGIN, handler)
-
-
-def cases_of(handler: object, query: Query) -> Cases:
-    """The cases behind the handler of an exhaustive read model."""
-    table, selected = getattr(handler, _ORIGIN, (None, query))
-    if not isinstance(table, Cases) or selected.items != query.items:
-        raise TypeError("exhaustive needs the query and the handler of projection(...), which knows the event types")
-    return table
+def origin_of(part: object) -> Origin | None:
+    """Takes a handler or a query."""
+    origin = getattr(part, _ORIGIN, None)
+    return origin if isinstance(origin, Origin) else None

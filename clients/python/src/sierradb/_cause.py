@@ -3,6 +3,7 @@
 import asyncio
 import threading
 import uuid
+from contextvars import ContextVar
 from dataclasses import dataclass, field
 
 from ._groups import Job
@@ -47,7 +48,7 @@ def _caller() -> object:
         return threading.current_thread()
 
 
-running: set[Cause] = set()  # the causes whose handlers run in this process
+running_job: ContextVar[str] = ContextVar("sierradb job", default="")  # the id of the job whose handler is the caller
 
 
 def as_cause(job: Job, group: str) -> Cause:
@@ -57,7 +58,7 @@ def as_cause(job: Job, group: str) -> Cause:
     return cause
 
 
-def cause_of(strictness: Strictness, given: Job | str | uuid.UUID) -> Cause:
+def cause_of(strictness: Strictness, given: Job | str | uuid.UUID, strict: bool | None) -> Cause:
     """The cause of a job is the same in each call, and that of a request is a new one."""
     if isinstance(given, Job) and isinstance(cause := vars(given).get("_cause"), Cause):
         return cause
@@ -73,9 +74,7 @@ def cause_of(strictness: Strictness, given: Job | str | uuid.UUID) -> Cause:
             f"the request {given!r} is no UUID: for another key, pass id_from(namespace, key), with a fixed UUID as "
             "the namespace"
         ) from None
-    if any(other.lineage.id == id for other in running.copy()):
-        strictness.doubt(
-            "once has got the id of a job, so the ids of two groups can collide and the lineage is lost; "
-            "pass the job itself"
-        )
+    if running_job.get() == id:
+        mistake = "once has got the id of a job, so the ids of two groups can collide and the lineage is lost"
+        strictness.suspect(f"{mistake}; pass the job itself, or strict=False", strict)
     return Cause(lineage_of(id, b""))

@@ -10,14 +10,17 @@ from contextlib import asynccontextmanager, suppress
 from functools import partial
 from typing import Any, NamedTuple
 
-from ._events import Duration, SierraError, seconds
+from ._events import Duration, SierraError, seconds, without_data
 from ._forks import ForkGuard
+from ._keepalive import is_connected
 from ._sessions import Session, borrow, check_connect, result_of, serves_any_thread
-from ._strict import check_flag
+from ._strict import log
 from ._write_check import WriteCheck
 
 _TABLE = "sierradb_checkpoints"
-_CREATE = f"CREATE TABLE IF NOT EXISTS {_TABLE} (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)"
+CHECKPOINT_TABLE_SQL = f"CREATE TABLE IF NOT EXISTS {_TABLE} (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)"
+"""The statement that creates the table of checkpoints, for a migration or a test."""
+_LOST_MAX = 32  # dead connections of a pool that a wait gets past
 _SCHEMA = f"SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass('{_TABLE}')"
 _APPLYING = "applying "  # before the old position while the handler runs, so that a handler's commit shows
 _OTHER_CASE = "the row of a name that differs only in case"  # which a collation like that of MySQL takes for equal
@@ -25,6 +28,8 @@ _OTHER_CASE = "the row of a name that differs only in case"  # which a collation
 _TRANSACTION = "SELECT txid_current()::text FROM set_config('enable_seqscan', 'off', true) AS by_index"
 _IDLE_LIMIT = ", set_config('idle_in_transaction_session_timeout', '{}', true) AS idle"
 _AS_USUAL = "SET LOCAL enable_seqscan TO DEFAULT"
+# The same as a condition, which runs after its statement is planned. Deferred checks at the commit may need scans.
+_AND_AS_USUAL = " AND set_config('enable_seqscan', NULL, true) IS NOT NULL"
 _MISSING = re.compile(rf"no such table|UndefinedTable|42P01|{_TABLE}\W+does(n't| not) exist")
 # With these errors, SQLite or MySQL may roll a transaction back by itself.
 _OWN_ROLLBACK = re.compile("disk is full|disk I/O|MemoryError|interrupted|is locked|Deadlock found")
@@ -41,9 +46,7 @@ class _Stored(NamedTuple):
 
 
 class Checkpoint:
-    def __init__(
-        self, name: str, connect: Callable[[], Any], idle_timeout: Duration, create_table: bool, awaits: bool
-    ) -> None:
+    def __init__(self, name: str, connect: Callable[[], Any], idle_timeout: Duration, awaits: bool) -> None:
         idle_timeout = seconds(idle_timeout)
         if not re.fullmatch(r"[A-Za-z0-9_.-]{1,64}", name):
             raise SierraError(f"INVALIDARG a read model's name has 1 to 64 letters, digits, _, . and -, got {name!r}")
@@ -54,14 +57,28 @@ class Checkpoint:
         self.borrow = partial(borrow, connect, awaits)
         self.serves_any_thread = serves_any_thread(connect)
         self.idle_millis = round(idle_timeout * 1000)
-        self.creates = check_flag("create_table", create_table)
         self.table = _Table()  # as the last run has resolved it
 
     async def position(self, on_borrowed: Callable[[], None] = lambda: None) -> str:
         """The stored position, or "" if its row or its table is missing."""
-        async with self.borrow() as session:
-            on_borrowed()
-            return (await self.read(session, self.table)).position
+        lost = 0
+        while True:
+            is_lost = False
+            try:
+                async with self.borrow(is_brief=True) as session:
+                    on_borrowed()
+                    was_connected = is_connected(session.driver)
+                    try:
+                        return (await self.read(session, self.table)).position
+                    except Exception:
+                        is_lost = was_connected and not is_connected(session.driver)
+                        raise
+            except Exception:
+                lost += 1
+                if not is_lost or lost > _LOST_MAX:
+                    raise
+            if lost == 1:
+                log.warning("the read model %s has lost a connection to its database, and takes another", self.name)
 
     async def read(self, session: Session, table: _Table) -> _Stored:
         try:
@@ -97,7 +114,7 @@ class Checkpoint:
 
 
 class RunCheckpoint:
-    """The checkpoint as one run knows it. Only its first load creates the table, and resolves its schema."""
+    """The checkpoint as one run knows it. Only its first load resolves the schema of the table."""
 
     def __init__(self, row: Checkpoint, forks: ForkGuard) -> None:
         self._row = row
@@ -131,7 +148,7 @@ class RunCheckpoint:
             self._table = _Table(_TABLE, await _is_postgres(session))
             await self.writes.begin(session, self._table.is_postgres)
         if (await self._read()).table_id is None:
-            await self._create()
+            raise self._no_table()
         if self._table.is_postgres:
             async with self._session() as session:
                 await session.begin()
@@ -157,26 +174,15 @@ class RunCheckpoint:
                 "application, which a batch would end: commit first, or give the model a connection of its own"
             )
 
-    async def _create(self) -> None:
-        if not self._row.creates:
-            raise self._no_table()
-        try:
-            async with self._session() as session:
-                await session.begin()
-                await session.execute(_CREATE)
-                await session.commit()
-        except Exception:
-            if (await self._read()).table_id is None:  # else another instance was faster
-                raise
-
     def _no_table(self) -> SierraError:
         return SierraError(
-            f"NOCHECKPOINT the read model {self._row.name} finds no table {self._table.name}: restore it if it was "
-            f"dropped, or else let a migration run {_CREATE}"
+            f"NOCHECKPOINT the read model {self._row.name} finds no table {self._table.name}. If it was dropped, each "
+            "model must be rebuilt, or get its position back. To create the table, let a migration run "
+            + CHECKPOINT_TABLE_SQL
         )
 
     async def _read(self) -> _Stored:
-        async with self._session() as session:
+        async with self._session(is_brief=True) as session:
             return await self._row.read(session, self._table)
 
     async def swap(self, old: str, new: str, work: Callable[[Any], Awaitable[None]], watched: int = 0) -> bool:
@@ -195,8 +201,9 @@ class RunCheckpoint:
                     await session.execute(self._insert(mark))
                 async with self.writes.watching(session, watched):
                     await self._work(session, work, identity)
-                if await session.execute(self._replace(mark, self._row.checked(new))) != 1:
-                    raise RuntimeError("the handler has changed the checkpoint")
+                move = self._replace(mark, self._row.checked(new)) + (_AND_AS_USUAL if self._table.is_postgres else "")
+                if await session.execute(move) != 1:
+                    raise without_data(RuntimeError("the handler has changed the checkpoint"))
                 await session.commit()
         except _TransactionEnded:
             await self._store_mark(mark)
@@ -225,7 +232,7 @@ class RunCheckpoint:
             now = await session.text(identify)
         except Exception as e:
             cause = "the transaction has failed, perhaps by an SQL error that a handler has hidden"
-            raise RuntimeError(f"{cause}: {e}") from e
+            raise without_data(RuntimeError(cause)) from e
         if now != identity:
             raise _TransactionEnded
         if not is_postgres:  # this fails after a handler's commit, and the next load then finds the mark
@@ -258,9 +265,9 @@ class RunCheckpoint:
         return f"{self._update(new)} AND position = '{old}'"
 
     @asynccontextmanager
-    async def _session(self) -> AsyncIterator[Session]:
+    async def _session(self, is_brief: bool = False) -> AsyncIterator[Session]:
         with self._forks.borrowing:
-            async with self._row.borrow() as session:
+            async with self._row.borrow(is_brief) as session:
                 if not self._is_lent_in_transaction and await session.has_callers_work():
                     raise RuntimeError("the application has an open transaction on the runner's connection")
                 session.take_over()

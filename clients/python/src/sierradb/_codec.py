@@ -14,9 +14,18 @@ from types import NoneType, UnionType
 from typing import Any, Generic, Literal, NewType, TypeVar, Union, get_args, get_origin, get_type_hints
 from uuid import UUID
 
-Data = TypeVar("Data")
-OnUnknown = Callable[[list[str]], list[str]]  # returns the fields of which it need not hear again
+from ._difference import difference
 
+Data = TypeVar("Data")
+
+EMPTY_DEFAULTS = (list, dict, set, frozenset, tuple)  # the factories that are known to generate nothing
+VARIES = "gets a new value at each read: give it a constant default, or derive it from the stored fields"
+CHANGES = (
+    "does not come back from its codec as it is: correct the type or the codec, or add the field to the type's option "
+    "unstored"
+)
+
+_FIELD_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]{0,63}")  # a key of another form may be data, such as an address
 _PLAIN = (str, int, bool)  # JSON has these as they are
 _DECIMAL = re.compile(r"[-+]?[0-9]+(\.[0-9]+)?([eE][-+]?[0-9]{1,6})?")
 _UUID = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
@@ -35,35 +44,41 @@ class Misfit(TypeError):
     """Its text names fields and types, but no value, so a group may store it."""
 
 
+class UnknownField(Exception):
+    """A stored field has a value that does not reach the data."""
+
+    def __init__(self, key: str) -> None:
+        super().__init__(name_of(key))
+
+
+def name_of(key: str) -> str:
+    return key if _FIELD_NAME.fullmatch(key) else "?"
+
+
 @dataclass
 class Form:
-    """How the dataclasses of one event type or state are stored, and who hears of what they lose."""
+    """How the dataclasses of one event type or state are stored."""
 
     camel_case: bool = False
-    keep_offsets: bool | None = None  # None and False mean UTC
-    on_unknown: OnUnknown = lambda _: []  # gets the stored fields that a dataclass lacks, unless they are null
-    on_offset: Callable[[str], None] = lambda _: None  # gets a field whose time is moved to UTC
-    has_code: bool = False  # whether a class computes values while it is decoded, which may differ between two reads
-    has_aliases: bool = False  # whether a dataclass of pydantic may ignore a field that it gets by name
+    keep_offsets: bool = True  # or else times are moved to UTC
+    unread: frozenset[str] = frozenset()  # the stored fields that a dataclass may lack, or "*" for all
+    unstored: frozenset[str] = frozenset()
     is_state: bool = False  # an offset with seconds then becomes UTC, because a trimmed stream needs its snapshots
+    has_code: bool = False  # a codec sets it if the program's own code may change a value on its way
 
 
-def codec_of(kind: Any, form: Form | None = None, outer: tuple[type, ...] = (), name: str = "") -> Codec[Any]:
+def codec_of(kind: Any, form: Form, outer: tuple[type, ...] = ()) -> Codec[Any]:
     """It raises TypeError for a type that it does not know, so that a program fails at its start. `outer` has the
-    dataclasses that contain the type, and `name` is its field in the last of them."""
-    form = form or Form()
-    if isinstance(kind, Codec):
-        form.has_code = True
-        return kind
+    dataclasses that contain the type."""
     kind = getattr(kind, "__value__", kind)  # of a `type` statement
     origin, arguments = get_origin(kind), get_args(kind)
-    inner = partial(codec_of, form=form, outer=outer, name=name)
+    inner = partial(codec_of, form=form, outer=outer)
     if isinstance(kind, NewType):
         return inner(kind.__supertype__)
     if kind in _PLAIN:
         return Codec(lambda v: v, lambda v: _only(v, kind))
     if kind is datetime:
-        return _time(form, name)
+        return _time(form)
     if kind in _SCALARS:
         return _SCALARS[kind]
     if isinstance(kind, type) and issubclass(kind, Enum):
@@ -117,24 +132,28 @@ def _finite(value: Any) -> float:
     return number
 
 
-def _time(form: Form, name: str) -> Codec[datetime]:
-    def checked(time: datetime) -> datetime:
-        offset = time.utcoffset()
-        if offset is None:
+def _exact_float(value: Any) -> float:
+    if _finite(value) != value:
+        raise Misfit("expected float, got an int with too many digits for that")
+    return float(value)
+
+
+def _time(form: Form) -> Codec[datetime]:
+    def zoned(time: datetime) -> datetime:
+        if time.utcoffset() is None:
             raise Misfit("the datetime has no time zone, as that of datetime.now(UTC) has")
-        if form.keep_offsets:
-            if offset.total_seconds() % 60 == 0:
-                return time
+        return time if form.keep_offsets else time.astimezone(UTC)
+
+    def encode(value: Any) -> str:
+        time = zoned(_instance(value, datetime))
+        offset = time.utcoffset()
+        if offset and offset.total_seconds() % 60:
             if not form.is_state:
                 raise Misfit("the offset of the datetime has seconds, which other languages can't read")
-        if offset and form.keep_offsets is None:
-            form.on_offset(name)
-        return time.astimezone(UTC)
+            time = time.astimezone(UTC)
+        return time.isoformat().replace("+00:00", "Z")
 
-    return Codec(
-        lambda v: checked(_instance(v, datetime)).isoformat().replace("+00:00", "Z"),
-        lambda v: checked(datetime.fromisoformat(v)),
-    )
+    return Codec(encode, lambda v: zoned(datetime.fromisoformat(v)))
 
 
 def _day_text(day: Any) -> str:
@@ -144,7 +163,7 @@ def _day_text(day: Any) -> str:
 
 
 _SCALARS: dict[type, Codec[Any]] = {
-    float: Codec(_finite, _finite),
+    float: Codec(_exact_float, _finite),
     Decimal: Codec(lambda v: f"{_instance(v, Decimal):f}", lambda v: Decimal(_matching(v, _DECIMAL, "a decimal"))),
     UUID: Codec(lambda v: str(_instance(v, UUID)), lambda v: UUID(_matching(v, _UUID, "a UUID"))),
     date: Codec(_day_text, date.fromisoformat),
@@ -180,13 +199,14 @@ def _dictionary(part: Codec[Any]) -> Codec[Any]:
 
 def _record(kind: type, form: Form, outer: tuple[type, ...]) -> Codec[Any]:
     hints = get_type_hints(kind)
-    parts = {field.name: codec_of(hints[field.name], form, (*outer, kind), field.name) for field in fields(kind)}
+    parts = {field.name: codec_of(hints[field.name], form, (*outer, kind)) for field in fields(kind)}
     keys = {name: _camel_case(name) if form.camel_case else name for name in parts}
     if len(set(keys.values())) < len(keys):
         raise TypeError(f"two fields of {kind.__name__} have the same name in camel case: rename one")
-    form.has_aliases |= any(f.validation_alias for f in getattr(kind, "__pydantic_fields__", {}).values())
-    form.has_code |= form.has_aliases or hasattr(kind, "__post_init__")
-    form.has_code |= any(field.default_factory not in (MISSING, list, dict, set, frozenset) for field in fields(kind))
+    has_code = _has_code(kind)
+    form.has_code |= has_code
+    may_generate = has_code or any(field.default_factory not in (MISSING, *EMPTY_DEFAULTS) for field in fields(kind))
+    defaults = [(field.name, keys[field.name], field.default) for field in fields(kind)]
     readers = []
     for field in fields(kind):
         hint = hints[field.name]
@@ -194,8 +214,10 @@ def _record(kind: type, form: Form, outer: tuple[type, ...]) -> Codec[Any]:
         readers.append((keys[field.name], plain, parts[field.name].decode, partial(_missing, field, hint)))
     writers = [(name, keys[name], part.encode) for name, part in parts.items()]
     is_positional = _is_positional(kind, list(parts))
-    settled = set(keys.values())
-    are_settled = settled.issuperset
+    parameters = [_parameter(kind, name) for name in parts]
+    known = {*keys.values(), *form.unread}
+    are_known = known.issuperset
+    may_skip_all = "*" in form.unread
 
     def encode(value: Any) -> dict[str, Any]:
         _only(value, kind)  # the further fields of a subclass would be lost
@@ -205,6 +227,9 @@ def _record(kind: type, form: Form, outer: tuple[type, ...]) -> Codec[Any]:
                 encoded[key] = write(getattr(value, name))
         except Misfit as e:
             raise Misfit(f"{name}: {e}") from None
+        has_more = not has_code and len(getattr(value, "__dict__", ())) > len(writers) and not form.is_state
+        if has_more and (field := difference(value, decode(encoded), "instant", form.unstored)) is not None:
+            raise Misfit(f"the attribute {field[1:]} {CHANGES}")
         return encoded
 
     def decode(value: Any) -> Any:
@@ -219,12 +244,37 @@ def _record(kind: type, form: Form, outer: tuple[type, ...]) -> Codec[Any]:
                 items.append(item)
         except Misfit as e:
             raise Misfit(f"{name}: {e}") from None
-        if not are_settled(value):
-            unknown = [key for key, item in value.items() if key not in settled and item is not None]
-            settled.update(form.on_unknown(unknown))
-        return kind(*items) if is_positional else kind(**dict(zip(parts, items, strict=True)))
+        if not are_known(value) and not may_skip_all:
+            for key, item in value.items():
+                if key not in known and item is not None:
+                    raise UnknownField(key)
+        return kind(*items) if is_positional else kind(**dict(zip(parameters, items, strict=True)))
 
-    return Codec(encode, decode)
+    def decode_stable(value: Any) -> Any:
+        """Reads a second time if the class has filled in a field that the JSON lacks."""
+        data = decode(value)
+        for name, key, default in defaults:
+            if value.get(key) is None and (filled := getattr(data, name)) is not None and filled is not default:
+                if (field := difference(data, decode(value), unstored=form.unstored)) is not None:
+                    raise Misfit(f"{field[1:]} {VARIES}")
+                break
+        return data
+
+    return Codec(encode, decode_stable if may_generate else decode)
+
+
+def _has_code(kind: Any) -> bool:
+    """Whether a class runs more than the __init__ that dataclasses has generated."""
+    file = getattr(getattr(kind.__init__, "__code__", None), "co_filename", "")
+    return hasattr(kind, "__post_init__") or not file.startswith("<")
+
+
+def _parameter(kind: type, name: str) -> str:
+    """A dataclass of pydantic takes a field by its alias, and would ignore it under its name."""
+    alias = getattr(getattr(kind, "__pydantic_fields__", {}).get(name), "validation_alias", None)
+    if not getattr(kind, "__pydantic_config__", {}).get("validate_by_alias", True):
+        return name
+    return next((choice for choice in getattr(alias, "choices", [alias]) if isinstance(choice, str)), name)
 
 
 def _camel_case(name: str) -> str:

@@ -18,6 +18,7 @@ import redis
 from ._core import LOST, Commands, Full, Result, Send, is_full, unmet, unsent
 from ._events import Closed
 from ._idle import Idle
+from ._pages import WITHTRIMMED
 from ._spread import resolve
 
 PING_EVERY = 3.0  # seconds; less than the idle timeout of a load balancer
@@ -268,8 +269,11 @@ async def _is_quiet(connection: Any) -> bool:
 async def _converse(node: Any, connection: Any, state: _State, step: Send) -> Any:
     """Sends a command, with the words that the server's release knows."""
     words = step.words
-    if state.version.startswith("0.11.") and words[:4] == _UNCHECKED:  # it checks only a condition with STRICT
-        words = [*words[:3], *words[4:]]
+    if state.version.startswith("0.11."):
+        if words[:4] == _UNCHECKED:  # it checks only a condition with STRICT
+            words = [*words[:3], *words[4:]]
+        elif words[0] == "EPREAD" and words[-1] == WITHTRIMMED:  # it can't report trimmed events
+            words = words[:-1]
     state.owed += 1
     await _done(connection.send_command(*words))
     try:

@@ -35,7 +35,6 @@ from ._events import (
     event,
     key_of,
     keyed,
-    listed,
     named,
     seconds,
     texts,
@@ -45,7 +44,7 @@ from ._pages import events_of
 from ._query import check_prefix
 from ._spans import Spans
 from ._spread import Host
-from ._strict import Strictness, log
+from ._strict import Strictness, check_flag, log
 from ._unknown import unknown_outcome
 
 START = "0"  # a position: before all events
@@ -122,9 +121,12 @@ class Full(redis.RedisError):
 
 
 class Commands:
-    def __init__(self, patience: Duration, nodes: int, strict: bool = False, spans: Spans | None = None) -> None:
-        self.strictness = Strictness(strict)
-        self.spans = spans or Spans(None, "")
+    def __init__(
+        self, patience: Duration, nodes: int, tracing: object = None, url: str = "", log_error_texts: bool = False
+    ) -> None:
+        self.strictness = Strictness()
+        self.log_error_texts = bool(check_flag("log_error_texts", log_error_texts))
+        self.spans = Spans(tracing, url, self.log_error_texts)
         patience = seconds(patience)
         self.patience = patience
         self.nodes = nodes
@@ -291,11 +293,11 @@ class Commands:
         key: str = "",
         effects: Effects | None = None,
     ) -> Asking[Appended]:
-        """Appends all events or none. `options` come before the key, which is that of the first stream by default."""
-        events = listed(events)
+        """Appends all events or none, which `listed` has returned. `options` come before the key, which is that of the
+        first stream by default."""
         for new in events:
             self._check_new(new, strict)
-        events = [named(new) for new in (effects(events) if effects else events)]
+        events = [named(new) for new in (effects(list(events)) if effects else events)]
         conditional = "UNLESS" in options
         takes_tags = conditional or any(new.tags for new in events)  # EMAPPEND also takes a stream named TAG
         check_order(events, takes_tags)

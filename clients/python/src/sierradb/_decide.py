@@ -14,10 +14,10 @@ from ._cache import Cache, Checkpoint
 from ._callbacks import refuse_unfinished
 from ._core import PAGE, Asked, Asking, Commands, Effects, Give, Steps
 from ._events import Appended, Event, New, SierraError, event, listed
-from ._pages import events_of
-from ._query import Query, checked_filter, has_prefix_of, matches
+from ._pages import events_of, refuse_trimmed, reporting_trims
+from ._query import Query, checked_filter, filter_of, has_prefix_of, matches
 from ._state import CHANGED, SHARED, State, watch
-from ._strict import Strictness
+from ._strict import Strictness, is_strict
 
 # How often a decision is sent although no new event matches. A condition that had too many events to check succeeds
 # from a later sequence, but a transaction that is too large gets the same error every time.
@@ -75,6 +75,14 @@ class Refusal(Exception):
         self.error = error
 
 
+class _Scope(NamedTuple):
+    """What a search reads."""
+
+    key: str
+    filter: list[str]  # only a filtered page has next_sequence, which lies behind trimmed events, too
+    trims: list[str]  # the words by which a page reports them
+
+
 class Basis(NamedTuple):
     """What a search has found for a decision. `last` is the sequence of the last matching event, or -1."""
 
@@ -83,9 +91,10 @@ class Basis(NamedTuple):
     next_sequence: int
 
 
-def find(commands: Commands, key: str, query: Query, start: int, last: int | None, strict: bool | None) -> Steps:
-    key, only = _scope(commands, key, query, strict)
-    yield Give((yield from _find(commands, key, only, start, last)))
+def find(
+    commands: Commands, key: str, query: Query, start: int, last: int | None, allow_deleted: bool, strict: bool | None
+) -> Steps:
+    yield Give((yield from _find(commands, _scope(commands, key, query, allow_deleted, strict), start, last)))
 
 
 def append_unless(
@@ -110,37 +119,38 @@ def decide(
     query: Query,
     last: int | None,
     cache: Cache[Any] | None,
+    allow_deleted: bool,
     strict: bool | None,
     effects: Effects | None = None,
 ) -> Asking[Appended | None]:
-    key, only = _scope(commands, key, query, strict)
+    scope = _scope(commands, key, query, allow_deleted, strict)
     is_once = effects is not None
     if last is not None and len(query.items) > 1:
         cause = "last counts the events of all items together, so the events of one item can hide those of another"
         remedy = "use a query with one item, or a cache. If that is meant, pass strict=False"
-        commands.strictness.doubt(f"{cause}; {remedy}", strict, is_once)
+        commands.strictness.suspect(f"{cause}; {remedy}", strict)
     if cache and inspect.isroutine(cache._initial()):
-        commands.strictness.doubt("the state of a cache is a function, which is not called; pass a value", strict)
+        commands.strictness.suspect("the state of a cache is a function, which is not called; pass a value", strict)
     is_watched = cache is not None and commands.watches_states
     check_initial = watch(cache._initial() if cache and is_watched else None, SHARED)
     events: list[New] = []
     start, attempts, pause, deadline = 0, 0, 0.0, math.inf
     while True:
-        found = yield from (_update(commands, key, only, cache) if cache else _search(commands, key, only, last))
+        found = yield from (_update(commands, scope, cache) if cache else _search(commands, scope, last))
         if not events or found.last >= start:
             check_initial()
             check_state = watch(found.matching if is_watched else None, CHANGED)
-            events = yield from ask_decider(commands.strictness, found.matching, strict, is_once, is_once)
+            events = yield from ask_decider(commands.strictness, found.matching, strict, is_once)
             check_state()
             if not events:
                 return None
             attempts = 0
             _check_prefixes(query, events)
             if is_once or any(matches(query, e) for e in events):  # else the node's strict check names the cause
-                check_guarded(commands.strictness, events, partial(matches, query), strict, is_once)
+                check_guarded(commands.strictness, events, partial(matches, query), strict)
         start = found.next_sequence
         try:
-            return (yield from _append(commands, key, only, events, start, strict, effects))
+            return (yield from _append(commands, scope.key, filter_of(query), events, start, strict, effects))
         except SierraError as e:
             attempts += 1
             if e.code not in ("MATCHED", "TOOLARGE") or attempts == ATTEMPTS or time.monotonic() > deadline:
@@ -156,22 +166,24 @@ def back_off(pause: float) -> Asked:
     return min(max(2 * pause, 0.01), 1.0)
 
 
-def ask_decider(strictness: Strictness, matching: Any, strict: bool | None, is_once: bool, refuses: bool) -> Asked:
-    """Has the client call the decider, and returns its events. `refuses` is that of `Strictness.doubt`."""
+def ask_decider(strictness: Strictness, matching: Any, strict: bool | None, is_once: bool) -> Asked:
+    """Has the client call the decider, and returns its events."""
     decision = Decision(matching, catches=is_once)
     yield Give(decision)
     if decision.error is not None:
         raise Refusal(decision.error)
     if decision.events is None:
-        text = "the decider has returned None, so nothing is appended; return its events, or return [] for none"
-        strictness.doubt(text, strict, refuses)
+        text = (
+            "the decider has returned None, as it does if it lacks a return; return its events, or return [] for none"
+        )
+        strictness.suspect(text, strict)
     return decision.events or []
 
 
 def check_guarded(
-    strictness: Strictness, events: list[New], is_matched: Callable[[New], bool], strict: bool | None, refuses: bool
+    strictness: Strictness, events: list[New], is_matched: Callable[[New], bool], strict: bool | None
 ) -> None:
-    """Reports an event that neither matches the query nor is of a stream with an expected version: two writers could
+    """Refuses an event that neither matches the query nor is of a stream with an expected version: two writers could
     decide on the same state, and both append it."""
     guarded = {e.stream for e in events if str(e.expected).lower() not in ("any", "exists")}
     for e in events:
@@ -181,15 +193,14 @@ def check_guarded(
                 f'"{e.stream}" an expected version or, in decide, the names and tags of the query. If no rule depends '
                 "on that event, pass strict=False"
             )
-            strictness.doubt(text, strict, refuses)
+            strictness.suspect(text, strict)
 
 
-def _scope(commands: Commands, key: str, query: Query, strict: bool | None) -> tuple[str, list[str]]:
-    """The key and the filter of a search."""
+def _scope(commands: Commands, key: str, query: Query, allow_deleted: bool, strict: bool | None) -> _Scope:
     key = _checked(key)
     only = checked_filter(commands.strictness, query, strict)
     commands.strictness.check_scope(key, query.prefixes, strict)
-    return key, only
+    return _Scope(key, only or ["PREFIX", ""], reporting_trims(allow_deleted))
 
 
 def _check_prefixes(query: Query, events: list[New]) -> None:
@@ -208,71 +219,70 @@ def _checked(key: str) -> str:
     return key
 
 
-def _search(commands: Commands, key: str, only: list[str], last: int | None) -> Asked:
-    found = yield from _find(commands, key, only, 0, last)  # events of an earlier round may have been deleted
+def _search(commands: Commands, scope: _Scope, last: int | None) -> Asked:
+    found = yield from _find(commands, scope, 0, last)  # events of an earlier round may have been deleted
     return Basis(found.events, found.events[-1].sequence if found.events else -1, found.next_sequence)
 
 
-def _find(commands: Commands, key: str, only: list[str], start: int, last: int | None) -> Asked:
+def _find(commands: Commands, scope: _Scope, start: int, last: int | None) -> Asked:
     if last is not None:
         if isinstance(last, bool) or not isinstance(last, int):
             raise TypeError(f"last is a {type(last).__name__}, expected a number of events, as in last=1")
         if last < 1:
             raise SierraError(f"INVALIDARG last must be at least 1, got {last}")
-        return (yield from _find_backward(commands, key, only, start, last))
+        found: Found = yield from _find_backward(commands, scope, start, last)
+        if scope.trims:  # EPSCAN reports none. One before the oldest of enough events changes nothing.
+            yield from _find(commands, scope, found.events[0].sequence if len(found.events) == last else start, None)
+        return found
     events: list[Event] = []
     more = True
     while more:
-        page, start, more = yield from _page(commands, key, only, start)
+        page, start, more = yield from _page(commands, scope, start)
         events += page
     return Found(events, start)
 
 
-def _filter(only: list[str]) -> list[str]:
-    """Only a filtered page has next_sequence, which lies behind trimmed events, too."""
-    return only or ["PREFIX", ""]
-
-
-def _page(commands: Commands, key: str, only: list[str], start: int) -> Asked:
+def _page(commands: Commands, scope: _Scope, start: int) -> Asked:
     """Gives the next matching events, the sequence after them, and whether there may be more."""
-    words = ["EPREAD", key, "FROM", start, *_filter(only), "COUNT", PAGE, "PACKED"]
+    words = ["EPREAD", scope.key, "FROM", start, *scope.filter, "COUNT", PAGE, "PACKED", *scope.trims]
     page = yield from commands.ask(words)
+    refuse_trimmed(page)
     events = events_of(page)
     return events, page.get(b"next_sequence", events[-1].sequence + 1 if events else start), bool(page[b"has_more"])
 
 
-def _find_backward(commands: Commands, key: str, only: list[str], start: int, last: int) -> Asked:
-    page = yield from commands.ask(["EPSCAN", key, "+", start, *_filter(only), "COUNT", min(last, PAGE)])
+def _find_backward(commands: Commands, scope: _Scope, start: int, last: int) -> Asked:
+    page = yield from commands.ask(["EPSCAN", scope.key, "+", start, *scope.filter, "COUNT", min(last, PAGE)])
     end = max(page[b"next_sequence"], start)  # later pages end earlier
     events = [event(e) for e in page[b"events"]]
     while page[b"has_more"] and len(events) < last and page[b"next_start"] >= start:
         count = min(last - len(events), PAGE)
-        page = yield from commands.ask(["EPSCAN", key, page[b"next_start"], "-", *_filter(only), "COUNT", count])
+        page = yield from commands.ask(["EPSCAN", scope.key, page[b"next_start"], "-", *scope.filter, "COUNT", count])
         events += map(event, page[b"events"])
     return Found([e for e in reversed(events) if e.sequence >= start], end)
 
 
-def _update(commands: Commands, key: str, only: list[str], cache: Cache[Any]) -> Asked:
+def _update(commands: Commands, scope: _Scope, cache: Cache[Any]) -> Asked:
     """Adds the new events to a cache. The read begins at the last event that the state has, and so shows whether that
     event is still stored: a restore gives its sequence to another event."""
-    scope = hashlib.sha256("\0".join([key, *_filter(only)]).encode()).hexdigest()[:16]
+    digest = hashlib.sha256("\0".join([scope.key, *scope.filter]).encode()).hexdigest()[:16]
     state, last, changes = cache._content()
     events: list[Event] = []
-    if last and last.scope == scope:
-        events, start, more = yield from _page(commands, key, only, last.sequence)
-    if events and Checkpoint(events[0].sequence, events[0].id, scope) == last:
+    if last and last.scope == digest:
+        events, start, more = yield from _page(commands, scope, last.sequence)
+    if events and Checkpoint(events[0].sequence, events[0].id, digest) == last:
         del events[0]
     else:
         state, last = cache._initial(), None
-        events, start, more = yield from _page(commands, key, only, 0)
+        events, start, more = yield from _page(commands, scope, 0)
     while True:
-        content = cache._fold(state, last, changes, events, scope)
+        content = cache._fold(state, last, changes, events, digest)
         if content is None:
-            return (yield from _update(commands, key, only, cache))
+            return (yield from _update(commands, scope, cache))
         state, last, changes = content
         if not more:
             return Basis(state, last.sequence if last else -1, start)
-        events, start, more = yield from _page(commands, key, only, start)
+        events, start, more = yield from _page(commands, scope, start)
 
 
 def _append(
@@ -284,6 +294,6 @@ def _append(
     strict: bool | None,
     effects: Effects | None = None,
 ) -> Asking[Appended]:
-    check = "STRICT" if strict is None or strict else "UNCHECKED"  # a store in format 7 checks nothing by default
+    check = "STRICT" if is_strict(strict) else "UNCHECKED"  # a store in format 7 checks nothing by default
     options = ["WITHPOSITION", "UNLESS", check, *only, "FROM", start]
     return (yield from commands.transaction(events, options, strict, key, effects))

@@ -10,6 +10,7 @@ from ._core import Asked, Asking, Commands, Effects
 from ._decide import ask_decider, back_off, check_guarded
 from ._events import Appended, Event, IncompleteHistory, Key, New, SierraError, WrongVersion, keyed
 from ._history import visit
+from ._strict import check_flag
 
 
 def decide_stream(
@@ -17,25 +18,24 @@ def decide_stream(
     stream: str,
     aggregate: Aggregate[Any] | None,
     key: Key,
+    allow_deleted: bool,
     strict: bool | None,
     effects: Effects | None = None,
 ) -> Asking[Appended | None]:
-    is_once = effects is not None
-    refuses = is_once or aggregate is not None
-    if refuses and strict is None:
-        strict = True
+    if check_flag("allow_deleted", allow_deleted) and aggregate is not None:
+        raise TypeError("give allow_deleted=True to the aggregate, whose snapshots depend on it, and not to the call")
     pause = 0.0
     deadline = math.inf
     while True:
         if aggregate is None:
-            state, version = yield from _history(commands, stream, key, strict, is_once)
+            state, version = yield from _history(commands, stream, key, allow_deleted, strict)
         else:
             state, version = yield from load(commands, stream, aggregate, key, strict, decides=True)
-        decision = yield from ask_decider(commands.strictness, state, strict, is_once, refuses)
+        decision = yield from ask_decider(commands.strictness, state, strict, is_once=effects is not None)
         if not decision:
             return None
         events = _expecting(stream, key, version, decision)
-        check_guarded(commands.strictness, events, lambda _: False, strict, refuses)
+        check_guarded(commands.strictness, events, lambda _: False, strict)
         try:
             return (yield from commands.transaction(events, ["WITHPOSITION"], strict, effects=effects))
         except WrongVersion:
@@ -47,14 +47,10 @@ def decide_stream(
         pause = yield from back_off(pause)
 
 
-def _history(commands: Commands, stream: str, key: Key, strict: bool | None, is_once: bool) -> Asked:
-    """Only `once` refuses a history with deleted events, since a decision on the others can be right."""
-
+def _history(commands: Commands, stream: str, key: Key, allow_deleted: bool, strict: bool | None) -> Asked:
     def on_deleted(what: str) -> None:
-        if is_once and strict:
-            raise IncompleteHistory(what, "pass strict=False")
-        remedy = "Use an aggregate, which refuses that, or pass strict=False if no deleted event matters"
-        commands.strictness.doubt(f"decide_stream decides on an incomplete history; {what}. {remedy}", strict)
+        if not allow_deleted:
+            raise IncompleteHistory(what, "pass allow_deleted=True")
 
     commands.strictness.check_stream_ids([stream], strict)
     events: list[Event] = []

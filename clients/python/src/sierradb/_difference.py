@@ -2,32 +2,39 @@
 
 import re
 import sys
-from collections import deque
-from collections.abc import Mapping
+from collections import defaultdict, deque
+from collections.abc import Container, Mapping
 from contextlib import suppress
 from dataclasses import is_dataclass
-from datetime import UTC, datetime
+from datetime import UTC, date, datetime
 from decimal import Decimal
 from functools import cached_property, lru_cache
-from itertools import islice
 from types import MemberDescriptorType
 from typing import Any, Literal
+from uuid import UUID
 
 Times = Literal["instant", "offset", "zone"]
-_Seen = dict[tuple[int, int | None, Times], tuple[str | None, Any, Any]]  # it holds the objects, so ids stay unique
 
 _ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+")
-_SEARCHES_MAX = 5  # in one set, since each takes linear time
-_SCALARS = frozenset([str, int, float, bool, type(None), Decimal])
+_SCALARS = frozenset([str, int, float, bool, type(None), bytes, Decimal, UUID, date])
 _HASHES_OF_MUTABLES: tuple[object, ...] = (None, object.__hash__)  # a class that can change does not hash its values
 
 
-def difference(value: Any, copy: Any, times: Times = "offset") -> str | None:
+class _Seen(dict[tuple[int, int | None, Times], tuple[str | None, Any, Any]]):
+    """The results of one comparison so far. It holds the objects, so that their ids stay unique."""
+
+    unstored: Container[str]
+
+
+def difference(value: Any, copy: Any, times: Times = "offset", unstored: Container[str] = ()) -> str | None:
     """The way to the first part that differs, such as ".lines[].cents", which quotes no value and no key. `times` says
     what two times must have in common: the instant, also the offset, or also the rules of the zone. The last is
-    for a state, which later events change, so it must also keep the rules of its collections, and what it shares."""
+    for a state, which later events change, so it must also keep the rules of its collections, and what it shares. The
+    attributes and keys in `unstored` may differ."""
+    seen = _Seen()
+    seen.unstored = unstored
     try:
-        return _find(value, copy, times, {})
+        return _find(value, copy, times, seen)
     except Exception:  # a long chain of objects, or a lazy attribute, proves no difference
         return None
 
@@ -53,15 +60,21 @@ def _find_in_parts(value: Any, copy: Any, times: Times, seen: _Seen) -> str | No
         return ""
     fields = _fields_of(value)
     if fields and type(value) is type(copy) and (other := _fields_of(copy)):
-        # A call such as Box[int](5) leaves __orig_class__.
-        parts = [(f".{name}", fields.get(name), other.get(name)) for name in fields | other if name != "__orig_class__"]
-    elif not fields and (pairs := _pairs_of(value, copy, times, seen)) is not None:
-        parts = [("[]", *pair) for pair in pairs]
-    else:
+        names = fields if fields.keys() == other.keys() else fields | other
+        for name in names:
+            part, other_part = fields.get(name), other.get(name)
+            if type(part) in _SCALARS and type(part) is type(other_part) and part == other_part:
+                continue
+            is_exempt = name in seen.unstored or name == "__orig_class__"  # a call such as Box[int](5) leaves that
+            if not is_exempt and (found := _find(part, other_part, times, seen)) is not None:
+                return f".{name}{found}"
+        return None
+    pairs = None if fields else _pairs_of(value, copy, times, seen)
+    if pairs is None:
         return None if _is_equal(value, copy) else ""
-    for step, part, other_part in parts:
+    for part, other_part in pairs:
         if (found := _find(part, other_part, times, seen)) is not None:
-            return step + found
+            return "[]" + found
     return None
 
 
@@ -95,16 +108,28 @@ def _pairs_of(value: Any, copy: Any, times: Times, seen: _Seen) -> list[tuple[An
     """The elements that belong together, if two collections are alike."""
     if isinstance(value, list | tuple | deque) and isinstance(copy, list | tuple | deque) and len(value) == len(copy):
         return list(zip(value, copy, strict=True))
-    if isinstance(value, Mapping) and isinstance(copy, Mapping) and value.keys() == copy.keys():
-        keys = {key: key for key in copy}
-        return [pair for key in value for pair in ((key, keys[key]), (value[key], copy[key]))]
+    if isinstance(value, Mapping) and isinstance(copy, Mapping):
+        own, keys = ({key: key for key in each if key not in seen.unstored} for each in (value, copy))
+        if own.keys() == keys.keys():
+            return [pair for key in own for pair in ((key, keys[key]), (value[key], copy[key]))]
     if isinstance(value, set | frozenset) and isinstance(copy, set | frozenset) and len(value) == len(copy):
         elements = {part: part for part in copy}
         pairs = [(part, elements[part]) for part in value if part in elements]
         trial = "offset" if times == "zone" else times  # which binds no object to a copy
-        unequal = islice(value - copy, _SEARCHES_MAX)  # they may be equal only to themselves
-        return pairs + [(a, next((b for b in copy if _find(a, b, trial, seen) is None), None)) for a in unequal]
+        alike = defaultdict(list)  # the other elements may be equal only to themselves
+        for part in copy - value:
+            alike[_scalars_of(part, seen)].append(part)
+        for part in value - copy:
+            found = (other for other in alike[_scalars_of(part, seen)] if _find(part, other, trial, seen) is None)
+            pairs.append((part, next(found, None)))
+        return pairs
     return None
+
+
+def _scalars_of(value: Any, seen: _Seen) -> frozenset[Any]:
+    """What an element of a set shares with its copy, so that the search for that takes no quadratic time."""
+    fields = _fields_of(value) or {}
+    return frozenset((name, v) for name, v in fields.items() if isinstance(v, str | int) and name not in seen.unstored)
 
 
 def _fields_of(value: Any) -> dict[str, Any] | None:

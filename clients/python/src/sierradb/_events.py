@@ -2,16 +2,15 @@
 
 import json
 import json.scanner
-import logging
 import re
 import uuid
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
-from functools import cached_property, lru_cache
-from typing import Any, TypeAlias
+from functools import cached_property
+from typing import Any, TypeAlias, TypeVar
 
 from . import _extreme_json
 
@@ -20,7 +19,12 @@ Time: TypeAlias = float | datetime | str  # seconds since 1970, as `time.time()`
 Duration: TypeAlias = float | timedelta  # a number counts seconds
 Key: TypeAlias = str | uuid.UUID | None  # the partition key of a stream, None for the one that its id gives
 
+Error = TypeVar("Error", bound=BaseException)
+
+SKIPPABLE = "$skippable"  # the field of the metadata that lists what a reader may pass over
+
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+_IMMUTABLE = frozenset([str, int, float, bool, type(None), bytes])
 
 
 class _Omitted:
@@ -45,7 +49,7 @@ class Event:
     the bytes, too. `raw_metadata` and `metadata` are the same for the metadata.
 
     `position` is the place behind the event: store it together with what you made of the event, and `follow(position)`
-    goes on from there. It is empty unless `follow`, or `pages` of a strict client, gave the event."""
+    goes on from there. It is empty unless `follow` or `pages` gave the event."""
 
     id: str
     stream: str
@@ -73,7 +77,7 @@ class New:
     """An event for `append_all`. Without an `id` it gets one, without a `time` that of the server's clock.
     A `Query` finds it by its `tags`: up to 32, each 1 to 255 bytes of UTF-8 without NUL. A `partition_key`, a
     UUID, takes the place of the key that the stream id gives. That of the first event holds for a transaction.
-    `EventType.new` sets `schema`, which the append stores in the metadata, in place of any that this has."""
+    `EventType.new` sets `schema` and `skippable`, which the append stores in the metadata."""
 
     stream: str
     name: str
@@ -85,6 +89,12 @@ class New:
     tags: Sequence[str] = field(default=(), kw_only=True)
     partition_key: Key = field(default=None, kw_only=True)
     schema: int | None = field(default=None, kw_only=True)
+    skippable: tuple[str, ...] = field(default=(), kw_only=True)
+    _type: Any = field(default=None, kw_only=True, repr=False, compare=False)  # by which `once` knows a repeat
+
+    def __getstate__(self) -> dict[str, Any]:
+        """An event type has functions, which pickle can't store."""
+        return vars(self) | {"_type": None}
 
 
 @dataclass(frozen=True)
@@ -112,11 +122,17 @@ class _Picklable(Exception):
     """pickle would call the class with the text of the error, and a process pool hangs if that fails."""
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return _without_init, (type(self), self.args), vars(self)
+        return _without_init, (type(self), self.args), {k: v for k, v in vars(self).items() if k != "codec_error"}
 
 
 def _without_init(kind: type[Exception], arguments: tuple[Any, ...]) -> Exception:
     return kind.__new__(kind, *arguments)
+
+
+def without_data(error: Error) -> Error:
+    """Marks an error of a built-in type whose text the client has written, so that a log or a reason may have it."""
+    vars(error)["_shows_text"] = True
+    return error
 
 
 class SierraError(_Picklable):
@@ -155,8 +171,11 @@ class IncompleteHistory(SierraError):
 
 
 class Unreadable(SierraError):
-    """An event has no case, an unknown schema, or data that does not fit its type. The client raises it, with the code
-    UNREADABLE. A group stores the text of an error, so this has no data of the event: the details are in its cause."""
+    """An event has no case, an unknown schema, a field that its type does not read, or data that does not fit. The
+    client raises it, with the code UNREADABLE. Neither its text nor its traceback has data of the event. `codec_error`
+    is the error of the codec or the upcaster, if there is one, and may quote the data."""
+
+    codec_error: Exception | None = None
 
 
 class Closed(SierraError):
@@ -175,7 +194,7 @@ class Unknown(_Picklable):
 
 
 def listed(events: Iterable[New]) -> list[New]:
-    """The events of a transaction, or an error that says how they are written."""
+    """The events of a transaction as they are now, or an error that says how they are written."""
     if isinstance(events, New):
         raise TypeError("append_all takes a list of events, got a single one: write append_all([New(...)])")
     events = list(events)
@@ -184,7 +203,36 @@ def listed(events: Iterable[New]) -> list[New]:
             raise TypeError(f"events[{i}] is a {type(event).__name__}, expected New(stream, name, ...)")
     if not events:
         raise ValueError("append_all needs at least one event")
-    return events
+    return list(map(fixed, events))
+
+
+def fixed(event: New) -> New:
+    """A copy that shares nothing that the caller could change. The data of a typed event is a copy already."""
+    data = copied(event.data) if event._type is None else event.data
+    tags = event.tags if isinstance(event.tags, str) else texts("tags", event.tags)
+    return _changed(event, data=data, metadata=copied(event.metadata), tags=tags)
+
+
+def copied(value: Any) -> Any:
+    """A deep copy of bytes, or of a value for JSON. It refuses a key that JSON would turn into a text."""
+    if type(value) in _IMMUTABLE:
+        return value
+    if isinstance(value, dict):
+        for key in value:
+            if not isinstance(key, str):
+                kind = type(key).__name__
+                raise without_data(TypeError(f"a key is a {kind}, which JSON would change: convert it with str"))
+        return {key: part if type(part) in _IMMUTABLE else copied(part) for key, part in value.items()}
+    if isinstance(value, list | tuple):
+        return list(map(copied, value))
+    return bytes(value) if isinstance(value, bytearray | memoryview) else value
+
+
+def _changed(event: New, **fields: Any) -> New:
+    """`dataclasses.replace`, but fast."""
+    made = object.__new__(New)
+    object.__setattr__(made, "__dict__", vars(event) | fields)
+    return made
 
 
 def texts(what: str, values: Iterable[str] | None) -> tuple[str, ...]:
@@ -207,41 +255,37 @@ def hash_tag(stream: str) -> str:
 def named(event: New) -> New:
     """The event with an id, so that it can be sent again."""
     id, tags = str(event.id or uuid.uuid4()), texts("tags", event.tags)
-    return replace(event, id=id, tags=tags, metadata=metadata_of(event), schema=None)
+    return _changed(event, id=id, tags=tags, metadata=metadata_of(event), schema=None)
 
 
 def metadata_of(event: New) -> Any:
-    """The metadata to store. It has the schema of the event, unless that is 1."""
-    if event.schema is None or (event.schema == 1 and event.metadata is None):
+    """The metadata to store. It ends with the schema of the event, unless that is 1, and with its skippable fields."""
+    if event.schema is None:
         return event.metadata
+    added = [] if event.schema == 1 else [f'"schema":{event.schema}']
+    if event.skippable:
+        added.append(f'"{SKIPPABLE}":[{",".join(map(quoted, event.skippable))}]')
+    if event.metadata is None and not added:
+        return None
     stored = compact(event.metadata) or b"{}"
     own = value_of(stored)
     if not isinstance(own, dict):
-        if event.schema == 1:
+        if not added:
             return stored
-        raise SierraError(f"INVALIDARG the metadata of {event.name} must be a JSON object, because it gets the schema")
-    stated = own.get("schema")
-    if stated is not None and not is_schema(stated):
-        _warn_of_own_schema(event.name, event.schema)
-    members = [member for key, member in _members(stored.decode()) if key != "schema"]
-    if event.schema != 1:
-        members.append(f'"schema":{event.schema}')
-    return ("{" + ",".join(members) + "}").encode()
+        raise SierraError(f"INVALIDARG the metadata of {event.name} must be a JSON object, because its type adds to it")
+    for key, owned in ("schema", event.schema), (SKIPPABLE, list(event.skippable)):
+        if own.get(key) not in (None, owned) or own.get(key) is True:
+            raise SierraError(
+                f"INVALIDARG the metadata of {event.name} has another {key} than its type, which owns that field: "
+                "leave it out of copied metadata, or give your own field another name"
+            )
+    members = [member for key, member in _members(stored.decode()) if key not in ("schema", SKIPPABLE)]
+    return ("{" + ",".join(members + added) + "}").encode()
 
 
 def is_schema(value: Any) -> bool:
     """JavaScript can't tell 2.0 from 2."""
     return type(value) in (int, float) and 0 < value < 1 << 31 and value % 1 == 0
-
-
-@lru_cache(100)  # so that it warns once for each type
-def _warn_of_own_schema(name: str, schema: int) -> None:
-    logging.getLogger("sierradb").warning(
-        "the metadata of a new %s loses its own field schema; event types keep their schema, here %d, in that field, "
-        "so give yours another name",
-        name,
-        schema,
-    )
 
 
 def _members(text: str) -> Iterator[tuple[str, str]]:
@@ -266,15 +310,16 @@ def words(event: New) -> list[Any]:
     return words + [word for tag in event.tags for word in ("TAG", tag)]
 
 
-def json_text(value: Any, **form: Any) -> str:
-    return json.dumps(value, allow_nan=False, default=_refuse, **form)
-
-
 def _refuse(value: Any) -> None:
     remedy = "declare an EventType with a dataclass or a Codec"
     if isinstance(value, date | Decimal | uuid.UUID):
         remedy += ", which also reads it back, or store it as a str"
-    raise TypeError(f"Object of type {type(value).__name__} is not JSON serializable: {remedy}")
+    raise without_data(TypeError(f"Object of type {type(value).__name__} is not JSON serializable: {remedy}"))
+
+
+# json.dumps would make an encoder for each call.
+json_text = json.JSONEncoder(allow_nan=False, default=_refuse).encode
+_compact_text = json.JSONEncoder(allow_nan=False, default=_refuse, ensure_ascii=False, separators=(",", ":")).encode
 
 
 def compact(value: Any) -> bytes | None:
@@ -283,7 +328,7 @@ def compact(value: Any) -> bytes | None:
         return None
     if isinstance(value, bytes | bytearray | memoryview):
         return bytes(value)
-    text = json_text(value, ensure_ascii=False, separators=(",", ":"))
+    text = _compact_text(value)
     return text.encode(errors="backslashreplace")  # that gives half of a surrogate pair its escape in JSON
 
 

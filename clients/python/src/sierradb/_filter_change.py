@@ -40,7 +40,7 @@ class FilterCheck:
         listed, position = split_checkpoint(stored)
         is_exhaustive, digest = self._projection.is_exhaustive, digest_of(position)
         if listed is not None and not is_exhaustive:
-            raise self._refusal(f"has the checkpoint of an exhaustive model: set that option again, or {_REBUILD}")
+            raise self._refusal(f"has the checkpoint of an exhaustive model: leave out ignore_others(), or {_REBUILD}")
         key = listed is not None, digest
         if key not in self._gained:
             self._gained[key] = await self._find_gained(position, listed is not None, ask, partitions) if digest else ()
@@ -61,7 +61,7 @@ class FilterCheck:
         if not self._projection.is_exhaustive:
             return Checked(position, position)
         handled, met = frozenset(self._hashes.values()), set(map(_hash, {e.name for e in events}))
-        if before.digest and met & handled <= before.types:  # so that a release without the option can still go on
+        if before.digest and met & handled <= before.types:  # so that a release that selects by name can still go on
             return Checked(with_digest(position, before.digest), position, before.types, before.digest)
         types = (before.types - met) | handled  # a type that only other instances handle stays until this one skips it
         return Checked(f"{TYPES}{','.join(sorted(types))} {position}", position, types)
@@ -75,9 +75,9 @@ class FilterCheck:
         if not self._projection.is_exhaustive:
             # The statement changes nothing once an old instance has moved the checkpoint, perhaps past such an event.
             raise self._refusal(
-                f"{change} no such event. To keep its tables, make it exhaustive, or stop its old instances, and run: "
-                f"UPDATE sierradb_checkpoints SET position = '{plain}' WHERE name = '{self._name}' AND position = "
-                f"'{position}'"
+                f"{change} no such event. To keep its tables, make it a projection without ignore_others(), or stop "
+                f"its old instances, and run: UPDATE sierradb_checkpoints SET position = '{plain}' WHERE name = "
+                f"'{self._name}' AND position = '{position}'"
             )
 
     async def _find_gained(self, position: str, is_listed: bool, ask: Ask, partitions: str) -> tuple[str, ...] | None:

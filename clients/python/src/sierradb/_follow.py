@@ -7,9 +7,10 @@ from typing import Any, NamedTuple, TypeAlias
 
 from ._core import LATEST, PAGE, WAIT, Asked, Commands, Give, GiveEach, Steps
 from ._events import Closed, SierraError, event
-from ._pages import Page, events_of
+from ._pages import Page, events_of, refuse_trimmed, reporting_trims
 from ._positions import SINCE, check_since
 from ._selection import Selection
+from ._strict import is_strict
 
 OnLost: TypeAlias = Callable[[dict[int, int]], object]
 
@@ -22,12 +23,20 @@ class Loss(NamedTuple):
 
 
 def read_partition(
-    commands: Commands, partition: int | str, start: int, stop: int | None, limit: int | None, only: list[str]
+    commands: Commands,
+    partition: int | str,
+    start: int,
+    stop: int | None,
+    limit: int | None,
+    only: list[str],
+    allow_deleted: bool,
 ) -> Steps:
+    options = [*only, "PACKED", *reporting_trims(allow_deleted)]
     more = True
     while more and limit != 0 and (stop is None or start < stop):
         count = min(PAGE, limit or PAGE, PAGE if stop is None else stop - start)
-        page = yield from commands.ask(["EPREAD", partition, "FROM", start, "COUNT", count, *only, "PACKED"])
+        page = yield from commands.ask(["EPREAD", partition, "FROM", start, "COUNT", count, *options])
+        refuse_trimmed(page)
         events = events_of(page)
         yield GiveEach([e for e in events if stop is None or e.sequence < stop])
         limit = limit and limit - len(events)
@@ -42,14 +51,17 @@ def pages(
     on_lost: OnLost | None,
     singly: bool,
     strict: bool | None = None,
+    allow_deleted: bool = True,
 ) -> Steps:
     """Gives the pages after a position. With `singly`, the client passes on their events one by one."""
     # A program that stores the empty position of an event would begin again at each start.
-    positions = singly or commands.strictness.refuses(strict)
+    positions = singly or is_strict(strict)
     if commands.has_ended(endless=not until_end):
         raise Closed
     followed = what.command[1:2] if what.command[0] == "EREAD" else [id for id, _ in what.streams]
     commands.strictness.check_stream_ids(followed, strict)
+    if followed and not allow_deleted:
+        raise ValueError("allow_deleted=False goes with a partition or the whole store: select the streams by a prefix")
     check_since(commands.strictness, position, strict)
     place, command, only = _text(position or "0"), what.command, what.filter
     # Only from a sequence on, a partition is named alone: of a list, the server returns positions.
@@ -58,6 +70,7 @@ def pages(
         command = ["EPREAD", str(what.partition)]
     ask = partial(commands.ask, endless=not until_end, follows=True)
     packed = ["PACKED", "WITHPOSITIONS"] if positions and not numbered else ["PACKED"]
+    packed += reporting_trims(allow_deleted)
     try:
         if place == LATEST or place.startswith(SINCE):  # a lost connection must not move it
             place = (yield from ask([*command, "FROM", *place.split(), "COUNT", 0]))[b"position"].decode()
@@ -75,6 +88,7 @@ def pages(
                 place = yield from _resume(ask, [*command, "FROM", place, *only], e, on_lost)
                 more = True
                 continue
+            refuse_trimmed(reply)
             page = _by_sequence(reply, place, positions) if numbered else _by_position(reply, what, positions)
             # A program that goes by the `more` of pages has to learn that the loop has caught up.
             if page.events or page.position != place or (more and not page.more and not singly):

@@ -13,7 +13,7 @@ from ._core import START, Asking, Commands, Give, Steps
 from ._events import OMITTED, Duration, Event, SierraError, event, seconds
 from ._positions import check_since
 from ._query import Query, QueryItem, narrowing
-from ._strict import check_flag
+from ._strict import check_flag, is_strict
 
 # From here on, a timeout is probably meant as a delay.
 LONG_TIMEOUT = 300  # seconds
@@ -31,7 +31,8 @@ class Job(Event):
     """An event that a group has handed out, or has parked. `tries` says how often, with this time.
 
     `receipt` names a parked event for `replay_events` and `discard_events`. `cause` is why it was parked: "failed",
-    "timeout" or "disconnected". `reason` is the exception of its handler. Each is empty if the server has none."""
+    "timeout" or "disconnected". `reason` has the type of its handler's error, and the place that has raised it. Each
+    is empty if the server has none."""
 
     tries: int = 0
     receipt: str = ""
@@ -128,7 +129,7 @@ def create_group(
     if after is OMITTED and seconds(timeout) >= LONG_TIMEOUT:
         cause = "the timeout of a group delays no event, and only says how long those of a silent worker wait"
         remedy = "for a delay, pass after. Workers extend their leases, so a slow handler needs no long timeout"
-        commands.strictness.doubt(f"{cause}; {remedy}", strict)
+        commands.strictness.hint(f"{cause}; {remedy}", strict)
     yield from commands.ask(["EGROUP", "CREATE", group, *only, *settings])
 
 
@@ -159,8 +160,7 @@ def update_group(
         settings += _timeout(commands, timeout, strict)
     if tries is not None:
         settings += ["TRIES", tries]
-    listed = (yield from groups(commands)) if wanted else []
-    yield from commands.ask(["EGROUP", "UPDATE", group, *settings])
+    listed = (yield from groups(commands)) if wanted and is_strict(strict) else []
     for before in listed:
         if before.name != group:
             continue
@@ -168,10 +168,11 @@ def update_group(
         dropped = [name for name in names if name not in wanted] if names else [f"all names but {', '.join(wanted)}"]
         if dropped:  # the group does not go back for the events that it skips
             text = (
-                f'update_group has dropped names from a filter; the group "{group}" now skips {", ".join(dropped)}. '
-                "Repeat the names that should stay, or pass strict=False"
+                f'update_group would drop names from a filter; the group "{group}" would skip '
+                f"{', '.join(dropped)}. Repeat the names that should stay, or pass strict=False"
             )
-            commands.strictness.doubt(text, strict)
+            commands.strictness.suspect(text, strict)
+    yield from commands.ask(["EGROUP", "UPDATE", group, *settings])
 
 
 def _names(query: Query) -> list[str]:

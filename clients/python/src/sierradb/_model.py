@@ -7,7 +7,7 @@ import asyncio
 import concurrent.futures
 import threading
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Hashable
 from contextlib import asynccontextmanager
 from contextvars import copy_context
 from dataclasses import dataclass, field, replace
@@ -16,7 +16,7 @@ from typing import Any
 from ._backlog import Backlog, SharedProbe, described
 from ._checkpoints import Checkpoint
 from ._connections import Connections, finish
-from ._core import Asked, Commands
+from ._core import PAGE, Asked, Commands
 from ._events import Event, Key, SierraError, keyed
 from ._filter_change import FilterCheck
 from ._forget import ERASED
@@ -41,7 +41,7 @@ class Client:
     sleep: Callable[[float], Awaitable[None]]
     open: Callable[[dict[str, Any], str], Connections]  # takes the options and the name of the connections
     following: Callable[[], set[Connections]]  # what the client closes at its end
-    handlers: dict[str, object] = field(default_factory=dict)  # the one that has first run under each name
+    handlers: dict[str, Hashable] = field(default_factory=dict)  # the code that has first run under each name
     _probes: Connections | None = None
 
     def probes(self) -> Connections:
@@ -73,14 +73,17 @@ class Model:
 
     async def lag(self) -> float:
         backlog = await self.backlog(lambda e: e.name != ERASED and self.projection.selects(e))
-        checked = await self.filter_check.check(await self.checkpoint.position(), self.probe)
-        missing = await backlog.search(checked.position)
+        missing = await backlog.search(await self._position())
         return max(time.time() - missing.time, 0.001) if missing else 0.0
 
     async def backlog(self, counts: Callable[[Event], bool]) -> Backlog:
-        backlog = Backlog(self.probe, self.projection.filter, counts)
+        reload = None if self.projection.allows_deleted else self._position
+        backlog = Backlog(self.probe, self.projection.filter, counts, reload)
         await backlog.read_ends()
         return backlog
+
+    async def _position(self) -> str:
+        return (await self.filter_check.check(await self.checkpoint.position(), self.probe)).position
 
     async def probe(self, words: list[Any], patience: float | None = None) -> Any:
         asking = self.client.commands.ask(words, timeout=patience)
@@ -95,7 +98,8 @@ class Wait:
         self._awaits = model.projection.awaits
         self._deadline = time.monotonic() + min(max(timeout, 0), threading.TIMEOUT_MAX / 2)
         self._limit = self._deadline + (_LAST_LOOK if timeout > 0 else _ONLY_LOOK)
-        self._backlog = Backlog(self._ask, model.projection.filter, model.projection.selects)
+        reload = None if model.projection.allows_deleted else self._position
+        self._backlog = Backlog(self._ask, model.projection.filter, model.projection.selects, reload)
         self._is_borrowing = False
 
     async def run(self, stream: str | None, key: Key) -> None:
@@ -119,16 +123,21 @@ class Wait:
         else:
             await self._measure_shared()
         pause = 0.002
+        at, searched = None, None
         while self._backlog.first:
             left = self._deadline - time.monotonic()
             if left <= 0:
                 raise self._behind()
             await self._model.client.sleep(min(pause, left))
-            at = await self._position()
+            before, at = at, await self._position()
             if self._backlog.is_reached_by(at):
                 return
+            is_long = pause > _LONGEST_POLL / 2
+            if is_long and at == before != searched:  # a runner stops at a trim anywhere in its next page
+                searched = at
+                await self._backlog.search(at, PAGE)
             # With exact ends, only a long wait asks a node again: the events may be deleted.
-            if not self._backlog.is_exact or pause > _LONGEST_POLL / 2:
+            elif not self._backlog.is_exact or is_long:
                 await self._backlog.search(at)
             pause = min(2 * pause, _LONGEST_POLL)
 
@@ -150,7 +159,7 @@ class Wait:
         if later is None or later is earlier:
             self._model.latest_probe = own
         elif shared := await self._join(later):
-            self._backlog = replace(shared, ask=self._ask)
+            self._backlog = replace(shared, ask=self._ask, reload=self._backlog.reload)
             return
         try:
             await self._backlog.measure(await self._position())

@@ -22,12 +22,12 @@ from ._events import (
     Unreadable,
     WrongVersion,
     compact,
+    event,
     listed,
 )
 from ._lineage import Correlating, names_other_cause, request_hash_in, with_lineage
 from ._query import Query, has_prefix_of
 from ._selection import partition_key_of
-from ._spans import first_stream
 from ._state import State
 
 # What the calls of a view return, and what its deciders return. With asyncio, they can be awaited.
@@ -125,9 +125,12 @@ class View(Generic[Committed, Decided, Returned]):
     def commit(self, events: Sequence[New], *, strict: bool | None = None) -> Committed:
         """Appends all events or none. If a job comes again, its first events stand. So do those of a request that comes
         again with the same `with_content`, if the first keeps its name and is readable. Any other request that comes
-        again with other events fails with IDCONFLICT, because its id was probably used for two requests."""
-        holding = self._holding(Call(self._cause, self._step), "append", first_stream(events))
-        committed: Committed = self._run(self._commit(events, _strictly(strict)), holding=holding)
+        again with other events fails with IDCONFLICT, because its id was probably used for two requests. Events count
+        as the same if their types read the stored ones as the same data, as after a release that renames a field."""
+        events = listed(events)
+        holding = self._holding(Call(self._cause, self._step), "append", events[0].stream)
+        appending = self._checking_reuse(events[0].stream, strict, self._append(events, strict))
+        committed: Committed = self._run(appending, holding=holding)
         return committed
 
     @overload
@@ -138,6 +141,7 @@ class View(Generic[Committed, Decided, Returned]):
         decider: Callable[[list[Event]], Returned],
         *,
         last: int | None = None,
+        allow_deleted: bool = False,
         strict: bool | None = None,
     ) -> Decided: ...
 
@@ -149,6 +153,7 @@ class View(Generic[Committed, Decided, Returned]):
         decider: Callable[[State], Returned],
         *,
         cache: Cache[State],
+        allow_deleted: bool = False,
         strict: bool | None = None,
     ) -> Decided: ...
 
@@ -160,12 +165,13 @@ class View(Generic[Committed, Decided, Returned]):
         *,
         last: int | None = None,
         cache: Cache[Any] | None = None,
+        allow_deleted: bool = False,
         strict: bool | None = None,
     ) -> Decided:
         """`decide` of the client. The first outcome stands, even if `decider` now raises or returns something else."""
         _decide.check_cache(cache, last)
-        strict = _strictly(strict)
-        deciding = _decide.decide(self._commands, key, query, last, cache, strict, partial(self._effects, key, strict))
+        effects = partial(self._effects, key, strict)
+        deciding = _decide.decide(self._commands, key, query, last, cache, allow_deleted, strict, effects)
         is_stored = self._is_stored("", key, partial(has_prefix_of, query))
         decided: Decided = self._decide(key, strict, deciding, is_stored, decider, cache)
         return decided
@@ -177,6 +183,7 @@ class View(Generic[Committed, Decided, Returned]):
         decider: Callable[[list[Event]], Returned],
         *,
         partition_key: Key = None,
+        allow_deleted: bool = False,
         strict: bool | None = None,
     ) -> Decided: ...
 
@@ -198,18 +205,19 @@ class View(Generic[Committed, Decided, Returned]):
         *,
         aggregate: Aggregate[Any] | None = None,
         partition_key: Key = None,
+        allow_deleted: bool = False,
         strict: bool | None = None,
     ) -> Decided:
-        """`decide_stream` of the client. The first outcome stands, as in `decide`. Even without an aggregate, it raises
-        `IncompleteHistory` if events of the stream are deleted, unless `strict` is False."""
-        strict = _strictly(strict)
+        """`decide_stream` of the client. The first outcome stands, as in `decide`."""
         effects = partial(self._effects, stream, strict)
-        deciding = _decide_stream.decide_stream(self._commands, stream, aggregate, partition_key, strict, effects)
+        deciding = _decide_stream.decide_stream(
+            self._commands, stream, aggregate, partition_key, allow_deleted, strict, effects
+        )
         is_stored = self._is_stored(stream, partition_key, lambda other: other == stream)
         decided: Decided = self._decide(stream, strict, deciding, is_stored, decider)
         return decided
 
-    def _decide(self, target: str, strict: bool, deciding: Asked, is_stored: Asked, *arguments: Any) -> Any:
+    def _decide(self, target: str, strict: bool | None, deciding: Asked, is_stored: Asked, *arguments: Any) -> Any:
         call = Call(self._cause, self._step)
         checked = self._checking_reuse(target, strict, _decide_once(call, deciding, is_stored))
         return self._run(checked, *arguments, holding=self._holding(call, "decide", target))
@@ -219,22 +227,20 @@ class View(Generic[Committed, Decided, Returned]):
         with call, self._commands.spans.around(operation, target):
             yield
 
-    def _checking_reuse(self, target: str, strict: bool, asking: Asked) -> Asked:
+    def _checking_reuse(self, target: str, strict: bool | None, asking: Asked) -> Asked:
         id = self.id
         request_hash = _reuse.hash_of(id, target, self._content)
         yield from _reuse.check_content(self._commands, id, request_hash)
+        if not self._cause.group:
+            _reuse.check_target(self._commands.strictness, id, target, strict)
         handled = yield from asking
         if handled and handled.repeated:  # the other request may have come after the first check
             yield from _reuse.check_content(self._commands, id, request_hash)
         if handled and not self._cause.group:
-            _reuse.note_target(self._commands.strictness, id, target, strict)
+            _reuse.note_target(self._commands.strictness, id, target)
         return handled
 
-    def _commit(self, events: Sequence[New], strict: bool) -> Asked:
-        events = listed(events)
-        return (yield from self._checking_reuse(events[0].stream, strict, self._append(events, strict)))
-
-    def _append(self, events: list[New], strict: bool) -> Asked:
+    def _append(self, events: list[New], strict: bool | None) -> Asked:
         effects = partial(self._effects, events[0].stream, strict)
         try:
             return Handled((yield from self._commands.transaction(events, ["WITHPOSITION"], strict, effects=effects)))
@@ -245,9 +251,22 @@ class View(Generic[Committed, Decided, Returned]):
                 request_hash = _reuse.hash_of(self.id, events[0].stream, self._content)
                 if (yield from _reuse.check_content(self._commands, self.id, request_hash)) == events[0].name:
                     return Handled(None)
+                if self._content is None and (yield from self._is_stored_alike(events)):
+                    return Handled(None)
             raise
 
-    def _effects(self, target: str, strict: bool, events: list[New]) -> list[New]:
+    def _is_stored_alike(self, events: list[New]) -> Asked:
+        """Whether another release has stored these events, and no further one, in another form."""
+        if all(new._type is None for new in events):
+            return False
+        key = partition_key_of(events[0].stream, events[0].partition_key)
+        for n, new in enumerate(events):
+            reply = yield from _look_up(self._commands, self._cause.id_of(self._step, n), key)
+            if not reply or not _is_alike(event(reply), new):
+                return False
+        return not (yield from _look_up(self._commands, self._cause.id_of(self._step, len(events)), key))
+
+    def _effects(self, target: str, strict: bool | None, events: list[New]) -> list[New]:
         lineage = self._cause.lineage._replace(request_hash=_reuse.hash_of(self.id, target, self._content))
         if self._options.tracing is not None:
             lineage = lineage._replace(trace=self._options.tracing.current() or lineage.trace)
@@ -301,8 +320,10 @@ def _decide_once(call: Call, deciding: Asked, is_stored: Asked) -> Asked:
     return None
 
 
-def _strictly(strict: bool | None) -> bool:
-    return True if strict is None else strict
+def _is_alike(e: Event, new: New) -> bool:
+    if (e.stream, e.name) != (new.stream, new.name):
+        return False
+    return e.payload == (compact(new.data) or b"") if new._type is None else bool(new._type._is_read_as(e, new))
 
 
 def _difference(e: SierraError) -> str:

@@ -3,20 +3,24 @@
 import time
 from contextlib import nullcontext, suppress
 from datetime import UTC, datetime, timedelta
-from typing import Any, Self
+from typing import Self
 
-from ._cause import as_cause, running
-from ._events import New, SierraError, Time, lacks_zone, milliseconds
+from ._cause import as_cause, running_job
+from ._core import Commands
+from ._events import New, SierraError, Time, lacks_zone, milliseconds, without_data
+from ._failures import end_span
 from ._groups import Job
 from ._lineage import Tracing
-from ._strict import Strictness
 
 # A time before 1973 is a duration, and one after the year 5000 counts milliseconds.
 TIME_MIN, TIME_MAX = 1e8, 1e11
 
 
 class Park(Exception):
-    """Raised or returned by a handler, it parks the event without further tries. Its text is the reason."""
+    """Raised or returned by a handler, it parks the event without further tries. Its text is the reason, and
+    is stored and logged, so it should have no personal data."""
+
+    _shows_text = True
 
 
 class Later(Exception):
@@ -47,33 +51,36 @@ class Later(Exception):
 class Handling:
     """Surrounds one call of a handler: it makes the job a cause with the ids of the group `ids_of`, and has a span."""
 
-    def __init__(self, strictness: Strictness, tracing: Tracing | None, group: str, ids_of: str, job: Job) -> None:
-        self._strictness = strictness
+    def __init__(
+        self, commands: Commands, tracing: Tracing | None, group: str, ids_of: str, job: Job, strict: bool | None
+    ) -> None:
+        self._commands = commands
+        self._strict = strict
         self._cause = as_cause(job, ids_of)
         self._span = nullcontext() if tracing is None else tracing.wrap(group, job, self._cause.lineage.trace)
 
     def __enter__(self) -> Self:
         self._span.__enter__()
-        running.add(self._cause)
+        self._token = running_job.set(self._cause.lineage.id)
         return self
 
-    def __exit__(self, *failure: Any) -> None:
-        running.discard(self._cause)
-        self._span.__exit__(*failure)  # its result does not count, because no hook may hide a failure
+    def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
+        running_job.reset(self._token)
+        end_span(self._span, error, self._commands.log_error_texts)
 
     def take(self, result: object) -> None:
-        """Raises an error that the handler has returned, and warns of a result that the worker does not act on."""
+        """Raises an error that the handler has returned, and refuses a result that the worker does not act on."""
         if isinstance(result, Exception) or (isinstance(result, type) and issubclass(result, Exception)):
             raise result
         if self._cause.calls:
-            raise RuntimeError("the handler has returned before its call of once has ended: await that call")
+            text = "the handler has returned before its call of once has ended: await that call"
+            raise without_data(RuntimeError(text))
+        mistake = ""
         if self._cause.has_failed_elsewhere():
-            self._strictness.doubt(
-                "a call of once has failed in another task or thread, and its event counts as done; "
-                "let the handler wait for the result of that call"
-            )
-        if result is False:
-            self._strictness.doubt("a handler has returned False, and its event counts as done; to fail it, raise")
-        if isinstance(result[0] if isinstance(result, list | tuple) and result else result, New):
-            remedy = "append them with db.once(job).commit(events)"
-            self._strictness.doubt(f"a handler has returned events, which are not appended; {remedy}")
+            mistake = "a call of once has failed in another task or thread; let the handler raise its error"
+        elif result is False:
+            mistake = "a handler has returned False; raise an error to fail its event, and otherwise return None"
+        elif any(isinstance(part, New) for part in (result if isinstance(result, list | tuple) else [result])):
+            mistake = "a handler has returned events, which are not appended; use db.once(job).commit(events)"
+        if mistake:
+            self._commands.strictness.suspect(f"{mistake}. If that is meant, give work strict=False", self._strict)

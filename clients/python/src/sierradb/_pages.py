@@ -6,8 +6,10 @@ from dataclasses import dataclass
 from itertools import islice, repeat
 from typing import Any
 
-from ._events import Event, event_with, value_of
+from ._events import Event, IncompleteHistory, event_with, value_of
+from ._strict import check_flag
 
+WITHTRIMMED = "WITHTRIMMED"  # the last word of an EPREAD whose page must say if it has passed over a trimmed event
 _HEAD = "<QQQIIHH"  # later versions of the format may add to it
 
 
@@ -19,6 +21,16 @@ class Page:
     events: list[Event]
     position: str
     more: bool
+
+
+def reporting_trims(allow_deleted: bool) -> list[str]:
+    """The last words of an EPREAD."""
+    return [] if check_flag("allow_deleted", allow_deleted) else [WITHTRIMMED]
+
+
+def refuse_trimmed(reply: dict[bytes, Any], remedy: str = "pass allow_deleted=True") -> None:
+    if (stream := reply.get(b"trimmed")) is not None:
+        raise IncompleteHistory(f'events of the stream "{stream.decode()}" were trimmed before they were read', remedy)
 
 
 def events_of(reply: dict[bytes, Any], with_positions: bool = False) -> list[Event]:

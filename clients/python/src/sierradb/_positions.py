@@ -6,17 +6,17 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from ._events import SierraError, Time, milliseconds
-from ._strict import Strictness
+from ._strict import Strictness, check_zone
 
 SINCE = "time "  # before the milliseconds
 TYPES = "types "  # begins the checkpoint of an exhaustive read model; hashes, a space and the position follow
 _APPENDED = 2  # the first byte of the position of an append; 1 is that of a reader
-_without_client = Strictness(False)  # so that each process warns once
 
 
-def since(time: Time) -> str:
-    """The position before the events that were stored at a time or later. It goes by their `time`."""
-    _without_client.check_zone(time, None)
+def since(time: Time, *, strict: bool | None = None) -> str:
+    """The position before the events that were stored at a time or later. It goes by their commit time, and not by the
+    `time` that a writer has given them. With `strict=False`, a time without a zone is local."""
+    check_zone(time, strict)
     return f"{SINCE}{milliseconds(time)}"
 
 

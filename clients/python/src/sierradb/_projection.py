@@ -6,11 +6,12 @@ from itertools import groupby
 from typing import Any, TypeAlias
 
 from ._callbacks import refuse_deferred, refuse_unfinished
-from ._cases import cases_of
-from ._events import Event, New, event_with, texts, value_of
+from ._cases import IGNORE, Origin, origin_of
+from ._events import Event, SierraError, event_with, texts, value_of, without_data
 from ._forget import ERASED, FORGOTTEN
-from ._query import Query, QueryItem, filter_of, matches, narrowing
-from ._strict import Strictness, check_flag
+from ._query import Query, QueryItem, filter_of, narrowing
+from ._revisions import code_of
+from ._strict import VERDICT, Strictness, check_flag, is_strict
 
 Apply: TypeAlias = Callable[[Any, Event], object]
 ApplyBatch: TypeAlias = Callable[[Any, list[Event]], object]
@@ -35,24 +36,36 @@ class Projection:
         apply_batch: ApplyBatch | None,
         on_forgotten: Apply | None,
         erased: bool,
-        exhaustive: bool,
+        allow_deleted: bool,
+        strict: bool | None,
         awaits: bool,
     ) -> None:
         if (apply is None) == (apply_batch is None):
             raise TypeError("a read model takes either apply or apply_batch")
         for name, handler in ("apply", apply), ("apply_batch", apply_batch), ("on_forgotten", on_forgotten):
             refuse_deferred(name, handler, awaits=awaits)
+        origin = origin_of(apply or apply_batch)
+        _check_cases(origin, query)
+        if origin is None and on_forgotten is None:
+            raise TypeError(
+                "a read model must say what becomes of a forgotten stream: pass on_forgotten, a function that removes "
+                "its rows, or IGNORE if the tables have no personal data"
+            )
+        self.is_exhaustive = origin is not None and not origin.cases._ignores_others
+        if on_forgotten is None and origin and origin.ignores_notices:
+            on_forgotten = IGNORE
         self.query = query
         self._apply, self._apply_batch, self._on_forgotten = apply, apply_batch, on_forgotten
-        self.handler = apply or apply_batch
+        self.code = code_of(origin.cases if origin else apply or apply_batch)
+        self.allows_deleted = bool(check_flag("allow_deleted", allow_deleted))
+        self.is_strict = is_strict(strict)
         self._erased = erased
         self.awaits = awaits
         self._snapshots = any(prefix.startswith(_SNAPSHOTS) for prefix in query.prefixes)
         self.names = tuple(sorted({name for item in query.items for name in item.names} - {FORGOTTEN}))
-        self.is_exhaustive = bool(check_flag("exhaustive", exhaustive))
-        self._ignored = frozenset(cases_of(self.handler, query)._ignored if exhaustive else ()) - {FORGOTTEN}
+        self._ignored = frozenset(origin.cases._ignored if origin and self.is_exhaustive else ()) - {FORGOTTEN}
         self._special = _SPECIAL | self._ignored
-        self.filter = filter_of(Query([], query.prefixes)) if exhaustive else self.filter_without(())
+        self.filter = filter_of(Query([], query.prefixes)) if self.is_exhaustive else self.filter_without(())
 
     def filter_without(self, names: tuple[str, ...]) -> list[str]:
         """The filter of the query, if it lacked some names. A checkpoint is valid with one filter only, so the filter
@@ -70,22 +83,35 @@ class Projection:
         if e.name not in _SPECIAL or e.name in self._ignored:
             return e.name not in self._ignored
         if e.name == FORGOTTEN:
-            return self._on_forgotten is not None or matches(self.query, New(e.stream, e.name, tags=e.tags))
+            return self._on_forgotten is not IGNORE
         return (self._snapshots or not e.stream.startswith(_SNAPSHOTS)) and (self._erased or e.name != ERASED)
 
-    def calls(self, events: list[Event], strictness: Strictness) -> Iterable[tuple[Any, Iterable[Any]]]:
+    def false_notice(self, events: list[Event]) -> Event | None:
+        """An event of the program that a handler would take for the notice of `forget`."""
+        if self._on_forgotten is IGNORE or not self.is_strict:
+            return None
+        return next((e for e in events if e.name == FORGOTTEN and e.payload), None)
+
+    def calls(self, events: list[Event]) -> Iterable[tuple[Any, Iterable[Any]]]:
         """The handlers for some events in their order, each with the arguments of its calls."""
         runs: Iterable[tuple[bool, Iterable[Event]]] = [(False, events)] if events else []
         if not self._special.isdisjoint([e.name for e in events]):
-            has_callback = self._on_forgotten is not None
+            has_callback = self._on_forgotten is not None  # a batched projection gets the notices in its batches
             runs = groupby(filter(self.selects, events), lambda e: has_callback and e.name == FORGOTTEN)
         for is_notice, run in runs:
             given = [_for_handler(e) for e in run]
-            if is_notice and any(e.payload for e in given):
-                remedy = "give your own events another name"
-                strictness.doubt(f"an event named Forgotten has data, but counts as the notice of forget; {remedy}")
             each = self._on_forgotten if is_notice else self._apply
             yield (self._apply_batch, [given]) if each is None else (each, given)
+
+
+def _check_cases(origin: Origin | None, query: Query) -> None:
+    """A model is exhaustive only if it has both the handler and the query of its projection."""
+    declared = origin or origin_of(query)
+    if declared and not declared.cases._ignores_others and (origin is None or origin.items != query.items):
+        raise TypeError(
+            "a projection with another query or handler would pass over the types without a case: add the case "
+            "ignore_others(), or keep its query, and wrap its handler with functools.wraps"
+        )
 
 
 def _for_handler(e: Event) -> Event:
@@ -99,12 +125,19 @@ def _for_handler(e: Event) -> Event:
 class Work:
     """One try at a batch. `event` is the one that a handler got last, or the first of those that it got together."""
 
-    def __init__(self, projection: Projection, events: list[Event], strictness: Strictness) -> None:
-        self._calls = projection.calls(events, strictness)
+    def __init__(self, projection: Projection, events: list[Event]) -> None:
+        self._calls = projection.calls(events)
+        self._false_notice = projection.false_notice(events)
         self._awaits = projection.awaits
         self.event: Event | None = None
 
     async def __call__(self, connection: Any) -> None:
+        if self._false_notice:
+            self.event = self._false_notice
+            raise SierraError(
+                f"{VERDICT}an event named Forgotten has data, but would count as the notice of forget; give your own "
+                "events another name. If it is a notice, give the read model strict=False"
+            )
         if self._awaits:
             connection = _Watched(connection)
         for handler, arguments in self._calls:
@@ -113,7 +146,8 @@ class Work:
                 result = handler(connection, argument)
                 if self._awaits:
                     if not inspect.isawaitable(result):
-                        raise TypeError("a handler can't have awaited its statements: define it with `async def`")
+                        text = "a handler can't have awaited its statements: define it with `async def`"
+                        raise without_data(TypeError(text))
                     result = await result
                     connection._check_awaited()
                 if result is not None:
@@ -148,4 +182,4 @@ class _Watched:
             if inspect.getcoroutinestate(call) == inspect.CORO_CREATED:
                 call.close()  # a task would run it outside the transaction
         if unfinished:
-            raise TypeError(f"a handler has returned without awaiting {unfinished[0].__qualname__}")
+            raise without_data(TypeError(f"a handler has returned without awaiting {unfinished[0].__qualname__}"))

@@ -1,11 +1,12 @@
 """The codec for a model of pydantic. The client never imports that package: a program that has a model has done so."""
 
 import sys
-from functools import partial
+from collections.abc import Iterator
+from functools import cached_property
 from typing import Any
 
-from ._codec import Codec, Form, Misfit, codec_of
-from ._read_check import Fields, Path, fields_of
+from ._codec import EMPTY_DEFAULTS, Codec, Form, Misfit, codec_of
+from ._read_check import Aliases
 
 
 def is_model(kind: Any) -> bool:
@@ -15,9 +16,12 @@ def is_model(kind: Any) -> bool:
 
 def codec_for(kind: Any, form: Form) -> Codec[Any]:
     """The codec for what a program gives as the data of an event type, or as a snapshot_codec."""
-    if (is_model(kind) or isinstance(kind, Codec)) and (form.camel_case or form.keep_offsets is False):
+    if not is_model(kind) and not isinstance(kind, Codec):
+        return codec_of(kind, form)
+    if form.camel_case or not form.keep_offsets:
         raise TypeError("camel_case and keep_offsets=False are for dataclasses: a model or a Codec has its own rules")
-    return codec_of(_codec_of_model(kind) if is_model(kind) else kind, form)
+    form.has_code = True
+    return kind if isinstance(kind, Codec) else _codec_of_model(kind)
 
 
 def _codec_of_model(model: Any) -> Codec[Any]:
@@ -28,28 +32,83 @@ def _codec_of_model(model: Any) -> Codec[Any]:
     pydantic = sys.modules["pydantic"]
     if tuple(map(int, pydantic.VERSION.split(".")[:2])) < (2, 11):
         raise TypeError(f"{model.__name__} needs pydantic 2.11 or later: install sierradb[pydantic], or pass a Codec")
+    is_overridden = model.model_validate.__func__ is not pydantic.BaseModel.model_validate.__func__
+
+    def encode(data: Any) -> Any:
+        return data.model_dump(mode="json", by_alias=True, warnings=False)  # a warning would quote the data
 
     def decode(value: Any) -> Any:
         try:
-            return model.model_validate(value, strict=False, by_alias=True, by_name=True)
+            validate = model.model_validate if is_overridden else model.__pydantic_validator__.validate_python
+            return validate(value, strict=False, by_alias=True, by_name=True)
         except pydantic.ValidationError as error:  # its text has the data, and so may the deeper parts of its place
             place = error.errors()[0]["loc"][:1]
             names = [name for name, field in model.model_fields.items() if place in ((name,), (field.alias,))]
             raise Misfit(f"{names[0] if names else 'a field'} is missing or invalid") from error
 
-    return Codec(partial(dump, by_alias=True), decode)
+    return Codec(encode, decode)
 
 
-def dump(data: Any, by_alias: bool, **options: bool) -> Any:
-    return data.model_dump(mode="json", by_alias=by_alias, warnings=False, **options)  # a warning would quote the data
+class Declaration:
+    """What the schema of a model tells. It is read at the first use, since a model may name a later class."""
+
+    def __init__(self, model: Any) -> None:
+        self._model = model
+        self._to_json = sys.modules["pydantic_core"].to_json
+
+    def is_unchanged(self, stored: Any, data: Any) -> bool:
+        """Whether the data gives the stored JSON again, so that its read has dropped, converted and made up nothing."""
+        omits = not self.has_code  # an older event may then lack a field, since all defaults are constant
+        try:
+            text = data.__pydantic_serializer__.to_json(data, by_alias=True, exclude_unset=omits, warnings=False)
+            return bool(text == self._to_json(stored))
+        except Exception:  # only the program's own code can encode it
+            return False
+
+    @cached_property
+    def has_code(self) -> bool:
+        """Whether a read calls a function that may change the JSON, or generate a value."""
+        return any(
+            node["type"].startswith("function-")
+            or node.get("default_factory", list) not in EMPTY_DEFAULTS
+            or node.get("post_init")
+            or node.get("custom_init")
+            for node in _nodes(self._model.__pydantic_core_schema__)
+        )
+
+    @cached_property
+    def aliases(self) -> Aliases:
+        aliases: Aliases = {}
+        for node in _nodes(self._model.__pydantic_core_schema__):
+            if node["type"] in ("model-fields", "typed-dict", "dataclass-args"):
+                names = dict(_names(node))
+                if any(read != written for read, written in names.items()):
+                    aliases.setdefault(frozenset(names.values()), {}).update(names)
+        return aliases
 
 
-def is_computed(data: Any, kept: Fields, path: Path) -> bool:
-    try:  # for a round trip, pydantic leaves out each computed_field
-        whole, rest = ([dump(data, alias, round_trip=trip) for alias in (True, False)] for trip in (False, True))
-    except Exception:  # the data is no model, or only the program's own codec can encode it
-        return False
-    # Another part of the model may compute a field of the same name, so the field's own part must write it. The
-    # program's own codec may move all fields. If a read has renamed that part, only the name is left to go by.
-    written = {path[-1] in o for form in (fields_of(whole), kept) for o in form.get(path[:-1], []) if type(o) is dict}
-    return written != {False} and str(whole).count(f"{path[-1]!r}: ") > str(rest).count(f"{path[-1]!r}: ")
+def _nodes(schema: Any) -> Iterator[dict[str, Any]]:
+    """The parts of a core schema, without those that only write."""
+    if isinstance(schema, dict):
+        is_node = isinstance(schema.get("type"), str)
+        if is_node:
+            yield schema
+        for key, part in schema.items():
+            if not (is_node and key in ("default", "metadata", "serialization")):
+                yield from _nodes(part)
+    elif isinstance(schema, list | tuple):
+        for part in schema:
+            yield from _nodes(part)
+
+
+def _names(record: dict[str, Any]) -> Iterator[tuple[str, str]]:
+    """Each key that a class reads or computes, and the key under which it writes that field."""
+    fields = record["fields"]
+    for name, field in fields.items() if isinstance(fields, dict) else [(field["name"], field) for field in fields]:
+        if not field.get("serialization_exclude"):
+            alias = field.get("validation_alias") or name
+            keys = [alias] if isinstance(alias, str) else [p[0] for p in alias if isinstance(p, list) and len(p) == 1]
+            yield from ((key, field.get("serialization_alias") or name) for key in (name, *keys))
+    for field in record.get("computed_fields") or ():
+        written = field.get("alias") or field["property_name"]
+        yield from ((key, written) for key in (field["property_name"], written))

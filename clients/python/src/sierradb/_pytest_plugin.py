@@ -24,13 +24,13 @@ def sierradb_server() -> Iterator[TemporaryServer]:
 
 @pytest.fixture
 def sierradb_client(sierradb_server: TemporaryServer) -> SierraDB:
-    """A strict client of sierradb_server."""
+    """A client of sierradb_server."""
     return sierradb_server.connect()
 
 
 @pytest.fixture
 def sierradb_async_client(request: pytest.FixtureRequest) -> Any:
-    """A strict asyncio client of sierradb_server, for a test that pytest-asyncio or AnyIO runs."""
+    """An asyncio client of sierradb_server, for a test that pytest-asyncio or AnyIO runs."""
     # Only the plugin that runs the test can close the client in the test's event loop.
     if "anyio_backend" in request.fixturenames:
         return request.getfixturevalue("_sierradb_anyio_client")

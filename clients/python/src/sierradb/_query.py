@@ -72,7 +72,7 @@ def _text(word: object) -> str:
 
 
 def checked_filter(strictness: Strictness, query: Query, strict: bool | None) -> list[str]:
-    """`filter_of`, which also reports probable mistakes."""
+    """`filter_of`, which also refuses probable mistakes."""
     words = filter_of(query)
     strictness.check_prefix_list(query.prefixes, strict)
     for item in query.items:

@@ -1,140 +1,151 @@
-"""Finds the stored fields that a read drops or converts."""
+"""Finds the stored fields that a model of pydantic, a `Codec` or an upcaster has not read.
+
+A field was read if it comes back when the data is encoded again, or if the code has looked it up. Any other field is
+set to null for one more read, and was read only if that changes the result.
+"""
 
 import re
-from collections.abc import Callable, Container, Iterable, Iterator
-from contextlib import suppress
-from typing import Any, NoReturn
+from collections.abc import Callable, Container
+from itertools import zip_longest
+from typing import Any
 
-Path = tuple[str, ...]  # the keys that lead to a field
-Fields = dict[Path, list[Any]]
+from ._codec import VARIES, Misfit, UnknownField, name_of
+from ._difference import difference
+from ._events import copied
 
-_TRIES_MAX = 1000
-_NESTED_MAX = 200  # lower, so that the keys of a map leave room for the outer fields
-_VALUES_PER_TRY = 200  # a try with a larger event takes longer, and so counts as several
+# For the keys that a class writes: each key that it reads, with the key under which it writes that field.
+Aliases = dict[frozenset[str], dict[str, str]]
+
+_ITERATED = object()  # among the lookups of an object whose values the code has got all at once
 _DAY = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 
 
-class _Unusable:
-    """Stands in for a field's value. Python itself refuses most other uses of it."""
+def _noting(method: Callable[..., Any]) -> Callable[..., Any]:
+    def call(self: "_Watched", *arguments: Any) -> Any:
+        self.lookups.add(arguments[0] if arguments else _ITERATED)
+        return method(self, *arguments)
 
-    def __eq__(self, other: object = None) -> NoReturn:
-        raise TypeError
-
-    __bool__ = __eq__
-
-
-class _Key(str):
-    """Notes whether a decoder looks it up, since a lenient one gives its default for a wrong value, too."""
-
-    is_used = False
-    __hash__ = str.__hash__
-
-    def __eq__(self, other: object) -> bool:
-        self.is_used |= str(self) == other
-        return str(self) == other
+    return call
 
 
-class FieldCheck:
-    """Finds the fields that a codec or an upcaster does not read. A function declares no fields, so the check calls it
-    again without a field, and with a wrong value. `rewrite` returns JSON, so that its results can be compared."""
+class _Watched(dict[str, Any]):
+    """An object of JSON that notes its lookups. `**` and a merge make none, since their receiver may drop a field."""
 
-    def __init__(self, rewrite: Callable[[Any], Any]) -> None:
-        self.watched: set[str] = set()  # the fields whose only value so far may happen to equal their default
-        self.named: set[str | Path] = set()  # the fields that it has found unused
-        self._rewrite = rewrite
-        self._first: dict[str, int] = {}  # the hash of each field's first value
-        self._tried: set[Path] = {()}
-        self._tries = 0
+    lookups: set[object]
+    __getitem__ = _noting(dict.__getitem__)
+    __contains__ = _noting(dict.__contains__)
+    get = _noting(dict.get)
+    pop = _noting(dict.pop)
+    items = _noting(dict.items)
+    values = _noting(dict.values)
 
-    def lost(self, value: Any, stored: Fields, kept: Fields, wrong: object) -> Iterator[Path]:
-        """`unused` for a codec, which is tried only with the fields that have not come back as they were stored."""
-        for path, values in stored.items():
-            if path and (path[-1] in self.watched or (path[-1] not in self._first and len(self._first) < _NESTED_MAX)):
-                is_same = self._first.setdefault(path[-1], hash(_leaves(values))) == hash(_leaves(values))
-                (self.watched.add if is_same else self.watched.discard)(path[-1])
-        changed = [path for path, values in stored.items() if _leaves(values) != _leaves(kept.get(path, []))]
-        # Each value of a map may be stored in another spelling, so half of the tries are left for missing fields.
-        due = (path for path in changed if path not in kept or not path[1:] or self._tries < _NESTED_MAX // 2)
-        return self.unused(value, due, stored.keys() - kept.keys(), wrong)
 
-    def unused(self, value: Any, paths: Iterable[Path], gone: set[Path], wrong: object = _Unusable()) -> Iterator[Path]:
-        for path in (p for p in paths if p not in self._tried and self._tries < (_NESTED_MAX if p[1:] else _TRIES_MAX)):
-            # The parts of an unused field need no try. Each value of a map may have such a field, so one that is gone
-            # is known by its key. That key may still be in use elsewhere, where the field is not gone.
-            names = [key if path[:n] in gone else path[:n] for n, key in enumerate(path, 1)]
-            if self.named.isdisjoint(names):
-                self._tried.add(path)
-                self._tries += 1 + sum(map(len, fields_of(value).values())) // _VALUES_PER_TRY
-                if not self._uses(value, path, wrong):
-                    self.named.add(names[-1])
-                    yield path
+class ReadCheck:
+    """Checks one read, in which `decode` has made `data` of `stored`. Only a model of pydantic has `aliases`."""
 
-    def _uses(self, value: Any, path: Path, wrong: object) -> bool:
+    def __init__(
+        self,
+        stored: Any,
+        decode: Callable[[Any], Any],
+        data: Any,
+        may_skip: Callable[[str], bool],
+        unstored: Container[str],
+        aliases: Aliases | None,
+    ) -> None:
+        self._stored = stored
+        self._decode = decode
+        self._data = data
+        self._may_skip = may_skip
+        self._unstored = unstored
+        self._aliases = aliases
+        self._lookups: dict[int, set[object]] = {}  # by the id of a stored object
+        self._effective: set[object] = set()  # the fields whose null has changed the result
+
+    def read_again(self) -> None:
+        """Notes what the code looks up, and refuses a result that differs from the first."""
         try:
-            spoiled = _copy(value, path, {} if wrong is None else {path[-1]: wrong})
-            same, without = self._rewrite(_copy(value, (), {})), self._rewrite(_copy(value, path, {}))
-            has_effect = not same == without == self._rewrite(spoiled)
-        except Exception:
+            again = self._decode(self._watched(self._stored))
+        except Exception:  # the code takes no subclass of dict
+            again = self._decode(copied(self._stored))
+        if (field := difference(self._data, again, unstored=self._unstored)) is not None:
+            raise Misfit(f"data{field} {VARIES}")
+
+    def compare(self, stored: Any, encoded: Any) -> None:
+        """Takes a part of the stored JSON, and the part that the data has in its place, or None."""
+        if type(stored) is list:
+            for part, other in zip_longest(stored, encoded if type(encoded) is list else ()):
+                if type(part) is dict or type(part) is list:
+                    self.compare(part, other)
+        elif type(stored) is dict:
+            self._compare_fields(stored, encoded if type(encoded) is dict else {})
+
+    def _compare_fields(self, stored: dict[str, Any], encoded: dict[str, Any]) -> None:
+        lookups = self._lookups.get(id(stored), ())
+        aliases = self._aliases.get(frozenset(encoded)) if self._aliases else None
+        if aliases and len({aliases.get(key, key) for key in stored}) < len(stored):
+            aliases = {}  # a field is stored under two of its names, and only one of them is read
+        for key, part in stored.items():
+            kind, other = type(part), encoded.get(key)
+            if part is None or (kind is type(other) and kind is not dict and kind is not list and part == other):
+                continue
+            written = key if aliases is None else aliases.get(key)
+            if self._aliases is not None and written in encoded:
+                other = encoded[written]
+                if _is_converted(part, other):
+                    raise Misfit(f"data.{name_of(key)} is stored with another type, so its meaning would be a guess")
+            elif part == other:
+                continue
+            elif key not in lookups and not (key in encoded and (kind is dict or _ITERATED in lookups)):
+                if self._may_skip(key):
+                    continue
+                if not self._has_effect(stored, key, encoded):
+                    raise UnknownField(key)
+            if kind is dict and other is None:  # a map that has got another name must not cost a read for each key
+                other = next((o for o in encoded.values() if type(o) is dict and o.keys() == part.keys()), None)
+            self.compare(part, other)
+
+    def _has_effect(self, stored: dict[str, Any], key: str, encoded: dict[str, Any]) -> bool:
+        """One read serves all objects of the event that have the same keys before and after, such as its lines."""
+        field = key, tuple(stored), tuple(encoded)
+        if field in self._effective:
             return True
-        # A lookup excuses only a field that the codec writes, even if it writes null.
-        key = _Key(path[-1])
-        with suppress(Exception):  # some libraries refuse a subclass of str
-            if not has_effect and type(wrong) is list and _copy(same, path, {}) != same:
-                self._rewrite(_copy(value, path, {key: wrong}))
-        return has_effect or key.is_used
+        part = stored[key]
+        stored[key] = None
+        without = copied(self._stored)
+        stored[key] = part
+        try:
+            has_effect = difference(self._data, self._decode(without), unstored=self._unstored) is not None
+        except Exception:
+            has_effect = True
+        if has_effect:
+            self._effective.add(field)
+        return has_effect
+
+    def _watched(self, value: Any) -> Any:
+        if type(value) is list:
+            return list(map(self._watched, value))
+        if type(value) is not dict:
+            return value
+        watched = _Watched(zip(value, map(self._watched, value.values()), strict=True))
+        watched.lookups = self._lookups[id(value)] = set()
+        return watched
 
 
-def _copy(value: Any, path: Path, other: dict[str, object]) -> Any:
-    """A deep copy of JSON, which has the fields of `other` in place of the field at a path."""
-    if type(value) is not dict:
-        return [_copy(part, path, other) for part in value] if type(value) is list else value
-    copy = {key: _copy(part, path[1:] if path[:1] == (key,) else (), other) for key, part in value.items()}
-    if len(path) == 1 and copy.pop(path[0], None) is not None:
-        copy |= other
-    return copy
+def _is_converted(stored: Any, encoded: Any) -> bool:
+    """Whether a value has got another type of JSON, or its digits have become a time."""
+    if type(stored) is dict and type(encoded) is dict:
+        return False
+    before, after = _elements(stored), _elements(encoded)
+    if after and not _kinds(before) <= _kinds(after):
+        return True
+    return _count(str.isdigit, before) > _count(str.isdigit, after) and _count(_DAY.match, after) > 0
 
 
-def shape_of(value: Any, watched: Container[str], is_watched: bool = False) -> object:
-    """It is the same for all JSON with the same fields and types, and with the same values in the watched fields."""
+def _elements(value: Any) -> list[Any]:
+    """The elements of a list count together, since a set has no order."""
     if type(value) is list:
-        return frozenset([shape_of(part, watched, is_watched) for part in value])
-    if type(value) is not dict:
-        return type(value), value if is_watched else value.isdigit() if type(value) is str else None
-    shape: list[object] = []
-    for key, part in value.items():  # it makes no call for a scalar, because each read takes this time
-        kind = type(part)
-        if kind is dict or kind is list:
-            shape += key, shape_of(part, watched, key in watched)
-        else:
-            shape += key, kind, part if key in watched else part.isdigit() if kind is str else None
-    return tuple(shape)
-
-
-def fields_of(value: Any, skipped: Container[object] = ()) -> Fields:
-    """The values of each field, without nulls. It takes the elements of a list together, since a set has no order."""
-    fields: Fields = {}
-    parts: list[tuple[Path, Any]] = [((), value)]
-    for path, part in parts:
-        if type(part) is list:
-            parts += [(path, element) for element in part]
-        elif part is not None:
-            fields.setdefault(path, []).append(part)
-            if type(part) is dict:
-                parts += [((*path, key), inner) for key, inner in part.items() if (*path, key) not in skipped]
-    return fields
-
-
-def converted(stored: Fields, kept: Fields) -> Iterator[str]:
-    """The fields that have got another type of JSON, or whose digits have become a time."""
-    for path, values in stored.items():
-        if path and (others := kept.get(path)):
-            is_time = _count(str.isdigit, values) > _count(str.isdigit, others) and _count(_DAY.match, others)
-            if is_time or _kinds(values) - _kinds(others):
-                yield path[-1]
-
-
-def _leaves(values: list[Any]) -> frozenset[Any]:
-    return frozenset(dict if type(value) is dict else value for value in values)
+        return [element for part in value for element in _elements(part)]
+    return [] if value is None else [value]
 
 
 def _kinds(values: list[Any]) -> set[type]:

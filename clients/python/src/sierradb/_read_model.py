@@ -1,6 +1,7 @@
 """A read model, as programs get it from the two clients."""
 
 import asyncio
+import logging
 import os
 import threading
 from collections.abc import Coroutine
@@ -9,9 +10,9 @@ from typing import Any, Self
 
 from ._connections import finish
 from ._events import Duration, Key, seconds
+from ._failures import log_failure, summary_of
 from ._model import Model, Wait
 from ._runner import Runner
-from ._strict import log
 
 
 class _Instance:
@@ -38,7 +39,8 @@ class _Instance:
         try:
             await runner.run()
         except Exception as e:
-            log.exception("the read model %s has stopped", self._model.name)
+            line = f"the read model {self._model.name} has stopped: {summary_of(e)}"
+            log_failure(logging.ERROR, line, e, self._model.client.commands.log_error_texts)
             done.set_exception(e)
         finally:
             if not done.done():
@@ -64,7 +66,7 @@ class ReadModel(_Instance):
 
     def run(self) -> None:
         """Applies events until `stop`, or until the client is closed. It outlasts outages, and retries an event for
-        which the handler fails. It raises only what no retry can cure, such as WRONGPOS."""
+        which the handler fails. It raises only what no retry can cure, such as WRONGPOS or `IncompleteHistory`."""
         finish(self._begin().run())
 
     def start(self) -> Self:

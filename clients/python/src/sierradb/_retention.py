@@ -7,7 +7,7 @@ from typing import Any
 from ._core import Commands, Give, Steps
 from ._events import OMITTED, Duration, SierraError
 from ._query import check_prefix
-from ._strict import check_flag
+from ._strict import check_flag, is_strict
 
 _LONGEST = timedelta.max // timedelta(milliseconds=1)
 
@@ -62,7 +62,7 @@ def keep(
         commands.strictness.suspect(mistake, strict)
     if check_flag("force", force) and limits:
         limits.append("FORCE")
-    elif stream is None and commands.strictness.refuses(strict) and limits:
+    elif stream is None and is_strict(strict) and limits:
         limits.append("STRICT")
     effect = f"the policy may have been {'set' if limits else 'removed'} by a try without a reply: look at policies()"
     yield from commands.ask(["EKEEP", *words, *limits], effect=effect)

@@ -16,7 +16,7 @@ _PRINTED = re.compile(r"<(bound method |coroutine object |(WSGI|ASGI)?Request[: 
 def check_text(strictness: Strictness, content: str | bytes) -> None:
     if isinstance(content, str) and _PRINTED.search(content):
         cause = "with_content has got the printed form of an object, which can't tell two requests apart"
-        strictness.doubt(f"{cause}; pass the bytes of the body, or their HMAC")
+        strictness.suspect(f"{cause}; pass the bytes of the body, or their HMAC")
 
 
 def hash_of(id: str, target: str, content: bytes | None) -> str:
@@ -43,11 +43,14 @@ def check_content(commands: Commands, id: str, request_hash: str) -> Asking[str 
     return stored[b"event_name"].decode(errors="replace") if stored_hash else None
 
 
-def note_target(strictness: Strictness, id: str, target: str, strict: bool) -> None:
+def check_target(strictness: Strictness, id: str, target: str, strict: bool | None) -> None:
     first = strictness.requests.get(id, target)
+    if first != target:
+        cause = "one request id is used for two streams or keys, so a transaction could be lost or stored twice"
+        strictness.suspect(f'{cause}; give "{first}" and "{target}" a step each', strict)
+
+
+def note_target(strictness: Strictness, id: str, target: str) -> None:
     if len(strictness.requests) >= RECENT:
         strictness.requests.clear()
-    strictness.requests[id] = first
-    if first != target:
-        cause = "one request id is used for two streams or keys, so a transaction can be lost or stored twice"
-        strictness.doubt(f'{cause}; give "{first}" and "{target}" a step each', strict)
+    strictness.requests.setdefault(id, target)

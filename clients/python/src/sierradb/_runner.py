@@ -3,18 +3,20 @@
 Both clients share these coroutines, as they share those of `_connections`.
 """
 
+import logging
 import time
 from functools import partial
 
-from ._backlog import Backlog, described, page_of
-from ._cases import identity_of
+from ._backlog import ALLOW_DELETED, Backlog, described, page_of
 from ._checkpoints import RunCheckpoint
 from ._connections import Connections
 from ._core import PAGE, is_outage
 from ._events import Closed, Event, SierraError
+from ._failures import log_failure, summary_of
 from ._filter_change import Checked
 from ._forks import ForkGuard
 from ._model import Model
+from ._pages import refuse_trimmed, reporting_trims
 from ._positions import digest_of, split_checkpoint
 from ._projection import Work
 from ._strict import log
@@ -23,7 +25,7 @@ _BLOCK = 1000  # milliseconds; less than a standby waits, since a read that skip
 _LOOK_EVERY, _LOOKS = 0.5, 3  # a standby takes over once the checkpoint has stood still for so many looks
 _TRIES_UNTIL_END = 3
 _REMIND_EVERY = 30  # tries, which take a minute
-_FINAL = {"WRONGPOS", "INCONSISTENT", "INVALIDARG", "SYNTAX", "NOPERM", "NOAUTH", "WRONGPASS"}
+_FINAL = {"WRONGPOS", "INCOMPLETE", "INCONSISTENT", "INVALIDARG", "SYNTAX", "NOPERM", "NOAUTH", "WRONGPASS"}
 
 
 class Runner:
@@ -69,11 +71,12 @@ class Runner:
             raise Closed
 
     def _check_name(self) -> None:
-        name, handler = self._model.name, identity_of(self._model.projection.handler)
-        if self._client.handlers.setdefault(name, handler) != handler:
-            self._strictness.doubt(
+        name, projection = self._model.name, self._model.projection
+        if self._client.handlers.setdefault(name, projection.code) != projection.code:
+            self._strictness.suspect(
                 f"two handlers run as the read model {name}; in one database, each gets only a part of the events, so "
-                "give each its own name"
+                "give each its own name. If they have separate databases, pass strict=False",
+                projection.is_strict,
             )
 
     async def _follow(self, own: Connections, goal: Backlog | None) -> bool:
@@ -85,9 +88,15 @@ class Runner:
         block, patience = (1, None) if self._until_end else (_BLOCK, 1.0)
         while not self._has_ended():
             words = ["EPREAD", "*", "FROM", position or 0, *only, "COUNT", PAGE, "BLOCK", block]
-            words += ["PACKED", "WITHPOSITIONS"]
+            words += ["PACKED", "WITHPOSITIONS", *reporting_trims(self._model.projection.allows_deleted)]
             asking = self._client.commands.ask(words, waits=True, follows=True, timeout=patience)
-            page = page_of(await self._client.ask(asking, own))
+            reply = await self._client.ask(asking, own)
+            if b"trimmed" in reply:  # another instance may have read those events in time
+                await self._checkpoint.await_lock(self._at.stored)
+                if await self._checkpoint.load() != self._at.stored:
+                    return False
+            refuse_trimmed(reply, ALLOW_DELETED)
+            page = page_of(reply)
             events, position = held + page.events, page.position
             cut = _start_of_transaction(events, len(events) - 1) if page.more and events else len(events)
             whole, held = events[:cut], events[cut:]
@@ -108,7 +117,7 @@ class Runner:
     async def _commit(self, events: list[Event], position: str) -> bool:
         """Returns False if the checkpoint was elsewhere. It halves a batch that fails, down to one transaction."""
         at, to = self._at.stored, self._model.filter_check.after(self._at, events, position)
-        work = Work(self._model.projection, events, self._strictness)
+        work = Work(self._model.projection, events)
         writes = self._checkpoint.writes
         watched = sum(map(self._model.projection.selects, events)) if writes.is_active else 0
         try:
@@ -128,7 +137,7 @@ class Runner:
             if cut == 0:
                 where = f"the read model {self._model.name} can't apply the transaction of {described(work.event)}"
                 raise SierraError(
-                    f"STUCK {where}: {type(e).__name__}: {e}. Correct this reader and deploy it. Only as a last "
+                    f"STUCK {where}: {summary_of(e)}. Correct this reader and deploy it. Only as a last "
                     'resort, correct the event by replacing it: see "Correct a wrong event" in docs/guides/changes.md'
                 ) from e
         else:
@@ -186,11 +195,12 @@ class Runner:
         elif isinstance(error, SierraError):
             is_stuck = error.code == "STUCK"
             kind = str(error).partition("): ")[0]  # the text of the handler's error may differ in each try
-        text = "the read model %s will try again: %s"
-        if kind not in self._logged:
-            log.warning(text, self._model.name, _one_line(error), exc_info=error.__cause__ if is_stuck else None)
-        elif kind != "outage" and isinstance(error, SierraError) and self._failures % _REMIND_EVERY == 0:
-            log.warning(text, self._model.name, _one_line(error))
+        line = f"the read model {self._model.name} will try again: {_one_line(error)}"
+        is_due = kind != "outage" and isinstance(error, SierraError) and self._failures % _REMIND_EVERY == 0
+        if kind not in self._logged and is_stuck and error.__cause__:
+            log_failure(logging.WARNING, line, error.__cause__, self._client.commands.log_error_texts)
+        elif kind not in self._logged or is_due:
+            log.warning("%s", line)
         self._logged.add(kind)
 
     async def _pause(self, seconds: float) -> None:
@@ -203,7 +213,8 @@ class Runner:
 
 
 def _one_line(error: Exception) -> str:
-    """The text of an error. One of a pool or a framework is followed by that of the database, if it wraps that."""
+    """The text of an error that has come from no handler. One of a pool or a framework is followed by that of the
+    database, if it wraps that."""
     text = str(error) or type(error).__name__
     if not isinstance(error, SierraError) and error.__cause__ and str(error.__cause__) not in text:
         text += f": {error.__cause__}"

@@ -13,6 +13,7 @@ from concurrent.futures import Future
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from typing import Any
 
+from . import _keepalive
 from ._cancellation import keeping_cancellation
 from ._events import SierraError
 from ._forks import note_borrowed
@@ -47,9 +48,9 @@ def serves_any_thread(connect: Any) -> bool:
 
 
 @asynccontextmanager
-async def borrow(connect: Callable[[], Any], awaits: bool) -> AsyncIterator["Session"]:
+async def borrow(connect: Callable[[], Any], awaits: bool, is_brief: bool = False) -> AsyncIterator["Session"]:
     """Rolls back what the block has not committed, before a pool can commit it. A transaction that was open before
-    stays as it is, unless the block calls `take_over`."""
+    stays as it is, unless the block calls `take_over`. A loan `is_brief` if it only reads the checkpoint."""
     async with AsyncExitStack() as stack:
         if awaits:
             stack.enter_context(keeping_cancellation())
@@ -69,6 +70,9 @@ async def borrow(connect: Callable[[], Any], awaits: bool) -> AsyncIterator["Ses
         stack.push_async_callback(session.rollback)
         await session.connect()
         note_borrowed(session.driver)
+        if is_brief:
+            stack.callback(_keepalive.limit_silence, session.driver, _keepalive.SILENCE_MAX)
+        _keepalive.limit_silence(session.driver, _keepalive.BRIEF_SILENCE_MAX if is_brief else _keepalive.SILENCE_MAX)
         yield session
 
 

@@ -141,13 +141,13 @@ class Snapshots:
             return None
 
     def _warn(self, cause: str, error: Exception | str) -> None:
-        self._commands.strictness.doubt(f'{cause} (revision "{self._revision}"); "{self._stream}": {error}')
+        self._commands.strictness.hint(f'{cause} (revision "{self._revision}"); "{self._stream}": {error}')
 
 
 def warn_of_inexact(commands: Commands, part: str, revision: str | None) -> None:
-    commands.strictness.doubt(
-        f'{part} of "{revision}" does not come back from a snapshot as it is, so loads read all events, and may be '
-        "wrong if some are deleted; correct the state as docs/guides/values.md shows. If no result depends on the "
+    commands.strictness.hint(
+        f'{part} of "{revision}" does not come back from a snapshot as it is, so loads read all events, and '
+        "fail if some are deleted; correct the state as docs/guides/values.md shows. If no result depends on the "
         "change, give the aggregate trust_snapshots=True, at the risk of wrong states without a warning"
     )
 

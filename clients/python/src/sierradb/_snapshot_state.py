@@ -12,7 +12,7 @@ from ._state import content_of
 
 def payload_of(state: Any, what: str, codec: Codec[Any] | None) -> tuple[bytes, str]:
     """The JSON of a state, and the part, if any, that comes back changed. It raises TypeError for an unequal copy."""
-    cause: Exception | None = None
+    cause: Exception | None = None  # its text may quote the state
     try:
         payload = compact(codec.encode(state) if codec else state) or b"null"
         copy = codec.decode(json.loads(payload)) if codec else json.loads(payload)

@@ -1,9 +1,11 @@
 """The spans of appends, loads and decisions."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import NamedTuple, Protocol, runtime_checkable
 from urllib.parse import urlsplit
+
+from ._failures import end_span
 
 
 class TracedCall(NamedTuple):
@@ -24,30 +26,26 @@ class CallTracing(Protocol):
 
 
 class Spans:
-    def __init__(self, tracing: object, url: str) -> None:
+    def __init__(self, tracing: object, url: str, has_texts: bool) -> None:
         self._tracing = tracing if isinstance(tracing, CallTracing) else None
         self._url = url
+        self._has_texts = has_texts
 
     def around(self, operation: str, target: object) -> AbstractContextManager[None]:
         if self._tracing is None:
             return nullcontext()
         node = urlsplit(self._url)
-        return _inside(self._tracing, TracedCall(operation, str(target), node.hostname or "", node.port or 0))
+        call = TracedCall(operation, str(target), node.hostname or "", node.port or 0)
+        return _inside(self._tracing, call, self._has_texts)
 
 
 @contextmanager
-def _inside(tracing: CallTracing, call: TracedCall) -> Iterator[None]:
-    """Unlike `with`, it lets no hook hide a failure."""
+def _inside(tracing: CallTracing, call: TracedCall, has_texts: bool) -> Iterator[None]:
     span = tracing.wrap_call(call)
     span.__enter__()
     try:
         yield
     except BaseException as e:
-        span.__exit__(type(e), e, e.__traceback__)
+        end_span(span, e, has_texts)
         raise
-    span.__exit__(None, None, None)
-
-
-def first_stream(events: object) -> str:
-    """The events have not been checked yet."""
-    return getattr(events[0], "stream", "") if isinstance(events, Sequence) and events else ""
+    end_span(span, None, has_texts)

@@ -1,4 +1,4 @@
-"""Calls that are valid, but probably mistakes. A strict client refuses them, and another one logs a warning."""
+"""Calls that are valid, but probably mistakes. The client refuses them, unless the call says strict=False."""
 
 import logging
 import re
@@ -17,33 +17,23 @@ log = logging.getLogger("sierradb")
 class Strictness:
     """What one client does about mistakes. In its functions, `strict` is the option of a call, or None."""
 
-    def __init__(self, strict: bool) -> None:
-        self._strict = bool(check_flag("strict", strict))
+    def __init__(self) -> None:
         self._warned: dict[str, object] = {}  # by cause
         self.requests: dict[str, str] = {}  # the stream or key of recent requests, by the id of their first event
         self.revisions: dict[tuple[str, str], int] = {}  # the aggregates of recent loads, by stream and revision
         self.removed_fields: set[tuple[Any, ...]] = set()  # revisions, with the keys of a field that evolve removes
 
-    def refuses(self, strict: bool | None) -> bool:
-        return self._strict if check_flag("strict", strict) is None else bool(strict)
-
     def suspect(self, text: str, strict: bool | None = None) -> None:
-        """Reports a mistake. The text has the form of a server's verdict."""
-        if self.refuses(strict):
+        """Refuses a mistake. The text has the form of a server's verdict, and may be stored as a job's reason."""
+        if is_strict(strict):
             raise SierraError(VERDICT + text)
-        if strict is None:
-            self.warn_once(text)
 
-    def doubt(self, text: str, strict: bool | None = None, refuses: bool = False) -> None:
-        """`suspect` for what a correct program may have done on purpose. That only warns, even in a
-        strict client. A newer call `refuses`, even in a client that is not strict."""
-        if check_flag("strict", strict) is not None and not strict:
-            return
-        if refuses:
-            raise SierraError(VERDICT + text)
-        self.warn_once(text, "probably a mistake")
+    def hint(self, text: str, strict: bool | None = None) -> None:
+        """Logs what a correct program may meet, too."""
+        if is_strict(strict):
+            self.warn_once(text, "probably a mistake")
 
-    def warn_once(self, text: str, headline: str = "a strict client would refuse this call") -> None:
+    def warn_once(self, text: str, headline: str) -> None:
         """Logs rather than warns, because test suites turn Python's warnings into errors."""
         mine = object()
         if self._warned.setdefault(text.partition(";")[0], mine) is mine:  # atomic among threads
@@ -66,26 +56,20 @@ class Strictness:
             self.check_missing(tag, strict)
             if tag != tag.strip():
                 cause = "a tag begins or ends with white space, which makes it another tag"
-                self.suspect(f"{cause}; remove that from {tag!r}", strict)
+                self.suspect(f"{cause}; remove that, as strip does", strict)
 
     def check_missing(self, text: object, strict: bool | None) -> None:
         """Refuses nothing, because the word may come from a user."""
         if isinstance(text, str) and _MISSING.search(text):
             cause = "a stream id, a key or a tag seems to be built from a missing value"
-            self.doubt(f"{cause}; check {text!r}, or pass strict=False", strict)
+            self.hint(f"{cause}; check {text!r}, or pass strict=False", strict)
 
     def check_time(self, time: object, strict: bool | None) -> None:
         """Takes the time of an event. Tests count their times from 0, so the first day of 1970 is no mistake."""
-        self.check_zone(time, strict)
+        check_zone(time, strict)
         if isinstance(time, int | float) and _DAY <= time < 365 * _DAY:
             remedy = f"in place of {time}, give a datetime or its ISO text, such as '2026-01-01'"
             self.suspect(f"the time of an event is in 1970, because a number counts seconds; {remedy}", strict)
-
-    def check_zone(self, time: object, strict: bool | None) -> None:
-        """Refuses nothing, because the time may really be local."""
-        if time is not None and lacks_zone(time):
-            remedy = "give it one, as in datetime.now(UTC), time.replace(tzinfo=UTC) or '2026-03-01T14:30:00Z'"
-            self.doubt(f"a time without a zone is taken as local, so one in UTC is hours off; {remedy}", strict)
 
     def check_scope(self, key: str, prefixes: Sequence[str], strict: bool | None) -> None:
         """A search finds nothing under a prefix that does not go with its key."""
@@ -123,7 +107,7 @@ class Strictness:
     def check_list(self, what: str, values: object, strict: bool | None) -> None:
         """A string in place of a list is one value, whatever it contains."""
         if isinstance(values, str) and "," in values:
-            mistake = f"a comma does not separate {what}; {values!r} is only one of them: give each by itself in a list"
+            mistake = f"a comma does not separate {what}; the text is only one of them: give each by itself in a list"
             self.suspect(mistake, strict)
 
     def check_names(self, names: Sequence[str], strict: bool | None) -> None:
@@ -137,6 +121,25 @@ class Strictness:
 def _home_of(key: str) -> str | None:
     """The hash tag of a key in braces. Any other key may hold streams with any id."""
     return hash_tag(key[1:].removesuffix("}")) if key.startswith("{") else None
+
+
+def check_zone(time: object, strict: bool | None) -> None:
+    if time is not None and lacks_zone(time) and is_strict(strict):
+        raise SierraError(
+            f"{VERDICT}a time without a zone would be taken as local, so one in UTC would be hours off; give it one, "
+            "as in datetime.now(UTC) or '2026-03-01T14:30:00Z'. If it is local, pass strict=False"
+        )
+
+
+def is_strict(strict: bool | None) -> bool:
+    """Takes the option of a call."""
+    return check_flag("strict", strict) is None or bool(strict)
+
+
+def refuse_unsafe(name: str, flag: object, safe: bool, remedy: str) -> None:
+    """Takes an option of which only the safe value exists."""
+    if check_flag(name, flag) not in (None, safe):
+        raise TypeError(f"{name}={flag} is not supported: {remedy}")
 
 
 def check_flag(name: str, flag: object) -> object:

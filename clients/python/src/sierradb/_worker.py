@@ -4,6 +4,7 @@ A client calls `take`, runs the handler inside `handling`, and calls `settle`. B
 `keep_alive`, from a thread or a task.
 """
 
+import logging
 import os
 import socket
 import threading
@@ -14,13 +15,15 @@ from typing import Any
 
 import redis
 
+from ._backlog import described
 from ._cases import Cases
 from ._core import Asked, Commands, Give, Send, Steps, is_outage
-from ._events import Closed, Duration, SierraError, Unknown, cut, seconds
+from ._events import Closed, Duration, SierraError, Unknown, seconds
+from ._failures import log_failure, reason_of, summary_of
 from ._groups import Job, Lease, groups_of, job, state_of
 from ._lineage import Tracing
 from ._outcome import Handling, Later, Park
-from ._strict import log
+from ._strict import is_strict, log
 
 WAIT = 1000  # milliseconds that a read waits for events, and so how long a worker may take to see `close`
 WAIT_UNTIL_END = 100  # the same with `until_end`, before the worker looks at the state of the group
@@ -30,7 +33,6 @@ LATER_MAX = 24 * 86_400_000  # the limit of EGRELEASE
 ACK_EVERY = 0.1  # seconds for which acknowledgements are gathered while a worker has further events
 RENEW_EVERY = 1.0  # seconds between extensions of the leases, unless that is more than a third of the time-out
 DELAYS = (1, 10, 100, 600)  # seconds after the first tries; the last is that after all further ones
-REASON_MAX = 1024  # bytes of a reason that a server keeps; more might exceed its limit for an argument
 
 Dealt = dict[bytes, Any]
 
@@ -76,6 +78,7 @@ class Worker:
         until_end: bool,
         ids_of: str | None,
         handle: object,
+        strict: bool | None,
     ) -> None:
         if commands.closed:
             raise Closed
@@ -83,10 +86,12 @@ class Worker:
             raise TypeError(f"ids_of must be the name of a group: got {ids_of!r}")
         if delay is not None and seconds(delay) > 3600:
             cause = "delay is more than an hour, and doubles with each try"
-            commands.strictness.doubt(f"{cause}; a number counts seconds, and it is {delay}")
+            commands.strictness.hint(f"{cause}; a number counts seconds, and it is {delay}", strict)
         name = name or f"{socket.gethostname()[:100]}-{os.getpid()}"
         self._commands = commands
         self._tracing = tracing
+        self._handle = handle
+        self._strict = is_strict(strict)
         self._group = group
         self._ids_of = ids_of or (group.decode(errors="replace") if isinstance(group, bytes) else group)
         self._until_end = until_end
@@ -145,14 +150,14 @@ class Worker:
                 lists = [item.names for item in listed.query.items] if listed.query else [listed.events or []]
                 skipped = [name for name in names if lists and all(some and name not in some for some in lists)]
                 if listed.name == self._group and skipped:
-                    self._commands.strictness.doubt(
+                    self._commands.strictness.hint(
                         f'the group "{listed.name}" skips events for which its worker has a case; '
                         f"add {', '.join(skipped)} to its filter with update_group. Skipped events don't come again, "
                         "so if some are stored, move those cases to a new group instead"
                     )
 
     def handling(self, taken: Job) -> Handling:
-        return Handling(self._commands.strictness, self._tracing, self._group, self._ids_of, taken)
+        return Handling(self._commands, self._tracing, self._group, self._ids_of, taken, self._strict)
 
     def keep_alive(self) -> Steps:
         """Its errors don't count: `take` renews leases that may be about to end."""
@@ -189,13 +194,9 @@ class Worker:
                 yield from self._postpone(job(e), error)
             elif error is not None:
                 failed = job(e)
-                text = "event %s of group %s has failed in try %d"
-                if is_outage(error):
-                    log.warning(text + ": %s", failed.id, self._group, failed.tries, _reason(error))
-                else:
-                    log.warning(text, failed.id, self._group, failed.tries, exc_info=error)
-                how = self._failure(failed, error)
-                yield from self._ask(["EGFAIL", self._group, failed.receipt, *how, "REASON", _reason(error)])
+                self._log_failure(failed, error)
+                how = [*self._failure(failed, error), "REASON", reason_of(error, self._handle)]
+                yield from self._ask(["EGFAIL", self._group, failed.receipt, *how])
             elif time.monotonic() - b.acked >= ACK_EVERY:
                 yield from self._ack(b)
 
@@ -267,6 +268,14 @@ class Worker:
         delay = min(max(round(1000 * (later.time - time.time())), LATER_MIN), LATER_MAX)
         yield from self._ask(["EGRELEASE", self._group, "DELAY", delay, waiting.receipt])
 
+    def _log_failure(self, failed: Job, error: Exception) -> None:
+        line = f"{described(failed)} of group {self._group} has failed in try {failed.tries}: "
+        line += summary_of(error, self._handle)
+        if is_outage(error):
+            log.warning("%s", line)
+        else:
+            log_failure(logging.WARNING, line, error, self._commands.log_error_texts)
+
     def _failure(self, failed: Job, error: Exception) -> list[Any]:
         before = failed.tries - 1
         if isinstance(error, Park):
@@ -274,13 +283,6 @@ class Worker:
         if self._delay is None:
             return ["DELAY", 1000 * DELAYS[min(before, len(DELAYS) - 1)]]
         return ["DELAY", min(round(self._delay * 1000) << min(before, 6), (1 << 31) - 1)]
-
-
-def _reason(error: Exception) -> str:
-    text = type(error).__name__
-    with suppress(Exception):  # of its __str__
-        text += f": {error}" if str(error) else ""
-    return cut(text, REASON_MAX)
 
 
 def _stream(e: Dealt) -> tuple[bytes, bytes]:

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import inspect
+import sys
 import uuid
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable, Sequence
 from datetime import timedelta
@@ -42,7 +43,7 @@ from ._cluster import Cluster
 from ._connections import Connections, Greet, WorkerConnections
 from ._core import Asking, Commands, Result
 from ._decide import AsyncDecider, AsyncReturned, Found
-from ._events import OMITTED, Appended, Closed, Duration, Event, Expected, Key, New, Stream, Time
+from ._events import OMITTED, Appended, Closed, Duration, Event, Expected, Key, New, Stream, Time, fixed, listed
 from ._forget import Deletion, Erased, Trimmed
 from ._groups import Group, GroupConsumer, GroupState, Job, PendingEvent
 from ._lineage import Correlating, Tracing
@@ -54,8 +55,8 @@ from ._query import Query, narrowing
 from ._read_model import AsyncReadModel
 from ._retention import Policy, PolicyEffect
 from ._selection import select
-from ._spans import Spans, first_stream
 from ._state import State
+from ._strict import refuse_unsafe
 
 CONNECTIONS = 32  # for all that is asked at the same time; a loop of `follow` has one of its own
 
@@ -75,7 +76,7 @@ class SierraDB:
         self,
         url: str = "redis://localhost:9090",
         *,
-        strict: bool = False,
+        strict: bool = True,
         patience: Duration = 30,
         user: str | None = None,
         password: str | None = None,
@@ -84,10 +85,12 @@ class SierraDB:
         name: str | None = None,
         correlation_tag: bool = False,
         tracing: Tracing | None = None,
+        log_error_texts: bool = False,
     ) -> None:
+        refuse_unsafe("strict", strict, True, "every client is strict, so pass it to the calls that need it")
         self._correlating = Correlating(correlation_tag, tracing)
         self._urls = _addresses.nodes(url, user, password, tls, tls_ca, name)
-        self._commands = Commands(patience, len(self._urls), strict, Spans(tracing, self._urls[0]))
+        self._commands = Commands(patience, len(self._urls), tracing, self._urls[0], log_error_texts)
         self._commands.take_options(url)
         self._usual, self._hasty_options, self._waiting = self._commands.options()
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -101,7 +104,7 @@ class SierraDB:
         self._free = Places(CONNECTIONS)
         self._closed = asyncio.Event()
 
-    async def append(
+    def append(
         self,
         stream: str,
         name: str,
@@ -114,39 +117,40 @@ class SierraDB:
         tags: Sequence[str] = (),
         partition_key: Key = None,
         strict: bool | None = None,
-    ) -> int:
-        new = New(stream, name, data, expected, metadata, id, time, tags=tags, partition_key=partition_key)
-        with self._commands.spans.around("append", stream):
-            version: int = await anext(self._drive(self._commands.append(new, strict)))
-        return version
+    ) -> Coroutine[Any, Any, int]:
+        new = fixed(New(stream, name, data, expected, metadata, id, time, tags=tags, partition_key=partition_key))
+        return self._append(stream, self._commands.append(new, strict))
 
-    async def append_all(self, events: Sequence[New], *, strict: bool | None = None) -> list[int]:
-        with self._commands.spans.around("append", first_stream(events)):
-            appended: Appended = await anext(self._drive(self._commands.commit(events, strict=strict)))
-        return appended.versions
+    def append_all(self, events: Sequence[New], *, strict: bool | None = None) -> Coroutine[Any, Any, list[int]]:
+        return self._append_all(listed(events), strict)
 
-    async def commit(self, events: Sequence[New], *, strict: bool | None = None) -> Appended:
-        with self._commands.spans.around("append", first_stream(events)):
-            appended: Appended = await anext(self._drive(self._commands.commit(events, "WITHPOSITION", strict=strict)))
-        return appended
+    def commit(self, events: Sequence[New], *, strict: bool | None = None) -> Coroutine[Any, Any, Appended]:
+        events = listed(events)
+        return self._append(events[0].stream, self._commands.commit(events, "WITHPOSITION", strict=strict))
 
-    def once(self, cause: Job | str | uuid.UUID, step: str = "") -> Once:
-        return Once(self._commands, self._correlating, self._result, cause_of(self._commands.strictness, cause), step)
+    def once(self, cause: Job | str | uuid.UUID, step: str = "", *, strict: bool | None = None) -> Once:
+        known = cause_of(self._commands.strictness, cause, strict)
+        return Once(self._commands, self._correlating, self._result, known, step)
 
     async def find(
-        self, key: str, query: Query, start: int = 0, *, last: int | None = None, strict: bool | None = None
+        self,
+        key: str,
+        query: Query,
+        start: int = 0,
+        *,
+        last: int | None = None,
+        allow_deleted: bool = True,
+        strict: bool | None = None,
     ) -> Found:
-        found: Found = await anext(self._drive(_decide.find(self._commands, key, query, start, last, strict)))
+        steps = _decide.find(self._commands, key, query, start, last, allow_deleted, strict)
+        found: Found = await anext(self._drive(steps))
         return found
 
-    async def append_unless(
+    def append_unless(
         self, key: str, query: Query, events: Sequence[New], start: int = 0, *, strict: bool | None = None
-    ) -> Appended:
-        with self._commands.spans.around("append", first_stream(events)):
-            appended: Appended = await anext(
-                self._drive(_decide.append_unless(self._commands, key, query, events, start, strict))
-            )
-        return appended
+    ) -> Coroutine[Any, Any, Appended]:
+        events = listed(events)
+        return self._append(events[0].stream, _decide.append_unless(self._commands, key, query, events, start, strict))
 
     @overload
     async def decide(
@@ -156,12 +160,20 @@ class SierraDB:
         decider: AsyncDecider[list[Event]],
         *,
         last: int | None = None,
+        allow_deleted: bool = False,
         strict: bool | None = None,
     ) -> Appended | None: ...
 
     @overload
     async def decide(
-        self, key: str, query: Query, decider: AsyncDecider[State], *, cache: Cache[State], strict: bool | None = None
+        self,
+        key: str,
+        query: Query,
+        decider: AsyncDecider[State],
+        *,
+        cache: Cache[State],
+        allow_deleted: bool = False,
+        strict: bool | None = None,
     ) -> Appended | None: ...
 
     async def decide(
@@ -172,10 +184,11 @@ class SierraDB:
         *,
         last: int | None = None,
         cache: Cache[Any] | None = None,
+        allow_deleted: bool = False,
         strict: bool | None = None,
     ) -> Appended | None:
         _decide.check_cache(cache, last)
-        deciding = _decide.decide(self._commands, key, query, last, cache, strict)
+        deciding = _decide.decide(self._commands, key, query, last, cache, allow_deleted, strict)
         with self._commands.spans.around("decide", key):
             return await self._result(deciding, decider, cache)
 
@@ -194,7 +207,13 @@ class SierraDB:
 
     @overload
     async def decide_stream(
-        self, stream: str, decider: AsyncDecider[list[Event]], *, partition_key: Key = None, strict: bool | None = None
+        self,
+        stream: str,
+        decider: AsyncDecider[list[Event]],
+        *,
+        partition_key: Key = None,
+        allow_deleted: bool = False,
+        strict: bool | None = None,
     ) -> Appended | None: ...
 
     @overload
@@ -215,9 +234,10 @@ class SierraDB:
         *,
         aggregate: Aggregate[Any] | None = None,
         partition_key: Key = None,
+        allow_deleted: bool = False,
         strict: bool | None = None,
     ) -> Appended | None:
-        deciding = _decide_stream.decide_stream(self._commands, stream, aggregate, partition_key, strict)
+        deciding = _decide_stream.decide_stream(self._commands, stream, aggregate, partition_key, allow_deleted, strict)
         with self._commands.spans.around("decide", stream):
             return await self._result(deciding, decider)
 
@@ -237,10 +257,11 @@ class SierraDB:
         prefix: str = "",
         events: Iterable[str] | None = None,
         query: Query | None = None,
+        allow_deleted: bool = True,
         strict: bool | None = None,
     ) -> AsyncIterator[Event]:
         only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
-        return self._drive(_follow.read_partition(self._commands, partition, start, stop, limit, only))
+        return self._drive(_follow.read_partition(self._commands, partition, start, stop, limit, only, allow_deleted))
 
     async def sequence(self, partition: int | str) -> int | None:
         last: int | None = await anext(self._drive(self._commands.sequence(partition)))
@@ -271,13 +292,16 @@ class SierraDB:
         query: Query | None = None,
         on_passed: Callable[[str], object] | None = None,
         on_lost: Callable[[dict[int, int]], object] | None = None,
+        allow_deleted: bool = True,
         strict: bool | None = None,
     ) -> AsyncIterator[Event]:
         refuse_deferred("on_passed", on_passed, awaits=True)
         refuse_deferred("on_lost", on_lost, awaits=True)
         only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
-        steps = _follow.pages(self._commands, position, what, until_end, on_lost, singly=True, strict=strict)
+        steps = _follow.pages(
+            self._commands, position, what, until_end, on_lost, singly=True, strict=strict, allow_deleted=allow_deleted
+        )
         return self._follow(steps, until_end, on_passed)
 
     def pages(
@@ -293,12 +317,15 @@ class SierraDB:
         events: Iterable[str] | None = None,
         query: Query | None = None,
         on_lost: Callable[[dict[int, int]], object] | None = None,
+        allow_deleted: bool = True,
         strict: bool | None = None,
     ) -> AsyncIterator[Page]:
         only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
         refuse_deferred("on_lost", on_lost, awaits=True)
-        steps = _follow.pages(self._commands, position, what, until_end, on_lost, singly=False, strict=strict)
+        steps = _follow.pages(
+            self._commands, position, what, until_end, on_lost, singly=False, strict=strict, allow_deleted=allow_deleted
+        )
         return self._pages(steps, until_end)
 
     def read_model(
@@ -313,14 +340,17 @@ class SierraDB:
         events: Iterable[str] | None = None,
         query: Query | None = None,
         erased: bool = False,
-        exhaustive: bool = False,
+        allow_deleted: bool = False,
         idle_timeout: Duration = 10,
-        create_table: bool = True,
+        exhaustive: bool = True,
+        create_table: bool = False,
         strict: bool | None = None,
     ) -> ReadModel:
+        refuse_unsafe("exhaustive", exhaustive, True, "add the case ignore_others() to the projection")
+        refuse_unsafe("create_table", create_table, False, "let a migration run CHECKPOINT_TABLE_SQL")
         query = query_of(self._commands.strictness, prefix, events, query, strict)
-        projection = Projection(query, apply, apply_batch, on_forgotten, erased, exhaustive, awaits=True)
-        checkpoint = Checkpoint(name, connect, idle_timeout, create_table, awaits=True)
+        projection = Projection(query, apply, apply_batch, on_forgotten, erased, allow_deleted, strict, awaits=True)
+        checkpoint = Checkpoint(name, connect, idle_timeout, awaits=True)
         return ReadModel(_model.Model(self._for_models, checkpoint, projection))
 
     async def wait_for_cluster(self, patience: Duration) -> None:
@@ -466,11 +496,22 @@ class SierraDB:
         max_lease: Duration = 600,
         until_end: bool = False,
         ids_of: str | None = None,
+        strict: bool | None = None,
     ) -> None:
         refuse_deferred("handle", handle, awaits=True)
         self._enter_loop()
         worker = _worker.Worker(
-            self._commands, self._correlating.tracing, group, name, count, delay, max_lease, until_end, ids_of, handle
+            self._commands,
+            self._correlating.tracing,
+            group,
+            name,
+            count,
+            delay,
+            max_lease,
+            until_end,
+            ids_of,
+            handle,
+            strict,
         )
         own = WorkerConnections(self._open(self._waiting), self._open(self._waiting), asyncio.Lock())
         ended, fatal = asyncio.Event(), False
@@ -590,6 +631,15 @@ class SierraDB:
             self._begin()
         self._loop = now
 
+    async def _append(self, stream: str, steps: _core.Steps) -> Any:
+        """The public methods are no coroutines themselves, which would read their arguments only once they run."""
+        with self._commands.spans.around("append", stream):
+            return await anext(self._drive(steps))
+
+    async def _append_all(self, events: list[New], strict: bool | None) -> list[int]:
+        appended: Appended = await self._append(events[0].stream, self._commands.commit(events, strict=strict))
+        return appended.versions
+
     async def _result(
         self,
         asking: Asking[Result],
@@ -708,7 +758,17 @@ def _copy_docstrings() -> None:
             method.__doc__ = getattr(_Blocking, name).__doc__
 
 
+def _mark_appends() -> None:
+    """Lets mocks and frameworks see that these methods must be awaited."""
+    for method in SierraDB.append, SierraDB.append_all, SierraDB.commit, SierraDB.append_unless:
+        if sys.version_info >= (3, 12):
+            inspect.markcoroutinefunction(method)
+        else:
+            vars(method)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
+
+
 _copy_docstrings()
+_mark_appends()
 
 
 async def _comes(event: asyncio.Event, seconds: float) -> bool:

@@ -11,6 +11,7 @@ except ModuleNotFoundError as e:
     raise ModuleNotFoundError("sierradb.otel needs OpenTelemetry: install sierradb[otel]", name=e.name) from e
 
 from . import Job, Later, SierraError, TraceContext, TracedCall, Tracing
+from ._failures import frames_of, spans_have_texts, summary_of, with_texts
 
 __all__ = ["tracing"]
 
@@ -18,7 +19,8 @@ __all__ = ["tracing"]
 class _OpenTelemetry:
     """Writes the active span into the events of `once`, and runs each handler in a span named `process GROUP`. That
     span is a child of the one in its event, however old the event is. The form is always W3C Trace Context, whatever
-    propagator the program has. Each append, load and decision gets a span, too."""
+    propagator the program has. Each append, load and decision gets a span, too. A span has the text of an error from
+    the program's own code only if the client has `log_error_texts`."""
 
     def current(self) -> TraceContext | None:
         span = trace.get_current_span().get_span_context()
@@ -73,9 +75,13 @@ class _OpenTelemetry:
 def _note_failure(span: trace.Span, e: Exception) -> None:
     if not isinstance(e, Later):
         kind = f"{type(e).__module__}.{type(e).__qualname__}".removeprefix("builtins.")
-        span.set_status(trace.Status(trace.StatusCode.ERROR, f"{type(e).__name__}: {e}"))
+        span.set_status(trace.Status(trace.StatusCode.ERROR, summary_of(e)))
         span.set_attribute("error.type", e.code if isinstance(e, SierraError) else kind)
-        span.record_exception(e)
+        if spans_have_texts.get():
+            span.record_exception(with_texts(e))
+        else:
+            shown = {"exception.type": kind, "exception.message": summary_of(e), "exception.stacktrace": frames_of(e)}
+            span.add_event("exception", shown)
 
 
 def _context_of(parent: TraceContext | None) -> Context:

@@ -15,7 +15,7 @@ from typing import Any, Self
 
 from . import Event, New, SierraDB
 from . import asyncio as _asyncio
-from ._events import compact, metadata_of, milliseconds, texts, value_of
+from ._events import compact, fixed, metadata_of, milliseconds, texts, value_of
 
 __all__ = ["TemporaryServer", "given"]
 
@@ -30,6 +30,7 @@ def given(*events: New) -> list[Event]:
     for sequence, new in enumerate(events):
         if not isinstance(new, New):
             raise TypeError(f"given takes each event as an argument of its own, got a {type(new).__name__}")
+        new = fixed(new)
         metadata = compact(metadata_of(new)) or b""
         e = Event(
             id=str(new.id or uuid.UUID(int=sequence, version=4)),
@@ -75,16 +76,16 @@ class TemporaryServer:
                 raise RuntimeError(f"{program} did not start. Its log:\n{log.read().decode(errors='replace')}")
 
     def connect(self, **options: Any) -> SierraDB:
-        """A strict client, which is closed with the server. The options are those of `SierraDB`. Its decisions
+        """A client, which is closed with the server. The options are those of `SierraDB`. Its decisions
         also raise TypeError if a decider changes the state of a cache, or if all states share a part that changes."""
-        client = SierraDB(self.address, **{"strict": True, **options})
+        client = SierraDB(self.address, **options)
         client._commands.watches_states = True
         self._clients.append(client)
         return client
 
     def connect_async(self, **options: Any) -> _asyncio.SierraDB:
-        """A strict client for asyncio. Use it in `async with`, because only its event loop can close it."""
-        client = _asyncio.SierraDB(self.address, **{"strict": True, **options})
+        """A client for asyncio. Use it in `async with`, because only its event loop can close it."""
+        client = _asyncio.SierraDB(self.address, **options)
         client._commands.watches_states = True
         return client
 

@@ -47,19 +47,20 @@ class Model:
         for statement in statements:
             sql.execute(statement.format(self.name), {"id": e.stream, "event": e.id, **data})
 
-    def _define(self, db, sql):
+    def _define(self, db, sql, strict=None):
         handled = STATEMENTS[self.kind]
         cases = [
             on(TYPES[name], partial(self._apply, handled[name])) if name in handled else ignore(TYPES[name])
             for name in self.shop.release
         ]
         options = projection(PREFIXES, *cases)
-        return db.read_model(self.name, lambda: nullcontext(sql), exhaustive=True, create_table=False, **options)
+        return db.read_model(self.name, lambda: nullcontext(sql), strict=strict, **options)
 
     def view(self):
         """The model as a process sees it that only queries it."""
         if self._view[0] is not self.shop.release:
-            self._view = self.shop.release, self._define(self.store.db, self.shop.probe)
+            # One client stands for the processes of all releases.
+            self._view = self.shop.release, self._define(self.store.db, self.shop.probe, strict=False)
         return self._view[1]
 
     def is_running(self):
@@ -67,7 +68,7 @@ class Model:
 
     def start(self):
         if not self._instances:
-            self._db = SierraDB(self.store.address, strict=True)
+            self._db = SierraDB(self.store.address)
             self._connections = [self.shop.connect() for _ in range(2)]
             self._instances = [self._define(self._db, sql).start() for sql in self._connections]
 
@@ -100,7 +101,7 @@ class Model:
         try:
             self.view().catch_up()
         except SierraError as error:
-            return [error] if error.code in ("STUCK", "WRONGPOS") else None
+            return [error] if error.code in ("STUCK", "WRONGPOS", "INCOMPLETE") else None
         return None
 
     def has_seen_a_lost_event(self):

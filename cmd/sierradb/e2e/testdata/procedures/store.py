@@ -33,7 +33,7 @@ class Store:
         self._peer_addresses = [self._reserve_address() for _ in range(nodes)]
         self.address = ",".join(self.addresses)
         self.target = self.new_folder("target")
-        self.db = SierraDB(self.address, strict=True)
+        self.db = SierraDB(self.address)
         secret = self.folder / "cluster.secret"
         secret.touch(0o600)
         secret.write_text(os.urandom(16).hex())

@@ -42,7 +42,7 @@ class Group:
     def start(self):
         """Like a service, this creates the group if there is none."""
         if not self._thread and not self.shop.is_behind:
-            self._db = SierraDB(self.shop.store.address, strict=True)
+            self._db = SierraDB(self.shop.store.address)
             self.create(self._db)
             self._thread = threading.Thread(target=self._work, daemon=True)
             self._thread.start()

@@ -51,8 +51,8 @@ def count(db: SierraDB, file: str) -> None:
 if __name__ == "__main__":
     url, what, argument = sys.argv[1:]
     if what == "count":
-        count(SierraDB(url, strict=True), argument)
+        count(SierraDB(url), argument)
     else:
-        db = SierraDB(url, strict=True)
+        db = SierraDB(url)
         with ThreadPoolExecutor(WRITERS) as pool:
             list(pool.map(lambda _: fill(db, int(argument) // WRITERS), range(WRITERS)))

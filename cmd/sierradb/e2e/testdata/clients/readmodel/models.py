@@ -18,6 +18,8 @@ import sierradb.asyncio
 
 DRIVER = sys.argv[1]
 AWAITS = DRIVER in ("psycopg_async", "asyncpg", "aiosqlite")
+# The client of the last release runs this program, too. It ignores other types by default.
+IS_RELEASED = not hasattr(sierradb, "ignore_others")
 Request = dict[str, Any]
 
 
@@ -87,7 +89,9 @@ def typed(r: Request, apply: Any) -> Any:
 
     handle = list.append if "handler" in r else lambda sql, e: apply(sql, [e])
     ignored = sierradb.ignore(sierradb.Forgotten, *map(type_of, r.get("ignored", [])))
-    cases = sierradb.projection([r["prefix"]], ignored, *[sierradb.on(type_of(name), handle) for name in r["cases"]])
+    handled = [sierradb.on(type_of(name), handle) for name in r["cases"]]
+    others = [sierradb.ignore_others()] if r.get("ignore_others") and not IS_RELEASED else []
+    cases = sierradb.projection([r["prefix"]], ignored, *handled, *others)
     return sierradb.batched(cases, load_later if AWAITS else lambda *_: [], save) if "handler" in r else cases
 
 
@@ -105,7 +109,7 @@ def define_orders(db: Any, r: Request, connect: Any) -> Any:
         on(orders.ItemAdded, lambda sql, e: sql.execute(update, [e.data.cents, e.stream])),
         sierradb.ignore(orders.Viewed, sierradb.Forgotten),
     )
-    return db.read_model("orders", connect, exhaustive=True, **cases)
+    return db.read_model("orders", connect, **cases)
 
 
 def define(db: Any, r: Request, connect: Any) -> Any:
@@ -117,15 +121,16 @@ def define(db: Any, r: Request, connect: Any) -> Any:
     options: Request = {"apply_batch": apply} if "handler" in r else {"apply": lambda sql, e: apply(sql, [e])}
     if r.get("notices"):
         options["on_forgotten"] = lambda sql, e: sql.execute(f"DELETE FROM {r['model']} WHERE stream = '{e.stream}'")
+    elif "cases" not in r and not r.get("without_on_forgotten"):
+        options["on_forgotten"] = sierradb.IGNORE
     if "tags" in r:
         options["query"] = sierradb.Query([sierradb.QueryItem(tags=r["tags"])], [r["prefix"]])
     else:
         options |= {"prefix": r.get("prefix", ""), "events": r.get("names")}
     if "cases" in r:
         options = typed(r, apply)
-    if "exhaustive" in r:  # an earlier release of the client runs this program, too
-        options["exhaustive"] = True
-    options["create_table"] = "migrated" not in r
+    if r.get("allow_deleted"):
+        options["allow_deleted"] = True
     return db.read_model(r["model"], connect, erased="erased" in r, idle_timeout=r["millis"] / 1000, **options)
 
 
@@ -163,7 +168,7 @@ class Program:
         connect = self.databases.get(r.get("database", ""))
         match r["do"]:
             case "connect":
-                self.db = (sierradb.asyncio if AWAITS else sierradb).SierraDB(r["address"], strict=True)
+                self.db = (sierradb.asyncio if AWAITS else sierradb).SierraDB(r["address"])
             case "close":
                 await done(self.db.close())
             case "define":

@@ -8,7 +8,7 @@ import traceback
 
 from sierradb import Job, New, SierraDB, Unknown, WrongVersion
 
-db, stream, finish = SierraDB(sys.argv[1], strict=True), sys.argv[2], threading.Event()
+db, stream, finish = SierraDB(sys.argv[1]), sys.argv[2], threading.Event()
 
 
 def say(line: str) -> None:

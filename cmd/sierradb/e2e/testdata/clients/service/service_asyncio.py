@@ -7,7 +7,7 @@ import traceback
 from sierradb import Job, New, Unknown, WrongVersion
 from sierradb.asyncio import SierraDB
 
-db, stream, finish = SierraDB(sys.argv[1], strict=True), sys.argv[2], asyncio.Event()
+db, stream, finish = SierraDB(sys.argv[1]), sys.argv[2], asyncio.Event()
 
 
 async def follow() -> None:

@@ -62,7 +62,7 @@ def parse(line: str) -> Sample:
 
 
 form, action = sys.argv[1:]
-Sampled = EventType("S", Model) if form == "pydantic" else EventType("S", Sample, keep_offsets=True, camel_case=True)
+Sampled = EventType("S", Model) if form == "pydantic" else EventType("S", Sample, camel_case=True)
 for line in sys.stdin.buffer:
     if action == "write":
         s = parse(line.decode())

@@ -32,9 +32,7 @@ def upcast(old: dict[str, Any]) -> Payment:
 
 
 Greeted = EventType("Paid", Greeting)
-Paid = EventType(
-    "Paid", Payment, schema=2, upcasters={1: upcast}, tags=lambda p: [f"payment:{p.id}"], keep_offsets=True
-)
+Paid = EventType("Paid", Payment, schema=2, upcasters={1: upcast}, tags=lambda p: [f"payment:{p.id}"])
 
 
 def add_line(text: str, e: Typed[Payment]) -> str:
@@ -44,7 +42,7 @@ def add_line(text: str, e: Typed[Payment]) -> str:
 
 
 address, stream, action = sys.argv[1:]
-with SierraDB(address, strict=True) as db:
+with SierraDB(address) as db:
     db.wait_for_cluster(60)
     if action == "write":
         at = datetime.fromisoformat("2026-03-01T20:15:00.123456+05:45")

@@ -99,8 +99,10 @@ EVENTS: dict[str, tuple[Any, Any]] = {
     "Aliased": (Invoice, INVOICE),
     "Masked": (copied(Login), Login(user="ann", password="a secret")),
     "Shipped": (Codec(msgspec.to_builtins, lambda v: msgspec.convert(v, Shipment)), Shipment(UUID(int=8), b"\0\xff")),
-    "Rounded": (Codec(lambda grams: {"grams": round(grams)}, lambda v: v["grams"]), 2.25),
+    "Rounded": (Codec(lambda grams: {"grams": round(grams)}, lambda v: v["grams"]), 2.0),
 }
+# What the released clients have changed without an option.
+OPTIONS: dict[str, dict[str, Any]] = {"WithOffset": {"keep_offsets": False}, "Masked": {"unstored": ["password"]}}
 STATES: dict[str, tuple[Any, Any, Callable[[Any], Any]]] = {
     "PlainState": ({"names": []}, None, lambda s: {"names": [*s["names"], "tea"]}),
     "StockState": (Stock(), Stock, lambda s: Stock({"tea": s.counts.get("tea", 0) + 1})),
@@ -123,7 +125,7 @@ def aggregate_of(name: str) -> Aggregate[Any]:
 def write(db: SierraDB) -> None:
     for name, (kind, data) in EVENTS.items():
         try:
-            db.commit([EventType(name, kind).new(name, data)])
+            db.commit([EventType(name, kind, **OPTIONS.get(name, {})).new(name, data)])
         except TypeError:
             print("refused", name)
     for name in STATES:

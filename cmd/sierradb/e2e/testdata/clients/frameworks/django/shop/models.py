@@ -4,7 +4,7 @@ from django.db import models
 
 from sierradb import SierraDB
 
-db = SierraDB(os.environ["EVENTS"], strict=True)
+db = SierraDB(os.environ["EVENTS"])
 
 
 class Total(models.Model):

@@ -5,7 +5,7 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column, sessionmaker
 
 from sierradb import SierraDB
 
-db = SierraDB(os.environ["EVENTS"], strict=True)
+db = SierraDB(os.environ["EVENTS"])
 engine = create_engine("postgresql+psycopg://")
 Session = sessionmaker(engine)
 
