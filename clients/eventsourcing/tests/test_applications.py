@@ -8,10 +8,10 @@ from uuid import UUID, uuid4
 
 import pytest
 import redis
-from eventsourcing.application import AggregateNotFoundError, Application
+from eventsourcing.application import Application
 from eventsourcing.dcb.api import DCBAppendCondition, DCBEvent
 from eventsourcing.domain import Aggregate, event
-from eventsourcing.persistence import DataError, OperationalError, Tracking
+from eventsourcing.persistence import DataError, InfrastructureFactoryError, OperationalError, Tracking
 from eventsourcing.system import Follower
 
 import eventsourcing_sierradb as sierra
@@ -117,8 +117,47 @@ def test_all_events_are_deleted(app: Any, snapshot: int | None, trim: bool) -> N
         tally_at(app, 4, app.repository.get(tally.id))
         assert app.repository.get(tally.id).count == 3
     else:
-        with pytest.raises(DataError if trim and snapshot else AggregateNotFoundError):
+        with pytest.raises(DataError):
             app.repository.get(tally.id)
+
+
+@pytest.mark.parametrize("trim", [False, True])
+def test_no_projector_gets_a_history_with_a_gap(app: Any, trim: bool) -> None:
+    """Unlike an Aggregate, a function checks no versions."""
+    tally = tally_at(app, 4)
+    if trim:
+        client(app).trim(f"{app.recorder.prefix}{tally.id}", keep=3)
+    else:
+        erase(app, tally, 2)
+    with pytest.raises(DataError, match="SIERRADB_ALLOW_DELETED"):
+        app.repository.get(tally.id, projector_func=lambda _, events: len(list(events)))
+    assert [e.originator_version for e in app.events.get(tally.id, gt=2)] == [3, 4]
+    allowing = type(app)({"SIERRADB_ALLOW_DELETED": "y"})
+    assert allowing.repository.get(tally.id, projector_func=lambda _, events: len(list(events))) == 3
+
+
+def test_follower_stops_at_trimmed_events(app: Any) -> None:
+    tally, audit = tally_at(app, 1), Audit(app)
+    audit.pull_and_process(app.name)
+    tally_at(app, 3, tally)
+    client(app).trim(f"{app.recorder.prefix}{tally.id}", keep=1)
+    with pytest.raises(DataError, match=f"{tally.id}.*SIERRADB_ALLOW_DELETED"):
+        audit.pull_and_process(app.name)
+    with app.recorder.subscribe(gt=1) as subscription, pytest.raises(DataError):
+        next(subscription)
+    app.recorder.datastore.allow_deleted = True
+    audit.pull_and_process(app.name)
+    assert audit.versions == [1, 3]
+
+
+def test_two_applications_do_not_share_the_name_of_their_streams() -> None:
+    shop, mail = (type(name, (Application,), {}) for name in ("Shop", "Mail"))
+    env = {"SIERRADB_APPLICATION": uuid4().hex}
+    instances = [shop(env), shop(env)]
+    with pytest.raises(InfrastructureFactoryError, match="MAIL_SIERRADB_APPLICATION"):
+        mail(env)
+    instances.append(mail(env | {"MAIL_SIERRADB_APPLICATION": uuid4().hex}))
+    assert len({each.recorder.prefix for each in instances}) == 2
 
 
 def test_erasure_takes_the_snapshot(app: Any) -> None:

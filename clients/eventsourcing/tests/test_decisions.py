@@ -76,6 +76,9 @@ def test_old_layout_passes_the_suite() -> None:
 def test_old_application_stays_old_when_all_is_trimmed(old_store: str) -> None:
     old = recorder_of("School", old_store)
     old.datastore.db.trim("{School}decisions", keep=0)
+    with pytest.raises(DataError, match="SIERRADB_ALLOW_DELETED"):
+        join(old, "course:1", "student:Zoë")
+    old.datastore.allow_deleted = True
     assert join(old, "course:1", "student:Zoë") == 5
     assert old.stream == "{School}decisions"
 
@@ -150,6 +153,19 @@ def test_erased_events_match_nothing(recorder: SierraDBDCBRecorder) -> None:
         recorder.append([event], DCBAppendCondition(DCBQuery([DCBQueryItem(tags=["b"]), DCBQueryItem()])))
 
 
+def test_a_trimmed_event_fails_the_reads_that_pass_over_it(recorder: SierraDBDCBRecorder) -> None:
+    event = DCBEvent("Claimed", b"", ["a"])
+    first, second = recorder.append([event]), recorder.append([event])
+    recorder.datastore.db.trim(recorder.stream, keep=1)
+    with recorder.subscribe() as subscription:
+        for read in recorder.read, lambda: recorder.read(tagged("a"), limit=1), lambda: next(subscription):
+            with pytest.raises(DataError, match="SIERRADB_ALLOW_DELETED"):
+                read()
+    assert [e.position for e in recorder.read(after=first)] == [second]
+    recorder.datastore.allow_deleted = True
+    assert [e.position for e in recorder.read()] == [second]
+
+
 def test_other_streams_of_the_partition_match_nothing(recorder: SierraDBDCBRecorder) -> None:
     recorder.datastore.db.append(recorder.datastore.partition + "other", "Claimed", tags=["a"])
     assert list(recorder.read()) == []
@@ -172,9 +188,8 @@ def test_condition_with_too_much_work(recorder: SierraDBDCBRecorder, monkeypatch
         recorder.append([event], DCBAppendCondition(tagged("a")))
 
 
-@pytest.mark.parametrize("strict", [False, True])
-def test_condition_need_not_match_its_events(strict: bool, caplog: pytest.LogCaptureFixture) -> None:
-    recorder = SierraDBDCBRecorder(SierraDBDatastore(os.environ["SIERRADB_URL"], uuid4().hex, strict=strict))
+def test_condition_need_not_match_its_events(caplog: pytest.LogCaptureFixture) -> None:
+    recorder = SierraDBDCBRecorder(SierraDBDatastore(os.environ["SIERRADB_URL"], uuid4().hex))
     recorder.append([DCBEvent("Shipped", b"", ["shipment:1"])], DCBAppendCondition(tagged("cancelled:1")))
     assert caplog.messages == []
 

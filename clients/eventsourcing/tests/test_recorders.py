@@ -42,8 +42,8 @@ def test_strict_client_takes_any_id():
         assert len(recorder.select_events(id)) == len(recorder.select_events(id, desc=True)) == 1
 
 
-def test_deleted_events_are_left_out():
-    datastore = sierra.SierraDBDatastore(os.environ["SIERRADB_URL"], f"{uuid4()}", text_ids=True)
+def test_deleted_events_are_left_out_if_that_is_allowed():
+    datastore = sierra.SierraDBDatastore(os.environ["SIERRADB_URL"], f"{uuid4()}", text_ids=True, allow_deleted=True)
     recorder, db = sierra.SierraDBApplicationRecorder(datastore), datastore.db
     ids = recorder.insert_events([StoredEvent("cart", version, "Shop:Cart.E", b"") for version in (1, 2, 3, 4)])
     for e in list(db.read(f"{recorder.prefix}cart"))[1::2]:

@@ -4,6 +4,7 @@ A position is a sequence of the application's partition, counted from 1.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 
 from eventsourcing.dcb.api import DCBAppendCondition, DCBEvent, DCBQuery, DCBSequencedEvent
 from eventsourcing.persistence import IntegrityError
@@ -29,15 +30,16 @@ class TaggedLog:
         return Query([] if QueryItem() in items else items, [self.stream])  # an empty item matches every event
 
     def read(self, query: DCBQuery | None, after: int) -> tuple[list[DCBSequencedEvent], int]:
-        found = self.datastore.db.find(self.key, self._query(query), after, strict=False)  # a tag may be any text
+        find, allows = self.datastore.db.find, self.datastore.allow_deleted
+        found = find(self.key, self._query(query), after, allow_deleted=allows, strict=False)  # a tag may be any text
         # The head must not cover an event that was stored since the search, or a condition would pass over it.
         head = found.next_sequence if found.next_sequence > after else min(after, self.datastore.head())
         return list(_sequenced(found.events)), head
 
     def read_first(self, query: DCBQuery | None, after: int, limit: int) -> list[DCBSequencedEvent]:
         events: list[DCBSequencedEvent] = []
+        read = partial(self.datastore.db.read_partition, allow_deleted=self.datastore.allow_deleted)
         while (wanted := limit - len(events)) > 0:
-            read = self.datastore.db.read_partition
             page = list(read(self.key, after, limit=wanted, query=self._query(query), strict=False))
             events += _sequenced(page)
             if len(page) < wanted:
@@ -69,4 +71,5 @@ class TaggedLog:
             after = head
 
     def follow(self, db: SierraDB, query: DCBQuery | None, after: int) -> Iterator[DCBSequencedEvent]:
-        return _sequenced(follow(db, self.key, after, query=self._query(query), strict=False))
+        allows = self.datastore.allow_deleted
+        return _sequenced(follow(db, self.key, after, query=self._query(query), allow_deleted=allows, strict=False))

@@ -33,7 +33,19 @@ class UntaggedLog:
         return 0 if last is None else last + 1
 
     def _between(self, query: DCBQuery | None, after: int, head: int) -> Iterator[DCBSequencedEvent]:
-        return _matching(takewhile(lambda e: e.version < head, self.datastore.db.read(self.stream, after)), query)
+        events = takewhile(lambda e: e.version < head, self.datastore.db.read(self.stream, after))
+        return _matching(self._whole(events, after, head), query)
+
+    def _whole(self, events: Iterator[Event], after: int, head: int = 0) -> Iterator[Event]:
+        """Notices the versions that are missing from `after` on. A loop that never ends has no `head`."""
+        gap = f"events of {self.stream} are trimmed"
+        for e in events:
+            if e.version > after:
+                self.datastore.miss(gap)
+            after = e.version + 1
+            yield e
+        if after < head:
+            self.datastore.miss(gap)
 
     def read(self, query: DCBQuery | None, after: int) -> tuple[list[DCBSequencedEvent], int]:
         head = self._head()
@@ -60,4 +72,4 @@ class UntaggedLog:
                 return head + len(events)
 
     def follow(self, db: SierraDB, query: DCBQuery | None, after: int) -> Iterator[DCBSequencedEvent]:
-        return _matching(db.follow(str(after), stream=self.stream), query)
+        return _matching(self._whole(db.follow(str(after), stream=self.stream), after), query)

@@ -19,7 +19,7 @@ from . import factory
 from ._dcb_tagged import TaggedLog
 from ._dcb_untagged import UntaggedLog
 from .recorders import SierraDBTrackingRecorder
-from .records import SierraDBDatastore, translated
+from .records import TAGGED, SierraDBDatastore, translated
 
 
 class SierraDBReadResponse(DCBReadResponse):
@@ -112,4 +112,4 @@ class SierraDBDCBSubscription(DCBSubscription[R]):
 
 class SierraDBDCBFactory(factory.BaseSierraDBFactory, DCBInfrastructureFactory[SierraDBTrackingRecorder]):
     def dcb_recorder(self) -> DCBRecorder:
-        return SierraDBDCBRecorder(self.datastore)
+        return SierraDBDCBRecorder(self._datastore_for(TAGGED))

@@ -105,28 +105,47 @@ class SierraDBAggregateRecorder(SierraDBRecorder, AggregateRecorder):
                 return
 
     def _up_to_end(self, stream: str, events: Iterable[Event], gt: int | None, lte: int | None) -> Iterator[Event]:
-        """The events of a range, and then an error if its last ones are deleted. The library notices a gap only by the
-        event behind it, and would take an earlier state of the aggregate for the one that was asked for."""
+        """The events of a range, or an error if some are deleted. The library notices a gap only by the event behind
+        it, and only if the aggregate checks its versions."""
         reached, end, offset = gt, None, 0  # without an event that tells, the lowest that the first version can be
+        first_gap = ""
+        is_empty = True
         for e in events:
+            is_first, is_empty = is_empty, False
             if is_notice(e):
                 if gt is not None and not self._snapshots:  # the caller has a state from a cache or a snapshot
                     raise AggregateNotFoundError(f"{stream} is forgotten")
                 continue
             if e.name != ERASED:
                 offset = number_of(e) - e.version
-            if lte is not None and e.version + offset > lte:
+            number = e.version + offset
+            if is_first and e.version > 0 and (gt is None or number > gt + 1):
+                first_gap = f"the events of {stream} before version {number} are trimmed"
+            if lte is not None and number > lte:
                 break
-            end = e.version + offset
-            if e.name != ERASED and (gt is None or end > gt):
-                reached = end
-                yield e
+            end = number
+            if gt is not None and number <= gt:
+                continue
+            if e.name == ERASED:
+                first_gap = first_gap or f"an event of {stream} is erased"
+                continue
+            self._check_whole(first_gap)
+            reached = number
+            yield e
+        if gt is None and is_empty and self.datastore.db.first_version(stream):
+            first_gap = f"all events of {stream} are trimmed"
+        if reached == gt and (gt is None or end is None):  # any other gap at the end is refused below
+            self._check_whole(first_gap)
         if self._snapshots or not reached or (lte is not None and reached >= lte):
             return  # from 0 on, an aggregate that is deleted as a whole has no events
         if end is None and (first := self.datastore.db.first_version(stream)):
             end = first - 1 + offset
         if end is not None and end > reached:
             raise DataError(f"the events of {stream} behind version {reached} are deleted, and no snapshot covers them")
+
+    def _check_whole(self, gap: str) -> None:
+        if gap and not self._snapshots:
+            self.datastore.miss(gap)
 
 
 class SierraDBApplicationRecorder(SierraDBAggregateRecorder, ApplicationRecorder):
@@ -160,7 +179,7 @@ class SierraDBApplicationRecorder(SierraDBAggregateRecorder, ApplicationRecorder
             self._refuse_unreached(start)
         with translated():
             while (wanted := limit - len(found)) > 0:  # fewer than the limit would say that there are no more
-                events = list(read(first, stop, limit=wanted))
+                events = list(read(first, stop, limit=wanted, allow_deleted=self.datastore.allow_deleted))
                 found += kept_records(events)
                 if len(events) < wanted:
                     break
@@ -200,9 +219,8 @@ class SierraDBSubscription(Subscription[SierraDBApplicationRecorder]):
     ) -> None:
         super().__init__(recorder, gt, topics)
         self._db = recorder.datastore.connect()
-        self._events = follow(
-            self._db, recorder.datastore.partition, gt or 0, prefix=recorder.prefix, events=topics or None
-        )
+        only = {"prefix": recorder.prefix, "events": topics or None, "allow_deleted": recorder.datastore.allow_deleted}
+        self._events = follow(self._db, recorder.datastore.partition, gt or 0, **only)
 
     def __next__(self) -> Notification:
         if self._has_been_stopped:

@@ -7,12 +7,25 @@ from typing import Any, NamedTuple
 import redis
 from eventsourcing.persistence import DataError, IntegrityError, OperationalError
 
-from sierradb import ERASED, FORGOTTEN, Closed, Event, Expected, New, SierraDB, SierraError, Unknown, WrongVersion
+from sierradb import (
+    ERASED,
+    FORGOTTEN,
+    Closed,
+    Event,
+    Expected,
+    IncompleteHistory,
+    New,
+    SierraDB,
+    SierraError,
+    Unknown,
+    WrongVersion,
+)
 
 # The stream of dynamic consistency boundaries, after {application}, and the one that version 0.1 of this module used.
 TAGGED, UNTAGGED = "tagged", "decisions"
 # The codes of the errors that a subscription waits out.
 TEMPORARY = {"BUSY", "UNAVAILABLE", "LOADING", "NOTLEADER", "TIMEOUT"}
+_ALLOW_DELETED = "If no state depends on deleted events, set SIERRADB_ALLOW_DELETED=y"
 
 
 def head_of(db: SierraDB, partition: str) -> int:
@@ -23,12 +36,16 @@ def head_of(db: SierraDB, partition: str) -> int:
 
 class SierraDBDatastore:
     """The streams of one application. All have {application} in their ids, so they live in one partition: one append
-    can span aggregates, and the partition's sequence orders them. `options` are those of `SierraDB`."""
+    can span aggregates, and the partition's sequence orders them. Reads fail on deleted history, unless
+    `allow_deleted`. `options` are those of `SierraDB`."""
 
-    def __init__(self, url: str, application: str, *, text_ids: bool = False, **options: Any) -> None:
+    def __init__(
+        self, url: str, application: str, *, text_ids: bool = False, allow_deleted: bool = False, **options: Any
+    ) -> None:
         if not application or {"{", "}"} & set(application):
             raise ValueError(f"application must be a name without braces, got {application!r}")
         self.partition, self.text_ids = f"{{{application}}}", text_ids
+        self.allow_deleted = allow_deleted
         self._url, self._options = url, options
         self.db = self.connect()
         self._seen = 0  # how many events the partition is known to have had
@@ -39,6 +56,11 @@ class SierraDBDatastore:
 
     def head(self) -> int:
         return head_of(self.db, self.partition)
+
+    def miss(self, what: str) -> None:
+        """Takes a phrase that names the deleted events which a read has met."""
+        if not self.allow_deleted:
+            raise DataError(f"INCOMPLETE {what}, so the state would be wrong. {_ALLOW_DELETED}")
 
     def note(self, sequence: int) -> None:
         """Remembers an event that this program has read or written."""
@@ -57,6 +79,8 @@ def translated() -> Iterator[None]:
     """Raises the errors of the client as those of the library."""
     try:
         yield
+    except IncompleteHistory as e:
+        raise DataError(f"{str(e).partition('. If ')[0]}. {_ALLOW_DELETED}") from e
     except SierraError as e:
         raise (DataError if e.code in ("INVALIDARG", "TOOLARGE") else OperationalError)(str(e)) from e
     except (Unknown, redis.RedisError) as e:
