@@ -4,7 +4,6 @@ import {
   downcastRecordedMessages,
   EmmettError,
   ExpectedVersionConflictError,
-  JSONParser,
   NO_CONCURRENCY_CHECK,
   STREAM_DOES_NOT_EXIST,
   STREAM_EXISTS,
@@ -24,15 +23,14 @@ import {
   type ReadStreamResult,
 } from '@event-driven-io/emmett';
 import { randomUUID } from 'node:crypto';
-import type { Event as Stored, Expected, SierraDB } from 'sierradb';
-
-// The client's ERASED and FORGOTTEN, which its first releases lack.
-const [erased, forgotten] = ['$erased', 'Forgotten'];
+import { ERASED, FORGOTTEN, IncompleteHistory, type Event as Stored, type Expected, type SierraDB } from 'sierradb';
 
 export type SierraDBReadEventMetadata = ReadEventMetadataWithoutGlobalPosition;
 export type SierraDBReadEvent<E extends Event = Event> = ReadEvent<E, SierraDBReadEventMetadata>;
 export type SierraDBEventStoreOptions = DefaultEventStoreOptions<EventStore<SierraDBReadEventMetadata>> & {
-  /** Makes `aggregateStream` throw, and not only warn, if it seems to go on from a snapshot that a restore has undone. */
+  /** Lets `aggregateStream` pass over trimmed and erased events, in place of throwing `IncompleteHistory`. */
+  allowDeleted?: boolean | undefined;
+  /** Has no effect: every store is strict. */
   strict?: boolean | undefined;
 };
 
@@ -49,8 +47,6 @@ export function toReadEvent<E extends Event = Event>(e: Stored): SierraDBReadEve
 }
 
 export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata> {
-  private readonly warned = new Set<string>();
-
   constructor(
     private readonly db: SierraDB,
     private readonly options: SierraDBEventStoreOptions,
@@ -58,6 +54,9 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
     // Emmett's other stores run these with each append, and a read model would stay empty here.
     const { projections, hooks } = (options ?? {}) as { projections?: unknown[]; hooks?: { onBeforeCommit?: unknown } };
     if (projections?.length || hooks?.onBeforeCommit) throw new TypeError('there are no inline projections and no onBeforeCommit: follow the events with the client');
+    if (typeof (options?.allowDeleted ?? false) !== 'boolean') {
+      throw new TypeError('allowDeleted must be true or false');
+    }
   }
 
   /** `from` and `to` are inclusive, and the current version is that of the last event that was read. */
@@ -86,11 +85,7 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
     // A read with an end is a window, which may well lie beyond the stream.
     const isOpenEnded = read?.to === undefined && read?.maxCount === undefined;
     if (events.length === 0 && read?.from !== undefined && isOpenEnded) await this.checkReached(streamName, BigInt(read.from) - 1n);
-    const firstRead = Number(stream.currentStreamVersion) - events.length + 1;
-    if (firstRead > Math.max(Number(read?.from ?? 1n), 1) && events[0]?.type !== forgotten) {
-      this.warnOnce('trimmed', `the events of stream ${streamName} before position ${firstRead} are trimmed, so its state may be wrong. ` +
-        'If the state does not depend on them, begin after them with `read.from`');
-    }
+    if (!this.options?.allowDeleted) checkComplete(streamName, read?.from ?? 1n, stream.currentStreamVersion, events);
     // A switch over the program's own types returns nothing for the events that a deletion leaves.
     const next = (state: State, e: SierraDBReadEvent<E>) => {
       const result = evolve(state, e);
@@ -133,17 +128,9 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
   private async checkReached(streamName: string, position: bigint): Promise<void> {
     const length = await this.length(streamName);
     if (position <= length) return;
-    const text =
-      `stream ${streamName} ends at position ${length}, but is aggregated from ${position + 1n}. A snapshot at position ${position} is from ` +
-      'another store, or from before a restore: discard the snapshot, and aggregate the stream from its start. If the read is intended, give it a `to`';
-    if (this.options?.strict) throw new EmmettError(text);
-    this.warnOnce('beyond the end', text);
-  }
-
-  private warnOnce(cause: string, text: string): void {
-    if (this.warned.has(cause)) return;
-    this.warned.add(cause);
-    process.emitWarning(text, 'SierraDBWarning');
+    throw new EmmettError(`stream ${streamName} ends at position ${length}, but is aggregated from ${position + 1n}. ` +
+      `A snapshot at position ${position} is from another store, or from before a restore: discard the snapshot, and ` +
+      'aggregate the stream from its start. If the read is intended, give it a `to`');
   }
 
   /** Who reads from behind the last event, as after a snapshot, or finds all events trimmed, still has to append at the right version. */
@@ -157,7 +144,19 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
   }
 }
 
-const isDeletion = (e: Message): boolean => e.type === erased || (e.type === forgotten && Object.keys(e.data as object).length === 0);
+/** Refuses events that lack one of the positions from `from` to `last`, or whose content is erased. */
+function checkComplete(streamName: string, from: bigint, last: bigint, events: Message[]): void {
+  const remedy = 'give the store allowDeleted: true';
+  if (Number(last) - Math.max(Number(from), 1) + 1 > events.length) {
+    throw new IncompleteHistory(`events of the stream "${streamName}" are trimmed or forgotten`, remedy);
+  }
+  if (events.some((e) => e.type === ERASED)) {
+    throw new IncompleteHistory(`an event of the stream "${streamName}" is erased`, remedy);
+  }
+}
+
+const isDeletion = (e: Message): boolean =>
+  e.type === ERASED || (e.type === FORGOTTEN && Object.keys(e.data as object).length === 0);
 
 type Message = { type: string; data: unknown; metadata?: unknown };
 
@@ -180,21 +179,23 @@ function expectedOf(version: ExpectedStreamVersion): Expected {
   return version === STREAM_DOES_NOT_EXIST || version === 0n ? 'empty' : Number(version) - 1;
 }
 
-// Values are written and read as in Emmett's other stores, where a bigint becomes a string and no number becomes a bigint.
-const written = (value: unknown): Buffer | undefined => (value === undefined ? undefined : Buffer.from(JSONParser.stringify(value)));
-
-let hasWarnedOfRounding = false;
-
-/** `value` is what the client has made of the bytes. */
-function parsed(bytes: Buffer, value: unknown): unknown {
-  if (value === undefined || Buffer.isBuffer(value)) return value;
-  if (!hasWarnedOfRounding && losesDigits(value)) {
-    hasWarnedOfRounding = true;
-    process.emitWarning('an event has a whole number beyond Number.MAX_SAFE_INTEGER, which Emmett gets rounded; let its writer store it ' +
-      'as a string, or read the event with the client, which gives a bigint', 'SierraDBWarning');
-  }
-  return JSON.parse(bytes.toString());
+/**
+ * A value in the form of Emmett's other stores, where a bigint becomes a string, and a large number keeps its digits.
+ * A copy keeps its class, so that the client can refuse what JSON would lose.
+ */
+function written(value: unknown): unknown {
+  if (typeof value === 'bigint') return String(value);
+  if (typeof value === 'number') return /^-?\d{16,}$/.test(String(value)) ? BigInt(String(value)) : value;
+  if (Array.isArray(value)) return value.map(written);
+  const hasFields = Object.prototype.toString.call(value) === '[object Object]';
+  if (!hasFields || typeof (value as { toJSON?: unknown }).toJSON === 'function') return value;
+  const fields = Object.entries(value as object).map(([key, part]) => [key, written(part)]);
+  return Object.setPrototypeOf(Object.fromEntries(fields), Object.getPrototypeOf(value) as object | null);
 }
+
+/** `value` is what the client has made of the bytes. Its bigints stay only if a number can't hold their digits. */
+const parsed = (bytes: Buffer, value: unknown): unknown =>
+  (value === undefined || Buffer.isBuffer(value) || losesDigits(value) ? value : JSON.parse(bytes.toString()));
 
 function losesDigits(value: unknown): boolean {
   const parts = [value];

@@ -4,13 +4,13 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
-import { reached, SierraDB } from 'sierradb';
+import { IncompleteHistory, reached, SierraDB } from 'sierradb';
 import { getSierraDBEventStore, toReadEvent } from '../src/index.js';
 import { Server } from './server.js';
 
 const server = await Server.start();
 const { address } = server;
-const db = new SierraDB(address, { strict: true });
+const db = new SierraDB(address);
 after(async () => {
   db.close();
   await server.close();
@@ -20,6 +20,7 @@ type Added = Event<'Added', { n: number }>;
 const added = (...numbers: number[]): Added[] => numbers.map((n) => ({ type: 'Added', data: { n } }));
 const sum = { evolve: (state: number, e: Added) => state + e.data.n, initialState: () => 0 };
 const store = getSierraDBEventStore(db);
+const allowing = getSierraDBEventStore(db, { allowDeleted: true });
 
 test('versions count from 1', async () => {
   assert.deepEqual(await store.aggregateStream('a', sum), { currentStreamVersion: 0n, state: 0, streamExists: false });
@@ -42,39 +43,44 @@ test('a forgotten stream leaves no data, and its readers go on', async (t) => {
   assert.equal((await db.forget('person-1')).done, true);
   server.verifyErased(await db.end());
   for await (const e of db.follow(undefined, { untilEnd: true })) assert.ok(!JSON.stringify(toReadEvent(e).data).includes('Lovelace'));
-  assert.deepEqual(await store.aggregateStream('person-1', person), { state: [], currentStreamVersion: 2n, streamExists: true });
-  const { newState } = await CommandHandler(person)(store, 'person-1', () => ({ type: 'Named', data: { name: 'Grace' } }));
+  await assert.rejects(store.aggregateStream('person-1', person), IncompleteHistory);
+  assert.deepEqual(await allowing.aggregateStream('person-1', person), { state: [], currentStreamVersion: 2n, streamExists: true });
+  const { newState } = await CommandHandler(person)(allowing, 'person-1', () => ({ type: 'Named', data: { name: 'Grace' } }));
   assert.deepEqual([newState, warn.mock.callCount()], [['Grace'], 0]);
 });
 
-test('a number that Emmett gets rounded causes a warning', async (t) => {
-  const warn = t.mock.method(process, 'emitWarning', () => {});
-  await store.appendToStream('rounded', added(123456789012345680000));
-  await store.readStream('rounded');
-  assert.equal(warn.mock.callCount(), 0);
-  await db.append('rounded', 'Added', { n: 2n ** 62n + 1n });
-  await store.readStream('rounded');
-  assert.match(String(warn.mock.calls[0]?.arguments[0]), /Emmett gets rounded/);
+test('no number is rounded, and no value is lost', async () => {
+  await store.appendToStream('values', [...added(123456789012345680000), { type: 'Added', data: { n: 7n } }]);
+  await db.append('values', 'Added', { n: 2n ** 62n + 1n });
+  const { events } = await store.readStream<Added>('values');
+  assert.deepEqual(events.map((e) => e.data.n), [123456789012345680000, '7', 2n ** 62n + 1n]);
+  class Money {
+    readonly #cents = 5;
+    get cents() {
+      return this.#cents;
+    }
+  }
+  for (const n of [new Map([[1, 2]]), NaN, new Money(), [Buffer.from('a')]]) {
+    await assert.rejects(store.appendToStream('values', [{ type: 'Added', data: { n } }]), /data\.n/);
+    await assert.rejects(store.appendToStream('values', [{ type: 'Added', data: {}, metadata: { n } }]), /metadata\.n/);
+  }
+  assert.equal(await db.version('values'), 2);
 });
 
 test('a window beyond the end gives the initial state', async () => {
   await store.appendToStream('short', added(1));
-  const strict = getSierraDBEventStore(db, { strict: true });
   for (const stream of ['short', 'missing']) {
     for (const read of [{ from: 101n, to: 200n }, { from: 101n, maxCount: 100n }]) {
-      assert.equal((await strict.aggregateStream(stream, { ...sum, read })).state, 0);
+      assert.equal((await store.aggregateStream(stream, { ...sum, read })).state, 0);
     }
   }
 });
 
-test('an open-ended read beyond the end gets one warning', async (t) => {
-  const warn = t.mock.method(process, 'emitWarning', () => {});
-  const lenient = getSierraDBEventStore(db);
-  await lenient.aggregateStream('missing', { ...sum, read: { from: 1n } });
-  assert.equal(warn.mock.callCount(), 0);
-  for (const from of [2n, 101n]) assert.equal((await lenient.aggregateStream('missing', { ...sum, read: { from } })).state, 0);
-  assert.equal(warn.mock.callCount(), 1);
-  assert.match(String(warn.mock.calls[0]?.arguments[0]), /discard the snapshot/);
+test('an open-ended read beyond the end is refused', async () => {
+  await store.aggregateStream('missing', { ...sum, read: { from: 1n } });
+  for (const from of [2n, 101n]) {
+    await assert.rejects(store.aggregateStream('missing', { ...sum, read: { from } }), /discard the snapshot/);
+  }
 });
 
 test('conflicts', async () => {
@@ -120,24 +126,24 @@ test('a trimmed stream keeps its version', async () => {
   await store.appendToStream('trimmed', added(1, 2, 4));
   for (const [keep, state] of [[1, 4], [0, 0]] as const) {
     await db.trim('trimmed', { keep });
-    assert.deepEqual(await store.aggregateStream('trimmed', sum), { currentStreamVersion: 3n, state, streamExists: true });
+    assert.deepEqual(await allowing.aggregateStream('trimmed', sum), { currentStreamVersion: 3n, state, streamExists: true });
   }
   assert.equal((await store.appendToStream('trimmed', added(8), { expectedStreamVersion: 3n })).nextExpectedStreamVersion, 4n);
 });
 
-test('a state that lacks trimmed events gets one warning', async (t) => {
-  const warn = t.mock.method(process, 'emitWarning', () => {});
+test('a state that lacks trimmed or erased events is refused', async () => {
   await store.appendToStream('shortened', added(1, 2, 4));
   for (const before of [2, 3]) {
-    const strict = getSierraDBEventStore(db, { strict: true });
-    warn.mock.resetCalls();
     await db.trim('shortened', { before });
-    await strict.aggregateStream('shortened', { ...sum, read: { from: BigInt(before + 1) } });
-    assert.equal(warn.mock.callCount(), 0);
-    for (const read of [{}, { from: 2n }]) await strict.aggregateStream('shortened', { ...sum, read });
-    assert.equal(warn.mock.callCount(), 1);
-    assert.match(String(warn.mock.calls[0]?.arguments[0]), new RegExp(`before position ${before + 1} are trimmed`));
+    await store.aggregateStream('shortened', { ...sum, read: { from: BigInt(before + 1) } });
+    for (const read of [{}, { from: 2n }, { to: 1n }]) {
+      await assert.rejects(store.aggregateStream('shortened', { ...sum, read }), /are trimmed.*allowDeleted/);
+    }
   }
+  await store.appendToStream('erased', added(1, 2));
+  await db.erase((await store.readStream('erased')).events[0]!.metadata.messageId);
+  await assert.rejects(CommandHandler(sum)(store, 'erased', () => added(4)), /is erased.*allowDeleted/);
+  assert.equal((await store.aggregateStream('erased', { ...sum, read: { from: 2n } })).state, 2);
 });
 
 test('options that would be ignored are refused', async () => {
@@ -187,7 +193,7 @@ test('an outage and a restore are errors', async (t) => {
     impatient.close();
     await own.close();
   });
-  const restored = getSierraDBEventStore(client, { strict: true });
+  const restored = getSierraDBEventStore(client);
   await restored.appendToStream('cart', added(1));
   own.backup();
   await restored.appendToStream('cart', added(2, 4));

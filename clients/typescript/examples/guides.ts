@@ -9,7 +9,6 @@ function connect(url: string): SierraDB {
     user: 'app',
     password: readFileSync('app.password', 'utf8').trim(),
     tls: { ca: readFileSync('ca.crt') },
-    strict: true,
   });
 }
 

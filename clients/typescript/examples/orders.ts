@@ -18,7 +18,7 @@ export function simpleOrders(db: SierraDB, database: Database<Sql>) {
     on(Forgotten, (sql, e) => sql.query('DELETE FROM orders WHERE id = $1', [e.stream])),
     ignore(Viewed),
   );
-  return db.readModel('orders', database, { exhaustive: true, ...cases });
+  return db.readModel('orders', database, cases);
 }
 
 type Order = { id: string; customer: string; cents: number; lastItemAt: Date | null };
@@ -61,4 +61,4 @@ async function save(sql: Sql, rows: Map<string, Order>, events: Event[]) {
 }
 
 export const orders = (db: SierraDB, database: Database<Sql>) =>
-  db.readModel('orders', database, { exhaustive: true, ...batched(cases, load, save) });
+  db.readModel('orders', database, batched(cases, load, save));

@@ -47,7 +47,7 @@ async function register(db: SierraDB, user: number, email: string): Promise<bool
     TrialStarted.new(`{trials}user-${user}`, {}, { tags }),
     ContactGiven.new(`{trials}personal-${user}`, { email }, { expected: 'empty' }),
   ];
-  const sameAddress = { prefixes: ['{trials}'], items: [{ tags }] };
+  const sameAddress = { prefixes: ['{trials}user-'], items: [{ tags }] };
   return (await db.decide('{trials}', sameAddress, (earlier) => (earlier.length > 0 ? [] : events))) !== undefined;
 }
 
@@ -84,5 +84,5 @@ async function main(db: SierraDB): Promise<void> {
   console.log('user 2:', (await register(db, 2, 'Ada@example.com')) ? 'registered' : 'refused');
 }
 
-const client = new SierraDB(process.argv[2], { strict: true });
+const client = new SierraDB(process.argv[2]);
 void main(client).finally(() => client.close());

@@ -53,10 +53,10 @@ async function main(db: SierraDB, [command, ...words]: string[]): Promise<void> 
   const [request = '', cents = ''] = words;
   if (command !== 'work' && !(command === 'pay' && words.length === 2 && /^\d+$/.test(cents))) throw new Error(usage);
   if (SPANS === '1') printSpans();
-  await db.waitForCluster(60_000);
+  await db.waitForCluster({ minutes: 1 });
   if (command === 'work') return work(db, words);
   await trace.getTracer('saga').startActiveSpan('pay', (span) => pay(db, request, Number(cents)).finally(() => span.end()));
 }
 
-const client = new SierraDB(SIERRADB, { strict: true, tracing, correlationTag: true });
+const client = new SierraDB(SIERRADB, { tracing, correlationTag: true });
 void main(client, process.argv.slice(2)).finally(() => client.close());

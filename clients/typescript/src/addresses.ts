@@ -6,8 +6,8 @@ export type Address = { host: string; port: number; tls: boolean; username?: str
 // A password may have commas in it, and @ if no comma follows.
 const item = /^[\s,]*(?:([a-z][a-z\d+.-]*):\/\/)?(?:([^/?@\s,:]*(?::[^/?@\s]*(?:@[^/?@\s,]+)*)?)@)?([^\s,]*)/i;
 
-/** Scheme and credentials count for all addresses behind them, so that they can be typed once. */
-export function parseAddresses(list: string): Address[] {
+/** Scheme and credentials count for all addresses behind them. `hasPassword` says that an option gives one. */
+export function parseAddresses(list: string, hasPassword = false): Address[] {
   const addresses: Address[] = [];
   let shared: Omit<Address, 'host' | 'port'> = { tls: false };
   let port = 9090;
@@ -22,6 +22,11 @@ export function parseAddresses(list: string): Address[] {
     addresses.push({ ...shared, ...hostAndPort(place!, port, rest.includes('@'), scheme !== undefined) });
   }
   if (addresses.length === 0) throw new TypeError('no address of a node: expected host:port, or several with commas between');
+  if (!hasPassword && addresses.some(({ username, password }) => username && !password)) {
+    // It does not quote the name, which redis-cli takes for the password.
+    throw new TypeError('an address has a name but no password: expected redis://:PASSWORD@host or ' +
+      'redis://NAME:PASSWORD@host, or the option password');
+  }
   return addresses;
 }
 

@@ -7,7 +7,7 @@ import { IncompleteHistory, SierraError } from './errors.js';
 import type { Event, Events } from './event.js';
 import { ERASED, FORGOTTEN } from './forget.js';
 import { visitHistory, type Anchor, type Source } from './history.js';
-import type { Mistakes } from './mistakes.js';
+import { refuse, type Mistakes, type Strictness } from './mistakes.js';
 import { checkCallback, checkFlag, checkOptions, kindOf } from './options.js';
 import { payloadOf, readSnapshots, revisionOf, warnOfInexact, writeSnapshot, type Snapshot } from './snapshot.js';
 import { checkNumbers, evolved, isCopyOf, lackingFields, watchInitialState } from './state.js';
@@ -24,6 +24,10 @@ type SnapshotOptions<State> = Snapshotting & { codec?: Codec<State> | undefined 
 
 /** The key of a method whose result tells one aggregate or evolver from another. The package does not export it. */
 export const fingerprint = Symbol.for('sierradb.fingerprint');
+
+/** The code of a function, or that of the cases from which the client has made it. */
+export const sourceOf = (code: unknown): string =>
+  (code as { [fingerprint]?: () => string })[fingerprint]?.() ?? String(code);
 
 /** The key of the names that an evolver ignores. */
 export const ignoredNames = Symbol.for('sierradb.ignoredNames');
@@ -59,15 +63,17 @@ export class Aggregate<State, E extends Events = Events> {
   /** Only a result of `at` has it. */
   readonly version?: number;
   readonly #initial: () => State;
+  #definition: unknown; // `initial` as the program has given it
   #fingerprint: string | undefined;
 
   constructor(options: AggregateOptions<State, E>) {
-    checkOptions(true, 'Aggregate', options, ['initial', 'evolve', 'snapshot', 'allowDeleted', 'trustSnapshots']);
+    checkOptions('Aggregate', options, ['initial', 'evolve', 'snapshot', 'allowDeleted', 'trustSnapshots']);
     const { initial, evolve, snapshot, allowDeleted, trustSnapshots } = options;
     checkCallback('evolve', evolve ?? false);
     checkFlag('allowDeleted', allowDeleted);
     checkFlag('trustSnapshots', trustSnapshots);
     this.#initial = makerOf(initial);
+    this.#definition = typeof initial === 'function' ? initial : this.#initial();
     if (snapshot !== undefined) {
       checkSnapshotting(snapshot);
       payloadOf(typeof initial === 'function' ? this.#initial() : initial, 'initial', snapshot.codec);
@@ -85,7 +91,9 @@ export class Aggregate<State, E extends Events = Events> {
   at(version: number): Aggregate<State, E> {
     if (!Number.isSafeInteger(version) || version < 0) throw new TypeError('at takes the version of an event, which is a whole number from 0 on');
     const { evolve, snapshot, allowDeleted, trustSnapshots } = this;
-    return Object.assign(new Aggregate({ initial: this.#initial, evolve, snapshot, allowDeleted, trustSnapshots }), { version });
+    const copy = new Aggregate({ initial: this.#initial, evolve, snapshot, allowDeleted, trustSnapshots });
+    copy.#definition = this.#definition;
+    return Object.assign(copy, { version });
   }
 
   /** A new state without events. */
@@ -93,11 +101,12 @@ export class Aggregate<State, E extends Events = Events> {
     return this.#initial();
   }
 
-  /** It goes by the source of `evolve`, because a program may build an equal aggregate for each request. */
+  /** It goes by the source of its functions, because a program may build an equal aggregate for each request. */
   [fingerprint](): string {
     if (this.#fingerprint !== undefined) return this.#fingerprint;
-    const source = (this.evolve as { [fingerprint]?: () => string })[fingerprint]?.() ?? String(this.evolve);
-    this.#fingerprint = createHash('sha256').update(source).update(inspect(this.#initial(), { depth: null, sorted: true })).digest('base64');
+    const initial = this.#definition;
+    const start = typeof initial === 'function' ? String(initial) : inspect(initial, { depth: null, sorted: true });
+    this.#fingerprint = createHash('sha256').update(sourceOf(this.evolve)).update(start).digest('base64');
     return this.#fingerprint;
   }
 }
@@ -118,7 +127,7 @@ function makerOf<State>(initial: State | (() => State)): () => State {
 }
 
 function checkSnapshotting(snapshot: SnapshotOptions<unknown>): void {
-  checkOptions(true, 'snapshot', snapshot, ['revision', 'every', 'codec'], 'snapshot.');
+  checkOptions('snapshot', snapshot, ['revision', 'every', 'codec'], 'snapshot.');
   const { revision, every } = snapshot;
   if (typeof revision !== 'string' || revision === '') {
     throw new TypeError("snapshot.revision must be a text that no other aggregate of the same streams has, such as 'balance-1'");
@@ -127,25 +136,26 @@ function checkSnapshotting(snapshot: SnapshotOptions<unknown>): void {
   if (snapshot.codec !== undefined) checkCodec('snapshot.codec', snapshot.codec);
 }
 
-/** Warns if another aggregate has used a revision on a stream, because each would begin with the snapshots of the other. */
-function noteRevision(mistakes: Mistakes, stream: string, revision: string, own: string): void {
+/** Refuses a second aggregate with one revision on a stream, which would begin with the snapshots of the first. */
+function noteRevision(mistakes: Mistakes, stream: string, revision: string, own: string, call: Strictness): void {
   const key = `${stream}\0${revision}`;
   const first = mistakes.revisions.get(key) ?? own;
   if (mistakes.revisions.size === revisionsMax) mistakes.revisions.clear();
   mistakes.revisions.set(key, first);
   if (first === own) return;
-  mistakes.warn(`two different aggregates share a revision, so each loads the snapshots of the other; both have "${revision}" on the ` +
-    `stream "${stream}": give each a new revision with a name of its own, such as 'balance-1'`);
+  refuse(`two different aggregates share a revision, so each loads the snapshots of the other; both have "${revision}" on the ` +
+    `stream "${stream}": give each a new revision with a name of its own, such as 'balance-1'`, call);
 }
 
 /** Loads a stream from its last snapshot on. Only a decision `saves` a new one, before its decider can change the state. */
 export async function load<State, E extends Events>(
   { connection, watchesStates }: Writer, source: Source, aggregate: Aggregate<State, E>, saves: boolean,
+  call: Strictness,
 ): Promise<Loaded<State>> {
   if (!(aggregate instanceof Aggregate)) throw new TypeError(`aggregate must be a new Aggregate({ initial, evolve }), got ${kindOf(aggregate)}`);
   const { snapshot: settings } = aggregate;
   const revision = settings ? revisionOf(settings.revision, aggregate.allowDeleted) : '';
-  if (settings) noteRevision(connection.mistakes, source.stream, revision, aggregate[fingerprint]());
+  if (settings) noteRevision(connection.mistakes, source.stream, revision, aggregate[fingerprint](), call);
   const checkInitial = watchesStates ? watchInitialState(aggregate.initial()) : undefined;
   const ignored = (aggregate.evolve as { [ignoredNames]?: string[] })[ignoredNames] ?? [];
   const form = { revision, codec: settings?.codec, ignored, isTrusted: aggregate.trustSnapshots };
@@ -156,7 +166,7 @@ export async function load<State, E extends Events>(
   const { state, version, count, last } = resumed ?? (await fold(connection, source, aggregate, until))!;
   checkInitial?.();
   if (until !== Infinity && version !== until) throw new SierraError(`NOTFOUND the stream "${source.stream}" has no version ${until}`);
-  checkNumbers(connection.mistakes, state, source.stream);
+  checkNumbers(state, source.stream, call);
   if (saves && stored && last && count >= settings.every) {
     await writeSnapshot(connection, source, form, { state, last }, stored);
   }
@@ -164,8 +174,9 @@ export async function load<State, E extends Events>(
 }
 
 /**
- * Replaces a snapshot that is inexact, or lacks a field of the initial state, by the state that its events give, unless some of those
- * are deleted. If that state lacks the field, too, `evolve` has removed it, and the client trusts such snapshots from then on.
+ * Replaces a snapshot that is inexact, or lacks a field of the initial state, by the state that its events give. If
+ * that state lacks the field, too, `evolve` has removed it, and the client trusts such snapshots from then on. If the
+ * events are deleted, only an aggregate that trusts its snapshots goes on from this one.
  */
 async function completed<State, E extends Events>(
   connection: Connection, source: Source, aggregate: Aggregate<State, E>, snapshot: Snapshot,
@@ -176,19 +187,22 @@ async function completed<State, E extends Events>(
   const isDoubtful = () => lackingIn(snapshot.state).some((field) => !mistakes.removedFields.has(field));
   if (snapshot.inexact && !aggregate.trustSnapshots) warnOfInexact(mistakes, snapshot.inexact, revision);
   else if (!isDoubtful()) return snapshot;
-  const whole = await fold(connection, source, aggregate, snapshot.last.version, undefined, false).catch((e: unknown) => {
-    if (!(e instanceof IncompleteHistory)) throw e;
+  const allowsDeleted = aggregate.allowDeleted && !aggregate.trustSnapshots;
+  const folding = fold(connection, source, aggregate, snapshot.last.version, undefined, allowsDeleted);
+  const whole = await folding.catch((e: unknown) => {
+    if (!(e instanceof IncompleteHistory && aggregate.trustSnapshots)) throw e;
   });
   if (mistakes.removedFields.size >= revisionsMax) mistakes.removedFields.clear();
-  for (const field of whole ? lackingIn(whole.state) : []) mistakes.removedFields.add(field);
+  for (const field of whole?.isComplete ? lackingIn(whole.state) : []) mistakes.removedFields.add(field);
   if (isDoubtful()) {
-    mistakes.warn(`a snapshot lacks a field of the initial state of "${revision}", so it is used only if earlier events are deleted; change the revision`);
+    mistakes.warn(`a snapshot lacks a field of the initial state of "${revision}", so all events are read; change ` +
+      'the revision. If evolve removes that field, and events are deleted, give the aggregate trustSnapshots: true');
   }
-  return whole?.last ? { state: whole.state, last: whole.last } : snapshot;
+  return whole ? { state: whole.state, last: snapshot.last } : snapshot;
 }
 
 /** `count` events were read. `last` is the last of them, unless it is erased: no load would take a snapshot of that. */
-type Folded<State> = { state: State; version: number; count: number; last: Anchor | undefined };
+type Folded<State> = { state: State; version: number; count: number; last: Anchor | undefined; isComplete: boolean };
 
 /** The result is undefined if the last event of the snapshot is no longer stored. */
 async function fold<State, E extends Events>(
@@ -196,6 +210,7 @@ async function fold<State, E extends Events>(
 ): Promise<Folded<State> | undefined> {
   let state = snapshot ? (snapshot.state as State) : aggregate.initial();
   let count = 0;
+  let isComplete = true;
   let last: Anchor | undefined;
   const onEvent = (e: Event<E>) => {
     count++;
@@ -209,7 +224,8 @@ async function fold<State, E extends Events>(
   };
   const onDeleted = (what: string) => {
     if (!allowsDeleted) throw new IncompleteHistory(what, 'give the aggregate allowDeleted: true');
+    isComplete = false;
   };
   const version = await visitHistory(connection, source, { onEvent, onDeleted }, snapshot?.last, until);
-  return version === undefined ? undefined : { state, version, count, last };
+  return version === undefined ? undefined : { state, version, count, last, isComplete };
 }

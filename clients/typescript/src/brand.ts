@@ -5,16 +5,18 @@
 
 const markOf = (name: string): symbol => Symbol.for(`sierradb.${name}`);
 
+export const isMarked = (name: string, value: unknown): boolean =>
+  typeof value === 'object' && value !== null && markOf(name) in value;
+
 /** Makes each class accept the instances of its namesakes in other copies. It also restores the names that a minifier changes. */
 export function brand(classes: Record<string, { prototype: object }>): void {
   for (const [name, type] of Object.entries(classes)) {
-    const mark = markOf(name);
-    Object.defineProperty(type.prototype, mark, { value: true });
+    Object.defineProperty(type.prototype, markOf(name), { value: true });
     Object.defineProperty(type, 'name', { value: name });
     Object.defineProperty(type, Symbol.hasInstance, {
       value(this: unknown, value: unknown): boolean {
         if (this !== type) return Function.prototype[Symbol.hasInstance].call(this, value); // a subclass of the program
-        return typeof value === 'object' && value !== null && mark in value;
+        return isMarked(name, value);
       },
     });
   }

@@ -23,7 +23,8 @@ export const watchInitial = Symbol.for('sierradb.watchInitial');
 /**
  * Holds the state that the events of one query lead to, so that `decide` reads only new events. The cache starts again if
  * its last event is no longer stored, as after a restore, or if it is used with another key or query. It does not notice
- * that earlier events were deleted. Decisions that use one cache take turns. For one stream, use an `Aggregate`.
+ * that events which it already has were deleted. Decisions that use one cache take turns. For one stream,
+ * use an `Aggregate`.
  */
 export class Cache<State, E extends Events = Events> {
   readonly #initial: () => State;

@@ -5,10 +5,10 @@
  * the client asks a node which smaller filter would fit.
  */
 import { createHash } from 'node:crypto';
-import { Backlog, described } from './backlog.js';
+import { Backlog } from './backlog.js';
 import type { Connection } from './connection.js';
 import { SierraError } from './errors.js';
-import type { Undecoded } from './event.js';
+import { described, type Undecoded } from './event.js';
 import type { Word } from './link.js';
 import type { ModelState } from './model-state.js';
 import { digestOf, refilter, splitCheckpoint, TYPES, withDigest } from './position.js';
@@ -37,7 +37,7 @@ export class FilterCheck {
   async check(stored: string, node = this.#model.probes, partitions = '*'): Promise<Checked> {
     const { isExhaustive, names } = this.#model.projector;
     const { listed, position } = splitCheckpoint(stored);
-    if (listed && !isExhaustive) throw this.#refusal(`has the checkpoint of an exhaustive model: set that option again, or ${rebuild}`);
+    if (listed && !isExhaustive) throw this.#refusal(`has the checkpoint of an exhaustive model: remove ignoreOthers(), or ${rebuild}`);
     const [plain, digest] = [refilter(position), digestOf(position)];
     const form = listed ? TYPES + digest : digest;
     if (!this.#gained.has(form)) this.#gained.set(form, digest ? await this.#findGained(node, partitions, position, Boolean(listed)) : []);
@@ -54,7 +54,7 @@ export class FilterCheck {
     const { isExhaustive, names } = this.#model.projector;
     if (!isExhaustive) return { stored: position, position, types: [] };
     const [handled, met] = [names.map(hashOf), [...new Set(events.map((e) => e.name))].map(hashOf)];
-    // A release without the option can still go on from this form.
+    // A release that ignores other types can still go on from this form.
     if (before.digest && met.every((hash) => before.types.includes(hash) || !handled.includes(hash))) {
       return { ...before, stored: withDigest(position, before.digest), position };
     }
@@ -72,7 +72,7 @@ export class FilterCheck {
     this.#searched.set(list, plain);
     if (this.#model.projector.isExhaustive) return;
     // The statement changes nothing once an old instance has moved the checkpoint, perhaps past such an event.
-    throw this.#refusal(`${change} no such event. To keep its tables, make it exhaustive, or stop its old instances, and run: `
+    throw this.#refusal(`${change} no such event. To keep its tables, use a projection without ignoreOthers(), or stop its old instances, and run: `
       + `UPDATE sierradb_checkpoints SET position = '${plain}' WHERE name = '${this.#model.checkpoint.name}' AND position = '${position}'`);
   }
 
@@ -106,6 +106,7 @@ export class FilterCheck {
 
   async #firstEvent(node: Connection, names: string[], start: string, end: string): Promise<Undecoded | undefined> {
     const backlog = await new Backlog(this.#model, '*', node, this.#model.projector.filterOfOnly(names), end).readEnds();
+    backlog.allowsDeleted = true; // these events lie before the checkpoint
     return backlog.search(start);
   }
 

@@ -3,12 +3,15 @@
  * between drivers: the characters of names and positions are checked instead.
  */
 import { mustBlock, type Database, type Session, type Steps } from './database.js';
-import { SierraError } from './errors.js';
-import { checkFlag } from './options.js';
+import { asOwn, refusal, SierraError, Silence } from './errors.js';
 import { WriteCheck } from './write-check.js';
 
 const plainTable = 'sierradb_checkpoints';
-const create = `CREATE TABLE IF NOT EXISTS ${plainTable} (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)`;
+
+/** The statement that creates the table of checkpoints, for migrations and tests. No read model runs it. */
+export const CHECKPOINT_TABLE_SQL =
+  `CREATE TABLE IF NOT EXISTS ${plainTable} (name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)`;
+
 const selectSchema = `SELECT relnamespace::regnamespace::text AS schema FROM pg_class WHERE oid = to_regclass('${plainTable}')`;
 const applying = 'applying '; // before the old position while the handler runs, so that a handler's commit shows
 // At SERIALIZABLE, a sequential scan of the small table would put all read models in conflict with each other.
@@ -26,21 +29,25 @@ export class Checkpoint {
   readonly isPostgres: boolean;
   table = plainTable; // as the last run has resolved it
 
-  constructor(readonly name: string, readonly database: Database<unknown>, readonly idleTimeout: number, readonly creates = true) {
+  constructor(readonly name: string, readonly database: Database<unknown>, readonly idleTimeout: number) {
     if (typeof name !== 'string' || !/^[\w.-]{1,64}$/.test(name)) {
       throw new SierraError(`INVALIDARG a read model's name has 1 to 64 letters, digits, _, . and -, got ${JSON.stringify(name)}`);
     }
     if (typeof database?.use !== 'function') throw new TypeError('a read model takes its database as postgres(pool) or sqlite(db)');
     if (idleTimeout < 1 || idleTimeout > 86_400_000) throw new TypeError('idleTimeout must be between a millisecond and a day');
-    checkFlag('createTable', creates);
     this.isPostgres = database.dialect === 'postgres';
   }
 
   async read(table = this.table): Promise<Stored> {
     const id = this.isPostgres ? `, to_regclass('${table.replaceAll("'", "''")}')::oid::text AS id` : '';
     const query = `SELECT MAX(position) AS position${id} FROM ${table} WHERE name = '${this.name}'`;
+    const ask = async () => this.database.use((session) => rowOf(session, query));
     try {
-      const row = await this.database.use((session) => rowOf(session, query));
+      const row = await ask().catch((e: unknown) => {
+        if (!(e instanceof Silence)) throw e;
+        process.emitWarning(`the read model ${this.name} will try again: ${e.message}`, 'SierraDBWarning');
+        return ask();
+      });
       return { position: this.checked(row.position ?? ''), tableId: row.id ?? '' };
     } catch (e) {
       if (isMissingTable(e)) return { position: '', tableId: undefined };
@@ -60,7 +67,7 @@ export class Checkpoint {
   }
 }
 
-/** The checkpoint as one run knows it. Only its first load creates the table, and resolves its schema. */
+/** The checkpoint as one run knows it. Its first load resolves the schema of the table. */
 export class RunCheckpoint {
   readonly writes = new WriteCheck();
   readonly #row: Checkpoint;
@@ -99,12 +106,8 @@ export class RunCheckpoint {
   }
 
   async #open(): Promise<string> {
-    const { database, creates, isPostgres } = this.#row;
-    const isMissing = async () => (await this.#row.read(plainTable)).tableId === undefined;
-    if (await isMissing()) {
-      const refusal = creates ? await database.use((session) => errorOf(session, create)) : undefined; // another instance may be faster
-      if (await isMissing()) throw refusal instanceof Error ? refusal : this.#noTable();
-    }
+    const { database, isPostgres } = this.#row;
+    if ((await this.#row.read(plainTable)).tableId === undefined) throw this.#noTable();
     await database.use((session) => this.writes.begin(session, isPostgres));
     const schema = isPostgres && (await database.use((session) => rowOf(session, selectSchema))).schema;
     this.#row.table = schema ? `${schema}.${plainTable}` : plainTable;
@@ -113,7 +116,8 @@ export class RunCheckpoint {
 
   #noTable(): SierraError {
     return new SierraError(`NOCHECKPOINT the read model ${this.#row.name} finds no table ${this.#table ?? plainTable}: `
-      + `restore it if it was dropped, or else let a migration run ${create}`);
+      + 'if that was dropped, give the model its position back, or rebuild it, because it would apply all events '
+      + `again. For a new database, let a migration run ${CHECKPOINT_TABLE_SQL}`);
   }
 
   *#swap(session: Session<unknown>, from: string, to: string, work: Work, watched: number): Steps<boolean> {
@@ -123,6 +127,7 @@ export class RunCheckpoint {
     yield session.execute(isPostgres ? `BEGIN; SET LOCAL idle_in_transaction_session_timeout = ${idleTimeout}` : 'BEGIN');
     try {
       const identity = isPostgres ? yield* this.#identify(session) : mark;
+      if (isPostgres) session.noteTransaction?.(String(identity));
       if ((yield session.execute(this.#replace(from, mark))) !== 1) {
         if (from) return false;
         yield session.execute(this.#insert(mark));
@@ -134,8 +139,9 @@ export class RunCheckpoint {
       }
       // This fails after a handler's commit, and the next load then finds the mark.
       if (!isPostgres) yield session.execute('RELEASE SAVEPOINT sierradb');
-      if ((yield session.execute(this.#replace(mark, to))) !== 1) throw new Error('the handler has changed the checkpoint');
-      yield session.execute('COMMIT');
+      if ((yield session.execute(this.#replace(mark, to))) !== 1) throw refusal('the handler has changed the checkpoint');
+      // Deferred constraints are checked at the commit, and may need a sequential scan.
+      yield session.execute(isPostgres ? `${asUsual}; COMMIT` : 'COMMIT');
       committed = true;
       return true;
     } finally {
@@ -160,7 +166,8 @@ export class RunCheckpoint {
     try {
       if ((yield* this.#identify(session)) !== identity) return false;
     } catch (cause) {
-      failures.push(new Error(`the transaction has failed, perhaps by an SQL error that a handler has hidden: ${String(cause)}`, { cause }));
+      const text = 'the transaction has failed, perhaps by an SQL error that a handler has hidden';
+      failures.push(asOwn(new Error(text, { cause })));
     }
     if (failures.length > 0) throw failures[0];
     return true;

@@ -6,31 +6,32 @@ import { Checkpoint } from './checkpoint.js';
 import { clusterOf, type Cluster } from './cluster.js';
 import { Connection } from './connection.js';
 import type { Database } from './database.js';
-import { appendUnless, decide, find, type Decider, type Finding, type Found } from './decide.js';
-import { checkData, checkEvent, checkMissing, decoded, event, keyed, sent, undecoded, warnOfChange, type Event, type Events, type Keyed, type New, type Options, type Stored } from './event.js';
+import { appendUnless, decide, find, type Decider, type Deciding, type Finding, type Found } from './decide.js';
+import { checkData, checkEvent, checkMissing, decoded, event, keyed, sent, undecoded, type Event, type Events, type Keyed, type New, type Options, type Stored } from './event.js';
 import { decideStream } from './decide-stream.js';
-import { millisecondsOf } from './duration.js';
+import { millisecondsOf, type Duration } from './duration.js';
 import { behind, LATEST, type Batch, type Following, type Form, type Paging } from './follow.js';
 import * as forget from './forget.js';
-import { checkDelay, checkLease, consumersOf, create, groupsOf, parkedOf, pendingOf, positionOf, stateOf, unpark, update } from './groups.js';
+import { consumersOf, create, groupsOf, parkedOf, pendingOf, positionOf, stateOf, unpark, update } from './groups.js';
 import { streamPage } from './history.js';
 import { forgetStreams, type ForgetOptions } from './forget-stream.js';
 import type { Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, PendingEvent } from './groups.js';
 import type { Login, Word } from './link.js';
-import { Mistakes, strictOf, type Strictness } from './mistakes.js';
+import { isStrict, Mistakes, refuse, type Strictness } from './mistakes.js';
 import { ModelState, probeName } from './model-state.js';
 import { Nodes } from './nodes.js';
 import { Once, type Correlating } from './once.js';
-import { checkCallback, checkFlag, checkNoMore, checkOptions } from './options.js';
+import { checkCallback, checkFixed, checkFlag, checkNoMore, checkOptions } from './options.js';
 import { eventsOf, lazy, type Page, type Reply } from './page.js';
 import { checkStart } from './position.js';
+import { prepare, prepareAll } from './prepare.js';
 import { Projector, type Projection } from './projection.js';
 import type { Query } from './query.js';
 import { ReadModel } from './read-model.js';
 import * as retention from './retention.js';
 import { checkFilter, checkHashTags, checkPrefix, checkSelection, checkStream, checkUndefined, narrowing, select, type Filter } from './selection.js';
 import { eraseSnapshots } from './snapshot.js';
-import { firstStream, spansOf } from './spans.js';
+import { spansOf } from './spans.js';
 import { optionsIn } from './spread.js';
 import { watchesStates } from './state.js';
 import { transaction, type Appended, type Writer } from './transaction.js';
@@ -42,16 +43,28 @@ export type Stream = { id: string; version: number; key: string; partition: numb
 /** Which way a stream is read, at which version that ends without its event, and after how many events. */
 export type Reading = { backwards?: boolean | undefined; stop?: number | undefined; limit?: number | undefined } & Keyed & Strictness;
 
+export type ClientOptions = Login & Correlating & {
+  /** For how long a call is tried again after what can pass: 30 seconds by default. */
+  patience?: Duration | number | undefined;
+  /** Puts the texts of errors from codecs, handlers and their SQL into logs and spans. They may quote events' data. */
+  logErrorTexts?: boolean | undefined;
+  /** Has no effect: every client is strict, and refuses `false`. */
+  strict?: boolean | undefined;
+};
+
 const page = 1000; // events or streams that are asked for at once
+const clientOptions = [
+  'strict', 'patience', 'user', 'password', 'tls', 'name', 'correlationTag', 'tracing', 'logErrorTexts',
+];
 const pagingOptions = ['stream', 'streams', 'partitionKey', 'partition', 'prefix', 'events', 'query', 'untilEnd', 'signal', 'strict', 'onLost'];
 
 /**
  * A client. Of a cluster, the URL names all nodes: `redis://db1:9090,db2:9090,db3:9090`. If one does not answer, the next
- * is asked. What can pass is tried again for `patience` milliseconds, 30 seconds by default, but for 2 seconds until
+ * is asked. What can pass is tried again for `patience`, 30 seconds by default, but for 2 seconds until
  * the client has reached a node. So a program that may start before its cluster calls `waitForCluster` first.
  *
- * New programs should set `strict: true`. A likely mistake then throws, such as an unknown option, or a prefix that
- * ends with a wildcard. By default, the call goes on after one warning.
+ * A likely mistake throws, such as an unknown option, or a prefix that ends with a wildcard. A call that means it
+ * passes `strict: false`.
  */
 export class SierraDB<E extends Events = Events> {
   readonly #nodes: Nodes;
@@ -63,47 +76,49 @@ export class SierraDB<E extends Events = Events> {
   readonly #correlating: Correlating;
   readonly #following = new Set<Connection>();
 
-  constructor(url = 'redis://localhost:9090', options: Login & Strictness & Correlating & { patience?: number | undefined } = {}) {
-    if (typeof url !== 'string') throw new TypeError("SierraDB takes the addresses as one string, and then the options: new SierraDB('db1,db2', { strict: true })");
-    this.#mistakes = new Mistakes(strictOf(options) ?? false);
-    this.#checkOptions('SierraDB', options, ['strict', 'patience', 'user', 'password', 'tls', 'name', 'correlationTag', 'tracing']);
-    const { patience, user, password, tls, name, correlationTag, tracing } = options;
+  constructor(url = 'redis://localhost:9090', options: ClientOptions = {}) {
+    if (typeof url !== 'string') throw new TypeError("SierraDB takes the addresses as one string, and then the options: new SierraDB('db1,db2', { tls: true })");
+    checkOptions('SierraDB', options, clientOptions);
+    const { patience, user, password, tls, name, correlationTag, tracing, logErrorTexts } = options;
+    checkFixed('strict', options.strict, true, 'pass { strict: false } to the call that needs it');
+    checkFlag('logErrorTexts', logErrorTexts);
+    this.#mistakes = new Mistakes(logErrorTexts ?? false);
     checkFlag('correlationTag', correlationTag);
     if (tracing && (typeof tracing.current !== 'function' || typeof tracing.wrap !== 'function')) {
       throw new TypeError("tracing must have the hooks current and wrap, as in import { tracing } from 'sierradb/otel'");
     }
-    if (Number.isNaN(Number(patience ?? 0))) throw new TypeError('patience must be a number of milliseconds, such as 60_000');
     this.#nodes = new Nodes(url, { user, password, tls, name });
     if (optionsIn(url).hasIgnored) {
-      this.#mistakes.report('the options after the ? of an address have no effect, except spread=true; pass them after the URL, as in { tls: true }');
+      refuse('the options after the ? of an address have no effect, except spread=true; pass them after the URL, as in { tls: true }');
     }
-    this.#patience = patience === undefined ? 30_000 : Number(patience);
+    this.#patience = millisecondsOf('patience', patience ?? 30_000);
     this.#probes = new Connection(this.#nodes, this.#mistakes, this.#patience, 0, probeName);
     this.#shared = new Connection(this.#nodes, this.#mistakes, this.#patience);
-    this.#writer = { connection: this.#shared, inSpan: spansOf(tracing, url), patience: this.#patience, watchesStates: watchesStates in options };
+    const inSpan = spansOf(tracing, url, this.#mistakes.logErrorTexts);
+    this.#writer = { connection: this.#shared, inSpan, patience: this.#patience, watchesStates: watchesStates in options };
     this.#correlating = { correlationTag, tracing: tracing || undefined };
   }
 
   /**
-   * Waits until a node answers and has opened its database. After `patience` milliseconds, it throws the error of the last
+   * Waits until a node answers and has opened its database. After `patience`, it throws the error of the last
    * try. A program that may start before its cluster calls it first, because other calls give up after 2 seconds.
    */
-  async waitForCluster(patience: number): Promise<void> {
-    if (typeof patience !== 'number' || !(patience >= 0)) throw new TypeError('waitForCluster takes a number of milliseconds, such as 60_000, or Infinity');
-    await this.#aside(patience, 0, (connection) => connection.awaitNode());
+  async waitForCluster(patience: Duration | number): Promise<void> {
+    await this.#aside(millisecondsOf('patience', patience), 0, (connection) => connection.awaitNode());
   }
 
   /**
    * Appends an event and returns its version. Bytes are stored as they are, all else as JSON. A Date comes back as a string, and a
-   * whole number as a bigint only if it is beyond `Number.MAX_SAFE_INTEGER`. A value that changes its type in this way gets a warning,
-   * unless the call has `strict: false`. An event type keeps the types: see `eventType`.
+   * whole number as a bigint only if it is beyond `Number.MAX_SAFE_INTEGER`. A value that JSON would drop or change
+   * in another way is refused. An event type keeps the types: see `eventType`.
    */
   async append<N extends keyof E & string>(stream: string, name: N, data?: E[N], options?: Options): Promise<number> {
-    if (options === undefined) checkData(this.#mistakes, data);
+    if (options === undefined) checkData(data);
     checkEvent(this.#mistakes, 'append', options ?? {}, []);
     checkMissing(this.#mistakes, stream, options ?? {});
-    const one = sent({ ...options, stream, name, data }, '', warnOfChange(this.#mistakes, options ?? {}));
-    const ask = () => this.#shared.ask<{ stream_version: number }>(['EAPPEND', ...one.words, ...keyed(options ?? {})], [one]);
+    const one = sent(prepare({ ...options, stream, name, data }, ''));
+    const words = ['EAPPEND', ...one.words, ...keyed(options ?? {})];
+    const ask = () => this.#shared.ask<{ stream_version: number }>(words, [one]);
     return (await this.#writer.inSpan('append', stream, ask)).stream_version;
   }
 
@@ -122,7 +137,8 @@ export class SierraDB<E extends Events = Events> {
 
   async #commit(options: string[], events: New<E>[], more: never[]): Promise<Appended> {
     if (typeof more[0] === 'object') throw new TypeError('appendAll takes no options: each event has its own, as in { stream, name, expected }');
-    return this.#writer.inSpan('append', firstStream(events), () => transaction(this.#writer, events, options));
+    const all = prepareAll(this.#mistakes, events);
+    return this.#writer.inSpan('append', all[0]!.stream, () => transaction(this.#writer, all, options));
   }
 
   /**
@@ -148,8 +164,12 @@ export class SierraDB<E extends Events = Events> {
    * its own rule, the call throws INVALIDARG. Pass `{ strict: false }` for a condition that is
    * only about other events, as in "ship unless cancelled".
    */
-  appendUnless(key: string, query: Query, events: New<E>[], start = 0, options: Strictness = {}): Promise<Appended> {
-    return this.#writer.inSpan('append', firstStream(events), () => appendUnless(this.#writer, key, query, events, start, options));
+  async appendUnless(
+    key: string, query: Query, events: New<E>[], start = 0, options: Strictness = {},
+  ): Promise<Appended> {
+    const all = prepareAll(this.#mistakes, events, options);
+    const append = () => appendUnless(this.#writer, key, query, all, start, options);
+    return this.#writer.inSpan('append', all[0]!.stream, append);
   }
 
   /**
@@ -158,23 +178,24 @@ export class SierraDB<E extends Events = Events> {
    * If it returns no events, the result is undefined. If other writers win for `patience` milliseconds, `Matched` is thrown.
    * A lost reply never makes a decision count twice: its events are sent again with the same ids. The options are those of
    * `find` and `appendUnless`. With a `cache`, only new events are read, and `decider` gets the state of the cache, which it
-   * must not change.
+   * must not change. It throws `IncompleteHistory` if it passes over a trimmed event of the key and the prefixes,
+   * unless it has `allowDeleted`.
    */
-  decide<State>(key: string, query: Query, decider: Decider<E, State>, options: Strictness & { cache: Cache<State, E> }): Promise<Appended | undefined>;
-  decide(key: string, query: Query, decider: Decider<E>, options?: Finding): Promise<Appended | undefined>;
-  decide<Input>(key: string, query: Query, decider: Decider<E, Input>, options: Finding = {}): Promise<Appended | undefined> {
+  decide<State>(key: string, query: Query, decider: Decider<E, State>, options: Deciding & { cache: Cache<State, E> }): Promise<Appended | undefined>;
+  decide(key: string, query: Query, decider: Decider<E>, options?: Deciding & Finding): Promise<Appended | undefined>;
+  decide<Input>(key: string, query: Query, decider: Decider<E, Input>, options: Deciding & Finding = {}): Promise<Appended | undefined> {
     return this.#writer.inSpan('decide', key, () => decide(this.#writer, key, query, decider, options));
   }
 
   /** The events of a stream, from a version on, or back from it. */
   async *read(stream: string, start?: number, options: Reading = {}): AsyncGenerator<Event<E>> {
-    this.#checkOptions('read', options, ['backwards', 'stop', 'limit', 'partitionKey', 'strict']);
+    checkOptions('read', options, ['backwards', 'stop', 'limit', 'partitionKey', 'strict']);
     checkStream(this.#mistakes, stream, options);
     const { backwards = false, stop = backwards ? -1 : Infinity } = options;
     if (typeof start === 'object' && start !== null) throw new TypeError('the version comes before the options: read(stream, undefined, { backwards: true })');
-    if (Number.isNaN(Number(stop))) this.#mistakes.report('stop is no number, so the read does not stop; pass a version', options);
+    if (Number.isNaN(Number(stop))) refuse('stop is no number, so the read does not stop; pass a version', options);
     if (backwards && (start ?? Infinity) < stop) {
-      this.#mistakes.report('the range is empty, because a backward read goes down from its start; start at the higher version, and stop at the lower one', options);
+      refuse('the range is empty, because a backward read goes down from its start; start at the higher version, and stop at the lower one', options);
     }
     let left = Number(options.limit ?? Infinity);
     let at: Word = start ?? (backwards ? '+' : 0);
@@ -200,13 +221,14 @@ export class SierraDB<E extends Events = Events> {
   /**
    * `decide` for the events of one stream, whose version is the condition. At least one new event must be of that stream, and
    * has no `expected` of its own; an event of another stream needs one. If other writers win for `patience` milliseconds,
-   * `WrongVersion` is thrown. With an `aggregate`, `decider` gets the state that `load` would return, and the call is strict.
+   * `WrongVersion` is thrown. With an `aggregate`, `decider` gets the state that `load` would return. Without one,
+   * a trimmed or erased event throws `IncompleteHistory`, unless the call has `allowDeleted`.
    */
   decideStream<State>(
     stream: string, decider: Decider<E, State>, options: Keyed & Strictness & { aggregate: Aggregate<State, E> },
   ): Promise<Appended | undefined>;
-  decideStream(stream: string, decider: Decider<E>, options?: Keyed & Strictness): Promise<Appended | undefined>;
-  decideStream<Input>(stream: string, decider: Decider<E, Input>, options: Keyed & Strictness = {}): Promise<Appended | undefined> {
+  decideStream(stream: string, decider: Decider<E>, options?: Keyed & Deciding): Promise<Appended | undefined>;
+  decideStream<Input>(stream: string, decider: Decider<E, Input>, options: Keyed & Deciding = {}): Promise<Appended | undefined> {
     return this.#writer.inSpan('decide', stream, () => decideStream(this.#writer, stream, decider, options));
   }
 
@@ -215,18 +237,19 @@ export class SierraDB<E extends Events = Events> {
    * With `aggregate.at(version)`, it is the state at that version.
    */
   async load<State>(stream: string, aggregate: Aggregate<State, E>, options: Keyed & Strictness = {}): Promise<Loaded<State>> {
-    checkOptions(true, 'load', options, ['partitionKey', 'strict']);
-    checkStream(this.#mistakes, stream, { strict: strictOf(options) ?? true });
-    return this.#writer.inSpan('load', stream, () => load(this.#writer, { stream, partitionKey: options.partitionKey }, aggregate, false));
+    checkOptions('load', options, ['partitionKey', 'strict']);
+    checkStream(this.#mistakes, stream, options);
+    const source = { stream, partitionKey: options.partitionKey };
+    return this.#writer.inSpan('load', stream, () => load(this.#writer, source, aggregate, false, options));
   }
 
   /** The events of a partition with sequences from `start` up to, but not including, `stop`. */
   async *readPartition(partition: number | string, start = 0, stop = Infinity, filter: Filter = {}): AsyncGenerator<Event<E>> {
     if (Number.isNaN(stop - start) || stop === null) throw new TypeError('start and stop must be numbers: readPartition(partition, start, stop, filter)');
-    this.#checkOptions('readPartition', filter, ['prefix', 'events', 'query', 'strict']);
+    checkOptions('readPartition', filter, ['prefix', 'events', 'query', 'strict']);
     checkFilter(this.#mistakes, filter, filter);
     checkHashTags(this.#mistakes, partition, filter, filter);
-    checkUndefined(this.#mistakes, filter);
+    checkUndefined(filter);
     for (let more = true; more && start < stop; ) {
       const words = ['EPREAD', partition, 'FROM', start, 'COUNT', Math.min(page, stop - start), ...narrowing(filter), 'PACKED'];
       const reply = await this.#shared.ask<Reply>(words);
@@ -260,7 +283,7 @@ export class SierraDB<E extends Events = Events> {
 
   /** The streams whose ids begin with a prefix, in order. */
   async *streams(prefix = ''): AsyncGenerator<Stream> {
-    checkPrefix(this.#mistakes, prefix);
+    checkPrefix(prefix);
     let after: Word[] = [];
     for (let more = true; more; ) {
       const reply: StreamPage = await this.#shared.ask(['ESTREAMS', 'PREFIX', prefix, 'COUNT', page, ...after]);
@@ -286,8 +309,8 @@ export class SierraDB<E extends Events = Events> {
 
   /**
    * `follow` in pages of up to 1,000 events, each page with one position: the fast way to rebuild a read model. The events parse
-   * their `data` when it is first used. A page without events takes the place of `onPassed`. The events have positions of their own
-   * only in a strict client, so `strict: false` is faster.
+   * their `data` when it is first used. A page without events takes the place of `onPassed`. With `strict: false`,
+   * the events have no positions of their own, which is faster.
    */
   pages(position?: string, what: Paging = {}): AsyncGenerator<Page<E>> {
     return this.#loop(what, (connection) => this.#pages(connection, position, what));
@@ -295,7 +318,7 @@ export class SierraDB<E extends Events = Events> {
 
   /** Defines a read model in an SQL database, which also gets its checkpoint. A new name begins at the first event. */
   readModel<Sql>(name: string, database: Database<Sql>, projection: Projection<Sql, E>): ReadModel {
-    const checkpoint = new Checkpoint(name, database, millisecondsOf('idleTimeout', projection?.idleTimeout ?? { seconds: 10 }), projection?.createTable);
+    const checkpoint = new Checkpoint(name, database, millisecondsOf('idleTimeout', projection?.idleTimeout ?? { seconds: 10 }));
     const projector = new Projector(this.#mistakes, projection, database.dialect === 'sqlite');
     return new ReadModel(new ModelState(checkpoint, projector, this.#probes, (use) => this.#aside(this.#patience, 1000, use, name)));
   }
@@ -314,7 +337,7 @@ export class SierraDB<E extends Events = Events> {
   }
 
   async *#follow(connection: Connection, position: string | undefined, what: Following): AsyncGenerator<Event<E>> {
-    this.#checkOptions('follow', what, [...pagingOptions, 'onPassed']);
+    checkOptions('follow', what, [...pagingOptions, 'onPassed']);
     checkCallback('onPassed', what.onPassed);
     for await (const { events, position: end, passed } of this.#batches(connection, position, what, { positions: true, copies: true })) {
       // has_more does not say that a further event comes.
@@ -328,9 +351,9 @@ export class SierraDB<E extends Events = Events> {
   }
 
   async *#pages(connection: Connection, position: string | undefined, what: Paging): AsyncGenerator<Page<E>> {
-    this.#checkOptions('pages', what, pagingOptions);
+    checkOptions('pages', what, pagingOptions);
     // A program that stores the empty position of an event would begin again at each start.
-    const positions = strictOf(what) ?? this.#mistakes.strict;
+    const positions = isStrict(what);
     for await (const batch of this.#batches(connection, position, what, { positions, copies: false })) {
       yield { events: batch.events.map((e) => lazy<E>(e, positions ? e.position : '')), position: batch.position, more: batch.more };
     }
@@ -400,7 +423,7 @@ export class SierraDB<E extends Events = Events> {
    * can't store that state again. The count includes that event.
    */
   async eraseSnapshots(stream: string, options: Keyed = {}): Promise<forget.Trimmed> {
-    checkOptions(true, 'eraseSnapshots', options, ['partitionKey']);
+    checkOptions('eraseSnapshots', options, ['partitionKey']);
     return eraseSnapshots(this.#shared, { stream, partitionKey: options.partitionKey });
   }
 
@@ -434,7 +457,7 @@ export class SierraDB<E extends Events = Events> {
    * The position of a deletion is about its bucket only: `end` gives one for all buckets.
    */
   async deleted(position: string, options: forget.DeletedOptions = {}): Promise<forget.Deletion> {
-    this.#checkOptions('deleted', options, ['now', 'erased', 'backup']);
+    checkOptions('deleted', options, ['now', 'erased', 'backup']);
     return forget.deleted(this.#shared, position, options);
   }
 
@@ -449,11 +472,11 @@ export class SierraDB<E extends Events = Events> {
    */
   async createGroup(group: string, what: Group = {}): Promise<void> {
     if ('tags' in Object(what)) throw new TypeError('a group takes tags in its query');
-    this.#checkOptions('createGroup', what, ['prefix', 'events', 'query', 'from', 'after', 'timeout', 'tries', 'onPark', 'strict']);
+    const known = ['prefix', 'events', 'query', 'from', 'after', 'force', 'timeout', 'tries', 'onPark', 'strict'];
+    checkOptions('createGroup', what, known);
     checkFilter(this.#mistakes, what, what);
-    checkUndefined(this.#mistakes, what);
+    checkUndefined(what);
     checkStart(what.from);
-    checkLease(this.#mistakes, 'timeout', what.timeout);
     await create((...words) => this.#shared.ask(words), this.#mistakes, group, what);
   }
 
@@ -463,11 +486,10 @@ export class SierraDB<E extends Events = Events> {
    */
   async work(group: string, handle: (job: Leased<E>) => unknown, how: Working<E> = {}): Promise<void> {
     checkCallback('handle', handle);
-    this.#checkOptions('work', how, ['name', 'count', 'delay', 'maxLease', 'signal', 'onError', 'untilEnd', 'idsOf']);
+    const known = ['name', 'count', 'delay', 'maxLease', 'signal', 'onError', 'untilEnd', 'idsOf', 'strict'];
+    checkOptions('work', how, known);
     checkCallback('onError', how.onError);
-    checkLease(this.#mistakes, 'maxLease', how.maxLease);
-    checkDelay(this.#mistakes, how.delay);
-    if (how.signal instanceof AbortController) this.#mistakes.report('an AbortController does not stop a worker; pass its signal');
+    if (how.signal instanceof AbortController) refuse('an AbortController does not stop a worker; pass its signal');
     const patience = how.untilEnd ? this.#patience : Infinity;
     const connection = new Connection(this.#nodes, this.#mistakes, patience); // the server takes the events back as soon as it closes
     if (this.#shared.closed) throw closed();
@@ -504,10 +526,9 @@ export class SierraDB<E extends Events = Events> {
   /** Changes settings of a group, which keeps its progress. A new filter selects all events that are stored after the call has ended. */
   async updateGroup(group: string, what: GroupChanges): Promise<void> {
     if ('tags' in Object(what)) throw new TypeError('a group takes tags in its query');
-    this.#checkOptions('updateGroup', what, ['events', 'query', 'timeout', 'tries', 'onPark', 'strict']);
+    checkOptions('updateGroup', what, ['events', 'query', 'timeout', 'tries', 'onPark', 'strict']);
     checkFilter(this.#mistakes, what, what);
-    checkLease(this.#mistakes, 'timeout', what.timeout);
-    await update((...words) => this.#shared.ask(words), this.#mistakes, group, what);
+    await update((...words) => this.#shared.ask(words), group, what);
   }
 
   /** A position up to which a group has done or parked all events. Another group or `follow` with the same filter can begin there; see `refilter`. */
@@ -610,13 +631,9 @@ export class SierraDB<E extends Events = Events> {
     }
   }
 
-  #checkOptions(call: string, options: unknown, known: readonly string[]): void {
-    checkOptions(this.#mistakes.strict, call, options, known);
-  }
-
   #keyOf(call: string, options: Keyed = {}): Word[] {
     if (typeof options === 'number') return []; // the index that `map` passes
-    this.#checkOptions(call, options, ['partitionKey']);
+    checkOptions(call, options, ['partitionKey']);
     return keyed(options);
   }
 }

@@ -1,6 +1,8 @@
 import { setMaxListeners } from 'node:events';
 import { ErrorReply } from 'redis';
-import { CertificateRefused, Matched, SierraError, Unknown, WrongVersion, alsoUnknown, isFull } from './errors.js';
+import {
+  CertificateRefused, Matched, SierraError, Unknown, WrongVersion, alsoUnknown, asOwn, isFull,
+} from './errors.js';
 import type { Sent } from './event.js';
 import { Limit } from './limit.js';
 import { Lost, type Link, type Word } from './link.js';
@@ -89,7 +91,8 @@ export class Connection {
 
   /** `ask` for a command of the program, which may be sent twice only if it is `repeatable`. */
   askRaw<Reply>(words: Word[], repeatable: boolean): Promise<Reply> {
-    return this.#ask({ words, events: [], once: !repeatable, isRaw: true });
+    const copies = words.map((word) => (Buffer.isBuffer(word) ? Buffer.from(word) : word)); // the caller may reuse one
+    return this.#ask({ words: copies, events: [], once: !repeatable, isRaw: true });
   }
 
   /** `ask`, but on `spare` if the node has no room for another connection. */
@@ -307,7 +310,9 @@ function explained(e: unknown): [error: unknown, code: string] {
   if (code) return [new (errors[code] ?? SierraError)((e as Error).message), code];
   const why = e instanceof Lost ? e.cause : e;
   if (why instanceof Error && 'code' in why && untrusted.test(String(why.code))) return [new CertificateRefused(why), 'CERTIFICATE'];
-  return [why instanceof AggregateError ? why.errors.at(-1) : why, '']; // one for each address of a name, and no text of its own
+  // An AggregateError has an error for each address of a name, and no text of its own.
+  const last: unknown = why instanceof AggregateError ? why.errors.at(-1) : why;
+  return [e instanceof Lost && last instanceof Error ? asOwn(last) : last, ''];
 }
 
 /** The work of a condition depends on the state of the leader's index, so an earlier try may have needed less. */

@@ -1,35 +1,39 @@
 import { load, type Aggregate, type Loaded } from './aggregate.js';
-import { decisionOf, type Decider } from './decide.js';
+import { decisionOf, type Decider, type Deciding } from './decide.js';
 import { IncompleteHistory, SierraError, WrongVersion } from './errors.js';
-import { keyed, type Event, type Events, type Keyed, type New } from './event.js';
+import { keyed, type Event, type Events, type Keyed } from './event.js';
 import { checkGuarded } from './guards.js';
 import { visitHistory, type Source } from './history.js';
-import { strictOf, type Strictness } from './mistakes.js';
-import { checkCallback, checkOptions } from './options.js';
+import { checkCallback, checkFlag, checkOptions } from './options.js';
+import type { Prepared } from './prepare.js';
 import { checkStream } from './selection.js';
 import { transaction, type Appended, type Writer } from './transaction.js';
 
 /** `Input` is the state of the aggregate if there is one, and otherwise the array of events. */
 export async function decideStream<E extends Events, Input>(
-  writer: Writer, stream: string, decider: Decider<E, Input>, options: Keyed & Strictness & { aggregate?: Aggregate<Input, E> },
+  writer: Writer, stream: string, decider: Decider<E, Input>, options: Keyed & Deciding & { aggregate?: Aggregate<Input, E> },
 ): Promise<Appended | undefined> {
   const { connection, patience } = writer;
   checkCallback('decider', decider ?? false);
-  checkOptions(true, 'decideStream', options, ['aggregate', 'partitionKey', 'strict']);
+  checkOptions('decideStream', options, ['aggregate', 'partitionKey', 'allowDeleted', 'strict']);
+  checkFlag('allowDeleted', options.allowDeleted);
   const hasAggregate = 'aggregate' in options;
-  const how = { strict: strictOf(options) ?? (hasAggregate || undefined) };
+  if (hasAggregate && options.allowDeleted) {
+    throw new TypeError('with an aggregate, allowDeleted is an option of the aggregate, whose snapshots depend on it');
+  }
+  const how = { strict: options.strict, allowDeleted: options.allowDeleted };
   checkStream(connection.mistakes, stream, how);
   const source = { stream, partitionKey: options.partitionKey };
   let deadline = Infinity;
   for (let pause = 0; ; pause = Math.min(Math.max(2 * pause, 10), 1000)) {
-    const { state, version } = await (hasAggregate ? load(writer, source, options.aggregate!, true) : historyOf<E>(writer, source, how));
+    const { state, version } = await (hasAggregate ? load(writer, source, options.aggregate!, true, how) : historyOf<E>(writer, source, how));
     checkVersion(stream, version, options.aggregate?.version);
     const decision = decisionOf(connection.mistakes, await decider(state as Input), how);
     if (decision.length === 0) return undefined;
     const events = expecting(stream, source.partitionKey, version, decision);
-    checkGuarded(connection.mistakes, events, () => false, hasAggregate || writer.asEffects !== undefined, how);
+    checkGuarded(events, () => false, how);
     try {
-      return await transaction(writer, events, ['WITHPOSITION'], undefined, how);
+      return await transaction(writer, events, ['WITHPOSITION']);
     } catch (e) {
       if (!(e instanceof WrongVersion) || performance.now() > deadline) throw e;
       const current = await connection.ask<number | null>(['ESVER', stream, ...keyed(source)]);
@@ -47,13 +51,10 @@ function checkVersion(stream: string, version: number | undefined, wanted: numbe
   throw Object.assign(error, { current: version });
 }
 
-/** The events of a stream. Only `once` refuses a history with deleted events, since a decision on the others can be right. */
-async function historyOf<E extends Events>(writer: Writer, source: Source, how: Strictness): Promise<Loaded<Event<E>[]>> {
+async function historyOf<E extends Events>(writer: Writer, source: Source, how: Deciding): Promise<Loaded<Event<E>[]>> {
   const state: Event<E>[] = [];
   const onDeleted = (what: string) => {
-    if (writer.asEffects && how.strict) throw new IncompleteHistory(what, 'pass { strict: false }');
-    writer.connection.mistakes.doubt(`decideStream decides on an incomplete history; ${what}. Use an aggregate, which refuses that, ` +
-      'or pass { strict: false } if the decision does not depend on deleted events', how);
+    if (!how.allowDeleted) throw new IncompleteHistory(what, 'pass { allowDeleted: true }');
   };
   const version = (await visitHistory<E>(writer.connection, source, { onEvent: (e) => state.push(e), onDeleted }))!;
   return { state, version: version < 0 ? undefined : version };
@@ -63,7 +64,9 @@ async function historyOf<E extends Events>(writer: Writer, source: Source, how: 
  * The decision, with the events of the stream bound to the versions after `version`. Each of them has an expectation, because
  * append.strict_versioning demands that.
  */
-function expecting<E extends Events>(stream: string, partitionKey: string | undefined, version: number | undefined, decision: New<E>[]): New<E>[] {
+function expecting(
+  stream: string, partitionKey: string | undefined, version: number | undefined, decision: Prepared[],
+): Prepared[] {
   if (!decision.some((e) => e.stream === stream)) {
     throw new SierraError(`INVALIDARG no event of the decision is of the stream "${stream}", so its version can't be checked: correct the stream of the events`);
   }

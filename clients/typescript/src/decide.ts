@@ -1,13 +1,14 @@
 import { createHash } from 'node:crypto';
 import { Cache, inTurn, update, watchInitial, type Basis, type MatchingPage } from './cache.js';
 import type { Connection } from './connection.js';
-import { SierraError } from './errors.js';
+import { IncompleteHistory, SierraError } from './errors.js';
 import { decoded, event, type Event, type Events, type New, type Stored } from './event.js';
 import { checkGuarded } from './guards.js';
 import type { Word } from './link.js';
-import { strictOf, type Mistakes, type Strictness } from './mistakes.js';
-import { checkCallback, checkOptions, kindOf, texts } from './options.js';
+import { isStrict, refuse, type Mistakes, type Strictness } from './mistakes.js';
+import { checkCallback, checkFlag, checkOptions, kindOf, texts } from './options.js';
 import { eventsOf, type Reply } from './page.js';
+import { prepareAll, type Prepared } from './prepare.js';
 import { filterOf, hasPrefixOf, itemsOf, matches, type Query } from './query.js';
 import { checkFilter, checkHashTags, isInBraces } from './selection.js';
 import { checkNumbers, watch } from './state.js';
@@ -18,6 +19,9 @@ export type Found<E extends Events = Events> = { events: Event<E>[]; nextSequenc
 
 /** `last` limits a search to so many of the last matching events, oldest first. The earlier ones are not read. */
 export type Finding = Strictness & { last?: number | undefined };
+
+/** A decision throws `IncompleteHistory` if deleted events could change its result, unless it has `allowDeleted`. */
+export type Deciding = Strictness & { allowDeleted?: boolean | undefined };
 
 /** Turns the events that match a query, or the state of a cache, into the events to append. An empty array appends nothing. */
 export type Decider<E extends Events = Events, Input = Event<E>[]> = (
@@ -32,20 +36,24 @@ const page = 1000; // events that are asked for at once
 const attemptsMax = 3;
 
 export async function find<E extends Events>(
-  connection: Connection, key: string, query: Query, start: number, options: Finding,
+  connection: Connection, key: string, query: Query, start: number, options: Finding, allowDeleted = true,
 ): Promise<Found<E>> {
   checkScope(key, start);
-  checkOptions(connection.mistakes.strict, 'find', options, ['last', 'strict']);
+  checkOptions('find', options, ['last', 'strict']);
   const only = searchOf(connection, key, query, options);
   const last = options.last ?? undefined;
   if (last !== undefined) {
     if (!Number.isInteger(last)) throw new TypeError(`last must be a number of events, as in { last: 1 }, got ${kindOf(last)}`);
     if (last < 1) throw new SierraError(`INVALIDARG last must be at least 1, got ${last}`);
-    return findBackward(connection, key, only, start, last);
+    const found = await findBackward<E>(connection, key, only, start, last);
+    // A backward scan reports no trims. One before the oldest of enough events can't change them.
+    let from = found.events.length < last ? start : found.events[0]!.sequence;
+    for (let more = !allowDeleted; more; ) ({ next: from, more } = await readPage(connection, key, only, from, false));
+    return found;
   }
   const events: Event<E>[] = [];
   for (let more = true; more; ) {
-    const matching = await readPage<E>(connection, key, only, start);
+    const matching = await readPage<E>(connection, key, only, start, allowDeleted);
     events.push(...matching.events);
     start = matching.next;
     more = matching.more;
@@ -61,8 +69,15 @@ function searchOf(connection: Connection, key: string, query: Query, options: St
   return only.length > 0 ? only : ['PREFIX', ''];
 }
 
-async function readPage<E extends Events>(connection: Connection, key: string, only: Word[], start: number): Promise<MatchingPage<E>> {
-  const reply = await connection.ask<Reply>(['EPREAD', key, 'FROM', start, ...only, 'COUNT', page, 'PACKED']);
+async function readPage<E extends Events>(
+  connection: Connection, key: string, only: Word[], start: number, allowDeleted: boolean,
+): Promise<MatchingPage<E>> {
+  const words = ['EPREAD', key, 'FROM', start, ...only, 'COUNT', page, 'PACKED'];
+  const reply = await connection.ask<Reply>(allowDeleted ? words : [...words, 'WITHTRIMMED']);
+  if (reply.trimmed) {
+    const what = `events of the stream "${reply.trimmed.toString()}" are trimmed`;
+    throw new IncompleteHistory(what, 'pass { allowDeleted: true }, or leave that stream out of the prefixes');
+  }
   const events = eventsOf(reply, true).map((e) => decoded<E>(e));
   return { events, next: reply.next_sequence ?? (events.at(-1)?.sequence ?? start - 1) + 1, more: reply.has_more };
 }
@@ -80,35 +95,38 @@ async function findBackward<E extends Events>(
   return { events: stored.filter((e) => e.partition_sequence >= start).reverse().map((e) => event<E>(e)), nextSequence };
 }
 
-export async function appendUnless<E extends Events>(
-  writer: Writer, key: string, query: Query, events: New<E>[], start: number, options: Strictness,
+export async function appendUnless(
+  writer: Writer, key: string, query: Query, events: Prepared[], start: number, options: Strictness,
 ): Promise<Appended> {
   const { connection } = writer;
   checkScope(key, start);
-  checkOptions(true, 'appendUnless', options, ['strict']);
-  const check = strictOf(options) === false ? 'UNCHECKED' : 'STRICT'; // a store in format 7 checks nothing by default
+  checkOptions('appendUnless', options, ['strict']);
+  const check = isStrict(options) ? 'STRICT' : 'UNCHECKED'; // a store in format 7 checks nothing by default
   const words = ['WITHPOSITION', 'UNLESS', check, ...filterOf(query), 'FROM', start];
   checkFilter(connection.mistakes, { query }, options);
-  return transaction(writer, events, words, key, options);
+  return transaction(writer, events, words, key);
 }
 
 /** `Input` is the state of the cache if there is one, and otherwise the array of events. */
 export async function decide<E extends Events, Input>(
-  writer: Writer, key: string, query: Query, decider: Decider<E, Input>, options: Finding & { cache?: Cache<Input, E> | undefined },
+  writer: Writer, key: string, query: Query, decider: Decider<E, Input>,
+  options: Deciding & Finding & { cache?: Cache<Input, E> | undefined },
 ): Promise<Appended | undefined> {
   const { connection } = writer;
   checkCallback('decider', decider ?? false);
-  checkOptions(true, 'decide', options, ['cache', 'last', 'strict']);
+  checkOptions('decide', options, ['cache', 'last', 'allowDeleted', 'strict']);
+  checkFlag('allowDeleted', options.allowDeleted);
   const { cache, last, strict } = options;
+  const allowDeleted = options.allowDeleted ?? false;
   if (cache === undefined) {
     if (typeof last === 'number' && itemsOf(query).length > 1) {
       const text = 'last counts the events of all items together, so the events of one item can hide those of another; ' +
         'use a query with one item, or a cache. If that is meant, pass { strict: false }';
-      connection.mistakes.doubt(text, options, writer.asEffects !== undefined);
+      refuse(text, options);
     }
     return decideOn(writer, key, query, decider, { strict }, async () => {
       // Each round reads from the beginning, because events of an earlier round may have been deleted.
-      const { events, nextSequence } = await find<E>(connection, key, query, 0, { last, strict });
+      const { events, nextSequence } = await find<E>(connection, key, query, 0, { last, strict }, allowDeleted);
       return { input: events as Input, last: events.at(-1)?.sequence ?? -1, next: nextSequence };
     });
   }
@@ -117,14 +135,14 @@ export async function decide<E extends Events, Input>(
   checkScope(key, 0);
   const only = searchOf(connection, key, query, { strict });
   const scope = createHash('sha256').update([key, ...only].join('\0')).digest('hex').slice(0, 16);
-  const read = (start: number) => readPage<E>(connection, key, only, start);
+  const read = (start: number) => readPage<E>(connection, key, only, start, allowDeleted);
   const search = () => cache[update](scope, read);
   if (!writer.watchesStates) return cache[inTurn](() => decideOn(writer, key, query, decider, { strict }, search));
   return cache[inTurn](() => {
     const checkInitial = cache[watchInitial]();
     const watched = async (state: Input) => {
       checkInitial();
-      checkNumbers(connection.mistakes, state, key);
+      checkNumbers(state, key, options);
       const checkState = watch(state, 'the decider has changed the state of the cache, which only evolve may do: change a copy');
       const decision = await decider(state);
       checkState();
@@ -135,16 +153,20 @@ export async function decide<E extends Events, Input>(
 }
 
 /** The events that a decider has returned. */
-export function decisionOf<E extends Events>(mistakes: Mistakes, returned: New<E>[] | undefined, options: Strictness): New<E>[] {
-  if (returned === undefined) mistakes.report('the decider has returned undefined, so nothing is appended; return its events, or return [] for none', options);
-  return [returned ?? []].flat(); // without types, one event may stand alone
+export function decisionOf(mistakes: Mistakes, returned: New[] | undefined, options: Strictness): Prepared[] {
+  if (returned === undefined) {
+    refuse('the decider has returned undefined, so nothing is appended; return its events, or return [] for none',
+      options);
+  }
+  const events = [returned ?? []].flat(); // without types, one event may stand alone
+  return events.length > 0 ? prepareAll(mistakes, events, options) : [];
 }
 
 async function decideOn<E extends Events, Input>(
   writer: Writer, key: string, query: Query, decider: Decider<E, Input>, options: Strictness, search: () => Promise<Basis<Input>>,
 ): Promise<Appended | undefined> {
   const { connection, patience } = writer;
-  let decision: New<E>[] | undefined;
+  let decision: Prepared[] | undefined;
   let [start, attempts, deadline] = [0, 0, Infinity];
   for (let pause = 0; ; pause = Math.min(Math.max(2 * pause, 10), 1000)) {
     const found = await search();
@@ -156,7 +178,7 @@ async function decideOn<E extends Events, Input>(
     checkPrefixes(query, decision.map((e) => String(e.stream)));
     // If no event matches, the node's strict check names the cause.
     if (writer.asEffects || decision.some((e) => matches(query, e))) {
-      checkGuarded(connection.mistakes, decision, (e) => matches(query, e), writer.asEffects !== undefined, options);
+      checkGuarded(decision, (e) => matches(query, e), options);
     }
     start = found.next;
     try {
@@ -170,14 +192,14 @@ async function decideOn<E extends Events, Input>(
   }
 }
 
-/** Reports a query that can't find what it looks for. */
+/** Refuses a query that can't find what it looks for. */
 function checkSearch(mistakes: Mistakes, key: string, query: Query, options: Strictness): void {
   checkFilter(mistakes, { query }, options);
   checkHashTags(mistakes, key, { query }, options);
   if (!isInBraces(key)) return;
   for (const prefix of texts('query.prefixes', query.prefixes)) {
     if (`{${prefix}}` === key && !prefix.includes('{')) {
-      mistakes.report(`a prefix lacks the braces of the key, which are part of the stream ids; in place of "${prefix}", pass "${key}"`, options);
+      refuse(`a prefix lacks the braces of the key, which are part of the stream ids; in place of "${prefix}", pass "${key}"`, options);
     }
   }
 }

@@ -1,12 +1,25 @@
 import { kindOf } from './options.js';
 
-/** A length of time, as in `{ days: 30 }`. The fields are added up. A `Temporal.Duration` without months and years fits. */
+/**
+ * A length of time, as in `{ days: 30 }`, which every option for one takes. The fields are added up. A
+ * `Temporal.Duration` without months and years fits.
+ */
 export type Duration = { readonly [Unit in keyof typeof units]?: number | undefined };
 
 const units = { weeks: 604_800_000, days: 86_400_000, hours: 3_600_000, minutes: 60_000, seconds: 1000, milliseconds: 1 };
 
-/** Refuses a number, which has no unit, and a duration that is not positive. `name` is that of the duration in errors. */
-export function millisecondsOf(name: string, duration: Duration | number | undefined): number {
+/**
+ * For a time limit or a pause, which may also be a number of milliseconds. A wrong unit there deletes nothing, and
+ * fires no timeout. `name` is that of the duration in errors.
+ */
+export function millisecondsOf(name: string, duration: Duration | number): number {
+  const milliseconds = typeof duration === 'number' ? duration : signedMillisecondsOf(name, duration);
+  if (!(milliseconds >= 0)) throw new TypeError(`${name} must be a duration that is not negative, as { seconds: 30 }`);
+  return milliseconds;
+}
+
+/** Refuses a number, which has no unit, and a duration that is not positive. */
+export function positiveMillisecondsOf(name: string, duration: Duration | undefined): number {
   const parts = partsOf(name, duration);
   const negative = parts.find((part) => part.milliseconds < 0);
   if (negative) throw new TypeError(`${name}.${negative.unit} must be a number that is not negative`);
@@ -14,7 +27,7 @@ export function millisecondsOf(name: string, duration: Duration | number | undef
   return sumOf(parts);
 }
 
-/** `millisecondsOf` for a duration that may be zero or negative, such as the time that is left until a deadline. */
+/** For a duration that may be zero or negative, such as the time that is left until a deadline. */
 export function signedMillisecondsOf(name: string, duration: Duration): number {
   const parts = partsOf(name, duration);
   if (parts.length === 0) throw new TypeError(`${expectedOf(name)}, but has none`);

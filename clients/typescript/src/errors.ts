@@ -1,4 +1,4 @@
-import { alsoInstanceOf, brand } from './brand.js';
+import { alsoInstanceOf, brand, isMarked } from './brand.js';
 
 /** An error that the server answered. Nothing was appended. */
 export class SierraError extends Error {
@@ -46,16 +46,25 @@ export class CertificateRefused extends Error {
   }
 }
 
-/**
- * A reader does not understand a stored event. A group stores this message as the reason of a failure, where it would outlast
- * `forget`, so only the `cause` may quote the event's data.
- */
+/** A reader does not understand a stored event. The message quotes no data. */
 export class Unreadable extends Error {
   readonly code = 'UNREADABLE';
-  constructor(e: { name: string; stream: string; version: number }, why: string, cause?: unknown) {
-    super(`the event ${e.name} with version ${e.version} of the stream "${e.stream}" ${why}`, cause === undefined ? {} : { cause });
+  /** The error of the codec or the upcaster, which may quote the data. Loggers don't print it, as they do a cause. */
+  declare readonly codecError?: unknown;
+  constructor(e: { name: string; stream: string; version: number }, why: string, codecError?: unknown) {
+    super(`the event ${e.name} with version ${e.version} of the stream "${e.stream}" ${why}`);
     this.name = 'Unreadable';
+    withCodecError(this, codecError);
   }
+}
+
+/** A getter hides the error even from a logger that prints all fields. */
+export const withCodecError = <E extends Error>(error: E, codecError: unknown): E =>
+  Object.defineProperty(error, 'codecError', { get: () => codecError });
+
+/** The database of a read model has not answered. Another try gets a new connection. */
+export class Silence extends Error {
+  readonly code = 'ETIMEDOUT';
 }
 
 /**
@@ -69,7 +78,17 @@ export class Unknown extends Error {
   }
 }
 
-brand({ SierraError, WrongVersion, Matched, IncompleteHistory, CertificateRefused, Unreadable, Unknown });
+brand({ SierraError, WrongVersion, Matched, IncompleteHistory, CertificateRefused, Unreadable, Unknown, Silence });
+
+/** Marks an error of a common class as one of the client, whose text quotes no data and may be logged. */
+export const asOwn = <E extends Error>(error: E): E => alsoInstanceOf('OwnError', error);
+
+/** A TypeError that a handler may meet, and whose text may be logged. */
+export const refusal = (text: string): TypeError => asOwn(new TypeError(text));
+
+export const isOwn = (error: unknown): boolean =>
+  [SierraError, Unreadable, Unknown, CertificateRefused, Silence].some((type) => error instanceof type) ||
+  isMarked('OwnError', error);
 
 /** Makes an error an instance of `Unknown` as well. It keeps its class and its code. */
 export function alsoUnknown(error: Error): Error {

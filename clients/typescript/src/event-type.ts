@@ -1,13 +1,14 @@
 /** Event types. clients/cases/event-types.json specifies their rules, which all clients share. */
-import { checkCodec, json, roundTrip, type Codec } from './codec.js';
-import { Unreadable } from './errors.js';
+import { Changed, checkCodec, json, roundTrip, type Codec } from './codec.js';
+import type { Excuse } from './difference.js';
+import { isOwn, refusal, Unreadable, withCodecError } from './errors.js';
 import type { Event, New, Options } from './event.js';
 import { FORGOTTEN } from './forget.js';
 import { checkCallback, checkOptions, kindOf, texts } from './options.js';
-import { rereader } from './reread.js';
-import { isSchema, schemaIn } from './schema.js';
-import { UnknownFields } from './unknown-fields.js';
-import { upcasterCheck } from './upcaster-check.js';
+import { readOfType, refuseChange } from './prepare.js';
+import { isSchema, isSkippable, schemaIn } from './schema.js';
+import { bytesOf, parse } from './values.js';
+import { NotWhole, readWhole, type Upcasting } from './whole-read.js';
 
 /** A stored event whose `data` has the present schema of its type. */
 export type Typed<T> = Omit<Event, 'data'> & { data: T };
@@ -17,7 +18,10 @@ export type EventType<T> = {
   readonly name: string;
   /** An event to append. It throws if the data would not come back equal. The `tags` of the options join those of the type. */
   readonly new: (stream: string, data: T, options?: Options) => New;
-  /** The data of a stored event. It throws `Unreadable` for another name, an unknown schema, or data that does not fit. */
+  /**
+   * The data of a stored event. It throws `Unreadable` for another name, an unknown schema, data that does not fit, a
+   * field that the type does not read, or a default that differs between reads.
+   */
   readonly read: (e: Event) => T;
 };
 
@@ -29,8 +33,12 @@ export type EventTypeOptions<T> = {
   upcasters?: Record<number, (json: any) => T> | undefined;
   /** The tags of a new event. Stored events keep those that they have. */
   tags?: ((data: T) => readonly string[]) | undefined;
-  /** The stored fields, at any depth, that the codec drops on purpose. Any other field that it drops gets one warning. */
-  unread?: readonly string[] | undefined;
+  /** The stored fields, at any depth, that this reader passes over. With '*', it wants only those that it declares. */
+  unread?: readonly string[] | '*' | undefined;
+  /** The stored fields, at any depth, that change no result. A reader whose type lacks them passes over them. */
+  skippable?: readonly string[] | undefined;
+  /** The fields of the data, at any depth, that the codec leaves out or changes on purpose. */
+  unstored?: readonly string[] | undefined;
 };
 
 /** `NoInfer`, which TypeScript lacks before 5.4. The codec alone determines the type, so that the compiler checks the upcasters. */
@@ -40,67 +48,93 @@ type Uninferred<T> = [T][T extends unknown ? 0 : never];
 export function eventType<T>(name: string, codec: Codec<T>, options: EventTypeOptions<Uninferred<T>> = {}): EventType<T> {
   if (typeof name !== 'string' || name === '') throw new TypeError(`eventType takes the name of the events first, got ${kindOf(name)}`);
   checkCodec(`the codec of ${name}`, codec);
-  checkOptions(true, 'eventType', options, ['schema', 'upcasters', 'tags', 'unread']);
+  checkOptions('eventType', options, ['schema', 'upcasters', 'tags', 'unread', 'skippable', 'unstored']);
   const { schema = 1, tags } = options;
   if (!isSchema(schema)) throw new TypeError(`the schema of ${name} must be a whole number from 1 on`);
   checkCallback('tags', tags);
-  const unknown = new UnknownFields(name, codec, texts('unread', options.unread));
-  const upcasters = upcastersOf<T>(name, schema, options.upcasters ?? {}, unknown);
-  const reread = rereader(codec, unknown);
+  const unread = options.unread === '*' ? undefined : texts('unread', options.unread);
+  const unstored = texts('unstored', options.unstored);
+  const skippable = skippableOf(name, options.skippable);
+  const excuse: Excuse = (key, a, b) => unstored.includes(key) || (a ?? b ?? null) === null;
+  const upcasters = upcastersOf<T>(name, schema, options.upcasters ?? {}, excuse);
+
+  function read(e: Event): T {
+    if (e.name !== name) throw new Unreadable(e, `is no ${name}`);
+    const stored = schemaIn(e.metadata);
+    const upcasting = stored === schema ? undefined : upcasters.get(stored);
+    if (stored !== schema && !upcasting) {
+      if (isSchema(stored)) throw new Unreadable(e, `has the unknown schema ${stored}: add an upcaster`);
+      throw new Unreadable(e, 'has a schema that is no whole number from 1 on');
+    }
+    const data: unknown = e.data ?? {};
+    if (Buffer.isBuffer(data)) throw new Unreadable(e, 'has a payload that is no JSON');
+    const maySkip = (key: string) => (unread?.includes(key) ?? true) || isSkippable(e.metadata, key);
+    try {
+      return readWhole(codec, data, maySkip, upcasting);
+    } catch (error) {
+      if (error instanceof NotWhole) throw new Unreadable(e, error.message);
+      const remedy = upcasting ? `let the upcaster of schema ${String(stored)} return exactly the present fields`
+        : 'correct the codec, or raise the schema and add an upcaster, which must keep a new field where stored ' +
+          'events already have it';
+      throw new Unreadable(e, `has data that does not fit its type: ${remedy}. ${detailOf(error)}`, error);
+    }
+  }
+
+  const marks = { name, schema, ...(skippable.length > 0 && { skippable }), [readOfType]: read };
   return {
     name,
     new(stream, data, more = {}) {
       const all = [...texts(`the tags of ${name}`, tags?.(data)), ...texts('tags', more.tags)];
-      return { ...more, stream, name, schema, data: encode(name, codec, data), ...(all.length > 0 && { tags: [...new Set(all)] }) };
-    },
-    read(e) {
-      if (e.name !== name) throw new Unreadable(e, `is no ${name}`);
-      const stored = schemaIn(e.metadata);
-      const upcast = stored === schema ? undefined : upcasters.get(stored);
-      if (stored !== schema && !upcast) {
-        throw new Unreadable(e, isSchema(stored) ? `has the unknown schema ${stored}: add an upcaster` : 'has a schema that is no whole number from 1 on');
+      const e: New = { ...more, stream, ...marks, data: encode(name, codec, data, excuse) };
+      // The program may reuse its objects before it appends the event.
+      if (all.length > 0 || more.tags) e.tags = [...new Set(all)];
+      if (more.time instanceof Date) e.time = new Date(more.time);
+      if (more.metadata !== undefined) {
+        const bytes = bytesOf(more.metadata, 'metadata', refuseChange(more));
+        e.metadata = typeof bytes === 'string' ? parse(bytes) : bytes;
       }
-      const data: unknown = e.data ?? {};
-      if (Buffer.isBuffer(data)) throw new Unreadable(e, 'has a payload that is no JSON');
-      try {
-        // An upcaster that reads a missing field gives NaN or undefined, and only the codec notices that.
-        const decode = (json: unknown) => (upcast ? roundTrip(codec, upcast(json), 'the result of the upcaster').decoded : codec.decode(json));
-        const decoded = decode(data);
-        if (!upcast) unknown.check(data, decoded);
-        reread(e.payload, data, decoded, decode, upcast && stored);
-        return decoded;
-      } catch (cause) {
-        const remedy = upcast ? `let the upcaster of schema ${String(stored)} return exactly the present fields`
-          : 'correct the codec, or raise the schema and add an upcaster, which must keep a new field where stored events already have it';
-        throw new Unreadable(e, `has data that does not fit its type: ${remedy}`, cause);
-      }
+      return e;
     },
+    read,
   };
 }
 
-function upcastersOf<T>(name: string, own: number, given: Record<number, (json: unknown) => T>, unknown: UnknownFields<T>): Map<unknown, (json: unknown) => T> {
-  const upcasters = new Map<unknown, (json: unknown) => T>();
-  for (const [key, upcast] of Object.entries(given)) {
-    if (!isSchema(Number(key))) throw new TypeError(`the upcasters of ${name} must have schemas as their keys, as in { 1: (old) => ... }`);
-    if (Number(key) === own) throw new TypeError(`${name} has an upcaster for its own schema ${own}: raise schema`);
-    checkCallback(`the upcaster of schema ${key}`, upcast ?? false);
-    const dropped = upcasterCheck(upcast);
-    upcasters.set(Number(key), (stored) => {
-      unknown.warn(dropped(stored));
-      return upcast(stored);
-    });
+/** The names in the order of their bytes, as the clients of all languages store them. */
+function skippableOf(name: string, given: readonly string[] | undefined): readonly string[] {
+  const names = [...new Set(texts('skippable', given))];
+  if (names.includes('*')) {
+    throw new TypeError(`the skippable fields of ${name} can't be '*', because a later field may matter: list them`);
   }
-  return upcasters;
+  return Object.freeze(names.sort((a, b) => Buffer.from(a).compare(Buffer.from(b))));
 }
 
-/** A handler's error becomes the reason that a group stores, so only the cause may quote the data. */
-function encode<T>(name: string, codec: Codec<T>, data: T): unknown {
+function upcastersOf<T>(
+  name: string, own: number, given: Record<number, (json: unknown) => T>, excuse: Excuse,
+): Map<unknown, Upcasting<T>> {
+  return new Map(Object.entries(given).map(([key, upcast]) => {
+    if (!isSchema(Number(key))) {
+      throw new TypeError(`the upcasters of ${name} must have schemas as their keys, as in { 1: (old) => ... }`);
+    }
+    if (Number(key) === own) throw new TypeError(`${name} has an upcaster for its own schema ${own}: raise schema`);
+    checkCallback(`the upcaster of schema ${key}`, upcast ?? false);
+    return [Number(key), { upcast, excuse }];
+  }));
+}
+
+/** The text of a codec's error may quote the data. */
+const detailOf = (error: unknown): string =>
+  (isOwn(error) ? `The cause: ${(error as Error).message}` : "The error's property codecError has the details");
+
+function encode<T>(name: string, codec: Codec<T>, data: T, excuse: Excuse): unknown {
   try {
-    const { encoded } = roundTrip(codec, data, 'data');
-    if (encoded === null) throw new TypeError('data is null, which a reader takes for {}');
-    return encoded;
-  } catch (cause) {
-    throw new TypeError(`the data of a new ${name} does not fit its codec, or would come back changed: the cause has the details`, { cause });
+    const { text } = roundTrip(codec, data, 'data', excuse);
+    if (text === 'null') throw refusal('data is null, which a reader takes for {}');
+    return parse(text);
+  } catch (error) {
+    const fault = error instanceof Changed
+      ? `would not be stored whole: ${error.message}. Correct the codec, or add the field to the type's option unstored`
+      : `does not fit its codec. ${detailOf(error)}`;
+    throw withCodecError(refusal(`the data of a new ${name} ${fault}`), error);
   }
 }
 

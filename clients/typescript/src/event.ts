@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import type { Word } from './link.js';
-import type { Mistakes, Strictness } from './mistakes.js';
-import { checkOptions, texts } from './options.js';
-import { bytesOf, printable, valueOf, type OnChange } from './values.js';
+import { refuse, type Mistakes, type Strictness } from './mistakes.js';
+import { checkOptions } from './options.js';
+import { printable, valueOf } from './values.js';
 
 /** Names of events and what they hold: `{ ItemAdded: { sku: string }; Emptied: null }`. */
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- data of events without types can be used as it is
@@ -11,7 +11,7 @@ export type Events = Record<string, any>;
 /**
  * An event as it is stored; its name tells the type of its data. `position` is the place behind it: store it
  * together with what you made of the event, and `follow(position)` goes on from there. It is empty unless `follow`, or
- * `pages` of a strict client, gave the event.
+ * `pages` without `strict: false`, gave the event.
  */
 export type Event<E extends Events = Events> = {
   [N in keyof E & string]: {
@@ -61,32 +61,39 @@ export type Keyed = { partitionKey?: string | undefined };
 /** The option that names the partition key of a stream. */
 export const keyed = ({ partitionKey }: Keyed): Word[] => (partitionKey ? ['PARTITION_KEY', partitionKey] : []);
 
-/** An event to append. The `new` of an event type sets `schema`, which the append stores in the metadata, whatever else that has. */
+/** An event to append. The `new` of an event type sets `schema` and `skippable`, which go into the metadata. */
 export type New<E extends Events = Events> = {
-  [N in keyof E & string]: { stream: string; name: N; data?: E[N]; schema?: number } & Options;
+  [N in keyof E & string]: { stream: string; name: N; data?: E[N]; schema?: number; skippable?: readonly string[] } &
+    Options;
 }[keyof E & string];
 
 /** An event that can be sent again. */
 export type Sent = { id: string; expected: number | string; words: Word[]; tagged: boolean };
 
-/** An `expected` that is there but undefined is a stream without events: that is what `version` returns for one. `at` is where errors say that the event is. */
-export function sent(e: { stream: string; name: string; data?: unknown } & Options, at = '', onChange?: OnChange): Sent {
-  const id = e.id ?? randomUUID();
+/** A new event with the bytes that it stores. */
+export type Encoded = {
+  stream: string;
+  name: string;
+  id?: string | undefined;
+  expected?: Expected;
+  time?: number | undefined;
+  payload?: string | Buffer | undefined;
+  metadata?: string | Buffer | undefined;
+  tags?: string[];
+};
+
+/** An `expected` that is there but undefined is a stream without events: that is what `version` returns for one. */
+export function sent(e: Encoded): Sent {
+  const { id: given, tags = [] } = e;
+  const id = given ?? randomUUID();
   const expected = 'expected' in e ? (e.expected ?? 'empty') : 'any';
   const words: Word[] = [e.stream, e.name, 'EVENT_ID', id, 'EXPECTED_VERSION', expected];
-  if (e.time !== undefined && e.time !== null) words.push('TIMESTAMP', milliseconds(e.time));
-  if (e.data !== undefined) words.push('PAYLOAD', bytesOf(e.data, `${at}data`, onChange));
-  if (e.metadata !== undefined) words.push('METADATA', bytesOf(e.metadata, `${at}metadata`));
-  const tags = texts(`${at}tags`, e.tags);
+  if (e.time !== undefined) words.push('TIMESTAMP', e.time);
+  if (e.payload !== undefined) words.push('PAYLOAD', e.payload);
+  if (e.metadata !== undefined) words.push('METADATA', e.metadata);
   words.push(...tags.flatMap((tag) => ['TAG', tag]));
   return { id, expected, words, tagged: tags.length > 0 };
 }
-
-/** Only warns, because the program's readers may expect what they get. */
-export const warnOfChange = (mistakes: Mistakes, call: Strictness): OnChange => (change, place) => {
-  mistakes.doubt(`${change}; convert ${place} yourself, or declare the event with eventType and a codec. If its readers expect that, ` +
-    'pass { strict: false }', call);
-};
 
 const eventOptions = ['expected', 'metadata', 'id', 'time', 'tags', 'partitionKey', 'strict'];
 const readFields = ['stream', 'name', 'version', 'data', 'payload', 'rawMetadata', 'partition', 'sequence', 'position', 'more',
@@ -95,16 +102,16 @@ const readFields = ['stream', 'name', 'version', 'data', 'payload', 'rawMetadata
 /** Checks the options of an event, beside which it has some `fields`. One that was read may be appended with all of its own. */
 export function checkEvent(mistakes: Mistakes, call: string, e: Options & { stream?: string }, fields: string[], at = '', how: Strictness = {}): void {
   const own = typeof e === 'object' && e !== null && 'rawMetadata' in e ? readFields : [];
-  checkOptions(mistakes.strict, call, e, [...fields, ...eventOptions, ...own], at);
+  checkOptions(call, e, [...fields, ...eventOptions, ...own], at);
   if (own.length > 0) return;
   const strictness = { strict: e.strict ?? how.strict };
   checkTags(mistakes, e.tags, strictness);
   checkMissing(mistakes, e.stream, strictness);
   if (looksLikeSeconds(Number(e.time))) {
-    mistakes.report('the time of an event lies in 1970, because a number counts milliseconds and not seconds; pass a Date, as in new Date(seconds * 1000)', strictness);
+    refuse('the time of an event lies in 1970, because a number counts milliseconds and not seconds; pass a Date, as in new Date(seconds * 1000)', strictness);
   }
   if (looksLikeDate(e.time)) {
-    mistakes.report(`the time of an event lies in 1970, because a number counts milliseconds and is no date; in place of ${String(e.time)}, pass a Date`, strictness);
+    refuse(`the time of an event lies in 1970, because a number counts milliseconds and is no date; in place of ${String(e.time)}, pass a Date`, strictness);
   }
 }
 
@@ -114,15 +121,15 @@ const missing = /\{(undefined|null|None|<nil>)\}|[-:=](undefined|null|None|<nil>
 /** Warns of a stream id, a key or a tag that was built from a missing value. It refuses none, because the word may come from a user. */
 export function checkMissing(mistakes: Mistakes, text: unknown, call: Strictness): void {
   if (typeof text !== 'string' || !missing.test(text)) return;
-  mistakes.doubt(`a stream id, a key or a tag seems to be built from a missing value; check "${text}", or pass { strict: false }`, call);
+  mistakes.hint(`a stream id, a key or a tag seems to be built from a missing value; check "${text}", or pass { strict: false }`, call);
 }
 
-/** Reports a tag such as a part of 'a, b'. */
+/** Refuses a tag such as a part of 'a, b'. */
 export function checkTags(mistakes: Mistakes, tags: unknown, call: Strictness): void {
   for (const tag of [tags].flat()) checkMissing(mistakes, tag, call);
   const odd: unknown = [tags].flat().find((tag) => typeof tag === 'string' && tag !== tag.trim());
   if (odd === undefined) return;
-  mistakes.report(`a tag begins or ends with white space, which makes it another tag; remove that from ${JSON.stringify(odd)}, or pass { strict: false }`, call);
+  refuse(`a tag begins or ends with white space, which makes it another tag; remove that from ${JSON.stringify(odd)}, or pass { strict: false }`, call);
 }
 
 /** Whether the digits of a time spell a date, as in 20260101. */
@@ -131,12 +138,12 @@ const looksLikeDate = (time: Options['time']): boolean => /^(19|20)\d\d(0[1-9]|1
 /** Whether a time would lie in the years 2001 to 2286 if it counted seconds. */
 export const looksLikeSeconds = (time: number): boolean => time >= 1e9 && time < 1e10;
 
-/** Reports data that looks like the options of an append, which would then be stored without its tags or the check of its version. */
-export function checkData(mistakes: Mistakes, data: unknown): void {
+/** Refuses data that looks like the options of an append, which would then be stored without its tags or the check of its version. */
+export function checkData(data: unknown): void {
   if (typeof data !== 'object' || data === null) return;
   const option = ['expected', 'tags'].find((name) => Object.hasOwn(data, name));
   if (option && Object.keys(data).every((key) => eventOptions.includes(key))) {
-    mistakes.report(`append stores { ${option} } as data, where it has no effect; the options are the fourth argument, as in ` +
+    refuse(`append stores { ${option} } as data, where it has no effect; the options are the fourth argument, as in ` +
       `append(stream, name, null, { ${option} }). If it is data, pass {} as the options`);
   }
 }
@@ -169,6 +176,9 @@ export type Undecoded = Pick<Event, 'id' | 'stream' | 'name' | 'version' | 'time
   key: string;
   transaction: string;
 };
+
+export const described = (e: Pick<Event, 'id' | 'name' | 'version' | 'stream'>): string =>
+  `the event ${e.id} (${e.name}, version ${e.version} of ${e.stream})`;
 
 export const undecoded = (e: Stored): Undecoded => ({
   id: e.event_id,

@@ -1,7 +1,8 @@
 /** What the runner of a read model logs about its failed tries. */
+import { reportOf } from './error-text.js';
+import { SierraError } from './errors.js';
 
 const repeatEvery = 30; // tries after which a failure that needs a remedy is logged again
-const causesMax = 5;
 // The codes of Node.js for a socket, of PostgreSQL for a connection or a shutdown, and of SierraDB for what passes by itself.
 const outageCodes = /^(E(?!RR)[A-Z_]+|08...|57P0.|BUSY|UNAVAILABLE|LOADING|NOTLEADER|TIMEOUT)$/;
 // node-redis and node-postgres give a lost connection no code.
@@ -13,7 +14,7 @@ export const textOf = (error: unknown): string => String(error instanceof Aggreg
 export class FailureLog {
   #last = ''; // the kind of the failure before
 
-  constructor(readonly model: string) {}
+  constructor(readonly model: string, readonly logErrorTexts: boolean) {}
 
   /** `failures` counts the tries since the last progress. An outage gets one line, however its errors vary. */
   note(error: unknown, failures: number): void {
@@ -22,7 +23,9 @@ export class FailureLog {
     const isNews = failures === 1 || kind !== this.#last || (!isOut && failures % repeatEvery === 1);
     this.#last = kind;
     if (!isNews) return;
-    const detail = isOut ? undefined : causesOf(error);
+    // Any other error is one of the runner's own commands and statements, whose text has no data.
+    const isStuck = error instanceof SierraError && error.code === 'STUCK';
+    const detail = isStuck ? reportOf(error.cause, this.logErrorTexts) : undefined;
     process.emitWarning(`the read model ${this.model} will try again: ${textOf(error)}`, { type: 'SierraDBWarning', detail });
   }
 }
@@ -32,14 +35,3 @@ function isOutage(error: unknown): boolean {
   if (typeof code !== 'string') return outageTexts.test(String(error));
   return outageCodes.test(code);
 }
-
-/** The stack of the handler's error, and the texts of its causes: an ORM keeps the database's own error there. */
-function causesOf(error: unknown): string | undefined {
-  const lines: string[] = [];
-  for (let e = causeOf(error); e !== undefined && lines.length < causesMax; e = causeOf(e)) {
-    lines.push(lines.length === 0 ? ((e as Error | null)?.stack ?? textOf(e)) : `caused by ${textOf(e)}`);
-  }
-  return lines.join('\n') || undefined;
-}
-
-const causeOf = (error: unknown): unknown => (error as { cause?: unknown } | null | undefined)?.cause;

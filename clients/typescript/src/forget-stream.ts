@@ -13,7 +13,7 @@ export type ForgetOptions = Keyed & { signal?: AbortSignal | undefined };
 export async function forgetStreams(
   node: Connection, streams: Iterable<string | { id: string; key?: string | undefined }>, options: ForgetOptions,
 ): Promise<Deletion> {
-  checkOptions(true, 'forget', options, ['partitionKey', 'signal']);
+  checkOptions('forget', options, ['partitionKey', 'signal']);
   if (typeof streams === 'string') throw new TypeError('forgetAll takes a list of streams, got a single one: call forget');
   const { partitionKey: usualKey, signal } = options;
   const named = [...streams].map((s) => (typeof s === 'object' ? { stream: s.id, partitionKey: s.key ?? usualKey } : { stream: s, partitionKey: usualKey }));

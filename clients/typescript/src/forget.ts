@@ -58,7 +58,7 @@ export async function trim(node: Connection, stream: string, what: Partial<Trim>
   const { keep, before } = what;
   if ((keep === undefined) === (before === undefined)) throw new TypeError('trim takes either { keep }, how many of the last events stay, or { before }, a version');
   if ((what as { dryRun?: unknown }).dryRun) throw new TypeError('trim has no dry run, and would delete: version and firstVersion say what a stream has');
-  checkOptions(node.mistakes.strict, 'trim', what, ['keep', 'before', 'partitionKey', 'erase']);
+  checkOptions('trim', what, ['keep', 'before', 'partitionKey', 'erase']);
   const limit = keep === undefined ? ['MINVERSION', before!] : ['MAXLEN', keep];
   const erasing = what.erase ? ['ERASE'] : [];
   const reply = await node.ask<{ first_version: number; trimmed: number; position: Buffer }>(['ETRIM', stream, ...limit, ...keyed(what), ...erasing]);
@@ -71,7 +71,7 @@ export async function erase(node: Connection, id: string): Promise<Erased> {
 }
 
 export async function awaitDeleted(node: Connection, position: string, options: AwaitDeletedOptions, now = true): Promise<Deletion> {
-  checkOptions(true, 'awaitDeleted', options, ['erased', 'backup', 'signal']);
+  checkOptions('awaitDeleted', options, ['erased', 'backup', 'signal']);
   const { erased, backup, signal } = options;
   const began = performance.now();
   for (let pause = 10; ; pause = Math.min(2 * pause, 1000)) {

@@ -1,25 +1,33 @@
-import { millisecondsOf, type Duration } from './duration.js';
+import { millisecondsOf, positiveMillisecondsOf, type Duration } from './duration.js';
 import { SierraError } from './errors.js';
 import { event, type Event, type Events, type Stored } from './event.js';
 import { START } from './follow.js';
 import { narrowing, type Filter } from './selection.js';
 import type { Word } from './link.js';
-import type { Mistakes } from './mistakes.js';
+import { isStrict, refuse, type Mistakes, type Strictness } from './mistakes.js';
 import { itemsOf, type Query } from './query.js';
 
 /**
- * Which events a group wants, from which position on. A worker may be silent about its events for `timeout` milliseconds,
- * 30,000. After `tries`, 5, an event is parked. With `after`, the group delivers each event only that long after it was stored, which
- * makes timeouts. That delay can't be changed, so `after: undefined` throws: leave the option out for a group without one.
+ * Which events a group wants, from which position on. A worker may be silent about its events for `timeout`,
+ * 30 seconds. After `tries`, 5, an event is parked. With `after`, the group delivers each event only that long after
+ * it was stored, which makes timeouts. That delay can't be changed, so `after: undefined` throws:
+ * leave the option out for a group without one.
  * `force` creates the group even if a retention policy deletes its events before `after` has passed.
  * A parked event holds back the later events of its stream, unless `onPark` is 'overtake'.
  */
-export type Group = Filter & { from?: string; after?: Duration; force?: boolean; timeout?: number; tries?: number; onPark?: 'hold' | 'overtake' };
+export type Group = Filter & {
+  from?: string;
+  after?: Duration;
+  force?: boolean;
+  timeout?: Duration | number;
+  tries?: number;
+  onPark?: 'hold' | 'overtake';
+};
 
 /**
  * `events`, or the items of `query`, replace all names and tags of a group's filter; the query `{}` selects every event of
  * the group's streams. The query must have the group's prefixes or none. If the group selects by tag, names alone fail with
- * INVALIDARG: pass a query that repeats the tags. A change that drops names gets a warning, unless it has `strict: false`.
+ * INVALIDARG: pass a query that repeats the tags. A change that drops names is refused, unless it has `strict: false`.
  */
 export type GroupChanges = Omit<Group, 'prefix' | 'from' | 'after' | 'force'>;
 
@@ -69,11 +77,13 @@ export type PendingEvent<E extends Events = Events> = Parked<E> & { state: 'leas
 export type Ask = <Reply>(...words: Word[]) => Promise<Reply>;
 export type Dealt = Stored & { receipt: Buffer; tries: number };
 
-/** Only warns, even in a strict client, because a test may want such a short lease. */
-export function checkLease(mistakes: Mistakes, option: string, milliseconds: number | undefined): void {
-  if (milliseconds !== undefined && milliseconds > 0 && milliseconds < 1000) {
-    mistakes.warn(`${option} is less than a second, so events may be handled twice; it counts milliseconds, and is ${milliseconds}`);
+/** The milliseconds of a lease. A small number probably counts seconds. */
+export function leaseOf(option: string, lease: Duration | number, call: Strictness): number {
+  if (typeof lease === 'number' && lease > 0 && lease < 1000) {
+    refuse(`${option} is less than a second, so events may be handled twice; a number counts milliseconds, so give ` +
+      `it a unit, as in { seconds: ${lease} }`, call);
   }
+  return millisecondsOf(option, lease);
 }
 
 // From here on, a timeout is probably meant as a delay.
@@ -81,43 +91,50 @@ const longTimeout = 300_000; // milliseconds
 
 export async function create(ask: Ask, mistakes: Mistakes, group: string, what: Group): Promise<void> {
   const words = settings(what);
-  if (what.after === undefined && (what.timeout ?? 0) >= longTimeout) {
-    mistakes.doubt('the timeout of a group delays no event, and only says how long those of a silent worker wait; for a delay, pass after. ' +
+  if (what.after === undefined && millisecondsOf('timeout', what.timeout ?? 0) >= longTimeout) {
+    mistakes.hint('the timeout of a group delays no event, and only says how long those of a silent worker wait; for a delay, pass after. ' +
       'Workers extend their leases, so a slow handler needs no long timeout', what);
   }
   await ask('EGROUP', 'CREATE', group, ...words);
 }
 
-/** Only warns, like `checkLease`. */
-export function checkDelay(mistakes: Mistakes, milliseconds: number | undefined): void {
-  if (milliseconds !== undefined && milliseconds > 0 && milliseconds < 50) {
-    mistakes.warn(`delay is so short that a failing event is parked almost at once; it counts milliseconds, and is ${milliseconds}`);
+/** The milliseconds of a worker's delay. */
+export function delayOf(mistakes: Mistakes, delay: Duration | number, call: Strictness): number {
+  if (typeof delay === 'number' && delay > 0 && delay < 50) {
+    refuse('delay is so short that a failing event is parked almost at once; a number counts milliseconds, so give ' +
+      `it a unit, as in { seconds: ${delay} }`, call);
   }
-  if (milliseconds !== undefined && milliseconds > 3_600_000) {
-    mistakes.warn(`delay is more than an hour, and doubles with each try; it counts milliseconds, and is ${milliseconds}`);
+  if (typeof delay === 'number' && delay > 3_600_000) {
+    mistakes.hint(`delay is more than an hour, and doubles with each try; it counts milliseconds, and is ${delay}`,
+      call);
   }
+  return millisecondsOf('delay', delay);
 }
 
 function settings(what: Group): Word[] {
   const { from, after, force, timeout = 30_000, tries = 5, onPark, ...filter } = what;
   // If `after` is there but undefined, as a misspelt setting is, all timeouts would fire at once.
-  const delay = 'after' in what ? ['AFTER', millisecondsOf('after', after)] : [];
+  const delay = 'after' in what ? ['AFTER', positiveMillisecondsOf('after', after)] : [];
   if (force === true) delay.push('FORCE');
   const start = from === undefined || from === null ? [] : ['FROM', ...(from || START).split(' ')];
-  return [...narrowing(filter), ...start, ...delay, 'TIMEOUT', timeout, 'TRIES', tries, ...(onPark === undefined ? [] : ['ONPARK', onPark])];
+  const parking = onPark === undefined ? [] : ['ONPARK', onPark];
+  const lease = leaseOf('timeout', timeout, what);
+  return [...narrowing(filter), ...start, ...delay, 'TIMEOUT', lease, 'TRIES', tries, ...parking];
 }
 
-/** Changes a group, and warns if it no longer selects some names: it does not go back for the events that it skips. */
-export async function update(ask: Ask, mistakes: Mistakes, group: string, what: GroupChanges): Promise<void> {
+/** Refuses a filter that drops names, because a group does not go back for the events that it skips. */
+export async function update(ask: Ask, group: string, what: GroupChanges): Promise<void> {
   const words = changes(what);
-  const wanted = namesOf(what);
+  const wanted = isStrict(what) ? namesOf(what) : undefined;
   const before = wanted && (await groupsOf(ask)).find(({ name }) => name === group);
+  if (before) {
+    const dropped = namesOf(before)?.filter((name) => !wanted.includes(name)) ?? [`all names but ${wanted.join(', ')}`];
+    if (dropped.length > 0) {
+      refuse(`updateGroup would drop names from a filter; the group "${group}" would skip ${dropped.join(', ')}. ` +
+        'Repeat the names that should stay, or pass { strict: false }');
+    }
+  }
   await ask('EGROUP', 'UPDATE', group, ...words);
-  if (!before) return;
-  const dropped = namesOf(before)?.filter((name) => !wanted.includes(name)).join(', ') ?? `all names but ${wanted.join(', ')}`;
-  if (dropped === '') return;
-  mistakes.doubt(`updateGroup has dropped names from a filter; the group "${group}" now skips ${dropped}. Repeat the names that should ` +
-    'stay, or pass { strict: false }', what);
 }
 
 /** The names that a filter selects, or undefined if it may select any. */
@@ -126,10 +143,10 @@ function namesOf({ events, query }: Filter): string[] | undefined {
   return items.length > 0 && items.every(({ names }) => names.length > 0) ? items.flatMap(({ names }) => names) : undefined;
 }
 
-function changes({ events, query, timeout, tries, onPark }: GroupChanges): Word[] {
+function changes({ events, query, timeout, tries, onPark, strict }: GroupChanges): Word[] {
   const words = narrowing({ ...(events !== undefined && { events }), query });
   if (query !== undefined && [query.items ?? []].flat().length === 0) words.push('ALLEVENTS');
-  if (timeout !== undefined) words.push('TIMEOUT', timeout);
+  if (timeout !== undefined) words.push('TIMEOUT', leaseOf('timeout', timeout, { strict }));
   if (tries !== undefined) words.push('TRIES', tries);
   if (onPark !== undefined) words.push('ONPARK', onPark);
   return words;

@@ -3,11 +3,12 @@ import { endLoading } from './bundle.js'; // before all other modules
 
 export { Aggregate, type AggregateOptions, type Loaded, type Snapshotting } from './aggregate.js';
 export { Cache } from './cache.js';
-export { SierraDB, type Reading, type Stream } from './client.js';
+export { CHECKPOINT_TABLE_SQL } from './checkpoint.js';
+export { SierraDB, type ClientOptions, type Reading, type Stream } from './client.js';
 export type { Cluster, ClusterBucket, ClusterMove, ClusterNode, ClusterReplica } from './cluster.js';
 export { json, type Codec } from './codec.js';
-export { postgres, sqlite, type Database } from './database.js';
-export type { Decider, Finding, Found } from './decide.js';
+export { sqlite, type Database } from './database.js';
+export type { Decider, Deciding, Finding, Found } from './decide.js';
 export type { Duration } from './duration.js';
 export { CertificateRefused, IncompleteHistory, Matched, SierraError, Unknown, Unreadable, WrongVersion } from './errors.js';
 export { eventType, Forgotten, type EventType, type EventTypeOptions, type Typed } from './event-type.js';
@@ -24,9 +25,11 @@ export type { Strictness } from './mistakes.js';
 export type { Correlating, Handled, Once } from './once.js';
 export { Later, Park } from './outcome.js';
 export type { Page } from './page.js';
+export { postgres } from './postgres.js';
 export type { Projection } from './projection.js';
 export type { ReadModel, Waiting } from './read-model.js';
-export { batched, evolver, ignore, on, projection, worker, type Case, type Named } from './readers.js';
+export { batched, evolver, ignore, IGNORE, ignoreOthers, on, projection, worker } from './readers.js';
+export type { Case, Named } from './readers.js';
 export type { Query, QueryItem } from './query.js';
 export type { DryRun, Policy, Retention, Target } from './retention.js';
 export type { Filter, Selected } from './selection.js';

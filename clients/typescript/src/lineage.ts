@@ -1,9 +1,8 @@
 /** What `once` adds to an event about its cause. clients/cases/README.md specifies the bytes, which all clients share. */
-import type { Options } from './event.js';
 import type { Job } from './groups.js';
-import { texts } from './options.js';
+import type { Prepared } from './prepare.js';
 import type { TracedCall } from './spans.js';
-import { bytesOf, cut, fieldsOf, quoted, valueOf } from './values.js';
+import { cut, fieldsOf, quoted, valueOf, withFields } from './values.js';
 
 /** A span, in the form of W3C Trace Context. */
 export type TraceContext = { traceparent: string; tracestate?: string | undefined };
@@ -13,7 +12,9 @@ export type Tracing = {
   /** The span that is active, if there is one. */
   current(): TraceContext | undefined;
   /** Runs a handler in a span of its own. `parent` is the span in which the job's event was appended. */
-  wrap(group: string, job: Job, parent: TraceContext | undefined, handle: () => Promise<void>): Promise<void>;
+  wrap(
+    group: string, job: Job, parent: TraceContext | undefined, handle: () => Promise<void>, logErrorTexts?: boolean,
+  ): Promise<void>;
   /** Runs an append, a load or a decision in a span. That should not become the active one, which `once` stores. */
   wrapCall?<Result>(call: TracedCall, run: () => Promise<Result>): Promise<Result>;
 };
@@ -33,16 +34,16 @@ export function lineageOf(id: string, metadata: unknown): Lineage {
 
 /**
  * The metadata and the tags of an effect. The fields of its own metadata stay, and `onOtherCause` is called if they name
- * another cause. `at` is where errors say that the event is.
+ * another cause.
  */
 export function withLineage(
-  e: Options, lineage: Lineage, tagged: boolean, at: string, onOtherCause: () => void,
-): Pick<Options, 'tags'> & { metadata: Buffer } {
-  const given = Buffer.from(e.metadata === undefined ? '' : bytesOf(e.metadata, `${at}metadata`));
+  e: Prepared, lineage: Lineage, tagged: boolean, onOtherCause: () => void,
+): { metadata: Buffer; tags: string[] } {
+  const given = Buffer.from(e.metadata ?? '');
   const bytes = given.length > 0 ? given : Buffer.from('{}');
   const own = fieldsOf(valueOf(bytes));
   if (own && '$causationId' in own && own.$causationId !== lineage.id) onOtherCause();
-  const tags = texts(`${at}tags`, e.tags);
+  const { tags } = e;
   const tag = cut(`$correlation:${textOf(own?.$correlationId) ?? lineage.correlation}`, tagMax);
   const addsTag = tagged && !tags.includes(tag) && !tag.includes('\0'); // the server would refuse every try
   return { metadata: own ? spliced(bytes, own, lineage) : bytes, tags: addsTag ? [...tags, tag] : tags };
@@ -52,10 +53,8 @@ export function withLineage(
 function spliced(object: Buffer, own: Record<string, unknown>, { id, correlation, trace, requestHash }: Lineage): Buffer {
   const span = 'traceparent' in own ? undefined : trace; // a state belongs to its parent
   const wanted = { $correlationId: correlation, $causationId: id, $requestHash: requestHash, traceparent: span?.traceparent, tracestate: span?.tracestate };
-  const added = Object.entries(wanted).flatMap(([name, value]) => (value && !(name in own) ? [`,"${name}":${quoted(value)}`] : [])).join('');
-  const end = object.lastIndexOf('}');
-  const text = Object.keys(own).length > 0 ? added : added.slice(1);
-  return Buffer.concat([object.subarray(0, end), Buffer.from(text), object.subarray(end)]);
+  const added = Object.entries(wanted).filter(([name, value]) => value && !(name in own));
+  return withFields(object, own, added.map(([name, value]) => `"${name}":${quoted(value!)}`));
 }
 
 /** The hash that `withContent` has put into metadata. */

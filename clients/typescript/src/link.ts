@@ -103,10 +103,12 @@ export class Link {
     }
   }
 
-  /** Leaves out UNCHECKED for a server of 0.11, which lacks that word, and checks only a condition with STRICT. */
+  /** Leaves out the words that a server of 0.11 lacks. It checks only a condition with STRICT, and reports no trims. */
   #known(words: Word[]): Word[] {
+    if (!this.#version.startsWith('0.11.')) return words;
+    if (words[0] === 'EPREAD' && words.at(-1) === 'WITHTRIMMED') return words.slice(0, -1);
     const isUnchecked = words[0] === 'ETAPPEND' && words[2] === 'UNLESS' && words[3] === 'UNCHECKED';
-    return isUnchecked && this.#version.startsWith('0.11.') ? words.filter((_, i) => i !== 3) : words;
+    return isUnchecked ? words.filter((_, i) => i !== 3) : words;
   }
 
   /** It sends HELLO again, because node-redis does not keep the reply to its own. */

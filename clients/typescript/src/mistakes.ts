@@ -1,14 +1,17 @@
 import { SierraError } from './errors.js';
 import { checkFlag } from './options.js';
 
-/**
- * Overrides the client's option `strict` for one call. With `false`, the call is taken as intended, and nothing is logged.
- */
+/** A call refuses what is nearly always a mistake. With `strict: false`, it takes that as intended. */
 export type Strictness = { strict?: boolean | undefined };
 
 const causesMax = 100;
 
-/** Reports what is probably a mistake of the program, but may be intended. Each client has one. */
+/** Refuses what is probably a mistake of the program, unless the call says that it is intended. */
+export function refuse(text: string, call: Strictness = {}): void {
+  if (isStrict(call)) throw new SierraError(`INVALIDARG STRICT: ${text}`);
+}
+
+/** What a client remembers in order to notice mistakes, and its log of hints. */
 export class Mistakes {
   /** The stream or key of recent requests, by the id of their first event. */
   readonly requests = new Map<string, string>();
@@ -16,28 +19,15 @@ export class Mistakes {
   readonly revisions = new Map<string, string>();
   /** The revisions with those fields of the initial state that their events are known to remove. */
   readonly removedFields = new Set<string>();
-  /** The handler that has last run under the name of each read model. */
-  readonly modelHandlers = new Map<string, unknown>();
+  /** The source of the handler that has run under the name of each read model. */
+  readonly modelHandlers = new Map<string, string>();
   readonly #logged = new Set<string>();
 
-  constructor(readonly strict: boolean) {}
+  constructor(readonly logErrorTexts = false) {}
 
-  /** Throws in a strict client, and otherwise warns. The options of the call may override that. */
-  report(text: string, call: Strictness = {}): void {
-    const strict = strictOf(call);
-    if (strict === false) return;
-    if (strict ?? this.strict) throw new SierraError(`INVALIDARG STRICT: ${text}`);
-    this.warn(text);
-  }
-
-  /**
-   * `report` for what a correct program may have done on purpose. That only warns, even in a strict client. A
-   * newer call `refuses`, even in a client that is not strict.
-   */
-  doubt(text: string, call: Strictness, refuses = false): void {
-    if (strictOf(call) === false) return;
-    if (refuses) this.report(text, { strict: true });
-    this.warn(text);
+  /** `warn` for what correct programs do, too, unless the call says that it is intended. */
+  hint(text: string, call: Strictness): void {
+    if (isStrict(call)) this.warn(text);
   }
 
   /** Logs a text once for each cause. The cause ends at the first semicolon, and has no data of the program. */
@@ -49,8 +39,7 @@ export class Mistakes {
   }
 }
 
-/** The option `strict`, if it is given. */
-export function strictOf(options: Strictness): boolean | undefined {
-  checkFlag('strict', options?.strict);
-  return options?.strict ?? undefined;
+export function isStrict(call: Strictness): boolean {
+  checkFlag('strict', call?.strict);
+  return call?.strict ?? true;
 }

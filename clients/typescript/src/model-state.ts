@@ -2,6 +2,7 @@
 import { FilterCheck } from './changed-filter.js';
 import type { Checkpoint } from './checkpoint.js';
 import type { Connection } from './connection.js';
+import { IncompleteHistory } from './errors.js';
 import type { Undecoded } from './event.js';
 import type { Word } from './link.js';
 import { eventsOf, type Reply } from './page.js';
@@ -9,6 +10,8 @@ import type { Projector } from './projection.js';
 
 /** A node does not take a connection with such a name for a reader that falls behind. */
 export const probeName = 'read-models:probe';
+
+export type ModelPage = { events: Undecoded[]; position: string; more: boolean };
 
 export class ModelState {
   failure: string | undefined; // of the last try in this process
@@ -28,8 +31,30 @@ export class ModelState {
     return (await this.filterCheck.check((await this.checkpoint.read()).position, this.probes, partitions)).position;
   }
 
-  async read(from: Connection, partitions: string, at: string, ...options: Word[]): Promise<{ events: Undecoded[]; position: string; more: boolean }> {
-    const reply = await from.ask<Reply>(['EPREAD', partitions, 'FROM', at || 0, ...options, 'PACKED', 'WITHPOSITIONS']);
+  /** Calls `read` with the checkpoint. An instance may apply events just before their trim, and then misses none. */
+  async fromCheckpoint<T>(partitions: string, read: (position: string) => Promise<T>): Promise<T> {
+    for (let position = await this.position(partitions); ; ) {
+      try {
+        return await read(position);
+      } catch (e) {
+        const later = e instanceof IncompleteHistory ? await this.position(partitions) : position;
+        if (later === position) throw e;
+        position = later;
+      }
+    }
+  }
+
+  /** Throws `IncompleteHistory` if the page passes over trimmed events, unless `allowDeleted`. */
+  async read(
+    from: Connection, partitions: string, at: string, options: Word[], allowDeleted: boolean,
+  ): Promise<ModelPage> {
+    const words = ['EPREAD', partitions, 'FROM', at || 0, ...options, 'PACKED', 'WITHPOSITIONS'];
+    const reply = await from.ask<Reply>(allowDeleted ? words : [...words, 'WITHTRIMMED']);
+    if (reply.trimmed) {
+      const what =
+        `the read model ${this.checkpoint.name} lacks trimmed events of the stream "${String(reply.trimmed)}"`;
+      throw new IncompleteHistory(what, 'give the model allowDeleted: true');
+    }
     return { events: eventsOf(reply), position: reply.position.toString(), more: reply.has_more };
   }
 }

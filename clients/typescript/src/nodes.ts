@@ -22,7 +22,7 @@ export class Nodes {
 
   constructor(list: string, login: Login) {
     this.#login = login;
-    this.#addresses = parseAddresses(list);
+    this.#addresses = parseAddresses(list, Boolean(login.password));
     if (optionsIn(list).spreads) {
       this.#addresses = shuffled(this.#addresses, ({ host, port }) => `${host}:${port}`);
       this.#hosts = this.#addresses.map(() => new Host());

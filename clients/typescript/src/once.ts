@@ -3,16 +3,16 @@ import type { Cache } from './cache.js';
 import type { Cause } from './cause.js';
 import type { Connection } from './connection.js';
 import { decideStream } from './decide-stream.js';
-import { decide, type Decider, type Finding } from './decide.js';
+import { decide, type Decider, type Deciding, type Finding } from './decide.js';
 import { IncompleteHistory, SierraError, Unreadable, WrongVersion } from './errors.js';
 import type { Events, Keyed, New, Stored } from './event.js';
 import { requestHashIn, withLineage, type Tracing } from './lineage.js';
-import { strictOf, type Strictness } from './mistakes.js';
+import { refuse, type Strictness } from './mistakes.js';
 import { checkCallback, checkNoMore, checkOptions, kindOf } from './options.js';
+import { prepareAll, readOfType, type Prepared } from './prepare.js';
 import { hasPrefixOf, type Query } from './query.js';
-import { checkContent, hashOf, noteTarget } from './reuse.js';
+import { checkContent, checkTarget, hashOf, noteTarget, readsAlike } from './reuse.js';
 import { canonical, keyOf } from './selection.js';
-import { firstStream } from './spans.js';
 import { transaction, type Appended, type Writer } from './transaction.js';
 
 /**
@@ -30,14 +30,19 @@ export type Correlating = {
 };
 
 /** A call of `once`. Its target is the stream or the key, as the program has given it. */
-type Call = { operation: 'append' | 'decide'; target: string; how: Strictness & { aggregate?: { version?: number | undefined } } };
+type Call = {
+  operation: 'append' | 'decide';
+  target: string;
+  how: Strictness & { aggregate?: { version?: number | undefined } };
+  strict?: boolean | undefined; // of the first event, since `commit` has no options
+};
 
 /** Where the events of a decision lie: their partition key, and a test of their stream ids. */
 type Scope = { key: string; has: (stream: string) => boolean };
 
 /**
  * One transaction, which is stored once however often its cause is handled. Its events get their ids from the cause and the
- * step, and `$causationId`, `$correlationId` and the trace context in their metadata. Its calls are strict in any client.
+ * step, and `$causationId`, `$correlationId` and the trace context in their metadata.
  *
  * Ids are unique only within a partition, so each repeat must write to the same one: derive a new stream's id from the cause.
  */
@@ -75,54 +80,69 @@ export class Once<E extends Events = Events> {
       throw new TypeError(`content must be a text or bytes that each try repeats, got ${kindOf(content)}`);
     }
     if (typeof content === 'string' && content.includes('[object Object]')) {
-      this.#client.connection.mistakes.warn('the content of a request has "[object Object]", so different requests look like repeats; ' +
-        'build it from the raw body, or from JSON.stringify(body)');
+      refuse('the content of a request has "[object Object]", so different requests look like repeats; build it from ' +
+        'the raw body, or from JSON.stringify(body). If the text is meant, pass its bytes');
     }
-    return new Once(this.#client, this.#options, this.#cause, this.#step, Buffer.from(content));
+    const bytes = typeof content === 'string'
+      ? Buffer.from(content)
+      : Buffer.from(new Uint8Array(content.buffer, content.byteOffset, content.byteLength));
+    return new Once(this.#client, this.#options, this.#cause, this.#step, bytes);
   }
 
   /**
    * Appends all events or none. If a job comes again, its first events stand. So do those of a request that comes again with the
-   * same `withContent`, if the first keeps its name and is readable. If any other request comes again with other events, the
-   * call fails with IDCONFLICT, because its id was probably used for two requests.
+   * same `withContent`, if the first keeps its name and is readable, and those that the event types read as the same
+   * data. If any other request comes again with other events, the call fails with IDCONFLICT, because its id was
+   * probably used for two requests.
    */
-  async commit(events: New<E>[], ...more: never[]): Promise<Handled> {
+  async commit(given: New<E>[], ...more: never[]): Promise<Handled> {
     checkNoMore(more, 'commit takes no options: each event has its own, as in { stream, name, expected }');
-    const call: Call = { operation: 'append', target: firstStream(events), how: {} };
+    const events = prepareAll(this.#client.connection.mistakes, given);
+    const call: Call = { operation: 'append', target: events[0]!.stream, how: {}, strict: events[0]!.strict };
     return this.#inStep<Handled>(call, async () => {
       try {
-        return { ...(await transaction(this.#writer(call), events, ['WITHPOSITION'], undefined, { strict: true })), repeated: false };
+        return { ...(await transaction(this.#writer(call), events, ['WITHPOSITION'])), repeated: false };
       } catch (e) {
         const difference = differenceOf(e);
         if (difference === 'metadata' || (difference === 'content' && this.#cause.isJob)) return { repeated: true };
         const requestHash = hashOf(this.id, call.target, this.#content);
         const storedName = difference === 'content' && requestHash && (await checkContent(this.#client.connection, this.id, requestHash));
         if (storedName && storedName === events[0]?.name) return { repeated: true };
+        if (difference === 'content' && !requestHash && (await this.#readsAlike(events))) return { repeated: true };
         throw e;
       }
     });
   }
 
+  /** Whether the stored transaction has as many events, and their types read them as the new ones. */
+  async #readsAlike(events: Prepared[]): Promise<boolean> {
+    if (!events.some((e) => e[readOfType])) return false;
+    const key = canonical(events[0]!.partitionKey || keyOf(events[0]!.stream));
+    const find = (n: number) => lookUp(this.#client.connection, this.#cause.idOf(this.#step, n), key);
+    const stored = await Promise.all(events.map((_, n) => find(n)));
+    return events.every((e, n) => readsAlike(stored[n]!, e)) && (await find(events.length)) === null;
+  }
+
   /** `decide` of the client. The first outcome stands, even if `decider` now throws or returns something else. */
-  decide<State>(key: string, query: Query, decider: Decider<E, State>, options: Strictness & { cache: Cache<State, E> }): Promise<Handled | undefined>;
-  decide(key: string, query: Query, decider: Decider<E>, options?: Finding): Promise<Handled | undefined>;
-  async decide<Input>(key: string, query: Query, decider: Decider<E, Input>, options: Finding = {}): Promise<Handled | undefined> {
-    checkOptions(true, 'decide', options, ['cache', 'last', 'strict']);
+  decide<State>(key: string, query: Query, decider: Decider<E, State>, options: Deciding & { cache: Cache<State, E> }): Promise<Handled | undefined>;
+  decide(key: string, query: Query, decider: Decider<E>, options?: Deciding & Finding): Promise<Handled | undefined>;
+  async decide<Input>(key: string, query: Query, decider: Decider<E, Input>, options: Deciding & Finding = {}): Promise<Handled | undefined> {
+    checkOptions('decide', options, ['cache', 'last', 'allowDeleted', 'strict']);
     const scope = { key, has: (stream: string) => hasPrefixOf(query, stream) };
     const call: Call = { operation: 'decide', target: key, how: options };
-    return this.#decide(call, scope, decider, (watched) => decide(this.#writer(call), key, query, watched, strictly(options)));
+    return this.#decide(call, scope, decider, (watched) => decide(this.#writer(call), key, query, watched, options));
   }
 
   /** `decideStream` of the client. The first outcome stands, even if `decider` now throws or returns something else. */
   decideStream<State>(
     stream: string, decider: Decider<E, State>, options: Keyed & Strictness & { aggregate: Aggregate<State, E> },
   ): Promise<Handled | undefined>;
-  decideStream(stream: string, decider: Decider<E>, options?: Keyed & Strictness): Promise<Handled | undefined>;
-  async decideStream<Input>(stream: string, decider: Decider<E, Input>, options: Keyed & Strictness = {}): Promise<Handled | undefined> {
-    checkOptions(true, 'decideStream', options, ['aggregate', 'partitionKey', 'strict']);
+  decideStream(stream: string, decider: Decider<E>, options?: Keyed & Deciding): Promise<Handled | undefined>;
+  async decideStream<Input>(stream: string, decider: Decider<E, Input>, options: Keyed & Deciding = {}): Promise<Handled | undefined> {
+    checkOptions('decideStream', options, ['aggregate', 'partitionKey', 'allowDeleted', 'strict']);
     const scope = { key: options.partitionKey || keyOf(stream), has: (other: string) => other === stream };
     const call: Call = { operation: 'decide', target: stream, how: options };
-    return this.#decide(call, scope, decider, (watched) => decideStream(this.#writer(call), stream, watched, strictly(options)));
+    return this.#decide(call, scope, decider, (watched) => decideStream(this.#writer(call), stream, watched, options));
   }
 
   /** If a decision appends nothing, its own earlier effect may be why. */
@@ -196,14 +216,16 @@ export class Once<E extends Events = Events> {
     }
   }
 
-  async #checkingReuse<Result extends Handled | undefined>({ target, how }: Call, run: () => Promise<Result>): Promise<Result> {
+  async #checkingReuse<Result extends Handled | undefined>(call: Call, run: () => Promise<Result>): Promise<Result> {
     const { connection } = this.#client;
+    const { target, how, strict = how.strict } = call;
     const requestHash = hashOf(this.id, target, this.#content);
     if (requestHash) await checkContent(connection, this.id, requestHash);
+    if (!this.#cause.isJob) checkTarget(connection.mistakes, this.id, target, { strict });
     const handled = await run();
     // The other request may have come after the first check.
     if (requestHash && handled?.repeated) await checkContent(connection, this.id, requestHash);
-    if (handled && !this.#cause.isJob) noteTarget(connection.mistakes, this.id, target, how);
+    if (handled && !this.#cause.isJob) noteTarget(connection.mistakes, this.id, target);
     return handled;
   }
 
@@ -212,23 +234,21 @@ export class Once<E extends Events = Events> {
     return { ...this.#client, asEffects: (events) => events.map((e, n) => this.#asEffect(e, n, how, requestHash)) };
   }
 
-  #asEffect(e: New, n: number, how: Strictness, requestHash: string | undefined): New {
+  #asEffect(e: Prepared, n: number, how: Strictness, requestHash: string | undefined): Prepared {
     if (e.id !== undefined) throw new SierraError(`INVALIDARG event ${n} has an id, which once sets itself: leave it out`);
     const { lineage } = this.#cause;
     const trace = this.#options.tracing?.current() ?? lineage.trace;
-    const onOtherCause = () => this.#client.connection.mistakes.report(
+    const onOtherCause = () => refuse(
       "the metadata of an event names another cause; once sets $causationId itself, so copy only your own fields from the cause's metadata",
-      { strict: e.strict ?? how.strict ?? true },
+      { strict: e.strict ?? how.strict },
     );
-    const added = withLineage(e, { ...lineage, trace, requestHash }, this.#options.correlationTag ?? false, `events[${n}].`, onOtherCause);
+    const added = withLineage(e, { ...lineage, trace, requestHash }, this.#options.correlationTag ?? false, onOtherCause);
     if (n === 0 && requestHash && requestHashIn(added.metadata) !== requestHash) {
       throw new SierraError("INVALIDARG withContent can't store its hash: give the first event metadata that is a JSON object without $requestHash, or none");
     }
     return { ...e, ...added, id: this.#cause.idOf(this.#step, n) };
   }
 }
-
-const strictly = <Options extends Strictness>(options: Options): Options => ({ ...options, strict: strictOf(options) ?? true });
 
 /** What an IDCONFLICT says that the events differ in. That is empty if it does not say, and undefined for other errors. */
 function differenceOf(e: unknown): string | undefined {

@@ -1,7 +1,7 @@
 /** Checks of what programs without types pass. An option under a wrong name would change nothing, and nobody would notice. */
 import type { Word } from './link.js';
 
-// What other libraries call some options, and slips of the pen. To go on without such an option does the wrong thing.
+// What other libraries call some options, and slips of the pen.
 const mistakes: Record<string, RegExp> = {
   backwards: /^(backward|reverse)$/,
   data: /^payload$/,
@@ -16,29 +16,23 @@ const mistakes: Record<string, RegExp> = {
   user: /^username$/,
 };
 
-const warned = new Set<string>();
-const warningsMax = 100; // names may come from data
-
-/**
- * Throws a TypeError if a known option is given under another name, unless the value is false, null or undefined,
- * which asks for nothing. Other unknown names get a warning, once: an object may serve further purposes. If `strict`,
- * every unknown name is an error. `at` is where errors say that the object is.
- */
-export function checkOptions(strict: boolean, call: string, options: unknown, known: readonly string[], at = ''): void {
-  if (typeof options !== 'object' || options === null || Array.isArray(options)) throw new TypeError(`${call} takes { ${known.join(', ')} }, got ${kindOf(options)}`);
-  for (const key of Object.keys(options).filter((key) => !known.includes(key))) {
-    const plain = key.replaceAll('_', '').toLowerCase();
-    const meant = known.find((name) => name.toLowerCase() === plain || mistakes[name]?.test(key));
-    const value = (options as Record<string, unknown>)[key] ?? false;
-    if (meant && !(meant in options) && (strict || value !== false)) {
-      throw new TypeError(`${at}${key} is not known: it is called ${meant}`);
-    }
-    if (strict) throw new TypeError(`${at}${key} is not known: ${call} takes { ${known.join(', ')} }`);
-    const warning = `${call} ignores ${key}: it takes { ${known.join(', ')} }`;
-    if (warned.has(warning) || warned.size === warningsMax) continue;
-    warned.add(warning);
-    process.emitWarning(warning, 'SierraDBWarning');
+/** Refuses an option with an unknown name. `at` is where errors say that the object is. */
+export function checkOptions(call: string, options: unknown, known: readonly string[], at = ''): void {
+  const takes = () => `${call} takes { ${known.join(', ')} }`;
+  if (typeof options !== 'object' || options === null || Array.isArray(options)) {
+    throw new TypeError(`${takes()}, got ${kindOf(options)}`);
   }
+  const key = Object.keys(options).find((name) => !known.includes(name));
+  if (key === undefined) return;
+  const plain = key.replaceAll('_', '').toLowerCase();
+  const meant = known.find((name) => name.toLowerCase() === plain || mistakes[name]?.test(key));
+  throw new TypeError(`${at}${key} is not known: ${meant && !(meant in options) ? `it is called ${meant}` : takes()}`);
+}
+
+/** Checks an option that can only repeat what the client always does. */
+export function checkFixed(name: string, flag: unknown, always: boolean, remedy: string): void {
+  checkFlag(name, flag);
+  if (flag === !always) throw new TypeError(`${name} can't be ${!always}: leave it out, and ${remedy}`);
 }
 
 /**

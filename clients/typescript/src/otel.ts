@@ -1,5 +1,6 @@
 /** Tracing by OpenTelemetry: `new SierraDB(url, { tracing })`. The program installs `@opentelemetry/api`, and sets up an SDK. */
 import { createTraceState, isSpanContextValid, ROOT_CONTEXT, SpanKind, SpanStatusCode, trace, type Context, type Span } from '@opentelemetry/api';
+import { reportOf, summaryOf, typeOf } from './error-text.js';
 import { SierraError } from './errors.js';
 import type { TraceContext, Tracing } from './lineage.js';
 import { Later } from './outcome.js';
@@ -17,7 +18,7 @@ export const tracing: Tracing = {
     return { traceparent: `00-${span.traceId}-${span.spanId}-${flags}`, tracestate: span.traceState?.serialize() };
   },
 
-  wrap(group, job, parent, handle) {
+  wrap(group, job, parent, handle, logErrorTexts) {
     const attributes = {
       'messaging.system': 'sierradb',
       'messaging.operation.name': 'process',
@@ -29,10 +30,11 @@ export const tracing: Tracing = {
     const context = contextOf(parent);
     const cause = trace.getSpanContext(context);
     const options = { kind: SpanKind.CONSUMER, attributes, links: cause ? [{ context: cause }] : [] };
-    return trace.getTracer('sierradb').startActiveSpan(`process ${group}`, options, context, (span) => ending(span, handle));
+    const run = (span: Span) => ending(span, logErrorTexts, handle);
+    return trace.getTracer('sierradb').startActiveSpan(`process ${group}`, options, context, run);
   },
 
-  wrapCall({ operation, target, host, port }, run) {
+  wrapCall({ operation, target, host, port, logErrorTexts }, run) {
     const attributes = {
       'db.system.name': 'sierradb',
       'db.operation.name': operation,
@@ -41,22 +43,22 @@ export const tracing: Tracing = {
       'sierradb.target': target,
     };
     const span = trace.getTracer('sierradb').startSpan(operation, { kind: SpanKind.CLIENT, attributes });
-    return ending(span, () => run().catch((e: unknown) => {
+    return ending(span, logErrorTexts, () => run().catch((e: unknown) => {
       if (e instanceof SierraError) span.setAttribute('db.response.status_code', e.code);
       throw e;
     }));
   },
 };
 
-async function ending<Result>(span: Span, run: () => Promise<Result>): Promise<Result> {
+async function ending<Result>(span: Span, withTexts = false, run: () => Promise<Result>): Promise<Result> {
   try {
     return await run();
   } catch (e) {
     if (e instanceof Later) throw e;
-    const kind = e instanceof Error ? e.constructor.name : '_OTHER';
-    span.setStatus({ code: SpanStatusCode.ERROR, message: String(e) });
-    span.setAttribute('error.type', e instanceof SierraError ? e.code : kind);
-    span.recordException(e instanceof Error ? e : String(e));
+    const message = summaryOf(e, withTexts);
+    span.setStatus({ code: SpanStatusCode.ERROR, message });
+    span.setAttribute('error.type', e instanceof SierraError ? e.code : typeOf(e));
+    span.recordException({ name: typeOf(e), message, stack: reportOf(e, withTexts) });
     throw e;
   } finally {
     span.end();

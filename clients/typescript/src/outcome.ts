@@ -1,7 +1,8 @@
 /** How a handler ends, other than by returning or failing. */
 import { brand } from './brand.js';
 import { signedMillisecondsOf, type Duration } from './duration.js';
-import type { Mistakes } from './mistakes.js';
+import { asOwn } from './errors.js';
+import { isStrict, type Strictness } from './mistakes.js';
 
 /** Thrown or returned by a handler, it parks the event without further tries. Its message is the reason. */
 export class Park extends Error {
@@ -33,12 +34,17 @@ export class Later extends Error {
 
 brand({ Park, Later });
 
-/** Throws an error that a handler has returned, and warns of a result that looks as if the worker would act on it. */
-export function checkResult(mistakes: Mistakes, result: unknown): void {
+/** A handler has returned what the worker does not act on. The message is the reason. */
+export class WrongResult extends TypeError {}
+
+/** Throws an error that a handler has returned, and refuses a result that looks as if the worker would act on it. */
+export function checkResult(result: unknown, call: Strictness): void {
   if (result instanceof Error) throw result;
-  if (result === false) mistakes.warn('a handler has returned false, and its event counts as done; to fail the event, throw an error');
-  if (looksLikeNewEvent(Array.isArray(result) ? result[0] : result)) {
-    mistakes.warn('a handler has returned events, which are not appended; append them with db.once(job).commit(events)');
+  if (!isStrict(call)) return;
+  const wrong = (text: string) => asOwn(new WrongResult(`${text}. If that is meant, give work { strict: false }`));
+  if (result === false) throw wrong('the handler has returned false: throw an error to fail, or else return nothing');
+  if ([result].flat().some(looksLikeNewEvent)) {
+    throw wrong('the handler has returned events, which are not appended: call db.once(job).commit(events)');
   }
 }
 

@@ -20,6 +20,8 @@ export type Reply = {
   texts: Buffer;
   tags: Buffer;
   positions?: Buffer;
+  /** With WITHTRIMMED, a stream of which the read has passed over a trimmed event. */
+  trimmed?: Buffer;
 };
 
 /** An event as `pages` gives it. */

@@ -5,7 +5,7 @@ import { milliseconds } from './event.js';
 export const SINCE = 'time '; // before the milliseconds
 export const TYPES = 'types '; // begins the checkpoint of an exhaustive read model; hashes, a space and the position follow
 
-/** The position before the events that were stored at a time or later. It goes by their `time`. */
+/** The position before the events that were stored at a time or later. It goes by commit times, not by their `time`. */
 export const since = (time: Date | number): string => SINCE + Math.max(0, milliseconds(time));
 
 /** Checks the position at which a loop or a group starts. */

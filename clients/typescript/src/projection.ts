@@ -1,15 +1,16 @@
 /** Which events a read model gets, and which of its handlers gets each. */
 import { types } from 'node:util';
+import { sourceOf } from './aggregate.js';
 import { isThenable, mustBlock, type Steps } from './database.js';
 import type { Duration } from './duration.js';
 import type { Event, Events, Undecoded } from './event.js';
 import { ERASED, FORGOTTEN } from './forget.js';
 import type { Word } from './link.js';
-import type { Mistakes } from './mistakes.js';
-import { checkCallback, checkFlag, checkOptions } from './options.js';
+import { refuse, type Mistakes } from './mistakes.js';
+import { checkCallback, checkFixed, checkFlag, checkOptions } from './options.js';
 import { lazy } from './page.js';
 import { filterOf, itemsOf, matches, type Query } from './query.js';
-import { identityOf, ignoredBy } from './readers.js';
+import { casesOf, isIgnore } from './readers.js';
 import { checkFilter, checkUndefined, narrowing, type Filter } from './selection.js';
 
 /**
@@ -21,27 +22,24 @@ export type Projection<Sql, E extends Events = Events> = Filter & {
   apply?(this: void, sql: Sql, e: Event<E>): unknown;
   applyBatch?(this: void, sql: Sql, events: Event<E>[]): unknown;
   /**
-   * Gets the notice of `forget` for each stream with the model's prefixes. Without it, the notice is an ordinary event without data,
-   * and a model that selects other names or tags keeps the rows of a forgotten stream.
+   * Gets the notice of `forget` for each stream with the model's prefixes, and deletes its rows. With `IGNORE`, no
+   * handler gets the notice. A result of `projection` or `batched` has it.
    */
-  onForgotten?(this: void, sql: Sql, notice: Event): unknown;
+  onForgotten(this: void, sql: Sql, notice: Event): unknown;
   /** Also passes on the erased events of those streams. */
   erased?: boolean | undefined;
-  /**
-   * Lets a result of `projection` read all events of its prefixes, and be STUCK at a type without a case. In return, it keeps its
-   * tables when it gains a case for a new type, and old and new instances can run side by side.
-   */
+  /** Passes over trimmed events. Without it, the model stops with `IncompleteHistory` at one that it lacks. */
+  allowDeleted?: boolean | undefined;
+  /** `true` has no effect: a projection is exhaustive unless it has `ignoreOthers()`. */
   exhaustive?: boolean | undefined;
   /** How long PostgreSQL lets the transaction be idle, as that of a frozen instance is: 10 seconds by default. */
-  idleTimeout?: Duration | undefined;
-  /**
-   * `false` leaves the table sierradb_checkpoints to the application's migrations. A run then can't take a dropped table for a
-   * new read model, and apply all events again.
-   */
+  idleTimeout?: Duration | number | undefined;
+  /** `false` has no effect: no model creates the table of checkpoints. A migration runs `CHECKPOINT_TABLE_SQL`. */
   createTable?: boolean | undefined;
 };
 
 const handlers = ['apply', 'applyBatch', 'onForgotten'] as const;
+const options = ['prefix', 'events', 'query', 'erased', 'allowDeleted', 'exhaustive', 'idleTimeout', 'createTable'];
 const isOfSnapshots = (id: string): boolean => id.startsWith('snapshot-');
 
 export class Projector {
@@ -49,6 +47,8 @@ export class Projector {
   /** The names that the program has selected, sorted. */
   readonly names: string[];
   readonly isExhaustive: boolean;
+  readonly allowDeleted: boolean;
+  readonly #onForgotten: ((sql: unknown, notice: Event) => unknown) | undefined;
   readonly #ignored: Set<string>;
   readonly #mistakes: Mistakes;
   readonly #given: Projection<unknown>;
@@ -56,26 +56,36 @@ export class Projector {
   readonly #snapshots: boolean;
 
   constructor(mistakes: Mistakes, given: Projection<unknown>, blocks: boolean) {
-    checkOptions(true, 'readModel', given, [...handlers, 'prefix', 'events', 'query', 'erased', 'exhaustive', 'idleTimeout', 'createTable', 'strict']);
+    checkOptions('readModel', given, [...handlers, ...options, 'strict']);
     if (!given.apply === !given.applyBatch) throw new TypeError('a read model takes either apply or applyBatch');
+    if (!given.onForgotten) {
+      throw new TypeError('a read model must say what becomes of the rows of a forgotten stream: give it ' +
+        'onForgotten, as a function or as IGNORE');
+    }
     for (const name of handlers) {
       checkCallback(name, given[name]);
       if (blocks && types.isAsyncFunction(given[name])) throw new TypeError(mustBlock);
     }
     checkFlag('erased', given.erased);
-    checkFlag('exhaustive', given.exhaustive);
+    checkFlag('allowDeleted', given.allowDeleted);
+    checkFixed('exhaustive', given.exhaustive, true, 'give the projection the case ignoreOthers()');
+    checkFixed('createTable', given.createTable, false, 'let a migration run CHECKPOINT_TABLE_SQL');
     narrowing(given);
     checkFilter(mistakes, given, given);
-    checkUndefined(mistakes, given);
+    checkUndefined(given);
     const { prefix, events, query = { prefixes: prefix ? [prefix] : [], items: events ? [{ names: events }] : [] } } = given;
     this.#mistakes = mistakes;
     this.#given = given;
-    this.#query = query;
+    const cases = casesOf(query);
+    this.#query = cases ? { prefixes: query.prefixes, items: cases.items } : query;
+    this.#onForgotten = isIgnore(given.onForgotten) ? undefined : given.onForgotten;
+    this.allowDeleted = given.allowDeleted ?? false;
     this.#snapshots = [query.prefixes ?? []].flat().some(isOfSnapshots);
-    this.isExhaustive = Boolean(given.exhaustive);
-    this.#ignored = new Set(given.exhaustive ? ignoredBy(given.apply ?? given.applyBatch, query) : []);
-    this.filter = given.exhaustive ? filterOf({ prefixes: query.prefixes }) : this.filterWithout([]);
-    this.names = [...new Set(itemsOf(query).flatMap((item) => item.names))].filter((name) => name !== FORGOTTEN).sort();
+    this.isExhaustive = cases !== undefined;
+    this.#ignored = new Set(cases?.ignored);
+    this.filter = cases ? filterOf({ prefixes: query.prefixes }) : this.filterWithout([]);
+    const names = new Set(itemsOf(this.#query).flatMap((item) => item.names));
+    this.names = [...names].filter((name) => name !== FORGOTTEN).sort();
   }
 
   /** The filter for all events with some names in the model's streams. */
@@ -95,25 +105,28 @@ export class Projector {
     return filterOf(given.length > 0 ? { ...this.#query, items: hasNotices ? items : [...items, notices] } : this.#query);
   }
 
-  /** Warns if the client has run another handler under a name. */
+  /** Refuses a second handler under a name. It goes by their code, because a program may build one model twice. */
   checkName(name: string): void {
-    const handler = identityOf(this.#given.apply ?? this.#given.applyBatch);
-    if ((this.#mistakes.modelHandlers.get(name) ?? handler) !== handler) {
-      this.#mistakes.doubt(`two handlers run as the read model ${name}; in one database, each gets only a part of the events, so give each its own name`, this.#given);
+    const source = sourceOf(this.#given.apply ?? this.#given.applyBatch);
+    if ((this.#mistakes.modelHandlers.get(name) ?? source) !== source) {
+      refuse(`two handlers run as the read model ${name}; in one database, each gets only a part of the events, so ` +
+        'give each its own name. If that is meant, pass { strict: false }', this.#given);
     }
-    this.#mistakes.modelHandlers.set(name, handler);
+    this.#mistakes.modelHandlers.set(name, source);
   }
 
   /** Whether a handler gets an event that has passed the filter. */
   readonly selects = (e: Undecoded): boolean => {
-    if (e.name === FORGOTTEN) return Boolean(this.#given.onForgotten) || matches(this.#query, e);
+    // An event with data is no notice, so IGNORE must not hide it.
+    if (e.name === FORGOTTEN) return Boolean(this.#onForgotten) || (e.payload.length > 0 && matches(this.#query, e));
     if (this.#ignored.has(e.name) || (e.name === ERASED && !this.#given.erased)) return false;
     return this.#snapshots || !isOfSnapshots(e.stream) || ![ERASED, 'Snapshot', 'Reset'].includes(e.name);
   };
 
   /** Calls the handlers. `progress` gets the event that a handler got last, or the first of those that it got together. */
   *apply(sql: unknown, batch: Undecoded[], progress: { last?: Undecoded }): Steps<void> {
-    const { apply, applyBatch, onForgotten } = this.#given;
+    const { apply, applyBatch } = this.#given;
+    const onForgotten = this.#onForgotten;
     const handlerOf = (e: Undecoded) => (e.name === FORGOTTEN && onForgotten) || apply;
     const events = batch.filter(this.selects);
     for (let i = 0, next = 1; i < events.length; i = next++) {
@@ -122,7 +135,8 @@ export class Projector {
       while (!each && next < events.length && !handlerOf(events[next]!)) next++;
       progress.last = first;
       if (onForgotten && first.name === FORGOTTEN && first.payload.length > 0) {
-        this.#mistakes.warn('an event named Forgotten has data, but counts as the notice of forget; give your own events another name');
+        refuse('an event named Forgotten has data, but would count as the notice of forget; give your own events ' +
+          'another name. If it is a notice, give the model { strict: false }', this.#given);
       }
       const result = each ? each(sql, forHandler(first)) : applyBatch!(sql, events.slice(i, next).map(forHandler));
       if (isThenable(result)) yield result;

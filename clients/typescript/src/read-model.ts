@@ -1,7 +1,7 @@
-import { Backlog, described } from './backlog.js';
+import { Backlog, batchSize } from './backlog.js';
 import { millisecondsOf, type Duration } from './duration.js';
 import { SierraError } from './errors.js';
-import { keyed, type Keyed, type Undecoded } from './event.js';
+import { described, keyed, type Keyed, type Undecoded } from './event.js';
 import { ERASED } from './forget.js';
 import type { ModelState } from './model-state.js';
 import { checkOptions } from './options.js';
@@ -32,7 +32,7 @@ export class ReadModel {
 
   /**
    * Applies events until `stop`, or until the client is closed. It outlasts outages, and retries an event for which the handler
-   * fails. It rejects only with what no retry can cure, such as WRONGPOS.
+   * fails. It rejects only with what no retry can cure, such as WRONGPOS or `IncompleteHistory`.
    */
   run(): Promise<void> {
     if (this.#running) throw new Error(`the read model ${this.#model.checkpoint.name} is already running: call start or run once`);
@@ -71,8 +71,8 @@ export class ReadModel {
    * Returns once the tables have each selected event that was acknowledged before this call, whichever process applies it.
    * After `timeout`, it throws BEHIND with the first missing event.
    */
-  async wait(timeout: Duration = { seconds: 10 }, options: Waiting = {}): Promise<void> {
-    checkOptions(true, 'wait', options, ['stream', 'partitionKey']);
+  async wait(timeout: Duration | number = { seconds: 10 }, options: Waiting = {}): Promise<void> {
+    checkOptions('wait', options, ['stream', 'partitionKey']);
     if (options.partitionKey && options.stream === undefined) throw new TypeError('partitionKey goes with a stream');
     const limit = Math.min(millisecondsOf('timeout', timeout), 2 ** 31 - 1);
     let backlog: Backlog | undefined;
@@ -81,10 +81,13 @@ export class ReadModel {
       backlog = await this.#measure(options);
       for (let pause = 2; backlog.first && !isLate; pause = Math.min(2 * pause, longestPoll)) {
         await this.#model.probes.pause(pause);
-        const position = await this.#model.position(backlog.partitions);
-        if (backlog.isReachedBy(position)) return;
-        // With exact ends, only a long wait asks a node again: the events may be deleted.
-        if (!backlog.isExact || pause > longestPoll / 2) await backlog.search(position);
+        const [lacking, isLong] = [backlog, pause > longestPoll / 2];
+        await this.#model.fromCheckpoint(lacking.partitions, async (position) => {
+          if (lacking.isReachedBy(position)) lacking.first = undefined;
+          // The events may be deleted, or a trim may have stopped the model anywhere in its next batch.
+          else if (isLong) await lacking.search(position, lacking.allowsDeleted ? 1 : batchSize);
+          else if (!lacking.isExact) await lacking.search(position);
+        });
       }
     };
     return new Promise((resolve, reject) => {
@@ -100,7 +103,9 @@ export class ReadModel {
   async lag(): Promise<number> {
     const model = this.#model;
     const backlog = await new Backlog(model).readEnds();
-    const missing = await backlog.search(await model.position(), (e) => e.name !== ERASED && model.projector.selects(e));
+    const counts = (e: Undecoded) => e.name !== ERASED && model.projector.selects(e);
+    const count = backlog.allowsDeleted ? 1 : batchSize;
+    const missing = await model.fromCheckpoint('*', (position) => backlog.search(position, count, counts));
     return missing ? Math.max(Date.now() - missing.time.getTime(), 1) : 0;
   }
 

@@ -1,17 +1,17 @@
 /** Turns cases, which say what a reader does with each event type, into the callbacks and filters that the client's calls take. */
-import { isDeepStrictEqual } from 'node:util';
-import { fingerprint, ignoredNames } from './aggregate.js';
+import { fingerprint, ignoredNames, sourceOf } from './aggregate.js';
 import { isThenable } from './database.js';
-import { Unreadable } from './errors.js';
+import { refusal, Unreadable } from './errors.js';
 import type { EventType, Typed } from './event-type.js';
 import type { Event } from './event.js';
 import { ERASED, FORGOTTEN } from './forget.js';
 import type { Leased } from './groups.js';
 import { checkCallback, kindOf, texts } from './options.js';
-import type { Query } from './query.js';
+import type { Query, QueryItem } from './query.js';
 
 /** What a reader does with the events of some types. `Context` is the state, the job or the transaction. Get it from `on` or `ignore`. */
 export type Case<Context, Result> = {
+  readonly ignoresOthers?: boolean;
   readonly types: readonly { readonly name: string; readonly read: (e: Event) => unknown }[];
   readonly handle?: (context: Context, e: Typed<never>) => Result;
 };
@@ -31,6 +31,22 @@ export function ignore(...types: Case<unknown, unknown>['types']): Pick<Case<unk
   for (const type of types) checkType('ignore', type);
   return { types };
 }
+
+/**
+ * A case that makes a projection pass over all types without a case. It then selects its events by name, so it misses
+ * a new type that matters, and a new case may need a rebuild.
+ */
+export const ignoreOthers = (): Pick<Case<unknown, unknown>, 'types' | 'ignoresOthers'> =>
+  ({ types: [], ignoresOthers: true });
+
+const ignoresNotices = Symbol.for('sierradb.IGNORE');
+
+/** As `onForgotten` of a read model, it says that the model keeps its rows of a forgotten stream. */
+export const IGNORE: () => void = Object.assign(() => {}, { [ignoresNotices]: true });
+
+export const isIgnore = (handler: object): boolean => ignoresNotices in handler;
+
+type OnForgotten<Sql> = (sql: Sql, notice: Event) => unknown;
 
 function checkType(call: string, type: { read: unknown }): void {
   if (typeof type?.read !== 'function') throw new TypeError(`${call} takes a result of eventType, got ${kindOf(type)}`);
@@ -54,14 +70,15 @@ export function worker(...cases: Case<Leased, unknown>[]): ((job: Leased) => unk
 }
 
 /**
- * A projection for `readModel`, of the streams with some prefixes. It needs a case for `Forgotten`. A loop over `follow` uses its
- * `query` and its `apply`.
+ * A projection for `readModel`, of the streams with some prefixes. It needs a case for `Forgotten`. It
+ * reads all their events, and is stuck at a type without a case, unless it has `ignoreOthers()`. A loop over `follow`
+ * uses its `query` and its `apply`.
  */
 export function projection<Sql>(
   prefixes: readonly string[], ...cases: Case<Sql, unknown>[]
-): { query: Query; apply: (sql: Sql, e: Event) => unknown; onForgotten: (sql: Sql, e: Event) => unknown } {
+): { query: Query; apply: (sql: Sql, e: Event) => unknown; onForgotten: OnForgotten<Sql> } {
   const streams = texts('the prefixes of a projection', prefixes);
-  const table = new Table(cases);
+  const table = new Table(cases, true);
   if (!table.has(FORGOTTEN)) {
     throw new TypeError('a projection must say what becomes of the rows of a forgotten stream: add on(Forgotten, ...) or ignore(Forgotten)');
   }
@@ -69,8 +86,10 @@ export function projection<Sql>(
   // With the notice as an item of its own, this is the filter of a model that lists the same names, whose checkpoint stays valid.
   const lists = [table.names.filter((name) => name !== FORGOTTEN), [FORGOTTEN]];
   const items = lists.filter((names) => names.length > 0).map((names) => ({ names }));
-  Object.assign(apply, { [origin]: { items, ignored: table.ignored } });
-  return { query: { prefixes: streams, items }, apply, onForgotten: apply };
+  const selection = table.ignoresOthers ? { items } : { [origin]: { items, ignored: table.ignored } };
+  Object.assign(apply, { [fingerprint]: () => table.fingerprint() });
+  const onForgotten = table.ignored.includes(FORGOTTEN) ? IGNORE : apply;
+  return { query: { prefixes: streams, ...selection }, apply, onForgotten };
 }
 
 /**
@@ -78,50 +97,54 @@ export function projection<Sql>(
  * gets in place of the transaction, and `save` stores them. Only these two may be asynchronous.
  */
 export function batched<Sql, Rows>(
-  cases: { query: Query; apply: (rows: Rows, e: Event) => unknown; onForgotten?: (rows: Rows, e: Event) => unknown },
+  cases: { query: Query; apply: (rows: Rows, e: Event) => unknown; onForgotten?: OnForgotten<Rows> },
   load: (sql: Sql, events: Event[]) => Rows | PromiseLike<Rows>,
   save: (sql: Sql, rows: Rows, events: Event[]) => unknown,
-): { query: Query; applyBatch: (sql: Sql, events: Event[]) => unknown } {
+): { query: Query; applyBatch: (sql: Sql, events: Event[]) => unknown; onForgotten: OnForgotten<Sql> } {
   for (const [name, given] of Object.entries({ 'the apply of a projection': cases.apply, load, save })) checkCallback(name, given ?? false);
+  const { apply, onForgotten = apply } = cases;
   const applyBatch = (sql: Sql, events: Event[]) => {
     const finish = (rows: Rows) => {
       for (const e of events) {
-        const handler = (e.name === FORGOTTEN ? cases.onForgotten : undefined) ?? cases.apply;
-        if (isThenable(handler(rows, e))) throw new TypeError(`the case for ${e.name} is asynchronous, but a batched projection does not await its cases`);
+        const handler = e.name === FORGOTTEN ? onForgotten : apply;
+        if (isThenable(handler(rows, e))) throw refusal(`the case for ${e.name} is asynchronous, but a batched projection does not await its cases`);
       }
       return save(sql, rows, events);
     };
     const rows = load(sql, events);
     return isThenable(rows) ? Promise.resolve(rows).then(finish) : finish(rows);
   };
-  return { query: cases.query, applyBatch: Object.assign(applyBatch, cases.apply) };
+  Object.assign(applyBatch, { [fingerprint]: () => [apply, load, save].map(sourceOf).join('\n') });
+  const forNotice: OnForgotten<Sql> = isIgnore(onForgotten) ? IGNORE : (sql, notice) => applyBatch(sql, [notice]);
+  return { query: cases.query, applyBatch, onForgotten: forNotice };
 }
 
 const origin = Symbol.for('sierradb.projection');
 
-/** Each call of `batched` makes a new handler for the same cases. */
-export const identityOf = (handler: unknown): unknown => (handler as { [origin]?: unknown })[origin] ?? handler;
-
-/** The types that the handler of an exhaustive read model ignores. */
-export function ignoredBy(handler: unknown, query: Query): string[] {
-  const found = (handler as { [origin]?: { items: unknown; ignored: string[] } })[origin];
-  if (found && isDeepStrictEqual(found.items, query.items)) return found.ignored;
-  throw new TypeError('exhaustive needs the query and the handler of projection(...), which knows the event types');
+/** The names with a handler and the ignored ones, if a query is that of an exhaustive projection. */
+export function casesOf(query: Query): { items: QueryItem[]; ignored: string[] } | undefined {
+  const cases = (query as { [origin]?: { items: QueryItem[]; ignored: string[] } })[origin];
+  return query.items === undefined ? cases : undefined;
 }
 
 /** The cases of one reader, by name. */
 class Table<Context, Result> {
   readonly names: string[];
   readonly ignored: string[];
+  readonly ignoresOthers: boolean;
   readonly #cases = new Map<string, { read: (e: Event) => unknown; handle: Case<Context, Result>['handle'] }>();
 
-  constructor(cases: Case<Context, Result>[]) {
+  constructor(cases: Case<Context, Result>[], isProjection = false) {
     for (const one of cases) {
       if (!one?.types) throw new TypeError(`a case must be a result of on or ignore, got ${kindOf(one)}`);
       for (const { name, read } of one.types) {
         if (this.has(name)) throw new TypeError(`${name} has two cases`);
         this.#cases.set(name, { read, handle: one.handle });
       }
+    }
+    this.ignoresOthers = cases.some((one) => one.ignoresOthers);
+    if (this.ignoresOthers && !isProjection) {
+      throw new TypeError('ignoreOthers() is only for a projection: list the other types in ignore(...)');
     }
     this.names = [...this.#cases].flatMap(([name, { handle }]) => (handle ? [name] : [])).sort();
     this.ignored = [...this.#cases].flatMap(([name, { handle }]) => (handle ? [] : [name])).sort();
@@ -135,7 +158,7 @@ class Table<Context, Result> {
   run(context: Context, e: Event, skipped: Result): Result {
     const found = this.#cases.get(e.name);
     if (found?.handle) return found.handle(context, { ...e, data: found.read(e) as never });
-    if (found || e.name === ERASED || e.name === FORGOTTEN) return skipped;
+    if (found || this.ignoresOthers || e.name === ERASED || e.name === FORGOTTEN) return skipped;
     throw new Unreadable(e, 'has no case: add a handler for its type, or ignore that');
   }
 

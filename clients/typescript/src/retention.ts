@@ -1,9 +1,9 @@
 /** Retention policies: how they are set, counted and listed. */
 import type { Connection } from './connection.js';
-import { millisecondsOf, type Duration } from './duration.js';
+import { positiveMillisecondsOf, type Duration } from './duration.js';
 import { SierraError } from './errors.js';
 import type { Word } from './link.js';
-import { strictOf, type Mistakes, type Strictness } from './mistakes.js';
+import { isStrict, refuse, type Strictness } from './mistakes.js';
 
 /**
  * The streams of a policy: all whose ids begin with a prefix, or the one with exactly an id. A string is a prefix, so
@@ -14,11 +14,10 @@ export type Target = string | Scope | { allStreams: true };
 type Scope = { prefix: string; stream?: never } | { stream: string; prefix?: never };
 
 /**
- * How much of a stream is kept: the events that were stored within `maxAge`, and at most the last `maxLength`. A number
- * as `maxAge` counts milliseconds. It is accepted, with a warning, only if the target is a string and the client is not strict.
+ * How much of a stream is kept: the events that were stored within `maxAge`, and at most the last `maxLength`.
  * `force` has `keep` set a policy that the server would refuse as a mistake.
  */
-export type Retention = { maxAge?: Duration | number | undefined; maxLength?: number | undefined; force?: boolean | undefined } & Strictness;
+export type Retention = { maxAge?: Duration | undefined; maxLength?: number | undefined; force?: boolean | undefined } & Strictness;
 
 /**
  * A policy that the store has, with either a `prefix` or a `stream`. Unless it is `complete`, only some buckets have
@@ -65,12 +64,12 @@ export const dryRunTime = 5000;
 
 export async function keep(node: Connection, target: Target, retention: Retention): Promise<void> {
   const scope = scopeOf('keep', target);
-  const limits = limitsOf('keep', target, retention, node.mistakes);
+  const limits = limitsOf('keep', retention);
   if (limits.length === 0 && ('maxAge' in retention || 'maxLength' in retention)) {
-    node.mistakes.report('keep removes the policy, because its limits are undefined; if that is meant, leave the limits out', retention);
+    refuse('keep removes the policy, because its limits are undefined; if that is meant, leave the limits out', retention);
   }
   const effect = `the policy may have been ${limits.length > 0 ? 'set' : 'removed'}: repeat the call, or look at policies()`;
-  const strict = limits.length > 0 && (strictOf(retention) ?? node.mistakes.strict);
+  const strict = limits.length > 0 && isStrict(retention);
   const guard = retention.force === true ? ['FORCE'] : strict ? ['STRICT'] : [];
   await node.askChange(['EKEEP', ...scope, ...limits, ...guard], effect);
 }
@@ -80,7 +79,7 @@ export async function dryRun(node: Connection, target: Target, retention: Retent
   type Lists = { examples: Buffer[]; overrules: Buffer[]; overruled_by: Buffer[]; missed_by: Buffer[] };
   type Reply = Pick<DryRun, 'streams' | 'events' | 'matched' | 'complete'> & Lists;
   const scope = scopeOf('dryRun', target);
-  const limits = limitsOf('dryRun', target, retention, node.mistakes);
+  const limits = limitsOf('dryRun', retention);
   if (limits.length === 0) throw new SierraError('INVALIDARG a dry run needs a policy with maxAge or maxLength');
   const reply = await node.ask<Reply>(['EKEEP', ...scope, ...limits, 'DRYRUN']);
   return {
@@ -129,19 +128,15 @@ function wordsOf(call: string, target: Target): Word[] {
   return [name.toUpperCase(), value];
 }
 
-function limitsOf(call: string, target: Target, retention: Retention, mistakes: Mistakes): Word[] {
+function limitsOf(call: string, retention: Retention): Word[] {
   // Without types, a limit under another name, or a Date in place of the limits, would remove the policy.
   const plain = Object.prototype.toString.call(retention) === '[object Object]';
   if (!plain || Object.keys(retention).some((name) => !['maxAge', 'maxLength', 'force', 'strict'].includes(name))) {
     throw new TypeError(`${call} takes { maxAge, maxLength, force, strict }, got ${JSON.stringify(retention)}`);
   }
   const { maxAge, maxLength } = retention;
-  const needsUnit = mistakes.strict || strictOf(retention) === true || (typeof target === 'object' && !Buffer.isBuffer(target));
-  if (maxAge !== undefined && typeof maxAge !== 'object' && !needsUnit && strictOf(retention) === undefined) {
-    mistakes.warn(`maxAge has no unit; ${maxAge} counts as milliseconds: give a duration, such as { days: 30 }`);
-  }
   const words: Word[] = [];
-  if (maxAge !== undefined) words.push('MAXAGE', typeof maxAge === 'object' || needsUnit ? millisecondsOf('maxAge', maxAge) : maxAge);
+  if (maxAge !== undefined) words.push('MAXAGE', positiveMillisecondsOf('maxAge', maxAge));
   if (maxLength !== undefined) words.push('MAXLEN', maxLength);
   return words;
 }

@@ -1,10 +1,13 @@
 /** Notices that the id of a request is used for another request. */
 import { createHash } from 'node:crypto';
 import type { Connection } from './connection.js';
-import { SierraError } from './errors.js';
-import type { Stored } from './event.js';
+import { differenceOf, noExcuse } from './difference.js';
+import { SierraError, Unreadable } from './errors.js';
+import { event, type Stored } from './event.js';
 import { requestHashIn } from './lineage.js';
-import type { Mistakes, Strictness } from './mistakes.js';
+import { refuse, type Mistakes, type Strictness } from './mistakes.js';
+import { readOfType, type Prepared } from './prepare.js';
+import { valueOf } from './values.js';
 
 const recent = 1000; // requests that a client remembers at most
 
@@ -26,11 +29,31 @@ export async function checkContent(connection: Connection, id: string, requestHa
   return storedHash === requestHash ? stored?.event_name.toString() : undefined;
 }
 
-export function noteTarget(mistakes: Mistakes, id: string, target: string, how: Strictness): void {
+/** Whether a stored event means the same as a new one, although a release may have renamed or added a field. */
+export function readsAlike(stored: Stored | null, e: Prepared): boolean {
+  if (!stored || stored.stream_id.toString() !== e.stream || stored.event_name.toString() !== e.name) return false;
+  const payload = Buffer.from(e.payload ?? '');
+  const read = e[readOfType];
+  if (!read) return payload.equals(stored.payload);
+  const first = event(stored);
+  const second = { ...first, data: valueOf(payload), metadata: valueOf(Buffer.from(e.metadata ?? '')) };
+  try {
+    return differenceOf(read(first), read(second), noExcuse) === undefined;
+  } catch (error) {
+    if (error instanceof Unreadable) return false;
+    throw error;
+  }
+}
+
+/** Refuses a request that this client has handled for another stream or key. */
+export function checkTarget(mistakes: Mistakes, id: string, target: string, how: Strictness): void {
   const first = mistakes.requests.get(id) ?? target;
-  if (mistakes.requests.size === recent) mistakes.requests.clear();
-  mistakes.requests.set(id, first);
   if (first === target) return;
-  mistakes.doubt('one request id is used for two streams or keys, so a transaction can be lost or stored twice; ' +
-    `give "${first}" and "${target}" a step each`, how);
+  refuse('one request id is used for two streams or keys, so a transaction can be lost or stored twice; ' +
+    `give "${first}" and "${target}" a step each, or pass { strict: false }`, how);
+}
+
+export function noteTarget(mistakes: Mistakes, id: string, target: string): void {
+  if (mistakes.requests.size === recent) mistakes.requests.clear();
+  if (!mistakes.requests.has(id)) mistakes.requests.set(id, target);
 }

@@ -1,11 +1,12 @@
 /** One instance of a read model. docs/decisions/0277 explains the algorithm. */
-import { described, type Backlog } from './backlog.js';
+import { batchSize, type Backlog } from './backlog.js';
 import type { Checked } from './changed-filter.js';
 import { RunCheckpoint } from './checkpoint.js';
 import type { Connection } from './connection.js';
 import { mustBlock } from './database.js';
-import { SierraError } from './errors.js';
-import type { Undecoded } from './event.js';
+import { summaryOf } from './error-text.js';
+import { IncompleteHistory, SierraError, Silence } from './errors.js';
+import { described, type Undecoded } from './event.js';
 import { FailureLog, textOf } from './failure-log.js';
 import type { ModelState } from './model-state.js';
 import { digestOf, splitCheckpoint } from './position.js';
@@ -13,7 +14,7 @@ import { digestOf, splitCheckpoint } from './position.js';
 const block = 1000; // less than a standby waits, since a read that skips events moves the checkpoint only then
 const [lookEvery, looksMax] = [500, 3]; // a standby takes over once the checkpoint has stood still for so many looks
 const triesUntilEnd = 3;
-const finalCodes = ['WRONGPOS', 'INCONSISTENT', 'INVALIDARG', 'SYNTAX', 'NOPERM', 'NOAUTH', 'WRONGPASS'];
+const finalCodes = ['WRONGPOS', 'INCOMPLETE', 'INCONSISTENT', 'INVALIDARG', 'SYNTAX', 'NOPERM', 'NOAUTH', 'WRONGPASS'];
 
 export class Runner {
   readonly #model: ModelState;
@@ -30,11 +31,11 @@ export class Runner {
     this.#model = model;
     this.#checkpoint = new RunCheckpoint(model.checkpoint);
     this.#goal = goal;
-    this.#log = new FailureLog(model.checkpoint.name);
-    model.projector.checkName(model.checkpoint.name);
+    this.#log = new FailureLog(model.checkpoint.name, model.probes.mistakes.logErrorTexts);
   }
 
   async run(): Promise<void> {
+    this.#model.projector.checkName(this.#model.checkpoint.name);
     let caughtUp: boolean;
     do {
       caughtUp = await this.#model.connect((own) => this.#takeTurn(own)); // throws once the client is closed
@@ -54,21 +55,31 @@ export class Runner {
   async #takeTurn(own: Connection): Promise<boolean> {
     this.#own = own;
     try {
-      if (await this.#follow(own)) return true;
+      if (await this.#follow(own).catch((e: unknown) => this.#unlessPassed(e))) return true;
       own.close(new Error('another instance is faster')); // the node would report an idle connection as a stuck reader
-      return await this.#standBy();
+      return await this.#standBy().catch((e: unknown) => this.#unlessPassed(e));
     } catch (e) {
       if (!this.#hasEnded()) await (own.closed ? this.#model.probes : own).pause(this.#delayAfter(e));
       return false;
     }
   }
 
+  /** Throws an error again, unless it is about trimmed events that another instance may have applied. */
+  async #unlessPassed(error: unknown): Promise<false> {
+    if (!(error instanceof IncompleteHistory)) throw error;
+    await this.#checkpoint.awaitLock(this.#at.stored);
+    if ((await this.#checkpoint.load()) === this.#at.stored) throw error;
+    return false;
+  }
+
   async #follow(own: Connection): Promise<boolean> {
     this.#at = await this.#model.filterCheck.check(await this.#checkpoint.load(), own); // which `stop` closes
+    const { filter, allowDeleted } = this.#model.projector;
+    const options = [...filter, 'COUNT', batchSize, 'BLOCK', this.#goal ? 1 : block];
     let { position } = this.#at;
     let held: Undecoded[] = []; // the events of a transaction that may go on in the next page
     for (;;) {
-      const page = await this.#model.read(own, '*', position, ...this.#model.projector.filter, 'COUNT', 1000, 'BLOCK', this.#goal ? 1 : block);
+      const page = await this.#model.read(own, '*', position, options, allowDeleted);
       const events = held.concat(page.events);
       position = page.position;
       held = page.more ? events.splice(startOfTransaction(events, events.length - 1)) : [];
@@ -101,6 +112,7 @@ export class Runner {
       if (e instanceof SierraError && e.message.endsWith(mustBlock)) throw e; // each try would write outside its transaction
       if (e instanceof SierraError && e.code === 'INCONSISTENT') throw e;
       if (progress.last) writes.hasRetried = true;
+      if (e instanceof Silence) throw e; // no event is to blame
       if ((await this.#checkpoint.load()) !== at) return false; // a conflict, or a commit whose reply was lost
       if (!progress.last) throw e;
       const cut = startOfTransaction(events, events.length >> 1) || startOfTransaction(events, events.length - 1);
@@ -108,7 +120,7 @@ export class Runner {
       const where = `the read model ${checkpoint.name} can't apply the transaction of ${described(progress.last)}`;
       const remedy = 'Correct this reader and deploy it. Only as a last resort, correct the event by replacing it: ' +
         'see "Correct a wrong event" in docs/guides/changes.md';
-      throw Object.assign(new SierraError(`STUCK ${where}: ${String(e)}. ${remedy}`), { cause: e });
+      throw Object.assign(new SierraError(`STUCK ${where}: ${summaryOf(e)}. ${remedy}`), { cause: e });
     }
   }
 

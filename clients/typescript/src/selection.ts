@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { SierraError } from './errors.js';
 import { checkMissing, checkTags, keyed, type Keyed } from './event.js';
 import type { Word } from './link.js';
-import type { Mistakes, Strictness } from './mistakes.js';
+import { refuse, type Mistakes, type Strictness } from './mistakes.js';
 import { filterOf, nameList, type Query } from './query.js';
 
 /**
@@ -37,35 +37,35 @@ export function narrowing({ prefix, events, query }: Filter): Word[] {
 }
 
 /** A node accepts such a prefix in a read, which then finds nothing and looks healthy. */
-export function checkPrefix(mistakes: Mistakes, prefix: unknown, call?: Strictness): void {
-  if (isStarred(prefix)) mistakes.report(`a * at the end of a prefix is no wildcard; leave it out of "${prefix}"`, call);
+export function checkPrefix(prefix: unknown, call?: Strictness): void {
+  if (isStarred(prefix)) refuse(`a * at the end of a prefix is no wildcard; leave it out of "${prefix}"`, call);
 }
 
 const isStarred = (text: unknown): text is string => typeof text === 'string' && text.endsWith('*');
 const ifMeant = 'If it is meant, pass { strict: false }';
 
-/** Reports a stream id that looks like a pattern, or is built from a missing value. */
+/** Refuses a stream id that looks like a pattern, or is built from a missing value. */
 export function checkStream(mistakes: Mistakes, id: unknown, call: Strictness): void {
   checkMissing(mistakes, id, call);
-  if (isStarred(id)) mistakes.report(`a * at the end of a stream id is no wildcard; in place of "${id}", follow a prefix. ${ifMeant}`, call);
+  if (isStarred(id)) refuse(`a * at the end of a stream id is no wildcard; in place of "${id}", follow a prefix. ${ifMeant}`, call);
 }
 
-/** Reports a prefix or an event name that looks like a pattern or a list, and a tag with white space around it. */
+/** Refuses a prefix or an event name that looks like a pattern or a list, and a tag with white space around it. */
 export function checkFilter(mistakes: Mistakes, filter: Filter, call: Strictness): void {
   const { prefix, events, query } = filter;
-  checkPrefix(mistakes, prefix, call);
+  checkPrefix(prefix, call);
   const prefixes = prefixesOf(filter);
   if (prefixes.length === 1 && prefixes[0]!.replace(hashTag, '').includes(',')) {
-    mistakes.report(`a comma does not separate prefixes; "${prefixes[0]}" is one prefix: give each by itself in query.prefixes. ${ifMeant}`, call);
+    refuse(`a comma does not separate prefixes; "${prefixes[0]}" is one prefix: give each by itself in query.prefixes. ${ifMeant}`, call);
   }
   const items = [query?.items ?? []].flat();
   for (const item of items) checkTags(mistakes, item?.tags, call);
   const lists = [events, ...items.map((item) => item?.names)];
   for (const names of lists.map((list) => [list ?? []].flat())) {
     const starred = names.find(isStarred);
-    if (starred) mistakes.report(`a * at the end of an event name is no wildcard; in place of "${starred}", list the names. ${ifMeant}`, call);
+    if (starred) refuse(`a * at the end of an event name is no wildcard; in place of "${starred}", list the names. ${ifMeant}`, call);
     if (names.length === 1 && String(names[0]).includes(',')) {
-      mistakes.report(`a comma does not separate event names; "${names[0]}" is one name: give each name by itself. ${ifMeant}`, call);
+      refuse(`a comma does not separate event names; "${names[0]}" is one name: give each name by itself. ${ifMeant}`, call);
     }
   }
 }
@@ -79,32 +79,32 @@ export const isInBraces = (key: unknown): key is string => typeof key === 'strin
 
 const prefixesOf = ({ prefix, query }: Filter): string[] => [prefix || query?.prefixes].flat().filter((one) => typeof one === 'string');
 
-/** Reports a prefix that no stream of a key can have. The number of a partition may come from a loop over all of them. */
+/** Refuses a prefix that no stream of a key can have. The number of a partition may come from a loop over all of them. */
 export function checkHashTags(mistakes: Mistakes, key: unknown, filter: Filter, call: Strictness): void {
   if (!isInBraces(key)) return;
   checkMissing(mistakes, key, call);
   const apart = prefixesOf(filter).find((prefix) => hasHashTag(prefix) && keyOf(prefix) !== canonical(key));
-  if (apart) mistakes.report(`a prefix has another hash tag than the key, and only the partition of the key is read; compare "${apart}" with "${key}"`, call);
+  if (apart) refuse(`a prefix has another hash tag than the key, and only the partition of the key is read; compare "${apart}" with "${key}"`, call);
 }
 
-/** Reports an option that is given without a value, as a misspelt property gives it, so that more events are selected. */
-export function checkUndefined(mistakes: Mistakes, what: Selected): void {
+/** Refuses an option that is given without a value, as a misspelt property gives it, so that more events are selected. */
+export function checkUndefined(what: Selected): void {
   if (what.stream || what.streams || what.query) return; // these take the place of the options
   const narrowed = what.prefix || what.events || what.partition !== undefined;
   const options: (keyof Selected)[] = narrowed ? ['prefix'] : ['prefix', 'events', 'query', 'partition'];
   const missing = options.find((name) => name in what && (what[name] === undefined || what[name] === null));
-  if (missing) mistakes.report(`an option that is undefined excludes no event; give ${missing} a value, or leave it out`, what);
+  if (missing) refuse(`an option that is undefined excludes no event; give ${missing} a value, or leave it out`, what);
 }
 
-/** Reports a selection that is wider or narrower than it looks. */
+/** Refuses a selection that is wider or narrower than it looks. */
 export function checkSelection(mistakes: Mistakes, what: Selected): void {
   checkFilter(mistakes, what, what);
   checkHashTags(mistakes, what.partition, what, what);
-  checkUndefined(mistakes, what);
+  checkUndefined(what);
   for (const id of [what.stream, what.streams].flat()) checkStream(mistakes, id, what);
   const narrowed = what.stream || what.streams || what.prefix || what.events || what.query || what.partition !== undefined;
   if (!narrowed && ('stream' in what || 'streams' in what)) {
-    mistakes.report('a stream that is empty or undefined selects all streams; pass an id, or leave the option out', what);
+    refuse('a stream that is empty or undefined selects all streams; pass an id, or leave the option out', what);
   }
 }
 

@@ -1,7 +1,9 @@
 /** The snapshots of aggregates. clients/cases/README.md specifies their bytes, which all clients share. */
-import { jsonOf, keepsRules, roundTrip, type Codec } from './codec.js';
+import { jsonOf, roundTrip, type Codec } from './codec.js';
 import type { Connection } from './connection.js';
-import { SierraError, WrongVersion } from './errors.js';
+import { keepsRules } from './difference.js';
+import { summaryOf } from './error-text.js';
+import { refusal, SierraError, WrongVersion } from './errors.js';
 import { sent, type Stored } from './event.js';
 import { trim, type Trimmed } from './forget.js';
 import type { Anchor, Source } from './history.js';
@@ -11,6 +13,7 @@ import { appendNotice } from './notice.js';
 import { hasHashTag, keyOf } from './selection.js';
 import { checkShape, isCopyOf } from './state.js';
 import { bytesOf, fieldsOf, quoted, valueOf } from './values.js';
+import { readWhole } from './whole-read.js';
 
 /** A state, and the last event in it. `inexact` is the part that the writer of a stored snapshot has seen come back changed. */
 export type Snapshot = { state: unknown; last: Anchor; inexact?: string };
@@ -42,10 +45,10 @@ export const revisionOf = (revision: string, allowDeleted: boolean): string => (
 /** The JSON of a state, and whether it comes back exactly. It throws if the state would not come back equal. */
 export function payloadOf(state: unknown, what: string, codec: Codec<unknown> | undefined): { data: Buffer; isExact: () => boolean } {
   const trip = codec && roundTrip(codec, state, what);
-  if (trip) return { data: Buffer.from(bytesOf(trip.encoded)), isExact: () => trip.isSame && keepsRules(state, trip.decoded) };
+  if (trip) return { data: Buffer.from(trip.text), isExact: () => trip.isSame && keepsRules(state, trip.decoded) };
   const payload = Buffer.from(bytesOf(state, what));
   if (state instanceof Uint8Array || !isCopyOf(state, valueOf(payload))) {
-    throw new TypeError(`${what} does not come back from JSON as it is: with snapshots, a state has no Date, small bigint or instance of a class, ` +
+    throw refusal(`${what} does not come back from JSON as it is: with snapshots, a state has no Date, small bigint or instance of a class, ` +
       'unless snapshot.codec converts it');
   }
   return { data: payload, isExact: () => true };
@@ -97,10 +100,10 @@ function snapshotOf(e: Stored, source: Source): Snapshot | undefined {
 function decoded(connection: Connection, snapshot: Snapshot | undefined, { revision, codec }: Form): Snapshot | undefined {
   if (!snapshot || !codec) return snapshot;
   try {
-    const fields = pathsOf(snapshot.state).join();
-    const state = codec.decode(snapshot.state);
+    const fields = new Set(pathsOf(snapshot.state));
+    const state = readWhole(codec, snapshot.state, () => false);
     // A default would stand in for the effects of all earlier events.
-    if (pathsOf(jsonOf(codec, state, 'state')).join() !== fields) throw new TypeError('other fields');
+    if (pathsOf(jsonOf(codec, state, 'state')).some((path) => !fields.has(path))) throw new TypeError('a new field');
     return { ...snapshot, state };
   } catch {
     connection.mistakes.warn(`a snapshot does not fit the codec of its state, so the whole stream is read (revision "${revision}"); change the revision`);
@@ -108,14 +111,14 @@ function decoded(connection: Connection, snapshot: Snapshot | undefined, { revis
   }
 }
 
-/** The sorted paths of all fields in parsed JSON. */
+/** The paths of all fields in parsed JSON. */
 function pathsOf(json: unknown): string[] {
   if (typeof json !== 'object' || json === null) return [];
-  return Object.entries(json).flatMap(([key, value]) => [key, ...pathsOf(value).map((path) => `${key}.${path}`)]).sort();
+  return Object.entries(json).flatMap(([key, value]) => [key, ...pathsOf(value).map((path) => `${key}.${path}`)]);
 }
 
 export function warnOfInexact(mistakes: Mistakes, part: string, revision: string): void {
-  mistakes.warn(`${part} of "${revision}" does not come back from a snapshot as it is, so loads read all events, and may be wrong if some are ` +
+  mistakes.warn(`${part} of "${revision}" does not come back from a snapshot as it is, so loads read all events, and fail if some are ` +
     'deleted; correct the state or its codec as docs/guides/values.md shows. If no result depends on the change, give the aggregate ' +
     'trustSnapshots: true, at the risk of wrong states without a warning');
 }
@@ -127,12 +130,12 @@ export async function writeSnapshot(
   try {
     const payload = payloadOf(state, 'state', codec);
     checkShape(state);
-    // An inexact snapshot is stored all the same, because a trimmed stream depends on it.
+    // An inexact snapshot is stored all the same, because a later release may trust it.
     const isExact = payload.isExact();
     if (!isExact && !isTrusted) warnOfInexact(connection.mistakes, 'state', revision);
     const more = (isExact ? '' : ',"inexact":"state"') + (ignored.length > 0 ? `,"ignored":[${ignored.map((one) => quoted(one)).join()}]` : '');
     const metadata = Buffer.from(`{"stream":${quoted(source.stream)},"revision":${quoted(revision)},"version":${last.version},"id":"${last.id}"${more}}`);
-    const one = sent({ stream: streamOf(source), name, data: payload.data, metadata, expected });
+    const one = sent({ stream: streamOf(source), name, payload: payload.data, metadata, expected });
     await connection.ask(['EAPPEND', ...one.words, ...keyWords(source)], [one]);
     if (other) {
       connection.mistakes.warn('the last snapshots were of another revision; that is expected once for each stream after a new revision, ' +
@@ -140,7 +143,9 @@ export async function writeSnapshot(
     }
   } catch (e) {
     if (e instanceof WrongVersion || connection.closed) return;
-    connection.mistakes.warn(`a snapshot can't be written, so loads get slower (revision "${revision}"); "${streamOf(source)}": ${String(e)}`);
+    const { mistakes } = connection;
+    mistakes.warn(`a snapshot can't be written, so loads get slower (revision "${revision}"); ` +
+      `"${streamOf(source)}": ${summaryOf(e, mistakes.logErrorTexts)}`);
   }
 }
 

@@ -1,23 +1,25 @@
 /** The spans of appends, loads and decisions. */
 import { parseAddresses } from './addresses.js';
-import type { New } from './event.js';
 import type { Tracing } from './lineage.js';
 
 /**
  * Describes a call for its span. `target` is the stream, that of the first event, or the key of a decision by a query. `host` and
- * `port` are those of the client's first address.
+ * `port` are those of the client's first address. `logErrorTexts` is the client's option.
  */
-export type TracedCall = { operation: 'append' | 'load' | 'decide'; target: string; host: string; port: number };
+export type TracedCall = {
+  operation: 'append' | 'load' | 'decide';
+  target: string;
+  host: string;
+  port: number;
+  logErrorTexts?: boolean | undefined;
+};
 
 /** Runs a call in its span, if it gets one. */
 export type InSpan = <Result>(operation: TracedCall['operation'], target: string, call: () => Promise<Result>) => Promise<Result>;
 
-export function spansOf(tracing: Tracing | undefined, url: string): InSpan {
+export function spansOf(tracing: Tracing | undefined, url: string, logErrorTexts: boolean): InSpan {
   const wrapCall = tracing?.wrapCall?.bind(tracing);
   if (!wrapCall) return (_operation, _target, call) => call();
-  const { host, port } = parseAddresses(url)[0]!;
-  return (operation, target, call) => wrapCall({ operation, target, host, port }, call);
+  const { host, port } = parseAddresses(url, true)[0]!;
+  return (operation, target, call) => wrapCall({ operation, target, host, port, logErrorTexts }, call);
 }
-
-/** The events have not been checked yet. */
-export const firstStream = (events: readonly Pick<New, 'stream'>[] | undefined): string => events?.[0]?.stream ?? '';

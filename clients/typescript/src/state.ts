@@ -1,20 +1,22 @@
 /** Checks of the states that caches and aggregates build from events. */
 import { inspect } from 'node:util';
-import type { Mistakes } from './mistakes.js';
-import { fieldsOf } from './values.js';
+import { classOf } from './classes.js';
+import { refusal } from './errors.js';
+import { refuse, type Strictness } from './mistakes.js';
+import { fieldsOf, nameOf } from './values.js';
 
 /** Calls `evolve`, and refuses a result that is no state. */
 export function evolved<State, Event>(evolve: (state: State, event: Event) => State, state: State, e: Event): State {
   const next = evolve(state, e);
-  if (next instanceof Promise) throw new TypeError('evolve has returned a Promise: it must not be async');
-  if (next === undefined && state !== undefined) throw new TypeError('evolve has returned undefined: return the state, or null for none');
+  if (next instanceof Promise) throw refusal('evolve has returned a Promise: it must not be async');
+  if (next === undefined && state !== undefined) throw refusal('evolve has returned undefined: return the state, or null for none');
   return next;
 }
 
 const partsMax = 200; // of a state that are searched for NaN, so that a large state does not slow each decision
 
 /** Each comparison with NaN is false, so a rule such as `balance < amount` would refuse nothing. */
-export function checkNumbers(mistakes: Mistakes, state: unknown, target: string): void {
+export function checkNumbers(state: unknown, target: string, call: Strictness): void {
   const parts = [state];
   for (const part of parts) {
     if (typeof part !== 'object' || part === null || ArrayBuffer.isView(part)) continue;
@@ -24,7 +26,8 @@ export function checkNumbers(mistakes: Mistakes, state: unknown, target: string)
     }
   }
   if (parts.includes(NaN)) {
-    mistakes.warn(`a state has NaN, so comparisons with it are false; let evolve handle the older shapes of the events of "${target}"`);
+    refuse(`a state has NaN, so comparisons with it are false; let evolve handle the older shapes of the events of ` +
+      `"${target}". If NaN is meant, pass { strict: false }`, call);
   }
 }
 
@@ -44,26 +47,24 @@ export function isCopyOf(state: unknown, copy: unknown): boolean {
 /** Throws if a copy with the same values, as JSON makes it, would still behave differently. */
 export function checkShape(state: unknown, seen = new Set<object>()): void {
   if (typeof state !== 'object' || state === null || state instanceof Date) return; // programs share a Date as they share a number
-  const refusal = (fault: string) => new TypeError(`the state ${fault}, and change the revision`);
+  const wrong = (fault: string) => refusal(`the state ${fault}, and change the revision`);
   // Even a frozen object counts, because indexOf and === tell it from its copy.
-  if (seen.has(state)) throw refusal('holds one object twice, and JSON would make two of it: keep an id or a copy in the second place');
+  if (seen.has(state)) throw wrong('holds one object twice, and JSON would make two of it: keep an id or a copy in the second place');
   seen.add(state);
   if (state instanceof Map || state instanceof Set) checkShape([...state.values()], seen);
   const isArray = Array.isArray(state);
-  if (isArray && Object.keys(state).length < state.length) throw refusal('has an array with holes, which JSON would fill: fill it with null');
+  if (isArray && Object.keys(state).length < state.length) throw wrong('has an array with holes, which JSON would fill: fill it with null');
   for (const key of Reflect.ownKeys(state)) {
     const field = Object.getOwnPropertyDescriptor(state, key)!;
     if (key === 'toJSON' && !field.enumerable) continue; // `printable` adds it to data with a bigint
     if (key === 'length' && isArray) continue;
     if (typeof key === 'symbol' || !field.enumerable || !('value' in field)) {
-      throw refusal(`has ${String(key)} as a getter or a hidden field, which JSON would lose: make it a plain field`);
+      const name = typeof key === 'symbol' ? String(key) : nameOf(key);
+      throw wrong(`has ${name} as a getter or a hidden field, which JSON would lose: make it a plain field`);
     }
     checkShape(field.value, seen);
   }
 }
-
-// Some test runners have an Object of their own, so classes are compared by name.
-export const classOf = (value: object): string | undefined => (Object.getPrototypeOf(value) as object | null)?.constructor.name;
 
 /** The key of a client option that only the fixtures set, because `watch` is slow. The package does not export it. */
 export const watchesStates = Symbol.for('sierradb.watchesStates');

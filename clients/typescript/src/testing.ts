@@ -5,21 +5,19 @@ import type { Socket } from 'node:net';
 import { devNull } from 'node:os';
 import { createInterface } from 'node:readline';
 import { brand } from './brand.js';
-import { SierraDB } from './client.js';
+import { SierraDB, type ClientOptions } from './client.js';
 import type { Events } from './event.js';
 import { watchesStates } from './state.js';
 import { clearTimeout, setTimeout } from './timers.js';
 
 export { given } from './given.js';
 
-type ClientOptions = ConstructorParameters<typeof SierraDB>[1];
-
 /** What Node's test runner or Vitest passes to a test. */
 export type TestContext = { after(cleanUp: () => Promise<void>): void } | { onTestFinished(cleanUp: () => Promise<void>): void };
 
 const patience = 60_000; // milliseconds for the server to start or to stop
 
-/** Starts a server that ends with the test, and returns a strict client of it. `flags` are further arguments of `sierradb`. */
+/** Starts a server that ends with the test, and returns a client of it. `flags` are further arguments of `sierradb`. */
 export async function temporaryClient<E extends Events = Events>(t: TestContext, ...flags: string[]): Promise<SierraDB<E>> {
   if (!('onTestFinished' in Object(t) || 'after' in Object(t))) {
     throw new TypeError("temporaryClient takes the context of a test, as in test('name', async (t) => temporaryClient(t)); elsewhere, use TemporaryServer.start");
@@ -74,11 +72,11 @@ export class TemporaryServer {
   }
 
   /**
-   * A strict client, which is closed with the server. The options are those of `SierraDB`. Its decisions also throw if a decider
+   * A client, which is closed with the server. The options are those of `SierraDB`. Its decisions also throw if a decider
    * changes the state of a cache, or if `initial` of a cache returns a shared state.
    */
   connect<E extends Events = Events>(options: ClientOptions = {}): SierraDB<E> {
-    const client = new SierraDB<E>(this.#address, { strict: true, ...{ [watchesStates]: true }, ...options });
+    const client = new SierraDB<E>(this.#address, { ...{ [watchesStates]: true }, ...options });
     this.#clients.push(client);
     return client;
   }

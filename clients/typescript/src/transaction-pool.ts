@@ -1,4 +1,5 @@
 /** Lets an ORM, which wants a pool, work inside the transaction of a read model. */
+import { refusal } from './errors.js';
 
 export type Query = (...args: unknown[]) => unknown;
 
@@ -17,10 +18,10 @@ export function transactionPool<Pool extends object>(pool: Pool, query: Query): 
     const text = textOf(statement);
     const begins = /^(begin|start transaction)\b/.test(text);
     if (owner && (owner !== connection || begins)) { // a rollback to the savepoint would undo this statement, too
-      throw new TypeError('a handler has one connection: while a transaction of its ORM is open, send each statement through that transaction');
+      throw refusal('a handler has one connection: while a transaction of its ORM is open, send each statement through that transaction');
     }
     if (begins) {
-      if (!/^(begin|start transaction);?$/.test(text)) throw new TypeError(`a handler is already in a transaction, so it can't set options: ${text}`);
+      if (!/^(begin|start transaction);?$/.test(text)) throw refusal("a handler is already in a transaction, so it can't set options");
       owner = connection;
       return query(savepoint);
     }

@@ -1,9 +1,8 @@
 import type { Connection } from './connection.js';
 import { SierraError } from './errors.js';
-import { checkEvent, sent, warnOfChange, type Events, type New } from './event.js';
+import { sent } from './event.js';
 import type { Word } from './link.js';
-import type { Strictness } from './mistakes.js';
-import { withSchemaInMetadata } from './schema.js';
+import type { Prepared } from './prepare.js';
 import type { InSpan } from './spans.js';
 
 /**
@@ -21,7 +20,7 @@ export type Writer = {
   /** Whether a decision checks that nothing changes a state that it shares. */
   watchesStates: boolean;
   /** Only `once` has it. It gives the events their ids and their lineage. */
-  asEffects?: (events: New[]) => New[];
+  asEffects?: (events: Prepared[]) => Prepared[];
 };
 
 type Committed = {
@@ -35,16 +34,10 @@ type Committed = {
 const keywords = ['EVENT_ID', 'PARTITION_KEY', 'EXPECTED_VERSION', 'TIMESTAMP', 'PAYLOAD', 'METADATA'];
 
 /** Appends all events or none. `options` come before the key, which is that of the first stream by default. */
-export async function transaction<E extends Events>(
-  { connection, asEffects }: Writer, events: New<E>[], options: Word[], key?: string, how?: Strictness,
+export async function transaction(
+  { connection, asEffects }: Writer, events: Prepared[], options: Word[], key?: string,
 ): Promise<Appended> {
-  if (!Array.isArray(events)) {
-    throw new TypeError('appendAll takes an array of events: appendAll([{ stream, name, data }])');
-  }
-  if (events.length === 0) throw new TypeError('appendAll needs at least one event');
-  const merged = events.map((e, i) => withSchemaInMetadata(e, `events[${i}].`));
-  merged.forEach((e, i) => checkEvent(connection.mistakes, 'appendAll', e, ['stream', 'name', 'data'], `events[${i}].`, how));
-  const all = (asEffects?.(merged) ?? merged).map((e, i) => sent(e, `events[${i}].`, warnOfChange(connection.mistakes, { strict: e.strict ?? how?.strict })));
+  const all = (asEffects?.(events) ?? events).map(sent);
   // EMAPPEND also takes a stream named TAG in any place.
   const takesTags = options.includes('UNLESS') || all.some((one) => one.tagged);
   const reserved = takesTags ? [...keywords, 'TAG'] : keywords;

@@ -5,66 +5,130 @@
 import { isUtf8 } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
 import { brand } from './brand.js';
+import { hidesValues, isPlain } from './classes.js';
+import { refusal } from './errors.js';
 
 // Stands before the digits of a bigint, in a string that JSON.parse and JSON.stringify pass on as it is.
 const mark = randomUUID();
 const marked = new RegExp(`"${mark}(-?\\d+)"`, 'g');
 
-/** Is told of a value that a reader gets with another type: how it changes, and where it is. */
+/** Is told of a value that a reader would not get as it is: how it changes, and where it is. */
 export type OnChange = (change: string, place: string) => void;
 
-/** The bytes to store: bytes as they are, all else as JSON. `name` is that of the value in errors. */
+/** The bytes to store: a copy of bytes, and all else as JSON. `name` is that of the value in errors. */
 export function bytesOf(value: unknown, name = 'value', onChange?: OnChange): string | Buffer {
-  if (value instanceof Uint8Array) return Buffer.from(value.buffer, value.byteOffset, value.length);
+  if (value instanceof Uint8Array) return Buffer.from(value);
+  if (typeof value === 'function') throw refusal(`${name} is a function, which JSON can't hold`);
+  if (value !== undefined && isPlainJson(value, 0)) return JSON.stringify(value);
   const places = new Map<unknown, [holder: object, key: string]>(); // of the objects in it
   const text: string | undefined = JSON.stringify(value, function (this: Record<string, unknown>, key, v: unknown) {
     const fault = lost(this[key], v);
-    if (fault) throw new TypeError(`${name}${path(places, this, key)} is ${fault}, which JSON can't hold`);
+    if (fault) throw refusal(`${name}${path(places, this, key)} is ${fault}, which JSON can't hold`);
     const change = onChange && changeOf(this[key], v);
     if (change) onChange(change, name + path(places, this, key));
     if (typeof v === 'object' && v !== null) places.set(v, [this, key]);
     return typeof v === 'bigint' || v instanceof Digits ? mark + v.toString() : v;
   });
-  if (text === undefined) throw new TypeError(`${name} is a ${typeof value}, which JSON can't hold`);
+  if (text === undefined) throw refusal(`${name} is a ${typeof value}, which JSON can't hold`);
   return text.includes(mark) ? text.replace(marked, '$1') : text;
 }
 
-/** What JSON.stringify would turn into null or {} without a word. `written` is what the value's toJSON has made of it. */
+const depthMax = 32; // a deeper value may have a cycle, which JSON.stringify reports
+
+/** Whether JSON.stringify keeps all of a value. It is several times as fast without a replacer. */
+function isPlainJson(value: unknown, depth: number): boolean {
+  if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER;
+  if (typeof value === 'string' || typeof value === 'boolean' || value === null || value === undefined) return true;
+  if (!isPlain(value) || 'toJSON' in value || depth === depthMax) return false;
+  return Object.values(value).every((part) => isPlainJson(part, depth + 1));
+}
+
+const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice('[object '.length, -1);
+
+/** What JSON.stringify would turn into null or {}. `written` is what the value's toJSON has made of it. */
 function lost(value: unknown, written: unknown): string | undefined {
   if (typeof written === 'number') return Number.isFinite(written) ? undefined : String(written);
   if (typeof written !== 'object') return undefined;
   if (written === null) return value instanceof Date ? 'an invalid Date' : undefined;
-  const type = Object.prototype.toString.call(written).slice('[object '.length, -1);
-  return /^(Object|Number|String|Boolean|BigInt)$|Array$/.test(type) || Object.keys(written).length > 0 ? undefined : `a ${type}`;
+  const tag = tagOf(written);
+  if (/^(Number|String|Boolean|BigInt)$|Array$/.test(tag) || (tag === 'Object' && isPlain(written))) return undefined;
+  if (tag === 'Map' || tag === 'Set' || (tag !== 'Object' && Object.keys(written).length === 0)) return `a ${tag}`;
+  return hidesValues(written) ? 'an instance with private fields and no toJSON' : undefined;
 }
 
+/** An equal value in another form is no change, such as a Date or a decimal as its text, or a bigint as a number. */
 function changeOf(value: unknown, written: unknown): string | undefined {
-  if (typeof written === 'bigint') return Number.isSafeInteger(Number(written)) ? 'a small bigint comes back as a number' : undefined;
-  if (typeof written === 'number') return isLong(String(written)) ? 'a number beyond Number.MAX_SAFE_INTEGER comes back as a bigint' : undefined;
-  return typeof written === 'string' && typeof value === 'object' ? 'a Date, or another object with toJSON, comes back as a string' : undefined;
+  if (typeof written === 'function' || typeof written === 'symbol') return `is a ${typeof written}, which JSON drops`;
+  if (typeof written === 'number' && isLong(String(written))) {
+    return 'is a number beyond Number.MAX_SAFE_INTEGER, which comes back as a bigint';
+  }
+  if (!hasParts(value) || value instanceof Digits) return undefined;
+  if (ArrayBuffer.isView(value)) return 'has bytes, which come back as an object';
+  if (value === written) return tagOf(value) === 'Error' ? 'is an Error, which loses its message' : undefined;
+  const isWhole = hasParts(written)
+    ? Object.keys(value).every((key) => key in written || (value[key] ?? null) === null)
+    : typeof value.toISOString === 'function' || String(written) === (value as { toString(): string }).toString();
+  return isWhole ? undefined : 'has a toJSON that leaves out or changes a part of it';
 }
+
+/** A key of another form than a name may be data, such as an address. */
+export const nameOf = (key: string): string => (/^[\p{L}_$][\p{L}\p{N}_$]{0,63}$/u.test(key) ? key : '?');
 
 /** The way to a key, as a program would write it. */
 function path(places: Map<unknown, [object, string]>, holder: object, key: string): string {
   const place = places.get(holder);
   if (!place) return ''; // JSON.stringify puts the value itself into an object
-  const step = Array.isArray(holder) ? `[${key}]` : /^[\p{L}_$][\p{L}\p{N}_$]*$/u.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`;
-  return path(places, ...place) + step;
+  return path(places, ...place) + (Array.isArray(holder) ? `[${key}]` : `.${nameOf(key)}`);
 }
 
 /** JSON as what it means, anything else as it is. */
 export function valueOf(bytes: Buffer): unknown {
   if (bytes.length === 0) return undefined;
   if (!isUtf8(bytes)) return bytes;
-  const text = bytes.toString();
-  let rounded: unknown;
   try {
-    rounded = JSON.parse(text);
+    return parse(bytes.toString());
   } catch {
     return bytes;
   }
+}
+
+/** JSON.parse with bigints. */
+export function parse(text: string): unknown {
+  const rounded: unknown = JSON.parse(text);
   const exact = /\d{16}/.test(text) ? withMarks(text) : text;
   return exact === text ? rounded : revived(JSON.parse(exact));
+}
+
+/** A deep copy of parsed JSON. `replace` gets each object that is no array, with its copy. */
+export function copyOf(json: unknown, replace?: (original: object, copy: object) => object): unknown {
+  if (!isPlain(json)) return json;
+  const copy = (Array.isArray(json) ? [...json] : { ...json }) as Record<string, unknown>;
+  for (const key of Object.keys(copy)) {
+    if (typeof copy[key] === 'bigint') printable(copy);
+    else if (hasParts(copy[key])) copy[key] = copyOf(copy[key], replace);
+  }
+  return replace && !Array.isArray(json) ? replace(json, copy) : copy;
+}
+
+/** A value and all its parts at any depth, each with its key. */
+export function partsOf(value: unknown): [key: unknown, part: unknown][] {
+  const parts: [unknown, unknown][] = [['', value]];
+  const seen = new Set<object>();
+  for (const [, part] of parts) {
+    if (!hasParts(part) || seen.has(part) || ArrayBuffer.isView(part)) continue;
+    seen.add(part);
+    for (const entry of part instanceof Map || part instanceof Set ? part.entries() : Object.entries(part)) {
+      parts.push(entry);
+    }
+  }
+  return parts;
+}
+
+/** Inserts fields before the closing brace of a JSON object that has the fields `own`. */
+export function withFields(object: Buffer, own: object, fields: string[]): Buffer {
+  const end = object.lastIndexOf('}');
+  const comma = fields.length > 0 && Object.keys(own).length > 0 ? ',' : '';
+  return Buffer.concat([object.subarray(0, end), Buffer.from(comma + fields.join()), object.subarray(end)]);
 }
 
 export const hasParts = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null;

@@ -1,28 +1,30 @@
 import { hostname } from 'node:os';
-import { inspect } from 'node:util';
 import { asCause } from './cause.js';
-import type { Events } from './event.js';
-import { groupsOf, jobOf, stateOf, type Ask, type Dealt, type Job, type Leased } from './groups.js';
+import type { Duration } from './duration.js';
+import { placeOf, reportOf } from './error-text.js';
+import { described, type Events } from './event.js';
+import { delayOf, groupsOf, jobOf, leaseOf, stateOf, type Ask, type Dealt, type Job, type Leased } from './groups.js';
 import type { Tracing } from './lineage.js';
-import type { Mistakes } from './mistakes.js';
-import { checkResult, Later, Park } from './outcome.js';
+import type { Mistakes, Strictness } from './mistakes.js';
+import { checkResult, Later, Park, WrongResult } from './outcome.js';
 import type { Named } from './readers.js';
 import { clearTimeout, setTimeout } from './timers.js';
 import { cut } from './values.js';
 
 /**
  * A worker takes `count` events at once, 10. If the handler takes more than a second for one, the worker returns those that it has
- * not started. It keeps the running one for up to `maxLease` milliseconds, 600,000.
- * What fails comes again after 1, 10, 100 and then 600 seconds; or after `delay` milliseconds, which double with each try up to 64
- * times as many. `onError` is told; without it, that is `console.error`. After `signal`, the worker lets the running handler finish,
+ * not started. It keeps the running one for up to `maxLease`, 10 minutes.
+ * What fails comes again after 1, 10, 100 and then 600 seconds; or after `delay`, which doubles with each try up to 64
+ * times its length. `onError` gets the error; without it, `console.error` gets the error's type and place.
+ * After `signal`, the worker lets the running handler finish,
  * returns the events that it has not started, and ends, also if no node answers. That stop costs no event a try, while `close` counts
  * as a failure of the events that the worker has.
  */
-export type Working<E extends Events = Events> = {
+export type Working<E extends Events = Events> = Strictness & {
   name?: string;
   count?: number;
-  delay?: number;
-  maxLease?: number;
+  delay?: Duration | number;
+  maxLease?: Duration | number;
   onError?: (error: unknown, job: Job<E>) => void;
   signal?: AbortSignal;
   /**
@@ -54,7 +56,7 @@ const delays = [1000, 10_000, 100_000, 600_000]; // after the first tries; the l
 const reasonMax = 1024; // bytes of a reason that a server keeps; more might exceed its limit for an argument
 
 /** What the batches of a worker share. */
-type Shared = Client & {
+type Shared = Client & Strictness & {
   group: string;
   maxLease: number;
   timeout: number; // 0 until a node has told it
@@ -63,10 +65,17 @@ type Shared = Client & {
 /** Handles events until the signal or the end comes, or a request fails for good. */
 export async function work<E extends Events>(client: Client, group: string, handle: (job: Leased<E>) => unknown, how: Working<E>): Promise<void> {
   if (typeof handle !== 'function') throw new TypeError(`handle must be a function, got ${typeof handle}`);
-  const { name = `${hostname().slice(0, 100)}-${process.pid}`, count = 10, delay, maxLease = 600_000, signal, untilEnd, idsOf = group } = how;
+  const { name = `${hostname().slice(0, 100)}-${process.pid}`, count = 10, signal, untilEnd, idsOf = group } = how;
+  const delay = how.delay === undefined ? undefined : delayOf(client.mistakes, how.delay, how);
+  const maxLease = leaseOf('maxLease', how.maxLease ?? 600_000, how);
   if (typeof idsOf !== 'string' || idsOf === '') throw new TypeError('idsOf must be the name of a group');
-  const onError = how.onError ?? ((error, job) => console.error(`event ${job.id} of group ${group} has failed in try ${job.tries}:`, error));
-  const shared = { ...client, group, maxLease, timeout: 0 };
+  const onError = how.onError ?? ((error, job) => {
+    const report = reportOf(error, client.mistakes.logErrorTexts);
+    const reason = reasonOf(error);
+    const text = report.startsWith(reason) ? report : `${reason}: ${report}`;
+    console.error(`${described(job)} of the group ${group} has failed in try ${job.tries}: ${text}`);
+  });
+  const shared = { ...client, group, maxLease, timeout: 0, strict: how.strict };
   await checkCases(client, group, (handle as Partial<Named>).names);
   while (!signal?.aborted) {
     const { events } = await client.ask<{ events: Dealt[] }>('EGREAD', group, name, 'COUNT', count, 'BLOCK', untilEnd ? waitUntilEnd : wait);
@@ -117,15 +126,15 @@ async function hasEnded(ask: Ask, group: string): Promise<boolean> {
 }
 
 /** Calls the handler in its span, and throws unless the event is done. */
-function runHandler({ group, mistakes, tracing }: Shared, idsOf: string, job: Job, handle: () => unknown): Promise<void> {
+function runHandler(worker: Shared, idsOf: string, job: Job, handle: () => unknown): Promise<void> {
+  const { group, mistakes: { logErrorTexts }, tracing } = worker;
   return asCause(job, idsOf, (cause) => {
     const run = async () => {
-      checkResult(mistakes, await handle());
-      if (cause.calls.size === 0) return;
-      mistakes.warn('a handler has returned before its call of once has ended, so the worker waits for that call; await it');
-      await Promise.all(cause.calls);
+      checkResult(await handle(), worker);
+      await Promise.all(cause.calls); // the calls of once that the handler has not awaited
     };
-    return tracing ? runThrough((traced) => tracing.wrap(group, job, cause.lineage.trace, traced), run) : run();
+    if (!tracing) return run();
+    return runThrough((traced) => tracing.wrap(group, job, cause.lineage.trace, traced, logErrorTexts), run);
   });
 }
 
@@ -150,10 +159,9 @@ function pauseAfter(tries: number, delay: number | undefined): number {
   return Math.min(Math.round(delay) * 2 ** Math.min(tries - 1, 6), 2 ** 31 - 1);
 }
 
-function reasonOf(error: unknown): string {
-  const text = error instanceof Error || typeof error === 'string' ? String(error) : inspect(error);
-  return cut(text, reasonMax);
-}
+/** A stored reason outlasts `forget`, so it has no text that may quote data, unless the handler gives one to `Park`. */
+const reasonOf = (error: unknown): string =>
+  cut(error instanceof Park || error instanceof WrongResult ? String(error) : placeOf(error), reasonMax);
 
 /** The events of one reply. A timer extends their leases until the worker is through with all of them. */
 class Batch {

@@ -24,6 +24,7 @@ test('credentials', () => {
   const both = { username: 'ann', password: 'p,w:@/ä', tls: true, port: 6379 };
   assert.deepEqual(parseAddresses('rediss://ann:p,w:%40%2F%C3%A4@db1,db2'), ['db1', 'db2'].map((host) => ({ ...both, host })));
   assert.deepEqual(parseAddresses('redis://:a@db1, redis://db2').map((a) => a.password), ['a', undefined]);
+  assert.equal(parseAddresses('ann@db1', true)[0]!.username, 'ann');
   assert.deepEqual(parseAddresses('db1,ann:a@db2:1').map((a) => a.username), [undefined, 'ann']);
   for (const input of ['redis://ann:secret@db1:x', 'redis://ann:secret%@db1', 'db1,ann:secret@db2:x']) {
     assert.throws(() => parseAddresses(input), (e) => e instanceof TypeError && !e.message.includes('secret'), input);

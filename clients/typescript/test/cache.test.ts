@@ -8,7 +8,7 @@ const seats = { prefixes: ['{s}'], items: [{ tags: ['seat'] }] };
 const take = [{ stream: '{s}log', name: 'Taken', tags: ['seat'] }];
 
 function open(t: TestContext, url: string): SierraDB {
-  const db = new SierraDB(url, { strict: true });
+  const db = new SierraDB(url);
   t.after(() => db.close());
   return db;
 }

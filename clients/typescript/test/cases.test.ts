@@ -57,6 +57,7 @@ type Step = {
   delay?: number;
   transactions?: number;
   strict?: boolean;
+  allow_deleted?: boolean;
   on_lost?: string[];
   request?: string;
   step?: string;
@@ -149,6 +150,7 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
   const { url, kept } = shared;
   const stream = step.stream === undefined ? undefined : raw(step.stream).toString();
   const filter = { ...(step.prefix !== undefined && { prefix: step.prefix }), ...(step.names && { events: step.names }), ...(step.query && { query: step.query }) };
+  const how = { strict: step.strict, allowDeleted: step.allow_deleted };
   const keyed = { partitionKey: step.key };
   const onLost = (from: Map<number, number>) => shared.lost.push(...[...from].filter(([, first]) => first > 0).map((pair) => pair.join('/')));
   const selection = { ...(step.on_lost && { onLost }), ...(stream !== undefined && { stream }), ...(step.streams && { streams: step.streams }), ...(step.partition !== undefined && { partition: step.partition }), untilEnd: !step.limit, ...filter, ...keyed };
@@ -199,8 +201,8 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
       };
       const target = viewOf(shared, step) ?? (db as unknown as Once); // the two have the same decisions
       const deciding = step.cache
-        ? target.decide(step.key!, step.query!, decider, { cache: cacheOf(shared, step.cache), strict: step.strict })
-        : target.decide(step.key!, step.query!, (matching) => decider(matching.length), { last: step.last, strict: step.strict });
+        ? target.decide(step.key!, step.query!, decider, { cache: cacheOf(shared, step.cache), ...how })
+        : target.decide(step.key!, step.query!, (matching) => decider(matching.length), { last: step.last, ...how });
       const versions = versionsOf(step, await deciding.finally(() => other.close()));
       return { seen, versions, ...(step.cache && { folded: shared.folded.splice(0) }) };
     }
@@ -226,7 +228,7 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
       const target = viewOf(shared, step) ?? (db as unknown as Once); // the two have the same decisions
       const deciding = step.aggregate
         ? target.decideStream(stream!, decider, { ...keyed, strict: step.strict, aggregate: aggregateOf(step.aggregate) })
-        : target.decideStream(stream!, (history) => decider(history.length), { ...keyed, strict: step.strict });
+        : target.decideStream(stream!, (history) => decider(history.length), { ...keyed, ...how });
       return { seen, versions: versionsOf(step, await deciding.finally(() => other.close())) };
     }
     case 'get':
@@ -341,6 +343,8 @@ function policyOf({ prefix, stream, max_age, max_length, force, strict }: Omit<S
 const positionOf = ({ kept }: Run, name = 'start'): string => kept.get(name) ?? assert.fail(`no step has kept ${name}`);
 const startOf = (shared: Run, step: Omit<Step, 'do'>): string => (step.since === undefined ? positionOf(shared, step.after) : since(step.since));
 
+const shown = (reason: string): string => (/^Error at cases\.test\.js:\d+$/.test(reason) ? 'TYPE at PLACE' : reason);
+
 /** The steps `work` and `fail`. */
 async function runWorker(db: SierraDB, shared: Run, step: Step): Promise<number[]> {
   const versions: number[] = [];
@@ -351,7 +355,7 @@ async function runWorker(db: SierraDB, shared: Run, step: Step): Promise<number[
     shared.job = job;
     inner ??= shared.steps(step.meanwhile ?? []);
     await inner.catch(() => {});
-    if (step.do === 'fail') throw new Error(job.name);
+    if (step.do === 'fail') throw new Error('secret');
     if (step.later !== undefined && versions.length <= step.count!) throw new Later(Date.now() + step.later);
   }, { signal: enough.signal, delay: step.delay ?? 1000, onError: () => {}, untilEnd: step.until_end, idsOf: step.ids_of });
   await inner;
@@ -388,7 +392,7 @@ async function runInGroup(db: SierraDB, shared: Run, { do: what, ...step }: Step
       return (await db.groupConsumers('g')).map((c) => [c.name, c.pending, Math.round(c.idle / 3_600_000)].join('/'));
     case 'pending':
       return (await list(db.pending('g')))
-        .map((e) => [e.version, e.state, e.consumer, Math.round(e.due / 3_600_000), e.tries, e.cause, e.reason.replace('Error: ', '')].join('/'));
+        .map((e) => [e.version, e.state, e.consumer, Math.round(e.due / 3_600_000), e.tries, e.cause, shown(e.reason)].join('/'));
     case 'retry': {
       if (!step.versions && !step.receipts) return db.retryAll('g');
       const events = (await list(db.pending('g'))).filter((e) => step.versions?.includes(e.version));
@@ -405,7 +409,7 @@ async function runInGroup(db: SierraDB, shared: Run, { do: what, ...step }: Step
       return runWorker(db, shared, { do: what, ...step });
     case 'parked':
       return (await list(db.parked('g')))
-        .map((job) => [job.version, job.tries, job.cause, job.reason.replace('Error: ', '')].join('/'));
+        .map((job) => [job.version, job.tries, job.cause, shown(job.reason)].join('/'));
     case 'replay':
     case 'discard': {
       if (!step.versions && !step.receipts) return what === 'replay' ? db.replayAll('g') : db.discardAll('g');
@@ -423,7 +427,7 @@ async function runInGroup(db: SierraDB, shared: Run, { do: what, ...step }: Step
 const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', 'from', 'backwards', 'id', 'erase',
   'prefix', 'names', 'thousands', 'partition', 'after', 'keep', 'count', 'versions', 'receipts',
   'key', 'query', 'rivals', 'last', 'cache', 'snapshot', 'lost', 'next', 'sequence', 'stop', 'limit', 'words',
-  'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'on_park', 'delay', 'transactions', 'strict', 'on_lost',
+  'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'on_park', 'delay', 'transactions', 'strict', 'allow_deleted', 'on_lost',
   'request', 'step', 'content', 'then', 'trace', 'repeated', 'refuses', 'aggregate', 'group', 'ids_of', 'after_ms', 'until_end', 'later', 'parent', 'force'];
 
 /** Compares the outcome of a step with what the case says. */
@@ -453,7 +457,7 @@ function load<Case>(file: string): Case[] {
   return cases;
 }
 
-type Case = { name: string; steps: Step[]; buckets?: number; nodes?: number; strict?: boolean; archive?: boolean; rights?: string; correlation_tag?: boolean };
+type Case = { name: string; steps: Step[]; buckets?: number; nodes?: number; archive?: boolean; rights?: string; correlation_tag?: boolean };
 
 function usersFile(rights: string): string {
   const file = join(folder(), 'users');
@@ -461,7 +465,7 @@ function usersFile(rights: string): string {
   return file;
 }
 
-for (const { name, steps, buckets = 1, nodes: count = 1, strict, archive, rights, correlation_tag, ...unknown } of load<Case>('cases.json')) {
+for (const { name, steps, buckets = 1, nodes: count = 1, archive, rights, correlation_tag, ...unknown } of load<Case>('cases.json')) {
   test(name, async (t) => {
     assert.deepEqual(unknown, {});
     const archived = archive ? ['--set', `backup.to=${folder()}`] : [];
@@ -485,7 +489,7 @@ for (const { name, steps, buckets = 1, nodes: count = 1, strict, archive, rights
         return result;
       },
     };
-    const options = { strict, tracing, correlationTag: correlation_tag };
+    const options = { tracing, correlationTag: correlation_tag };
     const [direct, unlucky] = [new SierraDB(url, options), new SierraDB(lossy, options)];
     const warn = t.mock.method(process, 'emitWarning', () => {});
     t.after(() => [direct, unlucky].forEach((db) => db.close()));

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { Decimal } from 'decimal.js';
 import { Aggregate, eventType, SierraDB, type Codec } from 'sierradb';
-import { given, temporaryClient } from 'sierradb/testing';
+import { temporaryClient } from 'sierradb/testing';
 import { z } from 'zod';
 import { list, Server, warningsOf } from './server.js';
 
@@ -12,7 +12,6 @@ process.env.SIERRA_SERVER = process.env.SIERRADB ?? 'sierradb';
 
 const decimal = z.codec(z.string(), z.instanceof(Decimal), { decode: (s) => new Decimal(s), encode: (d) => d.toFixed() });
 const negativeZero = new Decimal('-0.33').times(0);
-const stored = (data: unknown) => given({ stream: 's', name: 'Issued', data })[0]!;
 
 class Money {
   constructor(readonly amount: Decimal, readonly note = '') {}
@@ -32,39 +31,7 @@ test('an event may come back equal by its own equals, wherever the value is', ()
   assert.throws(() => made<unknown>({ decode: (text) => text }, new Decimal(5)), TypeError); // which equals the text '5'
 });
 
-test('a stored value does not become its default in silence', (t) => {
-  const warnings = warningsOf(t);
-  const values: [usual: unknown, other: unknown][] = [[0, 500], [1, 0], [true, false], ['EUR', 'USD'], [null, 500], [[], ['a']], [['a'], []], [null, { net: 1 }]];
-  for (const [usual, other] of values) {
-    for (const before of [0, 300]) {
-      const line = { encode: (credit: unknown) => ({ creditCents: credit }), decode: (json: unknown) => (json as { credit?: unknown }).credit ?? usual };
-      const type = eventType('Issued', { encode: (all: unknown[]) => all.map(line.encode), decode: (json) => (json as unknown[]).map(line.decode) });
-      for (let i = 0; i < before; i++) type.read(stored([{ creditCents: usual }]));
-      assert.deepEqual(warnings, []);
-      type.read(stored([{ creditCents: other }]));
-      assert.match(warnings.splice(0).join('\n'), /^a stored Issued has the field creditCents, which its type or upcaster drops.*$/);
-    }
-  }
-});
-
-test('a correct reader gets no warning, and few further calls', (t) => {
-  const warnings = warningsOf(t);
-  const fields = z.object({ id: z.int(), net: decimal.prefault('0'), currency: z.string().default('EUR'), isPaid: z.coerce.boolean() });
-  let calls = 0;
-  const type = eventType('Issued', {
-    decode(json) {
-      calls++;
-      const data = fields.parse(json);
-      return { ...data, number: `invoice-${data.id}` };
-    },
-    encode: (data) => ({ ...fields.encode(data), number: data.number }),
-  });
-  for (let id = 0; id < 200; id++) type.read(stored({ id, net: '0.00', currency: 'EUR', isPaid: 'yes', number: `invoice-${id}` }));
-  assert.deepEqual([warnings, calls < 210], [[], true]);
-});
-
-test('no check takes quadratic time', (t) => {
-  warningsOf(t);
+test('the comparison of two Sets takes no quadratic time', () => {
   let looks = 0;
   const counting: ProxyHandler<{ n: number }> = {
     get(fields, key): unknown {
@@ -78,31 +45,6 @@ test('no check takes quadratic time', (t) => {
   reversing.new('s', new Set(numbers.map(seat)));
   assert.ok(looks > 500 && looks < 20 * 500, `${looks}`);
   assert.throws(() => reversing.new('s', new Set(numbers.map((n) => seat(n + 1)))), TypeError);
-
-  looks = 0;
-  eventType('Issued', { decode: () => numbers.map(seat) }).read(stored(numbers.map((n) => ({ n, unknown: 1 }))));
-  assert.ok(looks > 500 && looks < 20 * 500, `${looks}`);
-});
-
-test('a codec that reorders a list or renames keys gets no warning, and no check of quadratic time', (t) => {
-  const warnings = warningsOf(t);
-  let looks = 0;
-  const counted = (fields: object) => new Proxy(fields, {
-    get(target, key): unknown {
-      looks++;
-      return Reflect.get(target, key);
-    },
-  });
-  const looksFor = (size: number, form: 'list' | 'object'): number => {
-    const entries = Array.from({ length: size }, (_, n): [string, number] => [`seat${n}`, n]);
-    const list = entries.map((entry) => Object.fromEntries([entry]));
-    const decoded = form === 'list' ? list.map(counted).reverse() : counted(Object.fromEntries(entries.map(([key, n]) => [key.toUpperCase(), n])));
-    looks = 0;
-    eventType('Issued', { decode: () => decoded }).read(stored(form === 'list' ? list : Object.fromEntries(entries)));
-    return looks;
-  };
-  for (const form of ['list', 'object'] as const) assert.ok(looksFor(1000, form) < 2.5 * looksFor(500, form), form);
-  assert.deepEqual(warnings, []);
 });
 
 test('the test client notices a function initial that shares its state', async (t) => {
@@ -114,7 +56,7 @@ test('the test client notices a function initial that shares its state', async (
 });
 
 test('snapshots', async (suite) => {
-  const db = new SierraDB((await Server.start(suite)).url, { strict: true });
+  const db = new SierraDB((await Server.start(suite)).url);
   suite.after(() => db.close());
   const codec = z.object({ billed: decimal });
   let calls = 0;
@@ -166,7 +108,7 @@ test('snapshots', async (suite) => {
       new Aggregate({ initial, evolve: () => state, snapshot: { revision: 'only-1', every: 1, codec: fit }, trustSnapshots: true });
     assert.deepEqual(await marksOf('c', trusting<object>({}, { at: new Date() })), []);
     await db.decideStream('c', () => [], { aggregate: trusting({}, {}) });
-    for (const fit of [undefined, z.object({ n: z.int() })]) assert.deepEqual((await db.load('c', trusting({ n: 0 }, { n: 1 }, fit))).state, { n: 1 });
+    for (const fit of [undefined, z.object({ n: z.int() })]) assert.deepEqual((await db.load('c', trusting({ n: 0 }, { n: 1 }, fit), { strict: false })).state, { n: 1 });
     assert.match(warnings.join('\n'), /can't be written.*lacks a field.*does not fit/s);
   });
 });

@@ -11,7 +11,7 @@ import { connected, list, Server, wire } from './server.js';
 const needsUpgrade = '-UNAVAILABLE bucket 0: the policy needs format 8, and node 1 has not said that it reads that\r\n';
 
 function open(t: TestContext, url: string, patience = 60_000): SierraDB {
-  const db = new SierraDB(url, { strict: true, patience });
+  const db = new SierraDB(url, { patience });
   t.after(() => db.close());
   return db;
 }
@@ -71,7 +71,7 @@ test('only waitForCluster waits for a node that has never answered', async (t) =
     await assert.rejects(probe.version('a'), { code: 'ECONNREFUSED', message: /check 127.0.0.1:\d+, or call waitForCluster first$/ });
   }
   await assert.rejects(probe.waitForCluster(0), (e: Error) => !e.message.includes('waitForCluster'));
-  await assert.rejects(probe.waitForCluster(undefined as never), /takes a number of milliseconds/);
+  await assert.rejects(probe.waitForCluster(undefined as never), /patience needs a unit/);
   server.run();
   await waiting;
   assert.equal(await probe.version('a'), undefined);
@@ -149,6 +149,18 @@ test('only a server that knows UNCHECKED gets that word', async (t) => {
     }, version));
     await assert.rejects(db.appendUnless('{s}', {}, [{ stream: '{s}log', name: 'Sold' }], 0, { strict: false }), { code: 'NOPERM' });
     assert.deepEqual([sent.includes('UNLESS'), sent.includes('UNCHECKED')], [true, knows]);
+  }
+});
+
+test('only a server that knows WITHTRIMMED gets that word', async (t) => {
+  for (const [version, knows] of Object.entries({ '0.11.0': false, '0.12.0': true })) {
+    let sent = '';
+    const db = open(t, await fakeNode(t, (command, socket) => {
+      if (command === 'HELLO') socket.prependListener('data', (data) => (sent += data.toString()));
+      if (command === 'EPREAD') socket.write('-NOPERM the user may not read\r\n');
+    }, version));
+    await assert.rejects(db.decide('{s}', {}, () => []), { code: 'NOPERM' });
+    assert.deepEqual([sent.includes('PACKED'), sent.includes('WITHTRIMMED')], [true, knows]);
   }
 });
 

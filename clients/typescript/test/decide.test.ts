@@ -8,7 +8,7 @@ const seats = { prefixes: ['{s}'], items: [{ tags: ['seat'] }] };
 const take = [{ stream: '{s}log', name: 'Taken', tags: ['seat'] }];
 
 function open(t: TestContext, url: string, patience?: number): SierraDB {
-  const db = new SierraDB(url, { patience, strict: true });
+  const db = new SierraDB(url, { patience });
   t.after(() => db.close());
   return db;
 }

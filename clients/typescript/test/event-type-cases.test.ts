@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { eventType, evolver, Forgotten, ignore, on, projection, Unreadable, worker } from 'sierradb';
+import { inspect } from 'node:util';
+import { eventType, evolver, Forgotten, ignore, ignoreOthers, on, projection, Unreadable, worker } from 'sierradb';
 import type { Case, Event, EventType, Leased, New } from 'sierradb';
 import { given } from 'sierradb/testing';
 import { z } from 'zod';
@@ -14,7 +15,7 @@ type Stored = { event?: string; payload: string; metadata?: string };
 type Notice = 'on' | 'ignore' | 'none';
 type Cases = {
   read: (Stored & { name: string; type: string; gives?: string })[];
-  unknown: (Stored & { name: string; unread?: string[]; warns: string[] })[];
+  unknown: (Stored & { name: string; unread?: string[]; field?: string })[];
   new: { name: string; type: string; value: string; payloads?: string[]; metadata?: string; stored?: string; tags?: string[]; refused?: boolean }[];
   readers: (Stored & { name: string; forgotten: Notice; evolver: string; worker: string; projection: string })[];
   names: { forgotten: Notice; names: string[]; filter: string[] }[];
@@ -27,7 +28,12 @@ const Paid = eventType('Paid', z.object({ cents: z.int() }), {
   schema: 2,
   upcasters: { 1: (old: { euros: number }) => ({ cents: old.euros * 100 }), 3: (next: { mills: number }) => ({ cents: next.mills / 10 }) },
 });
-const Noted = eventType('Noted', z.object({ note: z.string().nullish() }));
+const note = z.object({ note: z.string().nullish() });
+const Noted = eventType('Noted', note);
+const Tipped = eventType('Tipped', z.object({ cents: z.int(), tip: z.int(), fee: z.int() }), {
+  schema: 2,
+  skippable: ['tip', 'fee'],
+});
 
 /** A type whose data is written as a text. */
 const asText = <T>(type: EventType<T>, parse: (text: string) => T, print: (data: T) => unknown) => ({
@@ -38,6 +44,15 @@ const asText = <T>(type: EventType<T>, parse: (text: string) => T, print: (data:
 const types: Record<string, ReturnType<typeof asText>> = {
   Paid: asText(Paid, (text) => ({ cents: Number(text) }), (data) => data.cents),
   Noted: asText(Noted, (note) => ({ note: note === 'none' ? undefined : note }), (data) => data.note ?? 'none'),
+  Remarked: asText(
+    eventType('Remarked', note, { skippable: ['note'] }),
+    (text) => ({ note: text }),
+    (data) => data.note ?? 'none',
+  ),
+  Tipped: asText(Tipped, (text) => {
+    const [cents = 0, tip = 0, fee = 0] = text.split('+').map(Number);
+    return { cents, tip, fee };
+  }, ({ cents, tip, fee }) => [cents, tip, fee].join('+')),
   Billed: asText(
     eventType('Billed', z.object({ lines: z.array(z.object({ cents: z.int() })) })),
     (text) => ({ lines: text.split('+').filter(Boolean).map((cents) => ({ cents: Number(cents) })) }),
@@ -60,7 +75,7 @@ function outcomeOf(read: () => unknown): unknown {
   try {
     return read() ?? 'skipped';
   } catch (e) {
-    assert.ok(!String(e).includes('secret'), String(e));
+    assert.ok(!inspect(e, { showHidden: true }).includes('secret'), String(e));
     if (e instanceof Unreadable) return 'unreadable';
     if (e instanceof TypeError && e.message.includes('ignore(Forgotten)')) return 'refused';
     throw e;
@@ -82,12 +97,21 @@ test('unknown', (t) => {
   for (const c of cases.unknown) {
     const offer = z.object({ lines: z.array(line), prices: z.record(z.string(), line), note: z.string().nullish() });
     for (const later of [{}, { schema: 2, upcasters: { 1: (old: unknown) => offer.parse(old) } }]) {
-      const type = eventType('Offered', offer, { unread: c.unread, ...later });
-      for (let i = 0; i < 2; i++) type.read(stored('Offered', c));
-      assert.doesNotMatch(warnings.join(), /secret/);
-      assert.deepEqual(warnings.splice(0).map((text) => /has the field (\S+),.*revisions.*rebuild/.exec(text)?.[1]), c.warns, c.name);
+      const type = eventType('Offered', offer, { unread: c.unread?.includes('*') ? '*' : c.unread, ...later });
+      const read = (event: Stored) => () => type.read(stored('Offered', event));
+      read({ payload: '{"lines":[],"prices":{}}' })();
+      const refusal = (e: Error) => e instanceof Unreadable && !e.message.includes('secret') &&
+        e.message.includes(`has the field ${c.field},`) && /unread.*skippable/.test(e.message);
+      for (let i = 0; i < 2; i++) {
+        if (c.field) assert.throws(read(c), refusal, c.name);
+        else assert.doesNotThrow(read(c), c.name);
+      }
+      if (!c.field && c.metadata?.includes('"$skippable":[')) {
+        assert.throws(read({ payload: c.payload }), Unreadable, c.name);
+      }
     }
   }
+  assert.deepEqual(warnings, []);
 });
 
 test('new', () => {
@@ -96,7 +120,7 @@ test('new', () => {
     const type = types[c.type]!;
     const store = () => given({ ...type.make(c.value), ...(c.metadata && { metadata: parsed(c.metadata) }) })[0]!;
     if (c.refused) {
-      assert.throws(store, TypeError, c.name);
+      assert.throws(store, (e) => e instanceof TypeError && !e.message.includes('secret'), c.name);
       continue;
     }
     const e = store();
@@ -120,6 +144,7 @@ test('readers', () => {
 test('names', () => {
   for (const { forgotten, names, filter } of cases.names) {
     assert.deepEqual(worker(...casesOf(forgotten)).names, names);
-    assert.deepEqual(projection([], ...casesOf(forgotten)).query.items!.flatMap((item) => item.names).sort(), filter);
+    const { query } = projection([], ignoreOthers(), ...casesOf(forgotten));
+    assert.deepEqual(query.items!.flatMap((item) => item.names).sort(), filter);
   }
 });

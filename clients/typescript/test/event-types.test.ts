@@ -2,111 +2,24 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
-import { Database } from 'node-sqlite3-wasm';
-import { Aggregate, batched, Cache, eventType, evolver, Forgotten, ignore, json, on, projection, SierraDB, sqlite, Unreadable, worker, START } from 'sierradb';
+import type { Database } from 'node-sqlite3-wasm';
+import { Aggregate, batched, Cache, eventType, evolver, Forgotten, ignore, IGNORE, ignoreOthers, json, on, projection, SierraDB, sqlite, Unreadable, worker, START } from 'sierradb';
 import type { Case } from 'sierradb';
 import { given } from 'sierradb/testing';
 import { z } from 'zod';
-import { list, Server, warningsOf } from './server.js';
+import { list, migrated, Server, warningsOf } from './server.js';
 
 const Paid = eventType('Paid', z.object({ cents: z.int() }), { schema: 2, upcasters: { 1: (old: { euros: number }) => ({ cents: old.euros * 100 }) } });
 const Noted = eventType('Noted', json<{ n?: number }>());
 const sum = evolver<number>(on(Paid, (cents, e) => cents + e.data.cents), ignore(Noted));
 const aggregate = new Aggregate({ initial: 0, evolve: sum });
 
-test('a field that a codec keeps in another form is known', (t) => {
-  const warnings = warningsOf(t);
-  const renaming = z.codec(z.object({ by_name: z.record(z.string(), z.int()) }), z.object({ byName: z.map(z.string(), z.int()) }), {
-    decode: (stored) => ({ byName: new Map(Object.entries(stored.by_name)) }),
-    encode: (data) => ({ by_name: Object.fromEntries(data.byName) }),
-  });
-  eventType('Split', renaming).read(given({ stream: 's', name: 'Split', data: { by_name: { ann: 1 }, fee: 2 } })[0]!);
-  assert.deepEqual(warnings.map((text) => text.split(',')[0]), ['a stored Split has the field fee']);
-});
-
 test('a batched projection keeps a replaced handler of forgotten streams', () => {
   const cases = projection<string[]>([], on(Noted, (rows) => { rows.push('noted'); }), ignore(Forgotten));
   const saved: string[] = [];
-  const { applyBatch } = batched({ ...cases, onForgotten: (rows) => rows.push('forgotten') }, (): string[] => [], (_, rows) => saved.push(...rows));
+  const { applyBatch } = batched({ ...cases, onForgotten: (rows: string[]) => rows.push('forgotten') }, (): string[] => [], (_, rows) => saved.push(...rows));
   applyBatch(undefined, given({ stream: 's', name: 'Noted', data: {} }, { stream: 's', name: Forgotten.name }));
   assert.deepEqual(saved, ['noted', 'forgotten']);
-});
-
-test('a transform may make a Map, sort a list or rename a field', (t) => {
-  const warnings = warningsOf(t);
-  const shares = z.record(z.string(), z.int());
-  const codec = z.object({ shares, lines: z.array(shares), fee: z.int() })
-    .transform((old) => ({ shares: new Map(Object.entries(old.shares)), lines: old.lines.reverse(), charge: old.fee }));
-  const data = { shares: { ann: 1 }, lines: [{ ann: 1 }, { bob: 2 }], fee: 3, tax: 4 };
-  eventType('Split', codec).read(given({ stream: 's', name: 'Split', data })[0]!);
-  assert.deepEqual(warnings.map((text) => text.split(',')[0]), ['a stored Split has the field tax']);
-});
-
-test('an upcaster that drops a field gets a warning', (t) => {
-  const warnings = warningsOf(t);
-  const upcasters: [(old: { cents: number; fee?: number }) => object, number][] = [
-    [(old) => ({ cents: old.cents, fee: 0 }), 1],
-    [(old) => ({ ...old, fee: 0 }), 1],
-    [(old) => ({ fee: 0, ...old }), 0],
-    [(old) => ({ ...old, fee: (old.fee ?? 0) * 100 }), 0],
-    [(old) => ({ cents: old.cents, isHigh: old.fee === 99 }), 0],
-  ];
-  for (const [upcast, count] of upcasters) {
-    const type = eventType('Paid', json<object>(), { schema: 2, upcasters: { 1: upcast } });
-    for (const fee of [0, 10]) type.read(given({ stream: 's', name: 'Paid', data: { cents: 100, fee } })[0]!);
-    assert.equal(warnings.splice(0).length, count, String(upcast));
-  }
-});
-
-test('data that depends on more than the stored event gets a warning', (t) => {
-  const warnings = warningsOf(t);
-  const read = (extra: z.ZodType, stored?: unknown) => {
-    const type = eventType('Paid', z.object({ lines: z.array(z.object({ extra })) }));
-    for (let i = 0; i < 2; i++) type.read(given({ stream: 's', name: 'Paid', data: { lines: [{ extra: stored }] } })[0]!);
-    return warnings.splice(0).join('\n');
-  };
-  const varies = /^a stored Paid seems to get a new value in the field extra at each read.*$/;
-  assert.match(read(z.string().default(randomUUID)), varies);
-  assert.match(read(z.date().default(() => new Date())), varies);
-  assert.match(read(z.number().default(Date.now)), varies);
-  assert.match(read(z.string().default(() => new Date().toISOString())), varies);
-  assert.equal(read(z.string().default(new Date().toISOString().slice(0, 10))), '');
-  assert.equal(read(z.array(z.string()).default(() => ['none'])), '');
-  assert.equal(read(z.codec(z.int(), z.date(), { decode: (n) => new Date(n), encode: (d) => d.getTime() }), Date.now()), '');
-
-  const upcasters = { 1: (old: { id?: string }) => Object.assign(old, { id: old.id ?? randomUUID() }) };
-  const type = eventType('Paid', z.object({ id: z.string() }), { schema: 2, upcasters });
-  for (const data of [{ id: 'a' }, {}]) type.read(given({ stream: 's', name: 'Paid', data })[0]!);
-  assert.match(warnings.join(), /new value in the field id/);
-});
-
-test('a stored or derived time is no default, even if it is the present millisecond', (t) => {
-  const warnings = warningsOf(t);
-  const now = Date.UTC(2026, 2, 31, 21, 30);
-  const clock = t.mock.method(Date, 'now', () => now);
-  const read = (decode: (json: unknown) => unknown, data: unknown) => eventType('Paid', { decode }).read(given({ stream: 's', name: 'Paid', data })[0]!);
-  for (const at of ['2026-03-31T23:30:00+02:00', now, now / 1000, String(now), now * 1000]) {
-    read((json) => ({ ...(json as object), paidAt: new Date(now) }), { payments: [{ at }] });
-  }
-  read((json) => ({ ...(json as object), end: new Date(now) }), { start: '2026-03-31T21:00:00Z', minutes: 30 });
-  clock.mock.mockImplementation(() => 0); // where fake timers begin
-  read((json) => ({ fee: 0, ...(json as object) }), { cents: 100 });
-  assert.deepEqual(warnings, []);
-});
-
-test('a recent time in an event does not hide a default from the clock', (t) => {
-  const warnings = warningsOf(t);
-  for (let i = 0; i < 20; i++) {
-    const type = eventType('Paid', z.object({ at: z.number(), seen: z.number().default(Date.now) }));
-    type.read(given({ stream: 's', name: 'Paid', data: { at: Date.now() } })[0]!);
-    assert.match(warnings.splice(0).join(), /new value in the field seen/);
-  }
-});
-
-test("the application's own schema gets a warning", (t) => {
-  const warnings = warningsOf(t);
-  for (const schema of [3, 'secret', 'secret']) given(Paid.new('s', { cents: 1 }, { metadata: { schema } }));
-  assert.deepEqual(warnings.map((text) => text.split(';')[0]), ['the metadata of a new Paid loses its own field schema']);
 });
 
 test('wrong declarations and data are refused', () => {
@@ -117,12 +30,15 @@ test('wrong declarations and data are refused', () => {
     [() => eventType('A', z.object({ at: z.date() })).new('s', { at: new Date() }), /expected date/],
     [() => eventType('A', { decode: (data) => data }).new('s', { at: [new Date()] }), /data.at.0 does not come back/],
     [() => Paid.new('s', { cents: 1, note: 'dropped' } as never), /data.note does not come back/],
-    [() => eventType('A', quoting).new('s', ''), /the cause has the details secret/],
+    [() => eventType('A', quoting).new('s', ''), /codecError has the details secret/],
     [() => eventType('A', json<null>()).new('s', null), /data is null/],
     [() => eventType('A', json as never), /must be json\(\)/],
     [() => eventType('A', json<object>(), { upcasters: { 1: () => ({}) } }), /raise schema/],
     [() => eventType('A', json<object>(), { version: 2 } as never), /version is not known/],
     [() => eventType('A', json<object>(), { schema: 0 }), /whole number from 1/],
+    [() => eventType('A', json<object>(), { skippable: '*' as never }), /can't be '\*'/],
+    [() => eventType('A', json<object>(), { skippable: ['a', '*'] }), /can't be '\*'/],
+    [() => evolver<number>(ignoreOthers()), /only for a projection/],
     [() => worker(ignore(Paid)), /selects all events/],
     [() => on('Paid' as never, () => 0), /on takes a result of eventType/],
     [() => worker(Paid as never), /a case must be a result of on or ignore/],
@@ -131,21 +47,22 @@ test('wrong declarations and data are refused', () => {
     [() => aggregate.at(Number('"3"')), /at takes the version/],
   ];
   for (const [mistake, text] of mistakes) {
-    assert.throws(mistake, (e: TypeError) => e instanceof TypeError && !e.message.includes('secret') && text.test(`${e.message} ${(e.cause as Error)?.message}`));
+    assert.throws(mistake, (e: TypeError) => e instanceof TypeError && !e.message.includes('secret') && text.test(`${e.message} ${(e as { codecError?: Error }).codecError?.message}`));
   }
   assert.deepEqual([Noted.new('s', { n: undefined }).data, Noted.new('s', { n: -0 }).data], [{}, { n: 0 }]);
 });
 
 test('with a server', async (suite) => {
   const server = await Server.start(suite);
-  const db = new SierraDB(server.url, { strict: true });
+  const db = new SierraDB(server.url);
   suite.after(() => db.close());
 
   function model(prefix: string, file: Database, ...more: Case<Database, unknown>[]) {
     file.exec('CREATE TABLE IF NOT EXISTS paid (stream TEXT, cents INTEGER)');
-    return db.readModel(prefix, sqlite(file), projection([prefix], ...more,
+    const cases = projection<Database>([prefix], ignoreOthers(), ...more,
       on(Paid, (sql, e) => sql.run('INSERT INTO paid VALUES (?, ?)', [e.stream, e.data.cents])),
-      on(Forgotten, (sql, e) => sql.run('DELETE FROM paid WHERE stream = ?', [e.stream]))));
+      on(Forgotten, (sql, e) => sql.run('DELETE FROM paid WHERE stream = ?', [e.stream])));
+    return db.readModel(prefix, sqlite(file), { ...cases, strict: false }); // it stands for several releases
   }
 
   await suite.test('each append stores the schema', async () => {
@@ -162,11 +79,11 @@ test('with a server', async (suite) => {
     await db.append('b', 'Paid', { cents: 'secret' }, { metadata: { schema: 2 } });
     await assert.rejects(db.decideStream('b', () => [Noted.new('b', {})], { aggregate }), Unreadable);
     assert.equal(await db.version('b'), 0);
-    await assert.rejects(model('b', new Database()).catchUp(), { code: 'STUCK', message: /this reader and deploy it. Only as a last resort.*Correct a wrong event/ });
+    await assert.rejects(model('b', migrated()).catchUp(), { code: 'STUCK', message: /this reader and deploy it. Only as a last resort.*Correct a wrong event/ });
     await db.createGroup('b', { from: START, prefix: 'b', tries: 1 });
     await db.work('b', worker(on(Picky, () => {})), { untilEnd: true, onError() {} });
     const [{ reason = '' } = {}] = await list(db.parked('b'));
-    assert.ok(reason.includes('does not fit its type') && !reason.includes('secret'), reason);
+    assert.match(reason, /^Unreadable at \S+:\d+$/);
   });
 
   await suite.test('a repeat is recognized before an event that is unreadable', async () => {
@@ -180,7 +97,7 @@ test('with a server', async (suite) => {
 
   await suite.test('readers go on after forget', async (t) => {
     warningsOf(t);
-    const file = new Database();
+    const file = migrated();
     const paid = model('c', file);
     await db.commit([Paid.new('c', { cents: 1 }), Noted.new('c', {})]);
     await paid.catchUp();
@@ -194,21 +111,45 @@ test('with a server', async (suite) => {
     assert.equal((await db.groupState('c')).parked, 0);
   });
 
-  await suite.test('batched cases are one handler', async (t) => {
-    const warnings = warningsOf(t);
-    const file = new Database();
-    const [one, other] = [projection(['batched-'], ignore(Forgotten)), projection(['batched-'], ignore(Forgotten))];
-    for (const cases of [one, one, other]) {
-      await db.readModel('batched', sqlite(file), batched(cases, () => ({}), () => {})).catchUp();
-      assert.equal(warnings.some((text) => text.includes('two handlers')), cases === other);
-    }
+  await suite.test('the handlers under one name are compared by their code', async (t) => {
+    warningsOf(t);
+    const database = sqlite(migrated());
+    const build = (handle: () => unknown) =>
+      batched(projection(['batched-'], ignore(Forgotten), on(Noted, handle)), () => ({}), () => {});
+    for (let i = 0; i < 2; i++) await db.readModel('batched', database, build(() => 1)).catchUp();
+    await assert.rejects(db.readModel('batched', database, build(() => 2)).catchUp(), /two handlers run as/);
+    await db.readModel('batched', database, { ...build(() => 2), strict: false }).catchUp();
+  });
+
+  await suite.test('a projection stays exhaustive behind a wrapper, and in a loop', async (t) => {
+    warningsOf(t);
+    const cases = projection<Database>(['wrapped'], on(Noted, () => {}), ignore(Forgotten));
+    await db.append('wrapped', 'Refunded', {});
+    const wrapped = db.readModel('wrapped', sqlite(migrated()), { ...cases, apply: (sql, e) => cases.apply(sql, e) });
+    await assert.rejects(wrapped.catchUp(), /STUCK .*Refunded.*has no case/);
+    assert.equal((await list(db.follow('', { query: cases.query, untilEnd: true }))).length, 1);
+  });
+
+  await suite.test('a request is a repeat if its type reads the stored events as the new ones', async () => {
+    const before = eventType('Used', z.object({ count: z.int() }));
+    const after = eventType('Used', z.object({ units: z.int(), plan: z.string().default('basic') }), {
+      schema: 2,
+      upcasters: { 1: (old: { count: number }) => ({ units: old.count, plan: 'basic' }) },
+    });
+    const request = randomUUID();
+    await db.once(request).commit([1, 2].map((count) => before.new('used', { count })));
+    const repeat = (...all: number[]) =>
+      db.once(request).commit(all.map((units) => ({ ...after.new('used', { units, plan: 'basic' }) })));
+    assert.deepEqual(await repeat(1, 2), { repeated: true });
+    for (const other of [[1, 3], [1], [1, 2, 3]]) await assert.rejects(repeat(...other), { code: 'IDCONFLICT' });
+    assert.equal(await db.version('used'), 1);
   });
 
   await suite.test('only a new handler changes the filter of a read model, and the error names it', async (t) => {
     warningsOf(t);
-    const file = new Database();
+    const file = migrated();
     await db.commit([Paid.new('d', { cents: 1 })]);
-    await db.readModel('d', sqlite(file), { prefix: 'd', events: ['Paid'], apply() {} }).catchUp();
+    await db.readModel('d', sqlite(file), { prefix: 'd', events: ['Paid'], apply() {}, onForgotten: IGNORE }).catchUp();
     await model('d', file, ignore(Noted)).catchUp();
     const seen: unknown[] = [];
     const wider = model('d', file, on(Noted, (_, e) => seen.push(e.data.n)));
@@ -222,10 +163,12 @@ test('with a server', async (suite) => {
 
   await suite.test('a read model must be rebuilt once an old instance has passed an event of a new type', async (t) => {
     warningsOf(t);
-    const file = new Database();
-    const older = db.readModel('j', sqlite(file), projection(['j'], on(Paid, () => {}), ignore(Forgotten)));
-    const Billed = eventType('Billed', json<object>());
-    const newer = db.readModel('j', sqlite(file), projection(['j'], on(Paid, () => {}), on(Noted, () => {}), on(Billed, () => {}), ignore(Forgotten)));
+    const file = migrated();
+    const release = (...cases: Case<Database, unknown>[]) => db.readModel('j', sqlite(file), {
+      ...projection(['j'], on(Paid, () => {}), ignore(Forgotten), ignoreOthers(), ...cases),
+      strict: false,
+    });
+    const [older, newer] = [release(), release(on(Noted, () => {}), on(eventType('Billed', json<object>()), () => {}))];
     await db.commit([Paid.new('j', { cents: 1 })]);
     await older.catchUp();
     const statement = await newer.catchUp().then(() => '', (e: Error) => e.message.split('run: ')[1]!);
@@ -280,7 +223,7 @@ test('with a server', async (suite) => {
     assert.deepEqual((await later.load('i', newer)).state, { count: 1 });
   });
 
-  await suite.test('a snapshot that lacks a field of the initial state serves only a trimmed stream', async (t) => {
+  await suite.test('a snapshot that lacks a field of the initial state is not used', async (t) => {
     const warnings = warningsOf(t);
     const later = new SierraDB(server.url);
     t.after(() => later.close());
@@ -291,7 +234,7 @@ test('with a server', async (suite) => {
     assert.deepEqual((await later.load('k', newer)).state, { last: { count: 2 } });
     assert.match(warnings.join(), /^a snapshot lacks a field/);
     await db.trim('k', { keep: 1 });
-    assert.deepEqual((await later.load('k', newer)).state, { last: {} });
+    await assert.rejects(later.load('k', newer), { code: 'INCOMPLETE' });
   });
 
   await suite.test('a field that evolve sets to undefined counts as removed', async (t) => {
@@ -344,10 +287,25 @@ test('with a server', async (suite) => {
     assert.match(warnings.join(), /^the group "old" skips .* add Noted to/);
   });
 
-  await suite.test('two evolvers that share a revision get a warning', async (t) => {
-    const warnings = warningsOf(t);
+  await suite.test('the second of two evolvers that share a revision is refused', async () => {
     const snapshot = { revision: 'v1', every: 5 };
-    for (const evolve of [sum, evolver<number>(on(Paid, (n) => n + 1))]) await db.load('f', new Aggregate({ initial: 0, evolve, snapshot }));
-    assert.match(warnings.join(), /^two different aggregates share a revision/);
+    await db.load('f', new Aggregate({ initial: 0, evolve: sum, snapshot }));
+    const other = new Aggregate({ initial: 0, evolve: evolver<number>(on(Paid, (n) => n + 1)), snapshot });
+    await assert.rejects(db.load('f', other), /two different aggregates share a revision/);
+  });
+
+  await suite.test('a snapshot that its codec does not read whole is passed over', async (t) => {
+    warningsOf(t);
+    const codec = {
+      encode: ({ count }: { count: number }) => ({ total: count }),
+      decode: (state: unknown) => ({ count: (state as { count?: number }).count ?? 0 }),
+    };
+    const snapshot = { revision: 'whole-1', every: 1 };
+    await db.commit([Paid.new('whole', { cents: 5 })]);
+    const older = new Aggregate({ initial: { total: 0 }, evolve: () => ({ total: 1 }), snapshot });
+    await db.decideStream('whole', () => [], { aggregate: older });
+    const newer =
+      new Aggregate({ initial: { count: 0 }, evolve: () => ({ count: 1 }), snapshot: { ...snapshot, codec } });
+    assert.deepEqual((await db.load('whole', newer, { strict: false })).state, { count: 1 });
   });
 });

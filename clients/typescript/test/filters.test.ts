@@ -8,7 +8,7 @@ const names = ['Placed', 'Shop.Paid, Shop', 'Sent', 'Placed', 'Sent'];
 const noon = Date.UTC(2026, 2, 1, 12);
 
 test('filters', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
   let last = '';
   for (const [i, name] of names.entries()) {
@@ -36,7 +36,7 @@ test('filters', async (t) => {
 });
 
 test('a reader reaches an append with its last event', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
   const appended = new Map<string, string>();
   for (const stream of 'abcdefghijkl') appended.set(stream, (await db.commit([{ stream, name: 'A' }, { stream, name: 'B' }])).position);

@@ -7,7 +7,7 @@ import { connected, folder, list, Server, tool } from './server.js';
 const versions = async (events: AsyncIterable<{ version: number }>) => (await list(events)).map((e) => e.version);
 
 test('until the end', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
   assert.deepEqual(await list(db.follow(undefined, { untilEnd: true })), []);
   for (let n = 0; n < 2500; n += 100) await Promise.all(Array.from({ length: 100 }, () => db.append(`s${n % 300}`, 'Counted')));
@@ -22,7 +22,7 @@ test('until the end', async (t) => {
 });
 
 test('streams with odd names', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
   for (const stream of ['a}b', '{', '{}', '{x', 'a,b', 'x y', 'a{b}c', '{a}}', '*', '0', 'LATEST']) {
     await db.append(stream, 'Begun');
@@ -34,7 +34,7 @@ test('streams with odd names', async (t) => {
 });
 
 test('latest', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
   for (const what of [{}, { stream: 'a,b' }]) {
     const before = (await db.version('a,b')) ?? -1;
@@ -51,7 +51,7 @@ test('latest', async (t) => {
 
 // Programs of an earlier version have stored the next version of the stream.
 test('from a number', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
   for (let n = 0; n < 5; n++) await db.append('a', 'Happened');
   const events = await list(db.follow('3', { stream: 'a', untilEnd: true }));
@@ -73,7 +73,7 @@ test('from a number', async (t) => {
 // A store that lacks events before the position says so, and skips none.
 test('after a restore', async (t) => {
   const [server, dir] = [await Server.start(t), folder()];
-  const db = new SierraDB(server.url, { strict: true });
+  const db = new SierraDB(server.url);
   t.after(() => db.close());
   const append = async () => {
     for (let n = 0; n < 5; n++) await db.append('account', 'Moved');
@@ -85,7 +85,7 @@ test('after a restore', async (t) => {
   await server.kill();
   await tool('restore', join(dir, 'backup'), join(dir, 'data'));
   const restored = await Server.start(t, '--dir', join(dir, 'data'));
-  const other = new SierraDB(restored.url, { strict: true });
+  const other = new SierraDB(restored.url);
   t.after(() => other.close());
   for (let n = 0; n < 7; n++) await other.append('account', 'Moved');
   for (const position of [all[9]!.position, all[5]!.position]) {

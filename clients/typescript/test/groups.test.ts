@@ -5,7 +5,7 @@ import { Park, SierraDB, START } from 'sierradb';
 import { list, Server, wire } from './server.js';
 
 test('groups', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
   for (const name of ['Placed', 'Placed', 'Placed', 'Sent', 'Placed']) await db.append('order-1', name, { n: 1 });
   await db.append('cart-1', 'Placed');
@@ -14,7 +14,7 @@ test('groups', async (t) => {
   const seen: string[] = [];
   const enough = new AbortController();
   let errors = 0;
-  const how = { delay: 1, signal: enough.signal, onError: () => errors++ };
+  const how = { delay: { milliseconds: 1 }, signal: enough.signal, onError: () => errors++ };
   await db.work('billing', (job) => {
     seen.push(`${job.version}/${job.tries}`);
     if (job.version === 1) throw new Error('no such customer');
@@ -36,7 +36,7 @@ test('groups', async (t) => {
 test('leases outlast a change of nodes', async (t) => {
   const server = await Server.start(t);
   const refusing = await wire(t, server, (request) => (request.includes('invoice') ? '-UNAVAILABLE no leader is known\r\n' : undefined));
-  const [db, direct] = [new SierraDB(`${refusing},${server.url}`), new SierraDB(server.url, { strict: true })];
+  const [db, direct] = [new SierraDB(`${refusing},${server.url}`), new SierraDB(server.url)];
   t.after(() => [db, direct].forEach((client) => client.close()));
   for (const i of [1, 2, 3]) await direct.append(`order-${i}`, 'Placed');
   await direct.createGroup('billing', { from: START, prefix: 'order-', tries: 1 });
@@ -53,7 +53,7 @@ test('leases outlast a change of nodes', async (t) => {
 
 test('a stopped worker starts no further job, and the others lose no try', async (t) => {
   const server = await Server.start(t);
-  const db = new SierraDB(server.url, { strict: true });
+  const db = new SierraDB(server.url);
   t.after(() => db.close());
   for (const stream of ['a', 'a', 'b', 'c', 'c']) await db.append(stream, 'Placed');
   for (const [group, started] of [['in-a-job', 1], ['in-a-read', 0]] as const) {
@@ -70,7 +70,7 @@ test('a stopped worker starts no further job, and the others lose no try', async
 });
 
 test('a worker ends when its group is dropped', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
   await db.append('a', 'Placed');
   await db.createGroup('g', { from: START });

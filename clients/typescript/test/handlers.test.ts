@@ -99,14 +99,21 @@ test('a snapshot that changes the order of a Map is inexact', async (t) => {
   }
 });
 
-test('a handler is warned of results and causes that do not mean what they seem to', async (t) => {
+test('a result that the worker would not act on is a failed try', async (t) => {
   const warnings = warningsOf(t);
   const db = open(t, (await Server.start(t)).url);
-  await db.createGroup('g', { from: START, prefix: 'a' });
-  await db.appendAll([0, 1, 2, 3].map(() => ({ stream: 'a', name: 'Placed' })));
+  for (const group of ['g', 'lenient']) await db.createGroup(group, { from: START, prefix: 'a', tries: 1 });
+  await db.appendAll([0, 1, 2, 3].map((n) => ({ stream: `a${n}{a}`, name: 'Placed' })));
   const events = [{ stream: 'b', name: 'Billed' }];
-  await db.work('g', (job) => [() => false, () => events, () => db.once(job.id), () => void db.once(job).commit(events)][job.version]!(), { untilEnd: true });
-  assert.match(warnings.join('\n'), /^.*returned false.*\n.*returned events.*\n.*the id of a job.*\n.*await it$/);
+  const handle = (job: Job) =>
+    [() => false, () => events, () => db.once(job.id), () => void db.once(job).commit(events)][job.sequence]!();
+  await db.work('g', handle, { untilEnd: true, onError() {} });
+  const reasons = (await list(db.parked('g'))).map((job) => job.reason).sort();
+  assert.match(reasons.join('\n'), /^.*returned events.*\n.*returned false.*$/);
+  assert.deepEqual([await db.version('b'), warnings.length], [0, 1]);
+  assert.match(warnings.join(), /the id of a job/);
+  await db.work('lenient', handle, { untilEnd: true, strict: false });
+  assert.equal((await db.groupState('lenient')).parked, 0);
   await assert.rejects(db.work('g', () => {}, { untilEnd: true, signal: AbortSignal.abort() }), { name: 'AbortError' });
 });
 
@@ -160,35 +167,46 @@ test('a step stays taken after an unknown outcome', async (t) => {
   await assert.rejects(once.commit([{ stream: 'a', name: 'Rejected' }]), /is taken by an earlier call/);
 });
 
-test('a state that an older shape has made NaN gets a warning', async (t) => {
+test('a state that an older shape has made NaN is refused', async (t) => {
   const [node] = await Server.cluster(t, 1);
-  const [db, warnings] = [open(t, node!.url), warningsOf(t)];
+  const db = open(t, node!.url);
   const aggregate = new Aggregate({ initial: { sums: [0] }, evolve: ({ sums }, e) => ({ sums: [sums[0]! + (e.data as { cents: number }).cents] }) });
   await db.append('account-1', 'Paid', { cents: 5 });
   await db.load('account-1', aggregate);
-  assert.equal(warnings.length, 0);
   await db.append('account-1', 'Paid', { euros: 5 });
-  await db.load('account-1', aggregate);
-  assert.match(warnings.join(), /a state has NaN.*account-1/);
+  await assert.rejects(db.load('account-1', aggregate), /a state has NaN.*account-1/);
+  assert.deepEqual((await db.load('account-1', aggregate, { strict: false })).state, { sums: [NaN] });
 });
 
-test('content that was built from a parsed body gets a warning', (t) => {
-  const warnings = warningsOf(t);
+test('content that was built from a parsed body is refused', (t) => {
   const once = open(t, '127.0.0.1:1').once(randomUUID());
   once.withContent(`/pay${JSON.stringify({ cents: 1 })}`);
-  assert.deepEqual(warnings, []);
-  once.withContent('/pay[object Object]');
-  assert.match(warnings.join(), /different requests look like repeats; .*raw body/);
+  once.withContent(Buffer.from('/pay[object Object]'));
+  assert.throws(() => once.withContent('/pay[object Object]'), /different requests look like repeats; .*raw body/);
 });
 
-test('two aggregates that share a revision get a warning, and equal ones get none', async (t) => {
+test('an aggregate does not load the snapshot of another, but that of an equal one', async (t) => {
   const db = open(t, (await Server.start(t)).url);
-  const warnings = warningsOf(t);
-  const count = () => new Aggregate({ initial: 0, evolve: (n) => n + 1, snapshot });
+  const count = () => new Aggregate({ initial: () => ({ n: 0, id: randomUUID() }), evolve, snapshot });
   const other = new Aggregate({ initial: 0, evolve: (n) => n + 100, snapshot });
-  for (const [stream, aggregate] of [['a', count()], ['a', count()], ['b', other]] as const) await db.load(stream, aggregate);
-  assert.deepEqual(warnings, []);
-  for (const aggregate of [other, other]) await db.load('a', aggregate);
-  assert.equal(warnings.length, 1);
-  assert.match(warnings.join(), /both have "test-1" on the stream "a": give each a new revision/);
+  await db.append('a', 'Added');
+  await db.decideStream('a', () => [], { aggregate: count() });
+  for (const aggregate of [count(), count().at(0)]) await db.load('a', aggregate);
+  await db.load('b', other);
+  await assert.rejects(db.load('a', other), /both have "test-1" on the stream "a": give each a new revision/);
+});
+
+test('each duration takes a unit', async (t) => {
+  const db = new SierraDB((await Server.start(t)).url, { patience: { minutes: 1 } });
+  t.after(() => db.close());
+  await db.waitForCluster({ minutes: 1 });
+  await db.createGroup('g', { from: START, timeout: { seconds: 20 } });
+  assert.equal((await db.groups())[0]!.timeout, 20_000);
+  await db.updateGroup('g', { timeout: { minutes: 1 } });
+  assert.equal((await db.groups())[0]!.timeout, 60_000);
+  await db.append('a', 'Placed');
+  const stop = new AbortController();
+  const how = { delay: { hours: 2 }, maxLease: { minutes: 5 }, signal: stop.signal, onError: () => stop.abort() };
+  await db.work('g', () => new Error(), how);
+  assert.equal(Math.round((await list(db.pending('g')))[0]!.due / 3_600_000), 2);
 });

@@ -29,7 +29,7 @@ test('each exported class takes the instances of another copy, and no others', (
 });
 
 test('a client serves the program of another copy', async (t) => {
-  const db = new first.SierraDB((await Server.start(t)).url, { strict: true });
+  const db = new first.SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
   await db.append('{a}1', 'Placed', { id: 2n ** 62n + 1n });
   await assert.rejects(db.append('{a}1', 'Placed', null, { expected: 'empty' }), second.WrongVersion);

@@ -10,7 +10,7 @@ import { Host } from '../src/spread.js';
 import { folder, Server, tool, wire } from './server.js';
 
 function client(t: TestContext, url: string): SierraDB {
-  const db = new SierraDB(url, { strict: true });
+  const db = new SierraDB(url);
   t.after(() => db.close());
   return db;
 }

@@ -1,26 +1,34 @@
 // What a program without types can get wrong. Nothing of it may be sent, so no server is needed.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { SierraDB, since } from '../src/index.js';
+import { IGNORE, SierraDB, since, sqlite } from '../src/index.js';
+import { migrated } from './server.js';
 
 const url = 'redis://127.0.0.1:1';
 
 test('mistakes in options are refused', async () => {
   const db = new SierraDB(url);
   db.close(); // what passes the checks fails in another way
+  const model = (more: object) => db.readModel('m', sqlite(migrated()), { apply() {}, onForgotten: IGNORE, ...more });
   const mistakes: [() => unknown, RegExp][] = [
     [() => new SierraDB(url, { ssl: true } as never), /^ssl is not known: it is called tls$/],
     [() => new SierraDB(url, { username: 'app' } as never), /it is called user$/],
     [() => new SierraDB(url, 'secret' as never), /^SierraDB takes .* got a value of type string$/],
     [() => new SierraDB({ url } as never), /^SierraDB takes the addresses as one string/],
     [() => new SierraDB(url, { strict: 'false' } as never), /^strict must be true or false/],
-    [() => new SierraDB(url, { patience: '30s' } as never), /^patience must be a number of milliseconds/],
-    [() => new SierraDB(url, { strict: true, ssl: false } as never), /it is called tls$/],
+    [() => new SierraDB(url, { strict: false }), /^strict can't be false: .* to the call/],
+    [() => new SierraDB(url, { url } as never), /^url is not known: SierraDB takes/],
+    [() => db.updateGroup('mail', { tries: 3, prefix: 'order-' } as never), /^prefix is not known/],
+    [() => model({ exhaustive: false }), /ignoreOthers\(\)$/],
+    [() => model({ createTable: true }), /CHECKPOINT_TABLE_SQL$/],
+    [() => model({ onForgotten: undefined }), /onForgotten, as a function or as IGNORE$/],
+    [() => new SierraDB(url, { patience: '30s' } as never), /^patience needs a unit/],
+    [() => new SierraDB(url, { ssl: false } as never), /it is called tls$/],
     [() => db.append('a', 'Stored', 1, { expected: Promise.resolve(1) as never }), /EXPECTED_VERSION is a Promise.*await it/],
     [() => db.read('a', { backwards: true } as never).next(), /^the version comes before the options/],
     [() => db.follow({ prefix: 'a' } as never, { untilEnd: true }).next(), /^the position comes before the options/],
     [() => db.follow('', { prefix: ['a', 'b'] as never, untilEnd: true }).next(), /the value of PREFIX is an array/],
-    [() => db.decide('{s}', {}, () => [], { lenient: true } as never), /decide takes \{ cache, last, strict \}/],
+    [() => db.decide('{s}', {}, () => [], { lenient: true } as never), /decide takes \{ cache, last, allowDeleted, strict \}/],
     [() => db.createGroup('mail', { from: new Date() as never }), /pass since\(date\)/],
     [() => db.follow('', { signal: new AbortController() as never }).next(), /pass its signal/],
     [() => db.trim('a', { keep: 1, dryRun: true } as never), /^trim has no dry run/],
@@ -50,28 +58,9 @@ test('mistakes in options are refused', async () => {
   for (const [call, message] of mistakes) await assert.rejects(Promise.resolve().then(call), { name: 'TypeError', message });
 });
 
-test('other names get one warning, and the call goes on', async (t) => {
-  const warn = t.mock.method(process, 'emitWarning', () => {});
-  const settings = { url, patience: 1000 };
-  new SierraDB(url, settings).close();
-  const db = new SierraDB(url, settings);
-  db.close();
-  await assert.rejects(db.updateGroup('mail', { tries: 3, prefix: 'order-' } as never), { code: 'CLOSED' });
-  await assert.rejects(db.append('a', 'Stored', 1, { version: 3 } as never), { code: 'CLOSED' });
-  assert.deepEqual(
-    warn.mock.calls.map((call) => String(call.arguments[0]).split(':')[0]),
-    ['SierraDB ignores url', 'updateGroup ignores prefix', 'append ignores version'],
-  );
-});
-
-test('a wrong name that asks for nothing gets only a warning', async (t) => {
-  const warn = t.mock.method(process, 'emitWarning', () => {});
-  const db = new SierraDB(url, { ssl: false, username: undefined, tls_ca: null } as never);
-  db.close();
-  await assert.rejects(db.read('a', undefined, { reverse: false } as never).next(), { code: 'CLOSED' });
-  await assert.rejects(db.createGroup('mail', { start: 0 } as never), /it is called from$/);
-  assert.deepEqual(
-    warn.mock.calls.map((call) => String(call.arguments[0]).split(':')[0]),
-    ['SierraDB ignores ssl', 'SierraDB ignores username', 'SierraDB ignores tls_ca', 'read ignores reverse'],
-  );
+test('the options that were the safe choice are still accepted', (t) => {
+  const db = new SierraDB(url, { strict: true });
+  t.after(() => db.close());
+  const safe = { exhaustive: true, createTable: false };
+  assert.ok(db.readModel('m', sqlite(migrated()), { apply() {}, onForgotten: IGNORE, ...safe }));
 });

@@ -27,6 +27,25 @@ test('a request and its failing handler', async (t) => {
   assert.deepEqual([handler!.attributes['messaging.operation.name'], handler!.attributes['error.type']], ['process', 'WRONGVER']);
 });
 
+test('a span has the text of an error only on request', async (t) => {
+  const { url } = await Server.start(t);
+  for (const logErrorTexts of [false, true]) {
+    const db = new SierraDB(url, { tracing, logErrorTexts });
+    t.after(() => db.close());
+    await db.append('a', 'Placed');
+    await db.createGroup(`g-${logErrorTexts}`, { from: START, tries: 1 });
+    spans.reset();
+    const decider = () => assert.fail('secret\n    at secret (secret.js:1:1)');
+    await db.work(`g-${logErrorTexts}`, () => db.decideStream('a', decider), { untilEnd: true, onError() {} });
+    const texts = spans.getFinishedSpans().map((span) => JSON.stringify([span.status, span.events, span.attributes]));
+    assert.ok(texts.length >= 2);
+    for (const text of texts) {
+      assert.equal(text.includes('secret'), logErrorTexts);
+      assert.match(text, /AssertionError at otel/);
+    }
+  }
+});
+
 test('a traceparent that W3C forbids begins a trace', async () => {
   const ids = `${'a'.repeat(32)}-${'b'.repeat(16)}-01`;
   for (const [traceparent, isValid] of [[`00-${ids}`, true], [`01-${ids}-x`, true], [`00-${ids}-x`, false], [`ff-${ids}`, false]] as const) {

@@ -13,7 +13,7 @@ const key = '550e8400-e29b-41d4-a716-446655440000';
 const many = (count: number, name: string) => Array.from({ length: count }, () => ({ stream: 'a', name }));
 
 function client(t: TestContext, url: string): SierraDB {
-  const db = new SierraDB(url, { strict: true });
+  const db = new SierraDB(url);
   t.after(() => db.close());
   return db;
 }

@@ -3,12 +3,13 @@ import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import { test, type TestContext } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { Database } from 'node-sqlite3-wasm';
-import { postgres, SierraDB, sqlite, type ReadModel } from 'sierradb';
-import { Server, warningsOf } from './server.js';
+import { IGNORE, postgres, SierraDB, sqlite, type ReadModel } from 'sierradb';
+import { migrated, Server, warningsOf } from './server.js';
+
+const onForgotten = IGNORE;
 
 async function withOneEvent(t: TestContext): Promise<SierraDB> {
-  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
   await db.append('a', 'One');
   return db;
@@ -22,10 +23,12 @@ test('a statement that a handler does not await is not committed', async (t) => 
   };
   const pool = { totalCount: 0, query, connect: () => Promise.resolve(Object.assign(new EventEmitter(), { query, release() {} })) };
   const model = (await withOneEvent(t)).readModel('m', postgres(pool), {
+    onForgotten,
     apply: (sql) => void sql.query('first').then(() => sql.query('second')).catch(() => sent.push('refused')),
   });
   await assert.rejects(model.catchUp(), /STUCK .*await each statement/);
-  assert.deepEqual(['first', 'refused', 'second', 'COMMIT'].filter((text) => sent.includes(text)), ['first', 'refused']);
+  assert.deepEqual(['first', 'refused', 'second', 'COMMIT'].filter((text) => sent.some((one) => one.endsWith(text))),
+    ['first', 'refused']);
   assert.throws(() => postgres({ query } as typeof pool), /takes a Pool/);
 });
 
@@ -38,7 +41,7 @@ test('waits share a probe, but none that began before them', async (t) => {
     if (probes === 1) queueMicrotask(() => later.push(...Array.from({ length: 16 }, () => model.wait())));
     return [];
   };
-  const model: ReadModel = db.readModel('m', sqlite({ exec() {}, prepare: () => ({ all }) }), { prefix: 'other-', apply() {} });
+  const model: ReadModel = db.readModel('m', sqlite({ exec() {}, prepare: () => ({ all }) }), { prefix: 'other-', apply() {}, onForgotten });
   await model.wait();
   await setImmediate();
   assert.equal(probes, 2);
@@ -49,20 +52,72 @@ test('a handler for SQLite must not be async', async (t) => {
   const db = await withOneEvent(t);
   const sent: string[] = [];
   const file = sqlite({ exec: (text: string) => sent.push(text), prepare: () => ({ all: () => [{ count: 1 }] }) });
-  assert.throws(() => db.readModel('m', file, { apply: async () => await setImmediate() }), /must not be async/);
-  await assert.rejects(db.readModel('m', file, { apply: () => setImmediate() }).run(), /must not be async/);
+  assert.throws(() => db.readModel('m', file, { onForgotten, apply: async () => await setImmediate() }), /must not be async/);
+  await assert.rejects(db.readModel('m', file, { onForgotten, apply: () => setImmediate() }).run(), /must not be async/);
   assert.equal(sent.at(-1), 'ROLLBACK');
 });
 
-test("the log of a stuck model has the database's own error", async (t) => {
-  const db = await withOneEvent(t);
+test("the log of a stuck model has the code of the database's error, and its text only on request", async (t) => {
+  const { url } = await Server.start(t);
   const warnings = warningsOf(t);
   const apply = () => {
-    throw new Error('Failed query: insert', { cause: new Error('invalid byte sequence') });
+    throw new Error('Failed query: secret', { cause: Object.assign(new RangeError('secret'), { code: '23505' }) });
   };
-  await assert.rejects(db.readModel('m', sqlite(new Database()), { apply }).catchUp(), { code: 'STUCK' });
-  assert.equal(warnings.length, 1);
-  assert.match(warnings[0]!, /Failed query: insert.*caused by Error: invalid byte sequence/s);
+  for (const logErrorTexts of [false, true]) {
+    const db = new SierraDB(url, { logErrorTexts });
+    t.after(() => db.close());
+    await db.append('a', 'One');
+    const isStuck = (e: Error) => /^STUCK .*23505/.test(e.message) && !e.message.includes('secret');
+    await assert.rejects(db.readModel('m', sqlite(migrated()), { apply, onForgotten }).catchUp(), isStuck);
+    const [line = '', ...more] = warnings.splice(0);
+    assert.match(line, /Error at read-models\.test\.js:\d+, caused by RangeError at \S+ \(23505\)/);
+    assert.deepEqual([line.includes('secret'), line.includes('logErrorTexts'), more],
+      [logErrorTexts, !logErrorTexts, []]);
+  }
+});
+
+test('a model without its table applies nothing', async (t) => {
+  warningsOf(t);
+  const file = migrated();
+  file.exec('DROP TABLE sierradb_checkpoints');
+  const model = (await withOneEvent(t)).readModel('m', sqlite(file), { apply: () => assert.fail(), onForgotten });
+  await assert.rejects(model.catchUp(), /NOCHECKPOINT .*rebuild.*CREATE TABLE/);
+});
+
+test('a model and its waiters fail at a trim, even behind many events', async (t) => {
+  warningsOf(t);
+  const db = await withOneEvent(t);
+  await db.appendAll([...Array<string>(150).fill('b{a}'), 'c{a}'].map((stream) => ({ stream, name: 'Two' })));
+  await db.trim('c{a}', { keep: 0 });
+  const database = sqlite(migrated());
+  let count = 0;
+  const counting = { apply: () => count++, onForgotten };
+  const model = db.readModel('m', database, counting);
+  for (const call of [() => model.catchUp(), () => model.run(), () => model.lag(), () => model.wait({ minutes: 1 })]) {
+    await assert.rejects(call, { name: 'IncompleteHistory', message: /"c\{a\}".*allowDeleted/ });
+  }
+  assert.equal(count, 0);
+  await db.readModel('m', database, { ...counting, allowDeleted: true }).catchUp();
+  assert.equal(count, 151);
+});
+
+test('a trim of events that another instance has just applied stops nobody', async (t) => {
+  warningsOf(t);
+  const db = await withOneEvent(t);
+  const file = migrated();
+  const projection = { apply() {}, onForgotten };
+  await db.readModel('m', sqlite(file), projection).catchUp();
+  await db.trim('a', { keep: 0 });
+  let staleReads = 0;
+  const prepare = (query: string) => ({
+    all: () => (query.includes('MAX(position)') && staleReads-- > 0 ? [{ position: null }] : file.all(query)),
+  });
+  const late = db.readModel('m', sqlite({ exec: (text: string) => file.exec(text), prepare }), projection);
+  for (const [reads, call] of [[1, () => late.wait()], [1, () => late.lag()], [2, () => late.catchUp()]] as const) {
+    staleReads = reads;
+    await call();
+    assert.ok(staleReads < 0);
+  }
 });
 
 test('an outage of the database logs one line', async (t) => {
@@ -71,7 +126,7 @@ test('an outage of the database logs one line', async (t) => {
   const refused = Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' });
   const errors = [Object.assign(new AggregateError([refused]), { code: refused.code }), new Error('Connection terminated unexpectedly', { cause: refused }), refused];
   const pool = { totalCount: 0, query() {}, connect: () => Promise.reject(errors.shift()!) };
-  await assert.rejects(db.readModel('m', postgres(pool), { apply() {} }).catchUp(), refused);
+  await assert.rejects(db.readModel('m', postgres(pool), { apply() {}, onForgotten }).catchUp(), refused);
   assert.deepEqual(warnings, ['the read model m will try again: Error: connect ECONNREFUSED']);
 });
 
@@ -85,7 +140,7 @@ test('each wait for a full pool keeps its timeout, and then names the remedy', a
     await released;
     return Object.assign(new EventEmitter(), { query, release() {} });
   };
-  const model = db.readModel('m', postgres(Object.assign(pool, { connect })), { prefix: 'other-', apply() {} });
+  const model = db.readModel('m', postgres(Object.assign(pool, { connect })), { prefix: 'other-', apply() {}, onForgotten });
   const first = model.wait({ minutes: 1 });
   await asked;
   const now = performance.now.bind(performance);

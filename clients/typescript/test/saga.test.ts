@@ -14,7 +14,7 @@ import { createGroups, handlers, pay, type Bank } from '../examples/saga.js';
 import { list, Server } from './server.js';
 
 test('the bank keeps the money of exactly the payments that end as Charged', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url, { strict: true, correlationTag: true });
+  const db = new SierraDB((await Server.start(t)).url, { correlationTag: true });
   t.after(() => db.close());
   const kept = new Map<string, number>();
   const asked = new Set<string>();

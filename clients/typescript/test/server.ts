@@ -7,7 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import type { SierraDB } from 'sierradb';
+import { Database } from 'node-sqlite3-wasm';
+import { CHECKPOINT_TABLE_SQL, type SierraDB } from 'sierradb';
 
 const binary = process.env.SIERRADB ?? 'sierradb';
 
@@ -147,6 +148,13 @@ export async function list<T>(items: AsyncIterable<T>): Promise<T[]> {
   const all: T[] = [];
   for await (const item of items) all.push(item);
   return all;
+}
+
+/** A database of SQLite in memory, with the table of checkpoints. */
+export function migrated(): Database {
+  const file = new Database();
+  file.exec(CHECKPOINT_TABLE_SQL);
+  return file;
 }
 
 /** The warnings of the client during a test, each with its detail. */

@@ -9,7 +9,7 @@ import { list, Server } from './server.js';
 type Cart = { ItemAdded: { sku: string }; Emptied: null };
 
 test('append and read', async (t) => {
-  const db = new SierraDB<Cart>((await Server.start(t)).url, { strict: true });
+  const db = new SierraDB<Cart>((await Server.start(t)).url);
   t.after(() => db.close());
   assert.equal(await db.append('cart-a', 'ItemAdded', { sku: 'tea' }, { expected: 'empty' }), 0);
   assert.equal(await db.append('cart-a', 'Emptied', null, { expected: 0, metadata: { by: 'ann' } }), 1);
@@ -24,7 +24,7 @@ test('append and read', async (t) => {
 
 // What was read of a stream that has no events is undefined, and only one of two writers may begin it.
 test('expected', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
   const writers = await Promise.allSettled(['ann', 'bob'].map(async (by) => {
     const expected = await db.version('order-7');
@@ -36,7 +36,7 @@ test('expected', async (t) => {
 });
 
 test('time', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
   const time = new Date('2019-03-31T01:59:59.999Z');
   await db.append('old', 'Imported', null, { time });
@@ -48,7 +48,7 @@ test('time', async (t) => {
 });
 
 test('append all', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
   const [order, invoice] = ['order-{9}', 'invoice-{9}'];
   assert.deepEqual(await db.appendAll([{ stream: order, name: 'Placed' }, { stream: invoice, name: 'Issued' }, { stream: order, name: 'Paid', expected: 0 }]), [0, 0, 1]);
@@ -58,7 +58,7 @@ test('append all', async (t) => {
 
 test('wrong arguments', async (t) => {
   const { url } = await Server.start(t);
-  const [db, wrong] = [new SierraDB(url, { strict: true }), new SierraDB(url.replace('//', '//bob:x@'))];
+  const [db, wrong] = [new SierraDB(url), new SierraDB(url.replace('//', '//bob:x@'))];
   t.after(() => [db, wrong].map((client) => client.close()));
   await assert.rejects(db.append(undefined as unknown as string, 'Stored'), TypeError);
   await assert.rejects(db.append('a', 'Stored', () => {}), TypeError);

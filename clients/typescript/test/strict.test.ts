@@ -6,8 +6,8 @@ import { list, Server, wire } from './server.js';
 
 const seat = { prefixes: ['{s}'], items: [{ tags: ['seat'] }] };
 
-function open(t: TestContext, url: string, strict = true): SierraDB {
-  const db = new SierraDB(url, { strict, patience: 60_000 });
+function open(t: TestContext, url: string): SierraDB {
+  const db = new SierraDB(url, { patience: 60_000 });
   t.after(() => db.close());
   return db;
 }
@@ -25,38 +25,28 @@ test('a dry run names streams and policies', async (t) => {
 });
 
 test('an age needs its unit', async (t) => {
-  const warn = t.mock.method(process, 'emitWarning', () => {});
-  const { url } = await Server.start(t);
-  const strict = open(t, url);
-  const lenient = open(t, url, false);
+  const strict = open(t, (await Server.start(t)).url);
   const likeTemporal = Object.create({ months: 1, days: 2 }) as object;
   for (const maxAge of [86_400, '30d', { day: 30 }, { months: 1 }, likeTemporal, {}, new Date(), null]) {
     await assert.rejects(strict.keep('a-', { maxAge } as never), /maxAge needs a unit/);
   }
   await assert.rejects(strict.keep('a-', { maxAge: { days: NaN, hours: 1 } }), /maxAge.days must be a number/);
-  await assert.rejects(lenient.keep({ stream: 'a-1' }, { maxAge: 86_400 }), /maxAge needs a unit/);
+  await assert.rejects(strict.keep('a-', { maxAge: 86_400 as never, strict: false }), /maxAge needs a unit/);
   await strict.keep({ prefix: 'a-' }, { maxAge: { days: 1, hours: 0.5 } });
-  await lenient.keep('b-', { maxAge: 3000, strict: false });
-  assert.equal(warn.mock.callCount(), 0);
-  for (const maxAge of [4000, 5000]) await lenient.keep('b-', { maxAge });
-  assert.equal(warn.mock.callCount(), 1);
-  assert.match(String(warn.mock.calls[0]!.arguments[0]), /^maxAge has no unit; 4000 counts as milliseconds/);
   for (const target of [{ prefix: 'a-', maxLength: 1 }, { prefix: 'a-', stream: 'a-1' }, { stream: undefined }, undefined]) {
-    await assert.rejects(lenient.keep(target as never), /either \{ prefix \} or \{ stream \}/);
+    await assert.rejects(strict.keep(target as never), /either \{ prefix \} or \{ stream \}/);
   }
-  await assert.rejects(lenient.keep('a-', new Date() as never), /keep takes/);
-  assert.deepEqual((await strict.policies()).map((policy) => policy.maxAge?.milliseconds), [88_200_000, 5000]);
+  await assert.rejects(strict.keep('a-', new Date() as never), /keep takes/);
+  assert.deepEqual((await strict.policies()).map((policy) => policy.maxAge?.milliseconds), [88_200_000]);
 });
 
-test('a likely mistake throws in a strict client, and otherwise gets one warning', async (t) => {
-  const warn = t.mock.method(process, 'emitWarning', () => {});
+test('a likely mistake is refused', async (t) => {
   const { url } = await Server.start(t);
   const strict = open(t, url);
-  const lenient = open(t, url, false);
   const mistakes: [(db: SierraDB) => Promise<unknown>, RegExp][] = [
-    [(db) => db.append('a', 'Sold', 1, { unless: seat } as never), /unless is not known: append takes|append ignores unless/],
-    [(db) => db.appendAll([{ stream: 'a', name: 'Sold', version: 3 } as never]), /events\[0\].version is not known|appendAll ignores version/],
-    [(db) => list(db.readPartition(0, 0, 9, { stream: 'a' } as never)), /stream is not known|readPartition ignores stream/],
+    [(db) => db.append('a', 'Sold', 1, { unless: seat } as never), /unless is not known: append takes/],
+    [(db) => db.appendAll([{ stream: 'a', name: 'Sold', version: 3 } as never]), /events\[0\].version is not known/],
+    [(db) => list(db.readPartition(0, 0, 9, { stream: 'a' } as never)), /stream is not known/],
     [(db) => db.append('a', 'Sold', { expected: 3 }), /the options are the fourth argument/],
     [(db) => db.append('a', 'Sold', 1, { time: 1_790_000_000 }), /pass a Date/],
     [(db) => list(db.follow('', { prefix: 'order-*', untilEnd: true })), /no wildcard/],
@@ -72,24 +62,15 @@ test('a likely mistake throws in a strict client, and otherwise gets one warning
   await assert.rejects(strict.append('a', 'Sold', 1, { time: new Date(1.79e9) }), /lies in 1970/);
   assert.throws(() => open(t, `${url}?tls=true`), /pass them after the URL/);
   assert.equal(await strict.version('a'), undefined);
-  for (const [i, [mistake, message]] of mistakes.entries()) {
-    await mistake(lenient);
-    await mistake(lenient);
-    assert.equal(warn.mock.callCount(), i + 1);
-    assert.match(String(warn.mock.calls[i]!.arguments[0]), message);
-  }
   await strict.append('a', 'Counted', { expected: 3 }, {});
-  await strict.createGroup('g', { from: START, timeout: 30 });
-  assert.match(String(warn.mock.calls.at(-1)!.arguments[0]), /^timeout is less than a second/);
-  await strict.work('g', () => {}, { delay: 5, signal: AbortSignal.abort() });
-  assert.match(String(warn.mock.calls.at(-1)!.arguments[0]), /^delay is so short/);
+  await assert.rejects(strict.createGroup('g', { from: START, timeout: 30 }), /timeout is less than a second/);
+  await strict.createGroup('g', { from: START, timeout: { milliseconds: 30 } });
+  await assert.rejects(strict.work('g', () => {}, { delay: 5 }), /delay is so short/);
 });
 
 test('a call can say that a likely mistake is intended', async (t) => {
-  const warn = t.mock.method(process, 'emitWarning', () => {});
   const { url } = await Server.start(t);
   const strict = open(t, url);
-  const lenient = open(t, url, false);
   const mistakes: [(db: SierraDB, how: Strictness) => Promise<unknown>, RegExp][] = [
     [(db, how) => db.keep('a-', { maxLength: 9 }).then(() => db.keep('a-', { maxLength: undefined, ...how })), /its limits are undefined/],
     [(db, how) => db.find('{s}', { prefixes: ['log-{t}'] }, 0, how), /another hash tag/],
@@ -103,12 +84,9 @@ test('a call can say that a likely mistake is intended', async (t) => {
     [(db, how) => db.find('{s}', { items: [{ names: ['A', 'Order*'] }] }, 0, how), /event name is no wildcard/],
     [(db, how) => list(db.read('order-*', 0, how)), /stream id is no wildcard/],
   ];
-  for (const [i, [mistake, message]] of mistakes.entries()) {
+  for (const [mistake, message] of mistakes) {
     await assert.rejects(mistake(strict, {}), message);
     await mistake(strict, { strict: false });
-    await mistake(lenient, {});
-    assert.equal(warn.mock.callCount(), i + 1);
-    assert.match(String(warn.mock.calls[i]!.arguments[0]), message);
   }
   await assert.rejects(list(strict.pages('', { streams: ['a', 'order-*'], untilEnd: true })), /stream id is no wildcard/);
   await assert.rejects(strict.createGroup('g', { from: START, events: ['A,B'] }), /a comma does not separate/);
@@ -135,7 +113,7 @@ test('a new group takes 0 and an empty position for the start', async (t) => {
 });
 
 test('a destructive call refuses further arguments', async (t) => {
-  const db = open(t, (await Server.start(t)).url, false);
+  const db = open(t, (await Server.start(t)).url);
   await db.createGroup('g', { from: START });
   const untyped = db as unknown as Record<string, (...values: unknown[]) => Promise<unknown>>;
   const dry = { dryRun: true };

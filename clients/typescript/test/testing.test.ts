@@ -18,7 +18,7 @@ function setVariables(t: TestContext, variables: Record<string, string>): void {
   });
 }
 
-test('each test has a strict client of its own store, which ends with the test', async (t) => {
+test('each test has a client of its own store, which ends with the test', async (t) => {
   const dir = folder();
   setVariables(t, { TMPDIR: dir });
   for (const name of ['first', 'second']) {

@@ -2,12 +2,14 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { SierraDB, since } from 'sierradb';
+import { Decimal } from 'decimal.js';
+import { eventType, json, SierraDB, since } from 'sierradb';
+import { given } from 'sierradb/testing';
 import { bytesOf, valueOf } from '../src/values.js';
-import { list, Server, warningsOf } from './server.js';
+import { list, Server } from './server.js';
 
 test('data', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
   for (const data of [Buffer.from('17'), new Uint8Array([1, 255]), 'text', null, 2n ** 64n]) await db.append('a', 'Stored', data);
   const events = await list(db.read('a'));
@@ -26,8 +28,7 @@ type Table = {
 test('the table of times and numbers', async (t) => {
   const table = JSON.parse(readFileSync('../cases/values.json', 'utf8')) as Table;
   const { url } = await Server.start(t);
-  const warnings = warningsOf(t);
-  const db = new SierraDB(url, { strict: true });
+  const db = new SierraDB(url);
   t.after(() => db.close());
   const last = async () => (await list(db.read('a', undefined, { backwards: true, limit: 1 })))[0]!;
   for (const { text, milliseconds } of table.times) {
@@ -50,9 +51,9 @@ test('the table of times and numbers', async (t) => {
     assert.deepEqual(read.payload, payload);
     const { n } = read.data as { n: number | bigint };
     assert.equal(whole === undefined ? n : String(n), whole ?? Number(float), json);
-    const writer = new SierraDB(url, { strict: true }); // a client warns only once
-    await writer.append('a', 'Counted', { n }).finally(() => writer.close());
-    assert.equal(warnings.splice(0).length, ((await last()).data as { n: unknown }).n === n ? 0 : 1, json);
+    const isRefused = await db.append('a', 'Counted', { n }).then(() => false, () => true);
+    assert.equal(isRefused, typeof n === 'number' && /^\d{16,}$/.test(String(n)) && !Number.isSafeInteger(n), json);
+    assert.equal(((await last()).data as { n: unknown }).n, n, json);
   }
   for (const { name, before, repeat = '', times = 0, after = '', is_json } of table.payloads) {
     assert.equal(Buffer.isBuffer(valueOf(Buffer.from(before + repeat.repeat(times) + after))), !is_json, name);
@@ -60,17 +61,53 @@ test('the table of times and numbers', async (t) => {
   assert.ok(Array.isArray(valueOf(Buffer.from(`${'['.repeat(20_000)}9007199254740993${']'.repeat(20_000)}`))));
 });
 
-test('a value that comes back with another type gets a warning', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+test('data and metadata that JSON would change are refused', () => {
+  const masked = { name: 'Ada', password: 'secret', toJSON: () => ({ name: 'Ada' }) };
+  const failure = Object.assign(new Error('secret'), { code: 'E' });
+  const starred = { toJSON: () => '***' };
+  for (const part of [Buffer.from('a'), new Uint8Array(1), failure, () => 1, Symbol(), 1e18, masked, starred]) {
+    for (const fields of [{ data: { part } }, { metadata: { part } }]) {
+      assert.throws(() => given({ stream: 's', name: 'N', ...fields }), /STRICT: events\[0\]\.(meta)?data\.part /);
+      given({ stream: 's', name: 'N', ...fields, strict: false });
+    }
+    assert.throws(() => eventType('N', json<object>()).new('s', {}, { metadata: { part } }), /STRICT: metadata\.part /);
+  }
+  const page = new URL('https://a.example/');
+  const data = { at: new Date(0), id: 7n, net: new Decimal('1.5'), page, mark: new (class {})() };
+  const stored = { at: '1970-01-01T00:00:00.000Z', id: 7, net: '1.5', page: 'https://a.example/', mark: {} };
+  assert.deepEqual(given({ stream: 's', name: 'N', data })[0]!.data, stored);
+});
+
+test('a call stores the values that it has got, whatever the program changes afterwards', async (t) => {
+  const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
-  const warnings = warningsOf(t);
-  await db.append('a', 'Issued', { until: new Date(), customer: 7n }, { strict: false });
-  assert.deepEqual(warnings, []);
-  await db.append('a', 'Issued', { until: new Date() });
-  await db.once(randomUUID()).decideStream('a', () => [{ stream: 'a', name: 'Redeemed', data: { customers: [7n] } }]);
-  assert.equal(warnings.length, 2);
-  assert.match(warnings[0]!, /comes back as a string; convert data.until yourself, or declare the event with eventType/);
-  assert.match(warnings[1]!, /comes back as a number; convert events\[0\].data.customers\[0\] /);
+  const Noted = eventType('Noted', json<object>());
+  const [bytes, data, tags, time] = [Buffer.alloc(1), { n: 0 }, [''], new Date()];
+  const batch = [{ stream: '', name: 'N', data }];
+  const made = [];
+  const calls = [];
+  for (const n of [0, 1, 2]) {
+    bytes.write(`${n}`);
+    data.n = n;
+    tags[0] = `${n}`;
+    time.setTime(n);
+    batch[0] = { stream: 'once', name: 'N', data };
+    made.push(Noted.new('new', {}, { metadata: data, tags, time }));
+    calls.push(
+      db.once(randomUUID()).withContent('body').commit(batch),
+      db.append('append', 'N', bytes),
+      db.commit([{ stream: 'commit', name: 'N', data: bytes }]),
+      db.execute('EAPPEND', 'execute', 'N', 'PAYLOAD', bytes),
+    );
+  }
+  batch.length = 0;
+  await Promise.all([...calls, db.commit(made)]);
+  for (const stream of ['once', 'append', 'commit', 'execute']) {
+    assert.deepEqual((await list(db.read(stream))).map((e) => /\d/.exec(String(e.payload))?.[0]).sort(),
+      ['0', '1', '2']);
+  }
+  const stored = (await list(db.read('new'))).map((e): unknown[] => [e.metadata, e.tags, e.time.getTime()]);
+  assert.deepEqual(stored, [0, 1, 2].map((n) => [{ n }, [`${n}`], n]));
 });
 
 // What is read and stored again has the same digits. The type of a number follows from its size, not from its digits.
@@ -92,18 +129,26 @@ test('numbers', () => {
 
 // JSON.stringify makes null or {} of all this.
 test('what JSON has no place for', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
   const shared = { sum: -Infinity };
+  class Price {
+    currency = 'EUR';
+    readonly #cents = 500;
+    get cents() {
+      return this.#cents;
+    }
+  }
   for (const [data, fault] of [
     [{ items: new Map([['tea', 2]]), price: 1 }, 'data.items is a Map'],
     [{ price: NaN }, 'data.price is NaN'],
     [NaN, 'data is NaN'],
     [new Set([1]), 'data is a Set'],
-    [{ lines: [{ price: 1 }, { 'net price': Infinity }] }, 'data.lines[1]["net price"] is Infinity'],
+    [{ lines: [{ price: 1 }, { 'net price': Infinity }] }, 'data.lines[1].? is Infinity'],
     [{ first: { sum: 1 }, then: [shared] }, 'data.then[0].sum is -Infinity'],
     [{ at: new Date('yesterday') }, 'data.at is an invalid Date'],
     [{ total: Promise.resolve(1) }, 'data.total is a Promise'],
+    [{ price: new Price() }, 'data.price is an instance with private fields and no toJSON'],
     [() => {}, 'data is a function'],
   ] as [unknown, string][]) {
     const message = `${fault}, which JSON can't hold`;
@@ -126,7 +171,7 @@ test('what is no JSON', () => {
 
 // Programs without types have these habits from other clients.
 test('names that are not known', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());
   await assert.rejects(db.append('a', 'Stored', 1, { expectedVersion: 7 } as never), { message: 'expectedVersion is not known: it is called expected' });
   await assert.rejects(db.appendAll([{ stream: 'a', name: 'Stored', payload: 1 } as never]), { message: 'events[0].payload is not known: it is called data' });

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { format } from 'node:util';
 import { SierraError } from '../src/errors.js';
 import type { Ask } from '../src/groups.js';
 import { Mistakes } from '../src/mistakes.js';
@@ -27,6 +28,8 @@ type Case = Partial<Outcome> & {
   later?: number;
   parks?: boolean;
   returns?: boolean;
+  returns_events?: boolean;
+  log_error_texts?: boolean;
   panics?: boolean;
   release_fails?: boolean;
 };
@@ -44,7 +47,9 @@ function failureOf(c: Case, text: string): unknown {
 for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Case[]) {
   test(`worker: ${c.name}`, async (t) => {
     const got = outcome({});
-    const error = c.error ?? 'no such customer';
+    const error = c.error ?? 'secret';
+    const log = t.mock.method(console, 'error', () => {});
+    const logged = () => log.mock.calls.map((call) => format(...call.arguments)).join('\n');
     const warn = t.mock.method(process, 'emitWarning', () => {});
     let releaseFails = c.release_fails;
     let slow = false; // the handler has come to its slow event
@@ -65,7 +70,10 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
       if (name === 'EGFAIL') {
         const reason = words.at(-1) as string;
         got.reasons.push(numbers[0]!);
-        assert.ok(words.at(-2) === 'REASON' && Buffer.byteLength(reason) <= 1024 && reason.endsWith(error), reason);
+        assert.ok(words.at(-2) === 'REASON' && Buffer.byteLength(reason) <= 1024 && !reason.includes('secret'), reason);
+        if (c.parks) assert.ok(reason.endsWith(error), reason);
+        else assert.match(reason, c.returns_events ? /has returned events/ : /^\S+ at \S+$/);
+        assert.ok(logged().includes(reason), logged());
         if (words[1] === 'PARK') return got.parked.push(numbers[0]!);
         return (got.delayed = numbers[2]!);
       }
@@ -91,11 +99,12 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
     const ask = ((name, _group, ...words) => new Promise<unknown>((resolve) => resolve(answer(name, words)))) as Ask;
     const alive = setInterval(() => {}, 1000); // as a connection would keep the process alive
     t.after(() => clearInterval(alive));
-    const how = { signal: over.signal, onError: () => {}, ...(c.delay && { delay: c.delay }), ...(c.max_lease && { maxLease: c.max_lease }) };
+    const how = { signal: over.signal, strict: c.max_lease === undefined, ...(c.delay && { delay: c.delay }), ...(c.max_lease && { maxLease: c.max_lease }) };
     const slowAfter = () => (slow && !c.max_lease && c.released ? 0 : Infinity);
-    await work({ ask, aside: ask, mistakes: new Mistakes(true), slowAfter }, 'g', async (job) => {
+    await work({ ask, aside: ask, mistakes: new Mistakes(c.log_error_texts), slowAfter }, 'g', async (job) => {
       got.handled.push(job.version);
       if (c.fails?.includes(job.version)) {
+        if (c.returns_events) return [{ stream: 's', name: 'Billed', data: 'secret' }];
         const failure = failureOf(c, error.repeat(c.times ?? 1));
         if (c.returns) return failure;
         throw failure;
@@ -107,6 +116,7 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
       if (job.signal.aborted) got.told.push(job.version);
     }, how);
     assert.deepEqual(got, outcome(c));
+    assert.equal(logged().includes('secret'), c.log_error_texts ?? false);
     assert.equal(warn.mock.callCount(), 0);
   });
 }

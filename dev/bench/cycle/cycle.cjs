@@ -31,7 +31,7 @@ function typed() {
 
 /** @type {(url: string) => Cycle} */
 function withSierra(url) {
-  const db = new SierraDB(url, { strict: true });
+  const db = new SierraDB(url);
   const { aggregate, record } = process.env.BENCH_TYPED ? typed() : untyped();
   return async (stream) => {
     let count = 0;

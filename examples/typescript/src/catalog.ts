@@ -2,11 +2,12 @@
 import { eq, sql } from 'drizzle-orm';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { integer, pgTable, text } from 'drizzle-orm/pg-core';
-import { Forgotten, ignore, on, projection, type ReadModel, type SierraDB } from 'sierradb';
+import { CHECKPOINT_TABLE_SQL, Forgotten, ignore, on, projection, type ReadModel, type SierraDB } from 'sierradb';
 import { CourseOpened, CourseResized, CustomerRegistered, customersKey, idOf, prefixes, SeatPaid, SeatReleased, SeatReserved } from './events.js';
 import type { Storage } from './storage.js';
 
 export const migrations = [
+  CHECKPOINT_TABLE_SQL,
   'CREATE TABLE IF NOT EXISTS courses (id text PRIMARY KEY, title text, seats integer, cents integer, taken integer)',
   'CREATE TABLE IF NOT EXISTS customers (id text PRIMARY KEY, name text, email text)',
 ];
@@ -31,7 +32,7 @@ export function catalogOf<Tx>(db: SierraDB, { database, run, rows }: Storage<Tx>
     on(Forgotten, (tx, e) => run(tx, builder.delete(customers).where(eq(customers.id, idOf(e.stream))))),
     ignore(SeatPaid),
   );
-  const model = db.readModel('catalog', database, { exhaustive: true, ...cases });
+  const model = db.readModel('catalog', database, cases);
   // Each query first waits for the model, so that a caller sees its own writes.
   return {
     model,

@@ -20,8 +20,8 @@ let onSignal = (): void => process.exit(); // until there is something to finish
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => onSignal());
 
 const local = SIERRADB ? undefined : await localServer(data);
-const db = new SierraDB(local?.address ?? SIERRADB, { strict: true });
-await db.waitForCluster(60_000);
+const db = new SierraDB(local?.address ?? SIERRADB);
+await db.waitForCluster({ minutes: 1 });
 
 async function serve<Tx>(storage: Storage<Tx>): Promise<void> {
   const catalog = catalogOf(db, storage);

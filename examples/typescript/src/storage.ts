@@ -30,9 +30,12 @@ export function openSqlite(path: string, migrations: string[]): Storage<Sqlite.D
 
 export async function openPostgres(connectionString: string, migrations: string[]): Promise<Storage<Pick<pg.Pool, 'query'>>> {
   // Without a listener, a restart of PostgreSQL would end the process.
-  const poolOf = (max: number) => new pg.Pool({ connectionString, max }).on('error', (e) => console.error(`PostgreSQL: ${e.message}`));
+  const poolOf = (config: pg.PoolConfig) =>
+    new pg.Pool({ connectionString, ...config }).on('error', (e) => console.error(`PostgreSQL: ${e.message}`));
   // The model has a pool of its own, so that no number of requests can keep it from its work.
-  const [ofRequests, ofModel] = [poolOf(10), poolOf(3)];
+  const ofModel = poolOf({ max: 3 });
+  // The model notices by itself that a failover has left a connection silent, but a request needs a time limit.
+  const ofRequests = poolOf({ max: 10, query_timeout: 30_000 });
   // These statements are one transaction, whose lock lets several instances start at once.
   await ofRequests.query(['SELECT pg_advisory_xact_lock(1)', ...migrations].join(';'));
   const run = (tx: Pick<pg.Pool, 'query'>, statement: Statement) => {

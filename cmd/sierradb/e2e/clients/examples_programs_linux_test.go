@@ -70,7 +70,7 @@ const decisionOfREADME = "test/readme.ts"
 func saveDecisionOfREADME(t *testing.T, dir string) {
 	program := `import { Aggregate, eventType, evolver, on, SierraDB } from 'sierradb';
 		import { z } from 'zod';
-		const [db, requestId] = [new SierraDB(process.argv[2], { strict: true }), process.argv[3]!];
+		const [db, requestId] = [new SierraDB(process.argv[2]), process.argv[3]!];
 		` + e2e.Fenced(t, e2e.ReadPage(t, e2e.Readme), "ts") + "db.close();"
 	if err := os.WriteFile(filepath.Join(dir, decisionOfREADME), []byte(program), 0o600); err != nil {
 		t.Fatal(err)

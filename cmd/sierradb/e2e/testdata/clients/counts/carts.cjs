@@ -43,7 +43,7 @@ async function count(db, file) {
 }
 
 async function main([url, what, argument]) {
-  const db = new SierraDB(url, { strict: true });
+  const db = new SierraDB(url);
   if (what === 'count') await count(db, argument);
   else await Promise.all(Array.from({ length: writers }, () => fill(db, Math.floor(Number(argument) / writers))));
   db.close();

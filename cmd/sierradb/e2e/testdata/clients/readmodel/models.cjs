@@ -2,7 +2,8 @@
 const { createInterface } = require('node:readline');
 
 const [driver, folder] = process.argv.slice(2);
-const { SierraDB, batched, eventType, Forgotten, ignore, json, on, postgres, projection, sqlite } = require(folder);
+const { SierraDB, batched, eventType, Forgotten, ignore, IGNORE, ignoreOthers, on, postgres, projection, sqlite } =
+  require(folder);
 const blocks = driver === 'sqlite';
 const [databases, models] = [new Map(), new Map()];
 let db;
@@ -43,9 +44,10 @@ async function applyAsync(r, sql, events) {
 }
 
 function typed(r, applyBatch) {
-  const typeOf = (name) => eventType(name, json());
+  const typeOf = (name) => eventType(name, { decode: () => ({}) });
   const handle = r.handler ? (rows, e) => rows.push(e) : (sql, e) => applyBatch(sql, [e]);
-  const cases = projection([r.prefix], ignore(Forgotten, ...(r.ignored ?? []).map(typeOf)), ...r.cases.map((name) => on(typeOf(name), handle)));
+  const ignored = [ignore(Forgotten, ...(r.ignored ?? []).map(typeOf)), ...(r.ignore_others ? [ignoreOthers()] : [])];
+  const cases = projection([r.prefix], ...ignored, ...r.cases.map((name) => on(typeOf(name), handle)));
   return r.handler ? batched(cases, () => (blocks ? [] : Promise.resolve([])), (sql, rows) => applyBatch(sql, rows)) : cases;
 }
 
@@ -54,12 +56,10 @@ function defineOrders(r, database) {
   if (r.handler === 'orders') return orders(db, database);
   if (r.handler === 'simple') return simpleOrders(db, database);
   const run = (sql, name, text, ...values) => sql.query({ name, text, values }); // a prepared statement, as in the other drivers
-  return db.readModel('orders', database, {
-    exhaustive: true,
-    ...projection(['order-'], ignore(Viewed, Forgotten),
-      on(Placed, (sql, e) => run(sql, 'insert', 'INSERT INTO orders VALUES ($1, $2, 0)', e.stream, e.data.customer)),
-      on(ItemAdded, (sql, e) => run(sql, 'update', 'UPDATE orders SET cents = cents + $1 WHERE id = $2', e.data.cents, e.stream))),
-  });
+  return db.readModel('orders', database, projection(['order-'], ignore(Viewed, Forgotten),
+    on(Placed, (sql, e) => run(sql, 'insert', 'INSERT INTO orders VALUES ($1, $2, 0)', e.stream, e.data.customer)),
+    on(ItemAdded, (sql, e) =>
+      run(sql, 'update', 'UPDATE orders SET cents = cents + $1 WHERE id = $2', e.data.cents, e.stream))));
 }
 
 function define(r, database) {
@@ -67,14 +67,14 @@ function define(r, database) {
   const applyBatch = (sql, events) => (blocks ? applyBlocking : applyAsync)(r, r.stray ? database : sql, events);
   const untyped = {
     ...(r.handler ? { applyBatch } : { apply: (sql, e) => applyBatch(sql, [e]) }),
+    ...(!r.without_on_forgotten && { onForgotten: IGNORE }),
     ...(r.notices && { onForgotten: (sql, e) => execute(sql, `DELETE FROM ${r.model} WHERE stream = '${e.stream}'`) }),
     ...(r.tags ? { query: { prefixes: [r.prefix], items: [{ tags: r.tags }] } } : r.prefix && { prefix: r.prefix, events: r.names }),
   };
   models.set(r.model, db.readModel(r.model, (blocks ? sqlite : postgres)(database), {
     ...(r.cases ? typed(r, applyBatch) : untyped),
-    exhaustive: r.exhaustive,
     erased: r.erased,
-    createTable: !r.migrated,
+    allowDeleted: r.allow_deleted,
     idleTimeout: { milliseconds: r.millis },
   }));
 }
@@ -92,7 +92,7 @@ async function loop(r, pool) {
 
 const requests = {
   connect(r) {
-    db = new SierraDB(r.address, { strict: true });
+    db = new SierraDB(r.address);
   },
   close: () => db.close(),
   define,

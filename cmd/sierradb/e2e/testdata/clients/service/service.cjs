@@ -4,7 +4,7 @@ const { createInterface } = require('node:readline');
 const { SierraDB, Unknown, WrongVersion } = require(process.argv[2]);
 
 const [address, stream] = process.argv.slice(3);
-const db = new SierraDB(address, { strict: true });
+const db = new SierraDB(address);
 const [finish, stop] = [new AbortController(), new AbortController()];
 const finished = events.once(finish.signal, 'abort');
 

@@ -16,7 +16,7 @@ function addLine(text, { data: p, tags = [] }) {
 }
 
 async function main(address, stream, action) {
-  const db = new SierraDB(address, { strict: true });
+  const db = new SierraDB(address);
   await db.waitForCluster(60_000);
   if (action === 'write') {
     const [at, id] = [new Date('2026-03-01T14:30:00.123Z'), '550e8400-e29b-41d4-a716-446655440000'];

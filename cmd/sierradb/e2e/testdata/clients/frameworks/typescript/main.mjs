@@ -1,6 +1,7 @@
 // main.mjs ORM [nested | ADDRESS]: runs the read model of a recipe, and serves requests if it gets an address.
 import { createServer } from 'node:http';
 import pg from 'pg';
+import { IGNORE } from 'sierradb';
 import { database, sales } from './sales.js';
 import { db } from './shop.js';
 
@@ -18,7 +19,7 @@ if (argument === 'nested') { // adds one row for each event
     await inTransaction(orm, () => {});
     await inTransaction(orm, () => Promise.reject(refusal)).catch((e) => e === refusal || Promise.reject(new Error(e)));
   }
-  await db.readModel('nested', database, { events: ['Paid'], apply }).catchUp();
+  await db.readModel('nested', database, { events: ['Paid'], apply, onForgotten: IGNORE }).catchUp();
   process.exit();
 }
 if (argument) {

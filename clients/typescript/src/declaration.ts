@@ -1,0 +1,68 @@
+/** What the declaration of a codec tells about all its reads. */
+import { checkedJson, type Codec } from './codec.js';
+import { variationOf } from './variation.js';
+
+export type Declaration = {
+  /** Code of the program gets objects of the JSON, so a field in the result need not come from the stored one. */
+  isCustom: boolean;
+  /** A field that is not stored may get another value in each read. */
+  mayVary: boolean;
+  /** An option of a union that does not fit has still looked up its fields. */
+  hasUnion: boolean;
+};
+
+/** What is used of a schema of zod 4. */
+type Schema = { _zod: { def: Definition; innerType?: unknown; optin?: string } };
+type Definition = {
+  type: string;
+  shape?: object;
+  catchall?: Schema;
+  in?: Schema;
+  options?: Schema[];
+  discriminator?: string;
+  defaultValue?: unknown;
+};
+
+const schemasMax = 1000; // a lazy schema may make new ones for ever
+const objectTypes = ['object', 'record', 'any', 'unknown', 'custom', 'transform'];
+
+export const customCode: Declaration = { isCustom: true, mayVary: true, hasUnion: false };
+
+const isSchema = (value: unknown): value is Schema => (value as Partial<Schema> | undefined)?._zod?.def !== undefined;
+const known = new WeakMap<object, Declaration>();
+
+/** Call it at the first use of a codec, because a recursive schema is not complete before that. */
+export function declarationOf(codec: Codec<unknown>): Declaration {
+  if (!known.has(codec)) known.set(codec, examine(codec));
+  return known.get(codec)!;
+}
+
+function examine(codec: Codec<unknown>): Declaration {
+  if (codec === checkedJson) return { isCustom: false, mayVary: false, hasUnion: false };
+  const all = isSchema(codec) ? definitionsIn(codec) : [];
+  if (all.length === 0 || all.length >= schemasMax) return customCode;
+  const inputs = all.flatMap((one) => (one.in ? definitionsIn(one.in) : [])); // of transforms and codecs
+  const isCustom = inputs.some(({ type }) => objectTypes.includes(type));
+  const fillsGaps = inputs.some(({ type }) => ['optional', 'nullable', 'null', 'undefined'].includes(type));
+  const generates = (one: Definition) =>
+    one.type === 'catch' || ('defaultValue' in one && variationOf(one.defaultValue, () => one.defaultValue));
+  return {
+    isCustom,
+    mayVary: isCustom || fillsGaps || all.some(generates),
+    hasUnion: all.some(triesObjects),
+  };
+}
+
+const triesObjects = ({ options = [], discriminator }: Definition): boolean =>
+  discriminator === undefined && options.flatMap(definitionsIn).filter(({ type }) => type === 'object').length > 1;
+
+/** The definitions of a schema and of all its parts. */
+function definitionsIn(root: Schema): Definition[] {
+  const schemas = new Set([root]);
+  for (const { _zod: { def, innerType } } of schemas) {
+    if (schemas.size >= schemasMax) break;
+    const parts: unknown[] = [innerType, def.catchall, ...(Object.values(def.shape ?? def) as unknown[])];
+    for (const part of parts.flat().filter(isSchema)) schemas.add(part);
+  }
+  return [...schemas].map((schema) => schema._zod.def);
+}

@@ -1,0 +1,179 @@
+// Which stored fields count as read, and which values as stored, where a codec or an upcaster is code of the program.
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { test } from 'node:test';
+import { inspect } from 'node:util';
+import { eventType, json, Unreadable, type Codec, type EventTypeOptions } from 'sierradb';
+import { given } from 'sierradb/testing';
+import { z } from 'zod';
+
+type Fields = Record<string, number>;
+
+const stored = (data: unknown, metadata?: unknown) => given({ stream: 's', name: 'Paid', data, metadata })[0]!;
+
+/** The field that makes an event unreadable. */
+function faultOf<T>(codec: Codec<T>, data: unknown, options: EventTypeOptions<T> = {}, metadata?: unknown): string {
+  try {
+    eventType('Paid', codec, options as never).read(stored(data, metadata));
+    return '';
+  } catch (e) {
+    assert.ok(e instanceof Unreadable);
+    return /(has|new value in) the field [\w?]+/.exec(e.message)?.[0] ?? e.message;
+  }
+}
+
+test('a stored value does not become its default, however many events were right', () => {
+  const values = [
+    [0, 500], [1, 0], [true, false], ['EUR', 'USD'], [null, 500], [[], ['a']], [['a'], []], [null, { net: 1 }],
+  ];
+  for (const [usual, other] of values) {
+    const type = eventType('Paid', {
+      encode: (all: unknown[]) => all.map((credit) => ({ creditCents: credit })),
+      decode: (lines) => (lines as { credit?: unknown }[]).map((line) => line.credit ?? usual),
+    });
+    for (let i = 0; i < 300; i++) type.read(stored([{ creditCents: usual }]));
+    assert.throws(() => type.read(stored([{ creditCents: other }])), /has the field creditCents,/);
+  }
+});
+
+test('an upcaster reads what it asks for, and what its result depends on', () => {
+  const known = z.object({ cents: z.int() });
+  const upcasters: [(old: Fields) => object, boolean][] = [
+    [(old) => ({ cents: old.cents, fee: 0 }), false],
+    [(old) => ({ ...old, fee: 0 }), false],
+    [(old) => known.parse({ ...old }), false],
+    [(old) => known.parse(structuredClone(old)), false],
+    [(old) => ({ fee: 0, ...old }), true],
+    [(old) => ({ nested: structuredClone(old) }), true],
+    [(old) => ({ ...old, fee: old.fee! * 100 }), true],
+    [(old) => ({ cents: old.cents, isHigh: old.fee === 99 }), true],
+    [(old) => ({ highest: Math.max(...Object.values(old)) }), true],
+    [(old) => Object.entries(old).map(([kind, cents]) => ({ kind, cents })), true],
+  ];
+  for (const [upcast, reads] of upcasters) {
+    const fault = faultOf(json<object>(), { cents: 100, fee: 10 }, { schema: 2, upcasters: { 1: upcast } });
+    assert.equal(fault, reads ? '' : 'has the field fee', String(upcast));
+  }
+});
+
+test('a field that an upcaster passes on must be known, skippable or null', () => {
+  const codec = z.object({ cents: z.int(), fee: z.int() });
+  const options = { schema: 2, upcasters: { 1: (old: { cents: number }) => ({ ...old, fee: 0 }) } };
+  assert.equal(faultOf(codec, { cents: 1, note: 'a' }, options), 'has the field note');
+  assert.equal(faultOf(codec, { cents: 1, note: 'a' }, options, { $skippable: ['note'] }), '');
+  assert.equal(faultOf(codec, { cents: 1, note: null }, options), '');
+});
+
+test('code that changes its input changes neither the event nor the check', () => {
+  const upcast = (old: Fields) => {
+    old.cents = old.euros! * 100;
+    delete old.euros;
+    return old;
+  };
+  const type = eventType('Paid', json<Fields>(), { schema: 2, upcasters: { 1: upcast } });
+  const e = stored({ euros: 5 });
+  assert.deepEqual([type.read(e), type.read(e), e.data], [{ cents: 500 }, { cents: 500 }, { euros: 5 }]);
+});
+
+test('a field of another option of a union is not read', () => {
+  const union = z.union([z.object({ kind: z.literal('card'), fee: z.int() }), z.object({ kind: z.literal('cash') })]);
+  for (const codec of [union, union.transform((paid) => ({ paid }))] as Codec<unknown>[]) {
+    assert.equal(faultOf(codec, { kind: 'card', fee: 1 }), '');
+    assert.equal(faultOf(codec, { kind: 'cash', fee: 1 }), 'has the field fee');
+  }
+});
+
+test('a strict object passes over a skippable field', () => {
+  const codec = z.object({ lines: z.array(z.strictObject({ cents: z.int() })) });
+  assert.equal(faultOf(codec, { lines: [{ cents: 1, note: 'a' }] }), 'has the field note');
+  assert.equal(faultOf(codec, { lines: [{ cents: 1, note: 'a' }] }, {}, { $skippable: ['note'] }), '');
+});
+
+test('a name that every object inherits is no known field', () => {
+  for (const key of ['constructor', 'toString', '__proto__']) {
+    assert.equal(faultOf(z.object({}), Buffer.from(`{"${key}":{}}`)), `has the field ${key}`);
+  }
+});
+
+test('a codec may sort a long list, with few further calls', () => {
+  let calls = 0;
+  const lines = Array.from({ length: 500 }, (_, n) => ({ n }));
+  const decode = (all: unknown) => {
+    calls++;
+    return (all as Fields[]).map((line) => ({ ...line })).map(({ n }) => ({ seat: n })).reverse();
+  };
+  assert.deepEqual([faultOf({ decode }, lines), calls < 5], ['', true]);
+});
+
+test('a default that differs between reads makes the events unreadable that lack the field', () => {
+  const generated: [z.ZodType, unknown][] = [
+    [z.string().default(randomUUID), 'a'],
+    [z.coerce.date().default(() => new Date()), 5],
+    [z.number().default(Date.now), Date.now()],
+    [z.string().prefault(() => new Date().toISOString()), 'a'],
+    [z.string().nullish().transform((id) => id ?? randomUUID()), 'a'],
+  ];
+  for (const [extra, value] of generated) {
+    const codec = z.object({ lines: z.array(z.object({ extra })) });
+    assert.equal(faultOf(codec, { lines: [{ extra: value }] }), '');
+    for (let i = 0; i < 20; i++) {
+      assert.equal(faultOf(codec, { lines: [{}] }, { unread: '*' }), 'new value in the field extra');
+    }
+  }
+  assert.equal(faultOf(z.object({ tags: z.array(z.string()).default(() => ['none']) }), {}), '');
+  const upcasters = { 1: (old: { id?: string }) => ({ id: old.id ?? randomUUID() }) };
+  assert.equal(faultOf(z.object({ id: z.string() }), { id: 'a' }, { schema: 2, upcasters }), '');
+  assert.equal(faultOf(z.object({ id: z.string() }), {}, { schema: 2, upcasters }), 'new value in the field id');
+});
+
+test('a derived time is no default, even if it is the present millisecond', (t) => {
+  const now = Date.UTC(2026, 2, 31, 21, 30);
+  t.mock.method(Date, 'now', () => now);
+  assert.equal(faultOf({ decode: (data) => ({ ...(data as object), end: new Date(now) }) }, { minutes: 30 }), '');
+});
+
+test('an omission or a change is refused, unless the type declares it', () => {
+  class Login {
+    constructor(readonly user: string, readonly token?: string) {}
+  }
+  const masking = {
+    encode: (all: Login[]) => all.map(({ user }) => user),
+    decode: (all: unknown) => (all as string[]).map((user) => new Login(user)),
+  };
+  const lowering = z.object({ logins: z.array(z.object({ token: z.string().toLowerCase() })) });
+  const cases: [Codec<unknown>, unknown][] = [
+    [masking, [new Login('ada', 'secret')]],
+    [z.object({ user: z.string() }), { user: 'ada', token: 'secret' }],
+    [lowering, { logins: [{ token: 'SECRET' }] }],
+  ];
+  for (const [codec, data] of cases) {
+    assert.throws(() => eventType('Paid', codec).new('s', data), /token does not come back.*unstored$/);
+    assert.doesNotThrow(() => eventType('Paid', codec, { unstored: ['token'] }).new('s', data));
+  }
+});
+
+test('a codec that loses a private field is refused', () => {
+  class Money {
+    readonly #cents: number;
+    constructor(cents: number) {
+      this.#cents = cents;
+    }
+    get cents(): number {
+      return this.#cents;
+    }
+  }
+  const type = eventType('Paid', {
+    encode: (money: Money) => Math.floor(money.cents / 100),
+    decode: (euros) => new Money(Number(euros) * 100),
+  });
+  assert.equal(type.new('s', new Money(500)).data, 5);
+  assert.throws(() => type.new('s', new Money(550)), /would not be stored whole/);
+});
+
+test("a logger does not print a codec's error", () => {
+  const type = eventType('Paid', { decode: (data) => assert.fail(JSON.stringify(data)) });
+  const isHidden = (e: Error & { codecError: Error }) =>
+    !inspect(e, { showHidden: true, depth: null }).includes('secret') && e.codecError.message.includes('secret');
+  assert.throws(() => type.read(stored('secret')), isHidden);
+  assert.throws(() => type.new('s', 'secret' as never), isHidden);
+});
