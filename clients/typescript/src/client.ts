@@ -12,10 +12,12 @@ import { decideStream } from './decide-stream.js';
 import { millisecondsOf, type Duration } from './duration.js';
 import { behind, LATEST, type Batch, type Following, type Form, type Paging } from './follow.js';
 import * as forget from './forget.js';
-import { consumersOf, create, groupsOf, parkedOf, pendingOf, positionOf, stateOf, unpark, update } from './groups.js';
+import { consumersOf, create, groupsOf, parkedOf, pause, pendingOf, positionOf, stateOf, unpark, update } from './groups.js';
 import { streamPage } from './history.js';
 import { forgetStreams, type ForgetOptions } from './forget-stream.js';
-import type { Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, PendingEvent } from './groups.js';
+import type {
+  Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, Pause, PendingEvent,
+} from './groups.js';
 import type { Login, Word } from './link.js';
 import { isStrict, Mistakes, refuse, type Strictness } from './mistakes.js';
 import { ModelState, probeName } from './model-state.js';
@@ -52,6 +54,7 @@ export type ClientOptions = Login & Correlating & {
   strict?: boolean | undefined;
 };
 
+const briefPatience = 5000; // milliseconds for which a worker tries to pause its group
 const page = 1000; // events or streams that are asked for at once
 const clientOptions = [
   'strict', 'patience', 'user', 'password', 'tls', 'name', 'correlationTag', 'tracing', 'logErrorTexts',
@@ -498,6 +501,7 @@ export class SierraDB<E extends Events = Events> {
     const client: Client = {
       ask: (...words) => connection.askAsWorker(words, how.signal),
       aside: (...words) => aside.askOr(words, connection),
+      briefly: (...words) => this.#aside(briefPatience, 0, (own) => own.ask(words)),
       mistakes: this.#mistakes,
       tracing: this.#correlating.tracing,
     };
@@ -529,6 +533,21 @@ export class SierraDB<E extends Events = Events> {
     checkOptions('updateGroup', what, ['events', 'query', 'timeout', 'tries', 'onPark', 'strict']);
     checkFilter(this.#mistakes, what, what);
     await update((...words) => this.#shared.ask(words), group, what);
+  }
+
+  /**
+   * Stops the deliveries of a group until `resumeGroup`, or `until` an end. Workers may finish the jobs that they have.
+   * Of two pauses, the one with the later end holds.
+   */
+  async pauseGroup(group: string, options: Pause = {}): Promise<void> {
+    if (options instanceof Date) throw new TypeError('pauseGroup takes the end of a pause as { until }');
+    checkOptions('pauseGroup', options, ['until']);
+    await pause((...words) => this.#shared.ask(words), group, options);
+  }
+
+  /** Ends the pause of a group, if it has one. */
+  async resumeGroup(group: string): Promise<void> {
+    await this.#shared.ask(['EGROUP', 'RESUME', group]);
   }
 
   /** A position up to which a group has done or parked all events. Another group or `follow` with the same filter can begin there; see `refilter`. */

@@ -89,6 +89,7 @@ export function eventType<T>(name: string, codec: Codec<T>, options: EventTypeOp
       // The program may reuse its objects before it appends the event.
       if (all.length > 0 || more.tags) e.tags = [...new Set(all)];
       if (more.time instanceof Date) e.time = new Date(more.time);
+      if (more.due instanceof Date) e.due = new Date(more.due);
       if (more.metadata !== undefined) {
         const bytes = bytesOf(more.metadata, 'metadata', refuseChange(more));
         e.metadata = typeof bytes === 'string' ? parse(bytes) : bytes;

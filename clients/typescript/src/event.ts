@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import type { Word } from './link.js';
+import { dueKeyword, type Word } from './link.js';
 import { refuse, type Mistakes, type Strictness } from './mistakes.js';
 import { checkOptions } from './options.js';
 import { printable, valueOf } from './values.js';
@@ -20,6 +20,8 @@ export type Event<E extends Events = Events> = {
     name: N;
     version: number;
     time: Date;
+    /** An event without a due time lacks the field. */
+    due?: Date;
     /** A whole number beyond `Number.MAX_SAFE_INTEGER` is a `bigint`. */
     data: E[N];
     /** What is stored. `data` is what it means as JSON, or the payload itself if it is none. */
@@ -46,12 +48,14 @@ export type Expected = number | 'any' | 'exists' | 'empty' | undefined;
 /**
  * `expected` is 'any' if it is left out. Without an `id` the event gets one, without a `time` that of the server. A query
  * finds the event by its `tags`: up to 32, each 1 to 255 bytes of UTF-8 without NUL.
+ * A group with `after: DUE` delivers the event at the time `due`, or later. All other readers get it at once.
  */
 export type Options = {
   expected?: Expected;
   metadata?: unknown;
   id?: string;
   time?: Date | number;
+  due?: Date | number | undefined;
   tags?: readonly string[] | undefined;
 } & Keyed & Strictness;
 
@@ -77,6 +81,7 @@ export type Encoded = {
   id?: string | undefined;
   expected?: Expected;
   time?: number | undefined;
+  due?: number | undefined;
   payload?: string | Buffer | undefined;
   metadata?: string | Buffer | undefined;
   tags?: string[];
@@ -89,13 +94,14 @@ export function sent(e: Encoded): Sent {
   const expected = 'expected' in e ? (e.expected ?? 'empty') : 'any';
   const words: Word[] = [e.stream, e.name, 'EVENT_ID', id, 'EXPECTED_VERSION', expected];
   if (e.time !== undefined) words.push('TIMESTAMP', e.time);
+  if (e.due !== undefined) words.push(dueKeyword, e.due);
   if (e.payload !== undefined) words.push('PAYLOAD', e.payload);
   if (e.metadata !== undefined) words.push('METADATA', e.metadata);
   words.push(...tags.flatMap((tag) => ['TAG', tag]));
   return { id, expected, words, tagged: tags.length > 0 };
 }
 
-const eventOptions = ['expected', 'metadata', 'id', 'time', 'tags', 'partitionKey', 'strict'];
+const eventOptions = ['expected', 'metadata', 'id', 'time', 'due', 'tags', 'partitionKey', 'strict'];
 const readFields = ['stream', 'name', 'version', 'data', 'payload', 'rawMetadata', 'partition', 'sequence', 'position', 'more',
   'key', 'transaction', 'tries', 'receipt', 'cause', 'reason'];
 
@@ -148,9 +154,12 @@ export function checkData(data: unknown): void {
   }
 }
 
-export function milliseconds(time: Date | number): number {
-  const ms = Math.floor(Number(time));
-  if (!Number.isFinite(ms) || (!time && time !== 0)) throw new TypeError(`time is ${String(time)}, expected a Date or milliseconds since 1970`);
+/** `name` is that of the time in errors. */
+export function milliseconds(time: Date | number, name = 'time', round = Math.floor): number {
+  const ms = round(Number(time));
+  if (!Number.isFinite(ms) || (!time && time !== 0)) {
+    throw new TypeError(`${name} is ${String(time)}, expected a Date or milliseconds since 1970`);
+  }
   return ms;
 }
 
@@ -161,6 +170,7 @@ export type Stored = {
   event_name: Buffer;
   stream_version: number;
   timestamp: number;
+  due?: number;
   payload: Buffer;
   metadata: Buffer;
   tags?: Buffer[];
@@ -173,6 +183,7 @@ export type Stored = {
 /** An event whose payload and metadata are still only bytes. */
 export type Undecoded = Pick<Event, 'id' | 'stream' | 'name' | 'version' | 'time' | 'payload' | 'rawMetadata' | 'partition' | 'sequence' | 'position'> & {
   tags: string[] | undefined;
+  due: Date | undefined;
   key: string;
   transaction: string;
 };
@@ -189,6 +200,7 @@ export const undecoded = (e: Stored): Undecoded => ({
   sequence: e.partition_sequence,
   version: e.stream_version,
   time: new Date(e.timestamp),
+  due: e.due === undefined ? undefined : new Date(e.due),
   partition: e.partition_id,
   rawMetadata: e.metadata,
   payload: e.payload,
@@ -201,6 +213,7 @@ export function decoded<E extends Events>(e: Undecoded, more = false): Event<E> 
   const [data, metadata] = [valueOf(payload), valueOf(rawMetadata)];
   const read: Event = { more, id, stream, name, version, time, data, payload, metadata, rawMetadata, key, transaction, partition, sequence, position };
   if (tags) read.tags = tags;
+  if (e.due) read.due = e.due;
   return typeof data === 'bigint' || typeof metadata === 'bigint' ? printable(read) : read;
 }
 

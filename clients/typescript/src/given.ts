@@ -20,6 +20,7 @@ export function given(...events: New[]): Event[] {
       name,
       version,
       time: new Date(e.time ?? 0),
+      due: e.due === undefined ? undefined : new Date(e.due),
       payload: Buffer.from(e.payload ?? ''),
       rawMetadata: Buffer.from(e.metadata ?? ''),
       tags: tags.length > 0 ? tags : undefined,

@@ -1,27 +1,32 @@
 import { millisecondsOf, positiveMillisecondsOf, type Duration } from './duration.js';
 import { SierraError } from './errors.js';
-import { event, type Event, type Events, type Stored } from './event.js';
+import { event, milliseconds, type Event, type Events, type Stored } from './event.js';
 import { START } from './follow.js';
 import { narrowing, type Filter } from './selection.js';
 import type { Word } from './link.js';
 import { isStrict, refuse, type Mistakes, type Strictness } from './mistakes.js';
 import { itemsOf, type Query } from './query.js';
 
+/** As the `after` of a group: it delivers each event at its `due` time, and one without such a time at once. */
+export const DUE = 'due';
+
+type OnPark = 'hold' | 'overtake';
+
 /**
  * Which events a group wants, from which position on. A worker may be silent about its events for `timeout`,
  * 30 seconds. After `tries`, 5, an event is parked. With `after`, the group delivers each event only that long after
  * it was stored, which makes timeouts. That delay can't be changed, so `after: undefined` throws:
- * leave the option out for a group without one.
+ * leave the option out for a group without one. With `after: DUE`, it goes by the due time of each event.
  * `force` creates the group even if a retention policy deletes its events before `after` has passed.
  * A parked event holds back the later events of its stream, unless `onPark` is 'overtake'.
  */
 export type Group = Filter & {
   from?: string;
-  after?: Duration;
+  after?: Duration | typeof DUE;
   force?: boolean;
   timeout?: Duration | number;
   tries?: number;
-  onPark?: 'hold' | 'overtake';
+  onPark?: OnPark;
 };
 
 /**
@@ -31,6 +36,12 @@ export type Group = Filter & {
  */
 export type GroupChanges = Omit<Group, 'prefix' | 'from' | 'after' | 'force'>;
 
+/** What both the list of groups and the state of a group have. Only a pause that ends by itself has `pausedUntil`. */
+type Control = { onPark: OnPark; paused: boolean; pausedUntil?: Date };
+
+/** A pause ends `until` a Date or milliseconds since 1970, or after a duration such as `{ minutes: 10 }`. */
+export type Pause = { until?: Date | number | Duration | undefined };
+
 /** A worker that holds `pending` events, and has sent its last request `idle` milliseconds ago. */
 export type GroupConsumer = { name: string; pending: number; idle: number };
 
@@ -39,13 +50,17 @@ export type GroupConsumer = { name: string; pending: number; idle: number };
  * `pending` of them, and `delayed` wait for their next try. `missed` events were trimmed or expired before they
  * were handled.
  */
-export type GroupState = {
+export type GroupState = Control & {
   lag: number;
   behind: number;
   pending: number;
   delayed: number;
   parked: number;
   missed: number;
+  /** The number of streams that a parked event holds back. Their events are no `lag`. */
+  held: number;
+  /** As `behind`, for the oldest delayed event. */
+  delayedBehind: number;
   /** The milliseconds until the next event is due, while a group with `after` waits for one. */
   due?: number;
   /** In so many buckets, if any, leased and delayed events take all the room of the group, which delivers no others there. */
@@ -69,10 +84,11 @@ export type Parked<E extends Events = Events> = Job<E> & {
 };
 
 /**
- * The first event of a stream that is leased to the worker `consumer`, or delayed, for `due` more milliseconds. `cause` and
- * `reason` are those of its last failure, and `receipt` names it for `retryEvents`.
+ * The first event of a stream that is leased to the worker `consumer`, or delayed, for `dueIn` more milliseconds.
+ * `cause` and `reason` are those of its last failure, and `receipt` names it for `retryEvents`.
  */
-export type PendingEvent<E extends Events = Events> = Parked<E> & { state: 'leased' | 'delayed'; consumer: string; due: number };
+export type PendingEvent<E extends Events = Events> =
+  Parked<E> & { state: 'leased' | 'delayed'; consumer: string; dueIn: number };
 
 export type Ask = <Reply>(...words: Word[]) => Promise<Reply>;
 export type Dealt = Stored & { receipt: Buffer; tries: number };
@@ -114,7 +130,7 @@ export function delayOf(mistakes: Mistakes, delay: Duration | number, call: Stri
 function settings(what: Group): Word[] {
   const { from, after, force, timeout = 30_000, tries = 5, onPark, ...filter } = what;
   // If `after` is there but undefined, as a misspelt setting is, all timeouts would fire at once.
-  const delay = 'after' in what ? ['AFTER', positiveMillisecondsOf('after', after)] : [];
+  const delay = 'after' in what ? ['AFTER', after === DUE ? 'DUE' : positiveMillisecondsOf('after', after)] : [];
   if (force === true) delay.push('FORCE');
   const start = from === undefined || from === null ? [] : ['FROM', ...(from || START).split(' ')];
   const parking = onPark === undefined ? [] : ['ONPARK', onPark];
@@ -153,17 +169,52 @@ function changes({ events, query, timeout, tries, onPark, strict }: GroupChanges
 }
 
 /** A group and its settings, as `createGroup` takes them. It has a `query` only if `prefix` and `events` can't express its filter. */
-export type ListedGroup = { name: string; prefix: string; events?: string[]; query?: Query; after?: { milliseconds: number }; timeout: number; tries: number };
+export type ListedGroup = Control & {
+  name: string;
+  prefix: string;
+  events?: string[];
+  query?: Query;
+  after?: { milliseconds: number } | typeof DUE;
+  timeout: number;
+  tries: number;
+};
+
+type ControlReply = { on_park?: Buffer; paused?: boolean; paused_until?: number };
+
+/** A server of 0.11 lacks these fields, and its parked events hold back nothing. */
+const controlOf = ({ on_park, paused = false, paused_until }: ControlReply): Control => ({
+  onPark: String(on_park ?? 'overtake') as OnPark,
+  paused,
+  ...(paused_until !== undefined && { pausedUntil: new Date(paused_until) }),
+});
+
+export async function pause(ask: Ask, group: string, { until }: Pause): Promise<void> {
+  const end: Word[] = [];
+  if (until instanceof Date || typeof until === 'number') end.push('UNTIL', milliseconds(until, 'until'));
+  else if (until !== undefined) end.push('FOR', positiveMillisecondsOf('until', until));
+  await ask('EGROUP', 'PAUSE', group, ...end);
+}
 
 export async function groupsOf(ask: Ask): Promise<ListedGroup[]> {
-  type Reply = { group: Buffer; prefix: Buffer; events: Buffer[] | null; filter?: Buffer[]; after_ms?: number; timeout_ms: number; tries: number };
+  type Reply = ControlReply & {
+    group: Buffer;
+    prefix: Buffer;
+    events: Buffer[] | null;
+    filter?: Buffer[];
+    after_ms?: number;
+    after_due?: boolean;
+    timeout_ms: number;
+    tries: number;
+  };
   return (await ask<Reply[]>('EGROUP', 'LIST')).map((g) => ({
     name: g.group.toString(),
     prefix: g.filter ? '' : g.prefix.toString(),
     ...(g.filter ? { query: queryOf(g.filter.map(String)) } : g.events && { events: g.events.map(String) }),
     ...(g.after_ms !== undefined && { after: { milliseconds: g.after_ms } }),
+    ...(g.after_due && { after: DUE }),
     timeout: g.timeout_ms,
     tries: g.tries,
+    ...controlOf(g),
   }));
 }
 
@@ -192,9 +243,12 @@ export async function positionOf(ask: Ask, group: string): Promise<string> {
 }
 
 export async function stateOf(ask: Ask, group: string): Promise<GroupState> {
-  type Reply = Omit<GroupState, 'behind'> & { lag_ms: number; due_ms?: number; full_buckets?: number };
-  const { lag, lag_ms, pending, delayed, parked, missed, due_ms, full_buckets } = await ask<Reply>('EGROUP', 'STATE', group);
-  const state: GroupState = { lag, behind: lag_ms, pending, delayed, parked, missed };
+  type Reply = ControlReply & Record<'lag' | 'lag_ms' | 'pending' | 'delayed' | 'parked' | 'missed', number> &
+    { held?: number; delayed_ms?: number; due_ms?: number; full_buckets?: number };
+  const reply = await ask<Reply>('EGROUP', 'STATE', group);
+  const { lag, lag_ms: behind, pending, delayed, parked, missed, due_ms, full_buckets } = reply;
+  const { held = 0, delayed_ms: delayedBehind = 0 } = reply;
+  const state: GroupState = { lag, behind, pending, delayed, parked, missed, held, delayedBehind, ...controlOf(reply) };
   if (due_ms !== undefined) state.due = due_ms;
   if (full_buckets !== undefined) state.fullBuckets = full_buckets;
   return state;
@@ -221,7 +275,7 @@ export async function* parkedOf<E extends Events>(ask: Ask, group: string): Asyn
 export async function* pendingOf<E extends Events>(ask: Ask, group: string): AsyncGenerator<PendingEvent<E>> {
   for await (const e of listOf<Listed & { state: Buffer; consumer: Buffer | null; due_ms: number }>(ask, 'PENDING', group)) {
     const state = e.state.toString() as PendingEvent['state'];
-    yield Object.assign(withFailure<E>(e), { state, consumer: e.consumer?.toString() ?? '', due: e.due_ms });
+    yield Object.assign(withFailure<E>(e), { state, consumer: e.consumer?.toString() ?? '', dueIn: e.due_ms });
   }
 }
 

@@ -16,7 +16,10 @@ export type { Event, Events, Expected, Keyed, New, Options } from './event.js';
 export { LATEST, START, type Following, type Paging } from './follow.js';
 export type { ForgetOptions } from './forget-stream.js';
 export { ERASED, FORGOTTEN, type AwaitDeletedOptions, type DeletedOptions, type Deletion, type Erased, type Trim, type Trimmed } from './forget.js';
-export type { Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, PendingEvent } from './groups.js';
+export { DUE } from './groups.js';
+export type {
+  Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, Pause, PendingEvent,
+} from './groups.js';
 export type { Working } from './worker.js';
 export { idFrom } from './id-from.js';
 export type { TraceContext, Tracing } from './lineage.js';

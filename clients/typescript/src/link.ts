@@ -6,6 +6,9 @@ import { Traffic } from './traffic.js';
 
 export type Word = string | number | Buffer;
 
+/** The option DUE of an append. It is an object, so that a link can tell it from data with the same text. */
+export const dueKeyword = Buffer.from('DUE');
+
 /** How a client gets into a node. What is given here wins over the URL. */
 export type Login = {
   user?: string | undefined;
@@ -106,6 +109,10 @@ export class Link {
   /** Leaves out the words that a server of 0.11 lacks. It checks only a condition with STRICT, and reports no trims. */
   #known(words: Word[]): Word[] {
     if (!this.#version.startsWith('0.11.')) return words;
+    if (words.includes(dueKeyword)) {
+      // In a transaction, it would store the option as a further event.
+      throw new ErrorReply('INVALIDARG due times need store format 8: upgrade all nodes, and send ECLUSTER UPGRADE');
+    }
     if (words[0] === 'EPREAD' && words.at(-1) === 'WITHTRIMMED') return words.slice(0, -1);
     const isUnchecked = words[0] === 'ETAPPEND' && words[2] === 'UNLESS' && words[3] === 'UNCHECKED';
     return isUnchecked ? words.filter((_, i) => i !== 3) : words;

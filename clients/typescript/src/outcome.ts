@@ -3,6 +3,7 @@ import { brand } from './brand.js';
 import { signedMillisecondsOf, type Duration } from './duration.js';
 import { asOwn } from './errors.js';
 import { isStrict, type Strictness } from './mistakes.js';
+import { checkFlag, checkOptions } from './options.js';
 
 /** Thrown or returned by a handler, it parks the event without further tries. Its message is the reason. */
 export class Park extends Error {
@@ -15,13 +16,19 @@ const timeMin = 1e11; // a time before 1973 is a duration, or counts seconds
  * Thrown or returned by a handler, it has the event delivered again later, and uses no try. The later events of its stream wait,
  * too. The wait may end early, and ends after 24 days, so a handler that depends on the time checks it and says `Later` again.
  * It serves a few irregular waits: for timeouts, create a group with `after`.
+ *
+ * With `group: true`, as during the outage of a provider, the whole group is paused until then, and the worker releases
+ * all its jobs. If the server refuses the pause, only this event waits.
  */
 export class Later extends Error {
   override name = 'Later';
   readonly time: Date;
+  readonly group: boolean;
 
   /** `when` is a Date, milliseconds since 1970, or a duration from now such as `{ seconds: 30 }`. */
-  constructor(when: Date | number | Duration) {
+  constructor(when: Date | number | Duration, options: { group?: boolean | undefined } = {}) {
+    checkOptions('Later', options, ['group']);
+    checkFlag('group', options.group);
     const isTime = when instanceof Date || typeof when === 'number';
     const time = new Date(isTime ? when : Date.now() + signedMillisecondsOf('Later', when));
     if (isTime && !(time.getTime() >= timeMin)) {
@@ -29,6 +36,7 @@ export class Later extends Error {
     }
     super(`the handler waits until ${time.toISOString()}`);
     this.time = time;
+    this.group = options.group ?? false;
   }
 }
 

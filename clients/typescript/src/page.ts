@@ -20,6 +20,7 @@ export type Reply = {
   texts: Buffer;
   tags: Buffer;
   positions?: Buffer;
+  dues?: Buffer;
   /** With WITHTRIMMED, a stream of which the read has passed over a trimmed event. */
   trimmed?: Buffer;
 };
@@ -60,6 +61,7 @@ class LazyEvent {
     self.metadata = valueOf(e.rawMetadata);
     self.rawMetadata = e.rawMetadata;
     if (e.tags) self.tags = e.tags;
+    if (e.due) self.due = e.due;
     self.key = e.key;
     self.transaction = e.transaction;
     self.partition = e.partition;
@@ -108,6 +110,7 @@ class Texts {
 }
 
 const noBytes = Buffer.alloc(0);
+const dueSize = 12; // bytes of an event's index in its page, and of its due time
 
 /**
  * The events of a reply. Their bytes are parts of one Buffer. With `copies` they are not, so a program that keeps an event does
@@ -135,12 +138,17 @@ export function eventsOf(page: Reply, copies = false): Undecoded[] {
       sequence: uint64(head),
       version: uint64(head + 8),
       time: new Date(uint64(head + 16)),
+      due: undefined,
       partition: view.getUint16(head + 32, true),
       rawMetadata: payload > metadata ? bytes(metadata, payload) : noBytes,
       payload: bytes(payload, end),
       tags: tagCount > 0 ? Array.from({ length: tagCount }, () => tags.next()) : undefined,
       position: positions?.position() ?? '',
     });
+  }
+  const { dues = noBytes } = page;
+  for (let at = 0; at < dues.length; at += dueSize) {
+    events[dues.readUInt32LE(at)]!.due = new Date(Number(dues.readBigUInt64LE(at + 4)));
   }
   return events;
 }

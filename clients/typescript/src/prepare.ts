@@ -28,6 +28,8 @@ export function prepare(e: New, at: string, call: Strictness = {}): Prepared {
     partitionKey: e.partitionKey,
     strict: e.strict,
     time: e.time === undefined || e.time === null ? undefined : milliseconds(e.time),
+    // It is rounded up, so that no job comes early.
+    due: e.due === undefined || e.due === null ? undefined : milliseconds(e.due, `${at}due`, Math.ceil),
     payload: e.data === undefined ? undefined : bytesOf(e.data, `${at}data`, onChange),
     metadata: withMarksOfType(e, metadata, at),
     tags: texts(`${at}tags`, e.tags),

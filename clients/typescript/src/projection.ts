@@ -147,5 +147,6 @@ export class Projector {
 /** A copy that a handler may change, since a retry needs the event as it is stored. */
 function forHandler(e: Undecoded): Event {
   const rawMetadata = e.rawMetadata.length > 0 ? Buffer.from(e.rawMetadata) : e.rawMetadata;
-  return lazy({ ...e, time: new Date(e.time.getTime()), payload: Buffer.from(e.payload), rawMetadata, tags: e.tags?.slice() }, e.position);
+  const [time, due] = [new Date(e.time), e.due && new Date(e.due)];
+  return lazy({ ...e, time, due, payload: Buffer.from(e.payload), rawMetadata, tags: e.tags?.slice() }, e.position);
 }

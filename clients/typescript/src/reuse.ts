@@ -32,6 +32,7 @@ export async function checkContent(connection: Connection, id: string, requestHa
 /** Whether a stored event means the same as a new one, although a release may have renamed or added a field. */
 export function readsAlike(stored: Stored | null, e: Prepared): boolean {
   if (!stored || stored.stream_id.toString() !== e.stream || stored.event_name.toString() !== e.name) return false;
+  if (stored.due !== e.due) return false;
   const payload = Buffer.from(e.payload ?? '');
   const read = e[readOfType];
   if (!read) return payload.equals(stored.payload);

@@ -33,6 +33,9 @@ type Committed = {
 // Where the next event could begin, the server reads these as options of the event before.
 const keywords = ['EVENT_ID', 'PARTITION_KEY', 'EXPECTED_VERSION', 'TIMESTAMP', 'PAYLOAD', 'METADATA'];
 
+/** Whether the server would read the stream and the name of an event as the due time of the event before. */
+const looksLikeDue = ({ stream, name }: Prepared): boolean => /^due$/i.test(stream) && /^\+?\d+$/.test(name);
+
 /** Appends all events or none. `options` come before the key, which is that of the first stream by default. */
 export async function transaction(
   { connection, asEffects }: Writer, events: Prepared[], options: Word[], key?: string,
@@ -41,7 +44,7 @@ export async function transaction(
   // EMAPPEND also takes a stream named TAG in any place.
   const takesTags = options.includes('UNLESS') || all.some((one) => one.tagged);
   const reserved = takesTags ? [...keywords, 'TAG'] : keywords;
-  const odd = events.find(({ stream }, i) => i > 0 && reserved.includes(`${stream}`.toUpperCase()));
+  const odd = events.find((e, i) => i > 0 && (reserved.includes(`${e.stream}`.toUpperCase()) || looksLikeDue(e)));
   if (odd) throw new SierraError(`INVALIDARG stream ${odd.stream} can only be that of the first event`);
   const common = key ?? (events[0]!.partitionKey || `{${events[0]!.stream}}`);
   const apart = events.findIndex((e) => e.partitionKey && e.partitionKey.toLowerCase() !== common.toLowerCase());

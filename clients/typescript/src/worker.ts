@@ -40,6 +40,7 @@ export type Working<E extends Events = Events> = Strictness & {
 export type Client = {
   ask: Ask;
   aside: Ask; // for extensions, which must not wait behind an acknowledgement
+  briefly: Ask; // gives up after some seconds
   mistakes: Mistakes;
   tracing?: Tracing | undefined;
   slowAfter?: () => number; // replaces the constant, so that a test does not depend on the clock
@@ -159,6 +160,19 @@ function pauseAfter(tries: number, delay: number | undefined): number {
   return Math.min(Math.round(delay) * 2 ** Math.min(tries - 1, 6), 2 ** 31 - 1);
 }
 
+const waitOf = (later: Later): number => Math.min(Math.max(later.time.getTime() - Date.now(), laterMin), laterMax);
+
+/** Returns whether the group is paused. It sends a duration, because the clock of the server may differ. */
+async function pauseGroup({ briefly, group, mistakes }: Shared, later: Later): Promise<boolean> {
+  try {
+    await briefly('EGROUP', 'PAUSE', group, 'FOR', waitOf(later));
+    return true;
+  } catch (e) {
+    mistakes.warn(`a handler could not pause the group "${group}", so only its own event waits; ${String(e)}`);
+    return false;
+  }
+}
+
 /** A stored reason outlasts `forget`, so it has no text that may quote data, unless the handler gives one to `Park`. */
 const reasonOf = (error: unknown): string =>
   cut(error instanceof Park || error instanceof WrongResult ? String(error) : placeOf(error), reasonMax);
@@ -210,11 +224,16 @@ class Batch {
     if (performance.now() - this.#acked >= ackEvery) await this.ack(this.#worker.ask);
   }
 
-  /** Has an event delivered again later. */
+  /** Has an event delivered again later. A pause precedes the release, or another worker would take the event. */
   async postpone(e: Dealt, later: Later): Promise<void> {
+    this.#running = undefined;
+    if (later.group && (await pauseGroup(this.#worker, later))) {
+      this.#unwanted.push(e.receipt);
+      this.#giveUp();
+      return;
+    }
     this.#dropStream(e);
-    const delay = Math.min(Math.max(later.time.getTime() - Date.now(), laterMin), laterMax);
-    await this.#worker.ask('EGRELEASE', this.#worker.group, 'DELAY', delay, e.receipt);
+    await this.#worker.ask('EGRELEASE', this.#worker.group, 'DELAY', waitOf(later), e.receipt);
   }
 
   async fail(e: Dealt, how: (string | number)[], reason: string): Promise<void> {

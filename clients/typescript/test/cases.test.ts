@@ -4,13 +4,13 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Aggregate, Cache, Later, LATEST, START, Matched, reached, refilter, SierraDB, since, WrongVersion } from 'sierradb';
+import { Aggregate, Cache, DUE, Later, LATEST, START, Matched, reached, refilter, SierraDB, since, WrongVersion } from 'sierradb';
 import type { Appended, Event, Expected, Handled, Job, Once, Options, Query, Retention, Target, TraceContext, Tracing } from 'sierradb';
 import { valueOf } from '../src/values.js';
 import { folder, list, Server, tool, wire } from './server.js';
 
 type Text = string | { hex: string } | { repeat: string; times: number };
-type Fields = { stream: Text; name: Text; payload?: Text; data?: string; metadata?: Text; id?: string; time?: number; expected?: Expected; version?: number; tags?: Text[]; key?: string };
+type Fields = { stream: Text; name: Text; payload?: Text; data?: string; metadata?: Text; id?: string; time?: number; due?: number; expected?: Expected; version?: number; tags?: Text[]; key?: string };
 type Step = {
   do: string;
   gives?: unknown;
@@ -70,6 +70,10 @@ type Step = {
   group?: string;
   ids_of?: string;
   after_ms?: number;
+  after_due?: boolean;
+  until?: number;
+  for_ms?: number;
+  pauses?: boolean;
   until_end?: boolean;
   later?: number;
   parent?: string;
@@ -101,7 +105,7 @@ function added({ stream, name, payload, data, metadata, tags, key, ...options }:
 
 /** Compares what is written of an event. */
 function same(e: Event, want: Partial<Fields>): void {
-  const got = { ...e, time: e.time.getTime(), metadata: e.rawMetadata } as Record<string, unknown>;
+  const got = { ...e, time: e.time.getTime(), due: e.due?.getTime() ?? null, metadata: e.rawMetadata } as Record<string, unknown>;
   for (const [field, value] of Object.entries(want)) {
     if (field === 'payload' || field === 'metadata') assert.deepEqual(got[field], raw(value as Text));
     else if (field === 'tags') assert.deepEqual(e.tags ?? [], want.tags!.map((tag) => raw(tag).toString()));
@@ -242,7 +246,10 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
     case 'execute':
       return assert.ok(await db.execute(...step.words!));
     case 'groups':
-      return (await db.groups()).map((g) => [g.name, g.prefix, g.events?.join('+'), g.timeout, g.tries, ...(g.after ? [g.after.milliseconds] : [])].join('/'));
+      return (await db.groups()).map((g) => {
+        const after = g.after ? [g.after === DUE ? 'due' : g.after.milliseconds] : [];
+        return [g.name, g.prefix, g.events?.join('+'), g.timeout, g.tries, ...after].join('/');
+      });
     case 'streams':
       return (await list(db.streams(step.prefix))).map(({ id, version }) => ({ id, version }));
     case 'read_partition':
@@ -356,7 +363,9 @@ async function runWorker(db: SierraDB, shared: Run, step: Step): Promise<number[
     inner ??= shared.steps(step.meanwhile ?? []);
     await inner.catch(() => {});
     if (step.do === 'fail') throw new Error('secret');
-    if (step.later !== undefined && versions.length <= step.count!) throw new Later(Date.now() + step.later);
+    if (step.later !== undefined && versions.length <= step.count!) {
+      throw new Later(Date.now() + step.later, { group: step.pauses });
+    }
   }, { signal: enough.signal, delay: step.delay ?? 1000, onError: () => {}, untilEnd: step.until_end, idsOf: step.ids_of });
   await inner;
   if (step.parent !== undefined) assert.equal(shared.parent, step.parent);
@@ -370,6 +379,7 @@ async function runInGroup(db: SierraDB, shared: Run, { do: what, ...step }: Step
       return db.createGroup(step.group ?? 'g', {
         ...(step.query && { query: step.query }),
         ...(step.after_ms && { after: { milliseconds: step.after_ms }, force: step.force ?? false }),
+        ...(step.after_due && { after: DUE }),
         ...(step.after !== 'nowhere' && { from: positionOf(shared, step.after) || START }),
         ...(step.on_park && { onPark: step.on_park }),
         tries: step.tries ?? 1,
@@ -392,14 +402,25 @@ async function runInGroup(db: SierraDB, shared: Run, { do: what, ...step }: Step
       return (await db.groupConsumers('g')).map((c) => [c.name, c.pending, Math.round(c.idle / 3_600_000)].join('/'));
     case 'pending':
       return (await list(db.pending('g')))
-        .map((e) => [e.version, e.state, e.consumer, Math.round(e.due / 3_600_000), e.tries, e.cause, shown(e.reason)].join('/'));
+        .map((e) => [e.version, e.state, e.consumer, Math.round(e.dueIn / 3_600_000), e.tries, e.cause, shown(e.reason)].join('/'));
     case 'retry': {
       if (!step.versions && !step.receipts) return db.retryAll('g');
       const events = (await list(db.pending('g'))).filter((e) => step.versions?.includes(e.version));
       return db.retryEvents('g', ...(step.receipts ?? events.map((e) => e.receipt)));
     }
     case 'update_group':
-      return db.updateGroup('g', { tries: step.tries });
+      return db.updateGroup('g', { tries: step.tries, onPark: step.on_park });
+    case 'pause_group':
+      return db.pauseGroup('g', { until: step.for_ms ? { milliseconds: step.for_ms } : step.until });
+    case 'resume_group':
+      return db.resumeGroup('g');
+    case 'group_control': {
+      const { onPark, held, paused, pausedUntil } = await db.groupState('g');
+      const listed = (await db.groups())[0]!;
+      assert.deepEqual([listed.onPark, listed.paused, listed.pausedUntil], [onPark, paused, pausedUntil]);
+      if (step.until) assert.equal(pausedUntil?.getTime(), step.until);
+      return [onPark, held, paused ? (pausedUntil ? 'timed' : 'paused') : 'running'].join('/');
+    }
     case 'drop_group':
       return db.dropGroup('g');
     case 'group_position':
@@ -428,7 +449,8 @@ const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', '
   'prefix', 'names', 'thousands', 'partition', 'after', 'keep', 'count', 'versions', 'receipts',
   'key', 'query', 'rivals', 'last', 'cache', 'snapshot', 'lost', 'next', 'sequence', 'stop', 'limit', 'words',
   'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'on_park', 'delay', 'transactions', 'strict', 'allow_deleted', 'on_lost',
-  'request', 'step', 'content', 'then', 'trace', 'repeated', 'refuses', 'aggregate', 'group', 'ids_of', 'after_ms', 'until_end', 'later', 'parent', 'force'];
+  'request', 'step', 'content', 'then', 'trace', 'repeated', 'refuses', 'aggregate', 'group', 'ids_of', 'after_ms', 'until_end', 'later', 'parent', 'force',
+  'after_due', 'until', 'for_ms', 'pauses'];
 
 /** Compares the outcome of a step with what the case says. */
 async function check(step: Step, outcome: Promise<unknown>): Promise<void> {

@@ -140,6 +140,16 @@ test('a server that is too old gets no command', async (t) => {
   }
 });
 
+test('a server of 0.11 gets no due time, which it could store as an event', async (t) => {
+  let appends = 0;
+  const db = open(t, await fakeNode(t, (command, socket) => {
+    if (command.endsWith('APPEND')) socket.write(`%1\r\n+stream_version\r\n:${appends++}\r\n`);
+  }));
+  const refusal = { name: 'SierraError', code: 'INVALIDARG', message: /ECLUSTER UPGRADE/ };
+  await assert.rejects(db.appendAll([{ stream: 'a', name: 'Opened', due: new Date() }]), refusal);
+  assert.equal(await db.append('DUE', 'DUE', Buffer.from('DUE')), 0);
+});
+
 test('only a server that knows UNCHECKED gets that word', async (t) => {
   for (const [version, knows] of Object.entries({ '0.11.0': false, '0.12.0': true })) {
     let sent = '';

@@ -23,7 +23,10 @@ test('groups', async (t) => {
   }, how);
   assert.deepEqual([seen, errors], [['0/1', '1/1', '1/2', '2/1', '4/1'], 3]);
   assert.deepEqual((await list(db.parked('billing'))).map((job) => [job.version, job.tries, job.payload.toString()]), [[1, 2, '{"n":1}'], [2, 1, '{"n":1}']]);
-  assert.deepEqual(await db.groupState('billing'), { lag: 0, behind: 0, pending: 0, delayed: 0, parked: 2, missed: 0 });
+  assert.deepEqual(await db.groupState('billing'), {
+    lag: 0, behind: 0, pending: 0, delayed: 0, parked: 2, missed: 0, held: 0, delayedBehind: 0,
+    onPark: 'overtake', paused: false,
+  });
   assert.deepEqual(await list(db.follow(await db.groupPosition('billing'), { prefix: 'order-', events: ['Placed'], untilEnd: true })), []);
   await db.updateGroup('billing', { tries: 3 });
   await db.createGroup('billing', { from: START, prefix: 'order-', events: ['Placed'], tries: 3 });

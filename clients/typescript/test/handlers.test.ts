@@ -208,5 +208,5 @@ test('each duration takes a unit', async (t) => {
   const stop = new AbortController();
   const how = { delay: { hours: 2 }, maxLease: { minutes: 5 }, signal: stop.signal, onError: () => stop.abort() };
   await db.work('g', () => new Error(), how);
-  assert.equal(Math.round((await list(db.pending('g')))[0]!.due / 3_600_000), 2);
+  assert.equal(Math.round((await list(db.pending('g')))[0]!.dueIn / 3_600_000), 2);
 });

@@ -11,7 +11,7 @@ import { Later, Park } from '../src/outcome.js';
 import { work } from '../src/worker.js';
 
 const lists = ['handled', 'acked', 'released', 'postponed', 'parked', 'told', 'reasons'] as const;
-type Outcome = Record<(typeof lists)[number], number[]> & { delayed: number };
+type Outcome = Record<(typeof lists)[number], number[]> & { delayed: number; paused: number };
 type Case = Partial<Outcome> & {
   name: string;
   streams: string;
@@ -26,6 +26,8 @@ type Case = Partial<Outcome> & {
   loses?: number[];
   slow_ack?: boolean;
   later?: number;
+  pauses?: boolean;
+  pause_fails?: boolean;
   parks?: boolean;
   returns?: boolean;
   returns_events?: boolean;
@@ -35,11 +37,12 @@ type Case = Partial<Outcome> & {
 };
 
 const outcome = (c: Partial<Outcome>) =>
-  ({ ...Object.fromEntries(lists.map((name) => [name, c[name] ?? []])), delayed: c.delayed ?? 0 }) as Outcome;
+  ({ ...Object.fromEntries(lists.map((name) => [name, c[name] ?? []])), delayed: c.delayed ?? 0,
+    paused: c.paused ?? 0 }) as Outcome;
 
 /** What the handler throws or returns for the events of `fails`. */
 function failureOf(c: Case, text: string): unknown {
-  if (c.later !== undefined) return new Later(Date.now() + c.later);
+  if (c.later !== undefined) return new Later(Date.now() + c.later, { group: c.pauses });
   if (c.parks) return new Park(text);
   return c.panics ? text : new Error(text);
 }
@@ -66,6 +69,12 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
         }
         const empty = { event_name: Buffer.alloc(0), payload: Buffer.alloc(0), metadata: Buffer.alloc(0), tries: c.tries ?? 1 };
         return { events: [...c.streams].map((s, i) => ({ ...empty, receipt: Buffer.from(`${i}`), stream_version: i, stream_id: Buffer.from(s) })) };
+      }
+      if (name === 'EGROUP') {
+        assert.deepEqual([words.slice(0, 2), got.released], [['g', 'FOR'], []]);
+        got.paused = numbers[2]!;
+        if (c.pause_fails) throw new SierraError('UNAVAILABLE a pause needs format 8: send ECLUSTER UPGRADE');
+        return 'OK';
       }
       if (name === 'EGFAIL') {
         const reason = words.at(-1) as string;
@@ -101,7 +110,8 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
     t.after(() => clearInterval(alive));
     const how = { signal: over.signal, strict: c.max_lease === undefined, ...(c.delay && { delay: c.delay }), ...(c.max_lease && { maxLease: c.max_lease }) };
     const slowAfter = () => (slow && !c.max_lease && c.released ? 0 : Infinity);
-    await work({ ask, aside: ask, mistakes: new Mistakes(c.log_error_texts), slowAfter }, 'g', async (job) => {
+    const mistakes = new Mistakes(c.log_error_texts);
+    await work({ ask, aside: ask, briefly: ask, mistakes, slowAfter }, 'g', async (job) => {
       got.handled.push(job.version);
       if (c.fails?.includes(job.version)) {
         if (c.returns_events) return [{ stream: 's', name: 'Billed', data: 'secret' }];
@@ -117,6 +127,6 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
     }, how);
     assert.deepEqual(got, outcome(c));
     assert.equal(logged().includes('secret'), c.log_error_texts ?? false);
-    assert.equal(warn.mock.callCount(), 0);
+    assert.equal(warn.mock.callCount(), c.pause_fails ? 1 : 0);
   });
 }
