@@ -43,8 +43,8 @@ def new(fields: dict[str, Any]) -> New:
         event["data"] = json.loads(event["data"])
     if "metadata" in event:
         event["metadata"] = raw(event["metadata"])
-    if "time" in event:
-        event["time"] /= 1000
+    for key in event.keys() & {"time", "due"}:
+        event[key] /= 1000
     if str(event.get("expected")).isdecimal():
         event["expected"] = int(event["expected"])
     event["tags"] = [raw(tag).decode() for tag in event.get("tags", [])]
@@ -68,8 +68,8 @@ def check(event: Event, want: dict[str, Any]) -> None:
             assert event.data == json.loads(value)
         elif key == "tags":
             assert event.tags == tuple(raw(tag).decode() for tag in value)
-        elif key == "time":
-            assert round(event.time * 1000) == value
+        elif key in ("time", "due") and value is not None:
+            assert round(getattr(event, key) * 1000) == value
         else:
             assert getattr(event, key) == value
 
@@ -132,7 +132,7 @@ class Run:
     def append(self, event: dict[str, Any]) -> Any:
         e = new(event)
         options = {"expected": e.expected, "metadata": e.metadata, "id": e.id, "time": e.time, "tags": e.tags}
-        return self.db.append(e.stream, e.name, e.data, partition_key=e.partition_key, **options)
+        return self.db.append(e.stream, e.name, e.data, due=e.due, partition_key=e.partition_key, **options)
 
     def append_all(self, events: list[dict[str, Any]]) -> Any:
         return self.db.append_all([new(e) for e in events])
@@ -281,7 +281,8 @@ class Run:
     def groups(self) -> list[str]:
         return [
             f"{g.name}/{g.prefix}/{'+'.join(g.events or [])}/{round(1000 * g.timeout)}/{g.tries}"
-            + (f"/{g.after // timedelta(milliseconds=1)}" if g.after else "")
+            + (f"/{g.after // timedelta(milliseconds=1)}" if isinstance(g.after, timedelta) else "")
+            + ("/due" if g.after == sierradb.DUE else "")
             for g in self.db.groups()
         ]
 
@@ -440,11 +441,14 @@ class Run:
         tries: int = 1,
         group: str = "g",
         after_ms: int = 0,
+        after_due: bool = False,
         force: bool = False,
         on_park: Any = None,
     ) -> None:
         wanted = None if query is None else query_of(query)
         delay = {"after": timedelta(milliseconds=after_ms), "force": force} if after_ms else {}
+        if after_due:
+            delay["after"] = sierradb.DUE
         start = None if after == "nowhere" else self.kept[after] or sierradb.START
         self.db.create_group(group, query=wanted, start=start, tries=tries, timeout=3600, on_park=on_park, **delay)
 
@@ -467,7 +471,7 @@ class Run:
 
     def pending(self) -> list[str]:
         return [
-            f"{e.version}/{e.state}/{e.consumer}/{round(e.due / 3600)}/{e.tries}/{e.cause}/" + reason_of(e)
+            f"{e.version}/{e.state}/{e.consumer}/{round(e.due_in / 3600)}/{e.tries}/{e.cause}/" + reason_of(e)
             for e in self.db.pending("g")
         ]
 
@@ -476,8 +480,21 @@ class Run:
             receipts = [e.receipt for e in self.db.pending("g") if e.version in versions]
         return self.db.retry_all("g") if receipts is None else self.db.retry_events("g", *receipts)
 
-    def update_group(self, tries: int) -> None:
-        self.db.update_group("g", tries=tries)
+    def update_group(self, tries: int | None = None, on_park: Any = None) -> None:
+        self.db.update_group("g", tries=tries, on_park=on_park)
+
+    def pause_group(self, until: int | None = None, for_ms: int | None = None) -> None:
+        self.db.pause_group("g", until=timedelta(milliseconds=for_ms) if for_ms else until and until / 1000)
+
+    def resume_group(self) -> None:
+        self.db.resume_group("g")
+
+    def group_control(self, until: int | None = None) -> str:
+        state, (g,) = self.db.group_state("g"), self.db.groups()
+        assert (g.on_park, g.paused, g.paused_until) == (state.on_park, state.paused, state.paused_until)
+        assert until is None or state.paused_until == until / 1000
+        pause = "timed" if state.paused_until else "paused"
+        return f"{state.on_park}/{state.held}/{pause if state.paused else 'running'}"
 
     def drop_group(self) -> None:
         self.db.drop_group("g")
@@ -493,6 +510,7 @@ class Run:
         until_end: bool = False,
         ids_of: str | None = None,
         later: int | None = None,
+        pauses: bool = False,
         meanwhile: Sequence[Any] = (),
         parent: str | None = None,
         delay: int = 1000,
@@ -513,7 +531,7 @@ class Run:
             if failing:
                 raise ValueError("secret")
             if later is not None and len(versions) <= count:
-                raise sierradb.Later(time.time() + later / 1000)
+                raise sierradb.Later(time.time() + later / 1000, group=pauses)
 
         def handle(job: Job) -> None:
             if begin(job):

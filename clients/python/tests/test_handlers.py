@@ -295,7 +295,7 @@ def test_a_conflict_of_another_append_in_a_decider_is_no_repeat(store: Temporary
 
 def test_the_state_of_a_group_shows_full_buckets() -> None:
     reply = {b"lag": 1, b"lag_ms": 2000, b"pending": 0, b"delayed": 3, b"parked": 0, b"missed": 0, b"full_buckets": 4}
-    assert _groups.state_of(reply) == sierradb.GroupState(1, 2, 0, 3, 0, full_buckets=4)
+    assert _groups.state_of(reply) == sierradb.GroupState(1, 2, 0, 3, 0, full_buckets=4, on_park="overtake")
 
 
 def test_the_span_of_a_handler(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -21,6 +21,7 @@ LISTS = "handled", "acked", "released", "postponed", "parked", "told", "reasons"
 FIELDS = {
     *LISTS, "name", "streams", "tries", "delay", "max_lease", "fails", "later", "parks", "panics", "returns", "error",
     "times", "slow", "slow_ack", "loses", "silent", "release_fails", "delayed", "returns_events", "log_error_texts",
+    "pauses", "pause_fails", "paused",
 }  # fmt: skip
 
 
@@ -28,7 +29,7 @@ class Node:
     """Stands in for the connections of a worker."""
 
     def __init__(self, case):
-        self.case, self.got = case, {name: [] for name in LISTS} | {"delayed": None}
+        self.case, self.got = case, {name: [] for name in LISTS} | {"delayed": None, "paused": None}
         self.error = case.get("error", "secret")
         self.reasons = []
         self.dealt = self.slow = False
@@ -43,6 +44,8 @@ class Node:
             self.slow_ack = False
             self.extended.clear()
             self.extended.wait()
+        if name == "EGROUP":
+            return self.pause(*words)
         if name == "EGFAIL":
             return self.fail(*words)
         if name == "EGRELEASE" and words[0] == "DELAY":
@@ -62,6 +65,12 @@ class Node:
         lost = [b"%d" % i for i in self.case.get("loses", []) if self.slow]
         held = [receipt for receipt in words if receipt not in lost]
         return {b"timeout_ms": 30 if self.case.get("silent") else 3_600_000, b"receipts": held}
+
+    def pause(self, group: str, keyword: str, duration: int) -> None:
+        assert (group, keyword, self.got["released"]) == ("g", "FOR", [])
+        self.got["paused"] = duration
+        if self.case.get("pause_fails"):
+            raise redis.ResponseError("UNAVAILABLE a pause needs format 8: send ECLUSTER UPGRADE")
 
     def postpone(self, delay: int, receipt: str) -> None:
         self.got["delayed"] = delay
@@ -94,7 +103,7 @@ class Node:
 
     def failure(self) -> Exception:
         if "later" in self.case:
-            return sierradb.Later(time.time() + self.case["later"] / 1000)
+            return sierradb.Later(time.time() + self.case["later"] / 1000, group=self.case.get("pauses", False))
         kind = sierradb.Park if self.case.get("parks") else AssertionError if self.case.get("panics") else ValueError
         return kind(self.error * self.case.get("times", 1))
 
@@ -169,7 +178,8 @@ def test_worker(case, client, monkeypatch, caplog):
     monkeypatch.setattr(sierradb._worker, "SLOW_AFTER", math.inf)
     monkeypatch.setattr(sierradb._worker, "RENEW_EVERY", 0.01)
     node = client(case, {name: case[name] / 1000 for name in ("delay", "max_lease") if name in case})
-    assert node.got == {name: case.get(name, None if name == "delayed" else []) for name in node.got}
+    assert node.got == {name: case.get(name, [] if name in LISTS else None) for name in node.got}
+    assert caplog.text.count("could not pause") == case.get("pause_fails", 0)
     assert not any(text.startswith("probably a mistake") for text in caplog.messages)
     assert all(reason in caplog.text for reason in node.reasons)
     assert ("secret" in caplog.text) == case.get("log_error_texts", False)

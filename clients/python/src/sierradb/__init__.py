@@ -64,7 +64,7 @@ from ._events import (
     listed,
 )
 from ._forget import ERASED, FORGOTTEN, Deletion, Erased, Trimmed
-from ._groups import Group, GroupConsumer, GroupState, Job, PendingEvent
+from ._groups import DUE, Group, GroupConsumer, GroupState, Job, PendingEvent
 from ._id_from import id_from
 from ._lineage import Correlating, TraceContext, Tracing
 from ._once import Handled, View
@@ -82,6 +82,7 @@ from ._strict import refuse_unsafe
 
 __all__ = [
     "CHECKPOINT_TABLE_SQL",
+    "DUE",
     "ERASED",
     "FORGOTTEN",
     "IGNORE",
@@ -219,14 +220,15 @@ class SierraDB:
         metadata: Any = None,
         id: str | None = None,
         time: Time | None = None,
+        due: Time | None = None,
         tags: Sequence[str] = (),
         partition_key: Key = None,
         strict: bool | None = None,
     ) -> int:
         """Appends an event and returns its version. Bytes are stored as they are, all else as JSON."""
-        new = fixed(New(stream, name, data, expected, metadata, id, time, tags=tags, partition_key=partition_key))
+        new = New(stream, name, data, expected, metadata, id, time, due=due, tags=tags, partition_key=partition_key)
         with self._commands.spans.around("append", stream):
-            version: int = next(self._drive(self._commands.append(new, strict)))
+            version: int = next(self._drive(self._commands.append(fixed(new), strict)))
         return version
 
     def append_all(self, events: Sequence[New], *, strict: bool | None = None) -> list[int]:
@@ -654,7 +656,7 @@ class SierraDB:
         events: Iterable[str] | None = None,
         query: Query | None = None,
         start: str | None = None,
-        after: timedelta = OMITTED,
+        after: _groups.After = OMITTED,
         force: bool = False,
         timeout: Duration = 30,
         tries: int = 5,
@@ -668,7 +670,9 @@ class SierraDB:
         after it was stored, which makes timeouts. That delay can't be changed. A worker may be silent about its events
         for `timeout` seconds. After `tries` an event is parked. `force` creates the group even if a retention policy
         deletes its events before `after` has passed. A parked event holds back the later events of its stream, unless
-        `on_park` is "overtake"."""
+        `on_park` is "overtake".
+
+        With `after=DUE`, the group delivers each event at its `due` time, and one without such a time at once."""
         self._result(
             _groups.create_group(
                 self._commands,
@@ -694,6 +698,7 @@ class SierraDB:
         query: Query | None = None,
         timeout: Duration | None = None,
         tries: int | None = None,
+        on_park: _groups.OnPark | None = None,
         strict: bool | None = None,
     ) -> None:
         """Changes settings of a group, which keeps its progress. `events`, or the items of `query`, replace all names
@@ -703,9 +708,25 @@ class SierraDB:
         refused, unless `strict` is False."""
         self._result(
             _groups.update_group(
-                self._commands, group, events=events, query=query, timeout=timeout, tries=tries, strict=strict
+                self._commands,
+                group,
+                events=events,
+                query=query,
+                timeout=timeout,
+                tries=tries,
+                on_park=on_park,
+                strict=strict,
             )
         )
+
+    def pause_group(self, group: str, *, until: Time | timedelta | None = None) -> None:
+        """Stops the deliveries of a group until `resume_group`, or `until` a time, or for a timedelta. Workers may
+        finish the jobs that they have. Of two pauses, the one with the later end holds."""
+        self._result(_groups.pause_group(self._commands, group, until))
+
+    def resume_group(self, group: str) -> None:
+        """Ends the pause of a group, if it has one."""
+        self._result(_groups.resume_group(self._commands, group))
 
     def groups(self) -> list[Group]:
         """The groups that the user may use."""

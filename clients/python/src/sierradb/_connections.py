@@ -16,7 +16,7 @@ from weakref import WeakKeyDictionary
 import redis
 
 from ._core import LOST, Commands, Full, Result, Send, is_full, unmet, unsent
-from ._events import Closed
+from ._events import DUE_KEYWORD, Closed
 from ._idle import Idle
 from ._pages import WITHTRIMMED
 from ._spread import resolve
@@ -270,6 +270,9 @@ async def _converse(node: Any, connection: Any, state: _State, step: Send) -> An
     """Sends a command, with the words that the server's release knows."""
     words = step.words
     if state.version.startswith("0.11."):
+        if any(word is DUE_KEYWORD for word in words):  # in a transaction, it would store that as a further event
+            remedy = "upgrade all nodes, and send ECLUSTER UPGRADE"
+            raise redis.ResponseError(f"INVALIDARG due times need store format 8: {remedy}")
         if words[:4] == _UNCHECKED:  # it checks only a condition with STRICT
             words = [*words[:3], *words[4:]]
         elif words[0] == "EPREAD" and words[-1] == WITHTRIMMED:  # it can't report trimmed events

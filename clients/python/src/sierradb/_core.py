@@ -44,7 +44,7 @@ from ._pages import events_of
 from ._query import check_prefix
 from ._spans import Spans
 from ._spread import Host
-from ._strict import Strictness, check_flag, log
+from ._strict import Strictness, check_flag, check_zone, log
 from ._unknown import unknown_outcome
 
 START = "0"  # a position: before all events
@@ -274,6 +274,7 @@ class Commands:
         self.strictness.check_list("tags", new.tags, strict)
         self.strictness.check_tags(texts("tags", new.tags), strict)
         self.strictness.check_time(new.time, strict)
+        check_zone(new.due, strict)
         self.strictness.check_stream_id(new.stream, strict)
 
     def append(self, new: New, strict: bool | None = None) -> Steps:

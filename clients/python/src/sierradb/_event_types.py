@@ -109,6 +109,7 @@ class EventType(Generic[Data]):
         metadata: Mapping[str, Any] | None = None,
         id: str | None = None,
         time: Time | None = None,
+        due: Time | None = None,
         tags: Sequence[str] = (),
         partition_key: Key = None,
     ) -> New:
@@ -137,6 +138,7 @@ class EventType(Generic[Data]):
             id,
             time,
             tags=tuple(dict.fromkeys(own + texts("tags", tags))),
+            due=due,
             partition_key=partition_key,
             schema=self._schema,
             skippable=self._skippable,

@@ -24,6 +24,7 @@ Error = TypeVar("Error", bound=BaseException)
 SKIPPABLE = "$skippable"  # the field of the metadata that lists what a reader may pass over
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+_FLOAT_ERROR = 0.5e-6  # a smaller difference between two times comes from floating point
 _IMMUTABLE = frozenset([str, int, float, bool, type(None), bytes])
 
 
@@ -33,6 +34,13 @@ class _Omitted:
 
 
 OMITTED: Any = _Omitted()  # the default of an argument for which None may be a setting that is missing
+
+
+class _Keyword(str):
+    """A word of a command that a connection can tell from data with the same text."""
+
+
+DUE_KEYWORD = _Keyword("DUE")
 
 
 class _UnlockedProperty(cached_property[Any]):
@@ -64,6 +72,7 @@ class Event:
     more: bool = False  # others follow at once: what you store with the position can wait for them
     raw_metadata: bytes = b""
     tags: tuple[str, ...] = field(default=(), kw_only=True)  # in the order in which they were given
+    due: float | None = field(default=None, kw_only=True)  # its due time, in seconds since 1970
     key: str = field(default="", kw_only=True, compare=False)  # the partition key of its stream
     transaction: str = field(default="", kw_only=True, compare=False)  # the id that the events of one append share
 
@@ -77,6 +86,7 @@ class New:
     """An event for `append_all`. Without an `id` it gets one, without a `time` that of the server's clock.
     A `Query` finds it by its `tags`: up to 32, each 1 to 255 bytes of UTF-8 without NUL. A `partition_key`, a
     UUID, takes the place of the key that the stream id gives. That of the first event holds for a transaction.
+    A group with `after=DUE` delivers the event at the time `due`, or later. All other readers get it at once.
     `EventType.new` sets `schema` and `skippable`, which the append stores in the metadata."""
 
     stream: str
@@ -87,6 +97,7 @@ class New:
     id: str | None = None
     time: Time | None = None
     tags: Sequence[str] = field(default=(), kw_only=True)
+    due: Time | None = field(default=None, kw_only=True)
     partition_key: Key = field(default=None, kw_only=True)
     schema: int | None = field(default=None, kw_only=True)
     skippable: tuple[str, ...] = field(default=(), kw_only=True)
@@ -302,6 +313,8 @@ def words(event: New) -> list[Any]:
     words: list[Any] = [event.stream, event.name, "EVENT_ID", event.id, "EXPECTED_VERSION", expected]
     if event.time is not None:
         words += ["TIMESTAMP", milliseconds(event.time)]
+    if event.due is not None:
+        words += [DUE_KEYWORD, due_milliseconds(event.due)]
     for word, value in (("PAYLOAD", event.data), ("METADATA", event.metadata)):
         if isinstance(value, bytes | bytearray | memoryview):
             words += [word, bytes(value)]
@@ -361,7 +374,8 @@ def check_order(events: Sequence[New], takes_tags: bool) -> None:
     """A stream whose id is the name of an option would be read as that, unless it comes first."""
     options = {"EVENT_ID", "PARTITION_KEY", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA"}
     for event in events[1:]:
-        if event.stream.upper() in options or (takes_tags and event.stream.upper() == "TAG"):
+        word = event.stream.upper()
+        if word in options or (takes_tags and word == "TAG") or (word == "DUE" and re.fullmatch(r"\+?\d+", event.name)):
             raise SierraError(f"INVALIDARG stream {event.stream!r} can only be that of a transaction's first event")
 
 
@@ -382,6 +396,7 @@ def event(e: dict[bytes, Any], position: str = "", more: bool = False) -> Event:
         "more": more,
         "raw_metadata": metadata,
         "tags": tuple(tag.decode() for tag in tags) if tags else (),
+        "due": e[b"due"] / 1000 if b"due" in e else None,
         "key": e[b"partition_key"].decode(),
         "transaction": e[b"transaction_id"].decode(),
     }
@@ -409,7 +424,7 @@ def lacks_zone(time: object) -> bool:
     return False
 
 
-def milliseconds(time: Time) -> int:
+def milliseconds(time: Time, name: str = "time") -> int:
     """It cuts, as the server does: to round up would put `since` behind an event of the same millisecond."""
     with suppress(TypeError, ValueError, OverflowError, OSError):  # the same is wrong with it
         moment = datetime.fromisoformat(time) if isinstance(time, str) else time
@@ -417,12 +432,25 @@ def milliseconds(time: Time) -> int:
             count = (moment.astimezone(UTC) - _EPOCH) // timedelta(milliseconds=1)
         else:
             count = round(moment * 1000)
-            if count / 1000 - float(moment) >= 0.5e-6:  # less is an error of floating point
+            if count / 1000 - float(moment) >= _FLOAT_ERROR:
                 count -= 1
         if 0 <= count < 1 << 48:
             return count
     expected = "a datetime, its ISO text or seconds since 1970, up to the year 10889"
-    raise SierraError(f"INVALIDARG time must be {expected}, got {time!r}")
+    raise SierraError(f"INVALIDARG {name} must be {expected}, got {time!r}")
+
+
+def due_milliseconds(due: Time) -> int:
+    """It rounds up, so that no job comes early."""
+    count = milliseconds(due, "due")
+    moment = datetime.fromisoformat(due) if isinstance(due, str) else due
+    exact = moment.timestamp() if isinstance(moment, datetime) else float(moment)
+    return count + 1 if exact - count / 1000 >= _FLOAT_ERROR else count
+
+
+def stored_due(event: New) -> float | None:
+    """The due time that a reader gets."""
+    return None if event.due is None else due_milliseconds(event.due) / 1000
 
 
 def _no_number(text: str) -> None:

@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, fields
 from datetime import timedelta
 from functools import cached_property
-from typing import Any, Literal
+from typing import Any, Final, Literal
 
 from ._core import START, Asking, Commands, Give, Steps
-from ._events import OMITTED, Duration, Event, SierraError, event, seconds
+from ._events import OMITTED, Duration, Event, SierraError, Time, event, lacks_zone, milliseconds, seconds
 from ._positions import check_since
 from ._query import Query, QueryItem, narrowing
 from ._strict import check_flag, is_strict
@@ -18,6 +18,9 @@ from ._strict import check_flag, is_strict
 # From here on, a timeout is probably meant as a delay.
 LONG_TIMEOUT = 300  # seconds
 
+DUE: Final = "due"  # as the `after` of a group: it goes by the due time of each event
+
+After = timedelta | Literal["due"]
 OnPark = Literal["hold", "overtake"]
 
 
@@ -51,12 +54,12 @@ class Job(Event):
 
 @dataclass(frozen=True)
 class PendingEvent(Job):
-    """The first event of a stream that is "leased" to the worker `consumer`, or "delayed", for `due` more seconds.
+    """The first event of a stream that is "leased" to the worker `consumer`, or "delayed", for `due_in` more seconds.
     `cause` and `reason` are those of its last failure, and `receipt` names it for `retry_events`."""
 
     state: str = ""
     consumer: str = ""
-    due: float = 0
+    due_in: float = 0
 
 
 @dataclass(frozen=True)
@@ -75,7 +78,10 @@ class GroupState:
     before they were handled.
 
     `due` is the seconds until the next event is due, while a group with `after` waits for one. In `full_buckets`
-    buckets, leased and delayed events take all the room of the group, which delivers no others there."""
+    buckets, leased and delayed events take all the room of the group, which delivers no others there.
+
+    A parked event holds back each of `held` streams, whose events are no `lag`. `delayed_behind` is as `behind`, for
+    the oldest delayed event. Only a pause that ends by itself has `paused_until`, in seconds since 1970."""
 
     lag: int
     behind: float
@@ -85,12 +91,17 @@ class GroupState:
     missed: int = 0
     due: float | None = None
     full_buckets: int = 0
+    held: int = 0
+    delayed_behind: float = 0
+    on_park: OnPark = "hold"
+    paused: bool = False
+    paused_until: float | None = None
 
 
 @dataclass(frozen=True)
 class Group:
     """A group and its settings, as `create_group` takes them. It has a `query` only if `prefix` and `events` can't
-    express its filter."""
+    express its filter. `paused` and `paused_until` are those of its state."""
 
     name: str
     prefix: str
@@ -98,7 +109,10 @@ class Group:
     timeout: float  # seconds
     tries: int
     query: Query | None = None
-    after: timedelta | None = None
+    after: After | None = None
+    on_park: OnPark = "hold"
+    paused: bool = False
+    paused_until: float | None = None
 
 
 def create_group(
@@ -109,7 +123,7 @@ def create_group(
     events: Iterable[str] | None,
     query: Query | None,
     start: str | None,
-    after: timedelta,
+    after: After,
     force: bool,
     timeout: Duration,
     tries: int,
@@ -133,12 +147,14 @@ def create_group(
     yield from commands.ask(["EGROUP", "CREATE", group, *only, *settings])
 
 
-def _after(after: timedelta) -> list[Any]:
+def _after(after: After) -> list[Any]:
     """Refuses None, too: with a setting that is missing, all timeouts would fire at once."""
     if after is OMITTED:
         return []
+    if after == DUE:
+        return ["AFTER", "DUE"]
     if not isinstance(after, timedelta) or after < timedelta(milliseconds=1):
-        raise ValueError(f"after must be a positive timedelta, such as timedelta(minutes=10): got {after!r}")
+        raise ValueError(f"after must be a positive timedelta, such as timedelta(minutes=10), or DUE: got {after!r}")
     return ["AFTER", round(after / timedelta(milliseconds=1))]
 
 
@@ -150,6 +166,7 @@ def update_group(
     query: Query | None,
     timeout: Duration | None,
     tries: int | None,
+    on_park: OnPark | None,
     strict: bool | None,
 ) -> Asking[None]:
     settings: list[Any] = narrowing(commands.strictness, None, "", events, query, strict)
@@ -160,6 +177,8 @@ def update_group(
         settings += _timeout(commands, timeout, strict)
     if tries is not None:
         settings += ["TRIES", tries]
+    if on_park is not None:
+        settings += ["ONPARK", on_park]
     listed = (yield from groups(commands)) if wanted and is_strict(strict) else []
     for before in listed:
         if before.name != group:
@@ -187,6 +206,34 @@ def _timeout(commands: Commands, timeout: Duration, strict: bool | None) -> list
     return ["TIMEOUT", round(seconds(timeout) * 1000)]
 
 
+def pause_group(commands: Commands, group: str, until: Time | timedelta | None) -> Asking[None]:
+    end: list[Any] = []
+    if isinstance(until, timedelta):
+        end = ["FOR", round(until / timedelta(milliseconds=1))]
+    elif until is not None:
+        if lacks_zone(until):
+            raise ValueError(f"until needs a time zone, which {until!r} lacks: use datetime.now(UTC), or a timedelta")
+        end = ["UNTIL", milliseconds(until, "until")]
+    yield from commands.ask(["EGROUP", "PAUSE", group, *end])
+
+
+def resume_group(commands: Commands, group: str) -> Asking[None]:
+    yield from commands.ask(["EGROUP", "RESUME", group])
+
+
+def _control(reply: dict[bytes, Any]) -> dict[str, Any]:
+    """The fields that the list and the state share. A server of 0.11 lacks them, and holds back no stream."""
+    return {
+        "on_park": reply.get(b"on_park", b"overtake").decode(),
+        "paused": bool(reply.get(b"paused")),
+        "paused_until": _seconds_in(reply, b"paused_until"),
+    }
+
+
+def _seconds_in(reply: dict[bytes, Any], key: bytes) -> float | None:
+    return reply[key] / 1000 if key in reply else None
+
+
 def groups(commands: Commands) -> Asking[list[Group]]:
     return groups_of((yield from commands.ask(["EGROUP", "LIST"])))
 
@@ -194,11 +241,13 @@ def groups(commands: Commands) -> Asking[list[Group]]:
 def groups_of(listed: list[dict[bytes, Any]]) -> list[Group]:
     def group(g: dict[bytes, Any]) -> Group:
         name, timeout = g[b"group"].decode(), g[b"timeout_ms"] / 1000
-        after = timedelta(milliseconds=g[b"after_ms"]) if b"after_ms" in g else None
+        delay = timedelta(milliseconds=g[b"after_ms"]) if b"after_ms" in g else None
+        common = {"after": DUE if g.get(b"after_due") else delay, **_control(g)}
         if b"filter" in g:
-            return Group(name, "", None, timeout, g[b"tries"], _query([word.decode() for word in g[b"filter"]]), after)
+            query = _query([word.decode() for word in g[b"filter"]])
+            return Group(name, "", None, timeout, g[b"tries"], query, **common)
         events = g[b"events"] and [name.decode() for name in g[b"events"]]
-        return Group(name, g[b"prefix"].decode(), events, timeout, g[b"tries"], after=after)
+        return Group(name, g[b"prefix"].decode(), events, timeout, g[b"tries"], **common)
 
     return [group(g) for g in listed]
 
@@ -251,8 +300,16 @@ def group_state(commands: Commands, group: str) -> Asking[GroupState]:
 
 def state_of(s: dict[bytes, Any]) -> GroupState:
     counts = s[b"pending"], s[b"delayed"], s[b"parked"], s[b"missed"]
-    due = s[b"due_ms"] / 1000 if b"due_ms" in s else None
-    return GroupState(s[b"lag"], s[b"lag_ms"] / 1000, *counts, due, s.get(b"full_buckets", 0))
+    return GroupState(
+        s[b"lag"],
+        s[b"lag_ms"] / 1000,
+        *counts,
+        due=_seconds_in(s, b"due_ms"),
+        full_buckets=s.get(b"full_buckets", 0),
+        held=s.get(b"held", 0),
+        delayed_behind=s.get(b"delayed_ms", 0) / 1000,
+        **_control(s),
+    )
 
 
 def replay_all(commands: Commands, group: str) -> Asking[int]:
@@ -271,7 +328,7 @@ def _pending_event(e: dict[bytes, Any]) -> PendingEvent:
     read = job(e)
     common = {f.name: getattr(read, f.name) for f in fields(read)}
     consumer = (e[b"consumer"] or b"").decode()
-    return PendingEvent(**common, state=e[b"state"].decode(), consumer=consumer, due=e[b"due_ms"] / 1000)
+    return PendingEvent(**common, state=e[b"state"].decode(), consumer=consumer, due_in=e[b"due_ms"] / 1000)
 
 
 def _listed(commands: Commands, subcommand: str, group: str, decode: Callable[[dict[bytes, Any]], Job]) -> Steps:

@@ -24,6 +24,7 @@ from ._events import (
     compact,
     event,
     listed,
+    stored_due,
 )
 from ._lineage import Correlating, names_other_cause, request_hash_in, with_lineage
 from ._query import Query, has_prefix_of
@@ -321,7 +322,7 @@ def _decide_once(call: Call, deciding: Asked, is_stored: Asked) -> Asked:
 
 
 def _is_alike(e: Event, new: New) -> bool:
-    if (e.stream, e.name) != (new.stream, new.name):
+    if (e.stream, e.name, e.due) != (new.stream, new.name, stored_due(new)):
         return False
     return e.payload == (compact(new.data) or b"") if new._type is None else bool(new._type._is_read_as(e, new))
 

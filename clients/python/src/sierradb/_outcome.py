@@ -11,6 +11,7 @@ from ._events import New, SierraError, Time, lacks_zone, milliseconds, without_d
 from ._failures import end_span
 from ._groups import Job
 from ._lineage import Tracing
+from ._strict import check_flag
 
 # A time before 1973 is a duration, and one after the year 5000 counts milliseconds.
 TIME_MIN, TIME_MAX = 1e8, 1e11
@@ -27,10 +28,14 @@ class Later(Exception):
     """Raised or returned by a handler, it has the event delivered again later, and uses no try. `when` is a timedelta
     from now, a datetime with a time zone, or seconds since 1970. The later events of the stream wait, too. The wait
     may end early, and ends after 24 days, so a handler that depends on the time checks it and says `Later` again. It
-    serves a few irregular waits: for timeouts, create a group with `after`."""
+    serves a few irregular waits: for timeouts, create a group with `after`.
 
-    def __init__(self, when: Time | timedelta) -> None:
+    With `group`, as during the outage of a provider, the whole group is paused until then, and the worker releases all
+    its jobs. If the server refuses the pause, only this event waits."""
+
+    def __init__(self, when: Time | timedelta, *, group: bool = False) -> None:
         super().__init__(when)
+        self.group = bool(check_flag("group", group))
         if lacks_zone(when):
             raise ValueError(
                 f"Later needs a time zone, which {when!r} lacks: use datetime.now(UTC) in place of utcnow() or now(), "

@@ -11,6 +11,7 @@ from ._strict import check_flag
 
 WITHTRIMMED = "WITHTRIMMED"  # the last word of an EPREAD whose page must say if it has passed over a trimmed event
 _HEAD = "<QQQIIHH"  # later versions of the format may add to it
+_DUE = "<IQ"  # the index of an event in its page, and its due time
 
 
 @dataclass(frozen=True)
@@ -59,10 +60,13 @@ def events_of(reply: dict[bytes, Any], with_positions: bool = False) -> list[Eve
             "more": with_positions,
             "raw_metadata": metadata,
             "tags": tuple(islice(tags, tag_count)) if tag_count else (),
+            "due": None,
             "key": key,
             "transaction": transaction or id,
         }
         events.append(event_with(fields))
     if events:
         fields["more"] = False  # of the last event, which keeps this dictionary
+    for index, due in struct.iter_unpack(_DUE, reply.get(b"dues", b"")):
+        vars(events[index])["due"] = due / 1000
     return events

@@ -32,6 +32,7 @@ LATER_MIN = 100  # milliseconds, so that a handler which always names a past tim
 LATER_MAX = 24 * 86_400_000  # the limit of EGRELEASE
 ACK_EVERY = 0.1  # seconds for which acknowledgements are gathered while a worker has further events
 RENEW_EVERY = 1.0  # seconds between extensions of the leases, unless that is more than a third of the time-out
+PAUSE_PATIENCE = 5.0  # seconds for which a worker tries to pause its group
 DELAYS = (1, 10, 100, 600)  # seconds after the first tries; the last is that after all further ones
 
 Dealt = dict[bytes, Any]
@@ -101,6 +102,7 @@ class Worker:
         self._read = ["EGREAD", group, name, "COUNT", count, "BLOCK", WAIT_UNTIL_END if until_end else WAIT]
         self._batch = _Batch([], kept=False)
         self._timeout = 0.0  # of the group; 0 until a node has told it
+        self._has_logged_refusal = False  # of a pause
         self.stopping = False  # its task is canceled
 
     @property
@@ -180,6 +182,11 @@ class Worker:
         """Tells the group how the running job has gone."""
         b = self._batch
         e = b.events[b.next - 1]
+        if isinstance(error, Later) and error.group and (yield from self._pause(error)):
+            with b.lock:  # only now, or another worker would take the jobs
+                b.began = None
+                b.give_up(b.next - 1)
+            return
         with b.lock:
             b.began = None
             if error is None:
@@ -221,7 +228,7 @@ class Worker:
         state = state_of((yield from self._ask(["EGROUP", "STATE", self._group])))
         return state.lag == 0 and state.delayed == 0 and state.due is None
 
-    def _ask(self, words: list[Any], endless: bool = True) -> Asked:
+    def _ask(self, words: list[Any], endless: bool = True, timeout: float | None = None) -> Asked:
         """After `close` there is one try."""
         if self._commands.closed:
             try:
@@ -229,7 +236,7 @@ class Worker:
             except redis.RedisError as e:
                 raise Closed from e
         endless = endless and not self._until_end
-        return (yield from self._commands.ask(words, endless=endless, follows=True, waits=True))
+        return (yield from self._commands.ask(words, endless=endless, follows=True, waits=True, timeout=timeout))
 
     def _ack(self, b: _Batch, endless: bool = True) -> Asked:
         if done := b.done.copy():
@@ -265,8 +272,18 @@ class Worker:
             b.lease.end = b.renewed + self._timeout
 
     def _postpone(self, waiting: Job, later: Later) -> Asked:
-        delay = min(max(round(1000 * (later.time - time.time())), LATER_MIN), LATER_MAX)
-        yield from self._ask(["EGRELEASE", self._group, "DELAY", delay, waiting.receipt])
+        yield from self._ask(["EGRELEASE", self._group, "DELAY", _wait_of(later), waiting.receipt])
+
+    def _pause(self, later: Later) -> Asked:
+        """Returns whether the group is paused. It sends a duration, because the clock of the server may differ."""
+        try:
+            yield from self._ask(["EGROUP", "PAUSE", self._group, "FOR", _wait_of(later)], False, PAUSE_PATIENCE)
+        except (SierraError, redis.RedisError) as e:
+            if not self._has_logged_refusal:
+                log.warning('a handler could not pause the group "%s", so only its own event waits: %s', self._group, e)
+            self._has_logged_refusal = True
+            return False
+        return True
 
     def _log_failure(self, failed: Job, error: Exception) -> None:
         line = f"{described(failed)} of group {self._group} has failed in try {failed.tries}: "
@@ -283,6 +300,10 @@ class Worker:
         if self._delay is None:
             return ["DELAY", 1000 * DELAYS[min(before, len(DELAYS) - 1)]]
         return ["DELAY", min(round(self._delay * 1000) << min(before, 6), (1 << 31) - 1)]
+
+
+def _wait_of(later: Later) -> int:
+    return min(max(round(1000 * (later.time - time.time())), LATER_MIN), LATER_MAX)
 
 
 def _stream(e: Dealt) -> tuple[bytes, bytes]:

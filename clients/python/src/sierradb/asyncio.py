@@ -114,12 +114,13 @@ class SierraDB:
         metadata: Any = None,
         id: str | None = None,
         time: Time | None = None,
+        due: Time | None = None,
         tags: Sequence[str] = (),
         partition_key: Key = None,
         strict: bool | None = None,
     ) -> Coroutine[Any, Any, int]:
-        new = fixed(New(stream, name, data, expected, metadata, id, time, tags=tags, partition_key=partition_key))
-        return self._append(stream, self._commands.append(new, strict))
+        new = New(stream, name, data, expected, metadata, id, time, due=due, tags=tags, partition_key=partition_key)
+        return self._append(stream, self._commands.append(fixed(new), strict))
 
     def append_all(self, events: Sequence[New], *, strict: bool | None = None) -> Coroutine[Any, Any, list[int]]:
         return self._append_all(listed(events), strict)
@@ -436,7 +437,7 @@ class SierraDB:
         events: Iterable[str] | None = None,
         query: Query | None = None,
         start: str | None = None,
-        after: timedelta = OMITTED,
+        after: _groups.After = OMITTED,
         force: bool = False,
         timeout: Duration = 30,  # noqa: ASYNC109 (a setting of the group)
         tries: int = 5,
@@ -468,13 +469,27 @@ class SierraDB:
         query: Query | None = None,
         timeout: Duration | None = None,  # noqa: ASYNC109 (a setting of the group)
         tries: int | None = None,
+        on_park: _groups.OnPark | None = None,
         strict: bool | None = None,
     ) -> None:
         await self._result(
             _groups.update_group(
-                self._commands, group, events=events, query=query, timeout=timeout, tries=tries, strict=strict
+                self._commands,
+                group,
+                events=events,
+                query=query,
+                timeout=timeout,
+                tries=tries,
+                on_park=on_park,
+                strict=strict,
             )
         )
+
+    async def pause_group(self, group: str, *, until: Time | timedelta | None = None) -> None:
+        await self._result(_groups.pause_group(self._commands, group, until))
+
+    async def resume_group(self, group: str) -> None:
+        await self._result(_groups.resume_group(self._commands, group))
 
     async def groups(self) -> list[Group]:
         return await self._result(_groups.groups(self._commands))

@@ -15,7 +15,7 @@ from typing import Any, Self
 
 from . import Event, New, SierraDB
 from . import asyncio as _asyncio
-from ._events import compact, fixed, metadata_of, milliseconds, texts, value_of
+from ._events import compact, fixed, metadata_of, milliseconds, stored_due, texts, value_of
 
 __all__ = ["TemporaryServer", "given"]
 
@@ -44,6 +44,7 @@ def given(*events: New) -> list[Event]:
             sequence=sequence,
             raw_metadata=metadata,
             tags=texts("tags", new.tags),
+            due=stored_due(new),
         )
         stored.append(e)
         lengths[new.stream] += 1
