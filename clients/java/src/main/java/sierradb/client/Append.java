@@ -68,7 +68,7 @@ final class Append {
         for (int i = 0; i < events.size(); i++) {
             NewEvent e = events.get(i);
             String word = e.stream().toUpperCase(Locale.ROOT);
-            if (i > 0 && (OPTIONS.contains(word) || (takesTags && word.equals("TAG")))) {
+            if (i > 0 && (OPTIONS.contains(word) || DueTimes.looksLikeOption(e) || (takesTags && word.equals("TAG")))) {
                 throw SierraException.invalid("stream \"" + e.stream() + "\" can only be that of the first event");
             }
             if (e.partitionKey() != null && !e.partitionKey().toString().equalsIgnoreCase(key)) {

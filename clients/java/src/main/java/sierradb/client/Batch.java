@@ -69,6 +69,13 @@ final class Batch {
         running = null;
     }
 
+    /** Ends the running job, and leaves it and the jobs that have not begun to other workers. */
+    synchronized void dropUnfinished() {
+        unreleased.add(running.receipt());
+        running = null;
+        dropWaiting();
+    }
+
     synchronized boolean isOverdue() {
         return running != null && overdue.passed();
     }

@@ -13,6 +13,7 @@ final class Command {
     private final List<byte[]> words = new ArrayList<>();
     private int blockMillis;
     private boolean takesTick;
+    private boolean hasDue;
     private int newWord = -1; // the index of the word that a server of 0.11 lacks
 
     Command(Object... first) {
@@ -54,8 +55,18 @@ final class Command {
         return add(word);
     }
 
-    /** Returns the command for a server of 0.11. */
-    Command withoutNewWord() {
+    /** Adds the due time of an event. */
+    Command addDue(long millis) {
+        hasDue = true;
+        return add("DUE", millis);
+    }
+
+    /** Returns the command for a server of 0.11. That would store a due time in a transaction as a further event. */
+    Command forLastRelease() {
+        if (hasDue) {
+            throw SierraException.invalid("due times need store format 8: upgrade all nodes, and send ECLUSTER "
+                    + "UPGRADE");
+        }
         if (newWord < 0) {
             return this;
         }

@@ -155,7 +155,7 @@ final class Connection {
 
     /** Sends a command and returns its reply. After an error other than a reply, the connection is closed. */
     Reply exchange(Command given, int timeoutMillis) {
-        Command command = isOfLastRelease ? given.withoutNewWord() : given;
+        Command command = isOfLastRelease ? given.forLastRelease() : given;
         boolean gotTick = false;
         try {
             if (!usesTicks || !command.takesTick()) {

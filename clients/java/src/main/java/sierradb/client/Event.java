@@ -26,10 +26,11 @@ import java.util.UUID;
  * @param sequence its number in the partition, from 0
  * @param transaction the id that the events of one append share
  * @param position the position after it, if it was read {@link Selection#withEventPositions() with positions}
+ * @param due its {@link NewEvent#due(Instant) due time}, if it has one
  */
 public record Event(UUID id, String stream, String name, long version, Instant time, byte[] payload, byte[] metadata,
         List<String> tags, UUID partitionKey, int partition, long sequence, UUID transaction,
-        Optional<Position> position) {
+        Optional<Position> position, Optional<Instant> due) {
     /** The name of an event whose content was {@link SierraDB#erase erased}. */
     public static final String ERASED = "$erased";
     /** The name of the notice that {@code forget} appends. */

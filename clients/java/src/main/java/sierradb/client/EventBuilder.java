@@ -62,6 +62,7 @@ public final class EventBuilder {
         UUID key = new StreamId(content.stream(), content.partitionKey()).withKey().partitionKey();
         return new Event(id, content.stream(), content.name(), version, time, content.payload(),
                 content.metadata(), content.tags(), key, partition, sequence,
-                Objects.requireNonNullElse(transaction, id), Optional.ofNullable(position));
+                Objects.requireNonNullElse(transaction, id), Optional.ofNullable(position),
+                Optional.ofNullable(content.due()));
     }
 }

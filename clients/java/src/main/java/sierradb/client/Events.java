@@ -9,7 +9,9 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
@@ -17,6 +19,7 @@ import java.util.UUID;
 /** Decodes the events in replies, plain or packed. docs/reference/packed-pages.md defines the packed form. */
 final class Events {
     private static final int HEAD_MIN = 36;
+    private static final int DUE_SIZE = 12;
     private static final int UUID_LENGTH = 36;
     private static final byte[] NONE = {};
 
@@ -37,10 +40,10 @@ final class Events {
     static Event plain(Reply e) {
         Reply tags = e.get("tags");
         return new Event(e.get("event_id").uuid(), e.get("stream_id").text(), e.get("event_name").text(),
-                e.get("stream_version").number(), Instant.ofEpochMilli(e.get("timestamp").number()),
+                e.get("stream_version").number(), e.get("timestamp").time(),
                 e.get("payload").bytes(), e.get("metadata").bytes(), tags.isNull() ? List.of() : tags.list(Reply::text),
                 e.get("partition_key").uuid(), e.get("partition_id").integer(), e.get("partition_sequence").number(),
-                e.get("transaction_id").uuid(), Optional.empty());
+                e.get("transaction_id").uuid(), Optional.empty(), e.get("due").optional(Reply::time));
     }
 
     private static List<Event> packed(Reply page, boolean withPositions) {
@@ -53,6 +56,7 @@ final class Events {
         Column texts = new Column(page.get("texts").bytes());
         Column tags = new Column(page.get("tags").bytes());
         Column positions = withPositions ? new Column(page.get("positions").bytes()) : null;
+        Map<Integer, Instant> dues = page.get("dues").optional(Events::dueTimes).orElse(Map.of());
         List<Event> events = new ArrayList<>(heads.limit() / headSize);
         for (int head = 0; head < heads.limit(); head += headSize) {
             UUID id = texts.uuid();
@@ -66,9 +70,23 @@ final class Events {
                     Instant.ofEpochMilli(heads.getLong(head + 16)),
                     payload, metadata, tags.texts(heads.getChar(head + 34)), key, heads.getChar(head + 32),
                     heads.getLong(head), transaction,
-                    withPositions ? Optional.of(new Position(positions.text())) : Optional.empty()));
+                    withPositions ? Optional.of(new Position(positions.text())) : Optional.empty(),
+                    dues.isEmpty() ? Optional.empty() : Optional.ofNullable(dues.remove(events.size()))));
+        }
+        if (!dues.isEmpty()) {
+            throw new IllegalArgumentException("a due time belongs to no event");
         }
         return Collections.unmodifiableList(events);
+    }
+
+    /** Returns the due times of a packed page by the indexes of their events. */
+    private static Map<Integer, Instant> dueTimes(Reply field) {
+        ByteBuffer records = ByteBuffer.wrap(field.bytes()).order(ByteOrder.LITTLE_ENDIAN);
+        Map<Integer, Instant> dues = new HashMap<>();
+        for (int at = 0; at < records.limit(); at += DUE_SIZE) {
+            dues.put(records.getInt(at), Instant.ofEpochMilli(records.getLong(at + Integer.BYTES)));
+        }
+        return dues;
     }
 
     /** A field of a packed page, which is consumed from its start. What it returns does not keep the page in memory. */

@@ -1,6 +1,7 @@
 package sierradb.client;
 
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Collections;
 import java.util.Iterator;
 import java.util.List;
@@ -21,6 +22,7 @@ public final class Group {
     private static final int RECEIPTS_MAX = 10_000;
     // From here on, a timeout is probably meant as a delay.
     private static final Duration LONG_TIMEOUT = Duration.ofMinutes(5);
+    private static final String AFTER_DUE = "DUE";
     private static final Pattern NAME_IN_LIST = Pattern.compile("(?:,,|[^,])++");
 
     private final Pool pool;
@@ -95,9 +97,28 @@ public final class Group {
         return createWith(query, settings, millisOf(after), from);
     }
 
+    /** Like {@link #create(GroupSettings)}, for a group that goes by due times. */
+    public Group createAfterDue(GroupSettings settings) {
+        return createWith(settings, AFTER_DUE, null);
+    }
+
     /**
-     * Returns a view of this group whose {@code createDelayed} creates it even if a retention policy deletes its events
-     * before their delay has passed.
+     * Like {@link #create(GroupSettings, Position)}, for a group that delivers each event at its
+     * {@link NewEvent#due(Instant) due time}, and an event without one at once. It starts at {@link Position#START},
+     * {@link Position#LATEST} or {@link Position#since}. The last two include earlier events that are due later.
+     */
+    public Group createAfterDue(GroupSettings settings, Position from) {
+        return createWith(settings, AFTER_DUE, from);
+    }
+
+    /** Like {@link #createAfterDue(GroupSettings, Position)}, for the events that match a query. */
+    public Group createAfterDue(Query query, GroupSettings settings, Position from) {
+        return createWith(query, settings, AFTER_DUE, from);
+    }
+
+    /**
+     * Returns a view of this group that accepts a delay or due times even if a retention policy deletes its events
+     * before they are due.
      */
     public Group force() {
         return new Group(pool, starter, name, true, onPark, strictness);
@@ -116,35 +137,35 @@ public final class Group {
         return new Group(pool, starter, name, isForced, Objects.requireNonNull(choice, "choice"), strictness);
     }
 
-    private static long millisOf(Duration after) {
+    private static String millisOf(Duration after) {
         if (after.toMillis() < 1) {
             throw new IllegalArgumentException("after must be at least a millisecond, got " + after);
         }
-        return after.toMillis();
+        return Long.toString(after.toMillis());
     }
 
-    private Group createWith(GroupSettings settings, Long afterMillis, Position from) {
+    private Group createWith(GroupSettings settings, String after, Position from) {
         Query.mistakeInPrefixes(List.of(settings.prefix())).or(() -> Query.mistakeIn(settings.names()))
                 .ifPresent(text -> Mistakes.refuse(text, strictness));
         Command command = command("CREATE").option("PREFIX", settings.prefix().isEmpty() ? null : settings.prefix())
                 .option("EVENTS", settings.names().isEmpty() ? null : Query.nameList(settings.names()));
-        return send(command, settings, afterMillis, from);
+        return send(command, settings, after, from);
     }
 
-    private Group createWith(Query query, GroupSettings settings, Long afterMillis, Position from) {
+    private Group createWith(Query query, GroupSettings settings, String after, Position from) {
         if (!settings.prefix().isEmpty() || !settings.names().isEmpty()) {
             throw SierraException.invalid("a query goes with neither a prefix nor names in the settings: put them into "
                     + "the query");
         }
         query.mistake().ifPresent(text -> Mistakes.refuse(text, strictness));
         query.checkMissing(pool.mistakes(), strictness);
-        return send(command("CREATE").add(query.words()), settings, afterMillis, from);
+        return send(command("CREATE").add(query.words()), settings, after, from);
     }
 
     /** Without a position, the node accepts only a group that exists. */
-    private Group send(Command create, GroupSettings settings, Long afterMillis, Position from) {
+    private Group send(Command create, GroupSettings settings, String after, Position from) {
         Mistakes.checkLease("timeout", settings.timeout(), strictness);
-        if (afterMillis == null && settings.timeout().compareTo(LONG_TIMEOUT) >= 0) {
+        if (after == null && settings.timeout().compareTo(LONG_TIMEOUT) >= 0) {
             pool.mistakes().warn("the timeout of a group delays no event, and only says how long those of a silent "
                     + "worker wait; for a delay, use createDelayed. Workers extend their leases, so a slow handler "
                     + "needs no long timeout");
@@ -155,7 +176,7 @@ public final class Group {
         if (from != null) {
             create.add("FROM", from.words());
         }
-        pool.call(create.option("AFTER", afterMillis).option("ONPARK", onPark == null ? null : onPark.name())
+        pool.call(create.option("AFTER", after).option("ONPARK", onPark == null ? null : onPark.name())
                 .add("TIMEOUT", settings.timeout().toMillis(), "TRIES", settings.tries()));
         return this;
     }
@@ -208,6 +229,34 @@ public final class Group {
     public void update(Duration timeout, int tries) {
         Mistakes.checkLease("timeout", timeout, strictness);
         pool.call(command("UPDATE").add("TIMEOUT", timeout.toMillis(), "TRIES", tries));
+    }
+
+    /** Changes whether the events that are parked from now on hold back their streams. */
+    public void update(OnPark choice) {
+        pool.call(command("UPDATE").add("ONPARK", choice.name()));
+    }
+
+    /**
+     * Stops the deliveries until {@link #resume}. Workers may finish the jobs that they have, and then wait. They have
+     * none left when {@link GroupState#pending} is 0.
+     */
+    public void pause() {
+        pool.call(command("PAUSE"));
+    }
+
+    /** Like {@link #pause()}, for a millisecond to 24 days. It never shortens a pause. */
+    public void pause(Duration duration) {
+        pool.call(command("PAUSE").add("FOR", duration.toMillis()));
+    }
+
+    /** Like {@link #pause()}, until a time by the clock of the server. It never shortens a pause. */
+    public void pause(Instant until) {
+        pool.call(command("PAUSE").add("UNTIL", until.toEpochMilli()));
+    }
+
+    /** Ends any pause. */
+    public void resume() {
+        pool.call(command("RESUME"));
     }
 
     /** Starts a worker with the default options: see {@link #work(WorkerOptions, Handler)}. */
@@ -273,7 +322,7 @@ public final class Group {
         return GroupState.of(pool.call(command("STATE")));
     }
 
-    /** Returns the time until the next event is due, while a group with a delay waits for one. */
+    /** Returns the time until the next event is due, while a group with a delay or due times waits for one. */
     public Optional<Duration> due() {
         return pool.call(command("STATE")).get("due_ms").optional(Reply::millis);
     }

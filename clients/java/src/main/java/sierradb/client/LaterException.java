@@ -10,13 +10,12 @@ import java.time.Instant;
  */
 public final class LaterException extends RuntimeException {
     private static final long serialVersionUID = 1;
-    // An earlier time is a duration, or counts seconds.
-    private static final Instant TIME_MIN = Instant.ofEpochMilli(100_000_000_000L);
     // A handler that always names a past time must not spin.
     private static final long DELAY_MIN_MILLIS = 100;
-    private static final Duration DELAY_MAX = Duration.ofDays(24); // the limit of EGRELEASE
+    private static final Duration DELAY_MAX = Duration.ofDays(24); // the limit of EGRELEASE and of a pause
 
     private final Instant time;
+    private final boolean pausesGroup;
 
     /** Waits for a duration from now. */
     public LaterException(Duration wait) {
@@ -25,13 +24,36 @@ public final class LaterException extends RuntimeException {
 
     /** Waits until a time. */
     public LaterException(Instant time) {
+        this(time, false);
+    }
+
+    private LaterException(Instant time, boolean pausesGroup) {
         super("the handler waits until " + time);
-        if (time.isBefore(TIME_MIN)) {
+        if (time.isBefore(DueTimes.MIN)) {
             throw new IllegalArgumentException("the time " + time + " seems to be made from seconds or a duration: "
                     + "use Instant.ofEpochSecond, or pass a Duration");
         }
         this.time = time;
+        this.pausesGroup = pausesGroup;
         Handling.noteOutcome();
+    }
+
+    /**
+     * Returns the exception that pauses the whole group for a duration, as during the outage of a provider. All jobs of
+     * the worker return to the group without using a try. If the group can't be paused, only this event waits.
+     */
+    public static LaterException forGroup(Duration wait) {
+        return forGroup(Instant.now().plus(wait));
+    }
+
+    /** Works like {@link #forGroup(Duration)}, until a time. */
+    public static LaterException forGroup(Instant time) {
+        return new LaterException(time, true);
+    }
+
+    /** Returns whether the whole group waits. */
+    public boolean pausesGroup() {
+        return pausesGroup;
     }
 
     /** Returns the time until which the event waits. */

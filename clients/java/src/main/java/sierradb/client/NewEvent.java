@@ -28,6 +28,7 @@ public final class NewEvent {
     private UUID id;
     private UUID partitionKey;
     private Instant time;
+    private Instant due;
     private EventType<?> type; // null unless an EventType has made the event
     private boolean lostText; // a text that was given for the payload or the metadata is not valid Unicode
     // An event shares a reference with the last result of its expected(). The reference holds the thread that has made
@@ -110,9 +111,10 @@ public final class NewEvent {
         return type != null;
     }
 
-    /** Returns whether a stored event has the stream, the name and the data of this one. */
+    /** Returns whether a stored event has the stream, the name, the due time and the data of this one. */
     boolean isStoredAs(Event stored) {
         return stored.stream().equals(stream) && stored.name().equals(name)
+                && Objects.equals(stored.due().orElse(null), due)
                 && (type == null ? Arrays.equals(stored.payload(), payload) : type.hasSameData(stored, this));
     }
 
@@ -174,6 +176,24 @@ public final class NewEvent {
         NewEvent e = copy();
         e.time = Objects.requireNonNull(timestamp, "time");
         return e;
+    }
+
+    /**
+     * Sets when a group that {@link Group#createAfterDue(GroupSettings, Position) goes by due times} delivers the
+     * event. All other readers get it at once. The time is rounded up to whole milliseconds. It is part of the content
+     * that a repeat with the same {@link #id(UUID) id} must have, so compute it from the cause and not from the clock.
+     *
+     * @throws SierraException {@code INVALIDARG} for a time before March 1973 or after the year 10889
+     */
+    public NewEvent due(Instant when) {
+        NewEvent e = copy();
+        e.due = DueTimes.checked(Objects.requireNonNull(when, "due"));
+        return e;
+    }
+
+    /** Returns the due time, or null if none is set. */
+    public Instant due() {
+        return due;
     }
 
     /** Returns the id of the event's stream. */
@@ -265,6 +285,9 @@ public final class NewEvent {
                 .option("PAYLOAD", payload.length == 0 ? null : payload)
                 .option("METADATA", metadata.length == 0 ? null : metadata);
         tags.forEach(tag -> command.add("TAG", tag));
+        if (due != null) {
+            command.addDue(due.toEpochMilli());
+        }
     }
 
     private NewEvent copy() {
@@ -277,6 +300,7 @@ public final class NewEvent {
         e.id = id;
         e.partitionKey = partitionKey;
         e.time = time;
+        e.due = due;
         e.type = type;
         e.lostText = lostText;
         return e;
@@ -287,7 +311,8 @@ public final class NewEvent {
         return other instanceof NewEvent e && stream.equals(e.stream) && name.equals(e.name)
                 && Arrays.equals(payload, e.payload) && Arrays.equals(metadata, e.metadata)
                 && expected.equals(e.expected) && tags.equals(e.tags) && Objects.equals(id, e.id)
-                && Objects.equals(partitionKey, e.partitionKey) && Objects.equals(time, e.time);
+                && Objects.equals(partitionKey, e.partitionKey) && Objects.equals(time, e.time)
+                && Objects.equals(due, e.due);
     }
 
     @Override

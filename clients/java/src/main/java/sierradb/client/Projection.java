@@ -265,7 +265,8 @@ public final class Projection {
     /** Returns a copy whose arrays a handler may change, since a retry needs the event as it is stored. */
     private static Event forHandler(Event e) {
         return new Event(e.id(), e.stream(), e.name(), e.version(), e.time(), e.payload().clone(), e.metadata().clone(),
-                List.copyOf(e.tags()), e.partitionKey(), e.partition(), e.sequence(), e.transaction(), e.position());
+                List.copyOf(e.tags()), e.partitionKey(), e.partition(), e.sequence(), e.transaction(), e.position(),
+                e.due());
     }
 
     private Apply<Event> handlerOf(Event e) {

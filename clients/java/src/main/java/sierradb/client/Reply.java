@@ -3,6 +3,7 @@ package sierradb.client;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
@@ -97,6 +98,15 @@ public final class Reply {
 
     Duration millis() {
         return Duration.ofMillis(number());
+    }
+
+    Instant time() {
+        return Instant.ofEpochMilli(number());
+    }
+
+    /** Reads a boolean that a reply may lack. */
+    boolean isSet() {
+        return !isNull() && isTrue();
     }
 
     Position position() {

@@ -151,8 +151,25 @@ public final class Worker implements AutoCloseable {
 
     /** Has an event delivered again later. */
     private void postpone(Batch batch, Job job, LaterException later) {
+        if (later.pausesGroup() && pauseGroup(later)) {
+            batch.dropUnfinished(); // only now, because another worker would take the job before the pause
+            return;
+        }
         batch.fail();
         call(new Command("EGRELEASE", group, "DELAY", later.delayMillis(), job.receipt()));
+    }
+
+    /** Tries once, because a pause needs all buckets. A timeout on the worker's own connection would end its leases. */
+    private boolean pauseGroup(LaterException later) {
+        Thread.interrupted(); // a handler may have left the status set
+        try {
+            leases.ask(new Command("EGROUP", "PAUSE", group, "FOR", later.delayMillis()));
+            return true;
+        } catch (SierraException e) {
+            pool.mistakes().warn("a handler could not pause the group \"" + group + "\", so its jobs are postponed "
+                    + "singly; the cause is " + e.getMessage());
+            return false;
+        }
     }
 
     private void fail(Batch batch, Job job, Throwable error) {

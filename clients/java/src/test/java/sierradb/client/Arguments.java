@@ -4,6 +4,7 @@ import com.google.gson.JsonElement;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
+import java.util.Locale;
 import java.util.stream.Stream;
 
 /** Translates the arguments in the shared cases into the client's types. */
@@ -27,6 +28,7 @@ final class Arguments {
         e = f.has("id") ? e.id(f.uuid("id")) : e;
         e = f.has("key") ? e.partitionKey(f.uuid("key")) : e;
         e = f.has("time") ? e.time(Instant.ofEpochMilli(f.number("time"))) : e;
+        e = f.has("due") ? e.due(Instant.ofEpochMilli(f.number("due"))) : e;
         f.checkAllRead();
         return e;
     }
@@ -82,6 +84,10 @@ final class Arguments {
         return Stream.concat(Stream.ofNullable(step.has("strict") ? strictness(step) : null),
                 Stream.ofNullable(step.flag("allow_deleted") ? DecisionOption.ALLOW_DELETED : null))
                 .toArray(DecisionOption[]::new);
+    }
+
+    static OnPark onPark(Fields step) {
+        return OnPark.valueOf(step.text("on_park").toUpperCase(Locale.ROOT));
     }
 
     static Policy policy(Fields step) {

@@ -153,7 +153,10 @@ final class Steps implements AutoCloseable {
             case "pending" -> group.pending().map(p -> join(p.event().version(), p.state(), p.consumer(),
                     hours(p.due()), p.tries(), p.cause(), describeReason(p.reason()))).toList();
             case "retry" -> retry(group, s);
-            case "update_group" -> nothing(() -> group.update(HOUR, (int) s.number("tries")));
+            case "update_group" -> nothing(() -> updateGroup(group, s));
+            case "pause_group" -> nothing(() -> pause(group, s));
+            case "resume_group" -> nothing(group::resume);
+            case "group_control" -> describeControl(group.state(), s);
             case "drop_group" -> nothing(group::drop);
             case "groups" -> db.groups().entrySet().stream().map(g -> describe(g.getKey(), g.getValue())).toList();
             case "group_position" -> nothing(() -> kept.put(s.text("keep"), group.state().position().orElseThrow()));
@@ -306,8 +309,7 @@ final class Steps implements AutoCloseable {
     }
 
     private void createGroup(Group plain, Fields s) {
-        Group group = s.has("on_park")
-                ? plain.onPark(OnPark.valueOf(s.text("on_park").toUpperCase(Locale.ROOT))) : plain;
+        Group group = s.has("on_park") ? plain.onPark(Arguments.onPark(s)) : plain;
         GroupSettings settings = GroupSettings.defaults().tries((int) s.number("tries", 1)).timeout(HOUR);
         if (s.has("after") && s.text("after").equals("nowhere")) {
             group.create(settings);
@@ -315,7 +317,9 @@ final class Steps implements AutoCloseable {
         }
         Position from = position(s, "after");
         Duration after = Duration.ofMillis(s.number("after_ms", 0));
-        if (s.has("query") && s.has("after_ms")) {
+        if (s.flag("after_due")) {
+            group.createAfterDue(Arguments.query(s), settings, from);
+        } else if (s.has("query") && s.has("after_ms")) {
             group.createDelayed(Arguments.query(s), settings, after, from);
         } else if (s.has("query")) {
             group.create(Arguments.query(s), settings, from);
@@ -324,6 +328,34 @@ final class Steps implements AutoCloseable {
         } else {
             group.create(settings, from);
         }
+    }
+
+    private static void updateGroup(Group group, Fields s) {
+        if (s.has("tries")) {
+            group.update(HOUR, (int) s.number("tries"));
+        }
+        if (s.has("on_park")) {
+            group.update(Arguments.onPark(s));
+        }
+    }
+
+    private static void pause(Group group, Fields s) {
+        if (s.has("until")) {
+            group.pause(Instant.ofEpochMilli(s.number("until")));
+        } else if (s.has("for_ms")) {
+            group.pause(Duration.ofMillis(s.number("for_ms")));
+        } else {
+            group.pause();
+        }
+    }
+
+    /** The list of groups has only their settings in Java, so there is nothing to compare with. */
+    private static String describeControl(GroupState state, Fields s) {
+        if (s.has("until")) {
+            assertEquals(s.number("until"), state.pausedUntil().orElseThrow().toEpochMilli());
+        }
+        String pause = state.pausedUntil().isPresent() ? "timed" : "paused";
+        return join(state.onPark().name().toLowerCase(Locale.ROOT), state.held(), state.paused() ? pause : "running");
     }
 
     private static void updateFilter(Group group, Fields s) {
@@ -368,7 +400,8 @@ final class Steps implements AutoCloseable {
                 throw new IOException("secret");
             }
             if (s.has("later") && versions.size() <= count) {
-                throw new LaterException(Duration.ofMillis(s.number("later")));
+                Duration wait = Duration.ofMillis(s.number("later"));
+                throw s.flag("pauses") ? LaterException.forGroup(wait) : new LaterException(wait);
             }
         };
         if (untilEnd) {
@@ -407,7 +440,8 @@ final class Steps implements AutoCloseable {
 
     private String describe(String name, GroupSettings g) {
         return join(name, g.prefix(), String.join("+", g.names()), g.timeout().toMillis(), g.tries())
-                + db.group(name).after().map(after -> "/" + after.toMillis()).orElse("");
+                + db.group(name).after().map(after -> "/" + after.toMillis()).orElse("")
+                + (db.group(name).state().afterDue() ? "/due" : "");
     }
 
     private static String describe(Policy p) {

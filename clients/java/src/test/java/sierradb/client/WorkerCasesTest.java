@@ -47,7 +47,7 @@ class WorkerCasesTest {
                 Throwable end = assertThrows(ExecutionException.class,
                         () -> done.get(Servers.LONG.toSeconds(), TimeUnit.SECONDS));
                 assertEquals("NOTFOUND the case is over", end.getCause().getMessage());
-                assertEquals(List.of(), warnings.texts());
+                assertEquals(scene.pauseFails ? 1 : 0, warnings.texts().size(), warnings.texts()::toString);
                 String log = warnings.printed();
                 assertEquals(c.flag("log_error_texts"), log.contains("secret"), log);
                 scene.reasons.forEach(reason -> assertTrue(log.contains(reason), reason));
@@ -56,6 +56,7 @@ class WorkerCasesTest {
                 assertEquals(c.numbers(list), scene.got.get(list).stream().sorted().toList(), list);
             }
             assertEquals(c.number("delayed", -1), scene.delayed);
+            assertEquals(c.number("paused", -1), scene.paused);
         });
     }
 
@@ -74,6 +75,8 @@ class WorkerCasesTest {
         private final boolean parks;
         private final boolean panics;
         private final Duration later;
+        private final boolean pauses;
+        private final boolean pauseFails;
         private final AtomicBoolean releaseFails;
         private final String awaited;
         private final AtomicBoolean slowAck;
@@ -83,6 +86,7 @@ class WorkerCasesTest {
         private volatile boolean blocked;
         private volatile boolean over;
         private volatile long delayed = -1;
+        private volatile long paused = -1;
 
         Scene(Fields c) {
             LISTS.forEach(list -> got.put(list, new CopyOnWriteArrayList<>()));
@@ -97,6 +101,8 @@ class WorkerCasesTest {
             parks = c.flag("parks");
             panics = c.flag("panics");
             later = c.has("later") ? Duration.ofMillis(c.number("later")) : null;
+            pauses = c.flag("pauses");
+            pauseFails = c.flag("pause_fails");
             releaseFails = new AtomicBoolean(c.flag("release_fails"));
             c.get("returns"); // a handler has no result in Java, so it throws its failure in these cases, too
             awaited = c.has("told") ? "" : c.has("released") ? "EGRELEASE" : "EGEXTEND";
@@ -122,7 +128,7 @@ class WorkerCasesTest {
         /** An exception that no handler declares is the nearest thing to a panic. An Error stops the worker. */
         private Exception failure(String text) {
             if (later != null) {
-                return new LaterException(later);
+                return pauses ? LaterException.forGroup(later) : new LaterException(later);
             }
             if (parks) {
                 return new ParkException(text, new IOException("secret"));
@@ -136,8 +142,8 @@ class WorkerCasesTest {
             }
             List<String> arguments = words.subList(2, words.size());
             String reply = switch (words.get(0)) {
-                case "EGROUP" ->
-                        FakeNode.encode(List.of(Map.of("group", "g", "prefix", "", "timeout_ms", 1, "tries", 1)));
+                case "EGROUP" -> words.get(1).equals("PAUSE") ? pause(arguments)
+                        : FakeNode.encode(List.of(Map.of("group", "g", "prefix", "", "timeout_ms", 1, "tries", 1)));
                 case "EGREAD" -> deal();
                 case "EGEXTEND" -> extend(arguments);
                 case "EGACK" -> acknowledge(arguments);
@@ -185,7 +191,16 @@ class WorkerCasesTest {
             return noteNew("acked", receipts);
         }
 
+        private String pause(List<String> words) {
+            paused = Long.parseLong(words.get(words.indexOf("FOR") + 1));
+            return pauseFails ? FakeNode.error("UNAVAILABLE a pause needs format 8: send ECLUSTER UPGRADE")
+                    : FakeNode.encode("OK");
+        }
+
         private String release(List<String> words) {
+            if (pauses && paused < 0) {
+                return FakeNode.error("INVALIDARG a job is released before the pause");
+            }
             if (!words.get(0).equals("DELAY")) {
                 return releaseFails.getAndSet(false) ? FakeNode.error("ERR try again") : noteNew("released", words);
             }
