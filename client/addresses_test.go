@@ -53,6 +53,16 @@ func TestParseAddresses(t *testing.T) {
 	}
 }
 
+func TestOptions_TakeANameWhosePasswordIsAnOption(t *testing.T) {
+	o := Options{Addr: "redis://app@db1", Password: "secret"}
+	if _, err := nodesOf(&o); err != nil || o.User != "app" {
+		t.Errorf("got the user %q, %v", o.User, err)
+	}
+	if got := (Options{Addr: "redis://secret@db1"}).String(); strings.Contains(got, "secret") {
+		t.Errorf("a name that may be a password is printed: %s", got)
+	}
+}
+
 func TestOptions_HidePassword(t *testing.T) {
 	for _, o := range []Options{{Addr: "redis://app:secret@db1"}, {Addr: "db1", Password: "secret"}} {
 		c, err := New(o)

@@ -56,7 +56,7 @@ func (l Loaded[S]) Expected() Expected {
 func Load[S any](ctx context.Context, c *Client, stream StreamID, a Aggregate[S]) (_ Loaded[S], err error) {
 	ctx, span := c.startCall(ctx, "load", stream.ID)
 	defer span.end(&err)
-	state, next, err := a.load(ctx, c.strictByDefault(), stream, false)
+	state, next, err := a.load(ctx, c, stream, false)
 	if err != nil {
 		return Loaded[S]{}, err
 	}
@@ -71,12 +71,12 @@ type Writer interface {
 	writer() (*Client, *Once)
 }
 
-func (c *Client) writer() (*Client, *Once) { return c.strictByDefault(), nil }
+func (c *Client) writer() (*Client, *Once) { return c, nil }
 func (o *Once) writer() (*Client, *Once)   { return o.c, o }
 
 // DecideAggregate is [Client.DecideStream] or [Once.DecideStream] with the state that [Load] returns in place of the
-// events. It also writes a snapshot when one is due. It is strict in any client, unless that comes from
-// WithStrict(false), so the decision must expect a version of each other stream to which it appends.
+// events. It also writes a snapshot when one is due. The decision must expect a version of each other stream to which
+// it appends.
 func DecideAggregate[S any](
 	ctx context.Context, w Writer, stream StreamID, a Aggregate[S], decide func(state S) ([]NewEvent, error),
 ) (_ Outcome, err error) {
@@ -126,7 +126,9 @@ func (a *Aggregate[S]) load(ctx context.Context, c *Client, s StreamID, decides 
 	var err error
 	if a.Snapshots != (Snapshots{}) {
 		cases = casesOfEvolve(a.Evolve)
-		a.checkRevision(c, s, cases.identity)
+		if err := a.checkRevision(c, s, cases.identity); err != nil {
+			return state, 0, err
+		}
 		if stored, err = readSnapshot[S](ctx, c, s, a.revision(), cases.ignored, a.TrustSnapshots); err != nil {
 			return state, 0, err
 		}
@@ -138,30 +140,14 @@ func (a *Aggregate[S]) load(ctx context.Context, c *Client, s StreamID, decides 
 	if stored.last != nil && stored.last.version > until {
 		stored.snapshot = snapshot[S]{}
 	}
-	f, err := a.resume(ctx, c, s, stored.snapshot, until)
+	f, err := a.fold(ctx, c, s, stored.snapshot, until)
+	if errors.Is(err, errAnchorGone) {
+		f, err = a.fold(ctx, c, s, snapshot[S]{}, until)
+	}
 	if err == nil && decides && stored.isRead && f.last != nil && f.count >= a.Snapshots.Every {
 		f.write(ctx, c, s, a.revision(), cases.ignored, &stored)
 	}
 	return f.state, f.next, err
-}
-
-// resume folds from a snapshot on, if that can be trusted. A field that the snapshot lacks would stay zero whatever the
-// earlier events say, so such a snapshot serves only a stream that has lost some of them.
-func (a *Aggregate[S]) resume(
-	ctx context.Context, c *Client, s StreamID, from snapshot[S], until uint64,
-) (folded[S], error) {
-	if from.isInexact {
-		whole := *a
-		whole.AllowDeleted = false
-		if f, err := whole.fold(ctx, c, s, snapshot[S]{}, until); !errors.Is(err, ErrIncompleteHistory) {
-			return f, err
-		}
-	}
-	f, err := a.fold(ctx, c, s, from, until)
-	if errors.Is(err, errAnchorGone) {
-		return a.fold(ctx, c, s, snapshot[S]{}, until)
-	}
-	return f, err
 }
 
 // revision returns the revision as it is stored. A state that may lack deleted events must not reach an aggregate that
@@ -179,14 +165,15 @@ type streamRevision struct {
 	revision string
 }
 
-// checkRevision warns if another aggregate has lately used the same snapshots.
-func (a *Aggregate[S]) checkRevision(c *Client, s StreamID, evolve string) {
+// checkRevision refuses an aggregate if another one has lately used the same snapshots.
+func (a *Aggregate[S]) checkRevision(c *Client, s StreamID, evolve string) error {
 	identity := reflect.TypeFor[S]().String() + " " + evolve
-	if c.revisions.first(streamRevision{s, a.revision()}, identity) != identity {
-		c.warn(fmt.Sprintf("two aggregates of one stream have the same revision, so each may begin with the state of the "+
-			"other; in place of %q for %q, give each a new revision with its own name, such as \"balance-1\"",
-			a.Snapshots.Revision, s.ID))
+	if c.revisions.first(streamRevision{s, a.revision()}, identity) == identity {
+		return nil
 	}
+	return c.suspect(fmt.Sprintf("two aggregates of one stream have the same revision, so each would begin with the "+
+		"state of the other; in place of %q for %q, give each a new revision with its own name, such as \"balance-1\"",
+		a.Snapshots.Revision, s.ID))
 }
 
 // folded is a state after count more events. It has no last event if that is erased: no load would accept it.
@@ -212,7 +199,8 @@ func (a *Aggregate[S]) fold(
 				f.state, err = a.Evolve(f.state, e)
 			}
 			if err != nil && e.Name == ForgottenName {
-				c.warn("Evolve has failed for the notice Forgotten, which has no data; let it return a state for that name")
+				return withCause(fmt.Errorf("client: Evolve has failed for the notice Forgotten, which has no data, with %s: "+
+					"let it return a state for that name", textWithoutData(err)), err)
 			}
 			return err
 		},

@@ -3,7 +3,6 @@ package client_test
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"math"
 	"slices"
 	"strings"
@@ -76,6 +75,7 @@ func TestDecideAggregate_UsesNoSnapshotThatWouldChangeTheState(t *testing.T) {
 
 	byName := client.Aggregate[map[string]int]{Snapshots: everyEvent}
 	byName.Evolve = func(map[string]int, client.Event) (map[string]int, error) { return map[string]int{"N": 1}, nil }
+	db = db.WithStrict(false) // a client refuses a second aggregate with one revision
 	_, err = client.DecideAggregate(ctx, db, stream, byName, func(state map[string]int) ([]client.NewEvent, error) {
 		clear(state) // the snapshot is already written
 		return nil, nil
@@ -159,21 +159,21 @@ func TestDecideAggregate_SnapshotSplitsNoObject(t *testing.T) {
 	})
 }
 
-func TestLoad_WarnsOfTwoAggregatesWithOneRevision(t *testing.T) {
+func TestLoad_RefusesTwoAggregatesWithOneRevision(t *testing.T) {
 	addr := serve(t).addr
 	f := func(want int, evolves ...func(int, client.Event) (int, error)) {
 		t.Helper()
-		var log strings.Builder
-		db, err := client.New(client.Options{Addr: addr, Strict: true, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-		noError(t, err)
+		db, refusals := open(t, addr), 0
 		defer db.Close()
 		for _, evolve := range slices.Repeat(evolves, 2) {
 			a := client.Aggregate[int]{Evolve: evolve, Snapshots: everyEvent}
-			_, err := client.Load(within(t), db, client.StreamID{ID: "a"}, a)
-			noError(t, err)
+			if _, err := client.Load(within(t), db, client.StreamID{ID: "a"}, a); err != nil {
+				wantError(t, err, client.ErrInvalidArg, "the same revision")
+				refusals++
+			}
 		}
-		if got := strings.Count(log.String(), "the same revision"); got != want {
-			t.Errorf("got %d warnings, want %d: %s", got, want, &log)
+		if refusals != want {
+			t.Errorf("got %d refusals, want %d", refusals, want)
 		}
 	}
 	counting := func() func(int, client.Event) (int, error) {
@@ -182,8 +182,8 @@ func TestLoad_WarnsOfTwoAggregatesWithOneRevision(t *testing.T) {
 	typed := func(evolve func(int, client.Typed[payment]) int) func(int, client.Event) (int, error) {
 		return client.NewEvolver(client.Evolve(paid, evolve)).Evolve
 	}
-	f(1, unchanged[int], counting())
-	f(1, typed(plusCents), typed(plusOne))
+	f(2, unchanged[int], counting())
+	f(2, typed(plusCents), typed(plusOne))
 	f(0, counting(), counting())
 	f(0, typed(plusCents), client.NewEvolver(client.Evolve(paid, plusCents)).Evolve)
 }
@@ -204,7 +204,7 @@ func TestLoad_AtAVersionReadsNoLaterPage(t *testing.T) {
 }
 
 func TestDecideAggregate_RecognizesARepeatBeforeAnUnreadableEvent(t *testing.T) {
-	db, ctx := clienttest.NewStrict(t), within(t)
+	db, ctx := clienttest.New(t), within(t)
 	wallet := client.Aggregate[int]{Evolve: client.NewEvolver(client.Evolve(paid, plusCents)).Evolve}
 	pay := func(int) ([]client.NewEvent, error) { return []client.NewEvent{paid.New("a", payment{})}, nil }
 	decide := func(request uuid.UUID) (client.Outcome, error) {
@@ -234,7 +234,7 @@ func TestEraseSnapshots_OfAStreamThatCanHaveNone(t *testing.T) {
 	}
 }
 
-func TestLoad_UsesASnapshotThatLacksAFieldOnlyAfterATrim(t *testing.T) {
+func TestLoad_UsesNoSnapshotThatLacksAField(t *testing.T) {
 	type before struct{ Last struct{ Name string } }
 	type after struct {
 		Last struct {
@@ -258,18 +258,38 @@ func TestLoad_UsesASnapshotThatLacksAFieldOnlyAfterATrim(t *testing.T) {
 	}}
 	_, err = client.DecideAggregate(ctx, db, stream, older, func(before) ([]client.NewEvent, error) { return nil, nil })
 	noError(t, err)
-	f := func(want int) {
-		t.Helper()
-		got, err := client.Load(ctx, db, stream, newer)
-		if err != nil || got.State.Last.Name != "B" || got.State.Last.Count != want {
-			t.Errorf("Load() = %+v, %v, want the count %d", got, err, want)
-		}
+	db = db.WithStrict(false) // it stands for the client of another release
+	if got, err := client.Load(ctx, db, stream, newer); err != nil || got.State.Last.Count != 2 {
+		t.Errorf("Load() = %+v, %v, want the count 2", got, err)
 	}
-	f(2)
 	wantLog(t, &log, "a snapshot lacks a field")
 	_, err = db.TrimBefore(ctx, stream, 1)
 	noError(t, err)
-	f(0)
+	_, err = client.Load(ctx, db, stream, newer)
+	wantError(t, err, client.ErrIncompleteHistory, "AllowDeleted")
+}
+
+func TestLoad_PassesOverASnapshotThatItCannotReadWhole(t *testing.T) {
+	var log strings.Builder
+	db := open(t, serve(t).addr, loggingTo(&log))
+	for i, c := range []struct {
+		payload string
+		want    int
+	}{
+		{`{"Quantity":70,"Currency":"EUR"}`, 70},
+		{`{"Quantity":70,"Currency":"EUR","Reserved":3}`, 1},
+		{`{"Quantity":12.5e-9,"Currency":"EUR"}`, 1},
+	} {
+		revision := fmt.Sprint("line-", i)
+		got, err := client.Load(within(t), db, appendSnapshot(t, db, revision, c.payload), client.Aggregate[orderLine]{
+			Initial:   func() orderLine { return orderLine{1, "EUR"} },
+			Evolve:    unchanged[orderLine],
+			Snapshots: client.Snapshots{Revision: revision, Every: 1}, TrustSnapshots: true,
+		})
+		if err != nil || got.State.Quantity != c.want || strings.Contains(log.String(), "12.5") {
+			t.Errorf("%s gives %+v, %v, and logs %s", c.payload, got, err, &log)
+		}
+	}
 }
 
 // appendSnapshot stores the snapshot that another language has made after the one event of a stream, and has marked.

@@ -35,28 +35,42 @@ type NewEvent struct {
 	Tags     []string // what a [Query] finds the event by: up to 32, each 1 to 255 bytes of UTF-8 without NUL
 	// Due is when a group with AfterDue delivers the event; zero: at once. All other readers get the event at once.
 	Due time.Time
-	// Schema, unless it is zero, replaces the field schema of the Metadata, which must then be a JSON object or empty.
-	// Schema 1 is stored without that field, so it allows any metadata.
+	// Schema, unless it is zero, is stored as the field schema of the Metadata, which must then be a JSON object or
+	// empty, and have no other value there. Schema 1 is stored without that field, so it also allows other metadata.
 	Schema int
 
-	err error // of EventType.New
+	// These come from EventType.New.
+	of  typeOfEvent
+	err error
 }
 
-// Err returns the error with which an append would refuse the event's data or its Schema, or nil.
+// Err returns the error with which an append would refuse the event's data or its metadata, or nil.
 func (e NewEvent) Err() error { return e.storeSchema() }
+
+// StoredMetadata returns the Metadata with the fields that an append adds for the event's type, or nil if the event has
+// an error.
+func (e NewEvent) StoredMetadata() []byte {
+	if e.storeSchema() != nil {
+		return nil
+	}
+	return e.Metadata
+}
 
 // storeSchema gives the event the metadata that is to be stored.
 func (e *NewEvent) storeSchema() error {
-	metadata, ok := jsondata.WithSchema(e.Metadata, e.Schema)
-	if !ok {
-		return invalidArg("the metadata of %s can't hold the schema %d: give the event a positive schema, and "+
-			"metadata that is a JSON object, or none", e.Name, e.Schema)
+	if e.err != nil {
+		return e.err
 	}
-	if e.Schema != 0 && jsondata.SchemaOf(e.Metadata) == 0 {
-		warnOfType(e.Name, "schema", lostSchema)
+	var skippable []string
+	if e.of != nil {
+		skippable = e.of.skippable()
+	}
+	metadata, err := jsondata.WithType(e.Metadata, e.Schema, skippable)
+	if err != nil {
+		return invalidArg("the metadata of %s %v", e.Name, err)
 	}
 	e.Metadata = metadata
-	return e.err
+	return nil
 }
 
 // Appended describes an event that was appended.

@@ -24,6 +24,8 @@ type Case[C any] struct {
 	names   []string
 	run     caseFunc[C] // nil: the events are ignored
 	handler string      // see codeIdentity
+
+	isForOthers bool // it comes from IgnoreOthers
 }
 
 type caseFunc[C any] func(context.Context, C, Event) (C, error)
@@ -51,6 +53,10 @@ func Ignore[C any](types ...AnyEventType) (c Case[C]) {
 	return c
 }
 
+// IgnoreOthers returns the case that lets a projection pass over all types without a case. Its read model then selects
+// events by name, so that a further handler changes its filter, and stops it.
+func IgnoreOthers[Tx any]() Case[Tx] { return Case[Tx]{isForOthers: true} }
+
 func caseOf[T, C any](t EventType[T], handler any, run func(context.Context, C, Typed[T]) (C, error)) Case[C] {
 	codec, err := t.codec()
 	if err != nil {
@@ -75,12 +81,17 @@ type caseTable[C any] struct {
 // A caseSummary describes a table. Its names are sorted, so that the order of the cases changes no filter.
 type caseSummary struct {
 	handled, ignored []string
-	identity         string // equal for tables with the same handlers for the same names
+	handlers         map[string]string // the codeIdentity for each handled name
+	identity         string            // equal for tables with the same handlers for the same names
+	ignoresOthers    bool
 }
 
 func tableOf[C any](cases []Case[C]) caseTable[C] {
 	byName, handlers := make(map[string]caseFunc[C]), make(map[string]string)
 	for _, c := range cases {
+		if c.isForOthers {
+			panic(invalidArg("IgnoreOthers is only for NewProjection: name each type in a case from Ignore"))
+		}
 		for _, name := range c.names {
 			if _, isTaken := byName[name]; isTaken || name == "" {
 				panic(invalidArg("a reader has two cases for the event type %q, or that type has no Name", name))
@@ -95,6 +106,7 @@ func tableOf[C any](cases []Case[C]) caseTable[C] {
 	return caseTable[C]{byName, caseSummary{
 		handled:  slices.Sorted(maps.Keys(handlers)),
 		ignored:  slices.DeleteFunc(slices.Sorted(maps.Keys(byName)), isHandled),
+		handlers: handlers,
 		identity: fmt.Sprint(handlers), // fmt sorts the keys
 	}}
 }
@@ -105,7 +117,7 @@ func (t caseTable[C]) run(ctx context.Context, c C, e *Event) (C, error) {
 	switch run, hasCase := t.byName[e.Name]; {
 	case run != nil:
 		return run(ctx, c, *e)
-	case hasCase || e.IsErased() || e.Name == ForgottenName:
+	case hasCase || t.ignoresOthers || e.IsErased() || e.Name == ForgottenName:
 		return c, nil
 	}
 	return c, unreadable(e, "has no case: add a handler, or ignore its type", &noCaseError{t.caseSummary})
@@ -157,20 +169,32 @@ func (h Handler) Handle(ctx context.Context, job Job) error {
 	return err
 }
 
-// NewProjection takes cases from [On] and [Ignore], and selects their types in the streams with some prefixes. It needs
-// a case for [Forgotten], so that no personal data stays in the tables by oversight. Unless you set Exhaustive, a new
-// handler changes the filter, and stops the read model. A loop over [Client.Follow] can use Query and Apply.
+// NewProjection takes cases from [On], [Ignore] and [IgnoreOthers] for the streams with some prefixes. It needs a case
+// for [Forgotten], so that no personal data stays in the tables by oversight. A loop over [Client.Follow] can use Query
+// and Apply.
+//
+// Its read model stops with [ErrStuck] at a type without a case. In return, the model keeps its tables when it gains a
+// case for a new type, and old and new instances can run side by side.
 func NewProjection[Tx any](prefixes []string, cases ...Case[Tx]) Projection[Tx] {
-	t := tableOf(cases)
-	if _, hasCase := t.byName[ForgottenName]; !hasCase {
+	named := slices.DeleteFunc(slices.Clone(cases), func(c Case[Tx]) bool { return c.isForOthers })
+	t := tableOf(named)
+	t.ignoresOthers = len(named) < len(cases)
+	onForgotten, hasCase := t.byName[ForgottenName]
+	if !hasCase {
 		panic(invalidArg("a projection must say what becomes of a forgotten stream: add On or Ignore for Forgotten"))
 	}
-	apply := func(ctx context.Context, tx Tx, e Event) error {
+	p := Projection[Tx]{Query: Query{Prefixes: prefixes}, cases: &t.caseSummary}
+	p.Apply = func(ctx context.Context, tx Tx, e Event) error {
 		_, err := t.run(ctx, tx, &e)
 		return err
 	}
-	query := Query{Prefixes: prefixes, Items: t.items()}
-	return Projection[Tx]{Query: query, Apply: apply, OnForgotten: apply, cases: &t.caseSummary}
+	if onForgotten != nil {
+		p.OnForgotten = p.Apply
+	}
+	if t.ignoresOthers {
+		p.Query.Items = t.items()
+	}
+	return p
 }
 
 // items returns those of a projection's query. The notice has an item of its own, as in the filter of any read model.

@@ -31,21 +31,22 @@ func (c *cause) idOf(step string, n int) uuid.UUID {
 	return IDFrom(c.id, fmt.Sprintf("%s %s %s %d", c.group, c.key, step, n))
 }
 
-// track runs a call of [Once], and reports whether it has ended after the handler.
-func (c *cause) track(call func() error) (isLate bool) {
-	c.mu.Lock()
-	if !c.hasReturned {
-		c.calls.Add(1)
-		defer c.calls.Done()
-	}
-	c.mu.Unlock()
-	err := call()
+// beginCall reports whether a call of [Once] begins after the handler has returned. end takes the call's error.
+func (c *cause) beginCall() (isLate bool, end func(error)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.hasReturned {
-		c.lateErr = errors.Join(c.lateErr, err)
+		return true, func(error) {}
 	}
-	return c.hasReturned
+	c.calls.Add(1)
+	return false, func(err error) {
+		defer c.calls.Done()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.hasReturned {
+			c.lateErr = errors.Join(c.lateErr, err)
+		}
+	}
 }
 
 // noteReturn notes that the handler has returned.

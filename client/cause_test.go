@@ -36,17 +36,15 @@ func TestWork_TakesTheErrorOfACallThatOutlastsItsHandler(t *testing.T) {
 	db := &Client{shared: &shared{}}
 	noFunds := errors.New("no funds")
 	handle := func(_ context.Context, job Job) error {
-		begun := make(chan struct{})
-		go job.origin.track(func() error {
-			close(begun)
+		_, end := job.origin.beginCall()
+		go func() {
 			for hasReturned := false; !hasReturned; runtime.Gosched() {
 				job.origin.mu.Lock()
 				hasReturned = job.origin.hasReturned
 				job.origin.mu.Unlock()
 			}
-			return noFunds
-		})
-		<-begun
+			end(noFunds)
+		}()
 		return nil
 	}
 	w := &working{Worker: &Worker{Group: "g", Handle: handle}, c: db}

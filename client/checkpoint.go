@@ -19,10 +19,14 @@ var (
 	missingTable = regexp.MustCompile(`no such table|sierradb_checkpoints\W+does(n't| not) exist`)
 )
 
+// CheckpointTableSQL creates the table in which read models keep their checkpoints. Let a migration run it. A read
+// model never does, because it would take a dropped table for a new database, and apply all events again.
+const CheckpointTableSQL = "CREATE TABLE IF NOT EXISTS sierradb_checkpoints " +
+	"(name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)"
+
 const (
-	checkpointsTable  = "sierradb_checkpoints"
-	createCheckpoints = "CREATE TABLE IF NOT EXISTS sierradb_checkpoints " +
-		"(name VARCHAR(64) PRIMARY KEY, position TEXT NOT NULL)"
+	checkpointsTable = "sierradb_checkpoints"
+
 	selectSchema = "SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass('sierradb_checkpoints')"
 	// otherCase stands for the position in a row that only a collation takes for the model's, as that of MySQL does.
 	otherCase = "the row of a name that differs only in case"
@@ -30,10 +34,9 @@ const (
 
 // A checkpointRow is the row of a read model in the table sierradb_checkpoints.
 type checkpointRow struct {
-	db          sqlDatabase
+	db          *watchedDatabase
 	name        string
 	idleTimeout time.Duration
-	creates     bool   // a missing table
 	table       string // with its schema, once a run has resolved that
 	isPostgres  bool   // known from then on, too
 }
@@ -81,7 +84,7 @@ func (c *checkpointRow) check(position string) error {
 	return nil
 }
 
-// open begins a run. Nothing else creates the table, or resolves its schema.
+// open begins a run. Nothing else resolves the schema of the table.
 func (c checkpointRow) open(ctx context.Context) (*runCheckpoint, error) {
 	c.table = checkpointsTable
 	version, err := c.db.text(ctx, "SELECT version()")
@@ -93,13 +96,8 @@ func (c checkpointRow) open(ctx context.Context) (*runCheckpoint, error) {
 	c.isPostgres = strings.HasPrefix(version, "PostgreSQL")
 
 	stored, err := c.read(ctx)
-	var refusal error
-	if err == nil && !stored.hasTable && c.creates {
-		_, refusal = c.db.exec(ctx, createCheckpoints) // another instance may be faster
-		stored, err = c.read(ctx)
-	}
 	if err != nil || !stored.hasTable {
-		return nil, cmp.Or(err, refusal, c.errNoTable())
+		return nil, cmp.Or(err, c.errNoTable())
 	}
 	if c.isPostgres {
 		schema, err := c.db.text(ctx, selectSchema)
@@ -112,8 +110,9 @@ func (c checkpointRow) open(ctx context.Context) (*runCheckpoint, error) {
 }
 
 func (c *checkpointRow) errNoTable() error {
-	return fmt.Errorf("%w the read model %s finds no table %s: restore it if it was dropped, or else let a migration "+
-		"run %s", ErrNoCheckpoint, c.name, c.table, createCheckpoints)
+	return fmt.Errorf("%w the read model %s finds no table %s: if the table was dropped, restore the model's "+
+		"position, or rebuild the model from empty tables. For a new database, let a migration run %s",
+		ErrNoCheckpoint, c.name, c.table, CheckpointTableSQL)
 }
 
 // A runCheckpoint is the checkpoint as one run knows it.

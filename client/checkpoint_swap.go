@@ -19,14 +19,30 @@ const (
 // ownRollback matches the errors with which SQLite or MySQL may roll a transaction back by itself.
 var ownRollback = regexp.MustCompile(`disk is full|disk I/O|out of memory|interrupted|is locked|Deadlock found`)
 
+var errHiddenFailure = withCause(
+	errors.New("the transaction has failed, perhaps by an SQL error that a handler has hidden"), nil)
+
 // swap does the work and moves the checkpoint in one transaction, unless another instance has moved the checkpoint.
 func (c *runCheckpoint) swap(
-	ctx context.Context, from, to string, work func(sqlTransaction) error,
+	ctx context.Context, from, to string, work func(context.Context, sqlTransaction) error,
 ) (won bool, err error) {
 	if err := c.check(to); err != nil {
 		return false, err
 	}
-	tx, err := c.db.begin(ctx)
+	watch := c.db.watch(ctx, c.isPostgres)
+	defer watch.release()
+	won, err = c.swapWatched(watch, from, to, work)
+	if err != nil && context.Cause(watch.ctx) == errTransactionLost {
+		return false, errTransactionLost
+	}
+	return won, err
+}
+
+func (c *runCheckpoint) swapWatched(
+	watch *transactionWatch, from, to string, work func(context.Context, sqlTransaction) error,
+) (won bool, err error) {
+	ctx := watch.ctx
+	tx, err := watch.begin()
 	if err != nil {
 		return false, err
 	}
@@ -36,7 +52,8 @@ func (c *runCheckpoint) swap(
 	var beforeWork, afterWork string
 	if c.isPostgres {
 		beforeWork, afterWork = planAsUsual, planByIndex
-		if _, err := tx.exec(ctx, planByIndex+fmt.Sprintf(limitIdleTime, c.idleTimeout.Milliseconds())); err != nil {
+		settings := planByIndex + fmt.Sprintf(limitIdleTime, c.idleTimeout.Milliseconds())
+		if _, err := tx.exec(ctx, settings+"; "+watch.lockStatement()); err != nil {
 			return false, err
 		}
 	}
@@ -51,7 +68,7 @@ func (c *runCheckpoint) swap(
 		return false, err
 	}
 
-	failure := work(tx)
+	failure := work(ctx, tx)
 	if failure != nil && !c.isPostgres && ownRollback.MatchString(failure.Error()) {
 		return false, failure
 	}
@@ -64,7 +81,7 @@ func (c *runCheckpoint) swap(
 	case failure != nil:
 		return false, failure
 	case err != nil:
-		return false, fmt.Errorf("the transaction has failed, perhaps by an SQL error that a handler has hidden: %w", err)
+		return false, errors.Join(errHiddenFailure, err)
 	}
 	return true, c.finish(ctx, tx, applied, to)
 }
@@ -74,7 +91,11 @@ func (c *runCheckpoint) finish(ctx context.Context, tx sqlTransaction, mark, to 
 	if _, err := tx.exec(ctx, "RELEASE SAVEPOINT sierradb"); err != nil {
 		return err
 	}
-	if _, err := tx.exec(ctx, c.replace(mark, to)); err != nil {
+	last := c.replace(mark, to)
+	if c.isPostgres { // the commit runs deferred checks, which may need a sequential scan
+		last += "; " + planAsUsual
+	}
+	if _, err := tx.exec(ctx, last); err != nil {
 		return err
 	}
 	if err := tx.commit(); err != nil {
@@ -102,7 +123,7 @@ func (c *checkpointRow) storeMark(ctx context.Context, mark string) (err error) 
 // awaitLock waits for the transaction of another instance. Only load tells what has come of it.
 func (c *runCheckpoint) awaitLock(ctx context.Context, at string) {
 	if at != Start {
-		c.swap(ctx, at, at, func(sqlTransaction) error { return nil })
+		c.swap(ctx, at, at, func(context.Context, sqlTransaction) error { return nil })
 	}
 }
 

@@ -1,6 +1,6 @@
 // Package client is the Go client of SierraDB.
 //
-//	db, err := client.New(client.Options{Addr: "127.0.0.1:9090", Strict: true})
+//	db, err := client.New(client.Options{Addr: "127.0.0.1:9090"})
 //	...
 //	defer db.Close()
 //	placed, err := db.Append(ctx, UserCreated.New("user-123", User{Name: "John"}))
@@ -56,8 +56,8 @@ import (
 // A Client talks to a node, and to another one of the same cluster if that fails.
 type Client struct {
 	*shared
-	strictness    strictness
-	refusesDoubts bool   // see [Client.doubt]
+	isLenient     bool   // see [Client.WithStrict]
+	allowsDeleted bool   // see [Client.AllowDeleted]
 	name          string // replaces Options.Name: see [Client.named]
 }
 
@@ -83,7 +83,7 @@ type shared struct {
 
 	requests      recentUses[uuid.UUID]      // the stream or the key of each transaction, by the id of its first event
 	revisions     recentUses[streamRevision] // the aggregate that uses each
-	modelHandlers sync.Map                   // the handler that has last run under the name of each read model
+	modelHandlers sync.Map                   // the handler that has first run under the name of each read model
 
 	life   context.Context // canceled by Close
 	end    context.CancelFunc
@@ -106,9 +106,6 @@ func New(o Options) (*Client, error) {
 	c := &Client{shared: &shared{o: o, givenLog: given.Logger, nodes: nodes{addrs: addrs}, conns: map[*conn]struct{}{}}}
 	if spreads, _ := optionsIn(given.Addr); spreads {
 		c.nodes.spread(processSeed, given.Dial == nil)
-	}
-	if o.Strict {
-		c.strictness = refuseMistakes
 	}
 	if err := c.suspect(given.mistake()); err != nil {
 		return nil, fmt.Errorf("client: %w", err)

@@ -20,6 +20,8 @@ type command struct {
 	read    replyReader // nil: the reply becomes a Value
 	late    int         // for an append, how often the client has left a node that did not answer; otherwise -1
 
+	newWordStart, newWordEnd int // in body: see newWord
+
 	// Of a transaction, whose body ends before the key: see withEvents.
 	keyWord     string
 	events      []NewEvent
@@ -27,7 +29,6 @@ type command struct {
 
 	takesTags   bool // the command is ETAPPEND
 	conditional bool // the command has UNLESS
-	isUnchecked bool // its condition has UNCHECKED
 	takesTick   bool // the command gets AFTER_TICK on a connection that uses ticks
 	hasTick     bool // a tick comes with the reply, or right behind it
 }
@@ -105,12 +106,32 @@ func (c *command) fits(n *Node) error {
 	return nil
 }
 
+// The words that a server of 0.11.0 lacks. It checks only a condition with STRICT, and reports no trimmed events.
+const (
+	uncheckedWord   = "UNCHECKED"
+	withTrimmedWord = "WITHTRIMMED"
+)
+
+// newWord adds a word that is left out for a server of 0.11.0. A command has at most one.
+func (c *command) newWord(s string) *command {
+	c.newWordStart = len(c.body)
+	c.newWordEnd = len(c.word(s).body)
+	return c
+}
+
 // sendOn is [conn.do], with the words that the node's release knows.
 func (c *command) sendOn(ctx context.Context, n *conn) (v Value, sent bool, err error) {
-	if c.isUnchecked && strings.HasPrefix(n.node.Version, "0.11.") { // it checks only a condition with STRICT
-		return n.do(ctx, withoutUnchecked(c))
+	if c.newWordEnd > 0 && strings.HasPrefix(n.node.Version, "0.11.") {
+		return n.do(ctx, c.withoutNewWord())
 	}
 	return n.do(ctx, c)
+}
+
+func (c *command) withoutNewWord() *command {
+	older := *c
+	older.body = slices.Concat(c.body[:c.newWordStart], c.body[c.newWordEnd:])
+	older.n--
+	return &older
 }
 
 // appendTo appends the encoded request to b.

@@ -22,9 +22,13 @@ type Found struct {
 
 // Find returns the events that match a query in the partition of key, from a sequence on. The key is a hash tag such as
 // "{school}", or a UUID. Other keys share the partition: a prefix in the query excludes their streams. A prefix
-// that ends with * is refused, since that is no wildcard. A strict client also refuses a prefix that has another hash
-// tag than the key, or lacks its braces.
+// that ends with * is refused, since that is no wildcard. So is a prefix that has another hash tag than the key, or
+// lacks its braces. Find passes over deleted events.
 func (c *Client) Find(ctx context.Context, key string, q Query, from uint64) (Found, error) {
+	return c.find(ctx, key, q, from, false)
+}
+
+func (c *Client) find(ctx context.Context, key string, q Query, from uint64, mustBeComplete bool) (Found, error) {
 	partition, filter, err := c.searchOf(key, q)
 	if err != nil {
 		return Found{}, err
@@ -32,7 +36,7 @@ func (c *Client) Find(ctx context.Context, key string, q Query, from uint64) (Fo
 	found := Found{NextSequence: from}
 	for more := true; more; {
 		var p Page
-		p, found.NextSequence, err = c.filteredPage(ctx, partition, filter, found.NextSequence, pageDefault)
+		p, found.NextSequence, err = c.filteredPage(ctx, partition, filter, found.NextSequence, pageDefault, mustBeComplete)
 		if err != nil {
 			return Found{}, err
 		}
@@ -74,20 +78,25 @@ func (c *Client) AppendUnless(
 	if err := c.suspect(q.mistake()); err != nil { // the node compares the key with the prefixes
 		return nil, "", err
 	}
-	check := "STRICT" // a store in format 7 checks nothing by default
-	if c.strictness == ignoreMistakes {
-		check = uncheckedWord
+	cmd := newCommand("ETAPPEND", "WITHPOSITION", "UNLESS")
+	if c.isLenient {
+		cmd.newWord(uncheckedWord)
+	} else {
+		cmd.word("STRICT") // a store in format 7 checks nothing by default
 	}
-	cmd := newCommand("ETAPPEND", "WITHPOSITION", "UNLESS", check).words(filter).word("FROM").number(from)
+	cmd.words(filter).word("FROM").number(from)
 	cmd.takesTags, cmd.conditional = true, true
-	cmd.isUnchecked = check == uncheckedWord
 	return c.appendAll(ctx, id, key, cmd, events)
 }
 
 // Decide reads the events that match a query in the partition of key, passes them to decide, and appends the events
 // that it returns, unless another matching event was stored meanwhile. In that case Decide reads all matching events
 // again and calls decide with them, so decide should have no side effects. If the query has prefixes, the stream of at
-// least one new event must begin with one of them: a mistyped prefix would otherwise switch the condition off.
+// least one new event must begin with one of them: a mistyped prefix would otherwise switch the condition off. Each
+// new event must match the query, or be of a stream for which the decision expects a version.
+//
+// If a stream with the key and the prefixes has trimmed events, the error is [ErrIncompleteHistory], because they may
+// have matched: see [Client.AllowDeleted]. Erased events don't count.
 //
 // If decide returns no events or an error, nothing is appended, and Decide returns that error. If other writers win for
 // as long as [Retry] allows, the error is a [*MatchedError]. A lost reply never makes a decision count twice: its
@@ -96,7 +105,7 @@ func (c *Client) Decide(
 	ctx context.Context, key string, q Query, decide func(matching []Event) ([]NewEvent, error),
 ) (_ []Appended, position string, _ error) {
 	// Each round reads from the beginning, because events of an earlier round may have been deleted.
-	search := func() (basis[[]Event], error) { return basisOf(c.Find(ctx, key, q, 0)) }
+	search := func() (basis[[]Event], error) { return basisOf(c.find(ctx, key, q, 0, !c.allowsDeleted)) }
 	return decideOn(ctx, c, key, q, search, decide)
 }
 
@@ -169,17 +178,14 @@ func (c *Client) awaitNextRound(ctx context.Context, pauses *backoff, refusal er
 	return c.wait(ctx, pause)
 }
 
-// checkDecision refuses a decision that the prefixes of its own query would hide from the next one, and reports an
-// event that the query does not guard.
+// checkDecision refuses a decision that the prefixes of its own query would hide from the next one, or that has
+// an event which the query does not guard.
 func (c *Client) checkDecision(q Query, decision []NewEvent) error {
 	if !slices.ContainsFunc(decision, func(e NewEvent) bool { return q.hasPrefixOf(e.Stream) }) {
 		return invalidArg("the stream %q begins with no prefix of the query, so the condition can't see it: correct the "+
 			"prefix, which includes the braces, or add one", decision[0].Stream)
 	}
-	if !c.refusesDoubts && !slices.ContainsFunc(decision, q.matches) {
-		return nil // the node's check of the condition names the cause
-	}
-	return c.doubt(unguardedIn(decision, q.matches))
+	return c.suspect(unguardedIn(decision, q.matches))
 }
 
 // decisionAttempts is how often a decision is sent although no new event matches. A condition that had too many events

@@ -69,7 +69,8 @@ func (c *Cache[S]) Restore(state S, text string) error {
 func (c *Cache[S]) endTurn() { <-c.turn }
 
 // DecideCached is [Client.Decide] with a state in place of the events. It adds the new matching events to the cache,
-// and passes the state to decide, which must neither change nor keep it.
+// and passes the state to decide, which must neither change nor keep it. Only trimmed events behind the last event of
+// the cache count.
 func DecideCached[S any](
 	ctx context.Context, c *Client, key string, q Query, cache *Cache[S], decide func(state S) ([]NewEvent, error),
 ) (_ []Appended, position string, _ error) {
@@ -88,7 +89,7 @@ func DecideCached[S any](
 	}
 	digest := sha256.Sum256([]byte(key + "\x00" + strings.Join(filter, "\x00")))
 	read := func(from uint64) (Page, uint64, error) {
-		return c.filteredPage(ctx, partition, filter, from, pageDefault)
+		return c.filteredPage(ctx, partition, filter, from, pageDefault, !c.allowsDeleted)
 	}
 	search := func() (basis[S], error) { return cache.update(fmt.Sprintf("%x", digest[:8]), read) }
 	return decideOn(ctx, c, key, q, search, decide)

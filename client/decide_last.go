@@ -46,16 +46,27 @@ func (c *Client) FindLast(ctx context.Context, key string, q Query, n int) (Foun
 }
 
 // DecideLast is [Client.Decide] with only the events that [Client.FindLast] returns, as for the next invoice number.
+// Trimmed events before those don't count. The query may have only one item.
 func (c *Client) DecideLast(
 	ctx context.Context, key string, q Query, n int, decide func(last []Event) ([]NewEvent, error),
 ) (_ []Appended, position string, _ error) {
 	if len(q.Items) > 1 {
-		err := c.doubt("DecideLast counts the events of all items together, so the events of one item can hide those of " +
+		err := c.suspect("DecideLast counts the events of all items together, so the events of one item can hide those of " +
 			"another; use a query with one item, or DecideCached. If that is meant, use WithStrict(false)")
 		if err != nil {
 			return nil, "", err
 		}
 	}
-	search := func() (basis[[]Event], error) { return basisOf(c.FindLast(ctx, key, q, n)) }
+	search := func() (basis[[]Event], error) {
+		last, err := c.FindLast(ctx, key, q, n)
+		if err == nil && !c.allowsDeleted { // only a read in ascending order reports trimmed events
+			var from uint64
+			if len(last.Events) == n {
+				from = last.Events[0].Sequence
+			}
+			_, err = c.find(ctx, key, q, from, true)
+		}
+		return basisOf(last, err)
+	}
 	return decideOn(ctx, c, key, q, search, decide)
 }

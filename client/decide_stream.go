@@ -11,12 +11,11 @@ import (
 
 // DecideStream reads the events of a stream, passes them to decide, and appends the events that it returns, unless the
 // stream has changed meanwhile. In that case DecideStream reads the stream again and calls decide again, so decide
-// should have no side effects. If events are trimmed or erased, it warns and decides on what is left, whereas
-// [DecideAggregate] refuses such a history.
+// should have no side effects. If events are trimmed or erased, the error is [ErrIncompleteHistory]: see
+// [Client.AllowDeleted].
 //
 // At least one new event must be of that stream. DecideStream sets their Expected, and the PartitionKey of all. The
-// others may be of any stream with the same partition key, and get a warning unless the decision expects a version of
-// their stream.
+// others may be of any stream with the same partition key, if the decision expects a version of that stream.
 //
 // If decide returns no events or an error, nothing is appended, and DecideStream returns that error. If other writers
 // win for as long as [Retry] allows, the error is a [*VersionError]. The other errors are those of [Client.Append].
@@ -30,11 +29,10 @@ func (c *Client) DecideStream(
 				return nil
 			},
 			onDeleted: func(what string) error {
-				if c.refusesDoubts {
-					return incompleteHistory(what, "use WithStrict(false)")
+				if c.allowsDeleted {
+					return nil
 				}
-				return c.doubt("DecideStream decides on an incomplete history; " + what + ". Use an Aggregate, which " +
-					"refuses that, or WithStrict(false) if the decision does not depend on deleted events")
+				return incompleteHistory(what, allowInCall)
 			},
 		})
 		return history, next, err
@@ -61,7 +59,7 @@ func decideStreamOn[T any](
 		if decision, err = expecting(stream, next, decision); err != nil {
 			return nil, "", err
 		}
-		if err := c.doubt(unguardedIn(decision, func(NewEvent) bool { return false })); err != nil {
+		if err := c.suspect(unguardedIn(decision, func(NewEvent) bool { return false })); err != nil {
 			return nil, "", err
 		}
 		placed, position, refusal := c.Commit(ctx, decision...)

@@ -37,6 +37,8 @@ type Page struct {
 	FirstVersion uint64
 	// Position is behind the page, for [Client.Pages] and [Client.Follow]. Only the pages of Pages have one.
 	Position string
+
+	trimmed string // a stream of which a read with WITHTRIMMED has passed over a trimmed event
 }
 
 // eventFrom parses the map of an event.
@@ -143,7 +145,9 @@ func pageHeadFrom(v Value) (Page, error) {
 	}
 	first, _ := v.Get("first_version")
 	position, _ := v.Get("position")
-	return Page{More: flag, FirstVersion: uint64(first.Int), Position: string(position.Str)}, nil
+	trimmed, _ := v.Get("trimmed")
+	page := Page{More: flag, FirstVersion: uint64(first.Int), Position: string(position.Str), trimmed: string(trimmed.Str)}
+	return page, nil
 }
 
 func uuidFrom(v *Value) (uuid.UUID, bool) {

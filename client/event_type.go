@@ -3,6 +3,7 @@ package client
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 
 	"sierradb/client/internal/jsondata"
@@ -12,8 +13,12 @@ import (
 // make events, and in the cases of [NewEvolver], [NewHandler] and [NewProjection].
 //
 // A reader refuses an event that lacks a field, unless that is a pointer or has the option omitempty or omitzero. So a
-// new optional field needs no new schema, whereas a new required field or a new name does. A stored field that T lacks
-// gets one warning in [log/slog.Default].
+// new optional field needs no new schema, whereas a new required field or a new name does. A reader also refuses an
+// event with a field that it does not read, unless the field is null, Unread, or Skippable for the event's writer.
+//
+// If a part of T has its own methods for JSON, it reads the fields that it writes back unchanged, and those for which
+// its decoder notices another value. A default that differs between two reads makes an event unreadable.
+//
 // T may have neither unexported fields nor interfaces, since their values would not come back.
 type EventType[T any] struct {
 	Name string
@@ -23,8 +28,14 @@ type EventType[T any] struct {
 	Upcasters map[int]Upcaster[T]
 	// Tags, if not nil, returns those of a new event. Stored events keep the tags that they have.
 	Tags func(T) []string
-	// Unread names the stored fields, at any depth, that T or an upcaster leaves out on purpose, without a warning.
+	// Unread names the stored fields, at any depth, that T or an upcaster leaves out on purpose. With "*", the reader
+	// wants only the fields that it declares.
 	Unread []string
+	// Skippable names the stored fields, at any depth, that change no result. The metadata of a new event lists them, so
+	// that readers which don't know them pass over them.
+	Skippable []string
+	// Unstored names the struct fields, at any depth, that JSON leaves out or changes on purpose, such as a masked token.
+	Unstored []string
 }
 
 // Forgotten is the type of the notice that [Client.Forget] appends.
@@ -35,8 +46,8 @@ var Forgotten = EventType[struct{}]{Name: ForgottenName}
 // erasure. errors.Unwrap returns the error of the decoder or the upcaster.
 var ErrUnreadable = errors.New("client: unreadable event")
 
-// An Upcaster reads the payload of another schema. It also returns the stored fields that it does not know, which get a
-// warning. [Upcast] makes one. It must have no effects, because a second call checks that it gives the same result.
+// An Upcaster reads the payload of another schema. It also returns the stored fields that it does not know. [Upcast]
+// makes one. It must have no effects, because a second call checks that it gives the same result.
 type Upcaster[T any] func(payload []byte) (data T, unknown []string, err error)
 
 // Upcast returns the Upcaster for a schema whose data is Old. It panics if Old can't be the data of an event type.
@@ -46,41 +57,49 @@ func Upcast[Old, T any](upcast func(Old) T) Upcaster[T] {
 		panic(fmt.Errorf("client: an upcaster can't read its data: %w", err))
 	}
 	return func(payload []byte) (data T, unknown []string, _ error) {
-		old, fields, err := codec.Decode(payload, nil)
+		old, unknown, err := codec.Decode(payload, nil)
 		if err != nil {
 			return data, nil, err
-		}
-		for _, field := range fields {
-			unknown = append(unknown, string(field))
 		}
 		return upcast(old), unknown, nil
 	}
 }
 
-// New returns an event to append, whose other fields may then be set. If a reader could not decode the data, the append
-// fails with [ErrInvalidArg], and stores nothing. Data that comes back changed is stored, and gets one warning: such as
-// a hidden field of an embedded struct, a field with the tag "-", or a value that its own encoder rounds or masks. That
-// comparison looks at the first 100 events of the type, and then at one in 256.
+// New returns an event to append, whose other fields may then be set. If a reader would not get all of the data back,
+// the append fails with [ErrInvalidArg], and stores nothing. That includes a hidden field of an embedded struct, a
+// field with the tag "-", and a value that its own encoder rounds or masks, unless the field is Unstored.
 func (t EventType[T]) New(stream string, data T) NewEvent {
 	codec, err := t.codec()
 	e := NewEvent{Stream: stream, Name: t.Name, Schema: t.schema(), err: err}
 	if t.Tags != nil {
-		e.Tags = t.Tags(data)
+		e.Tags = slices.Clone(t.Tags(data))
 	}
-	if e.err != nil {
-		return e
+	if e.err == nil {
+		e.Payload, e.err = t.encode(codec, data)
 	}
-	payload, changed, err := codec.Encode(data, notesOf(t.Name).made.takesNext())
-	if changed != "" {
-		warnOfType(t.Name, changed, changedData)
-	}
-	if err != nil {
-		refusal := invalidArg("the data of %s would not come back from JSON: look for nil, NaN, a text that is not "+
-			"UTF-8, two fields of one name, or a type that can't decode what it encodes", t.Name)
-		e.err = &dataError{kind: refusal, text: refusal.Error(), cause: err}
-	}
-	e.Payload = payload
+	t.Tags = nil // reflect.DeepEqual, with which tests compare events, takes no two functions for equal
+	e.of = &t
 	return e
+}
+
+func (t *EventType[T]) encode(codec jsondata.Codec[T], data T) ([]byte, error) {
+	payload, unknown, err := codec.Encode(data, t.Unstored, t.Unread)
+	unknown = without(unknown, t.Skippable)
+	if err == nil && len(unknown) == 0 {
+		return payload, nil
+	}
+	why := "would not come back from JSON: look for nil, NaN, a text that is not UTF-8, two fields of one name, or a " +
+		"type that can't decode what it encodes"
+	switch err := err.(type) {
+	case nil:
+		why = "would be unreadable, because it " + unknownField(unknown[0])
+	case *jsondata.VaryingError:
+		why = "would be unreadable, because " + err.Error()
+	case *jsondata.ChangedError:
+		why = "would not be stored whole, because " + err.Error() + ": correct the field's type or its name in JSON. If " +
+			"you intend the change, add the field to the type's option Unstored"
+	}
+	return nil, withCause(invalidArg("the data of %s %s", t.Name, why), err)
 }
 
 // Read returns the data of a stored event in the present schema, or [ErrUnreadable].
@@ -93,6 +112,7 @@ func (t EventType[T]) Read(e Event) (data T, _ error) {
 }
 
 func (t *EventType[T]) read(codec jsondata.Codec[T], e *Event) (data T, err error) {
+	var unknown []string
 	schema := jsondata.SchemaOf(e.Metadata)
 	switch {
 	case e.Name != t.Name:
@@ -100,38 +120,84 @@ func (t *EventType[T]) read(codec jsondata.Codec[T], e *Event) (data T, err erro
 	case schema == 0:
 		return data, unreadable(e, "has a field schema in its metadata that is no positive whole number", nil)
 	case schema == t.schema():
-		var unknown [][]byte
 		data, unknown, err = codec.Decode(e.Payload, t.Unread)
-		for _, field := range unknown {
-			warnOfUnknown(t.Name, string(field))
-		}
 	case t.Upcasters[schema] != nil:
-		var unknown []string
-		data, unknown, err = t.Upcasters[schema](e.Payload)
-		for _, field := range unknown {
-			if !slices.Contains(t.Unread, field) {
-				warnOfUnknown(t.Name, field)
-			}
-		}
+		data, unknown, err = t.upcast(schema, e.Payload)
 	default:
 		return data, unreadable(e, fmt.Sprintf("has the unknown schema %d: add an upcaster", schema), nil)
 	}
-	if err == nil {
-		if schema != t.schema() || codec.HasDecoder() {
-			t.checkRead(codec, schema, e.Payload, data)
-		}
-		return data, nil
+	if len(unknown) > 0 {
+		unknown = without(unknown, jsondata.SkippableOf(e.Metadata))
+	}
+	var zero T
+	switch {
+	case err != nil:
+		return zero, unreadable(e, t.misfit(schema, err), err)
+	case len(unknown) > 0:
+		return zero, unreadable(e, unknownField(unknown[0]), nil)
+	}
+	return data, nil
+}
+
+// upcast reads a payload twice, because no declaration tells whether an upcaster generates a value.
+func (t *EventType[T]) upcast(schema int, payload []byte) (data T, unknown []string, _ error) {
+	data, unknown, err := t.Upcasters[schema](payload)
+	if err != nil {
+		return data, nil, err
+	}
+	again, _, err := t.Upcasters[schema](payload)
+	if path := jsondata.Difference(data, again); path != "" && err == nil {
+		err = &jsondata.VaryingError{Part: path}
+	}
+	isUnread := func(name string) bool { return jsondata.IsUnread(name, t.Unread) }
+	return data, slices.DeleteFunc(slices.Clone(unknown), isUnread), err
+}
+
+// misfit says why an event is unreadable after the error of a decoder or an upcaster.
+func (t *EventType[T]) misfit(schema int, err error) string {
+	if varying, ok := errors.AsType[*jsondata.VaryingError](err); ok {
+		return "would give different results, because " + varying.Error()
 	}
 	why := "has data that does not fit its type"
 	if missing, ok := errors.AsType[*jsondata.MissingError](err); ok {
 		why += ": " + missing.Error()
 	}
-	remedy := "correct the type, or raise its Schema and add an upcaster, which must keep a new field where stored " +
-		"events already have it"
 	if schema != t.schema() {
-		remedy = fmt.Sprintf("correct the upcaster of schema %d", schema)
+		return fmt.Sprintf("%s; correct the upcaster of schema %d", why, schema)
 	}
-	return data, unreadable(e, why+"; "+remedy, err)
+	return why + "; correct the type, or raise its Schema and add an upcaster, which must keep a new field where " +
+		"stored events already have it"
+}
+
+// A key of another form may be data, such as an address.
+var fieldName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,63}$`)
+
+func unknownField(name string) string {
+	if !fieldName.MatchString(name) {
+		name = "?"
+	}
+	return "has the field " + name + ", which its type does not read: read the field, or add it to the type's option " +
+		"Unread. A writer marks a new field that changes no result as Skippable"
+}
+
+// A typeOfEvent is the [EventType] that has made a new event.
+type typeOfEvent interface {
+	skippable() []string
+	// readsAlike reports whether two events are readable, and have the same data.
+	readsAlike(a, b Event) bool
+}
+
+func (t *EventType[T]) skippable() []string {
+	if len(t.Skippable) == 0 {
+		return nil
+	}
+	return sortedSet(t.Skippable)
+}
+
+func (t *EventType[T]) readsAlike(a, b Event) bool {
+	data, err := t.Read(a)
+	other, otherErr := t.Read(b)
+	return err == nil && otherErr == nil && jsondata.Difference(data, other) == ""
 }
 
 func (t *EventType[T]) schema() int { return max(t.Schema, 1) }
@@ -148,25 +214,15 @@ func (t *EventType[T]) codec() (jsondata.Codec[T], error) {
 		err = invalidArg("the event type %s has a schema below 1, which is the first one", t.Name)
 	case t.Upcasters[t.schema()] != nil:
 		err = invalidArg("the event type %s has an upcaster for its own schema %d: raise Schema", t.Name, t.schema())
+	case slices.Contains(t.Skippable, "*"):
+		err = invalidArg("the event type %s has * as Skippable: name each field that changes no result", t.Name)
 	case err != nil:
 		err = invalidArg("the event type %s can't store its data: %v", t.Name, err)
 	}
 	return codec, err
 }
 
-// A dataError keeps the text of its cause out of its own, since that may quote an event's data.
-type dataError struct {
-	kind  error // what errors.Is and errors.As find besides the cause
-	text  string
-	cause error
-}
-
-func (e *dataError) Error() string        { return e.text }
-func (e *dataError) Is(target error) bool { return errors.Is(e.kind, target) }
-func (e *dataError) As(target any) bool   { return errors.As(e.kind, target) }
-func (e *dataError) Unwrap() error        { return e.cause }
-
 func unreadable(e *Event, why string, cause error) error {
-	text := fmt.Sprintf("%v: %s with version %d of the stream %q %s", ErrUnreadable, e.Name, e.Version, e.Stream, why)
-	return &dataError{kind: ErrUnreadable, text: text, cause: cause}
+	err := fmt.Errorf("%w: %s with version %d of the stream %q %s", ErrUnreadable, e.Name, e.Version, e.Stream, why)
+	return withCause(err, cause)
 }

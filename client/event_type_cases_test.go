@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log"
 	"os"
 	"reflect"
 	"regexp"
@@ -30,6 +29,11 @@ type (
 	}
 	note struct {
 		Note *string `json:"note"`
+	}
+	tipping struct {
+		Cents int `json:"cents"`
+		Tip   int `json:"tip"`
+		Fee   int `json:"fee"`
 	}
 	bill struct {
 		Lines []payment `json:"lines"`
@@ -83,6 +87,12 @@ func asText[T any](t client.EventType[T], parse func(string) T, format func(T) a
 	}
 }
 
+func noteAsText(t client.EventType[note]) textType {
+	return asText(t,
+		func(v string) note { return map[bool]note{true: {&v}}[v != "none"] },
+		func(n note) any { return *cmp.Or(n.Note, new("none")) })
+}
+
 func whole(text string) int64 {
 	n, _ := strconv.ParseInt(text, 10, 64)
 	return n
@@ -91,10 +101,16 @@ func whole(text string) int64 {
 func tagsOfMember(m member) []string { return []string{"member:" + m.ID.String()} }
 
 var textTypes = map[string]textType{
-	"Paid": asText(paid, func(v string) payment { return payment{int(whole(v))} }, func(p payment) any { return p.Cents }),
-	"Noted": asText(noted,
-		func(v string) note { return map[bool]note{true: {&v}}[v != "none"] },
-		func(n note) any { return *cmp.Or(n.Note, new("none")) }),
+	"Paid": asText(paid, func(v string) payment { return payment{int(whole(v))} },
+		func(p payment) any { return p.Cents }),
+	"Noted":    noteAsText(noted),
+	"Remarked": noteAsText(client.EventType[note]{Name: "Remarked", Skippable: []string{"note"}}),
+	"Tipped": asText(client.EventType[tipping]{Name: "Tipped", Schema: 2, Skippable: []string{"tip", "fee"}},
+		func(v string) (t tipping) {
+			fmt.Sscanf(v, "%d+%d+%d", &t.Cents, &t.Tip, &t.Fee)
+			return t
+		},
+		func(t tipping) any { return fmt.Sprintf("%d+%d+%d", t.Cents, t.Tip, t.Fee) }),
 	"Billed": asText(client.EventType[bill]{Name: "Billed"},
 		func(v string) (b bill) {
 			for cents := range strings.FieldsFuncSeq(v, func(r rune) bool { return r == '+' }) {
@@ -122,9 +138,9 @@ var textTypes = map[string]textType{
 
 type typeCase struct {
 	Name, Type, Event, Payload, Metadata, Gives, Value, Stored string
-	Forgotten, Evolver, Worker, Projection                     string
+	Forgotten, Evolver, Worker, Projection, Field              string
 	Unreadable, Refused                                        bool
-	Payloads, Tags, Names, Filter, Unread, Warns               []string
+	Payloads, Tags, Names, Filter, Unread                      []string
 }
 
 func (c *typeCase) event() client.Event {
@@ -182,22 +198,26 @@ func TestEventTypeCases_Unknown(t *testing.T) {
 		Prices map[string]payment `json:"prices"`
 		Note   *string            `json:"note"`
 	}
-	defer log.SetOutput(log.Writer())
 	check := func(t *testing.T, c typeCase, offered client.EventType[offer]) {
-		var logged strings.Builder
-		log.SetOutput(&logged)
-		c.Type = uuid.NewString()
+		c.Type = "Offered"
 		offered.Name, offered.Unread = c.Type, c.Unread
 		for range 2 {
 			_, err := offered.Read(c.event())
-			noError(t, err)
+			if c.Field == "" {
+				noError(t, err)
+				continue
+			}
+			for _, text := range []string{"has the field " + c.Field + ",", "Unread", "Skippable"} {
+				wantError(t, err, client.ErrUnreadable, text)
+			}
+			if resultOf("", err) != "unreadable" {
+				t.Errorf("the error quotes the data: %v", err)
+			}
 		}
-		var got []string
-		for _, match := range regexp.MustCompile(c.Type+` field=(.*)`).FindAllStringSubmatch(logged.String(), -1) {
-			got = append(got, match[1])
-		}
-		if !slices.Equal(got, c.Warns) || strings.Contains(logged.String(), "secret") {
-			t.Errorf("want warnings of %q, got:\n%s", c.Warns, &logged)
+		if c.Field == "" && strings.Contains(c.Metadata, `"$skippable":[`) {
+			c.Metadata = ""
+			_, err := offered.Read(c.event())
+			wantError(t, err, client.ErrUnreadable, "has the field")
 		}
 	}
 	upcasters := map[int]client.Upcaster[offer]{1: client.Upcast(func(old offer) offer { return old })}
@@ -208,14 +228,17 @@ func TestEventTypeCases_Unknown(t *testing.T) {
 }
 
 func TestEventTypeCases_New(t *testing.T) {
-	db := clienttest.NewStrict(t)
+	db := clienttest.New(t)
 	runTypeCases(t, "new", func(t *testing.T, c typeCase) {
 		e := textTypes[c.Type].new(c.Value)
 		e.Metadata = []byte(c.Metadata)
 		placed, err := db.Append(t.Context(), e)
 		if c.Refused {
-			wantError(t, e.Err(), client.ErrInvalidArg, "schema")
-			wantError(t, err, client.ErrInvalidArg, "schema")
+			wantError(t, e.Err(), client.ErrInvalidArg, "the metadata of")
+			wantError(t, err, client.ErrInvalidArg, "the metadata of")
+			if strings.Contains(fmt.Sprint(err), "secret") {
+				t.Errorf("the error quotes the metadata: %v", err)
+			}
 			return
 		}
 		noError(t, err)
@@ -290,7 +313,8 @@ func TestEventTypeCases_Readers(t *testing.T) {
 func TestEventTypeCases_Names(t *testing.T) {
 	runTypeCases(t, "names", func(t *testing.T, c typeCase) {
 		var filter []string
-		for _, item := range client.NewProjection(nil, casesFor[int](c.Forgotten, nil)...).Query.Items {
+		cases := append(casesFor[int](c.Forgotten, nil), client.IgnoreOthers[int]())
+		for _, item := range client.NewProjection(nil, cases...).Query.Items {
 			filter = append(filter, item.Names...)
 		}
 		got := [][]string{

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -41,7 +42,8 @@ func TestEventType_NewRefusesDataThatWouldChange(t *testing.T) {
 	f(newOf([]lowerCase{{cents: 1}}), "the field cents")
 	f(newOf(map[string]any{"n": 1<<62 + 1}), "json.RawMessage")
 	f(newOf(embedsTime{Cents: 1}), "only the embedded field Time")
-	f(newOf(ambiguous{first{1}, second{2}}), "two fields of one name")
+	f(newOf(ambiguous{first{1}, second{2}}), "data.first.ID does not come back")
+	f(client.EventType[payment]{Name: "N", Skippable: []string{"*"}}.New("s", payment{}), "name each field")
 	f(newOf(math.NaN()), "NaN")
 	f(newOf[*payment](nil), "look for nil")
 	f(newOf(json.RawMessage("null")), "look for nil")
@@ -54,7 +56,7 @@ func TestEventType_NewRefusesDataThatWouldChange(t *testing.T) {
 }
 
 func TestEventType_EachAppendReturnsTheErrorOfNew(t *testing.T) {
-	db, ctx := clienttest.NewStrict(t), within(t)
+	db, ctx := clienttest.New(t), within(t)
 	events := []client.NewEvent{newOf(1.0), newOf(math.Inf(1))}
 	decide := func([]client.Event) ([]client.NewEvent, error) { return events, nil }
 	f := func(err error) {
@@ -166,6 +168,7 @@ func TestCases_PanicForAMistake(t *testing.T) {
 	type old struct{ euros int }
 	f("two cases", func() { client.NewEvolver(client.Evolve(paid, plusCents), client.Ignore[int](paid)) })
 	f("selects all events", func() { client.NewHandler(client.Ignore[client.Job](paid)) })
+	f("only for NewProjection", func() { client.NewEvolver(client.IgnoreOthers[int]()) })
 	f("no Name", func() { client.Evolve(client.EventType[payment]{}, plusCents) })
 	f("the field euros", func() { client.Upcast(func(o old) int { return o.euros }) })
 }
@@ -175,7 +178,7 @@ func plusCents(sum int, e client.Typed[payment]) int { return sum + e.Data.Cents
 func plusOne(count int, _ client.Typed[payment]) int { return count + 1 }
 
 func TestEventType_SchemaJoinsTheLineage(t *testing.T) {
-	db, ctx := clienttest.NewStrict(t), within(t)
+	db, ctx := clienttest.New(t), within(t)
 	wallet := client.Aggregate[int]{Evolve: client.NewEvolver(client.Evolve(paid, plusCents)).Evolve}
 	e := paid.New("s", payment{5})
 	e.Metadata = []byte(`{"by":"desk"}`)
@@ -197,7 +200,7 @@ func TestEventType_TwoReleasesSideBySide(t *testing.T) {
 		Amount int `json:"amount"`
 	}
 	first := client.EventType[payment]{Name: "Paid"}
-	adding := client.EventType[withNote]{Name: "Paid"}
+	adding := client.EventType[withNote]{Name: "Paid", Skippable: []string{"note"}}
 	careless := client.EventType[renamed]{Name: "Paid"}
 	renaming := client.EventType[renamed]{Name: "Paid", Schema: 2, Upcasters: map[int]client.Upcaster[renamed]{
 		1: client.Upcast(func(old payment) renamed { return renamed{old.Cents} }),
@@ -260,6 +263,7 @@ func TestHandler_WarnsOfACaseThatItsGroupDoesNotSelect(t *testing.T) {
 func TestEvolver_ASnapshotHidesNoTypeThatItsWriterHasIgnored(t *testing.T) {
 	var log strings.Builder
 	db, ctx := open(t, serve(t).addr, loggingTo(&log)), within(t)
+	db = db.WithStrict(false) // it stands for the clients of two releases
 	fee, stream, calls := client.EventType[payment]{Name: "Fee"}, client.StreamID{ID: "s"}, 0
 	counting := client.Evolve(paid, func(sum int, e client.Typed[payment]) int {
 		calls++
@@ -296,8 +300,10 @@ func addTyped[T any](ctx context.Context, tx *sql.Tx, e client.Typed[T]) error {
 
 func TestNewProjection_NamesTheTypeThatChangesItsFilter(t *testing.T) {
 	testModel(t, func(t *modelTest) {
+		t.db = t.db.WithStrict(false) // it stands for the clients of several releases
 		catchUp := func(more ...client.Case[*sql.Tx]) error {
 			cases := append(more, client.On(paid, addTyped), client.Ignore[*sql.Tx](client.Forgotten))
+			cases = append(cases, client.IgnoreOthers[*sql.Tx]())
 			return t.define(client.NewProjection([]string{"s"}, cases...)).CatchUp(t.Context())
 		}
 		_, err := t.db.AppendAll(t.Context(), paid.New("s", payment{1}), noted.New("s", note{}))
@@ -325,15 +331,44 @@ func TestNewProjection_NamesTheTypeThatChangesItsFilter(t *testing.T) {
 	})
 }
 
+func TestNewProjection_IsStuckAtATypeWithoutACase(t *testing.T) {
+	testModel(t, func(t *modelTest) {
+		t.db = t.db.WithStrict(false) // it stands for the clients of several releases
+		catchUp := func(more ...client.Case[*sql.Tx]) error {
+			cases := append(more, client.On(paid, addTyped), client.Ignore[*sql.Tx](client.Forgotten))
+			return t.define(client.NewProjection([]string{"s"}, cases...)).CatchUp(t.Context())
+		}
+		_, err := t.db.AppendAll(t.Context(), paid.New("s", payment{1}), noted.New("s", note{}))
+		t.ok(err)
+		t.wantError(catchUp(), client.ErrStuck, "has no case")
+		t.ok(catchUp(client.IgnoreOthers[*sql.Tx]()))
+		_, err = t.db.Append(t.Context(), paid.New("s", payment{1}))
+		t.ok(err)
+		t.ok(catchUp(client.Ignore[*sql.Tx](noted))) // from the checkpoint of a model that has selected by name
+		t.wantRows(2)
+	})
+}
+
+func TestEventType_NewEventsAreEqualAndShareNoMemory(t *testing.T) {
+	type labeled struct{ Labels []string }
+	kind := client.EventType[labeled]{Name: "N", Tags: func(l labeled) []string { return l.Labels }}
+	labels := []string{"a"}
+	e := kind.New("s", labeled{labels})
+	labels[0] = "b"
+	if want := kind.New("s", labeled{[]string{"a"}}); !reflect.DeepEqual(e, want) {
+		t.Errorf("got %+v, want %+v", e, want)
+	}
+}
+
 func TestNewProjection_TellsHandlersApart(t *testing.T) {
 	testModel(t, func(t *modelTest) {
-		f := func(handle func(context.Context, *sql.Tx, client.Typed[struct{}]) error, warnings int) {
-			t.ok(t.define(client.NewProjection(nil, client.On(client.Forgotten, handle))).CatchUp(t.Context()))
-			t.wantLogged("two handlers", warnings)
+		f := func(handle func(context.Context, *sql.Tx, client.Typed[struct{}]) error) error {
+			return t.define(client.NewProjection(nil, client.On(client.Forgotten, handle))).CatchUp(t.Context())
 		}
-		f(addTyped, 0)
-		f(addTyped, 0)
-		f(func(context.Context, *sql.Tx, client.Typed[struct{}]) error { return nil }, 1)
+		t.ok(f(addTyped))
+		t.ok(f(addTyped))
+		other := func(context.Context, *sql.Tx, client.Typed[struct{}]) error { return nil }
+		t.wantError(f(other), client.ErrInvalidArg, "two handlers")
 	})
 }
 
@@ -362,7 +397,7 @@ func BenchmarkEvolve(b *testing.B) {
 		`"customer":{"id":123456,"country":"DE"},"items":[{"sku":"SKU-123456","quantity":3,"price":12.30}],` +
 		`"currency":"EUR","channel":"web","note":"leave at the front desk"}`)}
 	untyped := func(count int, e client.Event) (int, error) { return count + 1, json.Unmarshal(e.Payload, new(order)) }
-	typed := client.NewEvolver(client.Evolve(client.EventType[order]{Name: "Ordered"},
+	typed := client.NewEvolver(client.Evolve(client.EventType[order]{Name: "Ordered", Unread: []string{"*"}},
 		func(count int, _ client.Typed[order]) int { return count + 1 }))
 	for name, evolve := range map[string]func(int, client.Event) (int, error){"untyped": untyped, "typed": typed.Evolve} {
 		b.Run(name, func(b *testing.B) {

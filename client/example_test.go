@@ -26,7 +26,7 @@ func Example() {
 	addr, stop := exampleNode()
 	defer stop()
 
-	db, err := client.New(client.Options{Addr: addr, Strict: true})
+	db, err := client.New(client.Options{Addr: addr})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -300,7 +300,7 @@ func exampleNode() (addr string, stop func()) {
 // exampleClient is a client of an exampleNode.
 func exampleClient() (*client.Client, context.Context, func()) {
 	addr, stop := exampleNode()
-	db, err := client.New(client.Options{Addr: addr, Strict: true})
+	db, err := client.New(client.Options{Addr: addr})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"path"
+	"slices"
 	"strings"
 	"time"
 )
@@ -68,13 +70,15 @@ func (w *working) giveBack(j *Job, why error) error {
 	if later := laterOf(why); later != nil {
 		return w.postpone(j, later)
 	}
-	w.c.log().Warn("an event has failed", "group", w.Group, "event", j.ID, "tries", j.Tries, "error", why)
+	reason := cutText(strings.ToValidUTF8(w.reasonOf(j, why), "\ufffd"), reasonMax)
+	w.c.log().Warn("an event has failed", "group", w.Group, "event", j.ID, "type", j.Name, "stream", j.Stream,
+		"version", j.Version, "tries", j.Tries, "failure", reason, "error", w.c.textForLog(why))
 	if errors.Is(why, ErrPark) {
-		return w.fail(j, why, "PARK")
+		return w.fail(j, reason, "PARK")
 	}
 	earlierTries := max(j.Tries-1, 0)
 	delay := cmp.Or(w.Delay<<min(earlierTries, doublingsMax), defaultDelays[min(earlierTries, len(defaultDelays)-1)])
-	return w.fail(j, why, "DELAY", millisOf(min(delay, delayMax)))
+	return w.fail(j, reason, "DELAY", millisOf(min(delay, delayMax)))
 }
 
 // postpone has an event delivered again later.
@@ -84,11 +88,29 @@ func (w *working) postpone(j *Job, later *LaterError) error {
 	return err
 }
 
-func (w *working) fail(j *Job, why error, how ...string) error {
-	_, err := w.ask(w.ctx, newCommand("EGFAIL", w.Group, j.Receipt).words(how).word("REASON").word(reasonOf(why)))
+func (w *working) fail(j *Job, reason string, how ...string) error {
+	_, err := w.ask(w.ctx, newCommand("EGFAIL", w.Group, j.Receipt).words(how).word("REASON").word(reason))
 	return err
 }
 
-func reasonOf(why error) string {
-	return cutText(strings.ToValidUTF8(fmt.Sprint(why), "\ufffd"), reasonMax) // why.Error() may panic for nil
+// reasonOf returns what the group stores of a handler's error.
+func (w *working) reasonOf(j *Job, why error) string {
+	parts := partsOf(why)
+	i := slices.IndexFunc(parts, func(part error) bool { return !isOwn(part) })
+	switch {
+	case i < 0 && errors.Is(why, ErrPark): // the handler has put its text there on purpose
+		return why.Error()
+	case i < 0:
+		return textWithoutData(why)
+	}
+	if panicked, ok := parts[i].(*panicError); ok {
+		return panicked.summary()
+	}
+	handler := cmp.Or(casesOfHandle(w.ctx, w.Handle).handlers[j.Name], codeIdentity(w.Handle))
+	return typeAt(fmt.Sprintf("%T", parts[i]), handler)
+}
+
+// typeAt returns "TYPE at FILE:LINE", without the folder and without further blanks.
+func typeAt(kind, place string) string {
+	return strings.ReplaceAll(kind, " ", "") + " at " + strings.ReplaceAll(path.Base(place), " ", "")
 }

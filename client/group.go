@@ -160,8 +160,8 @@ func (r *fieldReader) query(name string) (q Query) {
 // UpdateGroupFilter replaces all names and tags of a group by the items of a query; the zero Query selects every event
 // of the group's streams. The query must have the group's prefixes or none. If the group selects by tag, a query with
 // only names fails with INVALIDARG. The group keeps its progress, and the new filter selects all events that are stored
-// after the call has returned. A change that drops names gets a warning, because the group does not go back for the
-// events that it skips.
+// after the call has returned. A change that drops names needs WithStrict(false), because the group does not go back
+// for the events that it skips.
 func (c *Client) UpdateGroupFilter(ctx context.Context, name string, q Query) error {
 	what := All().Query(q)
 	if err := what.check(c); err != nil {
@@ -171,21 +171,17 @@ func (c *Client) UpdateGroupFilter(ctx context.Context, name string, q Query) er
 	if len(q.Items) == 0 {
 		cmd.word("ALLEVENTS")
 	}
-	dropped := ""
-	if wanted := q.names(); wanted != nil && c.strictness != ignoreMistakes {
+	if wanted := q.names(); wanted != nil && !c.isLenient {
 		groups, err := c.Groups(ctx)
+		if i := slices.IndexFunc(groups, func(g Group) bool { return g.Name == name }); i >= 0 {
+			err = c.suspect(droppedNames(&groups[i], wanted))
+		}
 		if err != nil {
 			return err
 		}
-		if i := slices.IndexFunc(groups, func(g Group) bool { return g.Name == name }); i >= 0 {
-			dropped = droppedNames(&groups[i], wanted)
-		}
 	}
-	if _, _, err := c.run(ctx, retryRead, cmd); err != nil {
-		return err
-	}
-	c.warn(dropped)
-	return nil
+	_, _, err := c.run(ctx, retryRead, cmd)
+	return err
 }
 
 // UpdateGroup changes the Timeout and the Tries of a group, each unless it is 0. The group keeps its progress.

@@ -77,7 +77,30 @@ func (c *Client) visitHistory(
 
 func anchorOf(e *Event) anchor { return anchor{e.Version, e.ID.String()} }
 
+// AllowDeleted returns a client whose decisions pass over trimmed and erased events, in place of returning
+// [ErrIncompleteHistory]:
+//
+//	db.AllowDeleted().Decide(ctx, key, sameAddress, register)
+//
+// An [Aggregate] and a [Projection] have an option of their own. The two clients share their connections.
+func (c *Client) AllowDeleted() *Client {
+	view := *c
+	view.allowsDeleted = true
+	return &view
+}
+
+// allowInCall is the remedy for a decision without an aggregate.
+const allowInCall = "decide through AllowDeleted()"
+
 func incompleteHistory(what, remedy string) error {
-	return fmt.Errorf("%w: %s, so the state would be wrong. If it does not depend on deleted events, %s",
-		ErrIncompleteHistory, what, remedy)
+	return withCause(fmt.Errorf("%w: %s, so the state would be wrong. If it does not depend on deleted events, %s",
+		ErrIncompleteHistory, what, remedy), nil)
+}
+
+// checkComplete returns an error if a read with WITHTRIMMED has passed over a trimmed event.
+func (p *Page) checkComplete(remedy string) error {
+	if p.trimmed == "" {
+		return nil
+	}
+	return incompleteHistory(fmt.Sprintf("events of the stream %q are trimmed", p.trimmed), remedy)
 }

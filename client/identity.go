@@ -42,13 +42,13 @@ func casesOfEvolve[S any](evolve func(S, Event) (S, error)) caseSummary {
 	return noCase.table
 }
 
-// namesOfHandle returns the names for which a [Handler] has handlers, and nil for any other function.
-func namesOfHandle(ctx context.Context, handle func(context.Context, Job) error) []string {
+// casesOfHandle describes a [Handler], and is zero for any other function.
+func casesOfHandle(ctx context.Context, handle func(context.Context, Job) error) caseSummary {
 	if !strings.HasPrefix(codeIdentity(handle), handlerMethods) {
-		return nil
+		return caseSummary{}
 	}
 	noCase, _ := errors.AsType[*noCaseError](handle(ctx, Job{}))
-	return noCase.table.handled
+	return noCase.table
 }
 
 const recentUsesMax = 1000
@@ -71,4 +71,11 @@ func (r *recentUses[K]) first(key K, purpose string) string {
 	}
 	r.purposes[key] = purpose
 	return purpose
+}
+
+// purposeOf returns that of the first use of a key, or "".
+func (r *recentUses[K]) purposeOf(key K) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.purposes[key]
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -105,12 +104,13 @@ func (w *working) call(ctx context.Context, j Job) (err error) {
 	if tracing := w.c.o.Tracing; tracing != nil {
 		var end func(error)
 		ctx, end = tracing.Start(ctx, w.Group, j, origin.trace)
-		defer func() { end(err) }()
+		defer func() { end(w.c.errorForSpan(err)) }()
 	}
 	defer func() {
 		if value := recover(); value != nil {
-			err = fmt.Errorf("panic: %v", value)
-			w.c.log().Error("a handler has panicked", "group", w.Group, "event", j.ID, "stack", string(debug.Stack()))
+			panicked := newPanicError(value)
+			w.c.log().Error("a handler has panicked", "group", w.Group, "event", j.ID, "stack", panicked.stack)
+			err = panicked
 		}
 	}()
 	if err := w.Handle(ctx, j); err != nil {

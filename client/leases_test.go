@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,6 +38,8 @@ type workerCase struct {
 	Parks, Panics bool
 	Returns       bool // a handler in Go always returns its failure
 	ReleaseFails  bool `json:"release_fails"`
+	ReturnsEvents bool `json:"returns_events"`
+	LogErrorTexts bool `json:"log_error_texts"`
 	workerOutcome
 }
 
@@ -50,11 +53,12 @@ type workerOutcome struct {
 // playedNode answers a worker as a case says.
 type playedNode struct {
 	workerCase
-	mu     sync.Mutex
-	got    workerOutcome
-	isSlow bool          // the handler has come to its slow event
-	heard  chan struct{} // has a value once the handler may go on
-	acking chan struct{} // of an EGACK that waits for an EGEXTEND
+	mu      sync.Mutex
+	got     workerOutcome
+	reasons []string
+	isSlow  bool          // the handler has come to its slow event
+	heard   chan struct{} // has a value once the handler may go on
+	acking  chan struct{} // of an EGACK that waits for an EGEXTEND
 }
 
 func (n *playedNode) ask(ctx context.Context, cmd *command) (Value, error) {
@@ -123,9 +127,14 @@ func (n *playedNode) ask(ctx context.Context, cmd *command) (Value, error) {
 // fail takes the words of an EGFAIL that follow its delay or PARK.
 func (n *playedNode) fail(i int, more []Value) error {
 	reason := more[1].Text()
-	if len(reason) > 1024 || !utf8.ValidString(reason) || !strings.HasSuffix(reason, n.Error) {
+	isRight := regexp.MustCompile(`^\S+ at \S+$`).MatchString(reason)
+	if n.Parks {
+		isRight = strings.HasSuffix(reason, n.Error)
+	}
+	if len(reason) > 1024 || !utf8.ValidString(reason) || !isRight || strings.Contains(reason, "secret") {
 		return fmt.Errorf("the reason is %q", reason)
 	}
+	n.reasons = append(n.reasons, reason)
 	n.got.Reasons = append(n.got.Reasons, i)
 	return nil
 }
@@ -173,12 +182,14 @@ func readCases[T any](t *testing.T, name string) (cases []T) {
 
 func TestWorkerCases(t *testing.T) {
 	for _, c := range readCases[workerCase](t, "workers.json") {
-		t.Run(c.Name, func(t *testing.T) { synctest.Test(t, c.run) })
+		if !c.ReturnsEvents { // the type of a handler rules that out
+			t.Run(c.Name, func(t *testing.T) { synctest.Test(t, c.run) })
+		}
 	}
 }
 
 func (c workerCase) run(t *testing.T) {
-	c.Error = cmp.Or(c.Error, "no such customer")
+	c.Error = cmp.Or(c.Error, "secret")
 	n := &playedNode{workerCase: c, heard: make(chan struct{}, 1)}
 	var jobs []Job
 	for i, stream := range c.Streams {
@@ -191,9 +202,14 @@ func (c workerCase) run(t *testing.T) {
 	}
 	var log strings.Builder
 	db := &Client{shared: &shared{givenLog: slog.New(slog.NewTextHandler(&log, nil))}}
+	db.o.LogErrorTexts = c.LogErrorTexts
 	err := (&working{Worker: w, c: db, ctx: t.Context(), ask: n.ask, aside: n.ask}).handle(t.Context(), jobs)
 	if strings.Contains(log.String(), " reason=") {
 		t.Errorf("the worker warns of a mistake: %s", &log)
+	}
+	isMissing := func(reason string) bool { return !strings.Contains(log.String(), reason) }
+	if slices.ContainsFunc(n.reasons, isMissing) || strings.Contains(log.String(), "secret") != c.LogErrorTexts {
+		t.Errorf("the reasons are %q, and the log is %s", n.reasons, &log)
 	}
 	if err != nil || !reflect.DeepEqual(n.got, c.workerOutcome) {
 		t.Errorf("%+v, %v", n.got, err)

@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/google/uuid"
+
+	"sierradb/client/internal/jsondata"
 )
 
 // A lineage is what an effect takes over from its cause. clients/cases/README.md specifies the bytes, which all clients
@@ -61,7 +63,7 @@ func (l lineage) insertInto(object []byte, own jsonObject) []byte {
 	var added []byte
 	for _, field := range wanted {
 		if name, value := field[0], field[1]; value != "" && own[name] == nil {
-			added = fmt.Appendf(added, `,"%s":%s`, name, jsonString(value))
+			added = fmt.Appendf(added, `,"%s":%s`, name, jsondata.Quote(value))
 		}
 	}
 	if len(own) == 0 {
@@ -88,22 +90,6 @@ func (o jsonObject) text(name string) (text string) {
 		return ""
 	}
 	return text
-}
-
-// jsonString quotes a text as the clients of all languages do. The package json escapes more characters.
-func jsonString(text string) []byte {
-	b := []byte{'"'}
-	for _, r := range text {
-		switch {
-		case r == '"' || r == '\\':
-			b = append(b, '\\', byte(r))
-		case r < ' ':
-			b = fmt.Appendf(b, `\u%04x`, r)
-		default:
-			b = utf8.AppendRune(b, r)
-		}
-	}
-	return append(b, '"')
 }
 
 // cutText shortens valid UTF-8 to at most so many bytes, between two characters.

@@ -60,6 +60,10 @@ func (o *Options) takeLogin() error {
 	if badUser != nil || badPassword != nil {
 		return errUnreadable
 	}
+	if user != "" && password == "" && o.Password == "" { // redis-cli takes such a name for the password
+		return errors.New("an address has a name without a password: expected redis://:PASSWORD@host, or " +
+			"redis://user:PASSWORD@host")
+	}
 	o.Addr = strings.Join(addresses, ",")
 	o.User = cmp.Or(o.User, user)
 	o.Password = cmp.Or(o.Password, password)

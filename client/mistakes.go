@@ -199,7 +199,7 @@ func unguardedIn(decision []NewEvent, matches func(NewEvent) bool) string {
 	return ""
 }
 
-// droppedNames describes the event names that a group no longer selects after a change of its filter.
+// droppedNames describes the event names that a group would skip after a change of its filter.
 func droppedNames(g *Group, wanted []string) string {
 	before := g.selectedNames()
 	dropped := "all names but " + strings.Join(wanted, ", ")
@@ -210,6 +210,6 @@ func droppedNames(g *Group, wanted []string) string {
 	if dropped == "" {
 		return ""
 	}
-	return fmt.Sprintf("UpdateGroupFilter has dropped names from a filter; the group %q now skips %s. Repeat the names "+
+	return fmt.Sprintf("UpdateGroupFilter would drop names from a filter; the group %q would skip %s. Repeat the names "+
 		"that should stay, or use WithStrict(false)", g.Name, dropped)
 }

@@ -11,8 +11,7 @@ import (
 )
 
 // Once appends one transaction, which is stored once however often its cause is handled. The events get their ids from
-// the cause and the step, and $causationId, $correlationId and the trace context in their metadata. Its calls are
-// strict in any client, unless it comes from WithStrict(false).
+// the cause and the step, and $causationId, $correlationId and the trace context in their metadata.
 //
 // Ids are unique only within a partition, so each repeat must write to the same one: derive the id of a new stream from
 // the cause, and make a choice between partitions an event of its own first.
@@ -45,7 +44,7 @@ func (c *Client) Once(job Job) *Once {
 		origin = &cause{mistake: "Once takes a job that Work has passed to the handler: to test a handler, run a " +
 			"Worker with UntilEnd"}
 	}
-	return &Once{c: c.strictByDefault(), cause: origin}
+	return &Once{c: c, cause: origin}
 }
 
 // OnceForRequest returns the transaction that a request causes. Call it one time for each request, and use [Once.Step]
@@ -56,7 +55,7 @@ func (c *Client) OnceForRequest(request uuid.UUID) *Once {
 	if request == uuid.Nil {
 		origin.mistake = "the request has the nil UUID, so all such requests would count as one: pass its id"
 	}
-	return &Once{c: c.strictByDefault(), cause: origin}
+	return &Once{c: c, cause: origin}
 }
 
 // Step returns another transaction of the same cause. Its name must be the same in each try.
@@ -66,15 +65,21 @@ func (o *Once) Step(name string) *Once {
 
 // WithStrict is [Client.WithStrict] for the same transaction.
 func (o *Once) WithStrict(strict bool) *Once {
-	return &Once{c: o.c.WithStrict(strict).strictByDefault(), cause: o.cause, step: o.step, content: o.content}
+	return &Once{c: o.c.WithStrict(strict), cause: o.cause, step: o.step, content: o.content}
+}
+
+// AllowDeleted is [Client.AllowDeleted] for the same transaction.
+func (o *Once) AllowDeleted() *Once {
+	return &Once{c: o.c.AllowDeleted(), cause: o.cause, step: o.step, content: o.content}
 }
 
 // ID returns the id of the transaction's first event.
 func (o *Once) ID() uuid.UUID { return o.cause.idOf(o.step, 0) }
 
 // Commit is [Client.Commit]. If a job comes again, its first events stand. So do those of a request that comes again
-// with the same [Once.WithContent], if the first keeps its name and is readable. If any other request comes again with
-// other events, the error is [ErrIDConflict], because its id was probably used for two requests.
+// with the same [Once.WithContent], if the first keeps its name and is readable. Without a content, they stand if the
+// types of the new events read them as the same data, as after the renaming of a field. If any other request comes
+// again with other events, the error is [ErrIDConflict], because its id was probably used for two requests.
 func (o *Once) Commit(ctx context.Context, events ...NewEvent) (_ Outcome, err error) {
 	target := firstStreamOf(events)
 	ctx, span := o.c.startCall(ctx, "append", target)
@@ -89,7 +94,7 @@ func (o *Once) Commit(ctx context.Context, events ...NewEvent) (_ Outcome, err e
 			return Outcome{Repeated: true}, nil
 		}
 		if differsIn(err, "content") {
-			if name, failure := o.checkContent(ctx, target); name == events[0].Name || failure != nil {
+			if isRepeat, failure := o.isRepeat(ctx, target, effects); isRepeat || failure != nil {
 				return Outcome{Repeated: failure == nil}, failure
 			}
 		}
@@ -97,8 +102,7 @@ func (o *Once) Commit(ctx context.Context, events ...NewEvent) (_ Outcome, err e
 	})
 }
 
-// Decide is [Client.Decide]. The first outcome stands, even if decide now returns an error or other events. Each new
-// event must match the query, or be of a stream for which the decision expects a version.
+// Decide is [Client.Decide]. The first outcome stands, even if decide now returns an error or other events.
 func (o *Once) Decide(
 	ctx context.Context, key string, q Query, decide func(matching []Event) ([]NewEvent, error),
 ) (Outcome, error) {
@@ -108,7 +112,7 @@ func (o *Once) Decide(
 	return decideOnce(ctx, o, scopeOf(key, q), decide, run)
 }
 
-// DecideLast is [Once.Decide] for [Client.DecideLast]. The query may have only one item.
+// DecideLast is [Once.Decide] for [Client.DecideLast].
 func (o *Once) DecideLast(
 	ctx context.Context, key string, q Query, n int, decide func(last []Event) ([]NewEvent, error),
 ) (Outcome, error) {
@@ -128,8 +132,7 @@ func DecideCachedOnce[S any](
 	return decideOnce(ctx, o, scopeOf(key, q), decide, run)
 }
 
-// DecideStream is [Once.Decide] for [Client.DecideStream]. If events of the stream are trimmed or erased, the error is
-// [ErrIncompleteHistory]. To decide on a state, pass the Once to [DecideAggregate].
+// DecideStream is [Once.Decide] for [Client.DecideStream]. To decide on a state, pass the Once to [DecideAggregate].
 func (o *Once) DecideStream(
 	ctx context.Context, stream StreamID, decide func(history []Event) ([]NewEvent, error),
 ) (Outcome, error) {
@@ -221,8 +224,20 @@ func (o *Once) inStep(
 		return Outcome{}, invalidArg("%s", o.cause.mistake)
 	}
 	if job, ok := ctx.Value(causeKey{}).(*cause); ok && !o.cause.isJob() && job.id == o.cause.id {
-		o.c.warn("OnceForRequest has got the id of a job, so the ids of two groups can collide and the lineage is " +
-			"lost; pass the job to Once")
+		mistake := "OnceForRequest has got the id of a job, so the ids of two groups can collide and the lineage is " +
+			"lost; pass the job to Once, or use WithStrict(false) to keep the ids of earlier effects"
+		if err := o.c.suspect(mistake); err != nil {
+			return Outcome{}, err
+		}
+	}
+	isLate, end := o.cause.beginCall()
+	defer func() { end(err) }()
+	if isLate {
+		mistake := "a call of Once has begun after its handler, so the event counts as done without its effect; wait for " +
+			"the call before the handler returns"
+		if err := o.c.suspect(mistake); err != nil {
+			return Outcome{}, err
+		}
 	}
 	if _, isTaken := o.cause.steps.LoadOrStore(o.step, true); isTaken {
 		return Outcome{}, invalidArg("the step %q of this cause is taken by an earlier call, even if that has failed: "+
@@ -230,16 +245,9 @@ func (o *Once) inStep(
 			`once.Step("invoice"). To repeat a call, let the job fail, or call OnceForRequest again`, o.step)
 	}
 	isKept := false
-	isLate := o.cause.track(func() error {
-		outcome, err = o.checkingReuse(ctx, target, func() (Outcome, error) { return call(func() { isKept = true }) })
-		return err
-	})
+	outcome, err = o.checkingReuse(ctx, target, func() (Outcome, error) { return call(func() { isKept = true }) })
 	if _, hasCode := errors.AsType[*Error](err); hasCode && !isKept && !errors.Is(err, ErrUnknown) {
 		o.cause.steps.Delete(o.step)
-	}
-	if isLate {
-		o.c.warn("a call of Once has ended after its handler, so the event could count as done without its effect; " +
-			"wait for the call before the handler returns")
 	}
 	return outcome, err
 }
@@ -260,6 +268,10 @@ func (o *Once) effectsOf(ctx context.Context, target string, events []NewEvent) 
 			return nil, invalidArg("event %d has an ID, which Once sets itself: leave it out", n)
 		}
 		e.ID = o.cause.idOf(o.step, n)
+		if err := e.storeSchema(); err != nil { // the lineage follows the fields of the type
+			return nil, err
+		}
+		e.Schema = 0
 		if namesOtherCause := from.addTo(e, o.c.o.CorrelationTag); namesOtherCause {
 			mistake := fmt.Sprintf("the metadata of an event names another cause; Once sets $causationId itself, so "+
 				"copy only your own fields from the cause's metadata to event %d", n)

@@ -1,11 +1,13 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 const requestHashField = "$requestHash"
@@ -29,10 +31,17 @@ func (o *Once) hashFor(target string) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// checkingReuse runs a call, and notices if its id is that of another request.
+// checkingReuse runs a call, unless its id is that of another request.
 func (o *Once) checkingReuse(ctx context.Context, target string, call func() (Outcome, error)) (Outcome, error) {
 	if _, err := o.checkContent(ctx, target); err != nil {
 		return Outcome{}, err
+	}
+	if first := o.c.requests.purposeOf(o.ID()); first != "" && first != target {
+		mistake := fmt.Sprintf("one request id is used for two streams or keys, so a transaction can be lost or stored "+
+			"twice; give %q and %q a Step each", first, target)
+		if err := o.c.suspect(mistake); err != nil {
+			return Outcome{}, err
+		}
 	}
 	outcome, err := call()
 	if outcome.Repeated { // the other request may have come after the first check
@@ -41,10 +50,7 @@ func (o *Once) checkingReuse(ctx context.Context, target string, call func() (Ou
 		}
 	}
 	if !o.cause.isJob() && (outcome.Repeated || len(outcome.Events) > 0) {
-		if first := o.c.requests.first(o.ID(), target); first != target {
-			o.c.warn(fmt.Sprintf("one request id is used for two streams or keys, so a transaction can be lost or stored "+
-				"twice; give %q and %q a Step each", first, target))
-		}
+		o.c.requests.first(o.ID(), target)
 	}
 	return outcome, err
 }
@@ -67,4 +73,40 @@ func (o *Once) checkContent(ctx context.Context, target string) (name string, _ 
 			"another stream or key: give each request an id of its own, and each of its transactions a Step"}
 	}
 	return e.Name, nil
+}
+
+// isRepeat reports whether the transaction that has the ids of a request's events has come from the same request,
+// although its bytes differ.
+func (o *Once) isRepeat(ctx context.Context, target string, effects []NewEvent) (bool, error) {
+	if o.content != nil {
+		name, err := o.checkContent(ctx, target)
+		return name == effects[0].Name, err
+	}
+	if !slices.ContainsFunc(effects, func(e NewEvent) bool { return e.of != nil }) {
+		return false, nil
+	}
+	key, _ := keyOfFirst(effects)
+	for n := 0; ; n++ {
+		stored, found, err := o.c.get(ctx, o.cause.idOf(o.step, n), key)
+		if err != nil && !errors.Is(err, ErrNoPerm) { // a user who may read only some streams gets that in place of null
+			return false, err
+		}
+		if n == len(effects) { // the stored transaction must end here, too
+			return !found, nil
+		}
+		if !found || stored.PartitionKey != key || !effects[n].isStoredAs(stored) {
+			return false, nil
+		}
+	}
+}
+
+// isStoredAs takes a new event with its final metadata.
+func (e *NewEvent) isStoredAs(stored Event) bool {
+	if e.Stream != stored.Stream || e.Name != stored.Name {
+		return false
+	}
+	if e.of == nil {
+		return bytes.Equal(e.Payload, stored.Payload) && slices.Equal(e.Tags, stored.Tags)
+	}
+	return e.of.readsAlike(stored, Event{Name: e.Name, Metadata: e.Metadata, Payload: e.Payload})
 }

@@ -3,7 +3,7 @@ package client_test
 import (
 	"context"
 	"errors"
-	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -108,16 +108,52 @@ func TestWork_ReportsMistakesOfHandlers(t *testing.T) {
 	handle := func(ctx context.Context, job client.Job) error { return handlers[job.Version](ctx, job) }
 	noError(t, db.Work(ctx, client.Worker{Group: "g", Handle: handle, UntilEnd: true}))
 	_, err := outlived.Commit(ctx, effect)
+	wantError(t, err, client.ErrInvalidArg, "has begun after its handler")
+	_, err = outlived.WithStrict(false).Commit(ctx, effect)
 	noError(t, err)
-	wantLog(t, &log, "the id of a job", "has ended after its handler", "a handler has panicked", "once_test.go")
+	wantLog(t, &log, "a handler has panicked", "once_test.go")
 	var reasons []string
 	for job, err := range db.Parked(ctx, "g") {
 		noError(t, err)
-		reasons = append(reasons, fmt.Sprintf("%.40s", job.Reason))
+		reasons = append(reasons, job.Reason)
 	}
-	want := "panic: a bug; INVALIDARG Later has got the time 1970-0; <nil>; " + strings.Repeat("x", 40)
-	if got := strings.Join(reasons, "; "); got != want {
+	want := regexp.MustCompile(`^INVALIDARG STRICT: OnceForRequest has got the id of a job.*
+panic\(string\) at once_test.go:\d+
+INVALIDARG Later has got the time 1970-.*
+\*client.LaterError at once_test.go:\d+
+\*errors.errorString at once_test.go:\d+$`)
+	if got := strings.Join(reasons, "\n"); !want.MatchString(got) {
 		t.Errorf("the reasons of the parked events are %q", got)
+	}
+}
+
+func TestOnce_ARequestIsARepeatIfItsStoredEventsReadAsTheSameData(t *testing.T) {
+	type renamed struct {
+		Amount int    `json:"amount"`
+		Note   string `json:"note,omitempty"`
+	}
+	older := client.EventType[payment]{Name: "Paid"}
+	newer := client.EventType[renamed]{Name: "Paid", Schema: 2, Upcasters: map[int]client.Upcaster[renamed]{
+		1: client.Upcast(func(old payment) renamed { return renamed{Amount: old.Cents} }),
+	}}
+	db, ctx, request := clienttest.New(t), within(t), uuid.New()
+	plain := client.NewEvent{Stream: "{s}b", Name: "Noted", Payload: []byte("a")}
+	_, err := db.OnceForRequest(request).Commit(ctx, older.New("{s}a", payment{5}), plain)
+	noError(t, err)
+	same := newer.New("{s}a", renamed{Amount: 5})
+	if outcome, err := db.OnceForRequest(request).Commit(ctx, same, plain); err != nil || !outcome.Repeated {
+		t.Errorf("the repeat of a later release gets %+v, %v", outcome, err)
+	}
+	for _, other := range [][]client.NewEvent{
+		{newer.New("{s}a", renamed{Amount: 6}), plain},
+		{newer.New("{s}a", renamed{Amount: 5, Note: "tea"}), plain},
+		{client.EventType[renamed]{Name: "Paid"}.New("{s}a", renamed{Amount: 5}), plain},
+		{same, {Stream: "{s}b", Name: "Noted", Payload: []byte("b")}},
+		{same},
+		{same, plain, plain},
+	} {
+		_, err := db.OnceForRequest(request).Commit(ctx, other...)
+		wantError(t, err, client.ErrIDConflict, "")
 	}
 }
 

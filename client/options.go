@@ -54,16 +54,17 @@ type Options struct {
 	// Retry says how long and how often a command is retried.
 	Retry Retry
 
-	// Logger, if not nil, is told when commands are retried, at most once a minute. It also gets the failures of
-	// a [Worker] and the warnings of a client that is not Strict, which go to slog.Default without it.
+	// Logger, if not nil, is told when commands are retried, at most once a minute. It also gets the failures of a
+	// [Worker] and of a [ReadModel], and the client's warnings, which go to slog.Default without it.
 	Logger *slog.Logger
+	// LogErrorTexts puts the texts of the program's own errors into logs and spans. By default, those get only the types
+	// and the codes, because a text may quote personal data, which [Client.Forget] can't reach there.
+	LogErrorTexts bool
 
 	// Dial replaces net.Dialer for opening connections.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	// Strict refuses calls that are valid but probably mistakes, with [ErrInvalidArg]: a prefix with a wildcard,
-	// a retention policy that overrules another, a duration without a unit. New programs should set it.
-	// Without it, such a call is carried out with a warning. [Client.WithStrict] makes an exception for one call.
+	// Strict has no effect: every client is strict, and [Client.WithStrict] makes an exception for one call.
 	Strict bool
 
 	// CorrelationTag gives the events of [Once] the tag $correlation:<id>, by which the console finds all effects of a

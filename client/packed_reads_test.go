@@ -48,10 +48,10 @@ func TestReads_GiveTheEventsOfScansAndMayBeKept(t *testing.T) {
 		found.Events,
 		all(c.ScanMatching(ctx, found.Events[0].Partition, even, client.ScanOptions{Page: 3})),
 		all(c.ScanStream(ctx, "{s}a", client.ScanOptions{From: 1, Page: 4})),
-		all(c.ScanStream(ctx, "{s}a", client.ScanOptions{From: 2, Before: 4})),
+		all(c.ScanStream(ctx, "{s}a", client.ScanOptions{From: 2, Before: new(uint64(4))})),
 		all(c.ScanStream(ctx, "{s}a", client.ScanOptions{Backwards: true, Limit: 5})),
 	}
-	plain := all(c.ScanStream(ctx, "{s}a", client.ScanOptions{Before: 7}))
+	plain := all(c.ScanStream(ctx, "{s}a", client.ScanOptions{Before: new(uint64(7))}))
 	if len(plain) != 7 || packedReads.Load() != 5 {
 		t.Fatalf("got %d events after %d packed reads, want 7 and 5", len(plain), packedReads.Load())
 	}

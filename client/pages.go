@@ -14,13 +14,13 @@ import (
 // A page has no events if the position has moved without any, which takes the place of [Selection.OnPassed], or if it
 // only says that the loop has caught up. Then More is false.
 //
-// The events have no More of their own, and a Position only in a strict client, so WithStrict(false) is faster. They
+// The events have no More of their own, and with WithStrict(false), which is faster, no Position either. They
 // may share memory, so a program that keeps one of them, or one of its fields, keeps the whole page: copy what you
 // keep. The client never reuses that memory. It reads one page ahead of the loop.
 func (c *Client) Pages(ctx context.Context, what Selection, position string) iter.Seq2[Page, error] {
 	return func(yield func(Page, error) bool) {
 		// A program that stores the empty position of an event would begin again at each start.
-		b := pageBuilder{yield: yield, at: position, positions: c.strictness == refuseMistakes}
+		b := pageBuilder{yield: yield, at: position, positions: !c.isLenient}
 		err := what.check(c)
 		if err == nil {
 			err = c.readPages(ctx, what, &b)

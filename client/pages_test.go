@@ -73,7 +73,7 @@ func TestPages_SameEventsAsASubscription(t *testing.T) {
 			e.More, e.Position = false, ""
 			followed = append(followed, e)
 		}
-		paged, end := allPages(t, db, c.what, client.Start)
+		paged, end := allPages(t, db.WithStrict(false), c.what, client.Start) // its events have no positions
 		if !reflect.DeepEqual(paged, want) || !reflect.DeepEqual(followed, want) {
 			t.Errorf("%+v: the %d events of pages or the %d of UntilEnd differ from the %d of a subscription",
 				c.what, len(paged), len(followed), len(want))
@@ -85,7 +85,7 @@ func TestPages_SameEventsAsASubscription(t *testing.T) {
 }
 
 func TestPages_StrictClientGetsPositions(t *testing.T) {
-	db := clienttest.NewStrict(t)
+	db := clienttest.New(t)
 	e := client.NewEvent{Stream: "a", Name: "N"}
 	_, err := db.AppendAll(within(t), e, e)
 	noError(t, err)
@@ -116,8 +116,8 @@ func TestPages_ResumesAndFollows(t *testing.T) {
 			noError(t, err)
 			for _, e := range p.Events {
 				next[e.Stream]++
-				if e.Version+1 != next[e.Stream] || e.Position != "" {
-					t.Fatalf("got %+v, want version %d and no position", e, next[e.Stream]-1)
+				if e.Version+1 != next[e.Stream] || e.Position == "" {
+					t.Fatalf("got %+v, want version %d and a position", e, next[e.Stream]-1)
 				}
 			}
 			at = p.Position

@@ -3,8 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -19,22 +17,28 @@ type Projection[Tx any] struct {
 	// Apply gets each event, or ApplyBatch many at once. Set one of them.
 	Apply      func(ctx context.Context, tx Tx, e Event) error
 	ApplyBatch func(ctx context.Context, tx Tx, events []Event) error
-	// OnForgotten, if not nil, gets the notice of [Client.Forget] for each stream with the prefixes of Query.
-	OnForgotten func(ctx context.Context, tx Tx, notice Event) error
+	// OnForgotten gets the notice of [Client.Forget] for each stream with the prefixes of Query, and deletes its rows.
+	// With IgnoreForgotten, no handler gets the notice. Set one of them, unless the projection has cases.
+	OnForgotten     func(ctx context.Context, tx Tx, notice Event) error
+	IgnoreForgotten bool
 	// Erased also passes on the erased events of those streams.
 	Erased bool
-	// Exhaustive lets a result of [NewProjection] read all events of its prefixes, and stop with [ErrStuck] at a type
-	// without a case. In return, it keeps its tables when it gains a case for a new type, and old and new instances can
-	// run side by side.
-	Exhaustive bool
+	// AllowDeleted passes over events that were trimmed before the model got them, in place of stopping with
+	// [ErrIncompleteHistory]. Erasures and trimmed snapshots stop no model.
+	AllowDeleted bool
 	// IdleTimeout is how long PostgreSQL lets the transaction be idle, as that of a frozen instance is, 10 s.
 	IdleTimeout time.Duration
-	// NoCreateTable leaves the table sierradb_checkpoints to the application's migrations. A run then can't take a
-	// dropped table for a new read model, and apply all events again.
+	// Exhaustive has no effect: a result of [NewProjection] is exhaustive unless it has the case [IgnoreOthers].
+	Exhaustive bool
+	// NoCreateTable has no effect: a read model never creates its table. See [CheckpointTableSQL].
 	NoCreateTable bool
 
-	cases *caseSummary // of NewProjection, whose results all have the same Apply
+	cases        *caseSummary // of NewProjection, whose results all have the same Apply
+	batchNotices bool         // ApplyBatch gets the notices, as that of Batched does
 }
+
+// isExhaustive reports whether the model reads all events of its prefixes.
+func (p *Projection[Tx]) isExhaustive() bool { return p.cases != nil && !p.cases.ignoresOthers }
 
 // handler returns a text that tells the handlers of two projections apart.
 func (p *Projection[Tx]) handler() string {
@@ -66,32 +70,42 @@ func Batched[Tx, Rows any](
 		return save(ctx, tx, rows, events)
 	}
 	return Projection[Tx]{
-		Query: p.Query, ApplyBatch: applyBatch, Erased: p.Erased, Exhaustive: p.Exhaustive, IdleTimeout: p.IdleTimeout,
-		NoCreateTable: p.NoCreateTable, cases: p.cases,
+		Query: p.Query, ApplyBatch: applyBatch, Erased: p.Erased, AllowDeleted: p.AllowDeleted,
+		IdleTimeout: p.IdleTimeout, cases: p.cases, batchNotices: p.OnForgotten != nil,
 	}
 }
 
 // filter returns the query for the node. A checkpoint is valid with one filter only, so the filter has the notice even
 // before a handler wants it.
 func (p *Projection[Tx]) filter() Query {
-	if len(p.Query.Items) == 0 {
+	items := p.items()
+	if len(items) == 0 {
 		return p.Query
 	}
 	notices := QueryItem{Names: []string{ForgottenName}}
 	if p.Erased {
 		notices.Names = append(notices.Names, ErasedName)
 	}
-	return Query{Prefixes: p.Query.Prefixes, Items: append(slices.Clip(p.Query.Items), notices)}
+	return Query{Prefixes: p.Query.Prefixes, Items: append(slices.Clip(items), notices)}
+}
+
+// items returns those that select the events with a handler. An exhaustive model needs them to go on from the
+// checkpoint of one that has selected by name.
+func (p *Projection[Tx]) items() []QueryItem {
+	if p.isExhaustive() {
+		return p.cases.items()
+	}
+	return p.Query.Items
 }
 
 // selects reports whether a handler gets an event that has passed the filter.
 func (p *Projection[Tx]) selects(e *Event) bool {
-	if p.Exhaustive && e.Name != ForgottenName && slices.Contains(p.cases.ignored, e.Name) {
+	if p.isExhaustive() && e.Name != ForgottenName && slices.Contains(p.cases.ignored, e.Name) {
 		return false
 	}
 	switch e.Name {
 	case ForgottenName:
-		return p.OnForgotten != nil || p.Query.matches(NewEvent{Stream: e.Stream, Name: e.Name, Tags: e.Tags})
+		return p.OnForgotten != nil || p.batchNotices
 	case ErasedName, snapshotName, "Reset":
 		isOfSnapshots := func(id string) bool { return strings.HasPrefix(id, "snapshot-") }
 		wantsStream := !isOfSnapshots(e.Stream) || slices.ContainsFunc(p.Query.Prefixes, isOfSnapshots)
@@ -105,9 +119,14 @@ func (p *Projection[Tx]) selects(e *Event) bool {
 func (p *Projection[Tx]) apply(ctx context.Context, c *Client, handle any, events []Event) (last *Event, err error) {
 	defer func() {
 		if v := recover(); v != nil { // one event must not end all instances of a service
-			err = fmt.Errorf("panic: %v\n%s", v, debug.Stack())
+			err = newPanicError(v)
 		}
 	}()
+	hasData := func(e Event) bool { return e.Name == ForgottenName && len(e.Payload) > 0 && p.selects(&e) }
+	if i := slices.IndexFunc(events, hasData); i >= 0 && !c.isLenient {
+		return &events[i], c.suspect("an event named Forgotten has data, but would count as the notice of Forget; give " +
+			"your own events another name, and define the model with WithStrict(false) to pass this one")
+	}
 	tx := handle.(Tx)
 	isNotice := func(e *Event) bool { return p.OnForgotten != nil && e.Name == ForgottenName }
 	for i := 0; i < len(events) && err == nil; {
@@ -119,9 +138,6 @@ func (p *Projection[Tx]) apply(ctx context.Context, c *Client, handle any, event
 		last = e
 		switch {
 		case isNotice(e):
-			if len(e.Payload) > 0 {
-				c.warn("an event named Forgotten has data, but counts as the notice of Forget; give your own events another name")
-			}
 			err = p.OnForgotten(ctx, tx, forHandler(*e))
 		case p.Apply != nil:
 			err = p.Apply(ctx, tx, forHandler(*e))

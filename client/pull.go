@@ -16,7 +16,8 @@ type puller struct {
 	isFollow   bool // the last page needs no position
 	partitions int  // of the store
 
-	block time.Duration // how long a request waits for an event
+	block          time.Duration // how long a request waits for an event
+	mustBeComplete bool          // a page that passes over a trimmed event is an error, as for a read model
 }
 
 // pulled is the reply to one request, or the reason why there is none.
@@ -112,6 +113,9 @@ func (p *puller) send(ctx context.Context, cmd *command) (r pulled) {
 	if p.positions {
 		cmd.word("WITHPOSITIONS")
 	}
+	if p.mustBeComplete {
+		cmd.newWord(withTrimmedWord)
+	}
 	// A reader that takes nothing has the connection parse a copy of the reply, and keep its large buffer.
 	cmd.read = func(*messageReader, []byte) bool { return false }
 	v, err := p.ask(ctx, cmd)
@@ -120,6 +124,9 @@ func (p *puller) send(ctx context.Context, cmd *command) (r pulled) {
 	}
 	r.packed = v
 	r.page, r.err = pageHeadFrom(v)
+	if r.err == nil {
+		r.err = r.page.checkComplete(allowInModel)
+	}
 	// A read from a version has no positions. Follow can do without them if no further page is needed.
 	if r.err == nil && r.page.Position == "" && (r.page.More || !p.isFollow) {
 		r.err = unexpected("a page with a position", v)

@@ -2,8 +2,8 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,6 +34,7 @@ type ReadModel struct {
 	handler string // the identity of its code
 
 	isExhaustive bool
+	allowDeleted bool
 	gained       sync.Map // by checkpointForm, the result of findGained
 	searched     sync.Map // by a list of names, a position before which they have no event
 
@@ -42,8 +43,8 @@ type ReadModel struct {
 	latestProbe atomic.Pointer[sharedProbe]
 }
 
-// NewReadModel defines a read model in an SQL database, which also gets its checkpoint. A new name begins at the first
-// event. NewReadModel asks no server.
+// NewReadModel defines a read model in an SQL database, which also gets its checkpoint. A migration must have run
+// [CheckpointTableSQL] there. A new name begins at the first event. NewReadModel asks no server.
 func NewReadModel[Tx any](c *Client, name string, in Database[Tx], p Projection[Tx]) (*ReadModel, error) {
 	idle := orDefault(p.IdleTimeout, 10*time.Second)
 	switch {
@@ -53,13 +54,16 @@ func NewReadModel[Tx any](c *Client, name string, in Database[Tx], p Projection[
 		return nil, fmt.Errorf("%w a read model needs a database from SQL or Pgx", ErrInvalidArg)
 	case (p.Apply == nil) == (p.ApplyBatch == nil):
 		return nil, fmt.Errorf("%w a read model takes either Apply or ApplyBatch", ErrInvalidArg)
-	case p.Exhaustive && (p.cases == nil || !reflect.DeepEqual(p.Query.Items, p.cases.items())):
-		return nil, invalidArg("Exhaustive needs the Query and the handler of NewProjection, which knows the event types")
+	case p.cases == nil && (p.OnForgotten == nil) != p.IgnoreForgotten:
+		return nil, invalidArg("a read model must say what becomes of a forgotten stream: set either OnForgotten, which " +
+			"deletes its rows, or IgnoreForgotten")
+	case p.isExhaustive() && len(p.Query.Items) > 0:
+		return nil, invalidArg("a projection reads all events of its prefixes: to give its Query items, add IgnoreOthers")
 	case idle < time.Millisecond || idle > 24*time.Hour:
 		return nil, fmt.Errorf("%w IdleTimeout must be between a millisecond and a day, got %v", ErrInvalidArg, idle)
 	}
 	what := All().Query(p.filter())
-	if p.Exhaustive {
+	if p.isExhaustive() {
 		what = All().Query(Query{Prefixes: p.Query.Prefixes})
 	}
 	if err := what.check(c); err != nil {
@@ -67,17 +71,17 @@ func NewReadModel[Tx any](c *Client, name string, in Database[Tx], p Projection[
 	}
 	m := &ReadModel{
 		c: c, name: name, filter: p.filter(), what: what, selects: p.selects, apply: p.apply, handler: p.handler(),
-		names: sortedSet(without(p.Query.names(), []string{ForgottenName})), isExhaustive: p.Exhaustive,
+		names:        sortedSet(without(Query{Items: p.items()}.names(), []string{ForgottenName})),
+		isExhaustive: p.isExhaustive(), allowDeleted: p.AllowDeleted,
 	}
-	m.row.Store(&checkpointRow{
-		db: in.db, name: name, idleTimeout: idle, creates: !p.NoCreateTable, table: checkpointsTable,
-	})
+	db := &watchedDatabase{driver: in.db, log: c.log, name: name}
+	m.row.Store(&checkpointRow{db: db, name: name, idleTimeout: idle, table: checkpointsTable})
 	return m, nil
 }
 
 // Run applies events until ctx ends, which rolls the current batch back, or the client is closed. It outlasts outages,
 // and retries an event for which a handler fails. Otherwise it returns only what no retry can cure, such as
-// [ErrWrongPosition].
+// [ErrWrongPosition] and [ErrIncompleteHistory].
 func (m *ReadModel) Run(ctx context.Context) error {
 	r := modelRunner{ReadModel: m}
 	return r.run(ctx)
@@ -98,15 +102,40 @@ func (m *ReadModel) Lag(ctx context.Context) (time.Duration, error) {
 	if err := b.readEnds(ctx); err != nil {
 		return 0, err
 	}
-	at, err := m.position(ctx, b.selector())
-	if err != nil {
-		return 0, err
-	}
-	err = b.search(ctx, at, func(e *Event) bool { return !e.IsErased() && m.selects(e) })
-	if b.first == nil {
+	err := m.fromCheckpoint(ctx, b.selector(), func(at string) error {
+		err := b.search(ctx, at, func(e *Event) bool { return !e.IsErased() && m.selects(e) })
+		if err != nil || b.first == nil {
+			return err
+		}
+		return b.checkAhead(ctx, at)
+	})
+	if err != nil || b.first == nil {
 		return 0, err
 	}
 	return max(time.Since(b.first.Time), time.Millisecond), nil
+}
+
+// allowInModel is the remedy for trimmed events that a read model lacks.
+const allowInModel = "give the projection AllowDeleted"
+
+// fromCheckpoint calls read with the position of the checkpoint. Trimmed events count only if the checkpoint is still
+// there afterwards, because an instance may have applied them before the trim.
+func (m *ReadModel) fromCheckpoint(ctx context.Context, selector string, read func(at string) error) error {
+	var failure error
+	for before := ""; ; {
+		at, err := m.position(ctx, selector)
+		if err != nil {
+			return err
+		}
+		if failure != nil && at == before {
+			return failure
+		}
+		before = at
+		failure = read(at)
+		if !errors.Is(failure, ErrIncompleteHistory) {
+			return failure
+		}
+	}
 }
 
 // position checks the checkpoint and returns its position, or [Start] if its row or its table is missing.

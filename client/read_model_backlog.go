@@ -29,31 +29,47 @@ type modelBacklog struct {
 // measure finds what the model lacks now. Unless that is more than a page, it asks each bucket once.
 func (m *ReadModel) measure(ctx context.Context, key Partition) (modelBacklog, error) {
 	b := modelBacklog{m: m, key: key}
-	at, err := m.position(ctx, b.selector())
-	if err != nil {
-		return b, err
-	}
+	err := m.fromCheckpoint(ctx, b.selector(), func(at string) error { return b.measureFrom(ctx, at) })
+	return b, err
+}
+
+func (b *modelBacklog) measureFrom(ctx context.Context, at string) error {
 	page, places, err := b.read(ctx, b.selector(), at, probePage)
 	if err != nil {
-		return b, err
+		return err
 	}
 	if page.More {
 		if err := b.readEnds(ctx); err != nil {
-			return b, err
+			return err
 		}
-		err = b.search(ctx, at, m.selects)
-		return b, err
+		return b.search(ctx, at, b.m.selects)
 	}
 	b.ends = make([]event.Place, len(places))
 	b.isExact = true
 	for _, e := range page.Events {
-		if !m.selects(&e) {
+		if !b.m.selects(&e) {
 			continue
 		}
 		b.first = cmp.Or(b.first, &e)
 		b.ends[b.bucketOf(e.Partition)] = b.placeOf(&e)
 	}
-	return b, nil
+	return nil
+}
+
+// checkAhead looks for trimmed events behind the first missing one. The runner applies nothing of a page that has some,
+// so the checkpoint may never get close to them. The filter has a rare name, since only its prefixes count for that.
+func (b *modelBacklog) checkAhead(ctx context.Context, at string) error {
+	if b.m.allowDeleted {
+		return nil
+	}
+	plain, err := Refilter(at)
+	if err != nil {
+		return err
+	}
+	what := All().Query(Query{Prefixes: b.m.filter.Prefixes, Items: []QueryItem{{Names: []string{ForgottenName}}}})
+	cmd := what.filter(newCommand("EPREAD", b.selector(), "FROM", cmp.Or(plain, "0"))).word("COUNT").number(pageDefault)
+	_, err = b.m.readPage(ctx, cmd, true)
+	return err
 }
 
 // readEnds takes the present end of each bucket, or its place in until.
@@ -137,7 +153,7 @@ func (b *modelBacklog) read(ctx context.Context, selector, at string, count uint
 		// BLOCK bounds the time for passing over trimmed events, but an empty page then asks each bucket twice.
 		cmd.word("BLOCK").number(1)
 	}
-	page, err := b.m.readPage(ctx, cmd)
+	page, err := b.m.readPage(ctx, cmd, b.what == nil && !b.m.allowDeleted)
 	if err != nil {
 		return Page{}, nil, err
 	}
@@ -145,8 +161,8 @@ func (b *modelBacklog) read(ctx context.Context, selector, at string, count uint
 	return page, places, err
 }
 
-func (m *ReadModel) readPage(ctx context.Context, cmd *command) (Page, error) {
-	from := puller{ask: m.probe, positions: true}
+func (m *ReadModel) readPage(ctx context.Context, cmd *command, mustBeComplete bool) (Page, error) {
+	from := puller{ask: m.probe, positions: true, mustBeComplete: mustBeComplete}
 	r := from.send(ctx, cmd)
 	if r.err == nil {
 		r.page.Events, r.err = unpack(r.packed)

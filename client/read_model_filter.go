@@ -35,7 +35,7 @@ type checkpointForm struct {
 func (m *ReadModel) check(ctx context.Context, selector, stored string) (checked, error) {
 	listed, position, isListed := splitCheckpoint(stored)
 	if isListed && !m.isExhaustive {
-		return checked{}, m.refusal("has the checkpoint of an exhaustive model: set that option again, or " + rebuild)
+		return checked{}, m.refusal("has the checkpoint of an exhaustive model: leave out IgnoreOthers, or " + rebuild)
 	}
 	plain, err := Refilter(position)
 	if err != nil {
@@ -79,7 +79,7 @@ func (m *ReadModel) after(before checked, events []Event, position string) check
 	handled, met := hashesOf(m.names), hashesOf(slices.Collect(maps.Keys(names)))
 	isHandled := func(hash string) bool { return slices.Contains(handled, hash) }
 	if before.digest != "" && !slices.ContainsFunc(without(met, before.types), isHandled) {
-		// A release without the option can still go on from this form.
+		// A release that selects by name can still go on from this form.
 		return checked{withDigest(position, before.digest), position, before.types, before.digest}
 	}
 	// A type that only other instances handle stays until this one skips it.
@@ -105,8 +105,8 @@ func (m *ReadModel) checkGained(ctx context.Context, gained []string, position, 
 	}
 	// The statement changes nothing once an old instance has moved the checkpoint, perhaps past such an event.
 	row := checkpointRow{name: m.name, table: checkpointsTable}
-	return m.refusal(change + "no such event. To keep its tables, make it exhaustive, or stop its old instances, and " +
-		"run: " + row.replace(position, plain))
+	return m.refusal(change + "no such event. To keep its tables, use cases without IgnoreOthers, or stop its " +
+		"old instances, and run: " + row.replace(position, plain))
 }
 
 // findGained returns the names without which the filter fits a position. The result is nil only if none are found.

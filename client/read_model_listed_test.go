@@ -23,6 +23,7 @@ func TestReadModel_IsListedWithTheEventOnWhichItIsStuck(t *testing.T) {
 			}
 		}
 		model, err := client.NewReadModel(t.db, "sales", client.SQL(t.pool), sqlProjection{
+			IgnoreForgotten: true,
 			Apply: func(_ context.Context, _ *sql.Tx, e client.Event) error {
 				if e.Name == "Poison" {
 					return errors.New("no such customer")

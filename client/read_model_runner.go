@@ -38,9 +38,12 @@ type modelRunner struct {
 }
 
 func (r *modelRunner) run(ctx context.Context) error {
-	if other, isKnown := r.c.modelHandlers.Swap(r.name, r.handler); isKnown && other != r.handler {
-		r.c.warn("two handlers run as the read model " + r.name + "; in one database, each gets only a part of the " +
-			"events, so give each its own name")
+	if other, isKnown := r.c.modelHandlers.LoadOrStore(r.name, r.handler); isKnown && other != r.handler {
+		mistake := "two handlers run as the read model " + r.name + "; in one database, each would get only a part of " +
+			"the events, so give each its own name. For two databases, define the models with WithStrict(false)"
+		if err := r.c.suspect(mistake); err != nil {
+			return err
+		}
 	}
 	for {
 		err := r.takeTurn(ctx)
@@ -62,10 +65,22 @@ func (r *modelRunner) takeTurn(ctx context.Context) error {
 		disconnect() // the node would report an idle connection as a stuck reader
 		err = r.standBy(ctx)
 	}
+	if lacksTrimmedEvents(err) { // another instance may have got them before the trim
+		r.checkpoint.awaitLock(ctx, r.at.stored)
+		err = cmp.Or(r.confirm(ctx), err)
+		if errors.Is(err, errOvertaken) {
+			return nil
+		}
+	}
 	if err == nil || errors.Is(err, errCaughtUp) {
 		return err
 	}
 	return r.backOff(ctx, err)
+}
+
+// lacksTrimmedEvents is false for the same error of a handler.
+func lacksTrimmedEvents(err error) bool {
+	return errors.Is(err, ErrIncompleteHistory) && !errors.Is(err, ErrStuck)
 }
 
 func (r *modelRunner) follow(ctx context.Context, ask asker) (err error) {
@@ -82,7 +97,7 @@ func (r *modelRunner) follow(ctx context.Context, ask asker) (err error) {
 	if r.at, err = r.check(ctx, "*", stored); err != nil {
 		return err
 	}
-	from := puller{c: r.c, ask: ask, what: &r.what, positions: true}
+	from := puller{c: r.c, ask: ask, what: &r.what, positions: true, mustBeComplete: !r.allowDeleted}
 	if r.goal == nil {
 		from.block = min(runnerBlock, r.c.o.quiet()/2)
 	}
@@ -144,10 +159,13 @@ func (r *modelRunner) commit(ctx context.Context, events []Event, position strin
 		return err
 	}
 	cut := cmp.Or(startOfTransaction(events, len(events)/2), startOfTransaction(events, len(events)-1))
+	if cut == 0 && err == errTransactionLost {
+		return err
+	}
 	if cut == 0 {
-		return fmt.Errorf("%w the read model %s can't apply the transaction of %s: %w. Correct this reader and "+
+		return withCause(fmt.Errorf("%w the read model %s can't apply the transaction of %s: %s. Correct this reader and "+
 			`deploy it. Only as a last resort, correct the event by replacing it: see "Correct a wrong event" in `+
-			"docs/guides/changes.md", ErrStuck, r.name, describeEvent(last), err)
+			"docs/guides/changes.md", ErrStuck, r.name, describeEvent(last), textWithoutData(err)), err)
 	}
 	if err := r.commit(ctx, events[:cut], events[cut-1].Position); err != nil {
 		return err
@@ -166,7 +184,7 @@ func (r *modelRunner) try(ctx context.Context, events []Event, to string) (last 
 			watched++
 		}
 	}
-	won, err := r.checkpoint.swap(ctx, r.at.stored, to, func(tx sqlTransaction) error {
+	won, err := r.checkpoint.swap(ctx, r.at.stored, to, func(ctx context.Context, tx sqlTransaction) error {
 		return writes.watch(ctx, tx, watched, func() (err error) {
 			last, err = r.apply(ctx, r.c, tx.handle, events)
 			return err
@@ -245,21 +263,27 @@ func (r *modelRunner) backOff(ctx context.Context, err error) error {
 	if r.c.life.Err() != nil {
 		return ErrClosed
 	}
-	text, _, _ := strings.Cut(err.Error(), "\n") // without the stack of a panic
-	before := r.failure.Swap(&text)
+	text := err.Error()
+	before := r.failure.Swap(new(text))
 	isNews := before == nil || withoutDigits(*before) != withoutDigits(text)
 	isReminder := r.failures%30 == 0
 	r.failures++
 	if r.failures == triesUntilEnd && r.checkpoint != nil { // a model that stays stuck completes no batch
 		r.checkpoint.writes.report(r.c.log(), r.name)
 	}
-	if slices.Contains(finalCodes, codeOf(err)) || r.goal != nil && r.failures == triesUntilEnd {
+	if slices.Contains(finalCodes, codeOf(err)) || lacksTrimmedEvents(err) ||
+		r.goal != nil && r.failures == triesUntilEnd {
 		return err
 	}
-	if isNews {
-		r.c.log().Warn("a read model will try again", "name", r.name, "error", err)
-	} else if isReminder {
-		r.c.log().Warn("a read model will try again", "name", r.name, "error", text)
+	if errors.Is(err, ErrStuck) {
+		text = r.c.textForLog(err)
+	}
+	details := []any{"name", r.name, "error", text}
+	if panicked, ok := errors.AsType[*panicError](err); ok && isNews {
+		details = append(details, "stack", panicked.stack)
+	}
+	if isNews || isReminder {
+		r.c.log().Warn("a read model will try again", details...)
 	}
 	return r.c.wait(ctx, min(50*time.Millisecond<<min(r.failures, 6), 2*time.Second))
 }

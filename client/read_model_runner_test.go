@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -59,6 +60,7 @@ func testModel(t *testing.T, test func(*modelTest)) {
 		m.db, err = client.New(client.Options{Addr: "local:0", Dial: recordingDial(ln, &m.sent), Logger: logger})
 		m.ok(err)
 		m.pool = m.tables.Open()
+		m.exec(client.CheckpointTableSQL)
 		t.Cleanup(func() {
 			m.ok(errors.Join(m.db.Close(), m.pool.Close(), server.Shutdown(context.Background()), store.Close()))
 		})
@@ -109,6 +111,7 @@ func (t *modelTest) define(p sqlProjection) *client.ReadModel {
 	if p.Apply == nil {
 		p.Apply = addRow
 	}
+	p.IgnoreForgotten = p.OnForgotten == nil
 	model, err := client.NewReadModel(t.db, "m", client.SQL(t.pool), p)
 	t.ok(err)
 	return model
@@ -140,13 +143,13 @@ func TestReadModel_CheckpointStaysBeforeATransactionThatSpansPages(t *testing.T)
 		t.append("a", "Poison", 700)
 		t.wantError(t.define(sqlProjection{}).CatchUp(t.Context()), client.ErrStuck, "version 700 of a")
 		t.wantRows(700)
+		t.db = t.db.WithStrict(false) // it stands for the client of the next release
 		corrected := t.define(sqlProjection{Apply: func(ctx context.Context, tx *sql.Tx, e client.Event) error {
 			e.Name = "Paid"
 			return addRow(ctx, tx, e)
 		}})
 		t.ok(corrected.CatchUp(t.Context()))
 		t.wantRows(1400)
-		t.wantLogged("two handlers run as the read model m", 1)
 	})
 }
 
@@ -161,7 +164,6 @@ func TestReadModel_TwoInstances(t *testing.T) {
 			t.wantRows(3 * (i + 1))
 		}
 		t.wantLogged("starts from the first event", 1)
-		t.wantLogged("two handlers", 0)
 	})
 }
 
@@ -236,7 +238,7 @@ func TestReadModel_DroppedTable(t *testing.T) {
 		t.exec("DROP TABLE sierradb_checkpoints")
 		t.append("a", "Paid", 1)
 		t.wantError(model.Wait(t.limited()), client.ErrBehind, last)
-		t.wantError(t.define(sqlProjection{NoCreateTable: true}).CatchUp(t.Context()), client.ErrNoCheckpoint, "CREATE")
+		t.wantError(t.define(sqlProjection{}).CatchUp(t.Context()), client.ErrNoCheckpoint, "CREATE")
 		t.exec("CREATE TABLE sierradb_checkpoints")
 		t.wantError(model.Wait(t.limited()), client.ErrBehind, last)
 		t.wantRows(2)
@@ -273,7 +275,96 @@ func TestReadModel_LogsTheStackOfAPanicOnce(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 		defer cancel()
 		t.wantError(model.Run(ctx), context.DeadlineExceeded, "")
-		t.wantLogged("panic: always", 2)
-		t.wantLogged("runtime/debug.Stack", 1)
+		t.wantLogged("panic(string) at read_model_runner_test.go:", 2)
+		t.wantLogged("stack=", 1)
+		t.wantLogged("always", 0)
+	})
+}
+
+func TestReadModel_NeedsItsTable(t *testing.T) {
+	testModel(t, func(t *modelTest) {
+		t.exec("DROP TABLE sierradb_checkpoints")
+		t.append("a", "Paid", 1)
+		t.wantError(t.define(sqlProjection{}).CatchUp(t.Context()), client.ErrNoCheckpoint, client.CheckpointTableSQL)
+		t.wantRows(0)
+	})
+}
+
+func TestReadModel_Notices(t *testing.T) {
+	testModel(t, func(t *modelTest) {
+		t.append("a", "Paid", 1)
+		_, err := t.db.Forget(t.Context(), client.StreamID{ID: "a"})
+		t.ok(err)
+		ignoring := t.define(sqlProjection{})
+		t.ok(ignoring.Wait(t.limited()))
+		t.ok(ignoring.CatchUp(t.Context()))
+		t.wantRows(0)
+
+		t.append("b", client.ForgottenName, 1)
+		err = t.define(sqlProjection{OnForgotten: addRow}).CatchUp(t.Context())
+		t.wantError(err, client.ErrStuck, "named Forgotten has data")
+		t.wantRows(0)
+	})
+}
+
+func (t *modelTest) trim(stream string) {
+	_, err := t.db.KeepLast(t.Context(), client.StreamID{ID: stream}, 0)
+	t.ok(err)
+}
+
+func TestReadModel_StopsAtTrimmedEvents(t *testing.T) {
+	for _, earlier := range []int{1, 300} { // more than a wait reads at once
+		testModel(t, func(t *modelTest) {
+			t.append("{s}kept", "Paid", earlier)
+			t.append("{s}gone", "Paid", 1)
+			t.trim("{s}gone")
+			model := t.define(sqlProjection{})
+			_, err := model.Lag(t.Context())
+			for _, err := range []error{
+				err, model.Run(t.limited()), model.CatchUp(t.limited()), model.Wait(t.limited()),
+				model.WaitStream(t.limited(), client.StreamID{ID: "{s}kept"}),
+			} {
+				t.wantError(err, client.ErrIncompleteHistory, `"{s}gone" are trimmed`)
+			}
+			t.wantRows(0)
+			t.ok(t.define(sqlProjection{AllowDeleted: true}).CatchUp(t.Context()))
+			t.wantRows(earlier)
+		})
+	}
+}
+
+func TestWait_TakesNoTrimForALossOnceTheModelHasPassedIt(t *testing.T) {
+	testModel(t, func(t *modelTest) {
+		t.append("a", "Paid", 1)
+		model := t.define(sqlProjection{})
+		release := t.holdNextReply()
+		result := t.beginWaits(model, 1) // it has read the checkpoint
+		t.ok(model.CatchUp(t.Context()))
+		t.trim("a")
+		release()
+		t.ok(<-result)
+	})
+}
+
+func TestReadModel_TakesNoTrimForALossOnceAnotherInstanceHasPassedIt(t *testing.T) {
+	testModel(t, func(t *modelTest) {
+		t.append("a", "Paid", 1)
+		var loads atomic.Int64
+		held, released := make(chan struct{}), make(chan struct{})
+		t.tables.After = func(statement string) error {
+			if strings.Contains(statement, "FROM sierradb_checkpoints") && loads.Add(1) == 2 { // the first opens the run
+				close(held)
+				<-released
+			}
+			return nil
+		}
+		late := make(chan error)
+		go func() { late <- t.define(sqlProjection{}).CatchUp(t.Context()) }()
+		<-held
+		t.ok(t.define(sqlProjection{}).CatchUp(t.Context()))
+		t.trim("a")
+		close(released)
+		t.ok(<-late)
+		t.wantRows(1)
 	})
 }

@@ -31,7 +31,6 @@ func ExampleNewReadModel() {
 		}),
 		client.Ignore[*sql.Tx](client.Forgotten), // or delete the stream's rows
 	)
-	cases.Exhaustive = true
 	sales, err := client.NewReadModel(db, "sales", client.SQL(pool), cases)
 	if err != nil {
 		log.Fatal(err)
@@ -94,7 +93,7 @@ func TestBatched_KeepsOnForgotten(t *testing.T) {
 
 func TestNewReadModel_ErrInvalidArg(t *testing.T) {
 	type projection = client.Projection[*sql.Tx]
-	db, in := clienttest.NewStrict(t), client.SQL(new(sql.DB))
+	db, in := clienttest.New(t), client.SQL(new(sql.DB))
 	apply := func(context.Context, *sql.Tx, client.Event) error { return nil }
 	f := func(name string, in client.Database[*sql.Tx], p projection, want string) {
 		t.Helper()
@@ -106,5 +105,10 @@ func TestNewReadModel_ErrInvalidArg(t *testing.T) {
 	f("", in, projection{Apply: apply}, "name")
 	f("sales", client.Database[*sql.Tx]{}, projection{Apply: apply}, "database")
 	f("sales", in, projection{}, "either Apply or ApplyBatch")
-	f("sales", in, projection{Apply: apply, IdleTimeout: 10}, "IdleTimeout")
+	f("sales", in, projection{Apply: apply}, "OnForgotten")
+	f("sales", in, projection{Apply: apply, OnForgotten: apply, IgnoreForgotten: true}, "either OnForgotten")
+	f("sales", in, projection{Apply: apply, IgnoreForgotten: true, IdleTimeout: 10}, "IdleTimeout")
+	tagged := client.NewProjection(nil, client.Ignore[*sql.Tx](client.Forgotten))
+	tagged.Query.Items = []client.QueryItem{{Tags: []string{"eu"}}}
+	f("sales", in, tagged, "IgnoreOthers")
 }

@@ -13,6 +13,8 @@ const (
 	longestPoll = 200 * time.Millisecond
 	// A probe holds up other calls for so long at most, since its connection may be dead.
 	longestShare = time.Second
+	// checkAheadEvery is how often a wait looks for trimmed events while the checkpoint stands still.
+	checkAheadEvery = time.Second
 	// waitTimeout ends a wait without a deadline if the checkpoint stands still.
 	waitTimeout = 10 * time.Second
 )
@@ -21,7 +23,8 @@ var errDatabaseLate = errors.New("its database has not answered in time")
 
 // Wait returns once the tables have each selected event that was acknowledged before this call, whichever process
 // applies it. Concurrent calls share their reads of the buckets. Unless ctx has a deadline, Wait returns [ErrBehind]
-// when the read model has made no progress for 10 s.
+// when the read model has made no progress for 10 s. It returns [ErrIncompleteHistory] if events that the model lacks
+// are trimmed.
 //
 // Wait and the runner each need a connection to the database. So if requests wait inside their own transactions, give
 // the read model a small pool of its own.
@@ -78,23 +81,33 @@ func (m *ReadModel) behind(ctx context.Context, missing *Event, err error) error
 
 // await polls the checkpoint. With exact ends, it asks a node only once the wait is long: the events may be deleted.
 func (b *modelBacklog) await(ctx context.Context, onProgress func()) error {
-	before := Start
+	before, checked := Start, time.Time{}
 	for pause := 2 * time.Millisecond; b.first != nil; pause = min(2*pause, longestPoll) {
 		if err := b.m.c.wait(ctx, pause); err != nil {
 			return err
 		}
-		at, err := b.m.position(ctx, b.selector())
-		if err != nil || b.isReachedBy(at) {
-			return err
-		}
-		if at != before {
-			before = at
-			onProgress()
-		}
-		if !b.isExact || pause > longestPoll/2 {
-			if err := b.search(ctx, at, b.m.selects); err != nil {
-				return err
+		err := b.m.fromCheckpoint(ctx, b.selector(), func(at string) error {
+			if b.isReachedBy(at) {
+				b.first = nil
+				return nil
 			}
+			isLong := pause > longestPoll/2
+			if at != before {
+				before = at
+				onProgress()
+			} else if isLong && time.Since(checked) >= checkAheadEvery {
+				checked = time.Now()
+				if err := b.checkAhead(ctx, at); err != nil {
+					return err
+				}
+			}
+			if b.isExact && !isLong {
+				return nil
+			}
+			return b.search(ctx, at, b.m.selects)
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil

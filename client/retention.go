@@ -36,7 +36,7 @@ func (c *Client) SetPolicy(ctx context.Context, p Policy) error {
 	}
 	if p.Force {
 		cmd.word("FORCE")
-	} else if p.Stream == "" && c.strictness == refuseMistakes && (p.MaxAge != 0 || p.MaxLength != 0) {
+	} else if p.Stream == "" && !c.isLenient && (p.MaxAge != 0 || p.MaxLength != 0) {
 		cmd.word("STRICT")
 	}
 	_, tries, err := c.run(ctx, retryRead, cmd)

@@ -10,7 +10,7 @@ import (
 )
 
 func TestDryRun_NamesStreamsAndPolicies(t *testing.T) {
-	db, ctx := clienttest.NewStrict(t), within(t)
+	db, ctx := clienttest.New(t), within(t)
 	for range 3 {
 		_, err := db.Append(ctx, client.NewEvent{Stream: "cart-10", Name: "Added"})
 		noError(t, err)
@@ -40,7 +40,7 @@ func TestPolicies_ReturnsWhatWasSet(t *testing.T) {
 	for _, p := range []client.Policy{
 		{AllStreams: true, MaxAge: time.Hour}, {Prefix: "cart-", MaxLength: 5}, {Stream: "cart-1", MaxAge: time.Minute},
 	} {
-		db := clienttest.NewStrict(t)
+		db := clienttest.New(t)
 		noError(t, db.SetPolicy(ctx, p))
 		got, err := db.Policies(ctx)
 		if err != nil || !reflect.DeepEqual(got, []client.ListedPolicy{{Policy: p, Complete: true}}) {

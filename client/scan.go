@@ -13,7 +13,7 @@ import (
 type ScanOptions struct {
 	PartitionKey uuid.UUID // that the stream's events were appended with, if any; a partition is read with all keys
 	From         uint64    // the first version or sequence
-	Before       uint64    // the version or sequence after the last one; 0: no end
+	Before       *uint64   // the version or sequence after the last one, as in new(last.Version); nil: no end
 	Limit        int       // maximum number of events; 0: no limit
 	Page         int       // maximum number of events per request; 0: 1,000
 	Backwards    bool      // the last event first; with Limit 1 there is no other
@@ -21,11 +21,11 @@ type ScanOptions struct {
 
 // mistake describes a range that is valid but probably not meant, or returns "".
 func (o *ScanOptions) mistake() string {
-	if o.Before == 0 || o.From <= o.Before {
+	if o.Before == nil || o.From <= *o.Before {
 		return ""
 	}
 	return fmt.Sprintf("the range is empty, because From is above Before; From is the lower end, also with Backwards: "+
-		"got %d and %d", o.From, o.Before)
+		"got %d and %d", o.From, *o.Before)
 }
 
 // pageDefault is how many events a scan requests at a time. A node returns fewer if they are
@@ -79,7 +79,7 @@ func versionOf(e *Event) uint64  { return e.Version }
 func sequenceOf(e *Event) uint64 { return e.Sequence }
 
 // needsScan reports whether a range has a direction or an end, which a read does not take. Only a read can be packed.
-func (o *ScanOptions) needsScan() bool { return o.Backwards || o.Before > 0 }
+func (o *ScanOptions) needsScan() bool { return o.Backwards || o.Before != nil }
 
 // command begins the read or the scan of a range in a stream or a partition.
 func (o *ScanOptions) command(readName, scanName, target string) *command {
@@ -90,8 +90,8 @@ func (o *ScanOptions) command(readName, scanName, target string) *command {
 	if !o.Backwards {
 		cmd.number(o.From)
 	}
-	if o.Before > 0 {
-		cmd.number(o.Before - 1)
+	if o.Before != nil {
+		cmd.number(*o.Before - 1)
 	} else {
 		cmd.word("+")
 	}
@@ -107,6 +107,9 @@ func (c *Client) page(
 ) (Page, error) {
 	if err := c.suspect(o.mistake()); err != nil {
 		return Page{}, err
+	}
+	if o.Before != nil && *o.Before == 0 { // no command can name this range
+		return Page{}, nil
 	}
 	count := o.Page
 	if count <= 0 {
@@ -166,7 +169,7 @@ func scan(o ScanOptions, position func(*Event) uint64, page func(ScanOptions) (P
 				return
 			}
 			if last := position(&p.Events[n-1]); o.Backwards {
-				at.Before = last
+				at.Before = &last
 			} else {
 				at.From = last + 1
 			}

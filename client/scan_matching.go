@@ -19,10 +19,10 @@ func (c *Client) ScanMatching(ctx context.Context, p Partition, q Query, o ScanO
 			err = &Error{Code: "INVALIDARG", Text: "a scan with a query can't go backwards"}
 		}
 		from := o.From
-		before := cmp.Or(o.Before, math.MaxUint64)
+		before := *cmp.Or(o.Before, new(uint64(math.MaxUint64)))
 		left := cmp.Or(max(o.Limit, 0), math.MaxInt)
 		for page := (Page{More: true}); err == nil && page.More && from < before && left > 0; {
-			page, from, err = c.filteredPage(ctx, p, filter, from, min(cmp.Or(max(o.Page, 0), pageDefault), left))
+			page, from, err = c.filteredPage(ctx, p, filter, from, min(cmp.Or(max(o.Page, 0), pageDefault), left), false)
 			for _, e := range page.Events {
 				if e.Sequence >= before || !yield(e, nil) {
 					return
@@ -36,12 +36,16 @@ func (c *Client) ScanMatching(ctx context.Context, p Partition, q Query, o ScanO
 	}
 }
 
-// filteredPage reads a page of a partition from a sequence on. next is where the following page begins.
+// filteredPage reads a page of a partition from a sequence on. next is where the following page begins. If
+// mustBeComplete is set, a page that passes over a trimmed event is an error.
 func (c *Client) filteredPage(
-	ctx context.Context, p Partition, filter []string, from uint64, count int,
+	ctx context.Context, p Partition, filter []string, from uint64, count int, mustBeComplete bool,
 ) (_ Page, next uint64, _ error) {
 	cmd := newCommand("EPREAD", p.selector(), "FROM").number(from).words(filter)
 	cmd.word("COUNT").number(uint64(count)).word("PACKED")
+	if mustBeComplete {
+		cmd.newWord(withTrimmedWord)
+	}
 	var direct struct { // the connection fills it, perhaps after ctx has ended
 		page Page
 		next uint64
@@ -56,10 +60,10 @@ func (c *Client) filteredPage(
 		return Page{}, 0, err
 	}
 	if v.Kind == 0 {
-		return direct.page, direct.next, nil
+		return direct.page, direct.next, direct.page.checkComplete(allowInCall)
 	}
 	page, err := pageFrom(v)
-	return page, sequenceAfter(v, page, from), err
+	return page, sequenceAfter(v, page, from), cmp.Or(err, page.checkComplete(allowInCall))
 }
 
 // sequenceAfter returns where a read goes on after the page of a reply. That page has begun at the sequence from.

@@ -36,6 +36,10 @@ func (s *Selection) check(c *Client) error {
 	return c.suspect(s.mistake)
 }
 
+// Mistake describes what looks like a mistake in the selection, or returns "". A tool that must take any stream id, and
+// so uses WithStrict(false), can show that as a warning.
+func (s Selection) Mistake() string { return cmp.Or(s.mistake, s.missing) }
+
 // All selects the events of all streams.
 func All() Selection { return Selection{} }
 

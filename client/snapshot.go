@@ -31,9 +31,6 @@ type Snapshots struct {
 type snapshot[S any] struct {
 	state S
 	last  *anchor // nil: there is no snapshot
-	// isInexact says that the type of the state has gained a field since the snapshot was written, or that the client of
-	// another language has seen a part of the state come back changed.
-	isInexact bool
 }
 
 // lastSnapshot is the end of a stream of snapshots.
@@ -49,9 +46,13 @@ const snapshotName = "Snapshot"
 // recentSnapshots is among how many a load looks for its revision, since two revisions take turns during a deployment.
 const recentSnapshots = 4
 
-const (
-	snapshotUnreadable = "a snapshot can't be read, so the whole stream is read"
-	snapshotInexact    = "a snapshot is used only if earlier events are deleted"
+const snapshotUnreadable = "a snapshot can't be read, so the whole stream is read"
+
+var (
+	errSharedState = withCause(errors.New("the state holds one object twice, and JSON would make two of it: in place of "+
+		"the second pointer, map or slice, keep an id or a copy, and change the revision"), nil)
+	errChangedState = withCause(errors.New("the state does not come back from JSON as it is: avoid fields of an "+
+		"interface type, fields that JSON leaves out, and times that are not in UTC"), nil)
 )
 
 // snapshotsOf returns the stream for the snapshots of another. With one key, no restore leaves a snapshot ahead of its
@@ -114,7 +115,7 @@ func readSnapshot[S any](
 		if stored.other == "" || e.Version == 0 {
 			break
 		}
-		one.Before = e.Version
+		one.Before = &e.Version
 	}
 	return stored, nil
 }
@@ -136,25 +137,27 @@ func decodeSnapshot[S any](c *Client, e *Event, stream string, ignored []string,
 			revision, strings.Join(lacking, ", ")))
 		return snapshot[S]{}
 	}
-	state, err := decodeState[S](e.Payload)
-	if err != nil {
-		c.logOnce(snapshotUnreadable, fmt.Sprintf("a snapshot does not fit the type of the state of %q; change the "+
-			"revision: %v", revision, err))
-		return snapshot[S]{}
-	}
-	encoded, err := json.Marshal(&state)
-	isInexact := true
-	switch part := about.text("inexact"); {
-	case err == nil && !jsondata.HasAllFields(e.Payload, encoded):
-		c.logOnce(snapshotInexact, fmt.Sprintf("a snapshot lacks a field of the state of %q; change the revision", revision))
-	case part != "" && !isTrusted:
-		c.logOnce(snapshotInexact, fmt.Sprintf("the writer of a snapshot of %q has marked it as inexact; correct %s in "+
+	if part := about.text("inexact"); part != "" && !isTrusted {
+		c.logOnce(snapshotUnreadable, fmt.Sprintf("the writer of a snapshot of %q has marked it as inexact; correct %s in "+
 			"that program, and change the revision. Or set the aggregate's TrustSnapshots, which makes loads wrong if that "+
 			"part affects a result", revision, part))
-	default:
-		isInexact = false
+		return snapshot[S]{}
 	}
-	return snapshot[S]{state, &anchor{version, about.text("id")}, isInexact}
+	state, err := decodeState[S](e.Payload)
+	if err == nil {
+		err = jsondata.CheckCustom[S](e.Payload)
+	}
+	if err != nil {
+		c.logOnce(snapshotUnreadable, fmt.Sprintf("a snapshot does not fit the type of the state of %q; change the "+
+			"revision: %s", revision, c.textForLog(err)))
+		return snapshot[S]{}
+	}
+	if encoded, err := json.Marshal(&state); err == nil && !jsondata.HasAllFields(e.Payload, encoded) {
+		c.logOnce(snapshotUnreadable, fmt.Sprintf("a snapshot lacks a field of the state of %q; change the revision",
+			revision))
+		return snapshot[S]{}
+	}
+	return snapshot[S]{state, &anchor{version, about.text("id")}}
 }
 
 // write only warns of a failure. A wrong version is none: another client has just written a snapshot.
@@ -164,12 +167,11 @@ func (p *snapshot[S]) write(
 	to := snapshotsOf(s)
 	payload, decoded, err := encodeState(p.state)
 	if err == nil && sharedParts(p.state) > sharedParts(decoded) {
-		err = errors.New("the state holds one object twice, and JSON would make two of it: in place of the second " +
-			"pointer, map or slice, keep an id or a copy, and change the revision")
+		err = errSharedState
 	}
 	if err == nil {
 		metadata := fmt.Appendf(nil, `{"stream":%s,"revision":%s,"version":%d,"id":"%s"%s}`,
-			jsonString(s.ID), jsonString(revision), p.last.version, p.last.id, ignoredField(ignored))
+			jsondata.Quote(s.ID), jsondata.Quote(revision), p.last.version, p.last.id, ignoredField(ignored))
 		_, err = c.WithStrict(false).Append(ctx, NewEvent{
 			Stream: to.ID, PartitionKey: to.PartitionKey, Name: snapshotName, Expected: stored.expected,
 			Payload: payload, Metadata: metadata,
@@ -182,7 +184,7 @@ func (p *snapshot[S]) write(
 	}
 	if err != nil && ctx.Err() == nil && !errors.Is(err, ErrWrongVersion) && !errors.Is(err, ErrClosed) {
 		c.logOnce("loads get slower without snapshots", fmt.Sprintf("a snapshot can't be written for the revision %q; "+
-			"%q: %v", revision, to.ID, err))
+			"%q: %s", revision, to.ID, c.textForLog(err)))
 	}
 }
 
@@ -193,7 +195,7 @@ func ignoredField(names []string) string {
 	}
 	quoted := make([]string, len(names))
 	for i, name := range names {
-		quoted[i] = string(jsonString(name))
+		quoted[i] = string(jsondata.Quote(name))
 	}
 	return `,"ignored":[` + strings.Join(quoted, ",") + "]"
 }
@@ -205,8 +207,7 @@ func encodeState[S any](state S) (payload []byte, decoded S, err error) {
 		return nil, decoded, err
 	}
 	if decoded, err = decodeState[S](payload); err != nil || !reflect.DeepEqual(state, decoded) {
-		return nil, decoded, errors.New("the state does not come back from JSON as it is: avoid fields of an interface " +
-			"type, fields that JSON leaves out, and times that are not in UTC")
+		return nil, decoded, errChangedState
 	}
 	return payload, decoded, nil
 }

@@ -13,6 +13,9 @@ type TraceContext struct {
 }
 
 // Tracing connects a client with a tracer. The module sierradb/client/clientotel implements it for OpenTelemetry.
+//
+// An error of the program reaches it wrapped in one whose text quotes no data, unless [Options.LogErrorTexts] is set.
+// That wrapper has a method ErrorType, which returns the name of the original type.
 type Tracing interface {
 	// Current returns the span of a context. [Once] writes it into the metadata of its events.
 	Current(ctx context.Context) TraceContext
@@ -58,7 +61,8 @@ func (c *Client) startCall(ctx context.Context, operation, target string) (conte
 	host, port, _ := net.SplitHostPort(c.nodes.addrs[0]) // New has checked it
 	call := TracedCall{Operation: operation, Target: target, Host: host}
 	call.Port, _ = strconv.Atoi(port)
-	return context.WithValue(ctx, inCallKey{}, true), tracing.StartCall(ctx, call)
+	end := tracing.StartCall(ctx, call)
+	return context.WithValue(ctx, inCallKey{}, true), func(err error) { end(c.errorForSpan(err)) }
 }
 
 func firstStreamOf(events []NewEvent) string {

@@ -39,7 +39,7 @@ func appendAndGet(t *testing.T, db *client.Client, e client.NewEvent) (client.Ev
 }
 
 func TestValues_Times(t *testing.T) {
-	db := clienttest.NewStrict(t)
+	db := clienttest.New(t)
 	for _, c := range readSharedCases[sharedValues](t, "values.json").Times {
 		stored, err := appendAndGet(t, db, client.NewEvent{Time: c.Text})
 		if c.Milliseconds == nil {

@@ -18,13 +18,15 @@ type Job struct {
 	Tries int // how often, with this time
 
 	// Receipt names a parked event for ReplayEvents and DiscardEvents. Cause is why it was parked: "failed",
-	// "timeout" or "disconnected". Reason is the error of its handler. Each is empty if the server has none.
+	// "timeout" or "disconnected". Reason has the type and the place of its handler's error, or the text of ErrPark or
+	// of an error of the client. Each is empty if the server has none.
 	Receipt, Cause, Reason string
 
 	origin *cause // for [Client.Once]; only the job of a handler has one
 }
 
-// ErrPark parks the event without further tries, if a handler returns or wraps it.
+// ErrPark parks the event without further tries, if a handler returns or wraps it. The text around it is stored as
+// the Reason, and outlives [Client.Forget], unless the result also wraps another error of the program.
 var ErrPark = errors.New("park the event")
 
 // ErrLeaseLost is the cause with which the context of a handler ends when its event may be with another worker.
@@ -34,8 +36,9 @@ var ErrLeaseLost = errors.New("the lease has ended")
 type Worker struct {
 	Group string
 	// Handle returns nil if the event is done. After an error it comes again, and later events of its stream wait.
-	// The error is logged, and its text is the Reason if the event is parked. A panic counts as an error, and is logged
-	// with its stack. See also [ErrPark], [Later] and [Client.Once]. The context ends with [ErrLeaseLost].
+	// The log and the Reason of the event get the type of the error and the place of the handler, but not the error's
+	// text: see [Options.LogErrorTexts]. A panic counts as an error, and is logged with its stack. See also [ErrPark],
+	// [Later] and [Client.Once]. The context ends with [ErrLeaseLost].
 	Handle func(context.Context, Job) error
 	Name   string // what EGROUP STATE shows; the host and the process
 	// Count is how many events it takes at once; 10. If Handle takes more than a second for one of them, the worker
@@ -130,7 +133,7 @@ func (c *Client) Work(ctx context.Context, w Worker) error {
 
 // checkCases only warns, because the workers with a new case are deployed before the filter is changed.
 func (c *Client) checkCases(ctx context.Context, w *Worker) {
-	names := namesOfHandle(ctx, w.Handle)
+	names := casesOfHandle(ctx, w.Handle).handled
 	if len(names) == 0 {
 		return
 	}

@@ -24,7 +24,7 @@ type writeCheck struct {
 }
 
 // newWriteCheck tries its query outside a batch, which a refusal would abort.
-func newWriteCheck(ctx context.Context, db sqlDatabase, isPostgres bool) writeCheck {
+func newWriteCheck(ctx context.Context, db *watchedDatabase, isPostgres bool) writeCheck {
 	query := countWritesOfSQLite
 	if isPostgres {
 		query = countWritesOfPostgres

@@ -1,7 +1,7 @@
 // Package clientotel connects the Go client of SierraDB with OpenTelemetry. It imports only the API, so the program
 // sets up an SDK. It is a module of its own, so that other programs do not depend on OpenTelemetry.
 //
-//	db, err := client.New(client.Options{Addr: addr, Strict: true, Tracing: clientotel.Tracing{}})
+//	db, err := client.New(client.Options{Addr: addr, Tracing: clientotel.Tracing{}})
 package clientotel
 
 import (
@@ -91,6 +91,9 @@ func (t Tracing) tracer() trace.Tracer {
 func endSpan(span trace.Span, err error) {
 	if err != nil {
 		kind, text := fmt.Sprintf("%T", err), fmt.Sprint(err) // Error, and so RecordError, would panic on a nil pointer
+		if wrapper, ok := err.(interface{ ErrorType() string }); ok {
+			kind = wrapper.ErrorType()
+		}
 		span.SetStatus(codes.Error, text)
 		span.SetAttributes(attribute.String("error.type", cmp.Or(codeOf(err), kind)))
 		span.AddEvent("exception",

@@ -13,16 +13,16 @@ import (
 )
 
 // New returns a client of a new, empty database. That is the real one, but in memory and without a port, and it ends
-// with the test. New programs should call [NewStrict].
+// with the test.
 func New(t testing.TB) *client.Client {
 	t.Helper()
 	return NewWith(t, node.Options{})
 }
 
-// NewStrict is [New] with a strict client, so that a probable mistake fails the test.
+// NewStrict is the same as [New], because every client is strict.
 func NewStrict(t testing.TB) *client.Client {
 	t.Helper()
-	return New(t).WithStrict(true)
+	return New(t)
 }
 
 // NewWith is [New] for a database with the given options. To test a command of your own, add it to the set in

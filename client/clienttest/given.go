@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"sierradb/client"
-	"sierradb/client/internal/jsondata"
 )
 
 // Given returns new events as a reader would get them, for a test of a decision without a database. It fails the test
@@ -21,10 +20,9 @@ func Given(t testing.TB, events ...client.NewEvent) []client.Event {
 		if e.Time.IsZero() {
 			e.Time = time.UnixMilli(0).UTC()
 		}
-		metadata, _ := jsondata.WithSchema(e.Metadata, e.Schema)
 		stored[i] = client.Event{
 			ID: e.ID, PartitionKey: e.PartitionKey, Sequence: uint64(i), Stream: e.Stream, Version: versions[e.Stream],
-			Time: e.Time, Name: e.Name, Metadata: metadata, Payload: e.Payload, Tags: e.Tags, Due: e.Due,
+			Time: e.Time, Name: e.Name, Metadata: e.StoredMetadata(), Payload: e.Payload, Tags: e.Tags, Due: e.Due,
 		}
 		versions[e.Stream]++
 	}

@@ -51,8 +51,11 @@ func (s *service) start(ctx context.Context) (err error) {
 	for i := range serviceModels {
 		tables := new(memsql.Database).Open()
 		context.AfterFunc(ctx, func() { tables.Close() })
+		if _, err := tables.Exec(client.CheckpointTableSQL); err != nil {
+			return err
+		}
 		model, err := client.NewReadModel(s.instances[(i+1)%len(s.nodes)], fmt.Sprint("model-", i), client.SQL(tables),
-			client.Projection[*sql.Tx]{ApplyBatch: s.apply})
+			client.Projection[*sql.Tx]{ApplyBatch: s.apply, IgnoreForgotten: true})
 		if err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 )
 
 var tables = []string{
+	client.CheckpointTableSQL,
 	"CREATE TABLE IF NOT EXISTS courses (id text PRIMARY KEY, title text, seats integer, cents integer, taken integer)",
 	"CREATE TABLE IF NOT EXISTS customers (id text PRIMARY KEY, name text, email text)",
 }

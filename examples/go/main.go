@@ -59,7 +59,6 @@ func run(ctx context.Context) (err error) {
 		return err
 	}
 	defer modelPool.Close()
-	projection.Exhaustive = true
 	model, err := client.NewReadModel(db, "catalog", client.SQL(modelPool), projection)
 	if err != nil {
 		return err

@@ -29,7 +29,7 @@ func connect(ctx context.Context, data string) (_ *client.Client, disconnect fun
 		slog.Info("the console is at http://" + store.Addr())
 		return store.Client, store.Close, nil
 	}
-	db, err := client.New(client.Options{Addr: addr, Strict: true, Logger: slog.Default()})
+	db, err := client.New(client.Options{Addr: addr, Logger: slog.Default()})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -44,7 +44,7 @@ func (a address) get(ctx context.Context, v *visit) (client.Event, error) {
 	if err != nil {
 		return client.Event{}, err
 	}
-	o := client.ScanOptions{PartitionKey: s.Stream.PartitionKey, From: a.version, Before: a.version + 1}
+	o := client.ScanOptions{PartitionKey: s.Stream.PartitionKey, From: a.version, Before: new(a.version + 1)}
 	p, err := v.db.StreamPage(ctx, a.stream.ID, o)
 	if err != nil {
 		return client.Event{}, err

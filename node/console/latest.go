@@ -110,7 +110,7 @@ func (p *latestPage) dropDeleted(ctx context.Context, v *visit) error {
 	}
 	var rows []row
 	for _, r := range p.Rows {
-		o := client.ScanOptions{From: r.Version, Before: r.Version + 1}
+		o := client.ScanOptions{From: r.Version, Before: new(r.Version + 1)}
 		_, err := v.scan(ctx, source{Stream: r.Stream}, o, func(e *client.Event, _ uint64) bool {
 			rows = append(rows, rowOf(e))
 			return false
@@ -144,7 +144,7 @@ func (p *latestPage) read(ctx context.Context, v *visit, s source, from uint64, 
 	if s.Length <= from {
 		return nil
 	}
-	o := client.ScanOptions{Before: s.Length, Limit: int(min(s.Length-from, uint64(limit))), Backwards: true}
+	o := client.ScanOptions{Before: &s.Length, Limit: int(min(s.Length-from, uint64(limit))), Backwards: true}
 	rest := sourceRest{source: s, from: from}
 	_, err := v.scan(ctx, s, o, func(e *client.Event, at uint64) bool {
 		rest.source.Length, rest.oldest = at, rowOf(e)

@@ -75,7 +75,7 @@ type streamPage struct {
 	First        uint64 // version that was not
 	Rows         []row
 	Newer, Older string
-	window       client.ScanOptions // that Rows were read with
+	window       rowWindow // that Rows were read with
 	readAt       time.Time
 }
 
@@ -100,14 +100,15 @@ func (p *streamPage) load(ctx context.Context, v *visit) error {
 	if p.First, err = v.firstVersion(ctx, s); err != nil {
 		return err
 	}
-	o := client.ScanOptions{From: p.First, Before: s.Length, Limit: rowsMax, Backwards: !p.hasFrom}
+	w := rowWindow{from: p.First, before: s.Length, isBackwards: !p.hasFrom}
 	if p.hasFrom {
-		o.From = min(max(p.from, p.First), s.Length-1)
-		o.Before = min(o.From+rowsMax, s.Length)
+		w.from = min(max(p.from, p.First), s.Length-1)
+		w.before = min(w.from+rowsMax, s.Length)
 	} else if p.hasTo {
-		o.Before = min(max(p.to, p.First)+1, s.Length)
+		w.before = min(max(p.to, p.First)+1, s.Length)
 	}
-	if o != p.window || time.Since(p.readAt) >= rowsFresh {
+	if w != p.window || time.Since(p.readAt) >= rowsFresh {
+		o := client.ScanOptions{From: w.from, Before: &w.before, Limit: rowsMax, Backwards: w.isBackwards}
 		var rows []row
 		_, err := v.scan(ctx, s, o, func(e *client.Event, _ uint64) bool {
 			rows = append(rows, rowOf(e))
@@ -120,7 +121,7 @@ func (p *streamPage) load(ctx context.Context, v *visit) error {
 			slices.Reverse(rows)
 		}
 		p.Rows = rows
-		p.window = o
+		p.window = w
 		p.readAt = time.Now()
 	}
 	p.Stream = s.Stream
@@ -141,3 +142,9 @@ func (p *streamPage) load(ctx context.Context, v *visit) error {
 
 // watchedMax is how many streams or partitions a latestPage watches. Tests lower it.
 var watchedMax = 1024
+
+// A rowWindow is the range of versions that the page of a stream shows.
+type rowWindow struct {
+	from, before uint64
+	isBackwards  bool
+}

@@ -93,7 +93,8 @@ func (p *relatedPage) search(ctx context.Context, v *visit, s source) (whole boo
 	}
 	whole = p.from >= end
 	if !whole {
-		whole, err = v.scan(ctx, s, client.ScanOptions{From: p.from, Before: end}, func(e *client.Event, n uint64) bool {
+		rest := client.ScanOptions{From: p.from, Before: &end}
+		whole, err = v.scan(ctx, s, rest, func(e *client.Event, n uint64) bool {
 			if relation := p.relationOf(e); relation != "" {
 				p.Rows = append(p.Rows, relatedRow{rowOf(e), relation})
 			}

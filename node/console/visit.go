@@ -82,7 +82,7 @@ func (v *visit) turn(ctx context.Context, load func(context.Context) error) (err
 		if v.db, err = client.New(v.options); err != nil {
 			return err
 		}
-		v.db = v.db.WithStrict(false) // what a visitor types does not belong in the log of the node
+		v.db = v.db.WithStrict(false) // a store may have any stream id or tag
 	}
 	v.began = time.Now()
 	v.events = 0

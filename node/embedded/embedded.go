@@ -30,13 +30,13 @@ type Options struct {
 	Trusted tcp.Networks
 	// Node are the options of the store. Without a Logger, its warnings and errors go to standard error.
 	Node node.Options
-	// Client are the options of [Store.Client]. Open sets Addr, Dial and Strict.
+	// Client are the options of [Store.Client]. Open sets Addr and Dial.
 	Client client.Options
 }
 
 // A Store is an open store. It is safe for concurrent use.
 type Store struct {
-	// Client is connected to the store in memory. It is strict.
+	// Client is connected to the store in memory.
 	Client *client.Client
 	// Node is the store itself.
 	Node *node.DB
@@ -86,7 +86,6 @@ func (s *Store) open(dir string, o Options) (err error) {
 	}
 	o.Client.Addr = "local:0"
 	o.Client.Dial = local.Dial
-	o.Client.Strict = true
 	s.Client, err = client.New(o.Client)
 	if err != nil {
 		return err

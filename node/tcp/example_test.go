@@ -27,7 +27,7 @@ func ExampleServe() {
 	server := tcp.Serve(db, ln, tcp.Options{})
 	defer server.Shutdown(ctx)
 
-	c, err := client.New(client.Options{Addr: ln.Addr().String(), Strict: true})
+	c, err := client.New(client.Options{Addr: ln.Addr().String()})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -86,7 +86,7 @@ func main() {
 	address := flag.String("address", "127.0.0.1:9090", "`host:port` of the node")
 	file := flag.String("file", "balances.json", "where the table is kept")
 	flag.Parse()
-	db, err := client.New(client.Options{Addr: *address, Strict: true})
+	db, err := client.New(client.Options{Addr: *address})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 func TestCartIsOpenedOnce(t *testing.T) {
-	db := clienttest.NewStrict(t)
+	db := clienttest.New(t)
 	opened := client.NewEvent{Stream: "cart-1", Name: "Opened", Expected: client.Empty}
 	if _, err := db.Append(t.Context(), opened); err != nil {
 		t.Fatal(err)

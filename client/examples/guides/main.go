@@ -36,7 +36,6 @@ func connect(url string) (*client.Client, error) {
 		User:     "app",
 		Password: strings.TrimSpace(string(password)),
 		TLS:      &tls.Config{RootCAs: roots},
-		Strict:   true,
 	})
 }
 

@@ -49,7 +49,6 @@ func NewSimple(db *client.Client, pool *sql.DB) (*client.ReadModel, error) {
 		}),
 		client.Ignore[*sql.Tx](Viewed),
 	)
-	p.Exhaustive = true
 	return client.NewReadModel(db, "orders", client.SQL(pool), p)
 }
 
@@ -136,7 +135,5 @@ func save(ctx context.Context, tx *sql.Tx, r rows, events []client.Event) error 
 
 // New defines the read model.
 func New(db *client.Client, pool *sql.DB) (*client.ReadModel, error) {
-	p := client.Batched(cases, load, save)
-	p.Exhaustive = true
-	return client.NewReadModel(db, "orders", client.SQL(pool), p)
+	return client.NewReadModel(db, "orders", client.SQL(pool), client.Batched(cases, load, save))
 }

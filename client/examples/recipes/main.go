@@ -83,7 +83,8 @@ func register(ctx context.Context, db *client.Client, user int, email string) (b
 	personal := contactGiven.New(fmt.Sprint("{trials}personal-", user), contact{email})
 	personal.Expected = client.Empty
 	sameAddress := client.Query{Prefixes: []string{"{trials}"}, Items: []client.QueryItem{{Tags: tags}}}
-	placed, _, err := db.Decide(ctx, "{trials}", sameAddress, unlessFound(
+	// The deleted streams with personal data have no tag, so they can't change this decision.
+	placed, _, err := db.AllowDeleted().Decide(ctx, "{trials}", sameAddress, unlessFound(
 		client.NewEvent{Stream: fmt.Sprint("{trials}user-", user), Name: "TrialStarted", Tags: tags},
 		personal,
 	))
@@ -108,7 +109,7 @@ func main() {
 	address := flag.String("address", "127.0.0.1:9090", "where the server listens")
 	flag.Parse()
 	ctx := context.Background()
-	db := must(client.New(client.Options{Addr: *address, Strict: true}))
+	db := must(client.New(client.Options{Addr: *address}))
 	defer db.Close()
 	read := func(stream string) (events []client.Event) {
 		for e, err := range db.ScanStream(ctx, stream, client.ScanOptions{}) {

@@ -43,7 +43,7 @@ func (b *fakeBank) Refund(_ context.Context, key string) error {
 }
 
 func TestSaga_BankKeepsTheMoneyOfChargedPayments(t *testing.T) {
-	db, ctx := clienttest.NewStrict(t), t.Context()
+	db, ctx := clienttest.New(t), t.Context()
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

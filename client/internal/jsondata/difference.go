@@ -4,25 +4,35 @@ import (
 	"bytes"
 	"encoding/json"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 )
 
-// Difference returns the first part of some data that its copy lacks, as in "data.Lines[].Cents", or "". The path
-// quotes nothing but the type's own names.
-func Difference[T any](data, copied T) string {
-	return difference(reflect.ValueOf(&data).Elem(), reflect.ValueOf(&copied).Elem())
-}
-
-func difference(data, copied reflect.Value) string {
-	if path, differs := (comparison{}).compare(data, copied); differs {
+// Difference returns the first part in which two results of a reader differ, as in "data.Lines[].Cents", or "". The
+// path quotes nothing but the type's own names.
+func Difference[T any](a, b T) string {
+	if path, differs := differenceEitherWay(reflect.ValueOf(&a).Elem(), reflect.ValueOf(&b).Elem()); differs {
 		return "data" + path
 	}
 	return ""
 }
 
-// A comparison has the pointers and maps that it has followed, because a decoder may link a value to its parent.
-type comparison map[visit]bool
+func differenceEitherWay(a, b reflect.Value) (path string, differs bool) {
+	path, differs = newComparison(nil).compare(a, b)
+	if !differs {
+		return newComparison(nil).compare(b, a)
+	}
+	return path, differs
+}
+
+// A comparison finds the first part of some data that a copy lacks.
+type comparison struct {
+	followed map[visit]bool // pointers and maps, because a decoder may link a value to its parent
+	unstored []string       // the names of struct fields that may differ
+}
+
+func newComparison(unstored []string) comparison { return comparison{map[visit]bool{}, unstored} }
 
 type visit struct {
 	a, b uintptr
@@ -56,8 +66,8 @@ func (c comparison) compareParts(a, b reflect.Value) (path string, differs bool)
 		if a.Len() != b.Len() {
 			return "", true
 		}
-		if a.Kind() == reflect.Slice && a.Type().Elem().Kind() == reflect.Uint8 {
-			return "[]", !bytes.Equal(a.Bytes(), b.Bytes())
+		if a.Type().Elem().Kind() == reflect.Uint8 { // such as a UUID
+			return "", !bytes.Equal(a.Bytes(), b.Bytes())
 		}
 		for i := 0; i < a.Len() && !differs; i++ {
 			path, differs = c.compare(a.Index(i), b.Index(i))
@@ -76,7 +86,7 @@ func (c comparison) compareParts(a, b reflect.Value) (path string, differs bool)
 // compareFields does not look into memory that other goroutines may change: that of a type with a lock and an encoder,
 // and that behind a field with the tag "-".
 func (c comparison) compareFields(a, b reflect.Value) (path string, differs bool) {
-	if a.CanConvert(reflect.TypeFor[time.Time]()) { // its fields have the monotonic clock, which JSON leaves out
+	if a.CanConvert(timeType) { // its fields have the monotonic clock, which JSON leaves out
 		return "", !isSameTime(*(*time.Time)(a.Addr().UnsafePointer()), *(*time.Time)(b.Addr().UnsafePointer()))
 	}
 	if hasLock(a) && encodesItself(a.Type()) {
@@ -84,9 +94,11 @@ func (c comparison) compareFields(a, b reflect.Value) (path string, differs bool
 	}
 	for i := range a.NumField() {
 		field := a.Type().Field(i)
-		if field.Tag.Get("json") == "-" {
+		switch {
+		case slices.Contains(c.unstored, field.Name):
+		case field.Tag.Get("json") == "-":
 			path, differs = "", !a.Field(i).IsZero() && b.Field(i).IsZero()
-		} else {
+		default:
 			path, differs = c.compare(a.Field(i), b.Field(i))
 		}
 		if differs {
@@ -132,8 +144,8 @@ func isPlainScalar(v reflect.Value) bool {
 
 func (c comparison) isNew(a, b reflect.Value) bool {
 	v := visit{a.Pointer(), b.Pointer(), a.Type()}
-	isNew := v.a != v.b && !c[v] // other goroutines may change a table that both values share
-	c[v] = true
+	isNew := v.a != v.b && !c.followed[v] // other goroutines may change a table that both values share
+	c.followed[v] = true
 	return isNew
 }
 
@@ -146,7 +158,7 @@ func isSameTime(a, b time.Time) bool {
 // saysEqual asks the method Equal or Cmp of two pointers, since a type such as a decimal has several forms of a value.
 // It asks only a type with its own JSON, but no time, whose Equal ignores the offset.
 func saysEqual(a, b reflect.Value) bool {
-	if t := a.Type().Elem(); t == reflect.TypeFor[time.Time]() || !decodesItself(t) && !encodesItself(t) {
+	if t := a.Type().Elem(); t == timeType || !isCustom(t) {
 		return false
 	}
 	defer func() { _ = recover() }() // such a method may not expect a zero value, whose pointers are nil

@@ -87,7 +87,7 @@ func (d *drawing) record(depth int) reflect.Value {
 	return record
 }
 
-func TestDrawnTypes_ComeBackOrGetAnObjection(t *testing.T) {
+func TestDrawnTypes_ComeBackOrAreRefused(t *testing.T) {
 	outcomes := make(map[string]int)
 	for seed := range uint64(3000) {
 		d := drawing{Rand: rand.New(rand.NewPCG(seed, 0)), isSound: true}
@@ -96,32 +96,24 @@ func TestDrawnTypes_ComeBackOrGetAnObjection(t *testing.T) {
 		if err != nil {
 			t.Fatalf("seed %d: the type is refused as such: %v", seed, err)
 		}
-		encode := func(compares bool) ([]byte, string, error) {
-			return s.encode(data.Addr().Interface(), reflect.New(data.Type()).Interface(), compares)
-		}
-		payload, changed, err := encode(true)
-		if unchecked, _, other := encode(false); string(unchecked) != string(payload) {
-			t.Fatalf("seed %d: the comparison changes %s, %v to %s, %v", seed, unchecked, other, payload, err)
-		}
+		payload, unknown, err := s.encode(data, nil, nil)
 		read := reflect.New(data.Type())
 		switch {
-		case d.isSound && (err != nil || changed != ""):
-			t.Fatalf("seed %d: %#v gets the objection %v, %q", seed, data, err, changed)
-		case strings.Contains(changed, "secret"):
-			t.Fatalf("seed %d: %s quotes the data", seed, changed)
+		case d.isSound && (err != nil || unknown != nil):
+			t.Fatalf("seed %d: %#v gets the objection %v, %q", seed, data, err, unknown)
+		case strings.Contains(fmt.Sprint(err), "secret"):
+			t.Fatalf("seed %d: %s quotes the data", seed, err)
 		case err != nil:
 			outcomes["refused"]++
-		case changed != "":
-			outcomes["warned"]++
 		default:
-			outcomes["stored"]++
+			outcomes[fmt.Sprint("lossless ", s.isLossless)]++
 			_, err := s.decode(payload, nil, read)
 			if err != nil || !reflect.DeepEqual(read.Elem().Interface(), data.Interface()) {
 				t.Fatalf("seed %d: %#v is stored as %s, and read as %#v, %v", seed, data, payload, read.Elem(), err)
 			}
 		}
 	}
-	if outcomes["refused"] == 0 || min(outcomes["warned"], outcomes["stored"]) < 200 {
+	if min(outcomes["refused"], outcomes["lossless true"], outcomes["lossless false"]) < 100 {
 		t.Errorf("the outcomes are one-sided: %v", outcomes)
 	}
 }

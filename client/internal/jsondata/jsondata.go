@@ -26,41 +26,59 @@ type MissingError struct{ Path string }
 
 func (e *MissingError) Error() string { return "data" + e.Path + " is missing" }
 
+// A VaryingError names a part of the data that differs between two reads of one payload.
+type VaryingError struct{ Part string }
+
+func (e *VaryingError) Error() string {
+	return e.Part + " gets a new value at each read: give the field a constant default, or derive it from stored fields"
+}
+
+// A ChangedError names the first part of some data that does not come back from JSON as it is.
+type ChangedError struct{ Path string }
+
+func (e *ChangedError) Error() string {
+	return "data" + e.Path + " does not come back from JSON as it is"
+}
+
 var (
 	errNoUTF8 = errors.New("a text is not valid UTF-8")
 	errNull   = errors.New("the data is null, which a reader takes for {}")
 )
 
-// Encode returns JSON that Decode accepts. A nil slice or map becomes an empty one, because other languages would
-// take null for a missing value. If compares is set, it also returns the [Difference] of the data and its copy.
-func (c Codec[T]) Encode(data T, compares bool) (payload []byte, changed string, _ error) {
-	return c.shape.encode(&data, new(T), compares)
+// Encode returns JSON that Decode takes for the same data, apart from the struct fields with the names in unstored. A
+// nil slice or map becomes an empty one, because other languages would take null for a missing value. It also returns
+// the unknown fields, as Decode does.
+func (c Codec[T]) Encode(data T, unstored, unread []string) (payload []byte, unknown []string, _ error) {
+	return c.shape.encode(reflect.ValueOf(&data).Elem(), unstored, unread)
 }
 
-// encode takes pointers to the data, and to a zero value for its copy.
-func (s *shape) encode(data, decoded any, compares bool) (payload []byte, changed string, _ error) {
-	payload, err := json.Marshal(data)
+// encode takes an addressable value.
+func (s *shape) encode(data reflect.Value, unstored, unread []string) (payload []byte, unknown []string, _ error) {
+	payload, err := json.Marshal(data.Addr().Interface())
 	if err != nil {
-		return nil, "", err
+		return nil, nil, err
 	}
 	if hasReplacedBytes(payload) {
-		return nil, "", errNoUTF8
+		return nil, nil, errNoUTF8
 	}
 	if string(payload) == "null" && s.empty == "" {
-		return nil, "", errNull
+		return nil, nil, errNull
 	}
-	if err := unmarshal(payload, decoded); err != nil {
-		return nil, "", err
+	if !s.isLossless || s.hasTimes && hasOffsetWithSeconds(data) {
+		decoded := reflect.New(data.Type())
+		if err := unmarshal(payload, decoded.Interface()); err != nil {
+			return nil, nil, err
+		}
+		if path, differs := newComparison(unstored).compare(data, decoded.Elem()); differs {
+			return nil, nil, &ChangedError{path}
+		}
 	}
-	found, err := s.check(payload, nil)
+	found, err := s.check(payload, unread)
 	if err != nil {
-		return nil, "", err
-	}
-	if compares {
-		changed = difference(reflect.ValueOf(data).Elem(), reflect.ValueOf(decoded).Elem())
+		return nil, nil, err
 	}
 	if len(found.nulls) == 0 {
-		return payload, changed, nil
+		return payload, found.unknown, nil
 	}
 	var filled []byte
 	copied := 0
@@ -68,7 +86,7 @@ func (s *shape) encode(data, decoded any, compares bool) (payload []byte, change
 		filled = append(append(filled, payload[copied:n.at]...), n.empty...)
 		copied = n.at + len("null")
 	}
-	return append(filled, payload[copied:]...), changed, nil
+	return append(filled, payload[copied:]...), found.unknown, nil
 }
 
 // hasReplacedBytes finds the escape that encoding/json writes for invalid bytes. It writes a real U+FFFD as it is.
@@ -86,8 +104,8 @@ func hasReplacedBytes(payload []byte) bool {
 }
 
 // Decode refuses data that lacks a required field. It takes an empty payload and null for {}. It also returns the names
-// of the unknown fields that are neither null nor in unread. They may share the payload's memory.
-func (c Codec[T]) Decode(payload []byte, unread []string) (zero T, unknown [][]byte, _ error) {
+// of the unknown fields that are neither null nor in unread, where "*" stands for all names.
+func (c Codec[T]) Decode(payload []byte, unread []string) (zero T, unknown []string, _ error) {
 	data := new(T)
 	unknown, err := c.shape.decode(payload, unread, reflect.ValueOf(data))
 	if err != nil {
@@ -96,13 +114,13 @@ func (c Codec[T]) Decode(payload []byte, unread []string) (zero T, unknown [][]b
 	return *data, unknown, nil
 }
 
-func (s *shape) decode(payload []byte, unread []string, pointer reflect.Value) (unknown [][]byte, _ error) {
+func (s *shape) decode(payload []byte, unread []string, pointer reflect.Value) (unknown []string, _ error) {
 	if len(payload) == 0 || string(payload) == "null" {
 		payload = []byte("{}")
 	}
 	quick := checker{scanner: scanner{text: payload}, unread: unread}
 	if utf8.Valid(payload) && json.Valid(payload) && quick.decode(s, pointer.Elem()) {
-		return quick.unknown, nil
+		return quick.unknown, quick.varying
 	}
 	pointer.Elem().SetZero()
 	if err := unmarshal(payload, pointer.Interface()); err != nil {
@@ -125,7 +143,21 @@ func (s *shape) check(payload []byte, unread []string) (findings, error) {
 	if missing := c.check(s); missing != nil {
 		return findings{}, missing
 	}
-	return c.findings, nil
+	return c.findings, c.varying
+}
+
+// CheckCustom returns an error if a part of T with its own methods for JSON does not read all of its part of a payload.
+// encoding/json must have decoded that payload into a T.
+func CheckCustom[T any](payload []byte) error {
+	s, err := shapeFor(reflect.TypeFor[T]())
+	if err != nil || s.isLossless { // a type with an interface has no shape
+		return nil
+	}
+	found, err := s.check(payload, nil)
+	if len(found.unknown) > 0 {
+		return errors.New("a decoder does not read all fields")
+	}
+	return err
 }
 
 // A checker compares JSON with a shape.
@@ -137,7 +169,8 @@ type checker struct {
 
 type findings struct {
 	nulls   []null
-	unknown [][]byte // names of fields
+	unknown []string // names of fields
+	varying error
 }
 
 // A null stands for an empty slice or map.
@@ -155,6 +188,8 @@ func (c *checker) check(s *shape) *MissingError {
 	case first == 'n':
 	case s.isPointer:
 		return c.check(s.element)
+	case s.custom != nil:
+		return c.checkCustomValue(s)
 	case s.kind == reflect.Struct && first == '{':
 		return c.checkFields(s.fields)
 	case s.kind != reflect.Invalid && s.kind != reflect.Struct && (first == '{' || first == '['):
@@ -162,6 +197,21 @@ func (c *checker) check(s *shape) *MissingError {
 	}
 	c.value()
 	return nil
+}
+
+// checkCustomValue takes a type that decodes itself, or a struct that only encodes itself, and so may add fields.
+func (c *checker) checkCustomValue(s *shape) *MissingError {
+	start, known := c.at, len(c.unknown)
+	if s.kind != reflect.Struct || c.peek() != '{' {
+		c.checkCustom(s.custom, c.value())
+		return nil
+	}
+	missing := c.checkFields(s.fields)
+	if missing == nil && len(c.unknown) > known {
+		c.unknown = c.unknown[:known]
+		c.checkCustom(s.custom, c.text[start:c.at])
+	}
+	return missing
 }
 
 func (c *checker) checkFields(fields []field) *MissingError {
@@ -172,6 +222,9 @@ func (c *checker) checkFields(fields []field) *MissingError {
 		if i < 0 || fields[i].isOptional && c.peek() == 'n' {
 			c.value()
 			continue
+		}
+		if isPresent[i] { // encoding/json drops the first of two values, such as those of id and ID
+			c.noteUnknown([]byte(fields[i].name))
 		}
 		if missing := c.check(fields[i].shape); missing != nil {
 			return &MissingError{"." + fields[i].name + missing.Path}
@@ -190,10 +243,21 @@ func (c *checker) checkFields(fields []field) *MissingError {
 func (c *checker) nextField(fields []field) int {
 	name := c.key()
 	i := indexOf(fields, name)
-	if i < 0 && c.peek() != 'n' && !slices.Contains(c.unread, string(name)) {
-		c.unknown = append(c.unknown, name)
+	if i < 0 && c.peek() != 'n' {
+		c.noteUnknown(name)
 	}
 	return i
+}
+
+func (c *checker) noteUnknown(name []byte) {
+	if !IsUnread(string(name), c.unread) {
+		c.unknown = append(c.unknown, string(name))
+	}
+}
+
+// IsUnread reports whether a list has a name, or "*".
+func IsUnread(name string, unread []string) bool {
+	return slices.Contains(unread, name) || slices.Contains(unread, "*")
 }
 
 // indexOf finds a field as encoding/json does: by its exact name, or else without regard to case.

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 )
 
 // A shape is what the JSON of a type must have, and encoding/json does not check.
@@ -20,10 +19,14 @@ type shape struct {
 	element    *shape       // of the other three kinds, and what a pointer leads to
 	length     int          // of an array
 	isPlain    bool         // see the function isPlain
-	hasDecoder bool         // see Codec.HasDecoder; it is set only in the shape of the whole type
+	custom     reflect.Type // of a value that decodes itself, or of a struct that encodes itself
 	isPointer  bool
 	isOptional bool   // null stands for a value of the type, so a field may also be missing
 	empty      string // what replaces the null that encoding/json writes for a nil slice or map
+
+	// These are set only in the shape of the whole type.
+	isLossless bool // see lossProof
+	hasTimes   bool
 }
 
 type field struct {
@@ -46,11 +49,8 @@ func shapeFor(t reflect.Type) (*shape, error) {
 		var result shapeResult
 		parts := shapeBuilder{}
 		result.shape, result.err = parts.shapeOf(t)
-		for part := range parts {
-			if part.Kind() == reflect.Struct && part != reflect.TypeFor[time.Time]() && decodesItself(part) {
-				result.shape.hasDecoder = true
-			}
-		}
+		result.shape.isLossless = lossProof{}.isLossless(t)
+		result.shape.hasTimes = parts[timeType] != nil
 		known, _ = shapes.LoadOrStore(t, &result)
 	}
 	result := known.(*shapeResult)
@@ -74,6 +74,9 @@ func (b shapeBuilder) shapeOf(t reflect.Type) (s *shape, err error) {
 		err = fmt.Errorf("a value in an %v would come back with another type: use its own type, or json.RawMessage", t)
 	case decodesItself(t):
 		s.isOptional = isZeroNull(t)
+		if t != reflect.TypeFor[json.RawMessage]() { // it keeps all fields
+			s.custom = t
+		}
 		err = checkEmbedding(t)
 	case kind == reflect.Slice && t.Elem().Kind() == reflect.Uint8 && !decodesItself(t.Elem()):
 		s.empty = `""`
@@ -89,7 +92,10 @@ func (b shapeBuilder) shapeOf(t reflect.Type) (s *shape, err error) {
 	case kind == reflect.Struct:
 		s.kind = kind
 		s.fields, err = b.fieldsOf(t)
-		s.isPlain = err == nil && isPlain(t, s.fields)
+		if encodesItself(t) {
+			s.custom = t
+		}
+		s.isPlain = err == nil && s.custom == nil && isPlain(t, s.fields)
 	default:
 		s.basic = kind
 	}
@@ -102,6 +108,8 @@ func isZeroNull(t reflect.Type) bool {
 	zero, _ := json.Marshal(reflect.New(t).Interface())
 	return string(zero) == "null"
 }
+
+func isCustom(t reflect.Type) bool { return decodesItself(t) || encodesItself(t) }
 
 func decodesItself(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)

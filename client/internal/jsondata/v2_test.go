@@ -41,7 +41,7 @@ func checkComesBack[T any](t *testing.T, data T) {
 		t.Error(err)
 		return
 	}
-	payload, _, err := codec.Encode(data, true)
+	payload, _, err := codec.Encode(data, nil, nil)
 	if err != nil {
 		t.Error(err)
 	}

@@ -29,7 +29,7 @@ type SagaRun struct {
 }
 
 func NewSagaRun(t *testing.T, addresses string) *SagaRun {
-	db, err := client.New(client.Options{Addr: addresses, Strict: true, CorrelationTag: true})
+	db, err := client.New(client.Options{Addr: addresses, CorrelationTag: true})
 	if err != nil {
 		t.Fatal(err)
 	}

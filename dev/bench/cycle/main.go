@@ -87,7 +87,7 @@ func evolveTyped(count int, e client.Typed[orderData]) int {
 }
 
 func withSierra(ctx context.Context, url string) (cycle, error) {
-	db, err := client.New(client.Options{Addr: url, Strict: true})
+	db, err := client.New(client.Options{Addr: url})
 	orders := client.Aggregate[int]{Evolve: evolve}
 	newOrder := func(stream string) client.NewEvent {
 		return client.NewEvent{Stream: stream, Name: "Recorded", Payload: order}

@@ -23,7 +23,7 @@ func sierraContestants(program, dir, address string) []*contestant {
 	}
 	connect := func(byTag bool) func() (store, error) {
 		return func() (store, error) {
-			db, err := client.New(client.Options{Addr: address, Strict: true})
+			db, err := client.New(client.Options{Addr: address})
 			return &sierraStore{db: db, byTag: byTag}, err
 		}
 	}

@@ -29,7 +29,7 @@ func (t *table) model(db *client.Client) *client.ReadModel {
 		return nil
 	}
 	m, err := client.NewReadModel(db, "orders", client.Pgx[*transaction, affected, row](t),
-		client.Projection[*transaction]{Query: orders, Apply: apply})
+		client.Projection[*transaction]{Query: orders, Apply: apply, IgnoreForgotten: true})
 	if err != nil {
 		panic(err)
 	}

@@ -45,7 +45,7 @@ func run(ctx context.Context, args []string) error {
 		otel.SetTracerProvider(sdktrace.NewTracerProvider(sdktrace.WithSyncer(spanPrinter{})))
 	}
 	addr := cmp.Or(os.Getenv("SIERRADB"), "localhost:9090")
-	db, err := client.New(client.Options{Addr: addr, Strict: true, CorrelationTag: true, Tracing: clientotel.Tracing{}})
+	db, err := client.New(client.Options{Addr: addr, CorrelationTag: true, Tracing: clientotel.Tracing{}})
 	if err != nil {
 		return err
 	}

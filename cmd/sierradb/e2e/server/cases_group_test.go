@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -59,7 +60,7 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 		lines := []string{}
 		for _, e := range events {
 			lines = append(lines, fmt.Sprintf("%d/%s/%s/%.0f/%d/%s/%s", e.Version, e.State, e.Consumer, e.Due.Hours(),
-				e.Tries, e.Cause, e.Reason))
+				e.Tries, e.Cause, shownReason(e.Reason)))
 		}
 		return lines, err
 	case "retry":
@@ -105,7 +106,7 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 		jobs, err := e2e.List(db.Parked(ctx, "g"))
 		lines := []string{}
 		for _, j := range jobs {
-			lines = append(lines, fmt.Sprintf("%d/%d/%s/%s", j.Version, j.Tries, j.Cause, j.Reason))
+			lines = append(lines, fmt.Sprintf("%d/%d/%s/%s", j.Version, j.Tries, j.Cause, shownReason(j.Reason)))
 		}
 		return lines, err
 	case "replay", "discard":
@@ -130,6 +131,14 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 	return nil, nil
 }
 
+// shownReason writes the reason of a handler's error as the cases do.
+func shownReason(reason string) string {
+	if regexp.MustCompile(`^\S+ at \S+$`).MatchString(reason) && !strings.Contains(reason, "secret") {
+		return "TYPE at PLACE"
+	}
+	return reason
+}
+
 // work does the steps work and fail.
 func (s *caseStep) work(t *testing.T, db *client.Client) ([]uint64, error) {
 	ctx, stop := context.WithTimeout(t.Context(), 4*e2e.Patience)
@@ -146,7 +155,7 @@ func (s *caseStep) work(t *testing.T, db *client.Client) ([]uint64, error) {
 		}
 		switch {
 		case s.Do == "fail":
-			return errors.New(j.Name)
+			return errors.New("secret")
 		case s.Later != nil && len(versions) <= s.count():
 			return client.Later(time.Now().Add(time.Duration(*s.Later) * time.Millisecond))
 		}

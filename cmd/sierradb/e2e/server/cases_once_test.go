@@ -41,6 +41,9 @@ func (s *caseStep) ownView() *client.Once {
 	if view != nil && s.Strict != nil {
 		view = view.WithStrict(*s.Strict)
 	}
+	if view != nil && s.AllowDeleted {
+		view = view.AllowDeleted()
+	}
 	return view
 }
 

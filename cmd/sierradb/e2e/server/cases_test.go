@@ -104,6 +104,7 @@ type caseStep struct {
 	Tries, Delay   int
 	Transactions   int
 	Strict         *bool
+	AllowDeleted   bool     `json:"allow_deleted"`
 	OnLost         []string `json:"on_lost"`
 
 	Request           *uuid.UUID
@@ -164,12 +165,12 @@ func readCases[T any](t *testing.T, name string) (cases []T) {
 // TestCases runs the cases that the packages for all languages share.
 func TestCases(t *testing.T) {
 	type sharedCase struct {
-		Name            string
-		Buckets, Nodes  int
-		Strict, Archive bool
-		Rights          string
-		CorrelationTag  bool `json:"correlation_tag"`
-		Steps           []caseStep
+		Name           string
+		Buckets, Nodes int
+		Archive        bool
+		Rights         string
+		CorrelationTag bool `json:"correlation_tag"`
+		Steps          []caseStep
 	}
 	for _, c := range readCases[sharedCase](t, "cases.json") {
 		t.Run(c.Name, func(t *testing.T) {
@@ -187,7 +188,7 @@ func TestCases(t *testing.T) {
 				}
 				settings = append(settings, "--users", users)
 			}
-			o := client.Options{Strict: c.Strict, CorrelationTag: c.CorrelationTag}
+			o := client.Options{CorrelationTag: c.CorrelationTag}
 			newCaseRun(t, max(c.Nodes, 1), settings, o).steps(t, c.Steps)
 		})
 	}
@@ -231,6 +232,9 @@ func (r *caseRun) steps(t *testing.T, steps []caseStep) {
 		}
 		if step.Strict != nil {
 			db = db.WithStrict(*step.Strict)
+		}
+		if step.AllowDeleted {
+			db = db.AllowDeleted()
 		}
 		if wrong := step.judge(step.run(t, db)); wrong != "" {
 			t.Fatalf("step %d, %s: %s", i+1, step.Do, wrong)
@@ -398,10 +402,10 @@ func (s *caseStep) scanOptions() client.ScanOptions {
 	if s.Stop != nil && s.Backwards {
 		o.From = *s.Stop + 1
 	} else if s.Stop != nil {
-		o.Before = *s.Stop
+		o.Before = s.Stop
 	}
 	if s.From != nil && s.Backwards {
-		o.Before = uint64(*s.From) + 1
+		o.Before = new(uint64(*s.From) + 1)
 	} else if s.From != nil {
 		o.From = uint64(*s.From)
 	}

@@ -9,15 +9,14 @@ import (
 	"time"
 )
 
-// A clientLog shows what the clients of a tool log: the errors after which they try again, and probable mistakes.
+// A clientLog shows what the clients of a tool log: the errors after which they try again.
 type clientLog struct {
 	w    io.Writer
 	tool string
 
-	mu       sync.Mutex
-	last     string // the error that was shown last
-	when     time.Time
-	mistakes map[string]bool // that were shown
+	mu   sync.Mutex
+	last string // the error that was shown last
+	when time.Time
 }
 
 // repeatAfter is how long the same error is not shown again, however often the connection is retried.
@@ -37,11 +36,8 @@ func (l *clientLog) Handle(_ context.Context, r slog.Record) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for a := range r.Attrs {
-		switch a.Key {
-		case "error":
+		if a.Key == "error" {
 			l.showRetry(a.Value.String())
-		case "reason":
-			l.showMistake(a.Value.String())
 		}
 	}
 	return nil
@@ -53,16 +49,4 @@ func (l *clientLog) showRetry(text string) {
 		l.last = text
 		l.when = time.Now()
 	}
-}
-
-// showMistake shows a mistake once. A tool has several clients with the same options, and each of them logs it.
-func (l *clientLog) showMistake(text string) {
-	if l.mistakes[text] {
-		return
-	}
-	if l.mistakes == nil {
-		l.mistakes = make(map[string]bool)
-	}
-	l.mistakes[text] = true
-	fmt.Fprintf(l.w, "sierradb %s: warning: %s\n", l.tool, text)
 }

@@ -38,7 +38,7 @@ func newBoundedReader(ctx context.Context, db *client.Client, filter *filterFlag
 		return nil, err
 	}
 	ends, err := event.PlacesOf(end)
-	return &boundedReader{db: filter.reader(db), filter: filter, partitions: node.Partitions, ends: ends}, err
+	return &boundedReader{db: db, filter: filter, partitions: node.Partitions, ends: ends}, err
 }
 
 func (r *boundedReader) placesOf(position string) ([]event.Place, error) {

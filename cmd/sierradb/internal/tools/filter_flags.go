@@ -3,6 +3,7 @@ package tools
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -66,12 +67,13 @@ func (f *filterFlags) narrow(what client.Selection) client.Selection {
 	return what.Query(q)
 }
 
-// reader returns the client to read with. A comma that was written twice is meant, so the client must not warn of it.
-func (f *filterFlags) reader(db *client.Client) *client.Client {
-	if len(f.events) == 1 && strings.Contains(f.events[0], ",") {
-		return db.WithStrict(false)
+// warnOfMistake warns of what the client takes for a mistake in a selection. A store may have any stream id, name or
+// tag, so the tool goes on. A comma that was written twice is meant.
+func (f *filterFlags) warnOfMistake(stderr io.Writer, tool string, what client.Selection) {
+	hasComma := len(f.events) == 1 && strings.Contains(f.events[0], ",")
+	if mistake := what.Mistake(); mistake != "" && !hasComma {
+		fmt.Fprintf(stderr, "sierradb %s: warning: %s\n", tool, mistake)
 	}
-	return db
 }
 
 // An unusedFilter has the prefixes and names of a filter that no event has matched yet.

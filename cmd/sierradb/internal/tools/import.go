@@ -136,7 +136,7 @@ func (c *serverCall) connectAs(ctx context.Context, name string) (*client.Client
 	if err := checkOneDatabase(ctx, o); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	return db, nil
+	return db.WithStrict(false), nil // a store or a file may have any stream id, tag or time
 }
 
 func (c *importCall) run() (int, error) {

@@ -35,7 +35,7 @@ func (im *importer) chooseTimes(ctx context.Context, first []*lineGroup) error {
 	if err != nil {
 		return err
 	}
-	im.db = db.WithStrict(false)
+	im.db = db
 	im.times.isTimed = true
 	return nil
 }

@@ -84,7 +84,7 @@ func (im *importer) countUnmatched(ctx context.Context) error {
 // readUnmatched reads the events, because only that shows which of them the store has erased.
 func (im *importer) readUnmatched(ctx context.Context, u *unmatchedEvents) error {
 	set := im.streams[u.stream].unmatched
-	span := client.ScanOptions{PartitionKey: u.stream.PartitionKey, From: set[0].from, Before: set[len(set)-1].before}
+	span := client.ScanOptions{PartitionKey: u.stream.PartitionKey, From: set[0].from, Before: &set[len(set)-1].before}
 	for e, err := range im.db.ScanStream(ctx, u.stream.ID, span) {
 		if err != nil {
 			return fmt.Errorf("look for events of stream %q that the file lacks: %w", u.stream.ID, err)

@@ -76,7 +76,6 @@ const (
 )
 
 func newImporter(db *client.Client) *importer {
-	db = db.WithStrict(false) // the ids and times of a file are copied as they are
 	return &importer{db: db, streams: make(map[client.StreamID]*importedStream), doubts: newDoubtfulLines(time.Now())}
 }
 

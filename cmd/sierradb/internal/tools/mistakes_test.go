@@ -70,10 +70,18 @@ func TestTools_WarningsOfClient(t *testing.T) {
 		}
 	}
 	f("warning: a * is no wildcard", "-a", addr, "--prefix", "order-", "--prefix", "user-**")
-	f("warning: the client ignores what follows a ?", "-a", "redis://"+addr+"?timeout=1", "--prefix", "order-")
+	for _, tool := range [][]string{{"export"}, {"tail", "--all"}} {
+		got := runTool(append(tool, "-a", "redis://"+addr+"?timeout=1")...)
+		if got.code == cmdline.ExitOK || !strings.Contains(got.stderr, "the client ignores what follows a ?") {
+			t.Errorf("%s with an option in its address: %+v", tool[0], got)
+		}
+	}
 
 	do(t, addr, "EAPPEND", "odd\n", "A,B", "TIMESTAMP", "1700000000")
 	lines := wantStderr(t, cmdline.ExitOK, "", "export", "-a", addr, "--events", "A,,B")
+	if wantStderr(t, cmdline.ExitOK, "line break", "tail", "-a", addr, "--last", "1", "--until-end", "odd\n") == "" {
+		t.Error("tail does not read a stream whose id ends with a line break")
+	}
 	wantStderr(t, cmdline.ExitOK, "", "tail", "-a", addr, "--events", "A,,B", "--from", "start", "--count", "1")
 	t.Chdir(t.TempDir())
 	must(t, os.WriteFile("f", []byte(lines), 0o600))

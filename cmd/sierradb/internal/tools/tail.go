@@ -141,7 +141,9 @@ func tail(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if f.untilEnd {
 		what = what.UntilEnd()
 	}
-	events := f.filter.reader(c).Follow(ctx, what, position)
+	f.filter.warnOfMistake(stderr, "tail", what)
+	c = c.WithStrict(false)
+	events := c.Follow(ctx, what, position)
 	if f.last > 0 {
 		events = f.lastEvents(ctx, c, what)
 	}

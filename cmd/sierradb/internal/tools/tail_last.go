@@ -29,7 +29,7 @@ func (f *tailOptions) lastEvents(
 			}
 			end := last + 1
 			next[stream] = end
-			span := client.ScanOptions{PartitionKey: f.partitionKey, From: end - min(end, f.last), Before: end}
+			span := client.ScanOptions{PartitionKey: f.partitionKey, From: end - min(end, f.last), Before: &end}
 			for e, err := range c.ScanStream(ctx, stream, span) {
 				if !yield(e, err) || err != nil {
 					return

@@ -109,7 +109,7 @@ func main() {
 	log.SetFlags(0)
 	address := flag.String("address", "127.0.0.1:9090", "`host:port` of the node")
 	flag.Parse()
-	db, err := client.New(client.Options{Addr: *address, Strict: true})
+	db, err := client.New(client.Options{Addr: *address})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -24,7 +24,10 @@ type request struct {
 	Do, Address, Database, Model, Prefix, Handler, Stream, SQL string
 	Key                                                        uuid.UUID
 	Names, Tags, Streams, Cases, Ignored                       []string
-	Erased, Notices, Migrated, Stray, Exhaustive               bool
+	Erased, Notices, Stray                                     bool
+	AllowDeleted                                               bool `json:"allow_deleted"`
+	IgnoreOthers                                               bool `json:"ignore_others"`
+	WithoutOnForgotten                                         bool `json:"without_on_forgotten"`
 	Millis                                                     time.Duration
 
 	hasFailed bool
@@ -71,7 +74,7 @@ func (r *request) serve() (result any, err error) {
 	model := models[r.Model]
 	switch r.Do {
 	case "connect":
-		db, err = client.New(client.Options{Addr: r.Address, Strict: true})
+		db, err = client.New(client.Options{Addr: r.Address})
 	case "close":
 		err = db.Close()
 	case "define":
@@ -135,7 +138,8 @@ func (r *request) pools() pools {
 }
 
 func define[Tx any](r *request, in client.Database[Tx]) (err error) {
-	p := client.Projection[Tx]{Erased: r.Erased, NoCreateTable: r.Migrated, IdleTimeout: r.Millis * time.Millisecond}
+	p := client.Projection[Tx]{Erased: r.Erased, IdleTimeout: r.Millis * time.Millisecond}
+	p.IgnoreForgotten = !r.Notices && !r.WithoutOnForgotten
 	if r.Prefix != "" {
 		p.Query.Prefixes = []string{r.Prefix}
 	}
@@ -163,7 +167,7 @@ func define[Tx any](r *request, in client.Database[Tx]) (err error) {
 	if r.Cases != nil {
 		p = typed[Tx](r)
 	}
-	p.Exhaustive = r.Exhaustive
+	p.AllowDeleted = r.AllowDeleted
 	models[r.Model], err = client.NewReadModel(db, r.Model, in, p)
 	return err
 }
@@ -185,6 +189,9 @@ func typed[Tx any](r *request) client.Projection[Tx] {
 
 func projectionOf[C any](r *request, handle func(C, client.Event) error) client.Projection[C] {
 	cases := []client.Case[C]{client.Ignore[C](client.Forgotten)}
+	if r.IgnoreOthers {
+		cases = append(cases, client.IgnoreOthers[C]())
+	}
 	for _, name := range r.Ignored {
 		cases = append(cases, client.Ignore[C](client.EventType[struct{}]{Name: name}))
 	}
@@ -211,7 +218,6 @@ func (r *request) defineOrders() (*client.ReadModel, error) {
 			_, err := tx.Exec("UPDATE orders SET cents = cents + $1 WHERE id = $2", e.Data.Cents, e.Stream)
 			return err
 		}))
-	p.Exhaustive = true
 	return client.NewReadModel(db, "orders", client.SQL(r.pools().sql), p)
 }
 

@@ -17,7 +17,7 @@ import (
 
 func main() {
 	ctx, stream := context.Background(), os.Args[2]
-	db, err := client.New(client.Options{Addr: os.Args[1], Strict: true})
+	db, err := client.New(client.Options{Addr: os.Args[1]})
 	if err == nil {
 		err = db.WaitForCluster(ctx)
 	}

@@ -94,8 +94,8 @@ func check(err error) {
 	}
 }
 
-func event[T any](name string, data T) {
-	kind := client.EventType[T]{Name: name}
+func event[T any](name string, data T, unstored ...string) {
+	kind := client.EventType[T]{Name: name, Unstored: unstored}
 	if writes {
 		if e := kind.New(name, data); e.Err() == nil {
 			_, err := db.Append(ctx, e)
@@ -153,10 +153,10 @@ func main() {
 		Net: decimal.RequireFromString("12.30"), Wei: new(big.Int).Lsh(big.NewInt(1), 70),
 		From: netip.MustParseAddr("2001:db8::1"), Coupon: sql.NullString{String: "spring", Valid: true},
 	})
-	event("Registered", registered{user: ann})
-	event("LoggedIn", loggedIn{ann, at.Unix()})
-	event("HookAdded", struct{ Token token }{"a token"})
-	event("Priced", cached{500, "5.00"})
+	event("Registered", registered{user: ann}, "Hash")
+	event("LoggedIn", loggedIn{ann, at.Unix()}, "Seen")
+	event("HookAdded", struct{ Token token }{"a token"}, "Token")
+	event("Priced", cached{500, "5.00"}, "Label")
 	event("Configured", settings{Mode: "fast"})
 	event("Untyped", map[string]any{"n": 1})
 

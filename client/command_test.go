@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-func TestWithoutUnchecked_KeepsTheWordsOfTheUser(t *testing.T) {
-	unchecked := newCommand("ETAPPEND", "UNLESS", "UNCHECKED", "TAG", "UNCHECKED")
+func TestWithoutNewWord_KeepsTheWordsOfTheUser(t *testing.T) {
+	unchecked := newCommand("ETAPPEND", "UNLESS").newWord("UNCHECKED").word("TAG").word("UNCHECKED")
 	before := unchecked.appendTo(nil)
-	got := withoutUnchecked(unchecked).appendTo(nil)
+	got := unchecked.withoutNewWord().appendTo(nil)
 	want := newCommand("ETAPPEND", "UNLESS", "TAG", "UNCHECKED").appendTo(nil)
 	if !bytes.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -1,0 +1,138 @@
+package jsondata
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strconv"
+)
+
+// No declaration tells which fields a type with its own methods for JSON reads. A stored field counts as read if the
+// type writes it back with the same value, or if its decoder fails or gives other data for another value.
+
+// otherValue fits no declared type: neither a scalar or a struct, nor a list of either.
+var otherValue = json.RawMessage(`[[],{}]`)
+
+var errPanic = errors.New("the decoder has panicked")
+
+// checkCustom finds the unknown fields and the generated defaults in a value of a type with its own methods for JSON.
+func (c *checker) checkCustom(t reflect.Type, text []byte) {
+	if bytes.IndexByte(text, '{') < 0 {
+		return
+	}
+	first, err := readAs(t, text)
+	if err != nil || bytes.Equal(first.written, text) { // the decoder of the whole payload reports the error
+		return
+	}
+	second, _ := readAs(t, text)
+	path, isVarying := first.difference(second)
+	if isVarying && !bytes.Equal(first.written, second.written) {
+		c.varying = &VaryingError{Part: t.Name() + path}
+		return
+	}
+	stored := treeOf(text)
+	reread := func() (reading, error) {
+		text, _ := json.Marshal(stored) // it has come from JSON
+		return readAs(t, text)
+	}
+	original := first
+	isNoticed := func() bool {
+		changed, err := reread()
+		if isVarying { // in a part that is not stored, such as the time of the read
+			return err != nil || !bytes.Equal(original.written, changed.written)
+		}
+		_, differs := original.difference(changed)
+		return err != nil || differs
+	}
+	if written := treeOf(first.written); !comesBack(stored, written) {
+		if original, err = reread(); err == nil { // a decoder may keep the spelling and the order of the fields
+			c.findUnread(stored, written, isNoticed)
+		}
+	}
+}
+
+// findUnread changes one stored field at a time, and asks whether the decoder notices that.
+func (c *checker) findUnread(stored, written any, isNoticed func() bool) {
+	switch stored := stored.(type) {
+	case []any:
+		others, _ := written.([]any)
+		others = append(others, make([]any, len(stored))...)
+		for i, element := range stored {
+			c.findUnread(element, others[i], isNoticed)
+		}
+	case map[string]any:
+		others, _ := written.(map[string]any)
+		for _, name := range slices.Sorted(maps.Keys(stored)) {
+			value := stored[name]
+			if comesBack(value, others[name]) {
+				continue
+			}
+			stored[name] = otherValue
+			isRead := isNoticed()
+			stored[name] = value
+			if isRead {
+				c.findUnread(value, others[name], isNoticed)
+			} else {
+				c.noteUnknown([]byte(name))
+			}
+		}
+	}
+}
+
+// comesBack reports whether one tree has all values of another.
+func comesBack(stored, written any) bool {
+	switch stored := stored.(type) {
+	case nil:
+		return true
+	case []any:
+		others, isList := written.([]any)
+		return isList && slices.EqualFunc(stored, others, comesBack)
+	case map[string]any:
+		others, isObject := written.(map[string]any)
+		for name, value := range stored {
+			if !comesBack(value, others[name]) {
+				return false
+			}
+		}
+		return isObject
+	}
+	if stored == written {
+		return true
+	}
+	number, err := strconv.ParseFloat(fmt.Sprint(stored), 64) // a decimal may drop the zero of "1.10"
+	other, otherErr := strconv.ParseFloat(fmt.Sprint(written), 64)
+	return err == nil && otherErr == nil && number == other
+}
+
+// treeOf returns nil for an empty text.
+func treeOf(text []byte) (tree any) {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	_ = decoder.Decode(&tree)
+	return tree
+}
+
+// A reading is decoded data, with the JSON that its type writes for it. That is empty if the encoder fails.
+type reading struct {
+	data    reflect.Value
+	written []byte
+}
+
+func readAs(t reflect.Type, text []byte) (r reading, err error) {
+	defer func() { _ = recover() }() // the program's methods may not expect otherValue
+	r.data = reflect.New(t).Elem()
+	err = errPanic
+	err = json.Unmarshal(text, r.data.Addr().Interface())
+	if err == nil {
+		r.written, _ = json.Marshal(r.data.Addr().Interface())
+	}
+	return r, err
+}
+
+func (r reading) difference(other reading) (path string, differs bool) {
+	return differenceEitherWay(r.data, other.data)
+}
