@@ -34,6 +34,7 @@ type NewEvent struct {
 	Metadata []byte
 	Tags     []string // what a [Query] finds the event by: up to 32, each 1 to 255 bytes of UTF-8 without NUL
 	// Due is when a group with AfterDue delivers the event; zero: at once. All other readers get the event at once.
+	// A repeat with the same ID must have the same Due, so compute it from the cause and not from the clock.
 	Due time.Time
 	// Schema, unless it is zero, is stored as the field schema of the Metadata, which must then be a JSON object or
 	// empty, and have no other value there. Schema 1 is stored without that field, so it also allows other metadata.

@@ -83,7 +83,7 @@ func packEvents(b []byte, events []NewEvent) []byte {
 			b = varint.AppendBytes(b, tag)
 		}
 		if !e.Due.IsZero() {
-			b = varint.Append(b, uint64(max(e.dueMillis(), 0)))
+			b = varint.Append(b, uint64(e.dueMillis()))
 		}
 	}
 	return b

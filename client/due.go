@@ -14,7 +14,16 @@ const (
 )
 
 // dueMillis returns the due time of an event in milliseconds since 1970. It rounds up, so that no job comes early.
-func (e *NewEvent) dueMillis() int64 { return e.Due.Add(time.Millisecond - 1).UnixMilli() }
+// It is never negative, because a node could read such a number in a transaction as the name of a further event.
+func (e *NewEvent) dueMillis() int64 { return max(e.Due.Add(time.Millisecond-1).UnixMilli(), 0) }
+
+// storedDue returns the Due that a reader gets.
+func (e *NewEvent) storedDue() time.Time {
+	if e.Due.IsZero() {
+		return time.Time{}
+	}
+	return time.UnixMilli(e.dueMillis())
+}
 
 // looksLikeDue reports whether a node would read an event's stream and name as the due time of the event before.
 func (e *NewEvent) looksLikeDue() bool {

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
+
 	"sierradb/client"
 	"sierradb/client/clienttest"
 )
@@ -32,6 +34,25 @@ func TestDue_IsStoredInAllForms(t *testing.T) {
 	if read != 3*len(events) {
 		t.Errorf("the stream has %d events", read)
 	}
+}
+
+func TestDue_BeforeTheEpochIsRefused(t *testing.T) {
+	db := clienttest.New(t)
+	e := client.NewEvent{Stream: "s", Name: "E", Due: time.Unix(-5, 0)}
+	_, err := db.AppendTransaction(t.Context(), uuid.New(), e)
+	wantError(t, err, client.ErrInvalidArg, "due time")
+}
+
+func TestDue_IsPartOfATypedRequest(t *testing.T) {
+	db, request := clienttest.New(t), uuid.New()
+	paid := client.EventType[payment]{Name: "Paid"}
+	e := paid.New("s", payment{})
+	e.Due = time.UnixMilli(4_000_000_000_000)
+	_, err := db.OnceForRequest(request).Commit(t.Context(), e)
+	noError(t, err)
+	e.Due = e.Due.Add(time.Millisecond)
+	_, err = db.OnceForRequest(request).Commit(t.Context(), e)
+	wantError(t, err, client.ErrIDConflict, "")
 }
 
 func TestDue_Group(t *testing.T) {

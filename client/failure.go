@@ -24,8 +24,11 @@ const (
 	doublingsMax = 6
 )
 
-// A LaterError is what [Later] returns.
-type LaterError struct{ Time time.Time }
+// A LaterError is what [Later] and [LaterForGroup] return.
+type LaterError struct {
+	Time        time.Time
+	PausesGroup bool
+}
 
 func (e *LaterError) Error() string {
 	return "the handler waits until " + e.Time.UTC().Format(time.RFC3339Nano)
@@ -37,11 +40,22 @@ func (e *LaterError) Error() string {
 //
 // A time before 1973 is a missing value or has a wrong unit, so the result is then an ordinary error. A handler may
 // wrap the result, but if it joins that with another error, the event has failed.
-func Later(t time.Time) error {
+func Later(t time.Time) error { return checkedLater(t, false) }
+
+// LaterForGroup is [Later] for the whole group, as during the outage of a provider. The worker pauses the group until
+// the time, and returns all its jobs without using a try. If the group can't be paused, only this event waits.
+func LaterForGroup(t time.Time) error { return checkedLater(t, true) }
+
+func checkedLater(t time.Time, pausesGroup bool) error {
 	if t.Before(time.UnixMilli(laterMillisMin)) {
 		return invalidArg("Later has got the time %s: pass one such as time.Now().Add(30 * time.Second)", t.UTC())
 	}
-	return &LaterError{Time: t}
+	return &LaterError{Time: t, PausesGroup: pausesGroup}
+}
+
+// millisLeft returns the wait for EGRELEASE or for a pause, which have the same limit.
+func (e *LaterError) millisLeft() string {
+	return millisOf(min(max(time.Until(e.Time), laterMin), delayMax))
 }
 
 // laterOf returns the LaterError in err, or nil if err has none or also has another error.
@@ -83,9 +97,22 @@ func (w *working) giveBack(j *Job, why error) error {
 
 // postpone has an event delivered again later.
 func (w *working) postpone(j *Job, later *LaterError) error {
-	delay := millisOf(min(max(time.Until(later.Time), laterMin), delayMax))
-	_, err := w.ask(w.ctx, newCommand("EGRELEASE", w.Group, "DELAY", delay, j.Receipt))
+	_, err := w.ask(w.ctx, newCommand("EGRELEASE", w.Group, "DELAY", later.millisLeft(), j.Receipt))
 	return err
+}
+
+// pauseIfAsked pauses the group if the result of a handler asks for that, and reports whether it has.
+func (w *working) pauseIfAsked(why error) bool {
+	later := laterOf(why)
+	if later == nil || !later.PausesGroup {
+		return false
+	}
+	_, err := w.ask(w.ctx, newCommand("EGROUP", "PAUSE", w.Group, "FOR", later.millisLeft()))
+	if err != nil {
+		w.c.logOnce("a handler could not pause its group",
+			fmt.Sprintf("the jobs of the group %q are postponed singly; the cause is %v", w.Group, err))
+	}
+	return err == nil
 }
 
 func (w *working) fail(j *Job, reason string, how ...string) error {

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -27,8 +26,10 @@ type Group struct {
 	AfterDue bool
 	// Force creates the group even if a retention policy deletes its events before they are due. It is not stored.
 	Force bool
-	// OnPark is Hold by default, and then accepts an existing group with either value. Groups leaves it empty.
+	// OnPark is Hold by default, and then accepts an existing group with either value.
 	OnPark OnPark
+	// GroupPause is set by Groups. CreateGroup ignores it.
+	GroupPause
 }
 
 // OnPark says what becomes of the later events of a stream when a group parks an event.
@@ -99,6 +100,7 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 			Name: r.text("group"), Prefix: r.text("prefix"), Tries: int(r.count("tries")),
 			Timeout: time.Duration(r.count("timeout_ms")) * time.Millisecond,
 			After:   time.Duration(r.countIfAny("after_ms")) * time.Millisecond,
+			OnPark:  OnPark(strings.ToUpper(r.textIfAny("on_park"))), GroupPause: r.pause(),
 		}
 		_, groups[i].AfterDue = elem.Get("after_due")
 		var ok bool
@@ -157,38 +159,6 @@ func (r *fieldReader) query(name string) (q Query) {
 	return q
 }
 
-// UpdateGroupFilter replaces all names and tags of a group by the items of a query; the zero Query selects every event
-// of the group's streams. The query must have the group's prefixes or none. If the group selects by tag, a query with
-// only names fails with INVALIDARG. The group keeps its progress, and the new filter selects all events that are stored
-// after the call has returned. A change that drops names needs WithStrict(false), because the group does not go back
-// for the events that it skips.
-func (c *Client) UpdateGroupFilter(ctx context.Context, name string, q Query) error {
-	what := All().Query(q)
-	if err := what.check(c); err != nil {
-		return err
-	}
-	cmd := what.filter(newCommand("EGROUP", "UPDATE", name))
-	if len(q.Items) == 0 {
-		cmd.word("ALLEVENTS")
-	}
-	if wanted := q.names(); wanted != nil && !c.isLenient {
-		groups, err := c.Groups(ctx)
-		if i := slices.IndexFunc(groups, func(g Group) bool { return g.Name == name }); i >= 0 {
-			err = c.suspect(droppedNames(&groups[i], wanted))
-		}
-		if err != nil {
-			return err
-		}
-	}
-	_, _, err := c.run(ctx, retryRead, cmd)
-	return err
-}
-
-// UpdateGroup changes the Timeout and the Tries of a group, each unless it is 0. The group keeps its progress.
-func (c *Client) UpdateGroup(ctx context.Context, name string, timeout time.Duration, tries int) error {
-	return c.runWithSettings(ctx, newCommand("EGROUP", "UPDATE", name), timeout, tries)
-}
-
 func (c *Client) runWithSettings(ctx context.Context, cmd *command, timeout time.Duration, tries int) error {
 	if mistake := missingUnit("Group.Timeout", timeout); mistake != "" { // no node accepts 0 ms
 		return &Error{Code: "INVALIDARG", Text: mistake}
@@ -216,7 +186,7 @@ func (c *Client) DropGroup(ctx context.Context, name string) error {
 
 // GroupState says how far a group is.
 type GroupState struct {
-	Lag     uint64        // events that are neither done nor parked; with a filter and a long backlog, at most so many
+	Lag     uint64        // events that are not done, parked or held; with a filter and a long backlog, at most so many
 	Behind  time.Duration // how long ago the oldest of them was stored
 	Pending uint64        // those of them that workers have
 	Delayed uint64        // those that wait for their next try
@@ -227,6 +197,11 @@ type GroupState struct {
 	// FullBuckets counts the buckets in which leased and delayed events take all the room of the group, so that it
 	// delivers no others there.
 	FullBuckets uint64
+	// DelayedBehind is as Behind, for the oldest event that waits for its next try.
+	DelayedBehind time.Duration
+	// Held counts the streams that a parked event holds back.
+	Held uint64
+	GroupPause
 }
 
 // GroupState says how far a group is.
@@ -240,6 +215,8 @@ func (c *Client) GroupState(ctx context.Context, name string) (GroupState, error
 		Lag: r.count("lag"), Behind: time.Duration(r.count("lag_ms")) * time.Millisecond, Pending: r.count("pending"),
 		Delayed: r.count("delayed"), Parked: r.count("parked"), Missed: r.count("missed"),
 		Due: time.Duration(r.countIfAny("due_ms")) * time.Millisecond, FullBuckets: r.countIfAny("full_buckets"),
+		DelayedBehind: time.Duration(r.countIfAny("delayed_ms")) * time.Millisecond, Held: r.countIfAny("held"),
+		GroupPause: r.pause(),
 	}
 	return s, r.err
 }

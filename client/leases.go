@@ -67,9 +67,7 @@ func (w *working) handle(stop context.Context, jobs []Job) error {
 			return err
 		}
 		if stop.Err() != nil {
-			b.mu.Lock()
-			b.giveUp(jobs[i:])
-			b.mu.Unlock()
+			b.giveUpFrom(i)
 			break
 		}
 		leased, has := b.begin(i)
@@ -78,6 +76,11 @@ func (w *working) handle(stop context.Context, jobs []Job) error {
 		}
 		var err error
 		why := w.call(leased, *j)
+		if w.pauseIfAsked(why) { // before the release, or another worker would take the job
+			b.giveUpFrom(i)
+			b.end(j, false)
+			break
+		}
 		b.end(j, why == nil)
 		if why != nil {
 			// "context canceled" would explain nothing.
@@ -214,6 +217,13 @@ func (b *batch) giveUpAfter(limit time.Duration) (hasTaken bool) {
 	}
 	b.giveUp(b.jobs[b.running+1:])
 	return true
+}
+
+// giveUpFrom takes the job with an index from the worker, and all later ones.
+func (b *batch) giveUpFrom(i int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.giveUp(b.jobs[i:])
 }
 
 // giveUp leaves jobs to the next settle, which releases them. Its caller holds mu.

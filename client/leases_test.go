@@ -35,6 +35,8 @@ type workerCase struct {
 	Silent        bool
 	SlowAck       bool `json:"slow_ack"`
 	Later         *int64
+	Pauses        bool
+	PauseFails    bool `json:"pause_fails"`
 	Parks, Panics bool
 	Returns       bool // a handler in Go always returns its failure
 	ReleaseFails  bool `json:"release_fails"`
@@ -47,7 +49,7 @@ type workerOutcome struct {
 	Handled, Acked, Released, Told []int
 	Reasons                        []int
 	Postponed, Parked              []int
-	Delayed                        int
+	Delayed, Paused                int
 }
 
 // playedNode answers a worker as a case says.
@@ -72,6 +74,13 @@ func (n *playedNode) ask(ctx context.Context, cmd *command) (Value, error) {
 	}
 	name, held := request.Elems[0].Text(), ""
 	switch {
+	case name == "EGROUP":
+		n.got.Paused = numbers[2]
+		if n.PauseFails {
+			return Value{}, &Error{Code: "UNAVAILABLE", Text: "a pause needs format 8: send ECLUSTER UPGRADE"}
+		}
+	case name == "EGRELEASE" && n.Pauses && n.got.Paused == 0:
+		return Value{}, errors.New("a job is released before the pause")
 	case name == "EGACK":
 		if n.SlowAck {
 			acking := make(chan struct{})
@@ -159,6 +168,8 @@ func (n *playedNode) handle(ctx context.Context, j Job) error {
 	switch {
 	case !slices.Contains(n.Fails, i):
 		return nil
+	case n.Pauses:
+		return LaterForGroup(time.Now().Add(time.Duration(*n.Later) * time.Millisecond))
 	case n.Later != nil:
 		return Later(time.Now().Add(time.Duration(*n.Later) * time.Millisecond))
 	case n.Parks:
@@ -204,8 +215,8 @@ func (c workerCase) run(t *testing.T) {
 	db := &Client{shared: &shared{givenLog: slog.New(slog.NewTextHandler(&log, nil))}}
 	db.o.LogErrorTexts = c.LogErrorTexts
 	err := (&working{Worker: w, c: db, ctx: t.Context(), ask: n.ask, aside: n.ask}).handle(t.Context(), jobs)
-	if strings.Contains(log.String(), " reason=") {
-		t.Errorf("the worker warns of a mistake: %s", &log)
+	if warnings := strings.Count(log.String(), " reason="); warnings > 1 || (warnings == 1) != c.PauseFails {
+		t.Errorf("the worker has logged %d warnings: %s", warnings, &log)
 	}
 	isMissing := func(reason string) bool { return !strings.Contains(log.String(), reason) }
 	if slices.ContainsFunc(n.reasons, isMissing) || strings.Contains(log.String(), "secret") != c.LogErrorTexts {

@@ -102,7 +102,7 @@ func (o *Once) isRepeat(ctx context.Context, target string, effects []NewEvent) 
 
 // isStoredAs takes a new event with its final metadata.
 func (e *NewEvent) isStoredAs(stored Event) bool {
-	if e.Stream != stored.Stream || e.Name != stored.Name {
+	if e.Stream != stored.Stream || e.Name != stored.Name || !e.storedDue().Equal(stored.Due) {
 		return false
 	}
 	if e.of == nil {

@@ -23,6 +23,7 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 		g := client.Group{
 			Name: cmp.Or(s.Group, "g"), Tries: max(s.Tries, 1), Timeout: time.Hour,
 			After: time.Duration(s.AfterMillis) * time.Millisecond, Force: s.Force, OnPark: client.OnPark(s.OnPark),
+			AfterDue: s.AfterDue,
 		}
 		if s.After != "nowhere" {
 			g.From = cmp.Or(s.kept[s.After], client.Beginning)
@@ -89,11 +90,12 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 			if g.After != 0 {
 				line += fmt.Sprint("/", g.After.Milliseconds())
 			}
+			if g.AfterDue {
+				line += "/due"
+			}
 			lines = append(lines, line)
 		}
 		return lines, err
-	case "update_group":
-		return nil, db.UpdateGroup(ctx, "g", 0, s.Tries)
 	case "drop_group":
 		return nil, db.DropGroup(ctx, "g")
 	case "group_position":
@@ -127,8 +129,7 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 		state, err := db.GroupState(ctx, "g")
 		return map[string]uint64{"lag": state.Lag, "missed": state.Missed, "parked": state.Parked}, err
 	}
-	t.Fatalf("this test does not know how to do %q", s.Do)
-	return nil, nil
+	return s.controlGroup(t, db)
 }
 
 // shownReason writes the reason of a handler's error as the cases do.
@@ -156,6 +157,8 @@ func (s *caseStep) work(t *testing.T, db *client.Client) ([]uint64, error) {
 		switch {
 		case s.Do == "fail":
 			return errors.New("secret")
+		case s.Pauses && len(versions) <= s.count():
+			return client.LaterForGroup(time.Now().Add(time.Duration(*s.Later) * time.Millisecond))
 		case s.Later != nil && len(versions) <= s.count():
 			return client.Later(time.Now().Add(time.Duration(*s.Later) * time.Millisecond))
 		}

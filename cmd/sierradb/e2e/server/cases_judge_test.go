@@ -108,6 +108,7 @@ func sameEvent(want caseEvent, got client.Event) bool {
 		(want.Partition == nil || uint64(*want.Partition) == uint64(got.Partition)) &&
 		(want.Sequence == nil || uint64(*want.Sequence) == got.Sequence) &&
 		(want.Time == nil || *want.Time == got.Time.UnixMilli()) &&
+		(want.Due == nil || want.due().Equal(got.Due)) &&
 		(want.Key == nil || *want.Key == got.PartitionKey) &&
 		(want.Tags == nil || slices.Equal(want.tags(), got.Tags)) &&
 		(want.Data == nil || sameValue([]byte(*want.Data), got.Payload))

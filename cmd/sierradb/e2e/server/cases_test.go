@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -60,7 +61,7 @@ type caseEvent struct {
 	ID, Key                         *uuid.UUID
 	Version, Partition, Sequence    *caseNumber
 	Time                            *int64
-	Expected                        json.RawMessage
+	Expected, Due                   json.RawMessage
 	Tags                            []caseText
 }
 
@@ -119,7 +120,10 @@ type caseStep struct {
 	IDsOf             string `json:"ids_of"`
 	AfterMillis       int64  `json:"after_ms"`
 	UntilEnd          bool   `json:"until_end"`
-	Later             *int64
+	Later, Until      *int64
+	Pauses            bool
+	ForMillis         int64 `json:"for_ms"`
+	AfterDue          bool  `json:"after_due"`
 	Parent            *string
 
 	*caseRun `json:"-"`
@@ -434,6 +438,15 @@ func (c *caseEvent) tags() (tags []string) {
 	return tags
 }
 
+// due returns the zero time for null, or if the event lacks the field.
+func (c *caseEvent) due() time.Time {
+	millis, err := strconv.ParseInt(string(c.Due), 10, 64)
+	if err != nil {
+		return time.Time{}
+	}
+	return time.UnixMilli(millis)
+}
+
 func (c *caseEvent) toAppend() client.NewEvent {
 	e := client.NewEvent{Stream: string(*c.Stream), Name: string(*c.Name), Tags: c.tags()}
 	if c.Payload != nil {
@@ -454,6 +467,7 @@ func (c *caseEvent) toAppend() client.NewEvent {
 	if c.Time != nil {
 		e.Time = time.UnixMilli(*c.Time)
 	}
+	e.Due = c.due()
 	switch word := strings.Trim(string(c.Expected), `"`); word {
 	case "", "any":
 	case "empty":

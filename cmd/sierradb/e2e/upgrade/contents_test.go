@@ -64,6 +64,7 @@ func readStore(t *testing.T, db *client.Client, sample e2e.StoreContents) (c e2e
 		}
 		for _, g := range groups {
 			if len(g.Query.Items) > 0 {
+				g.OnPark = "" // it changes with the upgrade of the store
 				got.Filtered = append(got.Filtered, g)
 			}
 		}
