@@ -29,15 +29,29 @@ type exampleProgram struct {
 }
 
 func buildExample(t *testing.T, language string) exampleProgram {
-	p := exampleProgram{language: language, dir: "../../../../examples/" + language}
+	dir := exampleSource(t, language)
+	if language == "typescript" {
+		saveDecisionOfREADME(t, dir)
+	}
+	return buildExampleIn(t, language, dir)
+}
+
+// exampleSource returns the folder of a service. That of TypeScript is a copy, which has the libraries.
+func exampleSource(t *testing.T, language string) string {
+	if language == "typescript" {
+		return e2e.ClientTool(t, "TYPESCRIPT_EXAMPLE")
+	}
+	return "../../../../examples/" + language
+}
+
+func buildExampleIn(t *testing.T, language, dir string) exampleProgram {
+	p := exampleProgram{language: language, dir: dir}
 	python := e2e.ClientTool(t, "PYTHON")
 	switch language {
 	case "go":
 		p.start, p.unitTests = []string{filepath.Join(t.TempDir(), "courses")}, []string{"go", "test", "."}
 		e2e.Compile(t, "go", "-C", p.dir, "build", "-o", p.start[0])
 	case "typescript":
-		p.dir = e2e.ClientTool(t, "TYPESCRIPT_EXAMPLE")
-		saveDecisionOfREADME(t, p.dir)
 		p.start, p.unitTests = []string{"node", "--import", "tsx", "src/main.ts"}, []string{"npm", "test"}
 	case "python":
 		p.start = []string{python, "-B", "-m", "courses"}
