@@ -17,7 +17,7 @@ var Client = Module{
 		Usage: "ID | INFO | LIST [TYPE <type>] [ID <id> [<id> ...]] | CONSUMERS | KILL <address> | " +
 			"KILL [ID <id>] [ADDR <address>] [USER <username>] [SKIPME YES] | GETNAME | " +
 			"SETNAME <name> | SETINFO LIB-NAME <name> | SETINFO LIB-VER <version> " +
-			"| KEEP-SUBSCRIPTIONS ON|OFF | NO-EVICT ON|OFF | NO-TOUCH ON|OFF | REPLY ON",
+			"| COMMIT-TIMES ON|OFF | KEEP-SUBSCRIPTIONS ON|OFF | NO-EVICT ON|OFF | NO-TOUCH ON|OFF | REPLY ON",
 		Summary:   "Name the connection, or list and close connections.",
 		Group:     "connection",
 		Flags:     Connection,
@@ -39,6 +39,9 @@ var Client = Module{
 			"GETNAME returns the name of this connection, or null.",
 			"SETNAME names this connection. A name must be printable ASCII without spaces.",
 			"SETINFO records the name or the version of the client library, in printable ASCII without spaces.",
+			"COMMIT-TIMES ON adds the field commit_time to the events of the connection's later commands and subscriptions. " +
+				"It is the event's [commit time](../guides/deletion-and-retention.md#commit-times) in milliseconds since 1970. " +
+				"An event without a commit time lacks the field.",
 			"KEEP-SUBSCRIPTIONS ON makes the connection's later [subscriptions](#subscriptions) wait for as long as a bucket " +
 				"is unavailable. With OFF, the node ends them if the outage lasts.",
 			"NO-EVICT is accepted for Redis libraries, and has no effect.",
@@ -49,6 +52,7 @@ var Client = Module{
 			"the name, or null. All others: OK. docs/reference/commands.md has the fields.",
 		Examples: []string{"CLIENT SETNAME projector", "CLIENT GETNAME", "CLIENT LIST", "CLIENT KILL USER app"},
 		Errors:   []Code{Syntax, InvalidArg, Err},
+		History:  []Change{{"0.12.0", "Added COMMIT-TIMES."}},
 	},
 	New: func() Command { return new(client) },
 }
@@ -66,8 +70,8 @@ type client struct {
 
 var (
 	clientSubs = Keywords{
-		"ID", "INFO", "LIST", "CONSUMERS", "KILL", "GETNAME", "SETNAME", "SETINFO", "KEEP-SUBSCRIPTIONS", "NO-EVICT",
-		"NO-TOUCH", "REPLY",
+		"ID", "INFO", "LIST", "CONSUMERS", "KILL", "GETNAME", "SETNAME", "SETINFO", "COMMIT-TIMES", "KEEP-SUBSCRIPTIONS",
+		"NO-EVICT", "NO-TOUCH", "REPLY",
 	}
 	clientKeys = Keywords{"LIB-NAME", "LIB-VER"}
 	onOff      = Keywords{"ON", "OFF"}
@@ -86,7 +90,7 @@ func (c *client) Parse(a *Args) error {
 	case "SETINFO":
 		c.key = a.Choice("attribute", clientKeys)
 		c.value = a.clientWord("value")
-	case "KEEP-SUBSCRIPTIONS", "NO-EVICT", "NO-TOUCH":
+	case "COMMIT-TIMES", "KEEP-SUBSCRIPTIONS", "NO-EVICT", "NO-TOUCH":
 		c.value = a.Choice("switch", onOff)
 	case "REPLY":
 		a.Choice("mode", onOnly)
@@ -161,6 +165,8 @@ func (c *client) Run(call *Call) {
 		conn.Name = strings.Clone(c.value)
 	case "SETINFO":
 		c.setInfo(call)
+	case "COMMIT-TIMES":
+		conn.CommitTimes = c.value == "ON"
 	case "KEEP-SUBSCRIPTIONS":
 		conn.keepsSubscriptions = c.value == "ON"
 	}

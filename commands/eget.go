@@ -40,7 +40,8 @@ var EGet = Module{
 const returnsEvent = "An event is a map with event_id, partition_key, partition_id, " +
 	"transaction_id, partition_sequence, " +
 	"stream_version, timestamp, stream_id, event_name, metadata and payload. An event that has tags also has the field " +
-	"tags: an array of strings, in the order in which they were given."
+	"tags: an array of strings, in the order in which they were given. After [CLIENT COMMIT-TIMES ON](#client), an " +
+	"event that has a commit time also has the field commit_time."
 
 type eget struct {
 	req  event.Query

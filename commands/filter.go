@@ -68,7 +68,8 @@ const noteTime = "FROM TIME starts at the first event that was stored at or afte
 	"If there is no such event yet, it is the same as LATEST. It goes by the event's [commit " +
 	"time](../guides/deletion-and-retention.md#commit-times), and not by its timestamp. Events without a commit time, " +
 	"such as those that were [imported into an empty store](../guides/import-export.md#reading-from-a-time), go by " +
-	"their timestamps. If those don't ascend, the read may miss some of these events."
+	"their timestamps, unless their bucket has an earlier commit time than the given time. If the timestamps don't " +
+	"ascend, the read may miss some of these events."
 
 var filterWords = Keywords{"PREFIX", "EVENTS", "TAG", "OR"}
 

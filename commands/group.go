@@ -68,8 +68,9 @@ func (c *groupCommand) Event(ev *event.Event) bool {
 }
 
 // appendDealt appends an event with its receipt and its tries, and what a list says of it if it is listed.
-func appendDealt(b []byte, p resp3.Proto, ev *event.Event, d *event.Dealt) []byte {
-	pairs := encode.EventPairs(ev) + 2
+func appendDealt(b []byte, f encode.Form, ev *event.Event, d *event.Dealt) []byte {
+	p := f.Proto
+	pairs := encode.EventPairs(f, ev) + 2
 	if d.Lease == 0 {
 		pairs += 2
 	}
@@ -98,7 +99,7 @@ func appendDealt(b []byte, p resp3.Proto, ev *event.Event, d *event.Dealt) []byt
 		b = appendTextOrNull(append(b, "+cause\r\n"...), p, d.Cause.String())
 		b = appendTextOrNull(append(b, "+reason\r\n"...), p, d.Reason)
 	}
-	return encode.AppendEventPairs(b, ev)
+	return encode.AppendEventPairs(b, f, ev)
 }
 
 func appendTextOrNull(b []byte, p resp3.Proto, text string) []byte {

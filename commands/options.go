@@ -72,6 +72,8 @@ type Conn struct {
 	RedisCLI   bool // the client is redis-cli, which understands pushes in RESP2 too
 	ReadOnly   bool // READONLY was received: reads from a lagging replica are allowed
 
+	CommitTimes bool // CLIENT COMMIT-TIMES ON: the map of an event has its commit time
+
 	keepsSubscriptions bool // CLIENT KEEP-SUBSCRIPTIONS
 }
 

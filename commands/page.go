@@ -104,9 +104,9 @@ func (b *Page) Event(ev *event.Event) bool {
 	case b.streams:
 		c.stream(ev)
 	case b.dealt != nil:
-		c.state.Buf = appendDealt(c.state.Buf, c.state.Proto, ev, b.dealt)
+		c.state.Buf = appendDealt(c.state.Buf, c.state.Form, ev, b.dealt)
 	case b.pull != nil:
-		c.state.Buf = encode.AppendEvent(c.state.Buf, c.state.Proto, ev, c.session.PositionText(&b.pull.Next))
+		c.state.Buf = encode.AppendEvent(c.state.Buf, c.state.Form, ev, c.session.PositionText(&b.pull.Next))
 	default:
 		c.Event(ev)
 	}

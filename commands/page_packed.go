@@ -16,7 +16,7 @@ const (
 	// packedVersion is what HELLO reports. Fields can be added to a page without a new version.
 	packedVersion = 1
 	// packedHeadSize is the size of an event in the string heads.
-	packedHeadSize = 36
+	packedHeadSize = 44
 	// packedFraming is more than the names and lengths of the strings take in a reply.
 	packedFraming = 128
 )
@@ -81,7 +81,8 @@ func (p *packing) add(b []byte, ev *event.Event) []byte {
 	h := le.AppendUint64(c[columnHeads], uint64(ev.Sequence))
 	h = le.AppendUint64(le.AppendUint64(h, uint64(ev.Version)), uint64(ev.Timestamp))
 	h = le.AppendUint32(le.AppendUint32(h, uint32(len(ev.Metadata))), uint32(len(ev.Payload)))
-	c[columnHeads] = le.AppendUint16(le.AppendUint16(h, uint16(ev.Partition)), uint16(ev.Tags.Len()))
+	h = le.AppendUint16(le.AppendUint16(h, uint16(ev.Partition)), uint16(ev.Tags.Len()))
+	c[columnHeads] = le.AppendUint64(h, uint64(ev.CommitTime))
 
 	t := append(encode.AppendUUID(c[columnTexts], ev.ID), 0)
 	t = append(encode.AppendUUID(t, ev.Key), 0)

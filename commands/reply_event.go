@@ -12,7 +12,7 @@ import (
 // SierraDB's clients look for. Names, ids of streams and data are bulk strings, since text from
 // clients may contain line breaks.
 func (c *Call) Event(ev *event.Event) {
-	c.state.Buf = encode.AppendEvent(c.state.Buf, c.state.Proto, ev, nil)
+	c.state.Buf = encode.AppendEvent(c.state.Buf, c.state.Form, ev, nil)
 }
 
 // appendedEvent adds the reply to the append of one event. An added module gets the same bytes from [Call.Map],

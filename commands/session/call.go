@@ -2,6 +2,7 @@ package session
 
 import (
 	"sierradb/commands"
+	"sierradb/commands/internal/encode"
 	"sierradb/commands/internal/link"
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
@@ -58,7 +59,8 @@ const (
 
 // reset makes c the call of command number seq.
 func (c *call) reset(s *Session, seq uint64) {
-	state := link.Call{Module: noModule, User: s.login.User, Proto: s.conn.Proto, Buf: c.Buf[:0]}
+	form := encode.Form{Proto: s.conn.Proto, CommitTimes: s.conn.CommitTimes}
+	state := link.Call{Module: noModule, User: s.login.User, Form: form, Buf: c.Buf[:0]}
 	*c = call{Call: state, s: s, seq: seq, began: s.env.Now}
 	c.api = s.link.NewCall(c, &c.Call)
 }

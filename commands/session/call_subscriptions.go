@@ -27,7 +27,7 @@ func (c *call) OpenSubscription(request event.Subscription, window uint64, isSin
 	s.subs.awaited++
 	s.subs.sources += len(request.Sources)
 	u := &subscription{s: s, id: newUUID(s), request: request, single: isSingle, window: window, epoch: s.subs.epoch}
-	u.request.Sink = u
+	u.request.Sink, u.commitTimes = u, c.CommitTimes
 	if request.Behind != nil {
 		u.positionMax = s.positionMax(request.Sources)
 	}

@@ -38,6 +38,8 @@ type subscription struct {
 	single     bool   // the cursor is the event's version or sequence; otherwise it counts events
 	windowFull bool   // paused until the client acknowledges events
 	blocked    bool   // in subscriptions.blocked
+
+	commitTimes bool // the connection had asked for them when the subscription began
 }
 
 // cursor returns the cursor of the next event.
@@ -154,10 +156,11 @@ func (u *subscription) Event(_ int, ev *event.Event, cache *event.EncodingCache)
 	b = append(b, "\r\n:"...)
 	b = strconv.AppendUint(b, u.cursor(), 10)
 	b = append(b, "\r\n"...)
+	form := encode.Form{Proto: s.pushProto, CommitTimes: u.commitTimes}
 	if cache == nil {
-		b = encode.AppendEvent(b, s.pushProto, ev, nil)
+		b = encode.AppendEvent(b, form, ev, nil)
 	} else {
-		b = append(b, encodeShared(s.pushProto, ev, cache)...)
+		b = append(b, encodeShared(form, ev, cache)...)
 	}
 	if u.request.Behind != nil {
 		b = resp3.AppendBulk(b, s.positionText(u.request.Behind))
@@ -192,16 +195,19 @@ func (u *subscription) Passed() bool {
 	return true
 }
 
-// encodeShared returns an event as it is sent in protocol p. It is encoded once for all
+// encodeShared returns an event as it is sent in a form. It is encoded once for all
 // subscriptions that get it.
-func encodeShared(p resp3.Proto, ev *event.Event, cache *event.EncodingCache) []byte {
+func encodeShared(form encode.Form, ev *event.Event, cache *event.EncodingCache) []byte {
 	n := 0
-	if p == resp3.RESP3 {
+	if form.Proto == resp3.RESP3 {
 		n = 1
+	}
+	if form.CommitTimes {
+		n += 2
 	}
 	b := cache.Get(n)
 	if b == nil {
-		b = encode.AppendEvent(make([]byte, 0, encode.EventSize(ev)), p, ev, nil)
+		b = encode.AppendEvent(make([]byte, 0, encode.EventSize(ev)), form, ev, nil)
 		cache.Put(n, b)
 	}
 	return b

@@ -16,7 +16,8 @@ type handle struct {
 
 func (s *logFile) newHandle(f vfs.File) *handle {
 	reader := segment.NewReader(f, s.name(), s.number, s.seed)
-	reader.Judge, reader.Outlines = s.bucket.deletions.current, s.bucket.opts.Outlines
+	reader.Judge, reader.Timeline = s.bucket.deletions.current, s.bucket.deletions.current
+	reader.Outlines = s.bucket.opts.Outlines
 	reader.Terms = s.bucket.sharedTerms
 	return &handle{file: f, reader: reader}
 }

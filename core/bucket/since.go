@@ -7,24 +7,30 @@ import (
 	"sierradb/internal/base/bisect"
 )
 
-// Before returns the place behind the applied transactions that are older than a time in milliseconds: by their commit
-// times, or without those by the latest of their timestamps. It halves the log, so if timestamps don't ascend, it is
-// one of the places where an older transaction is followed by one that is not. Lost entries between the two come behind
-// the place: the reader has to hear of them.
+// Before returns the place behind the applied transactions that are older than a time in milliseconds. Commit times
+// decide if any is older. Otherwise the transactions without one, which begin the log, count by the latest of their
+// timestamps. It halves the log, so if timestamps don't ascend, it is one of the places where an older transaction is
+// followed by one that is not. Lost entries between the two come behind the place: the reader has to hear of them.
 func (b *Bucket) Before(millis int64) (event.Place, error) {
-	older, _, err := b.lastOlder(millis, (*segment.Body).Latest)
+	older, stored, err := b.lastOlder(millis, withoutTimestamps)
+	if stored == 0 && older != (event.Place{}) {
+		older, _, err = b.lastOlder(millis, (*segment.Body).Latest)
+	}
 	return older, err
 }
 
 // StoredBefore is Before by commit times alone, which clients can't choose. Transactions without a commit time count as
 // being as old as the first transaction that has one.
 func (b *Bucket) StoredBefore(millis int64) (event.Place, error) {
-	older, stored, err := b.lastOlder(millis, func(*segment.Body) int64 { return 0 })
+	older, stored, err := b.lastOlder(millis, withoutTimestamps)
 	if stored == 0 {
 		older = event.Place{}
 	}
 	return older, err
 }
+
+// withoutTimestamps lets a transaction without a commit time count as older than any time.
+func withoutTimestamps(*segment.Body) int64 { return 0 }
 
 // lastOlder returns the place behind the last transaction that is older than a time, and that transaction's stored
 // time. guess returns the time of a transaction without a commit time.

@@ -29,3 +29,17 @@ func TestBefore_ProbesTheSameEntriesWhileTheLogGrows(t *testing.T) {
 		}
 	}
 }
+
+func TestBefore_CommitTimesOutweighEarlierTimestamps(t *testing.T) {
+	const committed, wanted, future = 1000, 2000, 3000
+	f := newDeletingLog(t)
+	txn := event.Transaction{Key: keyOf("a").Key, Partition: 1,
+		Events: []event.NewEvent{{Stream: "a", Name: "n", Timestamp: future}}}
+	for range 20 {
+		f.commit(txn, segment.CommitTime{})
+	}
+	f.commit(txn, segment.CommitTime{Stored: committed})
+	if got, err := f.Before(wanted); got.Offset != f.End().Offset || err != nil {
+		t.Fatalf("the search ends at %v, but the log, which is older, at %v: %v", got, f.End(), err)
+	}
+}

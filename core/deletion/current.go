@@ -30,6 +30,19 @@ func (c *Current) Any() bool {
 	return s != nil && s.Any()
 }
 
+// Timeline returns the newest commit times.
+func (c *Current) Timeline() Timeline {
+	if s := c.set.Load(); s != nil {
+		return s.timeline
+	}
+	return nil
+}
+
+// CommitTime is [Timeline.CommitTime] of the newest timeline.
+func (c *Current) CommitTime(at event.Place, stored int64) int64 {
+	return c.Timeline().CommitTime(at, stored)
+}
+
 // Fate says what became of an event whose frame is at a place.
 func (c *Current) Fate(ev *event.Event, at event.Place) (event.Fate, error) {
 	return c.TryFate(nil, ev, at)

@@ -223,7 +223,7 @@ func (s *State) Append(b []byte) []byte {
 		b = varint.Append(varint.AppendBytes(b, e.Prefix), uint64(e.Through))
 	}
 	prefixes, exact := SplitRules(s.rules)
-	b = s.timeline.appendTo(appendRules(b, prefixes))
+	b = s.timeline.Append(appendRules(b, prefixes))
 	b = appendRules(b, exact)
 	b = varint.Append(b, uint64(s.archival.Purged), s.archival.History, uint64(s.archival.Erased))
 	withSnapshots := RulesWithSnapshots(s.rules)
@@ -255,12 +255,12 @@ func DecodeState(b []byte, partitions int) *State {
 		func() { s.erased.ReplaceOrInsert(r.numbered()) },
 		func() { s.expiries = append(s.expiries, Expiry{r.text(), Mark(r.Uint())}) },
 		func() { s.rules = append(s.rules, r.rule(false)) },
-		func() { s.timeline = append(s.timeline, r.correction()) },
 	} {
 		for n := r.Uint(); n > 0 && !r.Bad; n-- {
 			one()
 		}
 	}
+	s.timeline = ReadTimeline(&r.Reader)
 	if len(r.Rest) > 0 {
 		for range r.Count(3) {
 			s.rules = append(s.rules, r.rule(true))

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sort"
 
+	"sierradb/core/event"
 	"sierradb/internal/base/varint"
 )
 
@@ -31,7 +32,7 @@ const correctionsMax = 1024
 
 // Time returns the commit time of the transaction at a mark, which has a stored time.
 func (t Timeline) Time(at Mark, stored int64) int64 {
-	switch i := sort.Search(len(t), func(i int) bool { return t[i].to >= at }); {
+	switch i := t.firstReaching(at); {
 	case i == len(t):
 		return stored
 	case t[i].from <= at:
@@ -39,6 +40,27 @@ func (t Timeline) Time(at Mark, stored int64) int64 {
 	default:
 		return min(stored, t[i].time)
 	}
+}
+
+// firstReaching returns the index of the first correction that does not end before a mark.
+func (t Timeline) firstReaching(at Mark) int {
+	return sort.Search(len(t), func(i int) bool { return t[i].to >= at })
+}
+
+// CommitTime is Time as readers see it: 0 for a transaction that has no stored time, or whose time is [Unknown].
+func (t Timeline) CommitTime(at event.Place, stored int64) int64 {
+	if len(t) == 0 || stored == 0 {
+		return stored
+	}
+	if corrected := t.Time(MarkOf(at), stored); corrected != Unknown {
+		return corrected
+	}
+	return 0
+}
+
+// Between returns the part of the timeline that decides the commit times between two marks, both included.
+func (t Timeline) Between(first, last Mark) Timeline {
+	return t[t.firstReaching(first):min(t.firstReaching(last)+1, len(t))]
 }
 
 // IsHeld says whether the commit times at the end of the log are [Unknown].
@@ -66,7 +88,8 @@ func (t Timeline) With(kind Kind, at Mark, stored int64) Timeline {
 	return t
 }
 
-func (t Timeline) appendTo(b []byte) []byte {
+// Append appends the timeline to b, for [ReadTimeline].
+func (t Timeline) Append(b []byte) []byte {
 	b = varint.Append(b, uint64(len(t)))
 	for _, c := range t {
 		b = varint.Append(b, uint64(c.from), uint64(c.to), uint64(c.time))
@@ -74,6 +97,10 @@ func (t Timeline) appendTo(b []byte) []byte {
 	return b
 }
 
-func (r *reader) correction() correction {
-	return correction{Mark(r.Uint()), Mark(r.Uint()), int64(r.Uint())}
+// ReadTimeline reads what [Timeline.Append] has written.
+func ReadTimeline(r *varint.Reader) (t Timeline) {
+	for range r.Count(3) {
+		t = append(t, correction{Mark(r.Uint()), Mark(r.Uint()), int64(r.Uint())})
+	}
+	return t
 }

@@ -40,6 +40,14 @@ func TestTimeline_Model(t *testing.T) {
 				t.Fatalf("transaction %d counts as stored at %d, want %d; timeline %v", i+1, got, want[i], timeline)
 			}
 		}
+		first := rapid.IntRange(0, len(want)-1).Draw(t, "first")
+		last := rapid.IntRange(first, len(want)-1).Draw(t, "last")
+		part := timeline.Between(Mark(first+1), Mark(last+1))
+		for i := first; i <= last; i++ {
+			if got := part.Time(Mark(i+1), storedTimes[i]); got != want[i] {
+				t.Fatalf("transaction %d counts as stored at %d, want %d; part %v of %v", i+1, got, want[i], part, timeline)
+			}
+		}
 	})
 }
 

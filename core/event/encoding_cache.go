@@ -10,8 +10,8 @@ type EncodingCache struct {
 	encodings [encodingsMax]atomic.Pointer[[]byte]
 }
 
-// encodingsMax is the number of encodings: one for each version of the protocol.
-const encodingsMax = 2
+// encodingsMax is the number of encodings: for each version of the protocol, one with the commit time and one without.
+const encodingsMax = 4
 
 // Get returns the n-th encoding, or nil before Put has stored it. The caller must not modify
 // it.

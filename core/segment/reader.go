@@ -18,6 +18,8 @@ import (
 type Reader struct {
 	// Judge, if it is set before the Reader is shared, lets each [Cursor] show events as a compaction would leave them.
 	Judge Judge
+	// Timeline, if it is set before the Reader is shared, lets each [Cursor] show the commit times of events.
+	Timeline Timeline
 	// Outlines, if it is set before the Reader is shared, lets each [Cursor] read large transactions in blocks.
 	Outlines *Outlines
 	// Terms, if it is set before the Reader is shared, makes the frames of replaced entries count as corrupt.
@@ -31,6 +33,12 @@ type Reader struct {
 
 	attempt *vfs.Attempt // see With
 	coldFor atomic.Int32 // so many further reads of cursors expect to be cold
+}
+
+// Timeline knows how later records have corrected the stored times of a log. Any goroutine may ask it.
+type Timeline interface {
+	// CommitTime returns the commit time of the frame at a place, which has a stored time: see [event.Event].
+	CommitTime(at event.Place, stored int64) int64
 }
 
 // Excerpt is a frame of a segment that another node has.
@@ -70,7 +78,8 @@ func (r *Reader) With(a *vfs.Attempt) *Reader {
 		return r
 	}
 	with := &Reader{
-		Judge: r.Judge, Outlines: r.Outlines, Terms: r.Terms, name: r.name, number: r.number, seed: r.seed, attempt: a,
+		Judge: r.Judge, Timeline: r.Timeline, Outlines: r.Outlines, Terms: r.Terms,
+		name: r.name, number: r.number, seed: r.seed, attempt: a,
 	}
 	with.file.Store(r.file.Load())
 	return with
@@ -107,6 +116,15 @@ func (r *Reader) Fate(ev *event.Event, off int64) (event.Fate, error) {
 	}
 	fate, err := r.Judge.Fate(ev, event.Place{Segment: r.number, Offset: off})
 	return max(ev.Fate, fate), err
+}
+
+// CommitTime returns the commit time of the frame at off, which has a stored time. Without a timeline it returns 0,
+// because the stored time may be wrong.
+func (r *Reader) CommitTime(off, stored int64) int64 {
+	if r.Timeline == nil {
+		return 0
+	}
+	return r.Timeline.CommitTime(event.Place{Segment: r.number, Offset: off}, stored)
 }
 
 // Name returns the file's name.

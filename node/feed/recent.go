@@ -10,8 +10,8 @@ import (
 // RecentEvent is an event that was committed a moment ago and is still in memory. It
 // never changes, and is shared by all who subscribe to it.
 type RecentEvent struct {
-	Event     event.Event
-	CRC       uint32 // of the frame that holds it
+	Event     event.Event // its CommitTime is the stored time, which the timeline may correct
+	CRC       uint32      // of the frame that holds it
 	Rank      segment.Rank
 	Encodings event.EncodingCache
 }
@@ -87,6 +87,7 @@ func (e *recentEntry) decode() {
 	e.events = make([]RecentEvent, body.Count)
 	for i := range e.events {
 		body.Next(&e.events[i].Event)
+		e.events[i].Event.CommitTime = body.Stored
 		e.events[i].CRC, e.events[i].Rank = e.crc, body.Rank()
 	}
 }

@@ -39,7 +39,7 @@ var properties = []Property{
 	{"D11 liveness", "When everything has healed, rules delete what they should, and all nodes get done with a deletion."},
 	{"D11 reported", "With WITHTRIMMED, a page reports a stream if and only if it passes over a trim that counts."},
 	{"D11 snapshots", "An erasure leaves no snapshot of its stream, and one expires only after its events."},
-	{"D11 stamps", "From a bucket's first own event on, transactions have stamps, which only a rewind sets back."},
+	{"D11 stamps", "From a bucket's first own event on, commit times go back only by a rewind, and reads show them."},
 	{"D11 strict", "Without FORCE, a new policy or group is refused if and only if it conflicts with what is stored."},
 	{"D11 swept", "Nothing deleted, nor its hash, is in a file of a node that says done, even after a power cut."},
 	{"D11 undo", "A restore with an undo equals the log without those records, and reports each loss. Its files and " +

@@ -9,23 +9,32 @@ import (
 	"sierradb/core/event"
 )
 
+// Form says how a connection wants the maps of events.
+type Form struct {
+	Proto       resp3.Proto
+	CommitTimes bool // CLIENT COMMIT-TIMES ON
+}
+
 // AppendEvent appends an event, with the position behind it unless that is nil.
-func AppendEvent(b []byte, p resp3.Proto, ev *event.Event, behind []byte) []byte {
-	pairs := EventPairs(ev)
+func AppendEvent(b []byte, f Form, ev *event.Event, behind []byte) []byte {
+	pairs := EventPairs(f, ev)
 	if behind != nil {
 		pairs++
 	}
-	b = resp3.AppendMap(b, p, pairs)
+	b = resp3.AppendMap(b, f.Proto, pairs)
 	if behind != nil {
 		b = resp3.AppendBulk(append(b, "+position\r\n"...), behind)
 	}
-	return AppendEventPairs(b, ev)
+	return AppendEventPairs(b, f, ev)
 }
 
 // EventPairs returns the number of an event's fields. Programs may count them, so only an event with tags or a due
-// time has the field for these.
-func EventPairs(ev *event.Event) int {
+// time has the field for these, and only a connection that has asked for commit times gets them.
+func EventPairs(f Form, ev *event.Event) int {
 	pairs := 11
+	if f.showsCommitTime(ev) {
+		pairs++
+	}
 	if ev.Tags != "" {
 		pairs++
 	}
@@ -35,9 +44,11 @@ func EventPairs(ev *event.Event) int {
 	return pairs
 }
 
+func (f Form) showsCommitTime(ev *event.Event) bool { return f.CommitTimes && ev.CommitTime != 0 }
+
 // AppendEventPairs makes room once, and then stores at offsets. A store may reach beyond its text, since the next one
 // overwrites that.
-func AppendEventPairs(b []byte, ev *event.Event) []byte {
+func AppendEventPairs(b []byte, f Form, ev *event.Event) []byte {
 	start := len(b)
 	b = slices.Grow(b, pairsOverhead+len(ev.Stream)+len(ev.Name)+len(ev.Metadata)+len(ev.Payload))
 	w := b[start:cap(b)]
@@ -70,6 +81,9 @@ func AppendEventPairs(b []byte, ev *event.Event) []byte {
 	n += copy(w[n:], ev.Metadata)
 	n = putEnd(w, putNumber(w, putLabel(w, n, &labelPayload), uint64(len(ev.Payload))))
 	n += copy(w[n:], ev.Payload)
+	if f.showsCommitTime(ev) {
+		n = putNumber(w, putLabel(w, n, &labelCommitTime), uint64(ev.CommitTime))
+	}
 	b = b[:start+putEnd(w, n)]
 	if ev.Tags != "" {
 		b = AppendTags(b, ev.Tags)
@@ -82,7 +96,7 @@ func AppendEventPairs(b []byte, ev *event.Event) []byte {
 
 // pairsOverhead is more than the pairs of an event take beside its texts and data, with the longest numbers and the
 // reach of the last store.
-const pairsOverhead = 448
+const pairsOverhead = 480
 
 var (
 	labelPartition   = newLabel("\r\n+partition_id\r\n:")
@@ -94,6 +108,7 @@ var (
 	labelName        = newLabel("\r\n+event_name\r\n$")
 	labelMetadata    = newLabel("\r\n+metadata\r\n$")
 	labelPayload     = newLabel("\r\n+payload\r\n$")
+	labelCommitTime  = newLabel("\r\n+commit_time\r\n:")
 )
 
 func AppendTags(b []byte, tags event.Tags) []byte {

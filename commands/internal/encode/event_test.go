@@ -56,7 +56,7 @@ func TestAppendEventPairs_AnyEventInAnyBuffer(t *testing.T) {
 			bulk(ev.Stream), bulk(ev.Name), bulk(string(ev.Metadata)), bulk(string(ev.Payload)))
 		room := len("before") + pairsOverhead + len(ev.Stream) + len(ev.Name) + len(ev.Metadata) + len(ev.Payload)
 		for _, size := range []int{0, room} { // no allocation rounds the second one up
-			if got := string(AppendEventPairs(append(make([]byte, 0, size), "before"...), &ev)); got != want {
+			if got := string(AppendEventPairs(append(make([]byte, 0, size), "before"...), Form{}, &ev)); got != want {
 				t.Fatalf("got %.700q, want %.700q", got, want)
 			}
 		}

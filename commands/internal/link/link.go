@@ -6,6 +6,7 @@ package link
 import (
 	"github.com/google/uuid"
 
+	"sierradb/commands/internal/encode"
 	"sierradb/commands/resp3"
 	"sierradb/core/access"
 	"sierradb/core/actor"
@@ -22,8 +23,9 @@ type Call struct {
 	Guarded bool  // the module is not a built-in one, so the session guards the node against it
 	Keyless error // why the append of a Func has got no partition key
 
-	// Proto is the protocol of the reply. A HELLO changes only the replies to later commands.
-	Proto    resp3.Proto
+	// Form is that of the reply. HELLO and CLIENT COMMIT-TIMES change only the replies to later commands.
+	encode.Form
+
 	Buf      []byte
 	Start    int    // the reply is Buf[Start:]
 	Code     string // of the reply, if that is an error

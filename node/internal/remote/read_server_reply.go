@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/node/feed"
@@ -107,7 +108,25 @@ func (rs *ReadServer) readEvents(env *actor.Env, req *request, most int) []byte 
 		rs.events, sent = withEvent, i+1
 	}
 	req.noteSkips(sent)
+	req.reply.Timeline, req.reply.HasTimeline = timelineOf(rs.plan[:sent])
 	return rs.events
+}
+
+// timelineOf returns the part of the bucket's timeline that decides the commit times of some events.
+func timelineOf(events []segment.Position) (_ deletion.Timeline, ok bool) {
+	if len(events) == 0 {
+		return nil, false
+	}
+	current, ok := events[0].Segment.Timeline.(*deletion.Current)
+	if !ok {
+		return nil, false
+	}
+	first, last := deletion.Never, deletion.Mark(0)
+	for _, p := range events {
+		at := deletion.MarkOf(p.Place(0))
+		first, last = min(first, at), max(last, at)
+	}
+	return current.Timeline().Between(first, last), true
 }
 
 // endBefore ends a reply before the event of a request that can't be read. Only a reply without events has the error.

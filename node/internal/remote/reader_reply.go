@@ -211,6 +211,9 @@ func (r *Reader) eachEvent(m *wire.Reply, visit func(*wire.Located, segment.Posi
 			r.segment, r.name = number, fmt.Sprintf("buckets/%05d/%010d.seg of node %d", r.o.Bucket, number, r.line.node)
 		}
 		s := segment.NewExcerpts(frames, r.name, number, segment.Seed(r.salt, r.o.Bucket, number))
+		if m.HasTimeline {
+			s.Timeline = m.Timeline
+		}
 		for i := range events[:n] {
 			visit(&events[i], segment.Position{Segment: s, Offset: events[i].Offset, Item: events[i].Item})
 		}

@@ -51,9 +51,11 @@ func (m *merge) read(c *bucketCursor, h *reader, whole bool) (segment.Rank, erro
 		h.ev, h.encodings = &f.Recent.Event, &f.Recent.Encodings
 		h.crc = f.Recent.CRC
 		fate, err := f.Position.Segment.Fate(h.ev, f.Position.Offset)
-		if fate > h.ev.Fate {
+		committed := f.Position.Segment.CommitTime(f.Position.Offset, h.ev.CommitTime)
+		if fate > h.ev.Fate || committed != h.ev.CommitTime {
 			h.event = *h.ev
 			h.ev, h.encodings = &h.event, nil
+			h.ev.CommitTime = committed
 			h.ev.Meet(fate)
 		}
 		return f.Recent.Rank, err

@@ -83,6 +83,7 @@ var clientWork = &world.Workload{
 				world.Argv("CLIENT", "SETNAME", "tester"),
 				world.Argv("CLIENT", "SETINFO", "LIB-NAME", "redis-rs"), world.Argv("CLIENT", "SETINFO", "LIB-VER", "1.0"),
 				world.Argv("CLIENT", "INFO"), world.Argv("CLIENT", "LIST"),
+				world.Argv("CLIENT", "COMMIT-TIMES", "ON"), world.Argv("CLIENT", "COMMIT-TIMES", "OFF"),
 				world.Argv("CLIENT", "NO-EVICT", "ON"), world.Argv("CLIENT", "REPLY", "ON"))}
 	},
 	Bad: func(g *world.Gen) [][]byte {
@@ -106,6 +107,8 @@ var clientWork = &world.Workload{
 			req.WantReply = func(r *resp3.Value) bool { return r.Text() == name && r.IsNull() == (name == "") }
 		case "SETNAME":
 			cn.Name = string(req.Args[2])
+		case "COMMIT-TIMES":
+			cn.CommitTimes = string(req.Args[2]) == "ON"
 		case "SETINFO":
 			original := string(req.Args[3]) == "redis-rs"
 			cn.Waits = cn.Waits || original
@@ -146,6 +149,7 @@ var resetWork = &world.Workload{
 			cn.Name = ""
 			cn.Greeted = false
 			cn.Waits = false
+			cn.CommitTimes = false
 		}
 	},
 	Check: func(_ *world.World, req *world.Request) *model.Violation {

@@ -2,6 +2,7 @@ package world
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"sierradb/commands/resp3"
@@ -106,4 +107,31 @@ func (ck *CommitTimeChecker) IsYoungerThan(r *model.Record, millis int64) (age i
 // then follows its clock.
 func (ck *CommitTimeChecker) mayHaveLostRule() bool {
 	return ck.Model.SkipsAfterLoss() && ck.Excuse("last batches lost")
+}
+
+// asksForCommitTimes says whether the events in the reply to a request must show their commit times.
+func (req *Request) asksForCommitTimes() bool { return req.commitTimes || req.Form() != listOfMaps }
+
+// checkCommitTimeShown checks that an event in a reply shows the commit time of the model. That is the time by which
+// [PositionChecker.timeRange] judges FROM TIME.
+func checkCommitTimeShown(req *Request, got *resp3.Value, r *model.Record) *model.Violation {
+	if !req.asksForCommitTimes() {
+		return nil
+	}
+	w := req.Conn.w
+	w.Checked("D11 stamps")
+	shown, want := int64(Field64(got, "commit_time")), r.Commit
+	if want == math.MaxInt64 { // it is open
+		want = 0
+	}
+	wasCorrectedMeanwhile := r.CorrectedAt > req.Call && (shown == 0 || shown > want)
+	if shown == want || wasCorrectedMeanwhile {
+		return nil
+	}
+	mayLackRecord := req.Conn.Machine.Checkers.Ranges.hadCorruptRange[w.Model.BucketOf(r.Partition)]
+	if mayLackRecord && w.Excuse("pause in a corrupt range") {
+		return nil
+	}
+	return model.Violated("D11 stamps", "%s shows %s with the commit time %d, expected %d; its stored time is %d",
+		req, r, shown, want, r.Stored)
 }

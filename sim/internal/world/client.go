@@ -266,6 +266,9 @@ func (c *Client) connect() bool {
 			}
 			c.Conn.Send(&Request{Workload: c.World.WorkloadOf("COMMAND"), Args: Argv(c.Gen.MixCase("COMMAND"), "COUNT")})
 		}
+		if id.N%2 == 0 {
+			c.Conn.Send(&Request{Workload: c.World.WorkloadOf("CLIENT"), Args: Argv("CLIENT", "COMMIT-TIMES", "ON")})
+		}
 		if c.World.Knobs.Imports && !c.World.Healed {
 			c.Conn.Send(&Request{Workload: c.World.WorkloadOf("CLIENT"), Args: Argv("CLIENT", "SETNAME", event.ImportName)})
 		}

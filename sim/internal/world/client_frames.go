@@ -340,7 +340,7 @@ func unpackEvents(page *resp3.Value, withPositions bool) ([]resp3.Value, error) 
 		}
 	}
 	size := int(Field64(page, "head_size"))
-	if size < 36 || len(heads.rest)%size != 0 {
+	if size < 44 || len(heads.rest)%size != 0 {
 		return nil, errors.New("heads has no whole number of heads")
 	}
 	events := []resp3.Value{} // nil would be a null
@@ -368,6 +368,9 @@ func unpackEvents(page *resp3.Value, withPositions bool) ([]resp3.Value, error) 
 		add("event_name", BulkValue(texts.text()))
 		add("metadata", BulkValue(data.take(int(le.Uint32(h[24:])))))
 		add("payload", BulkValue(data.take(int(le.Uint32(h[28:])))))
+		if committed := le.Uint64(h[36:]); committed != 0 {
+			add("commit_time", NumberValue(committed))
+		}
 		list := resp3.Value{Kind: resp3.KindArray}
 		for range le.Uint16(h[34:]) {
 			list.Elems = append(list.Elems, BulkValue(tags.text()))

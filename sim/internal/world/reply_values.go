@@ -2,6 +2,7 @@ package world
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"sierradb/commands/resp3"
@@ -60,7 +61,10 @@ func WantEvent(req *Request, got *resp3.Value, r *model.Record) *model.Violation
 	if req.Pulled != nil && !req.Pulled.Numbered && req.Form() != PackedAlone {
 		fields++ // its position
 	}
-	if v := WantMap(req, got, fields); v != nil {
+	if _, has := got.Get("commit_time"); has && req.asksForCommitTimes() {
+		fields++
+	}
+	if v := cmp.Or(WantMap(req, got, fields), checkCommitTimeShown(req, got, r)); v != nil {
 		return v
 	}
 	noteShown(r, req.Conn)

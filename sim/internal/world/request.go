@@ -47,6 +47,7 @@ type Request struct {
 	NoExcuse         bool                      // of the last phase: no error is excused
 	WantReply        func(r *resp3.Value) bool // says whether the reply is right, for commands about the connection
 
+	commitTimes  bool          // its connection had sent CLIENT COMMIT-TIMES ON
 	ProtoAfter   resp3.Proto   // of replies after this one
 	LeftAt       actor.Instant // time at which it left
 	activeBefore actor.Instant // when the session was last active before that
