@@ -135,7 +135,10 @@ test('another worker gets the streams that wait behind a slow event', async (t) 
 
 test('the state of a group shows full buckets', async () => {
   const ask = (() => Promise.resolve({ lag: 1, lag_ms: 2, pending: 0, delayed: 3, parked: 0, missed: 0, full_buckets: 4 })) as Ask;
-  assert.deepEqual(await stateOf(ask, 'g'), { lag: 1, behind: 2, pending: 0, delayed: 3, parked: 0, missed: 0, fullBuckets: 4 });
+  assert.deepEqual(await stateOf(ask, 'g'), {
+    lag: 1, behind: 2, pending: 0, delayed: 3, parked: 0, missed: 0, fullBuckets: 4,
+    held: 0, delayedBehind: 0, onPark: 'overtake', paused: false,
+  });
 });
 
 test('Later takes a duration that has run out', () => {
@@ -148,7 +151,7 @@ test('a tracing hook gets no failed event acknowledged', async (t) => {
     tracing: { current: () => undefined, wrap: async (_group, job, _parent, handle) => void (await hooks[job.version]!(handle)) },
   });
   t.after(() => db.close());
-  await db.createGroup('g', { from: START, tries: 1 });
+  await db.createGroup('g', { from: START, tries: 1, onPark: 'overtake' });
   await db.commit(hooks.map(() => ({ stream: 'a', name: 'Placed' })));
   const errors: unknown[] = [];
   await db.work('g', async () => {
