@@ -52,8 +52,7 @@ func (c *runCheckpoint) swapWatched(
 	var beforeWork, afterWork string
 	if c.isPostgres {
 		beforeWork, afterWork = planAsUsual, planByIndex
-		settings := planByIndex + fmt.Sprintf(limitIdleTime, c.idleTimeout.Milliseconds())
-		if _, err := tx.exec(ctx, settings+"; "+watch.lockStatement()); err != nil {
+		if err := watch.lock(tx, planByIndex+fmt.Sprintf(limitIdleTime, c.idleTimeout.Milliseconds())); err != nil {
 			return false, err
 		}
 	}

@@ -23,6 +23,8 @@ const (
 	pingTimeout      = 2 * time.Second
 	// probeEvery is how often the server is asked for a transaction that has not ended.
 	probeEvery = 3 * time.Second
+	// lockTimeout is how long a transaction may take until it has its advisory lock, for which nothing else competes.
+	lockTimeout = 15 * time.Second
 )
 
 var (
@@ -84,6 +86,8 @@ type transactionWatch struct {
 	cancel  context.CancelCauseFunc
 	lockKey int64
 	stop    func() // ends the probes
+	// untilLocked interrupts a transaction that does not get its lock. It needs no other connection.
+	untilLocked *time.Timer
 
 	mu     sync.Mutex // guards the field below
 	socket net.Conn   // nil unless the transaction has a connection whose driver shows it
@@ -96,14 +100,18 @@ func (d *watchedDatabase) watch(ctx context.Context, isPostgres bool) *transacti
 	if isPostgres {
 		probing, stop := context.WithCancel(context.WithoutCancel(ctx)) // a driver may not notice the end of ctx
 		w.stop = stop
+		w.untilLocked = time.AfterFunc(lockTimeout, func() { w.interrupt(probing) })
+		context.AfterFunc(probing, func() { w.untilLocked.Stop() })
 		go w.probe(probing)
 	}
 	return w
 }
 
-// lockStatement returns what the transaction must execute first.
-func (w *transactionWatch) lockStatement() string {
-	return fmt.Sprintf("SELECT pg_advisory_xact_lock(%d)", w.lockKey)
+// lock must be the first call in a transaction of PostgreSQL. It executes some settings in the same round trip.
+func (w *transactionWatch) lock(tx sqlTransaction, settings string) error {
+	defer w.untilLocked.Stop()
+	_, err := tx.exec(w.ctx, fmt.Sprintf("%s; SELECT pg_advisory_xact_lock(%d)", settings, w.lockKey))
+	return err
 }
 
 // begin returns the transaction, whose rollback ends the probes.
@@ -152,9 +160,13 @@ func (w *transactionWatch) probe(ctx context.Context) {
 			misses = 0
 		}
 	}
+	w.interrupt(ctx)
+}
+
+func (w *transactionWatch) interrupt(probing context.Context) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if ctx.Err() != nil {
+	if probing.Err() != nil {
 		return
 	}
 	w.db.logSilence()

@@ -188,9 +188,13 @@ func (t *modelTest) within30s() context.Context {
 const silenceLogged = "gets no answer from its database"
 
 func TestReadModel_GoesOnAfterASilentFailover(t *testing.T) {
-	for _, isInHandler := range []bool{false, true} {
+	for _, c := range []struct {
+		isInHandler bool
+		connections int
+	}{{false, 8}, {true, 8}, {false, 1}} {
 		testModel(t, func(t *modelTest) {
 			server := t.usePostgres()
+			t.pool.SetMaxOpenConns(c.connections)
 			failOver := sync.OnceFunc(server.failOver)
 			model := t.define(sqlProjection{Apply: func(ctx context.Context, tx *sql.Tx, e client.Event) error {
 				if e.Version == 1 {
@@ -201,7 +205,7 @@ func TestReadModel_GoesOnAfterASilentFailover(t *testing.T) {
 			t.start(model)
 			t.append("a", "Paid", 1)
 			t.ok(model.Wait(t.limited()))
-			if !isInHandler {
+			if !c.isInHandler {
 				failOver()
 			}
 			t.append("a", "Paid", 1)
