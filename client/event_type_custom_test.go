@@ -215,17 +215,17 @@ func TestEventType_ReadRefusesTwoValuesForOneField(t *testing.T) {
 	wantRefusal(t, "has the field cents,", reading(`{"cents":1,"Cents":2}`, client.EventType[payment]{}))
 }
 
-// A stamped writes a field that it does not read, with a new value each time.
-type stamped struct{ Cents int }
+// A signed writes a field that it does not read, with a new value each time.
+type signed struct{ Cents int }
 
-func (s stamped) MarshalJSON() ([]byte, error) {
-	return json.Marshal(map[string]any{"Cents": s.Cents, "stamp": uuid.New()})
+func (s signed) MarshalJSON() ([]byte, error) {
+	return json.Marshal(map[string]any{"Cents": s.Cents, "nonce": uuid.New()})
 }
 
 func TestEventType_NewRefusesWhatItsOwnTypeCouldNotRead(t *testing.T) {
-	wantRefusal(t, "would be unreadable, because it has the field stamp,", making(stamped{1}))
-	kind := client.EventType[stamped]{Name: "N", Skippable: []string{"stamp"}}
-	_, err := kind.Read(clienttest.Given(t, kind.New("s", stamped{1}))[0])
+	wantRefusal(t, "would be unreadable, because it has the field nonce,", making(signed{1}))
+	kind := client.EventType[signed]{Name: "N", Skippable: []string{"nonce"}}
+	_, err := kind.Read(clienttest.Given(t, kind.New("s", signed{1}))[0])
 	noError(t, err)
 }
 
