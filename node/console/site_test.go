@@ -66,7 +66,7 @@ func newSite(t *testing.T, users string) site {
 		check(t, errors.Join(c.Close(), server.Shutdown(context.Background()), db.Close()))
 	})
 	awaitLeaders(t, c)
-	return site{t, db, c, ln.Dial, web.URL, "admin"}
+	return site{t, db, c.WithStrict(false), ln.Dial, web.URL, "admin"} // the console must show any stream id or tag
 }
 
 // awaitLeaders waits for the first elections, which end after the database has opened.
