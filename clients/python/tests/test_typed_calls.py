@@ -140,6 +140,28 @@ def test_a_request_is_repeated_across_a_renamed_field(db, stream):
     assert db.version(stream) == 1
 
 
+@pytest.mark.parametrize(
+    ("kind", "first", "other"),
+    [
+        (EventType("Paid", Codec(dict, dict), unstored=["cents"]), {"cents": 1}, {"cents": 900}),
+        (EventType("Paid", Codec(dict, dict)), {"value": 1}, {"value": True}),
+        (EventType("Paid", Codec(list, list)), [1, 2], [2, 1]),
+    ],
+)
+def test_another_request_is_no_repeat_although_its_data_compares_equal(db, stream, kind, first, other):
+    request = uuid4()
+    db.once(request).commit([kind.new(stream, first)])
+    with pytest.raises(SierraError, match=r"^IDCONFLICT"):
+        db.once(request).commit([kind.new(stream, other)])
+
+
+def test_a_request_is_repeated_with_a_set_in_another_order(db, stream):
+    request = uuid4()
+    db.once(request).commit([EventType("Paid", Codec(sorted, set)).new(stream, {1, 2})])
+    backwards = EventType("Paid", Codec(lambda seats: sorted(seats, reverse=True), set))
+    assert db.once(request).commit([backwards.new(stream, {1, 2})]).repeated
+
+
 def test_a_read_model_names_its_added_types(db, stream):
     seen = []
 

@@ -1,5 +1,5 @@
 /** Event types. clients/cases/event-types.json specifies their rules, which all clients share. */
-import { Changed, checkCodec, json, roundTrip, type Codec } from './codec.js';
+import { Changed, checkCodec, json, jsonOf, roundTrip, type Codec } from './codec.js';
 import type { Excuse } from './difference.js';
 import { isOwn, refusal, Unreadable, withCodecError } from './errors.js';
 import type { Event, New, Options } from './event.js';
@@ -80,7 +80,8 @@ export function eventType<T>(name: string, codec: Codec<T>, options: EventTypeOp
     }
   }
 
-  const marks = { name, schema, ...(skippable.length > 0 && { skippable }), [readOfType]: read };
+  const reencoded = (e: Event) => jsonOf(codec, read(e), 'data');
+  const marks = { name, schema, ...(skippable.length > 0 && { skippable }), [readOfType]: reencoded };
   return {
     name,
     new(stream, data, more = {}) {

@@ -1,7 +1,7 @@
 /** Notices that the id of a request is used for another request. */
 import { createHash } from 'node:crypto';
 import type { Connection } from './connection.js';
-import { differenceOf, noExcuse } from './difference.js';
+import { differenceOf } from './difference.js';
 import { SierraError, Unreadable } from './errors.js';
 import { event, type Stored } from './event.js';
 import { requestHashIn } from './lineage.js';
@@ -29,7 +29,10 @@ export async function checkContent(connection: Connection, id: string, requestHa
   return storedHash === requestHash ? stored?.event_name.toString() : undefined;
 }
 
-/** Whether a stored event means the same as a new one, although a release may have renamed or added a field. */
+/**
+ * Whether a stored event means the same as a new one, although a release may have renamed or added a field. It
+ * compares the JSON that the type gives for each, because data may have private fields, or a lenient `equals`.
+ */
 export function readsAlike(stored: Stored | null, e: Prepared): boolean {
   if (!stored || stored.stream_id.toString() !== e.stream || stored.event_name.toString() !== e.name) return false;
   if (stored.due !== e.due) return false;
@@ -39,7 +42,7 @@ export function readsAlike(stored: Stored | null, e: Prepared): boolean {
   const first = event(stored);
   const second = { ...first, data: valueOf(payload), metadata: valueOf(Buffer.from(e.metadata ?? '')) };
   try {
-    return differenceOf(read(first), read(second), noExcuse) === undefined;
+    return differenceOf(read(first), read(second)) === undefined;
   } catch (error) {
     if (error instanceof Unreadable) return false;
     throw error;

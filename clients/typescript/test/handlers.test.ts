@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test, type TestContext } from 'node:test';
-import { Aggregate, Later, reached, SierraDB, Unknown, START, type Job } from 'sierradb';
+import { Aggregate, eventType, Later, reached, SierraDB, Unknown, START, type Job } from 'sierradb';
 import { stateOf, type Ask } from '../src/groups.js';
 import { list, Server, warningsOf, wire } from './server.js';
 
@@ -212,4 +212,21 @@ test('each duration takes a unit', async (t) => {
   const how = { delay: { hours: 2 }, maxLease: { minutes: 5 }, signal: stop.signal, onError: () => stop.abort() };
   await db.work('g', () => new Error(), how);
   assert.equal(Math.round((await list(db.pending('g')))[0]!.dueIn / 3_600_000), 2);
+});
+
+test('another request is no repeat, although its data compares equal', async (t) => {
+  class Price {
+    readonly #cents: number;
+    constructor(cents: number) {
+      this.#cents = cents;
+    }
+    format(): string {
+      return String(this.#cents);
+    }
+  }
+  const db = open(t, (await Server.start(t)).url);
+  const Paid = eventType('Paid', { encode: (price: Price) => price.format(), decode: (text) => new Price(Number(text)) });
+  const request = randomUUID();
+  await db.once(request).commit([Paid.new('s', new Price(1))]);
+  await assert.rejects(db.once(request).commit([Paid.new('s', new Price(900))]), { code: 'IDCONFLICT' });
 });

@@ -228,9 +228,14 @@ class EventType(Generic[Data]):
     def _is_read_as(self, e: Event, new: New) -> bool:
         """Whether a stored event has the data of a new one, perhaps in the form of another release."""
         try:
-            return difference(self.read(e), self._codec.decode(copied(new.data)), unstored=self._unstored) is None
+            stored = self.read(e)
         except Unreadable:
             return False
+        # The JSON tells True from 1, and has what an object hides. Only the data tells whether an order counts.
+        encoded = json.loads(json_text(self._codec.encode(stored)))
+        if _unordered(encoded) != _unordered(new.data):
+            return False
+        return encoded == new.data or difference(stored, self._codec.decode(copied(new.data))) is None
 
     def __repr__(self) -> str:
         return f"<EventType {self.name}>"
@@ -238,6 +243,13 @@ class EventType(Generic[Data]):
 
 def _codec_skipping(kind: Any, form: Form, skippable: frozenset[str]) -> Codec[Any]:
     return codec_of(kind, replace(form, unread=form.unread | skippable))
+
+
+def _unordered(value: Any) -> str:
+    """A text that is the same for values of JSON which differ only in the order of their parts."""
+    if type(value) is dict:
+        return "{" + ",".join(sorted(f"{key!r}:{_unordered(part)}" for key, part in value.items())) + "}"
+    return "[" + ",".join(sorted(map(_unordered, value))) + "]" if type(value) is list else repr(value)
 
 
 def _skippable_of(e: Event) -> frozenset[str]:
