@@ -4,9 +4,10 @@ import json
 import pickle
 import re
 from contextlib import nullcontext
-from dataclasses import dataclass, make_dataclass
+from dataclasses import asdict, dataclass, make_dataclass
 from datetime import datetime
 from decimal import Decimal
+from functools import partial
 from typing import Annotated
 from uuid import UUID, uuid4
 
@@ -212,6 +213,55 @@ def only_known(value):
 def test_an_unknown_field_is_found_however_a_decoder_gets_its_fields(decode, fee):
     issued = EventType("Issued", Codec(lambda n: {"count": n}, decode))
     assert (dropped(issued, {"n": 1}), dropped(issued, {"n": 1, "fee": fee})) == (None, "fee")
+
+
+class Closed(BaseModel, extra="forbid"):
+    sku: str
+
+
+class ClosedOrder(BaseModel, extra="forbid"):
+    lines: list[Closed]
+    note: str = ""
+
+
+@dataclass
+class Item:
+    sku: str
+    count: int = 1
+
+
+@dataclass
+class Cart:
+    lines: list[Item]
+    note: str = ""
+
+
+def cart_of(value):
+    return Cart(**value | {"lines": [Item(**line) for line in value["lines"]]})
+
+
+@pytest.mark.parametrize(
+    "declare",
+    [
+        partial(EventType, "Issued", ClosedOrder),
+        partial(EventType, "Issued", Codec(asdict, cart_of)),
+        partial(EventType, "Issued", Cart, schema=2, upcasters={1: cart_of}),
+    ],
+)
+def test_code_that_refuses_unknown_fields_passes_over_skippable_ones(declare):
+    data = {"note": "kept", "by": "ann", "fax": None, "lines": [{"sku": "a", "note": "new"}, {"sku": "b", "note": ""}]}
+    (marked,) = given(New("s", "Issued", data, metadata={"$skippable": ["by", "note"]}))
+    for read in declare().read(marked), *(declare(unread=names).read(stored(data)) for names in (["by", "note"], "*")):
+        assert (read.note, [line.sku for line in read.lines]) == ("kept", ["a", "b"])
+    assert dropped(declare(unread=["note"]), data) == "by"
+    with pytest.raises(Unreadable):
+        declare(unread="*").read(stored(data | {"lines": [{"note": "new"}]}))
+
+
+def test_a_field_that_the_code_looks_up_is_not_withheld_from_it():
+    upcasters = {1: lambda old: Item(**old, count=old.get("pieces", 1))}
+    with pytest.raises(Unreadable, match="correct the upcaster"):
+        EventType("Issued", Item, schema=2, upcasters=upcasters, unread="*").read(stored({"sku": "a", "pieces": 5}))
 
 
 def test_each_new_event_is_compared_with_its_copy():

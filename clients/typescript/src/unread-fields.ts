@@ -46,6 +46,7 @@ function missingField(
     const value = stored[key];
     const other = others[key];
     if (value === other || value === null || value === undefined) continue;
+    if (other instanceof Date && typeof value === 'string' && other.getTime() === Date.parse(value)) continue;
     const isThere = other !== undefined && other !== null && Object.hasOwn(others, key);
     if (!isThere || (compares && outlineOf(value) !== outlineOf(other))) {
       if (maySkip(key) && !isThere) continue;

@@ -89,6 +89,34 @@ test('a strict object passes over a skippable field', () => {
   assert.equal(faultOf(codec, { lines: [{ cents: 1, note: 'a' }] }, {}, { $skippable: ['note'] }), '');
 });
 
+test('a strict object passes over a skippable field behind code of the program, which runs on the stored JSON', () => {
+  const strict = z.strictObject({ cents: z.int().default(0) });
+  const inPlace = (old: Fields) => Object.assign(old, { cents: old.cents! * 100 });
+  const renaming = (old: Fields) => ({ ...old, cents: old.note });
+  const types = [
+    eventType('Paid', { decode: (old) => strict.parse(inPlace(old as Fields)) }),
+    eventType('Paid', z.preprocess(renaming, strict)),
+    eventType('Paid', strict, { schema: 2, upcasters: { 1: inPlace } }),
+    eventType('Paid', strict, { schema: 2, upcasters: { 1: (old) => inPlace(strict.parse(old)) } }),
+  ];
+  for (const type of types) {
+    assert.deepEqual(type.read(stored({ cents: 1, note: 100 }, { $skippable: ['note'] })), { cents: 100 });
+    assert.throws(() => type.read(stored({ cents: 1, note: 100 })), /has the field note/);
+  }
+});
+
+test('a decoder that only converts a time is called once, and the further calls of an upcaster leave out the codec', () => {
+  let calls = 0;
+  const decode = (data: unknown) => {
+    calls++;
+    return { at: new Date((data as { at: string }).at) };
+  };
+  const at = '2026-03-31T23:30:00-04:00';
+  assert.deepEqual([faultOf({ decode }, { at }), calls], ['', 1]);
+  const upcasters = { 1: (old: { time: string }) => ({ at: new Date(old.time) }) };
+  assert.deepEqual([faultOf({ decode }, { time: at }, { schema: 2, upcasters }), calls], ['', 2]);
+});
+
 test('a name that every object inherits is no known field', () => {
   for (const key of ['constructor', 'toString', '__proto__']) {
     assert.equal(faultOf(z.object({}), Buffer.from(`{"${key}":{}}`)), `has the field ${key}`);

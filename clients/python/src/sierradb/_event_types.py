@@ -30,6 +30,7 @@ from ._events import (
 from ._forget import ERASED, FORGOTTEN
 from ._pydantic import Declaration, codec_for, is_model
 from ._read_check import ReadCheck
+from ._refused_fields import without_refused
 from ._strict import check_flag
 
 
@@ -178,9 +179,13 @@ class EventType(Generic[Data]):
         """Reads through code whose declaration does not tell which fields it takes."""
         decode = self._upcasters.get(schema, self._codec.decode)
         model = self._model if schema == self._schema else None
-        data = result = decode(value)
         has_code = model is None or model.has_code
-        stored = _json_of(e.payload) if has_code else value  # the code may have changed the first value
+        stored = _json_of(e.payload) if has_code else value  # the code may change the first value
+        try:
+            data = result = decode(value)
+        except Exception as error:
+            stored = without_refused(stored, decode, partial(self._may_skip, e), error)
+            data = result = decode(copied(stored))
         if model and model.is_unchanged(stored, data):
             return data
         encoded = None

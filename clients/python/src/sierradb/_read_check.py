@@ -40,6 +40,20 @@ class _Watched(dict[str, Any]):
     values = _noting(dict.values)
 
 
+def watched(value: Any, lookups: dict[int, set[object]]) -> Any:
+    """A copy of JSON that notes the lookups of each object, by the id of its original."""
+    if type(value) is list:
+        return [watched(part, lookups) for part in value]
+    if type(value) is not dict:
+        return value
+    copy = _Watched(value)
+    for key, part in value.items():
+        if type(part) is dict or type(part) is list:
+            copy[key] = watched(part, lookups)
+    copy.lookups = lookups[id(value)] = set()
+    return copy
+
+
 class ReadCheck:
     """Checks one read, in which `decode` has made `data` of `stored`. Only a model of pydantic has `aliases`."""
 
@@ -64,7 +78,7 @@ class ReadCheck:
     def read_again(self) -> None:
         """Notes what the code looks up, and refuses a result that differs from the first."""
         try:
-            again = self._decode(self._watched(self._stored))
+            again = self._decode(watched(self._stored, self._lookups))
         except Exception:  # the code takes no subclass of dict
             again = self._decode(copied(self._stored))
         if (field := difference(self._data, again, unstored=self._unstored)) is not None:
@@ -120,15 +134,6 @@ class ReadCheck:
         if has_effect:
             self._effective.add(field)
         return has_effect
-
-    def _watched(self, value: Any) -> Any:
-        if type(value) is list:
-            return list(map(self._watched, value))
-        if type(value) is not dict:
-            return value
-        watched = _Watched(zip(value, map(self._watched, value.values()), strict=True))
-        watched.lookups = self._lookups[id(value)] = set()
-        return watched
 
 
 def _is_converted(stored: Any, encoded: Any) -> bool:
