@@ -41,12 +41,12 @@ function isSameValue(a: unknown, b: unknown): boolean {
   return isDeepStrictEqual([...a], [...b]) || isDeepStrictEqual(sorted(a), sorted(b)) || isDeepStrictEqual(a, b);
 }
 
-/** What the getters show of private fields. An object is left out, since it may have the same getter again. */
+/** What getters and `toJSON` show of private fields. An object is left out, since it may have the same getter again. */
 function gettersOf(value: Record<string, unknown>): unknown[] {
   const fields = prototypesOf(value).flatMap((type) => Object.entries(Object.getOwnPropertyDescriptors(type)));
-  return fields.filter(([, field]) => 'get' in field).map(([key]) => {
+  return fields.filter(([key, field]) => 'get' in field || key === 'toJSON').map(([key]) => {
     try {
-      const part = value[key];
+      const part = key === 'toJSON' ? JSON.stringify(value) : value[key];
       return Object(part) === part ? undefined : part;
     } catch {
       return undefined; // the getter does not apply to this value

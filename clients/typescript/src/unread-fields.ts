@@ -67,8 +67,11 @@ function outlineOf(value: unknown): unknown {
 /** Code that copies an object may turn `grace_millis` into `graceMillis`. */
 const plainName = (key: unknown): string => String(key).replace(/[-_]/g, '').toLowerCase();
 
-/** How the code has used one object. `copied` has the keys that it has only got by going through all of them. */
-type Lookups = { named: Set<unknown>; copied: Set<unknown>; isTouched: boolean };
+/**
+ * How the code has used one object. `copied` has the keys that it has only got by going through all of them. The object
+ * `isTouched` if the code has got a value, and `isInspected` if it has asked which keys there are.
+ */
+type Lookups = { named: Set<unknown>; copied: Set<unknown>; isTouched: boolean; isInspected: boolean };
 
 /** What the code does with the JSON of one read. It decodes that again, so only a missing value leads here. */
 class Usage {
@@ -94,15 +97,24 @@ class Usage {
     if ((isNamed && !this.#reading.declaration.hasUnion) || this.#isEncoded(owner, key)) return true;
     if (lookups?.isTouched && !isNamed && !lookups.copied.has(key)) return false;
     if (this.#isInResult(key, owner[key])) return true;
+    if (lookups && !lookups.isTouched && !lookups.isInspected) return false; // as the rest of a list behind `[0]`
     return this.#dependsOn(owner, lookups?.isTouched && this.#isUsedAsMap(owner, lookups) ? undefined : key);
   }
 
   /** Spread syntax, `Object.entries` and the like list the keys, and then get each value once. */
   #watched(original: object, copy: object): object {
-    const lookups: Lookups = { named: new Set(), copied: new Set(), isTouched: false };
+    const lookups: Lookups = { named: new Set(), copied: new Set(), isTouched: false, isInspected: false };
     this.#lookups.set(original, lookups);
     let listed = new Set<unknown>();
     return new Proxy(copy, {
+      has(target, key) {
+        lookups.isInspected = true;
+        return Reflect.has(target, key);
+      },
+      getOwnPropertyDescriptor(target, key) {
+        lookups.isInspected = true;
+        return Reflect.getOwnPropertyDescriptor(target, key);
+      },
       ownKeys(target) {
         listed = new Set(Reflect.ownKeys(target));
         return Reflect.ownKeys(target);

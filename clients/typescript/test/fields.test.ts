@@ -123,6 +123,14 @@ test('a name that every object inherits is no known field', () => {
   }
 });
 
+test('an object that the code never looks at is not read, although it reads another with the same keys', () => {
+  const first = { decode: (lines: unknown) => ({ total: (lines as Fields[])[0]!.cents }) };
+  assert.equal(faultOf(first, [{ cents: 1 }]), '');
+  assert.equal(faultOf(first, [{ cents: 1 }, { cents: 2 }]), 'has the field cents');
+  assert.equal(faultOf({ decode: (seats) => Object.keys(seats as object).length }, { a: 1, b: 2 }), '');
+  assert.equal(faultOf({ decode: (paid) => 'card' in (paid as object) }, { card: 1 }), '');
+});
+
 test('a codec may sort a long list, with few further calls', () => {
   let calls = 0;
   const lines = Array.from({ length: 500 }, (_, n) => ({ n }));
@@ -196,6 +204,24 @@ test('a codec that loses a private field is refused', () => {
   });
   assert.equal(type.new('s', new Money(500)).data, 5);
   assert.throws(() => type.new('s', new Money(550)), /would not be stored whole/);
+});
+
+test('a codec that loses a private field is refused if only toJSON shows that field', () => {
+  class Weight {
+    readonly #grams: number;
+    constructor(grams: number) {
+      this.#grams = grams;
+    }
+    toJSON(): number {
+      return this.#grams;
+    }
+  }
+  const type = eventType('Paid', {
+    encode: (weight: Weight) => Math.round(weight.toJSON()),
+    decode: (grams) => new Weight(Number(grams)),
+  });
+  assert.equal(type.new('s', new Weight(5)).data, 5);
+  assert.throws(() => type.new('s', new Weight(5.5)), /would not be stored whole/);
 });
 
 test("a logger does not print a codec's error", () => {
