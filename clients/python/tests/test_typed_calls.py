@@ -162,6 +162,15 @@ def test_a_request_is_repeated_with_a_set_in_another_order(db, stream):
     assert db.once(request).commit([backwards.new(stream, {1, 2})]).repeated
 
 
+def test_a_model_that_ignores_notices_gets_an_event_of_that_name_with_data(db, stream):
+    seen = []
+    db.commit([New(stream, "Forgotten", {"umbrella": 1}), New(stream, "Forgotten")])
+    with closing(migrated(":memory:")) as sql:
+        handlers = {"apply": lambda _, e: seen.append(e.data), "on_forgotten": IGNORE}
+        db.read_model("lost-and-found", lambda: nullcontext(sql), prefix=stream, **handlers).catch_up()
+    assert seen == [{"umbrella": 1}]
+
+
 def test_a_read_model_names_its_added_types(db, stream):
     seen = []
 

@@ -9,7 +9,7 @@ from ._callbacks import refuse_deferred, refuse_unfinished
 from ._cases import IGNORE, Origin, origin_of
 from ._events import Event, SierraError, event_with, texts, value_of, without_data
 from ._forget import ERASED, FORGOTTEN
-from ._query import Query, QueryItem, filter_of, narrowing
+from ._query import Query, QueryItem, filter_of, matches, narrowing
 from ._revisions import code_of
 from ._strict import VERDICT, Strictness, check_flag, is_strict
 
@@ -82,8 +82,8 @@ class Projection:
         """Whether a handler gets an event that has passed the filter."""
         if e.name not in _SPECIAL or e.name in self._ignored:
             return e.name not in self._ignored
-        if e.name == FORGOTTEN:
-            return self._on_forgotten is not IGNORE
+        if e.name == FORGOTTEN:  # an event with data is no notice, so IGNORE must not hide it
+            return self._on_forgotten is not IGNORE or (bool(e.payload) and matches(self.query, e))
         return (self._snapshots or not e.stream.startswith(_SNAPSHOTS)) and (self._erased or e.name != ERASED)
 
     def false_notice(self, events: list[Event]) -> Event | None:
@@ -96,7 +96,7 @@ class Projection:
         """The handlers for some events in their order, each with the arguments of its calls."""
         runs: Iterable[tuple[bool, Iterable[Event]]] = [(False, events)] if events else []
         if not self._special.isdisjoint([e.name for e in events]):
-            has_callback = self._on_forgotten is not None  # a batched projection gets the notices in its batches
+            has_callback = self._on_forgotten not in (None, IGNORE)  # a batched projection gets notices in its batches
             runs = groupby(filter(self.selects, events), lambda e: has_callback and e.name == FORGOTTEN)
         for is_notice, run in runs:
             given = [_for_handler(e) for e in run]

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from ._events import New, SierraError, texts
+from ._events import Event, New, SierraError, texts
 from ._strict import Strictness
 
 
@@ -60,7 +60,7 @@ def has_prefix_of(query: Query, stream: object) -> bool:
     return not query.prefixes or _text(stream).startswith(tuple(query.prefixes))
 
 
-def matches(query: Query, e: New) -> bool:
+def matches(query: Query, e: New | Event) -> bool:
     """Whether a query would find an event in its partition."""
     tags = set(texts("tags", e.tags))
     fits = any((not item.names or _text(e.name) in item.names) and tags.issuperset(item.tags) for item in query.items)
