@@ -105,7 +105,7 @@ test('a strict object passes over a skippable field behind code of the program, 
   }
 });
 
-test('a decoder that only converts a time is called once, and the further calls of an upcaster leave out the codec', () => {
+test('a decoder that converts a time is called once, also behind an upcaster', () => {
   let calls = 0;
   const decode = (data: unknown) => {
     calls++;

@@ -225,7 +225,10 @@ test('another request is no repeat, although its data compares equal', async (t)
     }
   }
   const db = open(t, (await Server.start(t)).url);
-  const Paid = eventType('Paid', { encode: (price: Price) => price.format(), decode: (text) => new Price(Number(text)) });
+  const Paid = eventType('Paid', {
+    encode: (price: Price) => price.format(),
+    decode: (text) => new Price(Number(text)),
+  });
   const request = randomUUID();
   await db.once(request).commit([Paid.new('s', new Price(1))]);
   await assert.rejects(db.once(request).commit([Paid.new('s', new Price(900))]), { code: 'IDCONFLICT' });
