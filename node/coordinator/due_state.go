@@ -29,6 +29,9 @@ func (t *table) describeDue(k *await.Task, state *event.GroupState, now int64) e
 	next := slices.Clone(t.next) // the state has counted all later events
 	isStopped := !t.needsScan(k.Env)
 	search := index.DueSearch{From: t.group.DueHead(), Until: now, Filter: &t.def.Filter, Limit: countedAtOnce}
+	if search.From.Time < t.nextDue { // the keys in between are of events that the group ignores, so no scan is due
+		search.From = event.DueKey{Time: t.nextDue}
+	}
 	for range dueLookupsMax {
 		l := replica.DueLookup(search)
 		lookUp(k, t.opts.Bucket, l)

@@ -123,6 +123,17 @@ func TestDue_StateAnnouncesOnlyItsOwnJobs(t *testing.T) {
 	}
 }
 
+// The index can't tell that the group does not want the first job.
+func TestDue_IgnoredJobIsNoLag(t *testing.T) {
+	r := newDueRig(t)
+	r.appendDue("elsewhere", "e", r.env.Wall+1000)
+	r.appendDue("t1", "e", r.env.Wall+4000)
+	r.pass(2 * actor.Second)
+	if s := r.state(); s.Lag != 0 || s.Due != 2000 {
+		t.Errorf("the state is %+v", s)
+	}
+}
+
 func TestDue_ReportsLagWhileTheTimeIsInDoubt(t *testing.T) {
 	r := newDueRig(t)
 	job := r.appendDue("t1", "e", r.env.Wall+1000)
