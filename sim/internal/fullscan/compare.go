@@ -158,7 +158,7 @@ func (s *Scan) IndexBytesMax(parts int) int64 {
 	most := int64(events)*indexOfEvent + int64(parts)*(indexOfPart+int64(len(s.partitions))*indexOfPartition)
 	for _, p := range s.events {
 		for i := range p {
-			most += int64(2+p[i].Tags.Len()) * indexOfTerm
+			most += (int64(2+p[i].Tags.Len()) + min(p[i].Due, 1)) * indexOfTerm // a due time takes less than a term
 		}
 	}
 	var names int64

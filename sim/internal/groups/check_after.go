@@ -20,8 +20,8 @@ func millis(d actor.Instant) int64 { return int64(d / actor.Millisecond) }
 // whether the time is right.
 func (t *Team) restoreTime() bool {
 	w := t.w
-	isDelayed := func(g *demand) bool { return g.after > 0 }
-	if t.timeRestoredAt > 0 || !w.ClockOperator.ClocksMayStayInDoubt() || !slices.ContainsFunc(t.demands, isDelayed) {
+	needsTime := slices.ContainsFunc(t.demands, (*demand).waits)
+	if t.timeRestoredAt > 0 || !w.ClockOperator.ClocksMayStayInDoubt() || !needsTime {
 		return true
 	}
 	if !w.ClockOperator.RestoreTime(w.AddClient(world.Choose(t.rand, w.Healthy()...).Index)) {
@@ -35,7 +35,9 @@ func (t *Team) restoreTime() bool {
 // checkNotEarly checks that an event which is handed out is due: by its commit time, and by the time of its append.
 func (t *Team) checkNotEarly(g *groupModel, r *model.Record) *model.Violation {
 	w, after := t.w, millis(g.demand.after)
-	if after == 0 {
+	if g.demand.byDueTime {
+		return t.checkJobIsDue(g, r)
+	} else if after == 0 {
 		return nil
 	}
 	w.Checked("D12 early")

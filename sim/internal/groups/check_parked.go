@@ -116,6 +116,9 @@ func (t *Team) checkMissed(g *groupModel, asked uint64, missed int) *model.Viola
 			}
 		}
 	}
+	if g.demand.byDueTime { // to delete an event is to cancel its job
+		least = 0
+	}
 	if missed < least || missed > most {
 		return model.Violated("D12 counted", "group %s has missed %d events, expected %d to %d", g.Name, missed, least, most)
 	}

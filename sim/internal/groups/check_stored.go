@@ -161,9 +161,12 @@ func (t *Team) checkProgress(g *groupModel, bucket int, p *stored.Progress) *mod
 		}
 		kept[d.Ref] = true
 	}
+	if v := t.checkDueHead(g, bucket, p, kept); v != nil {
+		return v
+	}
 	w.Checked("D12 progress")
 	for _, r := range t.upTo(bucket, p.Head) {
-		if !g.wants(r) || r.Trimmed.Happened() {
+		if !g.wants(r) || r.Trimmed.Happened() || g.isBehindDueHead(r, p) {
 			continue
 		}
 		from, has := rests[r.StreamKey()]

@@ -8,7 +8,7 @@
 // event (check_stored.go), nor be trimmed too early (check_batches.go), an event is parked only for a reason
 // (check_parked.go), and an operator sees the events that workers hold or have delayed (check_pending.go). All of these
 // go by the filters that the group has had (filters.go). A paused group hands out nothing (pauses.go), and a
-// parked event holds back its stream (holds.go).
+// parked event holds back its stream (holds.go). A job comes at its due time (jobs.go, check_jobs.go).
 //
 // Package sim calls [Team.Begin] and [Team.End] around the faults, [Team.DemandProgress] in the liveness phase, and
 // [Team.Drill] among the drills. The world knows the team only as an observer.

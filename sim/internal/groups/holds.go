@@ -138,7 +138,10 @@ func (t *Team) demandReleased(g *groupModel) {
 	} else {
 		t.discardAll(g)
 	}
-	isDone := func() bool { return g.fate(second).processed || second.IsDeleted() || g.fate(second).mayBeParked() }
+	isDone := func() bool { // a worker may fail the second event, too
+		f := g.fate(second)
+		return f.processed || len(f.failures) > 0 || second.IsDeleted() || f.mayBeParked()
+	}
 	w.RunUntil(w.Sched.Now()+within, isDone)
 	if !isDone() && !w.Over() {
 		w.Violate(model.Violated("D12 held", "%s is discarded or erased, and group %s still holds %s", first.Name, g.Name,

@@ -306,7 +306,7 @@ func (t *Team) checkDeal(g *groupModel, m *world.Machine, f *coordinator.Dealing
 		for _, before := range w.Model.Streams[r.StreamKey()].Records[:r.Version] {
 			isOpen := g.mustWant(before, g.isInForce(table)) && !g.fate(before).mayBeDone() && !before.Trimmed.Happened()
 			isInLease := slices.ContainsFunc(l.events, func(h *handed) bool { return h.Record == before })
-			if isOpen && !isInLease && !t.mayBeOvertaken(g, before) {
+			if isOpen && !isInLease && g.mustPrecede(before, r) && !t.mayBeOvertaken(g, before) {
 				return model.Violated("D12 in order", "group %s hands out version %d of stream %q, and version %d is neither done "+
 					"nor before it in the reply, nor parked so that it may be overtaken", g.Name, r.Version, r.Stream, before.Version)
 			}

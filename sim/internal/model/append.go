@@ -153,7 +153,7 @@ func (ap *Append) SameContent(other *Append) bool {
 	return ap.Key == other.Key && ap.Multi == other.Multi &&
 		slices.EqualFunc(ap.Events, other.Events, func(a, b event.NewEvent) bool {
 			return a.Stream == b.Stream && a.Name == b.Name && a.ID == b.ID && a.GivenID == b.GivenID &&
-				a.Timestamp == b.Timestamp && a.GivenTime == b.GivenTime && a.Tags == b.Tags &&
+				a.Timestamp == b.Timestamp && a.GivenTime == b.GivenTime && a.Tags == b.Tags && a.Due == b.Due &&
 				bytes.Equal(a.Payload, b.Payload) && bytes.Equal(a.Metadata, b.Metadata)
 		})
 }
@@ -196,7 +196,7 @@ func (m *Model) adopt(records []*Record) *Append {
 	ap := &Append{N: -1, Key: records[0].Key, Partition: records[0].Partition}
 	for _, r := range records {
 		ap.Events = append(ap.Events, event.NewEvent{
-			ID: r.ID, Stream: r.Stream, Name: r.Name, Payload: r.Payload, Metadata: r.Metadata, Tags: r.Tags,
+			ID: r.ID, Stream: r.Stream, Name: r.Name, Payload: r.Payload, Metadata: r.Metadata, Tags: r.Tags, Due: r.Due,
 		})
 	}
 	m.noteNames(ap)

@@ -75,6 +75,8 @@ func (m *Model) checkEvent(ap *Append, i int, r *Record) *Violation {
 		return Violated("phantom", "%s event %d has metadata %q, sent was %q", ap, i, r.Metadata, want.Metadata)
 	case r.Tags != want.Tags:
 		return Violated("phantom", "%s event %d has the tags %q, sent were %q", ap, i, r.Tags.List(), want.Tags.List())
+	case r.Due != want.Due:
+		return Violated("phantom", "%s event %d is due at %d, sent was %d", ap, i, r.Due, want.Due)
 	case want.GivenID && r.ID != want.ID:
 		return Violated("phantom", "%s event %d has id %s, sent was %s", ap, i, r.ID, want.ID)
 	case r.ID == uuid.Nil && !want.GivenID:

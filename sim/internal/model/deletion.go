@@ -339,6 +339,7 @@ func (r *Record) Tombstone() *Record {
 	tombstone.Metadata = nil
 	tombstone.Payload = nil
 	tombstone.Tags = ""
+	tombstone.Due = 0
 	return &tombstone
 }
 
@@ -369,7 +370,7 @@ func (m *Model) Repeated(ap *Append) *Append {
 
 func (r *Record) hasContentOf(ev *event.NewEvent) bool {
 	return r.Name == ev.Name && string(r.Payload) == string(ev.Payload) && string(r.Metadata) == string(ev.Metadata) &&
-		r.Tags.Equal(ev.Tags) && (!ev.GivenTime || r.Timestamp == ev.Timestamp)
+		r.Tags.Equal(ev.Tags) && r.Due == ev.Due && (!ev.GivenTime || r.Timestamp == ev.Timestamp)
 }
 
 // SecretTag returns the tag that only this event has, or nil.

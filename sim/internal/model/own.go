@@ -142,6 +142,7 @@ func (r *Record) Is(ev *event.Event) bool {
 	}
 	return ev.Fate != event.Kept || r.hasContentOf(&event.NewEvent{
 		Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload, Timestamp: ev.Timestamp, GivenTime: true, Tags: ev.Tags,
+		Due: ev.Due,
 	})
 }
 

@@ -89,6 +89,7 @@ func (c *splitCheck) useHalfway(disk *vfs.Mem) *vfs.Mem {
 	c.makePromises(s)
 	if c.rand.Chance(3, 4) { // otherwise some logs may have no commit times
 		c.workHalfway(s)
+		c.leaveJobs(s)
 	}
 	s.pass(2 * actor.Second) // groups save their progress
 	c.wall = s.process.Wall()
@@ -129,6 +130,28 @@ func (c *splitCheck) workHalfway(s *sideServer) {
 	}
 }
 
+const (
+	// jobsGroup is the group of leaveJobs, whose pending jobs are due jobsWait after their append.
+	jobsGroup = "split-jobs"
+	jobsWait  = 6 * actor.Second
+)
+
+// leaveJobs leaves a group with AFTER DUE whose jobs are done, overdue and pending, in a third of the runs.
+func (c *splitCheck) leaveJobs(s *sideServer) {
+	if c.Plan.Seed%3 != 0 {
+		return
+	}
+	now := s.process.Wall()
+	s.do("EGROUP", "CREATE", jobsGroup, "PREFIX", "job-", "FROM", "0", "AFTER", "DUE", "FORCE")
+	for i := range int64(12) {
+		due := now - i + i%2*int64(jobsWait/actor.Millisecond)
+		s.do("EAPPEND", fmt.Sprintf("job-%d-%d", now, i), "Run", "DUE", strconv.FormatInt(due, 10))
+	}
+	for _, job := range FieldList(s.do("EGREAD", jobsGroup, "worker", "COUNT", "3", "BLOCK", "50"), "events") {
+		s.do("EGACK", jobsGroup, FieldText(&job, "receipt"))
+	}
+}
+
 func (c *splitCheck) compareServers(source, result *vfs.Mem) error {
 	old := c.startSideServer("the server on the source of a split", source, c.rand.Uint64(), c.wall, paused)
 	defer old.sched.Close()
@@ -147,6 +170,7 @@ func (c *splitCheck) compareServers(source, result *vfs.Mem) error {
 	for _, g := range old.do("EGROUP", "LIST").Elems {
 		name := FieldText(&g, "group")
 		hasTimers := Field64(&g, "after_ms") > 0 // compareLogs judges them by their commit times
+		hasTimers = hasTimers || FieldBool(&g, "after_due") && name != jobsGroup
 		if err := compareLines(finishGroup(split, name, hasTimers), finishGroup(old, name, hasTimers)); err != nil {
 			return fmt.Errorf("group %s: %w", name, err)
 		}
@@ -220,6 +244,9 @@ func finishGroup(s *sideServer, name string, onlyParked bool) (lines []string) {
 	}
 	if name == halfwayGroup { // the delays of other groups may end at any moment
 		finish("job before the delays")
+	}
+	if name == jobsGroup {
+		s.pass(jobsWait)
 	}
 	s.do("EGROUP", "RESUME", name)
 	s.do("EGROUP", "RETRY", name, "ALL")

@@ -385,7 +385,24 @@ func unpackEvents(page *resp3.Value, withPositions bool) ([]resp3.Value, error) 
 			return nil, fmt.Errorf("%s does not match the heads", names[i])
 		}
 	}
-	return events, nil
+	return events, unpackDueTimes(page, events)
+}
+
+// unpackDueTimes adds the due times of a packed page to its events.
+func unpackDueTimes(page *resp3.Value, events []resp3.Value) error {
+	const size = 12
+	dues, has := page.Get("dues")
+	if has && (len(dues.Str) == 0 || len(dues.Str)%size != 0) {
+		return errors.New("dues is empty, or has no whole number of records")
+	}
+	for record := range slices.Chunk(dues.Str, size) {
+		i := int(binary.LittleEndian.Uint32(record))
+		if i >= len(events) {
+			return errors.New("dues does not match the heads")
+		}
+		events[i].Elems = append(events[i].Elems, SimpleValue("due"), NumberValue(binary.LittleEndian.Uint64(record[4:])))
+	}
+	return nil
 }
 
 // In RESP2 a pushed event looks like a reply. So on a RESP2 connection with a subscription, the node refuses each

@@ -58,6 +58,9 @@ func WantEvent(req *Request, got *resp3.Value, r *model.Record) *model.Violation
 	if r.Tags != "" && FieldText(got, "event_name") != model.ErasedName {
 		fields++
 	}
+	if r.Due != 0 && FieldText(got, "event_name") != model.ErasedName {
+		fields++
+	}
 	if req.Pulled != nil && !req.Pulled.Numbered && req.Form() != PackedAlone {
 		fields++ // its position
 	}
@@ -109,6 +112,9 @@ func eventFields(r *model.Record) []field {
 			tags.Elems = append(tags.Elems, BulkValue(tag))
 		}
 		fields = append(fields, field{"tags", tags})
+	}
+	if r.Due != 0 {
+		fields = append(fields, field{"due", NumberValue(uint64(r.Due))})
 	}
 	return fields
 }
