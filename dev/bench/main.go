@@ -15,6 +15,7 @@
 //	go run ./dev/bench --rows messages --operations read,models --cluster-sizes 3,12
 //	go run ./dev/bench --rows overload --overloads pipelines,cold --nodes 3
 //	go run ./dev/bench --rows age --age-sizes 20000,2000000 --rounds 3
+//	go run ./dev/bench --rows jobs --jobs 1000000
 //	go run ./dev/bench readme
 //
 // The command readme measures nothing: it copies the main figures of performance.md into README.md.
@@ -60,6 +61,7 @@ var tables = []table{
 	{ageRows, (*bench).ageTable, true},
 	{"pack", (*bench).packTable, false},
 	{"move", (*bench).moveTable, false},
+	{"jobs", (*bench).jobTable, false},
 	{"archive-size", withArchive((*archiving).size), false},
 	{"archive-loss", withArchive((*archiving).loss), false},
 	{"archive-latency", withArchive((*archiving).delay), false},

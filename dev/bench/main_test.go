@@ -87,6 +87,20 @@ func TestRun_Move(t *testing.T) {
 	wantRows(t, stdout, "MiB a second | N")
 }
 
+func TestRun_Jobs(t *testing.T) {
+	slowtest.Long(t)
+	if runtime.GOOS != "linux" {
+		t.Skip("the table reads the memory of a process, and evicts its files")
+	}
+	status, stdout, stderr := runBench(t, "--rows", "jobs", "--dir", t.TempDir(), "--jobs", "4000", "--rounds", "1",
+		"--postgres", "none")
+	if status != 0 {
+		t.Fatalf("status %d, errors\n%s", status, stderr)
+	}
+	wantRows(t, stdout, "the same after a restart | N | without: N", "ms late: median / p99 / most | N / N / N",
+		"jobs a second in one packed bucket, cold caches | N | a plain group: N | N")
+}
+
 func TestRun_ServerDoesNotStart(t *testing.T) {
 	status, _, stderr := runBench(t, "--sierradb", filepath.Join(t.TempDir(), "missing"), "--redis", "none")
 	if status != 1 || !strings.Contains(stderr, "--sierradb: ") {

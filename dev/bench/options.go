@@ -41,6 +41,7 @@ type options struct {
 	ageStores       string
 	packStreams     int
 	moveBytes       int64
+	jobs            int
 	archiveEvents   int
 	archiveInterval time.Duration
 
@@ -85,6 +86,7 @@ func (o *options) flags() *pflag.FlagSet {
 	f.StringVar(&o.ageStores, "age-stores", "", "directory that keeps the prepared stores of age for later runs")
 	f.IntVar(&o.packStreams, "pack-streams", 15_000, "streams of pack and archive-size, 20 events and 25 kB of disk each")
 	f.Int64Var(&o.moveBytes, "move-bytes", 1<<30, "size of the store of move")
+	f.IntVar(&o.jobs, "jobs", 10_000_000, "pending jobs of the table jobs; a tenth as many more become due")
 	f.IntVar(&o.archiveEvents, "archive-events", 20_000_000, "events of archive-restore, 800 bytes of disk each")
 	f.DurationVar(&o.archiveInterval, "archive-interval", 5*time.Second, "backup.interval_ms of the archive")
 	return f
@@ -189,6 +191,8 @@ func (o *options) checkSizes() error {
 		return fmt.Errorf("--pack-streams %d: expected at least 1", o.packStreams)
 	case o.moveBytes < 1:
 		return fmt.Errorf("--move-bytes %d: expected at least 1", o.moveBytes)
+	case o.jobs < 1 || o.jobs%jobUnit != 0:
+		return fmt.Errorf("--jobs %d: expected a multiple of %d", o.jobs, jobUnit)
 	case !isStore(o.archiveEvents):
 		return fmt.Errorf("--archive-events %d: expected %d to %d", o.archiveEvents, storeMin, storeMax)
 	case o.archiveInterval < 100*time.Millisecond || o.archiveInterval > stallMax/2:
