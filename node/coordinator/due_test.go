@@ -53,12 +53,6 @@ func (r *rig) appendDue(stream, name string, due int64) event.Sequence {
 	return a.First
 }
 
-func (r *rig) appendRecord(record deletion.Record) {
-	a := &event.Append{Transaction: record.Transaction(1)}
-	a.Transaction.Events[0].ID = event.NewTransactionID(r.env.Rand)
-	r.tell(replica.ID(0), event.AppendRequest, a)
-}
-
 // await asks, and lets time pass until the answer has come.
 func (r *rig) await(a wire.GroupAsk) wire.GroupAnswer {
 	req := r.ask(a)
@@ -88,6 +82,34 @@ func TestDue_UndatedEventFollowsOverdueOnes(t *testing.T) {
 	r.deal(overdue, undated)
 }
 
+// The answer to the scan lacks the second job, but moves the due head past it.
+func TestDue_JobArrivesDuringAScan(t *testing.T) {
+	r := newDueRig(t)
+	now := r.env.Wall
+	first := r.appendDue("t1", "e", now+1000)
+	release := r.hold(func(m actor.Tell) bool {
+		l, ok := m.Ev.Body.(*replica.Lookup)
+		return ok && l.Kind == replica.ScanDue && m.Ev.Kind == replica.LookupReply
+	})
+	r.pass(actor.Second + tickEvery)
+	second := r.appendDue("t1", "e", now+500)
+	r.pass(tickEvery)
+	release()
+	r.pass(tickEvery)
+	r.deal(first, second)
+}
+
+func TestDue_GoesByTheTimeOfItsBucket(t *testing.T) {
+	r := newDueRig(t)
+	r.gateway.editTime = func(t *replica.Time) { t.Earliest -= 2000 } // the leader's clock is ahead of the others
+	r.pass(tickEvery)
+	job := r.appendDue("t1", "e", r.env.Wall)
+	r.pass(actor.Second)
+	r.deal()
+	r.pass(actor.Second + tickEvery)
+	r.deal(job)
+}
+
 func TestDue_PendingEventsTakeNoMemory(t *testing.T) {
 	r := newDueRig(t)
 	for i := range 100 {
@@ -113,7 +135,7 @@ func TestDue_StateAnnouncesOnlyItsOwnJobs(t *testing.T) {
 	r.appendDue("elsewhere", "e", now+2000)
 	cancelled := r.appendDue("t1", "e", now+3000)
 	r.appendDue("t1", "e", now+4000)
-	r.appendRecord(deletion.Record{Kind: deletion.Erase, Event: deletion.Numbered{Sequence: cancelled}})
+	r.record(deletion.Record{Kind: deletion.Erase, Event: deletion.Numbered{Sequence: cancelled}})
 	if s := r.state(); s.Lag != 0 || s.Due != 4000 {
 		t.Errorf("before the job is due: %+v", s)
 	}
@@ -230,7 +252,7 @@ func (r *dueRun) step() {
 		r.env.Wall += []int64{3000, 2 * hourMillis, 72 * hourMillis}[r.random.IntN(3)] * int64(1-2*r.random.IntN(2))
 		r.passTicks(2)
 	default:
-		r.appendRecord(deletion.Record{Kind: deletion.Rewind})
+		r.record(deletion.Record{Kind: deletion.Rewind})
 	}
 }
 
