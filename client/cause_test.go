@@ -47,7 +47,7 @@ func TestWork_TakesTheErrorOfACallThatOutlastsItsHandler(t *testing.T) {
 		}()
 		return nil
 	}
-	w := &working{Worker: &Worker{Group: "g", Handle: handle}, c: db}
+	w := &working{Worker: Worker{Group: "g", Handle: handle}, c: db}
 	if err := w.call(t.Context(), Job{}); !errors.Is(err, noFunds) {
 		t.Errorf("got %v, want the error of the call", err)
 	}

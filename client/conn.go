@@ -32,6 +32,7 @@ type conn struct {
 
 	credits chan struct{} // one element for each command without a reply
 	load    atomic.Int64  // number of commands without a reply
+	leases  atomic.Int64  // number of jobs that it has read, and that a worker still has: see holdOpen
 	retired atomic.Bool   // no more commands come: see retire
 	pooled  atomic.Bool   // its failures make the client leave the node
 

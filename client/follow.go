@@ -62,7 +62,6 @@ func (c *Client) askerOf(own pool) (ask asker, done func()) {
 		return v, err
 	}
 	return ask, func() {
-		own.slots[0].endLeases()
 		if n := own.slots[0].current.Load(); n != nil {
 			n.close(ErrClosed)
 		}

@@ -6,97 +6,66 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 )
 
+// This file runs the handlers of a worker, and keeps the leases of its jobs.
+
 const (
-	// ackEvery is how long acknowledgements are gathered while a worker has further events.
-	ackEvery = 100 * time.Millisecond
 	// renewEvery is how often leases are extended, unless that is more than a third of the group's Timeout.
 	renewEvery = time.Second
-	// slowAfter is the time at one event after which the next extension releases the events that wait.
-	slowAfter = time.Second
+	// waitMax is the time after which the next extension releases a job that has not begun.
+	waitMax = time.Second
+	// lateRenewalsMax is after how many extensions a job begins although each answer was out of date when it came.
+	lateRenewalsMax = 3
 )
 
-// working is a Worker at work.
-type working struct {
-	*Worker
-	c          *Client
-	ctx        context.Context
-	ask, aside asker        // the second is for extensions, which must not wait behind an acknowledgement
-	timeout    atomic.Int64 // of the group, in nanoseconds; 0 until a node has told it
+// errHandlerExit is the failure of a handler that has neither returned nor panicked.
+var errHandlerExit = invalidArg("the handler has called runtime.Goexit: return an error instead")
+
+// startJobs starts the oldest jobs whose streams are free, as far as there are free slots.
+func (w *working) startJobs() {
+	if w.isolates && (w.busyHandlers() > 0 || len(w.done)+len(w.unwanted) > 0) {
+		return // a crash would also cost the jobs a try that are finished but not acknowledged
+	}
+	for len(w.running) < w.Concurrency && w.stop.Err() == nil {
+		i := slices.IndexFunc(w.waiting, func(j *heldJob) bool { return j.stream.running == nil })
+		if i < 0 {
+			return
+		}
+		j := w.waiting[i]
+		if w.isInDoubt(j) {
+			w.renew()
+			return
+		}
+		w.waiting = slices.Delete(w.waiting, i, i+1)
+		w.start(j)
+	}
 }
 
-// batch is the events of one reply. A goroutine extends their leases until the worker is through with all of them.
-type batch struct {
-	*working
-	jobs []Job
-
-	mu       sync.Mutex      // guards the fields below
-	lost     map[string]bool // receipts whose leases have ended, or that the worker has given up
-	renewed  time.Time
-	running  int       // index of the job that the handler has got last
-	began    time.Time // when that was; zero once it has returned
-	done     []string  // receipts that are not acknowledged yet
-	unwanted []string  // receipts that are not released yet
-
-	interrupt context.CancelCauseFunc // ends the context of the handler; nil once it has returned
-	expiry    *time.Timer             // calls watch when the lease runs out
+// isInDoubt reports whether the lease of a job may be about to end, as after a pause of the program.
+func (w *working) isInDoubt(j *heldJob) bool {
+	return time.Since(j.renewed) >= w.timeout*2/3 && j.lateRenewals < lateRenewalsMax
 }
 
-// handle works through the events of one reply. Once stop has ended, it releases those that it has not started.
-func (w *working) handle(stop context.Context, jobs []Job) error {
-	if len(jobs) == 0 {
-		return nil
-	}
-	b := &batch{working: w, jobs: jobs, lost: make(map[string]bool), renewed: time.Now()}
-	if err := b.confirm(); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithCancel(w.ctx)
-	var keeping sync.WaitGroup
-	defer keeping.Wait()
-	defer cancel()
-	keeping.Go(func() { b.keepAlive(ctx) })
-	acked := time.Now()
-	for i := range jobs {
-		j := &jobs[i]
-		if err := b.confirm(); err != nil {
-			return err
-		}
-		if stop.Err() != nil {
-			b.giveUpFrom(i)
-			break
-		}
-		leased, has := b.begin(i)
-		if !has {
-			continue
-		}
-		var err error
-		why := w.call(leased, *j)
-		if w.pauseIfAsked(why) { // before the release, or another worker would take the job
-			b.giveUpFrom(i)
-			b.end(j, false)
-			break
-		}
-		b.end(j, why == nil)
-		if why != nil {
-			// "context canceled" would explain nothing.
-			if leased.Err() != nil && !errors.Is(why, ErrLeaseLost) && laterOf(why) == nil {
-				why = fmt.Errorf("%w: %w", ErrLeaseLost, why)
-			}
-			err = w.giveBack(j, why)
-		} else if time.Since(acked) >= ackEvery {
-			err, acked = b.ack(w.ctx, w.ask), time.Now()
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return b.settle(w.ctx, w.ask)
+func (w *working) start(j *heldJob) {
+	j.stream.waiting--
+	j.stream.running = j
+	w.running[j] = struct{}{}
+	// The context outlasts the handler, which may have passed it on.
+	leased, interrupt := context.WithCancelCause(w.ctx)
+	j.began, j.interrupt = time.Now(), interrupt
+	// An extension may wait for a node for much longer than the lease lasts.
+	j.expiry = time.AfterFunc(w.leaseLeft(j), func() { interrupt(ErrLeaseLost) })
+	w.underWay++
+	go func() {
+		why := errHandlerExit
+		defer func() { w.results <- func() { w.handled(leased, j, why) } }()
+		why = w.call(leased, j.Job)
+	}()
 }
+
+func (w *working) leaseLeft(j *heldJob) time.Duration { return w.timeout - time.Since(j.renewed) }
 
 // call runs the handler in its span, and turns a panic into an error.
 func (w *working) call(ctx context.Context, j Job) (err error) {
@@ -122,182 +91,119 @@ func (w *working) call(ctx context.Context, j Job) (err error) {
 	return origin.awaitCalls()
 }
 
-// confirm renews the leases if they may be about to end, as after a pause of the program. An answer that has taken
-// long may be out of date itself.
-func (b *batch) confirm() error {
-	for range 3 {
-		b.mu.Lock()
-		isSure := time.Since(b.renewed) < time.Duration(b.timeout.Load())*2/3
-		b.mu.Unlock()
-		if isSure {
-			break
-		}
-		if err := b.renew(b.ctx, b.ask); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// begin says whether the worker still has a job, and returns the context for its handler. That outlasts the
-// handler, which may have passed it on.
-func (b *batch) begin(i int) (leased context.Context, has bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.lost[b.jobs[i].Receipt] {
-		return nil, false
-	}
-	b.running, b.began = i, time.Now()
-	leased, b.interrupt = context.WithCancelCause(b.ctx)
-	b.watch()
-	return leased, true
-}
-
-// watch interrupts the handler if its lease has ended, and else looks again when it will have: an extension may wait
-// for a node much longer. Its caller holds mu.
-func (b *batch) watch() {
-	if b.expiry != nil {
-		b.expiry.Stop()
-	}
-	switch left := time.Duration(b.timeout.Load()) - time.Since(b.renewed); {
-	case b.interrupt == nil:
-	case left <= 0 || b.lost[b.jobs[b.running].Receipt]:
-		b.interrupt(ErrLeaseLost)
-	default:
-		b.expiry = time.AfterFunc(left, func() {
-			b.mu.Lock()
-			defer b.mu.Unlock()
-			b.watch()
-		})
-	}
-}
-
-func (b *batch) end(j *Job, isDone bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.began, b.interrupt = time.Time{}, nil
-	b.watch()
-	if isDone {
-		b.done = append(b.done, j.Receipt)
+// handled takes the result of a handler. A job that is not done keeps its slot until the group knows that.
+func (w *working) handled(leased context.Context, j *heldJob, why error) {
+	j.expiry.Stop()
+	j.interrupt = nil
+	w.noteJobTime(time.Since(j.began))
+	if why == nil {
+		w.done = append(w.done, j)
+		w.vacate(j)
 		return
 	}
-	for _, other := range b.jobs[b.running+1:] { // the later events of a stream go back with the one that is not done
-		if other.Stream == j.Stream && other.PartitionKey == j.PartitionKey {
-			b.lost[other.Receipt] = true
+	if leased.Err() != nil && !errors.Is(why, ErrLeaseLost) && laterOf(why) == nil {
+		why = fmt.Errorf("%w: %w", ErrLeaseLost, why) // "context canceled" would explain nothing
+	}
+	w.spawn(func() func() {
+		if w.pauseIfAsked(why) { // before the release, or another worker would take the job
+			return func() {
+				w.giveUp(anyJob)
+				w.unwanted = append(w.unwanted, j)
+				w.vacate(j)
+			}
+		}
+		err := w.giveBack(&j.Job, why)
+		return func() {
+			// The later events of the lease have gone back with this one. A redelivery may be waiting already.
+			letGoOf(w.takeWaiting(func(other *heldJob) bool { return other.stream == j.stream && other.reply == j.reply }))
+			w.vacate(j)
+			j.reply.letGo()
+			w.noteError(err)
+		}
+	})
+}
+
+// keepAlive gives up the jobs whose handlers are overdue, and extends the other leases.
+func (w *working) keepAlive() {
+	for j := range w.running {
+		if j.interrupt != nil && !j.isOverdue && time.Since(j.began) >= cmp.Or(w.MaxLease, 10*time.Minute) {
+			w.c.log().Warn("the handler takes longer than MaxLease: its event will go to another worker", "group", w.Group)
+			j.isOverdue = true
+			w.giveUp(anyJob)
 		}
 	}
+	w.wasRefused = false
+	w.renew()
+	w.scheduleRenewal()
 }
 
-// keepAlive extends the leases until ctx ends, or the handler is overdue. Its errors don't count: see confirm.
-func (b *batch) keepAlive(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(min(renewEvery, time.Duration(b.timeout.Load())/3)):
-		}
-		if b.giveUpAfter(cmp.Or(b.MaxLease, 10*time.Minute)) {
-			b.c.log().Warn("the handler takes longer than MaxLease: its event will go to another worker", "group", b.Group)
-			_ = b.settle(ctx, b.aside)
-			return
-		}
-		if b.renew(ctx, b.aside) == nil {
-			b.giveUpAfter(slowAfter)
-			_ = b.settle(ctx, b.aside)
-		}
+func (w *working) scheduleRenewal() {
+	if w.heldCount() > 0 {
+		w.renewal.Reset(min(renewEvery, cmp.Or(w.timeout/3, renewEvery)))
 	}
 }
 
-// giveUpAfter takes the jobs that wait from the worker, if the handler has been at its job for so long.
-func (b *batch) giveUpAfter(limit time.Duration) (hasTaken bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.began.IsZero() || time.Since(b.began) < limit {
-		return false
+// renew extends the leases, unless that is under way.
+func (w *working) renew() {
+	if w.cancelRenewal != nil {
+		return
 	}
-	b.giveUp(b.jobs[b.running+1:])
-	return true
-}
-
-// giveUpFrom takes the job with an index from the worker, and all later ones.
-func (b *batch) giveUpFrom(i int) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.giveUp(b.jobs[i:])
-}
-
-// giveUp leaves jobs to the next settle, which releases them. Its caller holds mu.
-func (b *batch) giveUp(jobs []Job) {
-	for _, receipt := range receiptsOf(jobs) {
-		if !b.lost[receipt] {
-			b.lost[receipt] = true
-			b.unwanted = append(b.unwanted, receipt)
+	jobs := slices.Concat(w.done, w.unwanted, w.waiting)
+	for j := range w.running {
+		if !j.isOverdue {
+			jobs = append(jobs, j)
 		}
 	}
+	if len(jobs) == 0 {
+		return
+	}
+	ask := w.aside
+	if len(jobs) == len(w.waiting) { // no acknowledgement is in the way, so a quick worker needs only one connection
+		ask = w.ask
+	}
+	ctx, cancel := context.WithCancel(w.ctx)
+	w.cancelRenewal = cancel
+	sent, cmd := time.Now(), w.about("EGEXTEND", jobs)
+	w.spawn(func() func() {
+		v, err := ask(ctx, cmd)
+		r := fieldReader{v: v, err: err}
+		timeout := time.Duration(r.count("timeout_ms")) * time.Millisecond
+		kept := make(map[string]bool)
+		for _, receipt := range r.get("receipts").Elems {
+			kept[receipt.Text()] = true
+		}
+		return func() {
+			if r.err == nil {
+				w.timeout = timeout
+				w.renewed(jobs, kept, sent)
+			} else if ctx.Err() == nil && slices.ContainsFunc(w.waiting, w.isInDoubt) {
+				w.noteError(r.err)
+			}
+			cancel()
+			w.cancelRenewal = nil
+		}
+	})
 }
 
-// settle acknowledges what is done, and releases what the worker will not start.
-func (b *batch) settle(ctx context.Context, ask asker) error {
-	if err := b.ack(ctx, ask); err != nil {
-		return err
+// renewed notes which leases last, and releases the jobs that have waited for too long.
+func (w *working) renewed(jobs []*heldJob, kept map[string]bool, sent time.Time) {
+	for _, j := range jobs {
+		if !kept[j.Receipt] {
+			j.lose()
+			continue
+		}
+		j.renewed = sent
+		if w.isInDoubt(j) {
+			j.lateRenewals++
+		}
+		if j.interrupt != nil {
+			j.expiry.Reset(w.leaseLeft(j))
+		}
 	}
-	return b.tell(ctx, ask, "EGRELEASE", &b.unwanted)
-}
-
-func (b *batch) ack(ctx context.Context, ask asker) error { return b.tell(ctx, ask, "EGACK", &b.done) }
-
-// tell sends a command about the receipts in a list of the batch, and removes them from the list if it succeeds.
-func (b *batch) tell(ctx context.Context, ask asker, name string, list *[]string) error {
-	b.mu.Lock()
-	told := slices.Clone(*list)
-	b.mu.Unlock()
-	if len(told) == 0 {
-		return nil
+	letGoOf(w.takeWaiting(func(j *heldJob) bool { return j.isLost }))
+	w.startJobs() // first, or no job would ever begin if an extension takes longer than waitMax
+	if len(w.running) > 0 {
+		w.giveUp(func(j *heldJob) bool { return time.Since(j.reply.arrived) >= waitMax })
 	}
-	if _, err := ask(ctx, b.about(name, told)); err != nil {
-		return err
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if last := slices.Index(*list, told[len(told)-1]); last >= 0 { // else the other goroutine was faster
-		*list = (*list)[last+1:]
-	}
-	return nil
-}
-
-// renew extends the leases, and notes which ones have ended.
-func (b *batch) renew(ctx context.Context, ask asker) error {
-	sent, receipts := time.Now(), receiptsOf(b.jobs)
-	v, err := ask(ctx, b.about("EGEXTEND", receipts))
-	r := fieldReader{v: v, err: err}
-	timeout := time.Duration(r.count("timeout_ms")) * time.Millisecond
-	held := make(map[string]bool)
-	for _, receipt := range r.get("receipts").Elems {
-		held[receipt.Text()] = true
-	}
-	if r.err != nil {
-		return r.err
-	}
-	b.timeout.Store(int64(timeout))
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, receipt := range receipts {
-		b.lost[receipt] = b.lost[receipt] || !held[receipt]
-	}
-	if sent.After(b.renewed) {
-		b.renewed = sent
-	}
-	b.watch()
-	return nil
-}
-
-func (w *working) about(name string, receipts []string) *command {
-	return newCommand(append([]string{name, w.Group}, receipts...)...)
-}
-
-func receiptsOf(jobs []Job) (receipts []string) {
-	for i := range jobs {
-		receipts = append(receipts, jobs[i].Receipt)
-	}
-	return receipts
+	w.scheduleRenewal()
 }

@@ -20,6 +20,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/google/uuid"
+
 	"sierradb/commands/resp3"
 )
 
@@ -27,6 +29,8 @@ import (
 type workerCase struct {
 	Name, Streams string
 	Tries, Delay  int
+	Concurrency   int
+	Together      []int
 	MaxLease      int `json:"max_lease"`
 	Slow          *int
 	Fails, Loses  []int
@@ -61,6 +65,57 @@ type playedNode struct {
 	isSlow  bool          // the handler has come to its slow event
 	heard   chan struct{} // has a value once the handler may go on
 	acking  chan struct{} // of an EGACK that waits for an EGEXTEND
+
+	worker   *working
+	hasDealt bool
+	running  map[string]bool // by stream
+	together sync.WaitGroup
+}
+
+// jobFrame is the form of a job with an id, a number, a stream and its tries.
+const jobFrame = "%%13\r\n+event_id\r\n+%[1]s\r\n+partition_key\r\n+%[1]s\r\n+transaction_id\r\n+%[1]s\r\n" +
+	"+partition_id\r\n:0\r\n+partition_sequence\r\n:%[2]d\r\n+stream_version\r\n:%[2]d\r\n+receipt\r\n+%[2]d\r\n" +
+	"+timestamp\r\n:1000\r\n+stream_id\r\n+%[3]c\r\n+event_name\r\n+N\r\n+metadata\r\n+\r\n+payload\r\n+\r\n" +
+	"+tries\r\n:%[4]d\r\n"
+
+// read deals all events in its first reply. It stops the worker once that has nothing left to do.
+func (n *playedNode) read(ctx context.Context, cmd *command) (Value, error) {
+	if !bytes.Contains(cmd.appendTo(nil), []byte("EGREAD")) {
+		return n.ask(ctx, cmd)
+	}
+	var events []string
+	if n.hasDealt {
+		time.Sleep(time.Minute) // in virtual time
+		n.worker.end()
+	} else {
+		for i, stream := range n.Streams {
+			events = append(events, fmt.Sprintf(jobFrame, uuid.Nil, i, stream, cmp.Or(n.Tries, 1)))
+		}
+	}
+	n.hasDealt = true
+	v, _, err := resp3.Parse(fmt.Appendf(nil, "%%1\r\n+events\r\n*%d\r\n%s", len(events), strings.Join(events, "")))
+	return v, err
+}
+
+// begin notes that the handler of a job has begun, and panics if it must not.
+func (n *playedNode) begin(j Job, isSlow bool) (end func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	i := int(j.Version)
+	isLater := func(other int) bool { return other > i && n.Streams[other] == n.Streams[i] }
+	if n.running[j.Stream] || len(n.running) == max(n.Concurrency, 1) || slices.ContainsFunc(n.got.Handled, isLater) {
+		panic("the job must not begin")
+	}
+	n.running[j.Stream] = true
+	n.got.Handled, n.isSlow = append(n.got.Handled, i), n.isSlow || isSlow
+	if n.Concurrency > 1 {
+		slices.Sort(n.got.Handled)
+	}
+	return func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		delete(n.running, j.Stream)
+	}
 }
 
 func (n *playedNode) ask(ctx context.Context, cmd *command) (Value, error) {
@@ -151,9 +206,11 @@ func (n *playedNode) fail(i int, more []Value) error {
 func (n *playedNode) handle(ctx context.Context, j Job) error {
 	i := int(j.Version)
 	slow := n.Slow != nil && *n.Slow == i
-	n.mu.Lock()
-	n.got.Handled, n.isSlow = append(n.got.Handled, i), n.isSlow || slow
-	n.mu.Unlock()
+	defer n.begin(j, slow)()
+	if slices.Contains(n.Together, i) {
+		n.together.Done()
+		n.together.Wait()
+	}
 	if slow && n.Told != nil {
 		<-ctx.Done()
 	} else if slow {
@@ -201,20 +258,17 @@ func TestWorkerCases(t *testing.T) {
 
 func (c workerCase) run(t *testing.T) {
 	c.Error = cmp.Or(c.Error, "secret")
-	n := &playedNode{workerCase: c, heard: make(chan struct{}, 1)}
-	var jobs []Job
-	for i, stream := range c.Streams {
-		e := Event{Stream: string(stream), Version: uint64(i)}
-		jobs = append(jobs, Job{Event: e, Tries: cmp.Or(c.Tries, 1), Receipt: strconv.Itoa(i)})
-	}
-	w := &Worker{
-		Group: "g", Handle: n.handle, Delay: time.Duration(c.Delay) * time.Millisecond,
+	n := &playedNode{workerCase: c, heard: make(chan struct{}, 1), running: make(map[string]bool)}
+	n.together.Add(len(c.Together))
+	w := Worker{
+		Group: "g", Handle: n.handle, Concurrency: c.Concurrency, Delay: time.Duration(c.Delay) * time.Millisecond,
 		MaxLease: time.Duration(c.MaxLease) * time.Millisecond,
 	}
 	var log strings.Builder
 	db := &Client{shared: &shared{givenLog: slog.New(slog.NewTextHandler(&log, nil))}}
 	db.o.LogErrorTexts = c.LogErrorTexts
-	err := (&working{Worker: w, c: db, ctx: t.Context(), ask: n.ask, aside: n.ask}).handle(t.Context(), jobs)
+	n.worker = newWorking(db, w, new(slot), n.read, n.ask)
+	err := n.worker.run(t.Context())
 	if warnings := strings.Count(log.String(), " reason="); warnings > 1 || (warnings == 1) != c.PauseFails {
 		t.Errorf("the worker has logged %d warnings: %s", warnings, &log)
 	}

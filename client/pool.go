@@ -24,8 +24,7 @@ type slot struct {
 	backoff backoff
 	retryAt time.Time // after dialErr, don't dial before
 	// keeps says that the connections are those of a worker, and so must never be idle.
-	keeps   bool
-	leasing *conn // has read the worker's events; it stays open if it is replaced, because their leases end with it
+	keeps bool
 }
 
 func newPool(c *Client, n int) pool {
@@ -138,7 +137,7 @@ func (s *slot) get(ctx context.Context, p *pool) (*conn, error) {
 	if s.dialErr != nil && time.Now().Before(s.retryAt) {
 		return nil, s.dialErr
 	}
-	if old := s.current.Swap(nil); old != nil && old != s.leasing {
+	if old := s.current.Swap(nil); old != nil && old.leases.Load() == 0 {
 		old.retire() // before the dial, since the node may have no room for both
 	}
 	n, err := c.dial(ctx, nil, p)
@@ -167,14 +166,19 @@ func (s *slot) get(ctx context.Context, p *pool) (*conn, error) {
 	return n, nil
 }
 
-// beginLeases keeps the connection of the last command open until endLeases. Nobody may use the slot in either call.
-func (s *slot) beginLeases() { s.leasing = s.current.Load() }
-
-func (s *slot) endLeases() {
-	if s.leasing != nil && s.leasing != s.current.Load() {
-		s.leasing.close(ErrClosed)
+// holdOpen keeps the connection of the last command open even if it is replaced, because the leases of the jobs that
+// it has read end with it. Call letGo once for each of these jobs. Nobody may use the slot during holdOpen.
+func (s *slot) holdOpen(jobs int) (letGo func()) {
+	n := s.current.Load()
+	if n == nil {
+		return func() {}
 	}
-	s.leasing = nil
+	n.leases.Add(int64(jobs))
+	return func() {
+		if n.leases.Add(-1) == 0 && n != s.current.Load() {
+			n.close(ErrClosed)
+		}
+	}
 }
 
 // alive returns the slot's connection, or nil if it is lost, retired or leads to a node that was left.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -41,8 +40,10 @@ type Worker struct {
 	// [Later] and [Client.Once]. The context ends with [ErrLeaseLost].
 	Handle func(context.Context, Job) error
 	Name   string // what EGROUP STATE shows; the host and the process
-	// Count is how many events it takes at once; 10. If Handle takes more than a second for one of them, the worker
-	// returns those that it has not started.
+	// Concurrency is how many calls of Handle may run at once, each for another stream; 1, and at most 1,000.
+	Concurrency int
+	// Count limits how many events the worker takes with one request. It needs no setting: the worker takes what it can
+	// start at once or within about 0.1 s, and returns the events that have waited for a second.
 	Count int
 	// Delay is the pause before the second try. It doubles with each further one, up to 64 times as long. By default the
 	// pauses are 1 s, 10 s, 100 s and then 10 minutes, so that five tries outlast an outage of 11 minutes.
@@ -58,22 +59,25 @@ type Worker struct {
 	IDsOf string
 }
 
-// workWait is how long one request waits for events, in milliseconds: less than the client waits for a silent node.
-const workWait = 1000
+// concurrencyMax is the limit of Worker.Concurrency.
+const concurrencyMax = 1000
 
-// workWaitUntilEnd is the same for a worker that then asks whether the group has ended.
-const workWaitUntilEnd = 100
-
-// Work handles events of a group, one after the other, until ctx ends, the client is closed, or there is an error that
-// waiting cannot cure. Call it from as many goroutines and programs as shall share the work. The events of a stream
-// come in order and to one worker at a time, and each at least once.
+// Work handles events of a group until ctx ends, the client is closed, or there is an error that waiting cannot cure.
+// Call it from as many programs as shall share the work. The events of a stream come in order and to one Handle at a
+// time, and each at least once. An event that may have crashed a worker, or has its last try, is handled alone.
 //
-// When ctx ends, a running Handle finishes, because its context does not end with ctx. The worker starts no further
+// When ctx ends, each running Handle finishes, because its context does not end with ctx. The worker starts no further
 // event, and returns the others to the group. That stop costs no event a try, while [Client.Close] counts as a failure
-// of the events that the worker has.
+// of the events that the worker has. Work returns only when no Handle is running.
 func (c *Client) Work(ctx context.Context, w Worker) error {
 	if w.Handle == nil {
 		return &Error{Code: "INVALIDARG", Text: "the Worker has no Handle: set the function that handles an event"}
+	}
+	if w.Concurrency < 0 || w.Concurrency > concurrencyMax {
+		return invalidArg("Worker.Concurrency must be from 1 to %d, got %d", concurrencyMax, w.Concurrency)
+	}
+	if w.Count < 0 {
+		return invalidArg("Worker.Count must not be negative, got %d", w.Count)
 	}
 	mistake := cmp.Or(missingUnit("Worker.Delay", w.Delay), missingUnit("Worker.MaxLease", w.MaxLease))
 	if err := c.suspect(mistake); err != nil {
@@ -89,46 +93,13 @@ func (c *Client) Work(ctx context.Context, w Worker) error {
 	c.checkCases(ctx, &w)
 	own := newPool(c, 1) // the node takes the events back as soon as the connection closes that has read them
 	own.slots[0].keeps = true
-	ask, done := c.askerOf(own)
+	read, done := c.askerOf(own)
 	defer done()
-	second := newPool(c, 1) // it connects when a batch first takes long
+	second := newPool(c, 1) // it connects at its first command
 	second.fallback = &own
 	aside, doneAside := c.askerOf(second)
 	defer doneAside()
-	wait := uint64(workWait)
-	if w.UntilEnd {
-		wait = workWaitUntilEnd
-	}
-	read := newCommand("EGREAD", w.Group, w.Name, "COUNT", strconv.Itoa(cmp.Or(w.Count, 10)), "BLOCK").number(wait)
-	// A reply that is under way when ctx ends may have events, which a closed connection would fail.
-	reading, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(2*workWait*time.Millisecond, cancel) })()
-	at := &working{Worker: &w, c: c, ctx: context.WithoutCancel(ctx), ask: ask, aside: aside}
-	for ctx.Err() == nil {
-		own.slots[0].endLeases()
-		v, err := ask(reading, read)
-		r := fieldReader{v: v, err: err}
-		jobs := r.jobs()
-		if err = r.err; err == nil {
-			own.slots[0].beginLeases()
-			err = at.handle(ctx, jobs)
-		}
-		switch {
-		case ctx.Err() != nil:
-		case err == nil && w.UntilEnd && len(jobs) == 0:
-			if s, err := c.GroupState(ctx, w.Group); err != nil || s.Lag == 0 && s.Delayed == 0 && s.Due == 0 {
-				return err
-			}
-		case err != nil && (w.UntilEnd || !c.reached.Load() || !retryRead.allows(err, true)):
-			return err
-		case err != nil:
-			if err := c.wait(ctx, c.o.Retry.Max); err != nil {
-				return err
-			}
-		}
-	}
-	return context.Cause(ctx)
+	return newWorking(c, w, &own.slots[0], read, aside).run(ctx)
 }
 
 // checkCases only warns, because the workers with a new case are deployed before the filter is changed.
