@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -81,7 +82,7 @@ func startApplication(c *cluster) *application {
 	a.serve("pages", a.pager())
 	for i := range 2 {
 		a.serve(fmt.Sprint("model", i), a.live.project)
-		a.serve(fmt.Sprint("worker", i), sendMails)
+		a.serve(fmt.Sprint("worker", i), a.sendMails)
 	}
 	return a
 }
@@ -219,10 +220,29 @@ func (a *application) pager() service {
 }
 
 // sendMails appends exactly one event for each order.
-func sendMails(ctx context.Context, db *client.Client) error {
+func (a *application) sendMails(ctx context.Context, db *client.Client) error {
+	concurrency := anyOf(1, 1, 2, 4, 50)
+	var running sync.Map // by stream
+	var count atomic.Int32
+	defer func() {
+		if n := count.Load(); n > 0 {
+			a.Errorf("a worker has ended while %d handlers are running", n)
+		}
+	}()
 	send := func(ctx context.Context, j client.Job) error {
+		other, isTaken := running.LoadOrStore(j.Stream, j.Version)
+		defer running.Delete(j.Stream)
+		n := count.Add(1)
+		defer count.Add(-1)
+		if isTaken {
+			a.Errorf("a worker handles the versions %d and %d of %s at once", other, j.Version, j.Stream)
+		}
+		if int(n) > concurrency {
+			a.Errorf("a worker with %d slots runs %d handlers", concurrency, n)
+		}
+		time.Sleep(anyOf(0, 0, 0, rand.N(300*time.Millisecond)))
 		_, err := db.Once(j).Commit(ctx, client.NewEvent{Stream: "mail-" + j.Stream, Name: "Sent", Payload: j.ID[:]})
 		return err
 	}
-	return db.Work(ctx, client.Worker{Group: "mail", Delay: 100 * time.Millisecond, Handle: send})
+	return db.Work(ctx, client.Worker{Group: "mail", Concurrency: concurrency, Delay: 100 * time.Millisecond, Handle: send})
 }
