@@ -19,20 +19,21 @@ var EGroup = Module{
 		Usage: "CREATE <group> " + usageFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] [REFILTER] " +
 			"[AFTER <delay>|DUE [FORCE]] [TIMEOUT <milliseconds>] [TRIES <tries>] [ONPARK HOLD|OVERTAKE] | " +
 			"UPDATE <group> [PREFIX <prefix> ...] " +
-			"[" + usageItems + " | ALLEVENTS] [DROPTAGS] " +
+			"[" + usageItems + " | ALLEVENTS] [DROPTAGS] [AFTER <delay>] [FORCE] " +
 			"[TIMEOUT <milliseconds>] [TRIES <tries>] [ONPARK HOLD|OVERTAKE] | " +
 			"PAUSE <group> [UNTIL <timestamp> | FOR <duration>] | RESUME <group> | " +
-			"LIST [ALL] | STATE <group> | CONSUMERS <group> | " +
+			"MOVE <group> FROM 0|<position>|LATEST|TIME <timestamp> [REFILTER] [AGAIN <run>] [DISCARD] [DRYRUN] | " +
+			"LIST [ALL] | STATE <group> [EVENT <event_id>] | CONSUMERS <group> | " +
 			"PENDING <group> [FROM <number>] [COUNT <count>] | RETRY <group> (ALL | <receipt> [<receipt> ...]) | " +
 			"PARKED <group> [FROM <number>] [COUNT <count>] | " +
 			"REPLAY <group> [ALL | <receipt> [<receipt> ...]] | " +
 			"DISCARD <group> (ALL | <receipt> [<receipt> ...]) | DROP <group>",
-		Summary:   "Create, update, pause, inspect or drop a consumer group.",
+		Summary:   "Create, update, pause, move, inspect or drop a consumer group.",
 		Group:     "group",
 		Since:     "0.2.0",
 		Flags:     Read | Write,
 		Right:     NeedsRead,
-		SubRights: map[string]Right{"DROP": NeedsAdmin},
+		SubRights: map[string]Right{"DROP": NeedsAdmin, "MOVE": NeedsAdmin},
 		Args: []Arg{
 			{Name: "subcommand", Type: "string", About: "one of those in the usage line"},
 			{Name: "group", Type: "string", Optional: true, About: aboutGroup},
@@ -46,13 +47,14 @@ var EGroup = Module{
 				About: "UPDATE: confirm that a new filter with only EVENTS replaces one that has tags"},
 			{Name: "from", Token: "FROM", Type: "string", Optional: true,
 				About: "CREATE: where a new group starts, as with EPREAD *: LATEST skips the stored events, and 0 delivers " +
-					"them all. PARKED, PENDING: the field `next` of the previous page"},
+					"them all. MOVE: where the group goes on. PARKED, PENDING: the field `next` of the previous page"},
 			argRefilter,
 			{Name: "delay", Token: "AFTER", Type: "string", Optional: true,
-				About: "CREATE: deliver each event only so many milliseconds after its commit time, at most ten years. With " +
+				About: "CREATE, UPDATE: deliver each event only so many milliseconds after its commit time, at most ten " +
+					"years. With " +
 					"the word DUE, deliver each event at its own due time"},
 			{Name: "force", Token: "FORCE", Type: "pure-token", Optional: true,
-				About: "CREATE: create the group although the MAXAGE of a retention policy for its streams does not exceed " +
+				About: "CREATE, UPDATE: go on although the MAXAGE of a retention policy for its streams does not exceed " +
 					"AFTER, so that their timeouts never fire; with AFTER DUE, although any policy applies to its streams"},
 			{Name: "milliseconds", Token: "TIMEOUT", Type: "integer", Optional: true,
 				About: "how long a lease lasts unless EGACK or EGEXTEND renews it; 30000 by default"},
@@ -65,6 +67,14 @@ var EGroup = Module{
 				About: "PAUSE: when the pause ends, in milliseconds since 1970; a time before 1973 is refused"},
 			{Name: "duration", Token: "FOR", Type: "integer", Optional: true,
 				About: "PAUSE: how many milliseconds the pause lasts at least, by the server's clock; at most 24 days"},
+			{Name: "run", Token: "AGAIN", Type: "string", Optional: true,
+				About: "MOVE: the name of a run, 1 to 64 bytes of UTF-8, which the repeated jobs get as their field `run`"},
+			{Name: "discard", Token: "DISCARD", Type: "pure-token", Optional: true,
+				About: "MOVE: discard the parked events, too"},
+			{Name: "dryrun", Token: "DRYRUN", Type: "pure-token", Optional: true,
+				About: "MOVE: change nothing, and count what the move would repeat and skip"},
+			{Name: "event_id", Token: "EVENT", Type: "string", Optional: true,
+				About: "STATE: the UUID of one event, whose state in the group is returned"},
 			argCount,
 			{Name: "receipt", Type: "string", Optional: true, Multiple: true,
 				About: "REPLAY, DISCARD: the receipt of an event, from PARKED; at most 10000. RETRY: the receipt of an event, " +
@@ -88,7 +98,18 @@ var EGroup = Module{
 				"leases keep their deadlines. After the error TIMEOUT, repeat the command.",
 			"UPDATE with EVENTS, TAG or OR replaces all names and tags of the group's filter. The new filter applies to each " +
 				"event that is stored after the reply. An earlier event that the group has not finished may be selected by the " +
-				"old filter or by the new one. AFTER and the prefixes can't change, so leave PREFIX out, or repeat all prefixes.",
+				"old filter or by the new one.",
+			"UPDATE with PREFIX replaces all prefixes in the same way, and needs the right to read the old and the new ones. " +
+				"Unfinished events of the old prefixes stay in the group, and only a user who may read them gets them.",
+			"UPDATE with AFTER applies to the events that the group has not read yet, and AFTER 0 removes the delay. A group " +
+				"can't change to or from AFTER DUE.",
+			"MOVE lets a running group go on from another point, in all buckets or in none. The selected events after that " +
+				"point come again, and the unfinished events before it are given up. Parked events stay parked, and their " +
+				"streams stay held, unless you add DISCARD. TIME is when the jobs became due, so the server subtracts AFTER.",
+			"MOVE with AGAIN gives up no job. The jobs from the target up to the last one that the group had handed out get " +
+				"the field `run`. A further move with the same name keeps that end, and one with another name replaces the run.",
+			"MOVE makes all receipts of workers void, but does not stop their handlers: pause the group first to avoid an " +
+				"overlap. Each MOVE moves the group anew, so after the error TIMEOUT, see with DRYRUN whether it has moved.",
 			"PAUSE [stops the deliveries](../guides/consumer-groups.md#pause-a-group) of a group, until RESUME or until the " +
 				"time that UNTIL or FOR gives. EGREAD then waits as if the group had no events. Workers keep the events that " +
 				"they hold, and can still answer for them. The reply comes when all buckets have stopped. After the error " +
@@ -99,6 +120,8 @@ var EGroup = Module{
 			"LIST lists the groups that the user may use, with their settings. With ALL, it fails with NOPERM if the " +
 				"list would lack a group for streams that the user may write.",
 			"STATE returns the settings of a group, and [how far it has got](../guides/consumer-groups.md#watch-a-group).",
+			"STATE with EVENT says what the group has done with one event. It says `done` only if a worker has acknowledged " +
+				"the event, and that is stored. An event that is trimmed, or that the user may not read, gets NOTFOUND.",
 			"CONSUMERS lists the group's workers: each one that holds events, or has sent a request in the last 30 seconds " +
 				"over a connection that is still open. An EGREAD that waits with BLOCK counts as a new request every 2 seconds.",
 			"PENDING shows what the group is waiting for. It lists the first unfinished event of each stream that is leased " +
@@ -112,8 +135,8 @@ var EGroup = Module{
 			"If RETRY, REPLAY or DISCARD gets ERR, one bucket has reached a [limit](limits.md#consumer-groups). The command " +
 				"may still have taken effect in the other buckets.",
 		},
-		Returns: "CREATE, UPDATE, PAUSE, RESUME and DROP: OK. RETRY, REPLAY and DISCARD: a number of events. " +
-			"All others: maps. docs/reference/commands.md has the fields.",
+		Returns: "CREATE, UPDATE, PAUSE, RESUME, MOVE and DROP: OK. RETRY, REPLAY and DISCARD: a number of events. " +
+			"MOVE with DRYRUN, and all others: maps. docs/reference/commands.md has the fields.",
 		Examples: []string{
 			"EGROUP CREATE billing PREFIX order- EVENTS OrderPlaced FROM 0 TIMEOUT 30000 TRIES 5",
 			"EGROUP UPDATE billing TIMEOUT 60000", "EGROUP UPDATE billing ONPARK OVERTAKE", "EGROUP LIST",
@@ -122,6 +145,7 @@ var EGroup = Module{
 			"EGROUP UPDATE billing EVENTS OrderPlaced,OrderPlacedV2",
 			"EGROUP CREATE audit PREFIX order- TAG region:eu FROM 0",
 			"EGROUP PAUSE billing", "EGROUP PAUSE billing FOR 30000", "EGROUP RESUME billing",
+			"EGROUP MOVE billing FROM 0 DRYRUN", "EGROUP MOVE billing FROM TIME 1767225600000 AGAIN fix-1",
 			"EGROUP CONSUMERS billing", "EGROUP PENDING billing COUNT 10", "EGROUP RETRY billing ALL",
 			"EGROUP STATE billing", "EGROUP PARKED billing COUNT 10", "EGROUP REPLAY billing",
 			"EGROUP DISCARD billing ALL", "EGROUP DROP billing",
@@ -145,22 +169,23 @@ type egroup struct {
 var (
 	egroupSubs = Keywords{
 		"CREATE", "UPDATE", "PAUSE", "RESUME", "LIST", "STATE", "CONSUMERS", "PENDING", "RETRY", "PARKED", "REPLAY",
-		"DISCARD", "DROP",
+		"DISCARD", "MOVE", "DROP",
 	}
 	egroupOps = map[string]event.GroupOp{
 		"CREATE": event.CreateGroup, "LIST": event.ListGroups, "STATE": event.DescribeGroup, "PARKED": event.ListParked,
 		"REPLAY": event.ReplayParked, "DROP": event.DropGroup, "UPDATE": event.UpdateGroup,
 		"DISCARD": event.DiscardParked, "CONSUMERS": event.ListConsumers, "PENDING": event.ListPending,
-		"RETRY": event.RetryEvents, "PAUSE": event.PauseGroup, "RESUME": event.ResumeGroup,
+		"RETRY": event.RetryEvents, "PAUSE": event.PauseGroup, "RESUME": event.ResumeGroup, "MOVE": event.MoveGroup,
 	}
 	createOptions = Keywords{
 		"PREFIX", "EVENTS", "TAG", "OR", "FROM", "REFILTER", "AFTER", "FORCE", "TIMEOUT", "TRIES", "ONPARK",
 	}
-	afterOption   = Keywords{"AFTER"}
-	updateOptions = Keywords{"EVENTS", "TAG", "OR", "ALLEVENTS", "DROPTAGS", "TIMEOUT", "TRIES", "ONPARK"}
-	onParkValues  = Keywords{"HOLD", "OVERTAKE"}
-	allEvents     = Keywords{"ALL"}
-	pageOptions   = Keywords{"FROM", "COUNT"}
+	updateOptions = Keywords{
+		"PREFIX", "EVENTS", "TAG", "OR", "ALLEVENTS", "DROPTAGS", "AFTER", "FORCE", "TIMEOUT", "TRIES", "ONPARK",
+	}
+	onParkValues = Keywords{"HOLD", "OVERTAKE"}
+	allEvents    = Keywords{"ALL"}
+	pageOptions  = Keywords{"FROM", "COUNT"}
 )
 
 func (c *egroup) Parse(a *Args) error {
@@ -178,15 +203,17 @@ func (c *egroup) Parse(a *Args) error {
 		g.Timeout = 30 * actor.Second
 		g.Tries = 5
 		c.parseSettings(a, createOptions)
-		for i := range g.Filter.PrefixCount() {
-			if strings.HasSuffix(g.Filter.PrefixAt(i), "*") { // else it would idle, and look healthy
-				a.Fail(errWildcard)
-			}
-		}
 	case event.UpdateGroup:
 		c.parseUpdate(a)
 	case event.PauseGroup:
 		c.parsePause(a)
+	case event.MoveGroup:
+		c.parseMove(a)
+	case event.DescribeGroup:
+		if a.Accept(eventOption) {
+			c.req.Op = event.DescribeJob
+			c.query.ID = a.UUID("event id")
+		}
 	case event.ListGroups:
 		c.req.All = a.Accept(allEvents)
 	case event.ReplayParked, event.DiscardParked, event.RetryEvents:
@@ -210,14 +237,10 @@ func (c *egroup) isPaged() bool { return c.req.Op == event.ListParked || c.req.O
 func (c *egroup) parseSettings(a *Args, options Keywords) {
 	g := &c.req.Group
 	var filter *event.Filter
-	for c.refuseNewDelay(a); a.filteredOption(options, &filter); c.refuseNewDelay(a) {
+	for a.filteredOption(options, &filter) {
 		switch a.Keyword {
 		case "FROM":
-			const want = "0, LATEST, TIME or a position"
-			c.from.parseFrom(a, "position", want)
-			if c.from.req.From > 0 {
-				a.invalid("FROM", want, a.words[a.next-1])
-			}
+			c.parseStart(a)
 		case "REFILTER":
 			c.from.refilter = true
 		case "ALLEVENTS":
@@ -227,6 +250,7 @@ func (c *egroup) parseSettings(a *Args, options Keywords) {
 		case "DROPTAGS":
 			c.dropsTags = true
 		case "AFTER":
+			c.req.SetsAfter = c.req.Op == event.UpdateGroup
 			g.AfterDue = a.Word(Keywords{dueWord}) != ""
 			if !g.AfterDue {
 				g.After = actor.Instant(a.Int("delay", int(event.AfterMax/actor.Millisecond))) * actor.Millisecond
@@ -245,19 +269,25 @@ func (c *egroup) parseSettings(a *Args, options Keywords) {
 	if filter != nil {
 		g.Filter = *filter
 	}
+	for i := range g.Filter.PrefixCount() {
+		if strings.HasSuffix(g.Filter.PrefixAt(i), "*") { // else the group would idle, and look healthy
+			a.Fail(errWildcard)
+		}
+	}
 }
 
-// refuseNewDelay fails an UPDATE whose next option is AFTER.
-func (c *egroup) refuseNewDelay(a *Args) {
-	if c.req.Op == event.UpdateGroup && a.Accept(afterOption) {
-		a.Fail(Errorf(Syntax, "the delay of a group can't change: create another group with AFTER, and with FROM and "+
-			"the position of EGROUP STATE"))
+// parseStart reads what follows the FROM of CREATE or MOVE.
+func (c *egroup) parseStart(a *Args) {
+	const want = "0, LATEST, TIME or a position"
+	c.from.parseFrom(a, "position", want)
+	if c.from.req.From > 0 {
+		a.invalid("FROM", want, a.words[a.next-1])
 	}
 }
 
 func (c *egroup) parseUpdate(a *Args) {
 	if !a.More() {
-		a.badUsage("missing EVENTS, TAG, ALLEVENTS, TIMEOUT, TRIES or ONPARK")
+		a.badUsage("missing PREFIX, EVENTS, TAG, ALLEVENTS, AFTER, TIMEOUT, TRIES or ONPARK")
 	}
 	c.parseSettings(a, updateOptions)
 	f := &c.req.Group.Filter
@@ -268,8 +298,6 @@ func (c *egroup) parseUpdate(a *Args) {
 		a.badUsage("DROPTAGS needs EVENTS with the names to select, and excludes TAG")
 	case hasItems:
 		c.req.Refilter = true
-	case a.hasPrefix && !c.req.Refilter:
-		a.badUsage("the prefixes of a group can't change, so PREFIX goes only with EVENTS, TAG or ALLEVENTS")
 	}
 	if c.dropsTags {
 		f.Tags = []string{} // see guard.CheckNewFilter
@@ -279,13 +307,9 @@ func (c *egroup) parseUpdate(a *Args) {
 	}
 }
 
-// errPrefixStays has its reason in the sessions, which remember the prefixes of a group to check the rights.
-var errPrefixStays = Errorf(Syntax, "the group has other prefixes, and they can't change: leave PREFIX out, or "+
-	"create another group with FROM, the position of EGROUP STATE, and REFILTER")
-
 func (c *egroup) Run(call *Call) {
 	switch c.req.Op {
-	case event.CreateGroup:
+	case event.CreateGroup, event.MoveGroup:
 		pull := &event.Pull{Sources: make([]event.Source, call.Partitions()), Latest: c.from.latest, Since: c.from.since}
 		for p := range pull.Sources {
 			pull.Sources[p].Partition = event.PartitionID(p)
@@ -318,8 +342,8 @@ func (c *egroup) Done(call *Call) {
 		c.endPage(call)
 	case errors.Is(c.query.Err, event.ErrPartly):
 		call.Fail(Errorf(Err, "%v", c.query.Err))
-	case errors.Is(c.query.Err, guard.ErrOtherPrefixes):
-		call.Fail(errPrefixStays)
+	case errors.Is(c.query.Err, event.ErrNoJob):
+		call.Fail(Errorf(NotFound, "%v", c.query.Err))
 	case call.Failed(c.query.Err):
 	case c.req.Op == event.ListGroups:
 		call.Array(len(c.req.Groups))
@@ -328,6 +352,10 @@ func (c *egroup) Done(call *Call) {
 		}
 	case c.req.Op == event.DescribeGroup:
 		call.groupState(&c.req)
+	case c.req.Op == event.DescribeJob:
+		call.jobState(c.req.Job, &c.req.Dealt)
+	case c.req.Move.DryRun:
+		call.movePreview(&c.req.Preview)
 	case c.req.Op == event.ListConsumers:
 		call.consumers(c.req.State.Consumers, true)
 	case counts:
@@ -342,7 +370,7 @@ func (c *egroup) Done(call *Call) {
 	c.init(0)
 }
 
-// logSettings logs the settings of a group that was created, updated, paused or resumed.
+// logSettings logs the settings of a group that was created, updated, paused, resumed or moved.
 func (c *egroup) logSettings(call *Call) {
 	if len(c.req.Groups) == 0 {
 		return
@@ -350,6 +378,10 @@ func (c *egroup) logSettings(call *Call) {
 	g := c.req.Groups[0]
 	if c.req.Op == event.PauseGroup || c.req.Op == event.ResumeGroup {
 		c.log(call, describePause(g))
+		return
+	}
+	if c.req.Op == event.MoveGroup {
+		c.log(call, c.describeMove(g))
 		return
 	}
 	text := fmt.Sprintf("PREFIX %q TIMEOUT %d TRIES %d", g.Filter.Prefix, g.Timeout/actor.Millisecond, g.Tries)

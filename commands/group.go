@@ -52,7 +52,8 @@ func (c *groupCommand) beginPage(call *Call, count int) {
 }
 
 // dealtMax is what a receipt, tries and a cause add to an event, in bytes and without the text of a reason. It is more
-// than next adds to the header. A suspect event has no cause, so its mark fits, too.
+// than next adds to the header. A suspect event has no cause, so its mark fits, too, and so does the
+// field run without its text.
 const dealtMax = len("+receipt\r\n$32\r\n\r\n+tries\r\n:2147483647\r\n") + event.ReceiptLen +
 	len("+cause\r\n$12\r\ndisconnected\r\n+reason\r\n$1024\r\n\r\n")
 
@@ -80,11 +81,17 @@ func appendDealt(b []byte, f encode.Form, ev *event.Event, d *event.Dealt) []byt
 	if d.Suspect {
 		pairs++
 	}
+	if d.Run != "" {
+		pairs++
+	}
 	var room [event.ReceiptLen]byte
 	b = resp3.AppendBulk(append(resp3.AppendMap(b, p, pairs), "+receipt\r\n"...), d.Receipt.Append(room[:0]))
 	b = resp3.AppendInt(append(b, "+tries\r\n"...), int64(d.Tries))
 	if d.Suspect {
 		b = resp3.AppendBool(append(b, "+suspect\r\n"...), p, true)
+	}
+	if d.Run != "" {
+		b = resp3.AppendBulkString(append(b, "+run\r\n"...), d.Run)
 	}
 	if d.Pending {
 		state := "leased"

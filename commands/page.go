@@ -74,7 +74,7 @@ func (b *Page) Event(ev *event.Event) bool {
 	}
 	n := len(c.state.Buf) + b.packed.size() + encode.EventSize(ev) + b.position + b.tailSize()
 	if b.dealt != nil {
-		n += len(b.dealt.Reason)
+		n += len(b.dealt.Reason) + len(b.dealt.Run)
 	}
 	if b.packed.enabled && b.events > 0 && n > c.link.options.ReplyMax { // its columns can't take an event back
 		b.cutByBytes = true

@@ -16,9 +16,9 @@ func TestGroup_After(t *testing.T) {
 	c.want("", "EGROUP UPDATE g TRIES 9")
 	c.want("", "EGROUP CREATE g FROM 0 EVENTS Made AFTER 3600000 TRIES 9")
 	for line, code := range map[string]string{
-		"EGROUP CREATE g FROM 0 EVENTS Made TRIES 9": "INVALIDARG", "EGROUP UPDATE g TRIES 2 AFTER 5": "SYNTAX",
+		"EGROUP CREATE g FROM 0 EVENTS Made TRIES 9": "INVALIDARG", "EGROUP UPDATE g AFTER DUE": "INVALIDARG",
 	} {
-		if refusal := c.want(code, line); !strings.Contains(refusal.Text(), "can't change") {
+		if refusal := c.want(code, line); !strings.Contains(refusal.Text(), "change") {
 			t.Errorf("%s is answered %s", line, &refusal)
 		}
 	}

@@ -87,21 +87,20 @@ func TestGroup_UpdateDropsTagsOnlyOnPurpose(t *testing.T) {
 	c.want("", "EGROUP CREATE g FROM 0 EVENTS Sent TRIES 9")
 }
 
-func TestGroup_UpdateRepeatsPrefixes(t *testing.T) {
+func TestGroup_UpdatePrefixes(t *testing.T) {
 	c := openFiltered(t, 2)
 	c.want("", "EGROUP CREATE g FROM 0 PREFIX a- PREFIX b- EVENTS Paid TAG eu")
 	c.want("", "EGROUP UPDATE g PREFIX b- PREFIX a- EVENTS Paid,Sent TAG eu")
-	c.want("SYNTAX", "EGROUP UPDATE g PREFIX a- ALLEVENTS")
-	c.want("SYNTAX", "EGROUP UPDATE g PREFIX a- PREFIX b- PREFIX c- ALLEVENTS")
-	c.want("SYNTAX", "EGROUP UPDATE g ALLEVENTS PREFIX", "")
-	c.want("SYNTAX", "EGROUP UPDATE g PREFIX a- PREFIX b- TRIES 9")
+	c.want("", "EGROUP UPDATE g PREFIX c-")
+	c.want("", "EGROUP CREATE g FROM 0 PREFIX c- EVENTS Paid,Sent TAG eu")
+	c.want("", "EGROUP UPDATE g PREFIX a- PREFIX b-")
 	c.want("INVALIDARG", "EGROUP UPDATE g PREFIX a- PREFIX b- EVENTS Paid")
 	c.want("", "EGROUP CREATE g FROM 0 PREFIX a- PREFIX b- EVENTS Paid,Sent TAG eu")
 	c.want("", "EGROUP UPDATE g PREFIX a- PREFIX b- ALLEVENTS")
 	c.want("", "EGROUP CREATE g FROM 0 PREFIX a- PREFIX b-")
 
 	c.want("", "EGROUP CREATE all FROM 0")
-	c.want("SYNTAX", "EGROUP UPDATE all PREFIX a- EVENTS Paid")
+	c.want("", "EGROUP UPDATE all PREFIX a- EVENTS Paid")
 	c.want("", "EGROUP UPDATE all EVENTS Paid PREFIX", "")
 	c.want("", "EGROUP CREATE all FROM 0 EVENTS Paid")
 }

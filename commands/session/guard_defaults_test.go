@@ -306,7 +306,6 @@ func TestGuard_WrongValues(t *testing.T) {
 	}
 	f(n.ask(update(false, event.Filter{Tags: []string{"eu"}})), "only with Refilter")
 	n.wantNames(createGroup(actor.Second, event.Filter{}), "")
-	f(n.ask(update(true, event.Filter{Prefix: "a"})), "prefixes of a group can't change")
 	f(n.ask(update(true, event.Filter{Names: []string{}})), "list of names in a filter is empty")
 	f(n.ask(useGroup(event.GroupRequest{Op: event.FailEvents, Receipts: parked, Delay: math.MaxInt64})), "Delay must be")
 }

@@ -67,7 +67,8 @@ func wrongGroupShape(q *event.Query) string {
 		}
 	case event.ReplayParked, event.DiscardParked, event.RetryEvents:
 	case event.CreateGroup, event.DropGroup, event.ListGroups, event.DescribeGroup, event.UpdateGroup, event.ReadGroup,
-		event.ListParked, event.ListPending, event.ListConsumers, event.PauseGroup, event.ResumeGroup:
+		event.ListParked, event.ListPending, event.ListConsumers, event.PauseGroup, event.ResumeGroup, event.MoveGroup,
+		event.DescribeJob:
 		if len(g.Receipts) > 0 {
 			return "has Receipts, which its Op does not use"
 		}
@@ -109,7 +110,8 @@ func hasFittingStatus(q *event.Query) bool {
 }
 
 func needsPull(q *event.Query) bool {
-	return q.Kind == event.PullEvents || q.Kind == event.UseGroup && q.Group.Op == event.CreateGroup
+	return q.Kind == event.PullEvents || q.Kind == event.UseGroup &&
+		(q.Group.Op == event.CreateGroup || q.Group.Op == event.MoveGroup)
 }
 
 // wrongValue returns an error that wraps event.ErrInvalid if a value in a request of the right shape is out of range.
@@ -245,12 +247,9 @@ func (s *Session) wrongGroup(q *event.Query) error {
 	}
 	switch g.Op {
 	case event.CreateGroup:
-		fromBeginning := !q.Pull.Latest && q.Pull.Since == 0 && q.Pull.At.Places == nil // of all buckets, whatever Sources
-		hasAll := len(q.Pull.Sources) == s.partitions && q.Pull.Sources[0].Stream == nil
-		if !fromBeginning && !hasAll {
-			return guard.Invalidf("a group reads all partitions, so its Pull needs all %d as Sources", s.partitions)
-		}
-		return cmp.Or(wrongSettings(&g.Group, false), guard.CheckRuleFilter(&g.Group.Filter), s.wrongPull(q.Pull))
+		return cmp.Or(wrongSettings(&g.Group, false), guard.CheckRuleFilter(&g.Group.Filter), s.wrongStart(q.Pull))
+	case event.MoveGroup:
+		return cmp.Or(wrongRun(g.Move.Run), s.wrongStart(q.Pull))
 	case event.UpdateGroup:
 		return cmp.Or(wrongSettings(&g.Group, true), wrongNewFilter(g))
 	case event.ReadGroup:
@@ -261,6 +260,23 @@ func (s *Session) wrongGroup(q *event.Query) error {
 		}
 	}
 	return s.wrongReceipts(g)
+}
+
+// wrongStart checks where a group is to begin, or to be moved.
+func (s *Session) wrongStart(p *event.Pull) error {
+	fromBeginning := !p.Latest && p.Since == 0 && p.At.Places == nil // of all buckets, whatever Sources
+	hasAll := len(p.Sources) == s.partitions && p.Sources[0].Stream == nil
+	if !fromBeginning && !hasAll {
+		return guard.Invalidf("a group reads all partitions, so its Pull needs all %d as Sources", s.partitions)
+	}
+	return s.wrongPull(p)
+}
+
+func wrongRun(name string) error {
+	if name == "" {
+		return nil
+	}
+	return event.CheckRunName(name)
 }
 
 // wrongPause checks the end of a pause, which only PauseGroup may have.
@@ -280,12 +296,14 @@ func wrongPause(g *event.GroupRequest) error {
 	return nil
 }
 
-// wrongNewFilter checks the filter of an update.
+// wrongNewFilter checks the filter and the delay of an update.
 func wrongNewFilter(g *event.GroupRequest) error {
 	switch f := &g.Group.Filter; {
-	case !g.Refilter && !f.IsSimple():
-		return guard.Invalidf("an update changes the filter of a group only with Refilter")
-	case !g.Refilter:
+	case g.Group.After != 0 && !g.SetsAfter:
+		return guard.Invalidf("an update changes After only with SetsAfter")
+	case !g.Refilter && len(f.Tags)+len(f.OtherItems) > 0:
+		return guard.Invalidf("an update changes the names and tags of a group only with Refilter")
+	case !g.Refilter && !guard.HasPrefixes(f):
 		return nil
 	}
 	return guard.CheckFilter(&g.Group.Filter)
@@ -303,10 +321,6 @@ func wrongSettings(g *event.Group, update bool) error {
 		return guard.Invalidf("the Tries of a group must be 1 to %d, got %d", event.TriesMax, g.Tries)
 	case g.OnPark > event.Overtake:
 		return guard.Invalidf("OnPark of a group must be 0, event.Hold or event.Overtake, got %d", g.OnPark)
-	case update && g.After != 0:
-		return guard.Invalidf("After of a group can't change: leave it 0 in an update")
-	case update && g.AfterDue:
-		return guard.Invalidf("AfterDue of a group can't change: leave it false in an update")
 	case g.After < 0 || g.After > event.AfterMax || g.After%actor.Millisecond != 0:
 		return guard.Invalidf("After of a group must be whole milliseconds, from 0 to ten years, got %d", g.After)
 	}

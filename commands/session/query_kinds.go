@@ -4,6 +4,7 @@ import (
 	"sierradb/commands"
 	"sierradb/core/access"
 	"sierradb/core/event"
+	"sierradb/internal/base/guard"
 )
 
 // A queryKind says how a session treats the queries of one [event.QueryKind].
@@ -89,7 +90,8 @@ func deletionWrites(q *event.Query) bool {
 // groupWrites does not count ReadGroup as a write, because its leases expire.
 func groupWrites(q *event.Query) bool {
 	switch q.Group.Op {
-	case event.ReadGroup, event.ListGroups, event.DescribeGroup, event.ListParked, event.ListPending, event.ListConsumers:
+	case event.ReadGroup, event.ListGroups, event.DescribeGroup, event.ListParked, event.ListPending, event.ListConsumers,
+		event.DescribeJob:
 		return false
 	}
 	return true
@@ -97,10 +99,10 @@ func groupWrites(q *event.Query) bool {
 
 func groupGoesAlone(q *event.Query) bool {
 	switch q.Group.Op {
-	case event.CreateGroup, event.DropGroup, event.ReplayParked, event.PauseGroup:
+	case event.CreateGroup, event.DropGroup, event.ReplayParked, event.PauseGroup, event.MoveGroup:
 		return true
 	}
-	return q.Group.Refilter
+	return q.Group.Refilter || q.Group.SetsAfter || guard.HasPrefixes(&q.Group.Group.Filter)
 }
 
 // groupReturnsEvents accepts a query without a Group, because wrongShape asks before it has checked that field.

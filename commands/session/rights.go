@@ -129,6 +129,8 @@ func groupRefusal(u *access.User, q *event.Query) *commands.Error {
 	switch g := q.Group; {
 	case g.Op == event.DropGroup && !u.Admin:
 		return adminRefusal(u, "drop a group")
+	case g.Op == event.MoveGroup && !u.Admin:
+		return adminRefusal(u, "move a group")
 	case g.Op == event.ListGroups || u.MayUseGroup(g.Group.Name):
 	case !u.MayInspectGroup(g.Group.Name):
 		return commands.Errorf(commands.NoPerm, "user %s may not use group %q, but has groups=%s", u.Name, g.Group.Name,

@@ -69,6 +69,9 @@ type Group struct {
 
 	parking     parking
 	holding     holding
+	moves       Moves
+	leftOut     map[event.Ref]struct{} // the events that were parked before the last move
+	history     History
 	missed      uint64 // how many events up to the head were trimmed before they were done
 	missedAhead uint64 // how many events after the head are trimmed, and will not be offered
 	reasonBytes int    // the size of the reasons of all open events
@@ -80,7 +83,7 @@ type Group struct {
 // New returns a group that has no open events, and wants the events after head.
 func New(o Options, head event.Place) *Group {
 	return &Group{
-		opts: o, head: head, touched: head, changed: true,
+		opts: o, head: head, touched: head, changed: true, moves: Moves{Number: o.Move.Number},
 		open: make(map[event.Ref]*openEvent), streams: make(map[event.StreamKey]*stream),
 	}
 }
@@ -98,6 +101,7 @@ func (g *Group) Refilter(f event.Filter, revision uint64) {
 	def := *g.opts.Group
 	def.Filter = f
 	def.Revision = revision
+	g.NoteSkipped(g.head)
 	g.opts.Group = &def
 }
 
@@ -117,7 +121,9 @@ func (g *Group) Len() int { return len(g.open) }
 const refsPerEvent = 16
 
 // Size returns the memory that the group takes, in units of one open event.
-func (g *Group) Size() int { return len(g.open) + len(g.parking.recent)/refsPerEvent + g.HoldsSize() }
+func (g *Group) Size() int {
+	return len(g.open) + (len(g.parking.recent)+len(g.leftOut))/refsPerEvent + g.HoldsSize()
+}
 
 // Room returns how many more events the group takes. If the window is full, delayed streams first leave their later
 // events in the log, because one delayed stream could otherwise stop all other streams.

@@ -30,9 +30,9 @@ type Hold struct {
 
 // holding is the streams that a group holds.
 type holding struct {
-	isOn    bool   // the events that are parked from now on hold their streams
-	holds   []Hold // ordered by number
-	streams map[StreamHash]struct{}
+	isOn    bool                          // the events that are parked from now on hold their streams
+	holds   []Hold                        // ordered by number
+	streams map[StreamHash]event.Sequence // of the event that holds the stream
 	// releasing has the numbers of events that were discarded, and whose holds end as soon as the window has room. It
 	// may also have numbers that never had a hold, but none whose hold has ended.
 	releasing spans
@@ -49,10 +49,10 @@ func (g *Group) HoldsSize() int { return len(g.holding.holds) / holdsPerEvent }
 
 func (h *holding) add(hold Hold) {
 	if h.streams == nil {
-		h.streams = make(map[StreamHash]struct{})
+		h.streams = make(map[StreamHash]event.Sequence)
 	}
 	h.holds = append(h.holds, hold)
-	h.streams[hold.stream] = struct{}{}
+	h.streams[hold.stream] = hold.Sequence
 }
 
 // remove ends the hold at an index.
@@ -100,12 +100,29 @@ func (h *holding) within(numbers Span) []Hold {
 	return h.holds[from:max(from, to)]
 }
 
-func (h *holding) has(ev *event.Event) bool {
+// holderOf returns the sequence of the event that holds a stream.
+func (h *holding) holderOf(key event.StreamKey) (_ event.Sequence, isHeld bool) {
 	if len(h.holds) == 0 {
-		return false
+		return 0, false
 	}
-	_, isHeld := h.streams[hashOf(event.StreamKey{Key: ev.Key, ID: ev.Stream})]
+	holder, isHeld := h.streams[hashOf(key)]
+	return holder, isHeld
+}
+
+func (h *holding) hasStream(key event.StreamKey) bool {
+	_, isHeld := h.holderOf(key)
 	return isHeld
+}
+
+// has reports whether an event holds its stream, or is held. The earlier events that a move repeats are not held.
+func (h *holding) has(ev *event.Event) bool {
+	holder, isHeld := h.holderOf(event.StreamKey{Key: ev.Key, ID: ev.Stream})
+	return isHeld && ev.Sequence >= holder
+}
+
+func (h *holding) isHolder(ev *event.Event) bool {
+	holder, isHeld := h.holderOf(event.StreamKey{Key: ev.Key, ID: ev.Stream})
+	return isHeld && ev.Sequence == holder
 }
 
 // isOvertaken reports whether a later event of the stream may be finished. Such an event can't hold its stream, because
@@ -138,9 +155,19 @@ func (g *Group) endHold(number uint64, ev Event) bool {
 		return false
 	}
 	g.holding.remove(index)
-	s := g.ensureStream(ev.Event)
-	g.beginUnmeasuredRest(s, ev.Sequence, ev.Place, ev.Version+1)
 	g.changed = true
+	if g.comesFromLog(ev, false) { // the hold has kept nothing from the group
+		return true
+	}
+	s := g.ensureStream(ev.Event)
+	if r := s.rest; r != nil { // a move repeats earlier events of the stream
+		g.beginUnmeasuredRest(s, r.anchor, r.place, r.from)
+	} else {
+		g.beginUnmeasuredRest(s, ev.Sequence, ev.Place, ev.Version+1)
+	}
+	if g.moves.Number > 0 {
+		g.touch(ev.Place) // or the next leader could be offered the event, with the rest after it
+	}
 	g.schedule(s)
 	return true
 }

@@ -54,8 +54,11 @@ func (g *Group) Deal(d Demand, now actor.Instant) (dealt []event.Dealt, alone bo
 	}
 	dealt = make([]event.Dealt, len(r.events))
 	for i, e := range r.events {
-		dealt[i].Receipt = event.Receipt{Ref: e.Ref, Group: g.opts.ID, CRC: e.place.CRC, Lease: g.opts.Lease}
+		dealt[i].Receipt = event.Receipt{Ref: e.Ref, Group: g.opts.ID, CRC: g.leaseChecksum(e.place), Lease: g.opts.Lease}
 		dealt[i].Tries = e.tries
+		if e.isInRun {
+			dealt[i].Run = g.opts.Move.Run
+		}
 	}
 	return dealt, r.alone
 }
@@ -108,7 +111,7 @@ func (g *Group) renewLease(s *stream, now actor.Instant) {
 // who got the receipt still holds the event; otherwise the receipt is late.
 func (g *Group) find(r event.Receipt) (e *openEvent, index int, current bool) {
 	e = g.open[r.Ref]
-	if e == nil || r.Group != g.opts.ID || r.CRC != e.place.CRC {
+	if e == nil || r.Group != g.opts.ID || !g.IsReceiptFor(r, e.place) {
 		return nil, 0, false
 	}
 	s := e.stream

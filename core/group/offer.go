@@ -76,7 +76,7 @@ func (g *Group) Ignores(ev *event.Event) bool {
 }
 
 func (g *Group) wants(ev *event.Event) bool {
-	return ev.Fate != event.Trimmed && g.opts.Filter.Wants(ev)
+	return ev.Fate != event.Trimmed && g.opts.Filter.Wants(ev) && !g.isLeftOut(ev)
 }
 
 // hasPrefix reports whether a stream id begins with one of the group's prefixes.

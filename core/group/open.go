@@ -19,6 +19,7 @@ type openEvent struct {
 
 	tries     int           // how often the event was handed out, including a lease that still lasts
 	notBefore actor.Instant // the end of the event's delay; 0: the event is not delayed
+	isInRun   bool          // the job is repeated in the group's run
 	dealt     bool          // a consumer may have a receipt for the event
 	replayed  bool          // the event was parked, so it is older than its neighbours in the stream's list
 	suspect   bool          // the last consumer of the event fell silent or disconnected
@@ -45,7 +46,7 @@ func compareByPlace(a, b *openEvent) int { return a.place.Compare(b.place) }
 func (g *Group) insert(s *stream, index int, ev Event) *openEvent {
 	e := &openEvent{
 		Ref: event.Ref{Partition: ev.Partition, Sequence: ev.Sequence}, stream: s, version: ev.Version, place: ev.Place,
-		time: cmp.Or(ev.Stored, ev.Timestamp), size: ev.Size,
+		time: cmp.Or(ev.Stored, ev.Timestamp), size: ev.Size, isInRun: g.isInRun(ev),
 	}
 	if g.opts.AfterDue {
 		e.time = max(e.time, ev.Due)

@@ -59,6 +59,11 @@ func (p *parking) end() uint64 { return p.recorded + uint64(len(p.unrecorded)) }
 // count returns how many events are parked.
 func (p *parking) count() uint64 { return p.removed.countAbsent(p.replayTo, p.end()) }
 
+// isListed reports whether the event that was parked with a number is still parked, or waits for its replay.
+func (p *parking) isListed(number uint64) bool {
+	return number >= p.replayed && !p.removed.contains(number)
+}
+
 // parkInTurn parks an event that a consumer has failed. While the group holds streams, the event first waits until the
 // earlier events of its stream are finished, because one of these may have to hold the stream instead. A Progress does
 // not say so, and the next leader gives the event another try.
@@ -85,7 +90,7 @@ func (g *Group) park(e *openEvent, cause event.Cause, reason string) {
 	p.unrecorded = append(p.unrecorded, Parked{Ref: e.Ref, Tries: e.tries, Cause: cause})
 	excess := max(len(p.recent)+1-RecentMax, 0)
 	p.recent = append(p.recent[excess:], e.Ref)
-	if g.holding.isOn && !e.isOvertaken() {
+	if g.holding.isOn && !e.isOvertaken() && !g.holding.hasStream(s.key) {
 		g.hold(e)
 	}
 }

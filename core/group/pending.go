@@ -46,15 +46,20 @@ func (g *Group) Pending(now actor.Instant) []event.Dealt {
 	slices.SortFunc(firsts, compareByPlace)
 	list := make([]event.Dealt, len(firsts))
 	for i, e := range firsts {
-		list[i] = event.Dealt{
-			Receipt: event.Receipt{Ref: e.Ref, Group: g.opts.ID, CRC: e.place.CRC}, Tries: e.tries,
-			Cause: e.cause, Reason: e.reason, Pending: true, Due: max(e.stream.due-now, 0),
-		}
-		if e.stream.leased > 0 {
-			list[i].Consumer = e.stream.consumer
-		}
+		list[i] = g.describe(e, now)
 	}
 	return list
+}
+
+func (g *Group) describe(e *openEvent, now actor.Instant) event.Dealt {
+	d := event.Dealt{
+		Receipt: event.Receipt{Ref: e.Ref, Group: g.opts.ID, CRC: e.place.CRC}, Tries: e.tries,
+		Cause: e.cause, Reason: e.reason, Pending: true, Due: max(e.stream.due-now, 0),
+	}
+	if e.stream.leased > 0 {
+		d.Consumer = e.stream.consumer
+	}
+	return d
 }
 
 // Holders returns the consumers who hold events. A consumer's idle time counts from the last renewal of a lease.

@@ -24,6 +24,9 @@ type Progress struct {
 	// HoldsFrom is 1 + the lowest number of a parked event that holds its stream; 0: no stream is held.
 	HoldsFrom uint64
 	Releasing []Span // the numbers of discarded events whose holds have not ended yet
+
+	Moves   Moves
+	History History
 }
 
 // Open is an entry of a Progress. It stands for one open event or, if Rest is set, for all wanted events of that
@@ -54,6 +57,7 @@ func (g *Group) Progress(now actor.Instant, wall int64) *Progress {
 		Head: g.head, Saved: wall, Missed: g.missed, Revision: g.opts.Revision, DueHead: g.dueHead,
 		Recorded: parked.recorded, Replayed: parked.replayed, ReplayTo: parked.replayTo,
 		Parking: slices.Clone(parked.unrecorded), Removed: slices.Clone(parked.removed),
+		Moves: g.moves, History: g.history.clone(),
 	}
 	if h := &g.holding; len(h.holds) > 0 {
 		p.HoldsFrom = 1 + h.holds[0].Number
@@ -107,12 +111,17 @@ func Resume(o Options, p *Progress) *Group {
 	g := New(o, p.Head)
 	g.changed = false
 	g.missed = p.Missed
+	g.moves = p.Moves
+	g.history = p.History.clone()
 	g.dueHead = p.DueHead
 	g.parking = parking{
 		recorded: p.Recorded, unrecorded: slices.Clone(p.Parking), replayed: p.Replayed, replayTo: p.ReplayTo,
 		removed: slices.Clone(p.Removed),
 	}
 	g.holding.releasing = slices.Clone(p.Releasing)
+	if p.Revision != o.Revision {
+		g.NoteSkipped(p.Head)
+	}
 	g.Stored(p)
 	g.Remember(p.Parking)
 	return g
@@ -151,6 +160,9 @@ func (g *Group) restoreEvent(s *stream, o *Open, ev Event, now, age actor.Instan
 	e.replayed = o.Replayed
 	if o.Replayed {
 		g.parking.openReplayed++
+		if g.moves.Parked > 0 {
+			g.leaveOut(e.Ref)
+		}
 	}
 	delayEnd := now + o.Delay - age
 	if o.Delay > age {

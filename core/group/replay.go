@@ -49,6 +49,7 @@ func (g *Group) Discard() uint64 {
 	if n > 0 {
 		for _, numbers := range p.removed.absent(Span{p.replayTo, p.end()}) {
 			g.holding.release(numbers)
+			g.NoteDiscarded(numbers)
 		}
 		g.holding.trimReleasing()
 		p.removed = p.removed.with(Span{p.replayTo, p.end()})
@@ -113,7 +114,17 @@ func (g *Group) Revive(ev Event) {
 // and is handed out before those later events of its stream that no consumer has tried.
 func (g *Group) Reopen(number uint64, ev Event) {
 	g.changed = true
+	before := g.findStream(ev.Event)
+	hadRest := before != nil && before.rest != nil
 	hasHeld := g.endHold(number, ev)
+	ref := event.Ref{Partition: ev.Partition, Sequence: ev.Sequence}
+	comesFromLog := g.comesFromLog(ev, hasHeld && hadRest)
+	if hasHeld || comesFromLog {
+		delete(g.leftOut, ref)
+	}
+	if comesFromLog || g.open[ref] != nil {
+		return
+	}
 	if ev.Fate == event.Trimmed {
 		g.missed++
 		return
@@ -131,6 +142,10 @@ func (g *Group) Reopen(number uint64, ev Event) {
 	}
 	e := g.insert(s, index, ev)
 	e.replayed = true
+	if g.moves.Parked > 0 {
+		g.leaveOut(ref)
+		g.touch(ev.Place)
+	}
 	g.parking.openReplayed++
 	g.schedule(s)
 }

@@ -139,7 +139,7 @@ func (g *Group) Refill(ev Event) bool {
 		return false
 	case len(s.events) > 0 && g.freeInWindow() <= 0:
 		return false
-	case ev.Place.Compare(g.head) > 0: // the event will be offered
+	case ev.Place.Compare(g.head) > 0 || g.holding.has(ev.Event): // the event will be offered, or its hold will end
 		g.advanceRest(s, ev.Version)
 		g.endRest(s)
 		return false

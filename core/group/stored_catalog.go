@@ -25,6 +25,10 @@ var groupFields = []field[event.Group]{{
 	tag:    3,
 	encode: func(g *event.Group) []byte { return numbersIf(g.AfterDue, uint64(g.DueStart)) },
 	decode: func(d *decoder, g *event.Group) { g.AfterDue, g.DueStart = true, int64(d.AtMost(event.TimestampMax)) },
+}, {
+	tag:    4,
+	encode: encodeMove,
+	decode: (*decoder).move,
 }}
 
 func hasExtension(g *event.Group) bool {

@@ -53,6 +53,14 @@ var progressFields = []field[Progress]{{
 	decode: func(d *decoder, p *Progress) {
 		p.DueHead = event.DueKey{Time: int64(d.AtMost(event.TimestampMax)), Ref: d.ref()}
 	},
+}, {
+	tag:    4,
+	encode: encodeMoves,
+	decode: (*decoder).moves,
+}, {
+	tag:    5,
+	encode: encodeHistory,
+	decode: (*decoder).history,
 }}
 
 // Encode returns the progress as it is stored.

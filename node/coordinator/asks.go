@@ -40,6 +40,10 @@ func (t *table) carryOut(env *actor.Env, req *Request) {
 		t.startAsk(env, req, t.inspect)
 	case wire.OpUpdate:
 		t.takeUpdate(env, req)
+	case wire.OpPreview:
+		t.startAsk(env, req, t.previewMove)
+	case wire.OpJob:
+		t.startAsk(env, req, t.describeJob)
 	case wire.OpRefresh:
 		t.startAsk(env, req, t.refresh)
 	default:

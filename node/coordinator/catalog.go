@@ -22,7 +22,9 @@ type Catalog struct {
 	Drop       uint32       // the ID of a group to drop; 0: none
 	Update     *event.Group // the ID of a group, with a new Timeout, Tries and OnPark unless these are 0; nil: none
 	Refilter   bool         // the group also gets the names and tags of Update's filter
+	SetsAfter  bool         // and Update's After; it gets the prefixes of Update's filter if there are any
 	Pause      *Pause       // nil: no group is paused or resumed
+	Move       *Move        // nil: no group is moved
 	reached    int64        // the pauses that have ended by this time are removed; 0: none
 
 	Groups  []*event.Group // sorted by name; the values never change
@@ -88,8 +90,8 @@ func (c *Coordinator) editCatalog(k *await.Task, req *Catalog, deadline actor.In
 func (c *Coordinator) storeCatalog(k *await.Task, req *Catalog) error {
 	payload := group.EncodeCatalog(req.Groups)
 	bytesMax := min(catalogMax, c.opts.DataMax-catalogOverhead)
-	mayGrow := req.Create != nil || req.Refilter // other changes must remain possible in a full catalog
-	if mayGrow && len(payload) > bytesMax {
+	mayGrow := req.Create != nil || req.Refilter || req.Move != nil || req.setsPrefixes()
+	if mayGrow && len(payload) > bytesMax { // other changes must remain possible in a full catalog
 		return fmt.Errorf("%w: the names, filters and beginnings of all groups may take %d bytes, and %d groups would "+
 			"take %d: drop one, or use shorter filters", event.ErrTooLarge, bytesMax, len(req.Groups), len(payload))
 	}

@@ -21,6 +21,8 @@ func (c *Catalog) edit(env *actor.Env) (changed bool, err error) {
 		return c.create(env)
 	case c.Pause != nil:
 		return c.pause(), nil
+	case c.Move != nil:
+		return c.move(env)
 	case c.reached > 0:
 		return removeEndedPauses(c.Groups, c.reached), nil
 	}
@@ -70,10 +72,22 @@ func (c *Catalog) update() (changed bool, err error) {
 		if err := guard.CheckNewFilter(old, &c.Update.Filter); err != nil {
 			return false, err
 		}
-		if refiltered := withItems(old, &c.Update.Filter); !refiltered.SameFilter(old) {
-			updated = refiltered
-			updated.Revision++
-		}
+		updated = withItems(old, &c.Update.Filter)
+	}
+	if other := (event.Group{Filter: guard.WithPrefixes(updated.Filter, &c.Update.Filter)}); !other.SameFilter(&updated) {
+		updated.Filter = other.Filter
+	}
+	if c.SetsAfter && old.AfterDue {
+		return false, guard.Invalidf("group %q has AFTER DUE, which can't change: create another group", old.Name)
+	}
+	if c.SetsAfter {
+		updated.After = c.Update.After
+	}
+	if updated.SameFilter(old) {
+		updated.Filter = old.Filter
+	}
+	if !updated.SameFilter(old) || updated.After != old.After {
+		updated.Revision++
 	}
 	updated.Timeout = cmp.Or(c.Update.Timeout, old.Timeout)
 	updated.Tries = cmp.Or(c.Update.Tries, old.Tries)
@@ -84,6 +98,8 @@ func (c *Catalog) update() (changed bool, err error) {
 
 var errDueOvertakes = fmt.Errorf("%w: a group with AFTER DUE does not deliver a stream in the order of its versions, "+
 	"so it can't hold one: leave ONPARK HOLD out", event.ErrInvalid)
+
+func (c *Catalog) setsPrefixes() bool { return c.Update != nil && guard.HasPrefixes(&c.Update.Filter) }
 
 // hasOnPark reports whether a group acts as a request asks. A request without ONPARK accepts either value.
 func hasOnPark(g *event.Group, requested event.OnPark) bool {
@@ -99,14 +115,14 @@ func (c *Catalog) indexOf(id uint32) int {
 func describeDifference(existing, requested *event.Group) string {
 	switch refiltered := withItems(existing, &requested.Filter); {
 	case !refiltered.SameFilter(requested):
-		return "another PREFIX: drop it, or choose another name"
+		return "another PREFIX: change that with EGROUP UPDATE, or choose another name"
 	case existing.AfterDue && !requested.AfterDue:
 		return "AFTER DUE, which can't change: name that, or choose another name"
 	case !existing.AfterDue && requested.AfterDue:
 		return "no AFTER DUE, which can't change: leave that out, or choose another name"
 	case existing.After != requested.After:
-		return fmt.Sprintf("AFTER %d, which can't change: name that delay, or create another group FROM the position of "+
-			"EGROUP STATE", existing.After/actor.Millisecond)
+		return fmt.Sprintf("AFTER %d: name that delay, or change it with EGROUP UPDATE",
+			existing.After/actor.Millisecond)
 	case !existing.SameFilter(requested):
 		return "other EVENTS or TAG: name those that EGROUP LIST shows, change them with EGROUP UPDATE, or choose " +
 			"another name"

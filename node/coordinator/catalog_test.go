@@ -11,7 +11,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/group"
-	"sierradb/internal/base/guard"
 	"sierradb/node/replica"
 )
 
@@ -184,8 +183,6 @@ func TestCatalog_Refusals(t *testing.T) {
 		}
 	})
 	f("partition.count", new(Catalog), func(r *rig) { r.leader().opts.Partitions = 1 << 16 })
-	otherPrefix := &Catalog{Refilter: true, Update: &event.Group{Filter: event.Filter{Prefix: "other"}}}
-	f(guard.ErrOtherPrefixes.Error(), otherPrefix, func(*rig) {})
 }
 
 // TestCatalog_TakesExactlyItsBytes: a new filter may fill the catalog to the last byte.

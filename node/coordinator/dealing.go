@@ -91,7 +91,9 @@ func (t *table) answerIfRead(env *actor.Env, req *Request) bool {
 		Holder: req.Holder, Consumer: req.Consumer, Count: req.Count, Bytes: req.Bytes, First: req.First,
 	}
 	req.Answer.Dealt, req.Answer.Alone = t.group.Deal(demand, env.Now)
-	env.Hooks.Observe(&Dealing{Bucket: t.opts.Bucket, Group: t.id, Holder: req.Holder, Dealt: req.Answer.Dealt})
+	env.Hooks.Observe(&Dealing{
+		Bucket: t.opts.Bucket, Group: t.id, Holder: req.Holder, Dealt: req.Answer.Dealt, Move: t.group.MoveNumber(),
+	})
 	t.answer(env, req, nil)
 	return true
 }

@@ -19,6 +19,7 @@ type Dealing struct {
 	Group  uint32
 	Holder uint64 // the consumer's connection
 	Dealt  []event.Dealt
+	Move   uint64 // the number of the last move that the coordinator has applied
 }
 
 // Spared is the fact that a coordinator has learned that an orderly stop of a node has closed a consumer's connection.

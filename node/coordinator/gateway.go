@@ -39,7 +39,11 @@ func (c *Coordinator) takeGatewayAnswer(env *actor.Env, ev *actor.Event) {
 			c.takeSurvey(env, body)
 		}
 	case *feed.Fetch:
-		body.Owner.(*table).takeFetch(env, body)
+		if k, ok := body.Owner.(*await.Task); ok {
+			k.Resume(env, body)
+		} else {
+			body.Owner.(*table).takeFetch(env, body)
+		}
 	case *event.Append:
 		k := c.appends[body]
 		delete(c.appends, body)

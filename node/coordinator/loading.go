@@ -66,6 +66,7 @@ func (t *table) takeSettings(env *actor.Env, groups []*event.Group, version uint
 	if !t.closed && version >= t.latestVersion {
 		t.latest = groups[i]
 		t.latestVersion = version
+		t.noticeMove()
 	}
 	return !t.closed
 }
@@ -87,7 +88,8 @@ func (t *table) load(k *await.Task) {
 	if err == nil && t.hasStoredProgress {
 		p, err = group.DecodeProgress(payload)
 	}
-	if err == nil && p != nil && p.Revision > t.def.Revision { // the filter has changed since the catalog was read
+	hasChanged := err == nil && p != nil && (p.Revision > t.def.Revision || p.Moves.Number > t.def.Move.Number)
+	if hasChanged { // since the catalog was read
 		err = t.rereadCatalog(k)
 	}
 	var dueHead event.DueKey
@@ -125,6 +127,7 @@ func (t *table) restore(k *await.Task, p *group.Progress, dueHead event.DueKey) 
 	if k.Hooks.Buggify("dealer/small-window") {
 		o.Window = 4
 	}
+	p, isMoved := t.applyMove(p)
 	var g *group.Group
 	if p != nil {
 		g = group.Resume(o, p)
@@ -137,11 +140,15 @@ func (t *table) restore(k *await.Task, p *group.Progress, dueHead event.DueKey) 
 	if err := t.loadHolds(k, g, p); err != nil {
 		return err
 	}
-	refs := make([]event.Ref, len(p.Open))
-	for i := range p.Open {
-		refs[i] = p.Open[i].Ref
+	if isMoved {
+		if err := t.finishMove(k, g, p); err != nil {
+			return err
+		}
 	}
-	err := t.recall(k, refs, func(i int, ev group.Event) {
+	if err := t.visitRecords(k, g, g.ParkedBeforeMove, g.LeaveOut); err != nil {
+		return err
+	}
+	err := t.recall(k, refsOfOpen(p), func(i int, ev group.Event) {
 		k.Hooks.Sometimes("coordinator: open event restored")
 		g.Restore(&p.Open[i], ev, k.Now, t.ageOf(k.Env, p))
 	})
@@ -150,6 +157,10 @@ func (t *table) restore(k *await.Task, p *group.Progress, dueHead event.DueKey) 
 	}
 	t.group = g
 	t.loadedAt = k.Now
+	if isMoved {
+		t.moveStep = storesAfterMove
+		t.isDue = true
+	}
 	k.Hooks.Observe(&Opened{
 		Bucket: t.opts.Bucket, Group: t.id, Saved: t.ownVersions, Batch: t.loadedBatch, Term: t.lead.Term,
 	})

@@ -85,11 +85,16 @@ func (t *table) listParked(k *await.Task, req *Request) error {
 	if _, err := t.visitParked(k, numbers, add); err != nil {
 		return err
 	}
-	_ = t.recall(k, page.reasonRefs, func(i int, ev group.Event) { // a corrupt reason must not hide the list
-		page.events[page.reasonIndexes[i]].Reason = string(ev.Payload)
-	})
+	t.readReasons(k, &page)
 	req.Answer = wire.GroupAnswer{Count: count - before, Dealt: page.events, IsDone: true}
 	return nil
+}
+
+// readReasons reads the stored reasons of a page. A corrupt reason must not hide the list.
+func (t *table) readReasons(k *await.Task, page *parkedPage) {
+	_ = t.recall(k, page.reasonRefs, func(i int, ev group.Event) {
+		page.events[page.reasonIndexes[i]].Reason = string(ev.Payload)
+	})
 }
 
 // addToPage adds a parked event to a page, unless the page has its limit of reasons.
@@ -115,14 +120,14 @@ func (t *table) addToPage(page *parkedPage, number uint64, p *group.Parked) {
 func (t *table) findParked(
 	k *await.Task, receipts []event.Receipt, among group.Span,
 ) (numbers []uint64, events []group.Event, err error) {
-	wantedCRC := make(map[event.Ref]uint32, len(receipts))
+	wanted := make(map[event.Ref]event.Receipt, len(receipts))
 	for _, r := range receipts {
-		wantedCRC[r.Ref] = r.CRC
+		wanted[r.Ref] = r
 	}
 	var refs []event.Ref // of the candidates, in the order of numbers and events
-	for among.From < among.To && len(refs) < len(wantedCRC) {
+	for among.From < among.To && len(refs) < len(wanted) {
 		among.From, err = t.visitParked(k, among, func(number uint64, p *group.Parked) {
-			if _, ok := wantedCRC[p.Ref]; ok {
+			if _, ok := wanted[p.Ref]; ok {
 				refs = append(refs, p.Ref)
 				numbers = append(numbers, number)
 			}
@@ -136,7 +141,7 @@ func (t *table) findParked(
 	}
 	matches := 0
 	for i, ev := range events {
-		if ev.Place.CRC == wantedCRC[refs[i]] && t.group.IsParked(numbers[i]) {
+		if t.group.IsReceiptFor(wanted[refs[i]], ev.Place) && t.group.IsParked(numbers[i]) {
 			numbers[matches] = numbers[i]
 			events[matches] = ev
 			matches++

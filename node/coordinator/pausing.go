@@ -78,8 +78,8 @@ func (c *Coordinator) reachedTime(env *actor.Env) int64 {
 func (c *Coordinator) tellTime(k *await.Task, req *Request) {
 	now := c.askGateway(k, nil).Time
 	if now.Doubt != status.ClockTrusted || now.Latest == 0 {
-		c.answer(k.Env, req, fmt.Errorf("bucket %d: %w: its leader doubts the clocks, so it can't tell when the pause "+
-			"ends: correct the clocks, or pause the group without FOR", c.opts.Bucket, event.ErrUnavailable))
+		c.answer(k.Env, req, fmt.Errorf("bucket %d: %w: its leader doubts the clocks, so it can't tell the time: "+
+			"correct the clocks; a pause without FOR needs none", c.opts.Bucket, event.ErrUnavailable))
 		return
 	}
 	req.Answer.Count = uint64(now.Latest)

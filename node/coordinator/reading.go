@@ -123,7 +123,7 @@ func (t *table) subscribe(k *await.Task) {
 	l := t.subscription(head)
 	atStart := head == t.def.Start[t.opts.Bucket]
 	if t.byTime && atStart {
-		l.Since = max(t.def.Created, 1)
+		l.Since = t.def.StartTime()
 	}
 	l.ToFork = !atStart
 	t.isAsking = true
@@ -150,6 +150,9 @@ func (t *table) subscribe(k *await.Task) {
 	default:
 		t.next = slices.Clone(l.Next)
 		t.group.Skip(l.Skipped)
+		if t.byTime && atStart {
+			t.group.NoteSkipped(*l.Behind)
+		}
 	}
 }
 

@@ -40,7 +40,7 @@ func (t *table) rereadCatalog(k *await.Task) error {
 // the filter of the subscription. So the table subscribes again at the group's head, and ignores the answers to its
 // earlier requests.
 func (t *table) refilter(env *actor.Env, def *event.Group) {
-	if def.Revision == t.def.Revision && !def.SameFilter(t.def) {
+	if def.Revision == t.def.Revision && (!def.SameFilter(t.def) || def.After != t.def.After) {
 		t.reopen(env) // bucket 0 has lost the end of the catalog, and has given the same revision to another filter
 	}
 	if def.Revision <= t.def.Revision {

@@ -22,7 +22,7 @@ func (t *table) rewind(env *actor.Env, fork event.Place, lost []uint64) {
 	t.group.DropHolds(func(ref event.Ref) bool { return t.isAfterFork(ref, lost) })
 	p := t.group.Progress(env.Now, t.savedTime(env))
 	p.Head = fork
-	if start := t.def.Start[t.opts.Bucket]; start.Compare(fork) > 0 {
+	if start := t.def.Start[t.opts.Bucket]; start.Compare(fork) > 0 && !t.def.Move.Again {
 		p.Head = start
 	}
 	t.dropOpenFrom(p, lost)

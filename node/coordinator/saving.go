@@ -22,7 +22,7 @@ type saving struct {
 
 	isDue     bool            // a round has asked for the next progress
 	progress  *group.Progress // not known to be stored yet; the progress is repeated until the outcome is known
-	isRewound bool            // that progress is before the group's head, so the group is loaded again afterwards
+	isRewound bool            // the group is loaded again from that progress, after a rewind or for a move
 	savedAt   actor.Instant   // when the last progress was begun
 
 	isWriting     bool // a write, or a request that prepares a write, is under way
@@ -157,6 +157,7 @@ func (t *table) prepareProgress(env *actor.Env) {
 	t.waitedForReasons = false
 	t.isDue = false
 	t.progress = t.group.Progress(env.Now, t.savedTime(env))
+	t.isRewound = t.moveStep == storesBeforeMove
 	t.savedAt = env.Now
 	t.awaitingThisSave = t.awaitingNextSave
 	t.awaitingNextSave = nil
@@ -199,13 +200,16 @@ func (t *table) saved(env *actor.Env) {
 	}
 	t.group.Stored(t.progress)
 	for _, req := range t.awaitingThisSave {
-		if req.Op == wire.OpUpdate || req.Op == wire.OpRefresh || req.Op == wire.OpRetry {
+		if req.Op == wire.OpUpdate || req.Op == wire.OpRefresh || req.Op == wire.OpRetry || req.Op == wire.OpJob {
 			t.start(env, func(k *await.Task) { t.answerIfLeading(k, req) })
 		} else {
 			t.answer(env, req, nil)
 		}
 	}
 	t.hasStoredProgress = true
+	if t.moveStep == storesAfterMove {
+		t.moveStep = notMoving
+	}
 	t.progress = nil
 	t.awaitingThisSave = nil
 }

@@ -23,6 +23,7 @@ type table struct {
 	loadedAt       actor.Instant
 	isServing      bool // the group is loaded and has read ahead, so the table carries out asks
 	closed         bool // answers of the gateway are no longer of use
+	moveStep       moveStep
 
 	// An ask without an answer is in one of these lists, or in one of the two lists of saving.
 	queue           []*Request // not carried out yet, in order
@@ -84,10 +85,13 @@ func (t *table) work(env *actor.Env) {
 		return
 	}
 	t.group.SetHolding(t.holdsStreams())
+	if t.opts.Format != nil && t.opts.Format() >= event.Format8 {
+		t.group.KeepHistory()
+	}
 	t.group.Expire(env.Now)
 	t.read(env)
 	t.isServing = t.isServing || t.hasReadAhead() || env.Now-t.loadedAt >= readWaitMax
-	if !t.isServing {
+	if !t.isServing || t.moveStep != notMoving {
 		return
 	}
 	for _, req := range t.queue {

@@ -120,6 +120,10 @@ func (t *table) unparkFound(env *actor.Env, req *Request, numbers []uint64, even
 			env.Hooks.Sometimes("coordinator: single event replayed")
 			t.group.Reopen(numbers[i], ev)
 		}
+		return nil
+	}
+	for _, number := range numbers {
+		t.group.NoteDiscarded(group.Span{From: number, To: number + 1})
 	}
 	return nil
 }

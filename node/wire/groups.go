@@ -39,6 +39,8 @@ const (
 	// These need format 8, so all nodes know them.
 	OpRefresh // read the group's settings from the catalog again
 	OpTime    // the latest time that it may be; it names no group
+	OpPreview // what a move to Target would do
+	OpJob     // what the group has done with the event of the only receipt
 )
 
 // GroupAsk is a request about a group.
@@ -53,7 +55,15 @@ type GroupAsk struct {
 	Time         actor.Instant
 	Skip         uint64
 	Receipts     []event.Receipt
-	Reason       string // OpFail
+	Reason       string      // OpFail
+	Target       *MoveTarget // OpPreview
+}
+
+// MoveTarget is a move of a group, as far as it concerns one bucket.
+type MoveTarget struct {
+	Place          event.Place
+	DueStart       int64
+	Again, Discard bool
 }
 
 func (m *GroupAsk) layout(c *codec.Coder) {
@@ -67,8 +77,17 @@ func (m *GroupAsk) layout(c *codec.Coder) {
 	codec.UpTo(c, math.MaxInt32*uint64(actor.Millisecond), &m.Time)
 	codec.Numbers(c, &m.Skip)
 	codec.List(c, &m.Receipts, 5, func(r *event.Receipt) { receipt(c, r) })
-	if c.More(m.Reason != "") {
+	if c.More(m.Reason != "" || m.Op == OpPreview) {
 		codec.Texts(c, &m.Reason)
+	}
+	if m.Op == OpPreview {
+		target := codec.Alloc(c, &m.Target)
+		place(c, &target.Place)
+		codec.Numbers(c, &target.DueStart)
+		c.Bits(&target.Again, &target.Discard)
+	}
+	if m.Op == OpJob && len(m.Receipts) != 1 {
+		c.Bad = true
 	}
 }
 
@@ -83,11 +102,12 @@ type GroupAnswer struct {
 	HasDetails bool
 	// Count is, for OpWatch, the events that are ready; for OpParked, those from its number on; for OpPending, all;
 	// for OpExtend, the timeout in milliseconds; for OpPostpone, 1; for OpPeek, 1 if there are no events; for OpTime,
-	// milliseconds since 1970; else the events that were concerned.
+	// milliseconds since 1970; for OpJob, an [event.JobState]; else the events that were concerned.
 	Count   uint64
 	Dealt   []event.Dealt // for OpExtend: those that the consumer still has
 	State   event.GroupState
-	Through *event.Place // OpState: all events up to it are done or parked
+	Through *event.Place       // OpState: all events up to it are done or parked
+	Preview *event.MovePreview // OpPreview
 }
 
 // IsIgnored reports whether the leader has done nothing for an operation, although it has given no error. A node of
@@ -107,13 +127,23 @@ func (m *GroupAnswer) IsIgnored(op GroupOp) bool {
 }
 
 func (m *GroupAnswer) layout(c *codec.Coder) {
-	c.Bits(&m.Gone, &m.Alone, &m.IsDone, &m.HasDetails)
+	hasRuns := slices.ContainsFunc(m.Dealt, func(d event.Dealt) bool { return d.Run != "" })
+	hasPreview := m.Preview != nil
+	c.Bits(&m.Gone, &m.Alone, &m.IsDone, &m.HasDetails, &hasRuns, &hasPreview)
 	failure(c, &m.Err)
 	codec.Numbers(c, &m.Count)
 	codec.List(c, &m.Dealt, 6, func(d *event.Dealt) {
 		receipt(c, &d.Receipt)
 		codec.UpTo(c, math.MaxInt32, &d.Tries)
 	})
+	if hasRuns {
+		codec.Each(m.Dealt, func(d *event.Dealt) { codec.Texts(c, &d.Run) })
+	}
+	if hasPreview {
+		p := codec.Alloc(c, &m.Preview)
+		codec.Numbers(c, &p.Repeated, &p.Skipped, &p.Parked)
+		c.Bits(&p.More)
+	}
 	s := &m.State
 	codec.Numbers(c, &s.Lag)
 	codec.Numbers(c, &s.Oldest)

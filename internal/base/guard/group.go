@@ -2,17 +2,10 @@ package guard
 
 import "sierradb/core/event"
 
-// ErrOtherPrefixes is the error for a new filter whose prefixes are not those of its group.
-var ErrOtherPrefixes = Invalidf("the prefixes of a group can't change: leave them out of the Filter")
-
-// CheckNewFilter checks a filter that is to replace that of a group. The filter must have the group's prefixes, or
-// none. If it has only names, its author has probably forgotten the group's tags, and the group would get events that
-// are not meant for it. Tags that are empty but not nil say that the tags are dropped on purpose.
+// CheckNewFilter checks a filter whose items are to replace those of a group. If it has only names, its author has
+// probably forgotten the group's tags, and the group would get events that are not meant for it. Tags that are empty
+// but not nil say that the tags are dropped on purpose.
 func CheckNewFilter(g *event.Group, f *event.Filter) error {
-	isGiven := f.Prefix != "" || len(f.OtherPrefixes) > 0
-	if isGiven && !prefixesOf(f).SameFilter(prefixesOf(&g.Filter)) {
-		return ErrOtherPrefixes
-	}
 	if HasTags(&g.Filter) && f.Names != nil && f.Tags == nil && !HasTags(f) {
 		return Invalidf("group %q selects by tag, and EVENTS alone would remove its tags: repeat them with TAG (in a "+
 			"client, pass a query with names and tags), or send EGROUP UPDATE with EVENTS and DROPTAGS", g.Name)
@@ -30,7 +23,16 @@ func HasTags(f *event.Filter) bool {
 	return false
 }
 
-// prefixesOf returns a group that selects all events of the streams of a filter.
-func prefixesOf(f *event.Filter) *event.Group {
-	return &event.Group{Filter: event.Filter{Prefix: f.Prefix, OtherPrefixes: f.OtherPrefixes}}
+// HasPrefixes says whether the filter of an update has prefixes. The empty prefix counts only among OtherPrefixes.
+func HasPrefixes(f *event.Filter) bool { return f.Prefix != "" || len(f.OtherPrefixes) > 0 }
+
+// WithPrefixes returns a group's filter with the prefixes of an update, if that has any.
+func WithPrefixes(f event.Filter, update *event.Filter) event.Filter {
+	if HasPrefixes(update) {
+		f.Prefix, f.OtherPrefixes = update.Prefix, nil
+	}
+	if update.Prefix != "" { // the empty prefix includes all others
+		f.OtherPrefixes = update.OtherPrefixes
+	}
+	return f
 }

@@ -124,6 +124,7 @@ func (s *splitSource) readGroup(g *event.Group) (_ oldGroup, err error) {
 		return lost, nil
 	}
 	was := &group.Progress{Head: g.Start[s.bucket], DueHead: event.DueKey{Time: g.DueStart}}
+	was.Moves.Number = g.Move.Number
 	if stored != nil {
 		if was, err = group.DecodeProgress(stored); err != nil {
 			return lost, err
@@ -198,6 +199,12 @@ func (p *part) shareOf(g *oldGroup) (_ *group.Progress, err error) {
 	if p.id == p.from.bucket {
 		share.Missed = was.Missed
 	}
+	if err := p.addMoves(g, share); err != nil {
+		return nil, err
+	}
+	if err := p.addDiscarded(g, share); err != nil {
+		return nil, err
+	}
 	if err := p.addReleasing(g, share); err != nil {
 		return nil, err
 	}
@@ -215,6 +222,9 @@ func (p *part) shareOf(g *oldGroup) (_ *group.Progress, err error) {
 		if n < was.ReplayTo {
 			share.ReplayTo++
 		}
+		if n < was.Moves.Parked {
+			share.Moves.Parked = share.Recorded
+		}
 	}
 	return share, nil
 }
@@ -231,7 +241,7 @@ func (p *part) addReleasing(g *oldGroup, share *group.Progress) error {
 			if err := p.addParked(g, share, record); err != nil {
 				return err
 			}
-			share.Releasing = []group.Span{{To: share.Recorded}}
+			share.Releasing = []group.Span{{From: share.HoldsFrom - 1, To: share.Recorded}}
 		}
 	}
 	share.Replayed = share.Recorded
@@ -251,7 +261,7 @@ func (p *part) addParked(g *oldGroup, share *group.Progress, record group.Parked
 // headOf returns the place behind the last event of the part that stood before the head of a group.
 func (p *part) headOf(g *oldGroup) (head event.Place, _ error) {
 	if g.byTime {
-		return p.bucket.Before(max(g.Created, 1))
+		return p.bucket.Before(g.StartTime())
 	}
 	for id := int(p.id); id < p.splitter.id.Partitions; id += p.splitter.id.Buckets {
 		last, found := g.head.Last(event.PartitionID(id), len(p.splitter.sources))

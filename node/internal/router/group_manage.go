@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/guard"
 	"sierradb/node/coordinator"
 	"sierradb/node/internal/await"
 	"sierradb/node/wire"
@@ -24,16 +25,24 @@ func (c *groupCall) needOfFormat8() string {
 	switch op := c.req.Op; {
 	case op == event.PauseGroup || op == event.ResumeGroup:
 		return "the pause of a group"
+	case op == event.MoveGroup:
+		return "the move of a group"
+	case op == event.DescribeJob:
+		return "the state of an event"
 	case (op == event.CreateGroup || op == event.UpdateGroup) && c.req.Group.OnPark != 0:
 		return "ONPARK"
 	}
 	return ""
 }
 
+func needsFormat8(what string) error {
+	return fmt.Errorf("%w: %s needs format %d: send ECLUSTER UPGRADE", event.ErrUnavailable, what, event.Format8)
+}
+
 func (r *Router) manageGroup(k *await.Task, c *groupCall) error {
 	switch need := c.needOfFormat8(); {
 	case need != "" && r.Format() < event.Format8:
-		return fmt.Errorf("%w: %s needs format %d: send ECLUSTER UPGRADE", event.ErrUnavailable, need, event.Format8)
+		return needsFormat8(need)
 	case c.req.Op == event.SaveGroups:
 		return r.awaitAll(k, c, coordinator.SaveRequest, wire.GroupAsk{})
 	case c.req.Op == event.ListGroups:
@@ -59,6 +68,10 @@ func (r *Router) manageGroup(k *await.Task, c *groupCall) error {
 		return r.updateGroup(k, c)
 	case event.PauseGroup, event.ResumeGroup:
 		return r.pauseGroup(k, c)
+	case event.MoveGroup:
+		return r.moveGroup(k, c)
+	case event.DescribeJob:
+		return r.describeJob(k, c)
 	case event.DescribeGroup:
 		r.showGroup(c)
 	}
@@ -72,17 +85,15 @@ func (r *Router) createGroup(k *await.Task, c *groupCall) error {
 	if err := r.prepareDueGroup(k.Env, c); err != nil {
 		return err
 	}
-	if err := r.checkDelay(k, c); err != nil {
+	if err := r.checkDelay(k, c, &c.req.Group); err != nil {
 		return err
 	}
-	// The group begins at the position of an empty page. The cursors of that page may outlast the command, whose
-	// request the session reuses.
-	q := &event.Query{Pull: c.Pull, Filter: c.req.Group.Filter.Clone()}
-	q.Kind = event.PullEvents
-	if err := r.awaitQuery(k, q); err != nil {
+	start, err := r.findStart(k, c.Pull, &c.req.Group.Filter)
+	if err != nil {
 		return err
 	}
-	c.req.Group.Start = q.Pull.Next.Places
+	c.req.Group.Start = start
+	c.req.Group.Move = event.Move{}
 	if err := r.findGroup(k, c, new(c.req.Group)); err != nil {
 		return err
 	}
@@ -105,9 +116,12 @@ func (r *Router) dropGroup(k *await.Task, c *groupCall) error {
 }
 
 func (r *Router) updateGroup(k *await.Task, c *groupCall) error {
+	if err := r.checkUpdate(k, c); err != nil {
+		return err
+	}
 	update := c.req.Group
 	update.ID = c.def.ID
-	catalog := &coordinator.Catalog{Update: &update, Refilter: c.req.Refilter}
+	catalog := &coordinator.Catalog{Update: &update, Refilter: c.req.Refilter, SetsAfter: c.req.SetsAfter}
 	g, err := r.editGroup(k, c, catalog)
 	if err != nil {
 		return err
@@ -116,10 +130,33 @@ func (r *Router) updateGroup(k *await.Task, c *groupCall) error {
 	if catalog.Refilter { // also if nothing has changed: an earlier attempt may not have reached all buckets
 		ask.Call = g.Revision
 	}
-	if update.OnPark != 0 {
+	setsReading := c.req.SetsAfter || guard.HasPrefixes(&update.Filter)
+	if update.OnPark != 0 || setsReading && r.Format() >= event.Format8 {
 		ask = wire.GroupAsk{Op: wire.OpRefresh, Group: g.ID}
 	}
 	return r.awaitAll(k, c, coordinator.AskRequest, ask)
+}
+
+// checkUpdate checks an update that changes the prefixes or the delay of a group, as CREATE would.
+func (r *Router) checkUpdate(k *await.Task, c *groupCall) error {
+	if c.req.Group.AfterDue {
+		return guard.Invalidf("a group can't change to AFTER DUE: create another group")
+	}
+	updated := *c.def
+	updated.Filter = guard.WithPrefixes(updated.Filter, &c.req.Group.Filter)
+	if c.req.SetsAfter {
+		updated.After = c.req.Group.After
+	}
+	if updated.SameSettings(c.def) {
+		return nil
+	}
+	if r.Format() < event.Format8 {
+		return needsFormat8("a change of PREFIX or AFTER")
+	}
+	if err := c.refusal(&updated); err != nil {
+		return err
+	}
+	return r.checkDelay(k, c, &updated)
 }
 
 // editGroup changes the request's group in the catalog. It returns the new settings, and puts them into the answer.

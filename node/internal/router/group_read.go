@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"slices"
 
 	"sierradb/core/actor"
@@ -275,6 +276,7 @@ func (c *groupCall) lookedUp(r *Router, env *actor.Env, _ *replica.Lookup) *even
 	}
 	full := false
 	var trimmed []event.Dealt
+	var refused error
 	r.beginReading()
 	defer r.endReading()
 	err := c.recall.Read(env, &r.cursor, func(ev group.Event) bool {
@@ -288,6 +290,11 @@ func (c *groupCall) lookedUp(r *Router, env *actor.Env, _ *replica.Lookup) *even
 		}
 		if ev.Fate == event.Trimmed {
 			trimmed = append(trimmed, *d)
+		} else if err := streamRefusal(c.def, c.req.Refusal, ev.Stream); err != nil {
+			if !c.isListing() { // a list only leaves the event out
+				refused = err
+				return false
+			}
 		} else {
 			full = !c.Sink.Event(ev.Event)
 			if full {
@@ -302,7 +309,7 @@ func (c *groupCall) lookedUp(r *Router, env *actor.Env, _ *replica.Lookup) *even
 	if c.req.Op == event.ReadGroup {
 		r.sendDealt(env, wire.OpPass, c.def.ID, trimmed)
 	}
-	if err != nil {
+	if err = cmp.Or(err, refused); err != nil {
 		c.failed = err
 	}
 	if full || err != nil {

@@ -394,11 +394,14 @@ func (r *Router) CheckSearches(allows func(q *event.Query, streams int) bool, ha
 	r.allowsSearch, r.hasMissed = allows, hasMissed
 }
 
-// checksSearch reports whether a session counts the memory of a search. An erasure makes a query of its own, which the
-// session does not know and could not repeat.
+// checksSearch reports whether a session counts the memory of a search. An erasure and the state of a job make queries
+// of their own, which the session does not know and could not repeat.
 func (r *Router) checksSearch(q *activeQuery) bool {
-	_, isErasure := q.Sink.(*deleting)
-	return r.allowsSearch != nil && !isErasure
+	switch q.Sink.(type) {
+	case *deleting, *refSink:
+		return false
+	}
+	return r.allowsSearch != nil
 }
 
 // endSearchOfPartition ends the search of one partition that has delivered no event, unless its replica has moved.

@@ -155,8 +155,7 @@ func isStricter(limit, old uint64) bool { return limit > 0 && (old == 0 || limit
 
 // checkDelay is checkTimeouts and checkJobs from the side of a group that is to be created. A group that exists is
 // never refused.
-func (r *Router) checkDelay(k *await.Task, c *groupCall) error {
-	g := &c.req.Group
+func (r *Router) checkDelay(k *await.Task, c *groupCall, g *event.Group) error {
 	if g.After == 0 && !g.AfterDue || c.req.Force {
 		return nil
 	}
@@ -169,7 +168,7 @@ func (r *Router) checkDelay(k *await.Task, c *groupCall) error {
 	if err := r.askCatalog(k, c, &catalog); err != nil {
 		return err
 	}
-	if existing, _ := coordinator.Find(catalog.Groups, g.Name); existing != nil {
+	if existing, _ := coordinator.Find(catalog.Groups, g.Name); existing != nil && c.req.Op == event.CreateGroup {
 		return nil
 	}
 	if r.Format() < segment.Format8 {

@@ -29,6 +29,10 @@ func (t *Team) checkBatch(bucket int, r *model.Record) *model.Violation {
 	}
 	t.from[bucket] = batch.From
 	for _, e := range batch.Entries {
+		if t.moved.has(e.Group) {
+			t.w.Violate(t.moved.checkProgress(bucket, e.Progress))
+			continue
+		}
 		g := t.groups[e.Group]
 		if g == nil {
 			return model.Violated("D12 batches", "batch %d of bucket %d has the unknown group %x", r.Version, bucket, e.Group)

@@ -40,6 +40,10 @@ func (t *Team) checkStored(bucket int, r *model.Record) *model.Violation {
 	if r.Stream == stored.CatalogStream {
 		groups, err := stored.DecodeCatalog(r.Payload)
 		for _, g := range groups {
+			if g.Name == movedName {
+				t.w.Violate(t.moved.checkCatalog(g))
+				continue
+			}
 			if t.groups[g.ID] == nil {
 				i := slices.IndexFunc(t.demands, func(d *demand) bool { return d.name == g.Name })
 				if i < 0 {
@@ -221,9 +225,7 @@ func (t *Team) isUnsaved(g *groupModel, bucket int, r *model.Record) bool {
 
 // upTo returns the events of a bucket that are known to stand at a place or before it.
 func (t *Team) upTo(bucket int, head event.Place) (records []*model.Record) {
-	// A node without peers serves frames from where its disk has put them, and the known places are the intended ones.
-	if len(t.w.Machines) == 1 && slices.Contains(t.w.Machines[0].Corrupter.StrayIn, bucket) &&
-		t.w.Excuse("positions beside corruption") {
+	if t.hasStrayFrames(bucket) {
 		return nil
 	}
 	known := false
@@ -239,4 +241,11 @@ func (t *Team) upTo(bucket int, head event.Place) (records []*model.Record) {
 		records = append(records, e.Records...)
 	}
 	return records
+}
+
+// hasStrayFrames says whether the known places of a bucket may be wrong. A node without peers serves frames from where
+// its disk has put them, and the known places are the intended ones.
+func (t *Team) hasStrayFrames(bucket int) bool {
+	return len(t.w.Machines) == 1 && slices.Contains(t.w.Machines[0].Corrupter.StrayIn, bucket) &&
+		t.w.Excuse("positions beside corruption")
 }

@@ -187,6 +187,9 @@ func (t *Team) observe(m *world.Machine, observed any) {
 	if t.w.GroupsDropped || t.w.Model.SkipsAfterLoss() || len(m.Users.Files) > 0 {
 		return
 	}
+	if t.moved.observe(m, observed) {
+		return
+	}
 	switch f := observed.(type) {
 	case *fact.Applied:
 		t.w.Violate(t.applied(m, f))

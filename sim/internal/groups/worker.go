@@ -297,8 +297,8 @@ func (k *worker) blunder(l *world.Line) {
 		{"WRONGPOS", "EPSUB", "*", "FROM", foreign.String()},
 		{"SYNTAX", "EGROUP", "DISCARD", name}, {"NOTFOUND", "EGROUP", "REPLAY", name, stray},
 		{"SYNTAX", "EGROUP", "RETRY", name}, {"NOTFOUND", "EGROUP", "RETRY", name, stray},
-		{"SYNTAX", "EGROUP", "UPDATE", name, "AFTER", "1"}, {"INVALIDARG", "EGRELEASE", name, "DELAY", "-1", stray},
-		{"SYNTAX", "EGROUP", "UPDATE", name, "PREFIX", "s"}, {"NOTFOUND", "EGROUP", "CONSUMERS", "none"},
+		{"SYNTAX", "EGROUP", "MOVE", name, "DISCARD"}, {"INVALIDARG", "EGRELEASE", name, "DELAY", "-1", stray},
+		{"INVALIDARG", "EGROUP", "MOVE", name, "FROM", "TIME", "1800000000"}, {"NOTFOUND", "EGROUP", "CONSUMERS", "none"},
 		{"SYNTAX", "EGROUP", "PAUSE", name, "FOR"}, {"INVALIDARG", "EGROUP", "PAUSE", name, "UNTIL", "1800000000"},
 		{"", "EGROUP", "LIST"}, {"", "EGROUP", "PARKED", name, "COUNT", "3"},
 	}

@@ -261,9 +261,9 @@ func describeEvents(lines []string, kind string, page *resp3.Value) []string {
 		return append(lines, ErrorCode(*page))
 	}
 	for _, ev := range FieldList(page, "events") {
-		lines = append(lines, fmt.Sprintf("%s %d:%d %s, tries %d %s %s", kind, Field64(&ev, "partition_id"),
+		lines = append(lines, fmt.Sprintf("%s %d:%d %s, tries %d %s %s %s", kind, Field64(&ev, "partition_id"),
 			Field64(&ev, "partition_sequence"), FieldText(&ev, "event_name"), Field64(&ev, "tries"),
-			FieldText(&ev, "cause"), FieldText(&ev, "reason")))
+			FieldText(&ev, "cause"), FieldText(&ev, "reason"), FieldText(&ev, "run")))
 	}
 	return lines
 }
