@@ -1,5 +1,5 @@
 /** The causes that `once` takes: the job of a handler, and the id of a request. */
-import type { Job } from './groups.js';
+import type { Job, Leased } from './groups.js';
 import { idFrom, isUuid } from './id-from.js';
 import { lineageOf, type Lineage } from './lineage.js';
 import type { Mistakes } from './mistakes.js';
@@ -12,8 +12,8 @@ export class Cause {
   /** The calls that have not ended. */
   readonly calls = new Set<Promise<unknown>>();
 
-  /** `group` and the partition key `key` are those of a job, and empty for a request. */
-  constructor(readonly lineage: Lineage, readonly group = '', readonly key = '') {}
+  /** `group` and the partition key `key` are those of a job, and empty for a request. Ids derive from `origin`. */
+  constructor(readonly lineage: Lineage, readonly group = '', readonly key = '', readonly origin = lineage.id) {}
 
   get isJob(): boolean {
     return this.group !== '';
@@ -21,7 +21,7 @@ export class Cause {
 
   /** The id of the event with the index `n` in the transaction of a step. */
   idOf(step: string, n: number): string {
-    return idFrom(this.lineage.id, `${this.group} ${this.key} ${step} ${n}`);
+    return idFrom(this.origin, `${this.group} ${this.key} ${step} ${n}`);
   }
 }
 
@@ -29,8 +29,8 @@ const ofJobs = new WeakMap<object, Cause>();
 const running = new Set<Cause>();
 
 /** Lets `once` take a job, whose ids are those of `group`, and calls `handle` with its cause. */
-export async function asCause(job: Job, group: string, handle: (cause: Cause) => Promise<void>): Promise<void> {
-  const cause = new Cause(lineageOf(job.id, job.metadata), group, job.key);
+export async function asCause(job: Leased, group: string, handle: (cause: Cause) => Promise<void>): Promise<void> {
+  const cause = new Cause(lineageOf(job.id, job.metadata), group, job.key, job.idempotencyKey);
   ofJobs.set(job, cause);
   running.add(cause);
   try {
@@ -51,7 +51,7 @@ export function causeOf(mistakes: Mistakes, given: Job | string): Cause {
     throw new TypeError(`the request "${given}" is no UUID: for another key, pass idFrom(namespace, key), with a fixed UUID as the namespace`);
   }
   const id = given.toLowerCase();
-  if ([...running].some((cause) => cause.lineage.id === id)) {
+  if ([...running].some((cause) => cause.lineage.id === id || cause.origin === id)) {
     mistakes.warn('once has got the id of a job, so the ids of two groups can collide and the lineage is lost; pass the job itself');
   }
   return new Cause(lineageOf(id, undefined));

@@ -12,7 +12,9 @@ import { decideStream } from './decide-stream.js';
 import { millisecondsOf, type Duration } from './duration.js';
 import { behind, LATEST, type Batch, type Following, type Form, type Paging } from './follow.js';
 import * as forget from './forget.js';
-import { consumersOf, create, groupsOf, parkedOf, pause, pendingOf, positionOf, stateOf, unpark, update } from './groups.js';
+import {
+  consumersOf, create, groupsOf, parkedOf, pause, pendingOf, positionOf, stateOf, unpark, update,
+} from './groups.js';
 import { streamPage } from './history.js';
 import { forgetStreams, type ForgetOptions } from './forget-stream.js';
 import type {
@@ -21,6 +23,8 @@ import type {
 import type { Login, Word } from './link.js';
 import { isStrict, Mistakes, refuse, type Strictness } from './mistakes.js';
 import { ModelState, probeName } from './model-state.js';
+import { jobStateOf, type JobState } from './job-state.js';
+import { move, type Move, type MovePreview } from './move.js';
 import { Nodes } from './nodes.js';
 import { Once, type Correlating } from './once.js';
 import { checkCallback, checkFixed, checkFlag, checkNoMore, checkOptions } from './options.js';
@@ -530,7 +534,8 @@ export class SierraDB<E extends Events = Events> {
   /** Changes settings of a group, which keeps its progress. A new filter selects all events that are stored after the call has ended. */
   async updateGroup(group: string, what: GroupChanges): Promise<void> {
     if ('tags' in Object(what)) throw new TypeError('a group takes tags in its query');
-    checkOptions('updateGroup', what, ['events', 'query', 'timeout', 'tries', 'onPark', 'strict']);
+    const known = ['prefix', 'events', 'query', 'after', 'force', 'timeout', 'tries', 'onPark', 'strict'];
+    checkOptions('updateGroup', what, known);
     checkFilter(this.#mistakes, what, what);
     await update((...words) => this.#shared.ask(words), group, what);
   }
@@ -548,6 +553,23 @@ export class SierraDB<E extends Events = Events> {
   /** Ends the pause of a group, if it has one. */
   async resumeGroup(group: string): Promise<void> {
     await this.#shared.ask(['EGROUP', 'RESUME', group]);
+  }
+
+  /**
+   * Lets a running group go on `from` another position. Later events come again, and unfinished earlier ones are given
+   * up. Running handlers go on, so pause the group first to avoid an overlap. With `dryRun`, the call only counts.
+   * It throws `Unknown` if the group may have moved, and does not repeat the move.
+   */
+  moveGroup(group: string, what: Move & { dryRun: true }): Promise<MovePreview>;
+  moveGroup(group: string, what: Move & { dryRun?: boolean | undefined }): Promise<MovePreview | undefined>;
+  moveGroup(group: string, what: Move): Promise<MovePreview | undefined> {
+    // A slow reply would hold up the other calls on the shared connection.
+    return this.#aside(this.#patience, 0, (connection) => move(connection, group, what));
+  }
+
+  /** What a group has done with the event that has an id. It throws NOTFOUND if there is no such event. */
+  jobState(group: string, id: string): Promise<JobState> {
+    return jobStateOf((...words) => this.#shared.ask(words), group, id);
   }
 
   /** A position up to which a group has done or parked all events. Another group or `follow` with the same filter can begin there; see `refilter`. */

@@ -103,7 +103,7 @@ export function sent(e: Encoded): Sent {
 
 const eventOptions = ['expected', 'metadata', 'id', 'time', 'due', 'tags', 'partitionKey', 'strict'];
 const readFields = ['stream', 'name', 'version', 'data', 'payload', 'rawMetadata', 'partition', 'sequence', 'position', 'more',
-  'key', 'transaction', 'tries', 'receipt', 'cause', 'reason'];
+  'key', 'transaction', 'tries', 'run', 'idempotencyKey', 'receipt', 'cause', 'reason'];
 
 /** Checks the options of an event, beside which it has some `fields`. One that was read may be appended with all of its own. */
 export function checkEvent(mistakes: Mistakes, call: string, e: Options & { stream?: string }, fields: string[], at = '', how: Strictness = {}): void {

@@ -1,7 +1,8 @@
-import { millisecondsOf, positiveMillisecondsOf, type Duration } from './duration.js';
+import { millisecondsOf, positiveMillisecondsOf, signedMillisecondsOf, type Duration } from './duration.js';
 import { SierraError } from './errors.js';
 import { event, milliseconds, type Event, type Events, type Stored } from './event.js';
 import { START } from './follow.js';
+import { idFrom } from './id-from.js';
 import { narrowing, type Filter } from './selection.js';
 import type { Word } from './link.js';
 import { isStrict, refuse, type Mistakes, type Strictness } from './mistakes.js';
@@ -15,8 +16,8 @@ type OnPark = 'hold' | 'overtake';
 /**
  * Which events a group wants, from which position on. A worker may be silent about its events for `timeout`,
  * 30 seconds. After `tries`, 5, an event is parked. With `after`, the group delivers each event only that long after
- * it was stored, which makes timeouts. That delay can't be changed, so `after: undefined` throws:
- * leave the option out for a group without one. With `after: DUE`, it goes by the due time of each event.
+ * it was stored, which makes timeouts. Those would all fire at once with `after: undefined`, so that throws:
+ * leave the option out for a group without a delay. With `after: DUE`, it goes by the due time of each event.
  * `force` creates the group even if a retention policy deletes its events before `after` has passed.
  * A parked event holds back the later events of its stream, unless `onPark` is 'overtake'.
  */
@@ -31,10 +32,12 @@ export type Group = Filter & {
 
 /**
  * `events`, or the items of `query`, replace all names and tags of a group's filter; the query `{}` selects every event of
- * the group's streams. The query must have the group's prefixes or none. If the group selects by tag, names alone fail with
- * INVALIDARG: pass a query that repeats the tags. A change that drops names is refused, unless it has `strict: false`.
+ * the group's streams. If the group selects by tag, names alone fail with INVALIDARG: pass a query that repeats the
+ * tags. `prefix`, or the prefixes of a query that has some, replace all prefixes; an empty one selects all streams.
+ * A change that drops names or prefixes is refused, unless it has `strict: false`.
+ * `after` applies to the events that the group has not read yet, and `{ seconds: 0 }` removes the delay.
  */
-export type GroupChanges = Omit<Group, 'prefix' | 'from' | 'after' | 'force'>;
+export type GroupChanges = Omit<Group, 'from' | 'after'> & { after?: Duration };
 
 /** What both the list of groups and the state of a group have. Only a pause that ends by itself has `pausedUntil`. */
 type Control = { onPark: OnPark; paused: boolean; pausedUntil?: Date };
@@ -71,7 +74,13 @@ export type GroupState = Control & {
 export type Job<E extends Events = Events> = Event<E> & { tries: number };
 
 /** The job of a handler. `signal` is aborted when the lease has ended, and the event may be with another worker. */
-export type Leased<E extends Events = Events> = Job<E> & { readonly signal: AbortSignal };
+export type Leased<E extends Events = Events> = Job<E> & {
+  readonly signal: AbortSignal;
+  /** The name of the run in which `moveGroup` repeats the job. Other jobs lack the field. */
+  run?: string;
+  /** A UUID for calls to other systems, which is the same in each try. It is the `id`, or in a run another one. */
+  idempotencyKey: string;
+};
 
 /**
  * An event that a group has given up. `receipt` names it for `replayEvents` and `discardEvents`. `cause` is why it was
@@ -91,7 +100,7 @@ export type PendingEvent<E extends Events = Events> =
   Parked<E> & { state: 'leased' | 'delayed'; consumer: string; dueIn: number };
 
 export type Ask = <Reply>(...words: Word[]) => Promise<Reply>;
-export type Dealt = Stored & { receipt: Buffer; tries: number };
+export type Dealt = Stored & { receipt: Buffer; tries: number; run?: Buffer };
 
 /** The milliseconds of a lease. A small number probably counts seconds. */
 export function leaseOf(option: string, lease: Duration | number, call: Strictness): number {
@@ -138,19 +147,31 @@ function settings(what: Group): Word[] {
   return [...narrowing(filter), ...start, ...delay, 'TIMEOUT', lease, 'TRIES', tries, ...parking];
 }
 
-/** Refuses a filter that drops names, because a group does not go back for the events that it skips. */
+/** Refuses a filter that drops names or prefixes, because a group does not go back for the events that it skips. */
 export async function update(ask: Ask, group: string, what: GroupChanges): Promise<void> {
   const words = changes(what);
-  const wanted = isStrict(what) ? namesOf(what) : undefined;
-  const before = wanted && (await groupsOf(ask)).find(({ name }) => name === group);
-  if (before) {
-    const dropped = namesOf(before)?.filter((name) => !wanted.includes(name)) ?? [`all names but ${wanted.join(', ')}`];
-    if (dropped.length > 0) {
-      refuse(`updateGroup would drop names from a filter; the group "${group}" would skip ${dropped.join(', ')}. ` +
-        'Repeat the names that should stay, or pass { strict: false }');
-    }
+  const [names, prefixes] = [namesOf(what), prefixesOf(what)];
+  const before = isStrict(what) && (names || prefixes) && (await groupsOf(ask)).find(({ name }) => name === group);
+  const refuseDropped = (kind: string, dropped: string[]) => {
+    if (dropped.length === 0) return;
+    refuse(`updateGroup would drop ${kind} from a filter; the group "${group}" would skip ${dropped.join(', ')}. ` +
+      `Repeat the ${kind} that should stay, or pass { strict: false }`);
+  };
+  if (before && names) {
+    const dropped = namesOf(before)?.filter((name) => !names.includes(name));
+    refuseDropped('names', dropped ?? [`all names but ${names.join(', ')}`]);
+  }
+  if (before && prefixes) {
+    const dropped = (prefixesOf(before) ?? ['']).filter((old) => !prefixes.some((prefix) => old.startsWith(prefix)));
+    refuseDropped('prefixes', dropped.map((old) => `streams with the prefix "${old}"`));
   }
   await ask('EGROUP', 'UPDATE', group, ...words);
+}
+
+/** The prefixes of a filter, or undefined if it names none. */
+function prefixesOf({ prefix, query }: Filter): string[] | undefined {
+  const prefixes = [(query ? query.prefixes : prefix) ?? []].flat();
+  return prefixes.length > 0 ? prefixes : undefined;
 }
 
 /** The names that a filter selects, or undefined if it may select any. */
@@ -159,9 +180,12 @@ function namesOf({ events, query }: Filter): string[] | undefined {
   return items.length > 0 && items.every(({ names }) => names.length > 0) ? items.flatMap(({ names }) => names) : undefined;
 }
 
-function changes({ events, query, timeout, tries, onPark, strict }: GroupChanges): Word[] {
-  const words = narrowing({ ...(events !== undefined && { events }), query });
+function changes({ prefix, events, query, after, force, timeout, tries, onPark, strict }: GroupChanges): Word[] {
+  const words = narrowing({ ...(prefix && { prefix }), ...(events !== undefined && { events }), query });
+  if (prefix === '' && query === undefined) words.unshift('PREFIX', '');
   if (query !== undefined && [query.items ?? []].flat().length === 0) words.push('ALLEVENTS');
+  if (after !== undefined) words.push('AFTER', signedMillisecondsOf('after', after));
+  if (force === true) words.push('FORCE');
   if (timeout !== undefined) words.push('TIMEOUT', leaseOf('timeout', timeout, { strict }));
   if (tries !== undefined) words.push('TRIES', tries);
   if (onPark !== undefined) words.push('ONPARK', onPark);
@@ -288,4 +312,12 @@ export async function unpark(ask: Ask, subcommand: string, group: string, receip
   return receipts.length === 0 ? 0 : ask<number>('EGROUP', subcommand, group, ...receipts);
 }
 
-export const jobOf = <E extends Events>(e: Dealt): Job<E> => Object.assign(event<E>(e), { tries: e.tries });
+const jobOf = <E extends Events>(e: Dealt): Job<E> => Object.assign(event<E>(e), { tries: e.tries });
+
+export function leasedOf<E extends Events>(e: Dealt, signal: AbortSignal): Leased<E> {
+  const run = e.run?.toString();
+  const idempotencyKey = run === undefined ? e.event_id : idFrom(e.event_id, `run ${run}`);
+  const job = Object.assign(jobOf<E>(e), { idempotencyKey }, run !== undefined && { run });
+  // The signal is not enumerable, so that the job can be copied and stored.
+  return Object.defineProperty(job, 'signal', { value: signal }) as Leased<E>;
+}

@@ -20,6 +20,8 @@ export { DUE } from './groups.js';
 export type {
   Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, Pause, PendingEvent,
 } from './groups.js';
+export type { JobState } from './job-state.js';
+export type { Move, MovePreview } from './move.js';
 export type { Working } from './worker.js';
 export { idFrom } from './id-from.js';
 export type { TraceContext, Tracing } from './lineage.js';

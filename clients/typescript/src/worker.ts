@@ -3,7 +3,7 @@ import { asCause } from './cause.js';
 import type { Duration } from './duration.js';
 import { placeOf, reportOf } from './error-text.js';
 import { described, type Events } from './event.js';
-import { delayOf, groupsOf, jobOf, leaseOf, stateOf, type Ask, type Dealt, type Job, type Leased } from './groups.js';
+import { delayOf, groupsOf, leasedOf, leaseOf, stateOf, type Ask, type Dealt, type Job, type Leased } from './groups.js';
 import type { Tracing } from './lineage.js';
 import type { Mistakes, Strictness } from './mistakes.js';
 import { checkResult, Later, Park, WrongResult } from './outcome.js';
@@ -84,8 +84,7 @@ export async function work<E extends Events>(client: Client, group: string, hand
     const batch = new Batch(shared, events);
     try {
       for (let e = await batch.next(signal); e; e = await batch.next(signal)) {
-        // The signal is not enumerable, so that the job can be copied and stored.
-        const job = Object.defineProperty(jobOf<E>(e), 'signal', { value: batch.begin(e) }) as Leased<E>;
+        const job = leasedOf<E>(e, batch.begin(e));
         try {
           await runHandler(shared, idsOf, job, () => handle(job));
         } catch (error) {
@@ -127,7 +126,7 @@ async function hasEnded(ask: Ask, group: string): Promise<boolean> {
 }
 
 /** Calls the handler in its span, and throws unless the event is done. */
-function runHandler(worker: Shared, idsOf: string, job: Job, handle: () => unknown): Promise<void> {
+function runHandler(worker: Shared, idsOf: string, job: Leased, handle: () => unknown): Promise<void> {
   const { group, mistakes: { logErrorTexts }, tracing } = worker;
   return asCause(job, idsOf, (cause) => {
     const run = async () => {

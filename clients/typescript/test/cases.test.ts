@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Aggregate, Cache, DUE, Later, LATEST, START, Matched, reached, refilter, SierraDB, since, WrongVersion } from 'sierradb';
-import type { Appended, Event, Expected, Handled, Job, Once, Options, Query, Retention, Target, TraceContext, Tracing } from 'sierradb';
+import type { Appended, Event, Expected, Handled, Leased, Once, Options, Query, Retention, Target, TraceContext, Tracing } from 'sierradb';
 import { valueOf } from '../src/values.js';
 import { folder, list, Server, tool, wire } from './server.js';
 
@@ -74,13 +74,18 @@ type Step = {
   until?: number;
   for_ms?: number;
   pauses?: boolean;
+  again?: string;
+  discard?: boolean;
+  dry_run?: boolean;
+  run?: string;
+  job_key?: string;
   until_end?: boolean;
   later?: number;
   parent?: string;
 };
 
 /** The job whose handler runs, what the hooks for tracing give and have got, and the view of a step `once`. */
-type Context = { job?: Job; trace?: TraceContext; parent?: string; view?: Once };
+type Context = { job?: Leased; trace?: TraceContext; parent?: string; view?: Once };
 
 /** What the steps of a case share. */
 type Run = Context & { url: string; nodes: Server[]; kept: Map<string | undefined, string>; spans: string[]; warnings: number; lost: string[]; caches: Map<string, Cache<number>>; folded: number[]; backup: string; steps: (steps: Step[]) => Promise<void> };
@@ -368,6 +373,7 @@ async function runWorker(db: SierraDB, shared: Run, step: Step): Promise<number[
     }
   }, { signal: enough.signal, delay: step.delay ?? 1000, onError: () => {}, untilEnd: step.until_end, idsOf: step.ids_of });
   await inner;
+  if (step.job_key) assert.deepEqual([shared.job!.run ?? '', shared.job!.idempotencyKey], [step.run, step.job_key]);
   if (step.parent !== undefined) assert.equal(shared.parent, step.parent);
   return versions;
 }
@@ -409,7 +415,20 @@ async function runInGroup(db: SierraDB, shared: Run, { do: what, ...step }: Step
       return db.retryEvents('g', ...(step.receipts ?? events.map((e) => e.receipt)));
     }
     case 'update_group':
-      return db.updateGroup('g', { tries: step.tries, onPark: step.on_park });
+      return db.updateGroup('g', {
+        tries: step.tries,
+        onPark: step.on_park,
+        ...(step.after_ms !== undefined && { after: { milliseconds: step.after_ms } }),
+      });
+    case 'move_group': {
+      const { again, discard, dry_run: dryRun } = step;
+      const preview = await db.moveGroup('g', { from: startOf(shared, step) || START, again, discard, dryRun });
+      return preview && [preview.repeated, preview.skipped, preview.parked, preview.more];
+    }
+    case 'job_state': {
+      const { state, why, tries = 0, cause, run } = await db.jobState('g', step.id!);
+      return [state, why, tries, cause, run].join('/');
+    }
     case 'pause_group':
       return db.pauseGroup('g', { until: step.for_ms ? { milliseconds: step.for_ms } : step.until });
     case 'resume_group':
@@ -450,7 +469,7 @@ const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', '
   'key', 'query', 'rivals', 'last', 'cache', 'snapshot', 'lost', 'next', 'sequence', 'stop', 'limit', 'words',
   'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'on_park', 'delay', 'transactions', 'strict', 'allow_deleted', 'on_lost',
   'request', 'step', 'content', 'then', 'trace', 'repeated', 'refuses', 'aggregate', 'group', 'ids_of', 'after_ms', 'until_end', 'later', 'parent', 'force',
-  'after_due', 'until', 'for_ms', 'pauses'];
+  'after_due', 'until', 'for_ms', 'pauses', 'again', 'discard', 'dry_run', 'run', 'job_key'];
 
 /** Compares the outcome of a step with what the case says. */
 async function check(step: Step, outcome: Promise<unknown>): Promise<void> {
