@@ -480,8 +480,17 @@ class Run:
             receipts = [e.receipt for e in self.db.pending("g") if e.version in versions]
         return self.db.retry_all("g") if receipts is None else self.db.retry_events("g", *receipts)
 
-    def update_group(self, tries: int | None = None, on_park: Any = None) -> None:
-        self.db.update_group("g", tries=tries, on_park=on_park)
+    def update_group(self, tries: int | None = None, on_park: Any = None, after_ms: int | None = None) -> None:
+        after = None if after_ms is None else timedelta(milliseconds=after_ms)
+        self.db.update_group("g", tries=tries, on_park=on_park, after=after)
+
+    def move_group(self, after: str = "start", since: int | None = None, **options: Any) -> Any:
+        preview = self.db.move_group("g", self.selection(after, since)["position"] or sierradb.START, **options)
+        return preview and [preview.repeated, preview.skipped, preview.parked, preview.more]
+
+    def job_state(self, id: str) -> str:
+        s = self.db.job_state("g", id)
+        return f"{s.state}/{s.why or ''}/{s.tries}/{s.cause}/{s.run or ''}"
 
     def pause_group(self, until: int | None = None, for_ms: int | None = None) -> None:
         self.db.pause_group("g", until=timedelta(milliseconds=for_ms) if for_ms else until and until / 1000)
@@ -511,6 +520,8 @@ class Run:
         ids_of: str | None = None,
         later: int | None = None,
         pauses: bool = False,
+        run: str = "",
+        job_key: str = "",
         meanwhile: Sequence[Any] = (),
         parent: str | None = None,
         delay: int = 1000,
@@ -548,6 +559,7 @@ class Run:
         worker.close()
         if failures:
             raise failures[0]
+        assert not job_key or (self.job.run or "", self.job.idempotency_key) == (run, job_key)
         assert parent in (None, self.tracing.parent)
         return versions
 

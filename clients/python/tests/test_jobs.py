@@ -1,4 +1,4 @@
-"""What the shared cases can't say about pauses and due times."""
+"""What the shared cases can't say about pauses, due times and moves."""
 
 import pickle
 import uuid
@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from awaited import Awaited
-from servers import Mock, greeting
-from sierradb import START, EventType, Later, New, SierraDB, SierraError
+from servers import Mock, Server, greeting
+from sierradb import START, EventType, Job, JobState, Later, New, SierraDB, SierraError, Unknown
 from sierradb.testing import given
 
 RENEWAL = datetime(2100, 1, 1, tzinfo=UTC)
@@ -71,3 +71,47 @@ def test_a_server_of_0_11_gets_no_due_time_which_it_could_store_as_an_event(clie
     db.append("DUE", "DUE", b"DUE")
     db.close()
     assert appends == [b"DUE"]
+
+
+@pytest.mark.parametrize("client", [SierraDB, Awaited])
+def test_a_move_needs_a_position_and_is_not_repeated_after_a_timeout(client: Any) -> None:
+    moves = []
+
+    def answer(words: list[bytes]) -> bytes:
+        if words[0] != b"EGROUP":
+            return greeting(words)
+        moves.append(words)
+        return b"-TIMEOUT bucket 0 has not answered\r\n"
+
+    db = client(Mock(answer).address)
+    for start in None, "", RENEWAL:
+        with pytest.raises(TypeError, match="expected a position"):
+            db.move_group("g", start)
+    with pytest.raises(Unknown):
+        db.move_group("g", START)
+    db.close()
+    assert len(moves) == 1
+
+
+def test_the_state_of_a_delayed_job_has_its_run_and_the_fields_of_its_pending_event(server: Server) -> None:
+    address = f"127.0.0.1:{server.port}"
+    with SierraDB(address) as db, SierraDB(address) as worker:
+
+        def fail(job: Job) -> None:
+            worker.close()
+            raise OSError("the provider is down")
+
+        db.append("order-1", "Placed")
+        db.create_group("g", start=START, prefix="cart-")
+        with pytest.raises(SierraError, match='would skip streams with the prefix "cart-"'):
+            db.update_group("g", prefix="order-")
+        db.update_group("g", prefix="")
+        db.move_group("g", START)
+        db.work("g", lambda _: None, until_end=True)
+        db.move_group("g", START, again="fix-1")
+        worker.work("g", fail, delay=3600)
+        (e,) = db.pending("g")
+        assert not e.idempotency_key  # its id would be the wrong key
+        state = db.job_state("g", e.id)
+        assert state == JobState("waiting", "delay", "fix-1", "", e.receipt, 1, "failed", e.reason, state.due_in)
+        assert round(state.due_in / 3600) == 1

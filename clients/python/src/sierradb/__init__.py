@@ -26,6 +26,7 @@ from . import (
     _forget_stream,
     _groups,
     _model,
+    _move,
     _retention,
     _snapshot,
     _sockets,
@@ -64,9 +65,10 @@ from ._events import (
     listed,
 )
 from ._forget import ERASED, FORGOTTEN, Deletion, Erased, Trimmed
-from ._groups import DUE, Group, GroupConsumer, GroupState, Job, PendingEvent
+from ._groups import DUE, Group, GroupConsumer, GroupState, Job, JobState, PendingEvent
 from ._id_from import id_from
 from ._lineage import Correlating, TraceContext, Tracing
+from ._move import MovePreview
 from ._once import Handled, View
 from ._outcome import Later, Park
 from ._pages import Page
@@ -116,9 +118,11 @@ __all__ = [
     "Handled",
     "IncompleteHistory",
     "Job",
+    "JobState",
     "Later",
     "Loaded",
     "Matched",
+    "MovePreview",
     "New",
     "Once",
     "Page",
@@ -667,10 +671,9 @@ class SierraDB:
         new group needs `start`: `LATEST` skips the stored events, and `START` delivers them all.
 
         A `query` takes the place of `prefix` and `events`. With `after`, the group delivers each event only that long
-        after it was stored, which makes timeouts. That delay can't be changed. A worker may be silent about its events
-        for `timeout` seconds. After `tries` an event is parked. `force` creates the group even if a retention policy
-        deletes its events before `after` has passed. A parked event holds back the later events of its stream, unless
-        `on_park` is "overtake".
+        after it was stored, which makes timeouts. A worker may be silent about its events for `timeout` seconds. After
+        `tries` an event is parked. `force` creates the group even if a retention policy deletes its events before
+        `after` has passed. A parked event holds back the later events of its stream, unless `on_park` is "overtake".
 
         With `after=DUE`, the group delivers each event at its `due` time, and one without such a time at once."""
         self._result(
@@ -694,8 +697,11 @@ class SierraDB:
         self,
         group: str,
         *,
+        prefix: str | None = None,
         events: Iterable[str] | None = None,
         query: Query | None = None,
+        after: timedelta | None = None,
+        force: bool = False,
         timeout: Duration | None = None,
         tries: int | None = None,
         on_park: _groups.OnPark | None = None,
@@ -703,15 +709,20 @@ class SierraDB:
     ) -> None:
         """Changes settings of a group, which keeps its progress. `events`, or the items of `query`, replace all names
         and tags of its filter, and select all events that are stored after the call has returned. `Query()` selects
-        every event of the group's streams. The query must have the group's prefixes or none. If the group selects by
-        tag, names alone fail with INVALIDARG: pass a query that repeats the tags. A change that drops names is
-        refused, unless `strict` is False."""
+        every event of the group's streams. If the group selects by tag, names alone fail with INVALIDARG: pass a query
+        that repeats the tags. `prefix`, or the prefixes of a query that has some, replace all prefixes, and an empty
+        one selects all streams. A change that drops names or prefixes is refused, unless `strict` is False.
+
+        `after` applies to the events that the group has not read yet, and `timedelta(0)` removes the delay."""
         self._result(
             _groups.update_group(
                 self._commands,
                 group,
+                prefix=prefix,
                 events=events,
                 query=query,
+                after=after,
+                force=force,
                 timeout=timeout,
                 tries=tries,
                 on_park=on_park,
@@ -727,6 +738,23 @@ class SierraDB:
     def resume_group(self, group: str) -> None:
         """Ends the pause of a group, if it has one."""
         self._result(_groups.resume_group(self._commands, group))
+
+    def move_group(
+        self, group: str, start: str, *, again: str | None = None, discard: bool = False, dry_run: bool = False
+    ) -> MovePreview | None:
+        """Lets a running group go on from `start`: a position, `START`, `LATEST`, or `since(time)` for the jobs that
+        became due at that time or later. Later events come again, and unfinished earlier ones are given up. Running
+        handlers go on, so pause the group first to avoid an overlap.
+
+        `again` names a run: the repeated jobs get that `run` and another `idempotency_key`, so that `once` stores their
+        events anew. Such a move gives up no job. `discard` gives up the parked events, which otherwise stay. With
+        `dry_run`, the call only counts. It raises `Unknown` if the group may have moved, and does not repeat the
+        move."""
+        return self._result(_move.move_group(self._commands, group, start, again, discard, dry_run))
+
+    def job_state(self, group: str, id: str | uuid.UUID) -> JobState:
+        """What a group has done with the event that has an id. It raises NOTFOUND if there is no such event."""
+        return self._result(_groups.job_state(self._commands, group, id))
 
     def groups(self) -> list[Group]:
         """The groups that the user may use."""

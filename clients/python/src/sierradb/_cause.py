@@ -19,6 +19,7 @@ class Cause:
     lineage: Lineage
     group: str = ""  # of a job, and empty for a request
     key: str = ""  # the partition key of a job
+    origin: str = ""  # the idempotency key of a job
     steps: dict[str, object] = field(default_factory=dict)  # the call that has taken each
     calls: set[object] = field(default_factory=set)  # those that have not ended
     succeeded: set[str] = field(default_factory=set)  # steps
@@ -38,7 +39,7 @@ class Cause:
 
     def id_of(self, step: str, n: int) -> str:
         """The id of the event with the index `n` in the transaction of a step."""
-        return id_from(self.lineage.id, f"{self.group} {self.key} {step} {n}")
+        return id_from(self.origin or self.lineage.id, f"{self.group} {self.key} {step} {n}")
 
 
 def _caller() -> object:
@@ -48,12 +49,13 @@ def _caller() -> object:
         return threading.current_thread()
 
 
-running_job: ContextVar[str] = ContextVar("sierradb job", default="")  # the id of the job whose handler is the caller
+# The id and the idempotency key of the job whose handler is the caller.
+running_job: ContextVar[tuple[str, ...]] = ContextVar("sierradb job", default=())
 
 
 def as_cause(job: Job, group: str) -> Cause:
     """Lets `once` take a job, whose ids are those of `group`."""
-    cause = Cause(lineage_of(job.id, job.raw_metadata), group, job.key)
+    cause = Cause(lineage_of(job.id, job.raw_metadata), group, job.key, job.idempotency_key)
     vars(job)["_cause"] = cause
     return cause
 
@@ -74,7 +76,7 @@ def cause_of(strictness: Strictness, given: Job | str | uuid.UUID, strict: bool 
             f"the request {given!r} is no UUID: for another key, pass id_from(namespace, key), with a fixed UUID as "
             "the namespace"
         ) from None
-    if running_job.get() == id:
+    if id in running_job.get():
         mistake = "once has got the id of a job, so the ids of two groups can collide and the lineage is lost"
         strictness.suspect(f"{mistake}; pass the job itself, or strict=False", strict)
     return Cause(lineage_of(id, b""))

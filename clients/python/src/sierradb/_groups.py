@@ -3,14 +3,16 @@
 import math
 import re
 import time
+import uuid
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, field, fields
 from datetime import timedelta
 from functools import cached_property
 from typing import Any, Final, Literal
 
 from ._core import START, Asking, Commands, Give, Steps
 from ._events import OMITTED, Duration, Event, SierraError, Time, event, lacks_zone, milliseconds, seconds
+from ._id_from import id_from
 from ._positions import check_since
 from ._query import Query, QueryItem, narrowing
 from ._strict import check_flag, is_strict
@@ -35,12 +37,18 @@ class Job(Event):
 
     `receipt` names a parked event for `replay_events` and `discard_events`. `cause` is why it was parked: "failed",
     "timeout" or "disconnected". `reason` has the type of its handler's error, and the place that has raised it. Each
-    is empty if the server has none."""
+    is empty if the server has none.
+
+    Only the job of a handler has the other two fields. `run` names the run in which `move_group` repeats it.
+    `idempotency_key` is a UUID for calls to other systems, which is the same in each try. It is the `id`, or in a run
+    another one."""
 
     tries: int = 0
     receipt: str = ""
     cause: str = ""
     reason: str = ""
+    run: str | None = field(default=None, kw_only=True)
+    idempotency_key: str = field(default="", kw_only=True)
 
     @cached_property
     def _lease(self) -> Lease:
@@ -60,6 +68,23 @@ class PendingEvent(Job):
     state: str = ""
     consumer: str = ""
     due_in: float = 0
+
+
+@dataclass(frozen=True)
+class JobState:
+    """An event is "done" only if a worker has acknowledged it. It is "unknown" if it may also have been skipped, or is
+    erased. Only a "waiting" event has `why`. One that is leased, parked or delayed has the fields that `pending` and
+    `parked` give. `due_in` is the seconds until its lease or its delay ends, or until it is due."""
+
+    state: Literal["unselected", "waiting", "leased", "parked", "discarded", "done", "unknown"]
+    why: Literal["worker", "due", "delay", "stream", "parked", "paused"] | None = None
+    run: str | None = None
+    consumer: str = ""
+    receipt: str = ""
+    tries: int = 0
+    cause: str = ""
+    reason: str = ""
+    due_in: float | None = None
 
 
 @dataclass(frozen=True)
@@ -162,36 +187,54 @@ def update_group(
     commands: Commands,
     group: str,
     *,
+    prefix: str | None,
     events: Iterable[str] | None,
     query: Query | None,
+    after: timedelta | None,
+    force: bool,
     timeout: Duration | None,
     tries: int | None,
     on_park: OnPark | None,
     strict: bool | None,
 ) -> Asking[None]:
-    settings: list[Any] = narrowing(commands.strictness, None, "", events, query, strict)
-    wanted = _names(_query(settings))
+    settings: list[Any] = narrowing(commands.strictness, None, prefix or "", events, query, strict)
+    if prefix == "" and query is None:
+        settings = ["PREFIX", "", *settings]
+    wanted = _query(settings)
     if query is not None and not query.items:
         settings.append("ALLEVENTS")
+    if after is not None:
+        settings += ["AFTER", 0] if after == timedelta(0) else _after(after)
+    if check_flag("force", force):
+        settings.append("FORCE")
     if timeout is not None:
         settings += _timeout(commands, timeout, strict)
     if tries is not None:
         settings += ["TRIES", tries]
     if on_park is not None:
         settings += ["ONPARK", on_park]
-    listed = (yield from groups(commands)) if wanted and is_strict(strict) else []
-    for before in listed:
-        if before.name != group:
-            continue
-        names = _names(before.query) if before.query else before.events
-        dropped = [name for name in names if name not in wanted] if names else [f"all names but {', '.join(wanted)}"]
-        if dropped:  # the group does not go back for the events that it skips
-            text = (
-                f'update_group would drop names from a filter; the group "{group}" would skip '
-                f"{', '.join(dropped)}. Repeat the names that should stay, or pass strict=False"
-            )
-            commands.strictness.suspect(text, strict)
+    if (_names(wanted) or wanted.prefixes) and is_strict(strict):
+        for before in (yield from groups(commands)):
+            if before.name == group:
+                _refuse_dropped(commands, before, wanted)
     yield from commands.ask(["EGROUP", "UPDATE", group, *settings])
+
+
+def _refuse_dropped(commands: Commands, before: Group, wanted: Query) -> None:
+    """A group does not go back for the events that it skips."""
+    dropped: dict[str, list[str]] = {}
+    if names := _names(wanted):
+        old = _names(before.query) if before.query else before.events
+        dropped["names"] = [name for name in old if name not in names] if old else [f"all names but {', '.join(names)}"]
+    if prefixes := tuple(wanted.prefixes):
+        lost = [p for p in (before.query and before.query.prefixes) or [before.prefix] if not p.startswith(prefixes)]
+        dropped["prefixes"] = [f'streams with the prefix "{prefix}"' for prefix in lost]
+    for kind, skipped in dropped.items():
+        if skipped:
+            commands.strictness.suspect(
+                f'update_group would drop {kind} from a filter; the group "{before.name}" would skip '
+                f"{', '.join(skipped)}. Repeat the {kind} that should stay, or pass strict=False"
+            )
 
 
 def _names(query: Query) -> list[str]:
@@ -312,6 +355,13 @@ def state_of(s: dict[bytes, Any]) -> GroupState:
     )
 
 
+def job_state(commands: Commands, group: str, id: str | uuid.UUID) -> Asking[JobState]:
+    reply = yield from commands.ask(["EGROUP", "STATE", group, "EVENT", str(id)])
+    names = b"state", b"why", b"run", b"consumer", b"receipt", b"cause", b"reason"
+    given = {name.decode(): reply[name].decode(errors="replace") for name in names if reply.get(name)}
+    return JobState(**given, tries=reply.get(b"tries", 0), due_in=_seconds_in(reply, b"due_ms"))
+
+
 def replay_all(commands: Commands, group: str) -> Asking[int]:
     return int((yield from commands.ask(["EGROUP", "REPLAY", group])))
 
@@ -340,8 +390,15 @@ def _listed(commands: Commands, subcommand: str, group: str, decode: Callable[[d
         at, more = page[b"next"], page[b"has_more"]
 
 
-def job(e: dict[bytes, Any]) -> Job:
+def job(e: dict[bytes, Any], **more: Any) -> Job:
     read = event(e)
     receipt, cause, reason = ((e.get(key) or b"").decode(errors="replace") for key in (b"receipt", b"cause", b"reason"))
     common = {f.name: getattr(read, f.name) for f in fields(read)}
-    return Job(**common, tries=e[b"tries"], receipt=receipt, cause=cause, reason=reason)
+    return Job(**common, tries=e[b"tries"], receipt=receipt, cause=cause, reason=reason, **more)
+
+
+def leased(e: dict[bytes, Any]) -> Job:
+    """The job of a handler. The lists of a group name no run, so their events can't have a key."""
+    id = e[b"event_id"].decode()
+    run = e[b"run"].decode() if b"run" in e else None
+    return job(e, run=run, idempotency_key=id if run is None else id_from(id, f"run {run}"))

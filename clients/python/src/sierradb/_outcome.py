@@ -66,7 +66,7 @@ class Handling:
 
     def __enter__(self) -> Self:
         self._span.__enter__()
-        self._token = running_job.set(self._cause.lineage.id)
+        self._token = running_job.set((self._cause.lineage.id, self._cause.origin))
         return self
 
     def __exit__(self, _: object, error: BaseException | None, __: object) -> None:

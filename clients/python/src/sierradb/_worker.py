@@ -20,7 +20,7 @@ from ._cases import Cases
 from ._core import Asked, Commands, Give, Send, Steps, is_outage
 from ._events import Closed, Duration, SierraError, Unknown, seconds
 from ._failures import log_failure, reason_of, summary_of
-from ._groups import Job, Lease, groups_of, job, state_of
+from ._groups import Job, Lease, groups_of, job, leased, state_of
 from ._lineage import Tracing
 from ._outcome import Handling, Later, Park
 from ._strict import is_strict, log
@@ -136,7 +136,7 @@ class Worker:
                     b.next += 1
                     if e[b"receipt"] in b.lost:
                         continue
-                    taken = job(e)
+                    taken = leased(e)
                     b.began, b.lease = time.monotonic(), taken._lease
                     self._note_lease(b)
                 yield Give(taken)

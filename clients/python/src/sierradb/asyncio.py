@@ -28,6 +28,7 @@ from . import (
     _forget_stream,
     _groups,
     _model,
+    _move,
     _retention,
     _snapshot,
     _sockets,
@@ -45,8 +46,9 @@ from ._core import Asking, Commands, Result
 from ._decide import AsyncDecider, AsyncReturned, Found
 from ._events import OMITTED, Appended, Closed, Duration, Event, Expected, Key, New, Stream, Time, fixed, listed
 from ._forget import Deletion, Erased, Trimmed
-from ._groups import Group, GroupConsumer, GroupState, Job, PendingEvent
+from ._groups import Group, GroupConsumer, GroupState, Job, JobState, PendingEvent
 from ._lineage import Correlating, Tracing
+from ._move import MovePreview
 from ._once import Handled, View
 from ._pages import Page
 from ._places import Places
@@ -465,8 +467,11 @@ class SierraDB:
         self,
         group: str,
         *,
+        prefix: str | None = None,
         events: Iterable[str] | None = None,
         query: Query | None = None,
+        after: timedelta | None = None,
+        force: bool = False,
         timeout: Duration | None = None,  # noqa: ASYNC109 (a setting of the group)
         tries: int | None = None,
         on_park: _groups.OnPark | None = None,
@@ -476,8 +481,11 @@ class SierraDB:
             _groups.update_group(
                 self._commands,
                 group,
+                prefix=prefix,
                 events=events,
                 query=query,
+                after=after,
+                force=force,
                 timeout=timeout,
                 tries=tries,
                 on_park=on_park,
@@ -490,6 +498,14 @@ class SierraDB:
 
     async def resume_group(self, group: str) -> None:
         await self._result(_groups.resume_group(self._commands, group))
+
+    async def move_group(
+        self, group: str, start: str, *, again: str | None = None, discard: bool = False, dry_run: bool = False
+    ) -> MovePreview | None:
+        return await self._result(_move.move_group(self._commands, group, start, again, discard, dry_run))
+
+    async def job_state(self, group: str, id: str | uuid.UUID) -> JobState:
+        return await self._result(_groups.job_state(self._commands, group, id))
 
     async def groups(self) -> list[Group]:
         return await self._result(_groups.groups(self._commands))
