@@ -16,6 +16,7 @@ final class Cause {
     }
 
     private final UUID id;
+    private final UUID idempotencyKey;
     private final byte[] metadata;
     private final String group;
     private final String key;
@@ -24,16 +25,17 @@ final class Cause {
     private volatile boolean ended;
     private boolean hasIdOfJob; // a request whose id is that of the running job
 
-    /** The group and the partition key are those of a job, and empty for a request. */
-    Cause(UUID id, byte[] metadata, String group, String key) {
+    /** The run, the group and the partition key are those of a job, and empty for a request. */
+    Cause(UUID id, byte[] metadata, String run, String group, String key) {
         this.id = id;
+        idempotencyKey = run.isEmpty() ? id : NewEvent.deriveId(id, "run " + run);
         this.metadata = metadata;
         this.group = group;
         this.key = key;
     }
 
     static Cause ofRequest(UUID id) {
-        Cause cause = new Cause(id, new byte[0], "", "");
+        Cause cause = new Cause(id, new byte[0], "", "", "");
         cause.hasIdOfJob = Handling.isHandling(id);
         return cause;
     }
@@ -42,13 +44,17 @@ final class Cause {
         return !group.isEmpty();
     }
 
+    UUID idempotencyKey() {
+        return idempotencyKey;
+    }
+
     Lineage lineage() {
         return Lineage.of(id, metadata);
     }
 
     /** Returns the id of the event with an index in the transaction of a step. */
     UUID idOf(String step, int index) {
-        return NewEvent.deriveId(id, group + " " + key + " " + step + " " + index);
+        return NewEvent.deriveId(idempotencyKey, group + " " + key + " " + step + " " + index);
     }
 
     /**

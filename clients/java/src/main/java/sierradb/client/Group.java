@@ -3,15 +3,14 @@ package sierradb.client;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Collections;
-import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.UUID;
 import java.util.function.Consumer;
 import java.util.function.Function;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
@@ -23,7 +22,6 @@ public final class Group {
     // From here on, a timeout is probably meant as a delay.
     private static final Duration LONG_TIMEOUT = Duration.ofMinutes(5);
     private static final String AFTER_DUE = "DUE";
-    private static final Pattern NAME_IN_LIST = Pattern.compile("(?:,,|[^,])++");
 
     private final Pool pool;
     private final Consumer<Loop> starter;
@@ -86,7 +84,7 @@ public final class Group {
 
     /**
      * Like {@link #create(GroupSettings, Position)}, for a group that delivers each event only some time after it was
-     * stored, which makes timeouts. That delay can't be changed.
+     * stored, which makes timeouts. {@link #updateDelay} changes that delay.
      */
     public Group createDelayed(GroupSettings settings, Duration after, Position from) {
         return createWith(settings, millisOf(after), from);
@@ -170,20 +168,21 @@ public final class Group {
                     + "worker wait; for a delay, use createDelayed. Workers extend their leases, so a slow handler "
                     + "needs no long timeout");
         }
-        if (isForced) {
-            create.add("FORCE");
-        }
         if (from != null) {
             create.add("FROM", from.words());
         }
-        pool.call(create.option("AFTER", after).option("ONPARK", onPark == null ? null : onPark.name())
+        pool.call(forced(create).option("AFTER", after).option("ONPARK", onPark == null ? null : onPark.name())
                 .add("TIMEOUT", settings.timeout().toMillis(), "TRIES", settings.tries()));
         return this;
     }
 
+    private Command forced(Command command) {
+        return isForced ? command.add("FORCE") : command;
+    }
+
     /** Returns the whole filter of the group. */
     public Query query() {
-        return filterOf(pool.call(command("STATE")));
+        return GroupFilters.of(pool.call(command("STATE")));
     }
 
     /** Returns the delay of the group, if it has one. */
@@ -193,36 +192,30 @@ public final class Group {
 
     /**
      * Replaces all names and tags of the group by the items of a query; {@link Query#all()} selects every event of the
-     * group's streams. The group keeps its progress, and the new filter selects all events that are stored after the
-     * call has returned.
+     * group's streams. If the query has prefixes, they replace those of the group, and the empty prefix selects all
+     * streams. The group keeps its progress, and the new filter selects all events that are stored after the call has
+     * returned.
      *
-     * @throws SierraException {@code SYNTAX} if the query has prefixes other than the group's, which can't change;
-     *     {@code INVALIDARG} if the change drops names, or if the group selects by tag and the query has only names
+     * @throws SierraException {@code INVALIDARG} if the change drops names or prefixes, or if the group selects by tag
+     *     and the query has only names
      */
     public void updateFilter(Query query) {
         updateFilter(query, strictness);
     }
 
-    /** Works like {@link #updateFilter(Query)}. {@link Strictness#LENIENT} says that it is meant to drop names. */
+    /** Works like {@link #updateFilter(Query)}. {@link Strictness#LENIENT} lets it drop names and prefixes. */
     public void updateFilter(Query query, Strictness ofCall) {
         if (Objects.requireNonNull(ofCall, "strictness") == Strictness.STRICT) {
             query.mistake().ifPresent(Mistakes::refuse);
-            String dropped = query.selectedNames().map(this::namesBeyond).orElse("");
-            if (!dropped.isEmpty()) {
-                throw Mistakes.refusal("updateFilter would drop names from a filter; the group \"" + name + "\" would "
-                        + "skip " + dropped + ". Repeat the names that should stay, or pass Strictness.LENIENT");
-            }
+            listing().ifPresent(listed -> GroupFilters.checkChange(name, GroupFilters.of(listed), query));
         }
-        pool.call(command("UPDATE").add(query.words()).add(query.items().isEmpty() ? List.of("ALLEVENTS") : List.of()));
+        pool.call(forced(command("UPDATE").add(query.words()))
+                .add(query.items().isEmpty() ? List.of("ALLEVENTS") : List.of()));
     }
 
-    /** Describes the names that the group selects, and that are not among the wanted ones. */
-    private String namesBeyond(List<String> wanted) {
-        return listing()
-                .map(g -> filterOf(g).selectedNames()
-                        .map(names -> String.join(", ", names.stream().filter(n -> !wanted.contains(n)).toList()))
-                        .orElse("all names but " + String.join(", ", wanted)))
-                .orElse("");
+    /** Changes the delay for the events that the group has not read yet. {@link Duration#ZERO} removes it. */
+    public void updateDelay(Duration after) {
+        pool.call(forced(command("UPDATE").add("AFTER", after.isZero() ? "0" : millisOf(after))));
     }
 
     /** Changes the timeout and the number of tries. The group keeps its progress. */
@@ -257,6 +250,23 @@ public final class Group {
     /** Ends any pause. */
     public void resume() {
         pool.call(command("RESUME"));
+    }
+
+    /**
+     * Moves the group, also while its workers run. The events after the target come again, and unfinished jobs before
+     * it are given up. Running handlers are not stopped: {@link #pause()} first to avoid an overlap. The user needs
+     * {@code admin=yes}.
+     *
+     * @throws UnknownOutcomeException if the group may have moved. The client does not repeat the call, because each
+     *     move delivers the events again
+     */
+    public void move(GroupMove move) {
+        pool.execute(move.addTo(command("MOVE")), Call.Kind.AT_MOST_ONCE);
+    }
+
+    /** Counts what {@link #move} would do, and changes nothing. */
+    public MoveEffect dryRun(GroupMove move) {
+        return MoveEffect.of(pool.call(move.addTo(command("MOVE")).add("DRYRUN")));
     }
 
     /** Starts a worker with the default options: see {@link #work(WorkerOptions, Handler)}. */
@@ -295,7 +305,7 @@ public final class Group {
         options.check(pool.mistakes(), strictness);
         Reply listed = listing().orElseGet(() -> pool.call(command("STATE"))); // the node says why it is not listed
         if (handler instanceof JobHandler byType) {
-            filterOf(listed).selectedNames().ifPresent(selected -> checkCases(byType, selected));
+            GroupFilters.of(listed).selectedNames().ifPresent(selected -> checkCases(byType, selected));
         }
         Worker worker = new Worker(pool, name, options, handler, untilEnd);
         starter.accept(worker.loop());
@@ -320,6 +330,15 @@ public final class Group {
     /** Returns the progress of the group. */
     public GroupState state() {
         return GroupState.of(pool.call(command("STATE")));
+    }
+
+    /**
+     * Returns what has become of one event in the group.
+     *
+     * @throws SierraException {@code NOTFOUND} if the group or the event does not exist
+     */
+    public JobState jobState(UUID eventId) {
+        return JobState.of(pool.call(command("STATE").add("EVENT", eventId)));
     }
 
     /** Returns the time until the next event is due, while a group with a delay or due times waits for one. */
@@ -403,32 +422,6 @@ public final class Group {
         pool.call(new Command("EGROUP", "LIST")).list()
                 .forEach(g -> groups.put(g.get("group").text(), GroupSettings.of(g)));
         return Collections.unmodifiableMap(groups);
-    }
-
-    private static Query filterOf(Reply group) {
-        return group.get("filter").optional(words -> queryOf(words.list(Reply::text))).orElseGet(() -> {
-            GroupSettings simple = GroupSettings.of(group);
-            return new Query(simple.prefix().isEmpty() ? List.of() : List.of(simple.prefix()),
-                    simple.names().isEmpty() ? List.of() : List.of(new Query.Item(simple.names(), List.of())));
-        });
-    }
-
-    /** The reverse of {@link Query#words}. */
-    private static Query queryOf(List<String> words) {
-        Query query = Query.all();
-        for (Iterator<String> rest = words.iterator(); rest.hasNext();) {
-            query = switch (rest.next()) {
-                case "OR" -> query.or();
-                case "PREFIX" -> query.prefixes(rest.next());
-                case "TAG" -> query.tags(rest.next());
-                default -> {
-                    List<String> names = NAME_IN_LIST.matcher(rest.next()).results()
-                            .map(name -> name.group().replace(",,", ",")).toList();
-                    yield query.names(names.get(0), names.stream().skip(1).toArray(String[]::new));
-                }
-            };
-        }
-        return query;
     }
 
     /** Sends nothing that a node would take for all events: neither an empty list nor the word ALL. */

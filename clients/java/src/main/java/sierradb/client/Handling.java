@@ -20,10 +20,10 @@ final class Handling {
         this.handler = handler;
     }
 
-    /** Returns whether the current thread handles the event with an id. */
+    /** Returns whether the current thread handles the job with an event id or an idempotency key. */
     static boolean isHandling(UUID id) {
         Handling current = CURRENT.get();
-        return current != null && current.job.event().id().equals(id);
+        return current != null && (current.job.event().id().equals(id) || current.job.idempotencyKey().equals(id));
     }
 
     /** Notes a new LaterException or ParkException. A lambda that lacks the word throw compiles, and drops it. */

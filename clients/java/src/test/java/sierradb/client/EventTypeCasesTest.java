@@ -174,7 +174,8 @@ class EventTypeCasesTest {
             Event e = stored(c.text("event"), c.text("payload"), c.text("metadata"));
             String forgotten = c.text("forgotten");
             assertEquals(c.text("evolver"), outcome(seen -> seen.set(evolver(forgotten).apply(seen.get(), e))));
-            assertEquals(c.text("worker"), outcome(seen -> worker(forgotten, seen).handle(new Job(e, 1, "", "g"))));
+            Job job = new Job(e, 1, "", "", "g");
+            assertEquals(c.text("worker"), outcome(seen -> worker(forgotten, seen).handle(job)));
             assertEquals(c.text("projection"), outcome(seen -> projector(forgotten).apply(seen, e)));
         });
     }

@@ -7,10 +7,12 @@ import static sierradb.client.jackson.Codecs.codecOf;
 
 import java.io.IOException;
 import java.time.Instant;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
 /** What the shared cases leave out of the calls that make a group a job system. */
@@ -38,6 +40,22 @@ class JobsTest extends WithServer {
         for (Instant due : List.of(Instant.MIN, Instant.ofEpochMilli(-1), Instant.EPOCH, Instant.MAX)) {
             assertEquals(SierraException.INVALIDARG, assertThrows(SierraException.class,
                     () -> client().append(NewEvent.of("s", "N"), NewEvent.of("s", "N").due(due))).code());
+        }
+    }
+
+    @Test
+    void aMoveIsNotRepeatedAfterAnUnknownOutcome() throws IOException {
+        for (String reply : Arrays.asList(FakeNode.error("TIMEOUT the group may have moved"), null)) {
+            AtomicInteger moves = new AtomicInteger();
+            try (Listener node = FakeNode.start(words -> {
+                if (!words.contains("MOVE")) {
+                    return FakeNode.encode("PONG");
+                }
+                return moves.incrementAndGet() == 1 ? reply : FakeNode.encode("OK");
+            }); SierraDB db = SierraDB.connect(node.address())) {
+                assertThrows(UnknownOutcomeException.class, () -> db.group("g").move(GroupMove.to(Position.START)));
+                assertEquals(1, moves.get());
+            }
         }
     }
 

@@ -37,7 +37,7 @@ class RecipesTest {
             assertEquals(c.uuid("gives"), NewEvent.of("s", "E").idFrom(c.uuid("cause"), c.text("purpose")).id());
             if (c.has("once")) {
                 Fields once = new Fields(c.get("once"));
-                Cause cause = new Cause(c.uuid("cause"), new byte[0], once.text("group"), once.text("key"));
+                Cause cause = new Cause(c.uuid("cause"), new byte[0], "", once.text("group"), once.text("key"));
                 assertEquals(c.uuid("gives"), cause.idOf(once.text("step"), (int) once.number("n")));
                 once.checkAllRead();
             }

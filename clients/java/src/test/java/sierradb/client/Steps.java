@@ -147,14 +147,16 @@ final class Steps implements AutoCloseable {
         return switch (s.text("do")) {
             case "create_group" -> nothing(() -> createGroup(group, s));
             case "group_query" -> describe(group.query());
-            case "update_filter" -> nothing(() -> updateFilter(group, s));
+            case "update_filter" -> nothing(() -> GroupSteps.updateFilter(group, s));
             case "refilter" -> nothing(() -> kept.put(s.text("keep"), position(s, "after").refilter()));
             case "consumers" -> consumers(group);
             case "pending" -> group.pending().map(p -> join(p.event().version(), p.state(), p.consumer(),
                     hours(p.due()), p.tries(), p.cause(), describeReason(p.reason()))).toList();
             case "retry" -> retry(group, s);
-            case "update_group" -> nothing(() -> updateGroup(group, s));
-            case "pause_group" -> nothing(() -> pause(group, s));
+            case "update_group" -> nothing(() -> GroupSteps.updateGroup(group, s));
+            case "move_group" -> move(group, s);
+            case "job_state" -> describe(group.jobState(s.uuid("id")));
+            case "pause_group" -> nothing(() -> GroupSteps.pause(group, s));
             case "resume_group" -> nothing(group::resume);
             case "group_control" -> describeControl(group.state(), s);
             case "drop_group" -> nothing(group::drop);
@@ -246,9 +248,12 @@ final class Steps implements AutoCloseable {
     }
 
     private Pages open(Fields s, Selection selection) {
-        Position from = s.has("since") ? Position.since(Instant.ofEpochMilli(s.number("since"))) : position(s, "after");
         Selection resuming = s.has("on_lost") ? selection.onLost(this::noteLost) : selection;
-        return db.pages(s.has("limit") ? resuming : resuming.untilEnd(), keep(s, from, start -> start));
+        return db.pages(s.has("limit") ? resuming : resuming.untilEnd(), keep(s, startOf(s), start -> start));
+    }
+
+    private Position startOf(Fields s) {
+        return s.has("since") ? Position.since(Instant.ofEpochMilli(s.number("since"))) : position(s, "after");
     }
 
     private void noteLost(Map<Integer, Long> from) {
@@ -330,23 +335,16 @@ final class Steps implements AutoCloseable {
         }
     }
 
-    private static void updateGroup(Group group, Fields s) {
-        if (s.has("tries")) {
-            group.update(HOUR, (int) s.number("tries"));
+    private Object move(Group group, Fields s) {
+        GroupMove move = GroupMove.to(startOf(s));
+        move = s.has("again") ? move.again(s.text("again")) : move;
+        move = s.flag("discard") ? move.discard() : move;
+        if (s.flag("dry_run")) {
+            MoveEffect effect = group.dryRun(move);
+            return List.of(effect.repeated(), effect.skipped(), effect.parked(), effect.more());
         }
-        if (s.has("on_park")) {
-            group.update(Arguments.onPark(s));
-        }
-    }
-
-    private static void pause(Group group, Fields s) {
-        if (s.has("until")) {
-            group.pause(Instant.ofEpochMilli(s.number("until")));
-        } else if (s.has("for_ms")) {
-            group.pause(Duration.ofMillis(s.number("for_ms")));
-        } else {
-            group.pause();
-        }
+        group.move(move);
+        return null;
     }
 
     /** The list of groups has only their settings in Java, so there is nothing to compare with. */
@@ -356,14 +354,6 @@ final class Steps implements AutoCloseable {
         }
         String pause = state.pausedUntil().isPresent() ? "timed" : "paused";
         return join(state.onPark().name().toLowerCase(Locale.ROOT), state.held(), state.paused() ? pause : "running");
-    }
-
-    private static void updateFilter(Group group, Fields s) {
-        if (s.has("strict")) {
-            group.updateFilter(Arguments.query(s), Arguments.strictness(s));
-        } else {
-            group.updateFilter(Arguments.query(s));
-        }
     }
 
     private static long retry(Group group, Fields s) {
@@ -390,6 +380,10 @@ final class Steps implements AutoCloseable {
         Handler<Job> handler = running -> {
             job = running;
             versions.add(job.event().version());
+            if (s.has("run")) {
+                assertEquals(s.text("run"), job.run().orElse(""));
+                assertEquals(s.uuid("job_key"), job.idempotencyKey());
+            }
             if (versions.size() == count && !untilEnd) {
                 worker.join().close();
             }
@@ -459,6 +453,10 @@ final class Steps implements AutoCloseable {
 
     private static Object describe(GroupState state) {
         return Map.of("lag", state.lag(), "missed", state.missed(), "parked", state.parked());
+    }
+
+    private static String describe(JobState job) {
+        return join(job.state(), job.why(), job.tries(), job.cause(), job.run().orElse(""));
     }
 
     private static Object describe(ClusterState c) {
