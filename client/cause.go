@@ -12,6 +12,7 @@ import (
 type cause struct {
 	lineage
 	group, key string         // those of a job, and empty for a request; key is the partition key
+	run        string         // of a job, if it has one
 	mistake    string         // why it can't cause a transaction
 	steps      sync.Map       // the names of those that a call has taken
 	calls      sync.WaitGroup // those that have begun before the handler returned
@@ -26,9 +27,20 @@ type causeKey struct{}
 
 func (c *cause) isJob() bool { return c.group != "" }
 
+// keyInRun returns the idempotency key of an event's job. clients/cases/README.md specifies it.
+func keyInRun(id uuid.UUID, run string) uuid.UUID {
+	if run == "" {
+		return id
+	}
+	return IDFrom(id, "run "+run)
+}
+
+// isNamedBy reports whether an id is that of the job's event, or its idempotency key.
+func (c *cause) isNamedBy(id uuid.UUID) bool { return id == c.id || id == keyInRun(c.id, c.run) }
+
 // idOf returns the id of the event with the index n in the transaction of a step.
 func (c *cause) idOf(step string, n int) uuid.UUID {
-	return IDFrom(c.id, fmt.Sprintf("%s %s %s %d", c.group, c.key, step, n))
+	return IDFrom(keyInRun(c.id, c.run), fmt.Sprintf("%s %s %s %d", c.group, c.key, step, n))
 }
 
 // beginCall reports whether a call of [Once] begins after the handler has returned. end takes the call's error.

@@ -140,7 +140,7 @@ func (e *MatchedError) Unwrap() error { return e.Err }
 // attempts, such as context.Canceled or [ErrConnection], but with no error of a node: those say that nothing was
 // appended.
 type UnknownError struct {
-	IDs      []uuid.UUID // of the events, in order; none for [Client.DoRepeatable]
+	IDs      []uuid.UUID // of the events, in order; none for a command that is no append
 	Attempts int         // how many were made
 	Err      error       // the last failure
 }

@@ -19,8 +19,7 @@ type Group struct {
 	Timeout time.Duration // for which a worker may be silent about its events, 30 s
 	Tries   int           // after so many an event is parked, 5
 	Query   Query         // takes the place of Prefix and Events, for tags, several items or several prefixes
-	// After has the group deliver each event only that long after it was stored, which makes timeouts. It can't be
-	// changed.
+	// After has the group deliver each event only that long after it was stored, which makes timeouts.
 	After time.Duration
 	// AfterDue has the group deliver each event at its own [NewEvent.Due]. It excludes After, and can't be changed.
 	AfterDue bool
@@ -54,12 +53,7 @@ func (c *Client) CreateGroup(ctx context.Context, g Group) error {
 	if err := what.check(c); err != nil {
 		return err
 	}
-	cmd := what.filter(newCommand("EGROUP", "CREATE", g.Name))
-	if millis, ok := strings.CutPrefix(g.From, sinceBegins); ok {
-		cmd.word("FROM").word("TIME").word(millis)
-	} else if g.From != Start {
-		cmd.word("FROM").word(g.From)
-	}
+	cmd := what.filter(newCommand("EGROUP", "CREATE", g.Name)).groupStart(g.From)
 	if mistake := missingUnit("Group.After", g.After); mistake != "" { // all timeouts would fire at once
 		return invalidArg("%s", mistake)
 	}
@@ -80,6 +74,17 @@ func (c *Client) CreateGroup(ctx context.Context, g Group) error {
 			"delay, set After. Workers extend their leases, so a slow handler needs no long Timeout")
 	}
 	return c.runWithSettings(ctx, cmd, g.Timeout, g.Tries)
+}
+
+// groupStart adds where a group begins, unless that is not given.
+func (c *command) groupStart(from string) *command {
+	if millis, ok := strings.CutPrefix(from, sinceBegins); ok {
+		return c.word("FROM").word("TIME").word(millis)
+	}
+	if from != Start {
+		c.word("FROM").word(from)
+	}
+	return c
 }
 
 // longTimeout is from where on a Timeout is probably meant as a delay.

@@ -69,7 +69,9 @@ func (w *working) leaseLeft(j *heldJob) time.Duration { return w.timeout - time.
 
 // call runs the handler in its span, and turns a panic into an error.
 func (w *working) call(ctx context.Context, j Job) (err error) {
-	origin := &cause{lineage: lineageOf(j.ID, j.Metadata), group: cmp.Or(w.IDsOf, w.Group), key: j.PartitionKey.String()}
+	origin := &cause{
+		lineage: lineageOf(j.ID, j.Metadata), group: cmp.Or(w.IDsOf, w.Group), key: j.PartitionKey.String(), run: j.Run,
+	}
 	defer origin.noteReturn()
 	j.origin = origin
 	ctx = context.WithValue(ctx, causeKey{}, origin)

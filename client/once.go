@@ -223,7 +223,7 @@ func (o *Once) inStep(
 	if o.cause.mistake != "" {
 		return Outcome{}, invalidArg("%s", o.cause.mistake)
 	}
-	if job, ok := ctx.Value(causeKey{}).(*cause); ok && !o.cause.isJob() && job.id == o.cause.id {
+	if job, ok := ctx.Value(causeKey{}).(*cause); ok && !o.cause.isJob() && job.isNamedBy(o.cause.id) {
 		mistake := "OnceForRequest has got the id of a job, so the ids of two groups can collide and the lineage is " +
 			"lost; pass the job to Once, or use WithStrict(false) to keep the ids of earlier effects"
 		if err := o.c.suspect(mistake); err != nil {

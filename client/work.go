@@ -9,12 +9,17 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/google/uuid"
 )
 
 // A Job is an event that a group has handed out, or has parked.
 type Job struct {
 	Event
 	Tries int // how often, with this time
+	// Run is the Again of the [GroupMove] that has brought the event again, and otherwise empty. Parked and Pending
+	// leave it empty.
+	Run string
 
 	// Receipt names a parked event for ReplayEvents and DiscardEvents. Cause is why it was parked: "failed",
 	// "timeout" or "disconnected". Reason has the type and the place of its handler's error, or the text of ErrPark or
@@ -23,6 +28,10 @@ type Job struct {
 
 	origin *cause // for [Client.Once]; only the job of a handler has one
 }
+
+// IdempotencyKey returns the key by which another system can tell a repeat of the job. It is the id of the event, and
+// in a Run an id that is derived from both. So it is right only for the job of a handler.
+func (j Job) IdempotencyKey() uuid.UUID { return keyInRun(j.ID, j.Run) }
 
 // ErrPark parks the event without further tries, if a handler returns or wraps it. The text around it is stored as
 // the Reason, and outlives [Client.Forget], unless the result also wraps another error of the program.
@@ -131,7 +140,7 @@ func (r *fieldReader) jobs() []Job {
 	for i := range jobs {
 		of := fieldReader{v: list.Elems[i]}
 		jobs[i] = Job{
-			Event: events[i], Tries: int(of.count("tries")),
+			Event: events[i], Tries: int(of.count("tries")), Run: of.textIfAny("run"),
 			Receipt: of.textIfAny("receipt"), Cause: of.textIfAny("cause"), Reason: of.textIfAny("reason"),
 		}
 		r.err = cmp.Or(r.err, of.err)

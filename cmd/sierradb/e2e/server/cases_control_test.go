@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -16,7 +17,23 @@ func (s *caseStep) controlGroup(t *testing.T, db *client.Client) (any, error) {
 	switch s.Do {
 	case "update_group":
 		u := client.GroupUpdate{Tries: s.Tries, OnPark: client.OnPark(s.OnPark)}
+		if s.AfterMillis != nil {
+			u.After = new(time.Duration(*s.AfterMillis) * time.Millisecond)
+		}
 		return nil, db.UpdateGroupWith(ctx, "g", u)
+	case "move_group":
+		m := client.GroupMove{From: cmp.Or(s.position(t, s.After), client.Beginning), Again: s.Again, Discard: s.Discard}
+		if s.Since != nil {
+			m.From = client.Since(time.UnixMilli(*s.Since))
+		}
+		if !s.DryRun {
+			return nil, db.MoveGroup(ctx, "g", m)
+		}
+		effect, err := db.DryRunMove(ctx, "g", m)
+		return []any{effect.Repeated, effect.Skipped, effect.Parked, effect.More}, err
+	case "job_state":
+		j, err := db.JobState(ctx, "g", s.ID)
+		return fmt.Sprintf("%s/%s/%d/%s/%s", j.State, j.Why, j.Tries, j.Cause, j.Run), err
 	case "pause_group":
 		if s.Until != nil {
 			return nil, db.PauseGroupUntil(ctx, "g", time.UnixMilli(*s.Until))

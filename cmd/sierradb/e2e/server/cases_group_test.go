@@ -22,8 +22,10 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 	case "create_group":
 		g := client.Group{
 			Name: cmp.Or(s.Group, "g"), Tries: max(s.Tries, 1), Timeout: time.Hour,
-			After: time.Duration(s.AfterMillis) * time.Millisecond, Force: s.Force, OnPark: client.OnPark(s.OnPark),
-			AfterDue: s.AfterDue,
+			AfterDue: s.AfterDue, Force: s.Force, OnPark: client.OnPark(s.OnPark),
+		}
+		if s.AfterMillis != nil {
+			g.After = time.Duration(*s.AfterMillis) * time.Millisecond
 		}
 		if s.After != "nowhere" {
 			g.From = cmp.Or(s.kept[s.After], client.Beginning)
@@ -147,6 +149,9 @@ func (s *caseStep) work(t *testing.T, db *client.Client) ([]uint64, error) {
 	versions := []uint64{}
 	handle := func(_ context.Context, j client.Job) error {
 		versions = append(versions, j.Version)
+		if s.Run != nil && (j.Run != *s.Run || j.IdempotencyKey() != s.JobKey) {
+			t.Errorf("the job has the run %q and the key %s", j.Run, j.IdempotencyKey())
+		}
 		if len(versions) == s.count() && !s.UntilEnd {
 			stop()
 		}

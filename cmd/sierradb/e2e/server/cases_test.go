@@ -118,12 +118,16 @@ type caseStep struct {
 	Aggregate         *caseAggregate
 	Group             string
 	IDsOf             string `json:"ids_of"`
-	AfterMillis       int64  `json:"after_ms"`
+	AfterMillis       *int64 `json:"after_ms"`
 	UntilEnd          bool   `json:"until_end"`
 	Later, Until      *int64
-	Pauses            bool
-	ForMillis         int64 `json:"for_ms"`
-	AfterDue          bool  `json:"after_due"`
+	Pauses, Discard   bool
+	Again             string
+	Run               *string
+	JobKey            uuid.UUID `json:"job_key"`
+	DryRun            bool      `json:"dry_run"`
+	ForMillis         int64     `json:"for_ms"`
+	AfterDue          bool      `json:"after_due"`
 	Parent            *string
 
 	*caseRun `json:"-"`
