@@ -275,9 +275,10 @@ public final class Group {
     }
 
     /**
-     * Starts a thread that passes events to a handler, one at a time. Start as many as you like, in any processes. If
-     * the handler returns, the event is acknowledged. If it throws, the event is delivered again after a delay, and is
-     * parked after its last try or a {@link ParkException}. A {@link LaterException} uses no try.
+     * Starts a worker that passes events to a handler, one at a time unless {@link WorkerOptions#concurrency(int)} says
+     * otherwise. Start as many as you like, in any processes. If the handler returns, the event is acknowledged. If it
+     * throws, the event is delivered again after a delay, and is parked after its last try or a {@link ParkException}.
+     * A {@link LaterException} uses no try.
      *
      * @throws SierraException {@code NOTFOUND} if the group does not exist, or {@code NOPERM}
      */

@@ -70,8 +70,4 @@ public final class Job {
             leaseEnd = end;
         }
     }
-
-    boolean isOfStream(Job other) {
-        return event.stream().equals(other.event.stream()) && event.partitionKey().equals(other.event.partitionKey());
-    }
 }

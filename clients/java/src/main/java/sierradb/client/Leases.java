@@ -3,104 +3,87 @@ package sierradb.client;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Function;
 
-/** Renews a worker's leases from a second thread and connection, while the worker is busy with a handler or a node. */
+/**
+ * A worker's two connections, and the renewal of its leases. The leases end with the connection that reads. The second
+ * one has the requests that must not wait behind a read.
+ */
 final class Leases {
-    private static final int CONFIRMATIONS_MAX = 3;
-    private static final int PING_MILLIS = 3000; // less than the idle timeout of a load balancer
+    private static final Duration PING_EVERY = Duration.ofSeconds(3); // less than the idle timeout of a load balancer
 
-    private final Pool pool;
-    private final Pool reading; // has the connection with which the leases end
+    private final Pool reading;
+    private final Pool second;
+    private final Lock secondInUse = new ReentrantLock(true);
     private final String group;
-    private final long renewalNanos;
-    private volatile Batch current;
-    private volatile long timeoutNanos; // of the group; 0 until a node has told it
-    private boolean started;
+    private final WorkerOptions options;
+    private final Call.Kind kind;
+    private final HeldJobs held;
+    private final CountDownLatch closed = new CountDownLatch(1);
+    private volatile Deadline nextPing = Deadline.after(PING_EVERY); // on the second connection
 
-    Leases(Pool pool, Pool reading, String group, Duration renewal) {
-        this.pool = pool;
+    Leases(Pool reading, String group, WorkerOptions options, Call.Kind kind, HeldJobs held) {
         this.reading = reading;
         this.group = group;
-        renewalNanos = renewal.toNanos();
+        this.options = options;
+        this.kind = kind;
+        this.held = held;
+        second = reading.dedicated();
     }
 
-    /** Returns the jobs as a batch, whose leases are renewed from now on. */
-    Batch keep(List<Job> jobs) {
-        Batch batch = new Batch(jobs);
-        if (timeoutNanos > 0) {
-            batch.assume(timeoutNanos);
-        }
-        current = batch;
-        return batch;
+    /** Sends a command on the connection that reads, and outlasts an outage. */
+    Reply read(Command command) {
+        return new Call(reading, command, kind).run();
     }
 
-    /**
-     * Renews leases that may be about to end, as after a pause of the JVM. A reply that has taken long may be out of
-     * date itself, so it asks again.
-     */
-    void confirm(Batch batch, Function<Command, Reply> node) {
-        for (int i = 0; i < CONFIRMATIONS_MAX && batch.nanosSinceRenewal() >= timeoutNanos / 3 * 2; i++) {
-            renew(batch, node);
+    /** Sends a command about jobs, and outlasts an outage. */
+    Reply tell(Command command) {
+        if (options.concurrency() == 1) { // such a worker never reads while it holds jobs
+            return read(command);
         }
-        if (!started) { // only now it is known how often to renew
-            started = true;
-            start(this::run, "sierradb-leases-");
-            start(this::ping, "sierradb-pings-"); // a renewal may wait for longer than an idle timeout
+        try {
+            return ask(command);
+        } catch (SierraException e) {
+            // The retries take no turns with the renewals, so that one unavailable bucket ends no lease in the others.
+            return new Call(second, command, kind).run();
         }
     }
 
-    private void start(Runnable task, String prefix) {
-        Thread thread = new Thread(task, prefix + group);
-        thread.setDaemon(true);
-        thread.start();
-    }
-
-    private void ping() {
-        while (pool.pause(PING_MILLIS)) {
-            reading.ping();
+    /** Makes one try on the second connection, or on the first if the node has no room for another. */
+    Reply ask(Command command) {
+        secondInUse.lock();
+        try {
+            nextPing = Deadline.after(PING_EVERY);
+            return new Call(second, command, Call.Kind.SINGLE_TRY).run();
+        } catch (SierraException e) {
+            Connection own = reading.leasing().filter(connection -> e.isFull()).orElseThrow(() -> e);
+            return own.exchange(command, Call.TIMEOUT_MAX_MILLIS);
+        } finally {
+            secondInUse.unlock();
         }
     }
 
-    void acknowledge(Batch batch, Function<Command, Reply> node) {
-        List<String> receipts = batch.unacknowledged();
-        if (!receipts.isEmpty()) {
-            node.apply(new Command("EGACK", group, receipts));
-            batch.acknowledged(receipts);
-        }
+    /** Renews all leases, because the next job must not begin otherwise. */
+    void confirm() {
+        renew(held.toRenew(0), this::tell);
     }
 
-    /** Acknowledges the jobs that are done, and returns those that the worker will not begin to the group. */
-    void settle(Batch batch, Function<Command, Reply> node) {
-        acknowledge(batch, node);
-        List<String> receipts = batch.unreleased();
-        if (!receipts.isEmpty()) {
-            node.apply(new Command("EGRELEASE", group, receipts));
-            batch.released(receipts);
-        }
-    }
-
-    void close() {
-        pool.close();
-    }
-
-    private void run() {
-        Function<Command, Reply> node = this::ask;
-        while (pool.pause(Math.max(1, TimeUnit.NANOSECONDS.toMillis(intervalNanos() / 2)))) {
-            Batch batch = current;
-            if (!batch.isKept() || batch.nanosSinceRenewal() < intervalNanos()) {
-                continue;
+    /** Renews the leases until the worker has ended. It needs the group's timeout, which {@link #confirm} learns. */
+    void keepRenewing() {
+        while (pause(intervalNanos() / 2)) {
+            for (int n = held.giveUpOverdue(); n > 0; n--) {
+                SierraDB.LOG.log(Level.WARNING, "a handler of group " + group + " takes longer than maxLease");
             }
             try {
-                if (batch.isOverdue()) {
-                    SierraDB.LOG.log(Level.WARNING, "a handler of group " + group + " takes longer than maxLease");
-                    batch.giveUp();
-                } else {
-                    renew(batch, node);
-                    batch.dropWaitingIfSlow();
+                renew(held.toRenew(intervalNanos()), this::ask);
+                if (options.concurrency() > 1 && nextPing.passed()) {
+                    ask(new Command("PING"));
                 }
-                settle(batch, node);
             } catch (SierraException e) {
                 // The next round tries again, and the worker confirms its leases before it begins a job.
                 SierraDB.LOG.log(Level.DEBUG, "the leases of group " + group + " were not renewed", e);
@@ -108,24 +91,43 @@ final class Leases {
         }
     }
 
-    /** Uses the worker's own connection if the node has no room for a second one. */
-    Reply ask(Command command) {
+    /** Keeps the leases' connections from being idle. A renewal may wait for longer than an idle timeout. */
+    void keepPinging() {
+        while (pause(PING_EVERY.toNanos())) {
+            reading.ping();
+        }
+    }
+
+    /** Ends all retries. The renewals go on, because handlers may still be running. */
+    void stop() {
+        reading.stop();
+        second.stop();
+    }
+
+    void close() {
+        closed.countDown();
+        second.close();
+        reading.close();
+    }
+
+    private boolean pause(long nanos) {
         try {
-            return new Call(pool, command, Call.Kind.SINGLE_TRY).run();
-        } catch (SierraException e) {
-            Connection own = reading.leasing().filter(connection -> e.isFull()).orElseThrow(() -> e);
-            return own.exchange(command, Call.TIMEOUT_MAX_MILLIS);
+            return !closed.await(Math.max(nanos, TimeUnit.MILLISECONDS.toNanos(1)), TimeUnit.NANOSECONDS);
+        } catch (InterruptedException e) {
+            throw SierraException.interrupted(e);
         }
     }
 
     private long intervalNanos() {
-        return Math.min(renewalNanos, timeoutNanos / 3);
+        return Math.min(options.renewal().toNanos(), held.timeoutNanos() / 3);
     }
 
-    private void renew(Batch batch, Function<Command, Reply> node) {
-        long sent = System.nanoTime();
-        Reply reply = node.apply(new Command("EGEXTEND", group, batch.receipts()));
-        timeoutNanos = reply.get("timeout_ms").millis().toNanos();
-        batch.renewed(sent, reply.get("receipts").list(Reply::text), new Deadline(sent + timeoutNanos));
+    private void renew(List<HeldJob> jobs, Function<Command, Reply> node) {
+        if (!jobs.isEmpty()) {
+            long sent = System.nanoTime();
+            Reply reply = node.apply(new Command("EGEXTEND", group, jobs.stream().map(HeldJob::receipt).toList()));
+            held.noteRenewal(jobs, sent, Set.copyOf(reply.get("receipts").list(Reply::text)),
+                    reply.get("timeout_ms").millis());
+        }
     }
 }

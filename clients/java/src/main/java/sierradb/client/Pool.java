@@ -33,6 +33,7 @@ final class Pool {
     private final Semaphore turns;
     private final List<Idle> idle = new ArrayList<>();
     private final Set<Connection> open = ConcurrentHashMap.newKeySet();
+    private final Set<Connection> leasing = ConcurrentHashMap.newKeySet();
     private final CountDownLatch stopped = new CountDownLatch(1);
     private final Leaders leaders;
     private final AtomicBoolean owesRoom = new AtomicBoolean(); // the next connection that comes back is closed
@@ -40,7 +41,6 @@ final class Pool {
     private volatile Deadline fullUntil = Deadline.after(Duration.ZERO);
     private volatile boolean closed;
     private volatile Connection lastUsed;
-    private volatile Connection leasing;
 
     Pool(List<Host> hosts, Options options) {
         this(hosts, options, new Mistakes(), new AtomicBoolean(), new AtomicLong(), null);
@@ -175,19 +175,22 @@ final class Pool {
         generation.compareAndSet(from, from + 1);
     }
 
-    /** Keeps the connection of the last call open until {@link #endLeases}, because its leases end with it. */
-    void beginLeases() {
-        leasing = lastUsed;
+    /** Returns the connection of the last call, and keeps it open, because its leases end with it. */
+    Connection beginLeases() {
+        Connection connection = lastUsed;
+        leasing.add(connection);
+        return connection;
     }
 
-    /** Returns the connection that has a worker's leases, unless the worker reads. */
+    /** Returns a connection that has leases of a worker, if there is one. */
     Optional<Connection> leasing() {
-        return Optional.ofNullable(leasing);
+        return leasing.stream().filter(connection -> !connection.isClosed()).findAny();
     }
 
-    void endLeases() {
-        leasing = null;
-        open.stream().filter(connection -> connection.generation() < generation()).forEach(this::discard);
+    /** Closes the connections that a failover has retired, except those that still have leases. */
+    void endLeasesExcept(Set<Connection> kept) {
+        leasing.retainAll(kept);
+        open.stream().filter(connection -> connection.generation() < generation()).forEach(this::retire);
     }
 
     /** Keeps a load balancer from closing the connections as idle. */
@@ -310,7 +313,7 @@ final class Pool {
     }
 
     private void retire(Connection connection) {
-        if (connection != leasing) {
+        if (!leasing.contains(connection)) {
             discard(connection);
         }
     }

@@ -1,24 +1,21 @@
 package sierradb.client;
 
 import java.lang.System.Logger.Level;
-import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.atomic.AtomicReference;
 
 /**
- * A thread that handles the events of a {@link Group}. It renews its leases in the background, never begins an event
- * whose lease has ended, and outlasts any outage. It stops if a node reports a permanent error or the handler throws
- * an {@link Error}; that is logged, and completes {@link #done()}.
+ * The threads that handle the events of a {@link Group}. A worker renews its leases in the background, never begins an
+ * event whose lease has ended, and outlasts any outage. It stops if a node reports a permanent error or the handler
+ * throws an {@link Error}; that is logged, and completes {@link #done()} when the running handlers have ended.
  */
 public final class Worker implements AutoCloseable {
     // This bounds how long an idle worker takes to stop.
     private static final int BLOCK_MILLIS = 1000;
     // A worker that runs until the end looks at the state of the group after this time.
     private static final int UNTIL_END_BLOCK_MILLIS = 100;
-    // While more jobs wait, acknowledgements are gathered for this long.
-    private static final Duration ACKNOWLEDGE_EVERY = Duration.ofMillis(100);
-    private static final int REASON_BYTES_MAX = 1024;
 
     private final Pool pool;
     private final String group;
@@ -26,8 +23,11 @@ public final class Worker implements AutoCloseable {
     private final WorkerOptions options;
     private final Handler<Job> handler;
     private final boolean untilEnd;
+    private final HeldJobs held;
     private final Leases leases;
     private final Loop loop;
+    private final AtomicReference<Throwable> fatal = new AtomicReference<>(); // the first error that stops the worker
+    private int handlerThreads; // only the loop uses it
 
     Worker(Pool shared, String group, WorkerOptions options, Handler<Job> handler, boolean untilEnd) {
         this.group = group;
@@ -36,8 +36,9 @@ public final class Worker implements AutoCloseable {
         this.untilEnd = untilEnd;
         consumer = options.consumerName();
         pool = shared.dedicated();
-        leases = new Leases(shared.dedicated(), pool, group, options.renewal());
-        loop = new Loop("sierradb-worker-" + group, pool.errorLog(), this::run, pool::stop);
+        held = new HeldJobs(options);
+        leases = new Leases(pool, group, options, untilEnd ? Call.Kind.LEASED_UNTIL_END : Call.Kind.LEASED, held);
+        loop = new Loop("sierradb-worker-" + group, pool.errorLog(), this::run, this::stop);
     }
 
     /** Returns a future that completes when the worker has stopped, exceptionally if an error has stopped it. */
@@ -46,8 +47,8 @@ public final class Worker implements AutoCloseable {
     }
 
     /**
-     * Stops the worker, and waits until the handler has finished its event. The worker's other events return to the
-     * group without using up a try. A handler's call does not wait.
+     * Stops the worker, and waits until the handlers have finished their events. The worker's other events return to
+     * the group without using up a try. A handler's call does not wait.
      */
     @Override
     public void close() {
@@ -75,130 +76,135 @@ public final class Worker implements AutoCloseable {
     }
 
     private Void run() {
-        Batch batch = new Batch(List.of());
+        boolean hasEnded = false;
         try {
-            while (!pool.isStopped()) {
-                pool.endLeases();
-                List<Job> jobs = read();
-                if (untilEnd && jobs.isEmpty() && hasEnded()) {
-                    return null;
-                }
-                pool.beginLeases();
-                batch = leases.keep(jobs);
-                work(batch);
-            }
-            throw SierraException.closed();
-        } catch (SierraException e) {
-            // A worker that should run until the end must not take a closed client for the end.
-            if (!e.is(SierraException.CLOSED) || untilEnd) {
-                throw e;
-            }
-            return null;
-        } finally {
-            leave(batch);
+            start("outcomes", this::report);
+            hasEnded = read();
+        } catch (RuntimeException | Error e) {
+            stopFor(e);
         }
+        stop();
+        held.close();
+        leases.close();
+        if (fatal.get() instanceof Error error) {
+            throw error;
+        }
+        if (fatal.get() instanceof RuntimeException error) {
+            throw error;
+        }
+        if (untilEnd && !hasEnded) { // it must not take a closed client for the end
+            throw SierraException.closed();
+        }
+        return null;
     }
 
-    private List<Job> read() {
-        Command read = new Command("EGREAD", group, consumer, "COUNT", options.count())
-                .block(untilEnd ? UNTIL_END_BLOCK_MILLIS : BLOCK_MILLIS);
-        return call(read).get("events").list(leased -> new Job(leased, options.idsOfOr(group)));
+    /** Reads until the worker is stopped. Returns true if it has instead reached the end that it should run to. */
+    private boolean read() {
+        for (int count = held.awaitRoom(); count > 0; count = held.awaitRoom()) {
+            pool.endLeasesExcept(held.connections());
+            Command read = new Command("EGREAD", group, consumer, "COUNT", count)
+                    .block(untilEnd ? UNTIL_END_BLOCK_MILLIS : BLOCK_MILLIS);
+            List<Reply> events = leases.read(options.concurrency() > 1 ? read.add("WITHSUSPECT") : read)
+                    .get("events").list();
+            if (!events.isEmpty()) {
+                receive(events);
+            } else if (untilEnd && held.isEmpty() && hasEnded()) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    private void receive(List<Reply> events) {
+        List<Job> jobs = events.stream().map(leased -> new Job(leased, options.idsOfOr(group))).toList();
+        boolean isSuspect = events.get(0).get("suspect").isSet(); // such a job has a reply of its own
+        int busy = held.receive(jobs, isSuspect, pool.beginLeases());
+        for (; handlerThreads < busy; handlerThreads++) {
+            start("handler-" + handlerThreads, this::handleJobs);
+        }
     }
 
     private boolean hasEnded() {
-        Reply state = call(new Command("EGROUP", "STATE", group));
+        Reply state = leases.read(new Command("EGROUP", "STATE", group));
         return state.get("lag").number() == 0 && state.get("delayed").number() == 0 && state.get("due_ms").isNull();
     }
 
-    private void work(Batch batch) {
-        Deadline acknowledge = Deadline.after(ACKNOWLEDGE_EVERY);
-        while (batch.hasWaiting()) {
-            leases.confirm(batch, this::call);
-            if (pool.isStopped()) {
-                return;
-            }
-            Job job = batch.begin(options);
-            if (job != null) {
-                handle(batch, job);
-            }
-            if (acknowledge.passed()) {
-                leases.acknowledge(batch, this::call);
-                acknowledge = Deadline.after(ACKNOWLEDGE_EVERY);
-            }
+    private void handleJobs() {
+        for (HeldJob job = held.awaitJob(); job != null; job = held.awaitJob()) {
+            Thread.interrupted(); // the last handler may have left the status set
+            handle(job);
         }
-        leases.settle(batch, this::call);
-        batch.giveUp();
     }
 
-    private void handle(Batch batch, Job job) {
+    private void handle(HeldJob job) {
         try {
-            new Handling(pool, job, handler).run(group);
-            batch.succeed();
+            new Handling(pool, job.job(), handler).run(group);
         } catch (LaterException later) {
-            postpone(batch, job, later);
-        } catch (Exception e) {
-            fail(batch, job, e);
-        } catch (Error e) {
-            pool.stop();
-            try {
-                fail(batch, job, e); // without a failure, the event would stop every further worker, too
-            } catch (SierraException unsent) {
-                e.addSuppressed(unsent);
-            }
-            throw e;
-        }
-    }
-
-    /** Has an event delivered again later. */
-    private void postpone(Batch batch, Job job, LaterException later) {
-        if (later.pausesGroup() && pauseGroup(later)) {
-            batch.dropUnfinished(); // only now, because another worker would take the job before the pause
+            held.fail(job, later);
+            return;
+        } catch (Throwable e) {
+            fail(job, e);
             return;
         }
-        batch.fail();
-        call(new Command("EGRELEASE", group, "DELAY", later.delayMillis(), job.receipt()));
+        held.succeed(job);
     }
 
-    /** Tries once, because a pause needs all buckets. A timeout on the worker's own connection would end its leases. */
-    private boolean pauseGroup(LaterException later) {
-        Thread.interrupted(); // a handler may have left the status set
+    /** An Error is a failed try, too. Otherwise its event would stop every further worker. */
+    private void fail(HeldJob job, Throwable error) {
         try {
-            leases.ask(new Command("EGROUP", "PAUSE", group, "FOR", later.delayMillis()));
-            return true;
-        } catch (SierraException e) {
-            pool.mistakes().warn("a handler could not pause the group \"" + group + "\", so its jobs are postponed "
-                    + "singly; the cause is " + e.getMessage());
-            return false;
-        }
-    }
-
-    private void fail(Batch batch, Job job, Throwable error) {
-        batch.fail();
-        pool.errorLog().log(Level.WARNING,
-                "event " + job.event() + " (" + job.event().id() + ") of group " + group + " has failed in try "
-                        + job.tries(), error);
-        List<?> outcome = error instanceof ParkException ? List.of("PARK")
-                : List.of("DELAY", options.delayMillis(job.tries()));
-        String reason = Command.cut(ErrorLog.reasonOf(error), REASON_BYTES_MAX);
-        call(new Command("EGFAIL", group, job.receipt(), outcome, "REASON", reason));
-    }
-
-    /** Gives back what is not done. It waits for no node that is away: the group then delivers the events again. */
-    private void leave(Batch batch) {
-        pool.stop();
-        batch.giveUp();
-        try {
-            leases.settle(batch, this::call);
-        } catch (SierraException e) {
-            SierraDB.LOG.log(Level.DEBUG, "a worker of group " + group + " could not give its events back", e);
+            if (error instanceof Error) {
+                stopFor(error);
+            }
+            Event event = job.job().event();
+            pool.errorLog().log(Level.WARNING, "event " + event + " (" + event.id() + ") of group " + group
+                    + " has failed in try " + job.job().tries(), error);
         } finally {
-            leases.close();
-            pool.close();
+            held.fail(job, error);
         }
     }
 
-    private Reply call(Command command) {
-        Thread.interrupted(); // a handler may have left the status set, and only close stops a worker
-        return new Call(pool, command, untilEnd ? Call.Kind.LEASED_UNTIL_END : Call.Kind.LEASED).run();
+    private void report() {
+        OutcomeReporter reporter = new OutcomeReporter(group, options, held, leases, pool.mistakes());
+        boolean renews = false;
+        for (HeldJobs.Outcomes outcomes = held.awaitOutcomes(); outcomes != null; outcomes = held.awaitOutcomes()) {
+            try {
+                reporter.report(outcomes);
+                if (!renews && held.timeoutNanos() > 0) {
+                    renews = true;
+                    start("leases", leases::keepRenewing);
+                    start("pings", leases::keepPinging);
+                }
+            } catch (RuntimeException | Error e) {
+                SierraDB.LOG.log(Level.DEBUG, "a worker of group " + group + " could not report on its events", e);
+                if (held.noteRefusal()) {
+                    stopFor(e);
+                }
+            }
+        }
+    }
+
+    /** Starts a further thread of the worker. It is a Loop, so that a handler's call of close does not wait. */
+    private void start(String name, Runnable task) {
+        new Loop(loop.getName() + "-" + name, pool.errorLog(), () -> {
+            try {
+                task.run();
+            } catch (RuntimeException | Error e) {
+                stopFor(e);
+            }
+            return null;
+        }, this::stop).start();
+    }
+
+    /** Once the worker is stopped, a request that fails is no error of the worker. */
+    private void stopFor(Throwable error) {
+        if (!(error instanceof SierraException && pool.isStopped())) {
+            fatal.compareAndSet(null, error);
+        }
+        stop();
+    }
+
+    private void stop() {
+        leases.stop();
+        held.stop();
     }
 }

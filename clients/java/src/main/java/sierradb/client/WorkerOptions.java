@@ -16,16 +16,18 @@ import java.util.function.Predicate;
 public final class WorkerOptions {
     private static final List<Long> DELAYS_MILLIS = List.of(1000L, 10_000L, 100_000L, 600_000L);
     private static final int DOUBLINGS_MAX = 6;
+    private static final int CONCURRENCY_MAX = 1000;
     private static final int NAME_BYTES_MAX = 128;
     private static final AtomicInteger WORKERS = new AtomicInteger();
 
     private String name;
     private String idsOf;
-    private int count = 10;
+    private int concurrency = 1;
+    private int count = ReadAhead.READ_MAX;
     private Duration delay;
     private Duration maxLease = Duration.ofMinutes(10);
     private Duration renewal = Duration.ofSeconds(1);
-    private Predicate<Duration> slow = taken -> taken.compareTo(Duration.ofSeconds(1)) >= 0;
+    private Predicate<Duration> slow = waited -> waited.compareTo(Duration.ofSeconds(1)) >= 0;
 
     private WorkerOptions() {
     }
@@ -46,8 +48,23 @@ public final class WorkerOptions {
     }
 
     /**
-     * Sets how many events the worker leases at once; 10 by default, and never more than 1,000. If the handler takes
-     * more than a second for one, the worker returns those that it has not begun.
+     * Sets how many jobs run at once, each in a thread: from 1, which is the default, to 1,000. The jobs of one stream
+     * still run one after another. Above 1, the handler must be thread-safe, and the servers need 0.12.0. A job that
+     * may have crashed a worker runs alone.
+     */
+    public WorkerOptions concurrency(int jobs) {
+        if (jobs < 1 || jobs > CONCURRENCY_MAX) {
+            throw new IllegalArgumentException("concurrency must be from 1 to 1,000, got " + jobs);
+        }
+        WorkerOptions o = copy();
+        o.concurrency = jobs;
+        return o;
+    }
+
+    /**
+     * Sets the most events that one read leases; by default and at most 1,000. Within that limit, the worker takes what
+     * its free threads can begin, and what its handlers do in a tenth of a second. It returns the events that have
+     * waited for a second.
      */
     public WorkerOptions count(int events) {
         if (events < 1) {
@@ -119,15 +136,19 @@ public final class WorkerOptions {
         return renewal;
     }
 
-    /** Sets the test of whether a handler has taken so long for one event that the waiting ones go back. */
+    /** Sets the test of whether a job has waited for so long that it goes back. */
     WorkerOptions slowIf(Predicate<Duration> test) {
         WorkerOptions o = copy();
         o.slow = test;
         return o;
     }
 
-    boolean isSlow(Duration taken) {
-        return slow.test(taken);
+    boolean isSlow(Duration waited) {
+        return slow.test(waited);
+    }
+
+    int concurrency() {
+        return concurrency;
     }
 
     int count() {
@@ -164,6 +185,7 @@ public final class WorkerOptions {
         WorkerOptions o = new WorkerOptions();
         o.name = name;
         o.idsOf = idsOf;
+        o.concurrency = concurrency;
         o.count = count;
         o.delay = delay;
         o.maxLease = maxLease;

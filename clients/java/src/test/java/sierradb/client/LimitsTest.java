@@ -69,12 +69,14 @@ class LimitsTest {
             List<Job> jobs = reading.call(new Command("EGREAD", "g", "w").block(60_000)).get("events")
                     .list(leased -> new Job(leased, "g"));
             reading.beginLeases();
-            Leases leases = new Leases(reading.dedicated(), reading, "g", Duration.ofSeconds(1));
-            List<String> receipts = leases.keep(jobs).receipts();
+            WorkerOptions options = WorkerOptions.defaults().concurrency(2);
+            Leases leases = new Leases(reading, "g", options, Call.Kind.LEASED, new HeldJobs(options));
+            List<String> receipts = jobs.stream().map(Job::receipt).toList();
             assertEquals(1, receipts.size());
             Reply extended = leases.ask(new Command("EGEXTEND", "g", receipts));
             assertEquals(receipts, extended.get("receipts").list(Reply::text));
-            reading.close();
+            assertEquals(1, leases.tell(new Command("EGACK", "g", receipts)).number());
+            leases.close();
         }
     }
 

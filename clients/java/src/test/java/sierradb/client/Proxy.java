@@ -24,6 +24,10 @@ final class Proxy implements AutoCloseable {
         return listener.address();
     }
 
+    int connections() {
+        return listener.connections();
+    }
+
     void loseNextAppend() {
         loseNextAppend.set(true);
     }

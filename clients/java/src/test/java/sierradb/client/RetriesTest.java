@@ -14,6 +14,7 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Queue;
 import java.util.Set;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
@@ -67,7 +68,7 @@ class RetriesTest {
             pool.beginLeases();
             new Call(pool, new Command("EGACK"), Call.Kind.LEASED, noting).run();
             assertEquals(List.of(false, true, true, false), used.stream().map(Connection::isClosed).toList());
-            pool.endLeases();
+            pool.endLeasesExcept(Set.of());
             assertTrue(used.get(0).isClosed());
             pool.close();
         }

@@ -18,7 +18,7 @@ final class Warnings extends java.util.logging.Handler implements AutoCloseable 
     private static final ThreadLocal<Thread> STARTER = new InheritableThreadLocal<>() {
         @Override
         protected Thread childValue(Thread ofParent) {
-            return Thread.currentThread();
+            return Thread.currentThread() instanceof Loop ? ofParent : Thread.currentThread();
         }
     };
 

@@ -11,7 +11,9 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
@@ -37,8 +39,9 @@ class WorkerCasesTest {
             options = c.has("delay") ? options.delay(Duration.ofMillis(c.number("delay"))) : options;
             options = c.has("max_lease") ? options.maxLease(Duration.ofMillis(c.number("max_lease"))) : options;
             Scene scene = new Scene(c);
-            boolean getsSlow = !c.has("max_lease") && c.has("released");
-            options = options.slowIf(taken -> getsSlow && scene.blocked);
+            boolean getsSlow = !c.has("max_lease") && c.has("released") && !scene.pauses;
+            options = options.concurrency(scene.concurrency)
+                    .slowIf(waited -> getsSlow && scene.blocked && scene.hasGot("handled"));
             try (Warnings warnings = new Warnings();
                     Listener node = FakeNode.start(scene::answer);
                     SierraDB db = SierraDB.connect(node.address(),
@@ -47,13 +50,17 @@ class WorkerCasesTest {
                 Throwable end = assertThrows(ExecutionException.class,
                         () -> done.get(Servers.LONG.toSeconds(), TimeUnit.SECONDS));
                 assertEquals("NOTFOUND the case is over", end.getCause().getMessage());
-                assertEquals(scene.pauseFails ? 1 : 0, warnings.texts().size(), warnings.texts()::toString);
+                List<String> texts = warnings.texts().stream().filter(text -> !text.endsWith("maxLease")).toList();
+                assertEquals(scene.pauseFails ? 1 : 0, texts.size(), texts::toString);
                 String log = warnings.printed();
                 assertEquals(c.flag("log_error_texts"), log.contains("secret"), log);
                 scene.reasons.forEach(reason -> assertTrue(log.contains(reason), reason));
             }
             for (String list : LISTS) {
                 assertEquals(c.numbers(list), scene.got.get(list).stream().sorted().toList(), list);
+            }
+            if (scene.concurrency == 1) {
+                assertEquals(c.numbers("handled"), scene.got.get("handled"));
             }
             assertEquals(c.number("delayed", -1), scene.delayed);
             assertEquals(c.number("paused", -1), scene.paused);
@@ -63,6 +70,12 @@ class WorkerCasesTest {
     /** The node and the handler of one case. */
     private static final class Scene {
         private final Map<String, List<Long>> got = new HashMap<>();
+        private final Map<String, List<Long>> wanted = new HashMap<>();
+        private final Map<String, Long> lastVersions = new ConcurrentHashMap<>();
+        private final Set<String> running = ConcurrentHashMap.newKeySet();
+        private final int concurrency;
+        private final List<Long> together;
+        private final CountDownLatch begun;
         private final List<String> reasons = new CopyOnWriteArrayList<>();
         private final String streams;
         private final String error;
@@ -90,6 +103,10 @@ class WorkerCasesTest {
 
         Scene(Fields c) {
             LISTS.forEach(list -> got.put(list, new CopyOnWriteArrayList<>()));
+            LISTS.forEach(list -> wanted.put(list, c.numbers(list)));
+            concurrency = (int) c.number("concurrency", 1);
+            together = c.numbers("together");
+            begun = new CountDownLatch(together.size());
             streams = c.text("streams");
             error = c.has("error") ? c.text("error") : "secret";
             times = c.number("times", 1);
@@ -109,14 +126,36 @@ class WorkerCasesTest {
             slowAck = new AtomicBoolean(c.flag("slow_ack"));
         }
 
+        boolean hasGot(String list) {
+            return got.get(list).containsAll(wanted.get(list));
+        }
+
+        /** An AssertionError stops the worker. */
         void handle(Job job) throws Exception {
-            long index = job.event().version();
+            Event e = job.event();
+            assertTrue(running.add(e.stream()) && running.size() <= concurrency, running::toString);
+            assertTrue(lastVersions.getOrDefault(e.stream(), -1L) < e.version(), e::toString);
+            lastVersions.put(e.stream(), e.version());
+            try {
+                act(job, e.version());
+            } finally {
+                running.remove(e.stream());
+            }
+        }
+
+        private void act(Job job, long index) throws Exception {
             got.get("handled").add(index);
+            if (index == slow) {
+                blocked = true;
+            }
+            if (together.contains(index)) {
+                begun.countDown();
+                assertTrue(begun.await(Servers.LONG.toSeconds(), TimeUnit.SECONDS));
+            }
             if (fails.contains(index)) {
                 throw failure(error.repeat((int) times));
             }
             if (index == slow) {
-                blocked = true;
                 Servers.waitFor(() -> awaited.isEmpty() ? job.isLeaseLost() : heard.getCount() == 0);
                 heard.countDown();
             }
@@ -157,8 +196,11 @@ class WorkerCasesTest {
             return reply;
         }
 
-        private String deal() {
+        private String deal() throws InterruptedException {
             if (dealt.getAndSet(true)) {
+                if (concurrency > 1) { // such a worker reads while it has jobs, and nothing may wait for this reply
+                    Servers.waitFor(() -> LISTS.stream().allMatch(this::hasGot));
+                }
                 over = true;
                 extended.release();
                 return FakeNode.error("NOTFOUND the case is over");
