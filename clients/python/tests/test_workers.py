@@ -7,6 +7,7 @@ import re
 import threading
 import time
 from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -21,7 +22,7 @@ LISTS = "handled", "acked", "released", "postponed", "parked", "told", "reasons"
 FIELDS = {
     *LISTS, "name", "streams", "tries", "delay", "max_lease", "fails", "later", "parks", "panics", "returns", "error",
     "times", "slow", "slow_ack", "loses", "silent", "release_fails", "delayed", "returns_events", "log_error_texts",
-    "pauses", "pause_fails", "paused",
+    "pauses", "pause_fails", "paused", "concurrency", "together",
 }  # fmt: skip
 
 
@@ -36,6 +37,10 @@ class Node:
         self.heard, self.extended = threading.Event(), threading.Event()
         self.slow_ack = case.get("slow_ack")
         self.release_fails = case.get("release_fails")
+        self.expected = {name: case.get(name, [] if name in LISTS else None) for name in self.got}
+        self.lock = threading.Lock()
+        self.running: set[str] = set()  # streams
+        self.mistakes: list[int] = []  # jobs that have begun out of turn
 
     def answer(self, name, _group, *words):
         if name == "EGREAD":
@@ -90,6 +95,7 @@ class Node:
 
     def ends(self, job: sierradb.Job) -> object:
         """Returns what the handler returns."""
+        self.running.remove(job.stream)
         if job.lease_lost:
             self.got["told"].append(job.version)
             self.heard.set()
@@ -109,6 +115,7 @@ class Node:
 
     def deal(self):
         if self.dealt:
+            wait_for(lambda: "concurrency" not in self.case or self.got == self.expected)
             self.extended.set()
             raise redis.ResponseError("NOTFOUND the case is over")
         self.dealt = True
@@ -120,14 +127,29 @@ class Node:
             ]
         }
 
-    def begins(self, job):
-        """Says whether the handler has to wait."""
-        self.got["handled"].append(job.version)
-        takes_long = "released" in self.case and "max_lease" not in self.case
-        if job.version == self.case.get("slow") and takes_long:
-            sierradb._worker.SLOW_AFTER = 0  # as if a second had passed
-        self.slow = self.slow or job.version == self.case.get("slow")
-        return job.version == self.case.get("slow")
+    def begins(self, job: sierradb.Job) -> None:
+        streams, handled = self.case["streams"], self.got["handled"]
+        with self.lock:
+            is_late = any(streams[version] == job.stream and version > job.version for version in handled)
+            if is_late or job.stream in self.running or len(self.running) == self.case.get("concurrency", 1):
+                self.mistakes.append(job.version)
+            self.running.add(job.stream)
+            handled.append(job.version)
+            if "concurrency" in self.case:
+                handled.sort()
+
+    def holds(self, job: sierradb.Job) -> None:
+        """Blocks for as long as the handler takes."""
+        case, together = self.case, set(self.case.get("together", []))
+        if job.version in together:
+            wait_for(lambda: together <= set(self.got["handled"]))
+        if job.version != case.get("slow"):
+            return
+        self.slow = True
+        if "released" in case and not {"max_lease", "pauses"} & set(case):
+            wait_for(lambda: self.got["handled"] == case["handled"])
+            sierradb._schedule.SLOW_AFTER = 0  # as if a second had passed
+        wait_for(lambda: job.lease_lost if "told" in case else self.heard.is_set())
 
     async def send(self, step: sierradb._core.Send) -> object:
         return self.answer(*step.words)
@@ -148,8 +170,8 @@ def blocking(case, settings):
     db._open = lambda _: node
 
     def handle(job: sierradb.Job) -> object:
-        if node.begins(job):
-            wait_for(lambda: job.lease_lost if "told" in case else node.heard.is_set())
+        node.begins(job)
+        node.holds(job)
         return node.ends(job)
 
     with pytest.raises(sierradb.SierraError, match="NOTFOUND"):
@@ -162,12 +184,16 @@ def awaiting(case, settings):
     db._open = lambda _: node
 
     async def handle(job):
-        if node.begins(job):
-            await asyncio.to_thread(wait_for, lambda: job.lease_lost if "told" in case else node.heard.is_set())
+        node.begins(job)
+        await asyncio.to_thread(node.holds, job)
         return node.ends(job)
 
+    async def work() -> None:
+        asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(16))  # enough for all that blocks at once
+        await db.work("g", handle, **settings)
+
     with pytest.raises(sierradb.SierraError, match="NOTFOUND"):
-        asyncio.run(db.work("g", handle, **settings))
+        asyncio.run(work())
     return node
 
 
@@ -175,10 +201,11 @@ def awaiting(case, settings):
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case["name"])
 def test_worker(case, client, monkeypatch, caplog):
     assert set(case) <= FIELDS
-    monkeypatch.setattr(sierradb._worker, "SLOW_AFTER", math.inf)
+    monkeypatch.setattr(sierradb._schedule, "SLOW_AFTER", math.inf)
     monkeypatch.setattr(sierradb._worker, "RENEW_EVERY", 0.01)
-    node = client(case, {name: case[name] / 1000 for name in ("delay", "max_lease") if name in case})
-    assert node.got == {name: case.get(name, [] if name in LISTS else None) for name in node.got}
+    durations = {name: case[name] / 1000 for name in ("delay", "max_lease") if name in case}
+    node = client(case, durations | {"concurrency": case.get("concurrency", 1)})
+    assert (node.got, node.mistakes) == (node.expected, [])
     assert caplog.text.count("could not pause") == case.get("pause_fails", 0)
     assert not any(text.startswith("probably a mistake") for text in caplog.messages)
     assert all(reason in caplog.text for reason in node.reasons)

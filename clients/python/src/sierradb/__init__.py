@@ -4,9 +4,9 @@ import threading
 import time as _time
 import uuid
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager, closing, nullcontext, suppress
+from contextlib import AbstractContextManager, closing, nullcontext
 from datetime import timedelta
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, Self, overload
 
 import redis
@@ -17,7 +17,6 @@ from . import (
     _addresses,
     _aggregate,
     _cluster,
-    _connections,
     _core,
     _decide,
     _decide_stream,
@@ -77,6 +76,7 @@ from ._projection import Apply, ApplyBatch, Projection, query_of
 from ._query import Query, QueryItem, narrowing
 from ._read_model import ReadModel
 from ._retention import Policy, PolicyEffect
+from ._runtime import Threads
 from ._selection import select
 from ._spans import CallTracing, TracedCall
 from ._state import State
@@ -774,7 +774,8 @@ class SierraDB:
         handle: Callable[[Job], object],
         *,
         name: str | None = None,
-        count: int = 10,
+        concurrency: int = 1,
+        count: int | None = None,
         delay: Duration | None = None,
         max_lease: Duration = 600,
         until_end: bool = False,
@@ -783,10 +784,16 @@ class SierraDB:
     ) -> None:
         """Calls `handle` with events of a group until `close`: those of a stream in order, and each at least once. If
         it raises an exception, the event comes again after 1, 10, 100 and then 600 seconds; or after `delay` seconds,
-        which double with each try up to 64 times as many. The worker takes `count` events at once, and keeps them
-        while `handle` takes up to `max_lease` seconds for one. `name` is what EGROUP STATE shows. A handler that
-        takes long should look at `job.lease_lost`. After a second on one event, the worker releases those that it has
-        not started. A returned exception counts as raised. See also `Later`, `Park` and `once`.
+        which double with each try up to 64 times as many. A returned exception counts as raised. `name` is what EGROUP
+        STATE shows. See also `Later`, `Park` and `once`.
+
+        Up to `concurrency` handlers run at once, at most 1,000, and one for each stream. With 1 they run in the
+        caller's thread or task, and otherwise in others, which get a copy of its context variables. An error that ends
+        the worker is raised once the running handlers have returned.
+
+        The worker takes what its handlers do in a tenth of a second, but at most `count` events in one read. It
+        releases those that have waited for a second. It keeps an event while `handle` takes up to `max_lease` seconds,
+        so a handler that takes long should look at `job.lease_lost`.
 
         Unless `strict` is False, a try also fails if `handle` returns events or False, or if one of its calls of `once`
         has failed in another thread or task.
@@ -794,59 +801,12 @@ class SierraDB:
         With `until_end`, the loop ends when all events of the group are done or parked, also those that are delayed or
         not yet due. `close`, and an outage that outlasts the patience, then make it raise. `ids_of` names the group
         that this one replaces: `once` derives its ids from that name, and so knows what that group has done."""
-        refuse_deferred("handle", handle)
+        open_own = partial(self._open, self._waiting)
+        host = _worker.Host(self._commands, self._correlating.tracing, Threads(), self._ask, open_own)
         worker = _worker.Worker(
-            self._commands,
-            self._correlating.tracing,
-            group,
-            name,
-            count,
-            delay,
-            max_lease,
-            until_end,
-            ids_of,
-            handle,
-            strict,
+            host, group, handle, name, concurrency, count, delay, max_lease, until_end, ids_of, strict
         )
-        own = WorkerConnections(self._open(self._waiting), self._open(self._waiting), threading.Lock())
-        ended, fatal = threading.Event(), False
-
-        def run(steps: _core.Steps) -> Any:
-            return next(self._drive(steps, own), None)
-
-        def keep_alive() -> None:
-            while not ended.wait(worker.every / 2):
-                with suppress(Closed):
-                    run(worker.keep_alive())
-
-        def ping() -> None:
-            while not ended.wait(_connections.PING_EVERY):
-                finish(own.ping())
-
-        beside = threading.Thread(target=keep_alive, name="sierradb leases", daemon=True)
-        try:
-            threading.Thread(target=ping, name="sierradb pings", daemon=True).start()
-            while (job := run(worker.take())) is not None:
-                if beside.ident is None:  # only now the worker knows how often it has to
-                    beside.start()
-                result, error = None, None
-                try:
-                    with self._commands.in_handler(), worker.handling(job) as handling:
-                        result = handle(job)
-                        handling.take(result)
-                except Exception as e:
-                    error = e
-                refuse_unfinished("handle", result)
-                run(worker.settle(error))
-        except BaseException as e:
-            fatal = _worker.is_fatal(e)
-            raise
-        finally:
-            try:
-                run(worker.leave(fatal))
-            finally:
-                ended.set()
-                finish(own.close())
+        finish(worker.run())
 
     def group_position(self, group: str) -> str:
         """A position up to which a group has done or parked all events. Another group or `follow` with the same filter
@@ -910,8 +870,8 @@ class SierraDB:
 
     def close(self) -> None:
         """Ends `follow` and `work`. What else waits in other threads, or is called later, raises `Closed`. A worker
-        finishes the event that it is at and gives the others back, so let its thread end before the program does. The
-        calls of its handler are served until the handler returns."""
+        finishes its running jobs and gives the others back, so let its thread end before the program does. The calls of
+        a handler are served until that handler returns."""
         self._commands.closed = True
         self._closed.set()
         for connections in self._shared, self._hasty, *self._following:
@@ -944,7 +904,7 @@ class SierraDB:
     def _for_models(self) -> _model.Client:
         return _model.Client(self._commands, self._ask, self._sleep, self._open, lambda: self._following)
 
-    async def _ask(self, asking: _core.Asked, own: Connections) -> Any:
+    async def _ask(self, asking: _core.Asked, own: Connections | WorkerConnections) -> Any:
         return next(self._drive(_core.giving(asking), own))
 
     async def _sleep(self, seconds: float) -> None:

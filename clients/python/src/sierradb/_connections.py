@@ -273,6 +273,8 @@ async def _converse(node: Any, connection: Any, state: _State, step: Send) -> An
         if any(word is DUE_KEYWORD for word in words):  # in a transaction, it would store that as a further event
             remedy = "upgrade all nodes, and send ECLUSTER UPGRADE"
             raise redis.ResponseError(f"INVALIDARG due times need store format 8: {remedy}")
+        if words[0] == "EGREAD" and words[-1] == "WITHSUSPECT":
+            raise redis.ResponseError("INVALIDARG a concurrency above 1 needs SierraDB 0.12: upgrade the servers first")
         if words[:4] == _UNCHECKED:  # it checks only a condition with STRICT
             words = [*words[:3], *words[4:]]
         elif words[0] == "EPREAD" and words[-1] == WITHTRIMMED:  # it can't report trimmed events
@@ -297,7 +299,7 @@ class WorkerConnections:
         self._others = others
         self._lock = lock  # of threading or asyncio, for `_reading`
         self._full_until = 0.0
-        self._closed = False
+        self.is_leaving = False  # the worker ends, and waits for no node that is away
 
     async def send(self, step: Send) -> Any:
         try:
@@ -307,8 +309,8 @@ class WorkerConnections:
                 except Full:
                     self._full_until = time.monotonic() + FULL_FOR
             return await self._read(step)
-        except LOST:
-            if self._closed:  # a renewal that the end of its worker has cut short says nothing about the node
+        except redis.RedisError:
+            if self.is_leaving:  # a command that the end of its worker has cut short says nothing about the node
                 raise Closed from None
             raise
 
@@ -329,6 +331,5 @@ class WorkerConnections:
         self._lock.release()
 
     async def close(self) -> None:
-        self._closed = True
         await self._reading.close()
         await self._others.close()

@@ -391,14 +391,15 @@ def _listed(commands: Commands, subcommand: str, group: str, decode: Callable[[d
 
 
 def job(e: dict[bytes, Any], **more: Any) -> Job:
-    read = event(e)
-    receipt, cause, reason = ((e.get(key) or b"").decode(errors="replace") for key in (b"receipt", b"cause", b"reason"))
-    common = {f.name: getattr(read, f.name) for f in fields(read)}
-    return Job(**common, tries=e[b"tries"], receipt=receipt, cause=cause, reason=reason, **more)
+    """It does without the __init__ of the dataclass, as `event_with` does."""
+    made = object.__new__(Job)
+    receipt, cause, reason = [(e.get(key) or b"").decode(errors="replace") for key in (b"receipt", b"cause", b"reason")]
+    vars(made).update(vars(event(e)), tries=e[b"tries"], receipt=receipt, cause=cause, reason=reason, **more)
+    return made
 
 
-def leased(e: dict[bytes, Any]) -> Job:
+def leased(e: dict[bytes, Any], lease: Lease) -> Job:
     """The job of a handler. The lists of a group name no run, so their events can't have a key."""
     id = e[b"event_id"].decode()
     run = e[b"run"].decode() if b"run" in e else None
-    return job(e, run=run, idempotency_key=id if run is None else id_from(id, f"run {run}"))
+    return job(e, run=run, idempotency_key=id if run is None else id_from(id, f"run {run}"), _lease=lease)

@@ -7,7 +7,7 @@ import sys
 import uuid
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable, Sequence
 from datetime import timedelta
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, Self, overload
 
 import redis.asyncio
@@ -19,7 +19,6 @@ from . import (
     _addresses,
     _aggregate,
     _cluster,
-    _connections,
     _core,
     _decide,
     _decide_stream,
@@ -37,7 +36,6 @@ from . import (
 from ._aggregate import Aggregate, Loaded
 from ._cache import Cache
 from ._callbacks import refuse_deferred, refuse_unfinished
-from ._cancellation import keeping_cancellation
 from ._cause import cause_of
 from ._checkpoints import Checkpoint
 from ._cluster import Cluster
@@ -56,6 +54,7 @@ from ._projection import Apply, ApplyBatch, Projection, query_of
 from ._query import Query, narrowing
 from ._read_model import AsyncReadModel
 from ._retention import Policy, PolicyEffect
+from ._runtime import Tasks
 from ._selection import select
 from ._state import State
 from ._strict import refuse_unsafe
@@ -522,79 +521,21 @@ class SierraDB:
         handle: Callable[[Job], object],
         *,
         name: str | None = None,
-        count: int = 10,
+        concurrency: int = 1,
+        count: int | None = None,
         delay: Duration | None = None,
         max_lease: Duration = 600,
         until_end: bool = False,
         ids_of: str | None = None,
         strict: bool | None = None,
     ) -> None:
-        refuse_deferred("handle", handle, awaits=True)
         self._enter_loop()
+        open_own = partial(self._open, self._waiting)
+        host = _worker.Host(self._commands, self._correlating.tracing, Tasks(), self._ask, open_own)
         worker = _worker.Worker(
-            self._commands,
-            self._correlating.tracing,
-            group,
-            name,
-            count,
-            delay,
-            max_lease,
-            until_end,
-            ids_of,
-            handle,
-            strict,
+            host, group, handle, name, concurrency, count, delay, max_lease, until_end, ids_of, strict
         )
-        own = WorkerConnections(self._open(self._waiting), self._open(self._waiting), asyncio.Lock())
-        ended, fatal = asyncio.Event(), False
-
-        async def run(steps: _core.Steps) -> Any:
-            async with contextlib.aclosing(self._drive(steps, own)) as given:
-                return await anext(given, None)
-
-        async def keep_alive() -> None:
-            while not await _comes(ended, worker.every / 2):
-                await run(worker.keep_alive())
-
-        async def ping() -> None:
-            while not await _comes(ended, _connections.PING_EVERY):
-                await own.ping()
-
-        async def leave() -> None:
-            """It waits for a read that is under way: to cancel that would close the connection, and fail its events."""
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(2 * _worker.WAIT / 1000):
-                    if tasks:
-                        await asyncio.wait(tasks)
-                    await run(worker.leave(fatal))
-
-        tasks: set[asyncio.Task[Any]] = set()
-        beside, pinging = None, asyncio.create_task(ping())
-        try:
-            while (job := await _shielded(run(worker.take()), tasks)) is not None:
-                beside = beside or asyncio.create_task(keep_alive())  # only now the worker knows how often it has to
-                result, error = None, None
-                try:
-                    with keeping_cancellation(), self._commands.in_handler(), worker.handling(job) as handling:
-                        returned = handle(job)
-                        result = await returned if inspect.isawaitable(returned) else returned
-                        handling.take(result)
-                except Exception as e:
-                    error = e
-                refuse_unfinished("handle", result)
-                await _shielded(run(worker.settle(error)), tasks)
-        except BaseException as e:
-            task = asyncio.current_task()
-            fatal = _worker.is_fatal(e) and not (task and task.cancelling())
-            raise
-        finally:
-            ended.set()
-            worker.stopping = True
-            try:
-                await leave()
-            finally:
-                for task in filter(None, [*tasks, beside, pinging]):
-                    task.cancel()
-                await own.close()
+        await worker.run()
 
     async def group_position(self, group: str) -> str:
         at: str = await anext(self._drive(_groups.position(self._commands, group)))
@@ -693,8 +634,9 @@ class SierraDB:
     def _for_models(self) -> _model.Client:
         return _model.Client(self._commands, self._ask, asyncio.sleep, self._open, self._own_connections)
 
-    async def _ask(self, asking: _core.Asked, own: Connections) -> Any:
-        return await anext(self._drive(_core.giving(asking), own))
+    async def _ask(self, asking: _core.Asked, own: Connections | WorkerConnections) -> Any:
+        async with contextlib.aclosing(self._drive(_core.giving(asking), own)) as given:  # or a task would close it
+            return await anext(given)
 
     def _own_connections(self) -> set[Connections]:
         self._enter_loop()
@@ -808,11 +750,3 @@ async def _comes(event: asyncio.Event, seconds: float) -> bool:
         async with asyncio.timeout(seconds):
             await event.wait()
     return event.is_set()
-
-
-async def _shielded(work: Coroutine[Any, Any, Any], tasks: set[asyncio.Task[Any]]) -> Any:
-    """Awaits work that goes on if the caller is canceled. It is among `tasks` until it ends."""
-    task = asyncio.create_task(work)
-    tasks.add(task)
-    task.add_done_callback(tasks.discard)
-    return await asyncio.shield(task)
