@@ -40,8 +40,8 @@ var Client = Module{
 			"SETNAME names this connection. A name must be printable ASCII without spaces.",
 			"SETINFO records the name or the version of the client library, in printable ASCII without spaces.",
 			"COMMIT-TIMES ON adds the field commit_time to the events of the connection's later commands and subscriptions. " +
-				"It is the event's [commit time](../guides/deletion-and-retention.md#commit-times) in milliseconds since 1970. " +
-				"An event without a commit time lacks the field.",
+				"It is the event's [commit time](../guides/deletion-and-retention.md#commit-times) in milliseconds " +
+				"since 1970. An event without a commit time lacks the field.",
 			"KEEP-SUBSCRIPTIONS ON makes the connection's later [subscriptions](#subscriptions) wait for as long as a bucket " +
 				"is unavailable. With OFF, the node ends them if the outage lasts.",
 			"NO-EVICT is accepted for Redis libraries, and has no effect.",

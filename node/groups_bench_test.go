@@ -20,17 +20,23 @@ func processorTime(b *testing.B) time.Duration {
 // BenchmarkAppend_IdleGroups measures the processor time of single appends that no group selects: without groups, with
 // 1,000 groups of all kinds, and with a waiting worker for each of them.
 func BenchmarkAppend_IdleGroups(b *testing.B) {
-	const groups = 1000
+	const groups, streams = 1000, 1000
 	db, err := Open(b.TempDir(), Options{Buckets: 4, Partitions: 256})
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer db.Close()
 	c := connect(b, db)
+	appendOne := func(i int) {
+		c.do("EAPPEND", fmt.Sprint("order-", i%streams), "Placed", "TAG", "shop", "PAYLOAD", "0123456789")
+	}
 	appendSingly := func(b *testing.B) {
+		for i := range streams { // meanwhile, the workers begin to wait
+			appendOne(i)
+		}
 		before := processorTime(b)
 		for i := 0; b.Loop(); i++ {
-			c.do("EAPPEND", fmt.Sprint("order-", i%1000), "Placed", "TAG", "shop", "PAYLOAD", "0123456789")
+			appendOne(i)
 		}
 		b.ReportMetric(float64((processorTime(b)-before).Microseconds())/float64(b.N), "cpu-µs/append")
 	}

@@ -135,7 +135,7 @@ func (c *Coordinator) saveBatch(env *actor.Env) {
 
 // awaitingBatch returns the tables whose progress waits for a batch, in the order in which the tables began to wait.
 func (c *Coordinator) awaitingBatch() (tables []*table) {
-	for _, t := range c.tables {
+	for _, t := range c.active {
 		if t.progress != nil && !t.closed {
 			tables = append(tables, t)
 		}

@@ -304,12 +304,12 @@ func TestCompose_Properties(t *testing.T) {
 		b := &batches{newest: make(map[uint32]storedProgress), batchReading: batchReading{hasEnd: true}}
 		c.batches = b
 		for range 40 {
-			c.tables = nil
+			c.active = nil
 			for id := range uint32(groups) {
 				p := &group.Progress{Open: make([]group.Open, rand.Intn(3))}
 				if rand.Chance(1, 4) {
 					s := saving{progress: p, savedAt: actor.Instant(rand.Intn(100))}
-					c.tables = append(c.tables, &table{Coordinator: c, id: id, saving: s})
+					c.active = append(c.active, &table{Coordinator: c, id: id, saving: s})
 				}
 			}
 			tables := c.awaitingBatch()

@@ -11,7 +11,8 @@
 // and the asks that wait for the group. The table loads the group's settings from the catalog, and the group's last
 // progress from the bucket (loading.go). It then subscribes to the bucket's events (reading.go), and carries out the
 // asks in order (asks.go, dealing.go). A table that gets no asks for a minute is closed. A coordinator without tables
-// and asks does nothing, and has no timer. One whose consumers only wait takes few ticks (resting.go).
+// and asks does nothing, and has no timer. One whose consumers only wait takes few ticks (resting.go). A group
+// without work takes no part in appends or in the asks of other groups (activity.go, and passed.go in node/feed).
 //
 // # Changes of leader
 //
@@ -105,17 +106,19 @@ type Coordinator struct {
 	tables   []*table
 	batches  *batches // nil until a table needs the batches
 
+	openTables map[uint32]*table // those of tables that are not closed, by the ID of the group
+	active     []*table          // those of tables that the next Flush visits
+
+	awaitingTime []*table // the next survey activates these, because it brings the time of the last tick
+
 	unstarted []func(*await.Task) // see startInTurn
 	started   int                 // how many such tasks have begun and not ended
 
 	isStopping   bool       // the node is about to stop, so progress is saved at once
 	saveRequests []*Request // these wait until all progress is saved
 
-	// What all tables have in memory. Each Flush counts these anew.
-	eventsInMemory    int
-	holdsInMemory     int // the part of that which the holds of streams take
-	parkedReasonBytes int // of the reasons of parked events that are not stored yet
-	openReasonBytes   int // of the reasons of open events
+	memoryUse                // of all tables; each Flush counts it anew
+	inactiveMemory memoryUse // of the inactive tables
 
 	catalogCheckedAt actor.Instant // when checkCatalog last read the catalog
 	roundAt          actor.Instant // when the groups that had changed were last asked for their progress
@@ -127,13 +130,13 @@ type Coordinator struct {
 
 // The tokens of the coordinator's timers.
 const (
-	wakeToken = 0 // the timer only causes a Flush
-	tickToken = 1 // the timer of a rest has this token plus its number
+	tickToken  = 1       // the timer of a rest has this token plus its number
+	tableToken = 1 << 63 // the timer of a table has this token plus the ID of the group
 )
 
 // New returns the coordinator of a bucket.
 func New(o Options) *Coordinator {
-	return &Coordinator{opts: o, appends: make(map[*event.Append]*await.Task)}
+	return &Coordinator{opts: o, openTables: make(map[uint32]*table), appends: make(map[*event.Append]*await.Task)}
 }
 
 // Step takes one event.
@@ -149,6 +152,10 @@ func (c *Coordinator) Step(env *actor.Env, ev *actor.Event) {
 			c.tick(env)
 		case tickToken + c.rests:
 			c.endRest(env)
+		default:
+			if t := c.tableOf(uint32(ev.Token)); t != nil && ev.Token >= tableToken {
+				t.activate()
+			}
 		}
 	case idle.Nudge: // the replica has woken, and Flush sets the timer
 	case actor.Received:
@@ -181,15 +188,15 @@ func (c *Coordinator) Flush(env *actor.Env) {
 		c.route(env)
 	}
 	c.countMemory()
-	for _, t := range c.tables {
+	for _, t := range c.active {
 		t.work(env)
 	}
 	c.beginRound(env)
-	for _, t := range c.tables {
+	for _, t := range c.active {
 		t.save(env)
 	}
 	c.saveBatch(env)
-	c.tables = slices.DeleteFunc(c.tables, func(t *table) bool { return t.closed })
+	c.deactivate(env)
 	if len(c.tables) == 0 {
 		c.releaseBatches()
 	}
@@ -248,6 +255,7 @@ func (c *Coordinator) serve(env *actor.Env, req *Request) {
 	if req.Op == wire.OpLeave { // a closed connection concerns all groups
 		for _, t := range c.tables {
 			t.queue = append(t.queue, &Request{GroupAsk: req.GroupAsk, arrivedAt: req.arrivedAt})
+			t.activate()
 		}
 		c.answer(env, req, nil)
 		return
@@ -269,6 +277,7 @@ func (c *Coordinator) serve(env *actor.Env, req *Request) {
 	}
 	t.queue = append(t.queue, req)
 	t.usedAt = env.Now
+	t.activate()
 	if req.Op == wire.OpDeal || req.Op == wire.OpPeek || req.Op == wire.OpWatch {
 		t.hasConsumers = true
 	}
@@ -278,9 +287,7 @@ func (c *Coordinator) tick(env *actor.Env) {
 	c.hasTimer = false
 	c.unrouted = c.refuseOverdue(env, c.unrouted)
 	c.tickChannels(env)
-	for _, t := range c.tables {
-		t.tick(env)
-	}
+	c.tickTables(env)
 	if len(c.tables) > 0 && env.Now-c.catalogCheckedAt >= checkEvery {
 		await.Go(env, c.checkCatalog)
 	}
@@ -311,6 +318,10 @@ func (c *Coordinator) takeSurvey(env *actor.Env, s *replica.Survey) {
 	if s.Time.Doubt == status.ClockTrusted {
 		c.lastTrusted = s.Time
 	}
+	for _, t := range c.awaitingTime {
+		t.activate()
+	}
+	c.awaitingTime = nil
 	if previous.Leader != c.lead.Leader || previous.Term != c.lead.Term {
 		c.leaderChanged(env)
 	}

@@ -102,7 +102,7 @@ func (t *table) answerIfRead(env *actor.Env, req *Request) bool {
 func (t *table) beginWatch(env *actor.Env, req *Request) {
 	t.watches = append(t.watches, req)
 	if req.Time < WatchMax {
-		env.After(max(req.arrivedAt+req.Time-env.Now, 1), wakeToken)
+		t.activateAfter(env, max(req.arrivedAt+req.Time-env.Now, 1))
 	}
 }
 

@@ -78,10 +78,7 @@ func (t *table) catchUpWithTime(env *actor.Env) bool {
 	if t.surveys < t.firstTrustedSurvey {
 		return false
 	}
-	for len(t.ignored) > 0 && t.hasBecomeDue(t.ignored[0]) {
-		t.group.Advance(t.ignored[0].place)
-		t.ignored = t.ignored[1:]
-	}
+	t.passIgnored()
 	if t.awaited != nil && t.hasBecomeDue(commitOf(t.awaited)) {
 		t.awaited = nil
 	}
@@ -91,6 +88,14 @@ func (t *table) catchUpWithTime(env *actor.Env) bool {
 		t.readFirstCommit(env)
 	}
 	return t.awaited == nil
+}
+
+// passIgnored moves the head behind the unwanted events that have become due.
+func (t *table) passIgnored() {
+	for len(t.ignored) > 0 && t.surveys >= t.firstTrustedSurvey && t.hasBecomeDue(t.ignored[0]) {
+		t.group.Advance(t.ignored[0].place)
+		t.ignored = t.ignored[1:]
+	}
 }
 
 // offerIfDue takes the next event of the log. It returns false if the table has to wait for that event.

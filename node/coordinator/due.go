@@ -135,7 +135,7 @@ func (t *table) scanIfDue(env *actor.Env) {
 		t.start(env, t.scanDue)
 	case t.wakeAt <= env.Now || at < t.wakeAt-actor.Millisecond:
 		t.wakeAt = at
-		env.After(at-env.Now, wakeToken)
+		t.activateAfter(env, at-env.Now)
 	}
 }
 

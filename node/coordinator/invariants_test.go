@@ -29,6 +29,9 @@ func (r *rig) account(t actor.Tell) {
 			r.fetches[body.Owner.(*table)] = body
 		}
 	case *feed.Subscriber:
+		if t.Ev.Kind != feed.Unsubscribe {
+			return
+		}
 		delete(r.subscribers, body)
 	case *event.Append:
 		if c, ok := r.actors[t.Ev.From].(*Coordinator); ok {

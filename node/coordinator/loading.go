@@ -52,6 +52,7 @@ func (c *Coordinator) checkCatalog(k *await.Task) {
 // is gone, and reports whether the table is open.
 func (t *table) takeSettings(env *actor.Env, groups []*event.Group, version uint64) bool {
 	i := slices.IndexFunc(groups, func(g *event.Group) bool { return g.ID == t.id && len(g.Start) == t.opts.Buckets })
+	t.activate()
 	switch {
 	case t.closed:
 	case i < 0:

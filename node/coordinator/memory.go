@@ -38,25 +38,48 @@ func (c *Coordinator) startTasks(env *actor.Env) {
 	}
 }
 
+// memoryUse is what tables have in memory.
+type memoryUse struct {
+	eventsInMemory    int
+	holdsInMemory     int // the part of that which the holds of streams take
+	parkedReasonBytes int // of the reasons of parked events that are not stored yet
+	openReasonBytes   int // of the reasons of open events
+}
+
+// add adds another use with a sign, which is 1 or -1.
+func (m *memoryUse) add(other memoryUse, sign int) {
+	m.eventsInMemory += sign * other.eventsInMemory
+	m.holdsInMemory += sign * other.holdsInMemory
+	m.parkedReasonBytes += sign * other.parkedReasonBytes
+	m.openReasonBytes += sign * other.openReasonBytes
+}
+
+// measure returns what one table has in memory.
+func (t *table) measure() (m memoryUse) {
+	if t.group == nil {
+		return m
+	}
+	m.eventsInMemory, m.holdsInMemory = t.group.Size(), t.group.HoldsSize()
+	m.openReasonBytes = t.group.ReasonBytes()
+	for _, r := range t.group.Reasons() {
+		m.parkedReasonBytes += len(r.Text)
+	}
+	return m
+}
+
+func (c *Coordinator) measureTables() memoryUse {
+	m := c.inactiveMemory
+	for _, t := range c.active {
+		m.add(t.measure(), 1)
+	}
+	return m
+}
+
 // countMemory counts the events and reasons that the tables have in memory. Stored progress counts as events.
 func (c *Coordinator) countMemory() {
-	c.eventsInMemory = 0
-	c.holdsInMemory = 0
-	c.parkedReasonBytes = 0
-	c.openReasonBytes = 0
+	c.memoryUse = c.measureTables()
 	if c.batches != nil {
-		c.eventsInMemory = c.batches.bytes / eventBytes
-	}
-	for _, t := range c.tables {
-		if t.group == nil {
-			continue
-		}
-		c.eventsInMemory += t.group.Size()
-		c.holdsInMemory += t.group.HoldsSize()
-		c.openReasonBytes += t.group.ReasonBytes()
-		for _, r := range t.group.Reasons() {
-			c.parkedReasonBytes += len(r.Text)
-		}
+		c.eventsInMemory += c.batches.bytes / eventBytes
 	}
 }
 
@@ -65,12 +88,7 @@ func (c *Coordinator) EventMemory() (bytes int64) {
 	if c.batches != nil {
 		bytes = int64(c.batches.bytes)
 	}
-	for _, t := range c.tables {
-		if t.group != nil {
-			bytes += int64(t.group.Size()) * eventBytes
-		}
-	}
-	return bytes
+	return bytes + int64(c.measureTables().eventsInMemory)*eventBytes
 }
 
 // wantsMore reports whether the table should read more events of the log.

@@ -126,6 +126,7 @@ func (t *table) subscribe(k *await.Task) {
 		l.Since = t.def.StartTime()
 	}
 	l.ToFork = !atStart
+	l.Selects = &t.def.Filter
 	t.isAsking = true
 	revision := t.def.Revision
 	k.IsObsolete = func() bool { return t.closed || revision != t.def.Revision }
@@ -186,15 +187,19 @@ func (t *table) takeFetch(env *actor.Env, f *feed.Fetch) {
 	if t.closed || f != t.fetching { // an earlier fetch has skipped events by the previous filter
 		return
 	}
+	t.activate()
 	t.isAsking = false
 	t.fetching = nil
+	if f.Passed != nil && f.Err == nil {
+		t.takePassed(env, f.Passed)
+	}
 	for i := range f.Events {
 		f.Events[i].Recent = nil // the content would stay in memory while the group is full
 	}
 	t.fetched = f.Events
 	t.caughtUp = f.HasAll()
 	t.fetchedAt = t.trustedTime(env)
-	if t.def.After > 0 && len(f.Events) > 0 {
+	if t.def.After > 0 && (len(f.Events) > 0 || f.Passed != nil) {
 		t.askForTime(env)
 	}
 	if f.Err != nil {
@@ -202,6 +207,27 @@ func (t *table) takeFetch(env *actor.Env, f *feed.Fetch) {
 		if !errors.Is(f.Err, event.ErrUnavailable) { // the next subscription shows whether the bucket stays unavailable
 			t.pauseOnError(env, f.Err)
 		}
+	}
+}
+
+// takePassed moves the table behind the events that the feed has passed over, because the group does not select them.
+func (t *table) takePassed(env *actor.Env, p *feed.Passed) {
+	env.Hooks.Sometimes("coordinator: feed has passed over events")
+	for _, s := range p.Sources {
+		t.next[s.Source] = s.Next
+	}
+	if t.def.After > 0 {
+		t.ignore(commit{p.To, p.Stored})
+	} else {
+		t.group.Advance(p.To)
+	}
+}
+
+// askForPassed lets the feed say how far it has passed over events. If it has, the table learns that before the answer
+// to any later survey.
+func (t *table) askForPassed(env *actor.Env) {
+	if t.fetching != nil && t.subscriber != nil {
+		env.Tell(replica.ID(t.opts.Bucket), actor.Event{Kind: feed.PassedRequest, Body: t.subscriber})
 	}
 }
 

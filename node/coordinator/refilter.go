@@ -15,6 +15,9 @@ import (
 // that this node still leads, so any later leader finds the same settings in the catalog.
 func (t *table) refresh(k *await.Task, req *Request) error {
 	k.IsObsolete = nil // the table needs the settings even if the request is overdue
+	// A new filter must not select the events that the feed has passed over long ago.
+	t.askForPassed(k.Env)
+	t.askGateway(k, nil)
 	err := t.rereadCatalog(k)
 	if err == nil && t.awaitsGateway(req) {
 		t.awaitProgress(k.Env, req)

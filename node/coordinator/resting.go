@@ -21,9 +21,7 @@ func (c *Coordinator) rest(env *actor.Env) bool {
 	}
 	until := env.Now + restMax
 	for _, t := range c.tables {
-		for _, watch := range t.watches {
-			until = min(until, c.endOfWatch(watch))
-		}
+		until = min(until, t.nextTick(env))
 	}
 	// The coordinators of a node share the moments of their ticks, so that the process wakes less often.
 	until = (until + timing.TickEvery - 1) / timing.TickEvery * timing.TickEvery
@@ -66,7 +64,7 @@ func (t *table) needsTicks() bool {
 	case len(t.queue)+len(t.awaitingEvents)+len(t.awaitingGateway) > 0:
 	case len(t.awaitingNextSave)+len(t.awaitingThisSave) > 0:
 	case t.fetching == nil || t.readErr != nil:
-	case t.awaited != nil || len(t.ignored) > 0:
+	case t.awaited != nil:
 	case !t.group.Idle() || t.group.HasDelays():
 	case t.writeFailed || t.isUnsaved() || len(t.group.Reasons()) > 0:
 	default:

@@ -97,7 +97,6 @@ func TestRest_NotWhileAnythingWaits(t *testing.T) {
 		func(t *table) { t.fetching = nil },
 		func(t *table) { t.readErr = event.ErrUnavailable },
 		func(t *table) { t.awaited = new(group.Event) },
-		func(t *table) { t.ignored = make([]commit, 1) },
 		func(t *table) { t.writeFailed = true },
 		func(t *table) { t.isDue = true },
 		func(t *table) { t.isWriting = true },

@@ -73,18 +73,24 @@ func (c *Coordinator) beginRound(env *actor.Env) {
 		return
 	}
 	savesPasses := env.Now-c.passRoundAt >= passEvery
-	for _, t := range c.tables {
+	joinsRound := func(t *table) bool {
 		if t.group == nil {
-			continue
+			return false
 		}
 		changed, moved, _ := t.group.Unsaved()
-		if !changed && moved && savesPasses {
-			c.passRoundAt = env.Now
-		}
-		passIsDue := moved && (savesPasses || t.owesLastPass(env))
-		if changed || passIsDue {
+		return changed || moved && (savesPasses || t.owesLastPass(env))
+	}
+	if !slices.ContainsFunc(c.active, joinsRound) {
+		return
+	}
+	c.roundAt = env.Now
+	for _, t := range c.tables {
+		if joinsRound(t) {
 			t.isDue = true
-			c.roundAt = env.Now
+			t.activate()
+			if changed, _, _ := t.group.Unsaved(); !changed && savesPasses {
+				c.passRoundAt = env.Now
+			}
 		}
 	}
 }
@@ -100,14 +106,23 @@ func (t *table) owesLastPass(env *actor.Env) bool {
 func (c *Coordinator) prepareStop(env *actor.Env, from actor.ID, req *Request) {
 	req.session = from
 	req.arrivedAt = env.Now
-	c.saveRequests = append(c.saveRequests, req)
 	c.isStopping = true
-	for _, t := range c.tables {
-		if t.group != nil {
-			_, moved, _ := t.group.Unsaved()
-			t.isDue = t.isDue || moved
+	await.Go(env, func(k *await.Task) {
+		for _, t := range c.tables {
+			t.askForPassed(k.Env)
 		}
-	}
+		if len(c.tables) > 0 {
+			c.askGateway(k, nil)
+		}
+		c.saveRequests = append(c.saveRequests, req)
+		for _, t := range c.tables {
+			t.activate()
+			if t.group != nil {
+				_, moved, _ := t.group.Unsaved()
+				t.isDue = t.isDue || moved
+			}
+		}
+	})
 }
 
 // answerSaveRequests lets the node stop once no table has anything to save.

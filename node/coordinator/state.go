@@ -24,7 +24,10 @@ func (t *table) describe(k *await.Task, req *Request) {
 		return
 	}
 	awaited := t.awaited // the table may be between two fetches when the gateway answers
+	t.askForPassed(k.Env)
 	s := t.askGateway(k, slices.Concat(t.sources, t.group.Unmeasured()))
+	t.activate()
+	t.passIgnored()
 	unread := uint64(0)
 	for i, end := range s.Next {
 		if stream := s.Sources[i].Stream; stream != nil {

@@ -37,6 +37,7 @@ type table struct {
 	askers       []asker
 	fullSince    actor.Instant // 0: the group is not full
 
+	activity
 	reading
 	delaying
 	holdChecking
@@ -59,20 +60,21 @@ func (c *Coordinator) openTable(env *actor.Env, id uint32) *table {
 	}
 	t := &table{Coordinator: c, id: id}
 	c.tables = append(c.tables, t)
+	c.openTables[id] = t
+	t.tickedAt = env.Now
+	t.activate()
 	return t
 }
 
 // tableOf returns the open table of a group, or nil.
-func (c *Coordinator) tableOf(id uint32) *table {
-	if i := slices.IndexFunc(c.tables, func(t *table) bool { return t.id == id && !t.closed }); i >= 0 {
-		return c.tables[i]
-	}
-	return nil
-}
+func (c *Coordinator) tableOf(id uint32) *table { return c.openTables[id] }
 
 // start runs a task that is obsolete once the table is closed.
 func (t *table) start(env *actor.Env, run func(*await.Task)) {
 	await.Go(env, func(k *await.Task) {
+		t.activate()
+		t.tasks++
+		defer func() { t.tasks-- }()
 		k.IsObsolete = func() bool { return t.closed }
 		run(k)
 	})
@@ -143,6 +145,8 @@ func (t *table) close(env *actor.Env) []*Request {
 		return nil
 	}
 	t.closed = true
+	delete(t.openTables, t.id)
+	t.activate()
 	t.unsubscribe(env)
 	return slices.Concat(t.awaitingThisSave, t.awaitingNextSave, t.awaitingGateway, t.awaitingEvents, t.watches, t.queue)
 }

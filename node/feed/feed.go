@@ -86,6 +86,8 @@ type Log interface {
 type Feed struct {
 	// LastApplied returns the last applied entry, or the zero Point if the replica can't vouch for it. It may be nil.
 	LastApplied func() logpoint.Point
+	// Partitions is how many partitions the store has for clients.
+	Partitions int
 
 	log     Log
 	corrupt func(env *actor.Env, found error) // is told of lost events that a subscriber comes upon

@@ -27,6 +27,7 @@ type Fetch struct {
 	// Events are those that come next, of each source in order. The memory is reused
 	// when the Fetch is.
 	Events []FetchedEvent
+	Passed *Passed     // what comes before the Events, if the subscription has Selects; else nil
 	Ends   []End       // of sources, in the order of the log; only for a subscriber that takes them
 	Err    error       // there are no Events: the next one of a source is lost, or may be
 	Behind event.Place // with Err: where to go on without it; the zero Place if nobody knows
@@ -90,7 +91,12 @@ func (f *Feed) Fetch(env *actor.Env, q *Fetch, over error) {
 	}
 	sub.fetch = q
 	f.lookups = lookupsMax
-	f.serveFetch(env, sub)
+	if sub.isGroup() && sub.isIndexed() && !q.AtOnce { // under steady appends, its fetches would otherwise never wait
+		f.awaitTick(sub)
+		q.at.Store(&f.current)
+	} else {
+		f.serveFetch(env, sub)
+	}
 	if over != nil {
 		f.endFiltering(sub, nil)
 		sub.end(env, over)
@@ -109,7 +115,10 @@ func (f *Feed) serveFetch(env *actor.Env, sub *Subscriber) {
 	case isCold(q.Err):
 		env.Hooks.Sometimes("subscription: cold fetch postponed")
 		q.Err, sub.isPostponed = nil, true
-	case hasAnswer || q.AtOnce:
+	case hasAnswer || q.AtOnce || sub.hasUntold():
+		if sub.isGroup() && len(sub.ready) == 0 {
+			f.beginFiltering(env, sub)
+		}
 		sub.answer(env)
 	default:
 		f.beginFiltering(env, sub)
@@ -119,6 +128,9 @@ func (f *Feed) serveFetch(env *actor.Env, sub *Subscriber) {
 
 // answer sends the Fetch of a subscriber back to its session.
 func (sub *Subscriber) answer(env *actor.Env) {
+	if sub.wait != nil {
+		sub.fetch.Passed, sub.wait.untold = sub.wait.untold, nil
+	}
 	sub.fetch.at.Store(answered)
 	env.Tell(sub.session, actor.Event{Kind: FetchReply, Body: sub.fetch})
 	sub.fetch, sub.isPostponed = nil, false

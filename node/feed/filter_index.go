@@ -11,6 +11,7 @@ type filterIndex struct {
 	lists   map[filterKey][]*Subscriber
 	lengths []prefixLength // of the prefixes in the keys, ascending
 	count   int            // of subscribers
+	groups  int            // how many of them are groups
 	keys    []filterKey    // scratch of keysOf
 }
 
@@ -19,11 +20,15 @@ type filterKey struct{ prefix, term string }
 
 type prefixLength struct{ bytes, keys int }
 
-// keysMax is how many keys a filter has at most, unless it has more prefixes.
-const keysMax = 16
+// keysMax is how many keys a filter has at most, unless it has more prefixes. Groups are far fewer than subscriptions.
+const keysMax, groupKeysMax = 16, 128
 
-// keysOf returns keys of which each event that a filter wants has at least one. They are valid until the next call.
-func (x *filterIndex) keysOf(f *event.Filter) []filterKey {
+// keysOf returns keys of which each event that a subscriber wants has at least one. They are valid until the next call.
+func (x *filterIndex) keysOf(sub *Subscriber) []filterKey {
+	f, most := sub.awaited(), keysMax
+	if sub.isGroup() {
+		most = groupKeysMax
+	}
 	x.keys = x.keys[:0]
 	for i := range f.ItemCount() {
 		item := f.ItemAt(i)
@@ -31,7 +36,7 @@ func (x *filterIndex) keysOf(f *event.Filter) []filterKey {
 		if len(item.Tags) > 0 {
 			terms = item.Tags[:1]
 		}
-		if len(terms) == 0 || len(x.keys)+len(terms)*f.PrefixCount() > keysMax {
+		if len(terms) == 0 || len(x.keys)+len(terms)*f.PrefixCount() > most {
 			x.keys = appendKeys(x.keys[:0], f, "")
 			break
 		}
@@ -54,7 +59,10 @@ func (x *filterIndex) add(sub *Subscriber) {
 		x.lists = make(map[filterKey][]*Subscriber)
 	}
 	x.count++
-	for _, key := range x.keysOf(sub.filter) {
+	if sub.isGroup() {
+		x.groups++
+	}
+	for _, key := range x.keysOf(sub) {
 		x.lists[key] = append(x.lists[key], sub)
 		x.countLength(len(key.prefix), 1)
 	}
@@ -62,7 +70,10 @@ func (x *filterIndex) add(sub *Subscriber) {
 
 func (x *filterIndex) remove(sub *Subscriber) {
 	x.count--
-	for _, key := range x.keysOf(sub.filter) {
+	if sub.isGroup() {
+		x.groups--
+	}
+	for _, key := range x.keysOf(sub) {
 		list := x.lists[key]
 		list[slices.Index(list, sub)] = list[0]
 		list[0] = nil

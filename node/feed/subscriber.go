@@ -15,6 +15,9 @@ const (
 	SessionClosed                        // From is gone, and all its subscribers with it
 )
 
+// PassedRequest goes to the replica. Its Body is the *Subscriber for [Feed.TellPassed].
+const PassedRequest actor.Kind = 53
+
 // Subscriber is the part of a subscription that one bucket serves. Its fields belong to the Feed; for the session the
 // pointer is only a name.
 //
@@ -41,6 +44,7 @@ type Subscriber struct {
 	gone        bool          // the subscriber was dropped; all other fields are zero
 
 	withTrimmed *event.TrimmedScope // nil unless it is asked for
+	selects     *event.Filter       // nil unless the subscriber is a group: see passed.go
 	wait        *filterWait         // nil until a fetch waits with a filter
 }
 
@@ -74,6 +78,10 @@ type Subscription struct {
 	TakesEnds    bool // the subscriber looks at Fetch.Ends
 	CountsMissed bool // the subscriber counts the trimmed events that its filter wants
 
+	// Selects, unless it is nil, lets the Feed pass over the new events that it does not want: see [Fetch.Passed]. The
+	// Sources must be all partitions of clients in the bucket. It is never changed again.
+	Selects *event.Filter
+
 	WithTrimmed event.TrimmedScope // no event of a partition is skipped that may count for it
 }
 
@@ -86,6 +94,7 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 	}
 	sub := &Subscriber{
 		sources: make([]subscribedSource, len(want.Sources)), filter: want.Filter, takesEnds: want.TakesEnds,
+		selects: want.Selects,
 	}
 	if want.WithTrimmed.IsAsked {
 		sub.withTrimmed = new(want.WithTrimmed)

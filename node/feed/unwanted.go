@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"slices"
 
 	"sierradb/core/actor"
@@ -28,14 +29,20 @@ type filtering struct {
 	isEager    bool          // filteredFew does not count
 	isApplied  bool          // the filters have seen all entries since the last Wake
 	candidates []*Subscriber // scratch of applyFilters
+
+	// The place and the stored time of the last transaction of a client that the filters have seen.
+	lastPlace  event.Place
+	lastStored int64
 }
 
 // filterWait is the state of a subscriber in that.
 type filterWait struct {
 	passed      []passedSource
 	comparisons int
-	isIndexed   bool // its fetch waits, and its filter wants no event that was applied meanwhile
+	isIndexed   bool // its fetch waits or it is a group, and it wants no event that was applied meanwhile
 	isQueued    bool
+	changes     uint32  // those of the Feed when it was indexed
+	untold      *Passed // for the next answer to a group
 }
 
 // passedSource is a source that has only unwanted events. It is neither ready nor watched.
@@ -46,11 +53,17 @@ type passedSource struct {
 
 func (sub *Subscriber) isIndexed() bool { return sub.wait != nil && sub.wait.isIndexed }
 
-// mayFilter says whether the Feed may keep unwanted events from a subscriber for a while. A coordinator counts them in
-// the lag of its groups, and an erasure would make an event wanted by a filter for erased ones.
+// awaited returns the filter for new events.
+func (sub *Subscriber) awaited() *event.Filter { return cmp.Or(sub.selects, sub.filter) }
+
+// mayFilter says whether the Feed may keep unwanted events from a subscriber for a while. An erasure would make an
+// event wanted by a filter for erased ones, except in a group, which has passed the event for good.
 func (sub *Subscriber) mayFilter() bool {
-	if sub.filter == nil || sub.at != nil || sub.session.Role == actor.Coordinator {
+	if sub.filter == nil || sub.at != nil {
 		return false
+	}
+	if sub.isGroup() {
+		return true
 	}
 	for i := range sub.filter.ItemCount() {
 		if _, has := slices.BinarySearch(sub.filter.ItemAt(i).Names, event.ErasedName); has {
@@ -60,13 +73,14 @@ func (sub *Subscriber) mayFilter() bool {
 	return true
 }
 
-// beginFiltering takes a subscriber whose fetch has begun to wait.
+// beginFiltering takes a subscriber whose fetch has begun to wait, or a group that has got all events.
 func (f *Feed) beginFiltering(env *actor.Env, sub *Subscriber) {
 	if !sub.isIndexed() && sub.mayFilter() {
 		if sub.wait == nil {
 			sub.wait = new(filterWait)
 		}
 		sub.wait.isIndexed, sub.wait.comparisons = true, 0
+		sub.wait.changes = f.changes
 		f.filtering.index.add(sub)
 		f.filtering.isEager = f.filtering.isEager || env.Hooks.Buggify("subscription/filter-in-feed")
 	}
@@ -80,20 +94,29 @@ func (f *Feed) endFiltering(sub *Subscriber, wanted *segment.Body) {
 	}
 	sub.wait.isIndexed = false
 	f.filtering.index.remove(sub)
+	endOf := func(p event.PartitionID) uint64 {
+		if wanted != nil && wanted.Partition == p {
+			return uint64(wanted.First)
+		}
+		return uint64(f.log.NextSequence(p))
+	}
 	for i := range sub.wait.passed {
 		passed := &sub.wait.passed[i]
-		s := &sub.sources[passed.source]
-		passed.to = uint64(f.log.NextSequence(s.partition))
-		if wanted != nil && wanted.Partition == s.partition {
-			passed.to = uint64(wanted.First)
-		}
+		passed.to = endOf(sub.sources[passed.source].partition)
+	}
+	unwanted := f.changes - sub.wait.changes // transactions
+	if wanted != nil {
+		unwanted--
+	}
+	if sub.isGroup() && unwanted > 0 {
+		f.pass(sub, endOf)
 	}
 }
 
 // applyFilters lets the next Wake answer the waiting fetches that want an event of a transaction.
 func (f *Feed) applyFilters(e segment.Entry) {
 	w := &f.filtering
-	w.isApplied = w.index.count > filteredFew || len(w.moved) > 0 || w.isEager
+	w.isApplied = w.index.count > filteredFew || w.index.groups > 0 || len(w.moved) > 0 || w.isEager
 	if !w.isApplied {
 		return
 	}
@@ -102,16 +125,24 @@ func (f *Feed) applyFilters(e segment.Entry) {
 		panic("feed: an entry was applied and can't be decoded: " + err.Error())
 	}
 	var ev event.Event
+	isOwn := event.IsOwn(body.Partition, f.Partitions)
 	for body.Next(&ev) {
 		w.candidates = w.index.candidates(w.candidates[:0], &ev)
 		for _, sub := range w.candidates {
+			if isOwn && sub.isGroup() {
+				continue
+			}
 			sub.wait.comparisons++
-			if sub.wait.comparisons > comparisonsMax || sub.filter.Wants(&ev) {
+			if sub.wait.comparisons > comparisonsMax || sub.awaited().Wants(&ev) {
 				f.endFiltering(sub, &body)
 				f.noteWoken(sub)
 			}
 		}
 		clear(w.candidates)
+	}
+	if !isOwn {
+		w.lastPlace, w.lastStored = f.log.End(), body.Stored
+		w.lastPlace.Item = uint16(body.Count - 1)
 	}
 }
 
@@ -122,11 +153,16 @@ func (f *Feed) passes(w watch) bool {
 		return false
 	}
 	sub.wait.passed = append(sub.wait.passed, passedSource{source: w.source})
-	if !sub.wait.isQueued {
+	f.awaitTick(sub)
+	return true
+}
+
+// awaitTick lets a later tick answer the fetch of an indexed subscriber, if that has passed sources.
+func (f *Feed) awaitTick(sub *Subscriber) {
+	if len(sub.wait.passed) > 0 && !sub.wait.isQueued {
 		sub.wait.isQueued = true
 		f.filtering.moved = append(f.filtering.moved, sub)
 	}
-	return true
 }
 
 // enqueuePassed makes the passed sources of a subscriber ready, so that its next answer has the order of the log.
