@@ -43,7 +43,8 @@ var layers = []struct {
 		"core",
 	}},
 	{"commands", []string{
-		"commands/internal/encode commands/internal/link commands/internal/clienttext",
+		"commands/internal/encode",
+		"commands/internal/link commands/internal/clienttext",
 		"commands",
 		"commands/session commands/internal/sessiontest",
 	}},
