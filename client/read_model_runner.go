@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -163,9 +162,7 @@ func (r *modelRunner) commit(ctx context.Context, events []Event, position strin
 		return err
 	}
 	if cut == 0 {
-		return withCause(fmt.Errorf("%w the read model %s can't apply the transaction of %s: %s. Correct this reader and "+
-			`deploy it. Only as a last resort, correct the event by replacing it: see "Correct a wrong event" in `+
-			"docs/guides/changes.md", ErrStuck, r.name, describeEvent(last), textWithoutData(err)), err)
+		return r.errStuck(events, last, to.stored, err)
 	}
 	if err := r.commit(ctx, events[:cut], events[cut-1].Position); err != nil {
 		return err

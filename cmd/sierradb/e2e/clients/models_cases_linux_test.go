@@ -98,6 +98,7 @@ type modelCaseRun struct {
 	address         string                  // to which the program is connected
 	models          map[string]modelRequest // that the program's client has, by name
 	defined         modelRequest            // last
+	failure         string                  // the error of the last step that had one
 }
 
 func (r *modelCaseRun) run(t *testing.T, c modelCase) {
@@ -113,7 +114,9 @@ func (r *modelCaseRun) run(t *testing.T, c modelCase) {
 		s.Database = r.database
 		s.Model = r.prefix + s.Model
 		s.SQL = strings.ReplaceAll(s.SQL, "MODEL", s.Model)
+		s.ID = strings.ReplaceAll(s.ID, "MARKED", markedEvent)
 		reply := r.take(t, s)
+		r.failure = cmp.Or(reply.Error, r.failure)
 		if !regexp.MustCompile(cmp.Or(s.Fails, "^$")).MatchString(reply.Error) {
 			t.Fatalf("step %d, %s: got the error %q, want %q", i, s.Do, reply.Error, s.Fails)
 		}
@@ -179,6 +182,12 @@ func (r *modelCaseRun) take(t *testing.T, s modelStep) modelReply {
 		query := fmt.Sprintf("SELECT %s(stream || ':' || name, ' ') FROM %s", r.concat, s.Model)
 		rows := r.program.must(t, modelRequest{Do: "query", Database: r.database, SQL: query})
 		return modelReply{Gives: summarizeRows(strings.Fields(rows))}
+	case "paste":
+		statement := skipStatement.FindString(r.failure)
+		if statement == "" {
+			return modelReply{Error: "no statement in: " + r.failure}
+		}
+		r.program.must(t, modelRequest{Do: "execute", Database: r.database, SQL: statement})
 	case "stored":
 		return modelReply{Gives: r.stored(t)}
 	case "named":
@@ -236,6 +245,10 @@ func (r *modelCaseRun) take(t *testing.T, s modelStep) modelReply {
 	}
 	return modelReply{}
 }
+
+// skipStatement matches the SQL with which STUCK offers to skip a transaction.
+var skipStatement = regexp.MustCompile(
+	`UPDATE \S+ SET position = '[^']*' WHERE name = '[^']*' AND position = '[^']*'|INSERT INTO [^']*'[^']*', '[^']*'\)`)
 
 // refuseAllBuckets fails the reads that one unavailable bucket would hold up.
 func refuseAllBuckets(conn *proxytest.Conn, data []byte, isRequest bool) []byte {

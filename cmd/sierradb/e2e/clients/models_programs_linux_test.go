@@ -85,6 +85,7 @@ type modelRequest struct {
 	Streams  []string `json:"streams,omitempty"`
 	Stray    bool     `json:"stray,omitempty"`
 	Key      string   `json:"key,omitempty"`
+	ID       string   `json:"id,omitempty"`
 	SQL      string   `json:"sql,omitempty"`
 	Millis   int64    `json:"millis"`
 

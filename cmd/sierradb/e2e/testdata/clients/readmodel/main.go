@@ -22,7 +22,7 @@ import (
 
 type request struct {
 	Do, Address, Database, Model, Prefix, Handler, Stream, SQL string
-	Key                                                        uuid.UUID
+	Key, ID                                                    uuid.UUID
 	Names, Tags, Streams, Cases, Ignored                       []string
 	Erased, Notices, Stray                                     bool
 	AllowDeleted                                               bool `json:"allow_deleted"`
@@ -107,6 +107,8 @@ func (r *request) serve() (result any, err error) {
 			return nil, model.WaitStream(limited, client.StreamID{ID: r.Stream, PartitionKey: r.Key})
 		}
 		err = model.Wait(limited)
+	case "skip":
+		err = model.Skip(ctx, r.ID)
 	case "lag":
 		lag, err := model.Lag(ctx)
 		return lag.Seconds(), err
