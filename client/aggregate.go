@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"time"
 )
 
 // An Aggregate says how the events of a stream become a state, for [Load] and [DecideAggregate]. It keeps nothing
@@ -25,22 +26,35 @@ type Aggregate[S any] struct {
 	// AllowDeleted passes over trimmed and erased events, in place of returning [ErrIncompleteHistory].
 	AllowDeleted bool
 
-	at *uint64 // nil: the stream's last version
+	// At most one of these is set. With neither, the aggregate is at the stream's last version.
+	at     *uint64
+	atTime *time.Time
 }
 
 // At returns the aggregate at one version, such as that of an ETag. [Load] returns the state at that version, or
 // [ErrNotFound] if the stream has not reached it. [DecideAggregate] returns a [*VersionError] unless the stream is at
 // it, or an earlier transaction of its [Once] stands.
 func (a Aggregate[S]) At(version uint64) Aggregate[S] {
-	a.at = &version
+	a.at, a.atTime = &version, nil
+	return a
+}
+
+// AtTime returns the aggregate as of a time. [Load] then returns the state after the events whose CommitTime is not
+// later, and before the first event a state that is not Found. An event's own Time never counts, and an import gives
+// its events new commit times. For the last moments, an append that is under way can still change the result.
+//
+// If the last of these events may be trimmed, the error is [ErrIncompleteHistory], even with AllowDeleted. If an event
+// around that time has no commit time, it is [ErrUnavailable]. [DecideAggregate] refuses the aggregate.
+func (a Aggregate[S]) AtTime(t time.Time) Aggregate[S] {
+	a.at, a.atTime = nil, &t
 	return a
 }
 
 // Loaded is the state of a stream.
 type Loaded[S any] struct {
 	State   S
-	Version uint64 // of the stream's last event, even if that is deleted, or that of [Aggregate.At]
-	Found   bool   // false if the stream never had an event
+	Version uint64 // of the stream's last event, even if that is deleted, or that of At or AtTime
+	Found   bool   // false if the stream never had an event, or had none at the time of AtTime
 }
 
 // Expected returns what an append expects if the stream must not have changed since the load.
@@ -56,6 +70,19 @@ func (l Loaded[S]) Expected() Expected {
 func Load[S any](ctx context.Context, c *Client, stream StreamID, a Aggregate[S]) (_ Loaded[S], err error) {
 	ctx, span := c.startCall(ctx, "load", stream.ID)
 	defer span.end(&err)
+	if a.atTime != nil {
+		if err := a.check(); err != nil {
+			return Loaded[S]{}, err
+		}
+		count, err := c.countAt(ctx, stream, *a.atTime)
+		if err != nil {
+			return Loaded[S]{}, err
+		}
+		if count == 0 {
+			return Loaded[S]{State: a.initial()}, nil
+		}
+		a = a.At(count - 1)
+	}
 	state, next, err := a.load(ctx, c, stream, false)
 	if err != nil {
 		return Loaded[S]{}, err
@@ -83,6 +110,9 @@ func DecideAggregate[S any](
 	c, once := w.writer()
 	ctx, span := c.startCall(ctx, "decide", stream.ID)
 	defer span.end(&err)
+	if a.atTime != nil {
+		return Outcome{}, invalidArg("a decision needs the present state: leave out AtTime, or give At a version")
+	}
 	load := func() (S, uint64, error) {
 		state, next, err := a.load(ctx, c, stream, true)
 		if err == nil && !a.endsBefore(next) {

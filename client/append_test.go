@@ -42,8 +42,9 @@ func TestAppend(t *testing.T) {
 		ID: first.ID, TransactionID: got.TransactionID, PartitionKey: first.PartitionKey, Partition: first.Partition,
 		Sequence: first.Sequence,
 		Stream:   "user-1", Version: 0, Time: at, Name: "Created", Metadata: []byte("m"), Payload: []byte("a\r\n\x00b"),
+		CommitTime: got.CommitTime,
 	}
-	if fmt.Sprint(got) != fmt.Sprint(want) {
+	if fmt.Sprint(got) != fmt.Sprint(want) || !got.CommitTime.After(at) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	if _, found, err = c.Get(ctx, uuid.New()); found || err != nil {

@@ -98,6 +98,9 @@ func (c *Client) dialNode(
 	if err == nil || codeOf(err) == "LOADING" || isFull(err) {
 		c.reached.Store(true)
 	}
+	if err == nil && !n.node.isPreviousRelease() {
+		err = n.askForCommitTimes()
+	}
 	if err == nil && c.o.routes() {
 		c.leaders.notePartitions(n.node.Partitions)
 	}

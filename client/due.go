@@ -33,7 +33,7 @@ func (e *NewEvent) looksLikeDue() bool {
 // checkDueTimes refuses a transaction whose due times a node would store as further events.
 func (c *command) checkDueTimes(n *Node) error {
 	hasDue := func(e NewEvent) bool { return !e.Due.IsZero() }
-	if strings.HasPrefix(n.Version, "0.11.") && slices.ContainsFunc(c.events, hasDue) {
+	if n.isPreviousRelease() && slices.ContainsFunc(c.events, hasDue) {
 		return invalidArg("due times need store format 8: upgrade all nodes, and send ECLUSTER UPGRADE")
 	}
 	return nil

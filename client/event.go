@@ -23,7 +23,10 @@ type Event struct {
 	Payload       []byte
 	Tags          []string  // in the order in which they were given; nil if the event has none
 	Due           time.Time // see [NewEvent]; zero if the event has none
-	Position      string    // behind the event, if [Client.Follow] or a strict [Client.Pages] has returned it
+	// CommitTime is when the store took the event, by its own clocks; zero if the event has none. Unlike Time, it never
+	// descends in a stream.
+	CommitTime time.Time
+	Position   string // behind the event, if [Client.Follow] or a strict [Client.Pages] has returned it
 	// More says in a loop over [Client.Follow] that others follow at once, so what you store with Position can wait for
 	// them.
 	More bool
@@ -83,6 +86,9 @@ func eventFrom(v Value) (Event, error) {
 			}
 		case "due":
 			e.Due = time.UnixMilli(field.Int).UTC()
+			continue
+		case "commit_time":
+			e.CommitTime = time.UnixMilli(field.Int).UTC()
 			continue
 		case "position":
 			e.Position = field.Text()

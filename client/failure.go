@@ -17,9 +17,9 @@ const (
 	delayMax = 24 * 24 * time.Hour
 	// laterMin is the shortest wait after Later, so that a handler which always names a past time does not spin.
 	laterMin = 100 * time.Millisecond
-	// laterMillisMin is the earliest time that Later takes, in 1973. A time in seconds is earlier if it is read as
-	// milliseconds.
-	laterMillisMin = 1e11
+	// timeMillisMin is the earliest time that Later and AtTime take, in 1973. A time in seconds is earlier if it is read
+	// as milliseconds.
+	timeMillisMin = 1e11
 	// doublingsMax is how often the Delay of a worker is doubled.
 	doublingsMax = 6
 )
@@ -47,7 +47,7 @@ func Later(t time.Time) error { return checkedLater(t, false) }
 func LaterForGroup(t time.Time) error { return checkedLater(t, true) }
 
 func checkedLater(t time.Time, pausesGroup bool) error {
-	if t.Before(time.UnixMilli(laterMillisMin)) {
+	if t.Before(time.UnixMilli(timeMillisMin)) {
 		return invalidArg("Later has got the time %s: pass one such as time.Now().Add(30 * time.Second)", t.UTC())
 	}
 	return &LaterError{Time: t, PausesGroup: pausesGroup}

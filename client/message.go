@@ -96,6 +96,10 @@ func (r *messageReader) event(e *Event) {
 	name := r.bulk("+event_name\r\n$")
 	metadata := r.bulk("+metadata\r\n$")
 	payload := r.bulk("+payload\r\n$")
+	if fields > 11 && r.has("+commit_time") {
+		e.CommitTime = time.UnixMilli(int64(r.number("+commit_time\r\n:"))).UTC()
+		fields--
+	}
 	if fields > 11 && r.has("+tags") {
 		e.Tags = r.tags()
 		fields--

@@ -4,6 +4,7 @@ import (
 	"context"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	"sierradb/commands/resp3"
@@ -29,6 +30,9 @@ func (c *Client) Hello(ctx context.Context) (Node, error) {
 	}
 	return nodeFrom(v)
 }
+
+// isPreviousRelease reports whether the node knows neither due times nor CLIENT COMMIT-TIMES.
+func (n *Node) isPreviousRelease() bool { return strings.HasPrefix(n.Version, "0.11.") }
 
 // tooOld matches the versions before 0.11.0. Such a server lacks options and fields on which the client relies.
 var tooOld = regexp.MustCompile(`^0\.(\d|10)\.`)

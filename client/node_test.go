@@ -23,6 +23,10 @@ func TestDial_RefusesAServerThatIsTooOld(t *testing.T) {
 						c := &fakeConn{t: t, nc: far}
 						c.next()
 						c.write(description(version, "x", fakePartitions))
+						if !isRefused && version != "0.11.0" {
+							c.want("CLIENT", "COMMIT-TIMES", "ON")
+							c.write("+OK\r\n")
+						}
 						if cmd, ok := c.next(); ok {
 							c.placed(cmd, 0)
 						}

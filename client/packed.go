@@ -11,8 +11,11 @@ import (
 	"sierradb/commands/resp3"
 )
 
-// packedHeadMin is the part of an event's head that this client knows. docs/reference/packed-pages.md has the format.
-const packedHeadMin = 36
+// docs/reference/packed-pages.md has the format of an event's head.
+const (
+	packedHeadMin   = 36
+	packedHeadTimed = packedHeadMin + 8 // with the commit time
+)
 
 // unpack returns the events of a packed page. They share the memory of v, and of each other.
 func unpack(v Value) ([]Event, error) {
@@ -32,11 +35,16 @@ func unpack(v Value) ([]Event, error) {
 	hasPositions := positions.rest != ""
 	events, le := make([]Event, int64(len(heads))/size), binary.LittleEndian
 	for i := range events {
-		e, h := &events[i], heads[int64(i)*size:][:packedHeadMin]
+		e, h := &events[i], heads[int64(i)*size:][:size]
 		e.Sequence = le.Uint64(h)
 		e.Version = le.Uint64(h[8:])
 		e.Time = time.UnixMilli(int64(le.Uint64(h[16:]))).UTC()
 		e.Partition = PartitionID(le.Uint16(h[32:]))
+		if size >= packedHeadTimed {
+			if millis := le.Uint64(h[packedHeadMin:]); millis > 0 {
+				e.CommitTime = time.UnixMilli(int64(millis)).UTC()
+			}
+		}
 		start := uint64(le.Uint32(h[24:]))
 		end := start + uint64(le.Uint32(h[28:]))
 		if end > uint64(len(data)) {

@@ -29,6 +29,17 @@ func (s *caseStep) runDeletion(t *testing.T, db *client.Client) (any, error) {
 	case "forget":
 		proof, err := db.Forget(ctx, client.StreamID{ID: string(*s.Stream), PartitionKey: key})
 		return proof.Done, err
+	case "begin_forget":
+		position, err := db.BeginForget(ctx, client.StreamID{ID: string(*s.Stream), PartitionKey: key})
+		s.kept[s.Keep] = position
+		return nil, err
+	case "await_forgotten":
+		var err error
+		e2e.Eventually(t, "the stream is forgotten", func() (isForgotten bool) {
+			isForgotten, err = db.IsForgotten(ctx, s.kept[s.After])
+			return isForgotten || err != nil
+		})
+		return nil, err
 	case "trim":
 		trim, trimBefore, limit := db.KeepLast, db.TrimBefore, uint64(s.count())
 		if s.Erase {

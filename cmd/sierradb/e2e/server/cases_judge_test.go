@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -109,6 +110,7 @@ func sameEvent(want caseEvent, got client.Event) bool {
 		(want.Sequence == nil || uint64(*want.Sequence) == got.Sequence) &&
 		(want.Time == nil || *want.Time == got.Time.UnixMilli()) &&
 		(want.Due == nil || want.due().Equal(got.Due)) &&
+		(!want.Committed || time.Since(got.CommitTime).Abs() < time.Hour) &&
 		(want.Key == nil || *want.Key == got.PartitionKey) &&
 		(want.Tags == nil || slices.Equal(want.tags(), got.Tags)) &&
 		(want.Data == nil || sameValue([]byte(*want.Data), got.Payload))

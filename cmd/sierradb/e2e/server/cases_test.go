@@ -61,6 +61,7 @@ type caseEvent struct {
 	ID, Key                         *uuid.UUID
 	Version, Partition, Sequence    *caseNumber
 	Time                            *int64
+	Committed                       bool
 	Expected, Due                   json.RawMessage
 	Tags                            []caseText
 }
@@ -136,10 +137,11 @@ type caseStep struct {
 // A caseRun is what the steps of a case share.
 type caseRun struct {
 	db      *client.Client
-	nodes   []*e2e.Server     // by index
-	kept    map[string]string // positions by name
-	backup  string            // the directory that the last backup step has written
-	lost    []string          // what the callback of the present step has got
+	nodes   []*e2e.Server        // by index
+	kept    map[string]string    // positions by name
+	backup  string               // the directory that the last backup step has written
+	lost    []string             // what the callback of the present step has got
+	times   map[string]time.Time // commit times by name
 	caches  map[string]*caseCache
 	options client.Options  // of db
 	log     strings.Builder // of db
@@ -205,6 +207,7 @@ func TestCases(t *testing.T) {
 func newCaseRun(t *testing.T, nodes int, settings []string, o client.Options) *caseRun {
 	r := &caseRun{kept: map[string]string{"start": client.Start, "latest": client.Latest}}
 	r.caches = make(map[string]*caseCache)
+	r.times = make(map[string]time.Time)
 	if nodes == 1 {
 		r.nodes = []*e2e.Server{e2e.Start(t, "", settings...)}
 	} else {
@@ -279,6 +282,8 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 		return versionsOf(placed), err
 	case "once":
 		return s.once(t, db)
+	case "commit_time":
+		return nil, s.keepCommitTime(t, db)
 	case "load":
 		return s.load(t, db, key)
 	case "commit":
@@ -299,7 +304,7 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 	case "find", "append_unless", "decide":
 		return s.runWithQuery(t, db)
 	case "first_version", "trim", "erase", "erase_snapshots", "forget", "deleted", "await_deleted", "purge_erased",
-		"verify_erased":
+		"begin_forget", "await_forgotten", "verify_erased":
 		return s.runDeletion(t, db)
 	case "retain", "dry_run", "policies":
 		return s.runRetention(t, db)
