@@ -12,9 +12,9 @@ import (
 )
 
 var tables = []string{
-	client.CheckpointTableSQL,
-	"CREATE TABLE IF NOT EXISTS courses (id text PRIMARY KEY, title text, seats integer, cents integer, taken integer)",
+	"CREATE TABLE courses (id text PRIMARY KEY, title text, seats integer, cents integer, taken integer)",
 	"CREATE TABLE IF NOT EXISTS customers (id text PRIMARY KEY, name text, email text)",
+	client.CheckpointTableSQL,
 }
 
 // projection fills the tables. The runner gives it each event once, in the transaction that moves the checkpoint.

@@ -57,6 +57,10 @@ type contact struct {
 	Email string `json:"email"`
 }
 
+type erasure struct {
+	Position string `json:"position"`
+}
+
 var (
 	courseOpened = client.EventType[offer]{Name: "CourseOpened", Schema: 2, Upcasters: map[int]client.Upcaster[offer]{
 		1: client.Upcast(func(old offerInEuros) offer { return offer{old.Title, old.Seats, old.Euros * 100} }),
@@ -67,4 +71,5 @@ var (
 	seatReleased       = client.EventType[seat]{Name: "SeatReleased"}
 	customerRegistered = client.EventType[contact]{Name: "CustomerRegistered"}
 	customerLeft       = client.EventType[struct{}]{Name: "CustomerLeft"}
+	customerErased     = client.EventType[erasure]{Name: "CustomerErased"}
 )

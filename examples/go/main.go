@@ -65,7 +65,7 @@ func run(ctx context.Context) (err error) {
 	}
 
 	tasks := []func(context.Context) error{model.Run}
-	for _, w := range workers(ctx, db, timeToPay) {
+	for _, w := range workers(db, timeToPay) {
 		if err := db.CreateGroup(ctx, w.group); err != nil {
 			return err
 		}

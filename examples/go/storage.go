@@ -54,17 +54,23 @@ func openPool(data string, connections int) (*sql.DB, error) {
 	return pool, err
 }
 
+// createTables stands in for a migration. It creates all tables or none, because checkpoints that are lost later must
+// not come back empty beside full tables.
 func createTables(ctx context.Context, pool *sql.DB) error {
+	tx, err := pool.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
 	for _, create := range tables {
-		_, err := pool.ExecContext(ctx, create)
-		if err != nil { // another instance may have created the table at the same moment
-			_, err = pool.ExecContext(ctx, create)
-		}
-		if err != nil {
-			return err
+		if _, err := tx.ExecContext(ctx, create); err != nil {
+			err = errors.Join(err, tx.Rollback())
+			if _, missing := pool.ExecContext(ctx, "SELECT id FROM courses LIMIT 0"); missing != nil {
+				return err
+			}
+			return nil // an earlier start or another instance has created them
 		}
 	}
-	return nil
+	return tx.Commit()
 }
 
 // loadSecret returns SECRET. An embedded store may do without, and then gets a random one that lasts as long as it.

@@ -14,8 +14,8 @@ type worker struct {
 	handler client.Handler
 }
 
-// workers returns the workers of the service. stopping ends when the service begins to stop.
-func workers(stopping context.Context, db *client.Client, timeToPay time.Duration) []worker {
+// workers returns the workers of the service.
+func workers(db *client.Client, timeToPay time.Duration) []worker {
 	// The group delivers each reservation after the time to pay. Nothing cancels that: the decision looks at the state.
 	release := client.NewHandler(
 		client.On(seatReserved, func(ctx context.Context, job client.Job, e client.Typed[booking]) error {
@@ -23,20 +23,30 @@ func workers(stopping context.Context, db *client.Client, timeToPay time.Duratio
 			_, err := client.DecideAggregate(ctx, db.Once(job), client.StreamID{ID: e.Stream}, courses, decide)
 			return err
 		}))
-	// Forget takes seconds or minutes, and must be repeated until it succeeds, so it is a job.
 	erase := client.NewHandler(
-		client.On(customerLeft, func(_ context.Context, _ client.Job, e client.Typed[struct{}]) error {
+		client.On(customerLeft, func(ctx context.Context, job client.Job, e client.Typed[struct{}]) error {
 			customer := client.StreamID{ID: customerPrefix + strings.TrimPrefix(e.Stream, departurePrefix)}
-			_, err := db.Forget(stopping, customer)
-			if err != nil && stopping.Err() != nil {
-				return client.Later(time.Now()) // the job goes back to the group, and uses no try
+			position, err := db.BeginForget(ctx, customer)
+			if err != nil {
+				return err
 			}
+			_, err = db.Once(job).Commit(ctx, customerErased.New(e.Stream, erasure{position}))
 			return err
+		}))
+	// The proof waits for every node. It has a group of its own, so that a node that is down holds up no erasure.
+	prove := client.NewHandler(
+		client.On(customerErased, func(ctx context.Context, _ client.Job, e client.Typed[erasure]) error {
+			isForgotten, err := db.IsForgotten(ctx, e.Data.Position)
+			if err != nil || isForgotten {
+				return err
+			}
+			return client.Later(time.Now().Add(2 * time.Second))
 		}))
 	return []worker{
 		{client.Group{
 			Name: "release", From: client.Beginning, Prefix: coursePrefix, Events: release.Names(), After: timeToPay,
 		}, release},
 		{client.Group{Name: "forget", From: client.Beginning, Prefix: departurePrefix, Events: erase.Names()}, erase},
+		{client.Group{Name: "prove", From: client.Beginning, Prefix: departurePrefix, Events: prove.Names()}, prove},
 	}
 }

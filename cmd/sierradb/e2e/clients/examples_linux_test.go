@@ -287,16 +287,19 @@ func exampleMeetsNewerEvent(t *testing.T, s exampleService, db *client.Client) {
 	})
 }
 
-// exampleStopsDuringErasure stops the service while it waits for an archive whose proof takes hours.
+// exampleStopsDuringErasure has an archive whose proof takes hours. That must hold up neither the next erasure nor a
+// stop.
 func exampleStopsDuringErasure(t *testing.T, p exampleProgram) {
 	store := e2e.Start(t, "", "--set", "backup.to="+t.TempDir(), "--set", "backup.interval_ms=3600000")
 	s := p.serve(t, "SIERRADB="+store.Addr, "SECRET="+uuid.NewString())
-	path := "/customers/" + s.register(t, "Ada")
-	s.want(t, http.StatusAccepted, exampleRequest{line: "DELETE " + path})
-	awaitModels(t, "the job has begun", func() bool {
-		reply, err := s.send(exampleRequest{line: "GET " + path})
-		return err == nil && reply.status == http.StatusNotFound
-	})
+	for _, name := range []string{"Ada", "Grace"} {
+		path := "/customers/" + s.register(t, name)
+		s.want(t, http.StatusAccepted, exampleRequest{line: "DELETE " + path})
+		awaitModels(t, name+" is erased", func() bool {
+			reply, err := s.send(exampleRequest{line: "GET " + path})
+			return err == nil && reply.status == http.StatusNotFound
+		})
+	}
 	s.stop(t)
 
 	ctx, cancel := context.WithTimeout(t.Context(), e2e.Patience)
@@ -307,7 +310,7 @@ func exampleStopsDuringErasure(t *testing.T, p exampleProgram) {
 		cancel()
 		return nil
 	}
-	err := newModelWriter(t, store.Addr).Work(ctx, client.Worker{Group: "forget", Handle: takeOver})
+	err := newModelWriter(t, store.Addr).Work(ctx, client.Worker{Group: "prove", Handle: takeOver})
 	if tries != 1 {
 		t.Errorf("the next worker gets the job in try %d (%v), want 1: a stop is no failure", tries, err)
 	}
