@@ -48,6 +48,6 @@ class EnvelopeTest {
 
     private static Event event(String name, String metadata) {
         return new Event(ID, "{school}axon", name, 0, TIME, new byte[0], metadata.getBytes(UTF_8), List.of(), ID, 0, 0,
-                ID, Optional.empty(), Optional.empty());
+                ID, Optional.empty(), Optional.empty(), Optional.empty());
     }
 }

@@ -1,6 +1,7 @@
 package sierradb.client;
 
 import com.google.errorprone.annotations.CheckReturnValue;
+import java.time.Instant;
 import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.function.BiFunction;
@@ -21,7 +22,12 @@ public final class Aggregate<S> {
     private final Snapshotting<S> snapshotting; // null without snapshots
     private final boolean allowsDeleted;
     private final boolean trustsSnapshots;
-    private final long version; // of at, or else History.END
+    private final Moment moment;
+
+    /** The argument of at. The version is History.END, or the time is null, or both. */
+    private record Moment(long version, Instant time) {
+        static final Moment NOW = new Moment(History.END, null);
+    }
 
     /** Makes initial states. No load gets the sample, so it changes only if the function returns shared objects. */
     private record Initial<S>(Supplier<S> function, S sample, int sampleHash, long fieldsHash) {
@@ -39,17 +45,17 @@ public final class Aggregate<S> {
      *     is such a function.
      */
     public Aggregate(Supplier<S> initial, BiFunction<S, Event, S> evolve) {
-        this(Initial.of(initial), Objects.requireNonNull(evolve, "evolve"), null, false, false, History.END);
+        this(Initial.of(initial), Objects.requireNonNull(evolve, "evolve"), null, false, false, Moment.NOW);
     }
 
     private Aggregate(Initial<S> initial, BiFunction<S, Event, S> evolve, Snapshotting<S> snapshotting,
-            boolean allowsDeleted, boolean trustsSnapshots, long version) {
+            boolean allowsDeleted, boolean trustsSnapshots, Moment moment) {
         this.initial = initial;
         this.evolve = evolve;
         this.snapshotting = snapshotting;
         this.allowsDeleted = allowsDeleted;
         this.trustsSnapshots = trustsSnapshots;
-        this.version = version;
+        this.moment = moment;
     }
 
     /** Works like {@link #snapshots(String, int, Codec)} with the two functions of a codec. */
@@ -79,7 +85,7 @@ public final class Aggregate<S> {
         // A constant needs the copy, or all loads would share it.
         boolean keepsInitial = first != initial.sample() && (SharedParts.areSplit(first, copy) || !inexact.isEmpty());
         return new Aggregate<>(keepsInitial ? initial : Initial.of(() -> codec.decode(json)), evolve,
-                new Snapshotting<>(revision, every, codec, inexact), allowsDeleted, trustsSnapshots, version);
+                new Snapshotting<>(revision, every, codec, inexact), allowsDeleted, trustsSnapshots, moment);
     }
 
     /**
@@ -88,12 +94,12 @@ public final class Aggregate<S> {
      * wrong. A snapshot that lacks a field or does not fit is treated as without this call.
      */
     public Aggregate<S> trustSnapshots() {
-        return new Aggregate<>(initial, evolve, snapshotting, allowsDeleted, true, version);
+        return new Aggregate<>(initial, evolve, snapshotting, allowsDeleted, true, moment);
     }
 
     /** Passes over trimmed and erased events, in place of throwing {@link IncompleteHistoryException}. */
     public Aggregate<S> allowDeleted() {
-        return new Aggregate<>(initial, evolve, snapshotting, true, trustsSnapshots, version);
+        return new Aggregate<>(initial, evolve, snapshotting, true, trustsSnapshots, moment);
     }
 
     /**
@@ -105,31 +111,56 @@ public final class Aggregate<S> {
         if (streamVersion < 0 || streamVersion == History.END) {
             throw new IllegalArgumentException("at takes the version of an event, got " + streamVersion);
         }
-        return new Aggregate<>(initial, evolve, snapshotting, allowsDeleted, trustsSnapshots, streamVersion);
+        return at(new Moment(streamVersion, null));
+    }
+
+    /**
+     * Returns the aggregate as of a time. {@code load} then returns the state after the events whose
+     * {@link Event#commitTime()} is not later, and before the first event the initial state without a version. An
+     * event's own time never counts, and an import gives its events new commit times. For the last moments, an append
+     * that is under way can still change the result. {@code decideStream} refuses this aggregate.
+     *
+     * <p>If the last of these events may be trimmed, {@code load} throws an {@link IncompleteHistoryException}, even
+     * with {@link #allowDeleted}. If an event around that time has no commit time, it fails with {@code UNAVAILABLE}.
+     */
+    public Aggregate<S> at(Instant time) {
+        return at(new Moment(History.END, CommitTimeSearch.checked(time)));
+    }
+
+    private Aggregate<S> at(Moment other) {
+        return new Aggregate<>(initial, evolve, snapshotting, allowsDeleted, trustsSnapshots, other);
     }
 
     Loaded<S> load(Pool pool, StreamId stream) {
-        Loaded<S> loaded = read(pool, stream, version, false);
+        if (moment.time() != null) {
+            long count = new CommitTimeSearch(pool, stream, moment.time()).countEvents();
+            return count == 0 ? new Loaded<>(initial.function().get(), OptionalLong.empty())
+                    : at(count - 1).load(pool, stream);
+        }
+        Loaded<S> loaded = read(pool, stream, moment.version(), false);
         if (!isAt(loaded.version())) {
             throw new SierraException(SierraException.NOTFOUND,
-                    "the stream \"" + stream.id() + "\" has no version " + version);
+                    "the stream \"" + stream.id() + "\" has no version " + moment.version());
         }
         return loaded;
     }
 
     /** Reads to the end, because a decision must see whether the stream has moved on. */
     Loaded<S> loadToDecide(Pool pool, StreamId stream) {
+        if (moment.time() != null) {
+            throw SierraException.invalid("a decision needs the present state: give at a version, or leave it out");
+        }
         Loaded<S> loaded = read(pool, stream, History.END, true);
         if (!isAt(loaded.version())) {
             String found = loaded.version().isEmpty() ? "the stream is empty"
                     : "the current stream version is " + loaded.version().getAsLong();
-            throw new WrongVersionException(found + " but expected " + version);
+            throw new WrongVersionException(found + " but expected " + moment.version());
         }
         return loaded;
     }
 
     private boolean isAt(OptionalLong found) {
-        return version == History.END || found.equals(OptionalLong.of(version));
+        return moment.version() == History.END || found.equals(OptionalLong.of(moment.version()));
     }
 
     /** Reads a stream from its last snapshot on. Only a decision saves a new one, before it can change the state. */

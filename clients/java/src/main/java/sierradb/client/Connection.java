@@ -90,6 +90,9 @@ final class Connection {
         partitions = node.get("num_partitions").integer();
         argumentMax = node.get("max_argument_bytes").number();
         commandMax = node.get("max_command_bytes").number();
+        if (!isOfLastRelease) {
+            exchange(new Command("CLIENT", "COMMIT-TIMES", "ON"), timeoutMillis);
+        }
         usesTicks = options.appendsToLeaders() || options.routesReads();
     }
 

@@ -27,10 +27,12 @@ import java.util.UUID;
  * @param transaction the id that the events of one append share
  * @param position the position after it, if it was read {@link Selection#withEventPositions() with positions}
  * @param due its {@link NewEvent#due(Instant) due time}, if it has one
+ * @param commitTime when the store has committed it, whatever its timestamp is. An event has none if it is older than
+ *     the commit times of its bucket, or was stored during a doubt about the clocks that has not ended.
  */
 public record Event(UUID id, String stream, String name, long version, Instant time, byte[] payload, byte[] metadata,
         List<String> tags, UUID partitionKey, int partition, long sequence, UUID transaction,
-        Optional<Position> position, Optional<Instant> due) {
+        Optional<Position> position, Optional<Instant> due, Optional<Instant> commitTime) {
     /** The name of an event whose content was {@link SierraDB#erase erased}. */
     public static final String ERASED = "$erased";
     /** The name of the notice that {@code forget} appends. */

@@ -20,6 +20,7 @@ public final class EventBuilder {
     private long sequence;
     private UUID transaction;
     private Position position;
+    private Instant commitTime;
 
     EventBuilder(NewEvent content) {
         this.content = Objects.requireNonNull(content, "content");
@@ -55,6 +56,12 @@ public final class EventBuilder {
         return this;
     }
 
+    /** Sets the event's commit time. By default it has none. */
+    public EventBuilder commitTime(Instant time) {
+        commitTime = Instant.ofEpochMilli(time.toEpochMilli());
+        return this;
+    }
+
     /** Returns the event. */
     public Event build() {
         UUID id = Objects.requireNonNullElseGet(content.id(), UUID::randomUUID);
@@ -63,6 +70,6 @@ public final class EventBuilder {
         return new Event(id, content.stream(), content.name(), version, time, content.payload(),
                 content.metadata(), content.tags(), key, partition, sequence,
                 Objects.requireNonNullElse(transaction, id), Optional.ofNullable(position),
-                Optional.ofNullable(content.due()));
+                Optional.ofNullable(content.due()), Optional.ofNullable(commitTime));
     }
 }

@@ -18,7 +18,7 @@ import java.util.UUID;
 
 /** Decodes the events in replies, plain or packed. docs/reference/packed-pages.md defines the packed form. */
 final class Events {
-    private static final int HEAD_MIN = 36;
+    private static final int HEAD_MIN = 36; // a server of 0.11 sends no commit time behind that
     private static final int DUE_SIZE = 12;
     private static final int UUID_LENGTH = 36;
     private static final byte[] NONE = {};
@@ -43,7 +43,8 @@ final class Events {
                 e.get("stream_version").number(), e.get("timestamp").time(),
                 e.get("payload").bytes(), e.get("metadata").bytes(), tags.isNull() ? List.of() : tags.list(Reply::text),
                 e.get("partition_key").uuid(), e.get("partition_id").integer(), e.get("partition_sequence").number(),
-                e.get("transaction_id").uuid(), Optional.empty(), e.get("due").optional(Reply::time));
+                e.get("transaction_id").uuid(), Optional.empty(), e.get("due").optional(Reply::time),
+                e.get("commit_time").optional(Reply::time));
     }
 
     private static List<Event> packed(Reply page, boolean withPositions) {
@@ -66,12 +67,14 @@ final class Events {
             String name = texts.text();
             byte[] metadata = data.bytes(heads.getInt(head + 24));
             byte[] payload = data.bytes(heads.getInt(head + 28));
+            long committed = headSize < HEAD_MIN + Long.BYTES ? 0 : heads.getLong(head + HEAD_MIN);
             events.add(new Event(id, stream, name, heads.getLong(head + 8),
                     Instant.ofEpochMilli(heads.getLong(head + 16)),
                     payload, metadata, tags.texts(heads.getChar(head + 34)), key, heads.getChar(head + 32),
                     heads.getLong(head), transaction,
                     withPositions ? Optional.of(new Position(positions.text())) : Optional.empty(),
-                    dues.isEmpty() ? Optional.empty() : Optional.ofNullable(dues.remove(events.size()))));
+                    dues.isEmpty() ? Optional.empty() : Optional.ofNullable(dues.remove(events.size())),
+                    committed == 0 ? Optional.empty() : Optional.of(Instant.ofEpochMilli(committed))));
         }
         if (!dues.isEmpty()) {
             throw new IllegalArgumentException("a due time belongs to no event");

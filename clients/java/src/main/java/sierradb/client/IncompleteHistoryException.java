@@ -5,7 +5,11 @@ public final class IncompleteHistoryException extends SierraException {
     private static final long serialVersionUID = 1;
 
     IncompleteHistoryException(String what, String remedy) {
-        super(INCOMPLETE, what + ", so the state would be wrong. If it does not depend on deleted events, " + remedy);
+        this(what + ", so the state would be wrong. If it does not depend on deleted events, " + remedy);
+    }
+
+    IncompleteHistoryException(String text) {
+        super(INCOMPLETE, text);
     }
 
     /** Throws if the reply to a read {@link Command#withTrimmed} says that it has passed over a trimmed event. */

@@ -266,7 +266,7 @@ public final class Projection {
     private static Event forHandler(Event e) {
         return new Event(e.id(), e.stream(), e.name(), e.version(), e.time(), e.payload().clone(), e.metadata().clone(),
                 List.copyOf(e.tags()), e.partitionKey(), e.partition(), e.sequence(), e.transaction(), e.position(),
-                e.due());
+                e.due(), e.commitTime());
     }
 
     private Apply<Event> handlerOf(Event e) {

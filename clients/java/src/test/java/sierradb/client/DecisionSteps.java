@@ -2,6 +2,7 @@ package sierradb.client;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.Iterator;
@@ -15,6 +16,7 @@ import java.util.function.Function;
 final class DecisionSteps {
     private final Servers servers;
     private final Map<String, Cache<Integer>> caches = new HashMap<>();
+    private final Map<String, Instant> times = new HashMap<>();
     private final List<Long> folded = new ArrayList<>();
 
     DecisionSteps(Servers servers) {
@@ -43,7 +45,15 @@ final class DecisionSteps {
         });
     }
 
-    static Object load(SierraDB db, Fields s) {
+    Object keepCommitTime(SierraDB db, Fields s) throws InterruptedException {
+        Event last = db.read(Arguments.stream(s), Range.all().backwards()).findFirst().orElseThrow();
+        Instant time = last.commitTime().orElseThrow();
+        times.put(s.text("keep"), time);
+        Servers.waitFor(() -> Instant.now().isAfter(time.plusMillis(2)));
+        return null;
+    }
+
+    Object load(SierraDB db, Fields s) {
         Loaded<Integer> loaded = s.has("key") ? db.load(Arguments.stream(s), aggregate(s))
                 : db.load(s.text("stream"), aggregate(s));
         Map<String, Object> result = new HashMap<>(Map.of("state", loaded.state()));
@@ -121,7 +131,7 @@ final class DecisionSteps {
         }));
     }
 
-    private static Aggregate<Integer> aggregate(Fields step) {
+    private Aggregate<Integer> aggregate(Fields step) {
         Fields f = new Fields(step.get("aggregate"));
         Aggregate<Integer> count = new Aggregate<>(() -> 0, (events, e) -> events + 1);
         if (f.has("revision")) {
@@ -130,6 +140,10 @@ final class DecisionSteps {
         count = f.flag("allow_deleted") ? count.allowDeleted() : count;
         count = f.flag("trust_snapshots") ? count.trustSnapshots() : count;
         count = f.has("at") ? count.at(f.number("at")) : count;
+        if (f.has("at_time")) {
+            Instant saved = times.get(f.text("at_time"));
+            count = count.at(saved != null ? saved : Instant.ofEpochMilli(f.number("at_time")));
+        }
         f.checkAllRead();
         return count;
     }

@@ -5,8 +5,10 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import java.io.IOException;
 import java.net.Socket;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.UUID;
 import java.util.stream.Collectors;
 import redis.clients.jedis.util.RedisInputStream;
 
@@ -32,7 +34,8 @@ final class FakeNode {
         RedisInputStream in = new RedisInputStream(socket.getInputStream());
         while (true) {
             List<String> words = readCommand(in);
-            String reply = words.get(0).equals("HELLO") ? encode(hello) : script.answer(words);
+            String reply = words.get(0).equals("HELLO") ? encode(hello)
+                    : words.contains("COMMIT-TIMES") ? encode("OK") : script.answer(words);
             if (reply == null) {
                 return;
             }
@@ -44,6 +47,15 @@ final class FakeNode {
     static Map<String, Object> hello(String version, String id) {
         return Map.of("proto", 3, "version", version, "peer_id", id, "num_partitions", 2,
                 "max_argument_bytes", Long.MAX_VALUE, "max_command_bytes", Long.MAX_VALUE);
+    }
+
+    /** Returns the fields of an event without content, to which a test may add. */
+    static Map<String, Object> event(String stream, int version) {
+        Map<String, Object> e = new HashMap<>(Map.of("stream_id", stream, "stream_version", version));
+        List.of("event_id", "partition_key", "transaction_id").forEach(f -> e.put(f, new UUID(0, 0).toString()));
+        List.of("timestamp", "partition_id", "partition_sequence").forEach(f -> e.put(f, 0));
+        List.of("event_name", "payload", "metadata").forEach(f -> e.put(f, ""));
+        return e;
     }
 
     static String error(String line) {

@@ -7,6 +7,7 @@ import com.google.gson.Gson;
 import com.google.gson.GsonBuilder;
 import com.google.gson.JsonElement;
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
@@ -48,7 +49,7 @@ final class Judge {
     static List<Object> content(Event e) {
         return List.of(e.id(), e.stream(), e.name(), e.version(), e.time(), ByteBuffer.wrap(e.payload()),
                 ByteBuffer.wrap(e.metadata()), e.tags(), e.partitionKey(), e.partition(), e.sequence(),
-                e.transaction(), e.due());
+                e.transaction(), e.due(), e.commitTime());
     }
 
     private static void event(Fields want, Event e) {
@@ -70,6 +71,9 @@ final class Judge {
         }
         if (want.has("due")) {
             assertEquals(want.get("due"), GSON.toJsonTree(e.due().map(Instant::toEpochMilli).orElse(null)));
+        }
+        if (want.flag("committed")) {
+            assertEquals(0, Duration.between(e.commitTime().orElseThrow(), Instant.now()).toHours());
         }
         want.checkAllRead();
     }

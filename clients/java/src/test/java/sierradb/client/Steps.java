@@ -93,7 +93,8 @@ final class Steps implements AutoCloseable {
                     ? keep(s, db.append(Arguments.events(s)), Commit::position).versions()
                     : DecisionSteps.versions(s, viewFor(s).append(Arguments.events(s)));
             case "once" -> once(s);
-            case "load" -> DecisionSteps.load(db, s);
+            case "load" -> decisions.load(db, s);
+            case "commit_time" -> decisions.keepCommitTime(db, s);
             case "fill" -> nothing(() -> LongStream.range(0, s.number("thousands"))
                     .forEach(i -> db.append(Collections.nCopies(1000, NewEvent.of(s.text("stream"), "Filled")))));
             case "read" -> db.read(Arguments.stream(s), Arguments.range(s)).toList();

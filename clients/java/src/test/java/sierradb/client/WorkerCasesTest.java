@@ -12,7 +12,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
@@ -206,12 +205,8 @@ class WorkerCasesTest {
                 return FakeNode.error("NOTFOUND the case is over");
             }
             return FakeNode.encode(Map.of("events", IntStream.range(0, streams.length()).mapToObj(i -> {
-                Map<String, Object> e = new HashMap<>(Map.of("receipt", "" + i, "stream_version", i, "tries", tries,
-                        "stream_id", streams.substring(i, i + 1)));
-                List.of("event_id", "partition_key", "transaction_id")
-                        .forEach(f -> e.put(f, new UUID(0, 0).toString()));
-                List.of("timestamp", "partition_id", "partition_sequence").forEach(f -> e.put(f, 0));
-                List.of("event_name", "payload", "metadata").forEach(f -> e.put(f, ""));
+                Map<String, Object> e = FakeNode.event(streams.substring(i, i + 1), i);
+                e.putAll(Map.of("receipt", "" + i, "tries", tries));
                 return e;
             }).toList()));
         }
