@@ -15,9 +15,10 @@ import sierradb.examples.Orders;
 /** Runs read models for the tests. clients/cases/README.md has the contract. */
 public final class Models {
     record Request(@SerializedName("do") String action, String address, String database,
-            String model, String prefix, String handler, String stream, String sql, UUID key, List<String> names,
-            List<String> tags, List<String> streams, boolean erased, boolean notices, boolean stray, long millis,
-            List<String> cases, List<String> ignored, @SerializedName("ignore_others") boolean ignoreOthers,
+            String model, String prefix, String handler, String stream, String sql, UUID key, UUID id,
+            List<String> names, List<String> tags, List<String> streams, boolean erased, boolean notices, boolean stray,
+            long millis, List<String> cases, List<String> ignored,
+            @SerializedName("ignore_others") boolean ignoreOthers,
             @SerializedName("allow_deleted") boolean allowDeleted,
             @SerializedName("without_on_forgotten") boolean withoutOnForgotten) {
     }
@@ -57,6 +58,7 @@ public final class Models {
             case "stop" -> model.close();
             case "run" -> model.start().done().get();
             case "catch_up" -> model.catchUp();
+            case "skip" -> model.skip(r.id);
             case "wait" -> {
                 if (r.stream == null) {
                     model.await(Duration.ofMillis(r.millis));

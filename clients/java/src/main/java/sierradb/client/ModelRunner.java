@@ -156,15 +156,22 @@ final class ModelRunner {
             int middle = startOfTransaction(events, events.size() / 2);
             int cut = middle > 0 ? middle : startOfTransaction(events, events.size() - 1);
             if (cut == 0) {
-                throw new SierraException(ReadModel.STUCK, "the read model " + checkpoint.name()
-                        + " can't apply the transaction of " + describe(last) + ": "
-                        + ErrorLog.WITHOUT_TEXTS.describe(e)
-                        + ". Correct this reader and deploy it. Only as a last resort, correct the event by replacing "
-                        + "it: see \"Correct a wrong event\" in docs/guides/changes.md", e);
+                throw stuck(events, e);
             }
             List<Event> first = events.subList(0, cut);
             return commit(first, endOf(first)) && commit(events.subList(cut, events.size()), position);
         }
+    }
+
+    private SierraException stuck(List<Event> transaction, Throwable cause) {
+        String text = "the read model " + checkpoint.name() + " can't apply the transaction of " + describe(last) + ": "
+                + ErrorLog.WITHOUT_TEXTS.describe(cause) + ". Correct this reader and deploy it. Only as a last "
+                + "resort, correct the event by replacing it: see \"Correct a wrong event\" in docs/guides/changes.md";
+        if (Skip.isAllowed(transaction)) {
+            text += ". To go on without this transaction, which a rebuild meets again, call skip, or run: "
+                    + checkpoint.statement(at.stored(), filter.after(at, transaction, endOf(transaction)).stored());
+        }
+        return new SierraException(ReadModel.STUCK, text, cause);
     }
 
     /** Reports a first batch that is wrong for tables with older rows. */
@@ -241,7 +248,7 @@ final class ModelRunner {
         return wraps ? error + ", caused by " + error.getCause() : error.toString();
     }
 
-    private static Position endOf(List<Event> events) {
+    static Position endOf(List<Event> events) {
         return events.get(events.size() - 1).position().orElseThrow();
     }
 

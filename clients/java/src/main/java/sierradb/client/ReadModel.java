@@ -5,6 +5,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
@@ -178,6 +179,23 @@ public final class ReadModel implements AutoCloseable {
                     throw e;
                 }
             }
+        }
+    }
+
+    /**
+     * Moves the checkpoint past the transaction that has an event, so that the tables lack all of that transaction. It
+     * is for a model that is {@link #STUCK} there: running instances go on within seconds. A rebuild meets the event
+     * again, so still correct the handler.
+     *
+     * @throws SierraException {@code INVALIDARG} unless the model stands directly before that transaction, or if that
+     *     has the notice of {@code forget}; {@code NOTFOUND} if there is no such event. Nothing changes then.
+     */
+    public void skip(UUID eventId) throws SQLException, InterruptedException {
+        Objects.requireNonNull(eventId, "eventId");
+        try {
+            PROBING.submit(() -> new Skip(probes, checkpoint, projection, filter).run(eventId)).get();
+        } catch (ExecutionException e) {
+            throw rethrow(e.getCause());
         }
     }
 

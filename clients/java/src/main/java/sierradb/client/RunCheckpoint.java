@@ -168,6 +168,11 @@ final class RunCheckpoint {
         }
     }
 
+    /** Returns the SQL with which an operator moves the checkpoint, unless an instance has moved it. */
+    String statement(String from, String to) {
+        return from.isEmpty() ? insert(row.checked(to)) : replace(from, row.checked(to));
+    }
+
     private String insert(String position) {
         return "INSERT INTO %s (name, position) VALUES ('%s', '%s')".formatted(table, name(), position);
     }

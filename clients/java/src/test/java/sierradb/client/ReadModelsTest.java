@@ -62,6 +62,33 @@ class ReadModelsTest extends WithServer {
     }
 
     @Test
+    void skipAndTheStatementOfStuckLeaveOutOneTransactionEach() throws Exception {
+        UUID second = UUID.randomUUID();
+        db.append(NewEvent.of(stream, "Poison"));
+        db.append(NewEvent.of(stream, "One"));
+        db.append(NewEvent.of(stream, "Poison"), NewEvent.of(stream, "Lost").id(second));
+        db.append(NewEvent.of(stream, "Two"));
+        execute(tables, "CREATE TABLE names (name TEXT CHECK (name <> 'Poison'))");
+        ReadModel model = db.readModel("m", tables, Projection.of(query, (sql, e) -> {
+            sql.createStatement().execute("INSERT INTO names VALUES ('" + e.name() + "')");
+            rows.add(e.name());
+        }).ignoreForgotten());
+        assertFails("NOTFOUND .*", () -> model.skip(UUID.randomUUID()));
+        assertFails("INVALIDARG .*its next event is .*Poison, version 0.*", () -> model.skip(second));
+        execute(tables, assertThrows(SierraException.class, model::catchUp).getMessage().split(" or run: ")[1]);
+        assertFails("STUCK .*version 2.* or run: UPDATE .*", model::catchUp);
+        model.skip(second);
+        model.catchUp();
+        assertFails("INVALIDARG .*has passed that event.*", () -> model.skip(second));
+        assertEquals(List.of("One", "Two"), rows.stream().distinct().toList());
+
+        UUID beforeNotice = UUID.randomUUID();
+        db.append(NewEvent.of(stream, "Poison").id(beforeNotice), NewEvent.of(stream, Event.FORGOTTEN));
+        assertFails("STUCK .*changes.md", model::catchUp);
+        assertFails("INVALIDARG .*must not skip the notice.*", () -> model.skip(beforeNotice));
+    }
+
+    @Test
     void aRunnerDoesNotCreateItsTable() {
         execute(tables, "DROP TABLE sierradb_checkpoints");
         assertFails(".*CHECKPOINT_TABLE_SQL", () -> names().createTable(false).createTable(true));
