@@ -79,22 +79,51 @@ abstract class DeletionCalls {
      */
     public void forgetAll(Collection<StreamId> streams, Duration timeout) throws InterruptedException {
         Deadline deadline = Deadline.after(timeout);
-        // This deletes no event, but fails for a wrong stream or key, or a missing right, before read models are told.
-        streams.forEach(stream -> trimBeforeAndErase(stream, 0));
+        streams.forEach(this::checkErasable);
         Position last = null;
         for (StreamId stream : streams) {
-            NewEvent notice = NewEvent.of(stream.id(), Event.FORGOTTEN).partitionKey(stream.withKey().partitionKey());
-            Reply erased = pool.call(stream.command("ETRIM", "MINVERSION", Notices.append(pool, notice), "ERASE"));
-            last = erased.get("position").position();
-            if (erased.get("snapshots").isNull()) { // a server of 0.11.0 leaves them
-                // The snapshots are in the bucket of their stream, so this position covers both erasures.
-                last = eraseSnapshots(stream).position();
-            }
+            last = notifyAndErase(stream);
         }
         if (last != null) {
             // An erasure's position covers only its bucket.
             awaitErased(streams.size() == 1 ? last : end(), Duration.ofNanos(deadline.nanosLeft()));
         }
+    }
+
+    /**
+     * Does what {@link #forget} does, but does not wait for the proof, which takes as long as any node is down.
+     *
+     * @return the position to give to {@link #isForgotten}
+     */
+    public Position beginForget(StreamId stream) {
+        checkErasable(stream);
+        return notifyAndErase(stream);
+    }
+
+    /**
+     * Returns whether the erasures up to a position have left all nodes and the archive, and starts the work that this
+     * takes. Repeat the call until it returns true.
+     */
+    public boolean isForgotten(Position position) {
+        return proofOf(position).done();
+    }
+
+    /** This deletes no event, but fails for a wrong stream or key, or a missing right, before read models are told. */
+    private void checkErasable(StreamId stream) {
+        trimBeforeAndErase(stream, 0);
+    }
+
+    private Position notifyAndErase(StreamId stream) {
+        NewEvent notice = NewEvent.of(stream.id(), Event.FORGOTTEN).partitionKey(stream.withKey().partitionKey());
+        Reply erased = pool.call(stream.command("ETRIM", "MINVERSION", Notices.append(pool, notice), "ERASE"));
+        // A server of 0.11.0 leaves the snapshots. They are in the bucket of their stream, so one position covers both.
+        return erased.get("snapshots").isNull() ? eraseSnapshots(stream).position() : erased.get("position").position();
+    }
+
+    private ErasedDeletion proofOf(Position last) {
+        boolean hasArchive = !pool.call(new Command("EDELETED", last)).get("backup_done").isNull();
+        // NOW could compact the trims of others before the archive has their events.
+        return hasArchive ? purgeErased(last) : new ErasedDeletion(deleted(last, true), true, "", false);
     }
 
     /**
@@ -105,12 +134,8 @@ abstract class DeletionCalls {
      * @throws SierraException {@code TIMEOUT} if that takes longer than the given time
      */
     public void awaitErased(Position last, Duration timeout) throws InterruptedException {
-        Deadline deadline = Deadline.after(timeout);
-        boolean hasArchive = !pool.call(new Command("EDELETED", last)).get("backup_done").isNull();
-        // NOW could compact the trims of others before the archive has their events.
-        ErasedDeletion proof = deadline.poll(
-                () -> hasArchive ? purgeErased(last) : new ErasedDeletion(deleted(last, true), true, "", false),
-                ErasedDeletion::done, DELETION_POLL_MILLIS);
+        ErasedDeletion proof = Deadline.after(timeout)
+                .poll(() -> proofOf(last), ErasedDeletion::done, DELETION_POLL_MILLIS);
         if (!proof.done()) {
             throw new SierraException(SierraException.TIMEOUT,
                     "the events are erased, but their data has not left all files yet, so repeat the call: " + proof);

@@ -17,6 +17,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 import java.util.stream.LongStream;
@@ -121,9 +122,11 @@ final class Steps implements AutoCloseable {
             case "erase" -> keep(s, db.erase(s.uuid("id")), Erased::position).version();
             case "erase_snapshots" -> keep(s, db.eraseSnapshots(Arguments.stream(s)), Trimmed::position).count();
             case "forget" -> forget(Arguments.stream(s));
+            case "begin_forget" -> nothing(() -> kept.put(s.text("keep"), db.beginForget(Arguments.stream(s))));
+            case "await_forgotten" -> await(() -> db.isForgotten(position(s, "after")));
             case "deleted" -> db.deleted(position(s, "after"), false).done();
             case "purge_erased", "verify_erased" -> proveErased(s.text("do"), position(s, "after"));
-            case "await_deleted" -> awaitDeleted(position(s, "after"));
+            case "await_deleted" -> await(() -> db.deleted(position(s, "after"), true).done());
             case "retain" -> nothing(() -> retain(s));
             case "dry_run" -> describe(db.dryRun(Arguments.policy(s)));
             case "policies" -> db.policies().stream().map(Steps::describe).toList();
@@ -309,8 +312,8 @@ final class Steps implements AutoCloseable {
         return true;
     }
 
-    private Object awaitDeleted(Position position) throws InterruptedException {
-        Servers.waitFor(() -> db.deleted(position, true).done());
+    private static Object await(BooleanSupplier condition) throws InterruptedException {
+        Servers.waitFor(condition);
         return null;
     }
 
