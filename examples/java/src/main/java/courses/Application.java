@@ -9,6 +9,7 @@ import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
 import org.springframework.core.env.Environment;
+import org.springframework.jdbc.core.simple.JdbcClient;
 import sierradb.client.SierraDB;
 
 /** Starts the service. At its end, Spring answers the last request, and then closes each bean before those it uses. */
@@ -49,6 +50,8 @@ public class Application {
 
     @Bean
     HikariDataSource dataSource(Settings settings) {
-        return settings.openPool(10);
+        HikariDataSource pool = settings.openPool(10);
+        Catalog.createCheckpoints(JdbcClient.create(pool)); // before Spring runs schema.sql
+        return pool;
     }
 }

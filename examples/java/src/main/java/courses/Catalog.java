@@ -62,6 +62,15 @@ final class Catalog implements AutoCloseable {
         Application.stopAtFailureOf(model.done());
     }
 
+    /** It stands in for a migration. Checkpoints that are lost later must not come back empty beside full tables. */
+    static void createCheckpoints(JdbcClient sql) {
+        String courses = "SELECT COUNT(*) FROM information_schema.tables "
+                + "WHERE table_schema = CURRENT_SCHEMA AND LOWER(table_name) = 'courses'";
+        if (sql.sql(courses).query(Integer.class).single() == 0) {
+            sql.sql(ReadModel.CHECKPOINT_TABLE_SQL).update();
+        }
+    }
+
     /** Runs a statement whose last parameter is the id of the stream. An injected client has another transaction. */
     private static void change(Connection sql, Typed<?> e, String statement, Object... values) {
         JdbcClient.create(new SingleConnectionDataSource(sql, true)).sql(statement).params(values)

@@ -23,6 +23,7 @@ final class Events {
     static final EventType<Seat> SEAT_RELEASED = EventType.of("SeatReleased", codecOf(Seat.class));
     static final EventType<Contact> CUSTOMER_REGISTERED = EventType.of("CustomerRegistered", codecOf(Contact.class));
     static final EventType<Departure> CUSTOMER_LEFT = EventType.of("CustomerLeft", codecOf(Departure.class));
+    static final EventType<Erasure> CUSTOMER_ERASED = EventType.of("CustomerErased", codecOf(Erasure.class));
 
     record Offer(String title, int seats, int cents) {
     }
@@ -43,6 +44,9 @@ final class Events {
     }
 
     record Departure() {
+    }
+
+    record Erasure(String position) {
     }
 
     private Events() {

@@ -1,12 +1,7 @@
 package courses;
 
 import java.time.Duration;
-import java.time.Instant;
 import java.util.List;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.RejectedExecutionException;
 import org.springframework.stereotype.Component;
 import sierradb.client.GroupSettings;
 import sierradb.client.Job;
@@ -22,18 +17,19 @@ import sierradb.client.Worker;
 @Component
 final class Workers implements AutoCloseable {
     private final SierraDB db;
-    private final ExecutorService erasures = Executors.newCachedThreadPool();
     private final List<Worker> workers;
 
     Workers(SierraDB db, Settings settings) {
         this.db = db;
         JobHandler release = JobHandler.of().on(Events.SEAT_RESERVED, this::releaseSeat);
         JobHandler forget = JobHandler.of().on(Events.CUSTOMER_LEFT, this::forgetCustomer);
+        JobHandler prove = JobHandler.of().on(Events.CUSTOMER_ERASED, this::proveErasure);
         GroupSettings reservations = GroupSettings.defaults().prefix(Events.COURSE).names(release.names());
-        GroupSettings departures = GroupSettings.defaults().prefix(Events.DEPARTURE).names(forget.names());
+        GroupSettings departures = GroupSettings.defaults().prefix(Events.DEPARTURE);
         workers = List.of(
                 db.group("release").createDelayed(reservations, settings.timeToPay(), Position.START).work(release),
-                db.group("forget").create(departures, Position.START).work(forget));
+                db.group("forget").create(departures.names(forget.names()), Position.START).work(forget),
+                db.group("prove").create(departures.names(prove.names()), Position.START).work(prove));
         workers.forEach(worker -> Application.stopAtFailureOf(worker.done()));
     }
 
@@ -42,24 +38,21 @@ final class Workers implements AutoCloseable {
         db.once(job).decideStream(e.event().stream(), Course.AGGREGATE, c -> c.release(e.data().reservation()));
     }
 
-    /** It is a job because it takes seconds or minutes, and must be repeated until it succeeds. */
-    private void forgetCustomer(Job job, Typed<Events.Departure> e) throws ExecutionException, InterruptedException {
-        try {
-            erasures.submit(() -> { // in another thread, which the shutdown can interrupt
-                db.forget(StreamId.of(Events.CUSTOMER + Events.idOf(e.event())), Duration.ofDays(1));
-                return null;
-            }).get();
-        } catch (ExecutionException | RejectedExecutionException failure) {
-            if (erasures.isShutdown()) {
-                throw new LaterException(Instant.now()); // the job goes back to the group, and uses no try
-            }
-            throw failure;
+    /** It is a job because it must be repeated until it succeeds. */
+    private void forgetCustomer(Job job, Typed<Events.Departure> e) {
+        Position erased = db.beginForget(StreamId.of(Events.CUSTOMER + Events.idOf(e.event())));
+        db.once(job).append(Events.CUSTOMER_ERASED.of(e.event().stream(), new Events.Erasure(erased.toString())));
+    }
+
+    /** The proof takes as long as any node is down. In a group of its own, it holds up no further erasure. */
+    private void proveErasure(Job job, Typed<Events.Erasure> e) {
+        if (!db.isForgotten(Position.parse(e.data().position()))) {
+            throw new LaterException(Duration.ofSeconds(2)); // the job goes back to the group, and uses no try
         }
     }
 
     @Override
     public void close() {
-        erasures.shutdownNow();
         workers.forEach(Worker::close);
     }
 }
