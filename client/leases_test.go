@@ -85,7 +85,7 @@ func (n *playedNode) read(ctx context.Context, cmd *command) (Value, error) {
 	}
 	var events []string
 	if n.hasDealt {
-		time.Sleep(time.Minute) // in virtual time
+		<-time.After(time.Minute) // in virtual time
 		n.worker.end()
 	} else {
 		for i, stream := range n.Streams {

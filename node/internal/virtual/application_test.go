@@ -244,5 +244,6 @@ func (a *application) sendMails(ctx context.Context, db *client.Client) error {
 		_, err := db.Once(j).Commit(ctx, client.NewEvent{Stream: "mail-" + j.Stream, Name: "Sent", Payload: j.ID[:]})
 		return err
 	}
-	return db.Work(ctx, client.Worker{Group: "mail", Concurrency: concurrency, Delay: 100 * time.Millisecond, Handle: send})
+	worker := client.Worker{Group: "mail", Concurrency: concurrency, Delay: 100 * time.Millisecond, Handle: send}
+	return db.Work(ctx, worker)
 }
