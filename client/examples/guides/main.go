@@ -73,7 +73,7 @@ func sendMail(address string, _ uuid.UUID) error {
 func work(ctx context.Context, db *client.Client) error {
 	confirm := client.NewHandler(client.On(placed,
 		func(ctx context.Context, job client.Job, e client.Typed[order]) error {
-			if err := sendMail(e.Data.Email, e.ID); err != nil {
+			if err := sendMail(e.Data.Email, job.IdempotencyKey()); err != nil {
 				return err
 			}
 			_, err := db.Once(job).Commit(ctx, confirmed.New(e.Stream, e.Data))

@@ -37,7 +37,7 @@ def send_mail(address: str, key: str) -> None:
 
 def work(db: SierraDB) -> None:
     def send_confirmation(job: Job, e: Typed[Order]) -> None:
-        send_mail(e.data.email, e.id)
+        send_mail(e.data.email, job.idempotency_key)
         db.once(job).commit([Confirmed.new(e.stream, e.data)])
 
     confirm = Worker(on(Placed, send_confirmation))

@@ -31,7 +31,7 @@ function sendMail(address: string, key: string): Promise<string> {
 
 async function work(db: SierraDB): Promise<void> {
   const confirm = worker(on(Placed, async (job, e) => {
-    await sendMail(e.data.email, e.id);
+    await sendMail(e.data.email, job.idempotencyKey);
     await db.once(job).commit([Confirmed.new(e.stream, e.data)]);
   }));
   await db.createGroup('mail', { from: START, prefix: 'order-', events: confirm.names });

@@ -71,14 +71,12 @@ func TestGroupsGuide(t *testing.T) {
 	slowtest.Skip(t)
 	c := e2e.Dial(t, e2e.Start(t, "").Addr)
 	c.Must(t, "EGROUP", "CREATE", "mail", "PREFIX", "order-", "EVENTS", "Placed", "FROM", "0")
-	position, _ := c.Must(t, "EGROUP", "STATE", "mail").Get("position")
-	values := map[string]string{"<the position>": position.Text(), "<the time>": "1767225600000"}
+	const id = "3f2b8c1e-5d0b-4a53-9f0e-2f1d6a7b9c44"
+	c.Must(t, "EAPPEND", "order-1", "Placed", "EVENT_ID", id)
+	values := map[string]string{"<the event's id>": id, "<the time>": "1767225600000"}
 	for _, block := range e2e.BlocksOf(e2e.ReadPage(t, guidesFolder+"consumer-groups.md")) {
 		if block[1] != "redis" {
 			continue
-		}
-		if strings.HasPrefix(block[2], "EGROUP DROP mail\nEGROUP CREATE") { // the section before has dropped it
-			c.Must(t, "EGROUP", "CREATE", "mail", "PREFIX", "order-", "EVENTS", "Placed", "FROM", "0")
 		}
 		for line := range strings.Lines(block[2]) {
 			words := typedWord.FindAllString(line, -1)

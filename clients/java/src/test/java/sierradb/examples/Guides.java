@@ -69,7 +69,7 @@ public final class Guides {
 
     static void work(SierraDB db) {
         JobHandler confirm = JobHandler.of().on(PLACED, (job, e) -> {
-            sendMail(e.data().email(), e.event().id());
+            sendMail(e.data().email(), job.idempotencyKey());
             db.once(job).append(CONFIRMED.of(e.event().stream(), e.data()));
         });
         GroupSettings settings = GroupSettings.defaults().prefix("order-").names(confirm.names());
