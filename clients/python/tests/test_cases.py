@@ -8,7 +8,7 @@ import re
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from subprocess import CalledProcessError
 from typing import Any
@@ -68,17 +68,12 @@ def check(event: Event, want: dict[str, Any]) -> None:
             assert event.data == json.loads(value)
         elif key == "tags":
             assert event.tags == tuple(raw(tag).decode() for tag in value)
+        elif key == "committed":
+            assert abs(event.commit_time - time.time()) < 3600
         elif key in ("time", "due") and value is not None:
             assert round(getattr(event, key) * 1000) == value
         else:
             assert getattr(event, key) == value
-
-
-def aggregate_of(
-    revision: str | None = None, every: int | None = None, at: int | None = None, **flags: Any
-) -> Aggregate[int]:
-    count = Aggregate(0, lambda n, _: n + 1, revision=revision, snapshot_every=every, **flags)
-    return count if at is None else count.at(at)
 
 
 def versions_of(result: sierradb.Appended | sierradb.Handled | None, repeated: bool) -> list[int]:
@@ -125,6 +120,7 @@ class Run:
         self.job: Job | None = None  # whose handler runs
         self.view: Any = None  # during a step `once`
         self.kept = {"start": None, "latest": sierradb.LATEST}
+        self.times: dict[str, float] = {}  # that `commit_time` has saved
         self.lost: list[str] = []
         self.caches: dict[str, Cache[int]] = {}
         self.folded: list[int] = []
@@ -162,8 +158,22 @@ class Run:
             self.kept[keep] = result.position
         return versions_of(result, repeated)
 
+    def aggregate(
+        self, every: int | None = None, at: int | None = None, at_time: int | str | None = None, **options: Any
+    ) -> Aggregate[int]:
+        count = Aggregate(0, lambda n, _: n + 1, snapshot_every=every, **options)
+        if at_time is not None:
+            moment = self.times[at_time] if isinstance(at_time, str) else at_time / 1000
+            return count.at(datetime.fromtimestamp(moment, UTC))
+        return count if at is None else count.at(at)
+
+    def commit_time(self, stream: str, keep: str) -> None:
+        (last,) = self.db.read(stream, backwards=True, limit=1)
+        self.times[keep] = last.commit_time
+        wait_for(lambda: time.time() > last.commit_time + 0.002)
+
     def load(self, stream: str, aggregate: dict[str, Any], key: str | None = None) -> Any:
-        return self.db.load(stream, aggregate_of(**aggregate), partition_key=key)._asdict()
+        return self.db.load(stream, self.aggregate(**aggregate), partition_key=key)._asdict()
 
     def reached(self, reader: str, wanted: str) -> bool:
         return sierradb.reached(self.kept[reader], self.kept[wanted])
@@ -259,7 +269,7 @@ class Run:
         allow_deleted: bool = False,
         **rest: Any,
     ) -> Any:
-        aggregate = None if aggregate is None else aggregate_of(**aggregate)
+        aggregate = None if aggregate is None else self.aggregate(**aggregate)
         options = {"partition_key": key, "strict": strict, "aggregate": aggregate, "allow_deleted": allow_deleted}
         return self.decision(lambda db, f: db.decide_stream(stream, f, **options), **rest)
 

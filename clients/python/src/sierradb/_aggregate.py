@@ -4,13 +4,25 @@ import copy
 import inspect
 import math
 from collections.abc import Callable
+from datetime import datetime
 from typing import Generic, NamedTuple, Self
 
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._cases import Evolver
 from ._codec import Codec, Form
+from ._commit_time import version_at
 from ._core import Asking, Commands
-from ._events import Event, IncompleteHistory, Key, SierraError, WrongVersion, without_data
+from ._events import (
+    TIME_MIN,
+    Event,
+    IncompleteHistory,
+    Key,
+    SierraError,
+    WrongVersion,
+    lacks_zone,
+    milliseconds,
+    without_data,
+)
 from ._forget import ERASED, FORGOTTEN
 from ._history import Anchor, visit
 from ._pydantic import codec_for
@@ -61,6 +73,7 @@ class Aggregate(Generic[State]):
         self._allow_deleted = allow_deleted
         self._trusts = bool(check_flag("trust_snapshots", trust_snapshots))
         self._version: int | None = None  # of `at`
+        self._time: int | None = None  # of `at`, in milliseconds since 1970
         self._codec = None if snapshot_codec is None else codec_for(snapshot_codec, Form(is_state=True))
         if revision is None and snapshot_every is None and snapshot_codec is None:
             return
@@ -74,13 +87,31 @@ class Aggregate(Generic[State]):
         if allow_deleted:  # a state that may lack deleted events must not reach an aggregate that refuses those
             self._revision = f"{revision}+allow-deleted"
 
-    def at(self, version: int) -> Self:
+    def at(self, version: int | datetime) -> Self:
         """The aggregate at one version, such as that of an ETag. `load` gives the state after the event with that
-        version, or fails with NOTFOUND. `decide_stream` raises `WrongVersion` unless the stream is at that version."""
-        if type(version) is not int or version < 0:
-            raise TypeError(f"at takes the version of an event, a whole number from 0 on: got {version!r}")
+        version, or fails with NOTFOUND. `decide_stream` raises `WrongVersion` unless the stream is at that version.
+
+        With a datetime that has a zone, `load` gives the state after the events whose `commit_time` is not later, and
+        before the first event the initial state with the version None. An event's own `time` never counts, and an
+        import gives its events new commit times. For the last moments, an append that is under way can still change the
+        result. If the last of these events may be trimmed, `load` raises `IncompleteHistory`, even with
+        `allow_deleted`. If an event around that time has no commit time, it fails with UNAVAILABLE. `decide_stream`
+        refuses such an aggregate."""
         aggregate = copy.copy(self)
-        aggregate._version = version
+        if isinstance(version, datetime):
+            if lacks_zone(version):
+                raise ValueError(f"at needs a time zone, which {version!r} lacks: give it one, such as tzinfo=UTC")
+            if version.timestamp() < TIME_MIN:
+                raise SierraError(
+                    f"INVALIDARG at has got the time {version}: pass one from 1973 on, and check its unit"
+                )
+            aggregate._version, aggregate._time = None, milliseconds(version)
+        elif type(version) is int and version >= 0:
+            aggregate._version, aggregate._time = version, None
+        else:
+            raise TypeError(
+                f"at takes the version of an event, a whole number from 0 on, or a datetime: got {version!r}"
+            )
         return aggregate
 
 
@@ -134,6 +165,12 @@ def load(
     commands.strictness.check_stream_ids([stream], strict)
     check_initial = watch(aggregate._initial() if commands.watches_states else None, SHARED)
     wanted = aggregate._version
+    if aggregate._time is not None:
+        if decides:
+            raise SierraError("INVALIDARG a decision needs the present state: leave out at, or give it a version")
+        wanted = yield from version_at(commands, stream, key, aggregate._time)
+        if wanted is None:
+            return Loaded(aggregate._initial(), None)
     until = math.inf if wanted is None or decides else wanted  # a decision must see whether the stream has moved on
     snapshots = None
     if aggregate._revision:

@@ -142,6 +142,9 @@ class Connections:
         try:
             await _done(connection.on_connect())
             state.version = await _check_version(connection)
+            if not state.version.startswith("0.11."):
+                await _done(connection.send_command("CLIENT", "COMMIT-TIMES", "ON"))
+                await _done(connection.read_response())
         except LOST as e:
             raise unmet(e) from e
         self._states[connection] = state

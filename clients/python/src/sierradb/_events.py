@@ -22,6 +22,8 @@ Key: TypeAlias = str | uuid.UUID | None  # the partition key of a stream, None f
 Error = TypeVar("Error", bound=BaseException)
 
 SKIPPABLE = "$skippable"  # the field of the metadata that lists what a reader may pass over
+# In seconds since 1970, a time before 1973 is a duration, and one after the year 5000 counts milliseconds.
+TIME_MIN, TIME_MAX = 1e8, 1e11
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _FLOAT_ERROR = 0.5e-6  # a smaller difference between two times comes from floating point
@@ -57,7 +59,10 @@ class Event:
     the bytes, too. `raw_metadata` and `metadata` are the same for the metadata.
 
     `position` is the place behind the event: store it together with what you made of the event, and `follow(position)`
-    goes on from there. It is empty unless `follow` or `pages` gave the event."""
+    goes on from there. It is empty unless `follow` or `pages` gave the event.
+
+    `commit_time` is when the store has committed the event, in seconds since 1970, whereas a writer can choose `time`.
+    It is None if the event is older than the store's commit times, or while the clocks are in doubt."""
 
     id: str
     stream: str
@@ -73,6 +78,7 @@ class Event:
     raw_metadata: bytes = b""
     tags: tuple[str, ...] = field(default=(), kw_only=True)  # in the order in which they were given
     due: float | None = field(default=None, kw_only=True)  # its due time, in seconds since 1970
+    commit_time: float | None = field(default=None, kw_only=True, compare=False)
     key: str = field(default="", kw_only=True, compare=False)  # the partition key of its stream
     transaction: str = field(default="", kw_only=True, compare=False)  # the id that the events of one append share
 
@@ -397,6 +403,7 @@ def event(e: dict[bytes, Any], position: str = "", more: bool = False) -> Event:
         "raw_metadata": metadata,
         "tags": tuple(tag.decode() for tag in tags) if tags else (),
         "due": e[b"due"] / 1000 if b"due" in e else None,
+        "commit_time": e[b"commit_time"] / 1000 if b"commit_time" in e else None,
         "key": e[b"partition_key"].decode(),
         "transaction": e[b"transaction_id"].decode(),
     }

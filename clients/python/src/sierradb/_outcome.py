@@ -7,14 +7,11 @@ from typing import Self
 
 from ._cause import as_cause, running_job
 from ._core import Commands
-from ._events import New, SierraError, Time, lacks_zone, milliseconds, without_data
+from ._events import TIME_MAX, TIME_MIN, New, SierraError, Time, lacks_zone, milliseconds, without_data
 from ._failures import end_span
 from ._groups import Job
 from ._lineage import Tracing
 from ._strict import check_flag
-
-# A time before 1973 is a duration, and one after the year 5000 counts milliseconds.
-TIME_MIN, TIME_MAX = 1e8, 1e11
 
 
 class Park(Exception):

@@ -11,6 +11,7 @@ from ._strict import check_flag
 
 WITHTRIMMED = "WITHTRIMMED"  # the last word of an EPREAD whose page must say if it has passed over a trimmed event
 _HEAD = "<QQQIIHH"  # later versions of the format may add to it
+_COMMIT_TIME = "Q"  # follows that, unless the server is of 0.11.0; 0 stands for none
 _DUE = "<IQ"  # the index of an event in its page, and its due time
 
 
@@ -36,14 +37,16 @@ def refuse_trimmed(reply: dict[bytes, Any], remedy: str = "pass allow_deleted=Tr
 
 def events_of(reply: dict[bytes, Any], with_positions: bool = False) -> list[Event]:
     """The events of a reply to PACKED. With positions, each event also says whether another one follows."""
-    heads = struct.iter_unpack(f"{_HEAD}{reply[b'head_size'] - struct.calcsize(_HEAD)}x", reply[b"heads"])
+    size = reply[b"head_size"]
+    form = _HEAD + (_COMMIT_TIME if size >= struct.calcsize(_HEAD + _COMMIT_TIME) else "0s")  # that gives b""
+    heads = struct.iter_unpack(f"{form}{size - struct.calcsize(form)}x", reply[b"heads"])
     texts, tags = (iter(reply[column].decode().split("\0")) for column in (b"texts", b"tags"))
     positions: Iterable[str] = reply[b"positions"].decode().split("\0") if with_positions else repeat("")
     data, end = reply[b"data"], 0
     events = []
     rows = zip(heads, positions, texts, texts, texts, texts, texts, strict=False)
     for head, position, id, key, transaction, stream, name in rows:
-        sequence, version, time, metadata_size, payload_size, partition, tag_count = head
+        sequence, version, time, metadata_size, payload_size, partition, tag_count, commit_time = head
         start = end + metadata_size
         metadata, end = data[end:start], start + payload_size
         fields = {
@@ -61,6 +64,7 @@ def events_of(reply: dict[bytes, Any], with_positions: bool = False) -> list[Eve
             "raw_metadata": metadata,
             "tags": tuple(islice(tags, tag_count)) if tag_count else (),
             "due": None,
+            "commit_time": commit_time / 1000 if commit_time else None,
             "key": key,
             "transaction": transaction or id,
         }
