@@ -255,6 +255,10 @@ class RunCheckpoint:
             with suppress(Exception):
                 await self.swap(at, at, lambda _: result_of(None))
 
+    def statement(self, old: str, new: str) -> str:
+        """The SQL with which an operator can move the checkpoint."""
+        return self._replace(old, self._row.checked(new)) if old else self._insert(self._row.checked(new))
+
     def _insert(self, position: str) -> str:
         return f"INSERT INTO {self._table.name} (name, position) VALUES ('{self._row.name}', '{position}')"
 

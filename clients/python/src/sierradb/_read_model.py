@@ -4,6 +4,7 @@ import asyncio
 import logging
 import os
 import threading
+import uuid
 from collections.abc import Coroutine
 from concurrent.futures import Future
 from typing import Any, Self
@@ -13,6 +14,7 @@ from ._events import Duration, Key, seconds
 from ._failures import log_failure, summary_of
 from ._model import Model, Wait
 from ._runner import Runner
+from ._skip import skip
 
 
 class _Instance:
@@ -101,6 +103,15 @@ class ReadModel(_Instance):
         """The seconds since the `time` of the first missing event, or 0. It works while no instance runs."""
         return finish(self._model.lag())
 
+    def skip(self, event_id: str | uuid.UUID) -> None:
+        """Moves the checkpoint past the transaction that has an event, so that the tables lack all of that transaction.
+        It is for a model that is stuck there: running instances go on within seconds. A rebuild meets the event again,
+        so still correct the handler.
+
+        Unless the model stands directly before that transaction, the call fails with INVALIDARG, and changes nothing.
+        So it does for a transaction with the notice of `forget`."""
+        finish(skip(self._model, event_id))
+
 
 class AsyncReadModel(_Instance):
     _task: asyncio.Task[None] | None = None
@@ -134,3 +145,6 @@ class AsyncReadModel(_Instance):
 
     async def lag(self) -> float:
         return await self._model.lag()
+
+    async def skip(self, event_id: str | uuid.UUID) -> None:
+        await skip(self._model, event_id)

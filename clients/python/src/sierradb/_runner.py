@@ -14,6 +14,7 @@ from ._core import PAGE, is_outage
 from ._events import Closed, Event, SierraError
 from ._failures import log_failure, summary_of
 from ._filter_change import Checked
+from ._forget import FORGOTTEN
 from ._forks import ForkGuard
 from ._model import Model
 from ._pages import refuse_trimmed, reporting_trims
@@ -135,11 +136,7 @@ class Runner:
                 raise
             cut = _start_of_transaction(events, len(events) // 2) or _start_of_transaction(events, len(events) - 1)
             if cut == 0:
-                where = f"the read model {self._model.name} can't apply the transaction of {described(work.event)}"
-                raise SierraError(
-                    f"STUCK {where}: {summary_of(e)}. Correct this reader and deploy it. Only as a last "
-                    'resort, correct the event by replacing it: see "Correct a wrong event" in docs/guides/changes.md'
-                ) from e
+                raise self._stuck(events, work.event, to.stored, e) from e
         else:
             if won:
                 self._log_beginning(at, to.stored)
@@ -148,6 +145,18 @@ class Runner:
             return won
         first, rest = events[:cut], events[cut:]
         return await self._commit(first, first[-1].position) and await self._commit(rest, position)
+
+    def _stuck(self, transaction: list[Event], last: Event, to: str, error: Exception) -> SierraError:
+        """`to` is the checkpoint behind the transaction."""
+        text = (
+            f"STUCK the read model {self._model.name} can't apply the transaction of {described(last)}: "
+            f"{summary_of(error)}. Correct this reader and deploy it. Only as a last resort, correct the event by "
+            'replacing it: see "Correct a wrong event" in docs/guides/changes.md'
+        )
+        if all(e.name != FORGOTTEN for e in transaction):
+            statement = self._checkpoint.statement(self._at.stored, to)
+            text += f". To go on without this transaction, which a rebuild meets again, call skip, or run: {statement}"
+        return SierraError(text)
 
     def _log_beginning(self, at: str, to: str) -> None:
         """Reports a first batch that is wrong for tables with older rows."""

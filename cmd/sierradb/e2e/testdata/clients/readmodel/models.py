@@ -181,6 +181,8 @@ class Program:
             case "run":
                 ended = self.models[r["model"]].start().done()
                 await (ended if AWAITS else asyncio.wrap_future(ended))
+            case "skip":
+                await done(self.models[r["model"]].skip(r["id"]))
             case "forget_all":
                 await done(self.db.forget_all(r["streams"]))
             case "forget":
