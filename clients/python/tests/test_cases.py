@@ -322,6 +322,12 @@ class Run:
     def forget(self, stream: Any) -> bool:
         return bool(self.db.forget(raw(stream).decode()))
 
+    def begin_forget(self, stream: str, keep: str) -> None:
+        self.kept[keep] = self.db.begin_forget(stream)
+
+    def await_forgotten(self, after: str) -> None:
+        wait_for(lambda: self.db.is_forgotten(self.kept[after]))
+
     def erase_snapshots(self, stream: Any, key: str | None = None, keep: str = "") -> Any:
         trimmed = self.db.erase_snapshots(raw(stream).decode(), partition_key=key)
         self.kept[keep] = trimmed.position

@@ -595,6 +595,16 @@ class SierraDB:
         the streams does not exist, none is forgotten. Give a stream with a partition key as `streams` returns it."""
         return self._result(_forget_stream.forget(self._commands, streams, None, timeout))
 
+    def begin_forget(self, stream: str, *, partition_key: Key = None) -> str:
+        """`forget` without its wait, which lasts for as long as a node is down. No read gives the events once the call
+        has returned. Its result is a position for `is_forgotten`."""
+        return self._result(_forget_stream.begin_forget(self._commands, [(stream, partition_key)]))
+
+    def is_forgotten(self, position: str) -> bool:
+        """Whether what `begin_forget` has erased has left all nodes and the archive. If not, the nodes begin that at
+        once, so ask again in a few seconds."""
+        return self._result(_forget_stream.is_forgotten(self._commands, position))
+
     def erase_snapshots(self, stream: str, *, partition_key: Key = None) -> Trimmed:
         """Erases the snapshots of a stream, if it has any, and keeps its events. That is for snapshots with a wrong
         state: an erasure of events takes the snapshots by itself. It first appends an empty event to the snapshots, so

@@ -387,6 +387,12 @@ class SierraDB:
     async def forget_all(self, streams: Iterable[str | Stream], *, timeout: Duration | None = None) -> Deletion:  # noqa: ASYNC109
         return await self._result(_forget_stream.forget(self._commands, streams, None, timeout))
 
+    async def begin_forget(self, stream: str, *, partition_key: Key = None) -> str:
+        return await self._result(_forget_stream.begin_forget(self._commands, [(stream, partition_key)]))
+
+    async def is_forgotten(self, position: str) -> bool:
+        return await self._result(_forget_stream.is_forgotten(self._commands, position))
+
     async def erase_snapshots(self, stream: str, *, partition_key: Key = None) -> Trimmed:
         return await self._result(_snapshot.erase_snapshots(self._commands, stream, partition_key=partition_key))
 
