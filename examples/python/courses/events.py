@@ -47,6 +47,11 @@ class Departure:
     pass
 
 
+@dataclass
+class Erasure:
+    position: str
+
+
 CourseOpened = EventType(
     "CourseOpened", Offer, schema=2, upcasters={1: lambda old: Offer(old["title"], old["seats"], old["euros"] * 100)}
 )
@@ -56,3 +61,4 @@ SeatPaid = EventType("SeatPaid", Seat)
 SeatReleased = EventType("SeatReleased", Seat)
 CustomerRegistered = EventType("CustomerRegistered", Contact)
 CustomerLeft = EventType("CustomerLeft", Departure)
+CustomerErased = EventType("CustomerErased", Erasure)
