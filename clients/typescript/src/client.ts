@@ -18,7 +18,7 @@ import {
 import { streamPage } from './history.js';
 import { forgetStreams, type ForgetOptions } from './forget-stream.js';
 import type {
-  Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, Pause, PendingEvent,
+  Dealt, Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, Pause, PendingEvent,
 } from './groups.js';
 import type { Login, Word } from './link.js';
 import { isStrict, Mistakes, refuse, type Strictness } from './mistakes.js';
@@ -62,6 +62,9 @@ const briefPatience = 5000; // milliseconds for which a worker tries to pause it
 const page = 1000; // events or streams that are asked for at once
 const clientOptions = [
   'strict', 'patience', 'user', 'password', 'tls', 'name', 'correlationTag', 'tracing', 'logErrorTexts',
+];
+const workOptions = [
+  'name', 'concurrency', 'count', 'delay', 'maxLease', 'signal', 'onError', 'untilEnd', 'idsOf', 'strict',
 ];
 const pagingOptions = ['stream', 'streams', 'partitionKey', 'partition', 'prefix', 'events', 'query', 'untilEnd', 'signal', 'strict', 'onLost'];
 
@@ -488,31 +491,37 @@ export class SierraDB<E extends Events = Events> {
   }
 
   /**
-   * Calls `handle` with events of a group, one after the other, until `signal` or `close`: those of a stream in order, and each at
-   * least once. If it throws or returns an error, the event comes again. See also `Later`, `Park` and `once`.
+   * Calls `handle` with events of a group, until `signal` or `close`: those of a stream in order, and each at least
+   * once. Up to `concurrency` calls run at once, by default one. If `handle` throws or returns an error, the event
+   * comes again. See also `Later`, `Park` and `once`.
    */
   async work(group: string, handle: (job: Leased<E>) => unknown, how: Working<E> = {}): Promise<void> {
     checkCallback('handle', handle);
-    const known = ['name', 'count', 'delay', 'maxLease', 'signal', 'onError', 'untilEnd', 'idsOf', 'strict'];
-    checkOptions('work', how, known);
+    checkOptions('work', how, workOptions);
     checkCallback('onError', how.onError);
     if (how.signal instanceof AbortController) refuse('an AbortController does not stop a worker; pass its signal');
     const patience = how.untilEnd ? this.#patience : Infinity;
     const connection = new Connection(this.#nodes, this.#mistakes, patience); // the server takes the events back as soon as it closes
     if (this.#shared.closed) throw closed();
-    const aside = new Connection(this.#nodes, this.#mistakes, Infinity); // it connects when a batch first takes long
+    const aside = new Connection(this.#nodes, this.#mistakes, patience); // it connects when it is first used
     this.#following.add(connection).add(aside);
+    // A worker with one slot reads only when it holds nothing, so its acknowledgements can't wait behind a read.
+    const [settling, spare] = (how.concurrency ?? 1) === 1 ? [connection] : [aside, connection];
     const client: Client = {
-      ask: (...words) => connection.askAsWorker(words, how.signal),
-      aside: (...words) => aside.askOr(words, connection),
-      briefly: (...words) => this.#aside(briefPatience, 0, (own) => own.ask(words)),
+      read: async (...words) => {
+        const [{ events }, close] = await connection.lease<{ events: Dealt[] }>(words, how.signal);
+        return { events, close };
+      },
+      ask: (...words) => settling.askAsWorker(words, how.signal, { spare }),
+      aside: (...words) => aside.askAsWorker(words, how.signal, { spare: connection }),
+      briefly: (...words) => settling.askAsWorker(words, how.signal, { spare, patience: briefPatience }),
       mistakes: this.#mistakes,
       tracing: this.#correlating.tracing,
     };
     try {
       await work<E>(client, group, handle, how);
     } catch (e) {
-      if (!connection.closed || how.untilEnd) throw e;
+      if (!(connection.closed || aside.closed) || how.untilEnd) throw e;
     } finally {
       for (const own of [connection, aside]) {
         this.#following.delete(own);

@@ -31,10 +31,12 @@ type Request = {
   events: Sent[];
   once?: boolean; // a command that may have been carried out is not sent again
   isRaw?: boolean;
-  spare?: Connection; // takes the command if the node has no room for a link of this connection
+  spare?: Connection | undefined; // takes the command if the node has no room for a link of this connection
   key?: string; // of a transaction
   awaitsNode?: boolean; // the patience applies even if no node has ever answered
-  stop?: AbortSignal | undefined; // after it, a failed try closes the connection
+  stop?: AbortSignal | undefined; // after it, a failed try is not repeated
+  patience?: number | undefined; // replaces that of the connection
+  leasing?: { link?: Link }; // gets the link that has answered, which stays open until `#endLeases`
   effect?: string | undefined; // what the error says if the command may have been carried out
   awaitsUpgrade?: boolean; // a node has answered with `needsUpgrade`
 };
@@ -47,11 +49,11 @@ export class Connection {
   readonly #end = new AbortController();
   readonly #retries = new RetryOrder();
   readonly #appends = new Map<Promise<unknown>, Link>(); // tries that are under way
+  readonly #leasing = new Map<Link, number>(); // the reads of a worker whose leases would end with each link
   // Clients that fail together must not retry together. A factor for each call would change the order of the calls.
   readonly #jitter = (1 + Math.random()) / 2;
   #link?: Link;
   #turn = 0; // of the nodes, when the link was made
-  #leasing: Link | undefined; // has read a worker's events, and stays open until the next read: their leases end with it
   #failed?: Link; // the last one on which a try has made the client leave its node
   #sending = 0; // tries that are under way
 
@@ -80,7 +82,7 @@ export class Connection {
   close(why: unknown): void {
     this.#end.abort(why);
     this.#link?.close();
-    this.#leasing?.close();
+    this.#leasing.forEach((_, link) => link.close());
     this.#appends.forEach((link) => link.close());
   }
 
@@ -95,22 +97,32 @@ export class Connection {
     return this.#ask({ words: copies, events: [], once: !repeatable, isRaw: true });
   }
 
-  /** `ask`, but on `spare` if the node has no room for another connection. */
-  askOr<Reply>(words: Word[], spare: Connection): Promise<Reply> {
-    return this.#ask({ words, events: [], spare });
-  }
-
   /** `ask` for a change. `effect` is added to the error if the command may have been carried out. */
   askChange<Reply>(words: Word[], effect: string): Promise<Reply> {
     return this.#ask({ words, events: [], effect });
   }
 
   /**
-   * `ask` for a worker. After `stop`, the connection closes if a read of further events fails, or if any command has
-   * no reply for `stopSeconds`. To close it at once would cost the events in a reply that is on its way a try.
+   * `ask` for a worker. After `stop`, the connection closes if a command has no reply for `stopSeconds`. To close it at
+   * once would cost the events in a reply that is on its way a try.
    */
-  async askAsWorker<Reply>(words: Word[], stop: AbortSignal | undefined): Promise<Reply> {
-    const reads = words[0] === 'EGREAD';
+  askAsWorker<Reply>(
+    words: Word[], stop: AbortSignal | undefined, how: Pick<Request, 'spare' | 'patience'> = {},
+  ): Promise<Reply> {
+    return this.#askUntilStopped({ words, events: [], ...how }, stop);
+  }
+
+  /**
+   * `askAsWorker` for EGREAD, which is not repeated after `stop`. Leases end with their link, so that stays open until
+   * the returned function is called, even if later requests go to another node.
+   */
+  async lease<Reply>(words: Word[], stop: AbortSignal | undefined): Promise<[Reply, () => void]> {
+    const leasing: { link?: Link } = {};
+    const reply = await this.#askUntilStopped<Reply>({ words, events: [], stop, leasing }, stop);
+    return [reply, () => this.#endLeases(leasing.link!)];
+  }
+
+  async #askUntilStopped<Reply>(request: Request, stop: AbortSignal | undefined): Promise<Reply> {
     let waited = 0;
     // Node.js would warn of a leak if each of many workers listened to one signal.
     const timer = setInterval(() => {
@@ -118,7 +130,7 @@ export class Connection {
       if (waited > stopSeconds) this.close(stop?.reason);
     }, 1000);
     try {
-      return await this.#ask({ words, events: [], stop: reads ? stop : undefined });
+      return await this.#ask(request);
     } finally {
       clearInterval(timer);
     }
@@ -136,7 +148,8 @@ export class Connection {
 
   async #ask<Reply>(request: Request): Promise<Reply> {
     checkWords(request.words);
-    const limit = new Limit(Math.max(this.#patience, shortest * this.#nodes.count) + this.#extra);
+    const patience = request.patience ?? this.#patience;
+    const limit = new Limit(Math.max(patience, shortest * this.#nodes.count) + this.#extra);
     const place = request.events.length > 0 ? this.#retries.enter(() => keyOf(request)) : undefined;
     try {
       return (await this.#insist(request, limit, place)) as Reply;
@@ -165,14 +178,14 @@ export class Connection {
         if (!(e instanceof Lost && limit.over && code)) [error, code] = explained(e);
         landed ||= e instanceof Lost ? e.sent : unsure.includes(codeOf(e));
       }
-      if (request.spare && isFull(error)) return request.spare.ask(words);
+      if (request.spare && isFull(error)) return request.spare.#ask({ ...request, spare: undefined });
       const node = turn % this.#nodes.count;
       if (refused.includes(code)) refusing.add(node);
       else refusing.delete(node);
       // A retry could hide that a module has failed after its write.
       const mayPass = isTransient(error, code) && !(request.isRaw && code === 'DBOPFAILED');
       const final = refusing.has(node) ? refusing.size === this.#nodes.count : code && !mayPass;
-      const patience = this.#nodes.met || awaitsNode ? this.#patience : firstContact;
+      const patience = this.#nodes.met || awaitsNode ? (request.patience ?? this.#patience) : firstContact;
       // Time alone says nothing: the program may have been busy with other things.
       const late = performance.now() - began > patience && tries > (this.#nodes.met ? 1 : this.#nodes.choices);
       if (!(this.closed || limit.over || (once && landed) || late || final)) {
@@ -181,7 +194,7 @@ export class Connection {
         else if (place) this.#retries.join(place);
         const isHeld = place !== undefined && this.#retries.isHeld(place);
         if (!stop?.aborted && !isHeld) await this.pause(Math.ceil(pause * this.#jitter));
-        if (stop?.aborted) this.close(stop.reason);
+        stop?.throwIfAborted();
         if (!limit.over) continue; // a later try would get no time for its reply
       }
       if (this.closed) error = this.#end.signal.reason;
@@ -216,27 +229,27 @@ export class Connection {
     // A single address may lead to the same node again, where a call could overtake the appends on the old link.
     const appends: Promise<unknown>[] = this.#nodes.count === 1 ? [...this.#appends.keys()] : [];
     const earlier = Promise.allSettled(appends);
-    if (old !== this.#leasing) void earlier.then(() => old?.retire());
+    if (old && !this.#leasing.has(old)) void earlier.then(() => old.retire());
     this.#turn = this.#nodes.turn;
     this.#link = this.#nodes.connect(silence, this.name);
     this.#link.sendAfter(earlier);
     return this.#link;
   }
 
-  #endLeases(): void {
-    if (this.#leasing !== this.#link) this.#leasing?.retire();
-    this.#leasing = undefined;
+  #endLeases(link: Link): void {
+    const reads = this.#leasing.get(link)! - 1;
+    if (reads > 0) this.#leasing.set(link, reads);
+    else this.#leasing.delete(link);
+    if (reads === 0 && link !== this.#link) link.retire();
   }
 
   async #send(request: Request, limit: Limit): Promise<unknown> {
     const { words } = request;
     const overdue = limit.reached;
     const silence = this.#nodes.silence(this.#patience, this.#extra);
-    const leases = words[0] === 'EGREAD';
-    if (leases) this.#endLeases();
     const link = !this.#link || this.#isSpent(this.#link, silence) ? this.#replaceLink(silence) : this.#link;
     const turn = this.#turn;
-    if (leases) this.#leasing = link;
+    if (request.leasing) this.#leasing.set(link, (this.#leasing.get(link) ?? 0) + 1);
     let sent: Promise<unknown> | undefined;
     this.#sending++;
     limit.watch(link.traffic);
@@ -245,8 +258,10 @@ export class Connection {
       if (request.events.length > 0) this.#appends.set(sent, link);
       const reply = await sent;
       this.#nodes.answered();
+      if (request.leasing) request.leasing.link = link;
       return reply;
     } catch (e) {
+      if (request.leasing) this.#endLeases(link);
       if (this.closed) throw e; // the program has ended the request, which says nothing about the node
       if (e instanceof ErrorReply) this.#nodes.answered();
       if (isFull(e)) {

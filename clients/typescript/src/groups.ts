@@ -100,7 +100,7 @@ export type PendingEvent<E extends Events = Events> =
   Parked<E> & { state: 'leased' | 'delayed'; consumer: string; dueIn: number };
 
 export type Ask = <Reply>(...words: Word[]) => Promise<Reply>;
-export type Dealt = Stored & { receipt: Buffer; tries: number; run?: Buffer };
+export type Dealt = Stored & { receipt: Buffer; tries: number; run?: Buffer; suspect?: boolean };
 
 /** The milliseconds of a lease. A small number probably counts seconds. */
 export function leaseOf(option: string, lease: Duration | number, call: Strictness): number {

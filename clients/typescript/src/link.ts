@@ -113,6 +113,9 @@ export class Link {
       // In a transaction, it would store the option as a further event.
       throw new ErrorReply('INVALIDARG due times need store format 8: upgrade all nodes, and send ECLUSTER UPGRADE');
     }
+    if (words[0] === 'EGREAD' && words.at(-1) === 'WITHSUSPECT') {
+      throw new ErrorReply('INVALIDARG a concurrency above 1 needs SierraDB 0.12 or newer: upgrade the servers first');
+    }
     if (words[0] === 'EPREAD' && words.at(-1) === 'WITHTRIMMED') return words.slice(0, -1);
     const isUnchecked = words[0] === 'ETAPPEND' && words[2] === 'UNLESS' && words[3] === 'UNCHECKED';
     return isUnchecked ? words.filter((_, i) => i !== 3) : words;

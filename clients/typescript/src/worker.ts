@@ -1,27 +1,32 @@
+/** The options of a worker, and one try of a job. */
 import { hostname } from 'node:os';
 import { asCause } from './cause.js';
+import { Dispatcher, type Outcome, type Requests } from './dispatcher.js';
 import type { Duration } from './duration.js';
 import { placeOf, reportOf } from './error-text.js';
 import { described, type Events } from './event.js';
-import { delayOf, groupsOf, leasedOf, leaseOf, stateOf, type Ask, type Dealt, type Job, type Leased } from './groups.js';
+import { delayOf, groupsOf, leasedOf, leaseOf, type Dealt, type Job, type Leased } from './groups.js';
 import type { Tracing } from './lineage.js';
-import type { Mistakes, Strictness } from './mistakes.js';
+import type { Strictness } from './mistakes.js';
+import { kindOf } from './options.js';
 import { checkResult, Later, Park, WrongResult } from './outcome.js';
 import type { Named } from './readers.js';
-import { clearTimeout, setTimeout } from './timers.js';
 import { cut } from './values.js';
 
 /**
- * A worker takes `count` events at once, 10. If the handler takes more than a second for one, the worker returns those that it has
- * not started. It keeps the running one for up to `maxLease`, 10 minutes.
+ * A worker takes a job for each free slot, and as many more as its handlers do in a tenth of a second. It returns the
+ * jobs that have waited for a second, and keeps a running one for up to `maxLease`, 10 minutes.
  * What fails comes again after 1, 10, 100 and then 600 seconds; or after `delay`, which doubles with each try up to 64
  * times its length. `onError` gets the error; without it, `console.error` gets the error's type and place.
- * After `signal`, the worker lets the running handler finish,
- * returns the events that it has not started, and ends, also if no node answers. That stop costs no event a try, while `close` counts
- * as a failure of the events that the worker has.
+ * After `signal`, the worker lets the running handlers finish, returns the events that it has not started, and ends,
+ * also if no node answers. That stop costs no event a try, while `close` counts as a failure of the events that the
+ * worker has.
  */
 export type Working<E extends Events = Events> = Strictness & {
   name?: string;
+  /** How many handlers may run at once, from 1 to 1,000: by default 1. Each stream has at most one of them. */
+  concurrency?: number;
+  /** The most jobs that one read takes. */
   count?: number;
   delay?: Duration | number;
   maxLease?: Duration | number;
@@ -37,36 +42,25 @@ export type Working<E extends Events = Events> = Strictness & {
 };
 
 /** What a worker gets from its client. */
-export type Client = {
-  ask: Ask;
-  aside: Ask; // for extensions, which must not wait behind an acknowledgement
-  briefly: Ask; // gives up after some seconds
-  mistakes: Mistakes;
-  tracing?: Tracing | undefined;
-  slowAfter?: () => number; // replaces the constant, so that a test does not depend on the clock
-};
+export type Client = Requests & { tracing?: Tracing | undefined };
 
-const wait = 1000; // milliseconds that a read waits for events, before `signal` is looked at again
-const waitUntilEnd = 100; // the same with `untilEnd`, before the state of the group is looked at
-const slowAfter = 1000; // on one event, after which the next extension releases the waiting events
-const laterMin = 100; // so that a handler which always names a past time does not spin
-const laterMax = 24 * 86_400_000; // the limit of EGRELEASE
-const ackEvery = 100; // for which acknowledgements are gathered while a worker has further events
-const renewEvery = 1000; // between extensions of the leases, unless that is more than a third of the time-out
+const concurrencyMax = 1000;
 const delays = [1000, 10_000, 100_000, 600_000]; // after the first tries; the last is that after all further ones
 const reasonMax = 1024; // bytes of a reason that a server keeps; more might exceed its limit for an argument
 
-/** What the batches of a worker share. */
-type Shared = Client & Strictness & {
-  group: string;
-  maxLease: number;
-  timeout: number; // 0 until a node has told it
-};
+/** What the tries of a worker share. */
+type Shared = Client & Strictness & { group: string };
 
 /** Handles events until the signal or the end comes, or a request fails for good. */
 export async function work<E extends Events>(client: Client, group: string, handle: (job: Leased<E>) => unknown, how: Working<E>): Promise<void> {
   if (typeof handle !== 'function') throw new TypeError(`handle must be a function, got ${typeof handle}`);
-  const { name = `${hostname().slice(0, 100)}-${process.pid}`, count = 10, signal, untilEnd, idsOf = group } = how;
+  const { name = `${hostname().slice(0, 100)}-${process.pid}`, signal, untilEnd, idsOf = group } = how;
+  const { concurrency = 1, count = Infinity } = how;
+  if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > concurrencyMax) {
+    const given = typeof concurrency === 'number' ? concurrency : kindOf(concurrency);
+    throw new TypeError(`concurrency must be a whole number from 1 to ${concurrencyMax}, got ${given}`);
+  }
+  if (!(count >= 1)) throw new TypeError(`count must be at least 1, got ${count}: leave it out for the default`);
   const delay = how.delay === undefined ? undefined : delayOf(client.mistakes, how.delay, how);
   const maxLease = leaseOf('maxLease', how.maxLease ?? 600_000, how);
   if (typeof idsOf !== 'string' || idsOf === '') throw new TypeError('idsOf must be the name of a group');
@@ -76,35 +70,23 @@ export async function work<E extends Events>(client: Client, group: string, hand
     const text = report.startsWith(reason) ? report : `${reason}: ${report}`;
     console.error(`${described(job)} of the group ${group} has failed in try ${job.tries}: ${text}`);
   });
-  const shared = { ...client, group, maxLease, timeout: 0, strict: how.strict };
-  await checkCases(client, group, (handle as Partial<Named>).names);
-  while (!signal?.aborted) {
-    const { events } = await client.ask<{ events: Dealt[] }>('EGREAD', group, name, 'COUNT', count, 'BLOCK', untilEnd ? waitUntilEnd : wait);
-    if (untilEnd && events.length === 0 && (await hasEnded(client.ask, group))) return;
-    const batch = new Batch(shared, events);
+  const shared = { ...client, group, strict: how.strict };
+  const attempt = async (e: Dealt, lease: AbortSignal): Promise<Outcome> => {
+    const job = leasedOf<E>(e, lease);
     try {
-      for (let e = await batch.next(signal); e; e = await batch.next(signal)) {
-        const job = leasedOf<E>(e, batch.begin(e));
-        try {
-          await runHandler(shared, idsOf, job, () => handle(job));
-        } catch (error) {
-          if (error instanceof Later) {
-            await batch.postpone(e, error);
-            continue;
-          }
-          onError(error, job);
-          const then = error instanceof Park ? ['PARK'] : ['DELAY', pauseAfter(job.tries, delay)];
-          await batch.fail(e, then, reasonOf(error));
-          continue;
-        }
-        await batch.finish(e);
-      }
-      await batch.settle(client.ask);
-    } finally {
-      batch.end();
+      await runHandler(shared, idsOf, job, () => handle(job));
+      return undefined;
+    } catch (error) {
+      if (error instanceof Later) return error;
+      onError(error, job);
+      const then = error instanceof Park ? ['PARK'] : ['DELAY', pauseAfter(job.tries, delay)];
+      return [...then, 'REASON', reasonOf(error)];
     }
-  }
-  if (untilEnd) signal.throwIfAborted(); // the end of such a loop says that all is done
+  };
+  await checkCases(client, group, (handle as Partial<Named>).names);
+  const plan = { group, name, concurrency, count, maxLease, signal, untilEnd, attempt };
+  const isAtEnd = await new Dispatcher(client, plan).run();
+  if (untilEnd && !isAtEnd) signal?.throwIfAborted(); // the end of such a loop says that all is done
 }
 
 /** It only warns, because the workers with a new case are deployed before the filter is changed. */
@@ -118,11 +100,6 @@ async function checkCases({ ask, mistakes }: Client, group: string, names: strin
   if (skipped.length === 0) return;
   mistakes.warn(`the group "${group}" skips events for which its worker has a case; add ${skipped.join(', ')} to its filter with updateGroup. ` +
     "Skipped events don't come again, so if some are stored, move those cases to a new group instead");
-}
-
-async function hasEnded(ask: Ask, group: string): Promise<boolean> {
-  const { lag, delayed, due } = await stateOf(ask, group);
-  return lag === 0 && delayed === 0 && due === undefined;
 }
 
 /** Calls the handler in its span, and throws unless the event is done. */
@@ -159,154 +136,6 @@ function pauseAfter(tries: number, delay: number | undefined): number {
   return Math.min(Math.round(delay) * 2 ** Math.min(tries - 1, 6), 2 ** 31 - 1);
 }
 
-const waitOf = (later: Later): number => Math.min(Math.max(later.time.getTime() - Date.now(), laterMin), laterMax);
-
-/** Returns whether the group is paused. It sends a duration, because the clock of the server may differ. */
-async function pauseGroup({ briefly, group, mistakes }: Shared, later: Later): Promise<boolean> {
-  try {
-    await briefly('EGROUP', 'PAUSE', group, 'FOR', waitOf(later));
-    return true;
-  } catch (e) {
-    mistakes.warn(`a handler could not pause the group "${group}", so only its own event waits; ${String(e)}`);
-    return false;
-  }
-}
-
 /** A stored reason outlasts `forget`, so it has no text that may quote data, unless the handler gives one to `Park`. */
 const reasonOf = (error: unknown): string =>
   cut(error instanceof Park || error instanceof WrongResult ? String(error) : placeOf(error), reasonMax);
-
-/** The events of one reply. A timer extends their leases until the worker is through with all of them. */
-class Batch {
-  readonly #worker: Shared;
-  readonly #receipts: Buffer[];
-  #waiting: Dealt[]; // whose leases last
-  #done: Buffer[] = []; // receipts that are not acknowledged yet
-  #unwanted: Buffer[] = []; // receipts that are not released yet
-  #acked = performance.now();
-  #renewed = performance.now();
-  #running?: { receipt: string; began: number; lease: AbortController }; // until the handler has returned
-  #timer?: NodeJS.Timeout;
-  #expiry?: NodeJS.Timeout;
-  #ended = false;
-
-  constructor(worker: Shared, events: Dealt[]) {
-    this.#worker = worker;
-    this.#waiting = events;
-    this.#receipts = events.map((e) => e.receipt);
-  }
-
-  /**
-   * The next event whose lease lasts, or none after `stop`. The program may have been busy, and an answer that has taken long may be
-   * out of date itself.
-   */
-  async next(stop: AbortSignal | undefined): Promise<Dealt | undefined> {
-    for (let n = 0; n < 3 && this.#waiting.length > 0 && performance.now() - this.#renewed >= (this.#worker.timeout * 2) / 3; n++) {
-      await this.#renew(this.#worker.ask);
-    }
-    if (stop?.aborted) this.#giveUp();
-    const e = this.#waiting.shift();
-    if (e && !this.#timer) this.#keepAlive();
-    return e;
-  }
-
-  /** Notes that the handler gets an event, and returns the signal of its lease. */
-  begin(e: Dealt): AbortSignal {
-    this.#running = { receipt: String(e.receipt), began: performance.now(), lease: new AbortController() };
-    this.#watch();
-    return this.#running.lease.signal;
-  }
-
-  async finish(e: Dealt): Promise<void> {
-    this.#running = undefined;
-    this.#done.push(e.receipt);
-    if (performance.now() - this.#acked >= ackEvery) await this.ack(this.#worker.ask);
-  }
-
-  /** Has an event delivered again later. A pause precedes the release, or another worker would take the event. */
-  async postpone(e: Dealt, later: Later): Promise<void> {
-    this.#running = undefined;
-    if (later.group && (await pauseGroup(this.#worker, later))) {
-      this.#unwanted.push(e.receipt);
-      this.#giveUp();
-      return;
-    }
-    this.#dropStream(e);
-    await this.#worker.ask('EGRELEASE', this.#worker.group, 'DELAY', waitOf(later), e.receipt);
-  }
-
-  async fail(e: Dealt, how: (string | number)[], reason: string): Promise<void> {
-    this.#dropStream(e);
-    await this.#worker.ask('EGFAIL', this.#worker.group, e.receipt, ...how, 'REASON', reason);
-  }
-
-  async ack(ask: Ask): Promise<void> {
-    const told = new Set(this.#done);
-    if (told.size > 0) await ask('EGACK', this.#worker.group, ...told);
-    this.#done = this.#done.filter((receipt) => !told.has(receipt));
-    this.#acked = performance.now();
-  }
-
-  /** Acknowledges what is done, and releases what the worker will not start. */
-  async settle(ask: Ask): Promise<void> {
-    await this.ack(ask);
-    const told = new Set(this.#unwanted);
-    if (told.size > 0) await ask('EGRELEASE', this.#worker.group, ...told);
-    this.#unwanted = this.#unwanted.filter((receipt) => !told.has(receipt));
-  }
-
-  end(): void {
-    this.#ended = true;
-    clearTimeout(this.#timer);
-    clearTimeout(this.#expiry);
-  }
-
-  /** Leaves the events that the handler has not got to `settle`, which releases them. */
-  #giveUp(): void {
-    this.#unwanted.push(...this.#waiting.splice(0).map((e) => e.receipt));
-  }
-
-  /** The later events of a stream go back with the one that is not done. */
-  #dropStream(e: Dealt): void {
-    this.#running = undefined;
-    this.#waiting = this.#waiting.filter((other) => other.partition_key !== e.partition_key || !other.stream_id.equals(e.stream_id));
-  }
-
-  /** Tells the handler if its lease has ended, and else looks again when it will have: an extension may wait longer. */
-  #watch(lost = false): void {
-    clearTimeout(this.#expiry);
-    if (!this.#running) return;
-    const left = this.#renewed + this.#worker.timeout - performance.now();
-    if (lost || left <= 0) this.#running.lease.abort(new Error('the lease has ended'));
-    else this.#expiry = setTimeout(() => this.#watch(), Math.min(left, 2 ** 31 - 1)).unref();
-  }
-
-  /** Its errors don't count: `next` renews leases that may be about to end. */
-  #keepAlive(): void {
-    const { aside, maxLease, timeout } = this.#worker;
-    const hasTaken = (milliseconds: number) => performance.now() - (this.#running?.began ?? Infinity) >= milliseconds;
-    const tick = async (): Promise<void> => {
-      const overdue = hasTaken(maxLease);
-      try {
-        if (!overdue) await this.#renew(aside);
-        if (overdue || hasTaken(this.#worker.slowAfter?.() ?? slowAfter)) this.#giveUp();
-        await this.settle(aside);
-      } catch {
-        // The next tick tries again.
-      }
-      if (!overdue && !this.#ended) this.#keepAlive();
-    };
-    this.#timer = setTimeout(() => void tick(), Math.min(renewEvery, timeout / 3)).unref();
-  }
-
-  /** Extends the leases, and forgets the waiting events whose leases have ended. */
-  async #renew(ask: Ask): Promise<void> {
-    const sent = performance.now();
-    const reply = await ask<{ timeout_ms: number; receipts: Buffer[] }>('EGEXTEND', this.#worker.group, ...this.#receipts);
-    const held = new Set(reply.receipts.map(String));
-    this.#waiting = this.#waiting.filter((e) => held.has(String(e.receipt)));
-    this.#worker.timeout = reply.timeout_ms;
-    this.#renewed = Math.max(this.#renewed, sent);
-    this.#watch(this.#running !== undefined && !held.has(this.#running.receipt));
-  }
-}

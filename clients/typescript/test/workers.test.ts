@@ -1,14 +1,15 @@
 // The cases for workers that all clients share: clients/cases/README.md explains them.
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { format } from 'node:util';
 import { SierraError } from '../src/errors.js';
-import type { Ask } from '../src/groups.js';
+import type { Ask, Dealt, Leased } from '../src/groups.js';
 import { Mistakes } from '../src/mistakes.js';
 import { Later, Park } from '../src/outcome.js';
-import { work } from '../src/worker.js';
+import { work, type Client } from '../src/worker.js';
 
 const lists = ['handled', 'acked', 'released', 'postponed', 'parked', 'told', 'reasons'] as const;
 type Outcome = Record<(typeof lists)[number], number[]> & { delayed: number; paused: number };
@@ -18,6 +19,8 @@ type Case = Partial<Outcome> & {
   tries?: number;
   delay?: number;
   max_lease?: number;
+  concurrency?: number;
+  together?: number[];
   fails?: number[];
   error?: string;
   times?: number;
@@ -57,19 +60,18 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
     let releaseFails = c.release_fails;
     let slow = false; // the handler has come to its slow event
     let reads = 0;
-    const over = new AbortController();
     let heard: (() => void) | undefined;
     let extended: (() => void) | undefined;
     const answer = (name: unknown, words: unknown[]): unknown => {
       const numbers = words.map((word) => Number(String(word)));
       if (name === 'EGREAD') {
-        if (reads++ > 0) {
-          over.abort();
-          return { events: [] };
-        }
-        const empty = { event_name: Buffer.alloc(0), payload: Buffer.alloc(0), metadata: Buffer.alloc(0), tries: c.tries ?? 1 };
+        assert.equal(words.includes('WITHSUSPECT'), c.concurrency !== undefined);
+        if (reads++ > 0) return sleep(1, { events: [] }); // as a blocked read lets the timers run
+        const none = Buffer.alloc(0);
+        const empty = { partition_key: '', event_name: none, payload: none, metadata: none, tries: c.tries ?? 1 };
         return { events: [...c.streams].map((s, i) => ({ ...empty, receipt: Buffer.from(`${i}`), stream_version: i, stream_id: Buffer.from(s) })) };
       }
+      if (name === 'EGROUP' && words.length === 1) return { lag: 0, delayed: 0 };
       if (name === 'EGROUP') {
         assert.deepEqual([words.slice(0, 2), got.released], [['g', 'FOR'], []]);
         got.paused = numbers[2]!;
@@ -108,11 +110,17 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
     const ask = ((name, _group, ...words) => new Promise<unknown>((resolve) => resolve(answer(name, words)))) as Ask;
     const alive = setInterval(() => {}, 1000); // as a connection would keep the process alive
     t.after(() => clearInterval(alive));
-    const how = { signal: over.signal, strict: c.max_lease === undefined, ...(c.delay && { delay: c.delay }), ...(c.max_lease && { maxLease: c.max_lease }) };
+    const how = { untilEnd: true, strict: c.max_lease === undefined, delay: c.delay, maxLease: c.max_lease };
     const slowAfter = () => (slow && !c.max_lease && c.released ? 0 : Infinity);
     const mistakes = new Mistakes(c.log_error_texts);
-    await work({ ask, aside: ask, briefly: ask, mistakes, slowAfter }, 'g', async (job) => {
+    const read: Client['read'] = async (...words) => ({ ...(await ask<{ events: Dealt[] }>(...words)), close() {} });
+    const meeting = new EventEmitter();
+    const handle = async (job: Leased) => {
       got.handled.push(job.version);
+      if (c.together?.includes(job.version)) {
+        if (c.together.every((version) => got.handled.includes(version))) meeting.emit('complete');
+        else await once(meeting, 'complete');
+      }
       if (c.fails?.includes(job.version)) {
         if (c.returns_events) return [{ stream: 's', name: 'Billed', data: 'secret' }];
         const failure = failureOf(c, error.repeat(c.times ?? 1));
@@ -124,7 +132,21 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
         await (c.told ? once(job.signal, 'abort') : new Promise<void>((resolve) => (heard = resolve)));
       }
       if (job.signal.aborted) got.told.push(job.version);
-    }, how);
+    };
+    const running = new Set<string>();
+    const last = new Map<string, number>();
+    const faults: number[] = []; // the worker would take a failed assertion for a failed try
+    const { concurrency = 1 } = c;
+    await work({ read, ask, aside: ask, briefly: ask, mistakes, slowAfter }, 'g', (job) => {
+      const { stream, version } = job;
+      const isInOrder = !running.has(stream) && version > (last.get(stream) ?? -1);
+      if (!isInOrder || running.size >= concurrency) faults.push(version);
+      running.add(stream);
+      last.set(stream, version);
+      return handle(job).finally(() => running.delete(stream));
+    }, { ...how, concurrency });
+    if (concurrency > 1) got.handled.sort();
+    assert.deepEqual(faults, []);
     assert.deepEqual(got, outcome(c));
     assert.equal(logged().includes('secret'), c.log_error_texts ?? false);
     assert.equal(warn.mock.callCount(), c.pause_fails ? 1 : 0);
