@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
-import { inspect } from 'node:util';
+import { inspect, types } from 'node:util';
 import { brand } from './brand.js';
 import { checkCodec, type Codec } from './codec.js';
+import { checkCommitTime, versionAt } from './commit-time.js';
 import type { Connection } from './connection.js';
 import { IncompleteHistory, SierraError } from './errors.js';
 import type { Event, Events } from './event.js';
@@ -60,8 +61,9 @@ export class Aggregate<State, E extends Events = Events> {
   readonly snapshot: Readonly<SnapshotOptions<State>> | undefined;
   readonly allowDeleted: boolean;
   readonly trustSnapshots: boolean;
-  /** Only a result of `at` has it. */
+  /** Only a result of `at` has one of the two. */
   readonly version?: number;
+  readonly time?: Date;
   readonly #initial: () => State;
   #definition: unknown; // `initial` as the program has given it
   #fingerprint: string | undefined;
@@ -87,13 +89,21 @@ export class Aggregate<State, E extends Events = Events> {
   /**
    * The aggregate at one version of a stream. `load` returns the state at that version, or throws NOTFOUND. `decideStream` throws
    * `WrongVersion` unless the stream is at that version, as a request with an ETag needs it.
+   *
+   * With a Date, `load` returns the state after the events whose `commitTime` is not later; their own `time` never
+   * counts. Before the first event, that is the initial state. It throws UNAVAILABLE if an event next to that time has
+   * no commit time. For the last moments, an append that is under way may still change the result. `decideStream`
+   * refuses a Date.
    */
-  at(version: number): Aggregate<State, E> {
-    if (!Number.isSafeInteger(version) || version < 0) throw new TypeError('at takes the version of an event, which is a whole number from 0 on');
+  at(point: number | Date): Aggregate<State, E> {
+    if (types.isDate(point)) checkCommitTime(point);
+    else if (!Number.isSafeInteger(point) || point < 0) {
+      throw new TypeError('at takes the version of an event, which is a whole number from 0 on, or a Date');
+    }
     const { evolve, snapshot, allowDeleted, trustSnapshots } = this;
     const copy = new Aggregate({ initial: this.#initial, evolve, snapshot, allowDeleted, trustSnapshots });
     copy.#definition = this.#definition;
-    return Object.assign(copy, { version });
+    return Object.assign(copy, types.isDate(point) ? { time: new Date(point) } : { version: point });
   }
 
   /** A new state without events. */
@@ -153,14 +163,19 @@ export async function load<State, E extends Events>(
   call: Strictness,
 ): Promise<Loaded<State>> {
   if (!(aggregate instanceof Aggregate)) throw new TypeError(`aggregate must be a new Aggregate({ initial, evolve }), got ${kindOf(aggregate)}`);
-  const { snapshot: settings } = aggregate;
+  const { snapshot: settings, time } = aggregate;
+  if (saves && time) {
+    throw new SierraError('INVALIDARG a decision needs the present state, and not that of a time: give at a version');
+  }
   const revision = settings ? revisionOf(settings.revision, aggregate.allowDeleted) : '';
   if (settings) noteRevision(connection.mistakes, source.stream, revision, aggregate[fingerprint](), call);
+  const wanted = time ? await versionAt(connection, source, time.getTime()) : aggregate.version;
+  if (wanted === -1) return { state: aggregate.initial(), version: undefined };
   const checkInitial = watchesStates ? watchInitialState(aggregate.initial()) : undefined;
   const ignored = (aggregate.evolve as { [ignoredNames]?: string[] })[ignoredNames] ?? [];
   const form = { revision, codec: settings?.codec, ignored, isTrusted: aggregate.trustSnapshots };
   const stored = settings && (await readSnapshots(connection, source, form));
-  const until = saves ? Infinity : (aggregate.version ?? Infinity); // a decision must see whether the stream has moved on
+  const until = saves ? Infinity : (wanted ?? Infinity); // a decision must see whether the stream has moved on
   const snapshot = stored?.snapshot && stored.snapshot.last.version <= until ? stored.snapshot : undefined;
   const resumed = snapshot && (await fold(connection, source, aggregate, until, await completed(connection, source, aggregate, snapshot)));
   const { state, version, count, last } = resumed ?? (await fold(connection, source, aggregate, until))!;

@@ -244,7 +244,7 @@ export class SierraDB<E extends Events = Events> {
 
   /**
    * The state of a stream, from its last snapshot on. It throws `IncompleteHistory` if events that it needs are trimmed or erased.
-   * With `aggregate.at(version)`, it is the state at that version.
+   * With `aggregate.at(version)` or `aggregate.at(date)`, it is the state at that version or that commit time.
    */
   async load<State>(stream: string, aggregate: Aggregate<State, E>, options: Keyed & Strictness = {}): Promise<Loaded<State>> {
     checkOptions('load', options, ['partitionKey', 'strict']);

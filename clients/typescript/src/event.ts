@@ -20,6 +20,8 @@ export type Event<E extends Events = Events> = {
     name: N;
     version: number;
     time: Date;
+    /** When the store has committed the event, whatever its `time` says. An event without a commit time lacks it. */
+    commitTime?: Date;
     /** An event without a due time lacks the field. */
     due?: Date;
     /** A whole number beyond `Number.MAX_SAFE_INTEGER` is a `bigint`. */
@@ -103,7 +105,7 @@ export function sent(e: Encoded): Sent {
 
 const eventOptions = ['expected', 'metadata', 'id', 'time', 'due', 'tags', 'partitionKey', 'strict'];
 const readFields = ['stream', 'name', 'version', 'data', 'payload', 'rawMetadata', 'partition', 'sequence', 'position', 'more',
-  'key', 'transaction', 'tries', 'run', 'idempotencyKey', 'receipt', 'cause', 'reason'];
+  'commitTime', 'key', 'transaction', 'tries', 'run', 'idempotencyKey', 'receipt', 'cause', 'reason'];
 
 /** Checks the options of an event, beside which it has some `fields`. One that was read may be appended with all of its own. */
 export function checkEvent(mistakes: Mistakes, call: string, e: Options & { stream?: string }, fields: string[], at = '', how: Strictness = {}): void {
@@ -170,6 +172,7 @@ export type Stored = {
   event_name: Buffer;
   stream_version: number;
   timestamp: number;
+  commit_time?: number;
   due?: number;
   payload: Buffer;
   metadata: Buffer;
@@ -183,6 +186,7 @@ export type Stored = {
 /** An event whose payload and metadata are still only bytes. */
 export type Undecoded = Pick<Event, 'id' | 'stream' | 'name' | 'version' | 'time' | 'payload' | 'rawMetadata' | 'partition' | 'sequence' | 'position'> & {
   tags: string[] | undefined;
+  commitTime?: Date | undefined;
   due: Date | undefined;
   key: string;
   transaction: string;
@@ -200,6 +204,7 @@ export const undecoded = (e: Stored): Undecoded => ({
   sequence: e.partition_sequence,
   version: e.stream_version,
   time: new Date(e.timestamp),
+  commitTime: e.commit_time === undefined ? undefined : new Date(e.commit_time),
   due: e.due === undefined ? undefined : new Date(e.due),
   partition: e.partition_id,
   rawMetadata: e.metadata,
@@ -212,6 +217,7 @@ export function decoded<E extends Events>(e: Undecoded, more = false): Event<E> 
   const { id, stream, name, version, time, payload, rawMetadata, tags, key, transaction, partition, sequence, position } = e;
   const [data, metadata] = [valueOf(payload), valueOf(rawMetadata)];
   const read: Event = { more, id, stream, name, version, time, data, payload, metadata, rawMetadata, key, transaction, partition, sequence, position };
+  if (e.commitTime) read.commitTime = e.commitTime;
   if (tags) read.tags = tags;
   if (e.due) read.due = e.due;
   return typeof data === 'bigint' || typeof metadata === 'bigint' ? printable(read) : read;

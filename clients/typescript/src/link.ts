@@ -68,7 +68,7 @@ export class Link {
       disableOfflineQueue: true,
       pingInterval: Math.min(silence / 3, pingEvery), // an idle connection is one on which nothing comes, too
     }).on('error', settled); // whoever has asked hears of it
-    this.#opened = this.traffic.capture(() => this.#client.connect()).then(() => this.#checkVersion());
+    this.#opened = this.traffic.capture(() => this.#client.connect()).then(() => this.#greet());
     this.#opened.catch(settled);
   }
 
@@ -122,12 +122,18 @@ export class Link {
   }
 
   /** It sends HELLO again, because node-redis does not keep the reply to its own. */
-  async #checkVersion(): Promise<void> {
+  async #greet(): Promise<void> {
     try {
-      const version = String((await this.#client.sendCommand<{ version: Buffer }>(['HELLO'], commandOptions)).version);
+      const hello = this.#client.sendCommand<{ version: Buffer }>(['HELLO'], commandOptions);
+      const commitTimes = this.#client.sendCommand(['CLIENT', 'COMMIT-TIMES', 'ON'], commandOptions);
+      commitTimes.catch(settled); // a server of 0.11 refuses it
+      const version = String((await hello).version);
       this.#version = version;
-      if (!tooOld.test(version)) return;
-      throw new ErrorReply(`NOPROTO the server runs SierraDB ${version}, and this client needs 0.11.0 or newer: upgrade the servers first`);
+      if (tooOld.test(version)) {
+        throw new ErrorReply(`NOPROTO the server runs SierraDB ${version}, and this client needs 0.11.0 or newer: ` +
+          'upgrade the servers first');
+      }
+      if (!version.startsWith('0.11.')) await commitTimes;
     } catch (e) {
       this.close();
       throw e;

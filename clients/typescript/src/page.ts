@@ -60,6 +60,7 @@ class LazyEvent {
     self.payload = e.payload;
     self.metadata = valueOf(e.rawMetadata);
     self.rawMetadata = e.rawMetadata;
+    if (e.commitTime) self.commitTime = e.commitTime;
     if (e.tags) self.tags = e.tags;
     if (e.due) self.due = e.due;
     self.key = e.key;
@@ -110,6 +111,7 @@ class Texts {
 }
 
 const noBytes = Buffer.alloc(0);
+const commitTimeAt = 36; // in the head of an event; that of a server of 0.11 ends there
 const dueSize = 12; // bytes of an event's index in its page, and of its due time
 
 /**
@@ -128,6 +130,7 @@ export function eventsOf(page: Reply, copies = false): Undecoded[] {
     const payload = metadata + view.getUint32(head + 24, true);
     end = payload + view.getUint32(head + 28, true);
     const tagCount = view.getUint16(head + 34, true);
+    const commitTime = head_size > commitTimeAt ? uint64(head + commitTimeAt) : 0;
     const id = texts.uuid();
     events.push({
       id,
@@ -138,6 +141,7 @@ export function eventsOf(page: Reply, copies = false): Undecoded[] {
       sequence: uint64(head),
       version: uint64(head + 8),
       time: new Date(uint64(head + 16)),
+      commitTime: commitTime > 0 ? new Date(commitTime) : undefined,
       due: undefined,
       partition: view.getUint16(head + 32, true),
       rawMetadata: payload > metadata ? bytes(metadata, payload) : noBytes,

@@ -147,6 +147,7 @@ export class Projector {
 /** A copy that a handler may change, since a retry needs the event as it is stored. */
 function forHandler(e: Undecoded): Event {
   const rawMetadata = e.rawMetadata.length > 0 ? Buffer.from(e.rawMetadata) : e.rawMetadata;
-  const [time, due] = [new Date(e.time), e.due && new Date(e.due)];
-  return lazy({ ...e, time, due, payload: Buffer.from(e.payload), rawMetadata, tags: e.tags?.slice() }, e.position);
+  const [time, commitTime, due] = [new Date(e.time), e.commitTime && new Date(e.commitTime), e.due && new Date(e.due)];
+  const tags = e.tags?.slice();
+  return lazy({ ...e, time, commitTime, due, payload: Buffer.from(e.payload), rawMetadata, tags }, e.position);
 }

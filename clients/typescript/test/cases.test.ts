@@ -66,7 +66,14 @@ type Step = {
   trace?: TraceContext;
   repeated?: boolean;
   refuses?: boolean;
-  aggregate?: { revision?: string; every?: number; allow_deleted?: boolean; trust_snapshots?: boolean; at?: number };
+  aggregate?: {
+    revision?: string;
+    every?: number;
+    allow_deleted?: boolean;
+    trust_snapshots?: boolean;
+    at?: number;
+    at_time?: number | string;
+  };
   group?: string;
   ids_of?: string;
   after_ms?: number;
@@ -113,6 +120,7 @@ function same(e: Event, want: Partial<Fields>): void {
   const got = { ...e, time: e.time.getTime(), due: e.due?.getTime() ?? null, metadata: e.rawMetadata } as Record<string, unknown>;
   for (const [field, value] of Object.entries(want)) {
     if (field === 'payload' || field === 'metadata') assert.deepEqual(got[field], raw(value as Text));
+    else if (field === 'committed') assert.ok(Math.abs(Number(e.commitTime) - Date.now()) < 3_600_000);
     else if (field === 'tags') assert.deepEqual(e.tags ?? [], want.tags!.map((tag) => raw(tag).toString()));
     else if (field === 'data') assert.deepEqual(got[field], valueOf(Buffer.from(value as string)));
     else if (field === 'stream' || field === 'name') assert.equal(got[field], raw(value as Text).toString());
@@ -129,7 +137,8 @@ function cacheOf({ caches, folded }: Run, name: string): Cache<number> {
   return caches.get(name)!;
 }
 
-function aggregateOf({ revision, every, allow_deleted, trust_snapshots, at }: NonNullable<Step['aggregate']>): Aggregate<number> {
+function aggregateOf(shared: Run, given: NonNullable<Step['aggregate']>): Aggregate<number> {
+  const { revision, every, allow_deleted, trust_snapshots, at, at_time } = given;
   const aggregate = new Aggregate({
     initial: 0,
     evolve: (count) => count + 1,
@@ -137,6 +146,7 @@ function aggregateOf({ revision, every, allow_deleted, trust_snapshots, at }: No
     allowDeleted: allow_deleted,
     trustSnapshots: trust_snapshots,
   });
+  if (at_time) return aggregate.at(new Date(typeof at_time === 'string' ? Number(shared.kept.get(at_time)) : at_time));
   return at === undefined ? aggregate : aggregate.at(at);
 }
 
@@ -179,8 +189,13 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
       return step.gives === undefined ? undefined : view.id;
     }
     case 'load': {
-      const { state, version } = await db.load(stream!, aggregateOf(step.aggregate!), keyed);
+      const { state, version } = await db.load(stream!, aggregateOf(shared, step.aggregate!), keyed);
       return { state, version: version ?? null };
+    }
+    case 'commit_time': {
+      const time = (await list(db.read(stream!, undefined, { backwards: true, limit: 1 })))[0]!.commitTime!.getTime();
+      while (Date.now() < time + 2) await db.version(stream!);
+      return void kept.set(step.keep, String(time));
     }
     case 'commit': {
       if (shared.view) return versionsOf(step, await viewOf(shared, step)!.commit(step.events!.map(added)));
@@ -235,8 +250,9 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
         return decisionOf(step, count);
       };
       const target = viewOf(shared, step) ?? (db as unknown as Once); // the two have the same decisions
-      const deciding = step.aggregate
-        ? target.decideStream(stream!, decider, { ...keyed, strict: step.strict, aggregate: aggregateOf(step.aggregate) })
+      const aggregate = step.aggregate && aggregateOf(shared, step.aggregate);
+      const deciding = aggregate
+        ? target.decideStream(stream!, decider, { ...keyed, strict: step.strict, aggregate })
         : target.decideStream(stream!, (history) => decider(history.length), { ...keyed, ...how });
       return { seen, versions: versionsOf(step, await deciding.finally(() => other.close())) };
     }

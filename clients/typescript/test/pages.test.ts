@@ -124,14 +124,22 @@ test('a key in braces is a name', async (t) => {
 
 // A later release may add numbers to a head.
 test('heads may grow', () => {
-  const heads = Buffer.alloc(2 * 41);
+  const heads = Buffer.alloc(2 * 49);
   for (const n of [0, 1]) {
-    heads.writeBigUInt64LE(2n ** 40n + BigInt(n), 41 * n);
-    heads.writeUInt32LE(1, 41 * n + 28);
+    heads.writeBigUInt64LE(2n ** 40n + BigInt(n), 49 * n);
+    heads.writeUInt32LE(1, 49 * n + 28);
   }
   const [texts, none] = [Buffer.from(`${key}\0${key}\0\0s\0N\0`.repeat(2)), Buffer.alloc(0)];
-  const events = eventsOf({ has_more: false, position: none, data: Buffer.from('12'), head_size: 41, heads, texts, tags: none });
+  const data = Buffer.from('12');
+  const events = eventsOf({ has_more: false, position: none, data, head_size: 49, heads, texts, tags: none });
   assert.deepEqual(events.map((e) => [e.sequence, e.payload.toString(), e.name]), [[2 ** 40, '1', 'N'], [2 ** 40 + 1, '2', 'N']]);
+});
+
+test('the shorter heads of a server of 0.11 have no commit time', () => {
+  const [texts, none] = [Buffer.from(`${key}\0${key}\0\0s\0N\0`.repeat(2)), Buffer.alloc(0)];
+  const heads = Buffer.alloc(2 * 36).fill(1, 36, 37); // the sequence of the second event
+  const events = eventsOf({ has_more: false, position: none, data: none, head_size: 36, heads, texts, tags: none });
+  assert.deepEqual(events.map((e) => e.commitTime), [undefined, undefined]);
 });
 
 test('the README rebuilds a read model', async (t) => {
