@@ -100,6 +100,13 @@ export class RunCheckpoint {
     return won;
   }
 
+  /** The statement with which an operator does what `swap` does without any work. */
+  statement(from: string, to: string): string {
+    if (from) return this.#replace(from, to);
+    return `${this.#insert(to)} ON CONFLICT (name) DO UPDATE SET position = excluded.position ` +
+      `WHERE ${plainTable}.position = ''`;
+  }
+
   /** Waits for the transaction of another instance. Only `load` tells what has come of it. */
   async awaitLock(at: string): Promise<void> {
     if (at) await this.swap(at, at, function* () {}).catch(() => {});

@@ -8,6 +8,7 @@ import { checkOptions } from './options.js';
 import { poolRemedy } from './pool-watch.js';
 import { Runner } from './runner.js';
 import { canonical, keyOf } from './selection.js';
+import { skip } from './skip.js';
 import { clearTimeout, setTimeout } from './timers.js';
 
 const longestPoll = 200;
@@ -97,6 +98,16 @@ export class ReadModel {
       }, limit);
       poll().finally(() => clearTimeout(timer)).then(resolve, reject);
     });
+  }
+
+  /**
+   * Moves the checkpoint of a stuck model past the transaction that has an event, so the tables lack that whole
+   * transaction. Running instances go on within seconds. A rebuild meets the event again, so still correct the handler.
+   * It throws INVALIDARG, and changes nothing, unless the model stands directly before that transaction. It also
+   * refuses a transaction with the notice of `forget`.
+   */
+  skip(eventId: string): Promise<void> {
+    return skip(this.#model, eventId);
   }
 
   /** The milliseconds since the `time` of the first missing event, or 0. It works while no instance runs. */

@@ -10,6 +10,7 @@ import { described, type Undecoded } from './event.js';
 import { FailureLog, textOf } from './failure-log.js';
 import type { ModelState } from './model-state.js';
 import { digestOf, splitCheckpoint } from './position.js';
+import { maySkip } from './skip.js';
 
 const block = 1000; // less than a standby waits, since a read that skips events moves the checkpoint only then
 const [lookEvery, looksMax] = [500, 3]; // a standby takes over once the checkpoint has stood still for so many looks
@@ -94,7 +95,7 @@ export class Runner {
 
   /** Returns false if the checkpoint was elsewhere. It halves a batch that fails, down to one transaction. */
   async #commit(events: Undecoded[], position: string): Promise<boolean> {
-    const { checkpoint, filterCheck, projector } = this.#model;
+    const { filterCheck, projector } = this.#model;
     const [at, to] = [this.#at.stored, filterCheck.after(this.#at, events, position)];
     const progress: { last?: Undecoded } = {};
     const { writes } = this.#checkpoint;
@@ -117,11 +118,20 @@ export class Runner {
       if (!progress.last) throw e;
       const cut = startOfTransaction(events, events.length >> 1) || startOfTransaction(events, events.length - 1);
       if (cut > 0) return (await this.#commit(events.slice(0, cut), events[cut - 1]!.position)) && this.#commit(events.slice(cut), position);
-      const where = `the read model ${checkpoint.name} can't apply the transaction of ${described(progress.last)}`;
-      const remedy = 'Correct this reader and deploy it. Only as a last resort, correct the event by replacing it: ' +
-        'see "Correct a wrong event" in docs/guides/changes.md';
-      throw Object.assign(new SierraError(`STUCK ${where}: ${summaryOf(e)}. ${remedy}`), { cause: e });
+      throw Object.assign(new SierraError(this.#stuckText(events, progress.last, e)), { cause: e });
     }
+  }
+
+  #stuckText(transaction: Undecoded[], failed: Undecoded, error: unknown): string {
+    const { checkpoint, filterCheck } = this.#model;
+    const text = `STUCK the read model ${checkpoint.name} can't apply the transaction of ${described(failed)}: ` +
+      `${summaryOf(error)}. Correct this reader and deploy it. Only as a last resort, correct the event by replacing ` +
+      'it: see "Correct a wrong event" in docs/guides/changes.md';
+    if (!maySkip(transaction)) return text;
+    // The position of the page would change with other appends, and the log would then have a line for each try.
+    const to = filterCheck.after(this.#at, transaction, transaction.at(-1)!.position);
+    return `${text}. To go on without this transaction, which a rebuild meets again, call skip, or run: ` +
+      this.#checkpoint.statement(this.#at.stored, to.stored);
   }
 
   /** Reports a first batch that is wrong for tables with older rows. */

@@ -101,6 +101,7 @@ const requests = {
   run: (r) => models.get(r.model).start().done(),
   catch_up: (r) => models.get(r.model).catchUp(),
   wait: (r) => models.get(r.model).wait({ milliseconds: r.millis }, { stream: r.stream, partitionKey: r.key }),
+  skip: (r) => models.get(r.model).skip(r.id),
   lag: async (r) => (await models.get(r.model).lag()) / 1000,
   forget: (r) => db.forget(r.stream, { partitionKey: r.key }),
   forget_all: (r) => db.forgetAll(r.streams),
