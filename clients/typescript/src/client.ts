@@ -16,7 +16,7 @@ import {
   consumersOf, create, groupsOf, parkedOf, pause, pendingOf, positionOf, stateOf, unpark, update,
 } from './groups.js';
 import { streamPage } from './history.js';
-import { forgetStreams, type ForgetOptions } from './forget-stream.js';
+import { eraseStreams, forgetStreams, isForgotten, type ForgetOptions } from './forget-stream.js';
 import type {
   Dealt, Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, Pause, PendingEvent,
 } from './groups.js';
@@ -413,10 +413,27 @@ export class SierraDB<E extends Events = Events> {
 
   /**
    * Appends the notice `FORGOTTEN` for read models, erases the stream's earlier events and its snapshots, and waits until they
-   * have left all nodes and the archive. Repeat a call that has not succeeded.
+   * have left all nodes and the archive. Repeat a call that has not succeeded. A worker uses `beginForget`.
    */
   forget(stream: string, options: ForgetOptions = {}): Promise<forget.Deletion> {
     return forgetStreams(this.#shared, [stream], options);
+  }
+
+  /**
+   * `forget` without the wait, which lasts for as long as any node is down. No reader gets the events once it has
+   * returned, but they are in the files until `isForgotten` is true for the position that it returns.
+   */
+  async beginForget(stream: string, options: Keyed = {}): Promise<string> {
+    checkOptions('beginForget', options, ['partitionKey']);
+    return eraseStreams(this.#shared, [{ stream, partitionKey: options.partitionKey }]);
+  }
+
+  /**
+   * Whether the erasure of `beginForget` has left all nodes and the archive. It also starts what remains to be done,
+   * and does not wait, so repeat it until it is true.
+   */
+  isForgotten(position: string): Promise<boolean> {
+    return isForgotten(this.#shared, position);
   }
 
   /**

@@ -295,6 +295,11 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
     }
     case 'forget':
       return (await db.forget(stream!, keyed)).done;
+    case 'begin_forget':
+      return void kept.set(step.keep, await db.beginForget(stream!, keyed));
+    case 'await_forgotten':
+      while (!(await db.isForgotten(positionOf(shared, step.after)))) await sleep(10);
+      return undefined;
     case 'deleted':
       return (await db.deleted(positionOf(shared, step.after))).done;
     case 'purge_erased': {
