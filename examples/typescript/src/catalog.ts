@@ -2,12 +2,11 @@
 import { eq, sql } from 'drizzle-orm';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { integer, pgTable, text } from 'drizzle-orm/pg-core';
-import { CHECKPOINT_TABLE_SQL, Forgotten, ignore, on, projection, type ReadModel, type SierraDB } from 'sierradb';
+import { Forgotten, ignore, on, projection, type ReadModel, type SierraDB } from 'sierradb';
 import { CourseOpened, CourseResized, CustomerRegistered, customersKey, idOf, prefixes, SeatPaid, SeatReleased, SeatReserved } from './events.js';
 import type { Storage } from './storage.js';
 
 export const migrations = [
-  CHECKPOINT_TABLE_SQL,
   'CREATE TABLE IF NOT EXISTS courses (id text PRIMARY KEY, title text, seats integer, cents integer, taken integer)',
   'CREATE TABLE IF NOT EXISTS customers (id text PRIMARY KEY, name text, email text)',
 ];

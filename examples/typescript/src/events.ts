@@ -34,3 +34,4 @@ export const SeatReleased = eventType('SeatReleased', seat);
 // A contact is personal data, so only the stream of its customer has it.
 export const CustomerRegistered = eventType('CustomerRegistered', contact);
 export const CustomerLeft = eventType('CustomerLeft', z.object({}));
+export const CustomerErased = eventType('CustomerErased', z.object({ position: z.string() }));
