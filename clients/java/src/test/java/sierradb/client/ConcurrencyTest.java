@@ -25,6 +25,7 @@ class ConcurrencyTest extends WithServer {
     private static final int SEEDS = 8;
     private static final int JOBS = 120;
     private static final int CRASH_STATUS = 9;
+    private static final int NOT_ALONE_STATUS = 8;
 
     private final SierraDB db = client();
 
@@ -134,7 +135,7 @@ class ConcurrencyTest extends WithServer {
         return db.group(name).create(GroupSettings.defaults().prefix(prefix).tries(tries), Position.START);
     }
 
-    /** A process whose handlers are all running at its first crash. */
+    /** A process whose handlers are all running at its first crash. After that, each job must run alone. */
     static final class Crashing {
         private Crashing() {
         }
@@ -146,6 +147,10 @@ class ConcurrencyTest extends WithServer {
                     if (job.tries() == 1) {
                         firstTries.countDown();
                         firstTries.await();
+                    }
+                    if (job.tries() > 1
+                            && db.group("crash").pending().filter(p -> p.state().equals("leased")).count() > 1) {
+                        Runtime.getRuntime().halt(NOT_ALONE_STATUS);
                     }
                     if (job.tries() == 1 || job.event().name().equals("Crashes")) {
                         Runtime.getRuntime().halt(CRASH_STATUS);
