@@ -37,7 +37,7 @@ func (c *Client) find(ctx context.Context, key string, q Query, from uint64, mus
 	for more := true; more; {
 		var p Page
 		p, found.NextSequence, err = c.filteredPage(ctx, partition, filter, found.NextSequence, pageDefault, mustBeComplete)
-		if err != nil {
+		if err := cmp.Or(err, p.checkComplete(allowInCall)); err != nil {
 			return Found{}, err
 		}
 		found.Events, more = append(found.Events, p.Events...), p.More

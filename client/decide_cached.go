@@ -11,7 +11,8 @@ import (
 
 // A Cache holds the state that the events of one query lead to, so that [DecideCached] reads only new events. It starts
 // again from its initial state if its last event is no longer stored, as after a restore, or if it is used with another
-// key or query. It does not notice that earlier events were deleted.
+// key or query. It does not notice that earlier events were deleted. Once it has passed over a trimmed event, it also
+// starts again in each call that does not allow that.
 //
 // A Cache is safe for concurrent use: calls that use the same cache take turns. So a function that is passed to such a
 // call must not use the cache.
@@ -27,7 +28,17 @@ type Cache[S any] struct {
 type checkpoint struct {
 	sequence uint64
 	id       string
-	scope    string // a digest of the key and the query
+	scope    string // one of the cacheScopes
+}
+
+// cacheScopes are two digests of a key and a query: for a state that has all events, and for one that has passed over a
+// trimmed event. clients/cases/README.md specifies them.
+type cacheScopes struct{ whole, trimmed string }
+
+func cacheScopesOf(key string, filter []string) cacheScopes {
+	text := key + "\x00" + strings.Join(filter, "\x00")
+	whole, trimmed := sha256.Sum256([]byte(text)), sha256.Sum256([]byte(text+"\x00TRIMMED"))
+	return cacheScopes{fmt.Sprintf("%x", whole[:8]), fmt.Sprintf("%x", trimmed[:8])}
 }
 
 // checkpointText is the form that the clients of all languages share.
@@ -87,19 +98,25 @@ func DecideCached[S any](
 	case <-ctx.Done():
 		return nil, "", ctx.Err()
 	}
-	digest := sha256.Sum256([]byte(key + "\x00" + strings.Join(filter, "\x00")))
 	read := func(from uint64) (Page, uint64, error) {
-		return c.filteredPage(ctx, partition, filter, from, pageDefault, !c.allowsDeleted)
+		page, next, err := c.filteredPage(ctx, partition, filter, from, pageDefault, true)
+		if err == nil && !c.allowsDeleted {
+			err = page.checkComplete(allowInCall)
+		}
+		return page, next, err
 	}
-	search := func() (basis[S], error) { return cache.update(fmt.Sprintf("%x", digest[:8]), read) }
+	search := func() (basis[S], error) { return cache.update(cacheScopesOf(key, filter), c.allowsDeleted, read) }
 	return decideOn(ctx, c, key, q, search, decide)
 }
 
 // update adds the new events to the state. It begins to read at the last event that the state has, and so finds out
 // whether that event is still stored: a restore gives its sequence to another event.
-func (c *Cache[S]) update(scope string, read func(from uint64) (Page, uint64, error)) (basis[S], error) {
+func (c *Cache[S]) update(
+	scopes cacheScopes, allowsDeleted bool, read func(from uint64) (Page, uint64, error),
+) (basis[S], error) {
 	page, next := Page{More: true}, uint64(0)
-	isValid := c.last.scope == scope
+	scope := c.last.scope
+	isValid := scope == scopes.whole || scope == scopes.trimmed && allowsDeleted
 	var err error
 	if isValid {
 		page, next, err = read(c.last.sequence)
@@ -113,9 +130,13 @@ func (c *Cache[S]) update(scope string, read func(from uint64) (Page, uint64, er
 	} else {
 		c.last = checkpoint{}
 		c.state = c.initial()
+		scope = scopes.whole
 		page, next = Page{More: true}, 0
 	}
 	for {
+		if page.trimmed != "" {
+			scope = scopes.trimmed
+		}
 		if err := c.fold(page.Events, scope); err != nil {
 			return basis[S]{}, err
 		}

@@ -37,13 +37,13 @@ func (c *Client) ScanMatching(ctx context.Context, p Partition, q Query, o ScanO
 }
 
 // filteredPage reads a page of a partition from a sequence on. next is where the following page begins. If
-// mustBeComplete is set, a page that passes over a trimmed event is an error.
+// reportsTrims is set, the page says whether it has passed over a trimmed event.
 func (c *Client) filteredPage(
-	ctx context.Context, p Partition, filter []string, from uint64, count int, mustBeComplete bool,
+	ctx context.Context, p Partition, filter []string, from uint64, count int, reportsTrims bool,
 ) (_ Page, next uint64, _ error) {
 	cmd := newCommand("EPREAD", p.selector(), "FROM").number(from).words(filter)
 	cmd.word("COUNT").number(uint64(count)).word("PACKED")
-	if mustBeComplete {
+	if reportsTrims {
 		cmd.newWord(withTrimmedWord)
 	}
 	var direct struct { // the connection fills it, perhaps after ctx has ended
@@ -60,10 +60,10 @@ func (c *Client) filteredPage(
 		return Page{}, 0, err
 	}
 	if v.Kind == 0 {
-		return direct.page, direct.next, direct.page.checkComplete(allowInCall)
+		return direct.page, direct.next, nil
 	}
 	page, err := pageFrom(v)
-	return page, sequenceAfter(v, page, from), cmp.Or(err, page.checkComplete(allowInCall))
+	return page, sequenceAfter(v, page, from), err
 }
 
 // sequenceAfter returns where a read goes on after the page of a reply. That page has begun at the sequence from.

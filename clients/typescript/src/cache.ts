@@ -5,12 +5,15 @@ import { checkCallback } from './options.js';
 import { evolved, watchInitialState } from './state.js';
 
 /** Some matching events, the sequence after them, and whether there may be more. */
-export type MatchingPage<E extends Events> = { events: Event<E>[]; next: number; more: boolean };
+export type MatchingPage<E extends Events> = { events: Event<E>[]; next: number; more: boolean; hasPassedTrim: boolean };
 
 /** What a search has found for a decision. `last` is the sequence of the last matching event, or -1. */
 export type Basis<Input> = { input: Input; last: number; next: number };
 
-/** Names the last event in a state. `scope` is a digest of the key and the query. */
+/** Digests of a key and a query: for a state that has all events, and for one that has passed over a trimmed event. */
+type Scopes = { whole: string; trimmed: string };
+
+/** Names the last event in a state, and one of its `Scopes`. */
 type Checkpoint = { sequence: number; id: string; scope: string };
 
 const checkpointText = /^(\d{1,15}):([-0-9a-f]{36}):([0-9a-f]{16})$/; // the same in the clients of all languages
@@ -23,8 +26,8 @@ export const watchInitial = Symbol.for('sierradb.watchInitial');
 /**
  * Holds the state that the events of one query lead to, so that `decide` reads only new events. The cache starts again if
  * its last event is no longer stored, as after a restore, or if it is used with another key or query. It does not notice
- * that events which it already has were deleted. Decisions that use one cache take turns. For one stream,
- * use an `Aggregate`.
+ * that events which it already has were deleted. Once it has passed over a trimmed event, it also starts again in each call
+ * that does not allow that. Decisions that use one cache take turns. For one stream, use an `Aggregate`.
  */
 export class Cache<State, E extends Events = Events> {
   readonly #initial: () => State;
@@ -68,8 +71,11 @@ export class Cache<State, E extends Events = Events> {
    * Adds the new events to the state. The read begins at the last event that the state has, and so shows whether that event
    * is still stored: a restore gives its sequence to another event.
    */
-  async [update](scope: string, read: (start: number) => Promise<MatchingPage<E>>): Promise<Basis<State>> {
-    let held = this.#held?.last.scope === scope ? this.#held : undefined;
+  async [update](
+    scopes: Scopes, allowDeleted: boolean, read: (start: number) => Promise<MatchingPage<E>>,
+  ): Promise<Basis<State>> {
+    const heldScope = this.#held?.last.scope;
+    let held = heldScope === scopes.whole || (heldScope === scopes.trimmed && allowDeleted) ? this.#held : undefined;
     let page = await read(held?.last.sequence ?? 0);
     if (held) {
       const first = page.events.shift();
@@ -79,7 +85,9 @@ export class Cache<State, E extends Events = Events> {
       }
     }
     let state = held ? held.state : this.#initial();
+    let scope = held ? held.last.scope : scopes.whole;
     for (;;) {
+      if (page.hasPassedTrim) scope = scopes.trimmed;
       this.#held = undefined; // if evolve fails, it may have changed a part of the state
       for (const e of page.events) {
         state = evolved(this.#evolve, state, e);

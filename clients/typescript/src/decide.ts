@@ -69,17 +69,19 @@ function searchOf(connection: Connection, key: string, query: Query, options: St
   return only.length > 0 ? only : ['PREFIX', ''];
 }
 
+/** A cache sets `reportsTrims` even if it allows deleted events. */
 async function readPage<E extends Events>(
-  connection: Connection, key: string, only: Word[], start: number, allowDeleted: boolean,
+  connection: Connection, key: string, only: Word[], start: number, allowDeleted: boolean, reportsTrims = !allowDeleted,
 ): Promise<MatchingPage<E>> {
   const words = ['EPREAD', key, 'FROM', start, ...only, 'COUNT', page, 'PACKED'];
-  const reply = await connection.ask<Reply>(allowDeleted ? words : [...words, 'WITHTRIMMED']);
-  if (reply.trimmed) {
+  const reply = await connection.ask<Reply>(reportsTrims ? [...words, 'WITHTRIMMED'] : words);
+  if (reply.trimmed && !allowDeleted) {
     const what = `events of the stream "${reply.trimmed.toString()}" are trimmed`;
     throw new IncompleteHistory(what, 'pass { allowDeleted: true }, or leave that stream out of the prefixes');
   }
   const events = eventsOf(reply, true).map((e) => decoded<E>(e));
-  return { events, next: reply.next_sequence ?? (events.at(-1)?.sequence ?? start - 1) + 1, more: reply.has_more };
+  const next = reply.next_sequence ?? (events.at(-1)?.sequence ?? start - 1) + 1;
+  return { events, next, more: reply.has_more, hasPassedTrim: Boolean(reply.trimmed) };
 }
 
 async function findBackward<E extends Events>(
@@ -134,9 +136,10 @@ export async function decide<E extends Events, Input>(
   if (last !== undefined) throw new TypeError('give last or cache, not both: a cache gets all matching events');
   checkScope(key, 0);
   const only = searchOf(connection, key, query, { strict });
-  const scope = createHash('sha256').update([key, ...only].join('\0')).digest('hex').slice(0, 16);
-  const read = (start: number) => readPage<E>(connection, key, only, start, allowDeleted);
-  const search = () => cache[update](scope, read);
+  const digest = (...words: Word[]) => createHash('sha256').update(words.join('\0')).digest('hex').slice(0, 16);
+  const scopes = { whole: digest(key, ...only), trimmed: digest(key, ...only, 'TRIMMED') };
+  const read = (start: number) => readPage<E>(connection, key, only, start, allowDeleted, true);
+  const search = () => cache[update](scopes, allowDeleted, read);
   if (!writer.watchesStates) return cache[inTurn](() => decideOn(writer, key, query, decider, { strict }, search));
   return cache[inTurn](() => {
     const checkInitial = cache[watchInitial]();

@@ -16,7 +16,8 @@ _CHECKPOINT = re.compile(r"([0-9]{1,15}):([-0-9a-f]{36}):([0-9a-f]{16})")  # the
 
 
 class Checkpoint(NamedTuple):
-    """Names the last event in a state. `scope` is a digest of the key and the query."""
+    """Names the last event in a state. `scope` is a digest of the key, the query, and whether the state has passed
+    over a trimmed event."""
 
     sequence: int
     id: str
@@ -29,7 +30,8 @@ class Cache(Generic[State]):
     that it gets. For one stream, use an `Aggregate`.
 
     The cache starts again if its last event is no longer stored, as after a restore, or if it is used with another key
-    or query. It does not notice that earlier events were deleted. Decisions that use one cache take turns."""
+    or query. It does not notice that earlier events were deleted. Once it has passed over a trimmed event, it also
+    starts again in each call that does not allow that. Decisions that use one cache take turns."""
 
     def __init__(self, state: State | type[State], evolve: Callable[[State, Event], State]) -> None:
         refuse_deferred("evolve", evolve)

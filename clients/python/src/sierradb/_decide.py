@@ -14,7 +14,7 @@ from ._cache import Cache, Checkpoint
 from ._callbacks import refuse_unfinished
 from ._core import PAGE, Asked, Asking, Commands, Effects, Give, Steps
 from ._events import Appended, Event, New, SierraError, event, listed
-from ._pages import events_of, refuse_trimmed, reporting_trims
+from ._pages import WITHTRIMMED, events_of, refuse_trimmed, reporting_trims
 from ._query import Query, checked_filter, filter_of, has_prefix_of, matches
 from ._state import CHANGED, SHARED, State, watch
 from ._strict import Strictness, is_strict
@@ -81,6 +81,15 @@ class _Scope(NamedTuple):
     key: str
     filter: list[str]  # only a filtered page has next_sequence, which lies behind trimmed events, too
     trims: list[str]  # the words by which a page reports them
+
+
+class _Page(NamedTuple):
+    """The next matching events, and the sequence after them."""
+
+    events: list[Event]
+    next_sequence: int
+    more: bool
+    has_passed_trim: bool
 
 
 class Basis(NamedTuple):
@@ -237,18 +246,20 @@ def _find(commands: Commands, scope: _Scope, start: int, last: int | None) -> As
     events: list[Event] = []
     more = True
     while more:
-        page, start, more = yield from _page(commands, scope, start)
+        page, start, more, _ = yield from _page(commands, scope, start, scope.trims)
         events += page
     return Found(events, start)
 
 
-def _page(commands: Commands, scope: _Scope, start: int) -> Asked:
-    """Gives the next matching events, the sequence after them, and whether there may be more."""
-    words = ["EPREAD", scope.key, "FROM", start, *scope.filter, "COUNT", PAGE, "PACKED", *scope.trims]
+def _page(commands: Commands, scope: _Scope, start: int, trims: list[str]) -> Asked:
+    """A cache asks for `trims` even if the scope allows deleted events."""
+    words = ["EPREAD", scope.key, "FROM", start, *scope.filter, "COUNT", PAGE, "PACKED", *trims]
     page = yield from commands.ask(words)
-    refuse_trimmed(page)
+    if scope.trims:
+        refuse_trimmed(page)
     events = events_of(page)
-    return events, page.get(b"next_sequence", events[-1].sequence + 1 if events else start), bool(page[b"has_more"])
+    end = page.get(b"next_sequence", events[-1].sequence + 1 if events else start)
+    return _Page(events, end, bool(page[b"has_more"]), b"trimmed" in page)
 
 
 def _find_backward(commands: Commands, scope: _Scope, start: int, last: int) -> Asked:
@@ -265,24 +276,30 @@ def _find_backward(commands: Commands, scope: _Scope, start: int, last: int) -> 
 def _update(commands: Commands, scope: _Scope, cache: Cache[Any]) -> Asked:
     """Adds the new events to a cache. The read begins at the last event that the state has, and so shows whether that
     event is still stored: a restore gives its sequence to another event."""
-    digest = hashlib.sha256("\0".join([scope.key, *scope.filter]).encode()).hexdigest()[:16]
+    whole, trimmed = _digest(scope.key, *scope.filter), _digest(scope.key, *scope.filter, "TRIMMED")
     state, last, changes = cache._content()
-    events: list[Event] = []
-    if last and last.scope == digest:
-        events, start, more = yield from _page(commands, scope, last.sequence)
-    if events and Checkpoint(events[0].sequence, events[0].id, digest) == last:
-        del events[0]
+    digest = last.scope if last else whole
+    page = None
+    if last and (digest == whole or (digest == trimmed and not scope.trims)):
+        page = yield from _page(commands, scope, last.sequence, [WITHTRIMMED])
+    if page and page.events and Checkpoint(page.events[0].sequence, page.events[0].id, digest) == last:
+        del page.events[0]
     else:
-        state, last = cache._initial(), None
-        events, start, more = yield from _page(commands, scope, 0)
+        state, last, digest = cache._initial(), None, whole
+        page = yield from _page(commands, scope, 0, [WITHTRIMMED])
     while True:
-        content = cache._fold(state, last, changes, events, digest)
+        digest = trimmed if page.has_passed_trim else digest
+        content = cache._fold(state, last, changes, page.events, digest)
         if content is None:
             return (yield from _update(commands, scope, cache))
         state, last, changes = content
-        if not more:
-            return Basis(state, last.sequence if last else -1, start)
-        events, start, more = yield from _page(commands, scope, start)
+        if not page.more:
+            return Basis(state, last.sequence if last else -1, page.next_sequence)
+        page = yield from _page(commands, scope, page.next_sequence, [WITHTRIMMED])
+
+
+def _digest(*words: str) -> str:
+    return hashlib.sha256("\0".join(words).encode()).hexdigest()[:16]
 
 
 def _append(

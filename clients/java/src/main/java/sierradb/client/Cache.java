@@ -5,6 +5,7 @@ import java.util.Objects;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BiConsumer;
 import java.util.function.BiFunction;
+import java.util.function.Consumer;
 import java.util.function.LongFunction;
 import java.util.function.Supplier;
 import java.util.regex.Matcher;
@@ -13,7 +14,8 @@ import java.util.regex.Pattern;
 /**
  * Holds the state that the events of one query lead to, so that {@link SierraDB#decideCached} reads only new events.
  * The cache starts again if its last event is no longer stored, as after a restore, or if it is used with another key
- * or query. It does not notice that earlier events were deleted. Threads that use one cache take turns.
+ * or query. It does not notice that earlier events were deleted. Once it has passed over a trimmed event, it also
+ * starts again in each call that does not allow that. Threads that use one cache take turns.
  *
  * @param <S> the type of the state
  */
@@ -27,7 +29,11 @@ public final class Cache<S> {
     private S state; // valid only if there is a last event
     private Checkpoint last;
 
-    /** Names the last event in a state. The scope is a digest of the key and the query. */
+    /** Digests of a key and a query: for a state that has all events, and for one that has passed over a trim. */
+    record Scopes(String whole, String trimmed) {
+    }
+
+    /** Names the last event in a state, and one of its {@link Scopes}. */
     private record Checkpoint(long sequence, String id, String scope) {
         static Checkpoint of(Event e, String scope) {
             return new Checkpoint(e.sequence(), e.id().toString(), scope);
@@ -92,21 +98,24 @@ public final class Cache<S> {
      * Adds the new events to the state. The read begins at the last event that the state has, and so shows whether that
      * event is still stored: a restore gives its sequence to another event.
      */
-    Decisions.Basis<S> update(String scope, LongFunction<Scan> scanFrom) {
-        Scan scan = null;
-        List<Event> page = List.of();
-        if (last != null && last.scope.equals(scope)) {
-            scan = scanFrom.apply(last.sequence);
-            page = scan.read();
+    Decisions.Basis<S> update(Scopes scopes, boolean allowsDeleted, LongFunction<Scan> scanFrom) {
+        if (last != null && (last.scope.equals(scopes.whole) || allowsDeleted && last.scope.equals(scopes.trimmed))) {
+            Scan scan = scanFrom.apply(last.sequence);
+            List<Event> page = scan.read();
+            if (!page.isEmpty() && Checkpoint.of(page.get(0), last.scope).equals(last)) {
+                return foldAll(page.subList(1, page.size()), scan, new Scopes(last.scope, scopes.trimmed));
+            }
         }
-        if (!page.isEmpty() && Checkpoint.of(page.get(0), scope).equals(last)) {
-            page.subList(1, page.size()).forEach(e -> fold(e, scope));
-        } else {
-            last = null;
-            state = initial.get();
-            scan = scanFrom.apply(0);
-        }
-        scan.stream().forEachOrdered(e -> fold(e, scope));
+        last = null;
+        state = initial.get();
+        return foldAll(List.of(), scanFrom.apply(0), scopes);
+    }
+
+    /** Takes the events that a scan has already read, and the scopes for before and after its first trim. */
+    private Decisions.Basis<S> foldAll(List<Event> read, Scan scan, Scopes scopes) {
+        Consumer<Event> add = e -> fold(e, scan.hasPassedTrim() ? scopes.trimmed : scopes.whole);
+        read.forEach(add);
+        scan.stream().forEachOrdered(add);
         return new Decisions.Basis<>(state, last == null ? -1 : last.sequence, scan.next());
     }
 

@@ -119,9 +119,10 @@ final class Decisions {
 
     <S> Optional<Commit> decideCached(Cache<S> cache, Function<S, List<NewEvent>> decider) {
         Query filter = filter();
-        String scope = digest(key + "\0" + String.join("\0", filter.words()));
-        Supplier<Basis<S>> search = () -> cache.update(scope,
-                from -> Scan.ofPartition(pool, key, Range.from(from), filter, refusesTrimmed));
+        String text = key + "\0" + String.join("\0", filter.words());
+        Cache.Scopes scopes = new Cache.Scopes(digest(text), digest(text + "\0TRIMMED"));
+        Supplier<Basis<S>> search = () -> cache.update(scopes, !refusesTrimmed,
+                from -> Scan.ofPartition(pool, key, Range.from(from), filter, true).allowingTrims(!refusesTrimmed));
         return cache.inTurn(() -> decideOn(search, decider));
     }
 

@@ -13,6 +13,8 @@ final class Scan extends Paged<Event> {
     private long next;
     private long wanted;
     private long pageSize;
+    private boolean allowsTrims;
+    private boolean hasPassedTrim;
 
     private Scan(Function<Command, Reply> node, Range range, ToLongFunction<Event> numberOf,
             Function<Object, Command> commandFrom) {
@@ -36,14 +38,24 @@ final class Scan extends Paged<Event> {
                 ? stream.command("ESCAN", from, "-") : stream.command("EREAD", "FROM", from).packed(false));
     }
 
-    static Scan ofPartition(Pool pool, String partition, Range range, Query query, boolean refusesTrimmed) {
+    static Scan ofPartition(Pool pool, String partition, Range range, Query query, boolean reportsTrims) {
         List<String> filter = query.words();
         if (range.isBackwards() && !filter.isEmpty()) {
             throw SierraException.invalid("a partition can't be read backwards with a query");
         }
         return new Scan(pool::call, range, Event::sequence, from -> range.isBackwards()
                 ? new Command("EPSCAN", partition, from, "-")
-                : new Command("EPREAD", partition, "FROM", from, filter).packed(false).withTrimmed(refusesTrimmed));
+                : new Command("EPREAD", partition, "FROM", from, filter).packed(false).withTrimmed(reportsTrims));
+    }
+
+    /** Says whether the scan goes on after a page that reports a trim. By default, it fails. */
+    Scan allowingTrims(boolean allows) {
+        allowsTrims = allows;
+        return this;
+    }
+
+    boolean hasPassedTrim() {
+        return hasPassedTrim;
     }
 
     /** Returns the first number that has not been read or skipped. */
@@ -59,7 +71,10 @@ final class Scan extends Paged<Event> {
             return List.of();
         }
         Reply page = node.apply(commandFrom.apply(next == Long.MAX_VALUE ? "+" : next).add("COUNT", count));
-        IncompleteHistoryException.checkPage(page, DecisionSettings.ALLOWING);
+        if (!allowsTrims) {
+            IncompleteHistoryException.checkPage(page, DecisionSettings.ALLOWING);
+        }
+        hasPassedTrim |= !page.get("trimmed").isNull();
         List<Event> events = Events.ofPage(page, false);
         if (!events.isEmpty()) {
             next = numberOf.applyAsLong(events.get(events.size() - 1)) + (range.isBackwards() ? -1 : 1);
