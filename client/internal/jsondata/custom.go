@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"strconv"
@@ -14,14 +13,11 @@ import (
 // No declaration tells which fields a type with its own methods for JSON reads. A stored field counts as read if the
 // type writes it back with the same value, or if its decoder fails or gives other data for another value.
 
-// otherValue fits no declared type: neither a scalar or a struct, nor a list of either.
-var otherValue = json.RawMessage(`[[],{}]`)
-
 var errPanic = errors.New("the decoder has panicked")
 
 // checkCustom finds the unknown fields and the generated defaults in a value of a type with its own methods for JSON.
 func (c *checker) checkCustom(t reflect.Type, text []byte) {
-	if bytes.IndexByte(text, '{') < 0 {
+	if !bytes.ContainsAny(text, "{[") {
 		return
 	}
 	first, err := readAs(t, text)
@@ -50,35 +46,8 @@ func (c *checker) checkCustom(t reflect.Type, text []byte) {
 	}
 	if written := treeOf(first.written); !comesBack(stored, written) {
 		if original, err = reread(); err == nil { // a decoder may keep the spelling and the order of the fields
-			c.findUnread(stored, written, isNoticed)
-		}
-	}
-}
-
-// findUnread changes one stored field at a time, and asks whether the decoder notices that.
-func (c *checker) findUnread(stored, written any, isNoticed func() bool) {
-	switch stored := stored.(type) {
-	case []any:
-		others, _ := written.([]any)
-		others = append(others, make([]any, len(stored))...)
-		for i, element := range stored {
-			c.findUnread(element, others[i], isNoticed)
-		}
-	case map[string]any:
-		others, _ := written.(map[string]any)
-		for _, name := range slices.Sorted(maps.Keys(stored)) {
-			value := stored[name]
-			if comesBack(value, others[name]) {
-				continue
-			}
-			stored[name] = otherValue
-			isRead := isNoticed()
-			stored[name] = value
-			if isRead {
-				c.findUnread(value, others[name], isNoticed)
-			} else {
-				c.noteUnknown([]byte(name))
-			}
+			p := prober{c, isNoticed, map[string][]bool{}}
+			p.findUnread(part{stored: stored, written: written, field: string(c.field), replace: func(v any) { stored = v }})
 		}
 	}
 }

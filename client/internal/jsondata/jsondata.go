@@ -123,11 +123,19 @@ func (s *shape) decode(payload []byte, unread []string, pointer reflect.Value) (
 		return quick.unknown, quick.varying
 	}
 	pointer.Elem().SetZero()
-	if err := unmarshal(payload, pointer.Interface()); err != nil {
+	err := unmarshal(payload, pointer.Interface())
+	var refused []string
+	if refusedField(err) != "" {
+		payload, refused = withoutRefused(pointer.Type().Elem(), payload)
+		pointer.Elem().SetZero()
+		err = unmarshal(payload, pointer.Interface())
+	}
+	if err != nil {
 		return nil, err
 	}
 	found, err := s.check(payload, unread)
-	return found.unknown, err
+	refused = slices.DeleteFunc(refused, func(name string) bool { return IsUnread(name, unread) })
+	return append(refused, found.unknown...), err
 }
 
 func unmarshal(payload []byte, data any) error {
@@ -165,6 +173,7 @@ type checker struct {
 	scanner
 	findings
 	unread []string
+	field  []byte // the name of the last one that has begun
 }
 
 type findings struct {
@@ -242,6 +251,7 @@ func (c *checker) checkFields(fields []field) *MissingError {
 // nextField moves behind the name of a member, and returns the index of its field, or -1.
 func (c *checker) nextField(fields []field) int {
 	name := c.key()
+	c.field = name
 	i := indexOf(fields, name)
 	if i < 0 && c.peek() != 'n' {
 		c.noteUnknown(name)
