@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"regexp"
@@ -183,8 +184,8 @@ func unknownField(name string) string {
 // A typeOfEvent is the [EventType] that has made a new event.
 type typeOfEvent interface {
 	skippable() []string
-	// readsAlike reports whether two events are readable, and have the same data.
-	readsAlike(a, b Event) bool
+	// hasSameData reports whether a stored event has the data of a new one, perhaps in the form of another release.
+	hasSameData(stored, made Event) bool
 }
 
 func (t *EventType[T]) skippable() []string {
@@ -194,10 +195,22 @@ func (t *EventType[T]) skippable() []string {
 	return sortedSet(t.Skippable)
 }
 
-func (t *EventType[T]) readsAlike(a, b Event) bool {
-	data, err := t.Read(a)
-	other, otherErr := t.Read(b)
-	return err == nil && otherErr == nil && jsondata.Difference(data, other) == ""
+// hasSameData compares the JSON, because an Equal may leave out a part. Only the data tells whether an order counts.
+func (t *EventType[T]) hasSameData(stored, made Event) bool {
+	if jsondata.SchemaOf(stored.Metadata) == t.schema() && bytes.Equal(stored.Payload, made.Payload) {
+		return true
+	}
+	data, err := t.Read(stored)
+	if err != nil {
+		return false
+	}
+	codec, _ := t.codec() // Read has checked it
+	payload, err := t.encode(codec, data)
+	if err != nil || !jsondata.HasSameParts(payload, made.Payload) {
+		return false
+	}
+	other, err := t.Read(made)
+	return jsondata.IsSameJSON(payload, made.Payload) || err == nil && jsondata.Difference(data, other) == ""
 }
 
 func (t *EventType[T]) schema() int { return max(t.Schema, 1) }

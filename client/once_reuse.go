@@ -108,5 +108,5 @@ func (e *NewEvent) isStoredAs(stored Event) bool {
 	if e.of == nil {
 		return bytes.Equal(e.Payload, stored.Payload) && slices.Equal(e.Tags, stored.Tags)
 	}
-	return e.of.readsAlike(stored, Event{Name: e.Name, Metadata: e.Metadata, Payload: e.Payload})
+	return e.of.hasSameData(stored, Event{Name: e.Name, Metadata: e.Metadata, Payload: e.Payload})
 }

@@ -2,8 +2,10 @@ package client_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -153,6 +155,45 @@ func TestOnce_ARequestIsARepeatIfItsStoredEventsReadAsTheSameData(t *testing.T) 
 		{same, plain, plain},
 	} {
 		_, err := db.OnceForRequest(request).Commit(ctx, other...)
+		wantError(t, err, client.ErrIDConflict, "")
+	}
+}
+
+// A mailbox equals itself in any case of letters.
+type mailbox string
+
+func (m mailbox) MarshalText() ([]byte, error) { return []byte(m), nil }
+func (m mailbox) Equal(other mailbox) bool     { return strings.EqualFold(string(m), string(other)) }
+
+// A flagSet writes its elements in the order of their addition, which it does not compare.
+type flagSet struct{ added []string }
+
+func (s flagSet) MarshalJSON() ([]byte, error)     { return json.Marshal(s.added) }
+func (s *flagSet) UnmarshalJSON(text []byte) error { return json.Unmarshal(text, &s.added) }
+func (s flagSet) Equal(other flagSet) bool {
+	return slices.Equal(slices.Sorted(slices.Values(s.added)), slices.Sorted(slices.Values(other.added)))
+}
+
+func TestOnce_ARequestIsNoRepeatIfItsJSONDiffers(t *testing.T) {
+	type mail struct {
+		To    mailbox
+		Body  json.RawMessage
+		Flags flagSet
+	}
+	db, ctx, request := clienttest.New(t), within(t), uuid.New()
+	send := func(to mailbox, body string, flags ...string) (client.Outcome, error) {
+		e := client.EventType[mail]{Name: "Sent"}.New("s", mail{to, []byte(body), flagSet{flags}})
+		return db.OnceForRequest(request).Commit(ctx, e)
+	}
+	_, err := send("Ann", `{"a":[1,2],"b":3}`, "x", "y")
+	noError(t, err)
+	if outcome, err := send("Ann", `{"b":3,"a":[1,2]}`, "y", "x"); err != nil || !outcome.Repeated {
+		t.Errorf("the same data in another order gets %+v, %v", outcome, err)
+	}
+	for _, other := range [][2]string{
+		{"ann", `{"a":[1,2],"b":3}`}, {"Ann", `{"a":[1,2],"b":4}`}, {"Ann", `{"a":[2,1],"b":3}`},
+	} {
+		_, err = send(mailbox(other[0]), other[1], "x", "y")
 		wantError(t, err, client.ErrIDConflict, "")
 	}
 }

@@ -3,8 +3,10 @@ package jsondata
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 )
@@ -16,6 +18,32 @@ func Difference[T any](a, b T) string {
 		return "data" + path
 	}
 	return ""
+}
+
+// IsSameJSON reports whether two texts differ at most in their spelling, and in the order of fields.
+func IsSameJSON(a, b []byte) bool {
+	return bytes.Equal(a, b) || reflect.DeepEqual(treeOf(a), treeOf(b))
+}
+
+// HasSameParts is [IsSameJSON] without regard to the order of elements, which a set does not keep.
+func HasSameParts(a, b []byte) bool { return unorderedText(treeOf(a)) == unorderedText(treeOf(b)) }
+
+func unorderedText(tree any) string {
+	var parts []string
+	switch tree := tree.(type) {
+	case []any:
+		for _, element := range tree {
+			parts = append(parts, unorderedText(element))
+		}
+	case map[string]any:
+		for name, value := range tree {
+			parts = append(parts, strconv.Quote(name)+unorderedText(value))
+		}
+	default:
+		parts = []string{strconv.Quote(fmt.Sprint(tree))}
+	}
+	slices.Sort(parts)
+	return fmt.Sprintf("%T%v", tree, parts)
 }
 
 func differenceEitherWay(a, b reflect.Value) (path string, differs bool) {
@@ -60,8 +88,8 @@ func (c comparison) compareParts(a, b reflect.Value) (path string, differs bool)
 	case reflect.Struct:
 		return c.compareFields(a, b)
 	case reflect.Slice, reflect.Array:
-		if a.Type() == reflect.TypeFor[json.RawMessage]() { // JSON changes only its spelling, if it stores it at all
-			return "", a.Len() > 0 && b.Len() == 0
+		if a.Type() == reflect.TypeFor[json.RawMessage]() {
+			return "", a.Len() > 0 && (b.Len() == 0 || !IsSameJSON(a.Bytes(), b.Bytes()))
 		}
 		if a.Len() != b.Len() {
 			return "", true
