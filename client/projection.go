@@ -98,6 +98,8 @@ func (p *Projection[Tx]) items() []QueryItem {
 	return p.Query.Items
 }
 
+func (p *Projection[Tx]) handlesNotices() bool { return p.OnForgotten != nil || p.batchNotices }
+
 // selects reports whether a handler gets an event that has passed the filter.
 func (p *Projection[Tx]) selects(e *Event) bool {
 	if p.isExhaustive() && e.Name != ForgottenName && slices.Contains(p.cases.ignored, e.Name) {
@@ -105,7 +107,9 @@ func (p *Projection[Tx]) selects(e *Event) bool {
 	}
 	switch e.Name {
 	case ForgottenName:
-		return p.OnForgotten != nil || p.batchNotices
+		// An event with data is no notice, so a model without cases gets it like any other.
+		isOwnEvent := len(e.Payload) > 0 && p.Query.matches(NewEvent{Stream: e.Stream, Name: e.Name, Tags: e.Tags})
+		return p.handlesNotices() || p.cases == nil && isOwnEvent
 	case ErasedName, snapshotName, "Reset":
 		isOfSnapshots := func(id string) bool { return strings.HasPrefix(id, "snapshot-") }
 		wantsStream := !isOfSnapshots(e.Stream) || slices.ContainsFunc(p.Query.Prefixes, isOfSnapshots)
@@ -122,7 +126,7 @@ func (p *Projection[Tx]) apply(ctx context.Context, c *Client, handle any, event
 			err = newPanicError(v)
 		}
 	}()
-	hasData := func(e Event) bool { return e.Name == ForgottenName && len(e.Payload) > 0 && p.selects(&e) }
+	hasData := func(e Event) bool { return e.Name == ForgottenName && len(e.Payload) > 0 && p.handlesNotices() }
 	if i := slices.IndexFunc(events, hasData); i >= 0 && !c.isLenient {
 		return &events[i], c.suspect("an event named Forgotten has data, but would count as the notice of Forget; give " +
 			"your own events another name, and define the model with WithStrict(false) to pass this one")

@@ -368,3 +368,22 @@ func TestReadModel_TakesNoTrimForALossOnceAnotherInstanceHasPassedIt(t *testing.
 		t.wantRows(1)
 	})
 }
+
+func TestReadModel_IgnoreForgottenHidesOnlyNotices(t *testing.T) {
+	testModel(t, func(t *modelTest) {
+		for _, payload := range []string{"umbrella", ""} {
+			e := client.NewEvent{Stream: "a", Name: client.ForgottenName, Payload: []byte(payload)}
+			_, err := t.db.WithStrict(false).Append(t.Context(), e)
+			t.ok(err)
+		}
+		var seen []string
+		model := t.define(sqlProjection{Apply: func(_ context.Context, _ *sql.Tx, e client.Event) error {
+			seen = append(seen, string(e.Payload))
+			return nil
+		}})
+		t.ok(model.CatchUp(t.Context()))
+		if !slices.Equal(seen, []string{"umbrella"}) {
+			t.Errorf("the handler has got %q", seen)
+		}
+	})
+}
