@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"sierradb/client/internal/jsondata"
 )
 
 // The errors of codecs, handlers and their SQL may quote an event's data, and Forget reaches neither logs nor traces
@@ -121,14 +123,26 @@ func (c *Client) textForLog(err error) string {
 		}
 		return text
 	}
-	hidesText := func(part error) bool {
-		own, isOwnError := part.(*ownError)
-		return !isOwn(part) || isOwnError && own.cause != nil
-	}
-	if slices.ContainsFunc(partsOf(err), hidesText) {
+	switch parts := partsOf(err); {
+	case slices.ContainsFunc(parts, func(part error) bool { return !isOwn(part) }):
 		return textWithoutData(err) + " (Options.LogErrorTexts adds the texts of errors)"
+	case slices.ContainsFunc(parts, hidesCause):
+		return textWithoutData(err) + " (Options.LogErrorTexts adds the text of the cause)"
 	}
 	return textWithoutData(err)
+}
+
+// hidesCause reports whether an error of the client has a cause that says more than its own text.
+func hidesCause(err error) bool {
+	own, ok := err.(*ownError)
+	if !ok {
+		return false
+	}
+	switch own.cause.(type) {
+	case nil, *noCaseError, *jsondata.MissingError, *jsondata.VaryingError, *jsondata.ChangedError:
+		return false
+	}
+	return true
 }
 
 // A spanError is an error with the text that a span may have.

@@ -86,6 +86,27 @@ func TestWork_WritesNoTextOfAnErrorUnlessThatIsAskedFor(t *testing.T) {
 	}
 }
 
+func TestWork_LogsWhyAnEventIsUnreadableOnce(t *testing.T) {
+	f := func(name, payload, why string, hidesText bool) {
+		t.Helper()
+		var log strings.Builder
+		db, ctx := open(t, serve(t).addr, loggingTo(&log)), within(t)
+		defer db.Close()
+		noError(t, db.CreateGroup(ctx, client.Group{Name: "g", From: client.Beginning, Tries: 1}))
+		_, err := db.Append(ctx, client.NewEvent{Stream: "s", Name: name, Payload: []byte(payload)})
+		noError(t, err)
+		handle := func(context.Context, client.Job, client.Typed[payment]) error { return nil }
+		handler := client.NewHandler(client.On(paid, handle))
+		noError(t, db.Work(ctx, client.Worker{Group: "g", Handle: handler.Handle, UntilEnd: true}))
+		if strings.Count(log.String(), why) != 1 || strings.Contains(log.String(), "LogErrorTexts") != hidesText {
+			t.Errorf("the log for %s %s is\n%s", name, payload, &log)
+		}
+	}
+	f("Other", `{}`, "has no case", false)
+	f(paid.Name, `{}`, "is missing", false)
+	f(paid.Name, `{"Euros":"5"}`, "does not fit", true)
+}
+
 func TestReadModel_WritesNoTextOfAHandlersError(t *testing.T) {
 	testModel(t, func(t *modelTest) {
 		t.append("a", "Paid", 1)

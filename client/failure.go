@@ -85,8 +85,12 @@ func (w *working) giveBack(j *Job, why error) error {
 		return w.postpone(j, later)
 	}
 	reason := cutText(strings.ToValidUTF8(w.reasonOf(j, why), "\ufffd"), reasonMax)
-	w.c.log().Warn("an event has failed", "group", w.Group, "event", j.ID, "type", j.Name, "stream", j.Stream,
-		"version", j.Version, "tries", j.Tries, "failure", reason, "error", w.c.textForLog(why))
+	text := w.c.textForLog(why)
+	details := []any{"group", w.Group, "event", j.ID, "type", j.Name, "stream", j.Stream, "version", j.Version}
+	if !strings.Contains(text, reason) { // an operator looks for the reason in the log
+		details = append(details, "failure", reason)
+	}
+	w.c.log().Warn("an event has failed", append(details, "tries", j.Tries, "error", text)...)
 	if errors.Is(why, ErrPark) {
 		return w.fail(j, reason, "PARK")
 	}
