@@ -115,6 +115,11 @@ public final class Codec<T> {
         return new Codec<>(toJson, fromJson);
     }
 
+    /** Returns this codec for events, whose unknown fields are for the client to judge. */
+    Codec<T> forEvents() {
+        return new Codec<>(toJson, RefusedFields.hiddenFrom(fromJson));
+    }
+
     String encode(T value) {
         try {
             return toJson.apply(value);

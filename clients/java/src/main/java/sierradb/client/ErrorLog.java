@@ -77,7 +77,7 @@ record ErrorLog(boolean showsTexts) {
         return Stream.iterate(error, Objects::nonNull, ErrorLog::causeOf).limit(CAUSES_MAX);
     }
 
-    private static Throwable causeOf(Throwable e) {
+    static Throwable causeOf(Throwable e) {
         if (e instanceof UnreadableException unreadable) {
             return unreadable.codecError().orElse(null);
         }

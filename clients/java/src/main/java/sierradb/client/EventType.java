@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import com.google.errorprone.annotations.CheckReturnValue;
 import com.google.gson.JsonElement;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -93,7 +94,7 @@ public final class EventType<T> {
             throw new IllegalArgumentException("an event type can't have the name \"" + name + "\": choose another. "
                     + "For the notice of forget, use EventType.FORGOTTEN");
         }
-        return new EventType<>(name, Objects.requireNonNull(codec, "codec"));
+        return new EventType<>(name, Objects.requireNonNull(codec, "codec").forEvents());
     }
 
     /**
@@ -116,7 +117,7 @@ public final class EventType<T> {
         Objects.requireNonNull(convert, "convert");
         Objects.requireNonNull(codecOfSchema, "codecOfSchema");
         Map<Integer, Upcaster<?, T>> all = new HashMap<>(upcasters);
-        if (all.put(checked(number), new Upcaster<O, T>(codecOfSchema, convert)) != null) {
+        if (all.put(checked(number), new Upcaster<O, T>(codecOfSchema.forEvents(), convert)) != null) {
             throw new IllegalArgumentException(name + " has two upcasters for schema " + number + ": remove one");
         }
         return with(type -> type.upcasters = all);
@@ -232,11 +233,23 @@ public final class EventType<T> {
         return TypeMetadata.merge(givenMetadata, name, schema, skippable);
     }
 
-    /** Returns whether a stored event has the data of a new one, although another release may have written it. */
+    /**
+     * Returns whether a stored event has the data of a new one, although another release may have written it. The JSON
+     * has what an object hides. Only the data tells whether an order counts.
+     */
     boolean hasSameData(Event stored, NewEvent made) {
+        Event other = Event.builder(made).build();
+        if (TypeMetadata.schemaIn(stored.metadata()).orElse(0) == schema
+                && Arrays.equals(stored.payload(), other.payload())) {
+            return true;
+        }
         try {
-            return Difference.between(read(stored), read(Event.builder(made).build()), unstored).isEmpty();
-        } catch (UnreadableException e) {
+            T data = read(stored);
+            Optional<JsonElement> again = Json.parse(codec.encode(data).getBytes(UTF_8));
+            Optional<JsonElement> wanted = Json.parse(other.payload());
+            return again.map(Json::unorderedText).equals(wanted.map(Json::unorderedText))
+                    && (again.equals(wanted) || Difference.between(data, read(other), Set.of()).isEmpty());
+        } catch (UnreadableException | Codec.MisfitException e) {
             return false;
         }
     }

@@ -18,6 +18,7 @@ import java.util.HexFormat;
 import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 
 /** Reads JSON with Gson, which Jedis brings, and writes the strings whose bytes all clients share. */
 final class Json {
@@ -96,5 +97,16 @@ final class Json {
             }
         }
         return quoted.append('"').toString();
+    }
+
+    /** Returns a text that is the same for values which differ only in the order of their parts. */
+    static String unorderedText(JsonElement value) {
+        if (value.isJsonObject()) {
+            return value.getAsJsonObject().entrySet().stream()
+                    .map(field -> new JsonPrimitive(field.getKey()) + unorderedText(field.getValue())).sorted()
+                    .collect(Collectors.joining(",", "{", "}"));
+        }
+        return !value.isJsonArray() ? value.toString()
+                : value.getAsJsonArray().asList().stream().map(Json::unorderedText).sorted().toList().toString();
     }
 }

@@ -5,7 +5,9 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import com.google.gson.JsonArray;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
+import com.google.gson.JsonPrimitive;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -28,6 +30,7 @@ import java.util.stream.StreamSupport;
 final class StoredFields<T> {
     // Another key may be data, such as an address.
     private static final Pattern NAME = Pattern.compile("[A-Za-z_]\\w{0,63}");
+    private static final Pattern ZERO_FRACTION = Pattern.compile("\\.0+$");
 
     /** A text has a field that is not read, or gives another result each time. The message continues "the event". */
     static final class LossException extends IllegalArgumentException {
@@ -82,6 +85,11 @@ final class StoredFields<T> {
                 // If only some objects keep the field, they are of different types, and each must read it.
                 boolean isMixed = !partsBack.isEmpty() && partsBack.size() < parts.size();
                 (isMixed ? owners.stream().map(List::of) : Stream.of(owners)).forEach(some -> checkRead(field, some));
+                if (elementsIn(parts).count() > elementsIn(partsBack).count()) {
+                    parts.stream().filter(JsonElement::isJsonArray).map(JsonElement::getAsJsonArray)
+                            .max(Comparator.comparingInt(JsonArray::size))
+                            .ifPresent(longest -> checkEnds(field, longest.asList()));
+                }
             }
             if (!partsBack.isEmpty() || !mayPassOver.test(field)) {
                 compare(parts, partsBack);
@@ -96,10 +104,37 @@ final class StoredFields<T> {
             owners.get(i).add(field, values.get(i));
         }
         if (!isAnotherResult(without)) {
-            throw new LossException("has the field " + (NAME.matcher(field).matches() ? field : "?") + ", which its "
-                    + "type does not read: read the field, or add it to the type's option unread. A writer marks a new "
-                    + "field that changes no result as skippable");
+            throw notRead(field, "does not read");
         }
+    }
+
+    /**
+     * Refuses a list whose first or last element has no effect, but would have one at the other end. So it takes a
+     * maximum, and a set with an element twice.
+     */
+    private void checkEnds(String field, List<JsonElement> list) {
+        int last = list.size() - 1;
+        if (last > 0 && (isDropped(list, last, 0) || isDropped(list, 0, last))) {
+            throw notRead(field, "reads only in part");
+        }
+    }
+
+    private boolean isDropped(List<JsonElement> list, int end, int otherEnd) {
+        JsonElement element = list.set(end, list.get(otherEnd)); // a missing element may have a default
+        String replaced = stored.toString();
+        list.remove(end);
+        boolean counts = !element.isJsonNull() && !list.contains(element);
+        String without = stored.toString();
+        list.add(otherEnd, element);
+        String moved = stored.toString();
+        list.add(end, list.remove(otherEnd));
+        return counts && !isAnotherResult(without) && !isAnotherResult(replaced) && isAnotherResult(moved);
+    }
+
+    private static LossException notRead(String field, String how) {
+        return new LossException("has the field " + (NAME.matcher(field).matches() ? field : "?") + ", which its type "
+                + how + ": read the field, or add it to the type's option unread. A writer marks a new field that "
+                + "changes no result as skippable");
     }
 
     private boolean isAnotherResult(String json) {
@@ -128,9 +163,17 @@ final class StoredFields<T> {
     /** The fields of an object are compared by themselves, so all objects count as equal here. */
     private static boolean comeBack(List<JsonElement> values, List<JsonElement> back) {
         Map<String, Integer> missing = new HashMap<>();
-        elementsIn(values).forEach(value -> missing.merge(value.isJsonObject() ? "" : "" + value, 1, Integer::sum));
-        elementsIn(back).forEach(value -> missing.merge(value.isJsonObject() ? "" : "" + value, -1, Integer::sum));
+        elementsIn(values).forEach(value -> missing.merge(textOf(value), 1, Integer::sum));
+        elementsIn(back).forEach(value -> missing.merge(textOf(value), -1, Integer::sum));
         return back.size() >= values.size() && missing.values().stream().allMatch(count -> count <= 0);
+    }
+
+    /** Another language writes 0 where Java writes 0.0. */
+    private static String textOf(JsonElement value) {
+        if (value instanceof JsonPrimitive scalar && scalar.isNumber()) {
+            return ZERO_FRACTION.matcher(scalar.getAsString()).replaceFirst("");
+        }
+        return value.isJsonObject() ? "" : value.toString();
     }
 
     /** Returns the objects among some values and in their lists, by the fields in which they have a value. */
