@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from events import new
 from for_events import printed_replace_event
-from for_groups import follow_move, follow_replacement, replay_in_each_group
+from for_groups import follow_move, follow_pause, follow_run, follow_update, replay_in_each_group
 from for_models import rebuild_model
 from shop import ORDER
 from steps import Steps
@@ -22,7 +22,7 @@ class Restore:
     old_archive: str
     lost: list | None = None  # after a loss, the entries that are gone
     have_models_missed: bool = False  # after an undo
-    missed_jobs: set = field(default_factory=set)  # after an undo, by the kinds of groups
+    missed_jobs: set = field(default_factory=set)  # after an undo, by the names of groups
 
     @property
     def is_loss(self):
@@ -45,22 +45,24 @@ def delete_old_data(shop, old_dir, old_archive, *flags):
 
 def check_group(shop, group, restore):
     ledger = shop.ledger
-    listed = {g.name for g in shop.db.groups()}
-    present = [name for name in group.names if name in listed]
+    is_present = any(listed.name == group.name for listed in shop.db.groups())
+    is_paused = bool(group.paused_since)
     # An archive can lack the last progress of a stopped cluster.
     if restore.is_loss or shop.store.nodes > 1:
-        open_ids = group.open_ids(present[-1]) if present else [e.id for e in ledger.entries]
-        ledger.allow_repeats(group.kind, open_ids + group.replayed)  # no command lists a replay that is under way
-    if not present:
+        open_ids = group.open_ids() if is_present else [e.id for e in ledger.entries]
+        ledger.allow_repeats(group.name, open_ids + group.replayed)  # no command lists a replay that is under way
+    if not is_present:
         group.create(shop.db)
-    elif present[-1] != group.name:
-        follow_replacement(shop, group, present[-1], group.names)
-    for name in present[:-1]:
-        shop.db.drop_group(name)
+    if restore.is_loss and group.is_updated:
+        follow_update(shop, group)
     if restore.is_loss and group.moves:
         follow_move(shop, group, min(group.moves))
-    elif group.kind in restore.missed_jobs:
+    elif group.name in restore.missed_jobs:
         follow_move(shop, group, time.time())
+    if restore.is_loss and group.last_run:
+        follow_run(shop, group, *group.last_run)
+    if restore.is_loss or is_paused != bool(group.paused_since):  # the steps of a move resume the group
+        follow_pause(shop, group, "PAUSE" if is_paused else "RESUME")
 
 
 def corrections(ledger, name):
@@ -92,12 +94,13 @@ def after_any_restore(shop, restore):
     def check_models():
         # A stopped model would report WRONGPOS at its start, which is that of the comparison.
         for kind, model in list(shop.models.items()):
-            if model.has_seen_a_lost_event() if restore.is_loss else restore.have_models_missed:
+            has_missed = restore.have_models_missed and model.allows_deleted
+            if model.has_seen_a_lost_event() if restore.is_loss else has_missed:
                 rebuild_model(shop, kind)
         shop.start_models()
 
     def check_groups():
-        for group in shop.groups:
+        for group in shop.groups.values():
             check_group(shop, group, restore)
 
     def start_writers():

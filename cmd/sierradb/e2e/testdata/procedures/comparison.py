@@ -2,7 +2,6 @@
 
 from collections import Counter
 
-from events import PREFIXES
 from ledger import EFFECTS, JOBS
 from waiting import until
 
@@ -15,7 +14,7 @@ def differences(shop):
     shop.store.await_restart()
     shop.is_behind = False
     shop.start_readers()
-    shop.finish_jobs()
+    shop.finish_jobs(awaits_due_times=True)
     requests = [entry for entry in shop.ledger.live() if entry.request]
     for entry in requests[:2] + requests[-2:]:  # this must store nothing
         shop.repeat(entry)
@@ -33,11 +32,11 @@ def differ(what, got, wanted):
 def in_store(shop, events):
     unlisted = (ERASED, FORGOTTEN, *EFFECTS.values())
     got = [
-        (e.stream, e.id, repr(e.data))
+        (e.stream, e.id, repr(e.data), e.due)
         for e in events
-        if e.stream.startswith(tuple(PREFIXES)) and e.name not in unlisted
+        if not e.stream.startswith(("sensor-", "snapshot-")) and e.name not in unlisted
     ]
-    wanted = [(e.stream, e.id, repr(e.data)) for e in shop.ledger.live()]
+    wanted = [(e.stream, e.id, repr(e.data), e.due) for e in shop.ledger.live()]
     yield from differ("store", got, wanted)
     if set(got) == set(wanted) and sorted(got, key=lambda e: e[0]) != sorted(wanted, key=lambda e: e[0]):
         yield "store: a stream is out of order"
@@ -70,21 +69,29 @@ def in_tables(shop):
 
 def in_jobs(shop, events):
     ledger = shop.ledger
-    stored = Counter((e.name, e.stream) for e in events)
+    yield from ledger.faults
+    effects = [e for e in events if e.name in EFFECTS.values()]
+    stored = Counter((e.name, e.stream) for e in effects)
+    in_each_run = Counter((e.name, e.stream, e.payload) for e in effects)
+    yield from (f"job stored twice: {effect}" for effect, count in in_each_run.items() if count > 1)
     elections = [at for store in shop.stores for at in store.elections()]
-    for group in shop.groups:
-        yield from (f"job parked: {group.name}, {job.name} of {job.stream}" for job in shop.db.parked(group.name))
-    for kind in JOBS:
-        for entry in ledger.jobs(kind):
-            job = f"{kind}, {entry.name} of {entry.stream}"
-            runs = len(ledger.runs_of(kind, entry))
-            effects = stored[EFFECTS[kind], entry.stream] if entry.name == "Placed" else 1
-            if runs < max(1, ledger.least_runs[kind, entry.id]) or effects == 0:
-                yield f"job missed: {job} has run {runs} times, and stored {effects} events"
-            if runs > ledger.allowed_runs(kind, entry, elections):
+    for group in JOBS:
+        yield from (f"job parked: {group}, {job.name} of {job.stream}" for job in shop.db.parked(group))
+        for entry in ledger.jobs(group):
+            job = f"{group}, {entry.name} of {entry.stream}"
+            runs = len(ledger.runs_of(group, entry))
+            count = stored[EFFECTS[group], entry.stream] if entry.name == JOBS[group][0] else 1
+            if runs < max(1, ledger.least_runs[group, entry.id]) or count == 0:
+                yield f"job missed: {job} has run {runs} times, and stored {count} events"
+            if runs > ledger.allowed_runs(group, entry, elections):
                 yield f"job repeated: {job} has run {runs} times"
-            if effects > 1:
-                yield f"job stored twice: {job}"
+            if group == "mail" and ledger.has_only_wrong_mails(entry):
+                yield f"job not corrected: {job}"
+    renewed = {stream for name, stream in stored if name == "Renewed"}
+    yield from differ("renewed accounts", renewed, [e.stream for e in ledger.jobs("renew")])
+    for entry in ledger.live("PeriodOpened"):
+        if entry.is_distant() and (state := shop.db.job_state("renew", entry.id)).why != "due":
+            yield f"job not pending: {entry.stream} has {state}"
 
 
 def in_files(shop):

@@ -47,7 +47,7 @@ class Migration:
         """The service that builds them also creates its groups."""
         shop = self.shop
         self.models = {kind: Model(shop, kind, self.new) for kind in shop.models}
-        for group in shop.groups:
+        for group in shop.groups.values():
             group.create(self.new.db)
         if not shop.is_behind:
             for model in self.models.values():
@@ -70,7 +70,7 @@ class Migration:
         self.deleted = (self.old.folder / "deleted.ids").read_text()
 
     def drop_groups(self, block):
-        for group in self.shop.groups:
+        for group in self.shop.groups.values():
             Steps(self.shop, f"{PAGE}#migrate-with-little-downtime", group.example_names(), db=self.new.db).run(block)
 
     def switch(self):
@@ -84,14 +84,14 @@ class Migration:
         for entry in shop.ledger.entries:  # the new store has its own commit times
             entry.began = min(entry.began, self.began)
             entry.ended = time.time()
-        for group in shop.groups:
+        for group in shop.groups.values():
             group.moves.clear()
+            group.last_run = None
         shop.ledger.has_unproven_erasure = False
 
     def create_groups(self, block):
-        for group in self.shop.groups:
-            has_timeouts = "AFTER" in group.settings
-            self.steps.names = group.example_names() | ({"FROM LATEST": "FROM 0"} if has_timeouts else {})
+        for group in self.shop.groups.values():
+            self.steps.names = group.example_names() | ({"FROM LATEST": "FROM 0"} if group.after else {})
             self.steps.run(block)
 
     def rebuild_models(self):

@@ -58,6 +58,7 @@ def undo(shop, delete, logged, prefix):
         builds = shop.builds
         had_applied = shop.are_models_current() and not is_policy  # a policy goes on to trim later events
         earlier = shop.store.log().count(logged)
+        shop.wrong_deletions += 1
         delete()
         shop.change_order()  # with allow_deleted, that stores a snapshot without the trimmed events
     yield
@@ -81,13 +82,17 @@ def undo(shop, delete, logged, prefix):
     def stop():
         shop.stop_writers()
         shop.stop_workers()
-        for kind in JOBS:
-            if any(not ledger.runs_of(kind, e) and not shop.db.get(e.id) for e in ledger.jobs(kind)):
-                restore.missed_jobs.add(kind)
+        for group in JOBS:
+            if any(not ledger.runs_of(group, e) and not shop.db.get(e.id) for e in ledger.jobs(group)):
+                restore.missed_jobs.add(group)
         stop_all(shop)
 
     def run_restore(block):
         steps.values["report"] = steps.run(block)
+
+    def start():
+        shop.store.start(steps.values["NEW"])
+        shop.wrong_deletions -= 1
 
     def check_report():
         if "undone" not in steps.values["report"]:
@@ -101,7 +106,7 @@ def undo(shop, delete, logged, prefix):
             "Stop the writers and the server": stop,
             "sierradb restore": run_restore,
             "Check that the report": check_report,
-            "Start the server": lambda: shop.store.start(steps.values["NEW"]),
+            "Start the server": start,
             "Check the streams": nothing,
             "Follow [After any restore]": lambda: after_any_restore(shop, restore),
         }

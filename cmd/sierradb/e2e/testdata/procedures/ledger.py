@@ -5,8 +5,10 @@ import time
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 
-JOBS = {"mail": ("Placed", "Paid"), "remind": ("Placed",)}  # the events that each group delivers
-EFFECTS = {"mail": "Confirmed", "remind": "Reminded"}  # the event that each worker appends for Placed
+# The events that each group delivers, and the event that its worker appends for the first of them.
+JOBS = {"mail": ("Placed", "Paid", "PlacedAgain"), "remind": ("Placed",), "renew": ("PeriodOpened",)}
+EFFECTS = {"mail": "Confirmed", "remind": "Reminded", "renew": "Renewed"}
+DISTANT = 86_400  # seconds until a due time that no trial reaches
 UNSTORED = 10  # seconds before an election; a leader stores the progress once a second, but may have been stalled
 CLOCK_ERROR = 0.1  # seconds by which a commit time may differ from this program's clock
 
@@ -23,6 +25,10 @@ class Entry:
     ended: float = field(default_factory=time.time)
     request: str | None = None  # the UUID that `once` has got
     replaces: "Entry | None" = None  # the erased event for which it was appended
+    due: int | None = None
+
+    def is_distant(self):
+        return self.due is not None and self.due > time.time() + DISTANT / 2
 
 
 class Ledger:
@@ -35,6 +41,10 @@ class Ledger:
         self.runs = defaultdict(list)  # by group and event id, the times at which a worker has had its side effect
         self.extra_runs = Counter()  # by group and event id, the repeats that the manual allows
         self.least_runs = Counter()  # by group and event id, the runs that a move of the group has asked for
+        self.mails = defaultdict(
+            dict
+        )  # by event id and idempotency key, whether the first mail with that key was right
+        self.faults = []  # what the workers have noticed
 
     def live(self, name=None, stream=None):
         erased = {entry.replaces for entry in self.corrections}
@@ -54,7 +64,14 @@ class Ledger:
         return lost
 
     def jobs(self, group):
-        return [e for e in self.live() if e.name in JOBS[group]]
+        """The events for which a group's worker must have its side effect."""
+        live = self.live()
+        if group == "renew":  # a later event of the account cancels or postpones the job
+            live = [e for e in {e.stream: e for e in live}.values() if not e.is_distant()]
+        return [e for e in live if e.name in JOBS[group]]
+
+    def has_only_wrong_mails(self, entry):
+        return set(self.mails[entry.id].values()) == {False}
 
     def ids_of_job(self, entry):
         """A replaced event and its replacement are one job."""
@@ -76,7 +93,7 @@ class Ledger:
         """`is_readable` is false for the id of an event that is trimmed at present."""
         self.allow_repeats(group, (e.id for e in self.jobs(group) if e.ended >= since - CLOCK_ERROR))
         for e in self.jobs(group):
-            # The worker of timeouts checks the order's state, and so has no side effect a second time.
+            # The other workers check the stream's state, and so have no side effect a second time.
             if group == "mail" and e.name == "Placed" and e.began >= since + CLOCK_ERROR and is_readable(e.id):
                 self.least_runs[group, e.id] = len(self.runs_of(group, e)) + 1
 

@@ -6,7 +6,7 @@ from functools import partial
 from events import PREFIXES, TYPES
 from waiting import Fault, until
 
-from sierradb import SierraDB, SierraError, ignore, on, projection
+from sierradb import IncompleteHistory, SierraDB, SierraError, ignore, on, projection
 
 COLUMNS = "id TEXT, fact TEXT, text TEXT, number INT, desk INT UNIQUE"
 AMOUNT = "INSERT INTO {0} VALUES (%(id)s, %(event)s, NULL, %(cents)s)"
@@ -35,6 +35,7 @@ class Model:
         self.shop = shop
         self.kind = kind
         self.store = store
+        self.allows_deleted = kind == "amounts"  # the other model stops at a trimmed event
         self.name = f"{kind}_{next(shop.numbers)}"
         self._instances = []
         self._view = None, None  # with the release for which it was defined
@@ -54,7 +55,9 @@ class Model:
             for name in self.shop.release
         ]
         options = projection(PREFIXES, *cases)
-        return db.read_model(self.name, lambda: nullcontext(sql), strict=strict, **options)
+        return db.read_model(
+            self.name, lambda: nullcontext(sql), allow_deleted=self.allows_deleted, strict=strict, **options
+        )
 
     def view(self):
         """The model as a process sees it that only queries it."""
@@ -109,7 +112,8 @@ class Model:
         return stored.rowcount > 0 and any(error.code == "WRONGPOS" for error in self._diagnosis() or [])
 
     def await_end(self):
-        if error := self.trouble():
+        error = self.trouble()
+        if error and not (self.shop.wrong_deletions and isinstance(error, IncompleteHistory)):
             raise Fault(f"the model {self.kind} stands still: {error}")
 
     def rows(self):

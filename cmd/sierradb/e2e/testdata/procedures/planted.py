@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 RESTORE = "operating/backup-and-restore.md"
 CHANGES = "guides/changes.md"
+GROUPS = "guides/consumer-groups.md"
 IMPORT = "guides/import-export.md"
 
 
@@ -51,9 +52,8 @@ PLANTED = {
     "undo_leaves_a_wrong_snapshot": Planted(
         "replace_unreadable,wrong_trim", "snapshot: order-0", RESTORE, {"db.erase_snapshots(stream)": "pass"}
     ),
-    "second_replacement_stores_twice": Planted(
-        "replace_group,replace_group", "job stored twice", "guides/consumer-groups.md", {"names[0]": "names[-2]"}
-    ),
+    "move_corrects_no_mail": Planted("run_again", "job not corrected", GROUPS, {"> AGAIN fix-1 ```": ">\n    ```"}),
+    "run_leaves_jobs_parked": Planted("run_again", "job parked: mail", GROUPS, {"EGROUP REPLAY mail ALL": "PING"}),
     "going_back_drops_a_replacement": Planted(
         "replace_unreadable~go_back",
         "store: 0 extra .* 1 missing",

@@ -1,6 +1,7 @@
 """An application that keeps running: a writer with `once` and snapshots, read models, workers and retention."""
 
 import itertools
+import math
 import threading
 import time
 import uuid
@@ -9,7 +10,7 @@ from datetime import timedelta
 
 import psycopg
 from events import OLD_RELEASE, TYPES, new
-from ledger import JOBS, Entry, Ledger
+from ledger import DISTANT, JOBS, Entry, Ledger
 from manual import Section
 from models import STATEMENTS, Model
 from store import Store
@@ -19,6 +20,7 @@ from sierradb import Aggregate, Evolver, IncompleteHistory, Unreadable, on
 
 ORDER = "order-0"  # all procedures aim at this order, and at the oldest customer
 ROUND_EVERY = 8  # seconds between the rounds of the writer in the background
+DUE_IN = 3  # seconds, so that jobs become due while a procedure has stopped the store
 
 
 def evolve(state, e):
@@ -40,16 +42,17 @@ class Shop:
         self.release = OLD_RELEASE  # the event types that the readers know
         self.allow_deleted = set()  # of streams
         self.skipped = set()  # of event ids
-        self.postponed = set()  # of streams
         self.refused_by_worker = set()  # of streams and references
         self.refused_by_model = set()  # of references
+        self.is_mail_wrong = False
         self.is_writing = False
         self.is_behind = False  # all readers are stopped until the comparison
         self.stuck_incidents = 0  # that hold up a read model
+        self.wrong_deletions = 0  # that are not undone yet, and may stop a read model
         self.builds = 0  # how often a model has begun at the first event
         self.store = Store(folder / "store", 3 if "cluster" in options else 1)
         self.stores = [self.store]
-        self.groups = [Group(self, kind) for kind in JOBS]
+        self.groups = {name: Group(self, name) for name in JOBS}
         self.models = {}
         self._postgres = postgres
         self._rounds = 0
@@ -73,6 +76,7 @@ class Shop:
         self.start_readers()
         self.new_order(ORDER)
         self.add_address()
+        self.open_accounts()
         self.start_writers()
         self.serve_requests()
         threading.Thread(target=self._keep_writing, daemon=True).start()
@@ -88,7 +92,8 @@ class Shop:
 
     def aggregate(self, stream, has_snapshots=True):
         cases = Evolver(*(on(TYPES[name], evolve) for name in self.release if name != "Forgotten"))
-        options = {"revision": "all-1", "snapshot_every": 2} if has_snapshots else {}
+        # One client stands for the processes of all releases, and refuses two aggregates with one revision.
+        options = {"revision": f"all-{len(self.release)}", "snapshot_every": 2} if has_snapshots else {}
         initial = {"cents": 0, "texts": [], "is_reminded": False}
         return Aggregate(initial, cases, allow_deleted=stream in self.allow_deleted, **options)
 
@@ -124,6 +129,22 @@ class Shop:
             self.request(order, "Placed", {"customer": f"customer-{n}"})
             return order
 
+    def open_account(self, *due_times):
+        """Stores a PeriodOpened for each due time, and Cancelled for None, so early that no job can come in between."""
+        with self.lock:
+            stream = f"account-{next(self.numbers)}"
+            began = time.time()
+            names = ["PeriodOpened" if due else "Cancelled" for due in due_times]
+            events = [new(stream, n, {}, id=str(uuid.uuid4()), due=d) for n, d in zip(names, due_times, strict=True)]
+            self.db.commit(events)
+            self.ledger.entries += [Entry(e.id, stream, e.name, {}, began, due=e.due) for e in events]
+
+    def open_accounts(self):
+        """One job is cancelled, one is postponed, one is brought forward, and one stays pending."""
+        soon = math.ceil(time.time()) + DUE_IN
+        for due_times in (soon, None), (soon - 1, soon), (soon + DISTANT, soon), (soon + DISTANT,):
+            self.open_account(*due_times)
+
     def add_address(self):
         n = next(self.numbers)
         return self.append(ORDER, "Addressed", {"kind": f"address {n}", "text": f"<street {n}>"})
@@ -146,6 +167,7 @@ class Shop:
             if self.is_writing:
                 self._rounds += 1
                 self.pass_desk_on() if self._rounds % 2 else self.change_order()
+                self.open_account(math.ceil(time.time()) + DUE_IN)
                 self.db.append("sensor-1", "Measured", {"round": self._rounds})
 
     def _keep_writing(self):
@@ -168,16 +190,16 @@ class Shop:
     # The readers
 
     def are_models_current(self):
-        return not self.is_behind and not self.stuck_incidents
+        return not self.is_behind and not self.stuck_incidents and not self.wrong_deletions
 
     def await_models(self):
         for model in self.models.values():
             if model.is_running() and not self.stuck_incidents:
                 model.await_end()
 
-    def finish_jobs(self):
-        for group in self.groups:
-            group.finish()
+    def finish_jobs(self, awaits_due_times=False):
+        for group in self.groups.values():
+            group.finish(awaits_due_times)
 
     def start_models(self):
         if not self.is_behind:
@@ -185,13 +207,13 @@ class Shop:
                 model.start()
 
     def start_workers(self):
-        for group in self.groups:
+        for group in self.groups.values():
             group.start()
 
     def stop_workers(self):
-        for group in self.groups:
+        for group in self.groups.values():
             group.signal_stop()
-        for group in self.groups:
+        for group in self.groups.values():
             group.stop()
 
     def start_readers(self):

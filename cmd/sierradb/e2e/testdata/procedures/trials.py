@@ -27,8 +27,10 @@ RULES = {
     "changes.md#correct-the-reader": [for_events.correct_reader, for_events.add_missing_case],
     "changes.md#replace-the-event": [for_events.replace_unreadable, for_events.replace_applied],
     "consumer-groups.md#parked-events": [for_groups.replay],
-    "consumer-groups.md#replace-a-group": [for_groups.replace_group],
-    "consumer-groups.md#move-a-group-to-a-time": [for_groups.move_group],
+    "consumer-groups.md#pause-a-group": [for_groups.pause],
+    "consumer-groups.md#run-jobs-again": [for_groups.run_again],
+    "consumer-groups.md#move-a-group": [for_groups.move_group],
+    "consumer-groups.md#change-the-filter": [for_groups.change_filter],
     "deletion-and-retention.md#erase-one-event": [for_events.erase],
     "deletion-and-retention.md#forget-a-customer": [for_events.forget],
     "backup-and-restore.md#a-wrong-deletion": [for_restores.wrong_trim, for_restores.wrong_policy],
@@ -45,15 +47,17 @@ PROCEDURES = {procedure.__name__: procedure for rule in RULES.values() for proce
 UNDOS = {"wrong_trim", "wrong_policy"}
 LOSSES = {"go_back", "lost_disk"}
 FAILING_READERS = {"correct_reader", "add_missing_case", "replace_unreadable", "replace_applied", "replay"}
-WITH_INCIDENT = [name for name in PROCEDURES if name in UNDOS | LOSSES | FAILING_READERS | {"migrate"}]
+UNFINISHED_JOBS = FAILING_READERS | {"pause", "run_again"}
+WITH_INCIDENT = [name for name in PROCEDURES if name in UNDOS | LOSSES | UNFINISHED_JOBS | {"migrate"}]
 SINGLE_SERVER = {"repair", "lost_disk"}  # a cluster repairs itself, and has other steps for its backups
 
-# Each line has open incidents, the procedures that may not run meanwhile, and the reason. The first four are the rows
+# Each line has open incidents, the procedures that may not run meanwhile, and the reason. The first five are the rows
 # of "One procedure during another" in the manual.
 FORBIDDEN = [
     (UNDOS | LOSSES, {"split", "move_archive", "migrate"}, "the new store or archive lacks the earlier history"),
     ({"wrong_policy"}, {"wrong_trim"}, "restore refuses, since the policy would delete the events again"),
-    (FAILING_READERS, {"replace_group", "migrate"}, "the new group does not get the old group's parked events"),
+    (UNDOS, {"run_again"}, "the run leaves out the trimmed events"),
+    (UNFINISHED_JOBS, {"migrate"}, "the new store's groups don't know which jobs are open"),
     ({"migrate"}, UNDOS | LOSSES | {"lost_site"}, "the old store's history changes between the two imports"),
     ({"migrate"}, {"migrate"}, "the old store has only one successor"),
     ({"wrong_policy"}, {"wrong_policy"}, "it is the same policy"),
@@ -100,6 +104,7 @@ def all_trials():
     yield from ("wrong_trim+prune", "go_back/forget+prune")
     yield from (f"{name}+cluster" for name in PROCEDURES if name not in SINGLE_SERVER)
     yield from (f"{pair}+cluster" for pair in ("wrong_trim/forget", "go_back/replace_applied", "migrate/erase"))
+    yield from (f"{pair}+cluster" for pair in ("pause/split", "run_again/split", "replay/split"))
     yield from sequences(5)
     for a, b in itertools.product(WITH_INCIDENT, repeat=2):
         is_forbidden = is_listed(FORBIDDEN, a, b) or is_listed(FORBIDDEN, b, a) or is_listed(CANNOT_OVERLAP, a, b)
@@ -120,7 +125,8 @@ SELECTION = [
     "replay~lost_disk",
     "wrong_trim/wrong_trim",
     "replace_unreadable,wrong_policy",
-    "replace_group,replace_group,move_group",
+    "change_filter,run_again/split,move_group",
+    "pause~lost_disk",
     "add_missing_case/reset",
     "correct_reader/rebuild",
     "repair,split,move_archive,lost_site",
