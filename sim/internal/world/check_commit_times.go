@@ -128,8 +128,8 @@ func checkCommitTimeShown(req *Request, got *resp3.Value, r *model.Record) *mode
 	if shown == want || wasCorrectedMeanwhile {
 		return nil
 	}
-	mayLackRecord := req.Conn.Machine.Checkers.Ranges.hadCorruptRange[w.Model.BucketOf(r.Partition)]
-	if mayLackRecord && w.Excuse("pause in a corrupt range") {
+	bucket := w.Model.BucketOf(r.Partition)
+	if req.Conn.Machine.Checkers.Ranges.hadCorruptRange[bucket] && w.Excuse("pause in a corrupt range") {
 		return nil
 	}
 	return model.Violated("D11 stamps", "%s shows %s with the commit time %d, expected %d; its stored time is %d",
