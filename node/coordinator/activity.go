@@ -46,10 +46,13 @@ func (c *Coordinator) tickTables(env *actor.Env) {
 	}
 }
 
+// everyTick is the nextTick of a table that can't rest.
+const everyTick actor.Instant = 0
+
 // nextTick returns from when on the table needs a tick. One whose consumers only wait rests, as a coordinator does.
 func (t *table) nextTick(env *actor.Env) actor.Instant {
 	if t.needsTicks() || t.resumesSoon(env) {
-		return env.Now
+		return everyTick
 	}
 	at := t.tickedAt + restMax
 	for _, watch := range t.watches {

@@ -16,12 +16,21 @@ const restMax = actor.Second
 
 // rest sets the timer for a rest. It returns false if the coordinator needs its ticks.
 func (c *Coordinator) rest(env *actor.Env) bool {
-	if !c.onlyWaits(env) || !c.opts.Table.AwaitWaking(c.opts.Bucket, c.lead.Term) {
+	if !c.onlyWaits() {
 		return false
 	}
 	until := env.Now + restMax
 	for _, t := range c.tables {
-		until = min(until, t.nextTick(env))
+		if t.isActive {
+			t.tickAt = t.nextTick(env)
+		}
+		if t.tickAt == everyTick {
+			return false
+		}
+		until = min(until, t.tickAt)
+	}
+	if !c.opts.Table.AwaitWaking(c.opts.Bucket, c.lead.Term) {
+		return false
 	}
 	// The coordinators of a node share the moments of their ticks, so that the process wakes less often.
 	until = (until + timing.TickEvery - 1) / timing.TickEvery * timing.TickEvery
@@ -42,16 +51,14 @@ func (c *Coordinator) endRest(env *actor.Env) {
 	}
 }
 
-// onlyWaits reports whether all asks without an answer are watches, and nothing else becomes due with time.
-func (c *Coordinator) onlyWaits(env *actor.Env) bool {
+// onlyWaits reports whether, apart from the tables, all open asks are watches, and nothing becomes due with time.
+func (c *Coordinator) onlyWaits() bool {
 	needsAnswer := func(req *Request) bool { return req != nil && req.Op != wire.OpWatch }
 	switch {
 	case c.opts.Table == nil || !c.knowsLead || c.isStopping:
 	case len(c.unrouted) > 0:
 	case c.outbound != nil && slices.ContainsFunc(c.outbound.open, needsAnswer):
 	case c.batches != nil && c.batches.failed:
-	case slices.ContainsFunc(c.tables, (*table).needsTicks):
-	case slices.ContainsFunc(c.tables, func(t *table) bool { return t.resumesSoon(env) }):
 	default:
 		return true
 	}

@@ -108,6 +108,7 @@ func TestRest_NotWhileAnythingWaits(t *testing.T) {
 		r.pass(saveEvery + tickEvery)
 		if change != nil {
 			change(c.tables[0])
+			c.tables[0].activate()
 		}
 		if rests := c.rest(&r.env); rests != (change == nil) {
 			t.Errorf("after change %d, the coordinator rests: %t", i, rests)
