@@ -36,8 +36,8 @@ func workers(db *client.Client, timeToPay time.Duration) []worker {
 	// The proof waits for every node. It has a group of its own, so that a node that is down holds up no erasure.
 	prove := client.NewHandler(
 		client.On(customerErased, func(ctx context.Context, _ client.Job, e client.Typed[erasure]) error {
-			isForgotten, err := db.IsForgotten(ctx, e.Data.Position)
-			if err != nil || isForgotten {
+			isProved, err := db.IsForgotten(ctx, e.Data.Position)
+			if err != nil || isProved {
 				return err
 			}
 			return client.Later(time.Now().Add(2 * time.Second))

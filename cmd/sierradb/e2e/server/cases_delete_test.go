@@ -35,9 +35,9 @@ func (s *caseStep) runDeletion(t *testing.T, db *client.Client) (any, error) {
 		return nil, err
 	case "await_forgotten":
 		var err error
-		e2e.Eventually(t, "the stream is forgotten", func() (isForgotten bool) {
-			isForgotten, err = db.IsForgotten(ctx, s.kept[s.After])
-			return isForgotten || err != nil
+		e2e.Eventually(t, "the stream is forgotten", func() (isProved bool) {
+			isProved, err = db.IsForgotten(ctx, s.kept[s.After])
+			return isProved || err != nil
 		})
 		return nil, err
 	case "trim":
