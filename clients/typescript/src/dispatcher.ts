@@ -180,6 +180,7 @@ export class Dispatcher {
   /** Reports a job that is not done. The later jobs of its lease go back with it. */
   async #report(job: Held, command: string, ...words: Word[]): Promise<void> {
     this.#leases.drop(this.#takeWaiting(({ stream, reply }) => stream === job.stream && reply === job.reply));
+    this.#leases.hurry();
     await this.#client.ask(command, this.#plan.group, ...words);
     this.#leases.drop([job]);
   }

@@ -106,6 +106,11 @@ export class Leases {
     else this.#timer ??= setTimeout(() => this.#sendSoon(), ackEvery);
   }
 
+  /** Ends the gathering. A stream whose job has failed comes again only when its earlier jobs are acknowledged. */
+  hurry(): void {
+    if (this.#done.length > 0) this.#sendSoon();
+  }
+
   release(jobs: Held[]): void {
     this.#unwanted.push(...jobs);
     if (jobs.length > 0) this.#sendSoon();

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { format } from 'node:util';
 import { SierraError } from '../src/errors.js';
 import type { Ask, Dealt, Leased } from '../src/groups.js';
@@ -152,3 +152,25 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
     assert.equal(warn.mock.callCount(), c.pause_fails ? 1 : 0);
   });
 }
+
+test('worker: a failure does not leave the earlier jobs of its stream unacknowledged', async () => {
+  const none = Buffer.alloc(0);
+  const events = [...'aab'].map((stream, i) => ({
+    partition_key: '', stream_id: Buffer.from(stream), stream_version: i, receipt: Buffer.from(`${i}`), tries: 1,
+    event_name: none, payload: none, metadata: none,
+  })) as Dealt[];
+  const sent: unknown[] = [];
+  const ask = ((name, _group, ...receipts) => {
+    sent.push(name);
+    return Promise.resolve({ timeout_ms: 3_600_000, receipts, lag: 0, delayed: 0 });
+  }) as Ask;
+  const read = () => Promise.resolve({ events: events.splice(0), close() {} });
+  let isAcked = false;
+  await work({ read, ask, aside: ask, briefly: ask, mistakes: new Mistakes(false) }, 'g', async ({ version }) => {
+    if (version === 1) throw new Error();
+    if (version < 2) return;
+    await nextTurn();
+    isAcked = sent.includes('EGACK');
+  }, { untilEnd: true, onError() {} });
+  assert.ok(isAcked);
+});
