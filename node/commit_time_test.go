@@ -3,6 +3,8 @@ package node
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"sierradb/commands/resp3"
@@ -72,5 +74,25 @@ func TestCommitTime_DecidesWhereAReadFromATimeBegins(t *testing.T) {
 		if got := commitTimesOf(c.want("", fmt.Sprint("EREAD a COUNT 100 FROM TIME ", at+1))); len(got) != later {
 			t.Errorf("a read from behind %d has %d events, want %d of %d", at, len(got), later, times)
 		}
+	}
+}
+
+// TestCommitTime_ImportGoesByTheNameAtItsCommand: the second append is held back behind the read, and is sent only
+// after the connection has got another name.
+func TestCommitTime_ImportGoesByTheNameAtItsCommand(t *testing.T) {
+	c := openFiltered(t, 1)
+	c.want("", "CLIENT COMMIT-TIMES ON")
+	c.want("", "CLIENT SETNAME "+event.ImportName)
+	pipeline := []string{"EAPPEND a Imported", "ESCAN a - +", "EAPPEND a Imported", "CLIENT SETNAME writer"}
+	var input []byte
+	for _, line := range pipeline {
+		input = resp3.AppendCommand(input, strings.Fields(line)...)
+	}
+	c.db.Input(c.id, input)
+	for range pipeline {
+		c.next()
+	}
+	if times := commitTimesOf(c.want("", "EREAD a FROM 0")); !slices.Equal(times, []int64{0, 0}) {
+		t.Errorf("the imported events have the commit times %d", times)
 	}
 }

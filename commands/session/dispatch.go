@@ -63,6 +63,9 @@ func (s *Session) dispatch(c *call) {
 		return
 	}
 	if c.req.append != nil {
+		// A later command may rename the connection while the append is held back. Only in format 8 do all nodes know
+		// this flag.
+		c.req.append.Transaction.Imported = s.conn.Name == event.ImportName && s.store.Format() >= event.Format8
 		s.countBytes(c, copiedBytes(&c.req.append.Transaction)-c.countedEarly)
 		c.countedEarly = 0
 		s.countEvents(c, &c.req.append.Transaction)

@@ -10,8 +10,6 @@ import (
 // sendAppend sends the append of c, and pays for it.
 func (s *Session) sendAppend(c *call) {
 	a := c.req.append
-	// Only in format 8 do all nodes know this flag.
-	a.Transaction.Imported = s.conn.Name == event.ImportName && s.store.Format() >= event.Format8
 	note := flow.Note{SenderBytes: s.bytes}
 	if a.Transaction.Unless != nil {
 		note.Search = s.credits.OpenCondition()
