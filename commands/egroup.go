@@ -106,6 +106,8 @@ var EGroup = Module{
 			"MOVE lets a running group go on from another point, in all buckets or in none. The selected events after that " +
 				"point come again, and the unfinished events before it are given up. Parked events stay parked, and their " +
 				"streams stay held, unless you add DISCARD. TIME is when the jobs became due, so the server subtracts AFTER.",
+			"MOVE gives up no event that still waits for its delay or its due time, not even with FROM LATEST. To give up " +
+				"the events that wait for a delay, first remove the delay with UPDATE while the group is paused.",
 			"MOVE with AGAIN gives up no job. The jobs from the target up to the last one that the group had handed out get " +
 				"the field `run`. A further move with the same name keeps that end, and one with another name replaces the run.",
 			"MOVE makes all receipts of workers void, but does not stop their handlers: pause the group first to avoid an " +

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 // wantJob wants the state of an event in group g, as "state", or as "state/why" with the run after a blank.
@@ -85,6 +86,38 @@ func TestGroup_MoveWithDueTimes(t *testing.T) {
 	c.wantJob(overdue, "unknown fix")
 	c.wantJob(future, "waiting/due")
 	c.want("INVALIDARG", "EGROUP UPDATE g AFTER 5")
+}
+
+// TestGroup_ReplayedJobKeepsItsRun has a job that is in the run only by its due time, unless the append is slow.
+func TestGroup_ReplayedJobKeepsItsRun(t *testing.T) {
+	c := openFiltered(t, 1)
+	c.want("", "EGROUP CREATE g FROM 0 AFTER DUE")
+	due := fmt.Sprint(time.Now().UnixMilli() + 200)
+	c.add("a Made DUE " + due)
+	c.want("", "EGFAIL g "+c.take("a@0 Made")[0]+" PARK")
+	c.want("", "EGROUP MOVE g AGAIN fix FROM TIME "+due)
+	parked, _ := dealtIn(c.want("", "EGROUP PARKED g"))
+	c.want("", "EGROUP REPLAY g", parked...)
+	jobs, _ := c.want("", "EGREAD g w BLOCK 60000").Get("events")
+	if len(jobs.Elems) != 1 || textOf(jobs.Elems[0], "run") != "fix" {
+		t.Errorf("the replay brings %s, expected one job of the run", &jobs)
+	}
+}
+
+// TestGroup_MoveKeepsPendingTimeouts: an event whose delay has not ended is no backlog.
+func TestGroup_MoveKeepsPendingTimeouts(t *testing.T) {
+	c := openFiltered(t, 2)
+	c.want("", "EGROUP CREATE g FROM 0")
+	c.add("held Made")
+	c.want("", "EGFAIL g "+c.take("held@0 Made")[0]+" PARK")
+	c.want("", "EGROUP UPDATE g AFTER 3600000")
+	pending := c.add("a Made")
+	end := textOf(c.do("EPREAD", "*", "FROM", "LATEST"), "position")
+	for _, target := range []string{"LATEST", "TIME 9000000000000", end} {
+		c.wantPreview("FROM "+target, "0 repeated, 0 skipped")
+		c.want("", "EGROUP MOVE g FROM "+target)
+		c.wantJob(pending, "waiting/due")
+	}
 }
 
 func TestGroup_MoveRefusals(t *testing.T) {

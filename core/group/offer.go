@@ -21,7 +21,7 @@ type Event struct {
 func (e Event) Bare() Event {
 	e.Event = &event.Event{
 		Partition: e.Partition, Sequence: e.Sequence, Key: e.Key, Stream: strings.Clone(e.Stream), Version: e.Version,
-		Timestamp: e.Timestamp, Fate: e.Fate,
+		Timestamp: e.Timestamp, Due: e.Due, Fate: e.Fate,
 	}
 	return e
 }

@@ -79,7 +79,7 @@ func (c *Coordinator) tellTime(k *await.Task, req *Request) {
 	now := c.askGateway(k, nil).Time
 	if now.Doubt != status.ClockTrusted || now.Latest == 0 {
 		c.answer(k.Env, req, fmt.Errorf("bucket %d: %w: its leader doubts the clocks, so it can't tell the time: "+
-			"correct the clocks; a pause without FOR needs none", c.opts.Bucket, event.ErrUnavailable))
+			"correct the clocks, or else pause without FOR, or move to 0", c.opts.Bucket, event.ErrUnavailable))
 		return
 	}
 	req.Answer.Count = uint64(now.Latest)

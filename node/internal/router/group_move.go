@@ -3,6 +3,7 @@ package router
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -36,23 +37,33 @@ func (r *Router) moveGroup(k *await.Task, c *groupCall) error {
 	return nil
 }
 
-// findTarget gives a move its target. A time is when the jobs became due.
+// findTarget gives a move its target. A time is when the jobs became due. No target is past a job that is not due yet:
+// such a job is no backlog, and if its stream is held, the end of the hold would bring it early.
 func (r *Router) findTarget(k *await.Task, c *groupCall, move *coordinator.Move) (err error) {
-	pull := *c.Pull
-	if c.def.AfterDue && pull.At.Places != nil {
+	pull, after := *c.Pull, int64(c.def.After/actor.Millisecond)
+	hasPosition, hasTime := pull.At.Places != nil, pull.Latest || pull.Since > 0
+	if c.def.AfterDue && hasPosition {
 		return guard.Invalidf("a position says nothing of due times: move a group with AFTER DUE to 0, LATEST or TIME")
 	}
-	if c.def.AfterDue && (pull.Latest || pull.Since > 0) {
-		now, err := r.readTime(k)
-		if err != nil {
-			return err
-		}
-		move.DueStart = min(cmp.Or(pull.Since, now), now)
-	}
 	if pull.Since > 0 {
-		pull.Since = max(pull.Since-int64(c.def.After/actor.Millisecond), 1)
+		pull.Since = max(pull.Since-after, 1)
 	}
 	move.Start, err = r.findStart(k, &pull, &c.def.Filter)
+	if waits := c.def.AfterDue || after > 0; err != nil || !waits || !hasPosition && !hasTime {
+		return err
+	}
+	now, err := r.readTime(k)
+	if err != nil {
+		return err
+	}
+	if c.def.AfterDue {
+		move.DueStart = min(cmp.Or(c.Pull.Since, now), now)
+		return nil
+	}
+	lastDue, err := r.findStart(k, &event.Pull{Sources: c.Pull.Sources, Since: max(now-after, 1)}, &c.def.Filter)
+	for b := 0; b < len(move.Start) && err == nil; b++ {
+		move.Start[b] = slices.MinFunc([]event.Place{move.Start[b], lastDue[b]}, event.Place.Compare)
+	}
 	return err
 }
 
