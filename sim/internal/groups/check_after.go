@@ -20,7 +20,7 @@ func millis(d actor.Instant) int64 { return int64(d / actor.Millisecond) }
 // whether the time is right.
 func (t *Team) restoreTime() bool {
 	w := t.w
-	needsTime := slices.ContainsFunc(t.demands, (*demand).waits)
+	needsTime := slices.ContainsFunc(t.demands, (*demand).waits) || t.moved.waits()
 	if t.timeRestoredAt > 0 || !w.ClockOperator.ClocksMayStayInDoubt() || !needsTime {
 		return true
 	}

@@ -15,7 +15,11 @@ import (
 
 // checkCatalog takes the group from a new version of the catalog.
 func (g *movedGroup) checkCatalog(def *event.Group) *model.Violation {
+	pauseEnd := g.pauseEnd
+	g.pauseEnd = def.PausedUntil
 	switch number := int(def.Move.Number); {
+	case number == len(g.moves) && def.PausedUntil != pauseEnd:
+		return model.Violated("D12 moved", "move %d changes the end of the pause %d to %d", number, pauseEnd, g.pauseEnd)
 	case number == len(g.moves):
 		g.moves = append(g.moves, def)
 	case number != len(g.moves)-1 || !slices.Equal(def.Start, g.moves[number].Start):
@@ -40,7 +44,8 @@ func (g *movedGroup) compare(r *model.Record, at event.Place) (isAfter, isKnown 
 func (g *movedGroup) dueSince(r *model.Record, move int) (_ int, isKnown bool) {
 	for ; move >= 0; move-- {
 		isAfter, isKnown := g.compare(r, g.moves[move].Start[g.w.Model.BucketOf(r.Partition)])
-		if isAfter || !isKnown {
+		isDueLater := g.timing.demand.byDueTime && r.Due != 0 && r.Due >= g.moves[move].DueStart
+		if isAfter || isDueLater || !isKnown {
 			return move, isKnown
 		}
 		if !g.moves[move].Move.Again {
@@ -53,7 +58,7 @@ func (g *movedGroup) dueSince(r *model.Record, move int) (_ int, isKnown bool) {
 // isOwed says whether the group has yet to deliver an event after some move.
 func (g *movedGroup) isOwed(r *model.Record, move int) bool {
 	since, isKnown := g.dueSince(r, move)
-	isSelected := strings.HasPrefix(r.Stream, "s") && !r.IsDeleted()
+	isSelected := strings.HasPrefix(r.Stream, "s") && !r.IsDeleted() && !g.timing.isCancelled(r)
 	return isKnown && since >= 0 && isSelected && g.job(r).ackedIn <= since && !g.job(r).isParked
 }
 
@@ -71,7 +76,8 @@ func (g *movedGroup) checkProgress(bucket int, encoded []byte) *model.Violation 
 			return o.Ref == r.Ref() || o.Rest && o.From <= r.Version && g.w.Model.RecordOf(o.Ref).StreamKey() == r.StreamKey()
 		}
 		mayBeHeld := p.HoldsFrom > 0 && g.parksIn[r.StreamKey()]
-		if g.isOwed(r, move) && !mayBeHeld && !slices.ContainsFunc(p.Open, isOpen) {
+		isPassed := !mayBeHeld && !g.timing.isBehindDueHead(r, p) && !slices.ContainsFunc(p.Open, isOpen)
+		if isPassed && g.isOwed(r, move) {
 			return model.Violated("D12 moved", "after move %d, the progress of bucket %d has passed %s, which no worker has "+
 				"acknowledged since it was due again", move, bucket, r)
 		}
@@ -89,6 +95,9 @@ func (g *movedGroup) checkDeal(m *world.Machine, f *coordinator.Dealing) *model.
 	for _, d := range f.Dealt {
 		g.w.Checked("D12 run")
 		r := g.w.Model.RecordOf(d.Ref)
+		if v := g.checkNotEarly(g.timing, r); v != nil {
+			return v
+		}
 		job := g.job(r)
 		since, isKnown := g.dueSince(r, move)
 		run, wasDealt := job.runs[move]

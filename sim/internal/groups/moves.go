@@ -21,6 +21,8 @@ const movedName = "moved"
 type movedGroup struct {
 	*Team
 	rand      *actor.Rand
+	timing    *groupModel       // has only the name, and the delay or AFTER DUE
+	pauseEnd  int64             // in the newest catalog
 	moves     []*event.Group    // the settings by the number of their move
 	confirmed int               // the number of a move that all buckets have confirmed
 	runEnds   map[uint64]uint64 // by the number of a run: the step at which all buckets had begun it
@@ -56,12 +58,28 @@ func (t *Team) newMovedGroup() *movedGroup {
 	if len(t.demands) > 1 || t.w.Knobs.OldFormat || r.Chance(1, 3) {
 		return nil
 	}
+	d := &demand{
+		name: movedName, prefixes: []string{"s"}, filters: [][]model.FilterItem{anyEvent}, timeout: actor.Second,
+		tries: 1000, onPark: world.Choose(r, holdsByDefault, alwaysOvertakes),
+	}
+	switch r.Intn(3) {
+	case 0:
+		d.after = world.Choose(r, 50*actor.Millisecond, 1500*actor.Millisecond)
+		t.w.LongestDelay = max(t.w.LongestDelay, d.after)
+	case 1:
+		d.byDueTime = true
+		t.hasJobs = true
+		t.w.DueGroupPrefix = new("") // an update adds another prefix
+	}
 	return &movedGroup{
-		Team: t, rand: r, runEnds: make(map[uint64]uint64), jobs: make(map[*model.Record]*movedJob),
-		dealtIn: make(map[event.Receipt]int), parksIn: make(map[event.StreamKey]bool), leaders: make(map[int]tableAt),
-		applied: make(map[int]int),
+		Team: t, rand: r, timing: &groupModel{Group: &event.Group{Name: movedName}, demand: d},
+		runEnds: make(map[uint64]uint64), jobs: make(map[*model.Record]*movedJob), dealtIn: make(map[event.Receipt]int),
+		parksIn: make(map[event.StreamKey]bool), leaders: make(map[int]tableAt), applied: make(map[int]int),
 	}
 }
+
+// waits says whether the run has the group, and its deliveries depend on the time.
+func (g *movedGroup) waits() bool { return g != nil && g.timing.demand.waits() }
 
 func (g *movedGroup) has(id uint32) bool { return g != nil && len(g.moves) > 0 && g.moves[0].ID == id }
 
@@ -82,21 +100,30 @@ func (g *movedGroup) act(round int) {
 		return
 	}
 	g.w.Sched.After(world.Choose(g.rand, 20*actor.Millisecond, 200*actor.Millisecond), func() { g.act(round) })
-	switch n := g.rand.Intn(20); {
+	switch n := g.rand.Intn(22); {
 	case len(g.moves) == 0:
-		onPark := world.Choose(g.rand, "HOLD", "OVERTAKE")
-		g.send(nil, "EGROUP", "CREATE", movedName, "PREFIX", "s", "FROM", "0", "TIMEOUT", "1000", "TRIES", "1000",
-			"ONPARK", onPark)
+		g.send(nil, g.timing.demand.create()...)
 	case n < 2:
 		g.move()
 	case n == 2:
 		g.send(nil, "EGROUP", world.Choose(g.rand, "REPLAY", "DISCARD"), movedName, "ALL")
 	case n == 3:
-		g.send(nil, "EGROUP", "UPDATE", movedName, "PREFIX", "s", "PREFIX", world.Choose(g.rand, "s1", "{"))
-	case n < 11:
+		g.send(nil, "EGROUP", "UPDATE", movedName, "PREFIX", "s", "PREFIX", world.Choose(g.rand, "s1", "{"), "FORCE")
+	case n == 4:
+		g.send(g.replayOne, "EGROUP", "PARKED", movedName)
+	case n == 5:
+		g.send(nil, "EGROUP", "PAUSE", movedName, "FOR", "300")
+	case n < 13:
 		g.askState()
 	default:
 		g.send(g.work, "EGREAD", movedName, "w", "COUNT", "10", "BLOCK", "100")
+	}
+}
+
+// replayOne replays one event of a list of parked events.
+func (g *movedGroup) replayOne(_ *world.Line, list resp3.Value) {
+	if events := world.FieldList(&list, "events"); len(events) > 0 {
+		g.send(nil, "EGROUP", "REPLAY", movedName, world.FieldText(new(world.Choose(g.rand, events...)), "receipt"))
 	}
 }
 
@@ -195,6 +222,7 @@ func (g *movedGroup) finish() {
 		case w.Sched.Now()-since > drainMax:
 			w.Violate(model.Violated("D12 moved", "group %s does not deliver %v", movedName, namesOf(open)))
 		}
+		g.send(nil, "EGROUP", "RESUME", movedName)
 		g.send(nil, "EGROUP", "REPLAY", movedName)
 		g.send(g.work, "EGREAD", movedName, "w", "COUNT", "50")
 	}
