@@ -19,7 +19,7 @@ class Planted:
 PLANTED = {
     "reset_doubles_rows": Planted(
         "reset",
-        "table amounts: [1-9]|STUCK .* duplicate key",
+        "table amounts: [1-9]|STUCK .* UniqueViolation",
         "guides/read-models.md",
         {
             "LOCK TABLE sierradb_checkpoints IN EXCLUSIVE MODE;": "DELETE FROM orders;",
