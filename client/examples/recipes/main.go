@@ -82,9 +82,8 @@ func register(ctx context.Context, db *client.Client, user int, email string) (b
 	tags := []string{fmt.Sprintf("email:%x", mac.Sum(nil))}
 	personal := contactGiven.New(fmt.Sprint("{trials}personal-", user), contact{email})
 	personal.Expected = client.Empty
-	sameAddress := client.Query{Prefixes: []string{"{trials}"}, Items: []client.QueryItem{{Tags: tags}}}
-	// The deleted streams with personal data have no tag, so they can't change this decision.
-	placed, _, err := db.AllowDeleted().Decide(ctx, "{trials}", sameAddress, unlessFound(
+	sameAddress := client.Query{Prefixes: []string{"{trials}user-"}, Items: []client.QueryItem{{Tags: tags}}}
+	placed, _, err := db.Decide(ctx, "{trials}", sameAddress, unlessFound(
 		client.NewEvent{Stream: fmt.Sprint("{trials}user-", user), Name: "TrialStarted", Tags: tags},
 		personal,
 	))

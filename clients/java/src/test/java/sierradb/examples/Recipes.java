@@ -14,7 +14,6 @@ import java.util.stream.Stream;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 import sierradb.client.Aggregate;
-import sierradb.client.DecisionOption;
 import sierradb.client.EventType;
 import sierradb.client.Evolver;
 import sierradb.client.Expected;
@@ -75,10 +74,8 @@ public final class Recipes {
         String tag = "email:" + HexFormat.of().formatHex(mac.doFinal(email.toLowerCase(Locale.ROOT).getBytes(UTF_8)));
         List<NewEvent> events = List.of(NewEvent.of("{trials}user-" + user, "TrialStarted").tags(tag),
                 CONTACT_GIVEN.of("{trials}personal-" + user, new Contact(email)).expected(Expected.EMPTY));
-        Query sameAddress = Query.all().prefixes("{trials}").tags(tag);
-        // The rule does not depend on the streams with personal data, which may be deleted.
-        return db.decide("{trials}", sameAddress, earlier -> earlier.isEmpty() ? events : List.of(),
-                DecisionOption.ALLOW_DELETED).isPresent();
+        Query sameAddress = Query.all().prefixes("{trials}user-").tags(tag);
+        return db.decide("{trials}", sameAddress, earlier -> earlier.isEmpty() ? events : List.of()).isPresent();
     }
 
     static void deletePersonalData(SierraDB db, int user) {
