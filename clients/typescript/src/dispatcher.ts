@@ -289,7 +289,7 @@ export class Dispatcher {
     const isJammed = this.#overdue().length === this.#plan.concurrency;
     const suspect = this.#suspect();
     const limit = performance.now() - (this.#client.slowAfter?.() ?? slowAfter);
-    const isStuck = (job: Held) => job.received <= limit || this.#isOverdue(this.#running.get(job.stream));
+    const isStuck = (job: Held) => job.reply.received <= limit || this.#isOverdue(this.#running.get(job.stream));
     const stuck = this.#takeWaiting((job) => isJammed || (job !== suspect && isStuck(job)));
     if (stuck.length > 0) this.#pace.reset();
     this.#leases.release(stuck);

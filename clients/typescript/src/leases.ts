@@ -9,18 +9,23 @@ export type Delivery = { events: Dealt[]; close: () => void };
 
 const ackEvery = 100; // milliseconds for which acknowledgements are gathered while their streams have further jobs
 
+/**
+ * What the jobs of one read share. `open` counts those that the worker holds. They have one time of arrival, because a
+ * stream's queue must go back as a whole: the release of a job ends the lease of the later ones, too.
+ */
+type Reply = { readonly received: number; open: number; close: () => void };
+
 /** One delivery of an event. */
 export class Held {
   readonly stream: string;
-  readonly received = performance.now();
-  renewed = this.received;
+  renewed: number;
   /** When the handler has got the job, until it has returned. */
   began: number | undefined;
   #lease: AbortController | undefined;
   #expiry: NodeJS.Timeout | undefined;
 
-  /** `reply.open` counts the jobs of the same read that the worker holds. */
-  constructor(readonly event: Dealt, readonly reply: { open: number; close: () => void }) {
+  constructor(readonly event: Dealt, readonly reply: Reply) {
+    this.renewed = reply.received;
     this.stream = event.partition_key + event.stream_id.toString('latin1');
   }
 
@@ -84,7 +89,7 @@ export class Leases {
   take({ events, close }: Delivery): Held[] {
     if (events.length === 0) close();
     if (this.held.size === 0) this.#sent = performance.now();
-    const reply = { open: events.length, close };
+    const reply = { received: performance.now(), open: events.length, close };
     const jobs = events.map((event) => new Held(event, reply));
     for (const job of jobs) this.held.add(job);
     return jobs;

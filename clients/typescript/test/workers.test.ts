@@ -174,3 +174,32 @@ test('worker: a failure does not leave the earlier jobs of its stream unacknowle
   }, { untilEnd: true, onError() {} });
   assert.ok(isAcked);
 });
+
+test('worker: no job begins after an earlier one of its stream has gone back', async (t) => {
+  let now = 0;
+  t.mock.method(performance, 'now', () => now);
+  const none = Buffer.alloc(0);
+  const events = [0, 1, 2].map((i) => ({
+    get partition_key() { // time passes while the worker queues the jobs of a reply
+      now = Math.max(now, i + 1);
+      return '';
+    },
+    stream_id: Buffer.from('a'), stream_version: i, receipt: Buffer.from(`${i}`), tries: 1,
+    event_name: none, payload: none, metadata: none,
+  })) as Dealt[];
+  const node = new EventEmitter();
+  const ask = ((name, _group, ...receipts) => {
+    node.emit(String(name));
+    return Promise.resolve({ timeout_ms: 30, receipts, lag: 0, delayed: 0 });
+  }) as Ask;
+  const read = () => Promise.resolve({ events: events.splice(0), close() {} });
+  const alive = setInterval(() => {}, 1000); // as a connection would keep the process alive
+  t.after(() => clearInterval(alive));
+  const handled: number[] = [];
+  const client = { read, ask, aside: ask, briefly: ask, mistakes: new Mistakes(false), slowAfter: () => 2 };
+  await work(client, 'g', async ({ version }) => {
+    handled.push(version);
+    if (version === 0) await once(node, 'EGRELEASE');
+  }, { untilEnd: true });
+  assert.deepEqual(handled, [0]);
+});
