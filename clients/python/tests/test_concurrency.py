@@ -104,14 +104,14 @@ def test_the_invariants_of_a_schedule(seed: int) -> None:
             job = running.pop(draw.randrange(len(running)))
             stream, version, _ = parts(job.receipt)
             if draw.random() < 0.1:
-                jobs.fail(job, [job.receipt], now)
+                jobs.fail(job, [], now)
             else:
                 succeeded[stream].add(version)
                 jobs.finish(job, now)
         elif step == "report" and jobs.tell_at() <= now:
             for receipt in jobs.done:
                 group.settle(receipt, is_done=True)
-            for receipt in *(receipt for (receipt,) in jobs.failures), *jobs.unwanted:
+            for receipt in *(receipt for receipt, _ in jobs.failures), *jobs.unwanted:
                 group.settle(receipt, is_done=False)
             jobs.done, jobs.failures, jobs.unwanted, jobs.ack_at = [], [], [], float("inf")
         elif step == "renew":
@@ -145,6 +145,22 @@ def test_a_hot_stream_leaves_the_other_slots_to_cold_ones() -> None:
     jobs.receive([dealt("hot", version) for version in range(4)], 0)
     jobs.start(0)
     assert jobs.wanted() == 3
+
+
+@pytest.mark.parametrize("end", ["fail", "release", "release_waiting"])
+def test_a_stream_that_goes_back_is_acknowledged_without_delay(end: str) -> None:
+    jobs = renewed(1)
+    jobs.receive([dealt("a", version) for version in range(2)], 0)
+    jobs.finish(jobs.start(0), 0)
+    assert jobs.tell_at() > 0
+    if end == "fail":
+        jobs.fail(jobs.start(0), [], 0)
+    elif end == "release":
+        jobs.release(jobs.start(0))
+    else:
+        jobs.release_waiting()
+    jobs.failures, jobs.unwanted = [], []  # the reporter may send these in a round that has begun before
+    assert jobs.tell_at() <= 0
 
 
 def test_a_handler_that_hangs_does_not_stop_its_worker() -> None:
@@ -216,6 +232,42 @@ def test_a_fatal_error_ends_the_worker_after_its_handlers(client: Any, server: S
     with pytest.raises(SierraError, match=r"^NOTFOUND"):
         client(address).work("g", handler_for(client, handle), concurrency=3)
     assert len(ended) == 2
+
+
+@both
+def test_a_failover_leaves_the_running_jobs_their_leases(client: Any, server: Server) -> None:
+    db, address = filled(server, ["slow"], tries=1)
+    worker = client(address)
+    commands = (worker if client is SierraDB else worker.db)._commands
+    done: list[str] = []
+
+    def handle(job: Job) -> None:
+        if job.stream.endswith("slow"):
+            commands.node += 1  # as after an error of any call, while the node is well
+            for stream in "first", "second":  # the read that is under way may get the first one
+                db.append(stream, "Placed")
+                wait_for(lambda stream=stream: stream in done)
+            assert db.group_state("g").parked == 0
+        done.append(job.stream)
+
+    worker.work("g", handler_for(client, handle), concurrency=2, until_end=True)
+    assert (done, db.group_state("g").parked) == (["first", "second", "{jobs}slow"], 0)
+
+
+def test_an_interrupt_before_a_handler_costs_no_try(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
+    db, _ = filled(server, ["a"], tries=1)
+    wanted = Schedule.wanted
+
+    def interrupted(jobs: Schedule) -> int:
+        if jobs.running and threading.current_thread() is threading.main_thread():
+            raise KeyboardInterrupt
+        return wanted(jobs)
+
+    monkeypatch.setattr(Schedule, "wanted", interrupted)
+    with pytest.raises(KeyboardInterrupt):
+        db.work("g", print)
+    wait_for(lambda: db.group_state("g").pending == 0)
+    assert db.group_state("g").parked == 0
 
 
 def test_a_cancellation_reaches_all_handlers_and_leaves_no_task(server: Server, caplog: Any) -> None:

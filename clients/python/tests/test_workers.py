@@ -157,7 +157,7 @@ class Node:
     async def close(self) -> None:
         pass
 
-    ping = end_pings = close
+    ping = end_pings = tend_left = close
 
 
 class AsyncNode(Node):

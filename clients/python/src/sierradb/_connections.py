@@ -70,6 +70,7 @@ class Connections:
         self._commands = commands
         self._closed = False
         self._tls: Any = None
+        self.held: Callable[[], set[bytes]] = set  # gives the receipts of the worker that reads with this pool
         self.nodes = open_nodes(self._greet)
         self._blocks = isinstance(self.nodes[0], redis.Redis)
         self._begin()
@@ -80,6 +81,8 @@ class Connections:
         self._spared: dict[Any, bool] = {}  # for each connection, whether the call of a handler is using it
         self._idle = Idle(self._blocks, self._drop)
         self._last: Any = None  # the connection of the last command
+        self._left: dict[Any, set[bytes]] = {}  # connections to nodes that the client has left, with their receipts
+        self._next_ping = 0.0  # of those
         self._full_until = 0.0
         self._owes_room = False  # the next connection that comes back is closed
         self._pid = os.getpid()
@@ -117,17 +120,42 @@ class Connections:
             self._states[self._last] = state
 
     async def end_pings(self) -> None:
-        """Reads the replies to `ping`, or closes a connection to a node that the client has left."""
+        """Reads the replies to `ping`, unless the client has left that node."""
         connection, self._last = self._last, None
         if not connection or not (state := self._states.get(connection)):
             return
         if state.node < self._commands.node:
-            await self._drop(connection)
+            self._idle.take()  # a worker reads with one connection at a time
+            await self._retire(connection)
             return
         while state.owed:
             with suppress(redis.ResponseError):
                 await _done(connection.read_response())
             state.owed -= 1
+
+    async def tend_left(self) -> None:
+        """Closes each connection to a node that the client has left, once it has no job. It pings the others."""
+        if not self._left:
+            return
+        held, is_ping_due = self.held(), time.monotonic() >= self._next_ping
+        if is_ping_due:
+            self._next_ping = time.monotonic() + PING_EVERY
+        for connection, receipts in self._left.copy().items():
+            try:
+                if receipts.isdisjoint(held):
+                    await self._drop(connection)
+                elif is_ping_due:
+                    await _done(connection.send_command("PING"))
+            except redis.RedisError:
+                await self._drop(connection)
+
+    async def _retire(self, connection: Any) -> None:
+        """Closes a connection to a node that the client has left, unless the leases of jobs may end with it."""
+        if receipts := self.held():
+            self._states.pop(connection, None)
+            self._left[connection] = receipts
+        else:
+            await self._drop(connection)
 
     def _check_open(self) -> None:
         if self._closed and not self._commands.is_in_handler():
@@ -152,6 +180,7 @@ class Connections:
     async def _drop(self, connection: Any) -> None:
         self._states.pop(connection, None)
         self._spared.pop(connection, None)
+        self._left.pop(connection, None)
         with suppress(AttributeError):  # redis-py trips if `close` and a call disconnect at once
             await _done(connection.disconnect())
 
@@ -179,11 +208,14 @@ class Connections:
                 connection = await self._idle.wait()
             if not connection:
                 return None
+            state = self._states.get(connection)
+            # Behind a load balancer, only a new connection leads to another node.
+            if state and state.node < self._commands.node:
+                await self._retire(connection)
+                continue
             is_usable = False
             try:
-                state = self._states.get(connection)
-                # Behind a load balancer, only a new connection leads to another node.
-                if state and not state.owed and state.node >= self._commands.node:
+                if state and not state.owed:
                     is_usable = await _is_quiet(connection)
             finally:
                 if not is_usable:
@@ -295,9 +327,11 @@ async def _converse(node: Any, connection: Any, state: _State, step: Send) -> An
 
 class WorkerConnections:
     """Leases end with the connection that has read their events. So that connection gets no other command, which might
-    fail or be interrupted, unless the node has no room for another. It stays open and in use until the next read."""
+    fail or be interrupted, unless the node has no room for another. It stays open and in use while the worker holds
+    those events, even if the client fails over."""
 
-    def __init__(self, reading: Connections, others: Connections, lock: Any) -> None:
+    def __init__(self, reading: Connections, others: Connections, lock: Any, held: Callable[[], set[bytes]]) -> None:
+        reading.held = held
         self._reading = reading
         self._others = others
         self._lock = lock  # of threading or asyncio, for `_reading`
@@ -321,6 +355,7 @@ class WorkerConnections:
         await _done(self._lock.acquire())
         try:
             await self._reading.end_pings()
+            await self._reading.tend_left()
             return await self._reading.send(step)
         finally:
             self._lock.release()
@@ -330,6 +365,7 @@ class WorkerConnections:
             return
         await _done(self._lock.acquire())
         with suppress(Exception):  # the next renewal tells whether the leases have ended
+            await self._reading.tend_left()
             await self._reading.ping()
         self._lock.release()
 

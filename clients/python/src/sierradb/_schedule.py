@@ -56,7 +56,7 @@ class Schedule:
         # Each entry of these stays until the group has confirmed it.
         self.done: list[bytes] = []
         self.unwanted: list[bytes] = []
-        self.failures: list[list[Any]] = []  # commands
+        self.failures: list[tuple[bytes, list[Any]]] = []  # receipts, with the commands that report them
         self.pauses: list[tuple[Held, int]] = []  # with milliseconds; such a job still counts as running
         self.ack_at = math.inf
 
@@ -136,8 +136,10 @@ class Schedule:
         self._end(job)
 
     def fail(self, job: Held, command: list[Any], now: float) -> None:
-        """With the command, the later events of the stream go back, too."""
-        self.failures.append(command)
+        """With the command, the later events of the stream go back, too. They come again only when the earlier ones
+        are acknowledged, so that can't wait."""
+        self.failures.append((job.receipt, command))
+        self.ack_at = -math.inf
         self._measure(job, now)
         self._drop_queue(job)
         self._end(job)
@@ -145,6 +147,7 @@ class Schedule:
     def release(self, job: Held) -> None:
         """Gives back a job that has started, at no cost to its tries."""
         self.unwanted.append(job.receipt)
+        self.ack_at = -math.inf
         self.unwanted += [later.receipt for later in self._drop_queue(job)]
         self._end(job)
 
@@ -152,6 +155,7 @@ class Schedule:
         """Gives back the queues whose first jobs meet a condition."""
         for stream in [stream for stream, queue in self._queues.items() if which(queue[0])]:
             self.unwanted += [job.receipt for job in self._queues.pop(stream)]
+            self.ack_at = -math.inf
         self._index()
 
     def release_slow(self, now: float) -> None:
@@ -174,6 +178,10 @@ class Schedule:
         """Those whose leases have to be renewed."""
         running = [job.receipt for job in self.running.values() if not job.is_overdue]
         return [*self.done, *running, *(job.receipt for queue in self._queues.values() for job in queue)]
+
+    def held(self) -> set[bytes]:
+        """The receipts of the jobs that a closed connection would cost a try."""
+        return {*self.receipts(), *self.unwanted, *(receipt for receipt, _ in self.failures)}
 
     def note_renewal(self, lost: set[bytes], timeout: float, sent: float, now: float) -> None:
         self.timeout = timeout

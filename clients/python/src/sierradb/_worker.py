@@ -93,7 +93,7 @@ class Worker:
         self._until_end = until_end
         self._ids_of = ids_of or (group.decode(errors="replace") if isinstance(group, bytes) else group)
         self._strict = is_strict(strict)
-        self._own = WorkerConnections(host.open(), host.open(), runtime.lock())
+        self._own = WorkerConnections(host.open(), host.open(), runtime.lock(), self._held)
         self._has_logged_refusal = False  # of a pause
         self._reader, self._reporter, self._renewer, self._caller = (runtime.signal() for _ in range(4))
         self._lock = threading.Lock()  # for all that follows; nothing is awaited under it
@@ -159,6 +159,10 @@ class Worker:
             self._is_stopping = True
             self._notify()
 
+    def _held(self) -> set[bytes]:
+        with self._lock:
+            return self._jobs.held()
+
     def _leave(self) -> None:
         self._is_leaving = self._own.is_leaving = True
         for signal in self._reader, self._reporter, self._renewer:
@@ -188,21 +192,23 @@ class Worker:
         """One slot."""
         signal = self._runtime.signal()
         while True:
-            with self._lock:
-                ends = self._is_stopping or self._commands.closed
-                held = None if ends else self._jobs.start(time.monotonic())
-                if not (ends or held):
-                    self._idle.append(signal)
-                self._notify()
-            if ends:
-                return
-            if held is None:
-                await signal.wait()
-                continue
+            held = None
             try:
+                with self._lock:
+                    ends = self._is_stopping or self._commands.closed
+                    held = None if ends else self._jobs.start(time.monotonic())
+                    if not (ends or held):
+                        self._idle.append(signal)
+                    self._notify()
+                if ends:
+                    return
+                if held is None:
+                    await signal.wait()
+                    continue
                 await self._run_handler(held)
-            except BaseException as e:
-                self._abandon(held, e)
+            except BaseException as e:  # an interrupt may also come before the handler has begun
+                if held:
+                    self._abandon(held, e)
                 raise
             await self._runtime.make_way()
 
@@ -322,7 +328,7 @@ class Worker:
         for held, milliseconds in jobs.pauses.copy():
             await self._pause(held, milliseconds)
         if failures := jobs.failures.copy():
-            for command in failures:
+            for _, command in failures:
                 await self._tell(command)
             self._confirm(jobs.failures, len(failures))
         if unwanted := jobs.unwanted.copy():
