@@ -134,7 +134,7 @@ func (w *working) keepAlive() {
 			w.giveUp(anyJob)
 		}
 	}
-	w.wasRefused = false
+	w.mayRepeat = true
 	w.renew()
 	w.scheduleRenewal()
 }

@@ -143,10 +143,11 @@ func letGoOf(jobs []*heldJob) {
 func (w *working) settle() {
 	isLastChance := len(w.running) == 0
 	isDue := len(w.unwanted) > 0 || len(w.done) > 0 && (isLastChance || !time.Now().Before(w.nextAck))
-	if !isDue || w.isSettling || w.wasRefused && !isLastChance {
+	if !isDue || w.isSettling || w.wasRefused && !w.mayRepeat && !isLastChance {
 		return
 	}
 	w.isSettling, w.nextAck = true, time.Now().Add(ackEvery)
+	w.mayRepeat = false
 	done, unwanted := slices.Clone(w.done), slices.Clone(w.unwanted)
 	w.spawn(func() func() {
 		err := w.tell("EGACK", done)

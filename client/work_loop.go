@@ -54,7 +54,8 @@ type working struct {
 
 	isSettling bool
 	nextAck    time.Time
-	wasRefused bool // the last acknowledgement or release was; it is repeated with the next extension
+	wasRefused bool // the last acknowledgement or release was
+	mayRepeat  bool // an extension has been due since then
 
 	timeout       time.Duration // of the group; 0 until a node has told it
 	renewal       *time.Timer
@@ -137,6 +138,9 @@ func (w *working) noteJobTime(took time.Duration) {
 
 // wanted returns how many jobs the worker should ask for now.
 func (w *working) wanted() int {
+	if w.wasRefused { // further jobs would be done in vain, and keep the worker from ending
+		return 0
+	}
 	// With one slot, the worker does not ask which jobs are suspect, so each reply must be alone in it.
 	if w.Concurrency == 1 && (w.heldCount() > 0 || w.cancelRenewal != nil) {
 		return 0

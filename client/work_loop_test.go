@@ -1,9 +1,47 @@
 package client
 
 import (
+	"bytes"
+	"context"
+	"fmt"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/google/uuid"
+
+	"sierradb/commands/resp3"
 )
+
+func TestWorker_TakesNoFurtherJobsWhileItsAcknowledgementsAreRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var dealt atomic.Int64
+		read := func(context.Context, *command) (Value, error) {
+			<-time.After(time.Millisecond) // in virtual time
+			i := dealt.Add(1)
+			v, _, err := resp3.Parse(fmt.Appendf(nil, "%%1\r\n+events\r\n*1\r\n"+jobFrame, uuid.Nil, i, 'a'+i%26, 1))
+			return v, err
+		}
+		refusal := &Error{Code: "NOPERM", Text: "the user may not acknowledge"}
+		node := new(playedNode)
+		ask := func(ctx context.Context, cmd *command) (Value, error) {
+			if bytes.Contains(cmd.appendTo(nil), []byte("EGACK")) {
+				return Value{}, refusal
+			}
+			return node.ask(ctx, cmd)
+		}
+		handle := func(context.Context, Job) error {
+			<-time.After(2500 * time.Microsecond)
+			return nil
+		}
+		w := Worker{Group: "g", Handle: handle, Concurrency: 5}
+		err := newWorking(&Client{shared: new(shared)}, w, new(slot), read, ask).run(t.Context())
+		if err != refusal || dealt.Load() > 10 {
+			t.Errorf("the worker has taken %d jobs, and has ended with %v", dealt.Load(), err)
+		}
+	})
+}
 
 func TestWanted_IsWhatTheWorkerWillFinishSoon(t *testing.T) {
 	for _, c := range []struct {
