@@ -48,15 +48,14 @@ func (c *Client) searchBoundary(ctx context.Context, s StreamID, t time.Time) (c
 		return 0, errTrimmedAt(s, page.FirstVersion)
 	}
 	last := &page.Events[0]
-	if last.CommitTime.IsZero() {
-		return 0, errWithoutCommitTime(last)
-	}
-	if !last.CommitTime.After(t) {
+	if !last.CommitTime.IsZero() && !last.CommitTime.After(t) {
 		return last.Version + 1, nil
 	}
 
 	later, err := c.firstAfter(ctx, s, t)
 	switch {
+	case err == errBoundaryMoved && last.CommitTime.IsZero():
+		return 0, errWithoutCommitTime(last)
 	case err != nil:
 		return 0, err
 	case later.CommitTime.IsZero():
@@ -79,7 +78,7 @@ func (c *Client) searchBoundary(ctx context.Context, s StreamID, t time.Time) (c
 	return later.Version, nil
 }
 
-// firstAfter returns the first kept event with a later commit time, which the caller knows to exist.
+// firstAfter returns the first kept event with a later commit time, or errBoundaryMoved if there is none.
 func (c *Client) firstAfter(ctx context.Context, s StreamID, t time.Time) (*Event, error) {
 	cmd := newCommand("EREAD", s.ID).key(s.PartitionKey).word("FROM").word("TIME").number(uint64(t.UnixMilli() + 1))
 	for {

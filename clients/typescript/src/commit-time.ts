@@ -36,9 +36,10 @@ async function search(connection: Connection, source: Source, time: number): Pro
   const { events: [last], first_version: firstVersion = 0 } = await scan('+', '-');
   if (!last && firstVersion > 0) throw trimmed(source, firstVersion);
   if (!last) return -1;
-  if (commitTimeOf(last) <= time) return last.stream_version;
+  if (last.commit_time !== undefined && last.commit_time <= time) return last.stream_version;
   const later = await firstAfter(connection, source, time);
-  if (!later || commitTimeOf(later) <= time) return undefined;
+  // If the node finds no later event, the last one either lacks a commit time, or has changed.
+  if (commitTimeOf(later ?? last) <= time || !later) return undefined;
   const version = later.stream_version - 1;
   if (version < 0) return version;
   const { events: [before] } = await scan(version, version);

@@ -10,7 +10,7 @@ _ROUNDS = 3  # of the search, if a trim or a correction of the clocks comes betw
 
 class _Committed(NamedTuple):
     version: int
-    time: int  # milliseconds since 1970
+    time: int | None  # milliseconds since 1970
 
 
 def version_at(commands: Commands, stream: str, key: Key, time: int) -> Asking[int | None]:
@@ -18,23 +18,24 @@ def version_at(commands: Commands, stream: str, key: Key, time: int) -> Asking[i
     checks the events on both sides of that time, because a node goes by timestamps where it has no commit times."""
     for _ in range(_ROUNDS):
         page = yield from commands.ask(["ESCAN", stream, "+", "-", "COUNT", 1, *keyed(key)])
-        last = _first_of(page, stream)
+        last = _first_of(page)
         if last is None:
             if first_version := page.get(b"first_version"):
                 raise _trimmed(stream, first_version)
             return None
-        if last.time <= time:
+        if last.time is not None and last.time <= time:
             return last.version
         later = yield from _first_after(commands, stream, key, time)
-        if later is None:
+        # If the node finds no later event, the last one either lacks a commit time, or has changed.
+        if _time_of(later or last, stream) <= time or later is None:
             continue
         if later.version == 0:
             return None
         page = yield from commands.ask(["ESCAN", stream, later.version - 1, later.version - 1, *keyed(key)])
-        before = _first_of(page, stream)
+        before = _first_of(page)
         if before is None:
             raise _trimmed(stream, later.version)
-        if before.time <= time:
+        if _time_of(before, stream) <= time:
             return before.version
     raise _unavailable(f'the commit times of the stream "{stream}" keep changing')
 
@@ -44,17 +45,21 @@ def _first_after(commands: Commands, stream: str, key: Key, time: int) -> Asking
     while True:
         page = yield from commands.ask(["EREAD", stream, "FROM", *start, "COUNT", 1, *keyed(key)])
         if page[b"events"] or not page[b"has_more"]:
-            return _first_of(page, stream)
+            return _first_of(page)
         start = [page[b"position"]]
 
 
-def _first_of(page: dict[bytes, Any], stream: str) -> _Committed | None:
+def _first_of(page: dict[bytes, Any]) -> _Committed | None:
     if not page[b"events"]:
         return None
     e = page[b"events"][0]
-    if b"commit_time" not in e:
-        raise _unavailable(f'version {e[b"stream_version"]} of the stream "{stream}" has no commit time')
-    return _Committed(e[b"stream_version"], e[b"commit_time"])
+    return _Committed(e[b"stream_version"], e.get(b"commit_time"))
+
+
+def _time_of(e: _Committed, stream: str) -> int:
+    if e.time is None:
+        raise _unavailable(f'version {e.version} of the stream "{stream}" has no commit time')
+    return e.time
 
 
 def _trimmed(stream: str, first_version: int) -> IncompleteHistory:
