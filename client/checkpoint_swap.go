@@ -126,6 +126,14 @@ func (c *runCheckpoint) awaitLock(ctx context.Context, at string) {
 	}
 }
 
+// statement returns the SQL with which an operator moves the checkpoint. A model at the start may have a row or none.
+func (c *checkpointRow) statement(from, to string) string {
+	if from != Start {
+		return c.replace(from, to)
+	}
+	return fmt.Sprintf("DELETE FROM %s WHERE name = '%s' AND position = ''; %s", c.table, c.name, c.insert(to))
+}
+
 func (c *checkpointRow) insert(position string) string {
 	return fmt.Sprintf("INSERT INTO %s (name, position) VALUES ('%s', '%s')", c.table, c.name, position)
 }

@@ -162,7 +162,7 @@ func (r *modelRunner) commit(ctx context.Context, events []Event, position strin
 		return err
 	}
 	if cut == 0 {
-		return r.errStuck(events, last, to.stored, err)
+		return r.errStuck(events, last, err)
 	}
 	if err := r.commit(ctx, events[:cut], events[cut-1].Position); err != nil {
 		return err

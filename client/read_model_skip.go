@@ -90,17 +90,16 @@ func (m *ReadModel) errNotBefore(target *Event, why string) error {
 		"names", describeEvent(target), why))
 }
 
-// errStuck returns the error for a transaction that fails. to is the checkpoint behind it.
-func (r *modelRunner) errStuck(transaction []Event, last *Event, to string, cause error) error {
+// errStuck returns the error for a transaction that fails.
+func (r *modelRunner) errStuck(transaction []Event, last *Event, cause error) error {
 	text := fmt.Sprintf("the read model %s can't apply the transaction of %s: %s. Correct this reader and deploy it. "+
 		`Only as a last resort, correct the event by replacing it: see "Correct a wrong event" in docs/guides/changes.md`,
 		r.name, describeEvent(last), textWithoutData(cause))
 	if !slices.ContainsFunc(transaction, func(e Event) bool { return e.Name == ForgottenName }) {
-		statement := r.checkpoint.replace(r.at.stored, to)
-		if r.at.stored == Start {
-			statement = r.checkpoint.insert(to)
-		}
-		text += ". To go on without this transaction, which a rebuild meets again, call Skip, or run: " + statement
+		// The position of the page would change with other appends, and the log would then have a line for each try.
+		to := r.after(r.at, transaction, transaction[len(transaction)-1].Position)
+		text += ". To go on without this transaction, which a rebuild meets again, call Skip, or run: " +
+			r.checkpoint.statement(r.at.stored, to.stored)
 	}
 	return withCause(fmt.Errorf("%w %s", ErrStuck, text), cause)
 }

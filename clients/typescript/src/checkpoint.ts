@@ -103,8 +103,8 @@ export class RunCheckpoint {
   /** The statement with which an operator does what `swap` does without any work. */
   statement(from: string, to: string): string {
     if (from) return this.#replace(from, to);
-    return `${this.#insert(to)} ON CONFLICT (name) DO UPDATE SET position = excluded.position ` +
-      `WHERE ${plainTable}.position = ''`;
+    // A model at the start may have a row or none.
+    return `DELETE FROM ${this.#table} WHERE name = '${this.#row.name}' AND position = ''; ${this.#insert(to)}`;
   }
 
   /** Waits for the transaction of another instance. Only `load` tells what has come of it. */

@@ -256,8 +256,11 @@ class RunCheckpoint:
                 await self.swap(at, at, lambda _: result_of(None))
 
     def statement(self, old: str, new: str) -> str:
-        """The SQL with which an operator can move the checkpoint."""
-        return self._replace(old, self._row.checked(new)) if old else self._insert(self._row.checked(new))
+        """The SQL with which an operator can move the checkpoint. A model at the start may have a row or none."""
+        if old:
+            return self._replace(old, self._row.checked(new))
+        clear = f"DELETE FROM {self._table.name} WHERE name = '{self._row.name}' AND position = ''"
+        return f"{clear}; {self._insert(self._row.checked(new))}"
 
     def _insert(self, position: str) -> str:
         return f"INSERT INTO {self._table.name} (name, position) VALUES ('{self._row.name}', '{position}')"

@@ -187,7 +187,9 @@ func (r *modelCaseRun) take(t *testing.T, s modelStep) modelReply {
 		if statement == "" {
 			return modelReply{Error: "no statement in: " + r.failure}
 		}
-		r.program.must(t, modelRequest{Do: "execute", Database: r.database, SQL: statement})
+		for part := range strings.SplitSeq(statement, "; ") {
+			r.program.must(t, modelRequest{Do: "execute", Database: r.database, SQL: part})
+		}
 	case "stored":
 		return modelReply{Gives: r.stored(t)}
 	case "named":
@@ -248,7 +250,8 @@ func (r *modelCaseRun) take(t *testing.T, s modelStep) modelReply {
 
 // skipStatement matches the SQL with which STUCK offers to skip a transaction.
 var skipStatement = regexp.MustCompile(
-	`UPDATE \S+ SET position = '[^']*' WHERE name = '[^']*' AND position = '[^']*'|INSERT INTO [^']*'[^']*', '[^']*'\)`)
+	`UPDATE \S+ SET position = '[^']*' WHERE name = '[^']*' AND position = '[^']*'|` +
+		`(DELETE FROM [^;]*; )?INSERT INTO [^']*'[^']*', '[^']*'\)`)
 
 // refuseAllBuckets fails the reads that one unavailable bucket would hold up.
 func refuseAllBuckets(conn *proxytest.Conn, data []byte, isRequest bool) []byte {

@@ -170,7 +170,12 @@ final class RunCheckpoint {
 
     /** Returns the SQL with which an operator moves the checkpoint, unless an instance has moved it. */
     String statement(String from, String to) {
-        return from.isEmpty() ? insert(row.checked(to)) : replace(from, row.checked(to));
+        if (!from.isEmpty()) {
+            return replace(from, row.checked(to));
+        }
+        // A model at the start may have a row or none.
+        return "DELETE FROM %s WHERE name = '%s' AND position = ''; %s"
+                .formatted(table, name(), insert(row.checked(to)));
     }
 
     private String insert(String position) {
