@@ -269,9 +269,9 @@ func (s *Session) requestDone(a *event.Append, q *event.Query) {
 	s.refund(&c.req)
 	err := *c.req.err()
 	c.wrote = c.req.writes() && (err == nil || commands.Coded(err).Code.Outcome() == commands.Unknown)
-	slow := s.slowEntry(c) // before Done, which may clear the request
+	slow, isHeavy := s.slowEntry(c), c.req.heavy() // before Done, which may clear the request
 	c.done()
-	if c.req.heavy() {
+	if isHeavy {
 		s.noteReplySize(len(c.Buf) - c.Start)
 	}
 	s.proceed(c)

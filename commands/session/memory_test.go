@@ -327,3 +327,15 @@ func TestSession_RecallFreesWhatTheStoreKeeps(t *testing.T) {
 		t.Errorf("%d bytes stay lent, and the store was told %d times to free its memory", h.s.lent, h.Store.Idled)
 	}
 }
+
+// Without the estimate, each page grows from an empty buffer, and leaves several times its size as garbage.
+func TestSession_EstimatesTheSizeOfEachKindOfPage(t *testing.T) {
+	for _, command := range []string{"ESCAN a - +", "EGREAD billing w", "EGROUP PARKED billing"} {
+		h := newHarness(t, commands.Builtin(), sessiontest.NewStore(), commands.Options{})
+		h.Input(sessiontest.Lines(command))
+		h.Settle()
+		if h.s.expectedReply == 0 {
+			t.Errorf("the session has not noted the size of the reply to %s", command)
+		}
+	}
+}
