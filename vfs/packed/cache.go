@@ -2,7 +2,6 @@ package packed
 
 import (
 	"sync"
-	"sync/atomic"
 
 	"sierradb/vfs"
 )
@@ -54,30 +53,61 @@ func (c *Cache) keep(r *recentBlocks, b *block) {
 // recentBlocks are the last two blocks of a file of which a part was read. They are allocated apart from the File, so
 // that a Cache does not keep the table of a closed file alive.
 type recentBlocks struct {
-	blocks   [2]atomic.Pointer[block]
+	mu       sync.RWMutex // is also held while a block is copied, because a block that has left is reused
+	blocks   [2]*block
 	isListed bool // in Cache.files; guarded by Cache.mu
 }
 
-// A block is decompressed, and does not change.
+// A block is decompressed, and does not change while a file has it.
 type block struct {
 	number int64
 	data   []byte
 }
 
-// find returns the block with a number, or nil.
-func (r *recentBlocks) find(number int64) *block {
-	for i := range r.blocks {
-		if b := r.blocks[i].Load(); b != nil && b.number == number {
-			return b
-		}
-	}
-	return nil
+// freeBlocks are the blocks that no file has. Without them, each random read of a small event would leave a whole block
+// of garbage.
+var freeBlocks = sync.Pool{New: func() any { return &block{data: make([]byte, blockSize)} }}
+
+// newBlock returns a block whose data is still to be filled.
+func newBlock(number, size int64) *block {
+	b := freeBlocks.Get().(*block)
+	b.number = number
+	b.data = b.data[:size]
+	return b
 }
 
-func (r *recentBlocks) add(b *block) { r.blocks[1].Store(r.blocks[0].Swap(b)) }
+// free lets a block be reused, unless it is nil.
+func (b *block) free() {
+	if b != nil {
+		freeBlocks.Put(b)
+	}
+}
+
+// read fills a beginning of p with the block that has a number, less its first skip bytes, if that block is there.
+func (r *recentBlocks) read(p []byte, number, skip int64) (n int, found bool) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, b := range r.blocks {
+		if b != nil && b.number == number {
+			return copy(p, b.data[skip:]), true
+		}
+	}
+	return 0, false
+}
+
+// add takes a block, which the caller must not use afterwards, in place of the older one.
+func (r *recentBlocks) add(b *block) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.blocks[1].free()
+	r.blocks = [2]*block{b, r.blocks[0]}
+}
 
 func (r *recentBlocks) drop() {
-	for i := range r.blocks {
-		r.blocks[i].Store(nil)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, b := range r.blocks {
+		b.free()
 	}
+	r.blocks = [2]*block{}
 }

@@ -2,6 +2,8 @@ package packed
 
 import (
 	"bytes"
+	"math/rand/v2"
+	"sync"
 	"testing"
 
 	"sierradb/vfs"
@@ -26,9 +28,33 @@ func TestCache_BoundsTheBlocksOfAllFiles(t *testing.T) {
 		}
 		for i, f := range files {
 			want := i >= len(files)-cachedFiles
-			if (f.recent.find(0) != nil) != want || (f.recent.find(1) != nil) != want {
+			_, hasFirst := f.recent.read(nil, 0, 0)
+			_, hasSecond := f.recent.read(nil, 1, 0)
+			if hasFirst != want || hasSecond != want {
 				t.Fatalf("round %d: file %d of %d should keep its blocks: %t", round, i, len(files), want)
 			}
 		}
 	}
+}
+
+func TestCache_ReusesNoBlockThatIsBeingRead(t *testing.T) {
+	plain := content(1, 3*blockSize+100)
+	var cache Cache
+	f, err := cache.Open(diskWith(t, pack(t, plain, blockSize)), name, vfs.Read)
+	must(t, err)
+	var readers sync.WaitGroup
+	for seed := range uint64(4) {
+		readers.Go(func() {
+			chance := rand.New(rand.NewPCG(seed, 0))
+			got := make([]byte, blockSize/2)
+			for range 500 {
+				off := chance.IntN(len(plain) - len(got) + 1)
+				if _, err := f.ReadAt(got, int64(off)); err != nil || !bytes.HasPrefix(plain[off:], got) {
+					t.Errorf("the read at %d has returned other bytes, with the error %v", off, err)
+					return
+				}
+			}
+		})
+	}
+	readers.Wait()
 }
