@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -36,39 +37,54 @@ const lookupsMax = 256
 
 // RefsOf appends the references of some events to refs.
 func RefsOf(refs []event.Ref, list []event.Dealt) []event.Ref {
+	refs = slices.Grow(refs, len(list))
 	for i := range list {
 		refs = append(refs, list[i].Ref)
 	}
 	return refs
 }
 
-// Ask sends lookups for the first Refs: one lookup for each run of sequences in a partition.
+// A sequenceRun is consecutive sequences of a partition.
+type sequenceRun struct {
+	first event.Ref
+	count int
+}
+
+// Ask sends lookups for the first Refs: one lookup for each run.
 func (r *Recall) Ask(env *actor.Env, owner any) {
-	r.lookups = r.lookups[:0]
-	r.lookupOf = r.lookupOf[:0]
-	lastLookup := make(map[event.PartitionID]int)
-	for _, ref := range r.Refs[:min(len(r.Refs), event.DealMax)] {
-		sequence := uint64(ref.Sequence)
-		i, known := lastLookup[ref.Partition]
-		if known && r.lookups[i].To+1 == sequence {
-			r.lookups[i].To++
-			r.lookups[i].Limit++
-			r.lookupOf = append(r.lookupOf, i)
-			continue
-		}
-		if len(r.lookups) == lookupsMax {
-			break
-		}
-		lastLookup[ref.Partition] = len(r.lookups)
-		r.lookupOf = append(r.lookupOf, len(r.lookups))
-		s := event.Selection{Kind: event.RecallEvents, Partition: ref.Partition, From: sequence, To: sequence, Limit: 1}
-		r.lookups = append(r.lookups, replica.Lookup{Owner: owner, Selection: s})
+	runs := r.findRuns()
+	r.lookups = slices.Grow(r.lookups[:0], len(runs))[:len(runs)] // lookups are too large to be copied while they grow
+	r.unanswered = len(runs)
+	for i, run := range runs {
+		from := uint64(run.first.Sequence)
+		r.lookups[i] = replica.Lookup{Owner: owner, Selection: event.Selection{
+			Kind: event.RecallEvents, Partition: run.first.Partition, From: from, To: from + uint64(run.count) - 1,
+			Limit: run.count,
+		}}
+		env.Tell(replica.ID(r.bucketOf(run.first.Partition)), actor.Event{Kind: replica.LookupRequest, Body: &r.lookups[i]})
 	}
-	r.unanswered = len(r.lookups)
-	for i := range r.lookups {
-		l := &r.lookups[i]
-		env.Tell(replica.ID(r.bucketOf(l.Partition)), actor.Event{Kind: replica.LookupRequest, Body: l})
+}
+
+// findRuns divides the first Refs into at most lookupsMax runs, and notes in lookupOf which run has each of them.
+func (r *Recall) findRuns() []sequenceRun {
+	refs := r.Refs[:min(len(r.Refs), event.DealMax)]
+	r.lookupOf = slices.Grow(r.lookupOf[:0], len(refs))
+	runs := make([]sequenceRun, 0, min(len(refs), lookupsMax))
+	lastRun := make(map[event.PartitionID]int, cap(runs))
+	for _, ref := range refs {
+		i, known := lastRun[ref.Partition]
+		if !known || runs[i].first.Sequence+event.Sequence(runs[i].count) != ref.Sequence {
+			if len(runs) == lookupsMax {
+				break
+			}
+			i = len(runs)
+			lastRun[ref.Partition] = i
+			runs = append(runs, sequenceRun{first: ref})
+		}
+		runs[i].count++
+		r.lookupOf = append(r.lookupOf, i)
 	}
+	return runs
 }
 
 func (r *Recall) bucketOf(p event.PartitionID) event.BucketID {
@@ -112,6 +128,7 @@ func (r *Recall) Read(env *actor.Env, cursor *segment.Cursor, take func(group.Ev
 // collectPositions lists the positions of the Refs, up to the first position that is missing. It returns an error
 // unless another lookup may find that position.
 func (r *Recall) collectPositions() error {
+	r.positions = slices.Grow(r.positions, len(r.lookupOf))
 	for i, lookup := range r.lookupOf {
 		l := &r.lookups[lookup]
 		switch index := uint64(r.Refs[i].Sequence) - l.From; {
