@@ -16,6 +16,8 @@ const (
 	jobUnit = 10 * jobBatch * jobWorkers
 	// timelyPerSecond is how many jobs become due in a second while their lateness is measured, for at most timelyMax.
 	timelyPerSecond, timelyMax = 10_000, 10 * time.Second
+	// overdueMax is the most jobs that workers get through while their rate is measured.
+	overdueMax = 200_000
 	// pendingWait is the shortest wait of a job that stays pending.
 	pendingWait = 30 * 24 * time.Hour
 )
@@ -34,7 +36,7 @@ func (b *bench) jobTable(ctx context.Context) (string, error) {
 	}
 	g.add("ms late: median / p99 / most", medians([]float64{inMillis(late.quantile(0.5))},
 		[]float64{inMillis(late.quantile(0.99))}, []float64{inMillis(late.max)}), absent, absent)
-	if err := s.addOverdue(ctx, b.jobs/10); err != nil {
+	if err := s.addOverdue(ctx, b.overdueJobs()); err != nil {
 		return "", err
 	}
 	ours, err := b.jobRates(ctx, g, s, "jobs a second")
@@ -45,21 +47,28 @@ func (b *bench) jobTable(ctx context.Context) (string, error) {
 		return "", err
 	}
 	theirs, err := b.postgresJobRates(ctx)
-	g.add("jobs a second, beside `SKIP LOCKED`", medians(ours), "PostgreSQL: "+medians(theirs),
-		figure(median(ours)/median(theirs)))
+	for i, w := range sqlWorkers {
+		g.add("jobs a second, beside `SKIP LOCKED` "+w.form, medians(ours), "PostgreSQL: "+medians(theirs[i]),
+			figure(median(ours)/median(theirs[i])))
+	}
 	return g.String(), err
 }
 
+func (b *bench) overdueJobs() int { return min(b.jobs/10, overdueMax) }
+
 // jobMemory compares a store of pending jobs with one whose events have no due times, and returns the former.
 func (b *bench) jobMemory(ctx context.Context, g *grid) (s *jobStore, err error) {
-	var appended, restarted [2]float64
+	var cost, appended, restarted [2]float64
 	for i, first := range []time.Time{{}, time.Now().Add(pendingWait)} {
 		if s, err = b.startJobStore(ctx); err != nil {
 			return nil, err
 		}
+		m := startMeter(s.pid())
 		if err := s.schedule(ctx, b.jobs, first, pendingWait); err != nil {
 			return nil, err
 		}
+		s.awaitIdle(ctx)
+		cost[i] = m.sample(uint64(b.jobs)).cost()
 		if appended[i], err = s.memory(ctx); err != nil {
 			return nil, err
 		}
@@ -75,9 +84,10 @@ func (b *bench) jobMemory(ctx context.Context, g *grid) (s *jobStore, err error)
 			}
 		}
 	}
-	add := func(label string, mib [2]float64) {
-		g.add(label, figure(mib[1]), "without: "+figure(mib[0]), fmt.Sprintf("%+.1f", mib[1]-mib[0]))
+	add := func(label string, of [2]float64) {
+		g.add(label, figure(of[1]), "without: "+figure(of[0]), fmt.Sprintf("%+.1f", of[1]-of[0]))
 	}
+	add("µs of processor time for an append", cost)
 	add("MiB of memory after the appends", appended)
 	add("the same after a restart", restarted)
 	return s, nil
@@ -120,7 +130,7 @@ func (b *bench) packedJobRates(ctx context.Context, g *grid) error {
 	if err != nil {
 		return err
 	}
-	if err := s.addOverdue(ctx, b.jobs/10); err != nil {
+	if err := s.addOverdue(ctx, b.overdueJobs()); err != nil {
 		return err
 	}
 	if err := packAll(ctx, s.addr, filepath.Join(s.dir, "data", "buckets", "00000")); err != nil {

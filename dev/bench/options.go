@@ -86,7 +86,8 @@ func (o *options) flags() *pflag.FlagSet {
 	f.StringVar(&o.ageStores, "age-stores", "", "directory that keeps the prepared stores of age for later runs")
 	f.IntVar(&o.packStreams, "pack-streams", 15_000, "streams of pack and archive-size, 20 events and 25 kB of disk each")
 	f.Int64Var(&o.moveBytes, "move-bytes", 1<<30, "size of the store of move")
-	f.IntVar(&o.jobs, "jobs", 10_000_000, "pending jobs of the table jobs; a tenth as many more become due")
+	f.IntVar(&o.jobs, "jobs", 10_000_000,
+		"pending jobs of the table jobs; a tenth as many more, up to 200,000, are due")
 	f.IntVar(&o.archiveEvents, "archive-events", 20_000_000, "events of archive-restore, 800 bytes of disk each")
 	f.DurationVar(&o.archiveInterval, "archive-interval", 5*time.Second, "backup.interval_ms of the archive")
 	return f
