@@ -68,7 +68,8 @@ var EGroup = Module{
 			{Name: "duration", Token: "FOR", Type: "integer", Optional: true,
 				About: "PAUSE: how many milliseconds the pause lasts at least, by the server's clock; at most 24 days"},
 			{Name: "run", Token: "AGAIN", Type: "string", Optional: true,
-				About: "MOVE: the name of a run, 1 to 64 bytes of UTF-8, which the repeated jobs get as their field `run`"},
+				About: "MOVE: the name of a run, 1 to 64 bytes of UTF-8, which the repeated jobs get as their field `run`; " +
+					"it can't be REFILTER, DISCARD or DRYRUN"},
 			{Name: "discard", Token: "DISCARD", Type: "pure-token", Optional: true,
 				About: "MOVE: discard the parked events, too"},
 			{Name: "dryrun", Token: "DRYRUN", Type: "pure-token", Optional: true,

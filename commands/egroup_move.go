@@ -9,6 +9,9 @@ import (
 
 var moveOptions = Keywords{"FROM", "REFILTER", "AGAIN", "DISCARD", "DRYRUN"}
 
+// moveFlags are the options of EGROUP MOVE that take no value.
+var moveFlags = Keywords{"REFILTER", "DISCARD", "DRYRUN"}
+
 // parseMove reads the options of EGROUP MOVE.
 func (c *egroup) parseMove(a *Args) {
 	m := &c.req.Move
@@ -23,7 +26,7 @@ func (c *egroup) parseMove(a *Args) {
 		case "REFILTER":
 			c.from.refilter = true
 		case "AGAIN":
-			m.Run = strings.Clone(a.checked("run", event.CheckRunName))
+			m.Run = a.runName()
 		case "DISCARD":
 			m.Discard = true
 		case "DRYRUN":
@@ -33,6 +36,16 @@ func (c *egroup) parseMove(a *Args) {
 	if !a.More() { // otherwise the error names the unexpected word
 		c.from.requireFrom(a, "position")
 	}
+}
+
+// runName reads the value of AGAIN. It refuses a flag, because AGAIN DRYRUN would otherwise repeat the jobs for real,
+// in a run with that name.
+func (a *Args) runName() string {
+	if flag := a.Word(moveFlags); flag != "" {
+		a.badUsage("missing run after AGAIN: %s is an option, so put a name such as fix-1 before it", flag)
+		return ""
+	}
+	return strings.Clone(a.checked("run", event.CheckRunName))
 }
 
 // describeMove says for the node's log how a group was moved.
