@@ -51,6 +51,13 @@ def test_a_time_in_a_wrong_form_changes_nothing(db: SierraDB, wrong: Any) -> Non
     assert not db.group_state("g").paused
 
 
+def test_a_delay_in_place_of_a_time_gets_a_remedy_for_python(db: SierraDB) -> None:
+    with pytest.raises(SierraError, match=r"due must be .* got 3600: for a delay, pass datetime.now\(UTC\) plus"):
+        db.append("account-2", "Opened", due=3600)
+    with pytest.raises(SierraError, match=r"until must be .* got 30: for a delay, pass a timedelta"):
+        db.pause_group("g", until=30)
+
+
 def test_later_for_a_group_comes_back_from_another_process() -> None:
     assert pickle.loads(pickle.dumps(Later(RENEWAL, group=True))).group
 

@@ -447,9 +447,17 @@ def milliseconds(time: Time, name: str = "time") -> int:
     raise SierraError(f"INVALIDARG {name} must be {expected}, got {time!r}")
 
 
+def scheduled_milliseconds(time: Time, name: str, remedy: str) -> int:
+    """Refuses a delay in place of a time. The server does so too, but its error asks for milliseconds."""
+    count = milliseconds(time, name)
+    if count < TIME_MIN * 1000:
+        raise SierraError(f"INVALIDARG {name} must be a time from 1973 on, got {time!r}: for a delay, pass {remedy}")
+    return count
+
+
 def due_milliseconds(due: Time) -> int:
     """It rounds up, so that no job comes early."""
-    count = milliseconds(due, "due")
+    count = scheduled_milliseconds(due, "due", "datetime.now(UTC) plus a timedelta")
     moment = datetime.fromisoformat(due) if isinstance(due, str) else due
     exact = moment.timestamp() if isinstance(moment, datetime) else float(moment)
     return count + 1 if exact - count / 1000 >= _FLOAT_ERROR else count

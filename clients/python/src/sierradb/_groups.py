@@ -11,7 +11,7 @@ from functools import cached_property
 from typing import Any, Final, Literal
 
 from ._core import START, Asking, Commands, Give, Steps
-from ._events import OMITTED, Duration, Event, SierraError, Time, event, lacks_zone, milliseconds, seconds
+from ._events import OMITTED, Duration, Event, SierraError, Time, event, lacks_zone, scheduled_milliseconds, seconds
 from ._id_from import id_from
 from ._positions import check_since
 from ._query import Query, QueryItem, narrowing
@@ -256,7 +256,7 @@ def pause_group(commands: Commands, group: str, until: Time | timedelta | None) 
     elif until is not None:
         if lacks_zone(until):
             raise ValueError(f"until needs a time zone, which {until!r} lacks: use datetime.now(UTC), or a timedelta")
-        end = ["UNTIL", milliseconds(until, "until")]
+        end = ["UNTIL", scheduled_milliseconds(until, "until", "a timedelta")]
     yield from commands.ask(["EGROUP", "PAUSE", group, *end])
 
 
