@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -85,6 +86,24 @@ func readStore(t *testing.T, db *client.Client, sample e2e.StoreContents) (c e2e
 		t.Fatal(err)
 	}
 	return c
+}
+
+func hasCommitTimes(c e2e.StoreContents) bool {
+	return slices.ContainsFunc(slices.Concat(c.Events...), func(e client.Event) bool { return !e.CommitTime.IsZero() })
+}
+
+// clearCommitTimes makes contents comparable with those that a release before 0.12.0 has read. Such a release stores
+// commit times, but does not show them.
+func clearCommitTimes(c e2e.StoreContents) {
+	lists := slices.Clone(c.Events)
+	if c.Group != nil {
+		lists = append(lists, c.Group.Parked)
+	}
+	for _, events := range lists {
+		for i := range events {
+			events[i].CommitTime = time.Time{}
+		}
+	}
 }
 
 // idsAfter returns the ids of the events after a position. They are sorted, because events from before format 5 have no

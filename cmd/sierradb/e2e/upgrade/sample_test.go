@@ -121,7 +121,11 @@ func (s *sample) wantNewFiles(t *testing.T) {
 func (s *sample) wantContents(t *testing.T, when string) {
 	t.Helper()
 	for i, n := range s.nodes {
-		if got := readStore(t, e2e.Connect(t, n), s.want); !reflect.DeepEqual(got, s.want) {
+		got := readStore(t, e2e.Connect(t, n), s.want)
+		if !hasCommitTimes(s.want) {
+			clearCommitTimes(got)
+		}
+		if !reflect.DeepEqual(got, s.want) {
 			t.Fatalf("%s, node %d has\n%s\nwant\n%s", when, i, asJSON(t, got), asJSON(t, s.want))
 		}
 		if s.want.Lost == "" {

@@ -24,6 +24,7 @@ func TestUpgrade_StoresGoBack(t *testing.T) {
 			s.wantJobs(t)
 			e2e.TellNext(t, s.nodes[0], 0)
 			s.want = readStore(t, e2e.Connect(t, s.nodes[0]), s.want)
+			clearCommitTimes(s.want)
 			s.stop(t)
 			s.verify(t, last)
 			s.start(t, last)
