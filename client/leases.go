@@ -29,7 +29,7 @@ func (w *working) startJobs() {
 		return // a crash would also cost the jobs a try that are finished but not acknowledged
 	}
 	for len(w.running) < w.Concurrency && w.stop.Err() == nil {
-		i := slices.IndexFunc(w.waiting, func(j *heldJob) bool { return j.stream.running == nil })
+		i := slices.IndexFunc(w.waiting, w.isStreamFree)
 		if i < 0 {
 			return
 		}
@@ -41,6 +41,12 @@ func (w *working) startJobs() {
 		w.waiting = slices.Delete(w.waiting, i, i+1)
 		w.start(j)
 	}
+}
+
+// isStreamFree reports whether the earlier jobs of its stream let a job begin.
+func (w *working) isStreamFree(j *heldJob) bool {
+	isOfStream := func(other *heldJob) bool { return other.stream == j.stream }
+	return j.stream.running == nil && (w.mayTakeAhead() || !slices.ContainsFunc(w.done, isOfStream))
 }
 
 // isInDoubt reports whether the lease of a job may be about to end, as after a pause of the program.
@@ -170,13 +176,14 @@ func (w *working) renew() {
 		v, err := ask(ctx, cmd)
 		r := fieldReader{v: v, err: err}
 		timeout := time.Duration(r.count("timeout_ms")) * time.Millisecond
+		tries := r.countIfAny("tries")
 		kept := make(map[string]bool)
 		for _, receipt := range r.get("receipts").Elems {
 			kept[receipt.Text()] = true
 		}
 		return func() {
 			if r.err == nil {
-				w.timeout = timeout
+				w.timeout, w.tries = timeout, tries
 				w.renewed(jobs, kept, sent)
 			} else if ctx.Err() == nil && slices.ContainsFunc(w.waiting, w.isInDoubt) {
 				w.noteError(r.err)

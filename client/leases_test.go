@@ -32,6 +32,7 @@ type workerCase struct {
 	Concurrency   int
 	Together      []int
 	MaxLease      int `json:"max_lease"`
+	GroupTries    int `json:"group_tries"`
 	Slow          *int
 	Fails, Loses  []int
 	Error         string
@@ -83,6 +84,10 @@ func (n *playedNode) read(ctx context.Context, cmd *command) (Value, error) {
 	if !bytes.Contains(cmd.appendTo(nil), []byte("EGREAD")) {
 		return n.ask(ctx, cmd)
 	}
+	request, _, _ := resp3.Parse(cmd.appendTo(nil))
+	if count, _ := strconv.Atoi(request.Elems[4].Text()); n.GroupTries == 1 && count > max(n.Concurrency, 1) {
+		return Value{}, fmt.Errorf("the worker asks for %d jobs", count)
+	}
 	var events []string
 	if n.hasDealt {
 		<-time.After(time.Minute) // in virtual time
@@ -105,6 +110,10 @@ func (n *playedNode) begin(j Job, isSlow bool) (end func()) {
 	isLater := func(other int) bool { return other > i && n.Streams[other] == n.Streams[i] }
 	if n.running[j.Stream] || len(n.running) == max(n.Concurrency, 1) || slices.ContainsFunc(n.got.Handled, isLater) {
 		panic("the job must not begin")
+	}
+	earlier := strings.LastIndex(n.Streams[:i], j.Stream)
+	if n.GroupTries == 1 && earlier >= 0 && !slices.Contains(n.got.Acked, earlier) {
+		panic("the earlier job is not acknowledged")
 	}
 	n.running[j.Stream] = true
 	n.got.Handled, n.isSlow = append(n.got.Handled, i), n.isSlow || isSlow
@@ -183,8 +192,8 @@ func (n *playedNode) ask(ctx context.Context, cmd *command) (Value, error) {
 	if n.Silent {
 		timeout = 30
 	}
-	const reply = "%%2\r\n+timeout_ms\r\n:%d\r\n+receipts\r\n*%d\r\n%s"
-	v, _, err := resp3.Parse(fmt.Appendf(nil, reply, timeout, len(numbers), held))
+	const reply = "%%3\r\n+timeout_ms\r\n:%d\r\n+tries\r\n:%d\r\n+receipts\r\n*%d\r\n%s"
+	v, _, err := resp3.Parse(fmt.Appendf(nil, reply, timeout, cmp.Or(n.GroupTries, 1000), len(numbers), held))
 	return v, err
 }
 

@@ -142,7 +142,8 @@ func letGoOf(jobs []*heldJob) {
 // settle acknowledges what is done, and releases what the worker will not start, unless that is under way or can wait.
 func (w *working) settle() {
 	isLastChance := len(w.running) == 0
-	isDue := len(w.unwanted) > 0 || len(w.done) > 0 && (isLastChance || !time.Now().Before(w.nextAck))
+	gathers := w.mayTakeAhead() && !isLastChance && time.Now().Before(w.nextAck)
+	isDue := len(w.unwanted) > 0 || len(w.done) > 0 && !gathers
 	if !isDue || w.isSettling || w.wasRefused && !w.mayRepeat && !isLastChance {
 		return
 	}

@@ -58,6 +58,7 @@ type working struct {
 	mayRepeat  bool // an extension has been due since then
 
 	timeout       time.Duration // of the group; 0 until a node has told it
+	tries         uint64        // likewise
 	renewal       *time.Timer
 	cancelRenewal func() // nil unless an extension is under way
 }
@@ -136,6 +137,10 @@ func (w *working) noteJobTime(took time.Duration) {
 	w.jobTime = mean + (took-mean)/meanOver
 }
 
+// mayTakeAhead reports whether the group is known to have several tries. With one try, a crash parks the first
+// unacknowledged job of each stream that the worker holds, so that must be the job which is running.
+func (w *working) mayTakeAhead() bool { return w.tries > 1 }
+
 // wanted returns how many jobs the worker should ask for now.
 func (w *working) wanted() int {
 	if w.wasRefused { // further jobs would be done in vain, and keep the worker from ending
@@ -148,6 +153,12 @@ func (w *working) wanted() int {
 	if w.isolates && (len(w.waiting)+len(w.done)+len(w.unwanted) > 0 || w.busyHandlers() > 0) {
 		return 0
 	}
+	if len(w.waiting) > 0 && w.timeout == 0 {
+		return 0
+	}
+	if !w.mayTakeAhead() {
+		return min(w.Concurrency-len(w.streams), cmp.Or(w.Count, readMax), readMax, heldMax-w.heldCount())
+	}
 	ahead := 0
 	if w.jobTime > 0 {
 		slots := time.Duration(w.Concurrency)
@@ -155,7 +166,7 @@ func (w *working) wanted() int {
 	}
 	// Jobs that wait beside a free slot wait for their streams, and so can't fill it.
 	free := w.Concurrency - len(w.running)
-	if free == 0 && len(w.waiting) > ahead/2 || len(w.waiting) > 0 && w.timeout == 0 {
+	if free == 0 && len(w.waiting) > ahead/2 {
 		return 0
 	}
 	return min(free+max(ahead-len(w.waiting), 0), cmp.Or(w.Count, readMax), readMax, heldMax-w.heldCount())
@@ -192,7 +203,7 @@ func (w *working) readIfWanted(ctx context.Context) {
 				w.end()
 			}
 			if err == nil && len(jobs) > 0 {
-				w.receive(jobs, isSuspect)
+				w.receive(jobs, isSuspect && w.tries != 1) // with one try, a crash would park it while it waits
 			}
 		}
 	})

@@ -63,7 +63,7 @@ func TestWanted_IsWhatTheWorkerWillFinishSoon(t *testing.T) {
 		{slots: 10, jobTime: time.Minute, running: 10, want: 0},
 	} {
 		w := newWorking(nil, Worker{Concurrency: c.slots, Count: c.count}, nil, nil, nil)
-		w.timeout, w.jobTime, w.waiting = time.Minute, c.jobTime, make([]*heldJob, c.waiting)
+		w.timeout, w.tries, w.jobTime, w.waiting = time.Minute, 5, c.jobTime, make([]*heldJob, c.waiting)
 		for range c.running {
 			w.running[new(heldJob)] = struct{}{}
 		}

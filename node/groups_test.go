@@ -163,6 +163,9 @@ func TestGroup_UpdateKeepsProgress(t *testing.T) {
 	if timeout, _ := c.do("EGEXTEND", "g", receipt).Get("timeout_ms"); timeout.Int != 3600000 {
 		t.Errorf("the lease lasts %d ms", timeout.Int)
 	}
+	if tries, _ := c.do("EGEXTEND", "g", receipt).Get("tries"); tries.Int != 2 {
+		t.Errorf("the group has %d tries", tries.Int)
+	}
 	c.do("EGFAIL", "g", receipt)
 	c.take("a@1 Sent")
 }

@@ -108,6 +108,9 @@ func (g *Group) Refilter(f event.Filter, revision uint64) {
 // Timeout returns how long a lease lasts.
 func (g *Group) Timeout() actor.Instant { return g.opts.Timeout }
 
+// Tries returns how often an event is tried before it is parked.
+func (g *Group) Tries() int { return g.opts.Tries }
+
 // Head returns the place of the last event that was offered.
 func (g *Group) Head() event.Place { return g.head }
 

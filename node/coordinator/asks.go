@@ -61,7 +61,7 @@ func (t *table) takeReceipts(env *actor.Env, req *Request) {
 		switch req.Op {
 		case wire.OpExtend:
 			if t.group.Extend(r, env.Now) {
-				req.Answer.Dealt = append(req.Answer.Dealt, event.Dealt{Receipt: r})
+				req.Answer.Dealt = append(req.Answer.Dealt, event.Dealt{Receipt: r, Tries: t.group.Tries()})
 			}
 		case wire.OpPass:
 			env.Hooks.Sometimes("coordinator: trimmed event passed")

@@ -104,7 +104,7 @@ type GroupAnswer struct {
 	// for OpExtend, the timeout in milliseconds; for OpPostpone, 1; for OpPeek, 1 if there are no events; for OpTime,
 	// milliseconds since 1970; for OpJob, an [event.JobState]; else the events that were concerned.
 	Count   uint64
-	Dealt   []event.Dealt // for OpExtend: those that the consumer still has
+	Dealt   []event.Dealt // for OpExtend: those that the consumer still has, each with the Tries of the group
 	State   event.GroupState
 	Through *event.Place       // OpState: all events up to it are done or parked
 	Preview *event.MovePreview // OpPreview

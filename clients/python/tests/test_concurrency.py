@@ -33,6 +33,7 @@ def parts(receipt: bytes) -> tuple[str, int, int]:
 
 def renewed(concurrency: int) -> Schedule:
     jobs = Schedule(concurrency, max_lease=600)
+    jobs.tries = 5
     jobs.note_renewal(set(), 3600, 0, 0)
     return jobs
 

@@ -22,7 +22,7 @@ LISTS = "handled", "acked", "released", "postponed", "parked", "told", "reasons"
 FIELDS = {
     *LISTS, "name", "streams", "tries", "delay", "max_lease", "fails", "later", "parks", "panics", "returns", "error",
     "times", "slow", "slow_ack", "loses", "silent", "release_fails", "delayed", "returns_events", "log_error_texts",
-    "pauses", "pause_fails", "paused", "concurrency", "together",
+    "pauses", "pause_fails", "paused", "concurrency", "together", "group_tries",
 }  # fmt: skip
 
 
@@ -32,6 +32,7 @@ class Node:
     def __init__(self, case):
         self.case, self.got = case, {name: [] for name in LISTS} | {"delayed": None, "paused": None}
         self.error = case.get("error", "secret")
+        self.tries = case.get("group_tries", 1000)
         self.reasons = []
         self.dealt = self.slow = False
         self.heard, self.extended = threading.Event(), threading.Event()
@@ -44,6 +45,7 @@ class Node:
 
     def answer(self, name, _group, *words):
         if name == "EGREAD":
+            assert self.tries > 1 or words[2] <= self.case.get("concurrency", 1)
             return self.deal()
         if name == "EGACK" and self.slow_ack:
             self.slow_ack = False
@@ -69,7 +71,7 @@ class Node:
             self.heard.set()
         lost = [b"%d" % i for i in self.case.get("loses", []) if self.slow]
         held = [receipt for receipt in words if receipt not in lost]
-        return {b"timeout_ms": 30 if self.case.get("silent") else 3_600_000, b"receipts": held}
+        return {b"timeout_ms": 30 if self.case.get("silent") else 3_600_000, b"receipts": held, b"tries": self.tries}
 
     def pause(self, group: str, keyword: str, duration: int) -> None:
         assert (group, keyword, self.got["released"]) == ("g", "FOR", [])
@@ -132,6 +134,8 @@ class Node:
         with self.lock:
             is_late = any(streams[version] == job.stream and version > job.version for version in handled)
             if is_late or job.stream in self.running or len(self.running) == self.case.get("concurrency", 1):
+                self.mistakes.append(job.version)
+            if self.tries == 1 and streams.rfind(job.stream, 0, job.version) not in [-1, *self.got["acked"]]:
                 self.mistakes.append(job.version)
             self.running.add(job.stream)
             handled.append(job.version)

@@ -100,6 +100,7 @@ export class Dispatcher {
 
   /** The waiting job that must run alone. One that waits for an overdue handler must not hold up the other streams. */
   #suspect(): Held | undefined {
+    if (this.#leases.tries === 1) return undefined; // a crash would park the job while it waits
     return this.#waiting.find((job) => job.event.suspect && !this.#isOverdue(this.#running.get(job.stream)));
   }
 
@@ -132,7 +133,7 @@ export class Dispatcher {
     this.#checks = 0;
     this.#waiting.splice(this.#waiting.indexOf(job), 1);
     this.#running.set(job.stream, job);
-    if (job.event.suspect) this.#alone = job;
+    if (job.event.suspect && this.#leases.tries !== 1) this.#alone = job;
     this.#launch(this.#handle(job));
   }
 
@@ -152,7 +153,10 @@ export class Dispatcher {
     try {
       const outcome = await this.#plan.attempt(job.event, job.begin(this.#leases.timeout));
       this.#pace.note(job.end());
-      if (outcome === undefined) {
+      if (outcome === undefined && !this.#leases.mayTakeAhead) {
+        await this.#client.ask('EGACK', this.#plan.group, job.event.receipt); // the job keeps its slot and its stream
+        this.#leases.drop([job]);
+      } else if (outcome === undefined) {
         this.#leases.acknowledge(job, !this.#waiting.some(({ stream }) => stream === job.stream));
         if (this.#leases.isLate) await this.#leases.send();
       } else if (!(outcome instanceof Later)) {
@@ -210,7 +214,9 @@ export class Dispatcher {
   #readMore(): void {
     const { concurrency, count } = this.#plan;
     if (this.#isReading || this.#blocks > 0 || this.#leases.held.size > (concurrency === 1 ? 0 : heldMax)) return;
-    const wanted = Math.min(this.#pace.count(concurrency - this.#running.size, this.#waiting.length), count);
+    const free = concurrency - this.#running.size;
+    const paced = this.#pace.count(free, this.#waiting.length);
+    const wanted = Math.min(paced, count, this.#leases.mayTakeAhead ? Infinity : free);
     if (wanted > 0) this.#launch(this.#read(wanted));
   }
 

@@ -15,6 +15,8 @@ const ackEvery = 100; // milliseconds for which acknowledgements are gathered wh
  */
 type Reply = { readonly received: number; open: number; close: () => void };
 
+type Renewal = { timeout_ms: number; receipts: Buffer[]; tries?: number };
+
 /** One delivery of an event. */
 export class Held {
   readonly stream: string;
@@ -63,6 +65,8 @@ export class Held {
 export class Leases {
   /** That of the group, or 0 until a node has told it. */
   timeout = 0;
+  /** Likewise. */
+  tries = 0;
   readonly held = new Set<Held>();
   readonly #done: Held[] = []; // their acknowledgement is not sent yet
   readonly #unwanted: Held[] = []; // their release is not sent yet
@@ -75,6 +79,14 @@ export class Leases {
   constructor(
     readonly ask: Ask, readonly group: string, readonly onSent: () => void, readonly onError: (error: unknown) => void,
   ) {}
+
+  /**
+   * Whether the group is known to have several tries. With one try, a crash parks the first unacknowledged job of each
+   * stream that the worker holds, so that must be the job which is running.
+   */
+  get mayTakeAhead(): boolean {
+    return this.tries > 1;
+  }
 
   /** Whether the server has answered all acknowledgements and releases. */
   get isSettled(): boolean {
@@ -136,9 +148,10 @@ export class Leases {
     const lost = new Set<Held>();
     if (jobs.length === 0) return lost;
     const sent = performance.now();
-    const reply = await ask<{ timeout_ms: number; receipts: Buffer[] }>('EGEXTEND', this.group, ...receiptsOf(jobs));
+    const reply = await ask<Renewal>('EGEXTEND', this.group, ...receiptsOf(jobs));
     const lasting = new Set(reply.receipts.map(String));
     this.timeout = reply.timeout_ms;
+    this.tries = reply.tries ?? 0;
     for (const job of jobs) {
       if (lasting.has(String(job.event.receipt))) {
         job.renewed = Math.max(job.renewed, sent);

@@ -17,6 +17,7 @@ type Case = Partial<Outcome> & {
   name: string;
   streams: string;
   tries?: number;
+  group_tries?: number;
   delay?: number;
   max_lease?: number;
   concurrency?: number;
@@ -66,6 +67,7 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
       const numbers = words.map((word) => Number(String(word)));
       if (name === 'EGREAD') {
         assert.equal(words.includes('WITHSUSPECT'), c.concurrency !== undefined);
+        assert.ok(c.group_tries !== 1 || numbers[2]! <= (c.concurrency ?? 1), `COUNT ${numbers[2]}`);
         if (reads++ > 0) return sleep(1, { events: [] }); // as a blocked read lets the timers run
         const none = Buffer.alloc(0);
         const empty = { partition_key: '', event_name: none, payload: none, metadata: none, tries: c.tries ?? 1 };
@@ -105,7 +107,7 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
       if (name === 'EGRELEASE') got.released = [...new Set([...got.released, ...numbers])].sort();
       if (name === (c.released ? 'EGRELEASE' : 'EGEXTEND')) heard?.();
       const receipts = numbers.filter((i) => !(slow && c.loses?.includes(i))).map((i) => Buffer.from(`${i}`));
-      return { timeout_ms: c.silent ? 30 : 3_600_000, receipts };
+      return { timeout_ms: c.silent ? 30 : 3_600_000, receipts, tries: c.group_tries ?? 1000 };
     };
     const ask = ((name, _group, ...words) => new Promise<unknown>((resolve) => resolve(answer(name, words)))) as Ask;
     const alive = setInterval(() => {}, 1000); // as a connection would keep the process alive
@@ -141,6 +143,7 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
       const { stream, version } = job;
       const isInOrder = !running.has(stream) && version > (last.get(stream) ?? -1);
       if (!isInOrder || running.size >= concurrency) faults.push(version);
+      if (c.group_tries === 1 && last.has(stream) && !got.acked.includes(last.get(stream)!)) faults.push(version);
       running.add(stream);
       last.set(stream, version);
       return handle(job).finally(() => running.delete(stream));
@@ -162,7 +165,7 @@ test('worker: a failure does not leave the earlier jobs of its stream unacknowle
   const sent: unknown[] = [];
   const ask = ((name, _group, ...receipts) => {
     sent.push(name);
-    return Promise.resolve({ timeout_ms: 3_600_000, receipts, lag: 0, delayed: 0 });
+    return Promise.resolve({ timeout_ms: 3_600_000, tries: 5, receipts, lag: 0, delayed: 0 });
   }) as Ask;
   const read = () => Promise.resolve({ events: events.splice(0), close() {} });
   let isAcked = false;
@@ -190,7 +193,7 @@ test('worker: no job begins after an earlier one of its stream has gone back', a
   const node = new EventEmitter();
   const ask = ((name, _group, ...receipts) => {
     node.emit(String(name));
-    return Promise.resolve({ timeout_ms: 30, receipts, lag: 0, delayed: 0 });
+    return Promise.resolve({ timeout_ms: 30, tries: 5, receipts, lag: 0, delayed: 0 });
   }) as Ask;
   const read = () => Promise.resolve({ events: events.splice(0), close() {} });
   const alive = setInterval(() => {}, 1000); // as a connection would keep the process alive

@@ -401,7 +401,7 @@ func answerGroup(q *event.Query) {
 	r.Position = new(event.Position)
 	r.State = event.GroupState{Lag: 4, Pending: 3, Delayed: 1, Consumers: []event.Consumer{{Name: "w", Pending: 3}}}
 	if r.Op == event.ExtendLeases {
-		r.Held, r.Group.Timeout = r.Receipts[:1], g.Timeout
+		r.Held, r.Group.Timeout, r.Group.Tries = r.Receipts[:1], g.Timeout, g.Tries
 	}
 	if r.Op == event.ReadGroup {
 		r.Dealt.Lease = 1

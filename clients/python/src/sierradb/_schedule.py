@@ -43,7 +43,8 @@ class Schedule:
         self._slots = concurrency
         self._max_lease = max_lease
         self._queues: dict[StreamKey, deque[Held]] = {}  # none is empty
-        self._ready: list[tuple[int, StreamKey]] = []  # a heap of the queues whose streams have no running job
+        self._ready: list[tuple[int, StreamKey]] = []  # a heap of the queues whose streams are free
+        self._unacknowledged: dict[StreamKey, bytes] = {}  # the receipts in `done` for which their streams wait
         self._received = 0
         self._mean = math.inf  # seconds for a job
         self._last_start = -math.inf
@@ -52,6 +53,7 @@ class Schedule:
         self.running: dict[StreamKey, Held] = {}
         self.waiting = 0  # jobs in the queues
         self.timeout = 0.0  # of the group; 0 until a node has told it
+        self.tries = 0  # likewise
         self.renewed = 0.0  # since when all leases are known to last for the timeout
         # Each entry of these stays until the group has confirmed it.
         self.done: list[bytes] = []
@@ -70,6 +72,8 @@ class Schedule:
         if self._slots == 1 and (held or not self._is_settled()):  # any reply may have a suspect job, without a mark
             return 0
         limit = min(HELD_PER_SLOT * self._slots, HELD_MAX)
+        if not self._may_take_ahead():
+            return max(0, min(self._slots - len(self.running.keys() | self._queues.keys()), limit - held))
         ahead = int(min(self._slots * READ_AHEAD / self._mean, limit - self._slots))
         room = self._slots + ahead - held
         free = self._slots - len(self.running) - len(self._ready)  # the queue of one stream fills only one slot
@@ -93,7 +97,8 @@ class Schedule:
                 _lose(earlier)
         # A job that hangs comes back as a suspect. To wait for that one would stop the whole worker.
         first = self.running.get(next(iter(queues)))
-        if events[0].get(b"suspect") and not (first and first.is_overdue):
+        may_wait = self.tries != 1  # with one try, a crash would park the job while it waits
+        if events[0].get(b"suspect") and may_wait and not (first and first.is_overdue):
             self.release_waiting()
             self._has_suspect = True
         self._queues.update(queues)
@@ -131,9 +136,20 @@ class Schedule:
     def finish(self, job: Held, now: float) -> None:
         """The group hands out the next event of a stream only after the last acknowledgement, so that can't wait."""
         self.done.append(job.receipt)
-        self.ack_at = min(self.ack_at, now + ACK_EVERY if job.stream in self._queues else now)
+        gathers = job.stream in self._queues and self._may_take_ahead()
+        self.ack_at = min(self.ack_at, now + ACK_EVERY if gathers else now)
         self._measure(job, now)
         self._end(job)
+        if job.stream in self._queues and not gathers:
+            self._unacknowledged[job.stream] = job.receipt
+            self._index()
+
+    def note_acknowledged(self, count: int) -> None:
+        """The group has confirmed the first entries of `done`."""
+        del self.done[:count]
+        if self._unacknowledged:
+            self._unacknowledged = {s: receipt for s, receipt in self._unacknowledged.items() if receipt in self.done}
+            self._index()
 
     def fail(self, job: Held, command: list[Any], now: float) -> None:
         """With the command, the later events of the stream go back, too. They come again only when the earlier ones
@@ -202,6 +218,11 @@ class Schedule:
             return -math.inf
         return self.ack_at
 
+    def _may_take_ahead(self) -> bool:
+        """Whether the group is known to have several tries. With one try, a crash parks the first unacknowledged job
+        of each stream that the worker holds, so that must be the job which is running."""
+        return self.tries > 1
+
     def _is_settled(self) -> bool:
         """Whether a crash of the process would cost no job that has started a try."""
         return not (self.done or self.unwanted or self.failures or self._has_timely_job())
@@ -227,7 +248,8 @@ class Schedule:
 
     def _index(self) -> None:
         self.waiting = sum(map(len, self._queues.values()))
-        self._ready = sorted((queue[0].number, s) for s, queue in self._queues.items() if s not in self.running)
+        busy = self.running.keys() | self._unacknowledged.keys()
+        self._ready = sorted((queue[0].number, s) for s, queue in self._queues.items() if s not in busy)
 
 
 def _lose(job: Held) -> None:

@@ -324,7 +324,9 @@ class Worker:
             done, jobs.ack_at = jobs.done.copy(), math.inf
         if done:
             await self._tell(["EGACK", self._group, *done])
-            self._confirm(jobs.done, len(done))
+            with self._lock:
+                jobs.note_acknowledged(len(done))
+                self._notify()
         for held, milliseconds in jobs.pauses.copy():
             await self._pause(held, milliseconds)
         if failures := jobs.failures.copy():
@@ -403,6 +405,7 @@ class Worker:
             return False
         with self._lock:
             now = time.monotonic()
+            self._jobs.tries = reply.get(b"tries", 0)
             self._jobs.note_renewal(set(receipts) - set(reply[b"receipts"]), reply[b"timeout_ms"] / 1000, sent, now)
             self._jobs.release_slow(now)
             self._notify()

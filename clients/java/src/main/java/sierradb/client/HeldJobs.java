@@ -43,6 +43,7 @@ final class HeldJobs {
     private final List<Failure> failures = new ArrayList<>();
     private final List<HeldJob> unwanted = new ArrayList<>();
     private volatile long timeoutNanos; // of the group; 0 until a node has told it
+    private long tries; // likewise
     private long received;
     private Deadline nextReport = Deadline.after(Duration.ZERO);
     private boolean isAckAwaited; // the group hands out a stream's next event only after the acknowledgement
@@ -75,7 +76,7 @@ final class HeldJobs {
     int receive(List<Job> jobs, boolean isSuspect, Connection connection) {
         HeldJob.Delivery delivery = new HeldJob.Delivery(connection, System.nanoTime());
         return compute(() -> {
-            isolates = isSuspect;
+            isolates = isSuspect && tries != 1; // with one try, a crash would park the job while it waits
             for (Job job : jobs) {
                 HeldJob held = new HeldJob(job, delivery, received++);
                 endEarlierLease(held);
@@ -122,6 +123,10 @@ final class HeldJobs {
     void succeed(HeldJob job) {
         change(() -> {
             readAhead.noteJob(job.end());
+            if (!mayTakeAhead() && queues.firstOf(job.stream()) != null) {
+                queues.block(job.stream());
+                isAckAwaited = true;
+            }
             queues.end(job);
             done.add(job);
             isAckAwaited |= queues.firstOf(job.stream()) == null;
@@ -162,7 +167,10 @@ final class HeldJobs {
     }
 
     void noteAcknowledged(Outcomes outcomes) {
-        change(() -> done.subList(0, outcomes.done().size()).clear());
+        change(() -> {
+            done.subList(0, outcomes.done().size()).clear();
+            outcomes.done().forEach(job -> queues.unblock(job.stream()));
+        });
     }
 
     /** Notes that the group has got a failure, and has taken the later jobs of its lease back with it. */
@@ -235,9 +243,10 @@ final class HeldJobs {
     }
 
     /** Notes the reply to a renewal, and leaves the jobs that have waited for too long to other workers. */
-    void noteRenewal(List<HeldJob> jobs, long sent, Set<String> lasting, Duration timeout) {
+    void noteRenewal(List<HeldJob> jobs, long sent, Set<String> lasting, Duration timeout, long groupTries) {
         change(() -> {
             timeoutNanos = timeout.toNanos();
+            tries = groupTries;
             Set<HeldJob> lost = new HashSet<>();
             for (HeldJob job : jobs) {
                 if (lasting.contains(job.receipt())) {
@@ -298,7 +307,18 @@ final class HeldJobs {
         int free = options.concurrency() - queues.running().size();
         int beginning = Math.min(free, queues.readyCount());
         int count = readAhead.count(free - beginning, queues.waitingCount() - beginning);
+        if (!mayTakeAhead()) {
+            count = Math.min(count, options.concurrency() - queues.streamCount());
+        }
         return Math.min(count, Math.min(options.count(), HELD_MAX - count()));
+    }
+
+    /**
+     * Returns whether the group is known to have several tries. With one try, a crash parks the first unacknowledged
+     * job of each stream that the worker holds, so that must be the job which is running.
+     */
+    private boolean mayTakeAhead() {
+        return tries > 1;
     }
 
     private boolean hasSlotForNext() {

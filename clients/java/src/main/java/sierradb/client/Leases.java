@@ -127,7 +127,7 @@ final class Leases {
             long sent = System.nanoTime();
             Reply reply = node.apply(new Command("EGEXTEND", group, jobs.stream().map(HeldJob::receipt).toList()));
             held.noteRenewal(jobs, sent, Set.copyOf(reply.get("receipts").list(Reply::text)),
-                    reply.get("timeout_ms").millis());
+                    reply.get("timeout_ms").millis(), reply.get("tries").numberOr(0));
         }
     }
 }

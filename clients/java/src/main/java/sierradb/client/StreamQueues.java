@@ -6,9 +6,11 @@ import java.util.Collection;
 import java.util.Comparator;
 import java.util.Deque;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableSet;
+import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
@@ -21,6 +23,7 @@ final class StreamQueues {
     private final Map<StreamKey, Deque<HeldJob>> queues = new HashMap<>(); // none is empty
     private final Map<StreamKey, HeldJob> running = new HashMap<>();
     private final NavigableSet<HeldJob> ready = new TreeSet<>(BY_ARRIVAL); // the first jobs of the free streams
+    private final Set<StreamKey> blocked = new HashSet<>();
     private int waitingCount;
 
     int waitingCount() {
@@ -81,6 +84,22 @@ final class StreamQueues {
         offerFirstOf(job.stream());
     }
 
+    /** Keeps the stream of a running job from becoming free until {@link #unblock}. */
+    void block(StreamKey stream) {
+        blocked.add(stream);
+    }
+
+    void unblock(StreamKey stream) {
+        if (blocked.remove(stream)) {
+            offerFirstOf(stream);
+        }
+    }
+
+    /** Returns how many streams have a job that runs or waits. */
+    int streamCount() {
+        return running.size() + (int) queues.keySet().stream().filter(stream -> !running.containsKey(stream)).count();
+    }
+
     /** Removes waiting jobs, and returns them. */
     List<HeldJob> take(Predicate<HeldJob> isTaken) {
         return List.copyOf(queues.keySet()).stream().flatMap(stream -> take(stream, isTaken).stream()).toList();
@@ -107,7 +126,7 @@ final class StreamQueues {
 
     private void offerFirstOf(StreamKey stream) {
         HeldJob first = firstOf(stream);
-        if (first != null && !running.containsKey(stream)) {
+        if (first != null && !running.containsKey(stream) && !blocked.contains(stream)) {
             ready.add(first);
         }
     }

@@ -80,6 +80,7 @@ class WorkerCasesTest {
         private final String error;
         private final long times;
         private final long tries;
+        private final long groupTries;
         private final long slow;
         private final List<Long> fails;
         private final List<Long> loses;
@@ -110,6 +111,7 @@ class WorkerCasesTest {
             error = c.has("error") ? c.text("error") : "secret";
             times = c.number("times", 1);
             tries = c.number("tries", 1);
+            groupTries = c.number("group_tries", 1000);
             slow = c.number("slow", -1);
             fails = c.numbers("fails");
             loses = c.numbers("loses");
@@ -134,7 +136,8 @@ class WorkerCasesTest {
             Event e = job.event();
             assertTrue(running.add(e.stream()) && running.size() <= concurrency, running::toString);
             assertTrue(lastVersions.getOrDefault(e.stream(), -1L) < e.version(), e::toString);
-            lastVersions.put(e.stream(), e.version());
+            Long earlier = lastVersions.put(e.stream(), e.version());
+            assertTrue(groupTries > 1 || earlier == null || got.get("acked").contains(earlier), e::toString);
             try {
                 act(job, e.version());
             } finally {
@@ -182,7 +185,8 @@ class WorkerCasesTest {
             String reply = switch (words.get(0)) {
                 case "EGROUP" -> words.get(1).equals("PAUSE") ? pause(arguments)
                         : FakeNode.encode(List.of(Map.of("group", "g", "prefix", "", "timeout_ms", 1, "tries", 1)));
-                case "EGREAD" -> deal();
+                case "EGREAD" -> groupTries > 1 || Long.parseLong(arguments.get(2)) <= concurrency ? deal()
+                        : FakeNode.error("INVALIDARG too many jobs: " + words);
                 case "EGEXTEND" -> extend(arguments);
                 case "EGACK" -> acknowledge(arguments);
                 case "EGRELEASE" -> release(arguments);
@@ -216,7 +220,7 @@ class WorkerCasesTest {
             if (blocked && silent) {
                 heard.await();
             }
-            return FakeNode.encode(Map.of("timeout_ms", silent ? 30 : 3_600_000, "receipts",
+            return FakeNode.encode(Map.of("timeout_ms", silent ? 30 : 3_600_000, "tries", groupTries, "receipts",
                     receipts.stream().filter(r -> !blocked || !loses.contains(Long.valueOf(r))).toList()));
         }
 
