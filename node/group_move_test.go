@@ -134,7 +134,9 @@ func TestGroup_MoveRefusals(t *testing.T) {
 	c.want("INVALIDARG", "EGROUP MOVE g FROM 0 AGAIN "+strings.Repeat("r", 65))
 	c.want("INVALIDARG", "EGROUP UPDATE g AFTER DUE")
 	foreign := textOf(openFiltered(t, 2).do("EPREAD", "*", "FROM", "0"), "position")
-	c.want("WRONGPOS", "EGROUP MOVE g FROM "+foreign)
+	if reply := c.want("WRONGPOS", "EGROUP MOVE g FROM "+foreign); !strings.Contains(reply.Text(), "give a position") {
+		t.Errorf("%s has no remedy", &reply)
+	}
 	c.wantJob(id, "unselected")
 	c.want("NOTFOUND", "EGROUP STATE g EVENT 550e8400-e29b-41d4-a716-446655440000")
 	c.want("", "EGROUP UPDATE g PREFIX other AFTER 3600000")

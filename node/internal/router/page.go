@@ -334,7 +334,8 @@ func (r *Router) checkPosition(p *event.Position, sub *subscription) error {
 	if r.mayPrecede(p) {
 		sub.beforeSplit = new(*p)
 	} else if own := event.ClusterOf(r.o.Cluster()); p.Cluster != own {
-		return fmt.Errorf("%w: it is one of store %08x, this is %08x", event.ErrWrongPosition, p.Cluster, own)
+		return fmt.Errorf("%w: it is one of store %08x, this is %08x: connect to that store, or give a position that "+
+			"this store has returned, or FROM 0", event.ErrWrongPosition, p.Cluster, own)
 	}
 	return p.CoversFiltered(sub.Sources, sub.filter)
 }
