@@ -105,7 +105,8 @@ func errTrimmedAt(s StreamID, firstVersion uint64) error {
 }
 
 func errWithoutCommitTime(e *Event) error {
-	return errNoCommitTime(fmt.Sprintf("version %d of the stream %q has no commit time", e.Version, e.Stream))
+	return errNoCommitTime(fmt.Sprintf("version %d of the stream %q has no commit time, usually because it was "+
+		"imported, or is older than the store's commit times", e.Version, e.Stream))
 }
 
 func errNoCommitTime(what string) error {

@@ -49,7 +49,7 @@ def test_only_the_events_around_a_time_need_commit_times() -> None:
 
     assert search((9,), (5, 51), (4, 50)) == 4
     for found, version in ([(9,), ()], 9), ([(9,), (5,)], 5), ([(9, 90), (5, 51), (4,)], 4):
-        with pytest.raises(SierraError, match=f"^UNAVAILABLE version {version} "):
+        with pytest.raises(SierraError, match=f"^UNAVAILABLE version {version} .*imported, or is older"):
             search(*found)
 
 

@@ -57,7 +57,8 @@ async function firstAfter(connection: Connection, source: Source, time: number):
 
 function commitTimeOf(e: Stored): number {
   if (e.commit_time !== undefined) return e.commit_time;
-  throw withoutCommitTime(`version ${e.stream_version} of the stream "${e.stream_id.toString()}" has no commit time`);
+  throw withoutCommitTime(`version ${e.stream_version} of the stream "${e.stream_id.toString()}" has no commit time, ` +
+    "usually because it was imported, or is older than the store's commit times");
 }
 
 const withoutCommitTime = (what: string): SierraError =>

@@ -43,7 +43,7 @@ test('the search for a time trusts only commit times on both sides of it', async
   assert.equal(await search(...moved, last, { events: [] }, last, later, before), 4);
   await assert.rejects(search(...moved, ...moved, ...moved), /keep changing/);
   assert.equal(await search(page(9), later, before), 4);
-  await assert.rejects(search(page(9), { events: [] }), /version 9 of the stream "s" has no commit time: load it by/);
+  await assert.rejects(search(page(9), { events: [] }), /version 9 .* no commit time, .*imported.*: load it by/);
   await assert.rejects(search(last, page(5)), /version 5 /);
   await assert.rejects(search(last, later, page(4)), /version 4 /);
 });

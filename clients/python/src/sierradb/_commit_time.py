@@ -58,7 +58,10 @@ def _first_of(page: dict[bytes, Any]) -> _Committed | None:
 
 def _time_of(e: _Committed, stream: str) -> int:
     if e.time is None:
-        raise _unavailable(f'version {e.version} of the stream "{stream}" has no commit time')
+        raise _unavailable(
+            f'version {e.version} of the stream "{stream}" has no commit time, usually because it was imported, or is '
+            "older than the store's commit times"
+        )
     return e.time
 
 

@@ -83,7 +83,8 @@ final class CommitTimeSearch {
     /** Throws if the event has no commit time. */
     private boolean isLater(Event e) {
         return e.commitTime().orElseThrow(() -> unavailable("version " + e.version() + " of the stream \""
-                + stream.id() + "\" has no commit time")).isAfter(time);
+                + stream.id() + "\" has no commit time, usually because it was imported, or is older than the "
+                + "store's commit times")).isAfter(time);
     }
 
     private Reply read(String name, Object... arguments) {

@@ -18,9 +18,11 @@ class CommitTimeSearchTest {
     void onlyTheEventsAroundTheTimeNeedCommitTimes() throws IOException {
         assertEquals("2", search(2, NONE, TIME, TIME + 1, NONE));
         assertEquals("2", search(2, NONE, TIME));
-        assertEquals("UNAVAILABLE version 0 of the stream \"s\" has no commit time", search(1, NONE, TIME + 1));
-        assertEquals("UNAVAILABLE version 1 of the stream \"s\" has no commit time", search(1, TIME, NONE, NONE));
-        assertEquals("UNAVAILABLE version 1 of the stream \"s\" has no commit time", search(2, TIME, NONE));
+        String cause = " of the stream \"s\" has no commit time, usually because it was imported, or is older than the "
+                + "store's commit times";
+        assertEquals("UNAVAILABLE version 0" + cause, search(1, NONE, TIME + 1));
+        assertEquals("UNAVAILABLE version 1" + cause, search(1, TIME, NONE, NONE));
+        assertEquals("UNAVAILABLE version 1" + cause, search(2, TIME, NONE));
     }
 
     @Test
