@@ -18,7 +18,7 @@ def test_at_refuses_what_is_neither_a_version_nor_a_moment() -> None:
     with pytest.raises(ValueError, match="needs a time zone"):
         COUNT.at(NOON.replace(tzinfo=None))
     for wrong in NOON.timestamp(), NOON.isoformat(), date(2040, 1, 1):
-        with pytest.raises(TypeError, match="or a datetime"):
+        with pytest.raises(TypeError, match=r"or a datetime.*datetime\.fromtimestamp\(e\.commit_time, UTC\)"):
             COUNT.at(wrong)
 
 
@@ -30,6 +30,7 @@ def test_jobs_have_commit_times_and_a_version_replaces_a_time(db: SierraDB) -> N
     db.work("g", jobs.append, until_end=True)
     assert all(job.commit_time for job in jobs)
     assert [job.commit_time for job in jobs] == [e.commit_time for e in db.read("s")]
+    assert db.load("s", COUNT.at(datetime.fromtimestamp(jobs[-1].commit_time, UTC))).state == 2
     assert (db.load("s", COUNT.at(NOON).at(0)).state, db.load("s", COUNT.at(0).at(NOON)).state) == (1, 2)
 
 

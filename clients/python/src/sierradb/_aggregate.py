@@ -110,7 +110,8 @@ class Aggregate(Generic[State]):
             aggregate._version, aggregate._time = version, None
         else:
             raise TypeError(
-                f"at takes the version of an event, a whole number from 0 on, or a datetime: got {version!r}"
+                f"at takes the version of an event, a whole number from 0 on, or a datetime: got {version!r}. For a "
+                "time in seconds, such as e.commit_time, pass datetime.fromtimestamp(e.commit_time, UTC)"
             )
         return aggregate
 
