@@ -30,12 +30,18 @@ const locationOf = (frame: string): string => frame.replace(/^ {4}at (async )?(.
 // A bundle has no __dirname.
 const ownFolder = locationOf(framesOf(new Error())[0] ?? '').replace(/[^/\\]*$/, '');
 
-/** `TYPE at FILE:LINE`, with the innermost frame of the program, or else the innermost of all. */
-export function placeOf(error: unknown): string {
+const isOfLibrary = (location: string): boolean => /^node:|[/\\]node_modules[/\\]/.test(location);
+
+/**
+ * `TYPE at FILE:LINE`, with the innermost frame of the program. A handler that returns a library's promise without
+ * awaiting it has no frame, and `otherwise` then follows the type.
+ */
+export function placeOf(error: unknown, otherwise = 'at unknown'): string {
   const locations = framesOf(error).map(locationOf);
-  const isOfProgram = (location: string) =>
-    !/^node:|[/\\]node_modules[/\\]/.test(location) && !location.startsWith(ownFolder);
-  const location = locations.find(isOfProgram) ?? locations[0] ?? 'unknown';
+  const isOfProgram = (location: string) => !isOfLibrary(location) && !location.startsWith(ownFolder);
+  // In a bundle, the program shares the client's folder.
+  const location = locations.find(isOfProgram) ?? locations[0];
+  if (location === undefined || isOfLibrary(location)) return `${typeOf(error)} ${otherwise}`;
   return `${typeOf(error)} at ${location.replace(/^.*[/\\]/, '').replace(/\s/g, '_')}`;
 }
 
@@ -53,12 +59,12 @@ function chainOf(error: unknown, withTexts: boolean): unknown[] {
 }
 
 /** An error and its causes in one line. Only `withTexts` can it have data. */
-export function summaryOf(error: unknown, withTexts = false): string {
+export function summaryOf(error: unknown, withTexts = false, withoutFrame?: string): string {
   const describe = (e: unknown) => {
     if (showsText(e)) return String(e);
     const code = hasParts(e) && typeof e.code === 'string' && knownCode.test(e.code) ? ` (${e.code})` : '';
-    if (!withTexts) return placeOf(e) + code;
-    return `${placeOf(e)}${code}: ${String(hasParts(e) ? e.message : e)}`;
+    if (!withTexts) return placeOf(e, withoutFrame) + code;
+    return `${placeOf(e, withoutFrame)}${code}: ${String(hasParts(e) ? e.message : e)}`;
   };
   return chainOf(error, withTexts).map(describe).join(', caused by ');
 }

@@ -124,8 +124,9 @@ export class Runner {
 
   #stuckText(transaction: Undecoded[], failed: Undecoded, error: unknown): string {
     const { checkpoint, filterCheck } = this.#model;
+    const summary = summaryOf(error, false, `while applying ${failed.name}`);
     const text = `STUCK the read model ${checkpoint.name} can't apply the transaction of ${described(failed)}: ` +
-      `${summaryOf(error)}. Correct this reader and deploy it. Only as a last resort, correct the event by replacing ` +
+      `${summary}. Correct this reader and deploy it. Only as a last resort, correct the event by replacing ` +
       'it: see "Correct a wrong event" in docs/guides/changes.md';
     if (!maySkip(transaction)) return text;
     // The position of the page would change with other appends, and the log would then have a line for each try.

@@ -76,6 +76,20 @@ test("the log of a stuck model has the code of the database's error, and its tex
   }
 });
 
+test('the place of an error is never in a library', async (t) => {
+  const db = await withOneEvent(t);
+  warningsOf(t);
+  const driver = 'Error\n    at /app/node_modules/pg/lib/client.js:694:17\n    at run (node:internal/queues:9:5)';
+  const places = { '': 'while applying One', '\n    at async add (/app/orders.js:7:3)': 'at orders.js:7' };
+  for (const [frame, place] of Object.entries(places)) {
+    const apply = () => {
+      throw Object.assign(new Error(), { code: '23505', stack: driver + frame });
+    };
+    const model = db.readModel('m', sqlite(migrated()), { apply, onForgotten });
+    await assert.rejects(model.catchUp(), (e: Error) => e.message.includes(`: Error ${place} (23505)`));
+  }
+});
+
 test('a model without its table applies nothing', async (t) => {
   warningsOf(t);
   const file = migrated();
