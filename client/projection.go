@@ -107,9 +107,9 @@ func (p *Projection[Tx]) selects(e *Event) bool {
 	}
 	switch e.Name {
 	case ForgottenName:
-		// An event with data is no notice, so a model without cases gets it like any other.
+		// An event with data is no notice, so ignoring notices must not hide it.
 		isOwnEvent := len(e.Payload) > 0 && p.Query.matches(NewEvent{Stream: e.Stream, Name: e.Name, Tags: e.Tags})
-		return p.handlesNotices() || p.cases == nil && isOwnEvent
+		return p.handlesNotices() || isOwnEvent
 	case ErasedName, snapshotName, "Reset":
 		isOfSnapshots := func(id string) bool { return strings.HasPrefix(id, "snapshot-") }
 		wantsStream := !isOfSnapshots(e.Stream) || slices.ContainsFunc(p.Query.Prefixes, isOfSnapshots)
@@ -126,7 +126,8 @@ func (p *Projection[Tx]) apply(ctx context.Context, c *Client, handle any, event
 			err = newPanicError(v)
 		}
 	}()
-	hasData := func(e Event) bool { return e.Name == ForgottenName && len(e.Payload) > 0 && p.handlesNotices() }
+	takesForNotice := p.handlesNotices() || p.cases != nil // also a case that ignores it
+	hasData := func(e Event) bool { return e.Name == ForgottenName && len(e.Payload) > 0 && takesForNotice }
 	if i := slices.IndexFunc(events, hasData); i >= 0 && !c.isLenient {
 		return &events[i], c.suspect("an event named Forgotten has data, but would count as the notice of Forget; give " +
 			"your own events another name, and define the model with WithStrict(false) to pass this one")

@@ -1,6 +1,6 @@
 /** Which events a read model gets, and which of its handlers gets each. */
 import { types } from 'node:util';
-import { sourceOf } from './aggregate.js';
+import { fingerprint, sourceOf } from './aggregate.js';
 import { isThenable, mustBlock, type Steps } from './database.js';
 import type { Duration } from './duration.js';
 import type { Event, Events, Undecoded } from './event.js';
@@ -128,13 +128,15 @@ export class Projector {
     const { apply, applyBatch } = this.#given;
     const onForgotten = this.#onForgotten;
     const handlerOf = (e: Undecoded) => (e.name === FORGOTTEN && onForgotten) || apply;
+    const hasCases = this.isExhaustive || fingerprint in (apply ?? applyBatch!);
+    const takesForNotice = onForgotten !== undefined || hasCases; // also a case that ignores it
     const events = batch.filter(this.selects);
     for (let i = 0, next = 1; i < events.length; i = next++) {
       const first = events[i]!;
       const each = handlerOf(first);
       while (!each && next < events.length && !handlerOf(events[next]!)) next++;
       progress.last = first;
-      if (onForgotten && first.name === FORGOTTEN && first.payload.length > 0) {
+      if (takesForNotice && first.name === FORGOTTEN && first.payload.length > 0) {
         refuse('an event named Forgotten has data, but would count as the notice of forget; give your own events ' +
           'another name. If it is a notice, give the model { strict: false }', this.#given);
       }

@@ -54,6 +54,7 @@ class Projection:
         self.is_exhaustive = origin is not None and not origin.cases._ignores_others
         if on_forgotten is None and origin and origin.ignores_notices:
             on_forgotten = IGNORE
+        self._takes_for_notice = on_forgotten is not IGNORE or origin is not None  # also a case that ignores it
         self.query = query
         self._apply, self._apply_batch, self._on_forgotten = apply, apply_batch, on_forgotten
         self.code = code_of(origin.cases if origin else apply or apply_batch)
@@ -88,7 +89,7 @@ class Projection:
 
     def false_notice(self, events: list[Event]) -> Event | None:
         """An event of the program that a handler would take for the notice of `forget`."""
-        if self._on_forgotten is IGNORE or not self.is_strict:
+        if not self._takes_for_notice or not self.is_strict:
             return None
         return next((e for e in events if e.name == FORGOTTEN and e.payload), None)
 

@@ -223,9 +223,8 @@ public final class Projection {
     /** Returns whether a handler gets an event that has passed the filter. */
     boolean selects(Event e) {
         if (e.name().equals(Event.FORGOTTEN)) {
-            // An event of that name with data is no notice, so a model without cases gets it like any other.
-            return handlesNotices()
-                    || projector == null && e.payload().length > 0 && query.matches(e.stream(), e.name(), e.tags());
+            // An event of that name with data is no notice, so ignoring notices must not hide it.
+            return handlesNotices() || e.payload().length > 0 && query.matches(e.stream(), e.name(), e.tags());
         }
         return (erased || !e.isErased()) && !Snapshots.isUnwanted(e, query)
                 && (projector == null || !projector.ignores(e.name()));
@@ -238,8 +237,9 @@ public final class Projection {
     /** Calls the handlers. Before each call, {@code progress} gets its event, or the first of its events. */
     void apply(Connection sql, List<Event> read, Consumer<Event> progress) throws Exception {
         List<Event> events = read.stream().filter(this::selects).map(Projection::forHandler).toList();
+        boolean takesForNotice = onForgotten != null || projector != null; // also a case that ignores it
         for (Event e : events) {
-            if (e.name().equals(Event.FORGOTTEN) && e.payload().length > 0 && handlesNotices()) {
+            if (e.name().equals(Event.FORGOTTEN) && e.payload().length > 0 && takesForNotice) {
                 progress.accept(e);
                 Mistakes.refuse("an event named Forgotten has data, but would count as the notice of forget; give your "
                         + "own events another name. If that is meant, call lenient()", strictness);
