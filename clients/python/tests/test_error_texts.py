@@ -1,11 +1,13 @@
 """No data of an event reaches a log, a span or a stored reason through the text of an error."""
 
+import asyncio
 import re
 import sqlite3
 from contextlib import suppress
 from functools import partial
 from uuid import uuid4
 
+import aiosqlite
 import pytest
 from opentelemetry import trace
 from opentelemetry.sdk.trace import TracerProvider
@@ -14,7 +16,8 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 from pydantic import create_model
 
 from servers import wait_for
-from sierradb import IGNORE, START, Aggregate, EventType, SierraDB, SierraError
+from sierradb import IGNORE, START, Aggregate, EventType, Forgotten, SierraDB, SierraError, ignore, on, projection
+from sierradb.asyncio import SierraDB as AsyncSierraDB
 from sierradb.otel import tracing
 
 EMAIL = "ada@example.com"
@@ -70,3 +73,21 @@ def test_only_an_option_shows_the_text_of_an_error(
         assert f"caused by {cause}" in text
         assert (EMAIL in text) == has_texts
     assert all(("log_error_texts" in entry) != has_texts for entry in entries)
+
+
+@pytest.mark.parametrize("has_cases", [False, True])
+def test_a_handler_that_returns_the_coroutine_of_a_driver_is_the_place_of_its_error(address, database, has_cases):
+    stream = uuid4().hex
+
+    def insert(sql, _):
+        return sql.execute("INSERT INTO missing VALUES (1)")
+
+    async def catch_up():
+        plain = {"prefix": stream, "apply": insert, "on_forgotten": IGNORE}
+        arguments = projection([stream], on(Paid, insert), ignore(Forgotten)) if has_cases else plain
+        async with AsyncSierraDB(address) as db:
+            await db.append(stream, "Paid", {"email": EMAIL, "cents": 1})
+            await db.read_model("m", partial(aiosqlite.connect, database), **arguments).catch_up()
+
+    with pytest.raises(SierraError, match=f"OperationalError at test_error_texts.py:{insert.__code__.co_firstlineno}"):
+        asyncio.run(catch_up())

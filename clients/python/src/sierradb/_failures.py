@@ -89,6 +89,8 @@ def _place_of(error: BaseException, handler: object) -> str:
     own = [frame for frame in outside if not _is_library(frame[0])]
     code: Any = getattr(handler, "__code__", None)
     defined = [(code.co_filename, code.co_firstlineno)] if code else []
+    # A handler that returns a library's coroutine without awaiting it has no frame.
+    own = own or [place for place in defined if not _is_library(place[0]) and not place[0].startswith(_CLIENT)]
     file, line = (own[-1:] or outside or defined or frames[-1:] or [("unknown", 0)])[0]
     return re.sub(r"\s", "_", f"{os.path.basename(file)}:{line}")
 

@@ -93,6 +93,13 @@ class Projection:
             return None
         return next((e for e in events if e.name == FORGOTTEN and e.payload), None)
 
+    def handler_of(self, e: Event) -> object:
+        """The function of the program that has got an event."""
+        each = self._on_forgotten if e.name == FORGOTTEN and self._on_forgotten is not IGNORE else self._apply
+        origin = origin_of(each)
+        case = origin.cases._handlers.get(e.name) if origin else None
+        return case[1] if case else each or self._apply_batch
+
     def calls(self, events: list[Event]) -> Iterable[tuple[Any, Iterable[Any]]]:
         """The handlers for some events in their order, each with the arguments of its calls."""
         runs: Iterable[tuple[bool, Iterable[Event]]] = [(False, events)] if events else []

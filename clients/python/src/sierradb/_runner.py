@@ -148,9 +148,10 @@ class Runner:
 
     def _stuck(self, transaction: list[Event], last: Event, to: str, error: Exception) -> SierraError:
         """`to` is the checkpoint behind the transaction."""
+        summary = summary_of(error, self._model.projection.handler_of(last))
         text = (
             f"STUCK the read model {self._model.name} can't apply the transaction of {described(last)}: "
-            f"{summary_of(error)}. Correct this reader and deploy it. Only as a last resort, correct the event by "
+            f"{summary}. Correct this reader and deploy it. Only as a last resort, correct the event by "
             'replacing it: see "Correct a wrong event" in docs/guides/changes.md'
         )
         if all(e.name != FORGOTTEN for e in transaction):
