@@ -176,7 +176,8 @@ func (c *losingConn) Write(p []byte) (int, error) {
 
 func (c *losingConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if c.losing.Load() {
+	// The client sends its first command without waiting for the reply to CLIENT COMMIT-TIMES.
+	if c.losing.Load() && string(p[:n]) != "+OK\r\n" {
 		return 0, net.ErrClosed
 	}
 	return n, err
