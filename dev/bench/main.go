@@ -61,7 +61,7 @@ var tables = []table{
 	{ageRows, (*bench).ageTable, true},
 	{"pack", (*bench).packTable, false},
 	{"move", (*bench).moveTable, false},
-	{"jobs", (*bench).jobTable, false},
+	{"jobs", (*bench).jobTable, true},
 	{"archive-size", withArchive((*archiving).size), false},
 	{"archive-loss", withArchive((*archiving).loss), false},
 	{"archive-latency", withArchive((*archiving).delay), false},
