@@ -76,10 +76,10 @@ func (a *admission) fits(n *conn, patience time.Duration) bool {
 // connection returns the least busy connection, as soon as that can answer a command before the deadline of ctx. If
 // the command would go to another node after lateAfter, it first waits for a backlog that is shorter than that. The
 // pauses grow, so recent calls go first, which can still succeed.
-func (p *pool) connection(ctx context.Context, lateAfter time.Duration) (*conn, error) {
+func (p *pool) connection(ctx context.Context, kind callKind, lateAfter time.Duration) (*conn, error) {
 	var held time.Duration
 	for {
-		n, err := p.get(ctx)
+		n, err := p.get(ctx, kind)
 		deadline, hasDeadline := ctx.Deadline()
 		if err != nil || !hasDeadline {
 			return n, err

@@ -359,6 +359,7 @@ func (c *Client) append(ctx context.Context, key uuid.UUID, cmd *command, events
 		return Value{}, err
 	}
 	cmd.late = 0
+	cmd.kind = appendCall
 	cmd.takesTick = true
 	atLeader, stored := c.appendAtLeader(ctx, key, cmd)
 	if stored {

@@ -19,6 +19,7 @@ type command struct {
 	body    []byte      // the strings, encoded
 	read    replyReader // nil: the reply becomes a Value
 	late    int         // for an append, how often the client has left a node that did not answer; otherwise -1
+	kind    callKind
 
 	newWordStart, newWordEnd int // in body: see newWord
 
@@ -37,7 +38,9 @@ type command struct {
 // It returns false for any other reply. It runs on the goroutine of the connection, and must not keep the bytes.
 type replyReader func(r *messageReader, reply []byte) bool
 
-func newCommand(words ...string) *command { return (&command{late: -1}).words(words) }
+func newCommand(words ...string) *command {
+	return (&command{late: -1, kind: kindOf(words)}).words(words)
+}
 
 func (c *command) word(s string) *command {
 	c.n++

@@ -154,7 +154,7 @@ func (c *Client) refreshLeaders() {
 func (c *Client) askForLeaders() (addrs []string, _ error) {
 	ctx, cancel := context.WithTimeout(c.life, c.o.DialTimeout)
 	defer cancel()
-	home, err := c.pool.get(ctx)
+	home, err := c.pool.get(ctx, readCall)
 	if err != nil {
 		return nil, err
 	}

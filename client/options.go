@@ -26,9 +26,10 @@ type Options struct {
 	// User and Password log in. With a password alone, the user is "default".
 	User, Password string
 
-	// Connections is how many connections commands share, 4. A new one is opened only when all
-	// others are busy, and all but one are closed when they are idle. Subscriptions and reads that block use
-	// connections of their own.
+	// Connections is how many connections commands share, 8. Concurrent reads use up to half of them, and concurrent
+	// appends the others, so that neither wait for each other. Raw commands use any that is idle. A new connection is
+	// opened only when all others are busy, and all but one are closed when they are idle. Subscriptions and reads that
+	// block use connections of their own.
 	Connections int
 	// Inflight is how many commands may be without a reply on a connection, 1,024. That is also
 	// the default limit of a node. Further commands wait.
@@ -92,7 +93,7 @@ func (o Options) withDefaults() (Options, error) {
 	if o.Name == "" {
 		o.Name = "sierradb-go"
 	}
-	o.Connections = orDefault(o.Connections, 4)
+	o.Connections = orDefault(o.Connections, 8)
 	o.Inflight = orDefault(o.Inflight, 1024)
 	o.DialTimeout = orDefault(o.DialTimeout, 5*time.Second)
 	o.ReplyTimeout = orDefault(o.ReplyTimeout, 30*time.Second)

@@ -17,7 +17,7 @@ type Reply struct {
 // may fail and the next succeed. Nothing is retried, and a failed command may have been run: see [MayHaveRun].
 func (c *Client) Pipeline(ctx context.Context, commands ...[]any) []Reply {
 	replies := make([]Reply, len(commands))
-	c.pipeline(ctx, len(commands), func(i int) (*command, error) { return commandOf(commands[i]) },
+	c.pipeline(ctx, otherCall, len(commands), func(i int) (*command, error) { return commandOf(commands[i]) },
 		func(i int, v Value, err error) { replies[i] = Reply{v, err} })
 	return replies
 }
@@ -49,7 +49,7 @@ func (c *Client) PipelineAppends(ctx context.Context, transactions ...[]NewEvent
 		keys[i], sent[i] = key, cmd.events
 		return cmd, err
 	}
-	c.pipeline(ctx, len(transactions), encode, func(i int, v Value, err error) {
+	c.pipeline(ctx, appendCall, len(transactions), encode, func(i int, v Value, err error) {
 		replies[i].Err = err
 		if err == nil {
 			replies[i].Events, replies[i].Err = appendedFrom(v, keys[i], sent[i])
@@ -63,7 +63,8 @@ func (c *Client) PipelineAppends(ctx context.Context, transactions ...[]NewEvent
 
 // pipeline sends the commands that encode returns for 0 to count-1, and then calls take with the result of each.
 func (c *Client) pipeline(
-	ctx context.Context, count int, encode func(i int) (*command, error), take func(i int, v Value, err error),
+	ctx context.Context, kind callKind, count int,
+	encode func(i int) (*command, error), take func(i int, v Value, err error),
 ) {
 	if count == 0 {
 		return
@@ -71,7 +72,7 @@ func (c *Client) pipeline(
 	var n *conn
 	lost := c.tellTick(ctx)
 	if lost == nil {
-		n, lost = c.pool.get(ctx)
+		n, lost = c.pool.get(ctx, kind)
 	}
 	if lost == nil {
 		n.load.Add(1) // or a connection that is retired would be closed between two commands

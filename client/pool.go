@@ -19,6 +19,7 @@ type pool struct {
 // A slot holds one connection of a pool and opens a new one when it is lost.
 type slot struct {
 	current atomic.Pointer[conn]
+	kind    atomic.Int32  // the callKind of its latest command
 	dialing chan struct{} // a lock: holds an element while a goroutine dials
 	dialErr error         // of the last dial; guarded by dialing, as are the fields below
 	backoff backoff
@@ -36,13 +37,13 @@ func newPool(c *Client, n int) pool {
 	return p
 }
 
-// do sends a command on the least busy connection and returns its reply.
+// do sends a command on a connection for its kind, and returns its reply.
 func (p *pool) do(ctx context.Context, cmd *command) (r result) {
 	var lateAfter time.Duration
 	if cmd.late >= 0 && len(p.c.nodes.addrs) > 1 {
 		lateAfter = 2 * p.c.o.quiet() << cmd.late
 	}
-	n, err := p.connection(ctx, lateAfter)
+	n, err := p.connection(ctx, cmd.kind, lateAfter)
 	if err != nil {
 		return result{err: err}
 	}
@@ -83,38 +84,19 @@ func (p *pool) run(ctx context.Context, k retryMode, cmd *command) (Value, attem
 var errLate = fmt.Errorf("%w: %w about an append", ErrConnection, errSilent)
 
 // get returns the connection for a command. If the node has no room for another one, that is an open one.
-func (p *pool) get(ctx context.Context) (*conn, error) {
+func (p *pool) get(ctx context.Context, kind callKind) (*conn, error) {
 	if p.c.wasFullLately() {
 		if n := p.leastBusy(); n != nil {
 			return n, nil
 		}
 	}
-	n, err := p.pickSlot().get(ctx, p)
+	n, err := p.pickSlot(kind).get(ctx, p)
 	if err != nil && isFull(err) {
 		if n := p.leastBusy(); n != nil {
 			return n, nil
 		}
 	}
 	return n, err
-}
-
-// pickSlot returns the first idle slot, so that few callers use few connections, or else the
-// least busy one.
-func (p *pool) pickSlot() *slot {
-	best, least := 0, int64(0)
-	for i := range p.slots {
-		load := int64(0)
-		if n := p.slots[i].current.Load(); n != nil {
-			load = n.load.Load()
-		}
-		if load == 0 {
-			return &p.slots[i]
-		}
-		if i == 0 || load < least {
-			best, least = i, load
-		}
-	}
-	return &p.slots[best]
 }
 
 // get returns the slot's connection. If it is lost, get opens a new one.
