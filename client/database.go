@@ -26,6 +26,7 @@ type sqlTransaction struct {
 	handle           any // what the handlers get
 	exec             sqlExec
 	text             sqlText
+	send             sqlSend
 	commit, rollback func() error // rollback is also called after commit
 }
 
@@ -113,7 +114,8 @@ func (p sqlPool) begin(ctx context.Context, useSocket func(net.Conn)) (sqlTransa
 		defer conn.Close()
 		return tx.Rollback()
 	}
-	return sqlTransaction{tx, execOfSQL(tx.ExecContext), textOf(tx.QueryRowContext), tx.Commit, rollback}, nil
+	exec, text := execOfSQL(tx.ExecContext), textOf(tx.QueryRowContext)
+	return sqlTransaction{tx, exec, text, sendOfSQL(conn, tx), tx.Commit, rollback}, nil
 }
 
 // dropDead pings the idle connections at the same time, because one after the other would take too long.
@@ -181,7 +183,7 @@ func Pgx[Tx pgxTx[Tag], Tag pgxTag, Row pgxRow](pool pgxPool[Tx, Tag, Row]) Data
 			if reader, ok := any(tx).(pgxReader[Row]); ok {
 				text = textOf(reader.QueryRow)
 			}
-			return sqlTransaction{tx, execOfPgx(tx.Exec), text, commit, rollback}, nil
+			return sqlTransaction{tx, execOfPgx(tx.Exec), text, sendOfPgx(tx), commit, rollback}, nil
 		},
 	}}
 }

@@ -2,30 +2,40 @@ package client
 
 import (
 	"crypto/tls"
+	"iter"
 	"net"
 	"reflect"
 	"time"
 )
 
-// socketOf returns the socket of a driver's connection or transaction, or nil. This package imports no driver, so it
-// follows the methods of pgx and of wrappers such as otelsql by their names. lib/pq has only an unexported field.
+// socketOf returns the socket of a driver's connection or transaction, or nil.
 func socketOf(ofDriver any) net.Conn {
-	defer func() { _ = recover() }() // a mock may not implement such a method
-	const wrappersMax = 6
-	v := reflect.ValueOf(ofDriver)
-	for range wrappersMax {
-		if socket, ok := v.Interface().(net.Conn); ok {
+	for layer := range layersOf(ofDriver) {
+		if socket, ok := layer.Interface().(net.Conn); ok {
 			return socket
-		}
-		v = innerConnection(v)
-		if !v.IsValid() {
-			break
 		}
 	}
 	return nil
 }
 
+// layersOf yields a driver's connection or transaction, and then each connection that it wraps. This package imports
+// no driver, so it follows the methods of pgx and of wrappers such as otelsql by their names. lib/pq has only an
+// unexported field.
+func layersOf(ofDriver any) iter.Seq[reflect.Value] {
+	return func(yield func(reflect.Value) bool) {
+		const layersMax = 6
+		v := reflect.ValueOf(ofDriver)
+		for range layersMax {
+			if !v.IsValid() || !yield(v) {
+				return
+			}
+			v = innerConnection(v)
+		}
+	}
+}
+
 func innerConnection(v reflect.Value) reflect.Value {
+	defer func() { _ = recover() }() // a mock may not implement such a method
 	// The linker keeps all methods of the program unless these names are constants.
 	for _, method := range []reflect.Value{v.MethodByName("PgConn"), v.MethodByName("Conn"), v.MethodByName("Raw")} {
 		if method.IsValid() && method.Type().NumIn() == 0 && method.Type().NumOut() == 1 {

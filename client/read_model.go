@@ -41,6 +41,7 @@ type ReadModel struct {
 	row         atomic.Pointer[checkpointRow] // as the last run has resolved it
 	failure     atomic.Pointer[string]        // of the last try in this process
 	latestProbe atomic.Pointer[sharedProbe]
+	latestBatch atomic.Pointer[localBatch]
 }
 
 // NewReadModel defines a read model in an SQL database, which also gets its checkpoint. A migration must have run
@@ -74,6 +75,7 @@ func NewReadModel[Tx any](c *Client, name string, in Database[Tx], p Projection[
 		names:        sortedSet(without(Query{Items: p.items()}.names(), []string{ForgottenName})),
 		isExhaustive: p.isExhaustive(), allowDeleted: p.AllowDeleted,
 	}
+	m.latestBatch.Store(&localBatch{hasNext: make(chan struct{})})
 	db := &watchedDatabase{driver: in.db, log: c.log, name: name}
 	m.row.Store(&checkpointRow{db: db, name: name, idleTimeout: idle, table: checkpointsTable})
 	return m, nil

@@ -139,6 +139,9 @@ func (r *modelRunner) follow(ctx context.Context, ask asker) (err error) {
 func (r *modelRunner) commit(ctx context.Context, events []Event, position string) error {
 	to := r.after(r.at, events, position)
 	last, err := r.try(ctx, events, to.stored)
+	if err == nil && to.stored != r.at.stored {
+		r.announce(to.position)
+	}
 	if err == nil || errors.Is(err, errOvertaken) {
 		r.at = to
 		r.failures = 0
@@ -183,7 +186,7 @@ func (r *modelRunner) try(ctx context.Context, events []Event, to string) (last 
 	}
 	won, err := r.checkpoint.swap(ctx, r.at.stored, to, func(ctx context.Context, tx sqlTransaction) error {
 		return writes.watch(ctx, tx, watched, func() (err error) {
-			last, err = r.apply(ctx, r.c, tx.handle, events)
+			last, err = r.apply(context.WithValue(ctx, sqlSendKey{}, tx.send), r.c, tx.handle, events)
 			return err
 		})
 	})

@@ -22,9 +22,9 @@ const (
 var errDatabaseLate = errors.New("its database has not answered in time")
 
 // Wait returns once the tables have each selected event that was acknowledged before this call, whichever process
-// applies it. Concurrent calls share their reads of the buckets. Unless ctx has a deadline, Wait returns [ErrBehind]
-// when the read model has made no progress for 10 s. It returns [ErrIncompleteHistory] if events that the model lacks
-// are trimmed.
+// applies it. If this ReadModel applies it, Wait returns right after the commit, and otherwise it polls the checkpoint.
+// Concurrent calls share their reads of the buckets. Unless ctx has a deadline, Wait returns [ErrBehind] when the read
+// model has made no progress for 10 s. It returns [ErrIncompleteHistory] if events that the model lacks are trimmed.
 //
 // Wait and the runner each need a connection to the database. So if requests wait inside their own transactions, give
 // the read model a small pool of its own.
@@ -56,9 +56,10 @@ func (m *ReadModel) waitFor(ctx context.Context, measure func(context.Context) (
 		defer timeout.Stop()
 		onProgress = func() { timeout.Reset(waitTimeout) }
 	}
+	seen := m.latestBatch.Load()
 	b, err := measure(ctx)
 	if err == nil {
-		err = b.await(ctx, onProgress)
+		err = b.await(ctx, seen, onProgress)
 	}
 	return m.behind(ctx, b.first, err)
 }
@@ -80,13 +81,14 @@ func (m *ReadModel) behind(ctx context.Context, missing *Event, err error) error
 }
 
 // await polls the checkpoint. With exact ends, it asks a node only once the wait is long: the events may be deleted.
-func (b *modelBacklog) await(ctx context.Context, onProgress func()) error {
+func (b *modelBacklog) await(ctx context.Context, seen *localBatch, onProgress func()) error {
 	before, checked := Start, time.Time{}
 	for pause := 2 * time.Millisecond; b.first != nil; pause = min(2*pause, longestPoll) {
-		if err := b.m.c.wait(ctx, pause); err != nil {
+		var err error
+		if seen, err = b.pause(ctx, seen, pause); err != nil || b.first == nil {
 			return err
 		}
-		err := b.m.fromCheckpoint(ctx, b.selector(), func(at string) error {
+		err = b.m.fromCheckpoint(ctx, b.selector(), func(at string) error {
 			if b.isReachedBy(at) {
 				b.first = nil
 				return nil
@@ -111,6 +113,40 @@ func (b *modelBacklog) await(ctx context.Context, onProgress func()) error {
 		}
 	}
 	return nil
+}
+
+// A localBatch is one that a runner of this ReadModel has committed.
+type localBatch struct {
+	position string
+	hasNext  chan struct{} // closed when a later batch has replaced it
+}
+
+// announce tells the waiting calls where a batch has moved the checkpoint.
+func (m *ReadModel) announce(position string) {
+	close(m.latestBatch.Swap(&localBatch{position, make(chan struct{})}).hasNext)
+}
+
+// pause ends early, and empties the backlog, if a batch after seen has reached the ends. It returns the last batch that
+// it has looked at. It asks no database, so many calls can wait during a rebuild.
+func (b *modelBacklog) pause(ctx context.Context, seen *localBatch, pause time.Duration) (*localBatch, error) {
+	timer := time.NewTimer(pause)
+	defer timer.Stop()
+	for {
+		select {
+		case <-seen.hasNext:
+			seen = b.m.latestBatch.Load()
+			if b.isReachedBy(seen.position) {
+				b.first = nil
+				return seen, nil
+			}
+		case <-timer.C:
+			return seen, nil
+		case <-ctx.Done():
+			return seen, context.Cause(ctx)
+		case <-b.m.c.life.Done():
+			return seen, ErrClosed
+		}
+	}
 }
 
 // A sharedProbe measures the backlog for all calls that began before it.

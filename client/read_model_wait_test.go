@@ -163,3 +163,23 @@ func TestWait_WithoutADeadlineLastsWhileTheModelAdvances(t *testing.T) {
 		}
 	})
 }
+
+func TestWait_EndsWithTheCommitOfItsOwnRunner(t *testing.T) {
+	testModel(t, func(t *modelTest) {
+		const eachEvent = 777 * time.Millisecond // ends between two polls
+		model := t.define(sqlProjection{Apply: func(ctx context.Context, tx *sql.Tx, e client.Event) error {
+			<-time.After(eachEvent)
+			return addRow(ctx, tx, e)
+		}})
+		t.append("a", "Paid", 1)
+		t.start(model)
+		synctest.Wait() // so the second event is in a later batch, and the first batch must not end the wait
+		t.append("a", "Paid", 1)
+		began := time.Now()
+		t.ok(model.Wait(t.limited()))
+		t.wantRows(2)
+		if took := time.Since(began); took != 2*eachEvent {
+			t.Errorf("the wait has taken %v, want %v", took, 2*eachEvent)
+		}
+	})
+}

@@ -33,7 +33,7 @@ var layers = []struct {
 		"internal/base/sorted internal/health",
 	}},
 	{"client", []string{
-		"client/internal/jsondata",
+		"client/internal/jsondata client/internal/sqlvalue",
 		"client",
 	}},
 	{"storage engine", []string{

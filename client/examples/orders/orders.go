@@ -32,24 +32,25 @@ var (
 
 // NewSimple defines the read model with a statement for each event.
 func NewSimple(db *client.Client, pool *sql.DB) (*client.ReadModel, error) {
+	type queue = *client.Queue[*sql.Tx]
 	p := client.NewProjection([]string{"order-"},
-		client.On(Placed, func(ctx context.Context, tx *sql.Tx, e client.Typed[Placement]) error {
+		client.On(Placed, func(_ context.Context, q queue, e client.Typed[Placement]) error {
 			const insert = "INSERT INTO orders (id, customer, cents) VALUES ($1, $2, 0)"
-			_, err := tx.ExecContext(ctx, insert, e.Stream, e.Data.Customer)
-			return err
+			q.Queue(insert, e.Stream, e.Data.Customer)
+			return nil
 		}),
-		client.On(ItemAdded, func(ctx context.Context, tx *sql.Tx, e client.Typed[Item]) error {
+		client.On(ItemAdded, func(_ context.Context, q queue, e client.Typed[Item]) error {
 			const add = "UPDATE orders SET cents = cents + $1, last_item_at = $2 WHERE id = $3"
-			_, err := tx.ExecContext(ctx, add, e.Data.Cents, e.Time, e.Stream)
-			return err
+			q.Queue(add, e.Data.Cents, e.Time, e.Stream)
+			return nil
 		}),
-		client.On(client.Forgotten, func(ctx context.Context, tx *sql.Tx, e client.Typed[struct{}]) error {
-			_, err := tx.ExecContext(ctx, "DELETE FROM orders WHERE id = $1", e.Stream)
-			return err
+		client.On(client.Forgotten, func(_ context.Context, q queue, e client.Typed[struct{}]) error {
+			q.Queue("DELETE FROM orders WHERE id = $1", e.Stream)
+			return nil
 		}),
-		client.Ignore[*sql.Tx](Viewed),
+		client.Ignore[queue](Viewed),
 	)
-	return client.NewReadModel(db, "orders", client.SQL(pool), p)
+	return client.NewReadModel(db, "orders", client.SQL(pool), client.Queued(p))
 }
 
 type order struct {

@@ -34,8 +34,11 @@ type tables struct {
 // Open returns a pool of connections. Call it once.
 func (d *Database) Open() *sql.DB {
 	d.writer = make(chan struct{}, 1)
-	return sql.OpenDB(connector{d})
+	return sql.OpenDB(d.Connector())
 }
+
+// Connector returns the driver of a database that is open, for a test that wraps it.
+func (d *Database) Connector() driver.Connector { return connector{d} }
 
 // Rows returns the texts that handlers have added and committed.
 func (d *Database) Rows() []string { return slices.Clone(d.snapshot().rows) }

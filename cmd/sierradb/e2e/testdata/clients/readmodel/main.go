@@ -175,6 +175,9 @@ func define[Tx any](r *request, in client.Database[Tx]) (err error) {
 }
 
 func typed[Tx any](r *request) client.Projection[Tx] {
+	if r.Handler == "queued" {
+		return client.Queued(projectionOf(r, func(q *client.Queue[Tx], e client.Event) error { return enqueue(r, q, e) }))
+	}
 	if r.Handler == "" {
 		return projectionOf(r, func(tx Tx, e client.Event) error { return r.apply(tx, []client.Event{e}) })
 	}
@@ -189,15 +192,43 @@ func typed[Tx any](r *request) client.Projection[Tx] {
 		})
 }
 
+func enqueue[Tx any](r *request, q *client.Queue[Tx], e client.Event) error {
+	statement, values := "INSERT INTO %s VALUES ($1, $2, $3)", []any{e.Stream, e.Version, e.Name}
+	switch e.Name {
+	case "Count":
+		tx, err := q.Connection()
+		if err != nil {
+			return err
+		}
+		return execute(tx, fmt.Sprintf("INSERT INTO %s SELECT 'a', 0, 'Saw' || count(*) FROM %[1]s", r.Model))
+	case "Hide":
+		q.Connection()
+		return nil
+	case "Rename":
+		statement, values = "UPDATE %s SET name = name || '+' WHERE stream = $1", []any{e.Stream}
+	case "Refused":
+		values = []any{"secret", 0, "Poison"}
+	case client.ForgottenName:
+		statement, values = "DELETE FROM %s WHERE stream = $1", []any{e.Stream}
+	}
+	q.Queue(fmt.Sprintf(statement, r.Model), values...)
+	values[len(values)-1] = "Poison"
+	return nil
+}
+
 func projectionOf[C any](r *request, handle func(C, client.Event) error) client.Projection[C] {
 	cases := []client.Case[C]{client.Ignore[C](client.Forgotten)}
+	handled := r.Cases
+	if r.Notices && r.Handler == "queued" {
+		cases, handled = nil, append(handled, client.ForgottenName)
+	}
 	if r.IgnoreOthers {
 		cases = append(cases, client.IgnoreOthers[C]())
 	}
 	for _, name := range r.Ignored {
 		cases = append(cases, client.Ignore[C](client.EventType[struct{}]{Name: name}))
 	}
-	for _, name := range r.Cases {
+	for _, name := range handled {
 		cases = append(cases, client.On(client.EventType[struct{}]{Name: name},
 			func(_ context.Context, c C, e client.Typed[struct{}]) error { return handle(c, e.Event) }))
 	}
